@@ -275,7 +275,10 @@ static bool without_space(struct log_ckpt *ck, int64_t result)
 }
 
 /* How far a payload segment holds nothing but what the places tell. */
-static uint32_t covered(const struct seg *s) { return s->pins ? 0 : s->sealed && !s->unscanned ? UINT32_MAX : s->used; }
+static uint32_t covered(const struct seg *s)
+{
+    return s->pins || s->forked ? 0 : s->sealed && !s->unscanned ? UINT32_MAX : s->used;
+}
 
 static void local_begin(struct log_ckpt *ck)
 {

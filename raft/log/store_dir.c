@@ -85,6 +85,17 @@ void raft__store_dir_fail(struct store_dir *d, int err, const char *what)
     if (d->store) distrust(d);
 }
 
+/* The store may have the last copy of those writes, and nothing is deleted from it while it counts as failed. Only a
+ * file `new` that is created after the warning allows that, because the operator also creates it for other faults. */
+void raft__store_dir_forked(struct store_dir *d)
+{
+    if (d->warned_id == d->store->id && (d->failed || (d->has_new && !d->new_is_stale))) return;
+    d->warned_id = d->store->id;
+    d->new_is_stale = d->has_new;
+    d->failed = false;
+    raft__store_dir_fail(d, QE_CLUSTER, "the scan");
+}
+
 /* ---- choosing the next step ---- */
 
 static bool needs_marker(const struct store_dir *d)
@@ -330,6 +341,8 @@ static enum store_step found_new(struct store_dir *d, bool found)
 {
     bool appeared = found && !d->has_new;
     d->has_new = found;
+    d->new_is_stale &= found;
+    if (d->new_is_stale && d->failed) return STORE_REMOVE_NEW;
     if (d->failed && appeared) return try_again(d);
     if (d->failed && found && ++d->failed_probes % REPAIR_PROBES == 0) return STORE_TEST_REPAIR;
     if (d->store) return found && d->active && !d->failed ? STORE_REMOVE_NEW : STORE_IDLE;
@@ -347,7 +360,7 @@ static enum store_step marker_written(struct store_dir *d, int64_t result)
     if (d->step == STORE_CREATE_MARKER) return STORE_WRITE_MARKER;
     d->active = true;
     d->marker_err = 0;
-    d->store->horizon = 0;
+    d->store->horizon = d->warned_id = 0;
     d->store->generation = d->valid_from = d->marker.generation;
     raft__store_list_change(d->log, d->store);
     return d->has_new ? STORE_REMOVE_NEW : STORE_IDLE;
@@ -377,6 +390,9 @@ static enum store_step next_step(struct store_dir *d, int64_t result)
     case STORE_CREATE_MARKER:
     case STORE_WRITE_MARKER:
         return marker_written(d, result);
+    case STORE_REMOVE_NEW:
+        if (result >= 0) d->has_new = d->new_is_stale = false;
+        return STORE_IDLE;
     case STORE_SYNC_SEGMENT: /* A killed process may have left data that only the page cache holds. */
         if (result < 0) raft__store_dir_fail(d, (int)result, "a write");
         d->synced = true;

@@ -95,6 +95,8 @@ struct store_dir {
     bool removed;
     uint64_t parked_id;
     uint64_t retiring_id; /* see log_store_retire() */
+    uint64_t warned_id;   /* of the store whose newer writes have been reported; see raft__store_dir_forked() */
+    bool new_is_stale;    /* The file `new` is older than that report. */
     uint64_t valid_from;  /* the lowest generation that the marker may show */
 
     /* What the latest probe found. */
@@ -194,6 +196,7 @@ struct store_word {
 struct store_word raft__store_word(const struct store_dir *d);
 void raft__store_dir_detach(struct store_dir *d);
 void raft__store_dir_fail(struct store_dir *d, int err, const char *what);
+void raft__store_dir_forked(struct store_dir *d); /* The scan has met an entry beyond the store's horizon. */
 
 /* ---- store_match.c ---- */
 

@@ -177,14 +177,6 @@ static bool is_wanted(const struct store_dir *d, const struct record *r)
     return (log->stores.opening && d->store->trusted) || !raft__place_present(log, r->index, r->off, r->len);
 }
 
-/* A store that is not as this node left it may have the last copy of later writes. Nothing is deleted from it while it
- * counts as failed. */
-static void note_fork(struct store_dir *d, struct seg *s)
-{
-    s->forked = true;
-    if (d->store->adopted && !d->has_new) raft__store_dir_fail(d, QE_CLUSTER, "the scan");
-}
-
 /* Returns false if the batch has to wait until the log has caught up. */
 static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, struct batch_walk *walk)
 {
@@ -198,7 +190,8 @@ static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, struct
             continue;
         }
         if (d->store->horizon && r.index >= d->store->horizon) {
-            note_fork(d, s);
+            s->forked = true;
+            raft__store_dir_forked(d);
             continue;
         }
         if (d->store->adopted && r.index > raft__trusted(log)) {

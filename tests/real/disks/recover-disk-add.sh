@@ -28,9 +28,6 @@ say "a store with newer writes than the recovered directory keeps them"
 halt m1
 cp -a "$D/n1" older
 q up --dir m1 >/dev/null
-until_ok 30 q status -C m1 --check
-halt m1
-q up --dir m1 >/dev/null
 { echo "a newer write" && cat data; } >newer
 cp newer "$M/newer"
 has_newer() { grep -rqF "a newer write" moved; }

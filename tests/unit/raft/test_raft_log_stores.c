@@ -1000,10 +1000,12 @@ static void test_discarded_entries_do_not_return(void **state)
         sim_disk_wipe(f.r->disk);
         start_without_entries(&f);
         recover(&f, shared);
-        sim_store_touch(&f.place[0], LOG_STORE_NEW);
         for (unsigned scans = 0; scans < 2; scans++) {
             start_without_entries(&f);
             receive_snapshot(&f);
+            if (scans == 0) sim_store_touch(&f.place[0], LOG_STORE_NEW);
+            run_s(&f, 5);
+            assert_state(&f, 0, OK);
             assert_has_up_to(&f, shared);
             stop(&f, false);
             sim_disk_wipe(f.r->disk);
@@ -1047,6 +1049,53 @@ static void test_discarded_entries_do_not_return_after_a_power_cut(void **state)
         tear_down(&f);
     }
     assert_true(exposed > 0);
+}
+
+static void count_segment(void *count, const char *name, uint64_t size)
+{
+    *(unsigned *)count += raft__store_file_number(name) != 0;
+}
+
+static unsigned count_segments(struct sim_disk *disk)
+{
+    unsigned count = 0;
+    assert_int_equal(disk_list(sim_disk_door(disk), count_segment, &count), 0);
+    return count;
+}
+
+/* The data directory is a copy from the same run of the node, so the store's generation matches. The file `new` is
+ * left from a command that the operator ran before any warning. */
+static void test_newer_writes_are_kept_until_the_operator_has_been_warned(void **state)
+{
+    for (unsigned has_early_request = 0; has_early_request < 2; has_early_request++) {
+        struct fixture f;
+        set_up(&f, 66, "a");
+        struct rig *r = f.r;
+        fill(&f, 30);
+        struct sim_disk *older = sim_disk_clone(r->disk, &r->clock.c, 1);
+        fill(&f, 30);
+        stop(&f, false);
+        sim_disk_free(r->disk);
+        r->disk = older;
+        unsigned segments = count_segments(f.disk[0]);
+        r->cfg.stores.n = 0;
+        start_without_entries(&f);
+        recover(&f, 0);
+        r->cfg.stores.n = 1;
+        if (has_early_request) sim_store_touch(&f.place[0], LOG_STORE_NEW);
+        for (unsigned starts = 0; starts < 2; starts++) {
+            if (starts) stop(&f, false);
+            start_without_entries(&f);
+            run_s(&f, 15);
+            assert_state(&f, 0, FAILED);
+            assert_non_null(strstr(disk_at(&f, 0).note, "newer writes"));
+            assert_int_equal(count_segments(f.disk[0]), segments);
+        }
+        sim_store_touch(&f.place[0], LOG_STORE_NEW);
+        run_s(&f, 5);
+        assert_state(&f, 0, OK);
+        tear_down(&f);
+    }
 }
 
 /* A copy from before the recovery is mounted by mistake, and its scan does not finish. */
@@ -1237,6 +1286,7 @@ int main(void)
         cmocka_unit_test(test_a_rejoined_store_gives_exactly_the_shared_entries),
         cmocka_unit_test(test_discarded_entries_do_not_return),
         cmocka_unit_test(test_discarded_entries_do_not_return_after_a_power_cut),
+        cmocka_unit_test(test_newer_writes_are_kept_until_the_operator_has_been_warned),
         cmocka_unit_test(test_the_horizon_of_a_copy_does_not_limit_its_original),
         cmocka_unit_test(test_stores_are_exchanged_without_a_restart),
         cmocka_unit_test(test_a_store_that_vanishes_while_it_retires_is_awaited),
