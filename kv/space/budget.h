@@ -29,6 +29,7 @@ struct plan_member {
     uint64_t free_bytes;    /* what its log can take now */
     uint64_t lost_bytes;    /* live data that it should have, and of which it found no copy */
     uint64_t drain_index;   /* The cluster may rely on it for unsettled data up to this index. */
+    uint64_t loss_index;    /* the applied index when it was first seen degraded, or 0 */
     uint64_t omitted_index; /* It may lack unsettled data up to this index, because it got thin entries. */
 };
 

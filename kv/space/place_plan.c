@@ -48,6 +48,8 @@ void plan_survey(struct plan *p, const struct plan_input *in)
         p->band_total += b->bytes;
         plan_set supplied = b->copies & p->budget.reachable ? p->budget.all : go_betweens(p, b);
         if (b->proven && b->bytes) p->fetching |= b->holders & ~b->copies & supplied;
+        if (!b->proven && b->bytes && b->copies & p->budget.reachable)
+            p->fetching |= b->holders & p->budget.degraded & ~plan_copies(p, b);
         if (b->proven) plan_for_each(m, b->holders & ~b->copies & ~supplied) p->stranded[m] += b->bytes;
         if (b->proven)
             plan_for_each(m, b->holders & ~b->copies) p->incoming[m] += b->bytes;
@@ -182,11 +184,22 @@ static plan_set first_holders(const struct plan *p, uint64_t bytes)
     return holders;
 }
 
+/* A member that has lost a disk is released from data that it has no space for only once that data is in a band. */
+static bool degraded_member_waits(const struct plan *p, uint64_t first)
+{
+    if (plan_count(p->budget.eligible & p->budget.complete) < p->budget.min) return false;
+    plan_for_each(m, p->budget.degraded & ~p->budget.complete)
+    {
+        if (p->in->open_idle || first <= p->in->members[m].loss_index) return true;
+    }
+    return false;
+}
+
 static bool is_cut_due(const struct plan *p, uint64_t first)
 {
     const struct plan_input *in = p->in;
     if (p->budget.open_bytes == 0) return false;
-    if (p->budget.open_bytes >= p->budget.cut_bytes || in->pressed) return true;
+    if (p->budget.open_bytes >= p->budget.cut_bytes || in->pressed || degraded_member_waits(p, first)) return true;
     plan_for_each(m, p->budget.all & ~p->budget.eligible & ~p->budget.witnesses)
     {
         if (first <= in->members[m].drain_index) return true;
@@ -341,7 +354,7 @@ static plan_set released_holders(const struct plan *p, const struct plan_band *b
 {
     if (!b->proven && b->holders != p->budget.all) return 0;
     bool is_safe = plan_count(ready_holders(p, b) & ~b->excused & ~p->budget.degraded) >= p->budget.min;
-    return is_safe ? overfull_holders(p, b) & p->budget.degraded : 0;
+    return is_safe ? (overfull_holders(p, b) | stalled_holders(p, b)) & p->budget.degraded : 0;
 }
 
 /* Any other holder that should leave stays until it has a successor. */

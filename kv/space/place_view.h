@@ -17,6 +17,7 @@ struct place_member {
     uint32_t shunned_ticks; /* for which it still counts as stalled */
     uint32_t omitted_ticks; /* since its last thin entry */
     uint64_t drain_index;   /* the entry applied when it was first seen draining; 0: it is not draining */
+    uint64_t loss_index;
 };
 
 struct place_view {

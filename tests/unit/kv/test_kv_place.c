@@ -348,6 +348,47 @@ static void replaces_a_holder_that_is_cut_from_the_copies(void **state)
     assert_int_equal(plan.obstacle, KV_STUCK_MEMBERS);
 }
 
+/* The budget shows space on C, but copies that C keeps in addition have used it up. */
+static void releases_a_degraded_holder_that_has_stopped_fetching(void **state)
+{
+    BEGIN(3, 8, 8, 8);
+    in.nbands = 1;
+    in.open_first = 2;
+    bands[0] = (struct plan_band){
+        .first = 1, .last = 1, .bytes = MIB, .holders = A | B | C, .confirmed = A | B, .copies = A | B};
+    in.members[2].degraded = true;
+    in.members[2].complete = false;
+    decide();
+    assert_int_equal(plan.nactions, 0);
+    assert_int_equal(plan.fetching, C);
+    in.members[2].stalled = true;
+    decide();
+    assert_int_equal(plan.nactions, 1);
+    assert_int_equal(plan.actions[0].holders, A | B);
+}
+
+static void cuts_the_data_that_a_degraded_member_lacks(void **state)
+{
+    for (unsigned is_idle = 0; is_idle < 2; is_idle++) {
+        BEGIN(3, 8, 8, 8);
+        in.nbands = 1;
+        bands[0] = (struct plan_band){
+            .first = 1, .last = 1, .bytes = MIB, .holders = A | B | C, .confirmed = A | B, .copies = A | B};
+        in.open_first = 2;
+        in.open_bytes = MIB;
+        in.members[2].degraded = true;
+        in.members[2].complete = false;
+        in.members[2].loss_index = 1;
+        decide();
+        assert_int_equal(plan.nactions, 0);
+        in.open_idle = is_idle;
+        in.members[2].loss_index = is_idle ? 1 : 2;
+        decide();
+        assert_int_equal(plan.nactions, 1);
+        assert_int_equal(plan.actions[0].first, 2);
+    }
+}
+
 /* Until a new member has reported, it may be a witness, whose disk the bands would fill. */
 static void gives_no_band_to_a_learner_that_is_silent(void **state)
 {
@@ -656,6 +697,8 @@ int main(void)
         cmocka_unit_test(moves_a_band_to_a_member_that_reaches_its_copy),
         cmocka_unit_test(replaces_a_holder_that_is_cut_from_the_copies),
         cmocka_unit_test(gives_no_band_to_a_learner_that_is_silent),
+        cmocka_unit_test(releases_a_degraded_holder_that_has_stopped_fetching),
+        cmocka_unit_test(cuts_the_data_that_a_degraded_member_lacks),
         cmocka_unit_test(assigns_every_band_of_which_only_parts_are_left),
         cmocka_unit_test(replaces_a_departed_holder_even_without_space),
         cmocka_unit_test(drains_a_member_including_the_open_range),
