@@ -20,12 +20,14 @@ healthy 1
 
 say "a node boots with a clock that is 1000 days ahead, and the clock is then corrected"
 cc -shared -fPIC -o "$WORK/host2/srv/clock.so" "$TOP/tests/real/lib/stepped_clock.c"
-on 2 "chmod 755 clock.so; ln -s 1000 days; mkdir -p /etc/systemd/system/quorumfs.service.d
-    printf '[Service]\nEnvironment=LD_PRELOAD=/srv/clock.so CLOCK_DAYS=/srv/days\n' >/etc/systemd/system/quorumfs.service.d/clock.conf"
+# The mount needs the same clock as the node, because either may reissue its identity first.
+on 2 "chmod 755 clock.so; ln -s 1000 days; cd /etc/systemd/system; mkdir -p quorumfs.service.d mnt-quorumfs.mount.d
+    printf '[Service]\nEnvironment=LD_PRELOAD=/srv/clock.so CLOCK_DAYS=/srv/days\n' >quorumfs.service.d/clock.conf
+    sed s/Service/Mount/ quorumfs.service.d/clock.conf >mnt-quorumfs.mount.d/clock.conf"
 power_off 2
 boot 2
 eventually on 2 "journalctl -b -u quorumfs | grep 'reissued the identity .*node.pem'"
 expect 1 "degraded" on 1 "quorumfs status --check"
-on 2 "rm days /etc/systemd/system/quorumfs.service.d/clock.conf; systemctl daemon-reload"
+on 2 "rm days /etc/systemd/system/*.d/clock.conf; systemctl daemon-reload"
 healthy 1
 eventually on 2 "grep -x shared /mnt/quorumfs/file"
