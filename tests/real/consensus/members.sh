@@ -84,7 +84,7 @@ node "$dead" --join "$(addr "$l")"
 until_ok 60 sh -c "'$QFS' status -C '$all' --json | python3 -c 'import json, sys
 m = [m for m in json.load(sys.stdin)[\"members\"] if m[\"id\"] == $dead][0]
 sys.exit(0 if m[\"standing\"] == \"voter\" and m[\"vote\"] == \"yes\" else 1)'"
-q transfer "$dead" -C "$all"
+until_ok 10 q transfer "$dead" -C "$all" # The leader learns that the node votes from its next reply.
 [ "$(leader)" = "$dead" ] || die "the refilled node does not lead"
 
 say "the last of the first three goes: the mount has followed"
