@@ -46,15 +46,17 @@ void plan_survey(struct plan *p, const struct plan_input *in)
     for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++) {
         plan_for_each(m, b->holders) p->budget.assigned[m] += b->bytes;
         p->band_total += b->bytes;
-        plan_set supplied = b->copies & p->budget.reachable ? p->budget.all : go_betweens(p, b);
-        if (b->proven && b->bytes) p->fetching |= b->holders & ~b->copies & supplied;
-        if (!b->proven && b->bytes && b->copies & p->budget.reachable)
-            p->fetching |= b->holders & p->budget.degraded & ~plan_copies(p, b);
-        if (b->proven) plan_for_each(m, b->holders & ~b->copies & ~supplied) p->stranded[m] += b->bytes;
-        if (b->proven)
-            plan_for_each(m, b->holders & ~b->copies) p->incoming[m] += b->bytes;
-        else
+        plan_set lacking = b->holders & ~plan_copies(p, b);
+        bool has_source = b->copies & p->budget.reachable;
+        if (b->proven) {
+            plan_set supplied = has_source ? p->budget.all : go_betweens(p, b);
+            if (b->bytes) p->fetching |= lacking & supplied;
+            plan_for_each(m, lacking & ~supplied) p->stranded[m] += b->bytes;
+            plan_for_each(m, lacking) p->incoming[m] += b->bytes;
+        } else {
+            if (b->bytes && has_source) p->fetching |= lacking & p->budget.degraded;
             plan_for_each(m, p->budget.all & ~b->holders) p->budget.transit[m] += b->bytes;
+        }
     }
 }
 

@@ -541,7 +541,6 @@ void data__holding_free(struct node_data *nd)
     omap_free(nd->holding.duties);
 }
 
-/* The refill's count examines the owed bands that the node has confirmed. */
 /* Only a duty remembers corrupt ranges, and the leader may not have heard of them. Such a duty is checked again. */
 static void end_all_but_corrupt(struct node_data *nd)
 {
