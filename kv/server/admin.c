@@ -3,6 +3,7 @@
  * another change - is looked at again after each turn that applied something, and by a timer. Nothing is lost if the
  * connection or the leader goes: the same request to the next leader goes on where it stands. */
 #include "base/format.h"
+#include "kv/server/admin.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
 
@@ -13,8 +14,13 @@
 #define LOOK_NS (20 * NS_PER_MS)
 #define LOST_PAGE_RANGES 1024u
 
+struct kv__admins {
+    struct list waiting;
+    struct timer timer;
+};
+
 struct kv__admin {
-    struct list link; /* server.admins */
+    struct list link; /* kv__admins.waiting */
     struct kv__conn *conn;
     struct kv__admin_ask ask;
     uint64_t deadline;
@@ -129,21 +135,22 @@ static void look_at(struct kv_server *s, struct kv__admin *a, uint64_t now)
 static void look(struct kv_server *s)
 {
     uint64_t now = clock_now(s->clock);
-    list_for_each_safe(l, next, &s->admins) look_at(s, container_of(l, struct kv__admin, link), now);
-    if (!list_empty(&s->admins)) clock_arm(s->clock, &s->admin_timer, now + LOOK_NS);
+    list_for_each_safe(l, next, &s->admins->waiting) look_at(s, container_of(l, struct kv__admin, link), now);
+    if (!list_empty(&s->admins->waiting)) clock_arm(s->clock, &s->admins->timer, now + LOOK_NS);
 }
 
 static void look_fired(struct timer *t) { look(t->arg); }
 
 void kv__admin_init(struct kv_server *s)
 {
-    list_init(&s->admins);
-    s->admin_timer = (struct timer){.fire = look_fired, .arg = s};
+    s->admins = xcalloc(1, sizeof *s->admins);
+    list_init(&s->admins->waiting);
+    s->admins->timer = (struct timer){.fire = look_fired, .arg = s};
 }
 
 void kv__admin_soon(struct kv_server *s)
 {
-    if (!list_empty(&s->admins)) clock_arm(s->clock, &s->admin_timer, 0);
+    if (!list_empty(&s->admins->waiting)) clock_arm(s->clock, &s->admins->timer, 0);
 }
 
 void kv__admin(struct kv__conn *c, const struct kv__admin_ask *ask)
@@ -153,12 +160,13 @@ void kv__admin(struct kv__conn *c, const struct kv__admin_ask *ask)
     *a = (struct kv__admin){.conn = c, .ask = *ask};
     a->deadline = clock_now(s->clock) + min_u64(ask->wait_ms, KV_ADMIN_WAIT_MAX_MS) * NS_PER_MS;
     kv__conn_begin(c, sizeof *a);
-    list_push_back(&s->admins, &a->link);
-    clock_arm(s->clock, &s->admin_timer, 0);
+    list_push_back(&s->admins->waiting, &a->link);
+    clock_arm(s->clock, &s->admins->timer, 0);
 }
 
 void kv__admin_free(struct kv_server *s)
 {
-    clock_disarm(s->clock, &s->admin_timer);
-    list_for_each_safe(l, next, &s->admins) drop(container_of(l, struct kv__admin, link));
+    clock_disarm(s->clock, &s->admins->timer);
+    list_for_each_safe(l, next, &s->admins->waiting) drop(container_of(l, struct kv__admin, link));
+    free(s->admins);
 }

@@ -1,7 +1,10 @@
 /* admit.c - see admit.h. */
+#include "kv/server/snapshots.h"
 #include "kv/space/place.h"
 #include "kv/server/space.h"
 #include "kv/store/trial.h"
+
+#include <stdlib.h>
 
 #define RELEASE_NS       (1500 * NS_PER_MS) /* A change waits this long for mounts to release files. */
 #define RELEASE_AGAIN_NS (50 * NS_PER_MS)   /* It waits only this long if such a wait has just been in vain. */
@@ -10,6 +13,12 @@
 #define RETRY_MIN_NS     (2 * NS_PER_MS)
 #define RETRY_MAX_NS     (100 * NS_PER_MS)
 #define ABANDONED_NS     (2 * NS_PER_S)
+
+struct kv__admission {
+    struct omap *waits;            /* the hash of a change to the time when it began to wait; may be NULL */
+    uint64_t died[KV_REUSE_TICKS]; /* bytes of the log in each of the last ticks */
+    unsigned tick;
+};
 
 /* One decision about one change. */
 struct applicant {
@@ -47,7 +56,7 @@ static struct wait wait_of(struct slice value)
 
 static uint64_t time_waited(const struct applicant *a)
 {
-    const struct omap *waits = a->server->admission.waits;
+    const struct omap *waits = a->server->admission->waits;
     uint64_t key = identity_of(a);
     struct slice value;
     return waits && omap_get(waits, slice_of(&key, sizeof key), &value) ? a->now - wait_of(value).since : 0;
@@ -55,7 +64,7 @@ static uint64_t time_waited(const struct applicant *a)
 
 static void note_wait(const struct applicant *a)
 {
-    struct kv__admission *admission = &a->server->admission;
+    struct kv__admission *admission = a->server->admission;
     uint64_t key = identity_of(a), waited = time_waited(a);
     const struct wait wait = {.since = a->now - waited, .seen = a->now};
     if (!admission->waits) admission->waits = omap_new();
@@ -65,9 +74,9 @@ static void note_wait(const struct applicant *a)
 
 static void end_wait(const struct applicant *a)
 {
-    if (!a->server->admission.waits) return;
+    if (!a->server->admission->waits) return;
     uint64_t key = identity_of(a);
-    omap_del(a->server->admission.waits, slice_of(&key, sizeof key));
+    omap_del(a->server->admission->waits, slice_of(&key, sizeof key));
 }
 
 static void forget_abandoned(struct kv__admission *admission, uint64_t now)
@@ -188,7 +197,7 @@ static int admit_to_disks(struct applicant *a)
     const struct fs *fs = &s->store->fs;
     if (fs_inos_exhausted(fs)) return -ENOSPC;
     uint64_t shortfall = kv__space_shortfall(s, a->op), useful = max_u64(shortfall, node_room_step(s->node));
-    uint64_t died = recently_died(&s->admission), retained = fs_snapshot_totals(fs).retained;
+    uint64_t died = recently_died(s->admission), retained = fs_snapshot_totals(fs).retained;
     a->orphans = kv__orphans_count(a->conn, 0);
     uint64_t held = a->orphans.held.bytes;
     bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
@@ -196,7 +205,7 @@ static int admit_to_disks(struct applicant *a)
     bool may_expire = !balance.keeps_snapshots;
     bool snapshots = (may_expire || balance.provisional) && kv__snapshots_may_help(s);
     /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
-    bool patient = time_waited(a) < REUSE_NS || a->now < s->expiry.reclaim_until;
+    bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
     bool reuses = (died >= useful || fs_unswept(fs)) && patient;
     if (!releases && !reuses && !snapshots) return -ENOSPC;
     if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
@@ -245,14 +254,20 @@ int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int 
     return verdict;
 }
 
-void kv__admit_note_death(struct kv_server *s, uint64_t bytes) { s->admission.died[s->admission.tick] += bytes; }
+void kv__admit_note_death(struct kv_server *s, uint64_t bytes) { s->admission->died[s->admission->tick] += bytes; }
 
 void kv__admit_tick(struct kv_server *s)
 {
-    struct kv__admission *admission = &s->admission;
+    struct kv__admission *admission = s->admission;
     admission->tick = (admission->tick + 1) % KV_REUSE_TICKS;
     admission->died[admission->tick] = 0;
     forget_abandoned(admission, clock_now(s->clock));
 }
 
-void kv__admit_free(struct kv_server *s) { omap_free(s->admission.waits); }
+void kv__admit_init(struct kv_server *s) { s->admission = xcalloc(1, sizeof *s->admission); }
+
+void kv__admit_free(struct kv_server *s)
+{
+    omap_free(s->admission->waits);
+    free(s->admission);
+}

@@ -18,12 +18,6 @@ struct kv__conn;
 
 #define KV_REUSE_TICKS 10u /* The logs have this long to reuse freed space. */
 
-struct kv__admission {
-    struct omap *waits;            /* the hash of a change to the time when it began to wait; may be NULL */
-    uint64_t died[KV_REUSE_TICKS]; /* bytes of the log in each of the last ticks */
-    unsigned tick;
-};
-
 /* The state of one connection. */
 struct kv__applicant {
     uint64_t retry_at;   /* when its waiting change is to be considered again */
@@ -37,6 +31,7 @@ int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int 
 bool kv__admit_overtakes(const struct kv__conn *c, const struct kv_op *op);
 void kv__admit_note_death(struct kv_server *s, uint64_t bytes);
 void kv__admit_tick(struct kv_server *s);
+void kv__admit_init(struct kv_server *s);
 void kv__admit_free(struct kv_server *s);
 
 #endif

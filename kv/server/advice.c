@@ -1,9 +1,20 @@
 /* advice.c - see advice.h. */
+#include "kv/server/advice.h"
 #include "kv/server/server.h"
 #include "raft/links.h"
 
+#include <stdlib.h>
+
 #define CHECK_NS (20 * NS_PER_MS)
 #define STALL_NS (100 * NS_PER_MS)
+
+struct kv__advice {
+    uint64_t term, leader; /* as last sent */
+    uint8_t flags;
+    struct timer update, disk_check;
+    size_t disk_reads;     /* in flight */
+    unsigned quiet_checks; /* since one of them last finished */
+};
 
 static uint8_t current_flags(struct kv_server *s)
 {
@@ -16,7 +27,7 @@ static uint8_t current_flags(struct kv_server *s)
 
 static void send_advice(struct kv__conn *c)
 {
-    const struct kv__advice *a = &c->server->advice;
+    const struct kv__advice *a = c->server->advice;
     struct buf *out = kv__out(c);
     put_u64(out, a->term);
     put_u64(out, a->leader);
@@ -27,7 +38,7 @@ static void send_advice(struct kv__conn *c)
 static void on_update(struct timer *timer)
 {
     struct kv_server *s = timer->arg;
-    struct kv__advice *a = &s->advice;
+    struct kv__advice *a = s->advice;
     uint8_t flags = current_flags(s);
     if (a->term == s->term && a->leader == s->leader && a->flags == flags) return;
     a->term = s->term;
@@ -42,7 +53,7 @@ static void on_update(struct timer *timer)
     }
 }
 
-void kv__advice_update(struct kv_server *s) { clock_arm(s->clock, &s->advice.update, 0); }
+void kv__advice_update(struct kv_server *s) { clock_arm(s->clock, &s->advice->update, 0); }
 
 void kv__advice_subscribe(struct kv__conn *c)
 {
@@ -57,34 +68,36 @@ static void on_disk_check(struct timer *timer)
     struct kv_server *s = timer->arg;
     struct links *links = node_links(s->node);
     uint64_t now = clock_now(s->clock), rate = links_usual_rate(links);
-    if (!s->advice.disk_reads) return;
+    if (!s->advice->disk_reads) return;
     clock_arm(s->clock, timer, now + CHECK_NS);
-    if (++s->advice.quiet_checks * CHECK_NS < max_u64(STALL_NS, rate ? MIB * NS_PER_S / rate : 0)) return;
+    if (++s->advice->quiet_checks * CHECK_NS < max_u64(STALL_NS, rate ? MIB * NS_PER_S / rate : 0)) return;
     links_penalize(links, s->config.node.id, LINKS_DISK, now);
     kv__advice_update(s);
 }
 
 void kv__advice_reads_began(struct kv_server *s, size_t count)
 {
-    if (!s->advice.disk_reads) clock_arm(s->clock, &s->advice.disk_check, clock_now(s->clock) + CHECK_NS);
-    s->advice.disk_reads += count;
+    if (!s->advice->disk_reads) clock_arm(s->clock, &s->advice->disk_check, clock_now(s->clock) + CHECK_NS);
+    s->advice->disk_reads += count;
 }
 
 void kv__advice_read_ended(struct kv_server *s)
 {
-    check(s->advice.disk_reads > 0);
-    s->advice.disk_reads--;
-    s->advice.quiet_checks = 0;
+    check(s->advice->disk_reads > 0);
+    s->advice->disk_reads--;
+    s->advice->quiet_checks = 0;
 }
 
 void kv__advice_init(struct kv_server *s)
 {
-    s->advice.update = (struct timer){.fire = on_update, .arg = s};
-    s->advice.disk_check = (struct timer){.fire = on_disk_check, .arg = s};
+    s->advice = xcalloc(1, sizeof *s->advice);
+    s->advice->update = (struct timer){.fire = on_update, .arg = s};
+    s->advice->disk_check = (struct timer){.fire = on_disk_check, .arg = s};
 }
 
 void kv__advice_free(struct kv_server *s)
 {
-    clock_disarm(s->clock, &s->advice.update);
-    clock_disarm(s->clock, &s->advice.disk_check);
+    clock_disarm(s->clock, &s->advice->update);
+    clock_disarm(s->clock, &s->advice->disk_check);
+    free(s->advice);
 }

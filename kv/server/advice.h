@@ -10,14 +10,6 @@
 struct kv_server;
 struct kv__conn;
 
-struct kv__advice {
-    uint64_t term, leader; /* as last sent */
-    uint8_t flags;
-    struct timer update, disk_check;
-    size_t disk_reads;     /* in flight */
-    unsigned quiet_checks; /* since one of them last finished */
-};
-
 void kv__advice_init(struct kv_server *s);
 void kv__advice_free(struct kv_server *s);
 void kv__advice_subscribe(struct kv__conn *c);

@@ -8,9 +8,11 @@
  *
  * A query does not start while its connection has too many unsent or unfinished answers; it is held, in order. */
 #include "kv/server/access.h"
+#include "kv/server/advice.h"
 #include "kv/server/any_node.h"
 #include "kv/server/feed.h"
 #include "kv/server/locks.h"
+#include "kv/server/lost.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
@@ -21,20 +23,39 @@
 
 #define FREE_QUERIES_MAX 1024u
 
+struct kv__queries {
+    struct list active, unused;
+    uint32_t nunused;
+    uint64_t count;
+    uint64_t snapshot_read_at;
+    struct kv__result scratch;
+};
+
+void kv__query_init(struct kv_server *s)
+{
+    s->queries = xcalloc(1, sizeof *s->queries);
+    list_init(&s->queries->active);
+    list_init(&s->queries->unused);
+}
+
+uint64_t kv__query_count(const struct kv_server *s) { return s->queries->count; }
+uint64_t kv__query_snapshot_read_at(const struct kv_server *s) { return s->queries->snapshot_read_at; }
+struct kv__result *kv__query_scratch(struct kv_server *s) { return &s->queries->scratch; }
+
 /* ---- life of a query ---- */
 
 struct kv__query *kv__query_new(struct kv__conn *c, const struct kv__call *call, struct slice op)
 {
     struct kv_server *s = c->server;
-    struct list *l = op.n <= KV_QUERY_INLINE ? list_pop_front(&s->free_queries) : NULL;
+    struct list *l = op.n <= KV_QUERY_INLINE ? list_pop_front(&s->queries->unused) : NULL;
     struct kv__query *q;
     if (l) {
         q = container_of(l, struct kv__query, link);
-        s->nfree_queries--;
+        s->queries->nunused--;
     } else {
         q = xmalloc(sizeof *q + max_u64(op.n, KV_QUERY_INLINE));
     }
-    *q = (struct kv__query){.server = s, .conn = c, .call = *call, .order = ++s->nasked, .nbytes = op.n};
+    *q = (struct kv__query){.server = s, .conn = c, .call = *call, .order = ++s->queries->count, .nbytes = op.n};
     list_init(&q->link);
     list_init(&q->read.link);
     memcpy(q->bytes, op.p, op.n);
@@ -69,12 +90,9 @@ static size_t true_cost_of(const struct kv__query *q)
 
 void kv__query_pause(struct kv__query *q)
 {
-    struct kv_server *s = q->server;
     list_remove(&q->link);
-    q->conn->busy -= q->cost;
-    s->reads_bytes -= q->cost;
+    kv__flow_drop_reads(q->conn, q->cost);
     q->cost = 0;
-    if (s->starved) clock_arm(s->clock, &s->turn, 0);
 }
 
 static void destroy(struct kv__query *q)
@@ -83,12 +101,12 @@ static void destroy(struct kv__query *q)
     kv__result_free(&q->res);
     free(q->reads);
     buf_free(&q->kept);
-    if (q->nbytes > KV_QUERY_INLINE || s->nfree_queries >= FREE_QUERIES_MAX) {
+    if (q->nbytes > KV_QUERY_INLINE || s->queries->nunused >= FREE_QUERIES_MAX) {
         free(q);
         return;
     }
-    list_push_back(&s->free_queries, &q->link);
-    s->nfree_queries++;
+    list_push_back(&s->queries->unused, &q->link);
+    s->queries->nunused++;
 }
 
 void kv__query_drop(struct kv__query *q)
@@ -138,14 +156,15 @@ static bool may_begin(struct kv__query *q)
 {
     struct kv__conn *c = q->conn;
     struct kv_server *s = q->server;
+    const struct kv__load *load = kv__flow_load(s);
     size_t cost = cost_of(q);
-    bool scarce = s->starved || s->reads_bytes + cost > KV_READS_BYTES;
+    bool scarce = load->starved || load->reads_bytes + cost > KV_READS_BYTES;
     bool modest = scarce && !c->busy && true_cost_of(q) <= KV_SMALL_ANSWER;
-    if (s->starved && !modest && s->alone != q) return false;
+    if (load->starved && !modest && kv__propose_alone(s) != q) return false;
     if (!kv__flow_may_answer(c, cost)) return false;
     if (c->busy && c->busy + cost > KV_CONN_BYTES) return false;
-    if (s->reads_bytes && s->reads_bytes + cost > KV_READS_BYTES + (modest ? KV_MODEST_BYTES : 0)) {
-        s->starved = true;
+    if (load->reads_bytes && load->reads_bytes + cost > KV_READS_BYTES + (modest ? KV_MODEST_BYTES : 0)) {
+        kv__flow_starve(s);
         return false;
     }
     return true;
@@ -210,36 +229,37 @@ static bool seeks_on(struct kv__query *q, const struct kv__result *res)
 static void execute(struct kv__query *q, bool lease)
 {
     struct kv_server *s = q->server;
+    struct kv__result *res = &s->queries->scratch;
     struct kv_statfs disk = {0};
-    if (kv_reads_snapshot(&q->op)) s->snapshot_read_at = clock_now(s->clock);
+    if (kv_reads_snapshot(&q->op)) s->queries->snapshot_read_at = clock_now(s->clock);
     if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) disk = kv__space_statfs(s);
-    if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, &s->res);
-    else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, &s->res);
-    else kv__query(s->store, &q->op, &disk, &s->res);
+    if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, res);
+    else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, res);
+    else kv__query(s->store, &q->op, &disk, res);
     if (lease && !node_read_valid(s->node)) {
         node_read(s->node, &q->read);
         return;
     }
-    if (q->op.code == KV_LOCK_POLL && kv__locks_park(q, &s->res.reply)) return;
-    if (q->op.code == KV_FEED_POLL && kv__feed_park(q, &s->res.reply)) return;
-    if (seeks_on(q, &s->res)) {
+    if (q->op.code == KV_LOCK_POLL && kv__locks_park(q, &res->reply)) return;
+    if (q->op.code == KV_FEED_POLL && kv__feed_park(q, &res->reply)) return;
+    if (seeks_on(q, res)) {
         q->resumed = true;
         kv__flow_took(q->conn, kv__named_answers(&q->op) ? KV_TURN_BYTES + 1 : KV_TURN_BYTES / KV_TURN_SEEKS);
         kv__query_again(q);
-    } else if (s->res.npieces) {
-        kv__query_payload(q, &s->res);
-    } else if (!must_wait(q, s->res.data.n)) {
-        kv__query_answer(q, &s->res.reply);
+    } else if (res->npieces) {
+        kv__query_payload(q, res);
+    } else if (!must_wait(q, res->data.n)) {
+        kv__query_answer(q, &res->reply);
     }
 }
 
 /* Is there room for its answer? Where a turn has made many large ones, that is found out before the work. */
 static bool has_turn(const struct kv__query *q)
 {
-    const struct kv_server *s = q->server;
+    bool spent = kv__flow_load(q->server)->turn_bytes > KV_TURN_BYTES;
     size_t bytes = max_u64(q->want, q->cost);
-    if (s->turn_bytes > KV_TURN_BYTES) bytes = max_u64(bytes, true_cost_of(q));
-    if ((q->op.code == KV_SEEK || q->resumed) && s->turn_bytes > KV_TURN_BYTES) bytes = KV_SMALL_ANSWER + 1;
+    if (spent) bytes = max_u64(bytes, true_cost_of(q));
+    if ((q->op.code == KV_SEEK || q->resumed) && spent) bytes = KV_SMALL_ANSWER + 1;
     return kv__flow_may_answer(q->conn, bytes);
 }
 
@@ -281,16 +301,16 @@ void kv__query_again(struct kv__query *q)
 
 static void take_room(struct kv__query *q, size_t cost)
 {
-    q->conn->busy += cost;
-    q->server->reads_bytes += cost;
+    kv__flow_add_reads(q->conn, cost);
     q->cost += cost;
 }
 
+void kv__query_activate(struct kv__query *q) { list_push_back(&q->server->queries->active, &q->link); }
+
 static void begin(struct kv__query *q)
 {
-    struct kv_server *s = q->server;
     take_room(q, cost_of(q));
-    list_push_back(&s->queries, &q->link);
+    kv__query_activate(q);
     kv__query_again(q);
 }
 
@@ -464,11 +484,12 @@ void kv__query_payload(struct kv__query *q, struct kv__result *res)
 
 void kv__query_free_all(struct kv_server *s)
 {
-    for (struct list *l; (l = list_pop_front(&s->queries));) {
+    for (struct list *l; (l = list_pop_front(&s->queries->active));) {
         struct kv__query *q = container_of(l, struct kv__query, link);
         q->reading = 0;
         kv__query_drop(q);
     }
-    for (struct list *l; (l = list_pop_front(&s->free_queries));) free(container_of(l, struct kv__query, link));
-    kv__result_free(&s->res);
+    for (struct list *l; (l = list_pop_front(&s->queries->unused));) free(container_of(l, struct kv__query, link));
+    kv__result_free(&s->queries->scratch);
+    free(s->queries);
 }

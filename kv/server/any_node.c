@@ -1,23 +1,34 @@
 /* any_node.c - see any_node.h. */
 #include "kv/server/any_node.h"
 
+#include <stdlib.h>
+
 /* A node that has no leader, or cannot keep up with it, does not learn of revoked certificates. It keeps serving only
  * long enough for an election. */
 #define STALE_NS (3 * NS_PER_S)
 
+struct kv__any_node {
+    uint64_t serves_until;           /* Reads are declined after this time. */
+    uint64_t awaited, awaited_since; /* a committed index, and when this node learned of it */
+};
+
+void kv__any_node_init(struct kv_server *s) { s->any_node = xcalloc(1, sizeof *s->any_node); }
+void kv__any_node_free(struct kv_server *s) { free(s->any_node); }
+
 void kv__any_node_tick(struct kv_server *s)
 {
-    if (!s->leader || s->store->as_of < s->awaited) return;
-    uint64_t reached_since = s->awaited_since;
-    s->awaited = node_known_commit(s->node);
-    s->awaited_since = clock_now(s->clock);
-    s->serves_until = (s->store->as_of < s->awaited ? reached_since : s->awaited_since) + STALE_NS;
+    if (!s->leader || s->store->as_of < s->any_node->awaited) return;
+    uint64_t reached_since = s->any_node->awaited_since;
+    s->any_node->awaited = node_known_commit(s->node);
+    s->any_node->awaited_since = clock_now(s->clock);
+    s->any_node->serves_until =
+        (s->store->as_of < s->any_node->awaited ? reached_since : s->any_node->awaited_since) + STALE_NS;
 }
 
 static bool is_serving(struct kv_server *s)
 {
     kv__any_node_tick(s);
-    return clock_now(s->clock) < s->serves_until && !node_installing(s->node);
+    return clock_now(s->clock) < s->any_node->serves_until && !node_installing(s->node);
 }
 
 /* Tags are reused, so a node that lags may still have a deleted snapshot with this tag. */

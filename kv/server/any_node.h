@@ -7,6 +7,8 @@
 
 #include "kv/server/server.h"
 
+void kv__any_node_init(struct kv_server *s);
+void kv__any_node_free(struct kv_server *s);
 /* Call it at least once a second. */
 void kv__any_node_tick(struct kv_server *s);
 /* Executes the query like kv__query(). The status is QE_NOT_LEADER if the node serves no reads at present, and -EAGAIN

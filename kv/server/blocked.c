@@ -4,17 +4,26 @@
  * change where a path leads. */
 #include "kv/server/space.h"
 
+#include <stdlib.h>
+
 #define REVIEW_NS (100 * NS_PER_MS)
 /* Waiting changes must not trigger the backpressure that would keep holders from returning their leases. */
 #define BLOCKED_BYTES_MAX ((size_t)64 * MIB)
+
+struct kv__review {
+    struct timer timer;
+    uint64_t at;       /* UINT64_MAX: not armed */
+    uint64_t releases; /* kv__lease_state.releases at the last review */
+    size_t blocked_bytes;
+};
 
 static struct kv__query *query_of(struct list *link) { return container_of(link, struct kv__query, link); }
 
 static void review_by(struct kv_server *s, uint64_t at)
 {
-    if (at >= s->leases.review_at) return;
-    s->leases.review_at = at;
-    clock_arm(s->clock, &s->leases.review, at);
+    if (at >= s->review->at) return;
+    s->review->at = at;
+    clock_arm(s->clock, &s->review->timer, at);
 }
 
 static bool conflicts(const struct kv__query *q, kv__conflict_fn *report)
@@ -46,7 +55,7 @@ static void park(struct kv__query *q, struct list *after)
     kv__propose_yield(q);
     kv__query_pause(q);
     list_insert_after(after, &q->link);
-    q->server->leases.blocked_bytes += q->nbytes;
+    q->server->review->blocked_bytes += q->nbytes;
     review_by(q->server, q->poll_until);
 }
 
@@ -54,7 +63,7 @@ static struct kv__query *unpark(struct list *link)
 {
     struct kv__query *q = query_of(link);
     list_remove(link);
-    q->server->leases.blocked_bytes -= q->nbytes;
+    q->server->review->blocked_bytes -= q->nbytes;
     return q;
 }
 
@@ -87,7 +96,7 @@ void kv__blocked_add_change(struct kv__query *q)
 {
     struct list *changes = &q->conn->blocked.changes;
     struct list *after = changes->prev;
-    if (!q->conn->conn || q->server->leases.blocked_bytes > BLOCKED_BYTES_MAX) {
+    if (!q->conn->conn || q->server->review->blocked_bytes > BLOCKED_BYTES_MAX) {
         redirect(q);
         return;
     }
@@ -158,15 +167,15 @@ static void review_queries(struct kv__conn *c, bool polls, uint64_t now, struct 
     }
 }
 
-void kv__blocked_review(struct timer *timer)
+static void review(struct timer *timer)
 {
     struct kv_server *s = timer->arg;
     uint64_t now = clock_now(s->clock);
     struct list ready;
     list_init(&ready);
-    s->leases.review_at = UINT64_MAX;
-    s->leases.releases = s->store->leases.releases;
-    s->leases.reviews++;
+    s->review->at = UINT64_MAX;
+    s->review->releases = s->store->leases.releases;
+    kv__leases_begin_review(s);
     list_for_each(link, &s->conns)
     {
         review_changes(container_of(link, struct kv__conn, link), now);
@@ -179,5 +188,23 @@ void kv__blocked_review(struct timer *timer)
 
 void kv__blocked_applied(struct kv_server *s)
 {
-    if (s->leases.blocked_bytes && s->leases.releases != s->store->leases.releases) review_by(s, 0);
+    if (s->review->blocked_bytes && s->review->releases != s->store->leases.releases) review_by(s, 0);
+}
+
+void kv__blocked_reset(struct kv_server *s)
+{
+    list_for_each_safe(link, next, &s->conns) kv__blocked_clear(container_of(link, struct kv__conn, link));
+}
+
+void kv__blocked_init(struct kv_server *s)
+{
+    s->review = xmalloc(sizeof *s->review);
+    *s->review = (struct kv__review){.timer = {.fire = review, .arg = s}, .at = UINT64_MAX};
+}
+
+void kv__blocked_free(struct kv_server *s)
+{
+    kv__blocked_reset(s);
+    clock_disarm(s->clock, &s->review->timer);
+    free(s->review);
 }

@@ -1,6 +1,7 @@
 /* defrag.c - see defrag.h. */
 #include <stdlib.h>
 
+#include "kv/server/defrag.h"
 #include "kv/server/space.h"
 
 enum {
@@ -15,6 +16,32 @@ enum {
 #define PAUSE_NS    (10 * NS_PER_MS)
 #define REST_NS_MAX (2 * NS_PER_S)
 
+struct kv__rewrite {
+    bool active;
+    struct kv_op op;
+    struct kv__result contents;
+    struct log_read *reads;
+    uint32_t issued, reading; /* pieces */
+    int err;
+    uint64_t started;
+};
+
+struct kv__defrag {
+    struct timer timer;
+    struct omap *queue;   /* the inode numbers to examine */
+    uint64_t queued_last; /* known to be in the queue, or 0 */
+    uint64_t queue_from;  /* the position of the current pass over the queue */
+    uint64_t scan_from;   /* the position of the scan over all files; 0: none is running */
+    bool scan_wanted;
+    bool skipped;           /* A run was left alone because a snapshot has it. */
+    uint64_t cut_off_among; /* A run was unreachable with these members, as reachable_members() gives them; or 0. */
+    struct fs_extent_at at; /* ino 0: between files */
+    unsigned ticks;
+    uint64_t sampled, settled; /* the applied index at the start of this period, and of the previous one */
+    uint64_t activity;         /* a count of entries and queries, as of the last rewrite */
+    struct kv__rewrite rewrite;
+};
+
 static bool is_enabled(const struct kv_server *s)
 {
     return s->leading && s->store->fs.extended && s->config.defrag != KV_DEFRAG_OFF;
@@ -24,7 +51,7 @@ static bool is_eager(const struct kv_server *s) { return s->config.defrag == KV_
 
 static void continue_in(struct kv_server *s, uint64_t ns)
 {
-    clock_arm(s->clock, &s->defrag.timer, clock_now(s->clock) + ns);
+    clock_arm(s->clock, &s->defrag->timer, clock_now(s->clock) + ns);
 }
 
 /* ---- choosing files ---- */
@@ -32,7 +59,7 @@ static void continue_in(struct kv_server *s, uint64_t ns)
 static void enqueue(void *arg, uint64_t ino)
 {
     struct kv_server *s = arg;
-    struct kv__defrag *d = &s->defrag;
+    struct kv__defrag *d = s->defrag;
     uint8_t key[ORDERED_MAX];
     if (ino == d->queued_last || !is_enabled(s)) return;
     if (omap_count(d->queue) >= QUEUE_MAX) {
@@ -60,7 +87,7 @@ static uint64_t dequeue(struct kv__defrag *d)
 
 static bool next_file(struct kv_server *s)
 {
-    struct kv__defrag *d = &s->defrag;
+    struct kv__defrag *d = s->defrag;
     uint64_t ino = dequeue(d);
     if (!ino && d->scan_from) {
         ino = fs_next_inode(&s->store->fs, d->scan_from);
@@ -74,14 +101,14 @@ static bool next_file(struct kv_server *s)
 
 static bool has_space(struct kv_server *s, uint64_t bytes)
 {
-    bytes += kv__flow_bytes(s) + kv__leases_credit(s) + SPARE_SEGMENTS * node_room_step(s->node);
+    bytes += kv__flow_bytes(s) + kv__space_credit(s) + SPARE_SEGMENTS * node_room_step(s->node);
     return bytes <= kv__space_available(s) && !node_disk_full(s->node, FS_RUN_BYTES_MAX);
 }
 
 void kv__defrag_finished(struct kv_server *s)
 {
-    struct kv__defrag *d = &s->defrag;
-    uint64_t activity = s->store->applied + s->nasked;
+    struct kv__defrag *d = s->defrag;
+    uint64_t activity = s->store->applied + kv__query_count(s);
     bool busy = activity > d->activity + 1; /* The rewrite is an entry itself. */
     uint64_t rest = (clock_now(s->clock) - d->rewrite.started) * (busy ? BUSY_REST_FACTOR : 1);
     d->activity = activity;
@@ -99,7 +126,7 @@ static void free_buffers(struct kv__rewrite *rewrite)
 /* A run with lost data is left alone. One whose data is on an unreachable member is tried again. */
 static void propose(struct kv_server *s)
 {
-    struct kv__rewrite *rewrite = &s->defrag.rewrite;
+    struct kv__rewrite *rewrite = &s->defrag->rewrite;
     rewrite->op.data = buf_slice(&rewrite->contents.data);
     if (rewrite->err == -ENOTCONN) enqueue(s, rewrite->op.ino);
     if (!rewrite->err && is_enabled(s))
@@ -111,7 +138,7 @@ static void propose(struct kv_server *s)
 
 static void read_more(struct kv_server *s)
 {
-    struct kv__rewrite *rewrite = &s->defrag.rewrite;
+    struct kv__rewrite *rewrite = &s->defrag->rewrite;
     struct log_read *reads = rewrite->reads + rewrite->issued;
     rewrite->reading =
         rewrite->err ? 0 : (uint32_t)min_u64(rewrite->contents.npieces - rewrite->issued, KV_READ_PIECES);
@@ -125,13 +152,13 @@ static void read_more(struct kv_server *s)
 static void on_read(struct log_read *read, int err)
 {
     struct kv_server *s = read->arg;
-    if (err) s->defrag.rewrite.err = err;
-    if (--s->defrag.rewrite.reading == 0) read_more(s);
+    if (err) s->defrag->rewrite.err = err;
+    if (--s->defrag->rewrite.reading == 0) read_more(s);
 }
 
 static void start_rewrite(struct kv_server *s, uint64_t ino, const struct fs_run *run)
 {
-    struct kv__rewrite *rewrite = &s->defrag.rewrite;
+    struct kv__rewrite *rewrite = &s->defrag->rewrite;
     struct kv__result *contents = &rewrite->contents;
     uint64_t fingerprint = fs_fingerprint(&s->store->fs, ino, run->off, run->len);
     *rewrite = (struct kv__rewrite){.active = true, .started = clock_now(s->clock)};
@@ -202,7 +229,7 @@ static bool is_cut_off(struct kv_server *s, uint64_t ino, const struct fs_run *r
 /* Returns the work done. */
 static uint32_t examine_run(struct kv_server *s)
 {
-    struct kv__defrag *d = &s->defrag;
+    struct kv__defrag *d = s->defrag;
     struct fs_run run;
     if (!fs_next_run(&s->store->fs, d->at.ino, d->at.off, &run)) {
         d->at.ino = 0;
@@ -224,7 +251,7 @@ static uint32_t examine_run(struct kv_server *s)
 static void step(struct timer *timer)
 {
     struct kv_server *s = timer->arg;
-    struct kv__defrag *d = &s->defrag;
+    struct kv__defrag *d = s->defrag;
     if (!is_enabled(s) || !has_space(s, FS_RUN_BYTES_MAX)) return;
     /* A backup would keep the old copy of everything that is rewritten. */
     if (s->store->pins.n || fs_pin_newest(&s->store->fs)) return;
@@ -235,7 +262,7 @@ static void step(struct timer *timer)
 
 void kv__defrag_tick(struct kv_server *s)
 {
-    struct kv__defrag *d = &s->defrag;
+    struct kv__defrag *d = s->defrag;
     if (!is_enabled(s) || (++d->ticks % PERIOD_TICKS && !is_eager(s))) return;
     d->settled = d->sampled;
     d->sampled = s->store->applied;
@@ -257,14 +284,16 @@ void kv__defrag_tick(struct kv_server *s)
 
 uint64_t kv__defrag_pending(const struct kv_server *s)
 {
-    const struct kv__defrag *d = &s->defrag;
+    const struct kv__defrag *d = s->defrag;
     return is_enabled(s) ? omap_count(d->queue) + (d->at.ino || d->scan_from || d->scan_wanted) : 0;
 }
+
+bool kv__defrag_is_reading(const struct kv_server *s) { return s->defrag->rewrite.reading > 0; }
 
 /* A rewrite in progress ends by itself. */
 void kv__defrag_reset(struct kv_server *s)
 {
-    struct kv__defrag *d = &s->defrag;
+    struct kv__defrag *d = s->defrag;
     omap_free(d->queue);
     d->queue = omap_new();
     d->queued_last = d->queue_from = d->scan_from = d->at.ino = 0;
@@ -274,7 +303,8 @@ void kv__defrag_reset(struct kv_server *s)
 
 void kv__defrag_init(struct kv_server *s)
 {
-    s->defrag.timer = (struct timer){.fire = step, .arg = s};
+    s->defrag = xcalloc(1, sizeof *s->defrag);
+    s->defrag->timer = (struct timer){.fire = step, .arg = s};
     s->store->fs.on_fragment = enqueue;
     s->store->fs.on_fragment_arg = s;
     kv__defrag_reset(s);
@@ -282,7 +312,8 @@ void kv__defrag_init(struct kv_server *s)
 
 void kv__defrag_free(struct kv_server *s)
 {
-    clock_disarm(s->clock, &s->defrag.timer);
-    free_buffers(&s->defrag.rewrite);
-    omap_free(s->defrag.queue);
+    clock_disarm(s->clock, &s->defrag->timer);
+    free_buffers(&s->defrag->rewrite);
+    omap_free(s->defrag->queue);
+    free(s->defrag);
 }

@@ -26,7 +26,7 @@ static bool changes_snapshots(enum kv_code code)
 /* An earlier leader can have replied only to queries that were sent before this one was elected. */
 static uint64_t vouched_until(const struct kv_server *s)
 {
-    return max_u64(s->snapshot_read_at, s->leases.awake_since) + KV_VOUCH_NS + DRIFT_NS;
+    return max_u64(kv__query_snapshot_read_at(s), kv__leases_woke_at(s)) + KV_VOUCH_NS + DRIFT_NS;
 }
 
 static void delayed_free(struct delayed *d)

@@ -13,6 +13,14 @@
 #define IGNORED_NS           (4 * NS_PER_S) /* A holder that leaves a recall unanswered for this long is not renewed. */
 #define RECALL_BYTES_MAX     ((size_t)4096 * KV_LEASE_REQUEST_BYTES)
 
+struct kv__leases {
+    struct list holders;
+    uint64_t awake_since; /* when this node was elected, or resumed after a pause */
+    uint64_t looked;      /* the last call of kv__leases_awake_since() */
+    uint64_t reviews;     /* how many have started */
+    struct buf scratch;
+};
+
 struct holder {
     struct list link;
     uint64_t session, epoch;
@@ -27,7 +35,7 @@ struct holder {
 
 static struct holder *find(struct kv_server *s, uint64_t epoch)
 {
-    list_for_each(link, &s->leases.holders)
+    list_for_each(link, &s->leases->holders)
     {
         struct holder *h = container_of(link, struct holder, link);
         if (h->epoch == epoch) return h;
@@ -41,7 +49,7 @@ static struct holder *find_or_add(struct kv_server *s, uint64_t session, uint64_
     if (h) return h;
     h = xmalloc(sizeof *h);
     *h = (struct holder){.session = session, .epoch = epoch};
-    list_push_front(&s->leases.holders, &h->link);
+    list_push_front(&s->leases->holders, &h->link);
     return h;
 }
 
@@ -63,44 +71,44 @@ static void forget(struct holder *h)
 
 void kv__leases_init(struct kv_server *s)
 {
-    list_init(&s->leases.holders);
-    s->leases.review = (struct timer){.fire = kv__blocked_review, .arg = s};
-    s->leases.review_at = UINT64_MAX;
+    s->leases = xcalloc(1, sizeof *s->leases);
+    list_init(&s->leases->holders);
 }
 
 void kv__leases_reset(struct kv_server *s)
 {
-    s->leases.awake_since = clock_now(s->clock);
-    list_for_each_safe(link, next, &s->leases.holders) forget(container_of(link, struct holder, link));
-    list_for_each_safe(link, next, &s->conns) kv__blocked_clear(container_of(link, struct kv__conn, link));
+    s->leases->awake_since = clock_now(s->clock);
+    list_for_each_safe(link, next, &s->leases->holders) forget(container_of(link, struct holder, link));
 }
 
 void kv__leases_free(struct kv_server *s)
 {
     kv__leases_reset(s);
-    clock_disarm(s->clock, &s->leases.review);
-    buf_free(&s->leases.scratch);
+    buf_free(&s->leases->scratch);
+    free(s->leases);
 }
 
 uint64_t kv__leases_awake_since(struct kv_server *s)
 {
     uint64_t now = clock_now(s->clock);
-    if (now - s->leases.looked > PAUSE_NS) s->leases.awake_since = now;
-    s->leases.looked = now;
-    return s->leases.awake_since;
+    if (now - s->leases->looked > PAUSE_NS) s->leases->awake_since = now;
+    s->leases->looked = now;
+    return s->leases->awake_since;
 }
+
+uint64_t kv__leases_woke_at(const struct kv_server *s) { return s->leases->awake_since; }
 
 /* How long the leader has been running since `time`. */
 static uint64_t awake_after(struct kv_server *s, uint64_t time)
 {
     uint64_t start = max_u64(time, kv__leases_awake_since(s));
-    return s->leases.looked - start;
+    return s->leases->looked - start;
 }
 
 void kv__leases_tick(struct kv_server *s)
 {
     kv__leases_awake_since(s);
-    list_for_each_safe(link, next, &s->leases.holders)
+    list_for_each_safe(link, next, &s->leases->holders)
     {
         struct holder *h = container_of(link, struct holder, link);
         struct kv__holder row;
@@ -110,12 +118,10 @@ void kv__leases_tick(struct kv_server *s)
 
 /* ---- renewals ---- */
 
-uint64_t kv__leases_credit(const struct kv_server *s) { return s->store->leases.writers * KV_LEASE_CREDIT; }
-
 /* Credit is withdrawn early enough for the changes that holders make before they hear of it. */
 static bool has_room_for_credit(struct kv_server *s)
 {
-    uint64_t needed = kv__flow_bytes(s) + 2 * (kv__leases_credit(s) + KV_LEASE_CREDIT);
+    uint64_t needed = kv__flow_bytes(s) + 2 * (kv__space_credit(s) + KV_LEASE_CREDIT);
     return !node_disk_full(s->node, needed) && needed <= kv__space_available(s);
 }
 
@@ -123,9 +129,9 @@ static struct buf *start_renewal(struct kv_server *s, const struct holder *h)
 {
     const struct kv_lease_renewal renewal = {
         .epoch = h ? h->epoch : 0, .wall = kv__wall_now(s), .credit = has_room_for_credit(s)};
-    buf_clear(&s->leases.scratch);
-    kv_lease_renewal_encode(&renewal, &s->leases.scratch);
-    return &s->leases.scratch;
+    buf_clear(&s->leases->scratch);
+    kv_lease_renewal_encode(&renewal, &s->leases->scratch);
+    return &s->leases->scratch;
 }
 
 bool kv__leases_poll(struct kv__query *q)
@@ -164,9 +170,9 @@ struct slice kv__leases_update(struct kv_server *s)
 
 struct slice kv__leases_time(struct kv_server *s)
 {
-    buf_clear(&s->leases.scratch);
-    kv_lease_renewal_encode(&(struct kv_lease_renewal){.wall = kv__wall_now(s)}, &s->leases.scratch);
-    return buf_slice(&s->leases.scratch);
+    buf_clear(&s->leases->scratch);
+    kv_lease_renewal_encode(&(struct kv_lease_renewal){.wall = kv__wall_now(s)}, &s->leases->scratch);
+    return buf_slice(&s->leases->scratch);
 }
 
 /* ---- recalls and revocations ---- */
@@ -196,14 +202,16 @@ static uint64_t last_progress(const struct kv_server *s, const struct holder *h)
     return at;
 }
 
+void kv__leases_begin_review(struct kv_server *s) { s->leases->reviews++; }
+
 void kv__leases_recall(void *server, const struct kv__conflict *conflict)
 {
     struct kv_server *s = server;
     struct holder *h = find_or_add(s, conflict->session, conflict->epoch);
     uint64_t now = clock_now(s->clock);
-    if (!h->recalled || h->review + 1 < s->leases.reviews) h->recalled = now;
-    if (h->review != s->leases.reviews) h->streamed = last_progress(s, h);
-    h->review = s->leases.reviews;
+    if (!h->recalled || h->review + 1 < s->leases->reviews) h->recalled = now;
+    if (h->review != s->leases->reviews) h->streamed = last_progress(s, h);
+    h->review = s->leases->reviews;
     /* Each review queues the outstanding recalls again, which covers both this limit and lost replies. */
     if (h->recalls.n < RECALL_BYTES_MAX)
         kv_lease_request_encode(&(struct kv_lease_request){.ino = conflict->ino, .level = conflict->keep}, &h->recalls);

@@ -10,18 +10,6 @@ struct kv_server;
 struct kv__conn;
 struct kv__query;
 
-struct kv__leases {
-    struct list holders;
-    uint64_t awake_since; /* when this node was elected, or resumed after a pause */
-    uint64_t looked;      /* the last call of kv__leases_awake_since() */
-    struct timer review;  /* looks at the waiting calls again */
-    uint64_t review_at;   /* UINT64_MAX: not armed */
-    uint64_t reviews;     /* how many have started */
-    uint64_t releases;    /* kv__lease_state.releases at the last review */
-    size_t blocked_bytes;
-    struct buf scratch;
-};
-
 /* The waiting calls of one connection. */
 struct kv__blocked {
     struct list changes; /* in the order of their numbers */
@@ -38,8 +26,12 @@ void kv__leases_free(struct kv_server *s);
 void kv__leases_reset(struct kv_server *s);
 /* Returns since when this leader has been running without a pause. No holder's silence starts earlier. */
 uint64_t kv__leases_awake_since(struct kv_server *s);
+/* Returns the same time without checking for a new pause. */
+uint64_t kv__leases_woke_at(const struct kv_server *s);
 /* Forgets holders whose epoch has ended. */
 void kv__leases_tick(struct kv_server *s);
+/* Call it before each pass that reports the conflicts of all waiting calls. */
+void kv__leases_begin_review(struct kv_server *s);
 /* A kv__conflict_fn for the server. It queues a recall, and revokes the leases of a holder that has been silent. */
 void kv__leases_recall(void *server, const struct kv__conflict *conflict);
 bool kv__leases_have_recalls(struct kv_server *s, uint64_t epoch);
@@ -51,12 +43,13 @@ struct slice kv__leases_update(struct kv_server *s);
 struct slice kv__leases_time(struct kv_server *s);
 /* Whether the session cannot be using a lease. If so, it gets no more renewals, and its end may be proposed. */
 bool kv__leases_fence(struct kv_server *s, uint64_t session);
-/* Disk space that is promised to write-back holders. */
-uint64_t kv__leases_credit(const struct kv_server *s);
 
 /* ---- blocked.c ---- */
 
-void kv__blocked_review(struct timer *timer);
+void kv__blocked_init(struct kv_server *s);
+void kv__blocked_free(struct kv_server *s);
+/* Redirects all waiting calls. Call it when leadership is won or lost. */
+void kv__blocked_reset(struct kv_server *s);
 /* Call after entries have been applied. */
 void kv__blocked_applied(struct kv_server *s);
 /* Takes over a query that may read the state, if it must wait for a lease or is part of the lease protocol. */

@@ -90,7 +90,7 @@ static bool is_sending(const struct kv_server *s, uint64_t session)
         const struct kv__conn *c = container_of(l, struct kv__conn, link);
         if (c->session == session && c->alive_at && now - c->alive_at < (SILENT_TICKS - 1) * KV_TICK_NS) return true;
     }
-    return s->flooded;
+    return kv__flow_load(s)->flooded;
 }
 
 static uint64_t count_tick(struct kv_server *s, uint64_t session)

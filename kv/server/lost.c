@@ -4,6 +4,7 @@
  * reads such a part asks all members anew. Known here are reads that failed and what a refill could not fetch: up to
  * KV_LOST_MAX parts, those of a file that touch being one, and that there are more. A restart forgets them. Once a minute
  * all are read again, one a second: a copy that has turned up is taken, and what can be read is lost no longer. */
+#include "kv/server/lost.h"
 #include "kv/server/server.h"
 #include "kv/status.h"
 #include "kv/store/at_risk.h"
@@ -15,6 +16,23 @@
 #define ASK_NS     (60 * NS_PER_S)
 #define SAID_MAX   16u  /* parts that are logged by name, of one snapshot */
 #define LOOK_BYTES (4u * MIB)
+
+/* Bytes off .. end of a file, of which no member has some any more, as far as this node knows. They are of entries up to
+ * `index`: what was written there later is no matter of this. */
+struct kv__lost_part {
+    uint64_t ino, off, end, index;
+};
+struct kv__lost {
+    struct kv__lost_part v[KV_LOST_MAX];
+    uint32_t n, next;                       /* next: the one to be read again */
+    bool more;                              /* there was no room for some */
+    bool awaited_store;                     /* a store has been absent since the last pass ended */
+    uint64_t ask_at;                        /* when they are all read again */
+    struct kv__lost_part asked;             /* what is being read again, bytes NULL: none is; at: and from where */
+    uint64_t at;
+    struct log_read read;
+    uint8_t *bytes;
+};
 
 /* ---- names ---- */
 
@@ -73,8 +91,8 @@ static void forget(struct kv__lost *l, uint32_t i)
 static void sort_out(struct kv_server *s)
 {
     struct fs_piece piece;
-    for (uint32_t i = s->lost.n; i-- > 0;)
-        if (!next_piece(s, &s->lost.v[i], s->lost.v[i].off, &piece)) forget(&s->lost, i);
+    for (uint32_t i = s->lost->n; i-- > 0;)
+        if (!next_piece(s, &s->lost->v[i], s->lost->v[i].off, &piece)) forget(s->lost, i);
 }
 
 /* The one of that file that it touches. */
@@ -87,7 +105,7 @@ static struct kv__lost_part *touching(struct kv__lost *l, const struct kv__lost_
 
 static void add(struct kv_server *s, const struct kv__lost_part *p, bool aloud)
 {
-    struct kv__lost *l = &s->lost;
+    struct kv__lost *l = s->lost;
     struct kv__lost_part *with = touching(l, p);
     if (with && with->off <= p->off && with->end >= p->end && with->index >= p->index) return;
     if (aloud) say(s, p, "are lost, at least in part: no reachable member has them");
@@ -107,8 +125,8 @@ static void add(struct kv_server *s, const struct kv__lost_part *p, bool aloud)
 void kv__lost_read(struct kv_server *s, uint64_t ino, uint64_t off, const struct kv__piece *p)
 {
     struct kv__lost_part part = {.ino = ino, .off = off, .end = off + p->len, .index = p->index};
-    if (s->lost.n == KV_LOST_MAX) sort_out(s);
-    add(s, &part, !s->lost.more);
+    if (s->lost->n == KV_LOST_MAX) sort_out(s);
+    add(s, &part, !s->lost->more);
 }
 
 /* ---- a snapshot was installed without some ---- */
@@ -166,7 +184,7 @@ static bool still(const struct kv__lost *l, uint32_t *i)
 static void asked(struct log_read *r, int err)
 {
     struct kv_server *s = r->arg;
-    struct kv__lost *l = &s->lost;
+    struct kv__lost *l = s->lost;
     uint32_t i;
     free(l->bytes);
     l->bytes = NULL;
@@ -179,7 +197,7 @@ static void asked(struct log_read *r, int err)
 /* Reads the part piece by piece, up to the first that is lost. */
 static void ask_at(struct kv_server *s, uint64_t at)
 {
-    struct kv__lost *l = &s->lost;
+    struct kv__lost *l = s->lost;
     struct fs_piece piece;
     uint32_t i;
     if (!next_piece(s, &l->asked, at, &piece)) {
@@ -200,7 +218,7 @@ static void ask_at(struct kv_server *s, uint64_t at)
 /* A pass during which a store was absent is repeated at once, so that the loss is not reported after its return. */
 void kv__lost_tick(struct kv_server *s)
 {
-    struct kv__lost *l = &s->lost;
+    struct kv__lost *l = s->lost;
     uint64_t now = clock_now(s->clock);
     l->awaited_store = l->n && (l->awaited_store || node_awaits_store(s->node));
     if (l->awaited_store) l->ask_at = now;
@@ -216,14 +234,22 @@ void kv__lost_tick(struct kv_server *s)
     }
 }
 
-void kv__lost_free(struct kv_server *s) { free(s->lost.bytes); }
+void kv__lost_init(struct kv_server *s) { s->lost = xcalloc(1, sizeof *s->lost); }
+
+void kv__lost_free(struct kv_server *s)
+{
+    free(s->lost->bytes);
+    free(s->lost);
+}
 
 /* ---- status ---- */
+
+uint32_t kv__lost_count(const struct kv_server *s) { return s->lost->n; }
 
 void kv__lost_status(struct kv_server *s, struct buf *out)
 {
     sort_out(s);
-    const struct kv__lost *l = &s->lost;
+    const struct kv__lost *l = s->lost;
     STATUS_PUT(out, lost_parts, l->n);
     for (uint32_t i = 0; i < l->n; i++) {
         buf_printf(out, "lost.%" PRIu32 " %" PRIu64 " %" PRIu64 " ", i, l->v[i].off, l->v[i].end - l->v[i].off);

@@ -1,10 +1,19 @@
 /* orphans.c - see orphans.h. */
 #include "kv/server/server.h"
 
+#include <stdlib.h>
+
 #define SILENT_NS    (500 * NS_PER_MS)
 #define NOTABLE_SIZE ((uint64_t)8 * MIB)
 
 enum { COUNTED_MAX = 4096 };
+
+struct kv__releases {
+    uint64_t orphaned_bytes; /* fs.orphaned_bytes when the mounts were last asked */
+};
+
+void kv__orphans_init(struct kv_server *s) { s->releases = xcalloc(1, sizeof *s->releases); }
+void kv__orphans_free(struct kv_server *s) { free(s->releases); }
 
 void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op)
 {
@@ -44,7 +53,7 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t vol
 /* A mount of an older release cannot be asked. It counts as silent until its next round. */
 void kv__orphans_ask(struct kv_server *s)
 {
-    s->orphaned_bytes = s->store->fs.orphaned_bytes;
+    s->releases->orphaned_bytes = s->store->fs.orphaned_bytes;
     list_for_each(link, &s->conns)
     {
         struct kv__conn *c = container_of(link, struct kv__conn, link);
@@ -60,5 +69,5 @@ void kv__orphans_ask(struct kv_server *s)
 
 void kv__orphans_tick(struct kv_server *s)
 {
-    if (s->leading && s->store->fs.orphaned_bytes - s->orphaned_bytes >= NOTABLE_SIZE) kv__orphans_ask(s);
+    if (s->leading && s->store->fs.orphaned_bytes - s->releases->orphaned_bytes >= NOTABLE_SIZE) kv__orphans_ask(s);
 }

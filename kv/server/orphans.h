@@ -23,6 +23,8 @@ struct kv__orphans {
     bool awaited;          /* One of them has not replied to the last request yet. */
 };
 
+void kv__orphans_init(struct kv_server *s);
+void kv__orphans_free(struct kv_server *s);
 /* Call this for each call that only the leader serves. */
 void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op);
 /* Counts the unlinked files of one volume, or all of them if `volume` is 0. The caller is never silent. */

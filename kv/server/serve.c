@@ -10,8 +10,11 @@
  *
  * How much may be under way is kv/flow.c's matter; here: a connection that does not take its answers is closed after
  * a while, and more clients than there is room for are told so and closed. */
+#include "kv/server/admin.h"
+#include "kv/server/advice.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
+#include "kv/server/stage.h"
 #include "kv/server/tunnel.h"
 #include "kv/server/upgrade.h"
 #include "kv/server/access.h"
@@ -19,19 +22,19 @@
 #include "kv/server/enroll.h"
 #include "kv/server/machines.h"
 #include "kv/server/any_node.h"
+#include "kv/server/watch.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-/* ---- life of a connection ---- */
+/* What all clients have last been sent. */
+struct kv__announced {
+    uint64_t members_index;
+    enum format_level level;
+    bool feed; /* The change feed has a subscriber. */
+};
 
-void kv__conn_unref(struct kv__conn *c)
-{
-    check(c->refs > 0);
-    if (--c->refs > 0) return;
-    check(list_empty(&c->held) && list_empty(&c->absent));
-    list_remove(&c->link);
-    free(c);
-}
+/* ---- life of a connection ---- */
 
 static void forget(struct kv__conn *c)
 {
@@ -50,90 +53,7 @@ static void forget(struct kv__conn *c)
     kv__conn_unref(c);
 }
 
-/* From our side: nothing is sent any more; closed() has nothing left to do. */
-static void hang_up(struct kv__conn *c)
-{
-    struct conn *conn = c->conn;
-    if (!conn) return;
-    conn->arg = NULL;
-    conn_close(conn);
-    forget(c);
-}
-
-void kv__conn_refuse(struct kv__conn *c, int err, const char *text)
-{
-    struct kv_server *s = c->server;
-    uint64_t now = clock_now(s->clock);
-    if (now >= s->refusal_said + NS_PER_S) {        /* a crowd of them must not fill the log */
-        trace_warn(s->trace, "refused a client at %s: %s (%u more refused since the last report)", c->conn->peer, text,
-                   s->refusals_unsaid);
-        s->refusal_said = now;
-        s->refusals_unsaid = 0;
-    } else {
-        s->refusals_unsaid++;
-    }
-    kv__refused_encode(err, text, kv__out(c));
-    struct slice v = buf_slice(&s->out);
-    conn_send(c->conn, KV_FRAME_REFUSED, &v, 1);
-    hang_up(c);
-}
-
 /* ---- answers ---- */
-
-void kv__send_frame(struct kv__conn *c, uint8_t type, const struct slice *v, unsigned nv)
-{
-    if (!c->conn) return;
-    int err = conn_send(c->conn, type, v, nv);
-    if (!err) {
-        for (unsigned i = 0; i < nv; i++) c->offered += v[i].n;
-        c->offered += FRAME_HEADER_BYTES;
-        kv__flow_sent(c);
-        return;
-    }
-    trace_warn(c->server->trace, "client at %s: %s; closed", c->conn->peer, err_text(err));
-    hang_up(c);
-}
-
-struct buf *kv__out(struct kv__conn *c)
-{
-    buf_clear(&c->server->out);
-    return &c->server->out;
-}
-
-void kv__send_out(struct kv__conn *c, uint8_t type)
-{
-    struct slice v = buf_slice(&c->server->out);
-    kv__send_frame(c, type, &v, 1);
-}
-
-void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const struct kv_reply *reply)
-{
-    struct buf *out = kv__out(c);
-    if (reply->update.n) put_slice32(out, reply->update);
-    put_u64(out, id);
-    put_u8(out, (uint8_t)kv__access_untagged(code));
-    struct kv_reply head = *reply;
-    if (c->version == KV_VERSION_LEGACY) head.attr.flags = 0;
-    kv__reply_encode_head(code, &head, out);
-    struct slice v[2] = {buf_slice(out), reply->data};
-    bool data = reply->status >= 0 && kv__op_info(code)->reply & R_DATA && reply->data.n;
-    if (data && out->n + reply->data.n > FRAME_PAYLOAD_MAX) { /* no reason to hang up: it would only be asked again */
-        kv__send_reply(c, id, code, &(struct kv_reply){.status = -E2BIG, .index = reply->index});
-        return;
-    }
-    kv__traffic_reply(&c->server->traffic, kv_is_change(code), data ? reply->data.n : 0);
-    kv__send_frame(c, reply->update.n ? KV_FRAME_REPLY_UPDATE : KV_FRAME_REPLY, v, data ? 2 : 1);
-}
-
-void kv__send_redirect(struct kv__conn *c, uint64_t id)
-{
-    struct kv_server *s = c->server;
-    c->away = true;
-    struct raft_member m = {0};
-    bool known = s->leader && s->node && node_member(s->node, s->leader, &m);
-    kv__redirect_encode(id, known ? m.id : 0, slice_str(known ? m.addr : ""), kv__out(c));
-    kv__send_out(c, KV_FRAME_REDIRECT);
-}
 
 static void send_ack(struct kv__conn *c)
 {
@@ -150,12 +70,12 @@ static void send_ack(struct kv__conn *c)
 /* A client that stays connected would else know only who was a member when it came. */
 void kv__tell_members(struct kv_server *s)
 {
-    bool changed = node_members_index(s->node) != s->members_index || s->store->feed.subscribed != s->announced_feed;
+    bool changed = node_members_index(s->node) != s->announced->members_index || s->store->feed.subscribed != s->announced->feed;
     enum format_level level = kv__level(s);
-    if (!changed && level == s->announced_level) return;
-    s->announced_level = level;
-    s->announced_feed = s->store->feed.subscribed;
-    s->members_index = node_members_index(s->node);
+    if (!changed && level == s->announced->level) return;
+    s->announced->level = level;
+    s->announced->feed = s->store->feed.subscribed;
+    s->announced->members_index = node_members_index(s->node);
     list_for_each_safe(l, next, &s->conns)
     {
         struct kv__conn *c = container_of(l, struct kv__conn, link);
@@ -184,7 +104,10 @@ static bool become_client(struct kv__conn *c)
     struct kv_server *s = c->server;
     if (c->client) return true;
     if (s->nclients >= s->config.clients_max) {
-        kv__conn_refuse(c, QE_BUSY, s->full_text);
+        char text[128];
+        snprintf(text, sizeof text, "this node has reached its limit of %u clients; close some clients or try another node",
+                 s->config.clients_max);
+        kv__conn_refuse(c, QE_BUSY, text);
         return false;
     }
     c->client = true;
@@ -436,9 +359,9 @@ static void look_at(struct kv__conn *c, uint64_t now)
     if (!c->conn) return;
     if (kv__flow_unread(c, now)) {
         trace_warn(c->server->trace, "client at %s is not reading its replies; connection closed", c->conn->peer);
-        hang_up(c);
+        kv__conn_close(c);
     } else if ((!c->client && now - c->since >= KV_STRANGER_NS) || kv__tunnel_expired(c)) {
-        hang_up(c);
+        kv__conn_close(c);
     }
 }
 
@@ -446,7 +369,7 @@ static void look_for_life(struct kv__conn *c, uint64_t now)
 {
     if (c->paused || c->conn->waits || c->conn->moved != c->moved) c->alive_at = now;
     /* Whole frames do not count, because a mount that cannot hear the leader keeps sending pings. */
-    bool held_back = c->choked || c->server->flooded || c->conn->waits;
+    bool held_back = c->choked || kv__flow_load(c->server)->flooded || c->conn->waits;
     if (held_back || c->conn->moved > max_u64(c->moved, c->framed)) c->sending_at = now;
     c->moved = c->conn->moved;
 }
@@ -479,8 +402,17 @@ void kv__serve_tick(struct kv_server *s)
     }
 }
 
+void kv__serve_init(struct kv_server *s)
+{
+    list_init(&s->conns);
+    list_init(&s->tunnels);
+    kv__sender_init(s, forget);
+    s->announced = xcalloc(1, sizeof *s->announced);
+}
+
 void kv__serve_free(struct kv_server *s)
 {
     kv__tunnels_free(s);
-    list_for_each_safe(l, next, &s->conns) hang_up(container_of(l, struct kv__conn, link));
+    list_for_each_safe(l, next, &s->conns) kv__conn_close(container_of(l, struct kv__conn, link));
+    free(s->announced);
 }

@@ -6,23 +6,36 @@
  * Failures: what the disk or the state's digest makes impossible comes as fatal() and stops the process. A leader
  * that is deposed sends all who wait to the new one. Recovery that fails is reported by kv_server_new with a text for
  * the user. */
+#include "kv/server/admin.h"
+#include "kv/server/advice.h"
+#include "kv/server/any_node.h"
+#include "kv/server/defrag.h"
 #include "kv/server/feed.h"
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/access.h"
 #include "kv/server/claims.h"
 #include "kv/server/enroll.h"
+#include "kv/server/lost.h"
 #include "kv/server/machines.h"
+#include "kv/server/snapshots.h"
 #include "kv/server/space.h"
+#include "kv/server/stage.h"
+#include "kv/server/watch.h"
 #include "kv/space/place.h"
 #include "kv/store/file_data.h"
 #include "raft/log/grouping.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #define STOP_NS (1 * NS_PER_S)
 #define UNPIN_PAUSE_NS (5 * NS_PER_MS)
+
+struct kv__stop {
+    struct timer timer;
+    void (*done)(void *arg);
+    void *arg;
+};
 
 /* ---- ended pins ---- */
 
@@ -51,9 +64,9 @@ static void sm_applied(void *arg, uint64_t index)
     node_raise_level(s->node, s->store->level);
     kv__admin_soon(s);
     kv__tell_members(s);
-    if (!list_empty(&s->queue)) kv__propose_flush(s);
+    if (kv__propose_has_queue(s)) kv__propose_flush(s);
     kv__blocked_applied(s);
-    if (!list_empty(&s->watching)) kv__watch_pump_all(s);
+    if (kv__watch_count(s)) kv__watch_pump_all(s);
     kv__locks_wake(s);
     kv__feed_wake(s);
     kv__place_applied(s->place);
@@ -108,22 +121,20 @@ static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t lead
     s->leader = leader;
     kv__advice_update(s);
     kv__place_role(s->place, leads, leader != 0);
-    if (won) {
-        s->mono = clock_now(s->clock);
-        s->cluster = s->store->cluster;
-        s->wall = s->store->wall;
-        s->behind = 0;
+    if (won) kv__times_elected(s);
+    if (won || lost) {
+        kv__defrag_reset(s);
+        kv__leases_reset(s);
+        kv__blocked_reset(s);
+        kv__place_reset(s->place);
     }
-    if (won || lost) kv__defrag_reset(s);
-    if (won || lost) kv__leases_reset(s);
-    if (won || lost) kv__place_reset(s->place);
     if (lost) {
         kv__propose_orphan(s);
         kv__watch_orphan(s);
         kv__locks_reset(s);
     }
     kv__admin_soon(s);
-    if (!leads && s->stopping) clock_arm(s->clock, &s->stop_timer, 0);
+    if (!leads && s->stop) clock_arm(s->clock, &s->stop->timer, 0);
 }
 
 static void sm_relayed(void *arg)
@@ -167,10 +178,8 @@ static void turn_fired(struct timer *t)
     struct kv_server *s = t->arg;
     kv__propose_flush(s);
     kv__flow_turn(s);
-    kv__flow_release(s);
+    kv__flow_release(s, kv__query_release_held);
 }
-
-static void group_fired(struct timer *t) { kv__propose_flush(t->arg); }
 
 static void tick_fired(struct timer *t)
 {
@@ -195,35 +204,32 @@ static void tick_fired(struct timer *t)
 
 /* ---- life ---- */
 
-static struct kv_server *create(struct disk *disk, struct net *net, struct clock *clock,
-                                const struct kv_server_config *config)
+static struct kv_server *create(struct net *net, struct clock *clock, const struct kv_server_config *config)
 {
     struct kv_server *s = xcalloc(1, sizeof *s);
-    s->disk = disk;
     s->net = net;
     s->clock = clock;
     s->config = *config;
-    s->writes_max = KV_WRITES_BYTES;
-    s->unsent_max = KV_UNSENT_BYTES;
     if (!s->config.clients_max) s->config.clients_max = KV_CLIENTS_MAX;
     if (!s->config.strangers_max) s->config.strangers_max = KV_STRANGERS_MAX;
-    snprintf(s->full_text, sizeof s->full_text, "this node has reached its limit of %u clients; close some clients or try another node",
-             s->config.clients_max);
     s->trace = config->trace;
     if (!s->config.node.addr[0] && strlen(config->listen) < ADDR_MAX)
         memcpy(s->config.node.addr, config->listen, strlen(config->listen) + 1);
     s->turn = (struct timer){.fire = turn_fired, .arg = s};
     s->tick = (struct timer){.fire = tick_fired, .arg = s};
     s->unpin = (struct timer){.fire = unpin_fired, .arg = s};
-    s->group_timer = (struct timer){.fire = group_fired, .arg = s};
-    list_init(&s->conns);
-    list_init(&s->queue);
-    list_init(&s->inflight);
-    list_init(&s->bulk.batches);
-    list_init(&s->free_pending);
-    list_init(&s->queries);
-    list_init(&s->free_queries);
-    list_init(&s->tunnels);
+    kv__serve_init(s);
+    kv__flow_init(s);
+    kv__times_init(s);
+    kv__propose_init(s);
+    kv__stage_init(s);
+    kv__query_init(s);
+    kv__any_node_init(s);
+    kv__lost_init(s);
+    kv__admit_init(s);
+    kv__orphans_init(s);
+    kv__snapshots_init(s);
+    kv__blocked_init(s);
     kv__advice_init(s);
     kv__watch_init(s);
     kv__leases_init(s);
@@ -237,7 +243,7 @@ static struct kv_server *create(struct disk *disk, struct net *net, struct clock
     return s;
 }
 
-static int start(struct kv_server *s, struct buf *why)
+static int start(struct kv_server *s, struct disk *disk, struct buf *why)
 {
     struct node_sm sm = {
         .arg = s,
@@ -263,7 +269,7 @@ static int start(struct kv_server *s, struct buf *why)
         .claims = kv__claims_propose,
         .file_data = kv__batch_file_data,
     };
-    int err = node_new(s->disk, s->net, s->clock, &s->config.node, &sm, &s->node, why);
+    int err = node_new(disk, s->net, s->clock, &s->config.node, &sm, &s->node, why);
     if (err) {
         s->node = NULL;
         return err;
@@ -282,8 +288,8 @@ static int start(struct kv_server *s, struct buf *why)
 int kv_server_new(struct disk *disk, struct net *net, struct clock *clock, const struct kv_server_config *config,
                   struct kv_server **out, struct buf *why)
 {
-    struct kv_server *s = create(disk, net, clock, config);
-    int err = start(s, why);
+    struct kv_server *s = create(net, clock, config);
+    int err = start(s, disk, why);
     if (err) {
         kv_server_free(s);
         return err;
@@ -298,7 +304,7 @@ void kv_server_free(struct kv_server *s)
     if (!s) return;
     struct node *node = s->node;
     clock_disarm(s->clock, &s->tick);
-    clock_disarm(s->clock, &s->stop_timer);
+    if (s->stop) clock_disarm(s->clock, &s->stop->timer);
     net_revocations(s->net, NULL, NULL);
     kv__admin_free(s);
     kv__joins_free(s);
@@ -307,10 +313,11 @@ void kv_server_free(struct kv_server *s)
     kv__place_role(s->place, false, false);
     s->node = NULL;
     node_free(node);
-    kv__propose_free(s);
+    kv__propose_drop_all(s);
     kv__defrag_free(s);
     kv__snapshots_free(s);
     kv__admit_free(s);
+    kv__blocked_free(s);
     kv__query_free_all(s);
     kv__leases_free(s);
     kv__lost_free(s);
@@ -319,33 +326,36 @@ void kv_server_free(struct kv_server *s)
     check(list_empty(&s->conns));
     clock_disarm(s->clock, &s->turn);
     clock_disarm(s->clock, &s->unpin);
-    clock_disarm(s->clock, &s->group_timer);
-    clock_disarm(s->clock, &s->watch_timer);
     kv__store_free(s->store);
     kv__place_free(s->place);
-    buf_free(&s->out);
-    buf_free(&s->events);
+    kv__watch_free(s);
+    kv__orphans_free(s);
+    kv__any_node_free(s);
+    kv__stage_free(s);
+    kv__propose_free(s);
+    kv__times_free(s);
+    kv__flow_free(s);
+    kv__sender_free(s);
+    free(s->stop);
     free(s);
 }
 
 static void stop_fired(struct timer *t)
 {
     struct kv_server *s = t->arg;
-    void (*done)(void *arg) = s->stopped;
-    s->stopped = NULL;
-    if (done) done(s->stopped_arg);
+    void (*done)(void *arg) = s->stop->done;
+    s->stop->done = NULL;
+    if (done) done(s->stop->arg);
 }
 
 void kv_server_stop(struct kv_server *s, void (*done)(void *arg), void *arg)
 {
-    check(!s->stopping);
-    s->stopping = true;
-    s->stopped = done;
-    s->stopped_arg = arg;
-    s->stop_timer = (struct timer){.fire = stop_fired, .arg = s};
+    check(!s->stop);
+    s->stop = xmalloc(sizeof *s->stop);
+    *s->stop = (struct kv__stop){.timer = {.fire = stop_fired, .arg = s}, .done = done, .arg = arg};
     struct raft_member members[RAFT_PEERS_MAX];
     bool alone = !s->leading || node_members(s->node, members) <= 1;
-    clock_arm(s->clock, &s->stop_timer, alone ? 0 : clock_now(s->clock) + STOP_NS);
+    clock_arm(s->clock, &s->stop->timer, alone ? 0 : clock_now(s->clock) + STOP_NS);
     if (!alone) node_transfer(s->node, 0);
 }
 

@@ -1,6 +1,8 @@
 /* snapshots.c - see snapshots.h. */
 #include <inttypes.h>
+#include <stdlib.h>
 
+#include "kv/server/snapshots.h"
 #include "kv/server/space.h"
 #include "kv/store/named.h"
 
@@ -11,6 +13,20 @@
 #define FRESH_NS   (10 * NS_PER_S) /* A survey is used for this long. */
 #define EXPLAIN_NS (60 * NS_PER_S)
 
+struct kv__expiry {
+    uint64_t short_since, short_seen; /* when the current lack of space began, and when it was last noticed */
+    uint32_t deleting;                /* the id of a snapshot whose deletion has not been applied yet, or 0 */
+    uint64_t term;                    /* in which that was proposed */
+    uint64_t awaited;                 /* fs.swept_bytes when reclaim_until was last set */
+    uint64_t reclaim_until;           /* The nodes have this long to reuse the freed space. */
+    uint64_t explained_at;
+    struct timer timer;      /* the next step of the survey */
+    struct fs_yield *survey; /* may be NULL */
+    bool surveyed;           /* It is complete. */
+    uint64_t surveyed_at;
+    uint64_t retained, swept_bytes, pinned; /* when it began */
+};
+
 static bool is_confirmed(struct kv__expiry *e, uint64_t now)
 {
     if (!e->short_seen || now - e->short_seen > 2 * KV_TICK_NS) e->short_since = now;
@@ -18,7 +34,7 @@ static bool is_confirmed(struct kv__expiry *e, uint64_t now)
     return now - e->short_since >= CONFIRM_NS;
 }
 
-static uint64_t unawaited_bytes(const struct kv_server *s) { return s->store->fs.swept_bytes - s->expiry.awaited; }
+static uint64_t unawaited_bytes(const struct kv_server *s) { return s->store->fs.swept_bytes - s->expiry->awaited; }
 
 /* Starts the wait for the space of a finished sweep. Less than a segment frees nothing, unless it was all there is. */
 static void note_sweep(struct kv_server *s)
@@ -27,14 +43,14 @@ static void note_sweep(struct kv_server *s)
     if (bytes == 0) return;
     struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
     if (totals.sweeping || (bytes < node_room_step(s->node) && totals.retained)) return;
-    s->expiry.awaited += bytes;
-    s->expiry.reclaim_until = clock_now(s->clock) + RECLAIM_NS;
+    s->expiry->awaited += bytes;
+    s->expiry->reclaim_until = clock_now(s->clock) + RECLAIM_NS;
 }
 
 /* Returns true until all deletions have had their effect, whoever asked for them. */
 static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
 {
-    struct kv__expiry *e = &s->expiry;
+    struct kv__expiry *e = s->expiry;
     struct fs_snapshot snapshot;
     bool exists = e->deleting && e->term == s->term && fs_snapshot_get(&s->store->fs, e->deleting, &snapshot);
     if (exists && kv__named_expirable(s->store, &snapshot)) return true;
@@ -44,8 +60,8 @@ static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals
 
 static void explain(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
 {
-    if (totals->retained == 0 || (s->expiry.explained_at && now - s->expiry.explained_at < EXPLAIN_NS)) return;
-    s->expiry.explained_at = now;
+    if (totals->retained == 0 || (s->expiry->explained_at && now - s->expiry->explained_at < EXPLAIN_NS)) return;
+    s->expiry->explained_at = now;
     trace_warn(s->trace,
                "the disks are full, and snapshots retain %" PRIu64 " bytes, but deleting scheduled ones would not free "
                "enough; see `quorumfs snapshot list`",
@@ -57,17 +73,17 @@ static void explain(struct kv_server *s, const struct fs_snapshot_totals *totals
 static void survey_step(struct timer *timer)
 {
     struct kv_server *s = timer->arg;
-    struct kv__expiry *e = &s->expiry;
+    struct kv__expiry *e = s->expiry;
     e->surveyed = fs_yield_step(e->survey, &s->store->fs);
     e->surveyed_at = clock_now(s->clock);
     if (!e->surveyed) clock_arm(s->clock, timer, e->surveyed_at + PAUSE_NS);
 }
 
-void kv__snapshots_free(struct kv_server *s)
+static void drop_survey(struct kv_server *s)
 {
-    if (s->expiry.survey) clock_disarm(s->clock, &s->expiry.timer);
-    fs_yield_free(s->expiry.survey);
-    s->expiry.survey = NULL;
+    if (s->expiry->survey) clock_disarm(s->clock, &s->expiry->timer);
+    fs_yield_free(s->expiry->survey);
+    s->expiry->survey = NULL;
 }
 
 /* A running backup keeps the data of all entries up to this index. */
@@ -82,7 +98,7 @@ static uint64_t pinned_index(const struct kv__store *st)
 
 static bool is_outdated(const struct kv_server *s, uint64_t retained)
 {
-    const struct kv__expiry *e = &s->expiry;
+    const struct kv__expiry *e = s->expiry;
     uint64_t change = max_u64(retained, e->retained) - min_u64(retained, e->retained);
     return change >= node_room_step(s->node) / 2 || e->swept_bytes != s->store->fs.swept_bytes ||
            e->pinned != pinned_index(s->store);
@@ -91,8 +107,8 @@ static bool is_outdated(const struct kv_server *s, uint64_t retained)
 /* Returns true if a complete survey describes the present state. Otherwise one is running. */
 static bool survey(struct kv_server *s, uint64_t retained)
 {
-    struct kv__expiry *e = &s->expiry;
-    if (e->survey && e->surveyed && is_outdated(s, retained)) kv__snapshots_free(s);
+    struct kv__expiry *e = s->expiry;
+    if (e->survey && e->surveyed && is_outdated(s, retained)) drop_survey(s);
     if (e->survey) return e->surveyed;
     e->retained = retained;
     e->swept_bytes = s->store->fs.swept_bytes;
@@ -113,17 +129,19 @@ static bool is_expirable(void *store, const struct fs_snapshot *snapshot)
 static void expire(struct kv_server *s, struct slice ids)
 {
     struct fs_snapshot snapshot;
-    s->expiry.term = s->term;
+    s->expiry->term = s->term;
     for (struct reader in = reader_of(ids); reader_left(&in);) {
         check(fs_snapshot_get(&s->store->fs, get_u32(&in), &snapshot));
         trace_warn(s->trace, "the disks are full: deleting the scheduled snapshot %.*s", (int)snapshot.name.n,
                    (const char *)snapshot.name.p);
         const struct kv_op op = kv_op_snapshot_expire(snapshot.id);
-        s->expiry.deleting = snapshot.id;
+        s->expiry->deleting = snapshot.id;
         kv__propose_own(s, &op);
     }
-    kv__snapshots_free(s);
+    drop_survey(s);
 }
+
+uint64_t kv__snapshots_reclaim_until(const struct kv_server *s) { return s->expiry->reclaim_until; }
 
 bool kv__snapshots_may_help(struct kv_server *s)
 {
@@ -141,10 +159,10 @@ bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes)
     bool hopeless = bytes > totals.retained + unawaited_bytes(s);
     if (!hopeless && awaits_deletion(s, &totals, now)) return true;
     if (!hopeless && !survey(s, totals.retained)) return true;
-    bool helps = !hopeless && fs_yield_choose(s->expiry.survey, &s->store->fs, bytes, is_expirable, s->store, &ids);
+    bool helps = !hopeless && fs_yield_choose(s->expiry->survey, &s->store->fs, bytes, is_expirable, s->store, &ids);
     if (!helps) explain(s, &totals, now);
     /* If the leader can hand over, only its own disk lacks the space. */
-    if (helps && is_confirmed(&s->expiry, now) && !kv__space_hand_over(s)) expire(s, buf_slice(&ids));
+    if (helps && is_confirmed(s->expiry, now) && !kv__space_hand_over(s)) expire(s, buf_slice(&ids));
     buf_free(&ids);
     return helps;
 }
@@ -155,13 +173,21 @@ void kv__snapshots_tick(struct kv_server *s)
 {
     int64_t wall = clock_wall(s->clock);
     note_sweep(s); /* A follower may lead before the space is back. */
-    if (!s->leading || clock_now(s->clock) - s->expiry.surveyed_at > FRESH_NS) kv__snapshots_free(s);
+    if (!s->leading || clock_now(s->clock) - s->expiry->surveyed_at > FRESH_NS) drop_survey(s);
     if (!s->leading || s->store->level < LEVEL_0_3) return;
     bool is_short = s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node);
-    if (is_short && is_confirmed(&s->expiry, clock_now(s->clock))) kv__space_hand_over(s);
+    if (is_short && is_confirmed(s->expiry, clock_now(s->clock))) kv__space_hand_over(s);
     if (node_commits_stall(s->node)) return;
     if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});
     if (wall <= 0 || !kv__named_due(s->store, (uint64_t)wall / NS_PER_S)) return;
     const struct kv_op due = kv_op_snapshot_due((uint64_t)wall / NS_PER_S);
     kv__propose_own(s, &due);
+}
+
+void kv__snapshots_init(struct kv_server *s) { s->expiry = xcalloc(1, sizeof *s->expiry); }
+
+void kv__snapshots_free(struct kv_server *s)
+{
+    drop_survey(s);
+    free(s->expiry);
 }

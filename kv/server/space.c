@@ -5,13 +5,15 @@
 
 #include "kv/space/place.h"
 
+uint64_t kv__space_credit(const struct kv_server *s) { return s->store->leases.writers * KV_LEASE_CREDIT; }
+
 static void propose(void *server, const struct kv_op *op) { kv__propose_own(server, op); }
 
 static struct budget_promises promised(void *server)
 {
     const struct kv_server *s = server;
     return (struct budget_promises){
-        .reserved = fs_reserved(&s->store->fs), .in_flight = kv__flow_bytes(s), .credit = kv__leases_credit(s)};
+        .reserved = fs_reserved(&s->store->fs), .in_flight = kv__flow_bytes(s), .credit = kv__space_credit(s)};
 }
 
 void kv__space_init(struct kv_server *s)
@@ -46,30 +48,11 @@ static uint64_t bytes_to_reserve(const struct fs *fs, const struct kv_op *op)
     return holes < 0 ? 0 : (uint64_t)holes;
 }
 
-/* Sums the reservations that have been admitted but not applied yet. */
-static uint64_t reserved_by_batches(const struct fs *fs, struct list *batches)
-{
-    uint64_t total = 0;
-    list_for_each(link, batches)
-    {
-        const struct blob *entry = container_of(link, struct kv__pending, link)->batch.blob;
-        struct reader in = reader_of(slice_of(entry->p + KV_BATCH_HEAD, entry->n - KV_BATCH_HEAD));
-        struct kv__record record;
-        struct kv_op op;
-        while (kv__batch_next(&in, &record) == 0)
-            if (kv_op_decode(record.op, &op) == 0) total += bytes_to_reserve(fs, &op);
-    }
-    return total;
-}
-
 /* If the operation reserves any space, the reservations in flight count as well. */
 static uint64_t new_reservations(struct kv_server *s, const struct kv_op *op)
 {
-    const struct fs *fs = &s->store->fs;
-    uint64_t bytes = bytes_to_reserve(fs, op);
-    if (bytes == 0) return 0;
-    bytes += reserved_by_batches(fs, &s->queue) + reserved_by_batches(fs, &s->inflight);
-    return bytes + reserved_by_batches(fs, &s->bulk.batches);
+    uint64_t bytes = bytes_to_reserve(&s->store->fs, op);
+    return bytes ? bytes + kv__propose_sum(s, bytes_to_reserve) : 0;
 }
 
 uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op)
@@ -112,6 +95,6 @@ int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes)
     struct budget_balance balance = kv__place_balance(s->place);
     if (!fits(s, &balance, op, bytes)) return kv__full_disk_error(s->store, op);
     if (!balance.placing || !kv__full_disk_error(s->store, op)) return 0;
-    verdict = kv__place_pace(s->place, s->writes_bytes + bytes);
+    verdict = kv__place_pace(s->place, kv__flow_load(s)->writes_bytes + bytes);
     return verdict == -EAGAIN ? KV__ADMIT_WAIT : verdict;
 }

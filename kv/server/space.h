@@ -7,6 +7,9 @@
 /* Creates s->place. */
 void kv__space_init(struct kv_server *s);
 
+/* Returns the disk space that is promised to write-back holders. */
+uint64_t kv__space_credit(const struct kv_server *s);
+
 /* Returns the bytes that new files can still use. */
 uint64_t kv__space_available(struct kv_server *s);
 

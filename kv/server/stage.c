@@ -1,10 +1,28 @@
 /* stage.c - see stage.h. */
 #include "kv/server/access.h"
+#include "kv/server/batches.h"
+#include "kv/server/stage.h"
 #include "kv/server/upgrade.h"
 
 #include <stdlib.h>
 
 #define OWNER_BYTES 16u
+
+struct kv__stage_request {
+    struct kv__conn *conn;
+    uint64_t call, stage;
+};
+
+struct kv__stages {
+    struct kv__stage_request *requests; /* that wait for the leader's acknowledgement */
+    uint32_t nrequests, capacity;
+    struct blob *claimed; /* on the leader: the stage of the call that is being dispatched, or NULL */
+    struct node_holders holders;
+    int64_t transfer; /* as from node_relay_staged(); QE_BUSY until that is called */
+};
+
+void kv__stage_init(struct kv_server *s) { s->stages = xcalloc(1, sizeof *s->stages); }
+void kv__stage_free(struct kv_server *s) { free(s->stages); }
 
 static void encode_owner(const struct kv__conn *c, uint64_t session, uint8_t out[OWNER_BYTES])
 {
@@ -33,7 +51,7 @@ static int check_request(const struct kv__conn *c, const struct kv__call *call, 
 
 void kv__stage_request(struct kv__conn *c, struct slice payload)
 {
-    struct kv__stages *stages = &c->server->stages;
+    struct kv__stages *stages = c->server->stages;
     struct kv__call call;
     struct kv_op op;
     struct slice bytes;
@@ -68,14 +86,14 @@ static void remove_request(struct kv__stages *stages, uint32_t at)
 
 void kv__stage_reply(struct kv_server *s)
 {
-    for (uint32_t i = 0; i < s->stages.nrequests;) {
-        struct kv__stage_request request = s->stages.requests[i];
+    for (uint32_t i = 0; i < s->stages->nrequests;) {
+        struct kv__stage_request request = s->stages->requests[i];
         enum node_stage_state state = node_stage_state(s->node, request.stage);
         if (state == STAGE_SENDING) {
             i++;
             continue;
         }
-        remove_request(&s->stages, i);
+        remove_request(s->stages, i);
         request.conn->refs++;
         reply(request.conn, request.call, state == STAGE_ARRIVED ? 0 : QE_GONE, request.stage);
         kv__conn_unref(request.conn);
@@ -85,7 +103,7 @@ void kv__stage_reply(struct kv_server *s)
 
 void kv__stage_forget(struct kv__conn *c)
 {
-    struct kv__stages *stages = &c->server->stages;
+    struct kv__stages *stages = c->server->stages;
     for (uint32_t i = stages->nrequests; i-- > 0;)
         if (stages->requests[i].conn == c) remove_request(stages, i);
 }
@@ -99,7 +117,7 @@ static struct slice op_of(const struct blob *stage)
 
 bool kv__stage_claim(struct kv__conn *c, const struct kv__call *call, uint64_t stage, struct slice *op)
 {
-    struct kv__stages *stages = &c->server->stages;
+    struct kv__stages *stages = c->server->stages;
     uint8_t head[KV_STAGE_HEAD] = {0};
     check(!stages->claimed);
     encode_owner(c, call->session, head);
@@ -111,13 +129,13 @@ bool kv__stage_claim(struct kv__conn *c, const struct kv__call *call, uint64_t s
 
 bool kv__stage_matches(const struct kv_server *s, const struct kv__record *record)
 {
-    const struct blob *stage = s->stages.claimed;
+    const struct blob *stage = s->stages->claimed;
     return stage && record->op.p == op_of(stage).p && record->op.n == op_of(stage).n;
 }
 
 bool kv__stage_relay(struct kv_server *s)
 {
-    struct kv__stages *stages = &s->stages;
+    struct kv__stages *stages = s->stages;
     stages->transfer = node_relay_staged(s->node, blob_slice(stages->claimed), KV_STAGE_HEAD, &stages->holders);
     return stages->transfer != QE_BUSY && node_relayed(s->node, (uint64_t)stages->transfer);
 }
@@ -125,15 +143,15 @@ bool kv__stage_relay(struct kv_server *s)
 void kv__stage_adopt(struct kv_server *s, struct kv__pending *p, const struct kv__record *record)
 {
     check(kv__stage_matches(s, record));
-    kv__batch_adopt(&p->batch, s->stages.claimed, record);
-    p->holders = s->stages.holders;
-    p->sealed = s->stages.transfer != QE_BUSY;
-    p->transfer = p->sealed ? (uint64_t)s->stages.transfer : 0;
-    s->stages.claimed = NULL;
+    kv__batch_adopt(&p->batch, s->stages->claimed, record);
+    p->holders = s->stages->holders;
+    p->sealed = s->stages->transfer != QE_BUSY;
+    p->transfer = p->sealed ? (uint64_t)s->stages->transfer : 0;
+    s->stages->claimed = NULL;
 }
 
 void kv__stage_release(struct kv_server *s)
 {
-    blob_unref(s->stages.claimed);
-    s->stages.claimed = NULL;
+    blob_unref(s->stages->claimed);
+    s->stages->claimed = NULL;
 }

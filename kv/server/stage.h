@@ -18,18 +18,8 @@ struct kv_server;
 struct kv__conn;
 struct kv__pending;
 
-struct kv__stage_request {
-    struct kv__conn *conn;
-    uint64_t call, stage;
-};
-
-struct kv__stages {
-    struct kv__stage_request *requests; /* that wait for the leader's acknowledgement */
-    uint32_t nrequests, capacity;
-    struct blob *claimed; /* on the leader: the stage of the call that is being dispatched, or NULL */
-    struct node_holders holders;
-    int64_t transfer; /* as from node_relay_staged(); QE_BUSY until that is called */
-};
+void kv__stage_init(struct kv_server *s);
+void kv__stage_free(struct kv_server *s);
 
 /* ---- on the client's machine ---- */
 void kv__stage_request(struct kv__conn *c, struct slice payload);

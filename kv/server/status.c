@@ -1,6 +1,9 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
+#include "kv/server/defrag.h"
+#include "kv/server/lost.h"
 #include "kv/server/server.h"
 #include "kv/server/machines.h"
+#include "kv/server/watch.h"
 #include "kv/space/place.h"
 #include "kv/store/named.h"
 #include "kv/server/upgrade.h"
@@ -204,7 +207,7 @@ static void contents(struct kv_server *s, struct buf *out)
     STATUS_PUT(out, rescued_changes, writeback.rescued_changes);
     STATUS_PUT(out, rescued_files, writeback.rescued_files);
     STATUS_PUT(out, clients, s->nclients);
-    STATUS_PUT(out, watches, s->nwatches);
+    STATUS_PUT(out, watches, kv__watch_count(s));
     STATUS_PUT(out, history_from, s->store->history.begin + 1);
     struct kv__session ss = {0};
     for (unsigned n = 0; n < s->store->mounts && kv__session_next(s->store->map, ss.id, &ss);) {

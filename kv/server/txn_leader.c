@@ -104,7 +104,7 @@ static void damaged(struct kv__query *q)
 
 void kv__txn_fill(struct kv__query *q)
 {
-    struct kv__result *res = &q->server->res;
+    struct kv__result *res = kv__query_scratch(q->server);
     struct kv_reply draft = draft_of(q);
     if (kv__txn_reply_current(&draft, q->server->store, res)) damaged(q);
     else if (res->npieces) kv__query_payload(q, res);
@@ -140,7 +140,7 @@ void kv__txn_answer(struct kv__query *q, const struct kv_reply *draft)
     } else if (draft->status < 0) {
         kv__query_answer(q, draft);
     } else {
-        list_push_back(&q->server->queries, &q->link);
+        kv__query_activate(q);
         kv__txn_fill(q);
     }
 }
@@ -152,7 +152,7 @@ void kv__txn_bytes(struct kv__query *q, const struct kv__result *res, int err)
         else compared(q, res);
         return;
     }
-    struct kv__result *gone = &q->server->res;
+    struct kv__result *gone = kv__query_scratch(q->server);
     struct kv_reply draft = draft_of(q);
     if (kv__txn_reply_gone(&draft, gone)) damaged(q);
     else kv__query_answer(q, &gone->reply);

@@ -18,6 +18,7 @@
  * for all: the others go on in the next, each in its turn. A client
  * that takes nothing for KV_UNREAD_NS is closed (kv/serve.c). */
 #include "kv/server/access.h"
+#include "kv/server/watch.h"
 
 #include <stdlib.h>
 
@@ -38,6 +39,15 @@ struct kv__watch {
     uint8_t key[];
 };
 
+struct kv__watches {
+    struct list conns; /* those that have watches */
+    uint32_t count;
+    unsigned looks;    /* events examined since kv__watch_pump_all() last began */
+    struct buf events; /* the frame that is being built */
+    struct timer timer;
+    uint64_t wait;     /* the delay before full connections are tried again */
+};
+
 enum pumped { ALL_TOLD, MORE_TO_SEE, NO_ROOM, ENDED };
 
 /* ---- life ---- */
@@ -47,7 +57,7 @@ static void drop(struct kv__conn *c, struct kv__watch *w)
     list_remove(&w->link);
     free(w);
     c->nwatches--;
-    c->server->nwatches--;
+    c->server->watches->count--;
     if (c->nwatches == 0) list_remove(&c->watch_link);
 }
 
@@ -85,7 +95,7 @@ static void send_events(struct kv__conn *c, struct kv__watch *w, struct slice ev
 {
     uint8_t head[KV_EVENTS_HEAD];
     w->told = w->at.revision;
-    c->server->watch_wait = 0;
+    c->server->watches->wait = 0;
     kv__events_encode(&w->at, head);
     struct slice v[2] = {slice_of(head, sizeof head), events};
     kv__send_frame(c, KV_FRAME_EVENTS, v, events.n ? 2 : 1);
@@ -141,7 +151,7 @@ static enum pumped pump(struct kv__conn *c, struct kv__watch *w)
 {
     struct kv_server *s = c->server;
     unsigned looks = 0;
-    s->watch_looks++;
+    s->watches->looks++;
     if (has_lost_volume(c, w)) {
         uint64_t id = w->at.id;
         drop(c, w);
@@ -150,12 +160,12 @@ static enum pumped pump(struct kv__conn *c, struct kv__watch *w)
     }
     while (looks < TURN_EVENTS) {
         if (conn_queued(c->conn) > KV_WATCH_SEND_HIGH) return NO_ROOM;
-        buf_clear(&s->events);
+        buf_clear(&s->watches->events);
         unsigned before = looks;
-        int more = gather(&s->store->history, w, &s->events, &looks);
-        s->watch_looks += looks - before;
+        int more = gather(&s->store->history, w, &s->watches->events, &looks);
+        s->watches->looks += looks - before;
         uint64_t id = w->at.id;
-        if (s->events.n) send_events(c, w, buf_slice(&s->events));
+        if (s->watches->events.n) send_events(c, w, buf_slice(&s->watches->events));
         if (!c->conn) return ENDED;
         if (more < 0) {
             drop(c, w);
@@ -169,7 +179,7 @@ static enum pumped pump(struct kv__conn *c, struct kv__watch *w)
 
 static void again(struct kv_server *s, uint64_t wait)
 {
-    clock_arm(s->clock, &s->watch_timer, wait ? clock_now(s->clock) + wait : 0);
+    clock_arm(s->clock, &s->watches->timer, wait ? clock_now(s->clock) + wait : 0);
 }
 
 /* Turns a ring, of watches or of connections, so that one with many events does not take all there is each time. */
@@ -189,7 +199,7 @@ void kv__watch_pump(struct kv__conn *c)
         bool room = conn_queued(c->conn) <= KV_WATCH_SEND_HIGH;
         enum pumped p = room ? pump(c, container_of(l, struct kv__watch, link)) : NO_ROOM;
         if (!c->conn) break;
-        bool enough = s->watch_looks > TURN_EVENTS_ALL;
+        bool enough = s->watches->looks > TURN_EVENTS_ALL;
         if (p != NO_ROOM && !enough) {
             if (p == MORE_TO_SEE) again(s, 0);
             continue;
@@ -199,8 +209,8 @@ void kv__watch_pump(struct kv__conn *c)
             again(s, 0);
             break;
         }
-        s->watch_wait = s->watch_wait ? min_u64(2 * s->watch_wait, WAIT_MAX_NS) : WAIT_MIN_NS;
-        again(s, s->watch_wait);
+        s->watches->wait = s->watches->wait ? min_u64(2 * s->watches->wait, WAIT_MAX_NS) : WAIT_MIN_NS;
+        again(s, s->watches->wait);
         break;
     }
     kv__conn_unref(c);
@@ -208,12 +218,12 @@ void kv__watch_pump(struct kv__conn *c)
 
 void kv__watch_pump_all(struct kv_server *s)
 {
-    s->watch_looks = 0;
-    list_for_each_safe(l, next, &s->watching)
+    s->watches->looks = 0;
+    list_for_each_safe(l, next, &s->watches->conns)
     {
         kv__watch_pump(container_of(l, struct kv__conn, watch_link));
-        if (s->watch_looks <= TURN_EVENTS_ALL) continue;
-        begin_with(&s->watching, next);
+        if (s->watches->looks <= TURN_EVENTS_ALL) continue;
+        begin_with(&s->watches->conns, next);
         break;
     }
 }
@@ -252,8 +262,8 @@ static void begin(struct kv__conn *c, const struct kv__watching *at)
         send_gone(c, at->id);
         return;
     }
-    if (c->nwatches++ == 0) list_push_back(&s->watching, &c->watch_link);
-    s->nwatches++;
+    if (c->nwatches++ == 0) list_push_back(&s->watches->conns, &c->watch_link);
+    s->watches->count++;
     list_push_back(&c->watches, &w->link);
     send_events(c, w, (struct slice){0});
     if (c->conn) kv__watch_pump(c);
@@ -269,7 +279,7 @@ void kv__watch_open(struct kv__conn *c, struct slice payload)
         kv__send_redirect(c, at.id);
     else if (kv__access_watch(c, at.key))
         send_end(c, at.id, -EACCES, 0, "permission denied: this identity may watch only the keys in its volume");
-    else if (c->nwatches >= KV_CONN_WATCHES || s->nwatches >= KV_WATCHES_MAX)
+    else if (c->nwatches >= KV_CONN_WATCHES || s->watches->count >= KV_WATCHES_MAX)
         send_end(c, at.id, QE_BUSY, 0, "this node has reached its limit of watches; cancel some and try again");
     else
         begin(c, &at);
@@ -285,8 +295,8 @@ void kv__watch_stop(struct kv__conn *c, struct slice payload)
 
 void kv__watch_orphan(struct kv_server *s)
 {
-    while (!list_empty(&s->watching)) {
-        struct kv__conn *c = container_of(s->watching.next, struct kv__conn, watch_link);
+    while (!list_empty(&s->watches->conns)) {
+        struct kv__conn *c = container_of(s->watches->conns.next, struct kv__conn, watch_link);
         kv__watch_drop_all(c);
         kv__send_redirect(c, 0);
     }
@@ -294,6 +304,17 @@ void kv__watch_orphan(struct kv_server *s)
 
 void kv__watch_init(struct kv_server *s)
 {
-    list_init(&s->watching);
-    s->watch_timer = (struct timer){.fire = timer_fired, .arg = s};
+    s->watches = xcalloc(1, sizeof *s->watches);
+    list_init(&s->watches->conns);
+    s->watches->timer = (struct timer){.fire = timer_fired, .arg = s};
 }
+
+void kv__watch_free(struct kv_server *s)
+{
+    check(s->watches->count == 0 && list_empty(&s->watches->conns));
+    clock_disarm(s->clock, &s->watches->timer);
+    buf_free(&s->watches->events);
+    free(s->watches);
+}
+
+uint32_t kv__watch_count(const struct kv_server *s) { return s->watches->count; }

@@ -101,7 +101,7 @@ static void apply(struct kv_op op)
     uint64_t before = leader()->store->applied;
     kv__propose_own(leader(), &op);
     AWAIT(leader()->store->applied > before && leader()->store->applied == log_last(log_of(1)) &&
-          list_empty(&leader()->queue));
+          !kv__propose_has_queue(leader()));
 }
 
 /* `ids` has a digit for each holder. */

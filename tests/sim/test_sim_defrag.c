@@ -1,4 +1,5 @@
 /* Merged reads and background defragmentation on a simulated cluster. */
+#include "kv/server/defrag.h"
 #include "tests/sim/cache_rig.h"
 
 #include <stdlib.h>
@@ -191,7 +192,7 @@ static void a_busy_range_waits_until_it_is_quiet(void **state)
     expect_contents(&rig.kv, file);
 }
 
-static bool is_reading(void *server) { return ((struct kv_server *)server)->defrag.rewrite.reading > 0; }
+static bool is_reading(void *server) { return kv__defrag_is_reading(server); }
 
 static struct disk_io *held[RECORDS];
 static size_t nheld;

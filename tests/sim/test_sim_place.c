@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "kv/server/lost.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
@@ -667,10 +668,10 @@ static void reports_no_loss_once_the_store_is_back(uint64_t seed)
     for (unsigned outage_ms = 3000; outage_ms < 15000; outage_ms += 1000) {
         mount_stores(rig.c->servers[0].stores, false);
         sim_sleep(rig.c, outage_ms);
-        REQUIRE(leader()->lost.n > 0);
+        REQUIRE(kv__lost_count(leader()) > 0);
         mount_stores(rig.c->servers[0].stores, true);
         sim_sleep(rig.c, 10000);
-        REQUIRE(leader()->lost.n == 0);
+        REQUIRE(kv__lost_count(leader()) == 0);
     }
     verify();
     end();

@@ -97,7 +97,7 @@ static void take_write_back_credit(struct fixture *f)
 {
     uint64_t cached = rig_make(&f->rig.a, FS_ROOT_INO, "cached", S_IFREG);
     for (unsigned i = 0; i < 3; i++) rig_append(&f->rig.a, cached, "x");
-    assert_int_equal(kv__leases_credit(leader(f)), KV_LEASE_CREDIT);
+    assert_int_equal(kv__space_credit(leader(f)), KV_LEASE_CREDIT);
 }
 
 static void write_back_credit_does_not_block_reserved_writes(void **state)
@@ -108,7 +108,7 @@ static void write_back_credit_does_not_block_reserved_writes(void **state)
     assert_int_equal(reserve(&f, WRITES), 0);
     take_write_back_credit(&f);
     assert_int_equal(write_file(&f, f.file, WRITES), WRITES);
-    assert_int_equal(kv__leases_credit(leader(&f)), KV_LEASE_CREDIT);
+    assert_int_equal(kv__space_credit(leader(&f)), KV_LEASE_CREDIT);
     rig_stop(&f.rig);
 }
 

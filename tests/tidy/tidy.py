@@ -3,6 +3,7 @@
 must not land. Prints each slip as file:line: text."""
 import os, re, subprocess, sys
 
+import boundaries
 import layers
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -127,6 +128,7 @@ for top, path in sources():
 assert n > 40, "hardly any source was found: this check does not work"
 check_pure()
 check_product()
+slips.extend(boundaries.violations(TOP, BUILD))
 print("\n".join(slips))
 print(f"{n} files, {len(slips)} slips")
 sys.exit(1 if slips else 0)

@@ -496,7 +496,7 @@ static void back_pressure(void **state)
     fake_run(&w->f, 1 * S);
     for (unsigned i = 0; i < 48; i++) assert_true(s[i].done && s[i].reply.status == 0);
     assert_int_equal(s[47].reply.attr.size, 48 * MIB);
-    assert_int_equal(w->servers[1]->writes_bytes, 0);
+    assert_int_equal(kv__flow_load(w->servers[1])->writes_bytes, 0);
     kv_client_free(c);
     for (unsigned i = 0; i < 48; i++) buf_free(&s[i].data);
     world_free(w);
@@ -549,7 +549,7 @@ static void a_flood(void **state)
     static struct raw r[N];
     static uint8_t big[100 * 1024];
     uint64_t session[N];
-    server->writes_max = 1 * MIB;
+    kv__flow_set_limits(server, 1 * MIB, KV_UNSENT_BYTES);
     for (unsigned i = 0; i < N; i++) {
         raw_client(w, &r[i], "n1");
         raw_call(&r[i], 0, 0, 0, op_open(100 + i, false));
@@ -561,16 +561,16 @@ static void a_flood(void **state)
     put.data = slice_of(big, sizeof big);
     for (unsigned i = 0; i < N; i++) raw_call(&r[i], session[i], 1, 1, put);
     fake_run(&w->f, 50 * MS);
-    assert_true(server->flooded);
-    assert_true(server->calls_bytes > 2 * MIB && server->calls_bytes <= 2 * MIB + sizeof big + 1024);
+    assert_true(kv__flow_load(server)->flooded);
+    assert_true(kv__flow_load(server)->calls_bytes > 2 * MIB && kv__flow_load(server)->calls_bytes <= 2 * MIB + sizeof big + 1024);
     w->c->stalled = false;
     fake_run(&w->f, 2 * S);
-    assert_false(server->flooded);
+    assert_false(kv__flow_load(server)->flooded);
     for (unsigned i = 0; i < N; i++) {
         assert_true(r[i].replies == 2 && r[i].status == 0);
         raw_close(w, &r[i]);
     }
-    assert_true(server->calls_bytes == 0 && server->writes_bytes == 0 && server->unsent_bytes == 0);
+    assert_true(kv__flow_load(server)->calls_bytes == 0 && kv__flow_load(server)->writes_bytes == 0 && kv__flow_load(server)->unsent_bytes == 0);
     assert_replicas_equal(w);
     world_free(w);
 }
@@ -585,16 +585,16 @@ static void readers_beside_a_crowd_that_writes(void **state)
     struct sync s = {0};
     static struct sync many[N];
     static uint8_t big[100 * 1024];
-    server->writes_max = 1 * MIB;
+    kv__flow_set_limits(server, 1 * MIB, KV_UNSENT_BYTES);
     assert_int_equal(call(w, writer, &s, op_put("k", "v")), 0);
     w->c->stalled = true;
     struct kv_op put = op_put("big", "");
     put.data = slice_of(big, sizeof big);
     for (unsigned i = 0; i < N; i++) start(writer, &many[i], put);
     fake_run(&w->f, 100 * MS);
-    assert_true(server->writes_bytes > server->writes_max && server->choked);
+    assert_true(kv__flow_load(server)->writes_bytes > 1 * MIB && kv__flow_load(server)->choked);
     for (unsigned i = 0; i < 5; i++) assert_int_equal(call(w, reader, &s, op_get("k")), 0);
-    assert_true(server->writes_bytes > server->writes_max);
+    assert_true(kv__flow_load(server)->writes_bytes > 1 * MIB);
     w->c->stalled = false;
     for (unsigned i = 0; i < N; i++) assert_true(fake_until(&w->f, sync_is_done, &many[i], 5 * S));
     kv_client_free(writer);
@@ -630,7 +630,7 @@ static void a_client_that_is_held_back(void **state)
     struct sync s = {0};
     static struct sync many[N];
     static uint8_t big[100 * 1024];
-    server->writes_max = 1 * MIB;
+    kv__flow_set_limits(server, 1 * MIB, KV_UNSENT_BYTES);
     assert_int_equal(call(w, c, &s, op_put("k", "v")), 0);
     uint64_t since = container_of(server->conns.next, struct kv__conn, link)->since;
     w->c->stalled = true;
@@ -664,14 +664,14 @@ static void a_crowd_that_does_not_read(void **state)
     assert_int_equal(call(w, c, &s, put), 0);
     assert_int_equal(call(w, c, &s, op_put("small", "v")), 0);
     for (unsigned i = 0; i < 17; i++) assert_int_equal(call(w, c, &s, op_get("big")), 0);
-    server->unsent_max = 10 * MIB;
+    kv__flow_set_limits(server, KV_WRITES_BYTES, 10 * MIB);
     for (unsigned i = 0; i < N; i++) {
         raw_client(w, &r[i], "n1");
         conn_pause(r[i].conn, true);
         for (unsigned k = 0; k < 10; k++) raw_call(&r[i], 0, 0, 0, op_get("big"));
     }
     fake_run(&w->f, 2 * S);
-    assert_true(server->unsent_bytes > 9 * MIB && server->unsent_bytes <= 12 * MIB);
+    assert_true(kv__flow_load(server)->unsent_bytes > 9 * MIB && kv__flow_load(server)->unsent_bytes <= 12 * MIB);
     assert_int_equal(call(w, c, &s, op_get("small")), 0);
     assert_int_equal(call(w, c, &s, op_put("small", "w")), 0);
     assert_int_equal(call(w, c, &s, op_get("big")), 0);
@@ -699,7 +699,7 @@ static void leave_no_room(struct world *w, struct kv_client *c, struct raw *full
     put.data = slice_of(big, sizeof big);
     assert_int_equal(call(w, c, &s, put), 0);
     assert_int_equal(call(w, c, &s, op_put("k", "v")), 0);
-    w->servers[1]->unsent_max = 1 * MIB;
+    kv__flow_set_limits(w->servers[1], KV_WRITES_BYTES, 1 * MIB);
     raw_client(w, full, "n1");
     conn_pause(full->conn, true);
     for (unsigned k = 0; k < 3; k++) raw_call(full, 0, 0, 0, op_get("big"));
@@ -1012,7 +1012,7 @@ static void a_client_that_does_not_read(void **state)
             fake_run(&w->f, 1 * S);
             assert_true(r.closed);
         }
-        assert_int_equal(w->servers[1]->reads_bytes, 0);
+        assert_int_equal(kv__flow_load(w->servers[1])->reads_bytes, 0);
         kv_client_free(c);
         buf_free(&s.data);
         world_free(w);
@@ -1140,7 +1140,7 @@ static void sessions_end_among_many_changes(void **state)
         w->c->busy = true;
         start(c, &s, op_put("l", "v"));
         fake_run(&w->f, 1 * S);
-        assert_false(list_empty(&w->servers[1]->queue));
+        assert_true(kv__propose_has_queue(w->servers[1]));
         w->c->busy = false;
         start(c, &next, op_put("l", "w"));
         assert_true(fake_until(&w->f, sync_is_done, &next, 10 * MS));

@@ -1,5 +1,6 @@
 /* Servers and clients together, over a shared fake log: what is promised to clients holds whatever happens to
  * leaders. */
+#include "kv/server/batches.h"
 #include "rig.h"
 
 #include <stdio.h>
@@ -708,7 +709,7 @@ static void silenced_client_stays(void **state)
     world_free(w);
 }
 
-static bool ends_one(void *arg) { return ((struct kv_server *)arg)->ends == 1; }
+static bool ends_one(void *arg) { return ((struct kv_server *)arg)->batches->ends == 1; }
 
 /* Deposed while the end of a session is on its way, and leader again before anybody else has ended it. */
 static void deposed_while_ending_a_session(void **state)

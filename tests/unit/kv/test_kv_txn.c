@@ -476,7 +476,7 @@ static void a_busy_key(void **state)
         struct kv_op cas = {.code = KV_CAS, .name = put.name, .name2 = put.data, .data = put.data};
         assert_int_equal(call(w, c, &s, cas), 0);
         assert_true(clock_now(&w->f.clock) - begun < 200 * MS);
-        assert_null(w->servers[1]->alone);
+        assert_null(kv__propose_alone(w->servers[1]));
     }
     unsigned least = UINT32_MAX;
     for (unsigned i = 0; i < N; i++) least = (unsigned)min_u64(least, v[i].puts);

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "kv/client/client.h"
+#include "kv/server/watch.h"
 #include "world.h"
 
 /* ---- the history ---- */
@@ -573,7 +574,7 @@ static void watching(void **state)
     assert_int_equal(call(w, c, &s, op_put("a/2", "x")), 0);
     fake_run(&w->f, 50 * MS);
     assert_true(a->n == 3 && all->n == 5);
-    assert_int_equal(w->servers[1]->nwatches, 4);
+    assert_int_equal(kv__watch_count(w->servers[1]), 4);
     /* In the middle of a frame. */
     all->cancel_in = d;
     all->cancel_at = 7;
@@ -584,8 +585,8 @@ static void watching(void **state)
     assert_int_equal(now->n, 10);
     kv_client_free(d);
     fake_run(&w->f, 50 * MS);
-    assert_int_equal(w->servers[1]->nwatches, 0);
-    assert_true(now->ends == 0 && list_empty(&w->servers[1]->watching));
+    assert_int_equal(kv__watch_count(w->servers[1]), 0);
+    assert_int_equal(now->ends, 0);
     kv_client_free(c);
     for (unsigned i = 0; i < 5; i++) told_free(v[i]);
     for (unsigned i = 0; i < 6; i++) buf_free(&many[i].data);
@@ -787,9 +788,10 @@ static void does_not_read(void **state)
         conn_send(raw, KV_FRAME_WATCH, &v, 1);
     }
     fake_run(&w->f, 1 * MS);
-    assert_int_equal(w->servers[1]->nwatches, 20);
+    assert_int_equal(kv__watch_count(w->servers[1]), 20);
     conn_pause(raw, true);
-    struct kv__conn *conn = container_of(w->servers[1]->watching.next, struct kv__conn, watch_link);
+    struct kv__conn *conn = container_of(w->servers[1]->conns.next, struct kv__conn, link);
+    while (!conn->nwatches) conn = container_of(conn->link.next, struct kv__conn, link);
     char key[251];
     memset(key, 'k', 250);
     key[250] = 0;
@@ -803,7 +805,7 @@ static void does_not_read(void **state)
     assert_true(high > KV_WATCH_SEND_HIGH / 2 && high < KV_WATCH_SEND_HIGH + 40 * KIB);
     while (!gone && w->f.now < begin + 60 * S) fake_run(&w->f, 1 * S);
     assert_true(gone);                          /* it takes nothing: closed */
-    assert_int_equal(w->servers[1]->nwatches, 0);
+    assert_int_equal(kv__watch_count(w->servers[1]), 0);
     assert_int_equal(call(w, c, &s, op_put(key, "v")), 0);
     kv_client_free(c);
     buf_free(&b);
@@ -849,7 +851,7 @@ static void many_watches_and_events(void **state)
         }
     }
     fake_run(&w->f, 10 * MS);
-    assert_int_equal(s->nwatches, CONNS * EACH);
+    assert_int_equal(kv__watch_count(s), CONNS * EACH);
     kv__history_open(h, s->store->applied + 1);
     for (unsigned i = 0; i < EVENTS; i++) {
         snprintf(key, sizeof key, "%u", i);

@@ -1,0 +1,114 @@
+/* conn.c - see conn.h. */
+#include <stdlib.h>
+
+#include "kv/server/access.h"
+
+struct kv__sender {
+    struct buf out;
+    uint64_t logged_at; /* when a refusal was last logged */
+    uint32_t unlogged;  /* refusals since then */
+    void (*on_close)(struct kv__conn *c);
+};
+
+void kv__sender_init(struct kv_server *s, void (*on_close)(struct kv__conn *c))
+{
+    s->sender = xcalloc(1, sizeof *s->sender);
+    s->sender->on_close = on_close;
+}
+
+void kv__sender_free(struct kv_server *s)
+{
+    buf_free(&s->sender->out);
+    free(s->sender);
+}
+
+void kv__conn_unref(struct kv__conn *c)
+{
+    check(c->refs > 0);
+    if (--c->refs > 0) return;
+    check(list_empty(&c->held) && list_empty(&c->absent));
+    list_remove(&c->link);
+    free(c);
+}
+
+void kv__conn_close(struct kv__conn *c)
+{
+    struct conn *conn = c->conn;
+    if (!conn) return;
+    conn->arg = NULL;
+    conn_close(conn);
+    c->server->sender->on_close(c);
+}
+
+void kv__conn_refuse(struct kv__conn *c, int err, const char *text)
+{
+    struct kv_server *s = c->server;
+    uint64_t now = clock_now(s->clock);
+    if (now >= s->sender->logged_at + NS_PER_S) { /* Refusals must not flood the log. */
+        trace_warn(s->trace, "refused a client at %s: %s (%u more refused since the last report)", c->conn->peer, text,
+                   s->sender->unlogged);
+        s->sender->logged_at = now;
+        s->sender->unlogged = 0;
+    } else {
+        s->sender->unlogged++;
+    }
+    kv__refused_encode(err, text, kv__out(c));
+    struct slice v = buf_slice(&s->sender->out);
+    conn_send(c->conn, KV_FRAME_REFUSED, &v, 1);
+    kv__conn_close(c);
+}
+
+void kv__send_frame(struct kv__conn *c, uint8_t type, const struct slice *v, unsigned nv)
+{
+    if (!c->conn) return;
+    int err = conn_send(c->conn, type, v, nv);
+    if (!err) {
+        for (unsigned i = 0; i < nv; i++) c->offered += v[i].n;
+        c->offered += FRAME_HEADER_BYTES;
+        kv__flow_sent(c);
+        return;
+    }
+    trace_warn(c->server->trace, "client at %s: %s; closed", c->conn->peer, err_text(err));
+    kv__conn_close(c);
+}
+
+struct buf *kv__out(struct kv__conn *c)
+{
+    buf_clear(&c->server->sender->out);
+    return &c->server->sender->out;
+}
+
+void kv__send_out(struct kv__conn *c, uint8_t type)
+{
+    struct slice v = buf_slice(&c->server->sender->out);
+    kv__send_frame(c, type, &v, 1);
+}
+
+void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const struct kv_reply *reply)
+{
+    struct buf *out = kv__out(c);
+    if (reply->update.n) put_slice32(out, reply->update);
+    put_u64(out, id);
+    put_u8(out, (uint8_t)kv__access_untagged(code));
+    struct kv_reply head = *reply;
+    if (c->version == KV_VERSION_LEGACY) head.attr.flags = 0;
+    kv__reply_encode_head(code, &head, out);
+    struct slice v[2] = {buf_slice(out), reply->data};
+    bool data = reply->status >= 0 && kv__op_info(code)->reply & R_DATA && reply->data.n;
+    if (data && out->n + reply->data.n > FRAME_PAYLOAD_MAX) { /* After a close, the client would only ask again. */
+        kv__send_reply(c, id, code, &(struct kv_reply){.status = -E2BIG, .index = reply->index});
+        return;
+    }
+    kv__traffic_reply(&c->server->traffic, kv_is_change(code), data ? reply->data.n : 0);
+    kv__send_frame(c, reply->update.n ? KV_FRAME_REPLY_UPDATE : KV_FRAME_REPLY, v, data ? 2 : 1);
+}
+
+void kv__send_redirect(struct kv__conn *c, uint64_t id)
+{
+    struct kv_server *s = c->server;
+    c->away = true;
+    struct raft_member m = {0};
+    bool known = s->leader && s->node && node_member(s->node, s->leader, &m);
+    kv__redirect_encode(id, known ? m.id : 0, slice_str(known ? m.addr : ""), kv__out(c));
+    kv__send_out(c, KV_FRAME_REDIRECT);
+}
