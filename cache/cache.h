@@ -79,6 +79,8 @@ void cache_free(struct cache *c);
  * - changes by key (PUT, APPEND, DELETE, CAS, TXN) are not allowed. */
 #define CACHE_WITH_FLAGS 1u
 void cache_call(struct cache *c, struct kv_call *call);
+/* The same for a change that must be committed before it completes, even with write-back. */
+void cache_write_through(struct cache *c, struct kv_call *call);
 /* Completes `call` when all changes that have completed so far are committed or rescued. It fails with -EIO if changes
  * were not applied since the previous sync, or changes of the inode call->op.ino since the previous sync of that inode.
  */

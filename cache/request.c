@@ -147,6 +147,18 @@ void cache_call(struct cache *c, struct kv_call *call)
     cache__deliver(c, call, &reply);
 }
 
+void cache_write_through(struct cache *c, struct kv_call *call)
+{
+    check(kv_is_change(call->op.code));
+    if (!c->config.writeback) {
+        cache_call(c, call);
+        return;
+    }
+    cache__trim(cache__enter(c));
+    cache__epoch_step(c);
+    cache__forward(c, call);
+}
+
 void cache_sync(struct cache *c, struct kv_call *call)
 {
     const struct kv_op op = {.ino = call->op.ino, .flags = call->op.flags};

@@ -3,6 +3,7 @@ mount_sources = files(
   'caller/interrupt.c',
   'caller/loader.c',
   'caller/signals.c',
+  'export.c',
   'fence.c',
   'handle.c',
   'inotify/creations.c',

@@ -110,6 +110,7 @@ void mount__send(struct request *r)
     mount__alias_remove(r);
     int refusal = kv_changes_snapshot(&r->call.op);
     if (refusal) return on_done(&r->call, &(struct kv_reply){.status = refusal});
+    if (mount__export_from_nfs(r) && kv_is_change(r->call.op.code)) return cache_write_through(m->cache, &r->call);
     mount__call(m, &r->call);
 }
 

@@ -2,6 +2,7 @@
 #ifndef QFS_MOUNT_STATE_H
 #define QFS_MOUNT_STATE_H
 
+#include "mount/export.h"
 #include "mount/inotify.h"
 #include "mount/kernel/kernel.h"
 #include "mount/ledger.h"
@@ -74,6 +75,7 @@ struct mount {
     struct close_hints hints;
     struct moves moves;
     struct dir_offsets offsets;
+    struct mount_export export;
     struct buf scratch;               /* directory replies are built here */
     struct ledger ledger;
     struct upgrade upgrade;

@@ -6,6 +6,7 @@
  *
  * READDIRPLUS carries attributes only in a named snapshot. The kernel may not keep the names of live files, so it would
  * ask for each of them again. Their entries have the node id 0, which makes them plain entries. */
+#include "kv/path.h"
 #include "mount/kernel/caching.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
@@ -24,6 +25,7 @@ struct dir {
     uint64_t ino, parent;         /* parent 0: not known yet */
     struct kv_call up;            /* asks for the parent */
     bool asking_up, busy;         /* busy: a page is under way */
+    bool lists_snapshots;         /* see export.h */
     unsigned refs;                /* the handle, and the requests */
     struct list waiters;          /* requests */
     struct dir_stream stream;
@@ -150,6 +152,10 @@ static bool add(struct request *r, struct buf *out, const char *name, const stru
 /* "." and "..", as far as the request begins before them. */
 static bool add_dots(struct request *r, struct buf *out)
 {
+    if (r->dir->lists_snapshots && r->off == 0) {
+        struct stat st = {.st_ino = r->dir->ino | FS_TAG_LIST, .st_mode = S_IFDIR};
+        if (!add(r, out, KV_SNAPSHOTS_NAME, &(struct fuse_entry_param){.attr = st}, 1)) return false;
+    }
     for (uint64_t at = r->off; at < 2; at++) {
         uint64_t ino = mount__inode_of(at ? r->dir->parent : r->dir->ino);
         struct stat st = {.st_ino = mount__shown_inode(&r->m->root, ino), .st_mode = S_IFDIR};
@@ -253,6 +259,7 @@ void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     struct mount *m = fuse_req_userdata(req);
     struct dir *d = dir_new(m, ino);
     struct fuse_file_info out = *fi;
+    d->lists_snapshots = mount__export_seeks_snapshots(req, ino);
     out.fh = d->id = mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_DIRECTORY, .target = ino}, d);
     if (!mount__answer_open(req, &out)) dir_unref(d);
 }

@@ -55,6 +55,7 @@ static void finish_lookup(struct request *r, const struct kv_reply *reply)
     if (reply->status == -ENOENT) mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), 0);
     if (reply->status < 0) return mount__reply_err(r, reply->status);
     if (reply->attr.nlink == 0) return mount__reply_err(r, -ENOENT);
+    mount__export_note_lookup(r);
     if (S_ISDIR(reply->attr.mode) && r->dentry[0].n) return mount__moved_reply(r, &reply->attr);
     if (!S_ISLNK(reply->attr.mode) || mount__node_get(r->m, reply->attr.ino)->target.n) return finish_entry(r, reply);
     r->attr = reply->attr;
