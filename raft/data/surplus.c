@@ -27,12 +27,13 @@ bool data_may_drop(const struct node_data *nd, uint64_t as_of)
     return as_of >= min_u64(nd->surplus.floor, log_last(nd->log));
 }
 
-/* A holder that lacks data has retracted the bands concerned, but a node that is catching up has yet to see that. */
+/* A holder that lacks data has retracted the bands concerned, but a node that is catching up has yet to see that. A
+ * holder that has lost a disk is complete again once it has been released from those bands. */
 static bool row_is_reliable(const struct node_data *nd, const struct node_report *holder, uint64_t as_of)
 {
     if (holder->disowns || holder->retracts) return false;
     bool is_latest = data__view(nd).leader && as_of >= raft_known_commit(nd->core);
-    return is_latest || holder->complete || !holder->missing_bytes;
+    return is_latest || (!holder->degraded && (holder->complete || !holder->missing_bytes));
 }
 
 bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space)
