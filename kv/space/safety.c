@@ -55,8 +55,7 @@ const struct safety_member *safety_member(const struct safety_view *v, uint64_t 
 /* A node that has no space for the data that it lacks may still store new entries. */
 bool safety_log_is_full(const struct status *status)
 {
-    bool only_refill = status_nonzero(status->missing_bytes) && status_equals(status->disk_full, 0) &&
-                       status_below(status->behind_seconds, FOLLOWING_S);
+    bool only_refill = status_nonzero(status->missing_bytes) && status_below(status->behind_seconds, FOLLOWING_S);
     return status_nonzero(status->log_blocked) || (status_nonzero(status->snapshot_lacks_bytes) && !only_refill);
 }
 
