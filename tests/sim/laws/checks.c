@@ -6,6 +6,7 @@
 
 #include "admin/monitor/health.h"
 #include "kv/store/bands.h"
+#include "raft/log/store_change.h"
 
 #define FALSE_SURVEYS 3u /* The members' replies are up to a second old. */
 #define REPAIR_MS     150000u
@@ -194,14 +195,16 @@ void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_mach
                     m->server->witness ? "witness" : "server", laws_id(m), left, needed, laws_describe(w, f).text);
 }
 
-/* Returns the intact copies on members that have been down for a while. */
+/* Returns the copies on members that have been down for a while, unless a scrub has met their damage. */
 static unsigned resting_copies(struct laws *w, struct laws_file *f)
 {
     unsigned count = 0;
     laws_each_machine(m, w)
     {
         const struct laws_copy *copy = laws_copy_on(f, m);
-        count += m->member && copy->state >= COPY_HIDDEN && laws_now(w) >= copy->excused_until;
+        bool seems_intact =
+            copy->state >= COPY_HIDDEN || (copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at);
+        count += m->member && seems_intact && laws_now(w) >= copy->excused_until;
     }
     return count;
 }
@@ -224,6 +227,7 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
     laws_survey(w);
     laws_each_machine(m, w) storage += m->member && !m->server->witness;
     unsigned needed = (unsigned)min_u64(recent_target(w), storage);
+    if (removed->server->lost) needed = 1; /* Its rebuild may never end, and what it has fetched was never counted. */
     laws_each_file(f, w)
     {
         if (laws_copy_on(f, removed)->state != COPY_INTACT || f->written_at >= removed->removal_begun_at) continue;
@@ -240,12 +244,26 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
 
 /* ---- law 3 ---- */
 
+/* A store that misses a recovery is recognized only through the data directory, which may have been lost since. */
+static bool has_store_of_former_cluster(const struct sim_server *s)
+{
+    for (unsigned i = 0; s->stores && i < s->stores->n; i++) {
+        uint8_t marker[LOG_STORE_MARKER_BYTES];
+        uint64_t cluster, node;
+        if (disk_load(sim_disk_door(s->stores->disks[i]), LOG_STORE_MARKER, 0, marker, sizeof marker) < 0) continue;
+        if (log_marker_owner(slice_of(marker, sizeof marker), &cluster, &node)) continue;
+        if (cluster && cluster != node_cluster(s->node)) return true;
+    }
+    return false;
+}
+
 static unsigned count_healthy_storage(struct laws *w)
 {
     enum { FAILING_SECTORS = 16 }; /* A store with so many counts as failed. */
     unsigned count = 0;
     laws_each_machine(m, w) count += laws_serves(m) && !m->server->witness && !m->small && !m->half_broken &&
-                                     m->bad_sectors < FAILING_SECTORS && m != w->change.leaves;
+                                     m->bad_sectors < FAILING_SECTORS && m != w->change.leaves &&
+                                     !has_store_of_former_cluster(m->server);
     return count;
 }
 

@@ -198,11 +198,6 @@ void laws_scrub(struct laws *w);
 
 void laws_recover(struct laws *w);
 
-/* ---- stories.c ---- */
-
-#define LAWS_STORIES 14u
-void laws_tell_story(uint64_t seed);
-
 /* ---- checks.c ---- */
 
 __attribute__((format(printf, 3, 4))) void laws_broken(struct laws *w, enum law law, const char *format, ...);

@@ -1,147 +1,109 @@
-/* stories.c - runs with a fixed layout and fixed faults, which do not depend on what a seed happens to draw. */
-#include "tests/sim/laws/laws.h"
+/* stories.c - stories about the placement and the repair of copies. */
+#include "tests/sim/laws/story.h"
 
-#define FILE_BYTES            (32 * KIB)
-#define REQUIRE(w, condition) ((condition) ? (void)0 : sim_fail((w)->cluster, "line %d: %s", __LINE__, #condition))
-
-static void write_bytes(struct laws *w, uint64_t bytes)
-{
-    for (uint64_t end = w->written + bytes; w->written < end;) {
-        int err = laws_write(w, FILE_BYTES);
-        if (err) laws_try_without_faulty(w, FILE_BYTES);
-        REQUIRE(w, err == 0);
-    }
-}
-
-static void set_copies(struct laws *w, uint32_t copies)
-{
-    const struct kv_copies settings = {.copies = copies, .min = 1, .out_after_s = 60};
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
-}
-
-static struct laws *begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes)
-{
-    struct laws *w = laws_new(seed, layout);
-    laws_sleep(w, 3000);
-    set_copies(w, copies);
-    write_bytes(w, bytes);
-    laws_sleep(w, LAWS_NOTICE_MS + 2000);
-    return w;
-}
-
-static void strike(struct laws *w, unsigned id, const char *fault)
-{
-    REQUIRE(w, laws_inject_named(w, &w->machines[id - 1], fault));
-    laws_sleep(w, LAWS_NOTICE_MS + 4000);
-}
-
-static void end(struct laws *w)
-{
-    laws_check_repair(w);
-    laws_try_reads(w);
-    laws_free(w);
-}
+#include "raft/node/node_priv.h"
 
 /* The first file is in no band when member 2 stops. Once the witness is full, its band goes to member 1 alone. */
 static void returning_member_keeps_the_last_copy(uint64_t seed)
 {
-    struct laws *w = begin(seed, "00w", 2, 0);
-    write_bytes(w, FILE_BYTES);
+    struct laws *w = story_begin(seed, "00w", 2, 0);
+    story_write(w, FILE_BYTES);
     laws_sleep(w, 1000);
     laws_switch_off(w, &w->machines[1]);
-    write_bytes(w, 3 * MIB);
-    strike(w, 1, "is switched off");
+    story_write(w, 3 * MIB);
+    story_strike(w, 1, "is switched off");
     REQUIRE(w, laws_intact_copies(w, w->files) == 0);
     laws_switch_on(w, &w->machines[1]);
     laws_sleep(w, 20000);
     REQUIRE(w, laws_read(w, w->files) == 0);
-    end(w);
+    story_end(w);
 }
 
 /* Member 2 keeps its surplus copy, because the holder is gone by the time that it learns of the move. */
 static void surplus_copy_is_a_source(uint64_t seed)
 {
-    struct laws *w = begin(seed, "00000", 5, MIB);
-    strike(w, 2, "is cut off");
-    set_copies(w, 1);
+    struct laws *w = story_begin(seed, "00000", 5, MIB);
+    story_strike(w, 2, "is cut off");
+    story_set_copies(w, 1);
     laws_sleep(w, 20000);
     REQUIRE(w, laws_intact_copies(w, w->files) == 1);
     laws_each_machine(m, w)
     {
-        if (laws_serves(m) && laws_copy_on(w->files, m)->state == COPY_INTACT) strike(w, laws_id(m), "is switched off");
+        if (laws_serves(m) && laws_copy_on(w->files, m)->state == COPY_INTACT)
+            story_strike(w, laws_id(m), "is switched off");
     }
-    set_copies(w, 2);
+    story_set_copies(w, 2);
     REQUIRE(w, laws_intact_copies(w, w->files) == 0);
     w->faults[0].ends_at = 0;
     laws_sleep(w, 90000);
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) >= 2);
-    end(w);
+    story_end(w);
 }
 
 static void smaller_disk_is_not_counted(uint64_t seed)
 {
-    struct laws *w = begin(seed, "0000", 2, LAWS_WRITTEN_MAX);
-    strike(w, 4, "gets a smaller, empty disk");
-    end(w);
+    struct laws *w = story_begin(seed, "0000", 2, LAWS_WRITTEN_MAX);
+    story_strike(w, 4, "gets a smaller, empty disk");
+    story_end(w);
 }
 
 /* The move cannot end, because one of the new holders is off. */
 static void scrub_covers_moving_data(uint64_t seed)
 {
-    struct laws *w = begin(seed, "000", 2, LAWS_WRITTEN_MAX);
-    strike(w, 1, "is switched off");
-    set_copies(w, 3);
+    struct laws *w = story_begin(seed, "000", 2, LAWS_WRITTEN_MAX);
+    story_strike(w, 1, "is switched off");
+    story_set_copies(w, 3);
     laws_sleep(w, 20000);
-    strike(w, 3, "has corrupt blocks");
+    story_strike(w, 3, "has corrupt blocks");
     laws_scrub(w);
     laws_sleep(w, 20000);
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 2);
-    end(w);
+    story_end(w);
 }
 
 static void corrupt_copy_is_read_elsewhere(uint64_t seed)
 {
-    struct laws *w = begin(seed, "00w", 2, 2 * MIB);
-    strike(w, (unsigned)sim_leader(w->cluster) + 1, "has corrupt blocks");
-    end(w);
+    struct laws *w = story_begin(seed, "00w", 2, 2 * MIB);
+    story_strike(w, (unsigned)sim_leader(w->cluster) + 1, "has corrupt blocks");
+    story_end(w);
 }
 
 static void dead_store_is_repaired_elsewhere(uint64_t seed)
 {
-    struct laws *w = begin(seed, "0001", 3, 3 * MIB);
-    strike(w, 4, "has a dead store");
-    end(w);
+    struct laws *w = story_begin(seed, "0001", 3, 3 * MIB);
+    story_strike(w, 4, "has a dead store");
+    story_end(w);
 }
 
 /* Without the real witness, every commit needs the member whose store is gone. */
 static void member_without_its_store_is_a_witness(uint64_t seed)
 {
-    struct laws *w = begin(seed, "11w", 2, MIB / 4);
-    strike(w, 2, "has a store unmounted");
-    write_bytes(w, 3 * MIB);
-    strike(w, 3, "is switched off");
-    write_bytes(w, 3 * MIB);
+    struct laws *w = story_begin(seed, "11w", 2, MIB / 4);
+    story_strike(w, 2, "has a store unmounted");
+    story_write(w, 3 * MIB);
+    story_strike(w, 3, "is switched off");
+    story_write(w, 3 * MIB);
     laws_end_faults(w, UINT64_MAX);
-    end(w);
+    story_end(w);
 }
 
 static void repair_leaves_space_for_writes(uint64_t seed)
 {
-    struct laws *w = begin(seed, "11w", 2, 3 * MIB);
-    strike(w, 2, "has a dead store");
-    strike(w, 3, "is switched off");
-    write_bytes(w, 3 * MIB);
-    end(w);
+    struct laws *w = story_begin(seed, "11w", 2, 3 * MIB);
+    story_strike(w, 2, "has a dead store");
+    story_strike(w, 3, "is switched off");
+    story_write(w, 3 * MIB);
+    story_end(w);
 }
 
 /* A slow member counts as complete for seconds after a burst. The others form a majority without it. */
 static void removal_waits_for_a_backlog(uint64_t seed, const char *layout)
 {
-    struct laws *w = begin(seed, layout, KV_COPIES_ALL, 0);
+    struct laws *w = story_begin(seed, layout, KV_COPIES_ALL, 0);
     struct laws_machine *slow = &w->machines[sim_leader(w->cluster) == 0], *leaver = &w->machines[strlen(layout) - 1];
     if (sim_leader(w->cluster) == (int)leaver->server->at) leaver--;
     REQUIRE(w, laws_inject_named(w, slow, "has a slow link"));
-    write_bytes(w, MIB / 2);
+    story_write(w, MIB / 2);
     laws_sleep(w, 10);
     laws_census(w);
     struct laws_file *newest = &w->files[w->nfiles - 1];
@@ -149,7 +111,7 @@ static void removal_waits_for_a_backlog(uint64_t seed, const char *layout)
     laws_begin_change(w, NULL, leaver, LAWS_PATIENCE_MS);
     while (w->change.phase != CHANGE_NONE) laws_sleep(w, LAWS_TICK_MS);
     REQUIRE(w, !leaver->member && laws_copy_on(newest, slow)->state == COPY_INTACT);
-    end(w);
+    story_end(w);
 }
 
 static void full_copy_stays_during_a_backlog(uint64_t seed) { removal_waits_for_a_backlog(seed, "0000"); }
@@ -160,7 +122,7 @@ static void witness_stays_during_a_backlog(uint64_t seed) { removal_waits_for_a_
 static void hanging_disk_costs_no_quorum(uint64_t seed)
 {
     const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 60};
-    struct laws *w = begin(seed, "00w", 2, 0);
+    struct laws *w = story_begin(seed, "00w", 2, 0);
     struct sim_disk *disk = w->machines[sim_leader(w->cluster) == 0].server->disk;
     REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
     sim_disk_hang(disk, true);
@@ -169,44 +131,43 @@ static void hanging_disk_costs_no_quorum(uint64_t seed)
     REQUIRE(w, laws_copies(w));
     while (w->nfiles) laws_delete(w, w->files);
     laws_sleep(w, 10000);
-    write_bytes(w, FILE_BYTES);
+    story_write(w, FILE_BYTES);
     sim_disk_hang(disk, false);
-    end(w);
+    story_end(w);
 }
 
 /* Only the witness reaches both storage members. It is full by the time that it leads, and its data moves slowly. */
 static void full_witness_leads_until_its_data_settles(uint64_t seed)
 {
     const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 60};
-    struct laws *w = begin(seed, "00w", 2, 0);
+    struct laws *w = story_begin(seed, "00w", 2, 0);
     REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
     sim_limit_machine(w->cluster->net, sim_leader(w->cluster) == 0, 128 * KIB, 128 * KIB);
     uint64_t term = status_or(w->view.leader->term, 0);
-    sim_cut(w->cluster->net, 0, 1, true);
-    sim_cut(w->cluster->net, 1, 0, true);
+    story_cut_link(w, 1, 2);
     while (sim_leader(w->cluster) != 2 && laws_write(w, FILE_BYTES) == 0) continue;
     REQUIRE(w, w->machines[2].full_until);
     laws_sleep(w, 30000);
     REQUIRE(w, sim_leader(w->cluster) == 2 && status_equals(w->view.leader->term, term + 1));
-    write_bytes(w, FILE_BYTES);
+    story_write(w, FILE_BYTES);
     sim_heal(w->cluster->net);
-    end(w);
+    story_end(w);
 }
 
 /* No member reaches all others, so another leader would not help. Only followers can fetch some of the last copies. */
 static void repair_goes_around_a_cut_link(uint64_t seed)
 {
-    struct laws *w = begin(seed, "0000", 1, LAWS_WRITTEN_MAX);
+    struct laws *w = story_begin(seed, "0000", 1, LAWS_WRITTEN_MAX);
     const struct laws_machine *beyond = &w->machines[(unsigned)sim_leader(w->cluster) ^ 1];
     for (unsigned i = 0; i < 4; i++) sim_cut(w->cluster->net, i, i ^ 1, true);
     laws_sleep(w, LAWS_NOTICE_MS + 4000);
     const struct kv_member_copies *seen = kv_copies_member(laws_copies(w), laws_id(beyond));
     REQUIRE(w, !seen->reachable && seen->last_copy_bytes);
     laws_sleep(w, 90000);
-    strike(w, laws_id(beyond), "is switched off");
+    story_strike(w, laws_id(beyond), "is switched off");
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f));
     sim_heal(w->cluster->net);
-    end(w);
+    story_end(w);
 }
 
 /* The member dies before its first report, so `auto` has yet to record its number when the removal is requested. */
@@ -214,7 +175,7 @@ static void early_removal_keeps_the_number_of_copies(uint64_t seed)
 {
     struct laws *w = laws_new(seed, "000w");
     while (sim_leader(w->cluster) < 0) laws_sleep(w, 10);
-    set_copies(w, KV_COPIES_AUTO);
+    story_set_copies(w, KV_COPIES_AUTO);
     struct laws_machine *dead = &w->machines[sim_leader(w->cluster) == 0];
     laws_switch_off(w, dead);
     laws_begin_change(w, NULL, dead, LAWS_PATIENCE_MS);
@@ -222,26 +183,79 @@ static void early_removal_keeps_the_number_of_copies(uint64_t seed)
     laws_sleep(w, LAWS_NOTICE_MS);
     struct forecast_change successor = {.join = {.id = 5, .capacity = LAWS_WRITTEN_MAX}};
     REQUIRE(w, !dead->member && safety_forecast(&w->view, &successor).copies == 3);
-    end(w);
+    story_end(w);
 }
 
-void laws_tell_story(uint64_t seed)
+/* The witness has no free space at all when the link fails. Only under its lead do both storage members get entries. */
+static void full_witness_takes_over_across_a_cut_link(uint64_t seed)
 {
-    static void (*const stories[LAWS_STORIES])(uint64_t) = {
-        returning_member_keeps_the_last_copy,
-        smaller_disk_is_not_counted,
-        scrub_covers_moving_data,
-        corrupt_copy_is_read_elsewhere,
-        dead_store_is_repaired_elsewhere,
-        member_without_its_store_is_a_witness,
-        repair_leaves_space_for_writes,
-        surplus_copy_is_a_source,
-        full_copy_stays_during_a_backlog,
-        witness_stays_during_a_backlog,
-        hanging_disk_costs_no_quorum,
-        full_witness_leads_until_its_data_settles,
-        repair_goes_around_a_cut_link,
-        early_removal_keeps_the_number_of_copies,
-    };
-    stories[seed % LAWS_STORIES](seed);
+    struct laws *w = story_begin(seed, "00w", 2, 0);
+    story_elect(w, 1);
+    story_leave_free(w, 3, 2 * LAWS_SEGMENT);
+    laws_sleep(w, 3000);
+    REQUIRE(w, status_nonzero(safety_member(&w->view, 3)->status->disk_full));
+    story_cut_link(w, 1, 2);
+    laws_sleep(w, 30000);
+    REQUIRE(w, sim_leader(w->cluster) == 2);
+    sim_heal(w->cluster->net);
+    story_end(w);
 }
+
+/* The entries that assign its data to others arrive when its log can store nothing more. */
+static void blocked_member_applies_the_entries_that_free_it(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 2, 3 * MIB);
+    struct sim_disk *disk = story_machine(w, 3)->server->disk;
+    story_elect(w, 1);
+    story_leave_free(w, 3, LAWS_SEGMENT);
+    laws_sleep(w, 60000);
+    struct node *node = story_machine(w, 3)->server->node;
+    if (node->ckpt_index < node->applied) node__ckpt_request(node, node->ckpt_index);
+    laws_sleep(w, 1000);
+    sim_disk_exhaust(disk, true);
+    story_set_copies(w, 1);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    const struct status *full = safety_member(&w->view, 3)->status;
+    REQUIRE(w, status_nonzero(full->log_blocked));
+    REQUIRE(w, full->applied.value > full->persisted.value);
+    sim_disk_exhaust(disk, false);
+    sim_disk_occupy(disk, 0);
+    story_end(w);
+}
+
+/* Member 2 has no space for what it has lost, but the reserve of its log takes deletions, and status must say so. */
+static void full_member_that_lacks_data_is_no_outage(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "010", KV_COPIES_ALL, 3 * MIB);
+    story_elect(w, 1);
+    story_strike(w, 2, "has a store unmounted");
+    story_leave_free(w, 2, 4 * LAWS_SEGMENT);
+    story_strike(w, 3, "is switched off");
+    const struct status *full = safety_member(&w->view, 2)->status;
+    REQUIRE(w, status_nonzero(full->disk_full) && status_nonzero(full->snapshot_lacks_bytes));
+    REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")}) == -ENOENT);
+    REQUIRE(w, laws_copies(w));
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+const struct story placement_stories[] = {
+    {STORY(returning_member_keeps_the_last_copy)},
+    {STORY(smaller_disk_is_not_counted)},
+    {STORY(scrub_covers_moving_data)},
+    {STORY(corrupt_copy_is_read_elsewhere)},
+    {STORY(dead_store_is_repaired_elsewhere)},
+    {STORY(member_without_its_store_is_a_witness)},
+    {STORY(repair_leaves_space_for_writes)},
+    {STORY(surplus_copy_is_a_source)},
+    {STORY(full_copy_stays_during_a_backlog)},
+    {STORY(witness_stays_during_a_backlog)},
+    {STORY(hanging_disk_costs_no_quorum)},
+    {STORY(full_witness_leads_until_its_data_settles)},
+    {STORY(repair_goes_around_a_cut_link)},
+    {STORY(early_removal_keeps_the_number_of_copies)},
+    {STORY(full_witness_takes_over_across_a_cut_link)},
+    {STORY(blocked_member_applies_the_entries_that_free_it)},
+    {STORY(full_member_that_lacks_data_is_no_outage)},
+    {0},
+};

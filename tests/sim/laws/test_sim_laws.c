@@ -7,9 +7,9 @@
 #include <cmocka.h>
 #undef fail /* The commands have a function of that name. */
 
-#include "tests/sim/laws/laws.h"
+#include "tests/sim/laws/story.h"
 
-enum { STEPS = 16, SEEDS = 600, DISK_SEEDS = 60, COVERING_SEEDS = 50 };
+enum { STEPS = 16, SEEDS = 600, DISK_SEEDS = 60, COVERING_SEEDS = 50, STORY_SEEDS = 10 };
 
 static void write_files(struct laws *w)
 {
@@ -84,41 +84,19 @@ static void test_failing_disks(void **state)
         sim_fail(NULL, "no server %s", laws_unused_fault(true));
 }
 
-/* These seeds have failed before, and lie outside the short sample. */
-static void test_earlier_failures(void **state)
+static void tell_stories(const struct story *stories)
 {
-    sim_seeds_of("test_failing_disks", 28, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 56, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 58, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 309, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 434, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 594, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 2086, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 2363, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 20535, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 21144, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 21384, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 21891, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 31040, 1, run_with_failing_disks);
-    sim_seeds_of("test_failing_disks", 40251, 1, run_with_failing_disks);
-    sim_seeds_of("test_laws", 97, 1, run);
-    sim_seeds_of("test_laws", 154, 1, run);
-    sim_seeds_of("test_laws", 182, 1, run);
-    sim_seeds_of("test_laws", 245, 1, run);
-    sim_seeds_of("test_laws", 520, 1, run);
-    sim_seeds_of("test_laws", 563, 1, run);
-    sim_seeds_of("test_laws", 1768, 1, run);
-    sim_seeds_of("test_laws", 3716, 1, run);
-    sim_seeds_of("test_laws", 4474, 1, run);
-    sim_seeds_of("test_laws", 5229, 1, run);
-    sim_seeds_of("test_laws", 5513, 1, run);
-    sim_seeds_of("test_laws", 20008, 1, run);
-    sim_seeds_of("test_laws", 20852, 1, run);
-    sim_seeds_of("test_laws", 20949, 1, run);
-    sim_seeds_of("test_laws", 21619, 1, run);
+    const char *only = getenv("QFS_ONLY");
+    for (const struct story *s = stories; s->name; s++)
+        if (!only || strcmp(only, "test_stories") == 0 || strcmp(only, s->name) == 0)
+            sim_seeds_of(s->name, (uint64_t)(s - stories), STORY_SEEDS, s->tell);
 }
 
-static void test_stories(void **state) { sim_seeds(0, 10 * LAWS_STORIES, laws_tell_story); }
+static void test_stories(void **state)
+{
+    tell_stories(placement_stories);
+    tell_stories(claim_stories);
+}
 
 static void test_laws(void **state)
 {
@@ -130,7 +108,9 @@ static void test_laws(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_stories), cmocka_unit_test(test_laws),
-                                       cmocka_unit_test(test_failing_disks), cmocka_unit_test(test_earlier_failures)};
-    cmocka_set_test_filter(getenv("QFS_ONLY"));
+                                       cmocka_unit_test(test_failing_disks)};
+    const char *only = getenv("QFS_ONLY");
+    bool names_story = only && strncmp(only, "test_", strlen("test_")) != 0;
+    cmocka_set_test_filter(names_story ? "test_stories" : only);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,131 @@
+/* claim_stories.c - stories in which the bands record a copy that is gone, and the truth has trouble getting through.
+ */
+#include "tests/sim/laws/story.h"
+
+#include "raft/data/data_priv.h"
+#include "raft/node/node_priv.h"
+
+static unsigned count_copies(struct laws *w, unsigned id, enum copy_state state)
+{
+    unsigned count = 0;
+    laws_each_file(f, w) count += laws_copy_on(f, story_machine(w, id))->state == state;
+    return count;
+}
+
+/* The member finds the damage while it can neither report nor repair it, and then needs a checkpoint to catch up. */
+static void damage_outlasts_an_installation(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00w", 2, 2 * MIB);
+    struct laws_machine *m = story_machine(w, 2);
+    story_elect(w, 1);
+    REQUIRE(w, laws_inject_named(w, m, "has corrupt blocks"));
+    story_strike(w, 2, "is cut off");
+    node_scrub(m->server->node, 0);
+    story_write(w, MIB);
+    laws_sleep(w, 20000);
+    REQUIRE(w, count_copies(w, 2, COPY_DAMAGED));
+    REQUIRE(w, log_first(story_machine(w, 1)->server->node->log) > log_last(m->server->node->log) + 1);
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, 30000);
+    REQUIRE(w, !count_copies(w, 2, COPY_DAMAGED));
+    story_end(w);
+}
+
+/* It runs after each event, and has the effect of an earlier pass that still waits for a silent member. */
+static bool delay_refill(void *node)
+{
+    struct node *n = node;
+    clock_arm(n->clock, &n->data->refill.timer, clock_now(n->clock) + NS_PER_S);
+    return false;
+}
+
+/* The member catches up before its first report could void its confirmations. */
+static void emptied_member_retracts_before_its_refill(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00w", 2, 2 * MIB);
+    struct laws_machine *m = story_machine(w, 2);
+    story_elect(w, 1);
+    laws_sleep(w, 60000); /* A checkpoint then covers all file data. */
+    REQUIRE(w, laws_is_counted(w, w->files, m) && laws_inject_named(w, m, "gets an empty disk"));
+    sim_wait(w->cluster, delay_refill, m->server->node, LAWS_NOTICE_MS);
+    laws_census(w);
+    REQUIRE(w, laws_copy_on(w->files, m)->state == COPY_ABSENT && !laws_is_counted(w, w->files, m));
+    story_end(w);
+}
+
+/* Member 1 leads and has the only copy of some files. Member 2 replies, but stores nothing. */
+static struct laws *begin_with_stalled_commits(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "10w", 1, 3 * MIB);
+    story_elect(w, 1);
+    story_strike(w, 3, "is switched off");
+    sim_disk_hang(story_machine(w, 2)->server->disk, true);
+    REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")}) == -ETIMEDOUT);
+    return w;
+}
+
+static void end_with_admitted_loss(struct laws *w)
+{
+    uint64_t unreadable = 0;
+    laws_each_file(f, w) unreadable += laws_intact_copies(w, f) ? 0 : f->range.n;
+    REQUIRE(w, unreadable && w->view.leader && status_nonzero(w->view.leader->commit_stalled));
+    REQUIRE(w, w->view.leader->copies->bytes_by_copies[0] >= unreadable);
+    sim_disk_hang(story_machine(w, 2)->server->disk, false);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+static void retraction_counts_before_it_commits(uint64_t seed)
+{
+    struct laws *w = begin_with_stalled_commits(seed);
+    story_strike(w, 1, "has a store unmounted");
+    end_with_admitted_loss(w);
+}
+
+static bool has_leader(void *cluster) { return sim_leader(cluster) >= 0; }
+
+/* The restarted leader cannot replay its log, so it cannot find out which bands were on the missing store. */
+static void leader_without_its_store_doubts_its_copies(uint64_t seed)
+{
+    struct laws *w = begin_with_stalled_commits(seed);
+    struct laws_machine *leader = story_machine(w, 1), *follower = story_machine(w, 2);
+    REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")}) == -ETIMEDOUT);
+    REQUIRE(w, laws_inject_named(w, leader, "has a store unmounted"));
+    laws_switch_off(w, leader);
+    laws_switch_off(w, follower);
+    sim_disk_hang(follower->server->disk, false);
+    laws_switch_on(w, leader);
+    laws_switch_on(w, follower);
+    REQUIRE(w, sim_wait(w->cluster, has_leader, w->cluster, 5000) && sim_leader(w->cluster) == 0);
+    sim_disk_hang(follower->server->disk, true);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    end_with_admitted_loss(w);
+}
+
+/* Member 3 is full, so it never applies the entry in which the only holder retracts its copy. */
+static void outdated_row_costs_no_surplus_copy(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "010", 3, 3 * MIB);
+    struct sim_disk *disk = story_machine(w, 3)->server->disk;
+    story_elect(w, 1);
+    story_cut_link(w, 2, 3);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_set_copies(w, 1);
+    laws_sleep(w, 20000);
+    sim_disk_exhaust(disk, true);
+    laws_sleep(w, 2000);
+    story_strike(w, 2, "has a store unmounted");
+    REQUIRE(w, count_copies(w, 2, COPY_HIDDEN));
+    sim_heal(w->cluster->net);
+    laws_sleep(w, 20000);
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f));
+    sim_disk_exhaust(disk, false);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+const struct story claim_stories[] = {
+    {STORY(damage_outlasts_an_installation)},     {STORY(emptied_member_retracts_before_its_refill)},
+    {STORY(retraction_counts_before_it_commits)}, {STORY(leader_without_its_store_doubts_its_copies)},
+    {STORY(outdated_row_costs_no_surplus_copy)},  {0},
+};

@@ -1,0 +1,61 @@
+/* story.c - see story.h. */
+#include "tests/sim/laws/story.h"
+
+void story_write(struct laws *w, uint64_t bytes)
+{
+    for (uint64_t end = w->written + bytes; w->written < end;) {
+        int err = laws_write(w, FILE_BYTES);
+        if (err) laws_try_without_faulty(w, FILE_BYTES);
+        REQUIRE(w, err == 0);
+    }
+}
+
+void story_set_copies(struct laws *w, uint32_t copies)
+{
+    const struct kv_copies settings = {.copies = copies, .min = 1, .out_after_s = 60};
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+}
+
+struct laws *story_begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes)
+{
+    struct laws *w = laws_new(seed, layout);
+    laws_sleep(w, 3000);
+    story_set_copies(w, copies);
+    story_write(w, bytes);
+    laws_sleep(w, LAWS_NOTICE_MS + 2000);
+    return w;
+}
+
+void story_strike(struct laws *w, unsigned id, const char *fault)
+{
+    REQUIRE(w, laws_inject_named(w, &w->machines[id - 1], fault));
+    laws_sleep(w, LAWS_NOTICE_MS + 4000);
+}
+
+void story_end(struct laws *w)
+{
+    laws_check_repair(w);
+    laws_try_reads(w);
+    laws_free(w);
+}
+
+void story_elect(struct laws *w, unsigned id)
+{
+    node_transfer(w->machines[sim_leader(w->cluster)].server->node, id);
+    laws_sleep(w, 3000);
+    REQUIRE(w, sim_leader(w->cluster) + 1 == (int)id);
+}
+
+void story_cut_link(struct laws *w, unsigned a, unsigned b)
+{
+    sim_cut(w->cluster->net, a - 1, b - 1, true);
+    sim_cut(w->cluster->net, b - 1, a - 1, true);
+}
+
+void story_leave_free(struct laws *w, unsigned id, uint64_t bytes)
+{
+    struct sim_disk *disk = story_machine(w, id)->server->disk;
+    uint64_t total, avail;
+    REQUIRE(w, disk_space(sim_disk_door(disk), &total, &avail) == 0);
+    sim_disk_occupy(disk, total - sim_disk_used(disk) - bytes);
+}

@@ -1,0 +1,38 @@
+/* story.h - runs with a fixed layout and fixed faults, which do not depend on what a seed happens to draw.
+ *
+ * QFS_ONLY=NAME selects one story. Members are named by their ids, from 1. */
+#ifndef QFS_TESTS_SIM_LAWS_STORY_H
+#define QFS_TESTS_SIM_LAWS_STORY_H
+
+#include "tests/sim/laws/laws.h"
+
+#define FILE_BYTES (32 * KIB)
+#define REQUIRE(w, condition)                                                                                          \
+    ((condition) ? (void)0 : sim_fail((w)->cluster, "%s, line %d: %s", __func__, __LINE__, #condition))
+
+struct story {
+    const char *name;
+    void (*tell)(uint64_t seed);
+};
+#define STORY(function) .name = #function, .tell = function
+
+/* Each table ends with a zeroed row. test_sim_laws.c lists them. */
+extern const struct story placement_stories[];
+extern const struct story claim_stories[];
+
+static inline struct laws_machine *story_machine(struct laws *w, unsigned id) { return &w->machines[id - 1]; }
+
+/* Starts a cluster as laws_new() does, writes so many bytes, and lets them settle. */
+struct laws *story_begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes);
+void story_write(struct laws *w, uint64_t bytes);
+void story_set_copies(struct laws *w, uint32_t copies);
+void story_elect(struct laws *w, unsigned id);
+void story_cut_link(struct laws *w, unsigned a, unsigned b);
+/* Lets other files take all but so many bytes of the member's system disk. */
+void story_leave_free(struct laws *w, unsigned id, uint64_t bytes);
+/* Injects a lasting fault, and waits until the cluster has noticed it. */
+void story_strike(struct laws *w, unsigned id, const char *fault);
+/* Checks the repair and all reads, and frees the run. */
+void story_end(struct laws *w);
+
+#endif
