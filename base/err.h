@@ -34,6 +34,7 @@
     X(QE_GONE, 2009, "that part of the log is no longer kept")                                                         \
     X(QE_STOPPED, 2010, "the process is stopping")                                                                     \
     X(QE_LEASED, 2030, "another mount holds a conflicting lease")                                                      \
+    X(QE_STANDBY, 2040, "this cluster is a standby, so only its snapshots can be read")                                \
     X(QE_MISMATCH, 2011, "the current value is not the expected one")
 
 enum {
