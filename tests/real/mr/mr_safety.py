@@ -109,6 +109,15 @@ class Resume(JobCase):
 
     def test_jobs_of_release_0_4_0(self):
         self.resume_jobs_of("0.4.0")
+        self.resume_job_with_files()
+
+    def test_jobs_of_release_0_5_0(self):
+        self.resume_jobs_of("0.5.0")
+        self.resume_job_with_files()
+        self.mr("run", "--resume=whole", "--workers=1", "--worker-timeout=10")
+        self.assertEqual(parts("whole"), b"31\n13\n")
+
+    def resume_job_with_files(self):
         tool("env", "REPAIRED=new", os.environ["QFS"], "mr", "run", "--resume=files", "--workers=1",
              "--worker-timeout=10")
         self.assertEqual(parts("files"),
