@@ -4,7 +4,7 @@
 #include "mr/util.h"
 
 #define BASE         10
-#define SHORT_DIGITS 8U /* 90 billion such values fit into 64 bits. */
+#define FIXED_SCALE_MAX 38
 
 static bool take(struct slice *text, uint8_t byte)
 {
@@ -36,17 +36,70 @@ bool mr__decimal_parse(struct slice text, struct decimal *out)
     return digits > 0 && digits <= MR_DECIMAL_DIGITS_MAX;
 }
 
-bool mr__decimal_units(const struct decimal *d, int64_t *units)
+static bool append_digits(__int128 *units, struct slice digits)
 {
-    int64_t n = 0;
-    if (d->scale <= 0 || d->scale > SHORT_DIGITS || d->whole.n + d->fraction.n > SHORT_DIGITS) return false;
-    for (size_t i = 0; i < d->whole.n; i++) n = n * BASE + d->whole.p[i] - '0';
-    for (size_t i = 0; i < d->fraction.n; i++) n = n * BASE + d->fraction.p[i] - '0';
-    *units = d->negative ? -n : n;
+    for (size_t i = 0; i < digits.n; i++)
+        if (__builtin_mul_overflow(*units, BASE, units) || __builtin_add_overflow(*units, digits.p[i] - '0', units))
+            return false;
     return true;
 }
 
-void mr__decimal_print(struct buf *out, struct slice units, size_t scale)
+static bool append_zeros(__int128 *units, int64_t count)
+{
+    for (; count > 0; count--)
+        if (__builtin_mul_overflow(*units, BASE, units)) return false;
+    return true;
+}
+
+static bool parse_fixed(struct slice text, struct fixed_sum *out)
+{
+    struct decimal d;
+    int64_t units;
+    *out = (struct fixed_sum){0};
+    if (mr__decimal_parse_short(text, &units, &out->scale) || mr__number(text_trim(text), &units)) {
+        out->units = units;
+        out->has_decimals = out->scale > 0;
+        return true;
+    }
+    if (!mr__decimal_parse(text, &d) || d.scale > FIXED_SCALE_MAX) return false;
+    if (!append_digits(&out->units, d.whole) || !append_digits(&out->units, d.fraction)) return false;
+    if (d.negative) out->units = -out->units;
+    out->scale = d.scale > 0 ? (uint32_t)d.scale : 0;
+    out->has_decimals = true;
+    return append_zeros(&out->units, -d.scale);
+}
+
+bool mr__fixed_add(struct fixed_sum *sum, struct slice text)
+{
+    struct fixed_sum term;
+    __int128 units = sum->units;
+    if (!parse_fixed(text, &term)) return false;
+    int64_t more_places = (int64_t)term.scale - sum->scale;
+    if ((units && !append_zeros(&units, more_places)) || !append_zeros(&term.units, -more_places)) return false;
+    if (__builtin_add_overflow(units, term.units, &units)) return false;
+    sum->units = units;
+    sum->has_decimals |= term.has_decimals;
+    if (more_places > 0) sum->scale = term.scale;
+    return true;
+}
+
+struct slice mr__fixed_print(const struct fixed_sum *sum, char space[MR_FIXED_TEXT_MAX])
+{
+    char *end = space + MR_FIXED_TEXT_MAX, *at = end;
+    unsigned __int128 left = sum->units < 0 ? -(unsigned __int128)sum->units : (unsigned __int128)sum->units;
+    check(sum->scale <= FIXED_SCALE_MAX);
+    for (uint32_t digits = 0; left || digits <= sum->scale; digits++) {
+        unsigned __int128 rest = left <= UINT64_MAX ? (uint64_t)left / BASE : left / BASE; /* 64 bits are faster. */
+        if (digits && digits == sum->scale) *--at = '.';
+        *--at = (char)('0' + (left - rest * BASE));
+        left = rest;
+    }
+    if (sum->units < 0) *--at = '-';
+    return slice_of(at, (size_t)(end - at));
+}
+
+/* Appends the signed integer `units` divided by 10^scale, with `scale` digits after the point. */
+static void print_scaled(struct buf *out, struct slice units, size_t scale)
 {
     if (take(&units, '-')) put_u8(out, '-');
     size_t whole = units.n > scale ? units.n - scale : 0;
@@ -106,5 +159,5 @@ void mr__sum_print(struct decimal_sum *s, struct buf *out)
 {
     buf_clear(&s->digits);
     buf_reserve(&s->digits, mpz_sizeinbase(s->units, BASE) + sizeof "-");
-    mr__decimal_print(out, slice_str(mpz_get_str((char *)s->digits.p, BASE, s->units)), (size_t)s->scale);
+    print_scaled(out, slice_str(mpz_get_str((char *)s->digits.p, BASE, s->units)), (size_t)s->scale);
 }

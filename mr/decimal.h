@@ -18,11 +18,47 @@ struct decimal {
 /* Parses all of `text`, apart from white space around it. */
 bool mr__decimal_parse(struct slice text, struct decimal *out);
 
-/* Gets the signed digits of a number that has a fraction and is short enough for a map task to sum in 64 bits. */
-bool mr__decimal_units(const struct decimal *d, int64_t *units);
+#define MR_SHORT_LENGTH 9U /* Nine billion numbers of this length fit into 64 bits. */
+#define MR_SHORT_MAX    999999999
 
-/* Appends the signed integer `units` divided by 10^scale, with `scale` digits after the point. */
-void mr__decimal_print(struct buf *out, struct slice units, size_t scale);
+/* Parses a number that a map task can sum in 64 bits: an optional minus, and a few digits with at most one point
+ * between them. Its value is units / 10^scale. */
+static inline bool mr__decimal_parse_short(struct slice text, int64_t *units, uint32_t *scale)
+{
+    size_t first = text.n && text.p[0] == '-', places = 0;
+    int64_t n = 0;
+    if (text.n == first || text.n - first > MR_SHORT_LENGTH) return false;
+    for (size_t i = first; i < text.n; i++) {
+        if (text.p[i] >= '0' && text.p[i] <= '9')
+            n = n * 10 + (text.p[i] - '0');
+        else if (text.p[i] == '.' && !places && i + 1 < text.n)
+            places = text.n - i - 1;
+        else
+            return false;
+    }
+    *units = first ? -n : n;
+    *scale = (uint32_t)places;
+    return true;
+}
+
+/* A sum of up to 38 digits, which needs no allocation. A zeroed one is 0. */
+struct fixed_sum {
+    __int128 units;
+    uint32_t scale;
+    bool has_decimals; /* some term was not written as a 64-bit integer */
+};
+
+#define MR_FIXED_TEXT_MAX 48U
+
+/* Returns false, and changes nothing, if `text` is not a number or the sum would not fit. */
+bool mr__fixed_add(struct fixed_sum *sum, struct slice text);
+/* Returns the sum with `scale` digits after the point. The text ends where `space` does. */
+struct slice mr__fixed_print(const struct fixed_sum *sum, char space[MR_FIXED_TEXT_MAX]);
+
+static inline bool mr__fixed_overflows_integer(const struct fixed_sum *sum)
+{
+    return !sum->has_decimals && (sum->units > INT64_MAX || sum->units < INT64_MIN);
+}
 
 /* Appends the message for a value that mr__decimal_parse() refuses. */
 void mr__decimal_complain(struct buf *why, struct slice key, struct slice value);

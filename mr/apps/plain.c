@@ -10,14 +10,13 @@ static bool is_blank(struct slice key, struct mr_bytes value)
     return text_trim(key).n == 0 && text_trim(slice_of(value.p, value.n)).n == 0;
 }
 
-/* Continues a sum from its first value `v` that is not a 64-bit integer. */
-static int sum_decimals(struct mr_ctx *c, struct slice key, int64_t so_far, struct mr_bytes v, struct mr_values *values)
+/* Continues a sum from its first value `v` that does not fit into a fixed sum. */
+static int sum_decimals(struct mr_ctx *c, struct slice key, struct slice so_far, struct mr_bytes v, struct mr_values *values)
 {
-    char digits[MR_DECIMAL_MAX];
     struct decimal_sum sum;
     struct decimal d;
     struct buf text = {0};
-    bool ok = mr__decimal_parse(mr__decimal(digits, so_far), &d);
+    bool ok = mr__decimal_parse(so_far, &d);
 
     mr__sum_init(&sum);
     mr__sum_add(&sum, &d);
@@ -42,21 +41,21 @@ static int sum_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *v
 {
     struct slice name = slice_of(key.p, key.n);
     struct mr_bytes v;
-    int64_t sum = 0, n;
+    struct fixed_sum sum = {0};
+    char text[MR_FIXED_TEXT_MAX];
     bool any = false;
 
     while (values->next(values, &v)) {
-        if (!mr__number(text_trim(slice_of(v.p, v.n)), &n)) {
-            if (is_blank(name, v)) continue;
-            return sum_decimals(c, name, sum, v, values);
-        }
-        if (__builtin_add_overflow(sum, n, &sum)) {
-            c->fail(c, "the sum for the key '%s' does not fit into 64 bits", text_show(name).text);
-            return 1;
-        }
-        any = true;
+        if (mr__fixed_add(&sum, slice_of(v.p, v.n)))
+            any = true;
+        else if (!is_blank(name, v))
+            return sum_decimals(c, name, mr__fixed_print(&sum, text), v, values);
     }
-    if (any) c->emit_number(c, key, sum);
+    if (mr__fixed_overflows_integer(&sum)) {
+        c->fail(c, "the sum for the key '%s' does not fit into 64 bits", text_show(name).text);
+        return 1;
+    }
+    if (any) c->emit(c, key, mr__bytes(mr__fixed_print(&sum, text)));
     return 0;
 }
 

@@ -5,29 +5,39 @@
 
 #include "mr/util.h"
 
+static struct heavy_key *lightest(struct heavy *h)
+{
+    struct heavy_key *least = h->top;
+    for (uint32_t i = 1; i < h->n; i++)
+        if (h->top[i].values < least->values) least = &h->top[i];
+    return least;
+}
+
 void mr__heavy_offer(struct heavy *h, const struct heavy_key *k)
 {
-    uint32_t least = 0;
     if (h->n < MR_HEAVY_KEYS) {
         h->top[h->n++] = *k;
         return;
     }
-    for (uint32_t i = 1; i < h->n; i++)
-        if (h->top[i].values < h->top[least].values) least = i;
-    if (k->values > h->top[least].values) h->top[least] = *k;
+    struct heavy_key *least = lightest(h);
+    if (k->values > least->values) *least = *k;
 }
 
 /* ---- counting ---- */
 
 static void close_group(struct heavy_watch *w)
 {
-    if (w->values == 0) return;
+    if (w->values <= w->floor) {
+        w->values = w->bytes = 0;
+        return;
+    }
     struct heavy_key k = {.n = (uint32_t)min_u64(w->key.n, MR_HEAVY_KEY),
                           .whole = (uint32_t)w->key.n,
                           .values = w->values,
                           .bytes = w->bytes};
     if (k.n) memcpy(k.key, w->key.p, k.n);
     mr__heavy_offer(w->out, &k);
+    if (w->out->n == MR_HEAVY_KEYS) w->floor = lightest(w->out)->values;
     w->values = w->bytes = 0;
 }
 

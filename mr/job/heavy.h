@@ -24,6 +24,7 @@ struct heavy_watch {
     struct sorted sorted;
     struct sorted *in;
     struct heavy *out;
+    uint64_t floor; /* a key needs more values than this to enter `out` */
     struct buf key;
     uint64_t values, bytes;
 };

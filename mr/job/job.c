@@ -18,10 +18,12 @@
 #define TASK_TIMEOUT_DEFAULT   300u
 #define WORKER_TIMEOUT_DEFAULT 10u
 
-/* A combiner runs by default only where the application says that it may, and reduces what it mapped. */
+/* A combiner runs by default only where the application says that it may, and reduces what it mapped. The
+ * reducer sum is exact in any order, so it combines after every mapper. */
 static char *choose_combine(const struct mr_options *o, const struct program *map)
 {
     if (o->combine) return strcmp(o->combine, "none") == 0 ? NULL : mr__program_absolute(o->combine);
+    if (strcmp(o->reduce, "sum") == 0) return str_printf("sum");
     if (!map->app || strcmp(o->map, o->reduce) != 0) return NULL;
     return map->app->combine || map->app->fold != MR_FOLD_NONE ? mr__program_absolute(o->map) : NULL;
 }

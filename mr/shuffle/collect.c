@@ -24,6 +24,7 @@
 #define LOOK_EACH  256u
 #define TOUCH_EACH 4096u
 #define AHEAD      8u
+#define TRIAL_KEYS 30000u /* of the table, after which it is clear whether keys repeat */
 
 struct collect {
     struct collect_options o;
@@ -38,6 +39,8 @@ struct collect {
     struct slice *values; /* and the value for each number less 1 */
     size_t values_n, values_cap, last;
     bool wraps;           /* order.h; with a combiner, only its output is wrapped */
+    bool sums_runs;       /* the values of a key are also summed after sorting */
+    bool bypasses_table;  /* keys rarely repeat, so that is cheaper */
     struct order_wrapper wrapper;
     char **spills;
     size_t spills_n;
@@ -49,6 +52,7 @@ struct collect *mr__collect_new(const struct collect_options *o)
     check(o->parts > 0);
     c->o = *o;
     c->wraps = mr__order_wraps(o->format) && !o->combine;
+    c->sums_runs = o->fold == MR_FOLD_SUM && o->format->sums && !o->format->sort_values && !c->wraps;
     c->wrapper.collator.warnings = o->warnings;
     if (o->combine) c->o.memory /= 2; /* what it makes is gathered beside what it takes */
     if (o->fold != MR_FOLD_NONE) c->table = mr__table_new(&c->arena);
@@ -101,10 +105,7 @@ static void add_entry(struct collect *c, struct slice key, struct slice value)
     struct slice routed = c->wraps ? mr__order_wrap(&c->wrapper, c->o.format, &key, &value) : key;
     if (c->wraps && too_large(c, key, value.n, true)) return;
     uint8_t *p = arena_take(&c->arena, 8 + key.n + value.n);
-    store_u32(p, (uint32_t)key.n);
-    store_u32(p + 4, (uint32_t)value.n);
-    if (key.n) memcpy(p + 8, key.p, key.n);
-    if (value.n) memcpy(p + 8 + key.n, value.p, value.n);
+    record_store(p, key, value);
     if (c->entries_n == c->entries_cap) {
         c->entries_cap = c->entries_cap ? 2 * c->entries_cap : 1024;
         c->entries = xrealloc(c->entries, c->entries_cap * sizeof *c->entries);
@@ -163,10 +164,16 @@ static int settle(struct collect *c)
     return c->err;
 }
 
+/* A part of a sum may overflow although the whole does not, so only sum's reducer may refuse it. */
+static inline bool suits_table(const struct collect *c, int64_t n)
+{
+    return c->o.fold == MR_FOLD_SUM && ((n >= -MR_SHORT_MAX && n <= MR_SHORT_MAX) || !c->o.format->sums);
+}
+
 static __attribute__((noinline)) void add_number(struct collect *c, struct slice key, int64_t n)
 {
     char text[MR_DECIMAL_MAX];
-    if (c->o.fold != MR_FOLD_SUM) {
+    if (!suits_table(c, n)) {
         mr__collect_pair(c, key, mr__decimal(text, n));
     } else if (!too_large(c, key, sizeof text, false)) {
         c->pairs++;
@@ -178,7 +185,7 @@ static __attribute__((noinline)) void add_number(struct collect *c, struct slice
 /* Short keys take 32 bytes each at most: the budget needs no look at every one. */
 void mr__collect_number(struct collect *c, struct slice key, int64_t n)
 {
-    if (c->o.fold != MR_FOLD_SUM || key.n > 16 || c->err || c->pairs % LOOK_EACH == 0) {
+    if (!suits_table(c, n) || key.n > 16 || c->err || c->pairs % LOOK_EACH == 0) {
         add_number(c, key, n);
     } else {
         c->pairs++;
@@ -186,11 +193,33 @@ void mr__collect_number(struct collect *c, struct slice key, int64_t n)
     }
 }
 
-/* Short decimals are summed for each number of places, which the tag holds. The reducer sums the others. */
+static bool keys_rarely_repeat(const struct collect *c)
+{
+    return c->table->used >= TRIAL_KEYS && c->table->used > c->pairs - c->pairs / 8;
+}
+
+/* The table has a sum for each number of places, which the tag holds. */
+bool mr__collect_short(struct collect *c, struct slice key, struct slice value)
+{
+    int64_t units;
+    uint32_t scale;
+    if (c->o.fold != MR_FOLD_SUM || c->err || key.n > MR_KEY_MAX) return false;
+    if (!mr__decimal_parse_short(value, &units, &scale)) return false;
+    if (c->bypasses_table)
+        add_entry(c, key, value);
+    else
+        mr__table_add(c->table, key, 1 + scale, units);
+    if (++c->pairs % LOOK_EACH == 1 || key.n > 16 || c->entries_n == UINT32_MAX) {
+        c->bypasses_table |= c->sums_runs && keys_rarely_repeat(c);
+        spill_if_full(c);
+    }
+    return true;
+}
+
+/* Long numbers are summed after sorting, or by the reducer. */
 static void add_decimal(struct collect *c, struct slice key, struct slice value)
 {
     struct decimal d;
-    int64_t units;
     if (!mr__decimal_parse(value, &d)) {
         if (text_trim(key).n + text_trim(value).n == 0) return; /* a blank line */
         mr__decimal_complain(&c->what, key, value);
@@ -198,10 +227,7 @@ static void add_decimal(struct collect *c, struct slice key, struct slice value)
         return;
     }
     c->pairs++;
-    if (mr__decimal_units(&d, &units))
-        mr__table_add(c->table, key, 1 + (uint32_t)d.scale, units);
-    else
-        add_entry(c, key, value);
+    add_entry(c, key, value);
     spill_if_full(c);
 }
 
@@ -210,7 +236,8 @@ void mr__collect_pair(struct collect *c, struct slice key, struct slice value)
     int64_t n;
     if (too_large(c, key, value.n, c->o.format->order.by_mapper)) return;
     if (c->o.fold == MR_FOLD_SUM) {
-        if (mr__number(text_trim(value), &n))
+        if (mr__collect_short(c, key, text_trim(value))) return;
+        if (mr__number(text_trim(value), &n) && suits_table(c, n))
             mr__collect_number(c, key, n);
         else
             add_decimal(c, key, value);
@@ -229,25 +256,18 @@ void mr__collect_pair(struct collect *c, struct slice key, struct slice value)
 static void table_to_entries(struct collect *c)
 {
     uint8_t space[16];
-    char text[MR_DECIMAL_MAX];
-    struct buf scaled = {0};
+    char text[MR_FIXED_TEXT_MAX];
 
     for (size_t i = 0; c->table && i < c->table->cap; i++) {
         const struct table_slot *s = &c->table->v[i];
         if (!s->tag) continue;
         struct slice value;
         if (c->o.fold == MR_FOLD_SUM)
-            value = mr__decimal(text, s->sum);
+            value = mr__fixed_print(&(struct fixed_sum){.units = s->sum, .scale = s->tag - 1}, text);
         else
             value = c->values[s->tag - 1];
-        if (c->o.fold == MR_FOLD_SUM && s->tag > 1) {
-            buf_clear(&scaled);
-            mr__decimal_print(&scaled, value, s->tag - 1);
-            value = buf_slice(&scaled);
-        }
         add_entry(c, mr__table_key(s, space), value);
     }
-    buf_free(&scaled);
 }
 
 static void forget_all(struct collect *c)
@@ -336,6 +356,31 @@ static int write_combined(struct collect *c, const char *path, uint64_t *digest,
     return rc;
 }
 
+/* Writes one pair for the leading entries that share a key, as far as their sum fits. Returns how many it covers. */
+static size_t write_sum(struct run_writer *w, const struct sort_entry *v, size_t n)
+{
+    static const char exponent[] = "e0"; /* It keeps the reducer from applying the limit for integers. */
+    char text[MR_FIXED_TEXT_MAX + sizeof exponent];
+    struct fixed_sum sum = {0};
+    struct slice key, value;
+    size_t count = 0;
+
+    for (; count < n && same_key(v, v + count); count++) {
+        struct fixed_sum next = sum;
+        sort_record(v + count, &key, &value);
+        if (!mr__fixed_add(&next, value) || mr__fixed_overflows_integer(&next)) break;
+        sum = next;
+    }
+    sort_record(v, &key, &value);
+    if (count) value = mr__fixed_print(&sum, text);
+    if (sum.has_decimals && sum.scale == 0) {
+        memcpy(text + MR_FIXED_TEXT_MAX, exponent, sizeof exponent);
+        value.n += strlen(exponent);
+    }
+    mr__run_add(w, v->part, key, value);
+    return max_u64(count, 1);
+}
+
 static int write_entries(struct collect *c, const char *path, uint64_t *digest, uint64_t *pairs)
 {
     struct run_writer *w;
@@ -352,6 +397,10 @@ static int write_entries(struct collect *c, const char *path, uint64_t *digest, 
     for (size_t i = 0; i < c->entries_n; i++) {
         /* In this order the records lie all over the memory. */
         if (i + AHEAD < c->entries_n) __builtin_prefetch(c->entries[i + AHEAD].record);
+        if (c->sums_runs && i + 1 < c->entries_n && same_key(&c->entries[i], &c->entries[i + 1])) {
+            i += write_sum(w, &c->entries[i], c->entries_n - i) - 1;
+            continue;
+        }
         sort_record(&c->entries[i], &key, &value);
         mr__run_add(w, c->entries[i].part, key, value);
     }

@@ -26,6 +26,8 @@ void mr__collect_free(struct collect *c);      /* and removes what was spilled *
 /* Errors (disk full, a value that is no number under MR_FOLD_SUM, an oversize pair) are kept: mr__collect_error(). */
 void mr__collect_pair(struct collect *c, struct slice key, struct slice value);
 void mr__collect_number(struct collect *c, struct slice key, int64_t n);
+/* Takes the pair only if it is to be summed and its value is a short number (decimal.h). Returns whether it did. */
+bool mr__collect_short(struct collect *c, struct slice key, struct slice value);
 int mr__collect_error(const struct collect *c, struct slice *what);    /* what: a text, or empty */
 /* Writes everything to `path`; *digest is the file's (shuffle.h), *pairs how many pairs it holds. */
 int mr__collect_finish(struct collect *c, const char *path, uint64_t *digest, uint64_t *pairs);

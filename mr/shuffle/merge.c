@@ -24,7 +24,7 @@ struct cursor {
     struct buf block;
     size_t pos;
     struct slice key, value;
-    uint64_t prefix;
+    uint64_t prefix, second_prefix; /* the first 16 bytes of the key */
     size_t share; /* a larger block that is one record is put away until its turn */
     bool away;
     size_t source; /* the first of the caller's sources in it */
@@ -98,6 +98,7 @@ static int next_record(struct cursor *c)
     c->key = slice_of(p + 8, key_n);
     c->value = slice_of(p + 8 + key_n, value_n);
     c->prefix = key_prefix(c->key);
+    c->second_prefix = key_n > 8 ? key_prefix(slice_after(c->key, 8)) : 0;
     c->pos += 8 + (size_t)key_n + value_n;
     return 0;
 }
@@ -145,12 +146,13 @@ static void cursor_close(struct cursor *c)
 
 /* ---- the tree ---- */
 
-static bool before(const struct merge *m, uint32_t a, uint32_t b)
+static inline bool before(const struct merge *m, uint32_t a, uint32_t b)
 {
     const struct cursor *x = &m->v[a], *y = &m->v[b];
     if (x->over || y->over) return !x->over || (y->over && a < b);
     if (x->prefix != y->prefix) return x->prefix < y->prefix;
-    int c = slice_cmp(x->key, y->key);
+    if (x->second_prefix != y->second_prefix) return x->second_prefix < y->second_prefix;
+    int c = x->key.n == y->key.n && x->key.n <= 16 ? 0 : slice_cmp(x->key, y->key);
     if (c == 0 && m->by_value) c = slice_cmp(x->value, y->value);
     return c ? c < 0 : a < b;
 }

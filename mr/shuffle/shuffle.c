@@ -85,10 +85,7 @@ void mr__run_add(struct run_writer *w, uint32_t part, struct slice key, struct s
     move_to(w, part);
     size_t need = 8 + key.n + value.n;
     if (w->block.n && w->block.n + need > MR_BLOCK_BYTES) end_block(w);
-    put_u32(&w->block, (uint32_t)key.n);
-    put_u32(&w->block, (uint32_t)value.n);
-    put_bytes(&w->block, key);
-    put_bytes(&w->block, value);
+    record_store(buf_extend(&w->block, need), key, value);
     w->index[part].records++;
     w->records++;
 }

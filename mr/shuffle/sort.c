@@ -1,115 +1,131 @@
-/* sort.c - quicksort over entries that carry the first eight bytes of their key, so that most compares touch no
- * record. No two entries are equal (seq), so the result does not depend on the algorithm. Where the pivots are
- * bad (hostile input), the rest is heap-sorted: n log n in any case, no extra memory. */
+/* sort.c - an in-place radix sort. An entry carries eight bytes of its key, so a pass touches no record. Entries that
+ * agree in those bytes load the next eight. No two entries are equal (seq), so the result does not depend on the
+ * algorithm. */
 #include "mr/shuffle/sort.h"
 
-#define SMALL 24u
+#include <stdlib.h>
 
-static int tail_cmp(const struct sort_entry *a, const struct sort_entry *b)
+#include "mr/shuffle/sorted.h"
+#include "mr/util.h"
+
+#define SMALL      24u
+#define RADIX_BITS 12u  /* at most; this covers two decimal digits */
+#define DEPTH_MAX  256u /* Keys that share this many bytes are compared instead. */
+#define AHEAD      16u
+
+enum sort_field { BY_PART, BY_PREFIX };
+
+static inline uint64_t field_of(const struct sort_entry *e, enum sort_field field)
 {
-    uint32_t an = load_u32(a->record), bn = load_u32(b->record);
-    if (an > 8 && bn > 8) {
-        int c = memcmp(a->record + 16, b->record + 16, (an < bn ? an : bn) - 8);
-        if (c) return c;
-    }
-    return an < bn ? -1 : an > bn;
+    return field == BY_PART ? e->part : e->prefix;
 }
 
-static inline bool less(const struct sort_entry *a, const struct sort_entry *b)
-{
-    if (a->part != b->part) return a->part < b->part;
-    if (a->prefix != b->prefix) return a->prefix < b->prefix;
-    int c = tail_cmp(a, b);
-    return c ? c < 0 : a->seq < b->seq;
-}
+static inline struct slice key_of(const struct sort_entry *e) { return slice_of(e->record + 8, load_u32(e->record)); }
 
-static inline void swap(struct sort_entry *a, struct sort_entry *b)
-{
-    struct sort_entry t = *a;
-    *a = *b;
-    *b = t;
-}
+static inline unsigned bit_length(uint64_t n) { return 64 - (unsigned)__builtin_clzll(n); }
 
-static void insertion_sort(struct sort_entry *v, size_t n)
+static void insertion_sort(struct sort_entry *v, size_t n, enum sort_field field)
 {
     for (size_t i = 1; i < n; i++) {
         struct sort_entry e = v[i];
         size_t at = i;
-        for (; at > 0 && less(&e, &v[at - 1]); at--) v[at] = v[at - 1];
+        for (; at > 0 && field_of(&e, field) < field_of(&v[at - 1], field); at--) v[at] = v[at - 1];
         v[at] = e;
     }
 }
 
-static void sift_down(struct sort_entry *v, size_t at, size_t n)
+/* Orders the entries by the digit (field >> shift) & mask, and stores where each digit's bucket ends. Every swap puts
+ * one entry into its bucket, and consecutive swaps do not wait for each other. */
+static void distribute(struct sort_entry *v, size_t n, enum sort_field field, unsigned shift, uint32_t mask,
+                       uint32_t *ends)
 {
-    for (;;) {
-        size_t child = 2 * at + 1;
-        if (child >= n) return;
-        if (child + 1 < n && less(&v[child], &v[child + 1])) child++;
-        if (!less(&v[at], &v[child])) return;
-        swap(&v[at], &v[child]);
-        at = child;
+    uint32_t next[1u << RADIX_BITS], total = 0;
+
+    memset(ends, 0, (mask + 1) * sizeof *ends);
+    for (size_t i = 0; i < n; i++) ends[field_of(&v[i], field) >> shift & mask]++;
+    for (uint32_t digit = 0; digit <= mask; digit++) {
+        next[digit] = total;
+        total += ends[digit];
+        ends[digit] = total;
+    }
+    for (uint32_t digit = 0; digit <= mask; digit++) {
+        while (next[digit] < ends[digit]) {
+            for (uint32_t at = next[digit], end = ends[digit]; at < end; at++) {
+                struct sort_entry e = v[at];
+                uint32_t target = next[field_of(&e, field) >> shift & mask]++;
+                v[at] = v[target];
+                v[target] = e;
+            }
+        }
     }
 }
 
-static void heap_sort(struct sort_entry *v, size_t n)
+static void radix_sort(struct sort_entry *v, size_t n, enum sort_field field)
 {
-    for (size_t i = n / 2; i-- > 0;) sift_down(v, i, n);
-    while (n-- > 1) {
-        swap(&v[0], &v[n]);
-        sift_down(v, 0, n);
+    uint32_t ends[1u << RADIX_BITS];
+    uint64_t differing = 0;
+
+    if (n <= SMALL) {
+        insertion_sort(v, n, field);
+        return;
     }
+    for (size_t i = 1; i < n; i++) differing |= field_of(&v[i], field) ^ field_of(v, field);
+    if (!differing) return;
+    unsigned bits = (unsigned)min_u64(min_u64(RADIX_BITS, bit_length(n)), bit_length(differing));
+    uint32_t mask = (1u << bits) - 1;
+    distribute(v, n, field, bit_length(differing) - bits, mask, ends);
+    for (uint32_t digit = 0, start = 0; digit <= mask; start = ends[digit++])
+        if (ends[digit] - start > 1) radix_sort(v + start, ends[digit] - start, field);
 }
 
-static size_t median(const struct sort_entry *v, size_t a, size_t b, size_t c)
+static int by_key_and_emission(const void *a, const void *b)
 {
-    if (less(&v[a], &v[b])) return less(&v[b], &v[c]) ? b : less(&v[a], &v[c]) ? c : a;
-    return less(&v[a], &v[c]) ? a : less(&v[b], &v[c]) ? c : b;
+    const struct sort_entry *x = a, *y = b;
+    int order = slice_cmp(key_of(x), key_of(y));
+    return order ? order : (x->seq > y->seq) - (x->seq < y->seq);
 }
 
-/* Partitions v around a pivot; returns where it ends up. */
-static size_t partition(struct sort_entry *v, size_t n)
-{
-    size_t e = n / 8,
-           p = median(v, median(v, 0, e, 2 * e), median(v, 3 * e, 4 * e, 5 * e), median(v, 6 * e, 7 * e, n - 1));
-    size_t i = 0, j = n;
+static void sort_keys(struct sort_entry *v, size_t n, size_t depth);
 
-    swap(&v[0], &v[p]);
-    struct sort_entry pivot = v[0];
-    for (;;) {
-        while (++i < n && less(&v[i], &pivot)) {
-        }
-        while (less(&pivot, &v[--j])) {
-        }
-        if (i >= j) break;
-        swap(&v[i], &v[j]);
+/* The keys agree in their first `depth` bytes, where a shorter key counts as padded with zeros. */
+static void break_ties(struct sort_entry *v, size_t n, size_t depth)
+{
+    uint64_t shared = v->prefix;
+    bool longer = false;
+
+    for (size_t i = 0; i < n; i++) {
+        struct slice key = key_of(&v[i]);
+        longer |= key.n > depth;
+        v[i].prefix = key.n > depth ? key_prefix(slice_after(key, depth)) : 0;
     }
-    swap(&v[0], &v[j]);
-    return j;
+    if (!longer) {
+        for (size_t i = 0; i < n; i++) v[i].prefix = (uint64_t)key_of(&v[i]).n << 32 | v[i].seq;
+        radix_sort(v, n, BY_PREFIX);
+    } else if (depth < DEPTH_MAX) {
+        sort_keys(v, n, depth);
+    } else {
+        qsort(v, n, sizeof *v, by_key_and_emission);
+    }
+    for (size_t i = 0; i < n; i++) v[i].prefix = shared;
 }
 
-static void quick_sort(struct sort_entry *v, size_t n, unsigned depth)
+/* The prefixes hold the bytes of the keys from `depth` on. */
+static void sort_keys(struct sort_entry *v, size_t n, size_t depth)
 {
-    while (n > SMALL) {
-        if (depth-- == 0) {
-            heap_sort(v, n);
-            return;
-        }
-        size_t p = partition(v, n);
-        if (p < n - p) {
-            quick_sort(v, p, depth);
-            v += p + 1;
-            n -= p + 1;
-        } else {
-            quick_sort(v + p + 1, n - p - 1, depth);
-            n = p;
-        }
+    radix_sort(v, n, BY_PREFIX);
+    for (size_t start = 0, end; start < n; start = end) {
+        for (end = start + 1; end < n && v[end].prefix == v[start].prefix; end++)
+            if (end + AHEAD < n) __builtin_prefetch(v[end + AHEAD].record);
+        if (end - start > 1) break_ties(v + start, end - start, depth + sizeof v->prefix);
     }
-    insertion_sort(v, n);
 }
 
 void mr__sort(struct sort_entry *v, size_t n)
 {
-    if (n < 2) return;
-    quick_sort(v, n, 2 * (64 - (unsigned)__builtin_clzll(n)));
+    check(n <= UINT32_MAX);
+    radix_sort(v, n, BY_PART);
+    for (size_t start = 0, end; start < n; start = end) {
+        for (end = start + 1; end < n && v[end].part == v[start].part;) end++;
+        sort_keys(v + start, end - start, 0);
+    }
 }

@@ -21,6 +21,15 @@ struct sink {
     int err;                           /* 0, or the first error; what comes after it is dropped */
 };
 
+/* Writes a pair as memory and run files hold it: u32 key length, u32 value length, key, value. */
+static inline void record_store(uint8_t *to, struct slice key, struct slice value)
+{
+    store_u32(to, (uint32_t)key.n);
+    store_u32(to + 4, (uint32_t)value.n);
+    if (key.n) memcpy(to + 8, key.p, key.n);
+    if (value.n) memcpy(to + 8 + key.n, value.p, value.n);
+}
+
 /* The first eight bytes of a key as a number that compares as they do; equal prefixes say nothing. */
 static inline uint64_t key_prefix(struct slice key)
 {

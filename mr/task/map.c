@@ -17,6 +17,7 @@
 #include "mr/task/skip.h"
 #include "mr/job/split.h"
 #include "mr/task/stream.h"
+#include "mr/task/sum_rows.h"
 #include "mr/task/survey.h"
 #include "mr/util.h"
 
@@ -94,6 +95,7 @@ struct mapping {
     struct context x;
     struct selection *selection; /* NULL: the application gets all columns */
     size_t width;                /* as in struct selection */
+    bool sums_rows;              /* sum_rows.h applies */
     const struct split_reader *in;
     const struct mr_record *record; /* the current one; NULL if the application has no single record */
     struct {
@@ -289,7 +291,10 @@ static int map_records(const struct mr_app *app, struct context *x, struct mr_re
     int result = 0;
 
     if (f->input == MR_IN_FILES) return map_record(app, x, r, &record); /* an empty one, too */
-    while (result == 0 && !x->failed && mr__format_record(f, &rest, &record)) {
+    while (result == 0 && !x->failed) {
+        const struct mapping *m = container_of(x, struct mapping, x);
+        if (m->sums_rows) rest = mr__sum_rows(f, m->selection, rest, x->arg);
+        if (!mr__format_record(f, &rest, &record)) break;
         r->offset = base + (uint64_t)(record.raw.p - chunk.p);
         result = map_record(app, x, r, &record);
     }
@@ -325,7 +330,7 @@ static int map_chunk(const struct mr_app *app, struct context *x, struct mr_reco
     /* Where line ends have to change, each line is its own block, so that its offset stays right. */
     if (block && x->cleaned && mr__format_clean(f, chunk, x->cleaned).p != chunk.p) return map_records(app, x, r, chunk);
     if (block && !(x->c->skip && x->c->skip->one_by_one)) return app->map(&x->pub, r);
-    if (lines && !x->c->skip) return map_lines(app, x, r, chunk);
+    if (lines && !x->c->skip && !container_of(x, struct mapping, x)->sums_rows) return map_lines(app, x, r, chunk);
     return map_records(app, x, r, chunk);
 }
 
@@ -348,6 +353,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
         m.x.pub.emit_number = emit_number_checked;
     }
     m.x.arg = out;
+    m.sums_rows = app == &mr__app_identity && (!c->skip || c->skip->in_place) && mr__sum_rows_applies(f, m.selection);
     if (mr__split_is_text(in) && (!mr__app_scans_text(app) || f->input == MR_IN_CSV || f->record_lines)) m.x.cleaned = &cleaned;
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     if (app->unit == MR_LINE) m.record = &r;

@@ -6,8 +6,11 @@
  * Failure modes: it cannot be started, it dies (its signal is the task's failure), it shows no progress for the job's
  * task timeout (it is killed, with all processes of its group, as is the executor of a cancelled task). */
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/pidfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "mr/job/msg.h"
@@ -18,6 +21,7 @@
 #define READ_BYTES (64u * 1024)
 #define READS_MAX  64
 #define LOOKS      8
+#define REAP_MS    500
 
 struct process {
     struct runner *runner;
@@ -365,11 +369,24 @@ void mr__runner_environment(struct runner *x, char **environment)
     x->environment = environment;
 }
 
+/* The CPU time of the tasks counts for the job, as time(1) shows it, only if the executor is waited for. One that hangs
+ * in a filesystem is left behind. */
+static void reap(pid_t pid)
+{
+    struct pollfd ended = {.fd = pidfd_open(pid, 0), .events = POLLIN};
+    if (ended.fd < 0) return;
+    poll(&ended, 1, REAP_MS);
+    waitpid(pid, NULL, WNOHANG);
+    close(ended.fd);
+}
+
 void mr__runner_free(struct runner *x)
 {
     if (!x) return;
     clock_disarm(clock_of(x), &x->timer);
+    pid_t executor = x->process ? x->process->pid : 0;
     let_go(x);
+    if (executor) reap(executor);
     free(x->environment);
     free(x);
 }

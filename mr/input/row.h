@@ -1,0 +1,25 @@
+/* row.h - finds the end of a record and all its fields in one pass. It is a shortcut for fields.h. */
+#ifndef QFS_MR_INPUT_ROW_H
+#define QFS_MR_INPUT_ROW_H
+
+#include "mr/input/fields.h"
+
+#define MR_ROW_FIELDS_MAX 1024U
+
+struct mr_row {
+    size_t fields;
+    size_t length;                        /* with the line end */
+    size_t starts[MR_ROW_FIELDS_MAX + 1]; /* A field ends one byte before the next start. */
+};
+
+/* Scans the first record of `text`, which ends in LF or CRLF. It may decline, by returning false, a record near the end
+ * of the text or with about MR_ROW_FIELDS_MAX fields. */
+bool mr__row_scan(struct dialect dialect, struct slice text, struct mr_row *row);
+
+/* Returns a field, from 0, with its quotes. */
+static inline struct slice mr__row_field(const struct mr_row *row, struct slice text, size_t index)
+{
+    return slice_of(text.p + row->starts[index], row->starts[index + 1] - row->starts[index] - 1);
+}
+
+#endif
