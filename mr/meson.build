@@ -60,6 +60,7 @@ mr_sources = files(
   'job/jobdir.c',
   'job/jobfile.c',
   'job/journal.c',
+  'job/mismatch.c',
   'job/named.c',
   'job/omitted.c',
   'job/owner.c',

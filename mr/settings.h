@@ -34,6 +34,7 @@ struct mr_settings {
     char csv_escape;
     bool stateful;            /* the mapper may need any earlier record to accept a later one */
     bool pipefail;            /* a command fails if any stage of a pipeline does */
+    bool backup_attempts;     /* also for a map-only job that runs a command */
     const char *const *files; /* for the directory of each task */
     size_t files_n;
 

@@ -231,6 +231,7 @@ static int run_chain(int argc, char **argv)
     for (int at = 0, end; at < argc && code == 0; at = end, n++) {
         for (end = at + 1; end < argc && strcmp(argv[end], "--then") != 0;) end++;
         if (n) v[n] = next_stage(&v[n - 1]);
+        if (n) mr_args_inherit_values(&v[n], &v[n - 1]);
         code = mr_args_parse(&v[n], "run", end - at, argv + at);
     }
     if (code == 0 && (code = check_stages(v, n)) == 0) code = run_stages(v, n);

@@ -169,6 +169,8 @@ static const struct option_row options[] = {
     {"--local", OPTION_ON, FIELD(o.local), "run all tasks in this process", .verbs = TASKS},
     {"--attempts N", OPTION_NUMBER, FIELD(o.attempts), "fail the job when a task has failed N times (default: 4)",
      .min = 1, .max = 1000, .verbs = JOBS},
+    {"--backup-attempts", OPTION_ON, FIELD(s.backup_attempts),
+     "let a slow command run twice at once although the job has no reducer", .verbs = JOBS, .tag = DEFINES},
     {"--memory BYTES", OPTION_SIZE, FIELD(o.memory_bytes),
      "memory that a task uses before it spills to disk (default: 256M)", .min = 1, .verbs = TASKS},
     {"--task-timeout TIME", OPTION_CALL, FIELD(o.task_timeout_s),
@@ -270,6 +272,54 @@ static const char *advise(void *args, const char *word)
     return text;
 }
 
+/* ---- options that override earlier ones ---- */
+
+static void warn_of_override(const struct option_row *earlier, const char *old, const struct option_row *row,
+                             const char *value)
+{
+    if (!old || strcmp(old, value) == 0) return;
+    fprintf(stderr, "quorumfs mr: warning: %s '%s' is ignored, because %s '%s' overrides it%s\n",
+            option_name(earlier).spelling, text_show(slice_str(old)).text, option_name(row).spelling,
+            text_show(slice_str(value)).text,
+            row->tag & PROGRAM ? "; a job runs the same programs on all its inputs, so test $MR_INPUT_FILE in one "
+                                 "mapper, or start another job with --then"
+                               : "; give it once");
+}
+
+static bool is_among(const struct option_row *row, const char *spellings)
+{
+    return row->kind != OPTION_NOTE && text_word_position(spellings, option_name(row).spelling) >= 0;
+}
+
+static const char *earlier_param(const struct option_list *params, const char *last)
+{
+    for (size_t i = params->count - 1; i > 0; i--)
+        if (strncmp(params->items[i - 1], last, strcspn(last, "=") + 1) == 0) return params->items[i - 1];
+    return NULL;
+}
+
+/* --map or --reduce after --app replaces only one of its programs, which is how an application is adapted. */
+static void check_override(struct mr_args *a, const struct option_row *row, const char *value)
+{
+    const char **last = &a->values[row - options];
+    if (row->kind == OPTION_LIST) return;
+    warn_of_override(row, row->call == take_param ? earlier_param(&a->params, value) : *last, row, value);
+    *last = value;
+    for (const struct option_row *other = options; (row->tag & PROGRAM) && other->name; other++) {
+        const char *old = a->values[other - options];
+        if (row->call == take_app && is_among(other, "--map --reduce")) warn_of_override(other, old, row, value);
+        if (other->call == take_app && old != a->o.map && old != a->o.reduce && is_among(row, "--map --reduce"))
+            warn_of_override(other, old, row, value);
+    }
+}
+
+void mr_args_inherit_values(struct mr_args *next, const struct mr_args *previous)
+{
+    for (size_t i = 0; options[i].name; i++)
+        if (is_among(&options[i], "--workers --hosts --launcher --workdir --listen --ports"))
+            next->values[i] = previous->values[i];
+}
+
 /* ---- parsing ---- */
 
 static bool takes_no_arguments(const char *app)
@@ -298,6 +348,7 @@ static int observe(void *args, const struct option_row *row, const char *word)
 {
     struct mr_args *a = args;
     if (!row) return take_operand(a, word);
+    check_override(a, row, word ? word : "");
     if (row->tag & DEFINES) a->defining = row;
     if (defines_tasks(row)) mr_rerun_add(&a->definition, row, word);
     a->program = (row->tag & PROGRAM) && !(row->call == take_app && takes_no_arguments(word)) ? word : NULL;

@@ -15,6 +15,7 @@ struct mr_args {
     struct mr_worker_settings worker;
     const struct option_row *defining; /* a given option that only a new job takes */
     const char *program;               /* the value of the previous option, if that option names a program */
+    const char *values[OPTIONS_MAX];   /* by row: the last value that was given */
     int operands_seen;
     bool map_only; /* --reducers 0 */
     bool has_app;
@@ -27,6 +28,8 @@ extern const struct command_line mr_command_line;
 /* Parses the arguments that follow a subcommand or --then, which is argv[0]. Operands become inputs. Returns 0 or an
  * exit code. In either case the caller must call mr_args_free(). */
 int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv);
+/* Lets the next job of a chain notice when it overrides an option that applies to the whole chain. */
+void mr_args_inherit_values(struct mr_args *next, const struct mr_args *previous);
 void mr_args_free(struct mr_args *a);
 
 #endif

@@ -110,6 +110,14 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
     return !ok;
 }
 
+/* Returns true once in a run. The application has no other use for `user`. */
+static bool is_first_notice(struct mr_ctx *c)
+{
+    bool first = !c->user;
+    c->user = c;
+    return first;
+}
+
 static int identity_map(struct mr_ctx *c, const struct mr_record *r)
 {
     const struct format *f = mr__context_task(c)->format;
@@ -127,6 +135,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));
         struct slice value = slice_after(line, min_u64(key.n + 1, line.n));
         if (lacks_summand(c, key, key.n < line.n)) return 1;
+        if (key.n + 1 == line.n && is_first_notice(c)) mr__warn_of_dropped_tab(mr__context_task(c));
         if (value.n) check_padding(mr__context_task(c), key);
         key = mr__fields_unquote(d, key, &key_space);
         if (d.csv && mr__fields_count(d, value) == 1) value = mr__fields_unquote(d, value, &value_space);
@@ -140,7 +149,11 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
 static int identity_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
     struct mr_bytes v;
-    while (values->next(values, &v)) c->emit(c, key, v);
+    while (values->next(values, &v)) {
+        if (v.n == 0 && mr__context_task(c)->format->output == MR_OUT_LINES && is_first_notice(c))
+            mr__warn_of_added_tab(mr__context_task(c));
+        c->emit(c, key, v);
+    }
     return 0;
 }
 

@@ -12,6 +12,7 @@
 #include "mr/util.h"
 
 #define DEATHS_MAX     10U /* in a row, and as many again for each worker that is wanted */
+#define QUEUED_NS      (30 * NS_PER_S) /* until a job says that no worker has joined */
 #define LAUNCH_POLL_NS (50 * NS_PER_MS)
 
 uint32_t mr__children_wanted(const struct run *r)
@@ -138,12 +139,29 @@ static void warn(void *run, const char *text)
     mr__progress_note(&((struct run *)run)->progress, "warning: %s", text);
 }
 
+/* A scheduler that has accepted the workers may start more at any time, so the job only warns. */
+static void report_absence(struct coord *c)
+{
+    bool had_workers = c->next_id > 1;
+    if (c->wanted || sched_facts(c->sched).workers || c->state != WORKING) {
+        c->staffed = now(c);
+        c->reported_absence = false;
+    } else if (!c->reported_absence && now(c) - c->staffed > (had_workers ? 2 * c->run->job.beat_ns : QUEUED_NS)) {
+        c->reported_absence = true;
+        mr__progress_note(&c->run->progress,
+                          "warning: %s, so the job is waiting; if no more are queued, stop it with Ctrl-C and resume "
+                          "it with --hosts or --launcher",
+                          had_workers ? "all workers have gone" : "no worker has joined yet");
+    }
+}
+
 static void poll_launch(struct timer *t)
 {
     struct coord *c = t->arg;
     if (c->state == LEAVING) return;
     bool expected = mr__launch_poll(c->run->launch, warn, c->run);
     if (expected || c->wanted || !list_empty(&c->peers) || c->state != WORKING) {
+        report_absence(c);
         arm(c, t, now(c) + LAUNCH_POLL_NS);
         return;
     }
@@ -169,6 +187,7 @@ void mr__children_launch(struct coord *c)
                              .identity = mr__uses_tls(c->addr) ? io_identity_path() : NULL,
                              .input = needed_input(r)};
     mr__launch_start(r->launch, &job);
+    c->staffed = now(c);
     c->launch = (struct timer){.fire = poll_launch, .arg = c};
     poll_launch(&c->launch);
 }

@@ -138,15 +138,18 @@ static bool no_links(int err) { return err == EPERM || err == EOPNOTSUPP || err 
 
 static int collect_parts(const struct jobdir *d, const char *to, const uint32_t *attempts, uint32_t parts)
 {
+    bool adopted = true;
     int rc = 0;
     for (uint32_t r = 0; r < parts && rc == 0; r++) {
         char *from = mr__reduce_output(d->attempts, r, attempts[r]);
         char *part = str_printf("%s/part-%05u%s", to, r, d->suffix ? d->suffix : "");
+        adopted &= mr__access_adopt_part(from, d->attempts);
         if (link(from, part) < 0) rc = -errno;
         if (rc < 0 && no_links(-rc)) rc = rename(from, part) < 0 ? -errno : 0;
         free(from);
         free(part);
     }
+    if (!adopted) mr__access_warn_of_owners(d->output);
     return rc;
 }
 

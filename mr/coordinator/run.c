@@ -129,6 +129,13 @@ bool mr__run_starts_once(const struct run *r, enum sched_phase phase)
     return phase == SCHED_MAP ? mr__is_command(j->map) || mr__is_command(j->combine) : mr__is_command(j->reduce);
 }
 
+/* The command of a map-only job often writes files of its own, which a second attempt at the same time would damage. */
+static bool makes_backup_attempts(const struct run *r)
+{
+    const struct format *f = &r->job.format;
+    return attempts_of(r) > 1 && (f->backup_attempts || !f->order.map_only || !mr__is_command(r->job.map));
+}
+
 static bool expects_several_machines(const struct run *r)
 {
     return r->launch && (r->settings->launcher || r->settings->hosts_n + (r->o->workers > 0) > 1);
@@ -141,7 +148,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
                              .attempts = attempts_of(r),
                              .losses = LOSSES * attempts_of(r),
                              .silence_ns = 8 * r->job.beat_ns,
-                             .backup_ns = attempts_of(r) > 1 ? BACKUP_NS : 0,
+                             .backup_ns = makes_backup_attempts(r) ? BACKUP_NS : 0,
                              .once = {mr__run_starts_once(r, SCHED_MAP), mr__run_starts_once(r, SCHED_REDUCE)},
                              .company_ns = r->job.format.skip_bad && expects_several_machines(r) ? COMPANY_NS : 0,
                              .first_attempt = r->place.epoch << 16,
@@ -260,6 +267,11 @@ bool mr__run_has_part(const struct run *r, uint32_t no, uint32_t attempt, uint64
 static int check_skipped(const struct run *r, const struct counters *all, struct buf *why)
 {
     uint64_t n = all->built_in[MR_SKIPPED];
+    if (r->job.format.input == MR_IN_FILES && n > 1 && n == r->plan.files_n && n <= r->job.format.skip_bad) {
+        buf_printf(why, "the program fails on every file, so check the program; the errors are:\n%.*s",
+                   (int)min_u64(all->skipped.n, 2000), all->skipped.p);
+        return -ECANCELED;
+    }
     if (n <= r->job.format.skip_bad) return 0;
     buf_printf(why, "%llu bad records were left out, and --skip-bad allows %u; they are (file, offset, bytes, why):\n%.*s",
                (unsigned long long)n, r->job.format.skip_bad, (int)min_u64(all->skipped.n, 2000), all->skipped.p);
@@ -440,6 +452,13 @@ void mr__run_leave(struct run *r)
     _Exit(MR_EXIT_FAILED);
 }
 
+static void take_umask(struct job *j)
+{
+    j->has_umask = true;
+    j->umask = (uint16_t)umask(S_IRWXG | S_IRWXO);
+    umask(j->umask);
+}
+
 static int refused(struct run *r)
 {
     mr__progress_refused(r->o->json, buf_slice(&r->why));
@@ -478,6 +497,7 @@ int mr__run(const struct mr_options *o, const struct mr_settings *s, const struc
     if (rc == 0) rc = read_earlier(&r);
     if (rc == 0) rc = mr__fingerprint_record(&r.job, &r.place, &r.why);
     if (rc < 0) return refused(&r);
+    take_umask(&r.job);
     mr__progress_begin(&r.progress, &r);
     mr__progress_warnings(&r.progress);
     if (r.plan.uncut_n)

@@ -65,6 +65,8 @@ struct coord {
     struct buf named;  /* the payload of MR_NAMED */
     struct buf barred; /* the hosts whose ports are blocked, each with its NUL */
     struct timer tick, spawn, goodbye, beat, launch;
+    uint64_t staffed;      /* when a launch began, or last had a worker */
+    bool reported_absence; /* of workers, since then */
     struct scribe *scribe;
     uint64_t shown[FACES]; /* hashes of what people see in the job's directory */
     struct buf publish_why;

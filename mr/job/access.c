@@ -125,3 +125,24 @@ int mr__access_carry_over(const char *output, const char *fresh, struct buf *why
     copy_other_attributes(output, fresh);
     return copy_access(output, &wanted, fresh, why);
 }
+
+bool mr__access_adopt(const char *path, const struct stat *file, const struct stat *worker, const struct stat *job)
+{
+    uid_t owner = file->st_uid == worker->st_uid ? job->st_uid : file->st_uid;
+    gid_t group = file->st_gid == worker->st_gid ? job->st_gid : file->st_gid;
+    if (owner == file->st_uid && group == file->st_gid) return true;
+    if (!S_ISDIR(file->st_mode) && file->st_nlink > 1) return false; /* It may be a link to an input. */
+    return lchown(path, owner, group) == 0;
+}
+
+bool mr__access_adopt_part(const char *path, const char *attempts)
+{
+    struct stat part, job;
+    return lstat(path, &part) < 0 || stat(attempts, &job) < 0 || mr__access_adopt(path, &part, &part, &job);
+}
+
+void mr__access_warn_of_owners(const char *output)
+{
+    mr__say("warning: some files of %s keep the user or group of a worker; run all workers as the job's user and group",
+            output);
+}

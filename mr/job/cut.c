@@ -47,7 +47,7 @@ static int check_size(const struct format *f, const struct input_file *file, str
         buf_printf(why, "the compressed input %s is damaged: it is empty", file->path);
         return -EBADMSG;
     }
-    if (f->input == MR_IN_FILES && file->size > MR_RECORD_MAX) {
+    if (f->input == MR_IN_FILES && !f->streams_files && file->size > MR_RECORD_MAX) {
         buf_printf(why, "a file that is read whole may have at most %u MiB, but %s has %llu bytes", MR_RECORD_MAX / MIB,
                    file->path, (unsigned long long)file->size);
         return -EFBIG;

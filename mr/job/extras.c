@@ -57,6 +57,7 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     f->sums = sums_values(j);
     f->stateful = s->stateful;
     f->pipefail = s->pipefail;
+    f->backup_attempts = s->backup_attempts;
     f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
     f->task_records = s->task_records;
     f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
@@ -83,6 +84,7 @@ int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct pr
     f->order.map_only = strcmp(j->reduce, "none") == 0;
     if (f->order.map_only) f->partition = MR_PARTITION_HASH;
     if (p->reduce.app == &mr__app_sort && !f->order.by_mapper) f->sort_values = true;
+    f->streams_files = f->input == MR_IN_FILES && p->map.command && f->pipe == MR_PIPE_LINES && !f->text.normalize;
     apply_input(j, s);
     int rc = mr__decoder_open(&decoder, (struct slice){0}, x->encoding, why);
     mr__decoder_close(&decoder);
@@ -99,6 +101,9 @@ enum tag {
     TAG_STATEFUL = 5,
     TAG_CHAIN = 6,
     TAG_PIPEFAIL = 7,
+    TAG_BACKUP_ATTEMPTS = 8,
+    TAG_STREAMS_FILES = 9,
+    TAG_UMASK = 10,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -155,6 +160,12 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_CHAIN, &value);
     if (j->format.pipefail) put_u8(&value, 1);
     put_field(b, TAG_PIPEFAIL, &value);
+    if (j->format.backup_attempts) put_u8(&value, 1);
+    put_field(b, TAG_BACKUP_ATTEMPTS, &value);
+    if (j->format.streams_files) put_u8(&value, 1);
+    put_field(b, TAG_STREAMS_FILES, &value);
+    if (j->has_umask) put_u16(&value, j->umask);
+    put_field(b, TAG_UMASK, &value);
     buf_free(&value);
 }
 
@@ -227,6 +238,16 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_PIPEFAIL:
         j->format.pipefail = get_at_most(value, 1);
+        break;
+    case TAG_BACKUP_ATTEMPTS:
+        j->format.backup_attempts = get_at_most(value, 1);
+        break;
+    case TAG_STREAMS_FILES:
+        j->format.streams_files = get_at_most(value, 1);
+        break;
+    case TAG_UMASK:
+        j->has_umask = true;
+        j->umask = get_u16(value);
         break;
     default:
         value->bad = true;

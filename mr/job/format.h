@@ -74,6 +74,8 @@ struct format {
     bool sums;                         /* the mapper's values go to the application sum */
     bool stateful;                     /* --stateful */
     bool pipefail;                     /* --pipefail */
+    bool backup_attempts;              /* --backup-attempts */
+    bool streams_files;                /* a command gets each whole file in pieces, so it may have any size */
     uint32_t record_lines;             /* 0, or at least 2 */
     uint32_t task_records;             /* 0: tasks are cut by size */
     struct table_format table;

@@ -23,6 +23,8 @@ struct job {
     uint32_t reducers;                 /* of a map-only job: the tasks that copy the map outputs into parts */
     uint32_t maps;                     /* map tasks, once the job is planned */
     bool force;                        /* see struct mr_extras */
+    bool has_umask;                    /* It is the current coordinator's, and is not stored. */
+    uint16_t umask;
     uint64_t memory;
     uint64_t task_timeout_ns, beat_ns; /* see worker.c */
     struct format format;

@@ -1,42 +1,56 @@
 /* omitted.c - see omitted.h. */
 #include "mr/job/omitted.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 
+#include "mr/boundary.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 
-struct directory_id {
+struct file_id {
     uint64_t device, inode;
 };
 
 struct entry {
-    struct directory_id id;
+    struct file_id id;
     enum omission kind;
     char *path;
 };
 
-bool mr__is_hidden_partition(struct slice name) { return name.n && name.p[0] == '_' && mr__find(name, '=') < name.n; }
+bool mr__is_output_record(const char *name) { return text_word_position("_SUCCESS _counters _skipped", name) >= 0; }
+
+bool mr__belongs_to_a_job(const char *name)
+{
+    static const char others[] =
+        "@(.?*.mr-+([a-z0-9])|" MR_PROBE_PREFIX "*|.part-*.crc|._SUCCESS.crc|_temporary|_logs|_spark_metadata)";
+    return mr__is_output_record(name) || fnmatch(others, name, FNM_EXTMATCH) == 0;
+}
 
 void mr__omitted_add(struct omitted *o, enum omission kind, const char *path)
 {
     struct stat st;
-    if (stat(path, &st) < 0 || !S_ISDIR(st.st_mode)) return;
+    if (mr__belongs_to_a_job(basename(path)) || stat(path, &st) < 0) return;
     struct entry e = {{st.st_dev, st.st_ino}, kind, str_printf("%s", path)};
     buf_append(&o->entries, &e, sizeof e);
 }
 
-void mr__omitted_note_read(struct omitted *o, const struct stat *directory)
+void mr__omitted_note_read(struct omitted *o, const struct stat *st)
 {
-    struct directory_id id = {directory->st_dev, directory->st_ino};
+    struct file_id id = {st->st_dev, st->st_ino};
     if (!o->read) o->read = omap_new();
     omap_put(o->read, slice_of(&id, sizeof id), slice_str(""));
 }
 
 static void warn(const struct entry *e, struct buf *warnings)
 {
+    const char *name = basename(e->path);
     if (e->kind == OMITTED_LINK)
         mr__warn(warnings, "%s is a link to a directory and was not read; name it with --input to read it", e->path);
+    else if (*name == '.')
+        mr__warn(warnings, "%s is hidden and was not read; name it with --input to read it", e->path);
+    else if (!strchr(name, '='))
+        mr__warn(warnings, "%s was not read because its name begins with _; name it with --input to read it", e->path);
     else
         mr__warn(warnings,
                  "%s looks like a partition, but was not read because its name begins with _; name it with --input to "

@@ -1,4 +1,4 @@
-/* omitted.h - the directories that the search for input passes over although they may hold data. */
+/* omitted.h - the files and directories that the search for input passes over although they may hold data. */
 #ifndef QFS_MR_JOB_OMITTED_H
 #define QFS_MR_JOB_OMITTED_H
 
@@ -8,7 +8,7 @@
 
 enum omission {
     OMITTED_LINK,      /* a symbolic link to a directory */
-    OMITTED_PARTITION, /* a directory named like _COLUMN=VALUE */
+    OMITTED_HIDDEN, /* a name that begins with . or _ */
 };
 
 /* A zeroed one is empty. */
@@ -17,11 +17,14 @@ struct omitted {
     struct buf entries;
 };
 
-bool mr__is_hidden_partition(struct slice name);
-/* Does nothing if `path` does not lead to a directory. */
+/* Returns true for _SUCCESS, _counters and _skipped. */
+bool mr__is_output_record(const char *name);
+/* Also returns true for a job's directory, and for what Hadoop and Spark keep beside their parts. */
+bool mr__belongs_to_a_job(const char *name);
+/* Does nothing if `path` belongs to a job or does not exist. */
 void mr__omitted_add(struct omitted *o, enum omission kind, const char *path);
-void mr__omitted_note_read(struct omitted *o, const struct stat *directory);
-/* Warns about each directory that was not read under another name, and frees `o`. */
+void mr__omitted_note_read(struct omitted *o, const struct stat *st);
+/* Warns about each entry that was not read under another name, and frees `o`. */
 void mr__omitted_finish(struct omitted *o, struct buf *warnings);
 
 #endif

@@ -41,10 +41,9 @@ static int add_path(struct planner *pl, const char *path, bool below);
 
 static int by_name(const struct dirent **a, const struct dirent **b) { return strcmp((*a)->d_name, (*b)->d_name); }
 
-static int may_hold_data(const struct dirent *e)
-{
-    return (e->d_name[0] != '.' && e->d_name[0] != '_') || mr__is_hidden_partition(slice_str(e->d_name));
-}
+static int may_hold_data(const struct dirent *e) { return strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0; }
+
+static bool skips_name(const struct planner *pl, const char *name) { return *name == '.' || *name == '_'; }
 
 static bool is_in_output(const struct planner *pl, const char *path)
 {
@@ -65,9 +64,11 @@ static int add_directory(struct planner *pl, const char *path)
     for (int i = 0; i < n; i++) {
         if (rc == 0) {
             char *p = str_printf("%s/%s", path, names[i]->d_name);
-            bool hidden = names[i]->d_name[0] == '_';
-            if (hidden && !pl->format->flat) mr__omitted_add(&pl->omitted, OMITTED_PARTITION, p);
-            if (!hidden && (explicit || names[i]->d_type == DT_REG || !is_in_output(pl, p))) rc = add_path(pl, p, true);
+            bool wanted = explicit || names[i]->d_type == DT_REG || !is_in_output(pl, p);
+            if (wanted && !skips_name(pl, names[i]->d_name))
+                rc = add_path(pl, p, true);
+            else if (wanted && !(pl->format->flat && names[i]->d_type == DT_DIR))
+                mr__omitted_add(&pl->omitted, OMITTED_HIDDEN, p);
             free(p);
         }
         free(names[i]);
@@ -103,6 +104,7 @@ static int add_path(struct planner *pl, const char *path, bool below)
         pl->cap = pl->cap ? 2 * pl->cap : 64;
         pl->plan->files = xrealloc(pl->plan->files, pl->cap * sizeof *pl->plan->files);
     }
+    if (!below) mr__omitted_note_read(&pl->omitted, &st);
     mr__identities_add(&pl->identities, &st);
     pl->plan->files[pl->plan->files_n++] =
         (struct input_file){.path = file_absolute(path), .size = (uint64_t)st.st_size, .mtime_ns = mr__mtime(&st)};
@@ -155,12 +157,12 @@ static struct slice hidden_name(const char *pattern, const char *path)
 static bool is_hidden(struct planner *pl, const char *pattern, const char *path)
 {
     struct slice name = hidden_name(pattern, path);
-    if (mr__is_hidden_partition(name)) {
-        char *directory = mr__str(slice_of(path, (size_t)((const char *)name.p - path) + name.n));
-        mr__omitted_add(&pl->omitted, OMITTED_PARTITION, directory);
-        free(directory);
-    }
-    return name.n > 0;
+    if (name.n == 0) return false;
+    char *hidden = mr__str(slice_of(path, (size_t)((const char *)name.p - path) + name.n));
+    bool skipped = skips_name(pl, base_of(hidden));
+    if (skipped) mr__omitted_add(&pl->omitted, OMITTED_HIDDEN, hidden);
+    free(hidden);
+    return skipped;
 }
 
 /* Returns true if the directories before the first wildcard lead into the output. */
@@ -198,11 +200,7 @@ static int add_pattern(struct planner *pl, const char *pattern)
 }
 
 /* What a job keeps beside its parts. */
-static bool is_record(const char *path)
-{
-    const char *base = base_of(path);
-    return strcmp(base, "_SUCCESS") == 0 || strcmp(base, "_counters") == 0 || strcmp(base, "_skipped") == 0;
-}
+static bool is_record(const char *path) { return mr__is_output_record(base_of(path)); }
 
 /* Does inputs[i], or one on that side of it, name something else in the same directory? */
 static bool beside_data(const char *const *inputs, size_t n, size_t i, ptrdiff_t side)

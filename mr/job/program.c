@@ -12,6 +12,7 @@
 
 #include "mr/apps/apps.h"
 #include "mr/job/script.h"
+#include "mr/job/warning.h"
 #include "mr/util.h"
 
 const char *const mr__role_names[3] = {"map", "combine", "reduce"};
@@ -188,4 +189,17 @@ const char *mr__program_params(const struct program *p)
     for (size_t i = 0; i < sizeof shipped / sizeof *shipped; i++)
         if (p->app == shipped[i].app) return shipped[i].params;
     return p->app || p->command ? NULL : "";
+}
+
+void mr__warn_of_added_tab(const struct program_context *c)
+{
+    mr__warn(&c->counters->warnings, "lines without a value end in a TAB in the output; to remove it, use --reduce "
+                                     "sort, or begin the reducer with sed 's/\\t$//'");
+}
+
+void mr__warn_of_dropped_tab(const struct program_context *c)
+{
+    if (c->reducer && strcmp(c->reducer, "sort") == 0)
+        mr__warn(&c->counters->warnings, "the reducer sort drops the TAB before an empty value; to keep it, use "
+                                         "--reduce identity --sort-values");
 }

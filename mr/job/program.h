@@ -32,6 +32,7 @@ char *mr__program_absolute(const char *text);
 /* Everything about the task that a program is told. */
 struct program_context {
     const char *job, *cwd;
+    const char *reducer;               /* of the job; may be NULL */
     uint32_t task, attempt;
     const char *path;                  /* map: the name of the input file, and the split */
     const char *local_path;            /* where this machine has that file; NULL: at `path` */
@@ -49,6 +50,11 @@ struct program_context {
     void (*idle)(void *arg);           /* while a command is waited for; may be NULL */
     void *arg;
 };
+
+/* A pair does not record whether its line had a TAB before an empty value. The first function is called when the output
+ * has gained such a TAB, and the second when a mapper meets one. */
+void mr__warn_of_added_tab(const struct program_context *c);
+void mr__warn_of_dropped_tab(const struct program_context *c);
 
 struct split_reader;
 struct collect;

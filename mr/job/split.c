@@ -292,7 +292,7 @@ static size_t find_records(struct split_reader *r, const struct window *w, bool 
 
     switch (r->format->input) {
     case MR_IN_FILES:
-        return w->at_end ? w->bytes.n : 0;
+        return w->at_end || r->format->streams_files ? w->bytes.n : 0;
     case MR_IN_CSV:
         return mr__reads_exact_csv(r->format) ? whole_exact_csv(r, w, bad) : whole_csv(r, w, bad);
     case MR_IN_PAIRS:
@@ -364,8 +364,8 @@ static void forget_given(struct split_reader *r)
 /* Is there nothing more to give? An empty file that is taken whole is given once. */
 static bool over(const struct split_reader *r)
 {
-    if (r->format->input == MR_IN_FILES) return r->begun;
-    if (r->left == 0) return true;
+    if (r->format->input == MR_IN_FILES && !r->format->streams_files) return r->begun;
+    if (r->left == 0 && !r->format->streams_files) return true;
     return r->at >= r->end || (r->source.eof && r->buf.n == r->pos);
 }
 
@@ -391,7 +391,7 @@ static void account(struct split_reader *r, struct slice chunk)
 
 int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why)
 {
-    bool whole = r->format->input == MR_IN_FILES, bad = false;
+    bool whole = r->format->input == MR_IN_FILES && !r->format->streams_files, bad = false;
     size_t want = whole && mr__split_seekable(r) ? (size_t)r->size : READ_BYTES, look = whole ? SIZE_MAX : CHUNK;
     struct window w = {0};
     int rc;

@@ -2,6 +2,7 @@
 #include "mr/job/validate.h"
 
 #include "mr/apps/apps.h"
+#include "mr/job/mismatch.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
 #include "mr/job/script.h"
@@ -80,7 +81,7 @@ static const char *check_map_only(const struct job *j, const struct mr_options *
     return NULL;
 }
 
-static bool has_order_params(const struct format *f)
+bool mr__has_order_params(const struct format *f)
 {
     return mr__format_param(f, "key") || mr__format_param(f, "key-bytes") || mr__format_param(f, "numeric") ||
            mr__format_param(f, "reverse");
@@ -93,7 +94,7 @@ static const char *check_order(const struct format *f, const struct programs *p)
         return "the built-in reducer grep works only after the mapper grep; use --app grep";
     if (p->map.app == &mr__app_grep && f->order.keys_n)
         return "grep prints lines in input order; use --sort-key in a second job: --then --app sort";
-    if (reduce == &mr__app_sort && !f->order.by_mapper && has_order_params(f))
+    if (reduce == &mr__app_sort && !f->order.by_mapper && mr__has_order_params(f))
         return "key, key-bytes, numeric and reverse are parameters of sort's mapper; after another mapper, use "
                "--sort-key";
     if (f->order.by_mapper && f->order.keys_n && (mr__format_param(f, "key") || mr__format_param(f, "key-bytes")))
@@ -112,6 +113,7 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
     if (!problem) problem = check_table(j, p);
     if (!problem) problem = f->order.map_only ? check_map_only(j, o) : check_order(f, p);
     if (!problem) problem = check_fields(f, o, p);
+    if (!problem && f->backup_attempts && o->attempts == 1) problem = "--backup-attempts needs --attempts 2 or more";
     if (!problem) return 0;
     buf_printf(why, "%s", problem);
     return -EINVAL;
@@ -140,6 +142,7 @@ void mr__job_warn(const struct job *j, struct buf *warnings)
     for (size_t i = 0; i < sizeof hadoop / sizeof *hadoop; i++)
         if (mr__format_param(&j->format, hadoop[i].property))
             mr__warn(warnings, "--set %s does not configure the job; use %s", hadoop[i].property, hadoop[i].option);
+    mr__mismatch_warn(j, warnings);
     mr__script_warn(j->map, j->cwd, warnings);
     mr__script_warn(j->reduce, j->cwd, warnings);
     if (mr__order_separates_keys(&j->format))

@@ -10,4 +10,7 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
 /* Adds warnings (warning.h) about settings that are valid but often a mistake. */
 void mr__job_warn(const struct job *j, struct buf *warnings);
 
+/* Returns true if --set gives the application sort another order than that of whole lines. */
+bool mr__has_order_params(const struct format *f);
+
 #endif

@@ -379,6 +379,7 @@ struct command_output {
     const struct format *format;
     struct collect *out;
     bool may_be_header; /* the next line is the first, and the parts get their own header */
+    bool saw_empty_value; /* after a TAB */
     struct buf unsummable; /* describes the first value that sum cannot read */
     struct survey *survey;
 };
@@ -415,6 +416,7 @@ static void line_to_collect(void *arg, struct slice line)
     struct slice key, value;
     if (is_header(o, line)) return;
     mr__format_line(o->format, line, &key, &value);
+    o->saw_empty_value |= key.n + 1 == line.n;
     if (o->format->sums)
         collect_summand(o, key, value, key.n < line.n);
     else
@@ -507,6 +509,7 @@ static int map_command(const struct program *p, const struct program_context *c,
                                .bytes = verbatim && c->format->output == MR_OUT_RAW ? output_to_collect : NULL,
                                .pair = c->format->pipe == MR_PIPE_PAIRS ? pair_to_collect : NULL,
                                .arg = &output,
+                               .warnings = verbatim ? &c->counters->warnings : NULL,
                                .err_line = mr__reporter_line,
                                .err_arg = &reporter,
                                .touch = c->touch,
@@ -533,6 +536,7 @@ static int map_command(const struct program *p, const struct program_context *c,
     buf_free(&feed.records);
     buf_free(&feed.cleaned);
     if (rc == 0) rc = output_result(&output, c, why);
+    if (output.saw_empty_value) mr__warn_of_dropped_tab(c);
     buf_free(&output.unsummable);
     return rc;
 }

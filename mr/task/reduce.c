@@ -111,6 +111,7 @@ static int reduce_app(const struct mr_app *app, enum program_role role, const st
 struct command_output {
     const struct format *format;
     struct sink *sink;
+    bool fed_empty_value, printed_final_tab;
 };
 
 static void line_to_sink(void *arg, struct slice line)
@@ -120,6 +121,7 @@ static void line_to_sink(void *arg, struct slice line)
 
     if (o->sink->err) return;
     if (o->sink->command_line) {
+        o->printed_final_tab |= line.n && line.p[line.n - 1] == '\t';
         o->sink->command_line(o->sink, line);
         return;
     }
@@ -130,6 +132,7 @@ static void line_to_sink(void *arg, struct slice line)
 static void bytes_to_sink(void *arg, struct slice bytes)
 {
     struct command_output *o = arg;
+    if (o->fed_empty_value && memmem(bytes.p, bytes.n, "\t\n", 2)) o->printed_final_tab = true;
     if (o->sink->err == 0) o->sink->command_bytes(o->sink, bytes);
 }
 
@@ -146,7 +149,7 @@ static int append_pair(const struct format *f, struct buf *b, struct slice key, 
     return 0;
 }
 
-static int feed_all(struct stream *s, const struct program_context *c, struct sorted *in, struct sink *out,
+static int feed_all(struct stream *s, const struct program_context *c, struct sorted *in, struct command_output *out,
                     struct buf *why)
 {
     struct buf lines = {0};
@@ -154,10 +157,11 @@ static int feed_all(struct stream *s, const struct program_context *c, struct so
     int rc = 0;
 
     while (rc == 0 && in->next(in, &key, &value)) {
+        out->fed_empty_value |= value.n == 0;
         rc = append_pair(c->format, &lines, key, value, why);
         if (rc < 0 || lines.n < FEED_BYTES) continue;
         rc = mr__stream_feed(s, buf_slice(&lines), why);
-        if (rc == 0) rc = out->err;
+        if (rc == 0) rc = out->sink->err;
         c->touch(c->arg, lines.n);
         buf_clear(&lines);
     }
@@ -172,7 +176,7 @@ static int reduce_command(const struct program *p, const struct program_context 
 {
     struct environment env = {0};
     struct reporter reporter = {.c = c};
-    struct command_output output = {c->format, out};
+    struct command_output output = {.format = c->format, .sink = out};
     struct stream *s = NULL;
 
     mr__environment(c, &env);
@@ -185,6 +189,7 @@ static int reduce_command(const struct program *p, const struct program_context 
                                .pair = pairs ? pair_to_sink : NULL,
                                .bytes = !pairs && out->command_bytes ? bytes_to_sink : NULL,
                                .arg = &output,
+                               .warnings = out->command_line ? &c->counters->warnings : NULL,
                                .err_line = mr__reporter_line,
                                .err_arg = &reporter,
                                .touch = c->touch,
@@ -194,13 +199,14 @@ static int reduce_command(const struct program *p, const struct program_context 
                                .idle_arg = c->arg};
     int rc = mr__stream_open(&o, &s, why);
     if (rc == 0) {
-        rc = feed_all(s, c, in, out, why);
+        rc = feed_all(s, c, in, &output, why);
         if (rc == 0)
             rc = mr__stream_close(s, why);
         else
             mr__stream_kill(s);
     }
     rc = mr__reporter_end(&reporter, rc, why);
+    if (output.fed_empty_value && output.printed_final_tab) mr__warn_of_added_tab(c);
     mr__environment_free(&env);
     return rc == 0 ? out->err : rc;
 }

@@ -18,6 +18,7 @@
 
 #include "mr/job/format.h"
 #include "mr/job/split.h"
+#include "mr/job/warning.h"
 #include "mr/util.h"
 
 #define READ_BYTES   (256u * 1024)
@@ -218,6 +219,9 @@ static int end_output(struct stream *s, struct buf *why)
         buf_printf(why, "'%s' ended within a key/value pair", s->command);
         return -EBADMSG;
     }
+    if (s->partial.n && s->o.warnings)
+        mr__warn(s->o.warnings, "a newline was added to the output of '%s', which did not end in one; use "
+                                "--output-format raw to keep its bytes as they are", s->command);
     if (s->partial.n) s->o.line(s->o.arg, buf_slice(&s->partial));
     buf_clear(&s->partial);
     return 0;

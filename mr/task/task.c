@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "mr/job/access.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/task/input_name.h"
@@ -72,6 +73,7 @@ static struct program_context context_of(const struct running *r)
     const struct task *t = r->task;
     return (struct program_context){.job = r->job->id,
                                     .cwd = r->job->cwd,
+                                    .reducer = r->job->reduce,
                                     .task = t->no,
                                     .attempt = t->attempt & 0xffff, /* the rest is the epoch */
                                     .format = &r->job->format,
@@ -206,6 +208,25 @@ static bool refuses_before_emitting(const struct job *j)
     return strcmp(j->map, "identity") == 0 || strcmp(j->map, "wc") == 0;
 }
 
+static bool is_failure_of_command(int rc) { return rc == -ECHILD || rc == -ECANCELED; }
+
+/* A whole file is one record, so it needs no search. It is bad if the command fails on it twice, and the task's output
+ * is then that of a run which starts after the file. */
+static int map_or_skip_file(struct running *r, const struct skip_options *o)
+{
+    struct task_result *result = r->result;
+    for (int tries = 0; tries < 2; tries++) {
+        buf_clear(&result->why);
+        int rc = map_once(r, NULL, true);
+        if (!is_failure_of_command(rc)) return rc;
+        mr__counters_free(&result->counters);
+    }
+    result->counters.built_in[MR_SKIPPED] = 1;
+    mr__skip_list(o, (struct skip_range){.len = r->task->size}, buf_slice(&result->why), &result->counters.skipped);
+    buf_clear(&result->why);
+    return map_once(r, &(struct skip){.start.file = 1}, true);
+}
+
 static int run_map(struct running *r)
 {
     struct skipping s = {.r = r};
@@ -220,6 +241,7 @@ static int run_map(struct running *r)
                              .touch = touch_skipping,
                              .arg = &s};
     if (r->job->lab) return run_lab_map(r);
+    if (o.max && o.command && o.format->input == MR_IN_FILES) return map_or_skip_file(r, &o);
     if (o.max && refuses_before_emitting(r->job))
         return map_once(r, &(struct skip){.limit = UINT64_MAX, .in_place = true}, true);
     return o.max ? mr__skip_run(&o, r->result) : map_once(r, NULL, true);
@@ -299,6 +321,7 @@ static int run_reduce(struct running *r)
         rc = merge_error(r, rc, failed);
     else if ((rc = mr__part_open(&out, r->at->output ? NULL : path, c.format, &r->result->why)) == 0) {
         struct sorted *s = mr__merge_sorted(in);
+        if (!r->at->output && r->job->attempts) mr__access_adopt_part(path, r->job->attempts);
         if (r->at->weigh) r->at->weigh(r->at->arg, mr__merge_bytes(in));
         rc = mr__part_close(&out, reduce_pairs(r, s, &out.sink), &r->result->counters);
         if (s->err) rc = merge_error(r, s->err, mr__merge_failed(in));

@@ -82,6 +82,7 @@ static int take_job(struct executor *x, struct slice in)
     int rc = mr__job_decode(get_bytes(&r, reader_left(&r)), &x->job);
     if (rc < 0) return rc;
     retain_heap(x->job.memory);
+    if (x->job.has_umask) umask(x->job.umask);
     /* Commands are given relative to where the job was started. On a machine without that directory they fail by name.
      */
     (void)!chdir(x->job.cwd ? x->job.cwd : "/");

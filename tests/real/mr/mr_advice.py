@@ -139,8 +139,9 @@ class Advice(JobCase):
         command = [QFS, "mr", "run", "--input=in", "--output=out", "--replace", "--local", "--attempts=1"]
         done = subprocess.run(command + shlex.split(options), capture_output=True, text=True)
         self.assertIn(advice, done.stderr)
-        result = self.job(*shlex.split(f"{options} {corrected[1:]}" if corrected[0] == "+" else corrected))
-        self.assertEqual(result.decode().replace(os.getcwd() + "/", ""), output)
+        self.mr(*command[2:], *shlex.split(f"{options} {corrected[1:]}" if corrected[0] == "+" else corrected))
+        self.assertNotRegex(self.said, "warning: (?!.* overrides it)")  # A correction may repeat the wrong option.
+        self.assertEqual(parts().decode().replace(os.getcwd() + "/", ""), output)
 
     def test_options(self):
         for data, *row in ROWS:

@@ -122,7 +122,7 @@ class Streaming(JobCase):
 
     def test_environment(self):
         show = "echo $my_top_n $mapreduce_task_ismap $mapreduce_job_reduces $mapreduce_task_id $map_input_length"
-        out = self.job("--map", show, "--reduce", "cat; " + show, "--set=my.top-n=7")
+        out = self.job("--map", show, "--reduce", "cat; " + show, "--set=my.top-n=7", warning="end in a TAB")
         self.assertRegex(out, rb"^7 true 1 task_\w+_m_000000 2\t\n7 false 1 task_\w+_r_000000\n$")
         self.job(*CAT, "--set=mapreduce.job.reduces=3", warning="use --reducers")
 

@@ -114,7 +114,8 @@ class Headers(JobCase):
                 (b"n,id", "--app=sort", "--columns=n,id"),
                 (b"id", "--map=cut -d, -f1", "--reducers=0", "--output-header=id")]
         for header, *job in jobs:
-            self.job(*CSV, "--output-header", "--split-size=200", *job, how="--workers=1")
+            copied = [] if "--output-header=id" in job else ["--output-header"]
+            self.job(*CSV, *copied, "--split-size=200", *job, how="--workers=1")
             lines = [path.read_bytes().splitlines() for path in Path("out").glob("part-*")]
             self.assertEqual({(part[0], part.count(header)) for part in lines}, {(header, 1)})
             self.assertEqual(sum(len(part) - 1 for part in lines), 300)

@@ -1,0 +1,76 @@
+/* mismatch.c - see mismatch.h. Each check returns a message, or NULL if it finds nothing. */
+#include "mr/job/mismatch.h"
+
+#include "mr/job/environment.h"
+#include "mr/job/validate.h"
+#include "mr/job/warning.h"
+#include "mr/util.h"
+
+static bool is_one_of(const char *program, const char *names)
+{
+    return program && mr__program_is_built_in(program) && text_word_position(names, program) >= 0;
+}
+
+static const char *check_internal_keys(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (f->order.map_only || (strcmp(j->map, j->reduce) == 0 && !mr__is_command(j->combine))) return NULL;
+    if (is_one_of(j->map, "grep"))
+        return "the mapper grep puts a binary key before each line, which only its own reducer removes; use --app "
+               "grep --then, or a command such as --map \"awk '/PATTERN/'\"";
+    if (f->order.by_mapper && (f->order.keys_n || mr__has_order_params(f)))
+        return "the mapper sort puts an encoded key before each line, which only its own reducer removes; use --map "
+               "identity with --sort-key, or --app sort --then";
+    return NULL;
+}
+
+static const char *check_combiner(const struct job *j)
+{
+    if (is_one_of(j->combine, "distinct") && is_one_of(j->reduce, "sort") && mr__format_param(&j->format, "unique"))
+        return NULL;
+    if (is_one_of(j->combine, "distinct") && is_one_of(j->reduce, "identity sort sum wc"))
+        return "--combine distinct removes repeats only within a map task, so the result depends on the splits; use "
+               "--reduce sort --set unique=1";
+    if (is_one_of(j->combine, "sum") && is_one_of(j->reduce, "identity sort"))
+        return "--combine sum adds only within a map task, so a key may keep several sums; use --reduce sum";
+    return NULL;
+}
+
+static const char *check_sort(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (f->order.by_mapper && f->input == MR_IN_PAIRS)
+        return "the mapper sort reads only the values of pairs; use --map identity to keep their keys";
+    if (f->order.by_mapper || !is_one_of(j->reduce, "sort")) return NULL;
+    if (f->order.keys_n && mr__format_param(f, "unique"))
+        return "after another mapper, unique compares whole lines and not the --sort-key; sort in a second job, with "
+               "--reducers 0 --then --app sort";
+    if (j->reducers > 1 && f->partition == MR_PARTITION_HASH)
+        return "each part is sorted by itself; add --partition range to sort across the parts";
+    return NULL;
+}
+
+static const char *check_output_format(const struct job *j)
+{
+    const struct format *f = &j->format;
+    bool copies = is_one_of(j->map, "identity sort");
+    bool binary = f->input == MR_IN_RECORDS || f->input == MR_IN_FILES;
+    bool has_lines = copies ? !binary && f->input != MR_IN_PAIRS
+                            : !mr__program_is_shared_object(j->map) && f->pipe == MR_PIPE_LINES;
+    if (!mr__program_is_built_in(f->order.map_only ? j->map : j->reduce)) return NULL;
+    if (f->output == MR_OUT_RAW && has_lines)
+        return "--output-format raw joins the lines of a built-in program without separators; omit it to keep them";
+    if (!binary || !copies || is_one_of(j->reduce, "sum")) return NULL;
+    if (f->output == MR_OUT_LINES)
+        return "a newline is added after each record; use --output-format raw to keep the bytes as they are";
+    if (f->output == MR_OUT_RAW && !f->order.by_mapper && !f->order.map_only)
+        return "the mapper identity may remove a TAB from a binary record; use --app sort to keep every byte";
+    return NULL;
+}
+
+void mr__mismatch_warn(const struct job *j, struct buf *warnings)
+{
+    const char *found[] = {check_internal_keys(j), check_combiner(j), check_sort(j), check_output_format(j)};
+    for (size_t i = 0; i < sizeof found / sizeof *found; i++)
+        if (found[i]) mr__warn_as(warnings, slice_str(found[i]), slice_str(found[i]));
+}
