@@ -40,6 +40,7 @@ static const char *const examples[] = {
     "mr run --app wc --input books --output counts",
     "mr cancel counts",
     "mr coordinator --listen :7200 --app wc --input in --output out",
+    "mr each --input raw --output web -- convert {} {out.}.png",
     "mr status counts",
     "mr task --only map:0 --app wc --input books",
     "mr worker counts --slots 4",

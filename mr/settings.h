@@ -37,6 +37,7 @@ struct mr_settings {
     bool backup_attempts;     /* also for a map-only job that runs a command */
     const char *const *files; /* for the directory of each task */
     size_t files_n;
+    char *const *command; /* of `mr each`, ending in NULL; it has no words with --resume */
 
     /* Where workers are started. A chain uses those of its first job. */
     struct mr_host *hosts;
@@ -48,6 +49,9 @@ struct mr_settings {
 
 /* Runs one job or a chain of `n` jobs, like mr_chain_with(). */
 int mr_run_jobs(const struct mr_options *options, const struct mr_settings *settings, size_t n);
+
+/* Returns the mapper for the options of `mr each` with this command. The caller frees it. */
+char *mr_each_mapper(char *const *command);
 
 /* Runs one task alone, like mr_task_with(). */
 int mr_run_task(const struct mr_options *options, const struct mr_settings *settings);

@@ -20,6 +20,17 @@ char *mr__str(struct slice s)
     return r;
 }
 
+char **mr__string_vector(struct slice strings)
+{
+    size_t count = 0;
+    for (size_t at = 0; at < strings.n; at++) count += strings.p[at] == 0;
+    char **vector = xcalloc(1, (count + 1) * sizeof *vector + strings.n);
+    char *text = (char *)(vector + count + 1);
+    if (strings.n) memcpy(text, strings.p, strings.n);
+    for (size_t i = 0; i < count; i++, text += strlen(text) + 1) vector[i] = text;
+    return vector;
+}
+
 void mr__say(const char *format, ...)
 {
     struct buf b = {0};

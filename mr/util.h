@@ -12,6 +12,9 @@
 char *mr__str(struct slice s);                                   /* a copy with a NUL behind it; free() it */
 __attribute__((format(printf, 1, 2))) void mr__say(const char *format, ...);   /* "quorumfs mr: ...\n" to stderr */
 
+/* Makes a vector that ends in NULL from strings that each end in a NUL. One free() releases it. */
+char **mr__string_vector(struct slice strings);
+
 /* Reads a u32 length and a string without NUL bytes. Returns NULL if it is empty or invalid. The caller frees it. */
 char *mr__get_text(struct reader *r);
 static inline void mr__put_text(struct buf *b, const char *s) { put_slice32(b, slice_str(s ? s : "")); }

@@ -108,6 +108,38 @@ static int run_job(struct mr_args *a, const char *name, unsigned of)
     return code;
 }
 
+static int check_command(const struct mr_args *a)
+{
+    const char *program = a->s.command[0];
+    if (a->o.resume)
+        return program ? usage_error("mr", "--resume takes no command: a job keeps the one it started with") : 0;
+    if (!program || !*program) return usage_error("mr", "each needs a command after --, as in: -- gzip -c {}");
+    if (strchr(program, ' ') && !a->s.command[1] && access(program, F_OK) < 0)
+        return usage_error("mr", "each uses no shell, so write the command without quotes around it");
+    return 0;
+}
+
+/* The words after "--" are the command. */
+static int run_each(int argc, char **argv)
+{
+    int options = 1;
+    while (options < argc && strcmp(argv[options], "--") != 0) options++;
+    char **command = xcalloc((size_t)argc, sizeof *command);
+    for (int i = options + 1; i < argc; i++) command[i - options - 1] = argv[i];
+    struct mr_args a = {.o = {.reduce = "none", .input_format = MR_IN_FILES, .no_decompress = true}, .s.command = command};
+    char *mapper = command[0] ? mr_each_mapper(command) : NULL;
+
+    int code = mr_args_parse(&a, "each", options, argv);
+    a.o.map = mapper;
+    if (code == 0) code = check_command(&a);
+    if (code == 0) code = check_job(&a, "each", OF_RUN);
+    if (code == 0) code = run_jobs(a.hosts, &a.o, &a.s, 1);
+    mr_args_free(&a);
+    free(mapper);
+    free(command);
+    return code;
+}
+
 static int run_worker(struct mr_args *a)
 {
     if (a->o.inputs_n + (a->w.coordinator != NULL) != 1) return usage_error("mr", "worker requires one JOB or ADDR");
@@ -267,7 +299,7 @@ int cmd_mr(int argc, char **argv)
     struct mr_args a = {0};
     unsigned of = 0;
 
-    if (argc < 2) return usage_error("mr", "expected a subcommand: run, coordinator, worker, task, status, cancel or lab");
+    if (argc < 2) return usage_error("mr", "expected a subcommand: run, each, coordinator, worker, task, status, cancel or lab");
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0) {
         options_help(&mr_command_line);
         return EXIT_OK;
@@ -276,6 +308,7 @@ int cmd_mr(int argc, char **argv)
         return fail(EXIT_FAILED, "an identity that is confined to a volume cannot take part in MapReduce");
     mr_tls_init(revocations_follow);
     if (strcmp(argv[1], "lab") == 0) return mr_lab(argc - 1, argv + 1);
+    if (strcmp(argv[1], "each") == 0) return run_each(argc - 1, argv + 1);
     if (strcmp(argv[1], "executor") == 0 && argc == 2) return mr_executor();
     if (strcmp(argv[1], "launched") == 0) return mr_launched(argc - 2, argv + 2, mr_identity_of_mount);
     for (size_t i = 0; i < sizeof subs / sizeof *subs; i++)
@@ -284,7 +317,7 @@ int cmd_mr(int argc, char **argv)
     char hint[64];
     if (!of)
         return usage_error("mr", "unknown subcommand '%s'%s", argv[1],
-                           options_word_suggestion("run coordinator worker task status cancel lab", "", slice_str(argv[1]),
+                           options_word_suggestion("run each coordinator worker task status cancel lab", "", slice_str(argv[1]),
                                                    hint, sizeof hint));
     int code = mr_args_parse(&a, argv[1], argc - 1, argv + 1);
     if (code == 0 && of == OF_WORKER)

@@ -70,6 +70,7 @@ static const char *take_ports(void *field, const char *value)
 
 #define FIELD(member) OPTION_FIELD(struct mr_args, member)
 #define JOBS          "run coordinator"
+#define EACH          " each"
 #define TASKS         JOBS " task"
 
 static const struct option_row options[] = {
@@ -83,24 +84,24 @@ static const struct option_row options[] = {
     {"--reduce PROGRAM", OPTION_TEXT, FIELD(o.reduce), "turn the sorted pairs into the output", .verbs = TASKS,
      .tag = DEFINES | PROGRAM},
     {"--set NAME=VALUE", OPTION_CALL, FIELD(params), "set a parameter; commands get it as an environment variable",
-     .call = take_param, .verbs = TASKS, .tag = DEFINES},
+     .call = take_param, .verbs = TASKS EACH, .tag = DEFINES},
     {"--file PATH", OPTION_LIST, FIELD(files),
-     "run each task in a private directory that holds this file or directory; may be repeated", .verbs = TASKS,
+     "run each task in a private directory that holds this file or directory; may be repeated", .verbs = TASKS EACH,
      .tag = DEFINES},
     {"--pipe FORMAT", OPTION_CHOICE, FIELD(o.pipe_format), "exchange lines (default) or binary pairs with commands",
      .choices = "lines pairs", .verbs = TASKS, .tag = DEFINES},
     {"--pipefail", OPTION_ON, FIELD(s.pipefail), "fail a command if any stage of its pipeline fails", .verbs = TASKS,
      .tag = DEFINES},
-    {"--skip-bad N", OPTION_NUMBER, FIELD(o.skip_bad), "skip up to N input records on which the mapper fails",
-     .max = 1000000, .verbs = TASKS, .tag = DEFINES},
+    {"--skip-bad N", OPTION_NUMBER, FIELD(o.skip_bad), "skip up to N input records or files on which the program fails",
+     .max = 1000000, .verbs = TASKS EACH, .tag = DEFINES},
     {"--stateful", OPTION_ON, FIELD(s.stateful), "--skip-bad checks every record after all earlier ones",
      .verbs = TASKS, .tag = DEFINES},
 
-    OPTION_HEADING("Input (gzip, zstd, bzip2, xz and deflate text is decompressed):"),
-    {"--input FILES...", OPTION_LIST, FIELD(inputs), "read these files, patterns and directories", .verbs = TASKS,
+    OPTION_HEADING("Input:"),
+    {"--input FILES...", OPTION_LIST, FIELD(inputs), "read these files, patterns and directories", .verbs = TASKS EACH,
      .tag = DEFINES},
     {"--input-format FORMAT", OPTION_CALL, FIELD(o.input_format),
-     "lines (default), csv, files (one record each) or pairs", .call = mr_take_input_format, .verbs = TASKS,
+     "lines (default), csv, files (one record each) or pairs; compressed text is decompressed", .call = mr_take_input_format, .verbs = TASKS,
      .tag = DEFINES},
     {"--header", OPTION_ON, FIELD(s.extras.header), "the first record of each file names its columns", .verbs = TASKS,
      .tag = DEFINES},
@@ -121,7 +122,7 @@ static const struct option_row options[] = {
      .verbs = TASKS, .tag = DEFINES},
     {"--no-decompress", OPTION_ON, FIELD(o.no_decompress), "read compressed files as they are", .verbs = TASKS,
      .tag = DEFINES},
-    {"--no-recursive", OPTION_ON, FIELD(o.flat), "skip subdirectories", .verbs = TASKS, .tag = DEFINES},
+    {"--no-recursive", OPTION_ON, FIELD(o.flat), "skip subdirectories", .verbs = TASKS EACH, .tag = DEFINES},
     {"--split-size BYTES", OPTION_SIZE, FIELD(o.split_bytes), "input for each map task (default: 16M)", .min = 1,
      .verbs = TASKS, .tag = DEFINES},
     {"--task-records N", OPTION_NUMBER, FIELD(s.task_records), "give each map task N records instead", .min = 1,
@@ -144,7 +145,7 @@ static const struct option_row options[] = {
      .verbs = TASKS, .tag = DEFINES},
 
     OPTION_HEADING("Output:"),
-    {"--output DIR", OPTION_TEXT, FIELD(o.output), "create this directory when the job is complete", .verbs = JOBS,
+    {"--output DIR", OPTION_TEXT, FIELD(o.output), "create this directory when the job is complete", .verbs = JOBS EACH,
      .tag = DEFINES},
     {"--output-format FORMAT", OPTION_CHOICE, FIELD(o.output_format), "lines (default), pairs or raw (no separators)",
      .choices = "lines pairs raw", .verbs = TASKS, .tag = DEFINES},
@@ -153,42 +154,42 @@ static const struct option_row options[] = {
     {"--compress METHOD", OPTION_CHOICE, FIELD(s.extras.compression), "compress the output parts with gzip or zstd",
      .min = MR_COMPRESS_GZIP, .choices = "gzip zstd", .verbs = JOBS, .tag = DEFINES},
     {"--replace", OPTION_ON, FIELD(o.replace), "atomically replace an earlier job's output or an empty directory",
-     .verbs = JOBS},
+     .verbs = JOBS EACH},
     {"--force", OPTION_ON, FIELD(s.extras.force),
      "let --replace delete any directory; let --resume keep the finished jobs of a chain whose programs have changed",
-     .verbs = JOBS},
+     .verbs = JOBS EACH},
 
     OPTION_HEADING("Execution:"),
     {"--workers N", OPTION_NUMBER, FIELD(o.workers), "number of local workers (default: one for each CPU)", .min = 1,
-     .max = 1000, .verbs = JOBS},
+     .max = 1000, .verbs = JOBS EACH},
     {"--hosts LIST", OPTION_CALL, FIELD(hosts),
      "start the workers through ssh, as in a,b:4,c (default: one for each CPU); 'cluster' means the members' machines",
-     .call = take_hosts, .verbs = JOBS},
+     .call = take_hosts, .verbs = JOBS EACH},
     {"--launcher COMMAND", OPTION_CALL, FIELD(s.launcher), "start the workers through a scheduler, as in 'srun -n 16'",
-     .call = take_launcher, .verbs = JOBS},
-    {"--local", OPTION_ON, FIELD(o.local), "run all tasks in this process", .verbs = TASKS},
+     .call = take_launcher, .verbs = JOBS EACH},
+    {"--local", OPTION_ON, FIELD(o.local), "run all tasks in this process", .verbs = TASKS EACH},
     {"--attempts N", OPTION_NUMBER, FIELD(o.attempts), "fail the job when a task has failed N times (default: 4)",
-     .min = 1, .max = 1000, .verbs = JOBS},
+     .min = 1, .max = 1000, .verbs = JOBS EACH},
     {"--backup-attempts", OPTION_ON, FIELD(s.backup_attempts),
-     "let a slow command run twice at once although the job has no reducer", .verbs = JOBS, .tag = DEFINES},
+     "let a slow command run twice at once although the job has no reducer", .verbs = JOBS EACH, .tag = DEFINES},
     {"--memory BYTES", OPTION_SIZE, FIELD(o.memory_bytes),
      "memory that a task uses before it spills to disk (default: 256M)", .min = 1, .verbs = TASKS},
     {"--task-timeout TIME", OPTION_CALL, FIELD(o.task_timeout_s),
-     "restart a task that makes no progress for this long (default: 300s)", .call = take_seconds, .verbs = TASKS},
+     "restart a task that makes no progress for this long (default: 300s)", .call = take_seconds, .verbs = TASKS EACH},
     {"--worker-timeout TIME", OPTION_CALL, FIELD(o.worker_timeout_s),
-     "drop a worker that does not respond for this long (default: 10s)", .call = take_seconds, .verbs = JOBS},
+     "drop a worker that does not respond for this long (default: 10s)", .call = take_seconds, .verbs = JOBS EACH},
     {"--workdir DIR", OPTION_TEXT, FIELD(o.workdir),
-     "local directory for intermediate data (default: $TMPDIR or /var/tmp)", .verbs = TASKS " worker cancel"},
+     "local directory for intermediate data (default: $TMPDIR or /var/tmp)", .verbs = TASKS EACH " worker cancel"},
     {"--listen ADDR", OPTION_TEXT, FIELD(o.listen), "accept workers at HOST:PORT or unix:PATH",
-     .verbs = JOBS " worker"},
+     .verbs = JOBS EACH " worker"},
     {"--ports FIRST-LAST", OPTION_CALL, FIELD(s.ports),
      "listen only on these TCP ports, one for each process (default: 20000-29999)", .call = take_ports,
-     .verbs = JOBS " worker"},
-    {"--resume JOB", OPTION_TEXT, FIELD(o.resume), "continue an interrupted job", .verbs = JOBS},
+     .verbs = JOBS EACH " worker"},
+    {"--resume JOB", OPTION_TEXT, FIELD(o.resume), "continue an interrupted job", .verbs = JOBS EACH},
     {"--standby", OPTION_ON, FIELD(o.standby), "with --resume, wait and take over when the coordinator dies",
-     .verbs = JOBS},
-    {"--dry-run", OPTION_ON, FIELD(o.dry_run), "print the plan and exit", .verbs = JOBS},
-    {"--json", OPTION_ON, FIELD(o.json), "print progress and the result as JSON lines", .verbs = JOBS " status"},
+     .verbs = JOBS EACH},
+    {"--dry-run", OPTION_ON, FIELD(o.dry_run), "print the plan and exit", .verbs = JOBS EACH},
+    {"--json", OPTION_ON, FIELD(o.json), "print progress and the result as JSON lines", .verbs = JOBS EACH " status"},
 
     {"Other subcommands:", OPTION_NOTE, .verbs = ""},
     {"--slots N", OPTION_NUMBER, FIELD(worker.slots), "worker: run N tasks at a time (default: 1)", .min = 1,
@@ -208,6 +209,8 @@ static const char usage[] =
     "usage: quorumfs mr run --input FILES... --output DIR (--app APP | --map PROGRAM --reduce PROGRAM) [OPTIONS]\n"
     "                       [--then (--app APP | --map PROGRAM --reduce PROGRAM) [OPTIONS]]...\n"
     "       quorumfs mr run --resume JOB [--standby]          continue an interrupted job\n"
+    "       quorumfs mr each --input FILES... --output DIR [OPTIONS] -- COMMAND [ARGUMENT...]\n"
+    "       quorumfs mr each --resume JOB [--skip-bad N]      continue, and keep the finished files\n"
     "       quorumfs mr coordinator --listen ADDR [OPTIONS]   run a job without starting workers\n"
     "       quorumfs mr worker JOB|ADDR [--slots N] [--wait] [--workdir DIR] [--listen ADDR] [--host NAME]\n"
     "       quorumfs mr status JOB...|--all [DIR...] [--json]\n"
@@ -216,6 +219,10 @@ static const char usage[] =
     "       quorumfs mr lab --help                            the mode of the MIT 6.824 lab\n"
     "\n"
     "A JOB is a job's output path, its directory (.NAME.mr-ID) or its ID.\n"
+    "\n"
+    "@each\n"
+    "each runs COMMAND once for each file, without a shell. {} is the file's path, {out} is its name in the\n"
+    "output, and {out.} is that name without its extension. Without the last two, stdout becomes {out}.\n"
     "\n"
     "@run coordinator task\n"
     "A PROGRAM is a quoted shell command\n"
@@ -267,6 +274,7 @@ static const char *advise(void *args, const char *word)
     static char text[256];
     const struct mr_args *a = args;
     const char *advice = hadoop_advice(word);
+    if (!advice && a->s.command && !a->s.command[0]) return "put -- before the command";
     if (!advice) return a->program ? advise_quotes(a->program, word) : NULL;
     snprintf(text, sizeof text, "it is an option of Hadoop; %s", advice);
     return text;
@@ -349,7 +357,7 @@ static int observe(void *args, const struct option_row *row, const char *word)
     struct mr_args *a = args;
     if (!row) return take_operand(a, word);
     check_override(a, row, word ? word : "");
-    if (row->tag & DEFINES) a->defining = row;
+    if ((row->tag & DEFINES) && !(a->s.command && is_among(row, "--skip-bad"))) a->defining = row;
     if (defines_tasks(row)) mr_rerun_add(&a->definition, row, word);
     a->program = (row->tag & PROGRAM) && !(row->call == take_app && takes_no_arguments(word)) ? word : NULL;
     if (!a->o.record_bytes) return 0;

@@ -219,6 +219,8 @@ static void give_up(struct coord *c, const struct sched_effect *e)
     else
         buf_printf(why, "%s task %u was lost with its worker too often; program: %s", map ? "map" : "reduce", e->task,
                    map ? c->run->job.map : c->run->job.reduce);
+    if (c->run->job.format.each && !(r && r->outcome == TASK_FAILED))
+        buf_printf(why, "\n  input: %s", c->run->plan.files[e->task].path);
     mr__coord_leave(c, MR_EXIT_FAILED);
 }
 
@@ -289,7 +291,7 @@ static void commit(struct coord *c, const struct sched_effect *e)
 {
     struct peer *by = c->result ? c->result_in->keeper : NULL;
     check(by && by->id == e->worker);
-    if (e->phase == SCHED_MAP) {
+    if (e->phase == SCHED_MAP && !c->run->job.format.each) {
         c->held_in[e->task] = c->result_in;
         c->held_attempt[e->task] = e->attempt;
     }
@@ -356,6 +358,7 @@ void mr__coord_step(struct coord *c, struct sched_event e)
     size_t n = sched_step(c->sched, &e, now(c));
     const struct sched_effect *v = sched_effects(c->sched);
     for (size_t i = 0; i < n; i++) carry_out(c, &v[i]);
+    if (c->state == WORKING && mr__run_skips_too_many(c->run)) mr__coord_leave(c, MR_EXIT_FAILED);
     if (c->state != WORKING) return;
     struct sched_facts f = sched_facts(c->sched);
     mr__progress_show(&c->run->progress, &f);

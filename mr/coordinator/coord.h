@@ -50,7 +50,7 @@ struct run {
     struct counters earlier;           /* the account of the chain's earlier jobs (handoff.h) */
     struct counters so_far;            /* mr__run_so_far() */
     bool recount;                      /* it has what counts no more */
-    uint32_t *reduced_by;              /* by part: the attempt that counts */
+    uint32_t *final_attempts;          /* by part, or by file of `mr each`: the attempt that counts */
     struct buf why;                    /* why it failed */
 };
 
@@ -74,6 +74,8 @@ void mr__run_anew(struct run *r, uint32_t map);
 const struct counters *mr__run_so_far(struct run *r);
 /* The file of a reduce task's attempt is there, with so many bytes. Asks the shared filesystem; on any thread. */
 bool mr__run_has_part(const struct run *r, uint32_t no, uint32_t attempt, uint64_t bytes);
+/* Returns true, and says so in r->why, if `mr each` has already skipped more files than it may. */
+bool mr__run_skips_too_many(struct run *r);
 /* The output appears; after it, mr__output_clean(). */
 int mr__run_publish(struct run *r, struct buf *why);
 /* The journal's words for mr__run_commit(); `holder` has a map output. */

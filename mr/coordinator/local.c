@@ -105,7 +105,7 @@ static void commit(struct local *l, const struct sched_effect *e)
 {
     int rc = 0;
     mr__run_journal(&l->journal, e->phase, e->task, e->attempt, l->self, l->result);
-    if (e->phase == SCHED_REDUCE) {
+    if (e->phase == SCHED_REDUCE || l->run->job.format.each) {
         rc = mr__jobdir_append(&l->run->place, buf_slice(&l->journal));
         buf_clear(&l->journal);
     }
@@ -224,7 +224,7 @@ int mr__run_local(struct run *r)
         free(host);
         l.sched = mr__run_sched(r, mr__now());
         step(&l, (struct sched_event){.kind = SCHED_JOINED, .worker = 1});
-        while (!l.over) {
+        while (!l.over && !mr__run_skips_too_many(r)) {
             check(l.assigned);
             run_assigned(&l);
         }

@@ -34,6 +34,7 @@
 #include "mr/job/access.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
+#include "mr/job/results.h"
 #include "mr/task/task.h"
 #include "mr/util.h"
 
@@ -112,8 +113,14 @@ static int check_contents(const char *path, struct buf *why)
     DIR *d = opendir(path);
     char *foreign = d ? foreign_entry(d) : NULL;
     int rc = foreign ? -ENOTEMPTY : errno == ENOENT ? 0 : -errno;
+    enum mr_seal seal = foreign && is_file_in(d, "_counters") ? mr__results_check_seal(path) : MR_SEAL_NONE;
 
-    if (foreign)
+    if (seal == MR_SEAL_INTACT)
+        rc = 0;
+    else if (seal == MR_SEAL_BROKEN)
+        buf_printf(why, "will not replace %s: its files have changed since mr each wrote it; choose another --output, "
+                        "or add --force to delete everything in it", path);
+    else if (foreign)
         buf_printf(why, "will not replace %s: it contains '%s', which is not part of a job's output; choose another "
                         "--output, or add --force to delete everything in it", path, foreign);
     else if (rc < 0)
@@ -127,7 +134,7 @@ int mr__output_replaceable(const char *path, bool force, struct buf *why)
 {
     char *own = mr__output_path(path);
     int rc = check_boundaries(own, why);
-    if (rc == 0 && !force) rc = check_contents(path, why);
+    if (rc == 0 && !force) rc = check_contents(own, why);
     free(own);
     return rc;
 }
@@ -135,6 +142,15 @@ int mr__output_replaceable(const char *path, bool force, struct buf *why)
 /* ---- the parts ---- */
 
 static bool no_links(int err) { return err == EPERM || err == EOPNOTSUPP || err == ENOSYS || err == EMLINK; }
+
+int mr__output_link(const char *from, const char *to)
+{
+    struct stat st;
+    if (link(from, to) == 0) return 0;
+    if (!no_links(errno)) return -errno;
+    if (lstat(to, &st) == 0) return -EEXIST;
+    return rename(from, to) < 0 ? -errno : 0;
+}
 
 static int collect_parts(const struct jobdir *d, const char *to, const uint32_t *attempts, uint32_t parts)
 {
@@ -144,8 +160,7 @@ static int collect_parts(const struct jobdir *d, const char *to, const uint32_t 
         char *from = mr__reduce_output(d->attempts, r, attempts[r]);
         char *part = str_printf("%s/part-%05u%s", to, r, d->suffix ? d->suffix : "");
         adopted &= mr__access_adopt_part(from, d->attempts);
-        if (link(from, part) < 0) rc = -errno;
-        if (rc < 0 && no_links(-rc)) rc = rename(from, part) < 0 ? -errno : 0;
+        rc = mr__output_link(from, part);
         free(from);
         free(part);
     }
@@ -153,14 +168,10 @@ static int collect_parts(const struct jobdir *d, const char *to, const uint32_t 
     return rc;
 }
 
-static int make_parts(const struct jobdir *d, const char *dir, const uint32_t *attempts, uint32_t parts,
-                      const struct counters *counters)
+static int add_records(const char *dir, int rc, const struct counters *counters)
 {
     struct buf text = {0};
-    int rc = mkdir(dir, 0777) < 0 ? -errno : 0;
 
-    mr__step_point("coordinator");
-    if (rc == 0) rc = collect_parts(d, dir, attempts, parts);
     mr__step_point("coordinator");
     mr__counters_json(&text, counters);
     if (rc == 0) rc = mr__write_new(dir, "_counters", buf_slice(&text));
@@ -276,13 +287,30 @@ static int show_parts(struct jobdir *d, int rc, bool replace, struct buf *why)
     return rc;
 }
 
+int mr__output_begin(const struct jobdir *d, char **dir)
+{
+    *dir = parts_path(d);
+    int rc = mkdir(*dir, 0777) < 0 ? -errno : 0;
+    mr__step_point("coordinator");
+    return rc;
+}
+
+int mr__output_finish(struct jobdir *d, int rc, bool replace, const struct counters *counters, struct buf *why)
+{
+    char *dir = parts_path(d);
+    rc = add_records(dir, rc, counters);
+    free(dir);
+    return show_parts(d, rc, replace, why);
+}
+
 int mr__output_publish(struct jobdir *d, bool replace, const uint32_t *attempts, uint32_t parts,
                        const struct counters *counters, struct buf *why)
 {
-    char *dir = parts_path(d);
-    int rc = make_parts(d, dir, attempts, parts, counters);
+    char *dir;
+    int rc = mr__output_begin(d, &dir);
+    if (rc == 0) rc = collect_parts(d, dir, attempts, parts);
     free(dir);
-    return show_parts(d, rc, replace, why);
+    return mr__output_finish(d, rc, replace, counters, why);
 }
 
 static int copy(const char *from, const char *to)
@@ -316,9 +344,8 @@ static int link_all(const char *from, const char *to)
 
 int mr__output_publish_all(struct jobdir *d, bool replace, const char *from, struct buf *why)
 {
-    char *dir = parts_path(d);
-    int rc = mkdir(dir, 0777) < 0 ? -errno : 0;
-    mr__step_point("coordinator");
+    char *dir;
+    int rc = mr__output_begin(d, &dir);
     if (rc == 0) rc = link_all(from, dir);
     mr__step_point("coordinator");
     if (rc == 0) rc = file_sync_directory(dir);
@@ -343,7 +370,10 @@ void mr__output_clean(const char *job)
     for (struct dirent *e; d && (e = readdir(d));) {
         if (!is_needless(e->d_name)) continue;
         char *path = str_printf("%s/%s", job, e->d_name);
-        mr__rmtree(path);
+        if (strcmp(e->d_name, "attempts") == 0)
+            file_remove_tree(path); /* It has only what tasks made, and `mr each` leaves too much to search for volumes. */
+        else
+            mr__rmtree(path);
         free(path);
     }
     if (d) closedir(d);

@@ -17,6 +17,11 @@ int mr__output_replaceable(const char *path, bool force, struct buf *why);
  * not ours any more, and nothing has changed. Other errors: the job can be taken over and published again. */
 int mr__output_publish(struct jobdir *d, bool replace, const uint32_t *attempts, uint32_t parts,
                        const struct counters *counters, struct buf *why);
+/* Its steps, for other contents. The first makes the directory to fill, whose path the caller frees. The last takes the
+ * result of the earlier ones as `rc`. */
+int mr__output_begin(const struct jobdir *d, char **dir);
+int mr__output_link(const char *from, const char *to);
+int mr__output_finish(struct jobdir *d, int rc, bool replace, const struct counters *counters, struct buf *why);
 /* The same for a chain: its output are the files in the directory `from`. */
 int mr__output_publish_all(struct jobdir *d, bool replace, const char *from, struct buf *why);
 /* After that, by anybody and any number of times: says so in the job's directory, and removes what nobody needs. */

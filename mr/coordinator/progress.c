@@ -10,6 +10,7 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/job/cut.h"
+#include "mr/job/each.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 
@@ -17,6 +18,7 @@
 #define LINES_NS     (2 * NS_PER_S)
 #define PLANNING_NS  (500 * NS_PER_MS) /* shorter planning shows no progress */
 #define BAR          24u
+#define FILE_WEIGHT  (64 * KIB)
 #define BAR_MIN      4u
 #define COLUMNS      80u   /* of a terminal that does not say */
 #define STDERR_SHOWN 8192u /* of a failed task's stderr, its end */
@@ -112,6 +114,7 @@ void mr__progress_new_warnings(struct progress *p)
 
 static bool has_pipeline(const struct job *j)
 {
+    if (j->format.each) return false;
     return strchr(j->map, '|') || strchr(j->reduce, '|') || (j->combine && strchr(j->combine, '|'));
 }
 
@@ -121,6 +124,7 @@ void mr__progress_begin(struct progress *p, const struct run *r)
     struct buf b = {0};
     *p = (struct progress){.json = r->o->json,
                            .terminal = !r->o->json && isatty(2) && !is_dumb(),
+                           .each = r->job.format.each,
                            .output = r->o->output,
                            .directory = r->place.path,
                            .phase = "",
@@ -134,6 +138,11 @@ void mr__progress_begin(struct progress *p, const struct run *r)
                            .has_unchecked_pipeline = !r->job.format.pipefail && has_pipeline(&r->job),
                            .began = mr__now()};
     p->printed = p->began;
+    for (size_t i = 0; p->each && r->restored[SCHED_MAP] && i < plan->files_n; i++) {
+        if (!r->restored[SCHED_MAP][i].done) continue;
+        p->kept_files++;
+        p->kept_bytes += plan->files[i].size;
+    }
     if (p->json) {
         put_event(&b, p, "start");
         buf_printf(&b, ", \"job\": \"%s\", \"files\": %zu, \"bytes\": %llu, \"map_tasks\": %u, \"reduce_tasks\": %u",
@@ -142,6 +151,9 @@ void mr__progress_begin(struct progress *p, const struct run *r)
         mr__json_str(&b, slice_str(p->directory));
         buf_printf(&b, "}\n");
         print(1, &b);
+    } else if (p->each) {
+        mr__progress_note(p, "job %s: %zu file%s, %s; %s", r->job.id, plan->files_n, s_of(plan->files_n),
+                          mr__size_text((double)plan->bytes).text, p->directory);
     } else {
         put_stage(&b, p, ", ");
         buf_printf(&b, "job %s: %zu file%s, %s, %u map and %u reduce task%s; %s\n", r->job.id, plan->files_n,
@@ -185,9 +197,18 @@ static double fraction(const struct progress *p, const struct sched_facts *f)
     return x;
 }
 
+/* A file counts by its size, and by the cost of starting its command. */
+static double seconds_left_for_files(const struct progress *p, const struct sched_facts *f)
+{
+    double done = (double)p->bytes + (double)(f->maps_done - p->kept_files) * FILE_WEIGHT;
+    double all = (double)(p->total - p->kept_bytes) + (double)(p->maps - p->kept_files) * FILE_WEIGHT;
+    return done > 0 ? seconds(p) * (all - done) / done : -1;
+}
+
 /* Of this phase; negative: not known. */
 static double seconds_left(const struct progress *p, const struct sched_facts *f)
 {
+    if (p->each) return seconds_left_for_files(p, f);
     double x = fraction(p, f), s = (double)(mr__now() - p->phase_began) / (double)NS_PER_S;
     return x > 0 ? s * (1 - x) / x : -1;
 }
@@ -196,7 +217,17 @@ static void put_left(struct buf *b, const struct progress *p, const struct sched
 {
     double left = seconds_left(p, f);
     if (left < 0) return;
-    buf_printf(b, left < 90 ? ", %.0f s left of %s" : ", %.0f min left of %s", left < 90 ? left : left / 60, p->phase);
+    buf_printf(b, left < 90 ? ", %.0f s left" : ", %.0f min left", left < 90 ? left : left / 60);
+    if (!p->each) buf_printf(b, " of %s", p->phase);
+}
+
+static void put_counts(struct buf *b, const struct progress *p, const struct sched_facts *f, const char *gap)
+{
+    if (p->each)
+        buf_printf(b, "%u/%u files", f->maps_done, p->maps);
+    else
+        buf_printf(b, "map %u/%u%sreduce %u/%u", f->maps_done, p->maps, gap, f->reduces_done, p->reduces);
+    buf_printf(b, "%s%u worker%s%s%s/s", gap, f->workers, s_of(f->workers), gap, mr__size_text(rate(p)).text);
 }
 
 void mr__progress_text(struct progress *p, const struct sched_facts *f, bool json, struct buf *b)
@@ -204,8 +235,9 @@ void mr__progress_text(struct progress *p, const struct sched_facts *f, bool jso
     look_at_phase(p, f);
     if (!json) {
         put_stage(b, p, ", ");
-        buf_printf(b, "%s: map %u/%u, reduce %u/%u, %u worker%s, %s/s, %.1f s", p->phase, f->maps_done, p->maps,
-                   f->reduces_done, p->reduces, f->workers, s_of(f->workers), mr__size_text(rate(p)).text, seconds(p));
+        if (!p->each) buf_printf(b, "%s: ", p->phase);
+        put_counts(b, p, f, ", ");
+        buf_printf(b, ", %.1f s", seconds(p));
         put_left(b, p, f);
         buf_printf(b, "\n");
         return;
@@ -237,7 +269,7 @@ static double tasks_done(const struct progress *p, const struct sched_facts *f)
     double all = p->maps + p->reduces, done = f->maps_done + f->reduces_done;
     if (strcmp(p->phase, "map") == 0 && p->total && fraction(p, f) > (double)f->maps_done / (double)p->maps)
         done = fraction(p, f) * p->maps;
-    return done / all;
+    return all > 0 ? done / all : 1;
 }
 
 /* One line that does not touch the last column, where terminals differ: words as far as they fit, and a bar if there is
@@ -246,8 +278,7 @@ static void put_bar(struct buf *b, const struct progress *p, const struct sched_
 {
     struct buf words = {0};
     put_stage(&words, p, "  ");
-    buf_printf(&words, "map %u/%u  reduce %u/%u  %u worker%s  %s/s", f->maps_done, p->maps, f->reduces_done,
-               p->reduces, f->workers, s_of(f->workers), mr__size_text(rate(p)).text);
+    put_counts(&words, p, f, "  ");
     put_left(&words, p, f);
 
     uint32_t room = columns() - 1, n = (uint32_t)min_u64(words.n, room);
@@ -337,6 +368,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
         put_event(&b, p, p->stages ? "stage_done" : "done");
         buf_printf(&b, ", \"output\": ");
         mr__json_str(&b, slice_str(p->output));
+        if (p->each) buf_printf(&b, ", \"files\": %llu", (unsigned long long)n[MR_OUTPUT_LINES]);
         buf_printf(&b,
                    ", \"parts\": %u, \"lines\": %llu, \"bytes\": %llu, \"skipped_records\": %llu, \"failed_attempts\": "
                    "%u, \"lost_attempts\": %u}\n",
@@ -344,13 +376,14 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
                    (unsigned long long)n[MR_SKIPPED], f->failed, f->lost);
     } else {
         put_stage(&b, p, "");
-        buf_printf(&b, "%s: %u part%s, %llu line%s, %s; %s read in %.2f s (%s/s)",
-                   p->stages ? "" : p->output, p->reduces, s_of(p->reduces), (unsigned long long)n[MR_OUTPUT_LINES],
-                   s_of(n[MR_OUTPUT_LINES]), mr__size_text((double)n[MR_OUTPUT_BYTES]).text,
+        buf_printf(&b, "%s: ", p->stages ? "" : p->output);
+        if (!p->each) buf_printf(&b, "%u part%s, ", p->reduces, s_of(p->reduces));
+        buf_printf(&b, "%llu %s%s, %s; %s read in %.2f s (%s/s)", (unsigned long long)n[MR_OUTPUT_LINES],
+                   p->each ? "file" : "line", s_of(n[MR_OUTPUT_LINES]), mr__size_text((double)n[MR_OUTPUT_BYTES]).text,
                    mr__size_text((double)n[MR_INPUT_BYTES]).text, seconds(p), mr__size_text(rate(p)).text);
         if (n[MR_SKIPPED])
-            buf_printf(&b, "; %llu bad record%s left out%s", (unsigned long long)n[MR_SKIPPED], s_of(n[MR_SKIPPED]),
-                       p->stages ? "" : ", see _skipped");
+            buf_printf(&b, "; %llu bad %s%s left out%s", (unsigned long long)n[MR_SKIPPED], p->each ? "file" : "record",
+                       s_of(n[MR_SKIPPED]), p->stages ? "" : ", see _skipped");
         if (f->failed || f->lost)
             buf_printf(&b, "; %u attempt%s failed, %u %s lost with workers", f->failed, s_of(f->failed), f->lost,
                        f->lost == 1 ? "was" : "were");
@@ -455,10 +488,28 @@ static void put_way(struct buf *b, const char *cwd)
     free(here);
 }
 
+static void report_file(struct buf *b, const struct mr_options *o, const struct job *j, const struct input_file *file,
+                        const struct task_result *r, const char *host)
+{
+    buf_printf(b, "the command failed on %s: %.*s\n  command: ", file->path, (int)r->why.n, r->why.p);
+    mr__each_describe(b, j, file, o->output);
+    if (host) buf_printf(b, "\n  host:    %s", host);
+    if (!o->local) put_stderr(b, buf_slice(&r->err));
+    if (j->format.skip_bad) return;
+    buf_printf(b, "\n  if the file is bad, repair it and resume the job, or leave it out:\n    ");
+    text_shell_quote(b, program_invocation_name);
+    buf_printf(b, " mr each --skip-bad 1 --resume ");
+    text_shell_quote(b, o->output);
+}
+
 void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, const struct plan *plan,
                 const struct task_result *r, uint32_t attempts, const char *host)
 {
     bool map = r->phase == SCHED_MAP;
+    if (j->format.each) {
+        report_file(b, o, j, &plan->files[r->no], r, host);
+        return;
+    }
     buf_printf(b, "%s task %u failed", map ? "map" : "reduce", r->no);
     if (attempts > 1) buf_printf(b, " %u times; last error", attempts);
     buf_printf(b, ": %.*s", (int)r->why.n, r->why.p);

@@ -12,6 +12,9 @@
 
 struct progress {
     bool json, terminal, shown;
+    bool each;                         /* it speaks of files instead of tasks */
+    uint32_t kept_files;               /* of `mr each`, from earlier coordinators */
+    uint64_t kept_bytes;
     const char *output, *directory;    /* of the job; borrowed */
     uint32_t stage, stages;            /* of a chain, from 1; 0: none */
     uint32_t maps, reduces;

@@ -15,7 +15,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mr/coordinator/each_job.h"
 #include "mr/job/chainfile.h"
+#include "mr/job/warning.h"
 #include "mr/worker/estate.h"
 #include "mr/job/journal.h"
 #include "mr/coordinator/standby.h"
@@ -119,6 +121,14 @@ int mr__resume_say_done(const char *path, struct buf *why)
     return MR_RESUME_DONE;
 }
 
+static int resume_each(struct run *r, struct job *j)
+{
+    if (r->o->skip_bad) j->format.skip_bad = r->o->skip_bad;
+    if (j->format.each) return 0;
+    buf_printf(&r->why, "mr each did not start this job; continue it with mr run --resume");
+    return -EINVAL;
+}
+
 int mr__resume_take(struct run *r)
 {
     char *path = mr__jobdir_find(r->o->resume, &r->why);
@@ -127,6 +137,7 @@ int mr__resume_take(struct run *r)
 
     uint64_t beat_ns = f.job.beat_ns; /* of the previous coordinator */
     if (rc == 0) rc = mr__job_set_limits(&f.job, r->o, &r->why);
+    if (rc == 0 && r->settings && r->settings->command) rc = resume_each(r, &f.job);
     if (rc == 0)
         rc = r->chain ? take_of_chain(r, path) : mr__resume_turn(path, r->o->standby, beat_ns, &r->place, &r->why);
     if (rc == -EALREADY) rc = mr__resume_say_done(path, &r->why);
@@ -192,13 +203,17 @@ static void replay(void *arg, const struct journal_entry *e)
     beat(p);
     if (e->kind != JOURNAL_DONE || e->task >= (e->phase == SCHED_MAP ? r->plan.splits_n : r->job.reducers)) return;
     if (mr__run_outdated(r, e->phase, e->attempt) || !mr__counters_decode(e->counters, &c)) return;
+    if (r->job.format.each && !mr__each_is_kept(r, e, &c)) {
+        mr__counters_free(&c);
+        return;
+    }
     struct restored *t = &r->restored[e->phase][e->task];
     bool differs = e->phase == SCHED_MAP && t->digest && t->digest != e->digest;
     *t = (struct restored){.done = true, .attempt = e->attempt, .digest = e->digest};
     for (uint32_t i = 0; i < r->job.reducers && differs; i++) r->restored[SCHED_REDUCE][i].done = false;
     if (e->phase == SCHED_MAP) {
         bool gone = is_gone(e->holder);
-        t->done = !r->o->local && (!gone || p->lies_here[e->task]);
+        t->done = r->job.format.each || (!r->o->local && (!gone || p->lies_here[e->task]));
         r->waits = r->waits || (t->done && !gone);
     }
     mr__run_commit(r, e->phase, e->task, e->attempt, &c);
@@ -219,14 +234,31 @@ static void compare_programs(struct run *r)
         mr__say("the reduce program has changed since the job last ran, so all reduce tasks run again");
 }
 
+/* The files of `mr each` do not depend on each other, so a repaired script costs none of them. */
+static void prepare_each(struct replay *p)
+{
+    struct run *r = p->run;
+    if (mr__fingerprint_compare(&r->job, r->place.path, r->place.epoch).map)
+        mr__warn(&r->plan.warnings, "a file that the command names has changed, but finished files are kept; to make "
+                                    "them again, start the job without --resume");
+    for (size_t i = 0; i < r->plan.files_n; i++) {
+        mr__each_refresh_input(&r->plan, i);
+        beat(p);
+    }
+}
+
 int mr__resume_replay(struct run *r)
 {
     struct replay p = {.run = r, .lies_here = xcalloc(r->plan.splits_n + 1, sizeof *p.lies_here)};
     uint32_t epochs, maps = 0, reduces = 0;
     char *base = str_printf("%.*s", (int)(strrchr(r->dir, '/') - r->dir), r->dir);
 
-    compare_programs(r);
-    mr__workdir_each(base, note_outputs, &p);
+    if (r->job.format.each) {
+        prepare_each(&p);
+    } else {
+        compare_programs(r);
+        mr__workdir_each(base, note_outputs, &p);
+    }
     free(base);
     r->restored[SCHED_MAP] = xcalloc(r->plan.splits_n + 1, sizeof(struct restored));
     r->restored[SCHED_REDUCE] = xcalloc(r->job.reducers, sizeof(struct restored));
@@ -243,6 +275,10 @@ int mr__resume_replay(struct run *r)
         reduces += t->done;
     }
     for (size_t i = 0; i < r->plan.splits_n; i++) maps += r->restored[SCHED_MAP][i].done;
+    if (r->job.format.each) {
+        mr__say("resuming the job %s: %u of %zu files are done", r->job.id, maps, r->plan.files_n);
+        return 0;
+    }
     mr__say("resuming the job %s in epoch %u: %u of %u reduce tasks are done, and %u of %zu map outputs may still "
             "be with their workers",
             r->job.id, r->place.epoch, reduces, r->job.reducers, maps, r->plan.splits_n);

@@ -9,9 +9,11 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
+#include "mr/coordinator/each_job.h"
 #include "mr/job/chain.h"
 #include "mr/job/cut.h"
 #include "mr/job/document.h"
+#include "mr/job/each.h"
 #include "mr/job/environment.h"
 #include "mr/job/handoff.h"
 #include "mr/job/header.h"
@@ -45,7 +47,7 @@ static void run_free(struct run *r)
     mr__excerpts_free(r->excerpts);
     free(r->of_maps);
     free(r->of_reduces);
-    free(r->reduced_by);
+    free(r->final_attempts);
     free(r->restored[SCHED_MAP]);
     free(r->restored[SCHED_REDUCE]);
     free(r->rerun);
@@ -66,7 +68,7 @@ static int equip(struct run *r)
     if (r->job.format.extended && strcmp(r->job.map, "ii") == 0) mr__name_documents(r->plan.files, r->plan.files_n);
     r->of_maps = xcalloc(r->plan.splits_n + 1, sizeof *r->of_maps);
     r->of_reduces = xcalloc(r->job.reducers, sizeof *r->of_reduces);
-    r->reduced_by = xcalloc(r->job.reducers, sizeof *r->reduced_by);
+    r->final_attempts = xcalloc(r->job.format.each ? r->plan.splits_n : r->job.reducers, sizeof *r->final_attempts);
     return 0;
 }
 
@@ -83,6 +85,8 @@ static int make_plan(struct run *r)
     if (rc == 0) rc = mr__header_plan(&r->job, &r->plan, &r->why);
     r->job.maps = (uint32_t)r->plan.splits_n;
     if (r->job.format.order.map_only) r->job.reducers = (uint32_t)max_u64(1, min_u64(r->job.maps, MAP_ONLY_PARTS));
+    if (r->job.format.each) r->job.reducers = 0;
+    if (rc == 0 && r->job.format.each) rc = mr__each_check(&r->job, &r->plan, &r->why);
     mr__job_warn(&r->job, &r->plan.warnings);
     return rc;
 }
@@ -149,6 +153,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
                              .losses = LOSSES * attempts_of(r),
                              .silence_ns = 8 * r->job.beat_ns,
                              .backup_ns = makes_backup_attempts(r) ? BACKUP_NS : 0,
+                             .shared = r->job.format.each,
                              .once = {mr__run_starts_once(r, SCHED_MAP), mr__run_starts_once(r, SCHED_REDUCE)},
                              .company_ns = r->job.format.skip_bad && expects_several_machines(r) ? COMPANY_NS : 0,
                              .first_attempt = r->place.epoch << 16,
@@ -210,7 +215,8 @@ void mr__run_commit(struct run *r, enum sched_phase phase, uint32_t task, uint32
     mr__counters_free(at);
     *at = *c;
     *c = (struct counters){0};
-    if (phase == SCHED_REDUCE) r->reduced_by[task] = attempt;
+    if (phase == SCHED_REDUCE || r->job.format.each) r->final_attempts[task] = attempt;
+    if (r->job.format.each) mr__progress_bytes(&r->progress, at->built_in[MR_INPUT_BYTES]);
 }
 
 void mr__run_anew(struct run *r, uint32_t map)
@@ -273,9 +279,20 @@ static int check_skipped(const struct run *r, const struct counters *all, struct
         return -ECANCELED;
     }
     if (n <= r->job.format.skip_bad) return 0;
-    buf_printf(why, "%llu bad records were left out, and --skip-bad allows %u; they are (file, offset, bytes, why):\n%.*s",
-               (unsigned long long)n, r->job.format.skip_bad, (int)min_u64(all->skipped.n, 2000), all->skipped.p);
+    buf_printf(why, "%llu bad %s were left out, and --skip-bad allows %u; they are (file, offset, bytes, why):\n%.*s",
+               (unsigned long long)n, r->job.format.each ? "files" : "records", r->job.format.skip_bad,
+               (int)min_u64(all->skipped.n, 2000), all->skipped.p);
     return -ECANCELED;
+}
+
+bool mr__run_skips_too_many(struct run *r)
+{
+    struct counters all = {0};
+    if (!r->job.format.each || mr__run_so_far(r)->built_in[MR_SKIPPED] <= r->job.format.skip_bad) return false;
+    sum(r, &all);
+    check_skipped(r, &all, &r->why);
+    mr__counters_free(&all);
+    return true;
 }
 
 /* The output of a chain's job also accounts for the jobs before it. */
@@ -311,7 +328,10 @@ int mr__run_publish(struct run *r, struct buf *why)
     add_earlier(r, &all);
     r->place.suffix = mr__compress_suffix(r->job.format.compression);
     if (rc == 0) rc = check_replace(r, r->place.output, why);
-    if (rc == 0) rc = mr__output_publish(&r->place, r->o->replace, r->reduced_by, r->job.reducers, &all, why);
+    if (rc == 0 && r->job.format.each)
+        rc = mr__each_publish(r, &all, why);
+    else if (rc == 0)
+        rc = mr__output_publish(&r->place, r->o->replace, r->final_attempts, r->job.reducers, &all, why);
     mr__counters_free(&all);
     return rc;
 }
@@ -379,6 +399,21 @@ static int begin(struct run *r, const struct mr_options *o)
     return rc;
 }
 
+static void put_plan(const struct run *r, struct buf *b)
+{
+    const struct plan *p = &r->plan;
+    buf_printf(b, "map:      %s\n", r->job.map);
+    if (r->job.combine) buf_printf(b, "combine:  %s\n", r->job.combine);
+    buf_printf(b, "reduce:   %s\ninput:    %zu files, %s\n", r->job.reduce, p->files_n, mr__size_text((double)p->bytes).text);
+    for (size_t i = 0; i < p->splits_n; i++) {
+        buf_printf(b, "map %zu:    ", i);
+        mr__plan_describe(b, p, &p->splits[i]);
+        put_u8(b, '\n');
+    }
+    buf_printf(b, "%zu map tasks, %u reduce tasks; %llu MiB of memory per task; output: %s\n", p->splits_n, r->job.reducers,
+               (unsigned long long)(r->job.memory / MIB), r->o->output);
+}
+
 static int dry_run(const struct run *r)
 {
     struct buf b = {0};
@@ -388,16 +423,10 @@ static int dry_run(const struct run *r)
         mr__progress_plan(&r->job, r->chain, p, r->o->output);
         return MR_EXIT_OK;
     }
-    buf_printf(&b, "map:      %s\n", r->job.map);
-    if (r->job.combine) buf_printf(&b, "combine:  %s\n", r->job.combine);
-    buf_printf(&b, "reduce:   %s\ninput:    %zu files, %s\n", r->job.reduce, p->files_n, mr__size_text((double)p->bytes).text);
-    for (size_t i = 0; i < p->splits_n; i++) {
-        buf_printf(&b, "map %zu:    ", i);
-        mr__plan_describe(&b, p, &p->splits[i]);
-        put_u8(&b, '\n');
-    }
-    buf_printf(&b, "%zu map tasks, %u reduce tasks; %llu MiB of memory per task; output: %s\n", p->splits_n, r->job.reducers,
-               (unsigned long long)(r->job.memory / MIB), r->o->output);
+    if (r->job.format.each)
+        mr__each_dry_run(r, &b);
+    else
+        put_plan(r, &b);
     int rc = file_write_all(1, b.p, b.n);
     buf_free(&b);
     return rc < 0 ? MR_EXIT_FAILED : MR_EXIT_OK;

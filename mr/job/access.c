@@ -110,6 +110,19 @@ static int copy_file_access(const char *output, const char *fresh, const char *n
     return rc;
 }
 
+/* The output of `mr each` may also have directories and symbolic links. */
+static int copy_entry_access(const char *output, const char *fresh, const char *name, struct buf *why)
+{
+    char *from = str_printf("%s/%s", output, name), *to = str_printf("%s/%s", fresh, name);
+    struct stat st;
+    int rc = lstat(to, &st) < 0 ? -errno : 0;
+    if (rc == 0 && S_ISDIR(st.st_mode)) rc = mr__access_carry_over(from, to, why);
+    if (rc == 0 && S_ISREG(st.st_mode)) rc = copy_file_access(output, fresh, name, why);
+    free(from);
+    free(to);
+    return rc;
+}
+
 int mr__access_carry_over(const char *output, const char *fresh, struct buf *why)
 {
     struct stat wanted;
@@ -118,7 +131,7 @@ int mr__access_carry_over(const char *output, const char *fresh, struct buf *why
     if (!dir) return -errno;
     int rc = 0;
     for (const struct dirent *e; rc == 0 && (e = readdir(dir));)
-        if (e->d_name[0] != '.') rc = copy_file_access(output, fresh, e->d_name, why);
+        if (e->d_name[0] != '.') rc = copy_entry_access(output, fresh, e->d_name, why);
     closedir(dir);
     if (rc == 0) rc = copy_attribute(output, DEFAULT_ACL, fresh, DEFAULT_ACL);
     if (rc < 0) return rc;

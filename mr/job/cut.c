@@ -25,6 +25,10 @@ struct cutter {
 static int add_split(struct cutter *c, uint32_t file, uint64_t off, uint64_t len)
 {
     struct plan *p = c->plan;
+    if (p->splits_n == TASKS_MAX && c->format->input == MR_IN_FILES) {
+        buf_printf(c->why, "the input has more than %u files; divide them among several jobs", TASKS_MAX);
+        return -E2BIG;
+    }
     if (p->splits_n == TASKS_MAX) {
         buf_printf(c->why, "the input needs more than %u map tasks; set a larger %s", TASKS_MAX,
                    c->format->task_records ? "--task-records" : "--split-size");

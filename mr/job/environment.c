@@ -45,18 +45,12 @@ void mr__environment_export(struct buf *block)
 char **mr__environment_import(struct slice block)
 {
     struct buf all = {0};
-    size_t count = 0;
     if (block.n && block.p[block.n - 1] != 0) return NULL;
     for (char **entry = environ; entry && *entry; entry++)
         if (is_listed(*entry, machine_variables)) put_entry(&all, *entry);
     for (size_t at = 0; at < block.n; at += strlen((const char *)block.p + at) + 1)
         if (is_job_variable((const char *)block.p + at)) put_entry(&all, (const char *)block.p + at);
-    for (size_t at = 0; at < all.n; at++) count += all.p[at] == 0;
-
-    char **entries = xcalloc(1, (count + 1) * sizeof *entries + all.n);
-    char *text = (char *)(entries + count + 1);
-    if (all.n) memcpy(text, all.p, all.n);
-    for (size_t i = 0; i < count; i++, text += strlen(text) + 1) entries[i] = text;
+    char **entries = mr__string_vector(buf_slice(&all));
     buf_free(&all);
     return entries;
 }

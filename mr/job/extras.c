@@ -58,6 +58,8 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     f->stateful = s->stateful;
     f->pipefail = s->pipefail;
     f->backup_attempts = s->backup_attempts;
+    f->each = s->command != NULL;
+    for (char *const *word = s->command; word && *word; word++) buf_append(&j->command, *word, strlen(*word) + 1);
     f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
     f->task_records = s->task_records;
     f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
@@ -104,6 +106,7 @@ enum tag {
     TAG_BACKUP_ATTEMPTS = 8,
     TAG_STREAMS_FILES = 9,
     TAG_UMASK = 10,
+    TAG_EACH = 11,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -166,6 +169,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_STREAMS_FILES, &value);
     if (j->has_umask) put_u16(&value, j->umask);
     put_field(b, TAG_UMASK, &value);
+    put_bytes(&value, buf_slice(&j->command));
+    put_field(b, TAG_EACH, &value);
     buf_free(&value);
 }
 
@@ -248,6 +253,11 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
     case TAG_UMASK:
         j->has_umask = true;
         j->umask = get_u16(value);
+        break;
+    case TAG_EACH:
+        j->format.each = true;
+        put_bytes(&j->command, get_bytes(value, reader_left(value)));
+        if (j->command.n == 0 || j->command.p[j->command.n - 1] != 0) value->bad = true;
         break;
     default:
         value->bad = true;

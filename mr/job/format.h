@@ -74,6 +74,7 @@ struct format {
     bool sums;                         /* the mapper's values go to the application sum */
     bool stateful;                     /* --stateful */
     bool pipefail;                     /* --pipefail */
+    bool each;                         /* the job is one of `mr each` (each.h) */
     bool backup_attempts;              /* --backup-attempts */
     bool streams_files;                /* a command gets each whole file in pieces, so it may have any size */
     uint32_t record_lines;             /* 0, or at least 2 */

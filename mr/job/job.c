@@ -130,7 +130,7 @@ int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct
 
     *out = (struct job){0};
     if (rc == 0) rc = mr__shipped_make(s, &shipping.files, why);
-    if (rc == 0) rc = mr__shipped_open_program(&shipping, o->map, PROGRAM_MAP, &map, why);
+    if (rc == 0) rc = mr__shipped_open_program(&shipping, o->map, s && s->command ? PROGRAM_EACH : PROGRAM_MAP, &map, why);
     if (rc == 0) rc = mr__format_make(o, &format, why);
     if (rc < 0) {
         mr__program_close(&map);
@@ -170,6 +170,7 @@ void mr__job_free(struct job *j)
     free(j->map);
     free(j->combine);
     free(j->reduce);
+    buf_free(&j->command);
     free(j->cwd);
     free(j->attempts);
     mr__format_free(&j->format);
@@ -202,7 +203,7 @@ static bool sane_time(uint64_t ns) { return ns >= NS_PER_MS && ns <= TIMEOUT_MAX
 static bool sane(const struct job *j)
 {
     return j->id && strlen(j->id) <= ID_MAX && strspn(j->id, "abcdefghijklmnopqrstuvwxyz0123456789") == strlen(j->id) && j->map && j->reduce &&
-           j->attempts && j->attempts[0] == '/' && j->reducers >= 1 && j->reducers <= MR_REDUCERS_MAX &&
+           j->attempts && j->attempts[0] == '/' && (j->reducers == 0) == j->format.each && j->reducers <= MR_REDUCERS_MAX &&
            j->memory >= MEMORY_MIN && sane_time(j->task_timeout_ns) && sane_time(j->beat_ns);
 }
 
@@ -233,7 +234,7 @@ int mr__job_decode(struct slice in, struct job *out)
 int mr__programs_open(const struct job *j, struct programs *out, struct buf *why)
 {
     *out = (struct programs){.combines = j->combine != NULL};
-    int rc = mr__shipped_open_program(j, j->map, PROGRAM_MAP, &out->map, why);
+    int rc = mr__shipped_open_program(j, j->map, j->format.each ? PROGRAM_EACH : PROGRAM_MAP, &out->map, why);
     if (rc == 0) rc = mr__shipped_open_program(j, j->reduce, PROGRAM_REDUCE, &out->reduce, why);
     if (rc == 0 && j->combine) rc = mr__shipped_open_program(j, j->combine, PROGRAM_COMBINE, &out->combine, why);
     return rc;

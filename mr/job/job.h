@@ -18,6 +18,7 @@ struct shipped {
 struct job {
     char *id;                          /* of lower-case letters and digits */
     char *map, *combine, *reduce;      /* programs; combine may be NULL */
+    struct buf command;                /* of `mr each`: its words, each with its NUL */
     char *cwd;                         /* where commands run */
     char *attempts;                    /* directory for the outputs of reduce attempts, shared by all */
     uint32_t reducers;                 /* of a map-only job: the tasks that copy the map outputs into parts */

@@ -43,6 +43,7 @@ void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
     put_slice32(b, slice_str(f->rerun ? f->rerun : ""));
     put_u32(b, f->attempts);
     put_u8(b, f->replace);
+    for (size_t i = 0; f->job.format.each && i < f->plan.files_n; i++) put_u32(b, f->plan.files[i].name_depth);
     store_u32(b->p + at, crc32c(0, b->p + at + 4, b->n - at - 4));
     buf_free(&job);
 }
@@ -84,6 +85,12 @@ static void get_splits(struct reader *r, struct plan *p, bool grouped)
     }
 }
 
+static void get_name_depths(struct reader *r, struct plan *p)
+{
+    if (p->splits_n != p->files_n) r->bad = true;
+    for (size_t i = 0; i < p->files_n; i++) p->files[i].name_depth = get_u32(r);
+}
+
 int mr__jobfile_decode(struct slice in, struct jobfile *out)
 {
     struct reader r = reader_of(in);
@@ -101,6 +108,7 @@ int mr__jobfile_decode(struct slice in, struct jobfile *out)
     out->rerun = get_text(&r);
     out->attempts = get_u32(&r);
     out->replace = get_u8(&r) != 0;
+    if (out->job.format.each) get_name_depths(&r, &out->plan);
     if (reader_done(&r) && out->attempts > 0) return 0;
     mr__jobfile_free(out);
     return QE_CORRUPT;

@@ -43,7 +43,11 @@ static int by_name(const struct dirent **a, const struct dirent **b) { return st
 
 static int may_hold_data(const struct dirent *e) { return strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0; }
 
-static bool skips_name(const struct planner *pl, const char *name) { return *name == '.' || *name == '_'; }
+/* Cameras begin the names of some photos with an underscore. */
+static bool skips_name(const struct planner *pl, const char *name)
+{
+    return *name == '.' || (*name == '_' && (!pl->format->each || mr__belongs_to_a_job(name)));
+}
 
 static bool is_in_output(const struct planner *pl, const char *path)
 {
@@ -233,6 +237,37 @@ static int add_input(struct planner *pl, const char *const *inputs, size_t n, si
     return rc;
 }
 
+/* Removes the empty and "." names from an absolute path, in place. */
+static char *tidy(char *path)
+{
+    if (*path != '/') return path;
+    const char *rest = path;
+    char *end = path;
+    for (struct slice name; (name = next_name(&rest)).n;) {
+        if (slice_eq(name, slice_str("."))) continue;
+        *end++ = '/';
+        memmove(end, name.p, name.n);
+        end += name.n;
+    }
+    *end = 0;
+    return path;
+}
+
+/* Names the files from `first` on relative to their input: to a directory itself, to a file's parent, or to the last
+ * directory before a wildcard. */
+static void name_relatively(struct plan *p, size_t first, const char *input)
+{
+    struct stat st;
+    bool exists = stat(input, &st) == 0;
+    char *fixed = str_printf("%.*s", (int)strcspn(input, exists ? "" : "*?[{"), input), *root = file_absolute(fixed);
+    if (!exists || !S_ISDIR(st.st_mode)) root[base_of(root) - root] = 0;
+    size_t above = depth_of(tidy(root)) + 1;
+    for (size_t i = first; i < p->files_n; i++)
+        p->files[i].name_depth = (uint32_t)(depth_of(tidy(p->files[i].path)) - above);
+    free(root);
+    free(fixed);
+}
+
 /* A small file may hold only a header, a byte order mark or an empty compressed stream. */
 static bool may_have_records(const struct input_file *file, const struct format *f)
 {
@@ -272,10 +307,14 @@ int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, con
     check(split_bytes > 0);
     *out = (struct plan){0};
     if (o->output) pl.output = realpath(o->output, NULL);
-    for (size_t i = 0; i < n && rc == 0; i++) rc = add_input(&pl, inputs, n, i);
+    for (size_t i = 0; i < n && rc == 0; i++) {
+        size_t first = out->files_n;
+        rc = add_input(&pl, inputs, n, i);
+        if (f->each) name_relatively(out, first, inputs[i]);
+    }
     mr__omitted_finish(&pl.omitted, &out->warnings);
     if (rc == 0) {
-        mr__drop_repeats(out, &pl.identities);
+        mr__drop_repeats(out, &pl.identities, f->each);
         rc = mr__plan_cut(out, split_bytes, f, o, why);
     }
     if (rc == 0) warn_if_empty(out, f);

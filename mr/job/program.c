@@ -15,7 +15,8 @@
 #include "mr/job/warning.h"
 #include "mr/util.h"
 
-const char *const mr__role_names[3] = {"map", "combine", "reduce"};
+const char *const mr__role_names[4] = {"map", "combine", "reduce", "each"};
+static const char *const role_options[] = {"--map", "--combine", "--reduce", "mr each"};
 
 static const struct {
     const char *name;
@@ -142,16 +143,16 @@ static int check_command(const char *text, enum program_role role, struct buf *w
             rc = -errno;
         else if (!S_ISREG(st.st_mode) || access(word, X_OK) < 0)
             rc = -EACCES;
-    } else if (!shell_knows(word) && !in_path(word)) {
+    } else if ((role == PROGRAM_EACH ? strcmp(word, "exec") != 0 : !shell_knows(word)) && !in_path(word)) {
         rc = -ENOENT;
     }
     if (rc == -ENOENT && stat(word, &st) == 0 && S_ISREG(st.st_mode))
-        buf_printf(why, "'%s' (for --%s) is in the current directory, which is not in PATH; write ./%s", word,
-                   mr__role_names[role], word);
+        buf_printf(why, "'%s' (for %s) is in the current directory, which is not in PATH; write ./%s", word,
+                   role_options[role], word);
     else if (rc == -ENOENT)
-        buf_printf(why, "there is no program '%s' (for --%s)", word, mr__role_names[role]);
+        buf_printf(why, "there is no program '%s' (for %s)", word, role_options[role]);
     else if (rc < 0)
-        buf_printf(why, "the program '%s' (for --%s) cannot be run: %s%s", word, mr__role_names[role], err_text(rc),
+        buf_printf(why, "the program '%s' (for %s) cannot be run: %s%s", word, role_options[role], err_text(rc),
                    rc == -EACCES ? "; make it executable with chmod +x" : "");
     else if (strchr(word, '/'))
         rc = mr__script_check(word, why);

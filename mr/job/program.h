@@ -7,8 +7,8 @@
 #include "mr/mr.h"
 #include "mr/shuffle/sorted.h"
 
-enum program_role { PROGRAM_MAP, PROGRAM_COMBINE, PROGRAM_REDUCE };
-extern const char *const mr__role_names[3];
+enum program_role { PROGRAM_MAP, PROGRAM_COMBINE, PROGRAM_REDUCE, PROGRAM_EACH };
+extern const char *const mr__role_names[4];
 
 struct program {
     const struct mr_app *app;          /* NULL: a command, or only a fold */

@@ -52,6 +52,14 @@ static bool is_same_filesystem(const struct plan *p, const struct file_identity 
     return a->file.ctime_ns && is_on_fuse(p->files[a->position].path) && is_on_fuse(p->files[b->position].path);
 }
 
+static bool is_repeat(const struct plan *p, const struct file_identity *first, const struct file_identity *later,
+                      bool by_path)
+{
+    const char *kept = p->files[first->position].path;
+    if (!kept) return false;
+    return by_path ? strcmp(kept, p->files[later->position].path) == 0 : is_same_filesystem(p, first, later);
+}
+
 static void drop(struct plan *p, const struct file_identity *repeat, const struct file_identity *first)
 {
     char **path = &p->files[repeat->position].path;
@@ -62,7 +70,7 @@ static void drop(struct plan *p, const struct file_identity *repeat, const struc
     *path = NULL;
 }
 
-void mr__drop_repeats(struct plan *p, struct buf *identities)
+void mr__drop_repeats(struct plan *p, struct buf *identities, bool by_path)
 {
     struct file_identity *v = (struct file_identity *)identities->p;
     size_t kept = 0;
@@ -71,7 +79,7 @@ void mr__drop_repeats(struct plan *p, struct buf *identities)
     for (size_t i = 1, group = 0; i < p->files_n; i++) {
         if (compare_files(&v[group], &v[i]) != 0) group = i;
         size_t first = group;
-        while (first < i && !(p->files[v[first].position].path && is_same_filesystem(p, &v[first], &v[i]))) first++;
+        while (first < i && !is_repeat(p, &v[first], &v[i], by_path)) first++;
         if (first < i) drop(p, &v[i], &v[first]);
     }
     for (size_t i = 0; i < p->files_n; i++)

@@ -8,6 +8,7 @@
 void mr__identities_add(struct buf *identities, const struct stat *st);
 
 /* Keeps the first path of each file, in order. Reorders `identities`. */
-void mr__drop_repeats(struct plan *p, struct buf *identities);
+/* With `by_path`, links to one file all stay, because each gets an output. */
+void mr__drop_repeats(struct plan *p, struct buf *identities, bool by_path);
 
 #endif

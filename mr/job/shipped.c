@@ -243,7 +243,7 @@ int mr__shipped_open_program(const struct job *j, const char *text, enum program
         rc = mr__script_check(path, why);
     } else if (*word != '/' && strchr(word, '/') && !strpbrk(word, "$~=`'\"(")) {
         buf_printf(why, "with --file, a task's directory holds only those files; add --file %s and write --%s ./%s",
-                   word, mr__role_names[role], base_name(word));
+                   word, role == PROGRAM_EACH ? "" : mr__role_names[role], base_name(word));
     } else {
         rc = mr__program_open(text, role, out, why);
     }

@@ -80,7 +80,7 @@ static uint32_t phase_size(const struct sched *s, enum sched_phase p)
 struct sched *sched_new(const struct sched_config *config, uint64_t now)
 {
     struct sched *s = xcalloc(1, sizeof *s);
-    check(config->reduces > 0 && config->attempts > 0 && config->losses > 0);
+    check((config->reduces > 0 || config->shared) && config->attempts > 0 && config->losses > 0);
     s->config = *config;
     s->now = now;
     s->grace_end = UINT64_MAX;
@@ -135,7 +135,7 @@ void sched_restore(struct sched *s, enum sched_phase phase, uint32_t task, uint3
     t->done_attempt = attempt;
     t->state = DONE;
     s->done[phase]++;
-    if (phase == SCHED_MAP) await(s, t);
+    if (phase == SCHED_MAP && !s->config.shared) await(s, t);
 }
 
 void sched_remember(struct sched *s, uint32_t map, uint64_t digest)
@@ -695,6 +695,7 @@ uint64_t sched_deadline(const struct sched *s)
 
 size_t sched_step(struct sched *s, const struct sched_event *e, uint64_t now)
 {
+    enum sched_phase last = s->config.reduces ? SCHED_REDUCE : SCHED_MAP;
     s->out_n = 0;
     if (s->facts.over) return 0;
     s->steps++;
@@ -705,7 +706,7 @@ size_t sched_step(struct sched *s, const struct sched_event *e, uint64_t now)
     handle(s, e);
     if (!s->facts.over) evict_silent(s);
     if (!s->facts.over) end_grace(s);
-    if (!s->facts.over && s->done[SCHED_REDUCE] == s->config.reduces) emit(s, SCHED_FINISH, NOBODY, NULL, 0);
+    if (!s->facts.over && s->done[last] == phase_size(s, last)) emit(s, SCHED_FINISH, NOBODY, NULL, 0);
     if (!s->facts.over) assign_all(s);
     return s->out_n;
 }

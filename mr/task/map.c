@@ -501,22 +501,12 @@ static int map_command(const struct program *p, const struct program_context *c,
     output.survey = c->skip ? c->skip->survey : NULL;
     mr__environment(c, &env);
     bool verbatim = c->format->order.map_only && c->format->pipe == MR_PIPE_LINES && c->format->output != MR_OUT_PAIRS;
-    struct stream_options o = {.command = p->command,
-                               .pipefail = c->format->pipefail,
-                               .cwd = c->cwd,
-                               .env = env.v,
-                               .line = verbatim ? output_to_collect : line_to_collect,
-                               .bytes = verbatim && c->format->output == MR_OUT_RAW ? output_to_collect : NULL,
-                               .pair = c->format->pipe == MR_PIPE_PAIRS ? pair_to_collect : NULL,
-                               .arg = &output,
-                               .warnings = verbatim ? &c->counters->warnings : NULL,
-                               .err_line = mr__reporter_line,
-                               .err_arg = &reporter,
-                               .touch = c->touch,
-                               .touch_arg = c->arg,
-                               .limit_ns = c->limit_ns,
-                               .idle = c->idle,
-                               .idle_arg = c->arg};
+    struct stream_options o = mr__command_options(c, p->command, &env, &reporter);
+    o.line = verbatim ? output_to_collect : line_to_collect;
+    o.bytes = verbatim && c->format->output == MR_OUT_RAW ? output_to_collect : NULL;
+    o.pair = c->format->pipe == MR_PIPE_PAIRS ? pair_to_collect : NULL;
+    o.arg = &output;
+    o.warnings = verbatim ? &c->counters->warnings : NULL;
     bool checks_quotes = may_cut_quotes(NULL, c);
     int rc = mr__stream_open(&o, &feed.stream, why);
     if (rc == 0 && c->format->text.header) rc = feed_chunk(&feed, NULL, mr__split_header(in), 0, why);

@@ -181,22 +181,12 @@ static int reduce_command(const struct program *p, const struct program_context 
 
     mr__environment(c, &env);
     bool pairs = c->format->pipe == MR_PIPE_PAIRS;
-    struct stream_options o = {.command = p->command,
-                               .pipefail = c->format->pipefail,
-                               .cwd = c->cwd,
-                               .env = env.v,
-                               .line = line_to_sink,
-                               .pair = pairs ? pair_to_sink : NULL,
-                               .bytes = !pairs && out->command_bytes ? bytes_to_sink : NULL,
-                               .arg = &output,
-                               .warnings = out->command_line ? &c->counters->warnings : NULL,
-                               .err_line = mr__reporter_line,
-                               .err_arg = &reporter,
-                               .touch = c->touch,
-                               .touch_arg = c->arg,
-                               .limit_ns = c->limit_ns,
-                               .idle = c->idle,
-                               .idle_arg = c->arg};
+    struct stream_options o = mr__command_options(c, p->command, &env, &reporter);
+    o.line = line_to_sink;
+    o.pair = pairs ? pair_to_sink : NULL;
+    o.bytes = !pairs && out->command_bytes ? bytes_to_sink : NULL;
+    o.arg = &output;
+    o.warnings = out->command_line ? &c->counters->warnings : NULL;
     int rc = mr__stream_open(&o, &s, why);
     if (rc == 0) {
         rc = feed_all(s, c, in, &output, why);

@@ -97,3 +97,19 @@ int mr__reporter_end(struct reporter *r, int rc, struct buf *why)
     buf_free(&r->why);
     return rc;
 }
+
+struct stream_options mr__command_options(const struct program_context *c, const char *command,
+                                          const struct environment *env, struct reporter *reporter)
+{
+    return (struct stream_options){.command = command,
+                                   .pipefail = c->format->pipefail,
+                                   .cwd = c->cwd,
+                                   .env = env->v,
+                                   .err_line = mr__reporter_line,
+                                   .err_arg = reporter,
+                                   .touch = c->touch,
+                                   .touch_arg = c->arg,
+                                   .limit_ns = c->limit_ns,
+                                   .idle = c->idle,
+                                   .idle_arg = c->arg};
+}

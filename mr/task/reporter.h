@@ -8,6 +8,8 @@
 #define QFS_MR_REPORTER_H
 
 #include "mr/job/program.h"
+#include "mr/task/environ.h"
+#include "mr/task/stream.h"
 
 struct reporter {
     const struct program_context *c;
@@ -19,5 +21,9 @@ struct reporter {
 bool mr__reporter_line(void *reporter, struct slice line);     /* an err_line() of stream.h */
 /* The command ended with `rc`: adds what there is to add to `why`, returns the task's result, and frees. */
 int mr__reporter_end(struct reporter *r, int rc, struct buf *why);
+
+/* Returns the options that every command of a task has. The caller adds those for its output. */
+struct stream_options mr__command_options(const struct program_context *c, const char *command,
+                                          const struct environment *env, struct reporter *reporter);
 
 #endif

@@ -19,6 +19,7 @@
 #include "mr/job/format.h"
 #include "mr/job/split.h"
 #include "mr/job/warning.h"
+#include "mr/task/activity.h"
 #include "mr/util.h"
 
 #define READ_BYTES   (256u * 1024)
@@ -36,6 +37,7 @@ struct stream {
     struct buf err_partial;
     uint8_t *space;
     uint64_t active, looked; /* when it did something; when look() did */
+    uint64_t activity, sampled;
 };
 
 /* What a new process begins with; all of it is made before, as the process shares our memory until it is the command.
@@ -100,6 +102,10 @@ static __attribute__((noreturn)) void run(const struct launch *l)
     if (l->o->cwd && chdir(l->o->cwd) < 0) {
         mr__say("cannot change to the directory %s: %s", l->o->cwd, err_text(-errno));
         _exit(125);
+    }
+    if (l->o->argv) {
+        execvp(l->o->argv[0], l->o->argv);
+        _exit(errno == ENOENT ? 127 : 126);
     }
     if (l->argv) execvp(l->argv[0], l->argv);
     if (l->o->pipefail)
@@ -247,7 +253,16 @@ static int take_output(struct stream *s, struct buf *why)
 
 /* ---- one that hangs ---- */
 
-static bool watches(const struct stream *s) { return s->o.limit_ns || s->o.idle; }
+static bool watches(const struct stream *s) { return s->o.limit_ns || s->o.idle || s->o.activity_ns; }
+
+static void sample_activity(struct stream *s, uint64_t now)
+{
+    if (!s->o.activity_ns || now < max_u64(s->active, s->sampled) + s->o.activity_ns) return;
+    uint64_t activity = mr__activity(s->pid);
+    if (activity != s->activity) moved(s);
+    s->activity = activity;
+    s->sampled = now;
+}
 
 /* How long poll() may wait. */
 static int patience(const struct stream *s) { return watches(s) ? (int)(LOOK_NS / NS_PER_MS) : -1; }
@@ -259,6 +274,7 @@ static int look(struct stream *s, struct buf *why)
     if (now < s->looked + LOOK_NS) return 0;
     if (now >= s->looked + AWAY_NS) s->active = now;
     s->looked = now;
+    sample_activity(s, now);
     if (s->o.idle) s->o.idle(s->o.idle_arg);
     if (!s->o.limit_ns || now < s->active + s->o.limit_ns) return 0;
     buf_printf(why, "'%s' made no progress for %g s and was killed (--task-timeout)", s->command,
@@ -406,6 +422,7 @@ int mr__stream_close(struct stream *s, struct buf *why)
     }
     int status;
     rc = wait_for(s, &status, why);
+    if (s->o.status) *s->o.status = status;
     if (rc == 0 && (!WIFEXITED(status) || WEXITSTATUS(status) != 0)) {
         mr__wait_text(why, s->command, status);
         rc = -ECHILD;

@@ -9,6 +9,8 @@
 
 struct stream_options {
     const char *command;               /* for /bin/sh -c */
+    char *const *argv;                 /* if set, it runs without a shell, and `command` only names it */
+    int *status;                       /* if set, it gets the wait status */
     bool pipefail;                     /* the shell runs with that option */
     const char *cwd;                   /* NULL: as it is */
     char *const *env;                  /* added to the environment: "NAME=value", NULL at the end; may be NULL */
@@ -25,6 +27,7 @@ struct stream_options {
     void *touch_arg;
     /* If it neither reads nor prints nor writes to stderr for so long it is killed: -ETIME; 0: for ever. */
     uint64_t limit_ns;
+    uint64_t activity_ns;              /* after this much silence, any work (activity.h) is progress; 0: never */
     void (*idle)(void *arg);           /* while we wait for it, several times a second; may be NULL */
     void *idle_arg;
 };

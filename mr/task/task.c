@@ -17,6 +17,7 @@
 #include "mr/job/access.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
+#include "mr/task/each_task.h"
 #include "mr/task/input_name.h"
 #include "mr/task/lab_files.h"
 #include "mr/shuffle/order.h"
@@ -208,6 +209,12 @@ static bool refuses_before_emitting(const struct job *j)
     return strcmp(j->map, "identity") == 0 || strcmp(j->map, "wc") == 0;
 }
 
+static int run_each(struct running *r)
+{
+    struct program_context c = context_of(r);
+    return mr__each_run(r->job, r->task, &c, r->result);
+}
+
 static bool is_failure_of_command(int rc) { return rc == -ECHILD || rc == -ECANCELED; }
 
 /* A whole file is one record, so it needs no search. It is bad if the command fails on it twice, and the task's output
@@ -241,6 +248,7 @@ static int run_map(struct running *r)
                              .touch = touch_skipping,
                              .arg = &s};
     if (r->job->lab) return run_lab_map(r);
+    if (o.format->each) return run_each(r);
     if (o.max && o.command && o.format->input == MR_IN_FILES) return map_or_skip_file(r, &o);
     if (o.max && refuses_before_emitting(r->job))
         return map_once(r, &(struct skip){.limit = UINT64_MAX, .in_place = true}, true);

@@ -129,6 +129,7 @@ static int take_welcome(struct worker *w, struct slice payload)
         w->job.memory = j.memory; /* --resume may set other limits, and the programs may have changed. */
         w->job.task_timeout_ns = j.task_timeout_ns;
         w->job.beat_ns = j.beat_ns;
+        w->job.format.skip_bad = j.format.skip_bad;
         w->job.umask = j.umask;
         w->job.files.copy = j.files.copy;
         mr__job_free(&j);

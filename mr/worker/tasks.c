@@ -27,7 +27,7 @@ static void on_result(void *arg, struct task_result *r)
     bool all_told = w->beats && w->told == w->held_n;
     mr__worker_forget_reduce(w);
     mr__result_encode(&b, r);
-    if (r->phase == SCHED_MAP && r->outcome == TASK_DONE) mr__worker_keep(w, r, 0);
+    if (r->phase == SCHED_MAP && r->outcome == TASK_DONE && !w->job.format.each) mr__worker_keep(w, r, 0);
     if (all_told) w->told = w->held_n;
     mr__step_point("worker");
     if (w->welcome) mr__worker_send(w, MR_RESULT, &b);

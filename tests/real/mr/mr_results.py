@@ -114,7 +114,9 @@ class Workers(JobCase):
         self.addCleanup(os.umask, os.umask(0o002))
         self.mr("run", "--input=in", "--output=out", "--map=umask", "--reducers=0", "--launcher=./launch")
         self.assertEqual(parts(), b"0002\n")
-        self.assertEqual(tool("stat", "--format=%a %g", "out/part-00000"), b"664 %d\n" % os.getgid())
+        self.mr("each", "--input=in", "--output=each", "--launcher=./launch", "--", "sort", "-o", "{out}", "{}")
+        for name in "out/part-00000", "each/in":
+            self.assertEqual(tool("stat", "--format=%a %g", name), b"664 %d\n" % os.getgid())
 
     def test_a_job_says_that_its_submitted_workers_have_gone(self):
         write("in", "a\n")

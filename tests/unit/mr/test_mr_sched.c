@@ -757,7 +757,7 @@ struct model {
     /* what the driver knows */
     uint32_t held_in[MAPS], held_attempt[MAPS];
     bool held[MAPS], reduced[REDUCES];
-    uint32_t reduced_by[REDUCES];
+    uint32_t final_attempts[REDUCES];
     /* the truth: outputs that can be read, and in which home; parts that were written to the end */
     bool exists[MAPS][EPOCHS * TRIES], written[REDUCES][EPOCHS * TRIES];
     uint32_t exists_in[MAPS][EPOCHS * TRIES];
@@ -947,8 +947,8 @@ static void publish(struct model *m, uint32_t epoch)
     assert_int_equal(m->published++, 0);
     for (int i = 0; i < REDUCES; i++) {
         assert_true(m->reduced[i]);
-        assert_true(m->written[i][slot(m->reduced_by[i])]);
-        assert_true(m->has_read[i][slot(m->reduced_by[i])] == m->has_read[0][slot(m->reduced_by[0])]);
+        assert_true(m->written[i][slot(m->final_attempts[i])]);
+        assert_true(m->has_read[i][slot(m->final_attempts[i])] == m->has_read[0][slot(m->final_attempts[0])]);
     }
     m->finished = true;
 }
@@ -1026,7 +1026,7 @@ static void carry_out(struct model *m, const struct sched_effect *e, const struc
         } else {
             assert_false(m->reduced[e->task]);
             m->reduced[e->task] = true;
-            m->reduced_by[e->task] = e->attempt;
+            m->final_attempts[e->task] = e->attempt;
         }
         break;
     case SCHED_REVOKE:
@@ -1141,7 +1141,7 @@ static void replay(struct model *m)
         if (!known[SCHED_REDUCE][i]) continue;
         sched_restore(s, SCHED_REDUCE, i, by[SCHED_REDUCE][i]);
         m->reduced[i] = true;
-        m->reduced_by[i] = by[SCHED_REDUCE][i];
+        m->final_attempts[i] = by[SCHED_REDUCE][i];
         restored_reduces++;
     }
 }

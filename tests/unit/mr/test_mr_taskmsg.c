@@ -333,7 +333,7 @@ static void counted_once(void **state)
 {
     struct counters maps[3] = {0}, reduces[1] = {0};
     uint32_t by[1];
-    struct run r = {.of_maps = maps, .of_reduces = reduces, .reduced_by = by, .plan.splits_n = 3, .job.reducers = 1};
+    struct run r = {.of_maps = maps, .of_reduces = reduces, .final_attempts = by, .plan.splits_n = 3, .job.reducers = 1};
     commit(&r, SCHED_MAP, 0, 1, "b");
     commit(&r, SCHED_MAP, 1, 2, "a");
     expect_so_far(&r, 3, "a 2 b 1 ");

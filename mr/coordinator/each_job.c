@@ -1,0 +1,137 @@
+/* each_job.c - see each_job.h. The attempts keep their files until the output is published, so a coordinator that is
+ * killed or replaced while it links them takes nothing from its successor. */
+#include "mr/coordinator/each_job.h"
+
+#include <stdlib.h>
+
+#include "mr/job/access.h"
+#include "mr/job/each.h"
+#include "mr/job/omitted.h"
+#include "mr/job/results.h"
+#include "mr/util.h"
+
+void mr__each_dry_run(const struct run *r, struct buf *out)
+{
+    struct buf command = {0};
+    for (size_t i = 0; i < r->plan.files_n; i++) {
+        buf_clear(&command);
+        mr__each_describe(&command, &r->job, &r->plan.files[i], r->o->output);
+        text_escape(out, buf_slice(&command), "");
+        put_u8(out, '\n');
+    }
+    buf_free(&command);
+}
+
+void mr__each_refresh_input(struct plan *plan, size_t task)
+{
+    struct input_file *file = &plan->files[task];
+    struct stat st;
+    if (stat(file->path, &st) < 0) return;
+    plan->bytes += (uint64_t)st.st_size - file->size;
+    plan->splits[task].len = file->size = (uint64_t)st.st_size;
+    file->mtime_ns = mr__mtime(&st);
+}
+
+bool mr__each_is_kept(const struct run *r, const struct journal_entry *entry, const struct counters *reported)
+{
+    struct mr_tally tally;
+    if (reported->built_in[MR_SKIPPED] || entry->digest != mr__each_version(&r->plan.files[entry->task])) return false;
+    char *directory = mr__results_directory(r->place.attempts, entry->task, entry->attempt);
+    bool kept = mr__results_walk(directory, NULL, NULL, &tally) == 0 && mr__results_complete(&tally, reported);
+    free(directory);
+    return kept;
+}
+
+/* ---- publishing ---- */
+
+struct assembly {
+    const struct run *run;
+    char *tree;
+    struct stat attempts;   /* of that directory, which has the job's owner and group */
+    struct buf directories; /* made in the tree; each path ends in a NUL */
+    uint32_t task;
+    uint64_t checksum;
+    bool has_other_owners;
+    struct buf *why;
+};
+
+static char *directory_of(const struct run *r, uint32_t task)
+{
+    return mr__results_directory(r->place.attempts, task, r->final_attempts[task]);
+}
+
+static const char *earlier_producer(const struct assembly *a, const char *name)
+{
+    for (uint32_t task = 0; task < a->task; task++) {
+        char *directory = directory_of(a->run, task);
+        bool found = mr__jobdir_inode(directory, name) != 0;
+        free(directory);
+        if (found) return a->run->plan.files[task].path;
+    }
+    return mr__is_output_record(name) ? "the job itself" : "an earlier file";
+}
+
+/* Several inputs may share a directory. */
+static int add_directory(struct assembly *a, const char *path, mode_t mode)
+{
+    struct stat st;
+    if (lstat(path, &st) == 0) return S_ISDIR(st.st_mode) ? 0 : -EEXIST;
+    buf_append(&a->directories, path, strlen(path) + 1);
+    return mkdir(path, mode & ALLPERMS) < 0 ? -errno : 0;
+}
+
+static int add_result(void *arg, const struct mr_result *result)
+{
+    struct assembly *a = arg;
+    char *path = str_printf("%s/%s", a->tree, result->name);
+    int rc = -EEXIST;
+    if (!mr__access_adopt(result->path, result->st, result->directory, &a->attempts)) a->has_other_owners = true;
+    if (!mr__is_output_record(result->name))
+        rc = S_ISDIR(result->st->st_mode) ? add_directory(a, path, result->st->st_mode)
+                                          : mr__output_link(result->path, path);
+    if (rc == -EEXIST)
+        buf_printf(a->why, "%s and %s both produce %s; to keep both, rename %s in its directory and resume the job",
+                   earlier_producer(a, result->name), a->run->plan.files[a->task].path, result->name, result->path);
+    free(path);
+    return rc;
+}
+
+static int add_task(struct assembly *a)
+{
+    const struct counters *reported = &a->run->of_maps[a->task];
+    struct mr_tally tally;
+    if (reported->built_in[MR_SKIPPED]) return 0;
+    char *directory = directory_of(a->run, a->task);
+    int rc = mr__results_walk(directory, add_result, a, &tally);
+    if (rc == -ENOENT || (rc == 0 && !mr__results_complete(&tally, reported))) {
+        buf_printf(a->why, "the results of %s changed after its command ended; --resume makes them again",
+                   a->run->plan.files[a->task].path);
+        rc = -EIO;
+    }
+    a->checksum += tally.checksum;
+    free(directory);
+    return rc;
+}
+
+static int sync_directories(const struct assembly *a)
+{
+    char **paths = mr__string_vector(buf_slice(&a->directories));
+    int rc = 0;
+    for (size_t i = 0; paths[i] && rc == 0; i++) rc = file_sync_directory(paths[i]);
+    free(paths);
+    return rc;
+}
+
+int mr__each_publish(struct run *r, struct counters *all, struct buf *why)
+{
+    struct assembly a = {.run = r, .why = why};
+    int rc = mr__output_begin(&r->place, &a.tree);
+    if (rc == 0 && stat(r->place.attempts, &a.attempts) < 0) rc = -errno;
+    for (; rc == 0 && a.task < r->plan.files_n; a.task++) rc = add_task(&a);
+    if (rc == 0) rc = sync_directories(&a);
+    if (a.has_other_owners) mr__access_warn_of_owners(r->place.output);
+    mr__results_seal(all, a.checksum);
+    buf_free(&a.directories);
+    free(a.tree);
+    return mr__output_finish(&r->place, rc, r->o->replace, all, why);
+}

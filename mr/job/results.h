@@ -1,0 +1,41 @@
+/* results.h - the files that `mr each` produces, in an attempt's directory or in the published output. */
+#ifndef QFS_MR_JOB_RESULTS_H
+#define QFS_MR_JOB_RESULTS_H
+
+#include <sys/stat.h>
+
+#include "mr/job/counters.h"
+
+/* Returns the directory of an attempt. The caller frees it. */
+char *mr__results_directory(const char *attempts, uint32_t task, uint32_t attempt);
+
+struct mr_result {
+    const char *path, *name;           /* the name is relative to the directory */
+    const struct stat *st, *directory; /* of the entry, and of the directory that is walked */
+};
+
+/* It covers everything but directories. */
+struct mr_tally {
+    uint64_t files, bytes;
+    uint64_t checksum; /* the sum of a hash of each name and size, apart from the output's own records */
+};
+
+/* Returns 0 or a negative errno, which ends the walk. */
+typedef int mr_result_fn(void *arg, const struct mr_result *result);
+
+/* Visits everything below `directory`, parents first, and follows no symbolic link. `visit` may be NULL. */
+int mr__results_walk(const char *directory, mr_result_fn *visit, void *arg, struct mr_tally *tally);
+
+/* Returns true if the tally is what the attempt reported. */
+static inline bool mr__results_complete(const struct mr_tally *tally, const struct counters *reported)
+{
+    return tally->files == reported->built_in[MR_OUTPUT_LINES] && tally->bytes == reported->built_in[MR_OUTPUT_BYTES];
+}
+
+/* Adds the output's checksum to its counters, by which --replace later recognizes it. */
+void mr__results_seal(struct counters *counters, uint64_t checksum);
+
+enum mr_seal { MR_SEAL_NONE, MR_SEAL_INTACT, MR_SEAL_BROKEN };
+enum mr_seal mr__results_check_seal(const char *output);
+
+#endif
