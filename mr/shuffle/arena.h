@@ -17,7 +17,7 @@ struct arena {
 static inline uint8_t *arena_take(struct arena *a, size_t n)
 {
     n = (n + 7) & ~(size_t)7;
-    if (n > a->left) {
+    if (n > a->left || a->blocks_n == 0) {
         size_t size = n > ARENA_BLOCK / 4 ? n : ARENA_BLOCK;
         a->blocks = xrealloc(a->blocks, (a->blocks_n + 1) * sizeof *a->blocks);
         a->blocks[a->blocks_n++] = xmalloc(size);
