@@ -10,6 +10,8 @@ quorumfs-mr - run MapReduce jobs on files
 
 *quorumfs mr run --input* _FILES_... *--output* _DIR_ *--map* _PROGRAM_ *--reduce* _PROGRAM_ [_OPTIONS_]
 
+*quorumfs mr each --input* _FILES_... *--output* _DIR_ [_OPTIONS_] *--* _COMMAND_ [_ARGUMENT_...]
+
 # DESCRIPTION
 
 A _PROGRAM_ is a shell command that reads and writes lines of the form "key TAB value", a shared
@@ -27,6 +29,9 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *mr run*
 	Run a job and start its workers. *--then* starts the options of another job, which reads the output of
 	the previous one.
+
+*mr each*
+	Run a command once for each file. See *ONE COMMAND FOR EACH FILE*.
 
 *mr coordinator --listen* _ADDR_
 	Run a job without starting workers.
@@ -63,7 +68,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 
 *--combine* _PROGRAM_
 	Reduce the output of each map task before the shuffle. The built-in combiners are sum, distinct and
-	none.
+	none. With the reducer sum, the default is sum.
 
 *--reducers* _N_
 	The number of output parts. The default is 1, and 0 runs a map-only job that keeps the input order.
@@ -135,6 +140,10 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--attempts* _N_
 	Fail the job after this many failures of one task. The default is 4. With 1, a command is not started
 	again when its worker is slow or lost.
+
+*--backup-attempts*
+	Give a slow command a second attempt beside the first, although the job has no reducer. Use it only if
+	the command writes nowhere but to stdout, TMPDIR and {out}.
 
 *--task-timeout* _SECONDS_
 	Restart a task that makes no progress for this long. The default is 300.
@@ -208,11 +217,38 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--compress gzip*|*zstd*
 	Compress the output parts.
 
+# ONE COMMAND FOR EACH FILE
+
+*mr each* replaces {}, {out} and {out.} anywhere in the command's words, and runs it without a shell and
+with an empty stdin. {} is the file's absolute path on the worker. {out} is its relative name in the
+attempt's directory, whose parents exist, and {out.} is that without the last extension. If the command
+has neither, its stdout becomes {out}; otherwise stdout is logged with stderr. The placeholders have no
+escape, so a command that needs a literal {} belongs in a script.
+
+A name is relative to the directory that *--input* names, to the parent of a named file, or to the last
+directory before a wildcard. Unlike in *mr run*, names that begin with \_ are read, each link to a file
+is an input, and nothing is decompressed.
+
+Everything in the directory of one successful attempt becomes part of the output, through hard links. The
+output also has \_SUCCESS and \_counters, where output\_lines counts its files. *--replace* needs
+*--force* if a name or size in it has changed since.
+
+A command makes progress while it or a descendant uses the processor, reads or writes. Raise
+*--task-timeout* for one that waits in silence for a server.
+
+*--skip-bad* leaves out a file that is gone, or on which the command fails twice (once with *--attempts
+1*), and lists it in \_skipped. It does not apply if the command hangs, is killed from outside, exits
+with 126 or 127, reports a full disk in English, or fails on all of several files.
+
+*--resume* runs the command for the files that were unfinished or skipped, or have changed. It does not
+look for new files. A changed script causes a warning, and the finished files are kept.
+
 # INPUT
 
 ## Files and splits
 
 Directories and patterns skip names that begin with . or \_ at every level, and the job's own output.
+A warning names them, except for the files of jobs and the dot files that a pattern does not match.
 Within a directory, symbolic links are followed only to files; a link to a directory causes a warning.
 Each file is read once, even through links
 or two mounts. An empty input causes a warning.

@@ -9,9 +9,9 @@ python3 - "$TOP/docs/MAPREDUCE.md" "$WORK" <<'P'
 import re, sys
 text = open(sys.argv[1]).read()
 examples = re.findall(r"^```sh\n((?:(?!^```).)*)^```\n\n```text\n(.*?)^```$", text, re.M | re.S)
-assert len(examples) == 8 and text.index("```sh") < 400, len(examples)
+assert len(examples) == 12 and text.index("```sh") < 400, len(examples)
 for n, (script, want) in enumerate(examples, 1):
-    assert "quorumfs mr run" in script and want.strip()
+    assert "quorumfs mr " in script and want.strip()
     open(f"{sys.argv[2]}/{n}.sh", "w").write(script)
     open(f"{sys.argv[2]}/{n}.want", "w").write(want)
 P
@@ -24,7 +24,7 @@ run() {
     cd "$WORK"
 }
 up
-for n in 1 2 3 4 5 6 7 8; do run $n "$M/$n"; echo "example $n ... ok"; done
+for n in {1..12}; do run $n "$M/$n"; echo "example $n ... ok"; done
 agree; down
-sed -i 's/^\(quorumfs mr run\) /\1 --local /' "$WORK"/?.sh
-for n in 1 2 3 4 5 6 7 8; do grep -q 'mr run --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
+sed -i 's/^\(quorumfs mr [a-z]*\) /\1 --local /' "$WORK"/[1-9]*.sh
+for n in {1..12}; do grep -q 'mr [a-z]* --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
