@@ -3,7 +3,7 @@
 
 #include "mr/util.h"
 
-#define BASE         10
+#define BASE            10
 #define FIXED_SCALE_MAX 38
 
 static bool take(struct slice *text, uint8_t byte)

@@ -60,7 +60,8 @@ class Query(NamedTuple):
 
 
 def sum_by(key: str) -> Query:
-    return Query(sales, SALES_COLUMNS, f"--input-format csv --header --columns {key},amount --map identity --reduce sum",
+    return Query(sales, SALES_COLUMNS,
+                 f"--input-format csv --header --columns {key},amount --map identity --reduce sum",
                  f"select {key}, sum(amount) from input group by 1")
 
 

@@ -11,7 +11,7 @@
 #include "mr/loop.h"
 #include "mr/util.h"
 
-#define DEATHS_MAX     10U /* in a row, and as many again for each worker that is wanted */
+#define DEATHS_MAX     10U             /* in a row, and as many again for each worker that is wanted */
 #define QUEUED_NS      (30 * NS_PER_S) /* until a job says that no worker has joined */
 #define LAUNCH_POLL_NS (50 * NS_PER_MS)
 

@@ -1,5 +1,5 @@
-/* access.h - passes the owner, group, mode and ACLs of an output on to the one that replaces it. The first two functions do
- * nothing if there is no directory at `output`, and return 0, or a negative error and `why`. */
+/* access.h - passes the owner, group, mode and ACLs of an output on to the one that replaces it. The first two
+ * functions do nothing if there is no directory at `output`, and return 0, or a negative error and `why`. */
 #ifndef QFS_MR_JOB_ACCESS_H
 #define QFS_MR_JOB_ACCESS_H
 
@@ -15,8 +15,8 @@ int mr__access_restrict_job(const char *output, const char *directory, struct bu
  * its namesake, or else of the first old part, or else what it would inherit if it were created in `output`. */
 int mr__access_carry_over(const char *output, const char *fresh, struct buf *why);
 
-/* A worker may run as another user or group than its job. Gives a file the owner and group of `job` where it has those of
- * `worker`. Returns false if that is not permitted. */
+/* A worker may run as another user or group than its job. Gives a file the owner and group of `job` where it has those
+ * of `worker`. Returns false if that is not permitted. */
 bool mr__access_adopt(const char *path, const struct stat *file, const struct stat *worker, const struct stat *job);
 
 /* Does the same for a part in the job's directory `attempts`. */

@@ -55,8 +55,8 @@ static const char *check_output_format(const struct job *j)
     const struct format *f = &j->format;
     bool copies = is_one_of(j->map, "identity sort");
     bool binary = f->input == MR_IN_RECORDS || f->input == MR_IN_FILES;
-    bool has_lines = copies ? !binary && f->input != MR_IN_PAIRS
-                            : !mr__program_is_shared_object(j->map) && f->pipe == MR_PIPE_LINES;
+    bool has_lines =
+        copies ? !binary && f->input != MR_IN_PAIRS : !mr__program_is_shared_object(j->map) && f->pipe == MR_PIPE_LINES;
     if (!mr__program_is_built_in(f->order.map_only ? j->map : j->reduce)) return NULL;
     if (f->output == MR_OUT_RAW && has_lines)
         return "--output-format raw joins the lines of a built-in program without separators; omit it to keep them";

@@ -7,7 +7,7 @@
 #include "base/base.h"
 
 enum omission {
-    OMITTED_LINK,      /* a symbolic link to a directory */
+    OMITTED_LINK,   /* a symbolic link to a directory */
     OMITTED_HIDDEN, /* a name that begins with . or _ */
 };
 

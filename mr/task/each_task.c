@@ -52,7 +52,7 @@ static int input_state(const struct input_file *input)
 static int prepare_output(struct attempt *a)
 {
     if (stat(a->job->attempts, &a->attempts) < 0) return -errno;
-    for (char *slash = a->output + strlen(a->directory); slash; slash = strchr(slash + 1, '/')) {
+    for (char *slash = a->output + strlen(a->directory); *slash; slash = strchrnul(slash + 1, '/')) {
         *slash = 0;
         int rc = mkdir(a->output, ACCESSPERMS);
         *slash = '/';

@@ -17,6 +17,8 @@ if [ "$TIER" = long ]; then
     [ "$(awk -F '|' '/settled/ && $6 + 0 >= 1 && $6 + 0 <= 2' table | wc -l)" = 2 ] || die "read amplification"
     bench copies 0.02 --rounds 1 --rate 100mbit
     [ "$(grep -Ec '^\| .* \| [0-9.]+(x| %) \|$' table)" = 7 ] || die "the copies table lacks figures"
+    bench jobs 0.01 --rounds 1
+    grep -Eq '^\| each .*x \|$' table || die "the jobs table lacks GNU parallel"
     for suite in tls backup locks; do
         bench $suite 0.01 --rounds 1
         [ "$(grep -Ec '^\| .* \| [0-9.,]+ \|$' table)" -ge 2 ] || die "the $suite table has no figures"

@@ -19,7 +19,7 @@ class Combinations(JobCase):
                                *options], capture_output=True, text=True)
         if done.returncode == 0 and parts() == tool("sh", "-c", f"<in {pipeline}"):
             return True
-        self.assertRegex(done.stderr, "warning: .*--" if done.returncode == 0 else "quorumfs mr: .*(--|reducer)", options)
+        self.assertRegex(done.stderr, "quorumfs mr: .*--" if done.returncode else "warning: .*--", options)
         return False
 
     def test_programs_orders_and_formats(self):
@@ -110,7 +110,8 @@ class Workers(JobCase):
 
     def test_the_job_sets_the_mode_and_group(self):
         write("in", "a\n")
-        script("launch", 'umask 077; exec ' + ("setpriv --regid=1 --clear-groups" if os.getuid() == 0 else "") + ' "$@"')
+        other_group = "setpriv --regid=1 --clear-groups" if os.getuid() == 0 else ""
+        script("launch", f'umask 077; exec {other_group} "$@"')
         self.addCleanup(os.umask, os.umask(0o002))
         self.mr("run", "--input=in", "--output=out", "--map=umask", "--reducers=0", "--launcher=./launch")
         self.assertEqual(parts(), b"0002\n")
