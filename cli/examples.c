@@ -75,6 +75,7 @@ static const char *const examples[] = {
     "volume list",
     "volume set /teams/web --size 200G",
     "volume-plugin /mnt/quorumfs/volumes",
+    "provisioner /mnt/quorumfs/kubernetes",
 };
 
 /* Returns the text after `words` and a space, or NULL if the text starts otherwise. */

@@ -31,6 +31,7 @@ static const struct command commands[] = {
     {"mr", cmd_mr, "run MapReduce jobs on files"},
     {"volume", cmd_volume, "create, change, list and delete directories with limits"},
     {"volume-plugin", cmd_volume_plugin, "provide volumes to Docker, Swarm and Podman"},
+    {"provisioner", cmd_provisioner, "provide volumes to Kubernetes"},
     {.name = "Monitor"},
     {"status", cmd_status, "show members, log positions, mounts and disk space"},
     {"notify", cmd_notify, "run a configured command if the health has changed"},

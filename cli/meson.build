@@ -59,6 +59,8 @@ cli_sources = files(
   'sim.c',
   'stats.c',
   'verify.c',
+  'volume/directory.c',
   'volume/plugin.c',
+  'volume/provisioner.c',
   'volume/volume.c',
 )

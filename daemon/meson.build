@@ -8,9 +8,15 @@ daemon_sources = files(
   'succession.c',
   'upgrade.c',
   'upkeep.c',
+  'volume/attempt.c',
+  'volume/claims.c',
   'volume/driver.c',
+  'volume/kubectl.c',
+  'volume/objects.c',
   'volume/plugin.c',
   'volume/protocol.c',
+  'volume/provisioner.c',
+  'volume/quantity.c',
 )
 daemon_deps = [monitor_dep, mount_dep]
 daemon_lib = static_library('qfs_daemon', daemon_sources, include_directories: root, dependencies: daemon_deps)

@@ -485,6 +485,20 @@ subcommands but *list* need the role admin.
 	/run/docker/plugins/quorumfs.sock. Each volume is a directory in _DIR_, which is inside a mount. The plugin notes
 	the volumes that this host has used in the directory of *--state*, by default /var/lib/quorumfs-volume-plugin.
 
+## provisioner
+
+*provisioner* _DIR_ [*--kubeconfig* _FILE_] [*--interval* _TIME_] [*--once*] [*--timeout* _TIME_]
+	Give each Kubernetes claim of the class *quorumfs* a volume in _DIR_, which is inside a mount, and create that class if it
+	is missing. The command looks at the claims every 3s, or at the given *--interval*. With *--once* it exits when no further
+	step is possible, with code 1 if a problem remains.
+
+	It runs *kubectl* 1.24 or later, or *k3s kubectl*. Without *--kubeconfig* it uses $KUBECONFIG, /etc/rancher/k3s/k3s.yaml or
+	~/.kube/config, in that order.
+
+	It changes only volumes with the extended attribute *trusted.quorumfs.claim*, in which it records the claim's name. It
+	raises a quota that is below the claim's size, and never lowers one. If a PersistentVolume is deleted by hand, its volume
+	stays in _DIR_. Claims with a *selector*, a *dataSource*, a *volumeAttributesClassName* or the mode *Block* are refused.
+
 ## snapshot
 
 *snapshot create* [_NAME_]

@@ -1,4 +1,4 @@
-# A ReadWriteMany volume for k3s. Mount the cluster at /mnt/quorumfs on every node, and create the volume first:
+# A ReadWriteMany volume for Kubernetes. Mount the cluster at /mnt/quorumfs on every node, and create the volume first:
 #
 #     quorumfs volume create /k3s/shared --size 10G
 #
@@ -11,11 +11,16 @@ spec:
   accessModes: [ReadWriteMany]
   capacity:
     storage: 10Gi  # Kubernetes only matches claims with this number; the volume's own limit is enforced.
-  storageClassName: quorumfs
+  storageClassName: quorumfs-static  # With the class quorumfs, any new claim could take this volume.
   persistentVolumeReclaimPolicy: Retain
-  hostPath:
+  # The kubelet applies a pod's fsGroup to a local volume. While the cluster is not mounted, the pod waits.
+  local:
     path: /mnt/quorumfs/k3s/shared
-    type: Directory  # A pod waits while the cluster is not mounted, instead of writing to the local disk.
+  nodeAffinity:
+    required:
+      nodeSelectorTerms:
+        - matchExpressions:
+            - {key: kubernetes.io/os, operator: In, values: [linux]}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -23,7 +28,7 @@ metadata:
   name: shared
 spec:
   accessModes: [ReadWriteMany]
-  storageClassName: quorumfs
+  storageClassName: quorumfs-static
   volumeName: quorumfs-shared
   resources:
     requests:

@@ -17,6 +17,7 @@ cluster_sources = files(
   'mount_table.c',
   'preview.c',
   'proc.c',
+  'program.c',
   'reissue.c',
   'renewal.c',
   'request.c',

@@ -88,6 +88,15 @@ int volumes_create(struct volumes *v, const char *path, const struct fs_volume *
     return cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
 }
 
+int volumes_set(struct volumes *v, const char *path, struct fs_amount limit, uint32_t which)
+{
+    struct kv_op op = {.code = KV_VOLUME_SET, .len = limit.bytes, .off = limit.files, .flags = which};
+    int err = volumes_walk(v, slice_str(path), false, &op.ino);
+    if (!err) err = cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+    op.flags = 0; /* waits for write-back mounts */
+    return err ? err : cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
+}
+
 const char *volumes_explain(int err)
 {
     switch (err) {

@@ -20,6 +20,8 @@ int volumes_fetch_one(struct volumes *v, const char *path, struct buf *entry, st
 int volumes_call_at(struct volumes *v, const char *path, struct kv_op op);
 /* Takes the limit and the options from `settings`. It also creates the missing directories above the volume. */
 int volumes_create(struct volumes *v, const char *path, const struct fs_volume *settings);
+/* `which` has KV_VOLUME_BYTES, KV_VOLUME_FILES or both. */
+int volumes_set(struct volumes *v, const char *path, struct fs_amount limit, uint32_t which);
 /* Describes an error of these functions, with the next step. */
 const char *volumes_explain(int err);
 

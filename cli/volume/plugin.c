@@ -1,7 +1,6 @@
 /* plugin.c - `quorumfs volume-plugin`. */
-#include "admin/client/identity.h"
 #include "admin/monitor/libmicrohttpd.h"
-#include "cli/options.h"
+#include "cli/volume/directory.h"
 #include "daemon/volume/plugin.h"
 
 #define DEFAULT_SOCKET "/run/docker/plugins/quorumfs.sock"
@@ -35,17 +34,9 @@ int cmd_volume_plugin(int argc, char **argv)
     struct plugin_config a = {.protocol = {.driver.timeout_ms = TIMEOUT_MS, .state = DEFAULT_STATE},
                               .socket = DEFAULT_SOCKET};
     struct parsed_line parsed;
-    struct identity self;
     int code = options_parse(&command_line, argc, argv, &a, &parsed);
     if (code) return code;
-    char *directory = parsed.count ? parsed.operands[0] : NULL;
-    json_t *text = directory && directory[0] == '/' ? json_string(directory) : NULL;
-    if (!text)
-        return usage_error("volume-plugin", "DIR must be an absolute path in UTF-8, such as /mnt/quorumfs/volumes");
-    json_decref(text);
-    for (size_t n = strlen(directory); n > 1 && directory[n - 1] == '/'; n--) directory[n - 1] = '\0';
-    a.protocol.driver.directory = directory;
-    code = cli_identity(&self);
+    code = volume_directory_parse(command_line.name, &parsed, &a.protocol.driver);
     if (code) return code;
     const char *problem = microhttpd_load();
     return problem ? fail(EXIT_FAILED, "%s", problem) : plugin_serve(&a);

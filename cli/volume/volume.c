@@ -132,15 +132,6 @@ static uint32_t limits_given(const struct parsed_line *parsed)
            (options_given(parsed, "--files") ? KV_VOLUME_FILES : 0);
 }
 
-static int set(struct volumes *v, const char *path, struct fs_amount limit, uint32_t which)
-{
-    struct kv_op op = {.code = KV_VOLUME_SET, .len = limit.bytes, .off = limit.files, .flags = which};
-    int err = volumes_walk(v, slice_str(path), false, &op.ino);
-    if (!err) err = cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
-    op.flags = 0; /* waits for write-back mounts */
-    return err ? err : cli_call(&v->client, &op, v->timeout_ms, NULL, NULL);
-}
-
 static int run(struct volumes *v, const struct args *a, const struct parsed_line *parsed, const char *path)
 {
     int err;
@@ -151,7 +142,7 @@ static int run(struct volumes *v, const struct args *a, const struct parsed_line
     else if (parsed->verb == CREATE)
         err = volumes_create(v, path, &(struct fs_volume){.limit = a->limit, .no_snapshots = a->no_snapshots});
     else if (parsed->verb == SET)
-        err = set(v, path, a->limit, limits_given(parsed));
+        err = volumes_set(v, path, a->limit, limits_given(parsed));
     else
         err = volumes_call_at(v, path, (struct kv_op){.code = KV_VOLUME_DELETE});
     if (!err) return kv_flush();

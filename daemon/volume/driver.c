@@ -9,17 +9,19 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "admin/client/scope.h"
 #include "admin/client/volumes.h"
 #include "util/text.h"
 
-#define REMOVED ".removed"
+#define REMOVED     ".removed"
+#define LABEL_XATTR "trusted.quorumfs.claim" /* Unprivileged containers can neither see nor change it. */
 
 struct call {
     const struct driver *driver;
     const json_t *request;
-    const char *name;
+    const char *name, *label;
     struct volumes volumes;
     char directory[PATH_MAX];                  /* in the cluster */
     char path[PATH_MAX + DRIVER_NAME_MAX + 1]; /* of the volume, in the cluster */
@@ -135,10 +137,31 @@ static json_t *parse_options(const json_t *options, struct settings *s)
     return NULL;
 }
 
-/* The directory gets its owner and mode first, so that no engine sees the volume without them. */
+static int write_label(struct call *c, uint64_t ino)
+{
+    const struct kv_op op = {
+        .code = KV_SETXATTR, .ino = ino, .name = slice_str(LABEL_XATTR), .data = slice_str(c->label)};
+    return cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, NULL, NULL);
+}
+
+static int make_private_directory(struct call *c)
+{
+    struct slice above = slice_str(c->directory);
+    struct kv_op op = {.code = KV_MKNOD, .mode = S_IFDIR | S_IRWXU, .uid = geteuid(), .gid = getegid()};
+    int err = volumes_walk(&c->volumes, above, false, &op.ino);
+    if (err != -ENOENT) return err;
+    op.name = kv_path_last(&above);
+    err = volumes_walk(&c->volumes, above, true, &op.ino);
+    if (!err) err = cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, NULL, NULL);
+    return err == -EEXIST ? 0 : err;
+}
+
+/* The directory gets its label, owner and mode first, so that nobody sees the volume without them. */
 static int prepare_directory(struct call *c, struct kv_op attributes)
 {
-    int err = volumes_walk(&c->volumes, slice_str(c->path), true, &attributes.ino);
+    int err = c->label ? make_private_directory(c) : 0;
+    if (!err) err = volumes_walk(&c->volumes, slice_str(c->path), true, &attributes.ino);
+    if (!err && c->label) err = write_label(c, attributes.ino);
     return err ? err : cli_call(&c->volumes.client, &attributes, c->volumes.timeout_ms, NULL, NULL);
 }
 
@@ -155,7 +178,7 @@ static json_t *create(struct call *c)
         bool is_new = c->failure == DRIVER_ABSENT;
         c->failure = DRIVER_REFUSED;
         if (!is_new && err != -ENODEV) return failure(c, err);
-        err = is_new && s.attributes.flags ? prepare_directory(c, s.attributes) : 0;
+        err = is_new && (s.attributes.flags || c->label) ? prepare_directory(c, s.attributes) : 0;
         if (!err) err = volumes_create(&c->volumes, c->path, &s.volume);
         if (err != -EEXIST) return err ? failure(c, err) : json_object();
         err = find(c, &existing);
@@ -182,7 +205,7 @@ static json_t *retire(struct call *c)
     snprintf(name, sizeof name, "%s.%" PRIu64, c->name, volume.id);
     rename.name2 = slice_str(name);
     if (!err) err = volumes_call_at(&c->volumes, c->path, rename);
-    return err ? failure(c, err) : json_object();
+    return err && err != -ENOENT ? failure(c, err) : json_object();
 }
 
 /* The inode number proves that the local path leads to the volume, and that the mount process is alive. */
@@ -211,23 +234,73 @@ static json_t *get(struct call *c)
                      (json_int_t)v.used.files, "max_files", (json_int_t)v.limit.files, "snapshots", !v.no_snapshots);
 }
 
-static json_t *list(struct call *c)
+static json_t *label(struct call *c)
+{
+    struct fs_volume volume;
+    int err = find(c, &volume);
+    if (!err) err = write_label(c, volume.id);
+    return err ? failure(c, err) : json_object();
+}
+
+static json_t *grow(struct call *c)
+{
+    struct fs_volume volume;
+    struct fs_amount limit = {.bytes = (uint64_t)json_integer_value(json_object_get(c->request, "Size"))};
+    int err = find(c, &volume);
+    if (!err && volume.limit.bytes && volume.limit.bytes < limit.bytes)
+        err = volumes_set(&c->volumes, c->path, limit, KV_VOLUME_BYTES);
+    return err ? failure(c, err) : json_object();
+}
+
+static json_t *delete_empty(struct call *c)
+{
+    int err = volumes_call_at(&c->volumes, c->path, (struct kv_op){.code = KV_VOLUME_DELETE});
+    return err && err != -ENOENT ? failure(c, err) : json_object();
+}
+
+/* ---- lists ---- */
+
+/* Calls add() for each volume in the directory, and replies with `volumes`. */
+static json_t *collect(struct call *c, json_t *volumes,
+                       int (*add)(struct call *c, const char *name, const struct fs_volume *v, json_t *volumes))
 {
     struct kv_volume entry;
     char path[PATH_MAX + 2];
     size_t length = strlen(c->directory);
     int err = volumes_fetch(&c->volumes, &c->entries);
-    if (err) return failure(c, err);
-    json_t *volumes = json_array();
-    for (struct reader in = reader_of(buf_slice(&c->entries)); kv_volume_next(&in, &entry);) {
+    for (struct reader in = reader_of(buf_slice(&c->entries)); !err && kv_volume_next(&in, &entry);) {
         snprintf(path, sizeof path, "/%.*s", (int)entry.key.n, (const char *)entry.key.p);
         if (strncmp(path, c->directory, length) != 0 || path[length] != '/') continue;
         const char *name = path + length + 1;
-        if (driver_name_is_valid(name))
-            json_array_append_new(volumes, json_pack("{ss so}", "Name", name, "Mountpoint", local_path(c, name)));
+        if (driver_name_is_valid(name)) err = add(c, name, &entry.volume, volumes);
     }
-    return json_pack("{so}", "Volumes", volumes);
+    if (!err) return json_pack("{so}", "Volumes", volumes);
+    json_decref(volumes);
+    return failure(c, err);
 }
+
+static int add_mountpoint(struct call *c, const char *name, const struct fs_volume *v, json_t *volumes)
+{
+    json_array_append_new(volumes, json_pack("{ss so}", "Name", name, "Mountpoint", local_path(c, name)));
+    return 0;
+}
+
+static int add_description(struct call *c, const char *name, const struct fs_volume *v, json_t *volumes)
+{
+    const struct kv_op op = {.code = KV_GETXATTR, .ino = v->id, .name = slice_str(LABEL_XATTR)};
+    struct kv_reply reply;
+    struct buf value = {0};
+    int err = cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, &reply, &value);
+    if (!err || err == -ENODATA)
+        json_object_set_new(volumes, name,
+                            json_pack("{ss sI sb}", "Label", text_show(buf_slice(&value)).text, "Size",
+                                      (json_int_t)v->limit.bytes, "Empty", v->used.files == 0));
+    buf_free(&value);
+    return err == -ENODATA || err == -ENOENT ? 0 : err;
+}
+
+static json_t *list(struct call *c) { return collect(c, json_array(), add_mountpoint); }
+static json_t *survey(struct call *c) { return collect(c, json_object(), add_description); }
 
 /* ---- dispatching ---- */
 
@@ -247,7 +320,8 @@ static json_t *with_cluster(struct call *c, json_t *(*answer)(struct call *c))
     if (!code) code = scope_locate(&scope, directory, c->directory);
     snprintf(c->path, sizeof c->path, "%s/%s", c->directory, c->name ? c->name : "");
     if (code) c->failure = code == EXIT_UNREACHABLE ? DRIVER_SILENT : DRIVER_UNMOUNTED;
-    json_t *reply = code ? driver_error("the mount at %s does not answer; see the plugin's log", directory) : answer(c);
+    json_t *reply =
+        code ? driver_error("the mount at %s does not answer; see the service's log", directory) : answer(c);
     cli_client_close(&c->volumes.client);
     buf_free(&c->entries);
     return reply;
@@ -256,10 +330,13 @@ static json_t *with_cluster(struct call *c, json_t *(*answer)(struct call *c))
 json_t *driver_call(const struct driver *d, enum driver_verb verb, const json_t *request, enum driver_outcome *outcome)
 {
     static json_t *(*const answers[])(struct call * c) = {
-        [DRIVER_CREATE] = create,   [DRIVER_REMOVE] = retire, [DRIVER_MOUNT] = mountpoint,
-        [DRIVER_PATH] = mountpoint, [DRIVER_GET] = get,       [DRIVER_LIST] = list};
+        [DRIVER_CREATE] = create,      [DRIVER_REMOVE] = retire, [DRIVER_MOUNT] = mountpoint,
+        [DRIVER_PATH] = mountpoint,    [DRIVER_GET] = get,       [DRIVER_LIST] = list,
+        [DRIVER_SURVEY] = survey,      [DRIVER_LABEL] = label,   [DRIVER_GROW] = grow,
+        [DRIVER_DELETE] = delete_empty};
     struct call c = {.driver = d, .request = request, .failure = DRIVER_REFUSED};
     if (verb != DRIVER_LIST) c.name = json_string_value(json_object_get(request, "Name"));
+    c.label = json_string_value(json_object_get(request, "Label"));
     json_t *reply = with_cluster(&c, answers[verb]);
     *outcome = json_object_get(reply, "Err") ? c.failure : DRIVER_DONE;
     return reply;

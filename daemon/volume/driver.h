@@ -1,5 +1,5 @@
-/* driver.h - carries out one call of Docker's volume plugin protocol in the cluster. It keeps no state between calls,
- * and it can block for as long as a mount does. */
+/* driver.h - carries out one call of Docker's volume plugin protocol, or of the provisioner, in the cluster. It keeps
+ * no state between calls, and it can block for as long as a mount does. */
 #ifndef QFS_DAEMON_VOLUME_DRIVER_H
 #define QFS_DAEMON_VOLUME_DRIVER_H
 
@@ -14,7 +14,19 @@ struct driver {
     uint64_t timeout_ms;
 };
 
-enum driver_verb { DRIVER_CREATE, DRIVER_REMOVE, DRIVER_MOUNT, DRIVER_PATH, DRIVER_GET, DRIVER_LIST };
+enum driver_verb {
+    DRIVER_CREATE, /* With a Label, a missing directory of volumes is created for its owner only. */
+    DRIVER_REMOVE,
+    DRIVER_MOUNT,
+    DRIVER_PATH,
+    DRIVER_GET,
+    DRIVER_LIST,
+    /* The remaining verbs are the provisioner's. A label is a text that is stored with a volume. */
+    DRIVER_SURVEY, /* The reply's Volumes maps each name to its Label, Size and Empty. */
+    DRIVER_LABEL,  /* sets the Label */
+    DRIVER_GROW,   /* raises the limit to Size bytes */
+    DRIVER_DELETE, /* deletes an empty volume */
+};
 
 enum driver_outcome {
     DRIVER_DONE,
@@ -28,7 +40,7 @@ enum driver_outcome {
 bool driver_name_is_valid(const char *name);
 /* Returns a reply with the member "Err". */
 __attribute__((format(printf, 1, 2))) json_t *driver_error(const char *format, ...);
-/* Returns the reply, which is an error unless the outcome is DRIVER_DONE. Except for DRIVER_LIST, the request has a
+/* Returns the reply, which is an error unless the outcome is DRIVER_DONE. Except for the two lists, the request has a
  * valid Name. */
 json_t *driver_call(const struct driver *d, enum driver_verb verb, const json_t *request, enum driver_outcome *outcome);
 

@@ -3,93 +3,19 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/format.h"
 #include "admin/client/cluster.h"
 #include "admin/client/mount_table.h"
+#include "daemon/volume/attempt.h"
 #include "util/file.h"
 
 #define BRIEF_MS         3000u   /* outlasts an election, and Podman waits 5 s for a reply */
 #define MOUNT_WAIT_MS    100000u /* Docker waits two minutes for the reply to Mount. */
 #define RETRY_MS         250
-#define GRACE_MS         1500u /* for the driver to report its own timeout */
 #define ANONYMOUS_LENGTH 64u
-
-struct result {
-    enum driver_outcome outcome;
-    json_t *reply;
-};
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / NS_PER_MS;
-}
-
-/* ---- calling the driver ---- */
-
-/* It writes the outcome as one byte, and then the reply as one line. */
-static _Noreturn void run_child(const struct driver *d, enum driver_verb verb, const json_t *request, int out)
-{
-    enum driver_outcome outcome;
-    struct buf text = {0};
-    setpgid(0, 0);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    dup2(out, STDOUT_FILENO);
-    closefrom(STDERR_FILENO + 1);
-    json_t *reply = driver_call(d, verb, request, &outcome);
-    buf_printf(&text, "%c%s\n", '0' + outcome, json_dumps(reply, JSON_COMPACT));
-    _exit(file_write_all(STDOUT_FILENO, text.p, text.n) != 0);
-}
-
-static bool read_line(int fd, uint64_t deadline, struct buf *line)
-{
-    char bytes[4096];
-    while (line->n == 0 || line->p[line->n - 1] != '\n') {
-        uint64_t now = now_ms();
-        if (now >= deadline) return false;
-        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, (int)min_u64(deadline - now, INT_MAX)) <= 0) continue;
-        ssize_t n = read(fd, bytes, sizeof bytes);
-        if (n <= 0) return false;
-        buf_append(line, bytes, (size_t)n);
-    }
-    return true;
-}
-
-/* The driver runs in a process of its own, because only SIGKILL ends a call into a mount that has no quorum. */
-static struct result attempt(const struct protocol *p, enum driver_verb verb, const json_t *request,
-                             uint64_t timeout_ms)
-{
-    struct result result = {DRIVER_SILENT, NULL};
-    struct buf line = {0};
-    int ends[2];
-    if (pipe2(ends, O_CLOEXEC)) return (struct result){DRIVER_REFUSED, driver_error("cannot create a pipe: %m")};
-    pid_t child = fork();
-    if (child == 0) run_child(&(struct driver){p->driver.directory, timeout_ms}, verb, request, ends[1]);
-    if (child < 0) result = (struct result){DRIVER_REFUSED, driver_error("cannot start a process: %m")};
-    close(ends[1]);
-    if (child > 0 && read_line(ends[0], timeout_ms ? now_ms() + timeout_ms + GRACE_MS : UINT64_MAX, &line))
-        result = (struct result){(enum driver_outcome)(line.p[0] - '0'),
-                                 json_loadb((const char *)line.p + 1, line.n - 1, 0, NULL)};
-    if (child > 0) {
-        kill(-child, SIGKILL);
-        kill(child, SIGKILL);
-        waitpid(child, NULL, 0);
-    }
-    close(ends[0]);
-    buf_free(&line);
-    if (!result.reply)
-        result.reply = driver_error("the mount at %s does not answer; check the cluster with `quorumfs status`",
-                                    p->driver.directory);
-    return result;
-}
 
 /* ---- what this host has seen ---- */
 
@@ -113,10 +39,10 @@ static void remember(const struct protocol *p, const char *name, bool exists)
     free(path);
 }
 
-static struct result ask(struct protocol *p, enum driver_verb verb, const json_t *request, const char *name,
-                         uint64_t timeout_ms)
+static struct attempt ask(struct protocol *p, enum driver_verb verb, const json_t *request, const char *name,
+                          uint64_t timeout_ms)
 {
-    struct result result = attempt(p, verb, request, timeout_ms);
+    struct attempt result = attempt_call(&p->driver, verb, request, timeout_ms);
     if (result.outcome != DRIVER_DONE && result.outcome != DRIVER_ABSENT) return result;
     p->reached_by_plugin = true;
     p->reached_by_engine = true;
@@ -138,7 +64,7 @@ static bool is_anonymous(const char *name)
 
 static json_t *get(struct protocol *p, const json_t *request, const char *name)
 {
-    struct result result = ask(p, DRIVER_GET, request, name, brief_ms(p));
+    struct attempt result = ask(p, DRIVER_GET, request, name, brief_ms(p));
     if (result.outcome == DRIVER_DONE || result.outcome == DRIVER_ABSENT) return result.reply;
     if (is_anonymous(name) && !has_seen(p, name)) return result.reply;
     json_t *problem = json_object_get(result.reply, "Err");
@@ -160,11 +86,11 @@ static json_t *mount_volume(struct protocol *p, const json_t *request, const cha
 {
     bool restarts = !p->reached_by_engine && has_seen(p, name), boots = !p->reached_by_plugin;
     if (!restarts) return ask(p, DRIVER_MOUNT, request, name, p->driver.timeout_ms).reply;
-    uint64_t deadline = now_ms() + MOUNT_WAIT_MS;
-    struct result result = ask(p, DRIVER_MOUNT, request, name, brief_ms(p));
+    uint64_t deadline = attempt_now_ms() + MOUNT_WAIT_MS;
+    struct attempt result = ask(p, DRIVER_MOUNT, request, name, brief_ms(p));
     if (boots && result.outcome == DRIVER_UNMOUNTED)
         fail(0, "warning: a container with the volume %s waits for the mount", name);
-    while (boots && result.outcome == DRIVER_UNMOUNTED && now_ms() < deadline) {
+    while (boots && result.outcome == DRIVER_UNMOUNTED && attempt_now_ms() < deadline) {
         json_decref(result.reply);
         poll(NULL, 0, RETRY_MS);
         result = ask(p, DRIVER_MOUNT, request, name, brief_ms(p));

@@ -4,6 +4,7 @@ units = [
   'quorumfs-mounts.service',
   'quorumfs-notify.service',
   'quorumfs-notify.timer',
+  'quorumfs-provisioner.service',
   'quorumfs-volume-plugin.service',
   'quorumfs-volume-plugin.socket',
 ]

@@ -34,6 +34,7 @@ USAGE_ERRORS = {
     "disk add s --dir d": "stray, --force, -C {c}",
     "disk replace s t --dir d": "stray, --timeout=1s",
     "volume list -C {c}": "--size=1G",
+    "provisioner /d": "stray, --kubeconfig=, --size=1G",
     "volume-plugin /d": "stray, --socket=, --size=1G",
     "scrub -C {c}": "stray, --learner, --rate=fast, --node=0, --timeout=soon",
     "verify a b": "--learner",

@@ -1,0 +1,48 @@
+/* claims.h - decides the provisioner's next steps from the state of Kubernetes and of the volumes. It does no I/O.
+ *
+ * Each step can be repeated, and none depends on a process's memory. Several provisioners therefore need no leader, and
+ * any of them can continue the work of one that was killed.
+ *
+ *   A new claim      CREATE_VOLUME with the label "pending", CREATE_OBJECT, and LABEL_VOLUME as "bound"
+ *   A larger claim   GROW_VOLUME, PATCH_VOLUME_OBJECT and PATCH_CLAIM
+ *   A deleted claim  RETIRE_VOLUME and DELETE_OBJECT, or DELETE_VOLUME if it is still pending and empty
+ *
+ * A volume without a label is never changed. */
+#ifndef QFS_DAEMON_VOLUME_CLAIMS_H
+#define QFS_DAEMON_VOLUME_CLAIMS_H
+
+#include "daemon/volume/objects.h"
+
+/* The three lists must have been read in this order. */
+struct claims_state {
+    const json_t *earlier_volumes; /* may be NULL */
+    const json_t *objects;         /* an array of all classes, claims and PersistentVolumes */
+    const json_t *volumes;         /* the result of DRIVER_SURVEY, or NULL */
+    const char *outage;            /* why `volumes` is NULL */
+    const char *directory;
+};
+
+enum claims_action {
+    /* The argument is a request for driver.h. */
+    CLAIMS_CREATE_VOLUME,
+    CLAIMS_LABEL_VOLUME,
+    CLAIMS_GROW_VOLUME,
+    CLAIMS_RETIRE_VOLUME,
+    CLAIMS_DELETE_VOLUME,
+    CLAIMS_CREATE_OBJECT,       /* The argument is the object. */
+    CLAIMS_PATCH_VOLUME_OBJECT, /* The argument is a patch for the PersistentVolume of the subject. */
+    CLAIMS_PATCH_CLAIM,         /* The argument is a patch for the subject's status. */
+    CLAIMS_DELETE_OBJECT,       /* There is no argument. */
+    CLAIMS_REFUSE,              /* The argument is a message. */
+};
+
+struct claims_step {
+    enum claims_action action;
+    const json_t *argument;
+    const json_t *subject; /* the object that gets an event if the step fails, or NULL */
+    const char *reason;    /* of that event */
+};
+
+void claims_plan(const struct claims_state *state, void (*take)(void *arg, const struct claims_step *step), void *arg);
+
+#endif

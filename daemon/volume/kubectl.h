@@ -1,0 +1,13 @@
+/* kubectl.h - calls the Kubernetes API through the host's kubectl. */
+#ifndef QFS_DAEMON_VOLUME_KUBECTL_H
+#define QFS_DAEMON_VOLUME_KUBECTL_H
+
+#include <jansson.h>
+
+#define KUBECTL_K3S_CONFIG "/etc/rancher/k3s/k3s.yaml"
+
+/* Runs kubectl with a NULL-terminated list of words. `kubeconfig`, `input` and `output` may be NULL. *output is NULL if
+ * kubectl has printed no JSON. Returns NULL, or an error message in UTF-8 that the caller frees. */
+char *kubectl_run(const char *kubeconfig, const char *const *words, const json_t *input, json_t **output);
+
+#endif

@@ -1,0 +1,97 @@
+/* objects.c - see objects.h. */
+#include "daemon/volume/objects.h"
+
+#include <inttypes.h>
+
+#include "base/base.h"
+
+json_t *object_get(const json_t *object, const char *path)
+{
+    for (;;) {
+        size_t length = strcspn(path, " ");
+        json_t *member = json_object_getn(object, path, length);
+        if (!path[length]) return json_is_null(member) ? NULL : member;
+        object = member;
+        path += length + 1;
+    }
+}
+
+const char *object_text(const json_t *object, const char *path)
+{
+    const char *text = json_string_value(object_get(object, path));
+    return text ? text : "";
+}
+
+bool object_has(const json_t *object, const char *path, const char *text)
+{
+    return strcmp(object_text(object, path), text) == 0;
+}
+
+static json_t *reference_to(const json_t *object)
+{
+    return json_pack("{ss ss ss sO* ss}", "apiVersion", "v1", "kind", object_text(object, "kind"), "name",
+                     object_text(object, "metadata name"), "namespace", object_get(object, "metadata namespace"), "uid",
+                     object_text(object, "metadata uid"));
+}
+
+json_t *object_new_class(void)
+{
+    return json_pack("{ss ss s{ss} ss ss sb}", "apiVersion", "storage.k8s.io/v1", "kind", "StorageClass", "metadata",
+                     "name", PROVISIONER_CLASS, "provisioner", PROVISIONER_NAME, "reclaimPolicy", "Delete",
+                     "allowVolumeExpansion", true);
+}
+
+static json_t *selector_term(const json_t *labels)
+{
+    json_t *expressions = json_deep_copy(labels);
+    for (size_t i = 0; i < json_array_size(expressions); i++)
+        json_object_set_new(json_array_get(expressions, i), "operator", json_string("In"));
+    return json_pack("{so}", "matchExpressions", expressions);
+}
+
+/* A local volume must name its nodes. They are all Linux nodes, unless the class restricts them. */
+static json_t *node_affinity(const json_t *class)
+{
+    const json_t *topologies = object_get(class, "allowedTopologies");
+    json_t *terms = json_array();
+    for (size_t i = 0; i < json_array_size(topologies); i++)
+        json_array_append_new(terms, selector_term(object_get(json_array_get(topologies, i), "matchLabelExpressions")));
+    if (json_array_size(terms) == 0) {
+        json_t *labels = json_pack("[{ss s[s]}]", "key", "kubernetes.io/os", "values", "linux");
+        json_array_append_new(terms, selector_term(labels));
+        json_decref(labels);
+    }
+    return json_pack("{s{so}}", "required", "nodeSelectorTerms", terms);
+}
+
+json_t *object_new_volume(const char *directory, const char *name, const json_t *claim, const json_t *class)
+{
+    json_t *spec = json_pack("{s{ss}}", "capacity", "storage", object_text(claim, "spec resources requests storage"));
+    json_object_set(spec, "accessModes", object_get(claim, "spec accessModes"));
+    json_object_set(spec, "storageClassName", object_get(class, "metadata name"));
+    json_object_set(spec, "persistentVolumeReclaimPolicy", object_get(class, "reclaimPolicy"));
+    json_object_set(spec, "mountOptions", object_get(class, "mountOptions"));
+    json_object_set_new(spec, "claimRef", reference_to(claim));
+    json_object_set_new(spec, "local", json_pack("{ss++}", "path", directory, "/", name));
+    json_object_set_new(spec, "nodeAffinity", node_affinity(class));
+    return json_pack("{ss ss s{ss s{ss}} so}", "apiVersion", "v1", "kind", "PersistentVolume", "metadata", "name", name,
+                     "annotations", "pv.kubernetes.io/provisioned-by", PROVISIONER_NAME, "spec", spec);
+}
+
+json_t *object_new_capacity(const json_t *object, const char *section, const char *size)
+{
+    return json_pack("{s{ss} s{s{ss}}}", "metadata", "resourceVersion", object_text(object, "metadata resourceVersion"),
+                     section, "capacity", "storage", size);
+}
+
+json_t *object_new_event(const json_t *subject, const char *reason, const char *message, const char *time)
+{
+    const char *namespace = object_text(subject, "metadata namespace");
+    json_t *name =
+        json_sprintf("quorumfs.%s.%" PRIx64, object_text(subject, "metadata uid"), hash64(0, message, strlen(message)));
+    json_t *metadata = json_pack("{so ss}", "name", name, "namespace", namespace[0] ? namespace : "default");
+    return json_pack("{ss ss so so ss ss ss s{ss} ss ss si}", "apiVersion", "v1", "kind", "Event", "metadata", metadata,
+                     "involvedObject", reference_to(subject), "type", "Warning", "reason", reason, "message", message,
+                     "source", "component", PROVISIONER_NAME, "firstTimestamp", time, "lastTimestamp", time, "count",
+                     1);
+}

@@ -1,0 +1,25 @@
+/* objects.h - reads and builds the Kubernetes objects that the provisioner uses. */
+#ifndef QFS_DAEMON_VOLUME_OBJECTS_H
+#define QFS_DAEMON_VOLUME_OBJECTS_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+#define PROVISIONER_NAME  "quorumfs/volumes"
+#define PROVISIONER_CLASS "quorumfs"
+
+/* A path is a list of keys separated by spaces. A missing member gives NULL or "". The results are borrowed. */
+json_t *object_get(const json_t *object, const char *path);
+const char *object_text(const json_t *object, const char *path);
+bool object_has(const json_t *object, const char *path, const char *text);
+
+/* The caller owns the results of the remaining functions. */
+json_t *object_new_class(void);
+/* A PersistentVolume for DIRECTORY/NAME that is reserved for the claim. */
+json_t *object_new_volume(const char *directory, const char *name, const json_t *claim, const json_t *class);
+/* A merge patch of the capacity in "spec" or "status". It fails if the object has changed since it was read. */
+json_t *object_new_capacity(const json_t *object, const char *section, const char *size);
+/* A warning. Its name depends only on the subject and the message, so repeating it creates no second event. */
+json_t *object_new_event(const json_t *subject, const char *reason, const char *message, const char *time);
+
+#endif

@@ -1,0 +1,207 @@
+/* provisioner.c - see provisioner.h. A function that returns `char *` returns NULL, or a problem that the caller frees.
+ */
+#include "daemon/volume/provisioner.h"
+
+#include <limits.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "admin/client/cluster.h"
+#include "base/format.h"
+#include "daemon/volume/attempt.h"
+#include "daemon/volume/claims.h"
+#include "daemon/volume/kubectl.h"
+#include "util/text.h"
+
+#define PASSES_MAX 16U     /* without a pause */
+#define REMIND_MS  600000U /* Kubernetes deletes an event after an hour, so a lasting problem is reported again. */
+
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+struct provisioner {
+    const struct provisioner_config *config;
+    json_t *survey;   /* the latest reply to DRIVER_SURVEY */
+    json_t *reported; /* the set of problems that have been logged, and of events that have been created */
+    uint64_t remind_at;
+    bool progressed, failed; /* in this pass */
+};
+
+/* ---- Kubernetes ---- */
+
+/* If another provisioner has taken the step first, the next pass shows the result. */
+static char *change(const struct provisioner *p, const char *const *words, const json_t *input)
+{
+    char *problem = kubectl_run(p->config->kubeconfig, words, input, NULL);
+    if (!problem || !(strstr(problem, "(AlreadyExists)") || strstr(problem, "(Conflict)"))) return problem;
+    free(problem);
+    return NULL;
+}
+
+static char *create_object(const struct provisioner *p, const json_t *object)
+{
+    return change(p, WORDS("create", "--validate=false", "-f", "-"), object);
+}
+
+static char *patch(const struct provisioner *p, const struct claims_step *step)
+{
+    const json_t *claim = step->subject;
+    char *text = json_dumps(step->argument, JSON_COMPACT);
+    const char *const *of_volume =
+        WORDS("patch", "pv", object_text(claim, "spec volumeName"), "--type=merge", "-p", text);
+    const char *const *of_claim = WORDS("patch", "pvc", object_text(claim, "metadata name"), "--type=merge", "-p", text,
+                                        "-n", object_text(claim, "metadata namespace"), "--subresource=status");
+    char *problem = change(p, step->action == CLAIMS_PATCH_CLAIM ? of_claim : of_volume, NULL);
+    free(text);
+    return problem;
+}
+
+/* ---- problems ---- */
+
+static void log_problem(struct provisioner *p, const char *subject, const char *problem)
+{
+    char *line = str_printf("%s: %s", subject, problem);
+    p->failed = true;
+    if (!json_object_get(p->reported, line)) fail(0, "%s", line);
+    json_object_set_new_nocheck(p->reported, line, json_true());
+    free(line);
+}
+
+static json_t *event_for(const struct claims_step *step, const char *problem)
+{
+    char host[HOST_NAME_MAX + 1] = "", now[sizeof "2000-01-01T00:00:00Z"];
+    gethostname(host, HOST_NAME_MAX);
+    strftime(now, sizeof now, "%FT%TZ", gmtime(&(time_t){time(NULL)}));
+    char *message = str_printf("%s (on %s)", problem, text_show(slice_str(host)).text);
+    json_t *event = object_new_event(step->subject, step->reason, message, now);
+    free(message);
+    return event;
+}
+
+static void report(struct provisioner *p, const struct claims_step *step, const char *problem)
+{
+    log_problem(p, step->subject ? object_text(step->subject, "metadata name") : "provisioner", problem);
+    if (!step->subject) return;
+    json_t *event = event_for(step, problem);
+    const char *name = object_text(event, "metadata name");
+    char *failure = json_object_get(p->reported, name) ? NULL : create_object(p, event);
+    if (failure)
+        log_problem(p, "cannot create an event", failure);
+    else
+        json_object_set_new(p->reported, name, json_true());
+    free(failure);
+    json_decref(event);
+}
+
+/* ---- steps ---- */
+
+static char *drive(const struct provisioner *p, enum driver_verb verb, const json_t *request, const char *done)
+{
+    const struct driver *driver = &p->config->driver;
+    struct attempt result = attempt_call(driver, verb, request, driver->timeout_ms);
+    char *problem = result.outcome == DRIVER_DONE ? NULL : str_printf("%s", object_text(result.reply, "Err"));
+    if (!problem) fail(0, "%s/%s: %s", driver->directory, object_text(request, "Name"), done);
+    json_decref(result.reply);
+    return problem;
+}
+
+/* The earlier steps of a pass can take long, and an administrator may have rescued the volume in that time. */
+static char *retire(const struct provisioner *p, const struct claims_step *step)
+{
+    const char *name = object_text(step->subject, "metadata name"), *version = "metadata resourceVersion";
+    json_t *current = NULL;
+    char *problem = kubectl_run(p->config->kubeconfig, WORDS("get", "pv", name, "--ignore-not-found", "-o", "json"),
+                                NULL, &current);
+    bool unchanged = current && object_has(current, version, object_text(step->subject, version));
+    json_decref(current);
+    if (problem || !unchanged) return problem;
+    return drive(p, DRIVER_REMOVE, step->argument, "moved to .removed, because its claim was deleted");
+}
+
+static char *execute(const struct provisioner *p, const struct claims_step *step)
+{
+    const char *name = object_text(step->subject, "metadata name");
+    switch (step->action) {
+    case CLAIMS_CREATE_VOLUME:
+        return drive(p, DRIVER_CREATE, step->argument, "created");
+    case CLAIMS_LABEL_VOLUME:
+        return drive(p, DRIVER_LABEL, step->argument, object_text(step->argument, "Label"));
+    case CLAIMS_GROW_VOLUME:
+        return drive(p, DRIVER_GROW, step->argument, "enlarged");
+    case CLAIMS_RETIRE_VOLUME:
+        return retire(p, step);
+    case CLAIMS_DELETE_VOLUME:
+        return drive(p, DRIVER_DELETE, step->argument, "deleted, because it was never used");
+    case CLAIMS_CREATE_OBJECT:
+        return create_object(p, step->argument);
+    case CLAIMS_PATCH_VOLUME_OBJECT:
+    case CLAIMS_PATCH_CLAIM:
+        return patch(p, step);
+    case CLAIMS_DELETE_OBJECT:
+        return change(p, WORDS("delete", "pv", name, "--ignore-not-found", "--wait=false"), NULL);
+    case CLAIMS_REFUSE:
+        break;
+    }
+    return str_printf("%s", json_string_value(step->argument));
+}
+
+static void take_step(void *provisioner, const struct claims_step *step)
+{
+    struct provisioner *p = provisioner;
+    char *problem = execute(p, step);
+    if (problem)
+        report(p, step, problem);
+    else
+        p->progressed = true;
+    free(problem);
+}
+
+/* ---- passes ---- */
+
+static void serve(struct provisioner *p, const json_t *objects)
+{
+    const struct driver *driver = &p->config->driver;
+    json_t *earlier = p->survey;
+    p->survey = attempt_call(driver, DRIVER_SURVEY, NULL, driver->timeout_ms).reply;
+    const struct claims_state state = {.earlier_volumes = object_get(earlier, "Volumes"),
+                                       .objects = objects,
+                                       .volumes = object_get(p->survey, "Volumes"),
+                                       .outage = object_text(p->survey, "Err"),
+                                       .directory = driver->directory};
+    if (!state.volumes) log_problem(p, "cannot list the volumes", state.outage);
+    if (state.volumes && !state.earlier_volumes) p->progressed = true;
+    claims_plan(&state, take_step, p);
+    json_decref(earlier);
+}
+
+static void run_pass(struct provisioner *p)
+{
+    json_t *list = NULL;
+    char *problem = kubectl_run(p->config->kubeconfig, WORDS("get", "sc,pvc,pv", "-A", "-o", "json"), NULL, &list);
+    p->progressed = p->failed = false;
+    if (json_is_array(object_get(list, "items")))
+        serve(p, object_get(list, "items"));
+    else
+        log_problem(p, "cannot list the claims (see --kubeconfig)", problem ? problem : "kubectl printed no list");
+    json_decref(list);
+    free(problem);
+    if (p->failed && attempt_now_ms() < p->remind_at) return;
+    json_object_clear(p->reported);
+    p->remind_at = attempt_now_ms() + REMIND_MS;
+}
+
+int provisioner_run(const struct provisioner_config *config)
+{
+    struct provisioner p = {.config = config, .reported = json_object(), .remind_at = attempt_now_ms() + REMIND_MS};
+    for (;;) {
+        unsigned passes = 0;
+        do run_pass(&p);
+        while (p.progressed && ++passes < PASSES_MAX);
+        if (config->once) break;
+        poll(NULL, 0, (int)min_u64(config->interval_ms, INT_MAX));
+    }
+    json_decref(p.survey);
+    json_decref(p.reported);
+    return p.failed ? EXIT_FAILED : EXIT_OK;
+}

@@ -1,0 +1,17 @@
+/* provisioner.h - serves the claims of a Kubernetes cluster by carrying out the steps of claims.h. */
+#ifndef QFS_DAEMON_VOLUME_PROVISIONER_H
+#define QFS_DAEMON_VOLUME_PROVISIONER_H
+
+#include "daemon/volume/driver.h"
+
+struct provisioner_config {
+    struct driver driver;
+    const char *kubeconfig; /* may be NULL */
+    uint64_t interval_ms;
+    bool once;
+};
+
+/* Runs until a signal ends the process. With `once`, it returns an exit code when no further step is possible. */
+int provisioner_run(const struct provisioner_config *config);
+
+#endif
