@@ -27,6 +27,11 @@ say "the installed program has the simulator and no failpoint"
 "$installed/quorumfs" sim --seed 1
 refute grep -q QFS_MR_STOP "$installed/quorumfs"
 
+say "scripts/quickstart ends without a warning, and with all copies"
+expect 0 '^  3 copies:' source/scripts/quickstart --dir "$D"
+refute grep -Ei 'warning|^  (1 copy|2 copies):' <<<"$said"
+down
+
 say "scripts/quickstart --writeback counts words on a write-back mount"
 source/scripts/quickstart --writeback --dir "$D" --input "$TOP/LICENSE"
 grep -Fx "$(printf 'Apache\t%d' "$(grep -ow Apache "$TOP/LICENSE" | wc -l)")" "$D"/mnt/quickstart/out/part-*
