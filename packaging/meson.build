@@ -5,6 +5,7 @@ import('pkgconfig').generate(name: 'quorumfs', description: 'Header for quorumfs
 install_data('completion.bash', rename: 'quorumfs',
   install_dir: get_option('datadir') / 'bash-completion' / 'completions')
 install_data('alerts.yml', 'k3s-volume.yaml', 'provisioner-rbac.yaml', install_dir: get_option('datadir') / 'quorumfs')
+install_subdir('examples', install_dir: get_option('datadir') / 'quorumfs')
 if get_option('mount_helper_dir') != ''
   meson.add_install_script('install-mount-helper', get_option('prefix') / get_option('bindir') / 'quorumfs',
     get_option('prefix') / get_option('mount_helper_dir'))

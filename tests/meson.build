@@ -9,6 +9,7 @@ foreach d : ['base', 'raft', 'fs', 'kv', 'io', 'mount', 'mr', 'verify', 'backup'
   subdir('unit' / d)
 endforeach
 subdir('unit/cli')
+subdir('unit/daemon')
 subdir('unit/setup')
 subdir('sim')
 subdir('lab')

@@ -31,9 +31,11 @@ def make_parser():
                             "2.5 GB of packages, among them servers, which are left disabled")
     tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add to --full: " + LEFT_TO_LONG)
     tiers.add_argument("--old-kernel", action="store_true",
-                       help="run the sharing cases, or the named real cases, on Debian's kernel under QEMU")
+                       help="run the sharing and NFS cases, or the named real cases, on Debian's kernel under QEMU")
     tiers.add_argument("--systemd", action="store_true",
                        help="install the Debian package on three containers that run systemd, and test it there")
+    tiers.add_argument("--kubernetes", action="store_true",
+                       help="run the provisioner with a real API server, kubelet and pods, in private namespaces")
     tiers.add_argument("--arm64", action="store_true",
                        help="cross-build, run the fast unit tests under QEMU, and compare seeds with the native build")
     parser.add_argument("--distro", metavar="NAME",
@@ -63,6 +65,8 @@ def check_platform(parser, args):
         parser.error("--distro can be combined only with names, --quick, --full and --long")
     if args.arm64 and selects:
         parser.error("--arm64 can be combined only with names, --build-dir and --jobs")
+    if args.kubernetes and (selects or args.names or args.distro):
+        parser.error("--kubernetes can be combined only with --build-dir and --jobs")
     if args.old_kernel and args.list:
         parser.error("--list cannot be combined with --old-kernel; use --list sharing-")
     if args.systemd and (args.list or args.names or args.real or args.build_dir):
@@ -88,6 +92,8 @@ def parse_arguments():
         parser.error("--since needs --changed")
     if args.record and (args.names or args.changed or args.real or args.build_dir or args.tier != "full"):
         parser.error("--record needs a complete run of --full")
+    if args.kubernetes:
+        args.real, args.names = True, ["real/kubernetes$"]
     if args.tier == "basic":
         args.tier = implied_tier(args)
     args.one_build = args.tier in ("basic", "quick") or args.changed
@@ -156,6 +162,8 @@ def run_tests(args, selection, base, results):
 
 
 def packages_for(args):
+    if args.kubernetes:
+        return ["--basic-tests", "--kubernetes"]
     if args.arm64:
         return ["--basic-tests", "--arm64"]
     if args.tier == "basic" or args.list:
@@ -204,6 +212,8 @@ def main():
         return platforms.run_under_systemd()
     if args.distro:
         return platforms.run_in_distro(args)
+    if args.kubernetes:
+        platforms.provide_kubernetes(may_install=not args.build_dir)
     if not args.build_dir:
         install_packages(*packages_for(args))
     share_compiler_cache()

@@ -29,7 +29,7 @@ COVERAGE = {
     "cli/setup": (None, "machines"),
     "cli/volume": (None, "volumes"),
     "daemon": (r"mount-", "machines restart"),
-    "daemon/volume": (None, "volumes"),
+    "daemon/volume": (r"daemon-", "volumes"),
     "debian": (None, "install"),
     "docs": (None, "manual"),
     "fs": (r"fs-|kv-|fuzz-store|sim-(cluster|snapshots|volumes)", "backup fs volumes"),

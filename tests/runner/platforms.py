@@ -1,5 +1,6 @@
-"""Runs tests on other platforms: an old kernel, systemd, other Debian releases and arm64."""
+"""Runs tests on other platforms: an old kernel, systemd, Kubernetes, other Debian releases and arm64."""
 import os
+import shutil
 import subprocess
 import sys
 
@@ -14,6 +15,8 @@ QEMU = ["qemu-aarch64", "-cpu", "cortex-a72", "-L", os.path.join(SYSROOT, "root"
 SEEDS = [*(f"--seed {seed}" for seed in (2, 6, 7, 100001, 100002, 100003)), "--mounts --seed 1", "--mounts --seed 2"]
 # These need preadv2() or pwritev2(), which QEMU's user mode lacks.
 NOT_EMULATED = {"io-disk", "io-disk_faults"}
+KUBERNETES_PROGRAMS = "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kubectl"
+KUBERNETES_PACKAGES = [f"kubernetes-{part}=1.34" for part in ("server", "node", "client")]
 
 
 def script(*path):
@@ -44,6 +47,20 @@ def run_under_systemd():
     cache = os.path.join(TOP, "build-systemd")
     install_packages("--package", "--systemd")
     return subprocess.call([script("systemd", "prepare"), cache]) or subprocess.call([script("systemd", "run"), cache])
+
+
+def provide_kubernetes(may_install):
+    """Puts the programs of Kubernetes in PATH. Debian has no package of its servers."""
+    require_root("--kubernetes")
+    prefix = os.path.join(TOP, "build-kubernetes")
+    os.environ["PATH"] = os.path.join(prefix, "bin") + os.pathsep + os.environ["PATH"]
+    missing = [program for program in KUBERNETES_PROGRAMS if not shutil.which(program)]
+    if not missing:
+        return
+    if not may_install or not shutil.which("micromamba"):
+        sys.exit(f"test: --kubernetes needs {', '.join(missing)} in PATH; with micromamba and without --build-dir, "
+                 "it installs them from conda-forge")
+    run_quietly(["micromamba", "create", "-y", "-p", prefix, "-c", "conda-forge", *KUBERNETES_PACKAGES])
 
 
 def run_in_distro(args):

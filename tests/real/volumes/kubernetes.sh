@@ -1,0 +1,111 @@
+#!/usr/bin/env bash
+# tier: long
+# limit: 1500
+# A real API server, kubelet and pods use the provisioner and the shipped manifests. Two pods keep writing while the leader
+# dies and the mount is upgraded. `scripts/test --kubernetes` installs the programs.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+# shellcheck source=tests/real/lib/admin.sh
+. "$TOP/tests/real/lib/admin.sh"
+# shellcheck source=tests/real/lib/sandbox.sh
+. "$TOP/tests/real/lib/sandbox.sh"
+# shellcheck source=tests/real/lib/kubernetes.sh
+. "$TOP/tests/real/lib/kubernetes.sh"
+command -v kube-apiserver >/dev/null || skip "this case runs with scripts/test --kubernetes"
+needs kubelet kubectl etcd containerd runc busybox curl
+sandbox
+expect 0 '^$' ip route show default
+mkdir -p "$D/log" $SITE
+install -D "$QFS" bin/quorumfs
+QFS=$WORK/bin/quorumfs
+start_kubernetes
+up >/dev/null
+
+# manual PATTERN prints the block of the manual that contains the pattern.
+manual() { awk -v RS='```[a-z]*\n' -v pattern="$1" 'NR % 2 == 0 && $0 ~ pattern' "$TOP/docs/CONTAINERS.md"; }
+follow() {
+    manual "$1" | sed "s|/usr/share/quorumfs|$TOP/packaging|; s|pvc-UID|${2:-}|g" | grep . >steps.sh
+    KUBECONFIG=$K3S_CONFIG PATH=$(dirname "$QFS"):$PATH bash -e steps.sh
+}
+claim() { manual 'kind: PersistentVolumeClaim' | sed "s/name: data/name: $1/; s/10Gi/8Mi/; ${2:-}" | k create -f -; }
+await() { k wait --timeout 300s --for "jsonpath={.status.$1}=$2" "${@:3}"; }
+volume_of() { k get pvc "$1" -o 'jsonpath={.spec.volumeName}'; }
+has_event() { sleep 1 && k get events --field-selector "involvedObject.name=$1" | grep "$2"; }
+read -ra service < <(sed -n 's/^ExecStart=[^ ]* //p' "$TOP/packaging/systemd/quorumfs-provisioner.service.in")
+
+say "with only the shipped rights, a claim gets an event until the cluster is mounted"
+follow provisioner-rbac
+expect 1 '^no' kubectl --kubeconfig provisioner.yaml auth can-i list secrets
+"$QFS" "${service[@]}" --kubeconfig provisioner.yaml 2>"$D/log/provisioner" &
+claim data
+until_ok 200 has_event data 'ProvisioningFailed.*not mounted'
+mount_site --pidfile "$WORK/site.pid"
+await phase Bound pvc/data
+name=$(volume_of data)
+data=$M/kubernetes/$name
+
+say "pods wait while the cluster is not mounted"
+until_ok 60 umount $SITE
+install -m 666 /dev/null "$data/both"
+for user in 1001 1002; do
+    # shellcheck disable=SC2016
+    pod writer$user data $user 'me=$(id -u); exec 3>$me; until [ -e stop ]; do echo $((n += 1)) >&3; echo $me >>both; sleep 0.1; done'
+done
+until_ok 300 has_event writer1001 'FailedMount.*does not exist'
+expect 0 '^$' ls -A $SITE
+mount_site --pidfile "$WORK/site.pid"
+
+say "two pods write through the leader's death and an upgrade of the mount"
+exceeds() { [ "$(wc -l <"$1")" -gt "$2" ]; }
+both_advance() {
+    for user in 1001 1002; do
+        until_ok 300 test -s "$data/$user"
+        until_ok 100 exceeds "$data/$user" $(($(wc -l <"$data/$user") + 10))
+    done
+}
+both_advance
+expect 0 '^1001:2000$' stat -c %u:%g "$data/1001"
+kill_node "$(leader)"
+both_advance
+cp "$QFS" upgraded
+mv upgraded "$QFS"
+q mount --upgrade $SITE
+test "/proc/$(cat site.pid)/exe" -ef "$QFS"
+both_advance
+
+say "the size is a quota, and it grows while the pods run"
+expect 0 "^ *$((8 << 20))\$" df -B1 --output=size "$data"
+follow 'patch pvc'
+await capacity.storage 20Gi pvc/data
+head -c 12M /dev/zero >"$data/large"
+both_advance
+touch "$data/stop"
+await phase Succeeded pod/writer1001 pod/writer1002
+for user in 1001 1002; do seq "$(grep -c $user "$data/both")" | cmp - "$data/$user"; done
+
+say "a deleted claim's data can be recovered with the static manifest"
+k delete pod/writer1001 pod/writer1002 pvc/data
+k wait --timeout 200s --for delete "pv/$name"
+follow k3s-volume
+follow 'cp -a' "$name"
+chown root: "$M/k3s/shared"
+chmod 0755 "$M/k3s/shared"
+pod reader shared 1003 'cp both copy'
+await phase Succeeded pod/reader
+cmp "$M/k3s/shared/copy" "$M/kubernetes/.removed/$name".*/both
+follow 'volume delete' "$name"
+expect 0 '^$' ls "$M/kubernetes/.removed"
+refute grep -i forbidden "$D/log/provisioner"
+
+say "a second provisioner finds the configuration of k3s, and both honor Retain"
+q "${service[@]}" --once
+"$QFS" "${service[@]}" 2>"$D/log/provisioner2" &
+manual 'kind: StorageClass' | k create -f -
+claim kept 's/ClassName: quorumfs/&-keep/'
+await phase Bound pvc/kept
+name=$(volume_of kept)
+echo precious >"$M/kubernetes/$name/file"
+k delete pvc/kept
+await phase Released "pv/$name"
+q "${service[@]}" --once
+expect 0 precious cat "$M/kubernetes/$name/file"

@@ -1,0 +1,18 @@
+#!/usr/bin/env bash
+# The provisioner's decisions, with real volumes and a script in place of kubectl: it may be killed at any step, runs beside
+# others, changes only its own volumes, and explains each refusal.
+# shellcheck source=tests/real/lib/lib.sh
+. "$TOP/tests/real/lib/lib.sh"
+# shellcheck source=tests/real/lib/admin.sh
+. "$TOP/tests/real/lib/admin.sh"
+# shellcheck source=tests/real/lib/sandbox.sh
+. "$TOP/tests/real/lib/sandbox.sh"
+sandbox
+up --nodes 1 >/dev/null
+install -D "$TOP/tests/real/volumes/fake_kubectl.py" bin/kubectl
+expect 1 'neither kubectl nor k3s' env PATH=/nowhere "$QFS" provisioner "$M/claims" --once
+PATH=$WORK/bin:$PATH
+expect 1 'cannot read missing.*--kubeconfig' q provisioner "$M/claims" --kubeconfig missing
+expect 2 'absolute path' q provisioner claims
+expect 2 'at least 100ms' q provisioner "$M/claims" --interval 0
+python3 -B "$TOP/tests/real/volumes/provisioner.py" "$M" "$(pid_of 1)"

@@ -1,0 +1,1 @@
+test('daemon-claims', executable('test_daemon_claims', 'test_daemon_claims.c', dependencies: [daemon_dep, cmocka]), suite: 'unit')
