@@ -40,8 +40,9 @@ static void warn_of_delegations(struct mount *m)
     bool enabled = setting && strcmp(setting, "0") != 0;
     free(setting);
     if (enabled && !m->export.warned)
-        trace_warn(m->trace, "mount: the kernel's NFS server can grant delegations that other mounts cannot recall, so "
-                             "NFSv4 clients may read old data; run `sysctl fs.leases-enable=0` and restart that server");
+        trace_warn(m->trace,
+                   "mount: the kernel's NFS server can grant delegations that other mounts cannot recall, so "
+                   "NFSv4 clients may read old data; run `sysctl fs.leases-enable=0` and restart that server");
     m->export.warned = enabled;
 }
 

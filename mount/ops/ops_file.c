@@ -99,6 +99,8 @@ static void finish_open(struct request *r, const struct kv_reply *reply)
     struct node *n = r->node;
     if (reply->status == -ENOENT && r->call.op.flags & FS_SET_IF_NAMED && ask_owed(r)) return;
     int err = reply->status < 0 ? reply->status : fs_may_open(&reply->attr, r->fi.flags);
+    /* An NFS client opens the handle that it has cached, and looks the name up again only if that fails. */
+    if (!err && reply->attr.nlink == 0 && mount__export_from_nfs(r)) err = -ESTALE;
     if (err) {
         node_close(m, n);
         return mount__reply_stale(r, err);

@@ -38,7 +38,7 @@ stop_server() {
     exportfs -f
     until_ok 60 umount $SITE
 }
-mount_client() { mount -t nfs4 -o lookupcache=positive 192.0.2.1:/quorumfs $N; }
+mount_client() { mount -t nfs4 "$@" 192.0.2.1:/quorumfs $N; }
 
 say "the mount warns of delegations until its advice is followed"
 start_server
@@ -52,7 +52,6 @@ mount_client
 expect 0 '^1$' grep -c leases-enable "$D/log/site.log"
 
 say "the next open sees a change of another mount"
-refute test -e $N/file
 for text in old new 'much longer' short; do
     echo "$text" >"$M/file"
     for _ in 1 2; do expect 0 "^$text\$" cat $N/file; done
@@ -60,6 +59,22 @@ done
 echo replaced >"$M/next"
 mv "$M/next" "$M/file"
 expect 0 '^replaced$' cat $N/file
+for text in first second; do
+    rm -rf "$M/directory"
+    mkdir "$M/directory"
+    echo $text >"$M/directory/file"
+    expect 0 "^$text\$" cat $N/directory/file
+done
+
+say "with the manual's option, it also sees new names and renames"
+umount $N
+mount_client -o lookupcache=none
+refute test -e $N/log
+for text in first second; do
+    echo $text >"$M/log"
+    expect 0 "^$text\$" cat $N/log
+    mv "$M/log" "$M/log.$text"
+done
 
 say "changes are not acknowledged without the nodes, and locks apply across mounts"
 python3 -S "$TOP/tests/real/exports/nfs_client.py" $N $SITE "$M" "$(pid_of 1)"
