@@ -89,6 +89,7 @@ void cache__trim(struct cache *c)
     uint64_t unsettled = 2 * c->stream.bytes + cache__rescue_bytes(c); /* The client has a copy of each chunk. */
     uint64_t taken =
         metadata_bytes(c) + c->patterns.bytes + c->charged + unsettled + cache__snapshots_bytes(c->snapshots);
+    taken += loans_bytes(c->kernel.names);
     cache__ranges_trim(&c->data, limit - min_u64(limit, taken), c->now - min_u64(c->now, DATA_IDLE_NS));
     if (c->entries.count || cache__snapshots_bytes(c->snapshots)) cache__tick_by(c, c->now + IDLE_CHECK_NS);
 }
@@ -131,6 +132,7 @@ static void on_tick(struct timer *timer)
     if (c->requests.timed) cache__wake(c);
     c->requests.timed = false;
     cache__release_idle(c);
+    cache__kernel_tick(c);
     shrink_if_idle(c);
     cache__trim(c);
     cache__epoch_step(c);
@@ -153,7 +155,7 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     list_init(&c->leases.acquisitions);
     list_init(&c->leases.exclusive);
     list_init(&c->leases.deferred);
-    list_init(&c->kernel.lent);
+    cache__kernel_init(c);
     cache__entries_init(&c->entries);
     cache__ranges_init(&c->data, config->blocks);
     cache__patterns_init(&c->patterns);
@@ -189,6 +191,7 @@ void cache_free(struct cache *c)
     cache__patterns_free(&c->patterns);
     cache__entries_free(&c->entries);
     omap_free(c->current_names);
+    loans_free(c->kernel.names);
     cache__snapshots_free(c->snapshots);
     kv_replica_free(c->replica);
     free(c);
@@ -199,7 +202,7 @@ struct cache_stats cache_stats(const struct cache *c)
     struct cache_stats stats = c->stats;
     stats.epoch = c->epoch.id;
     stats.bytes = c->config.bytes ? metadata_bytes(c) + c->patterns.bytes + c->charged + c->data.bytes : 0;
-    stats.bytes += cache__snapshots_bytes(c->snapshots);
+    stats.bytes += cache__snapshots_bytes(c->snapshots) + loans_bytes(c->kernel.names);
     stats.limit_bytes = c->config.bytes;
     stats.uncommitted_bytes = cache__rescue_bytes(c);
     if (c->stream.last_change > c->stream.committed) stats.uncommitted_bytes += c->stream.bytes + c->stream.records.n;

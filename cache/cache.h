@@ -6,9 +6,10 @@
 #ifndef QFS_CACHE_H
 #define QFS_CACHE_H
 
+#include "cache/loans.h"
 #include "kv/kv.h"
 
-#define CACHE_KERNEL_NS (100 * NS_PER_MS) /* how long the kernel may keep attributes and directory names */
+#define CACHE_KERNEL_NS LOANS_SHORT_NS /* how long the kernel may keep attributes */
 #define CACHE_HOST_MAX  64u
 
 /* One consequence of a loss of changes. The ledger stores these numbers. */
@@ -39,6 +40,9 @@ struct cache_hooks {
     /* Keep a copy of each mark for a successor. marked() returns the id that unmarked() will get, which is not 0. */
     uint64_t (*marked)(void *arg, const struct cache_mark *mark);
     void (*unmarked)(void *arg, uint64_t id);
+    /* As in struct loans_hooks. cache_lend_name() requires them. */
+    struct loans_probe (*probe)(void *arg, int32_t thread);
+    bool (*expire)(void *arg, uint64_t dir, struct slice names, uint64_t ticket);
 };
 
 /* Allocates blocks of CACHE_BLOCK bytes for large files. Huge pages save most of the page faults of a cold read. */
@@ -56,6 +60,7 @@ struct cache_config {
     char host[CACHE_HOST_MAX + 1]; /* names the mount's directories in lost+found */
     struct cache_hooks hooks;
     struct cache_allocator blocks;
+    struct loans_summary *loans_summary; /* may be NULL */
     const struct trace *trace;
 };
 
@@ -95,8 +100,14 @@ bool cache_withdraw(struct cache *c, struct kv_call *call);
 
 /* Whether the kernel may keep these attributes for CACHE_KERNEL_NS. Call it from the done() of a query. */
 bool cache_lend_attr(struct cache *c, const struct fs_attr *attr);
-/* The same for the name under which a LOOKUP has found the inode. Only busy directories qualify. */
-bool cache_lend_name(struct cache *c, const struct fs_attr *attr);
+/* Returns for how long the kernel may keep the name of a LOOKUP, or 0. `attr` is NULL for an absent name. */
+uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_attr *attr, int32_t thread);
+/* The lent names, advanced to the current time. The cache itself recalls them and calls loans_tick(). */
+struct loans *cache_loans(struct cache *c);
+/* Looks up a listed name if it can be lent without waiting, and moves a scan on as a LOOKUP would. After a success, the
+ * result may be lent. cache_replied() must follow the reply that carries the results. */
+bool cache_peek(struct cache *c, struct loans_name at, struct fs_attr *attr);
+void cache_replied(struct cache *c);
 
 /* Counts the current size of the caller's own tables against the memory limit, up to 1/CACHE_CHARGE_SHARE of it. */
 #define CACHE_CHARGE_SHARE 4u

@@ -47,6 +47,8 @@ static void pin(struct request *r)
         struct entry *e = f.entry[i];
         if (f.access[i] == KV_ACCESS_WRITE && (e->level < KV_LEASE_SHARED || e->pins)) make_blind(r);
         if (f.access[i] >= KV_ACCESS_WRITE) cache__invalidate(r->cache, e);
+        if (f.access[i] >= KV_ACCESS_WRITE) cache__disturb(r->cache, e);
+        if (r->internal) cache__recall_names(r->cache, e->ino);
         if (r->op.code != KV_WRITE) cache__names_uncertain(r->cache, e);
     }
     for (unsigned i = 0; i < f.n; i++) f.entry[i]->pins++;

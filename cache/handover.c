@@ -4,16 +4,16 @@
 
 uint64_t cache_last_change(const struct cache *c) { return c->stream.last_change; }
 
-static bool is_settled(const struct cache *c, uint64_t change, uint64_t loans_end)
+static bool is_settled(const struct cache *c, uint64_t change)
 {
-    return c->stream.committed >= change && list_empty(&c->losses.rescues) && c->now >= loans_end;
+    return c->stream.committed >= change && list_empty(&c->losses.rescues);
 }
 
 /* Attributes are still lent during this step, so their loans might never all end. */
 bool cache_prepare_pause(struct cache *c, uint64_t change)
 {
-    cache__enter(c)->kernel.names_after = UINT64_MAX;
-    return is_settled(c, change, c->kernel.names_until);
+    c->kernel.names_paused = true;
+    return is_settled(c, change) && loans_are_over(cache_loans(c));
 }
 
 bool cache_pause(struct cache *c)
@@ -21,12 +21,12 @@ bool cache_pause(struct cache *c)
     cache__enter(c)->paused = true;
     cache__snapshots_clear(c->snapshots);
     cache__epoch_close(c);
-    return c->epoch.state == EPOCH_NONE && is_settled(c, c->stream.last_change, c->kernel.clear_at);
+    return c->epoch.state == EPOCH_NONE && is_settled(c, c->stream.last_change) && c->now >= c->kernel.clear_at;
 }
 
 void cache_unpause(struct cache *c)
 {
     cache__enter(c)->paused = false;
-    c->kernel.names_after = 0;
+    c->kernel.names_paused = false;
     if (c->config.bytes) cache__epoch_step(c);
 }

@@ -1,15 +1,99 @@
-/* kernel.c - lends attributes and directory names to the kernel's cache.
+/* kernel.c - decides which attributes and names the kernel may cache.
  *
- * Attributes are taken back with a notification. Names are waited out, because the notification for a name can block
- * and can detach mounts below it. A kernel timeout starts only when the calling process runs again, hence the margin.
- */
+ * Attributes are taken back with a notification, and loans.h takes back names. A kernel timeout starts only when the
+ * calling process runs again, hence the margin. */
 #include "cache/state.h"
 
 #include <sys/stat.h>
 
-#define LOAN_NS      (CACHE_KERNEL_NS + 900 * NS_PER_MS)
-#define BUSY_LOOKUPS 8u               /* within CACHE_KERNEL_NS */
-#define RENEW_NS     (20 * NS_PER_MS) /* A name that is looked up this soon after its timeout is still busy. */
+#define LOAN_NS        (CACHE_KERNEL_NS + 900 * NS_PER_MS)
+#define QUIET_NS       NS_PER_S
+#define SEARCH_LOOKUPS 8u  /* So many absent names within CACHE_KERNEL_NS mark a directory of a search path. */
+#define NAMES_SHARE    16u /* of the memory limit */
+
+/* ---- names ---- */
+
+static struct loans *names_now(struct cache *c)
+{
+    loans_advance(c->kernel.names, c->now);
+    return c->kernel.names;
+}
+
+struct loans *cache_loans(struct cache *c)
+{
+    cache__enter(c);
+    cache__tick_by(c, c->now + LOANS_TICK_NS);
+    return names_now(c);
+}
+
+void cache__kernel_tick(struct cache *c)
+{
+    loans_tick(names_now(c));
+    if (loans_bytes(c->kernel.names)) cache__tick_by(c, c->now + LOANS_TICK_NS);
+}
+
+void cache__recall_names(struct cache *c, uint64_t dir) { loans_recall(names_now(c), dir); }
+
+void cache__disturb(const struct cache *c, struct entry *e)
+{
+    e->loan.quiet_at = c->now + QUIET_NS;
+    e->loan.absent = (struct burst){0};
+}
+
+static struct entry *leased(const struct cache *c, uint64_t ino)
+{
+    struct entry *e = cache__valid_at(c, c->now) ? cache__find(c, ino) : NULL;
+    return e && e->level >= KV_LEASE_ATTR ? e : NULL;
+}
+
+static bool is_searched(const struct cache *c, struct entry *dir)
+{
+    struct burst *absent = &dir->loan.absent;
+    return absent->count >= SEARCH_LOOKUPS || cache__burst(absent, c->now, CACHE_KERNEL_NS) >= SEARCH_LOOKUPS;
+}
+
+/* Subdirectories are on the path of many calls, so they are lent even while their parent changes. A present name would
+ * gain nothing from a long loan, because its attributes time out. */
+uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_attr *attr, int32_t thread)
+{
+    struct entry *dir = at.dir == c->kernel.lendable_dir && !c->kernel.names_paused ? leased(c, at.dir) : NULL;
+    struct loans_offer offer = {
+        .at = at, .thread = thread, .subdirectory = attr && S_ISDIR(attr->mode) ? attr->ino : 0};
+    if (!dir || (!offer.subdirectory && c->now < dir->loan.quiet_at)) return 0;
+    offer.is_long = !attr && is_searched(c, dir);
+    cache__tick_by(c, c->now + LOANS_TICK_NS);
+    return loans_lend(names_now(c), &offer);
+}
+
+static bool is_leased(void *cache, uint64_t dir) { return leased(cache, dir) != NULL; }
+
+static void close_gate(void *cache, uint64_t dir)
+{
+    struct entry *e = cache__find(cache, dir);
+    if (e) cache__invalidate(cache, e);
+}
+
+static struct loans_probe probe(void *cache, int32_t thread)
+{
+    const struct cache *c = cache;
+    return c->config.hooks.probe(c->config.hooks.arg, thread);
+}
+
+static bool expire(void *cache, uint64_t dir, struct slice names, uint64_t ticket)
+{
+    const struct cache *c = cache;
+    return c->config.hooks.expire(c->config.hooks.arg, dir, names, ticket);
+}
+
+void cache__kernel_init(struct cache *c)
+{
+    struct loans_hooks hooks = {
+        .arg = c, .is_leased = is_leased, .invalidate = close_gate, .probe = probe, .expire = expire};
+    c->kernel.names = loans_new(hooks, c->config.loans_summary, c->config.bytes / NAMES_SHARE);
+    list_init(&c->kernel.lent);
+}
+
+/* ---- attributes ---- */
 
 static struct entry *lendable(struct cache *c, const struct fs_attr *attr)
 {
@@ -23,6 +107,7 @@ bool cache_lend_attr(struct cache *c, const struct fs_attr *attr)
     struct entry *e = lendable(c, attr);
     /* A write clears set-id bits, and the kernel does not expect a write to change the mode. */
     if (!e || (S_ISREG(attr->mode) && attr->mode & (S_ISUID | S_ISGID))) return false;
+    if (S_ISDIR(attr->mode) && !loans_are_sound(names_now(c), e->ino)) return false;
     e->loan.attr_until = c->now + LOAN_NS;
     list_remove(&e->loan.link);
     list_push_back(&c->kernel.lent, &e->loan.link);
@@ -30,30 +115,9 @@ bool cache_lend_attr(struct cache *c, const struct fs_attr *attr)
     return true;
 }
 
-bool cache_lend_name(struct cache *c, const struct fs_attr *attr)
-{
-    struct entry *e = S_ISDIR(attr->mode) && c->now >= c->kernel.names_after ? lendable(c, attr) : NULL;
-    if (!e) return false;
-    bool still_busy = c->now + LOAN_NS < e->loan.name_until + CACHE_KERNEL_NS + RENEW_NS;
-    if (!still_busy && cache__burst(&e->loan.lookups, c->now, CACHE_KERNEL_NS) < BUSY_LOOKUPS) return false;
-    c->kernel.clear_at = c->kernel.names_until = e->loan.name_until = c->now + LOAN_NS;
-    return true;
-}
-
-void cache__deliver(struct cache *c, struct kv_call *call, const struct kv_reply *reply)
-{
-    c->kernel.lendable = kv_is_change(call->op.code) ? 0 : reply->attr.ino;
-    call->done(call, reply);
-    c->kernel.lendable = 0;
-    if (!c->kernel.lending) return;
-    c->kernel.lending = false;
-    /* The process may have been paused between checking the lease and replying. */
-    if (!cache__valid_at(c, clock_now(c->clock))) cache__invalidate_all(c);
-}
-
 void cache__invalidate(struct cache *c, struct entry *e)
 {
-    if (list_empty(&e->loan.link)) return;
+    if (!e->loan.attr_until) return;
     list_remove(&e->loan.link);
     if (c->now >= e->loan.attr_until || c->config.hooks.invalidate(c->config.hooks.arg, e->ino)) e->loan.attr_until = 0;
     c->kernel.clear_at = max_u64(c->kernel.clear_at, e->loan.attr_until);
@@ -67,6 +131,38 @@ void cache__invalidate_all(struct cache *c)
 
 enum kv_lease cache__kernel_needs(const struct cache *c, const struct entry *e)
 {
-    if (c->now < e->loan.attr_until) return KV_LEASE_ATTR;
-    return c->now < e->loan.name_until ? KV_LEASE_NAME : KV_LEASE_NONE;
+    return c->now < e->loan.attr_until ? KV_LEASE_ATTR : KV_LEASE_NONE;
+}
+
+/* ---- replies ---- */
+
+void cache__deliver(struct cache *c, struct kv_call *call, const struct kv_reply *reply)
+{
+    c->kernel.lendable = kv_is_change(call->op.code) ? 0 : reply->attr.ino;
+    c->kernel.lendable_dir = call->op.code == KV_LOOKUP ? call->op.ino : 0;
+    call->done(call, reply);
+    cache_replied(c);
+}
+
+bool cache_peek(struct cache *c, struct loans_name at, struct fs_attr *attr)
+{
+    struct kv_reply reply;
+    const struct kv_op op = {.code = KV_LOOKUP, .ino = at.dir, .name = at.name};
+    const struct entry *dir = leased(cache__enter(c), at.dir);
+    if (!dir || c->now < dir->loan.quiet_at) return false;
+    if (cache__try_local(c, &op, true, &reply) != VERDICT_DONE || reply.status < 0) return false;
+    c->stats.hits++;
+    c->kernel.lendable = reply.attr.ino;
+    c->kernel.lendable_dir = at.dir;
+    *attr = reply.attr;
+    return true;
+}
+
+void cache_replied(struct cache *c)
+{
+    c->kernel.lendable = c->kernel.lendable_dir = 0;
+    if (!c->kernel.lending) return;
+    c->kernel.lending = false;
+    /* The process may have been paused between checking the lease and replying. */
+    if (!cache__valid_at(c, clock_now(c->clock))) cache__invalidate_all(c);
 }

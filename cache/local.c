@@ -103,6 +103,7 @@ static bool is_heavy(const struct cache *c, const struct kv_op *op)
 static void mark_changed(struct cache *c, struct entry *e, uint64_t chunk)
 {
     e->chunk = chunk;
+    cache__disturb(c, e);
     cache__hold(c, e, KV_LEASE_EXCLUSIVE);
 }
 

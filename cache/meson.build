@@ -8,6 +8,7 @@ cache_sources = files(
   'handover.c',
   'kernel.c',
   'listing.c',
+  'loans.c',
   'local.c',
   'loss.c',
   'pace.c',

@@ -6,7 +6,7 @@
 #define CHECK_NS             (50 * NS_PER_MS)
 #define CONTENDED_FIRST_NS   (1 * NS_PER_S)
 #define CONTENDED_LONGEST_NS (30 * NS_PER_S)
-#define NO_NAMES_NS          (10 * NS_PER_S)
+#define REPEAT_NS            (2 * NS_PER_MS) /* for an invalidation that came before the kernel knew the inode */
 #define SWEEP_RECALLS        3u    /* So many recalls in a directory within SWEEP_NS suggest that more will follow. */
 #define SWEEP_ENTRIES        1024u /* A few changes must not cost a reader all leases in a large directory. */
 #define SWEEP_NS             (1 * NS_PER_S)
@@ -38,6 +38,7 @@ static void stop_relying(struct cache *c, struct entry *e)
     e->demand.misses = e->demand.served = 0;
     cache__data_truncate(c, e->ino, 0);
     cache__invalidate(c, e);
+    cache__recall_names(c, e->ino);
     cache__names_uncertain(c, e);
 }
 
@@ -52,6 +53,8 @@ static void drop(struct cache *c, struct entry *e)
 void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
 {
     if (keep < KV_LEASE_ATTR) drop(c, e);
+    /* Others are about to see local changes, whose callers may not have updated the kernel's attributes yet. */
+    if (e->level == KV_LEASE_EXCLUSIVE) cache__invalidate(c, e);
     if (e->level > keep) e->level = keep;
     cache__scan_released(c, e);
     enum kv_lease needed = e->level != KV_LEASE_NONE ? e->level : cache__kernel_needs(c, e);
@@ -98,7 +101,6 @@ void cache__recall(struct cache *c, const struct kv_lease_request *recall)
 {
     struct entry *e = cache__find(c, recall->ino);
     if (!e) return;
-    if (recall->level == KV_LEASE_NONE && c->now < e->loan.name_until) c->kernel.names_after = c->now + NO_NAMES_NS;
     /* The leader repeats a recall until the return has been applied. */
     if (e->level <= recall->level) return;
     c->stats.recalls++;
@@ -109,6 +111,8 @@ void cache__recall(struct cache *c, const struct kv_lease_request *recall)
     bool earned = e->demand.served >= EARNED_SERVED && recall->level != KV_LEASE_NONE && cache__listing(c, e);
     cache__release(c, e, recall->level);
     if (recall->level >= KV_LEASE_SHARED) return;
+    cache__disturb(c, e);
+    if (e->held > e->level) cache__tick_by(c, c->now + REPEAT_NS);
     if (earned) {
         e->demand.shared = (struct backoff){.until = c->now + EARNED_PAUSE_NS};
         return;
@@ -125,6 +129,7 @@ void cache__release_idle(struct cache *c)
     {
         struct entry *e = container_of(link, struct entry, aging);
         check(e->level < e->held);
+        cache__invalidate(c, e);
         if (cache__kernel_needs(c, e) < e->held) cache__release(c, e, KV_LEASE_NONE);
     }
     if (c->stream.records.n != queued) cache__stream_flush(c);

@@ -63,7 +63,12 @@ void cache__request_wait(struct request *r, struct list *list)
     if (r->user->deadline) clock_arm(r->cache->clock, &r->deadline, r->user->deadline);
 }
 
-void cache__forward(struct cache *c, struct kv_call *call) { cache__request_forward(request_new(c, call, &call->op)); }
+void cache__forward(struct cache *c, struct kv_call *call)
+{
+    struct request *r = request_new(c, call, &call->op);
+    r->internal = true;
+    cache__request_forward(r);
+}
 
 /* ---- waiting ---- */
 

@@ -10,6 +10,7 @@
  *   rescue*.c   saves them in lost+found       pace.c      limits the uncommitted bytes
  *   wall.c      estimates the leader's clock   forward.c   sends calls to the cluster
  *   listing.c   pages of large directories     scan.c      asks for leases ahead of a program
+ *   loans.c     names that the kernel has
  *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
@@ -22,8 +23,8 @@
  *      |                             |                                              |
  *      +-----------------------------+---- a writer's recall, eviction or removal --+
  *      |                             |
- *      +-------- DEFERRED <----------+  if the kernel still has the attributes or the name:
- *        the kernel's timeout ends      `level` is NONE, and `held` stays ATTR or NAME
+ *      +-------- DEFERRED <----------+  if the kernel may still get the attributes:
+ *        it has dropped them            `level` is NONE, and `held` stays ATTR
  *
  * All leases belong to one epoch, and they all become NONE without a return when it ends:
  *
@@ -72,8 +73,8 @@ struct burst {
 struct loan {
     struct list link;    /* in kernel.lent while the attributes have not been invalidated */
     uint64_t attr_until; /* 0 after a successful invalidation */
-    uint64_t name_until;
-    struct burst lookups;
+    uint64_t quiet_at;   /* The directory has changed recently, so it lends no names of files before this time. */
+    struct burst absent; /* lookups of absent names */
 };
 
 /* What decides when to ask for a lease. */
@@ -162,11 +163,12 @@ struct requests {
 };
 
 struct kernel {
-    struct list lent;     /* entries, oldest loan first */
-    uint64_t clear_at;    /* when every loan that cannot be invalidated has run out */
-    uint64_t names_until; /* when every loan of a name has run out */
-    uint64_t names_after; /* No names are lent for a while after another client had to wait for one. */
-    uint64_t lendable;    /* the inode in the local reply that is being delivered */
+    struct list lent;  /* entries, oldest loan first */
+    uint64_t clear_at; /* when every loan that cannot be invalidated has run out */
+    struct loans *names;
+    bool names_paused;
+    uint64_t lendable;     /* the inode in the local reply that is being delivered */
+    uint64_t lendable_dir; /* the directory, if that is the reply to a LOOKUP */
     bool lending;
 };
 
@@ -327,6 +329,13 @@ void cache__read_ahead(struct cache *c, const struct entry *e, uint64_t off, uin
 /* ---- kernel.c ---- */
 /* Completes a call that was answered locally. */
 void cache__deliver(struct cache *c, struct kv_call *call, const struct kv_reply *reply);
+void cache__kernel_init(struct cache *c);
+void cache__kernel_tick(struct cache *c);
+/* The entry is about to change, on this mount or elsewhere. */
+void cache__disturb(const struct cache *c, struct entry *e);
+/* The names of the directory may change without the kernel's knowledge. */
+void cache__recall_names(struct cache *c, uint64_t dir);
+/* Repeats an invalidation that has failed, too. */
 void cache__invalidate(struct cache *c, struct entry *e);
 void cache__invalidate_all(struct cache *c);
 /* The lease that must be kept for the sake of the kernel's cache. */

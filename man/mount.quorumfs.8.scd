@@ -118,6 +118,11 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 *strict*
 	Bypass the kernel's caches on every kernel. Before Linux 6.6, this disables shared mappings.
 
+*pagecache*
+	Serve read-only descriptors from the kernel's page cache, which makes small reads much faster.
+	A write that has returned stays visible, but a read that overlaps a write can see a part of it,
+	as on ext4. This excludes *strict* and *cache*=0.
+
 *writeback*
 	Complete changes locally and send them to the cluster in order. They are durable only after
 	*fsync*(2). After a long pause or disconnection they are applied late, or saved in lost+found

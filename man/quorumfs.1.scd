@@ -654,6 +654,9 @@ write\_local\_bytes, write\_fallbacks
 leases, exclusive\_leases, recalls
 	Leases held now, and leases taken away.
 
+requests, lent\_names, name\_waits
+	Requests of the kernel, names that it was allowed to cache, and requests that waited until it had given up such names.
+
 local\_changes, synchronous\_changes, conflicts
 	Changes; conflicts waited for another mount.
 

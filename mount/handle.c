@@ -2,15 +2,18 @@
  *
  * read(2) and write(2) bypass the kernel's page cache (direct_io), because that cache can serve stale, torn and
  * uncommitted data. Kernels before 6.6 refuse shared mappings of such handles. On those kernels a handle that could be
- * mapped uses the page cache, unless it appends or the mount is strict. */
+ * mapped uses the page cache, unless it appends or the mount is strict. Read-only handles use it on every kernel if
+ * the file is in a snapshot or the mount has -o pagecache. */
+#include "mount/kernel/caching.h"
 #include "mount/state.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
 
-static bool bypasses_page_cache(const struct mount *m, int flags)
+static bool bypasses_page_cache(const struct mount *m, uint64_t ino, int flags)
 {
     int access = flags & O_ACCMODE;
+    if (access == O_RDONLY && (m->pagecache || mount__lends_freely(m, ino))) return false;
     return m->kernel.direct_mmap || m->strict || access == O_WRONLY || (access == O_RDWR && flags & O_APPEND);
 }
 
@@ -30,7 +33,7 @@ struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse
     slot.writable = (fi->flags & O_ACCMODE) != O_RDONLY;
     if (fi->flags & O_TRUNC) slot.change = cache_last_change(m->cache);
     fi->fh = h->id = mount__slot_new(&m->ledger, slot, h);
-    fi->direct_io = bypasses_page_cache(m, fi->flags);
+    fi->direct_io = bypasses_page_cache(m, node->ino, fi->flags);
     return h;
 }
 

@@ -38,8 +38,6 @@ bool mount__inotify_intercept(struct mount *m);
 bool mount__inotify_postpone(struct request *r, const struct kv_reply *reply);
 /* Takes the reply to each request of a program, also without the option. */
 void mount__inotify_note_reply(const struct request *r, const struct kv_reply *reply);
-/* Returns false while the helper needs the kernel to look every name up. */
-bool mount__inotify_allows_loans(const struct mount *m);
 /* The first ends the calls to the cluster and dismisses the helper. The second follows once the helper has ended. */
 void mount__inotify_stop(struct mount *m);
 void mount__inotify_free(struct mount *m);

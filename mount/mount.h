@@ -22,6 +22,7 @@ struct mount_options {
     size_t confined_length;            /* of the start of `subdir` that leads to the volume of a confined identity */
     bool allow_other;                  /* the default as root */
     bool strict;                       /* direct_io on every kernel, and all kernel timeouts 0 */
+    bool pagecache;                    /* read-only descriptors use the page cache */
     bool writeback;                    /* changes return before they are committed */
     bool inotify;                      /* programs get inotify events for the changes of other sessions */
     uint64_t cache_bytes;              /* 0: no cache and no leases */

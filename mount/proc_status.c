@@ -4,8 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-enum { PROC_PATH_MAX = 48, DECIMAL = 10, HEX = 16, FS_UID_COLUMN = 3 };
+enum { PROC_PATH_MAX = 48, SCHEDSTAT_MAX = 80, DECIMAL = 10, HEX = 16, FS_UID_COLUMN = 3 };
 
 /* Returns the text after the label and its tab, or "". The kernel escapes newlines in a process name. */
 static const char *field(const char *text, const char *label)
@@ -63,4 +64,23 @@ bool proc_status(pid_t pid, struct proc_status *out)
     free(text);
     fclose(file);
     return parsed;
+}
+
+/* The time lags while the thread is running, so the number of its time slices is added. */
+uint64_t proc_run_time(pid_t thread)
+{
+    char path[PROC_PATH_MAX], text[SCHEDSTAT_MAX];
+    snprintf(path, sizeof path, "/proc/%d/schedstat", (int)thread);
+    FILE *file = fopen(path, "re");
+    if (!file) return 0;
+    const char *slices = fgets(text, sizeof text, file) ? strrchr(text, ' ') : NULL;
+    fclose(file);
+    return slices ? strtoull(text, NULL, DECIMAL) + strtoull(slices, NULL, DECIMAL) : 0;
+}
+
+bool proc_shows_threads(void)
+{
+    char self[PROC_PATH_MAX] = "";
+    if (readlink("/proc/self", self, sizeof self - 1) <= 0) return false;
+    return strtol(self, NULL, DECIMAL) == getpid() && proc_run_time(getpid()) > 0;
 }

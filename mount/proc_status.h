@@ -22,5 +22,9 @@ struct proc_status {
 bool proc_status_parse(const char *text, struct proc_status *out);
 /* `pid` may be a thread id. Returns false if the process cannot be inspected. */
 bool proc_status(pid_t pid, struct proc_status *out);
+/* Returns the thread's CPU time in ns, which differs whenever it has run, or 0 if the kernel does not report it. */
+uint64_t proc_run_time(pid_t thread);
+/* Whether /proc belongs to the PID namespace of this process and reports run times. */
+bool proc_shows_threads(void);
 
 #endif

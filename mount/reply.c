@@ -49,7 +49,7 @@ struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a)
 struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs_attr *a)
 {
     struct node *n = mount__node_report(r->m, a);
-    n->lookups++;
+    if (n->lookups++ == 0) mount__introduce(r->m, n);
     mount__dentry_bind(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), n);
     struct timeouts t = mount__timeouts(r, a);
     return (struct fuse_entry_param){.ino = a->ino, .attr = mount__stat_of(r->m, a), .attr_timeout = t.attr, .entry_timeout = t.entry};
@@ -59,6 +59,7 @@ struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs
 
 void mount__reply_err(struct request *r, int status)
 {
+    r->naming.in_doubt = status < 0 && status != -ENOTEMPTY;
     mount__answer_err(r->req, status);
     mount__end(r);
 }
@@ -69,6 +70,14 @@ void mount__reply_entry(struct request *r, const struct fs_attr *attr)
 {
     struct fuse_entry_param e = mount__entry_of(r, attr);
     fuse_reply_entry(r->req, &e);
+    mount__end(r);
+}
+
+void mount__reply_absent(struct request *r)
+{
+    const struct fuse_entry_param absent = {.entry_timeout = mount__names_lend(r, NULL)};
+    if (absent.entry_timeout == 0) return mount__reply_err(r, -ENOENT);
+    fuse_reply_entry(r->req, &absent);
     mount__end(r);
 }
 

@@ -53,6 +53,7 @@ void mount__end(struct request *r)
 {
     struct mount *m = r->m;
     check(list_empty(&r->parked));
+    mount__names_end_change(r);
     bool resolved = !list_empty(&r->resolving);
     list_remove(&r->resolving);
     buf_free(&r->dentry[0]);
@@ -103,6 +104,7 @@ void mount__send(struct request *r)
     struct mount *m = r->m;
     if (mount__root_hold(r) || mount__fence_send(r)) return;
     if (kv_is_change(r->call.op.code) && r->call.op.code != KV_RELEASE) mount__hints_before_change(r);
+    if (kv_is_change(r->call.op.code)) mount__names_begin_change(r);
     r->phase = REQUEST_CALL;
     mount__caller_describe(r);
     r->call.done = on_done;

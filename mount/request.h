@@ -49,6 +49,12 @@ struct request {
         uint64_t written_to;     /* the progress of a page write */
         void (*resume)(struct request *r);
     } overwrite; /* mapped.c */
+    struct {
+        struct loans_change change;
+        void (*reply)(struct request *r);
+        pid_t thread;
+        bool in_doubt; /* The change has failed for the kernel, but it may have been applied. */
+    } naming;          /* names.c */
     /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
     void (*interrupted)(struct request *r);
     struct kv_lock_call *lock; /* of a lock request */
@@ -91,6 +97,7 @@ void mount__requests_free(struct mount *m);
 void mount__reply_err(struct request *r, int status);   /* 0 or a negative error */
 void mount__reply_stale(struct request *r, int status); /* of an operation on an inode: ENOENT is ESTALE */
 void mount__reply_entry(struct request *r, const struct fs_attr *attr);
+void mount__reply_absent(struct request *r); /* to a LOOKUP */
 void mount__reply_attr(struct request *r, const struct fs_attr *attr);
 void mount__reply_readlink(struct request *r, struct slice target);
 bool mount__reply_open(struct request *r); /* false: nobody wants the handle any more */

@@ -5,7 +5,9 @@
 #include "mount/export.h"
 #include "mount/inotify.h"
 #include "mount/kernel/kernel.h"
+#include "mount/kernel/names.h"
 #include "mount/ledger.h"
+#include "mount/ops/listers.h"
 #include "mount/ops/offsets.h"
 #include "mount/request.h"
 #include "mount/session/root.h"
@@ -46,7 +48,8 @@ struct mount {
     struct mount_stats stats;
     const struct trace *trace;
     bool debug, dead;
-    bool strict;
+    bool strict, pagecache;
+    bool has_labels;                  /* a program has used a security.selinux attribute */
     bool callers_hidden;              /* this process may not inspect its callers' system calls (loader.c) */
     bool stopping;                    /* mount_free() is failing the remaining requests */
     struct kernel_features kernel;
@@ -74,6 +77,8 @@ struct mount {
     struct inotify *inotify;
     struct close_hints hints;
     struct moves moves;
+    struct lent_names names;
+    struct listers listers;
     struct dir_offsets offsets;
     struct mount_export export;
     struct buf scratch;               /* directory replies are built here */

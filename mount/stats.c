@@ -88,6 +88,7 @@ static json_t *describe(const struct mount *m)
     json_set_number(root, "uptime_ms", uptime_ms);
     json_set_number(root, "restarts", m->ledger.head->restarts);
     json_set_number(root, "upgrades", m->ledger.head->upgrades);
+    json_set_number(root, "requests", m->stats.requests);
     json_set_number(root, "waiting_requests", m->nactive - 1);
     json_object_set_new(root, "waiting_reason", describe_waiting(m));
     json_set_number(root, "cache_hits", cache.hits);
@@ -103,6 +104,8 @@ static json_t *describe(const struct mount *m)
     json_set_number(root, "write_fallbacks", kv_client_stage_stats(m->client).fallbacks);
     json_set_number(root, "leases", cache.leases);
     json_set_number(root, "exclusive_leases", cache.exclusive_leases);
+    json_set_number(root, "lent_names", m->names.lent);
+    json_set_number(root, "name_waits", m->names.holds);
     json_set_number(root, "recalls", cache.recalls);
     json_set_number(root, "conflicts", cache.conflicts);
     json_set_number(root, "local_changes", cache.local_changes);

@@ -47,6 +47,7 @@ static const struct option_row options[] = {
     {"noallow_other", OPTION_OFF, FIELD(mount.allow_other), "restrict the mount to the user who mounted it"},
     {"private", OPTION_OFF, FIELD(mount.allow_other), NULL},
     {"strict", OPTION_ON, FIELD(mount.strict), "bypass all kernel caches; disables MAP_SHARED before Linux 6.6"},
+    {"pagecache", OPTION_ON, FIELD(mount.pagecache), "speed up small reads; one that overlaps a write can be torn"},
     {"writeback", OPTION_ON, FIELD(mount.writeback), "let changes return before they are committed; fsync waits"},
     {"inotify", OPTION_ON, FIELD(mount.inotify), "report the changes of other machines to inotify (root only)"},
     {"cache=SIZE", OPTION_SIZE, FIELD(mount.cache_bytes),
@@ -181,6 +182,8 @@ int mount_config_finish(struct mount_config *config)
     if (config->timeout_ms == 0) return usage_error("mount", "-o timeout must be greater than 0");
     if (o->cache_bytes && o->cache_bytes < CACHE_MIN)
         return usage_error("mount", "-o cache must be 0 or at least 1M; give the size a unit, as in cache=256M");
+    if (o->pagecache && (o->strict || o->cache_bytes == 0))
+        return usage_error("mount", "-o pagecache cannot be combined with strict or cache=0; omit one of them");
     if (o->writeback && (o->cache_bytes == 0 || o->sync || o->dirsync))
         return usage_error("mount", "-o writeback cannot be combined with cache=0, sync or dirsync; omit one of them");
     if (o->cache_bytes >= memory_limit() && !config->remount)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "mount/inotify/users.h"
+#include "mount/proc_status.h"
 #include "mount/state.h"
 
 #define POLL_NS      NS_PER_MS
@@ -57,7 +58,7 @@ static bool has_finished(const struct creations *c, enum thread_state state)
 static bool has_run(struct creator *t)
 {
     uint64_t before = t->run_time;
-    t->run_time = users__run_time(t->thread);
+    t->run_time = proc_run_time(t->thread);
     return !before || before != t->run_time;
 }
 

@@ -388,11 +388,6 @@ void mount__inotify_note_reply(const struct request *r, const struct kv_reply *r
     for (unsigned side = 0; side < 2; side++) note_local_name(in, buf_slice(&r->dentry[side]));
 }
 
-bool mount__inotify_allows_loans(const struct mount *m)
-{
-    return !m->inotify || clock_now(m->clock) >= m->inotify->replay.loans_after;
-}
-
 bool mount__inotify_postpone(struct request *r, const struct kv_reply *reply)
 {
     return r->m->inotify && replay__postpone(&r->m->inotify->replay, r, reply);

@@ -35,7 +35,6 @@ struct replay {
     uint64_t used;           /* the node id that the last step could not displace, or 0 */
     bool resolved[2];        /* the helper has looked up the target, and the destination */
     bool timed_out;          /* the cluster has not replied, so the result is ETIMEDOUT and the step can be repeated */
-    uint64_t loans_after;    /* Until then, the kernel gets no timeouts for names. */
     int logged_error;
     struct {
         bool active;

@@ -12,8 +12,7 @@
 #define IDLE_NS       (50 * NS_PER_MS)
 #define RUN_NS        NS_PER_S /* The helper's copy of the mount delays the end of the process after an unmount. */
 #define FETCH_NS      (3 * NS_PER_S) /* The helper may hold a kernel lock, for which programs wait without a timeout. */
-#define NO_LOANS_NS   (15 * NS_PER_S) /* longer than a postponed change waits for its next turn */
-#define OPEN_FOR_EXEC 0x20            /* in the flags of an OPEN */
+#define OPEN_FOR_EXEC 0x20           /* in the flags of an OPEN */
 /* The kernel keeps an entry if its revalidation fails with this error. */
 #define REFUSED ENOMEM
 
@@ -319,14 +318,12 @@ static void create_name(struct replay *r, const struct fuse_in_header *request)
     reply_stand_in(r, request, id);
 }
 
-/* Follows the change that the kernel makes to its entries. A name that it has not looked up is under a lease, so its
- * entry is correct and must stay. */
+/* Follows the change that the kernel makes to its entries. An entry that it has not looked up must stay. */
 static void remove_name(struct replay *r, const struct fuse_in_header *request)
 {
     if (!r->step) return reply_status(r, request->unique, REFUSED);
     if (!r->resolved[0] || (request->opcode == FUSE_RENAME && !r->resolved[1])) {
         r->raced = true;
-        r->loans_after = clock_now(r->m->clock) + NO_LOANS_NS;
         r->used = r->resolved[0] ? r->step->destination.displaces : r->step->target.displaces;
         return reply_status(r, request->unique, REFUSED);
     }

@@ -28,16 +28,6 @@ enum thread_state users__state(pid_t thread)
     return status.state == 'D' ? THREAD_BLOCKED : THREAD_IDLE;
 }
 
-uint64_t users__run_time(pid_t thread)
-{
-    char path[PROC_PATH_BYTES], text[32];
-    FILE *file = fopen(proc_path(path, thread, "schedstat"), "re");
-    if (!file) return 0;
-    uint64_t ns = fgets(text, sizeof text, file) ? strtoull(text, NULL, 10) : 0;
-    fclose(file);
-    return ns;
-}
-
 /* ---- working directories and descriptors ---- */
 
 /* The name is compared first, which keeps the search away from other filesystems. */

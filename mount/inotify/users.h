@@ -27,7 +27,5 @@ enum thread_state {
 };
 
 enum thread_state users__state(pid_t thread);
-/* Returns the CPU time that the thread has used, or 0 if the kernel does not report it. */
-uint64_t users__run_time(pid_t thread);
 
 #endif

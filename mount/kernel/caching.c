@@ -13,8 +13,9 @@
 /* A negative offset leaves the pages alone, so this notification never blocks. */
 static bool invalidate_attributes(void *mount, uint64_t ino)
 {
-    const struct mount *m = mount;
-    return m->dead || fuse_lowlevel_notify_inval_inode(m->se, mount__kernel_id(&m->root, ino), -1, 0) == 0;
+    struct mount *m = mount;
+    if (m->dead || fuse_lowlevel_notify_inval_inode(m->se, mount__kernel_id(&m->root, ino), -1, 0) == 0) return true;
+    return !m->nodes.incomplete && !mount__node_find(m, ino); /* The kernel has forgotten the inode. */
 }
 
 static void report_to_directory(struct ledger *l, uint64_t ino)
@@ -88,10 +89,22 @@ void mount__caching_init(struct mount *m, const struct mount_options *options)
 
 /* ---- kernel timeouts ---- */
 
+/* A read from the page cache can only be refused through its GETATTR. */
+static bool has_fenced_handle(const struct mount *m, const struct node *node)
+{
+    list_for_each(link, &m->handles)
+    {
+        const struct handle *h = container_of(link, struct handle, link);
+        if (h->node == node && mount__slot(&m->ledger, h->id)->fenced) return true;
+    }
+    return false;
+}
+
 /* The kernel's pages and file size are corrected during GETATTR (pages.h), so it must keep asking until they are. */
 static bool needs_refresh(const struct mount *m, const struct node *node, const struct fs_attr *attr)
 {
     if (!S_ISREG(attr->mode)) return false;
+    if (m->pagecache && node->handles && has_fenced_handle(m, node)) return true;
     return pages__stale(&node->pages, attr) || node->pages.size_min < attr->size ||
            (node->handles && !m->kernel.direct_mmap);
 }
@@ -100,6 +113,14 @@ static bool needs_refresh(const struct mount *m, const struct node *node, const 
 static bool acl_may_be_stale(const struct node *node, const struct fs_attr *attr)
 {
     return attr->ctime != node->checked_ctime && (node->checked_ctime == 0 || node->acl_read || attr->has_xattr);
+}
+
+/* A new inode has no cached ACL. If the kernel may know the inode after all, the notification drops its ACL. */
+void mount__introduce(struct mount *m, struct node *node)
+{
+    if (m->strict || !m->cache_config.bytes || fs_tag_of(node->ino)) return;
+    if (m->nodes.incomplete) invalidate_attributes(m, node->ino);
+    node->checked_ctime = node->attr.ctime;
 }
 
 bool mount__lends_freely(const struct mount *m, uint64_t ino)
@@ -113,15 +134,14 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
     struct mount *m = r->m;
     struct timeouts timeouts = {0};
     const struct node *node = mount__node_find(m, attr->ino);
-    bool lookup = r->call.op.code == KV_LOOKUP;
+    bool lookup = r->call.op.code == KV_LOOKUP || r->plus;
     /* The name of a snapshot itself is not lent, because another snapshot can take it. */
     if (mount__lends_freely(m, attr->ino))
         return (struct timeouts){mount__lends_freely(m, r->call.op.ino) ? SNAPSHOT_SECONDS : 0, SNAPSHOT_SECONDS};
-    /* A notification cannot defeat the reply that first makes an inode known to the kernel. */
-    if (m->strict || !node || (lookup && node->lookups < 2)) return timeouts;
+    if (m->strict || !node) return timeouts;
+    if (lookup) timeouts.entry = mount__names_lend(r, attr);
     /* A change through one of the kernel's inodes for a directory leaves the other one as it is. */
     if (mount__alias_possible(m, r->call.op.ino) || mount__alias_possible(m, attr->ino)) return timeouts;
-    if (lookup && mount__inotify_allows_loans(m) && cache_lend_name(m->cache, attr)) timeouts.entry = seconds;
     if (lookup && acl_may_be_stale(node, attr)) return timeouts;
     if (!needs_refresh(m, node, attr) && cache_lend_attr(m->cache, attr)) timeouts.attr = seconds;
     return timeouts;

@@ -71,6 +71,7 @@ struct notice {
     uint64_t ino;
     uint64_t id;                /* the kernel's number for ino; set by mount__notify() */
     char name[FS_NAME_MAX + 1]; /* if not empty: drop this entry of the directory ino */
+    struct slice expire;        /* NUL-terminated entries of the directory ino that must be looked up again */
     bool prune;                 /* drop the entries of ino that nothing uses */
     bool drop;                  /* drop the pages of off and len; len 0 means all */
     uint64_t off, len;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 enum { NOTIFY_PRUNE = 9, PRUNE_PROTOCOL_MINOR = 45 }; /* Linux 6.18 */
+enum { ENTRY_EXPIRE_ONLY = 1 };
 
 /* ENOENT is a success: the kernel has nothing cached for an inode or name that it does not know. */
 static int send_message(int device, int code, struct iovec body, struct iovec payload)
@@ -23,11 +24,25 @@ static int send_message(int device, int code, struct iovec body, struct iovec pa
     return writev(device, iov, 3) >= 0 || errno == ENOENT ? 0 : -errno;
 }
 
-static int drop_name(int device, struct notice *n)
+/* Older headers call the flags padding. */
+static int invalidate_name(int device, uint64_t parent, const char *name, uint32_t flags)
 {
-    struct fuse_notify_inval_entry_out body = {.parent = n->id, .namelen = (uint32_t)strlen(n->name)};
+    struct {
+        uint64_t parent;
+        uint32_t length, flags;
+    } body = {parent, (uint32_t)strlen(name), flags};
     return send_message(device, FUSE_NOTIFY_INVAL_ENTRY, (struct iovec){&body, sizeof body},
-                        (struct iovec){n->name, body.namelen + 1});
+                        (struct iovec){(char *)name, body.length + 1});
+}
+
+/* Dropping the names instead would detach the mounts below them and show open files as deleted. */
+static int expire_names(int device, const struct notice *n)
+{
+    const char *names = (const char *)n->expire.p;
+    int err = 0;
+    for (size_t at = 0; at < n->expire.n && !err; at += strlen(names + at) + 1)
+        err = invalidate_name(device, n->id, names + at, ENTRY_EXPIRE_ONLY);
+    return err;
 }
 
 bool mount__notify_can_prune(const struct mount *m)
@@ -65,7 +80,8 @@ static void raise_size(int device, const struct notice *n)
 static void deliver(int device, struct notice *n)
 {
     if (n->run) n->status = n->run(n->arg);
-    if (n->name[0]) n->status = drop_name(device, n);
+    if (n->name[0]) n->status = invalidate_name(device, n->id, n->name, 0);
+    if (n->expire.n) n->status = expire_names(device, n);
     if (n->prune) n->status = prune(device, n);
     if (n->drop) n->status = drop_pages(device, n);
     if (n->size) raise_size(device, n);

@@ -5,7 +5,9 @@
 
 #include <sys/stat.h>
 
-static void reply_refreshed(struct request *r) { mount__reply_attr(r, &r->attr); }
+static void reply_admitted(struct request *r) { mount__reply_attr(r, &r->attr); }
+
+static void reply_refreshed(struct request *r) { mount__names_admit(r, reply_admitted); }
 
 static void finish_getattr(struct request *r, const struct kv_reply *reply)
 {
@@ -21,7 +23,8 @@ static void finish_getattr(struct request *r, const struct kv_reply *reply)
 /* The kernel passes a handle only when it needs the size itself: for lseek(SEEK_END) and for cached reads. */
 void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    if (mount__let_unmount(req, ino)) return;
+    const struct mount *m = fuse_req_userdata(req);
+    if (mount__let_unmount(req, ino) || (m->pagecache && mount__fence_handle(req, fi))) return;
     struct request *r = mount__begin(req, KV_GETATTR, ino, finish_getattr);
     if (!r) return;
     r->flag = fi != NULL;

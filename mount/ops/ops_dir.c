@@ -4,8 +4,8 @@
  * other requests wait for that. Offset 0 (also rewinddir) starts over with a fresh page. The inode of ".." is asked for
  * once a stream, at the same time as the first page.
  *
- * READDIRPLUS carries attributes only in a named snapshot. The kernel may not keep the names of live files, so it would
- * ask for each of them again. Their entries have the node id 0, which makes them plain entries. */
+ * READDIRPLUS carries attributes in a named snapshot, and for leased regular files if the caller is likely to use them
+ * (listers.h). The other entries have the node id 0, which makes them plain entries. */
 #include "kv/path.h"
 #include "mount/kernel/caching.h"
 #include "mount/ops/ops.h"
@@ -17,6 +17,7 @@
 #include "mount/ops/dir.h"
 
 #define PAGE_BYTES (64u * 1024)
+#define LENT_MAX 512u             /* entries of one reply, which the kernel must install within LOANS_INSTALL_NS */
 
 struct dir {
     struct list link;             /* mount.dirs */
@@ -164,21 +165,43 @@ static bool add_dots(struct request *r, struct buf *out)
     return true;
 }
 
-static bool add_entry(struct request *r, struct buf *out, size_t index)
+/* Returns true if the kernel may keep the attributes of the entry, and stores them. */
+static bool find_attributes(const struct request *r, size_t index, bool lends, struct fs_attr *attr)
+{
+    const struct dir *d = r->dir;
+    const struct dir_entry *e = &d->stream.entries[index];
+    if (d->attrs.n) {
+        *attr = ((const struct fs_attr *)d->attrs.p)[index];
+        return true;
+    }
+    if (!lends || !S_ISREG(e->mode)) return false;
+    return cache_peek(r->m->cache, (struct loans_name){d->ino, dir__name(&d->stream, e)}, attr) && attr->ino == e->ino;
+}
+
+static bool add_entry(struct request *r, struct buf *out, size_t index, bool lends)
 {
     const struct dir *d = r->dir;
     const struct dir_entry *e = &d->stream.entries[index];
     const char *name = (const char *)dir__name(&d->stream, e).p;
     struct fuse_entry_param entry = {.attr = {.st_ino = mount__shown_inode(&r->m->root, e->ino), .st_mode = e->mode}};
-    if (r->plus && d->attrs.n) {
-        const struct fs_attr *attr = (const struct fs_attr *)d->attrs.p + index;
-        if (fuse_add_direntry_plus(r->req, NULL, 0, name, &entry, 0) > r->size - out->n) return false;
-        /* The name of a file is recorded only to drop it after a removal. */
+    struct fs_attr attr;
+    if (r->plus && fuse_add_direntry_plus(r->req, NULL, 0, name, &entry, 0) > r->size - out->n) return false;
+    if (r->plus && find_attributes(r, index, lends, &attr)) {
+        /* The name of a file is recorded only to take it back, which a snapshot never needs. */
         buf_clear(&r->dentry[0]);
-        if (S_ISDIR(attr->mode)) mount__dentry_key(&r->dentry[0], d->ino, name);
-        entry = mount__entry_of(r, attr);
+        if (S_ISDIR(attr.mode) || !d->attrs.n) mount__dentry_key(&r->dentry[0], d->ino, name);
+        entry = mount__entry_of(r, &attr);
     }
     return add(r, out, name, &entry, e->offset);
+}
+
+/* Returns whether the caller examines what it lists. */
+static bool note_lister(const struct request *r)
+{
+    pid_t thread = fuse_req_ctx(r->req)->pid;
+    uint64_t now = clock_now(r->m->clock);
+    listers__listed(&r->m->listers, thread, r->dir->ino, now);
+    return listers__examines(&r->m->listers, thread, now);
 }
 
 static void reply_from_page(struct request *r, size_t first)
@@ -188,9 +211,12 @@ static void reply_from_page(struct request *r, size_t first)
     buf_clear(out);
     buf_reserve(out, r->size);
     size_t end = first;
-    for (bool room = add_dots(r, out); room && end < d->stream.count; end += room) room = add_entry(r, out, end);
+    bool lends = note_lister(r) && mount__names_lends_files(r);
+    for (bool room = add_dots(r, out); room && end < d->stream.count; end += room)
+        room = add_entry(r, out, end, lends && end - first < LENT_MAX);
     dir__replied(&d->stream, first, end);
     mount__reply_data(r, buf_slice(out));
+    cache_replied(d->m->cache);
     dir_unref(d);
 }
 

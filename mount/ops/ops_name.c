@@ -52,10 +52,15 @@ static bool look_up_snapshots(struct request *r)
 static void finish_lookup(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status == -ENOENT && look_up_snapshots(r)) return;
-    if (reply->status == -ENOENT) mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), 0);
+    if (reply->status == -ENOENT) {
+        mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), 0);
+        return mount__reply_absent(r);
+    }
     if (reply->status < 0) return mount__reply_err(r, reply->status);
     if (reply->attr.nlink == 0) return mount__reply_err(r, -ENOENT);
     mount__export_note_lookup(r);
+    if (S_ISREG(reply->attr.mode))
+        listers__found_file(&r->m->listers, fuse_req_ctx(r->req)->pid, r->call.op.ino, clock_now(r->m->clock));
     if (S_ISDIR(reply->attr.mode) && r->dentry[0].n) return mount__moved_reply(r, &reply->attr);
     if (!S_ISLNK(reply->attr.mode) || mount__node_get(r->m, reply->attr.ino)->target.n) return finish_entry(r, reply);
     r->attr = reply->attr;
@@ -159,10 +164,17 @@ static uint64_t move_dentries(struct request *r)
     return 0;
 }
 
+static void reply_removed(struct request *r)
+{
+    mount__owed_after_removal(r->m, mount__node_find(r->m, move_dentries(r)));
+    mount__reply_err(r, 0);
+}
+
 static void finish_removal(struct request *r, const struct kv_reply *reply)
 {
-    mount__owed_after_removal(r->m, reply->status < 0 ? NULL : mount__node_find(r->m, move_dentries(r)));
-    mount__reply_err(r, reply->status < 0 ? reply->status : 0);
+    if (reply->status >= 0) return mount__names_admit(r, reply_removed);
+    mount__owed_after_removal(r->m, NULL);
+    mount__reply_err(r, reply->status);
 }
 
 void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)

@@ -6,6 +6,8 @@
 #include "mount/ops/ops.h"
 #include "mount/state.h"
 
+#define XATTR_LABEL "security.selinux"
+
 static bool has_prefix(const char *name, const char *prefix) { return strncmp(name, prefix, strlen(prefix)) == 0; }
 
 /* The kernel reads these attributes on its own, and fails the system call on any error except ENODATA. */
@@ -34,6 +36,7 @@ void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
     struct request *r = mount__begin(req, KV_SETXATTR, ino, finish_changed);
     if (!r) return;
     r->call.op.name = slice_str(name);
+    r->m->has_labels |= strcmp(name, XATTR_LABEL) == 0;
     r->call.op.data = slice_of(value, size);
     r->call.op.flags = (uint32_t)flags;
     mount__send(r);
@@ -63,6 +66,16 @@ static void finish_get_interpreted(struct request *r, const struct kv_reply *rep
     finish_getxattr(r, reply);
 }
 
+/* ls -l asks for the label of every file, unless it learns that the filesystem has none. */
+static void finish_get_label(struct request *r, const struct kv_reply *reply)
+{
+    struct mount *m = r->m;
+    m->has_labels |= reply->status >= 0;
+    bool lists = listers__examines(&m->listers, fuse_req_ctx(r->req)->pid, clock_now(m->clock));
+    if (reply->status == -ENODATA && lists && !m->has_labels && !m->strict) return mount__reply_err(r, -EOPNOTSUPP);
+    finish_getxattr(r, reply);
+}
+
 static void get_virtual(fuse_req_t req, fuse_ino_t ino, size_t size, void (*handle)(struct request *r))
 {
     struct request *r = mount__begin(req, KV_GETXATTR, ino, NULL);
@@ -79,6 +92,7 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     struct request *r =
         mount__begin(req, KV_GETXATTR, ino, is_interpreted(name) ? finish_get_interpreted : finish_getxattr);
     if (!r) return;
+    if (strcmp(name, XATTR_LABEL) == 0) r->finish = finish_get_label;
     r->call.op.name = slice_str(name);
     r->size = size;
     mount__send(r);

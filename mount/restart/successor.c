@@ -10,16 +10,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* The successor gives up the old leases, so the kernel's timeouts (CACHE_KERNEL_NS) have to pass first. */
-#define DELAY_MS 250
-#define POLL_MS  10
+#define POLL_MS 10
 
-/* Returns false if the connection has ended or somebody wants it to end. */
-static bool wait_before_restart(const struct mount_ledger *head, int device)
+/* The successor gives up the old leases, so the kernel's timeouts have to pass first. Returns false if the connection
+ * has ended or somebody wants it to end. */
+static bool wait_before_restart(const struct mount *m, int device)
 {
     sigset_t pending;
     struct pollfd connection = {.fd = device};
-    if (head->ending || poll(&connection, 1, DELAY_MS) > 0) return false;
+    struct loans_aftermath wait = {0};
+    while (!mount__names_outwait(m, &wait))
+        if (m->ledger.head->ending || poll(&connection, 1, POLL_MS) > 0) return false;
     return sigpending(&pending) == 0 && !sigismember(&pending, SIGTERM);
 }
 
@@ -42,7 +43,7 @@ bool mount__start_successor(const struct mount *m, int device)
 {
     const volatile int32_t *guard = &m->ledger.head->guard;
     for (unsigned attempts = 0; *guard == getpid(); attempts++) {
-        if (!wait_before_restart(m->ledger.head, device)) return false;
+        if (!wait_before_restart(m, device)) return false;
         if (attempts > MOUNT_RESTARTS_MAX) {
             trace_error(m->trace, "mount: the mount process has died and no new one could start; mount it again");
             return false;

@@ -23,11 +23,13 @@
 #endif
 
 /* Capabilities requested through libfuse. WRITEBACK_CACHE is absent because the kernel's write buffer cannot be
- * revoked, and SPLICE because the data is already in memory. READDIRPLUS is for snapshots (ops_dir.c). */
-static const unsigned capabilities =
-    FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_IOCTL_DIR | FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC |
-    FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS |
-    FUSE_CAP_DIRECT_IO_ALLOW_MMAP | FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_READDIRPLUS;
+ * revoked, and SPLICE because the data is already in memory. READDIRPLUS_AUTO would deny attributes to du and find,
+ * which list a whole directory before they examine it. */
+static const unsigned capabilities = FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK | FUSE_CAP_IOCTL_DIR |
+                                     FUSE_CAP_ASYNC_READ | FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_EXPORT_SUPPORT |
+                                     FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_ASYNC_DIO | FUSE_CAP_PARALLEL_DIROPS |
+                                     FUSE_CAP_DIRECT_IO_ALLOW_MMAP | FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS |
+                                     FUSE_CAP_READDIRPLUS | FUSE_CAP_CACHE_SYMLINKS;
 
 /* Protocol flags that are added to the reply if the kernel offers them. */
 static const uint64_t patched_flags = FUSE_PARALLEL_DIROPS | INIT_DIRECT_IO_ALLOW_MMAP;

@@ -114,9 +114,9 @@ static int ask(const char *point, unsigned ms, bool restarted_is_dead)
     pid_t child = fork();
     if (child < 0) return -errno;
     if (child == 0) {
-        struct stat st;
+        struct statx st;
         if (restarted_is_dead && was_restarted(point)) _exit(ENOTCONN);
-        _exit(stat(point, &st) == 0 ? 0 : errno);
+        _exit(statx(AT_FDCWD, point, AT_STATX_FORCE_SYNC, STATX_MODE, &st) == 0 ? 0 : errno);
     }
     for (unsigned waited = 0; waited < ms; waited += 10) {
         if (waitpid(child, &status, WNOHANG) == child) return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;

@@ -104,6 +104,7 @@ static void take_options(struct mount *m, struct clock *clock, const struct moun
     m->clock = clock;
     m->trace = o->trace;
     m->strict = o->strict;
+    m->pagecache = o->pagecache;
     m->replays_changes = o->inotify;
     m->locks.shared_only = o->shared_locks_only;
     m->debug = o->debug;
@@ -124,6 +125,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     if (!err) err = connect_to_kernel(m, o, why);
     if (err) goto out;
     mount__caching_init(m, o);
+    mount__names_init(m);
     mount__requests_init(m);
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
@@ -167,6 +169,8 @@ bool mount_ready(struct mount *m)
         int n = mount__receive(m);
         if (n == -EAGAIN || n == -EINTR) break;
         if (n < 0) trace_error(m->trace, "mount: reading requests: %s", err_text(n));
+        m->stats.requests += n > 0;
+        if (n > 0) mount__names_note_request(m, m->in.mem);
         if (n > 0 && !(m->inotify && mount__inotify_intercept(m))) fuse_session_process_buf(m->se, &m->in);
         mount__request_dispatched(&m->ledger);
         m->dead = n <= 0 || fuse_session_exited(m->se);
@@ -217,6 +221,7 @@ void mount_free(struct mount *m)
     mount__dirs_free(m);
     mount__handles_free(m);
     if (m->cache) cache_free(m->cache);
+    mount__names_free(m);
     mount__requests_free(m);
     mount__nodes_free(&m->nodes);
     mount__detach(m->se, m->point, m->device);

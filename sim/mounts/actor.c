@@ -26,52 +26,78 @@ static bool on_invalidate(void *arg, uint64_t ino)
     return prng_chance(&a->world->rng, 95);
 }
 
-static void forget_names(struct actor *a)
-{
-    for (unsigned i = 0; i < LOANS_MAX; i++) a->loans[i].name_until = 0;
-}
-
-static void on_lost(void *arg, uint64_t ino) { forget_names(arg); }
+static void on_lost(void *arg, uint64_t ino) {}
 static void on_shrunk(void *arg) {}
 
-static void borrow(struct actor *a, const struct kv_op *op, const struct fs_attr *attr)
+/* This kernel installs replies at once and lets names time out. tests/explore has the model with late replies. */
+static struct loans_probe on_probe(void *arg, int32_t thread) { return (struct loans_probe){.idle = true}; }
+static bool on_expire(void *arg, uint64_t dir, struct slice names, uint64_t ticket) { return false; }
+
+static int32_t id_of(const struct thread *t) { return (int32_t)(t - t->actor->threads) + 1; }
+
+static struct kernel_name *slot_for(struct actor *a, struct loans_name at)
 {
-    uint64_t until = clock_now(clock_of(a)) + CACHE_KERNEL_NS;
-    struct kernel_loan *loan = &a->loans[attr->ino % LOANS_MAX];
-    if (loan->attr.ino != attr->ino) loan->name_until = 0;
-    loan->attr = *attr;
-    loan->attr_until = cache_lend_attr(a->cache, attr) ? until : 0;
-    if (op->code != KV_LOOKUP || !cache_lend_name(a->cache, attr)) return;
-    loan->name_until = until;
-    loan->parent = op->ino;
-    loan->name = op->name;
+    return &a->names[hash64(at.dir, at.name.p, at.name.n) % LOANS_MAX];
 }
 
-/* The kernel learns of its own renames only from their replies. docs/LIMITS.md documents that window. */
-static bool is_removing_names(const struct actor *a)
+static void borrow(struct thread *t, const struct kv_reply *reply)
 {
-    for (unsigned i = 0; i < THREADS_MAX; i++) {
-        enum kv_code code = a->threads[i].call.op.code;
-        if (a->threads[i].busy && (code == KV_RENAME || code == KV_RMDIR)) return true;
-    }
-    return false;
+    struct actor *a = t->actor;
+    const struct kv_op *op = &t->call.op;
+    const struct fs_attr *attr = reply->status >= 0 ? &reply->attr : NULL;
+    uint64_t now = clock_now(clock_of(a));
+    if (attr)
+        a->loans[attr->ino % LOANS_MAX] =
+            (struct kernel_loan){*attr, cache_lend_attr(a->cache, attr) ? now + CACHE_KERNEL_NS : 0};
+    if (op->code != KV_LOOKUP || (!attr && reply->status != -ENOENT) || slice_eq(op->name, slice_str(".."))) return;
+    const struct loans_name at = {op->ino, op->name};
+    *slot_for(a, at) =
+        (struct kernel_name){at, attr ? attr->ino : 0, now + cache_lend_name(a->cache, at, attr, id_of(t))};
+}
+
+static enum loans_change_kind changed_names(const struct kv_op *op, struct loans_name names[2])
+{
+    names[0] = (struct loans_name){op->code == KV_LINK ? op->ino2 : op->ino, op->name};
+    names[1] = (struct loans_name){op->ino2, op->name2};
+    if (op->code == KV_RENAME) return op->flags & FS_RENAME_EXCHANGE ? LOANS_EXCHANGE : LOANS_RENAME;
+    bool has_name = op->code == KV_CREATE || op->code == KV_MKNOD || op->code == KV_LINK || op->code == KV_UNLINK ||
+                    op->code == KV_RMDIR;
+    return has_name ? LOANS_ONE_NAME : LOANS_NO_CHANGE;
+}
+
+static void begin_request(struct thread *t)
+{
+    struct loans_name names[2];
+    enum loans_change_kind kind = changed_names(&t->call.op, names);
+    loans_receipt(cache_loans(t->actor->cache), id_of(t));
+    t->change = loans_begin_change(cache_loans(t->actor->cache), kind, names);
+}
+
+static void end_change(struct thread *t, bool succeeded)
+{
+    struct loans_name names[2];
+    unsigned count = loans_names_of(changed_names(&t->call.op, names));
+    for (unsigned i = 0; succeeded && i < count; i++) slot_for(t->actor, names[i])->until = 0;
+    if (t->change.kind) loans_end_change(cache_loans(t->actor->cache), t->change, succeeded ? id_of(t) : 0);
 }
 
 static bool kernel_answers(struct actor *a, const struct kv_op *op, struct event *event)
 {
     uint64_t now = clock_now(clock_of(a));
-    for (const struct kernel_loan *loan = a->loans; loan < a->loans + LOANS_MAX; loan++) {
-        if (op->code == KV_GETATTR && op->ino == loan->attr.ino && now < loan->attr_until) {
-            event->digest = sim__reply_digest(op->code, &(struct kv_reply){.attr = loan->attr});
-            return true;
-        }
-        if (op->code != KV_LOOKUP || now >= loan->name_until || is_removing_names(a)) continue;
-        if (op->ino != loan->parent || !slice_eq(op->name, loan->name)) continue;
-        event->name_only = true;
-        event->digest = loan->attr.ino;
+    const struct kernel_loan *loan = &a->loans[op->ino % LOANS_MAX];
+    bool has_attr = op->ino == loan->attr.ino && now < loan->attr_until;
+    if (op->code == KV_GETATTR && has_attr) {
+        event->digest = sim__reply_digest(op->code, &(struct kv_reply){.attr = loan->attr});
         return true;
     }
-    return false;
+    if (op->code != KV_LOOKUP) return false;
+    const struct kernel_name *name = slot_for(a, (struct loans_name){op->ino, op->name});
+    if (now >= name->until || name->at.dir != op->ino || !slice_eq(name->at.name, op->name)) return false;
+    if (!has_attr && !loans_admit(cache_loans(a->cache), op->ino)) return false;
+    event->name_only = true;
+    event->status = name->ino ? 0 : -ENOENT;
+    event->digest = name->ino;
+    return true;
 }
 
 /* ---- threads ---- */
@@ -120,8 +146,8 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
             code ? kv_code_name(code) : "sync", (unsigned long long)call->op.ino, reply->status,
             (unsigned long long)reply->attr.ino, reply->index ? "" : " (local)");
     if (event->epoch) memset(a->loans, 0, sizeof a->loans);
-    if (code == KV_RENAME || code == KV_RMDIR) forget_names(a);
-    if (reply->status >= 0 && (code == KV_LOOKUP || code == KV_GETATTR)) borrow(a, &call->op, &reply->attr);
+    end_change(t, reply->status >= 0);
+    if (code == KV_LOOKUP || code == KV_GETATTR) borrow(t, reply);
     sim__learn(a, &call->op, reply);
     if (event->epoch) sim__after_local_change(a, code);
     schedule(t);
@@ -166,6 +192,7 @@ static void on_turn(struct timer *timer)
         return;
     }
     t->busy = true;
+    if (a->config.bytes) begin_request(t);
     if (w->faults && prng_below(&w->rng, 300) == 0) schedule(t);
     (t->call.op.code ? cache_call : cache_sync)(a->cache, &t->call);
 }
@@ -188,9 +215,15 @@ void sim__actor_start(struct actor *a)
     a->next_write.ino = 0;
     a->local_changes = a->top = a->scanned = 0;
     memset(a->loans, 0, sizeof a->loans);
+    memset(a->names, 0, sizeof a->names);
     memset(a->dirs, 0, sizeof a->dirs);
     memset(a->files, 0, sizeof a->files);
-    a->config.hooks = (struct cache_hooks){.arg = a, .invalidate = on_invalidate, .lost = on_lost, .shrunk = on_shrunk};
+    a->config.hooks = (struct cache_hooks){.arg = a,
+                                           .invalidate = on_invalidate,
+                                           .lost = on_lost,
+                                           .shrunk = on_shrunk,
+                                           .probe = on_probe,
+                                           .expire = on_expire};
     a->config.trace = &c->trace;
     a->client = kv_client_new(sim_net_door(c->net, a->proc), clock_of(a), &config);
     if (prng_chance(&w->rng, 85)) kv_client_read_nearby(a->client, prng_chance(&w->rng, 70) ? 0 : SMALL_READ);

@@ -38,14 +38,19 @@ struct thread {
     struct kv_call call;
     size_t event;
     bool busy;
+    struct loans_change change;
 };
 
 /* A model of the kernel's cache. */
 struct kernel_loan {
     struct fs_attr attr;
-    uint64_t attr_until, name_until;
-    uint64_t parent;
-    struct slice name;
+    uint64_t attr_until;
+};
+
+struct kernel_name {
+    struct loans_name at;
+    uint64_t ino; /* 0 if the name is absent */
+    uint64_t until;
 };
 
 /* A mount, or a client without a cache. */
@@ -58,6 +63,7 @@ struct actor {
     uint64_t local_changes;
     struct thread threads[THREADS_MAX];
     struct kernel_loan loans[LOANS_MAX];
+    struct kernel_name names[LOANS_MAX];
     uint64_t dirs[KNOWN_MAX], files[KNOWN_MAX];
     uint64_t top, foreign; /* foreign: an inode of the swarm's workload */
     uint32_t change_percent;

@@ -3,3 +3,5 @@ test('explore', executable('test_explore', 'test_explore.c', 'search.c', 'node.c
   suite: ['sim', 'slow'], timeout: 600)
 test('explore-thin', executable('test_thin_model', 'test_thin_model.c', dependencies: [base_dep, cmocka]),
   suite: ['sim', 'slow'], timeout: 600)
+test('explore-loans', executable('test_loans_model', 'test_loans_model.c', dependencies: [cache_dep, cmocka]),
+  suite: 'unit', timeout: 600)

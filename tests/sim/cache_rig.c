@@ -19,6 +19,8 @@ static void block_free(void *block, size_t bytes)
 }
 
 static bool on_invalidate(void *arg, uint64_t ino) { return !((struct party *)arg)->keeps_attributes; }
+static struct loans_probe on_probe(void *arg, int32_t thread) { return (struct loans_probe){.idle = true}; }
+static bool on_expire(void *arg, uint64_t dir, struct slice names, uint64_t ticket) { return false; }
 static void on_lost(void *arg, uint64_t ino) { ((struct party *)arg)->lost_inodes++; }
 static void on_shrunk(void *arg) { ((struct party *)arg)->shrinks++; }
 
@@ -50,6 +52,8 @@ static void join(struct party *p, struct sim_cluster *c, unsigned number, struct
     if (config.writeback) client.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
     config.hooks = (struct cache_hooks){.arg = p, .invalidate = on_invalidate, .lost = on_lost, .shrunk = on_shrunk};
+    config.hooks.probe = on_probe;
+    config.hooks.expire = on_expire;
     config.hooks.marked = on_marked;
     config.hooks.unmarked = on_unmarked;
     config.blocks = (struct cache_allocator){block_alloc, block_free};
@@ -117,7 +121,11 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     p->took_ns = sim_now(p->cluster->world) - p->started;
     p->reply = *reply;
     p->attributes_lent = p->keeps_attributes && cache_lend_attr(p->cache, &reply->attr);
-    p->name_lent = p->borrows_names && cache_lend_name(p->cache, &reply->attr);
+    p->name_lent_ns = 0;
+    if (p->borrows_names && call->op.code == KV_LOOKUP) {
+        const struct loans_name at = {call->op.ino, call->op.name};
+        p->name_lent_ns = cache_lend_name(p->cache, at, reply->status < 0 ? NULL : &reply->attr, 1);
+    }
     buf_clear(&p->data);
     put_bytes(&p->data, reply->data);
     put_u8(&p->data, 0);

@@ -21,7 +21,8 @@ struct party {
     struct kv_reply reply; /* Its data is in `data`, followed by a NUL. */
     struct buf data;
     uint64_t started, took_ns;
-    bool borrows_names, name_lent;
+    bool borrows_names;
+    uint64_t name_lent_ns;
 
     /* The kernel borrows attributes, and no notification takes them back. */
     bool keeps_attributes, attributes_lent;

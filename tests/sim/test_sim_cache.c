@@ -128,43 +128,54 @@ static void blocked_changes_of_a_client_keep_their_order(void **state)
     rig_stop(&r);
 }
 
-static void a_rename_waits_for_a_name_in_the_kernel(void **state)
+static uint64_t borrow(struct party *p, const char *name)
+{
+    p->borrows_names = true;
+    rig_call(p, named(KV_LOOKUP, FS_ROOT_INO, name));
+    return p->name_lent_ns;
+}
+
+static bool root_is_open(struct party *p) { return loans_admit(cache_loans(p->cache), FS_ROOT_INO); }
+
+static void a_rename_closes_the_gate_instead_of_waiting(void **state)
 {
     struct rig r;
     rig_start(&r, false, ROOMY);
     rig_put(&r.kv, "d/f", "");
     rig_warm(&r.a, FS_ROOT_INO, "d");
-    r.a.borrows_names = true;
-    for (unsigned i = 0; i < 8; i++) rig_call(&r.a, named(KV_LOOKUP, FS_ROOT_INO, "d"));
-    assert_true(r.a.name_lent);
-    rig_put(&r.kv, "d/g", "");
-    assert_in_range(r.kv.took_ns, 1, PROMPT_NS);
+    assert_int_equal(borrow(&r.a, "d"), LOANS_SHORT_NS);
+    assert_true(root_is_open(&r.a));
     struct kv_op move = named(KV_RENAME, FS_ROOT_INO, "d");
     move.ino2 = FS_ROOT_INO;
     move.name2 = slice_str("e");
     assert_int_equal(rig_call(&r.b, move), 0);
-    assert_in_range(r.b.took_ns, CACHE_KERNEL_NS, 1100 * NS_PER_MS);
+    assert_in_range(r.b.took_ns, 1, PROMPT_NS);
+    assert_false(loans_are_sound(cache_loans(r.a.cache), FS_ROOT_INO));
+    assert_false(root_is_open(&r.a));
+    sim_sleep(r.cluster, 200);
+    assert_true(root_is_open(&r.a));
     rig_stop(&r);
 }
 
-static void a_name_stays_lent_only_while_it_is_busy(void **state)
+static void only_a_quiet_directory_lends_files_and_absent_names(void **state)
 {
     struct rig r;
-    const struct kv_op lookup = {.code = KV_LOOKUP, .ino = FS_ROOT_INO, .name = slice_str("d")};
-    rig_start(&r, false, 8ULL * MIB);
-    rig_make(&r.kv, FS_ROOT_INO, "d", S_IFDIR);
+    rig_start(&r, false, ROOMY);
+    rig_make(&r.a, FS_ROOT_INO, "d", S_IFDIR);
+    rig_make(&r.a, FS_ROOT_INO, "f", S_IFREG);
     rig_warm(&r.a, FS_ROOT_INO, "d");
-    r.a.borrows_names = true;
-    for (unsigned i = 1; i <= 8; i++) {
-        rig_call(&r.a, lookup);
-        assert_int_equal(r.a.name_lent, i == 8);
-    }
-    sim_sleep(r.cluster, 105);
-    rig_call(&r.a, lookup);
-    assert_true(r.a.name_lent);
-    sim_sleep(r.cluster, 150);
-    rig_call(&r.a, lookup);
-    assert_false(r.a.name_lent);
+    rig_warm(&r.a, FS_ROOT_INO, "f");
+    rig_make(&r.a, FS_ROOT_INO, "g", S_IFREG);
+    assert_int_equal(borrow(&r.a, "d"), LOANS_SHORT_NS);
+    assert_int_equal(borrow(&r.a, "f"), 0);
+    assert_int_equal(borrow(&r.a, "absent"), 0);
+    sim_sleep(r.cluster, 1100);
+    assert_int_equal(borrow(&r.a, "f"), LOANS_SHORT_NS);
+    for (unsigned i = 1; i <= 8; i++) assert_int_equal(borrow(&r.a, "absent"), i < 8 ? LOANS_SHORT_NS : LOANS_LONG_NS);
+    assert_false(cache_prepare_pause(r.a.cache, 0));
+    assert_int_equal(borrow(&r.a, "d"), 0);
+    sim_sleep(r.cluster, 1100);
+    assert_true(cache_prepare_pause(r.a.cache, 0));
     rig_stop(&r);
 }
 
@@ -316,8 +327,8 @@ int main(void)
         cmocka_unit_test(a_frozen_reader_delays_only_conflicts_for_three_seconds),
         cmocka_unit_test(a_new_leader_honours_old_leases),
         cmocka_unit_test(blocked_changes_of_a_client_keep_their_order),
-        cmocka_unit_test(a_rename_waits_for_a_name_in_the_kernel),
-        cmocka_unit_test(a_name_stays_lent_only_while_it_is_busy),
+        cmocka_unit_test(a_rename_closes_the_gate_instead_of_waiting),
+        cmocka_unit_test(only_a_quiet_directory_lends_files_and_absent_names),
         cmocka_unit_test(a_reader_recalls_uncommitted_changes),
         cmocka_unit_test(a_frozen_writer_delays_only_conflicts_for_ten_seconds),
         cmocka_unit_test(losing_read_leases_keeps_the_stream),

@@ -37,7 +37,7 @@ PRIVATE = {
 MODULES = "util daemon admin/client admin/monitor admin/setup admin/recover"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/format.h "
+PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/format.h cache/loans.h "
           "fs/delta.h io/authority.h io/library.h io/store.h "
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
           "kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
