@@ -31,6 +31,7 @@ mount_sources = files(
   'kernel/pages.c',
   'kernel/refresh.c',
   'kernel/size.c',
+  'ops/claims.c',
   'ops/dir.c',
   'ops/listers.c',
   'ops/offsets.c',

@@ -90,7 +90,7 @@ void mount__replay(struct mount *m, struct slice request)
 
 void mount__call(struct mount *m, struct kv_call *call)
 {
-    cache_charge(m->cache, m->nodes.count * NODE_BYTES);
+    cache_charge(m->cache, m->nodes.count * NODE_BYTES + m->offsets.claim_bytes);
     cache_call(m->cache, call);
 }
 

@@ -16,6 +16,9 @@ void dir__close(struct dir_stream *s)
     free(s->entries);
     buf_free(&s->names);
     buf_free(&s->after);
+    bool finished = s->ended && s->replied_first == s->count;
+    if (s->claims.count && !finished) offsets__pause_claims(s->offsets, &s->claims, s->dir);
+    offsets__drop_claims(s->offsets, &s->claims);
 }
 
 static void drop_page(struct dir_stream *s)
@@ -25,8 +28,12 @@ static void drop_page(struct dir_stream *s)
     buf_clear(&s->names);
 }
 
+/* A program that keeps rereading a changing directory must not collect the claims of all names that it has ever seen. */
 void dir__rewind(struct dir_stream *s)
 {
+    s->most_listed = max_u64(s->most_listed, s->listed);
+    s->listed = 0;
+    if (s->claims.count > 2 * s->most_listed) offsets__drop_claims(s->offsets, &s->claims);
     drop_page(s);
     s->sought = 0;
 }
@@ -61,7 +68,8 @@ bool dir__seek(struct dir_stream *s, uint64_t position, size_t *first)
     bool searching = s->sought == offset;
     s->sought = 0;
     if (find_in_page(s, offset, first)) return *first < s->count || s->ended || need_next_page(s);
-    struct slice name = offsets__find(s->offsets, s->dir, offset);
+    if (!s->claims.count && offset != DIR_OFFSET_START) offsets__resume_claims(s->offsets, &s->claims, s->dir);
+    struct slice name = offsets__find_claimed(s->offsets, &s->claims, s->dir, offset);
     if (name.n || offset == DIR_OFFSET_START) return need_page(s, name, offset);
     if (searching && s->ended) return need_page(s, slice_str(""), offset);
     s->sought = offset;
@@ -84,8 +92,9 @@ void dir__add(struct dir_stream *s, struct slice name, uint64_t ino, uint32_t mo
         s->capacity = s->capacity ? 2 * s->capacity : 64;
         s->entries = xrealloc(s->entries, s->capacity * sizeof *s->entries);
     }
-    s->entries[s->count++] = (struct dir_entry){
-        .ino = ino, .offset = offsets__assign(s->offsets, s->dir, name), .name_at = (uint32_t)s->names.n, .mode = mode};
+    uint32_t offset = offsets__assign(s->offsets, &s->claims, s->dir, name);
+    s->listed++;
+    s->entries[s->count++] = (struct dir_entry){.ino = ino, .offset = offset, .name_at = (uint32_t)s->names.n, .mode = mode};
     put_bytes(&s->names, name);
     put_u8(&s->names, 0);
 }

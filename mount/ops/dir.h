@@ -28,6 +28,9 @@ struct dir_stream {
     struct buf names;         /* NUL-terminated */
     size_t replied_first, replied_end;
 
+    struct offset_claims claims;
+    size_t listed, most_listed; /* entries since the last rewind, and between any two */
+
     struct buf after;         /* the page to fetch follows this name; empty for the first page */
     uint32_t after_offset;
     uint32_t sought;          /* the offset for which the directory is being searched, or 0 */

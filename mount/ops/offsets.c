@@ -17,6 +17,7 @@ static void free_generation(struct offset_generation *g)
 
 void offsets__free(struct dir_offsets *t)
 {
+    for (unsigned i = 0; i < DIR_PAUSED_CLAIMS; i++) offsets__drop_claims(t, &t->paused[i].claims);
     for (int kind = 0; kind < OFFSET_CLASSES; kind++) {
         free_generation(&t->young[kind]);
         free_generation(&t->old[kind]);
@@ -70,13 +71,63 @@ void offsets__keep(struct dir_offsets *t, enum offset_class kind, uint64_t dir, 
     put_bytes(&g->records, name);
 }
 
-uint32_t offsets__assign(struct dir_offsets *t, uint64_t dir, struct slice name)
+/* ---- claims ---- */
+
+static uint64_t hash_of(struct slice name) { return hash64(0, name.p, name.n); }
+static uint32_t fingerprint_of(uint64_t hash) { return (uint32_t)(hash >> 32); }
+
+/* Returns the fingerprint of the name that has the offset from now on. A name in the table keeps its offset. */
+static uint32_t claim(struct dir_offsets *t, struct offset_claims *claims, uint64_t dir, struct offset_claim wanted)
 {
-    for (uint64_t hash = hash64(0, name.p, name.n);; hash++) {
+    const struct offset_claim *earlier = claims__find(claims, wanted.offset);
+    if (earlier) return earlier->fingerprint;
+    struct slice owner = offsets__find(t, dir, wanted.offset);
+    if (owner.n) wanted.fingerprint = fingerprint_of(hash_of(owner));
+    t->claim_bytes -= claims__bytes(claims);
+    claims__add(claims, wanted);
+    t->claim_bytes += claims__bytes(claims);
+    return wanted.fingerprint;
+}
+
+uint32_t offsets__assign(struct dir_offsets *t, struct offset_claims *claims, uint64_t dir, struct slice name)
+{
+    uint64_t hash = hash_of(name);
+    for (uint32_t fingerprint = fingerprint_of(hash);; hash++) {
         uint32_t offset = DIR_OFFSET_START + 1 + (uint32_t)(hash % (DIR_OFFSET_MAX - DIR_OFFSET_START));
-        struct slice owner = offsets__find(t, dir, offset);
-        if (owner.n && !slice_eq(owner, name)) continue;
+        if (claim(t, claims, dir, (struct offset_claim){offset, fingerprint}) != fingerprint) continue;
         offsets__keep(t, OFFSET_LISTED, dir, offset, name);
         return offset;
     }
+}
+
+struct slice offsets__find_claimed(const struct dir_offsets *t, const struct offset_claims *claims, uint64_t dir,
+                                   uint32_t offset)
+{
+    struct slice name = offsets__find(t, dir, offset);
+    const struct offset_claim *own = name.n ? claims__find(claims, offset) : NULL;
+    return own && own->fingerprint != fingerprint_of(hash_of(name)) ? (struct slice){0} : name;
+}
+
+void offsets__drop_claims(struct dir_offsets *t, struct offset_claims *claims)
+{
+    check(t->claim_bytes >= claims__bytes(claims));
+    t->claim_bytes -= claims__bytes(claims);
+    claims__free(claims);
+}
+
+void offsets__pause_claims(struct dir_offsets *t, struct offset_claims *claims, uint64_t dir)
+{
+    struct paused_claims *slot = &t->paused[hash_mix(dir) % DIR_PAUSED_CLAIMS];
+    offsets__drop_claims(t, &slot->claims);
+    *slot = (struct paused_claims){dir, *claims};
+    *claims = (struct offset_claims){0};
+}
+
+void offsets__resume_claims(struct dir_offsets *t, struct offset_claims *claims, uint64_t dir)
+{
+    struct paused_claims *slot = &t->paused[hash_mix(dir) % DIR_PAUSED_CLAIMS];
+    check(claims->count == 0);
+    if (slot->dir != dir) return;
+    *claims = slot->claims;
+    *slot = (struct paused_claims){0};
 }

@@ -9,11 +9,12 @@
 #ifndef QFS_MOUNT_OPS_OFFSETS_H
 #define QFS_MOUNT_OPS_OFFSETS_H
 
-#include "base/base.h"
+#include "mount/ops/claims.h"
 
-#define DIR_OFFSET_START 2u /* follows "." and ".." */
-#define DIR_OFFSET_MAX   (INT32_MAX - 1u)
-#define DIR_OFFSETS_KEPT 16384u /* each class keeps at least this many offsets, and at most twice as many */
+#define DIR_OFFSET_START  2u /* follows "." and ".." */
+#define DIR_OFFSET_MAX    (INT32_MAX - 1u)
+#define DIR_OFFSETS_KEPT  16384u /* each class keeps at least this many offsets, and at most twice as many */
+#define DIR_PAUSED_CLAIMS 4u
 
 /* The classes age separately, so that a walk of a large tree does not evict the offsets of a paused listing. */
 enum offset_class {
@@ -30,14 +31,28 @@ struct offset_generation {
 
 struct dir_offsets {
     struct offset_generation young[OFFSET_CLASSES], old[OFFSET_CLASSES];
+    /* A server that reopens a directory for each request continues with the claims of its last stream. */
+    struct paused_claims {
+        uint64_t dir;
+        struct offset_claims claims;
+    } paused[DIR_PAUSED_CLAIMS];
+    uint64_t claim_bytes; /* of these and of the open streams */
 };
 
 void offsets__free(struct dir_offsets *t);
 /* Returns the offset that resumes after the name, and records it. */
-uint32_t offsets__assign(struct dir_offsets *t, uint64_t dir, struct slice name);
+uint32_t offsets__assign(struct dir_offsets *t, struct offset_claims *claims, uint64_t dir, struct slice name);
 /* Records an offset again. `name` must not point into the table. */
 void offsets__keep(struct dir_offsets *t, enum offset_class kind, uint64_t dir, uint32_t offset, struct slice name);
 /* Returns the name, which is valid until the table changes, or an empty slice. */
 struct slice offsets__find(const struct dir_offsets *t, uint64_t dir, uint32_t offset);
+/* The same, but only if the claims do not give the offset to another name. */
+struct slice offsets__find_claimed(const struct dir_offsets *t, const struct offset_claims *claims, uint64_t dir,
+                                   uint32_t offset);
+
+/* The first two leave `claims` empty, and the third needs it so. */
+void offsets__drop_claims(struct dir_offsets *t, struct offset_claims *claims);
+void offsets__pause_claims(struct dir_offsets *t, struct offset_claims *claims, uint64_t dir);
+void offsets__resume_claims(struct dir_offsets *t, struct offset_claims *claims, uint64_t dir);
 
 #endif

@@ -81,9 +81,17 @@ static uint64_t offset_after_batches(unsigned batches)
     return offset;
 }
 
+static uint32_t assign(uint64_t dir, struct slice name)
+{
+    struct offset_claims claims = {0};
+    uint32_t offset = offsets__assign(&table, &claims, dir, name);
+    offsets__drop_claims(&table, &claims);
+    return offset;
+}
+
 static void list_other_directories(void)
 {
-    for (uint64_t dir = DIR + 1; dir < 3 * DIR_OFFSETS_KEPT; dir++) offsets__assign(&table, dir, slice_str("name"));
+    for (uint64_t dir = DIR + 1; dir < 3 * DIR_OFFSETS_KEPT; dir++) assign(dir, slice_str("name"));
 }
 
 static void test_reopening_lists_each_name_once_at_linear_cost(void **state)
@@ -104,12 +112,12 @@ static void test_reopening_lists_each_name_once_at_linear_cost(void **state)
 
 static void test_names_with_one_hash_get_different_offsets(void **state)
 {
-    uint32_t offset = offsets__assign(&table, DIR, slice_str("a"));
+    uint32_t offset = assign(DIR, slice_str("a"));
     offsets__free(&table);
     offsets__keep(&table, OFFSET_PAUSED, DIR, offset, slice_str("b"));
-    uint32_t other = offsets__assign(&table, DIR, slice_str("a"));
+    uint32_t other = assign(DIR, slice_str("a"));
     assert_int_not_equal(other, offset);
-    assert_int_equal(offsets__assign(&table, DIR, slice_str("a")), other);
+    assert_int_equal(assign(DIR, slice_str("a")), other);
     assert_true(slice_eq(offsets__find(&table, DIR, offset), slice_str("b")));
     assert_true(slice_eq(offsets__find(&table, DIR, other), slice_str("a")));
     assert_int_equal(offsets__find(&table, DIR + 1, other).n, 0);
@@ -161,11 +169,66 @@ static void test_offset_out_of_range_is_the_end(void **state)
     assert_int_equal(fetched, 0);
 }
 
+static uint32_t offset_of[NAMES];
+
+static void list_all(struct dir_stream *s, bool reopens)
+{
+    unsigned indexes[BATCH];
+    for (uint64_t offset = 0; read_batch(s, &offset, indexes);) {
+        for (size_t i = s->replied_first; i < s->replied_end; i++) offset_of[s->entries[i].ino] = s->entries[i].offset;
+        if (!reopens) continue;
+        dir__close(s);
+        *s = open_dir();
+    }
+}
+
+/* Each name that has lost its hash to another is sought, and so is the other. */
+static void test_distant_names_never_share_an_offset(void **state)
+{
+    for (int reopens = 0; reopens < 2; reopens++) {
+        struct dir_stream s = open_dir();
+        struct omap *owners = omap_new();
+        unsigned indexes[BATCH], neighbors = 0;
+        list_all(&s, reopens);
+        for (unsigned i = 0; i < NAMES; i++) omap_put(owners, slice_of(&offset_of[i], sizeof *offset_of), slice_of(&i, sizeof i));
+        assert_int_equal(omap_count(owners), NAMES);
+        for (unsigned i = 0; i < NAMES - 1 && !reopens; i++) {
+            struct slice other;
+            if (!omap_get(owners, slice_of(&(uint32_t){offset_of[i] - 1}, sizeof *offset_of), &other)) continue;
+            read_batch(&s, &(uint64_t){offset_of[i]}, indexes);
+            assert_int_equal(indexes[0], i + 1);
+            read_batch(&s, &(uint64_t){offset_of[i] - 1}, indexes);
+            assert_int_equal(indexes[0], load_u32(other.p) + 1);
+            neighbors++;
+        }
+        assert_true(reopens || neighbors > 0);
+        omap_free(owners);
+        dir__close(&s);
+        offsets__free(&table);
+        assert_int_equal(table.claim_bytes, 0);
+    }
+}
+
+static void test_rereading_a_changing_directory_takes_bounded_memory(void **state)
+{
+    struct dir_stream s = open_dir();
+    unsigned indexes[BATCH];
+    for (unsigned pass = 0; pass < 100; pass++) {
+        dir__rewind(&s);
+        read_batch(&s, &(uint64_t){0}, indexes);
+        memset(&deleted[indexes[0]], true, PAGE);
+        assert_in_range(s.claims.count, PAGE, 4 * PAGE);
+    }
+    dir__close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_reopening_lists_each_name_once_at_linear_cost, reset),
         cmocka_unit_test_teardown(test_names_with_one_hash_get_different_offsets, reset),
+        cmocka_unit_test_teardown(test_distant_names_never_share_an_offset, reset),
+        cmocka_unit_test_teardown(test_rereading_a_changing_directory_takes_bounded_memory, reset),
         cmocka_unit_test_teardown(test_paused_listing_survives_a_tree_walk, reset),
         cmocka_unit_test_teardown(test_open_stream_needs_no_table, reset),
         cmocka_unit_test_teardown(test_offset_works_on_another_mount, reset),
