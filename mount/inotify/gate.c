@@ -2,6 +2,7 @@
 #include "mount/inotify/gate.h"
 
 #include <linux/fuse.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -112,6 +113,22 @@ static void on_searched(struct mount *m, const struct notice *notice)
     examine(g);
 }
 
+/* The path ends early at a directory whose place in the kernel is not certain. */
+static void find_path(struct mount *m, uint64_t dir, struct users_query *query)
+{
+    char name[FS_NAME_MAX + 1];
+    size_t size = (size_t)snprintf(query->path, sizeof query->path, "/%s", query->name) + 1;
+    while (dir != m->root.ino && !mount__alias_possible(m, dir) && size + sizeof name <= sizeof query->path) {
+        dir = mount__dentry_locate(&m->nodes.dentries, dir, name);
+        if (!dir) return;
+        struct slice component = slice_str(name);
+        memmove(query->path + 1 + component.n, query->path, size);
+        memcpy(query->path + 1, component.p, component.n);
+        size += 1 + component.n;
+    }
+    query->path_is_whole = dir == m->root.ino;
+}
+
 static void search(struct gate *g, const struct replay_target *target)
 {
     const struct node *n = mount__node_find(g->m, target->displaces);
@@ -119,6 +136,7 @@ static void search(struct gate *g, const struct replay_target *target)
                                     .ino = mount__shown_inode(&g->m->root, mount__inode_of(target->displaces)),
                                     .directory = !n || !S_ISREG(n->attr.mode)};
     memcpy(g->query.name, target->name.p, target->name.n);
+    find_path(g->m, target->dir, &g->query);
     for (size_t i = 0; i < USERS_THREADS_MAX; i++) g->query.threads[i] = g->walkers[i].thread;
     g->state = SEARCHING;
     g->query_busy = true;

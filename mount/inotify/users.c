@@ -75,7 +75,7 @@ static void split_mounts(char *text, struct buf *out)
 }
 
 /* The path has octal escapes. */
-static bool starts_with_component(const char *path, const char *name)
+static bool starts_with_components(const char *path, const char *name)
 {
     for (; *name; name++) {
         bool escaped = *path == '\\' && strnlen(path, 4) == 4;
@@ -86,14 +86,30 @@ static bool starts_with_component(const char *path, const char *name)
     return *path == '/' || *path == '\0';
 }
 
-static bool has_component(const char *path, const char *name)
+/* Whether a path from the root of this filesystem leads to the entry or below it. */
+static bool passes_entry(const char *path, const struct users_query *query)
 {
-    while ((path = strchr(path, '/')))
-        if (starts_with_component(++path, name)) return true;
+    if (query->path_is_whole) return starts_with_components(path, query->path);
+    for (; (path = strchr(path, '/')); path++)
+        if (starts_with_components(path, query->path)) return true;
     return false;
 }
 
-/* Resolving a path would wait for the helper's lock, so every entry of the same name in this filesystem counts. */
+static const char *without_lone_slash(const char *path) { return strcmp(path, "/") == 0 ? "" : path; }
+
+static bool is_mounted_at_entry(const struct mount_line *ours, const struct mount_line *child,
+                                const struct users_query *query)
+{
+    struct buf path = {0};
+    put_bytes(&path, slice_str(without_lone_slash(ours->root)));
+    put_bytes(&path, slice_str(child->point + strnlen(child->point, strlen(without_lone_slash(ours->point)))));
+    put_u8(&path, 0);
+    bool passes = passes_entry((const char *)path.p, query);
+    buf_free(&path);
+    return passes;
+}
+
+/* Resolving a path would wait for the helper's lock, so the paths are compared as text. */
 static bool mounts_use(const struct mount_line *mounts, size_t count, const struct users_query *query)
 {
     char device[32];
@@ -101,11 +117,9 @@ static bool mounts_use(const struct mount_line *mounts, size_t count, const stru
     for (size_t i = 0; i < count; i++) {
         const struct mount_line *ours = &mounts[i];
         if (strcmp(ours->device, device) != 0) continue;
-        if (has_component(ours->root, query->name)) return true;
-        for (const struct mount_line *child = mounts; child < mounts + count; child++) {
-            const char *inside = child->point + strnlen(child->point, strlen(ours->point) - 1);
-            if (strcmp(child->parent, ours->id) == 0 && has_component(inside, query->name)) return true;
-        }
+        if (passes_entry(ours->root, query)) return true;
+        for (const struct mount_line *child = mounts; child < mounts + count; child++)
+            if (strcmp(child->parent, ours->id) == 0 && is_mounted_at_entry(ours, child, query)) return true;
     }
     return false;
 }

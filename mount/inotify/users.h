@@ -3,6 +3,7 @@
 #ifndef QFS_MOUNT_INOTIFY_USERS_H
 #define QFS_MOUNT_INOTIFY_USERS_H
 
+#include <limits.h>
 #include <sys/types.h>
 
 #include "fs/fs.h"
@@ -14,6 +15,8 @@ struct users_query {
     uint64_t ino; /* as stat(2) shows it */
     bool directory;
     char name[FS_NAME_MAX + 1];
+    char path[PATH_MAX]; /* the known end of its path from the root of the mount; it starts with a slash */
+    bool path_is_whole;
     pid_t threads[USERS_THREADS_MAX]; /* Only their descriptors are examined. Unused elements are 0. */
 };
 

@@ -278,6 +278,17 @@ class FoundFirst(Watched):
     def test_a_working_directory(self):
         self.check_postponed("mkdir", contextlib.chdir)
 
+    def test_mounts_do_not_affect_namesakes(self):
+        projects = [f"project{i}" for i in range(10)]
+        self.prepare(f"mkdir -p volumes/data container/data {' '.join(projects)}")
+        subprocess.check_call(["mount", "--bind", self.top / "volumes/data", self.top / "container/data"])
+        self.addCleanup(subprocess.check_call, ["umount", self.top / "container/data"])
+        watcher = self.watch(*projects)
+        for project in projects:
+            (self.other / project / "data").mkdir()
+            (self.top / project / "data").stat()
+            watcher.until(f"CREATE {project}/data/")
+
     def test_a_mount_in_another_namespace(self):
         program = ("import ctypes\n"
                    "libc = ctypes.CDLL(None)\n"
