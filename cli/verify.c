@@ -22,7 +22,7 @@ struct arguments {
 
 /* ---- the command line ---- */
 
-#define WORKLOADS "overwrite, append, rename, create, flock, posix-lock, ofd-lock"
+#define WORKLOADS "overwrite, append, rename, create, flock, posix-lock, ofd-lock, quiet"
 
 static const char *take_workloads(void *selected, const char *list)
 {

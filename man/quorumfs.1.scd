@@ -712,7 +712,7 @@ subdirectory. A violation prints a counterexample and exits with 1.
 	Run this many processes per directory. The default is 3.
 
 *--only* _LIST_
-	Run only these workloads: overwrite, append, rename, create, flock, posix-lock, ofd-lock.
+	Run only these workloads: overwrite, append, rename, create, flock, posix-lock, ofd-lock, quiet.
 
 *--atomic-reads*
 	Also fail if a read sees part of a write that is still running.

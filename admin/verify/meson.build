@@ -5,6 +5,7 @@ verify_sources = files(
   'work_append.c',
   'work_create.c',
   'work_lock.c',
+  'work_quiet.c',
   'work_register.c',
   'worker.c',
 )

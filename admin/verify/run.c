@@ -12,11 +12,11 @@
 #define ROUND_MAX_MS        2000U
 #define ROUNDS_PER_WORKLOAD 4U    /* rounds are shortened so that about this many fit */
 #define CLEANUP_MS          3000U /* after an incomplete run */
-#define SCRATCH_DEPTH       2
+#define SCRATCH_DEPTH       4
 
 static const struct workload *const workloads[VERIFY_WORKLOADS] = {
-    &verify__overwrite, &verify__append,     &verify__rename,  &verify__create,
-    &verify__flock,     &verify__posix_lock, &verify__ofd_lock};
+    &verify__overwrite, &verify__append,     &verify__rename,   &verify__create,
+    &verify__flock,     &verify__posix_lock, &verify__ofd_lock, &verify__quiet};
 
 /* Frequent writes expose races. Rare writes and pauses let caches fill, which exposes missed invalidations. */
 static const struct {
@@ -103,7 +103,7 @@ static int run_round(struct run *run)
 {
     const struct verify_options *o = run->options;
     struct round *round = run->round;
-    int err = verify__run_children(1, verify__round_prepare, round, o->timeout_ms);
+    int err = verify__run_children(1, verify__round_prepare, round, ROUND_MAX_MS + o->timeout_ms);
     if (!err && !round->failed)
         err = verify__run_children(o->ndirs * o->processes, verify__round_work, round, ROUND_MAX_MS + o->timeout_ms);
     if (!err && !round->failed) err = verify__run_children(1, verify__round_check, round, o->timeout_ms);

@@ -7,7 +7,7 @@
 
 #include <limits.h>
 
-#define VERIFY_WORKLOADS     7U
+#define VERIFY_WORKLOADS     8U
 #define VERIFY_PROCESSES_MAX 256U /* over all directories */
 #define VERIFY_EXAMPLE_MAX   6U
 

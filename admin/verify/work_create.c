@@ -42,9 +42,4 @@ static void operate(struct worker *w, bool write, struct verify_event *event)
     if (event->kind != VERIFY_READ_BELOW) w->cursor++;
 }
 
-static void check_creates(struct worker *w, struct history history, struct verify_failure *failure)
-{
-    verify__check_counter(history, failure);
-}
-
-const struct workload verify__create = {"create", NULL, operate, check_creates};
+const struct workload verify__create = {"create", NULL, operate, verify__judge_counter};

@@ -81,6 +81,11 @@ void verify__operate(struct worker *w, bool write)
     if (!event->end) event->end = verify__now(w);
 }
 
+void verify__judge_counter(struct worker *w, struct history history, struct verify_failure *failure)
+{
+    verify__check_counter(history, failure);
+}
+
 /* ---- phases ---- */
 
 static struct worker enter(struct round *round, unsigned process, bool create)

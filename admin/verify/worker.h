@@ -26,8 +26,8 @@ struct worker {
     struct round *round;
     unsigned process;
     struct prng rng;
-    int fd;          /* WORKER_FILE, kept open for the whole round; -1 until it is needed */
-    uint64_t cursor; /* for the workload's own use; starts at 0 */
+    int fd;                        /* WORKER_FILE, kept open for the whole round; -1 until it is needed */
+    uint64_t cursor, cursor_moved; /* for the workload's own use; they start at 0 */
 };
 
 struct workload {
@@ -39,12 +39,15 @@ struct workload {
 };
 
 extern const struct workload verify__overwrite, verify__append, verify__rename, verify__create, verify__flock,
-    verify__posix_lock, verify__ofd_lock;
+    verify__posix_lock, verify__ofd_lock, verify__quiet;
 
 /* The three phases of a round, for verify__run_children(). */
 void verify__round_prepare(void *round, unsigned process);
 void verify__round_work(void *round, unsigned process);
 void verify__round_check(void *round, unsigned process);
+
+/* The judge of a workload whose history is that of a counter. */
+void verify__judge_counter(struct worker *w, struct history history, struct verify_failure *failure);
 
 /* Returns ns since the round began. */
 uint64_t verify__now(const struct worker *w);
