@@ -1,5 +1,5 @@
-"""A quorumfs cluster. The words in its name select the older build (old), TLS (tls), write-back (writeback), and the
-TLS and snapshot schedule that `quorumfs init` sets up (init)."""
+"""A quorumfs cluster. The words in its name select the older build (old), TLS (tls), mount options (writeback,
+pagecache), and the TLS and snapshot schedule that `quorumfs init` sets up (init)."""
 import json
 import os
 import re
@@ -21,7 +21,7 @@ class Quorumfs(System):
         variant = self.name.split("-")
         self.build = self.settings.baseline if "old" in variant else self.settings.build
         self.program = self.build / "quorumfs"
-        self.options = ["-o", "writeback"] if "writeback" in variant else []
+        self.options = [word for option in ("writeback", "pagecache") if option in variant for word in ("-o", option)]
         self.launcher: list[object] = []
         self.environment = self.issue_identity() if {"tls", "init"} & set(variant) else []
         self.addresses = {node: self.address(node) for node in self.machine.hosts}

@@ -25,3 +25,6 @@ P
 say "an unknown row and a failing workload are errors"
 expect 1 "no row matches nothing" bench --rows nothing
 expect 1 "failed: tree on ext4" bench --systems ext4 --rows tree_untar --tree missing.tar
+say "the everyday commands print the same on a mount as on the local filesystem"
+expect 0 'git status' "$TOP/bench/run" everyday "$WORK/out" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" \
+    --keep-caches --scale 0.02 --rounds 1 --systems pagecache,ext4 --rows ls-l,git,cc
