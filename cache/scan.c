@@ -15,6 +15,7 @@
 #define ASSUMED_ENTRIES   8u    /* of a directory whose entries have not arrived */
 #define LOOKS_PER_GUESS   8u    /* Entries that the program does not use count this much less. */
 #define DEPTH_MAX         64u
+#define THOROUGH_VISITS   6u /* So many children of a directory stand for its listing. */
 #define ORDERED_RUN       8u /* So many rising inode numbers are no accident. */
 
 static enum scan_kind kind_of(const struct kv_op *op) { return kv_is_change(op->code) ? SCAN_CHANGES : SCAN_QUERIES; }
@@ -250,12 +251,30 @@ void cache__scans_continue(struct cache *c)
 
 /* ---- following the program ---- */
 
+static void note_subdirectory(const struct cache *c, struct entry *parent, const struct entry *dir)
+{
+    struct scan_marks *above = &parent->scan;
+    if (in_period(c, above->child_period) && above->last_child != dir->ino) above->walked_period = c->scans.period;
+    above->child_period = c->scans.period;
+    above->last_child = dir->ino;
+}
+
+/* git status and make know their paths, so they walk a tree without listing it. */
+static void note_visit(struct cache *c, struct entry *dir)
+{
+    struct entry *parent = cache__find(c, dir->parent);
+    if (!parent || dir->demand.listed) return;
+    if (++dir->scan.visits % THOROUGH_VISITS == 0) note_subdirectory(c, parent, dir);
+    if (is_walked(c, parent)) dir->scan.walked_period = c->scans.period;
+}
+
 static void move_to(struct cache *c, const struct kv_op *op, struct entry *dir, const struct entry *e)
 {
     struct scan *s = &c->scans.of[kind_of(op)];
     uint32_t type = 0;
     note_activity(c);
     note_order(c, dir, e);
+    if (op->code == KV_LOOKUP) note_visit(c, dir);
     if (!s->files && op->code == KV_LOOKUP) fs_child(c->fs, op->ino, op->name, &type);
     s->files |= !S_ISDIR(type);
     s->directories = op->code == KV_LOOKUP || ((op->code == KV_UNLINK || op->code == KV_RMDIR) &&
@@ -285,12 +304,7 @@ static void note_listing(struct cache *c, struct entry *dir, bool starts)
     note_activity(c);
     dir->demand.listed = c->now;
     if (!starts) return;
-    if (parent && parent->demand.listed) {
-        struct scan_marks *above = &parent->scan;
-        if (in_period(c, above->child_period) && above->last_child != dir->ino) above->walked_period = c->scans.period;
-        above->child_period = c->scans.period;
-        above->last_child = dir->ino;
-    }
+    if (parent && parent->demand.listed) note_subdirectory(c, parent, dir);
     dir->scan.child_period = 0;
     dir->scan.walked_period = parent ? parent->scan.walked_period : 0;
 }

@@ -6,7 +6,8 @@
  * what the cache may reply.
  *
  * A directory is *walked* once a program has listed it and two of its subdirectories, and so is every directory that is
- * then listed below it. Looking ahead crosses only walked directories, so it stays within the program's tree. */
+ * then listed below it. Looking up several children of a directory counts as listing it. Looking ahead crosses only
+ * walked directories, so it stays within the program's tree. */
 #ifndef QFS_CACHE_SCAN_H
 #define QFS_CACHE_SCAN_H
 
@@ -38,6 +39,7 @@ struct scan_marks {
     struct list link;    /* in scans.passing or scans.passed */
     uint64_t last_child; /* the subdirectory that was listed last */
     uint32_t child_period, walked_period, scanned_period;
+    uint8_t visits; /* of children, without a listing; it wraps around */
     bool guessed[SCAN_KINDS];
     bool transient; /* It was guessed when the cache was nearly full. */
 };
