@@ -100,6 +100,8 @@ bool cache_withdraw(struct cache *c, struct kv_call *call);
 
 /* Whether the kernel may keep these attributes for CACHE_KERNEL_NS. Call it from the done() of a query. */
 bool cache_lend_attr(struct cache *c, const struct fs_attr *attr);
+/* Returns for how long the deletion of the inode's snapshot cannot complete. */
+uint64_t cache_vouched_ns(struct cache *c, uint64_t ino);
 /* Returns for how long the kernel may keep the name of a LOOKUP, or 0. `attr` is NULL for an absent name. */
 uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_attr *attr, int32_t thread);
 /* The lent names, advanced to the current time. The cache itself recalls them and calls loans_tick(). */

@@ -115,6 +115,12 @@ bool cache_lend_attr(struct cache *c, const struct fs_attr *attr)
     return true;
 }
 
+uint64_t cache_vouched_ns(struct cache *c, uint64_t ino)
+{
+    uint64_t until = cache__snapshots_vouched(c->snapshots, ino);
+    return until - min_u64(until, cache__enter(c)->now);
+}
+
 void cache__invalidate(struct cache *c, struct entry *e)
 {
     if (!e->loan.attr_until) return;

@@ -42,14 +42,24 @@ static void remember(struct cache_snapshots *s, uint64_t ino, struct slice name,
     omap_put(s->young, cache__name_key(&key, ino, name), slice_of(&known, sizeof known));
 }
 
-static bool look_up(const struct cache_snapshots *s, uint64_t ino, struct slice name, uint64_t now, struct fs_attr *out)
+static struct known find(const struct cache_snapshots *s, uint64_t ino, struct slice name)
 {
     struct name_key bytes;
     struct slice row;
-    struct known known;
+    struct known known = {0};
     struct slice key = cache__name_key(&bytes, ino, name);
-    if (!omap_get(s->young, key, &row) && !omap_get(s->old, key, &row)) return false;
-    memcpy(&known, row.p, sizeof known);
+    if (omap_get(s->young, key, &row) || omap_get(s->old, key, &row)) memcpy(&known, row.p, sizeof known);
+    return known;
+}
+
+uint64_t cache__snapshots_vouched(const struct cache_snapshots *s, uint64_t ino)
+{
+    return find(s, fs_tag_of(ino), ITSELF).until;
+}
+
+static bool look_up(const struct cache_snapshots *s, uint64_t ino, struct slice name, uint64_t now, struct fs_attr *out)
+{
+    struct known known = find(s, ino, name);
     *out = known.attr;
     return now < known.until;
 }

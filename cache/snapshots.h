@@ -17,6 +17,8 @@ bool cache__snapshots_query(struct cache_snapshots *s, const struct kv_op *op, u
 /* Takes the cluster's reply to a query that was sent at `sent`. */
 void cache__snapshots_learn(struct cache_snapshots *s, const struct kv_op *op, uint64_t sent,
                             const struct kv_reply *reply);
+/* Until when the snapshot of the inode is known to exist, or 0. */
+uint64_t cache__snapshots_vouched(const struct cache_snapshots *s, uint64_t ino);
 /* Forgets everything, and cancels the reads ahead. */
 void cache__snapshots_clear(struct cache_snapshots *s);
 /* Clears an idle cache, and returns whether it did. */

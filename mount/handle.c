@@ -33,6 +33,7 @@ struct handle *mount__handle_new(struct mount *m, struct node *node, struct fuse
     slot.writable = (fi->flags & O_ACCMODE) != O_RDONLY;
     if (fi->flags & O_TRUNC) slot.change = cache_last_change(m->cache);
     fi->fh = h->id = mount__slot_new(&m->ledger, slot, h);
+    mount__note_open(m, node);
     fi->direct_io = bypasses_page_cache(m, node->ino, fi->flags);
     return h;
 }

@@ -1,6 +1,8 @@
 /* proc_status.c - see proc_status.h. */
 #include "mount/proc_status.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,15 +68,23 @@ bool proc_status(pid_t pid, struct proc_status *out)
     return parsed;
 }
 
+ssize_t proc_read(pid_t tid, const char *name, void *out, size_t size)
+{
+    char path[PROC_PATH_MAX];
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)tid, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return -errno;
+    ssize_t n = read(fd, out, size);
+    if (n < 0) n = -errno;
+    close(fd);
+    return n;
+}
+
 /* The time lags while the thread is running, so the number of its time slices is added. */
 uint64_t proc_run_time(pid_t thread)
 {
-    char path[PROC_PATH_MAX], text[SCHEDSTAT_MAX];
-    snprintf(path, sizeof path, "/proc/%d/schedstat", (int)thread);
-    FILE *file = fopen(path, "re");
-    if (!file) return 0;
-    const char *slices = fgets(text, sizeof text, file) ? strrchr(text, ' ') : NULL;
-    fclose(file);
+    char text[SCHEDSTAT_MAX] = "";
+    const char *slices = proc_read(thread, "schedstat", text, sizeof text - 1) > 0 ? strrchr(text, ' ') : NULL;
     return slices ? strtoull(text, NULL, DECIMAL) + strtoull(slices, NULL, DECIMAL) : 0;
 }
 

@@ -1,4 +1,4 @@
-/* proc_status.h - reads /proc/PID/status. The mount and its command line share this parser. */
+/* proc_status.h - reads /proc/PID/status and its neighbors, for the mount and its command line. */
 #ifndef QFS_MOUNT_PROC_STATUS_H
 #define QFS_MOUNT_PROC_STATUS_H
 
@@ -22,6 +22,8 @@ struct proc_status {
 bool proc_status_parse(const char *text, struct proc_status *out);
 /* `pid` may be a thread id. Returns false if the process cannot be inspected. */
 bool proc_status(pid_t pid, struct proc_status *out);
+/* Reads the start of /proc/TID/NAME. Returns the number of bytes, or a negative errno. */
+ssize_t proc_read(pid_t tid, const char *name, void *out, size_t size);
 /* Returns the thread's CPU time in ns, which differs whenever it has run, or 0 if the kernel does not report it. */
 uint64_t proc_run_time(pid_t thread);
 /* Whether /proc belongs to the PID namespace of this process and reports run times. */

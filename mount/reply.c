@@ -12,6 +12,7 @@
 #include <sys/statvfs.h>
 
 #define BLOCK 4096u
+#define SMALL_DIRECTORY 128u      /* entries */
 #define IO_SIZE (128u * 1024)     /* st_blksize: programs that buffer write this much at a time */
 
 static int errno_of(const struct mount *m, int status)
@@ -33,8 +34,13 @@ static struct timespec time_of(int64_t ns)
 }
 
 /* Every write becomes an extent, which costs memory on all nodes. Programs such as cp choose their buffer from the empty
- * file that they are about to fill. Readers see the smaller size, so that a buffered read after a seek stays cheap. */
-static blksize_t io_size(const struct fs_attr *a) { return S_ISREG(a->mode) && a->size == 0 ? MOUNT_IO_MAX : IO_SIZE; }
+ * file that they are about to fill. Readers see the smaller size, so that a buffered read after a seek stays cheap.
+ * For each call that reads a directory, the kernel allocates as much as the program's buffer. */
+static blksize_t io_size(const struct fs_attr *a)
+{
+    if (S_ISDIR(a->mode) && a->size <= SMALL_DIRECTORY) return BLOCK;
+    return S_ISREG(a->mode) && a->size == 0 ? MOUNT_IO_MAX : IO_SIZE;
+}
 
 struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a)
 {

@@ -49,7 +49,7 @@ struct mount {
     const struct trace *trace;
     bool debug, dead;
     bool strict, pagecache;
-    bool has_labels;                  /* a program has used a security.selinux attribute */
+    pid_t label_reader;               /* the last caller that needed true replies about labels (ops_xattr.c) */
     bool callers_hidden;              /* this process may not inspect its callers' system calls (loader.c) */
     bool stopping;                    /* mount_free() is failing the remaining requests */
     struct kernel_features kernel;

@@ -7,11 +7,11 @@
 #include <elf.h>
 #include <fcntl.h>
 #include <link.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "mount/proc_status.h"
 #include "mount/state.h"
 
 #define OPEN_FOR_EXEC     040 /* the kernel's __FMODE_EXEC, which open(2) removes from its flags */
@@ -25,23 +25,10 @@ enum { CALL_NUMBER, CALL_OPENAT_FLAGS = 3, CALL_ADDRESS = 8, CALL_WORDS };
 
 enum opener { OPENER_OTHER, OPENER_LOADER, OPENER_RUNNING };
 
-/* Returns the number of bytes, or a negative errno. */
-static ssize_t read_proc(pid_t tid, const char *name, void *out, size_t size)
-{
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%d/%s", (int)tid, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return -errno;
-    ssize_t n = read(fd, out, size);
-    if (n < 0) n = -errno;
-    close(fd);
-    return n;
-}
-
 static uint64_t loader_address(pid_t tid)
 {
     ElfW(auxv_t) entries[AUXV_MAX] = {0};
-    if (read_proc(tid, "auxv", entries, sizeof entries) <= 0) return 0;
+    if (proc_read(tid, "auxv", entries, sizeof entries) <= 0) return 0;
     for (unsigned i = 0; i < AUXV_MAX && entries[i].a_type != AT_NULL; i++)
         if (entries[i].a_type == AT_BASE) return entries[i].a_un.a_val;
     return 0;
@@ -53,7 +40,7 @@ static enum opener classify(struct mount *m, pid_t tid)
     char text[256] = "";
     uint64_t call[CALL_WORDS];
     /* Yama refuses the file to ordinary users, and logs each attempt. */
-    if (read_proc(tid, "syscall", text, sizeof text - 1) == -EPERM && geteuid() != 0) m->callers_hidden = true;
+    if (proc_read(tid, "syscall", text, sizeof text - 1) == -EPERM && geteuid() != 0) m->callers_hidden = true;
     if (strcmp(text, "running\n") == 0) return OPENER_RUNNING;
     char *next = text;
     for (unsigned i = 0; i < CALL_WORDS; i++) call[i] = strtoull(next, &next, 0);

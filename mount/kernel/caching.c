@@ -4,6 +4,7 @@
 
 #include <malloc.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define SNAPSHOT_SECONDS 1.0 /* For this long, stat(2) can still succeed inside a snapshot that has been deleted. */
@@ -128,6 +129,21 @@ bool mount__lends_freely(const struct mount *m, uint64_t ino)
     return fs_tag_of(ino) && fs_tag_of(ino) != FS_TAG_LIST && !m->strict && m->cache_config.bytes;
 }
 
+void mount__note_open(struct mount *m, const struct node *node)
+{
+    if (node->handles == 1 && mount__lends_freely(m, node->ino)) invalidate_attributes(m, node->ino);
+}
+
+/* The kernel serves pages while it has their file's attributes, and reads must fail once the snapshot is deleted. */
+static double snapshot_attr_seconds(struct mount *m, const struct node *node)
+{
+    struct timespec tick = {0};
+    if (!node || !node->handles) return SNAPSHOT_SECONDS;
+    clock_getres(CLOCK_MONOTONIC_COARSE, &tick);
+    uint64_t rounding = 2 * (uint64_t)tick.tv_nsec, vouched = cache_vouched_ns(m->cache, node->ino);
+    return (double)(vouched - min_u64(vouched, rounding)) / (double)NS_PER_S;
+}
+
 struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *attr)
 {
     const double seconds = (double)CACHE_KERNEL_NS / (double)NS_PER_S;
@@ -137,7 +153,8 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
     bool lookup = r->call.op.code == KV_LOOKUP || r->plus;
     /* The name of a snapshot itself is not lent, because another snapshot can take it. */
     if (mount__lends_freely(m, attr->ino))
-        return (struct timeouts){mount__lends_freely(m, r->call.op.ino) ? SNAPSHOT_SECONDS : 0, SNAPSHOT_SECONDS};
+        return (struct timeouts){mount__lends_freely(m, r->call.op.ino) ? SNAPSHOT_SECONDS : 0,
+                                 snapshot_attr_seconds(m, node)};
     if (m->strict || !node) return timeouts;
     if (lookup) timeouts.entry = mount__names_lend(r, attr);
     /* A change through one of the kernel's inodes for a directory leaves the other one as it is. */

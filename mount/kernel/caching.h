@@ -14,6 +14,8 @@ void mount__caching_init(struct mount *m, const struct mount_options *options);
 bool mount__lends_freely(const struct mount *m, uint64_t ino);
 /* An entry is about to give the kernel its first recorded reference to the node. */
 void mount__introduce(struct mount *m, struct node *node);
+/* The node has got a new handle. */
+void mount__note_open(struct mount *m, const struct node *node);
 /* Call it after the attributes have been recorded in their node, immediately before replying. */
 struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *attr);
 /* Calls `finish` when all completed changes of the mount are committed. */

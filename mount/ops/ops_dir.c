@@ -17,7 +17,8 @@
 #include "mount/ops/dir.h"
 
 #define PAGE_BYTES (64u * 1024)
-#define LENT_MAX 512u             /* entries of one reply, which the kernel must install within LOANS_INSTALL_NS */
+#define LENT_ENTRIES 256u         /* of one reply, so that a program uses them before they time out */
+#define TRIAL_ENTRIES 32u         /* of a first reply, so that ls -l is recognized early */
 
 struct dir {
     struct list link;             /* mount.dirs */
@@ -211,9 +212,11 @@ static void reply_from_page(struct request *r, size_t first)
     buf_clear(out);
     buf_reserve(out, r->size);
     size_t end = first;
-    bool lends = note_lister(r) && mount__names_lends_files(r);
-    for (bool room = add_dots(r, out); room && end < d->stream.count; end += room)
-        room = add_entry(r, out, end, lends && end - first < LENT_MAX);
+    bool may_lend = r->plus && !fs_tag_of(d->ino) && mount__names_lends_files(r), lends = may_lend && note_lister(r);
+    size_t last = d->stream.count;
+    if (lends) last = min_u64(last, first + LENT_ENTRIES);
+    if (may_lend && !lends && r->off == 0 && last > 2 * TRIAL_ENTRIES) last = TRIAL_ENTRIES;
+    for (bool room = add_dots(r, out); room && end < last; end += room) room = add_entry(r, out, end, lends);
     dir__replied(&d->stream, first, end);
     mount__reply_data(r, buf_slice(out));
     cache_replied(d->m->cache);

@@ -4,9 +4,11 @@
  * attributes, so a change on another mount takes effect at once. ACLs and capabilities need an upgraded cluster,
  * because older nodes neither inherit nor clear them. */
 #include "mount/ops/ops.h"
+#include "mount/proc_status.h"
 #include "mount/state.h"
 
-#define XATTR_LABEL "security.selinux"
+#define XATTR_LABEL   "security.selinux"
+#define ARGUMENTS_MAX 4096u
 
 static bool has_prefix(const char *name, const char *prefix) { return strncmp(name, prefix, strlen(prefix)) == 0; }
 
@@ -36,7 +38,6 @@ void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
     struct request *r = mount__begin(req, KV_SETXATTR, ino, finish_changed);
     if (!r) return;
     r->call.op.name = slice_str(name);
-    r->m->has_labels |= strcmp(name, XATTR_LABEL) == 0;
     r->call.op.data = slice_of(value, size);
     r->call.op.flags = (uint32_t)flags;
     mount__send(r);
@@ -66,13 +67,26 @@ static void finish_get_interpreted(struct request *r, const struct kv_reply *rep
     finish_getxattr(r, reply);
 }
 
-/* ls -l asks for the label of every file, unless it learns that the filesystem has none. */
+/* Reading the arguments takes a lock of the process, which only another thread could hold. ls has none. */
+static bool is_ls_without_labels(pid_t caller)
+{
+    struct proc_status status;
+    char words[ARGUMENTS_MAX] = "";
+    if (!proc_status(caller, &status) || strcmp(status.name, "ls") != 0) return false;
+    ssize_t size = proc_read(caller, "cmdline", words, sizeof words);
+    if (size <= 0 || size == sizeof words) return false;
+    for (const char *word = words; word < words + size; word += strlen(word) + 1)
+        if (has_prefix(word, "--con") || (word[0] == '-' && strchr(word, 'Z'))) return false;
+    return true;
+}
+
+/* ls -l asks for the label of every file until it gets EOPNOTSUPP. Programs that show or copy labels get ENODATA. */
 static void finish_get_label(struct request *r, const struct kv_reply *reply)
 {
-    struct mount *m = r->m;
-    m->has_labels |= reply->status >= 0;
-    bool lists = listers__examines(&m->listers, fuse_req_ctx(r->req)->pid, clock_now(m->clock));
-    if (reply->status == -ENODATA && lists && !m->has_labels && !m->strict) return mount__reply_err(r, -EOPNOTSUPP);
+    pid_t caller = fuse_req_ctx(r->req)->pid;
+    if (reply->status == -ENODATA && !r->m->strict && caller != r->m->label_reader && is_ls_without_labels(caller))
+        return mount__reply_err(r, -EOPNOTSUPP);
+    r->m->label_reader = caller;
     finish_getxattr(r, reply);
 }
 
