@@ -496,13 +496,18 @@ static void require_calls_to_end(void)
     assert_int_equal(m.summary.long_loans, 0);
 }
 
-static void run(uint64_t seed, bool traces)
+static void start(uint64_t seed, bool traces)
 {
     m = (struct model){.seed = seed, .traces = traces, .truth = {1, 2, 3}};
     prng_seed(&m.rng, seed);
     m.can_expire = prng_chance(&m.rng, 80);
     m.inodes_are_directories = draw(2);
     start_mount();
+}
+
+static void run(uint64_t seed, bool traces)
+{
+    start(seed, traces);
     for (unsigned i = 0; i < STEPS; i++) draw_event();
     require_calls_to_end();
     loans_free(m.loans);
@@ -520,8 +525,36 @@ static void cached_names_are_true_and_calls_end(void **state)
     assert_true(seen.stalled_passes && seen.moves && seen.lost_outcomes && seen.restarts);
 }
 
+static void call_until(struct thread *t, enum call call, unsigned name, unsigned target, enum phase last)
+{
+    *t = (struct thread){.phase = CHECKS_PERMISSION, .call = call, .name = name, .target = target};
+    t->true_inodes = 1U << m.truth[name];
+    while (t->phase != last) step_thread(t);
+}
+
+/* Random runs rarely reach this order. */
+static void a_walk_past_the_gate_finds_no_replaced_source(void **state)
+{
+    enum { SOURCE = 0, REPLACEMENT = 1, TARGET = 3 };
+    struct thread *renamer = &m.threads[0];
+    struct thread *walker = &m.threads[1];
+    start(1, false);
+    m.dirs[0].leased = m.dirs[1].leased = true;
+    call_until(renamer, WALK, SOURCE, SOURCE, IDLE);
+    call_until(walker, WALK, TARGET, TARGET, USES_NAME);
+    call_until(renamer, RENAME, SOURCE, TARGET, CHANGE_SENT);
+    end_lease(0);
+    assert_true(apply(RENAME, REPLACEMENT, SOURCE));
+    for (; renamer->phase != IDLE; tick()) step_thread(renamer);
+    assert_int_not_equal(m.cached[TARGET]->ino, m.truth[TARGET]);
+    step_thread(walker);
+    assert_int_equal(walker->phase, LOOKUP_SENT);
+    loans_free(m.loans);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(cached_names_are_true_and_calls_end)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(cached_names_are_true_and_calls_end),
+                                       cmocka_unit_test(a_walk_past_the_gate_finds_no_replaced_source)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
