@@ -104,6 +104,7 @@ static void note_new_names(const struct request *r)
     const struct kv_op *op = &r->op;
     bool knows_source = f->n > 1 && f->access[1] == KV_ACCESS_MOVE;
     bool knows_target = f->access[f->n - 1] == KV_ACCESS_MOVE;
+    for (unsigned i = 0; i < f->n; i++) cache__disturb(r->cache, f->entry[i]); /* The rename may have taken long. */
     if (knows_source) cache__seen_at(r->cache, f->entry[1], op->ino2, op->name2);
     if (knows_target && op->flags & FS_RENAME_EXCHANGE) cache__seen_at(r->cache, f->entry[f->n - 1], op->ino, op->name);
 }

@@ -5,7 +5,8 @@
 
 #include "cache/name_key.h"
 
-#define RECORD_OVERHEAD 96u               /* rows of the maps, and the allocator's header */
+#define RECORD_OVERHEAD 96u /* rows of the maps, and the allocator's header */
+#define MOVED_SLOTS     256u
 #define CRASH_MARGIN_NS (150 * NS_PER_MS) /* for replies with short timeouts, which include all attributes */
 
 struct name_loan {
@@ -41,8 +42,9 @@ struct loans {
     struct loans_summary *summary, own_summary;
     uint64_t bytes, bytes_max;
     uint64_t tickets;
-    uint64_t now;   /* advances no faster than the clock of the kernel's timeouts */
-    uint64_t clock; /* the last time that the owner reported */
+    uint64_t moved_until[MOVED_SLOTS]; /* by inode number; directories can share a slot */
+    uint64_t now;                      /* advances no faster than the clock of the kernel's timeouts */
+    uint64_t clock;                    /* the last time that the owner reported */
 };
 
 /* ---- records ---- */
@@ -242,6 +244,7 @@ uint64_t loans_lend(struct loans *l, const struct loans_offer *offer)
 {
     check(!offer->is_long || !offer->subdirectory);
     if (!offer->thread || l->bytes >= l->bytes_max) return 0;
+    if (offer->subdirectory && l->now < l->moved_until[offer->subdirectory % MOVED_SLOTS]) return 0;
     struct name_loan *n = record_for(l, offer->at);
     struct borrower *b = n->stale || n->changing ? NULL : borrower_for(l, offer->thread);
     if (!b) return 0;
@@ -265,6 +268,11 @@ void loans_found_directory(struct loans *l, struct loans_name at, uint64_t ino)
         n->stale = true;
         classify(l, n);
     }
+}
+
+void loans_moved_directory(struct loans *l, uint64_t ino)
+{
+    l->moved_until[ino % MOVED_SLOTS] = l->now + LOANS_STALL_NS;
 }
 
 /* ---- changes ---- */

@@ -75,6 +75,10 @@ struct loans_offer {
 uint64_t loans_lend(struct loans *l, const struct loans_offer *offer);
 /* Takes every lookup that finds a directory, because the kernel then moves its entry to that name. */
 void loans_found_directory(struct loans *l, struct loans_name at, uint64_t ino);
+/* The kernel moves the entry of a directory. A revalidation of the old name may be on its way, and if the directory
+ * returned to that name, the reply would give its timeout to the moved entry. So the directory is not lent for
+ * LOANS_STALL_NS. For files, the caller achieves the same by lending them only in a quiet directory. */
+void loans_moved_directory(struct loans *l, uint64_t ino);
 /* The thread has sent a request that it cannot send while it installs a reply. */
 void loans_receipt(struct loans *l, int32_t thread);
 

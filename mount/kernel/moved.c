@@ -37,6 +37,8 @@ static void reply(struct request *r, enum move_action action, uint64_t now)
     if (action == MOVE_REPLACED) buf_clear(&r->dentry[0]);
     if (action == MOVE_REPLACED || action == MOVE_ALIAS) r->attr.ino = mount__alias_unused(m, r->attr.ino);
     uint64_t id = r->attr.ino;
+    if (r->dentry[0].n && mount__dentry_get(&m->nodes.dentries, buf_slice(&r->dentry[0])) != id)
+        mount__names_note_move(m, id);
     mount__reply_entry(r, &r->attr);
     moves__replied(placement_of(m, id), action, now);
 }

@@ -99,6 +99,12 @@ double mount__names_lend(const struct request *r, const struct fs_attr *attr)
     return (double)timeout / (double)NS_PER_S;
 }
 
+void mount__names_note_move(struct mount *m, uint64_t id)
+{
+    const struct node *n = m->names.enabled ? mount__node_find(m, id) : NULL;
+    if (n && n->lookups && S_ISDIR(n->attr.mode)) loans_moved_directory(cache_loans(m->cache), id);
+}
+
 /* ---- the changes of this mount ---- */
 
 static enum loans_change_kind kind_of(const struct request *r)

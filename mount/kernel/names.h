@@ -31,6 +31,8 @@ bool mount__names_lends_files(const struct request *r);
 double mount__names_lend(const struct request *r, const struct fs_attr *attr);
 /* Calls reply() as soon as the kernel may get the result of a GETATTR, which is in r->attr, or of a rename. */
 void mount__names_admit(struct request *r, void (*reply)(struct request *r));
+/* The kernel is about to give its entry for this node id another name. */
+void mount__names_note_move(struct mount *m, uint64_t id);
 
 /* The first precedes each change, and the second follows each reply. */
 void mount__names_begin_change(struct request *r);

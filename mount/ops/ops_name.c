@@ -158,8 +158,10 @@ static uint64_t move_dentries(struct request *r)
     struct dentries *d = &r->m->nodes.dentries;
     uint64_t source = mount__dentry_set(d, buf_slice(&r->dentry[0]), 0);
     if (r->call.op.code != KV_RENAME) return source;
+    mount__names_note_move(r->m, source);
     uint64_t target = mount__dentry_bind(d, buf_slice(&r->dentry[1]), mount__node_find(r->m, source));
     if (!(r->call.op.flags & FS_RENAME_EXCHANGE)) return target;
+    mount__names_note_move(r->m, target);
     mount__dentry_bind(d, buf_slice(&r->dentry[0]), mount__node_find(r->m, target));
     return 0;
 }

@@ -25,6 +25,7 @@ struct dentry {
 struct directory {
     bool leased, lapsed;
     uint64_t attr_until, attr_version;
+    uint64_t quiet_at; /* The cache lends no files before. */
     const struct thread *locker;
     uint64_t ticket; /* of the expiry in flight */
     bool expiring[NAMES_PER_DIR];
@@ -223,6 +224,14 @@ static void look_up_directory(void)
         m.dirs[dir].attr_until = m.kernel_time + LOANS_SHORT_NS;
 }
 
+static void note_move(const struct dentry *entry, unsigned from)
+{
+    if (m.inodes_are_directories)
+        loans_moved_directory(m.loans, entry->ino);
+    else
+        dir_of(from)->quiet_at = m.kernel_time + LOANS_LONG_NS;
+}
+
 static void answer_lookup(struct thread *t)
 {
     unsigned ino = m.truth[t->name];
@@ -232,8 +241,11 @@ static void answer_lookup(struct thread *t)
                                       .is_long = !ino && draw(2)};
     loans_receipt(m.loans, id_of(t));
     if (offer.subdirectory) loans_found_directory(m.loans, offer.at, ino);
+    for (unsigned name = 0; offer.subdirectory && name < NAMES; name++)
+        if (name != t->name && m.cached[name] && m.cached[name]->ino == ino) note_move(m.cached[name], name);
+    bool lends = dir_of(t->name)->leased && m.kernel_time >= dir_of(t->name)->quiet_at;
     t->reply.ino = ino;
-    t->reply.timeout = dir_of(t->name)->leased ? loans_lend(m.loans, &offer) : 0;
+    t->reply.timeout = lends ? loans_lend(m.loans, &offer) : 0;
     t->reply.sent_at = m.kernel_time;
     t->phase = LOOKUP_REPLIED;
 }
@@ -253,6 +265,8 @@ static void answer_change(struct thread *t)
     bool lost = t->reply.succeeded && prng_chance(&m.rng, 10);
     seen.lost_outcomes += lost;
     t->reply.succeeded &= !lost;
+    if (t->reply.succeeded && t->call >= RENAME) note_move(t->dentry, t->name);
+    if (t->reply.succeeded && t->call == EXCHANGE) note_move(t->target_dentry, t->target);
     loans_end_change(m.loans, t->change, t->reply.succeeded ? id_of(t) : 0);
     t->phase = CHANGE_REPLIED;
 }
@@ -532,7 +546,7 @@ static void call_until(struct thread *t, enum call call, unsigned name, unsigned
     while (t->phase != last) step_thread(t);
 }
 
-/* Random runs rarely reach this order. */
+/* Random runs rarely reach this order and the next. */
 static void a_walk_past_the_gate_finds_no_replaced_source(void **state)
 {
     enum { SOURCE = 0, REPLACEMENT = 1, TARGET = 3 };
@@ -552,9 +566,30 @@ static void a_walk_past_the_gate_finds_no_replaced_source(void **state)
     loans_free(m.loans);
 }
 
+static void a_revalidation_that_spans_a_rename_lends_nothing(void **state)
+{
+    enum { SOURCE = 0, TARGET = 3 };
+    struct thread *renamer = &m.threads[0];
+    struct thread *walker = &m.threads[1];
+    start(1, false);
+    m.inodes_are_directories = true;
+    call_until(walker, WALK, SOURCE, SOURCE, IDLE);
+    call_until(walker, WALK, SOURCE, SOURCE, LOOKUP_SENT);
+    call_until(renamer, RENAME, SOURCE, TARGET, IDLE);
+    assert_ptr_equal(walker->dentry, m.cached[TARGET]);
+    tick();
+    assert_true(apply(RENAME, TARGET, SOURCE));
+    m.dirs[0].leased = true;
+    while (walker->phase != IDLE) step_thread(walker);
+    call_until(walker, WALK, TARGET, TARGET, IDLE);
+    assert_null(m.cached[TARGET]);
+    loans_free(m.loans);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(cached_names_are_true_and_calls_end),
-                                       cmocka_unit_test(a_walk_past_the_gate_finds_no_replaced_source)};
+                                       cmocka_unit_test(a_walk_past_the_gate_finds_no_replaced_source),
+                                       cmocka_unit_test(a_revalidation_that_spans_a_rename_lends_nothing)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
