@@ -4,6 +4,7 @@
 #include "mr/job/environment.h"
 #include "mr/job/validate.h"
 #include "mr/job/warning.h"
+#include "mr/shuffle/order.h"
 #include "mr/util.h"
 
 static bool is_one_of(const char *program, const char *names)
@@ -14,6 +15,8 @@ static bool is_one_of(const char *program, const char *names)
 static const char *check_internal_keys(const struct job *j)
 {
     const struct format *f = &j->format;
+    if (f->order.map_only && is_one_of(j->map, "wc"))
+        return "the built-in wc counts nothing without its reducer; use --app wc, or --map 'wc -lwc' for wc(1)";
     if (f->order.map_only || (strcmp(j->map, j->reduce) == 0 && !mr__is_command(j->combine))) return NULL;
     if (is_one_of(j->map, "grep"))
         return "the mapper grep puts a binary key before each line, which only its own reducer removes; use --app "
@@ -41,6 +44,9 @@ static const char *check_sort(const struct job *j)
     const struct format *f = &j->format;
     if (f->order.by_mapper && f->input == MR_IN_PAIRS)
         return "the mapper sort reads only the values of pairs; use --map identity to keep their keys";
+    if (mr__order_regroups_ties(f))
+        return "equal keys stay together, so a --sort-key in the value does not order different keys that tie; raise "
+               "--key-fields to include it";
     if (f->order.by_mapper || !is_one_of(j->reduce, "sort")) return NULL;
     if (f->order.keys_n && mr__format_param(f, "unique"))
         return "after another mapper, unique compares whole lines and not the --sort-key; sort in a second job, with "

@@ -19,6 +19,26 @@ bool mr__order_separates_keys(const struct format *f)
     return f->order.keys_n && !f->order.by_mapper && lies_in_value(f, &f->order.keys[0]);
 }
 
+static bool compares_whole_field(const struct sort_key *key, uint32_t field)
+{
+    bool ignores_characters =
+        key->from.character > 1 || key->to.character || (key->flags & (SORT_FOLD | SORT_DICTIONARY | SORT_PRINTABLE));
+    return !ignores_characters && key->from.field <= field && (key->to.field == 0 || field <= key->to.field);
+}
+
+bool mr__order_regroups_ties(const struct format *f)
+{
+    uint32_t leading = 0;
+    while (leading < f->order.keys_n && !lies_in_value(f, &f->order.keys[leading])) leading++;
+    if (f->order.by_mapper || leading == 0 || leading == f->order.keys_n) return false;
+    for (uint32_t field = 1; field <= f->key_fields; field++) {
+        bool compared = false;
+        for (uint32_t i = 0; i < leading; i++) compared |= compares_whole_field(&f->order.keys[i], field);
+        if (!compared) return true;
+    }
+    return false;
+}
+
 static void append_key(struct collator *c, const struct sort_key *key, struct slice text)
 {
     mr__collator_append(c, key->flags, mr__collator_select(c, key, text));

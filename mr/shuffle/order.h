@@ -16,6 +16,10 @@ static inline bool mr__order_wraps(const struct format *f)
 /* Returns true if the first sort key lies in the value, so that equal keys do not stay together. */
 bool mr__order_separates_keys(const struct format *f);
 
+/* Returns true if different keys tie on the leading sort keys, and a later one lies in the value. Keeping equal keys
+ * together then gives another order than sort(1). */
+bool mr__order_regroups_ties(const struct format *f);
+
 /* Start with a zeroed wrapper. */
 struct order_wrapper {
     struct collator collator;

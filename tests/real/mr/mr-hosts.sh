@@ -47,6 +47,12 @@ finish 18
 refute grep "without TLS" "$D/log/job"
 expect 1 "needs a free port for each worker" on 1 "$run --app wc --hosts host2:1 --ports 22-22 --listen host1:7070"
 
+say "mr each gives the same files on every host"
+rm -r out
+on 1 "umask 027; ${run/mr run/mr each} --hosts host2:2 -- sh -c 'hostname; cat \"\$1\"' sh {}"
+[ "$(xargs <out/6) $(stat -c %a out/6)" = "host2 1 2 3 640" ] || die "wrong result: $(ls -l out)"
+rm -r out
+
 say "with --listen, the same user can add a worker by hand"
 start "--hosts localhost:1 --listen host1:7070 --reducers 0 --map 'sh together'"
 until_ok 60 has_workers 1

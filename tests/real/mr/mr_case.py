@@ -47,7 +47,8 @@ class JobCase(unittest.TestCase):
 
     def job(self, *args, status=0, warning=None, how="--local"):
         """Runs a job from `in` to `out` and returns its output. An unexpected warning fails the test."""
-        self.mr("run", "--input", "in", "--output", "out", "--replace", "--attempts=1", how, *args, status=status)
+        attempts = [] if any(arg.startswith("--attempts") for arg in args) else ["--attempts=1"]
+        self.mr("run", "--input", "in", "--output", "out", "--replace", *attempts, how, *args, status=status)
         if warning:
             self.assertRegex(self.said, "warning: .*" + warning)
         elif status == 0:

@@ -1,10 +1,13 @@
 """Runs `mr each` on local files."""
 import glob
+import itertools
 import json
 import os
 import re
 import shlex
 import shutil
+import signal
+import subprocess
 import unittest
 from pathlib import Path
 
@@ -175,6 +178,27 @@ class Failures(EachCase):
             self.assertIn("2 bad files", self.said)
         self.mr("each", "--resume=out", "--skip-bad=2")
         self.assertEqual(set(results()), set("bd"))
+
+    def test_the_coordinator_dies_at_each_step(self):
+        first_step_of_a_live_job = 7
+        old = self.each("--", "echo", "{}")
+        os.rename("out", "old")
+        new = {path.name: path.read_bytes() for path in Path("in").iterdir()}
+        published = set()
+        for step in itertools.count(first_step_of_a_live_job):
+            shutil.copytree("old", "out")
+            job = subprocess.run([os.environ["FAILPOINTS"], "mr", "each", "--input=in", "--output=out", "--replace",
+                                  "--local", *COPY], capture_output=True,
+                                 env=dict(os.environ, QFS_MR_STOP=f"coordinator:{step}:stopped{step}"))
+            if job.returncode == 0:
+                break
+            self.assertEqual(job.returncode, -signal.SIGKILL)
+            self.assertIn(results(), (old, new))
+            published.add(results() == new)
+            self.mr("each", "--resume=out", "--local")
+            self.assertEqual(results(), new)
+            shutil.rmtree("out")
+        self.assertEqual(published, {False, True})
 
     def test_a_fault_of_the_machine_skips_nothing(self):
         for fault in "missing-program", "kill -9 $$", 'LC_ALL=C cat "$1" > /dev/full':

@@ -73,9 +73,9 @@ def on_terminal(args, width, then=None, term="xterm"):
     return screen, p.wait()
 
 
-def slow(output, *more):
+def slow(output, *more, mapper="sleep 0.3; cat"):
     """Eight map tasks and three reduce tasks that take a while, on two workers."""
-    return ["--map", "sleep 0.3; cat", "--reduce", "sleep 0.5; cat", "--input", "in", "--split-size", "1000", "--reducers", "3",
+    return ["--map", mapper, "--reduce", "sleep 0.5; cat", "--input", "in", "--split-size", "1000", "--reducers", "3",
             "--workers", "2", "--workdir", "work", "--output", output, *more]
 
 
@@ -142,7 +142,7 @@ check_end(s, "resized", "a window that changes")
 print("a window that changes ... ok")
 
 # What is said meanwhile has a line of its own.
-s, code = on_terminal(slow("noted", "--map", "sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || { kill -9 $(ps -o ppid= $PPID); exit 9; }; cat"), 80)
+s, code = on_terminal(slow("noted", mapper="sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || { kill -9 $(ps -o ppid= $PPID); exit 9; }; cat"), 80)
 assert code == 0 and any(re.match(r"warning: a worker on .* was killed by signal 9 .Killed.$", l) for l in s.lines), s.lines
 assert any(f == "" for _, f in s.frames)
 assert re.match(r"noted: .*; 0 attempts failed, 1 was lost with workers$", s.lines[-1]) and s.line == [], s.lines
@@ -180,7 +180,7 @@ for name, terminal in (("pipe", False), ("dumb", True)):
     assert 1 <= len(shown) <= 4, lines          # one in two seconds
     print(f"plain lines ({name}) ... ok")
 
-p = subprocess.run([QFS, "mr", "run", "--json", *slow("json", "--map", 'sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || exit 9; cat')],
+p = subprocess.run([QFS, "mr", "run", "--json", *slow("json", mapper='sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || exit 9; cat')],
                    stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 events = [json.loads(l) for l in p.stdout.splitlines()]
 assert p.returncode == 0 and p.stderr == "", (p.returncode, p.stderr)

@@ -484,6 +484,7 @@ static void status_and_cancel(void **state)
     /* What is done cannot be cancelled; what was interrupted can. */
     const char *dir = arena(0);
     struct mr_options o = options();
+    o.combine = "none";
     must_end(dir, start(dir, &o, NULL), 0);
     /* Its face stays: the heaviest word of "want", with so many ones. */
     shell_in(dir, "test \"$(sed 's/ values.*: / /; s/\"//g' .out.mr-*/now/heaviest | head -1)\" = "

@@ -42,9 +42,9 @@ static void random_keys(void **state)
         size_t n = prng_below(&r, round < 100 ? 40 : 2000);
         struct sort_entry *v = xmalloc((n + 1) * sizeof *v);
         for (size_t i = 0; i < n; i++) {
-            char key[24];
-            size_t len = prng_below(&r, sizeof key);
-            for (size_t k = 0; k < len; k++) key[k] = "a\0b\xff"[prng_below(&r, round % 2 ? 2 : 4)];
+            char key[300 + 24] = {0};
+            size_t shared = round % 5 ? 0 : (size_t)round, len = shared + prng_below(&r, 24);
+            for (size_t k = shared; k < len; k++) key[k] = "a\0b\xff"[prng_below(&r, round % 2 ? 2 : 4)];
             v[i] = entry(key, len, (uint32_t)prng_below(&r, 3), (uint32_t)i);
         }
         check_sorted(v, n);
@@ -60,7 +60,7 @@ static void random_keys(void **state)
     }
 }
 
-/* Orders that are bad for pivots: the heap takes over, it stays fast and right. */
+/* A large input takes several passes. */
 static void organ_pipes(void **state)
 {
     size_t n = 200000;
