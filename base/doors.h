@@ -204,7 +204,18 @@ struct conn {
     char peer[64];                         /* for messages: the other end's address as far as known */
     bool resolving;                        /* the dial is waiting for its host name to be resolved */
     struct identity identity;              /* the authenticated peer; all zero without TLS */
+    bool forwarded;                        /* the peer is a node that passes on the frames of `caller` */
+    struct identity caller;                /* written only by conn_set_forwarded() */
 };
+
+/* Returns the identity whose rights apply to the frames of the connection. */
+static inline const struct identity *conn_caller(const struct conn *c) { return c->forwarded ? &c->caller : &c->identity; }
+static inline void conn_set_forwarded(struct conn *c, const struct identity *caller)
+{
+    check(!c->forwarded);
+    c->forwarded = true;
+    c->caller = *caller;
+}
 
 /* Addresses: "host:port" (TCP, TCP_NODELAY) or "unix:/path". accept() must set cb and arg of the connection it gets, or
  * close it. 0 or -EADDRINUSE, -EADDRNOTAVAIL, -EINVAL (no address), -EACCES. */

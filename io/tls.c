@@ -17,12 +17,17 @@ static struct io__net *net_of(struct net *base) { return container_of(base, stru
 
 /* ---- peers ---- */
 
+static bool is_revoked(const struct io__tls *tls, const struct identity *who)
+{
+    return identity_listed(who, io__identity_revokes, tls->identity) ||
+           (tls->revoked && tls->revoked(tls->revoked_arg, who));
+}
+
 int io__tls_authorize(const struct io__conn *c)
 {
     const struct io__tls *tls = &c->net->tls;
     const struct identity *peer = &c->base.identity;
-    if (identity_listed(peer, io__identity_revokes, tls->identity)) return QE_PEER_REVOKED;
-    if (tls->revoked && tls->revoked(tls->revoked_arg, peer)) return QE_PEER_REVOKED;
+    if (is_revoked(tls, peer) || is_revoked(tls, conn_caller(&c->base))) return QE_PEER_REVOKED;
     if (tls->writers_only) return peer->role == ROLE_READ_ONLY || peer->volume[0] ? QE_PEER_ROLE : 0;
     return c->tls->accept || peer->role == ROLE_NODE ? 0 : QE_PEER_ROLE;
 }

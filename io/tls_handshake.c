@@ -91,7 +91,8 @@ int io__tls_error(const struct io__conn *c)
 static void check_expiry(struct timer *t)
 {
     struct io__conn *c = t->arg;
-    int64_t left = c->base.identity.expires - clock_wall(clock_of(c)) / (int64_t)NS_PER_S;
+    int64_t peer = c->base.identity.expires, caller = conn_caller(&c->base)->expires;
+    int64_t left = (peer < caller ? peer : caller) - clock_wall(clock_of(c)) / (int64_t)NS_PER_S;
     if (left < 0)
         io__conn_fail(c, QE_PEER_EXPIRED);
     else

@@ -30,7 +30,7 @@ static bool worth_logging(const struct io__conn *c, int err)
 void io__warn_failed(const struct io__conn *c, int err)
 {
     if (!worth_logging(c, err)) return;
-    const char *peer = c->addr ? c->addr : c->base.peer, *name = c->base.identity.name;
+    const char *peer = c->addr ? c->addr : c->base.peer, *name = conn_caller(&c->base)->name;
     struct slice host =
         c->addr ? slice_str(peer) : address_host_part(peer); /* a client's port changes with every attempt */
     /* Identities that share a host are reported separately. */

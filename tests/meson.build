@@ -19,6 +19,7 @@ subdir('explore')
 
 # What cases on real processes need besides the program itself.
 executable('overload', 'real/consensus/overload.c', dependencies: kv_dep, include_directories: root)
+executable('rights_probe', 'real/tls/rights_probe.c', dependencies: [setup_dep, kv_dep, io_dep], include_directories: root)
 
 test('manual', find_program('tidy/manual.py'), args: [quorumfs.full_path()], suite: 'tidy', depends: quorumfs,
   timeout: 300)

@@ -59,7 +59,7 @@ static bool only_reads(const struct kv_op *op)
     }
 }
 
-static enum role role_of(const struct kv__conn *c) { return c->conn->identity.role; }
+static enum role role_of(const struct kv__conn *c) { return conn_caller(c->conn)->role; }
 
 bool kv__access_audit(const struct kv__conn *c, const char *action)
 {
@@ -68,7 +68,7 @@ bool kv__access_audit(const struct kv__conn *c, const char *action)
     snprintf(text, sizeof text, "%s", action);
     for (char *p = text; *p; p++)
         if ((unsigned char)*p < ' ') *p = '?';
-    const char *name = c->conn->identity.name;
+    const char *name = conn_caller(c->conn)->name;
     trace_info(c->server->trace, "audit: %s (%s) at %s %s: %s", name[0] ? name : "anonymous",
                identity_role_name(role_of(c)), c->conn->peer, allowed ? "requested" : "was denied", text);
     return allowed;
@@ -117,7 +117,7 @@ static bool refuse(struct kv__conn *c, enum role needed)
 {
     char text[TEXT_MAX];
     snprintf(text, sizeof text, "permission denied: this needs the role %s, and the identity '%s' has the role %s",
-             identity_role_name(needed), c->conn->identity.name, identity_role_name(role_of(c)));
+             identity_role_name(needed), conn_caller(c->conn)->name, identity_role_name(role_of(c)));
     kv__conn_refuse(c, -EACCES, text);
     return false;
 }
@@ -145,12 +145,12 @@ bool kv__access_peer(struct kv__conn *c)
 
 static uint64_t tag_of(const struct kv__conn *c)
 {
-    const char *name = c->conn->identity.name;
+    const char *name = conn_caller(c->conn)->name;
     return hash64(0, name, strlen(name)) & NONCE_TAG_MASK;
 }
 
 static bool is_restricted(const struct kv__conn *c) { return role_of(c) == ROLE_READ_ONLY || kv__confined(c); }
-static struct slice volume_of(const struct kv__conn *c) { return slice_str(c->conn->identity.volume); }
+static struct slice volume_of(const struct kv__conn *c) { return slice_str(conn_caller(c->conn)->volume); }
 
 void kv__access_tag_session(const struct kv__conn *c, const struct kv_op *op, struct buf *out)
 {

@@ -22,7 +22,8 @@ static int renew(struct kv__enrolling *e)
     struct kv_server *s = e->conn->server;
     struct conn *conn = e->conn->conn;
     const struct identity *peer = &conn->identity;
-    if (!s->joins) return -ENOKEY;
+    /* On a forwarded connection, the certificate that would be renewed is the follower's. */
+    if (!s->joins || conn->forwarded) return -ENOKEY;
     s->joins->authority->readers = kv__level(s);
     int err = s->joins->authority->renew(s->joins->authority, conn, e->request.requests[0], &e->result);
     if (!err)

@@ -28,7 +28,7 @@ static bool same_machine(const struct kv_machine *a, const struct kv_machine *b)
 static bool owns_connection(const struct kv__conn *c, const struct kv_machine *machine)
 {
     struct kv_machine owner;
-    return kv__identity_owner(c->server->store, &c->conn->identity, &owner) && same_machine(&owner, machine);
+    return kv__identity_owner(c->server->store, conn_caller(c->conn), &owner) && same_machine(&owner, machine);
 }
 
 struct runners {
@@ -76,7 +76,7 @@ int kv__enroll_list_machines(struct kv__enrolling *e)
  * may not, and neither may one that was issued by hand, whose name other machines may share. */
 static bool is_leaving(const struct kv__conn *c, const struct kv_machine *machine)
 {
-    return !machine->by_hand && machine->role == c->conn->identity.role && !machine->node &&
+    return !machine->by_hand && machine->role == conn_caller(c->conn)->role && !machine->node &&
            owns_connection(c, machine);
 }
 

@@ -60,7 +60,7 @@ static int creation_outcome(struct kv__enrolling *e)
 
 static int propose_creation(struct kv__enrolling *e, const struct token_grant *grant)
 {
-    struct kv_token_info token = {.grant = *grant, .issuer = e->conn->conn->identity};
+    struct kv_token_info token = {.grant = *grant, .issuer = *conn_caller(e->conn->conn)};
     struct buf scratch = {0};
     struct kv_op op = kv__token_create_op(&token, e->started_ms / 1000, &scratch);
     kv__propose_own(e->conn->server, &op);

@@ -26,9 +26,9 @@ static void record(struct kv_server *s, const struct identity *id, uint64_t node
 
 void kv__machines_notice(struct kv__conn *c)
 {
-    if (c->noticed || !c->conn->identity.origin.serial[0] || !records(c->server)) return;
+    if (c->noticed || !conn_caller(c->conn)->origin.serial[0] || !records(c->server)) return;
     c->noticed = true;
-    record(c->server, &c->conn->identity, 0);
+    record(c->server, conn_caller(c->conn), 0);
 }
 
 void kv__machines_tick(struct kv_server *s)

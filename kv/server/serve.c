@@ -276,6 +276,7 @@ static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
 {
     bool may_stage = c->version >= kv_version_of(LEVEL_0_4);
     bool may_reroute = c->version >= kv_version_of(LEVEL_0_5);
+    bool forwarded = c->conn->forwarded;
     kv__machines_notice(c);
     if (type == KV_FRAME_HELLO) on_hello(c, payload);
     else if (type == KV_FRAME_STATUS) send_status(c);
@@ -285,7 +286,7 @@ static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
     else if (type == KV_FRAME_STAGED_CALL && may_stage) on_call(c, payload, true);
     else if (type == KV_FRAME_STAGE && may_stage) kv__stage_request(c, payload);
     else if (type == KV_FRAME_ADVISE && may_reroute) kv__advice_subscribe(c);
-    else if (type == KV_FRAME_FORWARD && may_reroute && !c->forwarded) on_forward(c);
+    else if (type == KV_FRAME_FORWARD && may_reroute && !forwarded) on_forward(c);
     else if (type == KV_FRAME_FORWARDED && !c->client) kv__tunnel_accept(c, payload);
     else if (type == KV_FRAME_WATCH && c->client) kv__watch_open(c, payload);
     else if (type == KV_FRAME_WATCH_STOP && c->client) kv__watch_stop(c, payload);
@@ -298,7 +299,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     if (!c) return;
     c->refs++;
     c->framed = conn->moved;
-    if (type != RAFT_FRAME_HELLO || c->client || c->forwarded) {
+    if (type != RAFT_FRAME_HELLO || c->client || conn->forwarded) {
         take_frame(c, type, payload);
         kv__stage_release(c->server);
     } else if (kv__access_peer(c)) {

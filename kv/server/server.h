@@ -74,8 +74,6 @@ struct kv__conn {
     uint32_t nwatches;
     bool releasing;
     bool wants_advice;
-    bool forwarded;                         /* see tunnel.h */
-    char forwarder[IDENTITY_SERIAL_MAX + 1]; /* the serial number of that node's first certificate */
     bool noticed;                           /* machines.c has looked at its identity */
     struct kv__enrolling *enrolling;        /* its request of enroll.c that waits for the log, or NULL */
     uint64_t since, session;                /* session: of its last call that named one */

@@ -26,7 +26,7 @@ void kv__stage_free(struct kv_server *s) { free(s->stages); }
 
 static void encode_owner(const struct kv__conn *c, uint64_t session, uint8_t out[OWNER_BYTES])
 {
-    const struct identity *who = &c->conn->identity;
+    const struct identity *who = conn_caller(c->conn);
     uint64_t volume = hash64(who->role, who->volume, strlen(who->volume));
     store_u64(out, session);
     store_u64(out + sizeof session, hash64(volume, who->name, strlen(who->name)));
@@ -43,7 +43,7 @@ static void reply(struct kv__conn *c, uint64_t call, int status, uint64_t stage)
 /* The leader checks the call again. This check keeps those who cannot write from using the nodes' memory and links. */
 static int check_request(const struct kv__conn *c, const struct kv__call *call, const struct kv_op *op)
 {
-    if (c->conn->identity.role == ROLE_READ_ONLY) return -EROFS;
+    if (conn_caller(c->conn)->role == ROLE_READ_ONLY) return -EROFS;
     if (kv__level(c->server) < LEVEL_0_4) return -EOPNOTSUPP;
     if (!call->session || !kv__access_session(c, call->session)) return QE_SESSION;
     return kv__access_op(c, op);

@@ -163,7 +163,7 @@ static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t 
 
 static void describe_mount(struct buf *out, unsigned n, const struct kv__conn *c)
 {
-    if (c && c->conn->identity.expires) line(out, "mount_expires.%u %" PRId64, n, c->conn->identity.expires);
+    if (c && conn_caller(c->conn)->expires) line(out, "mount_expires.%u %" PRId64, n, conn_caller(c->conn)->expires);
     if (!c) line(out, "mount_connected.%u 0", n);
     if (!c || !c->mount_mode) return;
     unsigned mode = c->mount_mode;

@@ -37,7 +37,7 @@ static void on_open(struct conn *c)
     struct tunnel *t = c->arg;
     struct buf out = {0};
     if (!t) return;
-    const struct identity *who = &t->client->identity;
+    const struct identity *who = conn_caller(t->client);
     put_slice16(&out, slice_str(t->client->peer));
     if (who->role != ROLE_UNRESTRICTED) {
         kv_identity_encode(who, &out);
@@ -109,16 +109,17 @@ static bool read_identity(struct reader *in, struct identity *who)
     return who->role != ROLE_UNRESTRICTED;
 }
 
-bool kv__tunnel_expired(const struct kv__conn *c)
+static bool peer_is_connected_member(const struct kv__conn *c)
 {
-    if (!c->forwarded) return false;
     struct raft_member members[RAFT_PEERS_MAX];
     for (uint32_t i = node_members(c->server->node, members); i-- > 0;) {
         const struct identity *member = node_member_identity(c->server->node, members[i].id);
-        if (member && strcmp(member->origin.serial, c->forwarder) == 0) return false;
+        if (member && strcmp(member->origin.serial, c->conn->identity.origin.serial) == 0) return true;
     }
-    return true;
+    return false;
 }
+
+bool kv__tunnel_expired(const struct kv__conn *c) { return c->conn->forwarded && !peer_is_connected_member(c); }
 
 void kv__tunnel_accept(struct kv__conn *c, struct slice payload)
 {
@@ -126,17 +127,15 @@ void kv__tunnel_accept(struct kv__conn *c, struct slice payload)
     struct identity who = {0};
     char peer[sizeof c->conn->peer] = "";
     if (!kv__access_peer(c)) return;
-    bool certified = c->conn->identity.role == ROLE_NODE, first = !c->forwarded;
-    c->forwarded = true;
-    memcpy(c->forwarder, c->conn->identity.origin.serial, sizeof c->forwarder);
+    bool certified = c->conn->identity.role == ROLE_NODE;
     kv_get_string(&in, peer, sizeof peer);
-    if (!first || (certified && !read_identity(&in, &who)) || !reader_done(&in)) {
+    if (c->conn->forwarded || (certified && !read_identity(&in, &who)) || !reader_done(&in)) {
         kv__conn_refuse(c, QE_FRAME, "the identity of a forwarded client cannot be decoded");
-    } else if (kv__tunnel_expired(c)) {
+    } else if (!peer_is_connected_member(c)) {
         kv__conn_refuse(c, -EACCES, "only a connected member may forward a client");
     } else {
         memcpy(c->conn->peer, peer, sizeof peer);
-        c->conn->identity = who;
+        conn_set_forwarded(c->conn, &who);
         c->noticed = false;
         c->server->store->revocations_enforced = false; /* The follower may not know of the latest one. */
         kv__access_refresh(c->server);

@@ -97,7 +97,8 @@ def check_packaging():
     require(libraries, declared, "Build-Depends in debian/control")
     require(declared, libraries, "scripts/setup")
     version = output(PROGRAM, "--version").split()[1]
-    require([f"({version})"], (TOP / "debian/changelog").read_text().split()[:2], "the top of debian/changelog")
+    released = re.findall(r"^quorumfs \((\S+)\) (?!UNRELEASED)", (TOP / "debian/changelog").read_text(), re.M)
+    require([version], released[:1], "the newest release in debian/changelog")
     without_apt = output("env", "PATH=/nonexistent", "/bin/bash", TOP / "scripts/setup")
     require(libraries, without_apt.split(), "the output of scripts/setup without apt")
 

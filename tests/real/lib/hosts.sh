@@ -10,14 +10,20 @@ C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 on() { nsenter "--net=/run/netns/host$1" "${@:2}"; }
 # start HOST: starts the host's node. It has its own user id, by which cut_node tells it from the host's clients.
 NODE_UID=65534
+node_options=()
 start() {
     nsenter "--net=/run/netns/host$1" setpriv --reuid $NODE_UID --inh-caps +dac_override --ambient-caps +dac_override \
         "$QFS" node --id "$1" --data "$D/n$1" --listen "$(addr "$1")" --cluster "$C" \
-        --identity "$WORK/node.pem" --election 1s --new --http "10.77.0.$1:7180" 2>>"$D/log/n$1" &
+        --identity "$WORK/node.pem" --election 1s --new --http "10.77.0.$1:7180" "${node_options[@]}" 2>>"$D/log/n$1" &
 }
 run_node() { start "$1"; }
 # cut_node add|del HOST: stops or resumes the node's traffic to other hosts.
 cut_node() { on "$2" ip rule "$1" uidrange $NODE_UID-$NODE_UID blackhole; }
+# sever add|del HOST HOST: stops or resumes all traffic between two hosts.
+sever() {
+    on "$2" ip route "$1" blackhole "10.77.0.$3"
+    on "$3" ip route "$1" blackhole "10.77.0.$2"
+}
 port_bytes() {
     ip -json -statistics link show "port$1" |
         python3 -c 'import json, sys; print(json.load(sys.stdin)[0]["stats64"][sys.argv[1]]["bytes"])' "$2"

@@ -10,11 +10,6 @@ add_host 4
 head -c 2000000 /dev/urandom >data
 mount_on 2
 
-# sever add|del HOST HOST
-sever() {
-    on "$2" ip route "$1" blackhole "10.77.0.$3"
-    on "$3" ip route "$1" blackhole "10.77.0.$2"
-}
 write() { timeout 90 dd if=data "of=$1" bs=1M conv=fsync status=none; }
 leads() { [ "$(leader)" = "$1" ]; }
 reports() { grep -q "$1" <<<"$(q status --check -C "$C")"; }

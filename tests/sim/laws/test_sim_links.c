@@ -468,7 +468,9 @@ static void only_a_member_may_name_a_client(void **state)
     assert_null(forward_as((struct identity){.role = ROLE_ADMIN}));
     assert_null(forward_as((struct identity){.role = ROLE_NODE, .origin.serial = "AB"}));
     const struct conn *conn = forward_as((struct identity){.role = ROLE_NODE});
-    assert_true(conn && conn->identity.role == ROLE_READ_ONLY && strcmp(conn->identity.volume, "volume") == 0);
+    assert_true(conn && conn->identity.role == ROLE_NODE);
+    assert_int_equal(conn_caller(conn)->role, ROLE_READ_ONLY);
+    assert_string_equal(conn_caller(conn)->volume, "volume");
 }
 
 static void reads_avoid_a_slow_disk(void **state)
