@@ -3,7 +3,7 @@
 # The bands, stores, witness and machine rows that release 0.4.0 wrote are taken over, with the same number of copies.
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
-tar -xJf "$TOP/tests/fixtures/0.4.0.tar.xz" -C "$D"
+tar -xJf "$TOP/tests/fixtures/${RELEASE:-0.4.0}.tar.xz" -C "$D"
 mv "$D"/store? /run
 for n in 1 2; do run_node $n --store /run/store$n; done
 run_node 3 --witness
