@@ -22,9 +22,11 @@ const char *node__level_text(enum format_level level)
     case LEVEL_0_4:
         return PREFIX ".5";
     case LEVEL_0_5:
+        return PREFIX ".6";
+    case LEVEL_0_6:
         break;
     }
-    return PREFIX ".6";
+    return PREFIX ".7";
 }
 
 enum format_level node__level_parse(const char *text)
