@@ -16,6 +16,7 @@ struct lock_request {
     bool enqueued;           /* the table has it as a waiter, or has granted it without the caller knowing */
     bool granted;            /* a notice has arrived */
     bool refused;            /* a lock of another mount has refused it once */
+    bool needs_commit;       /* the next step of a test goes through the log, because a query has failed */
     bool closing;            /* an unlock that applies only while `handle` is the holder's handle */
     uint64_t not_before;
     uint64_t submitted_at, enqueued_at, interrupted_at;

@@ -20,6 +20,8 @@ static bool has_many_files(const struct kv_locks *locks) { return omap_count(loc
 
 static struct lock_file *busy_file_of(struct list *link) { return container_of(link, struct lock_file, busy_link); }
 
+static bool is_query(const struct lock_file *file) { return file->rpc.call.op.code == KV_LOCK_QUERY; }
+
 /* ---- replies from the store ---- */
 
 static void postpone_delegation(struct lock_file *file)
@@ -78,7 +80,9 @@ static void on_result(struct lock_file *file, struct lock_request *request, stru
 static void on_error(struct lock_file *file, struct lock_request *request, int err)
 {
     bool optional = request && !request->enqueued && request->lock.type != KV_LOCK_NONE;
-    if (optional && err == -EOPNOTSUPP)
+    if (request && is_query(file))
+        request->needs_commit = true;
+    else if (optional && err == -EOPNOTSUPP)
         file->location = LOCK_UNPUBLISHED;
     else if (optional && err != QE_SESSION)
         kv__lock_request_finish(request, err);
@@ -118,7 +122,11 @@ static void send_op(struct lock_file *file, struct kv_op op, const struct lock_t
     op.data = buf_slice(&file->rpc.data);
     file->rpc.active = true;
     file->rpc.call = (struct kv_call){.op = op, .done = on_reply, .arg = file};
-    config->send(config->arg, &file->rpc.call);
+    /* A query releases nothing, so it need not wait for the mount's writes. */
+    if (is_query(file))
+        kv_call(config->client, &file->rpc.call);
+    else
+        config->send(config->arg, &file->rpc.call);
 }
 
 void kv__lock_file_cancel(struct lock_file *file)
@@ -126,7 +134,10 @@ void kv__lock_file_cancel(struct lock_file *file)
     if (!file->rpc.active) return;
     file->rpc.active = false;
     file->rpc.request = NULL;
-    file->locks->config.cancel(file->locks->config.arg, &file->rpc.call);
+    if (is_query(file))
+        kv_cancel(file->locks->config.client, &file->rpc.call);
+    else
+        file->locks->config.cancel(file->locks->config.arg, &file->rpc.call);
 }
 
 static void return_table(struct lock_file *file)
@@ -164,15 +175,26 @@ static bool return_range_waiters(struct kv_locks *locks)
     return done;
 }
 
+/* A test asks for no delegation where queries exist, because the queries of other mounts would have to recall it. */
+static struct kv_op op_for(const struct lock_file *file, const struct lock_request *request)
+{
+    const struct kv_client *client = file->locks->config.client;
+    bool may_query = request->action == LOCK_TEST && kv_client_level(client) >= LEVEL_0_6;
+    if (may_query && !request->needs_commit)
+        return (struct kv_op){.code = KV_LOCK_QUERY, .off = kv_client_session(client)};
+    bool delegate = kv__locks_now(file->locks) >= file->delegation.not_before && !has_many_files(file->locks);
+    return (struct kv_op){.code = KV_LOCK, .mode = kv__lock_request_action(request), .flags = delegate && !may_query};
+}
+
 static void execute_in_store(struct lock_file *file, struct lock_request *request)
 {
-    bool delegate = kv__locks_now(file->locks) >= file->delegation.not_before && !has_many_files(file->locks);
-    struct kv_op op = {.code = KV_LOCK, .mode = kv__lock_request_action(request), .flags = delegate};
+    struct kv_op op = op_for(file, request);
     if (!request->enqueued && may_wait_for_range(request) && !return_range_waiters(file->locks)) {
         retry_later(file);
         return;
     }
     file->delegation.recalled = false;
+    request->needs_commit = false;
     file->rpc.request = request;
     send_op(file, op, &(struct lock_table){.v = &request->lock, .n = 1});
 }

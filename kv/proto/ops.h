@@ -183,6 +183,8 @@ enum kv_events {
     X(LOCK_POLL, 74, QUERY, 0_2, READER, CLIENT, NEVER, NONE, A_OFF | A_OFF2 | A_FLAGS, R_OFF | R_DATA) \
     /* Starts at record OFF of file INO. The reply's OFF is 1 at the end. */ \
     X(LOCK_LIST, 75, QUERY, 0_2, READER, CLIENT, NEVER, NONE, A_INO | A_OFF, R_OFF | R_DATA) \
+    /* Like a LOCK of session OFF with the action LOCK_TEST. EBUSY: it needs a recall or an eviction, so use LOCK. */ \
+    X(LOCK_QUERY, 76, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_INO | A_OFF | A_DATA, R_DATA) \
     /* The change feed (feed.h). The DATA of FEED_CLOSED has the u64 inodes that writers have closed. */ \
     X(FEED_SUBSCRIBE, 181, CHANGE, 0_4, READER, CLIENT, NEVER, NONE, 0, 0) \
     X(FEED_CLOSED, 182, CHANGE, 0_4, WRITER, CLIENT, NEVER, OWN, A_DATA, 0) \

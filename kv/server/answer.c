@@ -242,6 +242,7 @@ static void execute(struct kv__query *q, bool lease)
     }
     if (q->op.code == KV_LOCK_POLL && kv__locks_park(q, &res->reply)) return;
     if (q->op.code == KV_FEED_POLL && kv__feed_park(q, &res->reply)) return;
+    if (q->op.code == KV_LOCK_QUERY) kv__locks_review_query(s, &res->reply);
     if (seeks_on(q, res)) {
         q->resumed = true;
         kv__flow_took(q->conn, kv__named_answers(&q->op) ? KV_TURN_BYTES + 1 : KV_TURN_BYTES / KV_TURN_SEEKS);

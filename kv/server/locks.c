@@ -81,6 +81,11 @@ void kv__locks_wake(struct kv_server *s)
 
 /* ---- eviction ---- */
 
+void kv__locks_review_query(const struct kv_server *s, struct kv_reply *reply)
+{
+    if (reply->status == 0 && silence_of(s, reply->off) >= SILENT_TICKS / 2) reply->status = -EBUSY;
+}
+
 /* A poll can be delayed by large writes on a slow link, or by this node's backpressure. */
 static bool is_sending(const struct kv_server *s, uint64_t session)
 {

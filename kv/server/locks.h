@@ -9,6 +9,9 @@
 bool kv__locks_park(struct kv__query *q, const struct kv_reply *reply);
 /* Resumes the parked polls for which the applied entries have produced news. */
 void kv__locks_wake(struct kv_server *s);
+/* Fails an executed KV_LOCK_QUERY that a silent mount blocks, because only a request in the log can evict that mount.
+ */
+void kv__locks_review_query(const struct kv_server *s, struct kv_reply *reply);
 /* Evicts the mounts that block others and have been silent for KV_LOCK_SILENCE_S. */
 void kv__locks_tick(struct kv_server *s);
 /* Forgets all silences. Call it when leadership ends and before the server is freed. */

@@ -1,4 +1,4 @@
-/* lock_query.c - reads the lock tables for a mount's poll, for `quorumfs locks` and for the leader. */
+/* lock_query.c - reads the lock tables for a mount's poll, for F_GETLK, for `quorumfs locks` and for the leader. */
 #include "kv/lock/rows.h"
 #include "kv/store/locks.h"
 
@@ -17,6 +17,34 @@ int kv__locks_poll(const struct kv__store *st, const struct kv_op *op, struct kv
     res->reply.data = buf_slice(&res->data);
     res->reply.off = res->data.n ? hash64(0, res->data.p, res->data.n) | 1 : 0;
     return 0;
+}
+
+static int test_table(struct lock_table *table, const struct kv_lock *request, struct kv__result *res)
+{
+    struct lock_result result = {.outcome = LOCK_RECALLING};
+    uint64_t delegate = kv__lock_delegate_of(table);
+    if (delegate && (table->v[0].state != KV_LOCK_RECALLED || delegate == request->session)) return -EBUSY;
+    if (!delegate) result = kv__lock_execute(table, LOCK_TEST, request, NULL);
+    kv__lock_result_encode(&result, &(struct lock_table){0}, &res->data);
+    res->reply.data = buf_slice(&res->data);
+    res->reply.off = delegate ? delegate : result.conflict.session;
+    return 0;
+}
+
+int kv__locks_test(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct reader in = reader_of(op->data);
+    struct kv__session session;
+    struct kv_lock request;
+    struct lock_table table = {0};
+    if (!kv__lock_decode(&in, &request) || !reader_done(&in)) return -EINVAL;
+    /* An evicted mount must not conclude that its owners have simply released their locks. */
+    if (op->off && !kv__session_load(st->map, op->off, &session)) return QE_SESSION;
+    request.session = op->off;
+    kv__lock_load(st->map, op->ino, &table);
+    int err = test_table(&table, &request, res);
+    kv__lock_table_free(&table);
+    return err;
 }
 
 static bool keep_first_path(void *path, struct slice key)

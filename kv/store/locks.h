@@ -21,6 +21,8 @@ int kv__locks_reclaim(struct kv__store *st, const struct kv_op *op);
 /* Lists the session's grants and recalls. reply.off is a digest of the list, or 0 if the list is empty. */
 int kv__locks_poll(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 int kv__locks_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
+/* Executes KV_LOCK_QUERY. reply.off is the session that has the conflicting lock or the recalled table, or 0. */
+int kv__locks_test(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 /* Returns whether the session blocks a waiter of another mount, or has recently blocked a request of one. */
 bool kv__locks_wanted(const struct kv__store *st, uint64_t session, uint64_t cluster_time);
 

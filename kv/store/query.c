@@ -280,6 +280,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_OWED: err = owed(st, op, res); break;
     case KV_LOCK_POLL: err = kv__locks_poll(st, op, res); break;
     case KV_FEED_POLL: err = kv__feed_poll(st, op, res); break;
+    case KV_LOCK_QUERY: err = kv__locks_test(st, op, res); break;
     case KV_LOCK_LIST: err = kv__locks_list(st, op, res); break;
     case KV_GET: err = get(st, op, res); break;
     case KV_LIST: err = list(st, op, res); break;

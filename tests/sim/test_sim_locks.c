@@ -221,6 +221,48 @@ static void test_locks_move_with_the_delegation(void **state)
     expect(0, B, 1, 9, EXCLUSIVE);
 }
 
+static enum kv_lock_type conflict_seen_by(unsigned mount, uint64_t ino)
+{
+    struct call *test = request(mount, 1, ino, EXCLUSIVE | TEST);
+    assert_int_equal(status_within(test, 15000), 0);
+    return test->call.lock.type;
+}
+
+static void test_queries_cost_no_commit(void **state)
+{
+    expect(0, B, 1, 8, SHARED);
+    expect(0, A, 1, 9, SHARED);
+    assert_int_equal(conflict_seen_by(B, 9), KV_LOCK_SHARED); /* This recalls the delegation. */
+    uint64_t changes = rig.mounts[A].changes + rig.mounts[B].changes;
+    for (unsigned i = 0; i < 40; i++) {
+        assert_int_equal(conflict_seen_by(B, 100 + i), KV_LOCK_NONE);
+        assert_int_equal(conflict_seen_by(B, 9), KV_LOCK_SHARED);
+        assert_int_equal(conflict_seen_by(A, 9), KV_LOCK_NONE); /* its own lock */
+        sleep_ms(200);
+    }
+    assert_int_equal(rig.mounts[A].changes + rig.mounts[B].changes, changes);
+    for (unsigned i = 0; i < 9; i++) {
+        expect(0, A, 1, 9, i % 3);
+        assert_int_equal(conflict_seen_by(B, 9), i % 3);
+        sleep_ms(2000);
+    }
+}
+
+static void test_queries_evict_a_silent_holder(void **state)
+{
+    expect(0, B, 1, 8, SHARED);
+    expect(0, A, 1, 9, SHARED);
+    sleep_ms(11000); /* The table returns to the store. */
+    rig_cut_off(&rig, A, true);
+    unsigned seconds = 0;
+    for (; conflict_seen_by(B, 9) == KV_LOCK_SHARED; seconds++) sleep_ms(1000);
+    assert_in_range(seconds, KV_LOCK_SILENCE_S - 1, KV_LOCK_SILENCE_S + 3);
+    struct call *own = request(A, 1, 9, EXCLUSIVE | TEST);
+    rig_cut_off(&rig, A, false);
+    assert_int_equal(status_within(own, 10000), -EIO);
+    assert_int_equal(rig.mounts[A].holders_fenced, 1);
+}
+
 static void test_alternating_mounts_stop_delegating(void **state)
 {
     for (unsigned i = 0; i < 200; i++) {
@@ -395,6 +437,8 @@ int main(void)
         SCENARIO(test_a_late_change_of_a_crashed_mount_is_refused),
         SCENARIO(test_a_restart_accepts_no_other_cluster),
         SCENARIO(test_locks_move_with_the_delegation),
+        SCENARIO(test_queries_cost_no_commit),
+        SCENARIO(test_queries_evict_a_silent_holder),
         SCENARIO(test_alternating_mounts_stop_delegating),
         SCENARIO(test_queue_survives_recall_and_leader_change),
         SCENARIO(test_nested_shared_lock_overtakes_a_writer),

@@ -80,6 +80,7 @@ def one_server(other_mount, cluster):
     client = connect("127.0.0.1")
     check_next_read(client, Path(other_mount, "shared"))
     check_macos_streams(client)
+    check_cost_of_reads(client, Path(other_mount), cluster)
 
 
 def two_servers(*addresses):

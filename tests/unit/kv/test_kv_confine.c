@@ -135,7 +135,7 @@ static const enum aim aims[CODES] = {
     [KV_GET] = AT_KEY, [KV_LIST] = AT_KEY, [KV_PUT] = AT_KEY, [KV_APPEND] = AT_KEY, [KV_DELETE] = AT_KEY,
     [KV_CAS] = AT_KEY, [KV_TXN] = AT_KEY,
     [KV_OWED] = AT_SESSION, [KV_LOCK_POLL] = AT_SESSION,
-    [KV_LEASE_PAGE] = AT_DIR,
+    [KV_LEASE_PAGE] = AT_DIR, [KV_LOCK_QUERY] = AT_FILE,
     [KV_LEASE_POSITION] = AT_STREAM, [KV_LEASE_RESUME] = AT_STREAM, [KV_LEASE_RESCUED] = AT_STREAM,
     [KV_SNAPSHOT_SCAN] = AT_BACKUP, [KV_SNAPSHOT_READ] = AT_BACKUP, [KV_SNAPSHOT_READ_AT] = AT_BACKUP,
     [KV_VOLUME_LIST] = AT_VOLUME,
@@ -148,7 +148,8 @@ static struct slice data_for(enum kv_code code, const struct tenant *t)
     txn.steps[KV_TXN_OTHERWISE][0] = (struct kv_step){.code = KV_GET, .key = slice_str(t->key)};
     buf_clear(&data);
     if (code == KV_TXN) kv_txn_encode(&txn, &data);
-    if (code == KV_LOCK || code == KV_LOCK_RETURN) kv__lock_encode(&(struct kv_lock){.type = KV_LOCK_SHARED}, &data);
+    if (code == KV_LOCK || code == KV_LOCK_RETURN || code == KV_LOCK_QUERY)
+        kv__lock_encode(&(struct kv_lock){.type = KV_LOCK_SHARED}, &data);
     if (code == KV_LEASE_WAIT) kv_op_encode(&(struct kv_op){.code = KV_WRITE, .ino = t->file}, &data, NULL);
     if (code == KV_SNAPSHOT_READ || code == KV_SNAPSHOT_READ_AT)
         kv_file_range_encode(&(struct kv_file_range){.ino = t->file, .len = 1}, &data);
