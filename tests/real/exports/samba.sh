@@ -32,7 +32,7 @@ expect 0 '^@GMT-' smb 'allinfo report'
 expect 0 '^yesterday$' smb "get $(grep -m1 '^@GMT-' <<<"$said")/report -"
 
 say "a client is notified of a file from another mount"
-stdbuf -oL smbclient "${share[@]}" -c 'notify \' >notices &
+stdbuf -oL smbclient "${share[@]}" -c 'notify /' >notices &
 notified() { mktemp "$M/office/news.XXXXXX" && grep news notices; }
 until_ok 60 notified
 kill $!

@@ -12,6 +12,7 @@
 # shellcheck source=tests/real/lib/kubernetes.sh
 . "$TOP/tests/real/lib/kubernetes.sh"
 command -v kube-apiserver >/dev/null || skip "this case runs with scripts/test --kubernetes"
+PATH=$(dirname "$(command -v kube-apiserver)"):$PATH # for the kubectl of the same release
 needs kubelet kubectl etcd containerd runc busybox curl
 sandbox
 expect 0 '^$' ip route show default
