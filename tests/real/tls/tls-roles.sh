@@ -123,6 +123,7 @@ roles_hold await_route
 
 say "a revocation ends every route, also after a reload"
 reload_all 4
+for host in "${!routes[@]}"; do umount "m$host" "confined$host"; done # Programs on a revoked mount wait.
 for name in "${!rights[@]}"; do q cert revoke -C "$C" "$name.pem"; done
 each_client count_rounds
 is_disconnected() {
