@@ -16,6 +16,12 @@ struct backoff {
 
 static inline bool backoff_active(const struct backoff *b, uint64_t now) { return now < b->until; }
 
+/* Returns the pause that follows one of `previous_ns`, which is 0 before the first. */
+static inline uint64_t backoff_doubled(uint64_t previous_ns, uint64_t first_ns, uint64_t max_ns)
+{
+    return min_u64(max_u64(2 * previous_ns, first_ns), max_ns);
+}
+
 /* Starts a pause, unless one is running. */
 static inline void backoff_fail(struct backoff *b, const struct backoff_rule *rule, uint64_t now)
 {

@@ -7,10 +7,10 @@
 
 #include <stdlib.h>
 
-#define DENIED_FIRST_NS   (10 * NS_PER_MS)
-#define DENIED_LONGEST_NS (4 * NS_PER_S)
-#define REPEATED_MISSES   16u
-#define DATA_MISS_WEIGHT  4u
+#define REPEATED_MISSES  16u
+#define DATA_MISS_WEIGHT 4u
+
+static const struct backoff_rule DENIED = {10 * NS_PER_MS, 4 * NS_PER_S, BACKOFF_MEMORY_NS};
 
 struct acquisition {
     struct list link;
@@ -141,8 +141,7 @@ static void finish_asking(struct cache *c, struct slice requests)
         struct entry *e = cache__entry(c, request.ino);
         e->demand.asking = e->demand.withdrawn = false;
         bool awaits_entries = e->level == KV_LEASE_ATTR && request.cached < KV_LEASE_ATTR;
-        if (e->level < request.level && !awaits_entries)
-            cache__back_off(&e->demand.denied, c->now, DENIED_FIRST_NS, DENIED_LONGEST_NS);
+        if (e->level < request.level && !awaits_entries) backoff_fail(&e->demand.denied, &DENIED, c->now);
     }
 }
 

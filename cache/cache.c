@@ -13,9 +13,9 @@
 #define SNAPSHOT_SHARE 6u
 #define SKIPS_MAX      16u /* entries in use that one round of eviction passes over */
 
-#define NAME_BYTES_MAX       1024u /* the rows of one directory entry, in half-empty pages of the map */
-#define OVERSIZED_FIRST_NS   (2 * NS_PER_S)
-#define OVERSIZED_LONGEST_NS (60 * NS_PER_S)
+static const struct backoff_rule OVERSIZED = {2 * NS_PER_S, 60 * NS_PER_S, BACKOFF_MEMORY_NS};
+
+#define NAME_BYTES_MAX 1024u /* the rows of one directory entry, in half-empty pages of the map */
 
 static uint64_t metadata_bytes(const struct cache *c)
 {
@@ -41,7 +41,7 @@ static bool shed(struct cache *c, struct entry *e)
     cache__release(c, e, KV_LEASE_NONE);
     cache__listing_forget(c, e);
     bool oversized = metadata_bytes(c) + c->config.bytes / 4 < before;
-    if (oversized) cache__back_off(&e->demand.shared, c->now, OVERSIZED_FIRST_NS, OVERSIZED_LONGEST_NS);
+    if (oversized) backoff_fail(&e->demand.shared, &OVERSIZED, c->now);
     return oversized;
 }
 

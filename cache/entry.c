@@ -4,9 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FIRST_BUCKETS     256u
-#define ENTRY_BYTES       (sizeof(struct entry) + 64) /* with its bucket and allocator headers */
-#define BACKOFF_MEMORY_NS (5 * NS_PER_S)
+#define FIRST_BUCKETS 256u
+#define ENTRY_BYTES   (sizeof(struct entry) + 64) /* with its bucket and allocator headers */
 
 static struct entry **bucket_of(const struct entries *table, uint64_t ino)
 {
@@ -179,11 +178,4 @@ uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window)
 {
     if (now - burst->since > window) *burst = (struct burst){.since = now};
     return ++burst->count;
-}
-
-void cache__back_off(struct backoff *backoff, uint64_t now, uint64_t first, uint64_t longest)
-{
-    bool repeated = backoff->pause && now < backoff->until + BACKOFF_MEMORY_NS;
-    backoff->pause = repeated ? min_u64(2 * backoff->pause, longest) : first;
-    backoff->until = now + backoff->pause;
 }

@@ -1,15 +1,15 @@
 /* release.c - keeps track of the leases that the mount holds, and returns them. */
 #include "cache/state.h"
 
-#define EXCLUSIVE_IDLE_NS    (1 * NS_PER_S)
-#define SIBLING_IDLE_NS      (50 * NS_PER_MS)
-#define CHECK_NS             (50 * NS_PER_MS)
-#define CONTENDED_FIRST_NS   (1 * NS_PER_S)
-#define CONTENDED_LONGEST_NS (30 * NS_PER_S)
-#define REPEAT_NS            (2 * NS_PER_MS) /* for an invalidation that came before the kernel knew the inode */
-#define SWEEP_RECALLS        3u    /* So many recalls in a directory within SWEEP_NS suggest that more will follow. */
-#define SWEEP_ENTRIES        1024u /* A few changes must not cost a reader all leases in a large directory. */
-#define SWEEP_NS             (1 * NS_PER_S)
+#define EXCLUSIVE_IDLE_NS (1 * NS_PER_S)
+#define SIBLING_IDLE_NS   (50 * NS_PER_MS)
+#define CHECK_NS          (50 * NS_PER_MS)
+#define REPEAT_NS         (2 * NS_PER_MS) /* for an invalidation that came before the kernel knew the inode */
+#define SWEEP_RECALLS     3u    /* So many recalls in a directory within SWEEP_NS suggest that more will follow. */
+#define SWEEP_ENTRIES     1024u /* A few changes must not cost a reader all leases in a large directory. */
+#define SWEEP_NS          (1 * NS_PER_S)
+
+static const struct backoff_rule CONTENDED = {1 * NS_PER_S, 30 * NS_PER_S, BACKOFF_MEMORY_NS};
 
 static void set_held(struct cache *c, struct entry *e, enum kv_lease held)
 {
@@ -105,7 +105,7 @@ void cache__recall(struct cache *c, const struct kv_lease_request *recall)
     if (e->level <= recall->level) return;
     c->stats.recalls++;
     if (e->level == KV_LEASE_EXCLUSIVE) {
-        cache__back_off(&e->demand.exclusive, c->now, CONTENDED_FIRST_NS, CONTENDED_LONGEST_NS);
+        backoff_fail(&e->demand.exclusive, &CONTENDED, c->now);
         cache__share_unchanged(c, SIBLING_IDLE_NS);
     }
     bool earned = e->demand.served >= EARNED_SERVED && recall->level != KV_LEASE_NONE && cache__listing(c, e);
@@ -117,7 +117,7 @@ void cache__recall(struct cache *c, const struct kv_lease_request *recall)
         e->demand.shared = (struct backoff){.until = c->now + EARNED_PAUSE_NS};
         return;
     }
-    cache__back_off(&e->demand.shared, c->now, CONTENDED_FIRST_NS, CONTENDED_LONGEST_NS);
+    backoff_fail(&e->demand.shared, &CONTENDED, c->now);
     release_siblings(c, e->parent);
 }
 

@@ -47,6 +47,7 @@
 #ifndef QFS_CACHE_STATE_H
 #define QFS_CACHE_STATE_H
 
+#include "base/backoff.h"
 #include "cache/cache.h"
 #include "cache/listing.h"
 #include "cache/pattern.h"
@@ -58,10 +59,7 @@
 
 #define FOOTPRINT_MAX 4u /* A rename uses two directories and two files. */
 
-/* Something is not tried again before `until`. */
-struct backoff {
-    uint64_t until, pause;
-};
+#define BACKOFF_MEMORY_NS (5 * NS_PER_S)
 
 /* Counts events that happen close together. */
 struct burst {
@@ -243,8 +241,6 @@ static inline bool cache__is_dots(struct slice name)
 struct footprint cache__footprint(struct cache *c, const struct kv_op *op);
 /* Records an event, and returns how many there have been in the current window. */
 uint32_t cache__burst(struct burst *burst, uint64_t now, uint64_t window);
-/* Starts a pause of `first`, or of twice the previous pause if that ended recently. */
-void cache__back_off(struct backoff *backoff, uint64_t now, uint64_t first, uint64_t longest);
 
 /* ---- local.c ---- */
 enum verdict {

@@ -206,8 +206,6 @@ bool node_disk_full(const struct node *n, uint64_t bytes);
 uint64_t node_room(const struct node *n);       /* leader: about how many bytes of changes there is room for, one after the other */
 /* Leader: transfers leadership if a majority has much more free space than this node. Returns true while a transfer runs. */
 bool node_hand_over(struct node *n);
-/* Leader: whether space for the largest entry and `promised` more bytes is short, but compaction is about to free some. */
-bool node_reclaiming(struct node *n, uint64_t promised);
 void node_check_space(struct node *n);          /* to be called once a second */
 uint64_t node_room_step(const struct node *n);  /* node_room() falls by this much at a time: one log segment */
 void node_transfer(struct node *n, uint64_t to);    /* 0: anyone */

@@ -2,6 +2,7 @@
  *
  * The deadlock search needs a whole cycle in one place. A mount therefore never has waiters for range locks in the
  * store and in its own tables at the same time: it returns those tables first. */
+#include "base/backoff.h"
 #include "kv/lock/client.h"
 
 #include <stdlib.h>
@@ -13,8 +14,6 @@
 #define RETRY_MIN_NS     NS_PER_MS /* before an operation is repeated */
 #define RETRY_MAX_NS     (200 * NS_PER_MS)
 #define CACHED_FILES_MAX 4096U /* beyond this many files, no delegation is requested and no idle file is kept */
-
-static uint64_t doubled(uint64_t value, uint64_t low, uint64_t high) { return min_u64(max_u64(2 * value, low), high); }
 
 static bool has_many_files(const struct kv_locks *locks) { return omap_count(locks->index) > CACHED_FILES_MAX; }
 
@@ -31,14 +30,14 @@ static void postpone_delegation(struct lock_file *file)
 
 static void retry_later(struct lock_file *file)
 {
-    file->rpc.backoff = doubled(file->rpc.backoff, RETRY_MIN_NS, RETRY_MAX_NS);
+    file->rpc.backoff = backoff_doubled(file->rpc.backoff, RETRY_MIN_NS, RETRY_MAX_NS);
     file->rpc.not_before = kv__locks_now(file->locks) + file->rpc.backoff;
 }
 
 static void on_returned(struct lock_file *file)
 {
     bool brief = kv__locks_now(file->locks) < file->delegation.since + BACKOFF_MIN_NS;
-    file->delegation.backoff = brief ? doubled(file->delegation.backoff, BACKOFF_MIN_NS, BACKOFF_MAX_NS) : 0;
+    file->delegation.backoff = brief ? backoff_doubled(file->delegation.backoff, BACKOFF_MIN_NS, BACKOFF_MAX_NS) : 0;
     if (file->delegation.recalled) postpone_delegation(file);
     file->location = LOCK_IN_STORE;
     kv__lock_table_free(&file->table);

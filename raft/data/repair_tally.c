@@ -1,6 +1,7 @@
 /* repair_tally.c - sums up the results of a pass; see repair.h. */
 #include <inttypes.h>
 
+#include "base/backoff.h"
 #include "base/format.h"
 #include "raft/data/repair.h"
 
@@ -39,5 +40,5 @@ void repair_tally_status(const struct repair_tally *tally, struct node_status *o
 
 uint64_t repair_backoff(uint64_t previous_ns, bool only_lost)
 {
-    return min_u64(max_u64(2 * previous_ns, RETRY_NS), only_lost ? LOST_RETRY_NS : RETRY_MAX_NS);
+    return backoff_doubled(previous_ns, RETRY_NS, only_lost ? LOST_RETRY_NS : RETRY_MAX_NS);
 }

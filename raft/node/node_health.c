@@ -39,23 +39,6 @@ static uint64_t behind_ns(const struct node *n, uint64_t now)
     return max_u64(n->lag.took_ns, has < n->lag.index ? now - n->lag.since : 0);
 }
 
-static bool follower_reclaims(struct node *n)
-{
-    for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++) {
-        const struct node_report *report = p->used && p->is_member ? node_member_report(n, p->member.id) : NULL;
-        if (report && report->reclaiming) return true;
-    }
-    return false;
-}
-
-bool node_reclaiming(struct node *n, uint64_t promised)
-{
-    uint64_t needed = promised + n->cfg.log.tight_bytes;
-    bool short_here = data_own_room(n->data) < needed, short_there = raft_room(n->core) < needed;
-    if (short_here && !log_reclaiming(n->log)) return false;
-    return short_there ? follower_reclaims(n) : short_here;
-}
-
 static void update_report(struct node *n)
 {
     struct log_space space;
