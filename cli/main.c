@@ -35,6 +35,8 @@ static const struct command commands[] = {
     {.name = "Monitor"},
     {"status", cmd_status, "show members, log positions, mounts and disk space"},
     {"notify", cmd_notify, "run a configured command if the health has changed"},
+    {"top", cmd_top, "show the busiest mounts, or the processes and files of one"},
+    {"du", cmd_du, "show which directories and users take the space"},
     {"stats", cmd_stats, "show the operation rates, cache and leases of a mount"},
     {"locks", cmd_locks, "list the holders of file locks and their waiters"},
     {.name = "Protect the data"},

@@ -418,6 +418,7 @@ static void serve(struct process *p)
                                       .owed = owed,
                                       .space_needed = space_needed,
                                       .arg = p};
+    gethostname(config.host, sizeof config.host - 1);
     p->client = kv_client_new(io_net(p->loop), io_clock(p->loop), &config);
     if (p->args->config.read_from == READ_FROM_NEAREST) kv_client_read_nearby(p->client, KV_SMALL_READ);
     mount_upkeep_start(&p->upkeep, p->loop, p->client, p->cluster, &p->log.trace);

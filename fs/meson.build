@@ -9,6 +9,8 @@ fs_sources = files(
   'delta_record.c',
   'dirent.c',
   'discard.c',
+  'dry_run.c',
+  'du.c',
   'extent.c',
   'follow.c',
   'hidden.c',

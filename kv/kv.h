@@ -174,6 +174,7 @@ struct kv_client_config {
     const char *const *addrs;           /* members to begin with; it learns the others */
     unsigned naddrs;
     const char *name;                   /* text for `status`: host, mount point */
+    char host[IDENTITY_NAME_MAX + 1];   /* for `top`; if it is empty, the client does not introduce itself */
     bool mount;                         /* this session keeps files open */
     uint8_t mount_mode;                 /* KV_MOUNT and its flags, or 0 */
     uint32_t ttl_ms;                    /* session expiry; 0: 60 s */

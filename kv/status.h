@@ -63,6 +63,24 @@ struct status_mount {
     int64_t expires;         /* of its certificate; 0 if it has none */
 };
 
+enum status_client_counter {
+    STATUS_CLIENT_OPERATIONS,
+    STATUS_CLIENT_READ_BYTES,
+    STATUS_CLIENT_WRITE_BYTES,
+    STATUS_CLIENT_RECALLS,
+    STATUS_CLIENT_WAITS,
+    STATUS_CLIENT_WAIT_US,
+    STATUS_CLIENT_COUNTERS,
+};
+
+/* client.ID mount|client CONNECTIONS COUNTER... VERSION HOST IDENTITY NAME, where "-" is a missing text */
+struct status_client {
+    uint64_t id; /* the same on every node */
+    bool mount;
+    uint64_t connections, counts[STATUS_CLIENT_COUNTERS];
+    const char *version, *host, *identity, *name;
+};
+
 /* volume.ID BYTES MAX_BYTES FILES MAX_FILES PATH */
 struct status_volume {
     struct fs_volume volume;
@@ -94,6 +112,7 @@ struct status {
     STATUS_LIST(status_host) hosts;
     STATUS_LIST(status_disk) disks;
     STATUS_LIST(status_mount) connected_mounts; /* A session outlives a crash of its machine for a while. */
+    STATUS_LIST(status_client) active_clients;
     STATUS_LIST(status_volume) volumes;
     STATUS_LIST(status_loss) losses;
     STATUS_LIST(status_line) lines; /* all of them, including those of later releases */

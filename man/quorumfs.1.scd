@@ -510,6 +510,10 @@ subcommands but *list* need the role admin.
 *snapshot delete* _NAME_...
 	Delete snapshots. This needs the role admin.
 
+*snapshot delete* *--dry-run* [*--json*] _NAME_...
+	Delete nothing, and print how much file data deleting all of these snapshots would free, counting one copy. The
+	JSON fields are *freed\_bytes*, and *after\_backups\_bytes* for data that a running backup keeps until it ends.
+
 *snapshot schedule* [*--hourly* _N_] [*--daily* _N_] [*--weekly* _N_] [*--every* _TIME_ *--keep* _N_] [*--off*]
 	Replace the schedule, which keeps the newest _N_ snapshots of each kind. This needs the role admin. Without
 	options, show the schedule.
@@ -608,6 +612,69 @@ subcommands but *list* need the role admin.
 ## mount
 
 Mounts a cluster. See *mount.quorumfs*(8).
+
+## du
+
+*du* [_PATH_]
+	Show the space and the inodes of a directory and its sub-directories, largest first. _PATH_ is in a mount, in the
+	cluster or in a snapshot, and must contain no symbolic link of the cluster. The default is the root, or the directory
+	of a sub-directory mount or confined identity. A file with several names counts under the first in byte order.
+
+*-d*, *--depth* _N_
+	Show directories down to _N_ levels below _PATH_, at most 1000. The default is 1, or 0 with *--by*.
+
+*--by* user
+	Also show the space of each owner. The names are those of this machine.
+
+*--timeout* _TIME_
+	Wait this long for each reply of the cluster. The default is 30s.
+
+*--json*
+	Print one JSON object with these fields. A name that is not UTF-8 is in a field with the suffix *\_base64*.
+
+path, bytes, inodes
+	The totals. Each entry of *directories* has the same fields and *depth*. Each of *users* has *user* and *uid*.
+
+deleted\_open\_bytes, deleted\_open, freeing\_bytes, used\_bytes
+	Only for the root: deleted files that are still open, their *bytes* and *inodes* for each *mount*, deleted files that
+	are being freed, and the sum that df(1) shows as used. A mount that does not answer keeps all deleted files
+	until its session expires.
+
+snapshot\_bytes, backup\_bytes
+	Only for the root: data that only snapshots or running backups keep. It reduces the size that df(1) shows.
+
+The leader runs at most 16 such scans at once, including those of *snapshot delete --dry-run*.
+
+## top
+
+*top*
+	Show what each mount and client asks of the cluster, busiest first. For the order, 64 KiB count as one operation.
+	Commands with the same host, name and identity share a row, which stays for a minute after they have ended.
+
+*top* _MOUNTPOINT_
+	Show up to 50 of the busiest processes and files of a mount. An operation on a name counts for its directory. The
+	mount counts only while it is being watched. Users other than root and the mount's owner see only their own requests.
+
+*--once*
+	Print one report and exit. Otherwise a terminal is updated every second.
+
+*--json*
+	Print one JSON object with these fields, and exit.
+
+interval\_ms
+	The time that the rates cover.
+
+clients
+	Each has *kind* (mount or client), *name*, *host*, *mountpoint*, *version*, *identity* and *connections*. The totals are
+	*operations*, *read\_bytes*, *write\_bytes*, *recalls*, *waits* and *wait\_us*, and *per\_second* has their rates. A
+	restarted node counts from zero.
+
+uncounted\_nodes
+	The *id* of each node whose work is missing. If it has *answered*, it is older than 0.6.0.
+
+processes, files, all\_users
+	With a _MOUNTPOINT_: a process has *pid*, *uid* and *command*, and a file has *inode* and *path*, which is null if it
+	is unknown or hidden. Both have *per\_second*. Bytes of a name that are not UTF-8 are escaped.
 
 ## stats
 

@@ -1,4 +1,5 @@
 mount_sources = files(
+  'activity.c',
   'caller/caller.c',
   'caller/interrupt.c',
   'caller/loader.c',

@@ -42,6 +42,7 @@ static bool parse_uids(const char *columns, struct proc_status *out)
 bool proc_status_parse(const char *text, struct proc_status *out)
 {
     *out = (struct proc_status){.state = *field(text, "State:"),
+                                .process = (pid_t)number(text, "Tgid:", DECIMAL),
                                 .parent = (pid_t)number(text, "PPid:", DECIMAL),
                                 .tracer = (pid_t)number(text, "TracerPid:", DECIMAL),
                                 .capabilities = number(text, "CapEff:", HEX),

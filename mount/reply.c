@@ -127,12 +127,14 @@ bool mount__reply_create(struct request *r, const struct fs_attr *attr)
 
 void mount__reply_data(struct request *r, struct slice data)
 {
+    r->timing.bytes = data.n;
     fuse_reply_buf(r->req, (const char *)data.p, data.n);
     mount__end(r);
 }
 
 void mount__reply_count(struct request *r, size_t n)
 {
+    r->timing.bytes = n;
     fuse_reply_write(r->req, n);
     mount__end(r);
 }

@@ -1,4 +1,5 @@
 /* stats.c - see stats.h. quorumfs(1) describes the JSON fields. */
+#include "mount/activity.h"
 #include "mount/state.h"
 #include "util/json.h"
 
@@ -32,7 +33,12 @@ void mount__stats_begin(struct request *r)
     uint32_t opcode = header->opcode == FUSE_RENAME2 ? FUSE_RENAME : header->opcode;
     if (opcode == FUSE_READDIRPLUS) opcode = FUSE_READDIR;
     if (opcode >= MOUNT_OPCODES || !operation_names[opcode]) return;
-    r->timing = (struct request_timing){&r->m->stats.operations[opcode], clock_now(r->m->clock)};
+    r->timing = (struct request_timing){.operation = &r->m->stats.operations[opcode],
+                                        .started = clock_now(r->m->clock),
+                                        .node = header->nodeid,
+                                        .thread = header->pid,
+                                        .uid = header->uid};
+    if (r->m->stats.activity) mount__activity_begin(r);
 }
 
 void mount__stats_end(const struct request *r)
@@ -43,6 +49,7 @@ void mount__stats_end(const struct request *r)
     operation->count++;
     operation->total_ns += elapsed;
     operation->max_ns = max_u64(operation->max_ns, elapsed);
+    if (r->m->stats.activity) mount__activity_end(r, r->timing.started + elapsed);
 }
 
 static void set_ratio(json_t *object, const char *key, uint64_t amount, uint64_t per)

@@ -14,11 +14,15 @@ struct mount_stats {
     uint64_t started;
     uint64_t requests;                                /* of all kinds */
     struct operation_stats operations[MOUNT_OPCODES]; /* by FUSE opcode */
+    struct mount_activity *activity;                  /* NULL unless `quorumfs top` is watching */
 };
 
 struct request_timing {
     struct operation_stats *operation; /* NULL: not counted */
     uint64_t started;
+    uint64_t node;
+    uint32_t thread, uid;
+    uint64_t bytes; /* that the reply has reported */
 };
 
 struct request;

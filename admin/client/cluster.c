@@ -216,6 +216,7 @@ void cli_client_open(struct cli_client *c, const struct cluster *cluster, const 
     io_trace_fd(&c->trace, STDERR_FILENO, TRACE_ERROR);
     struct kv_client_config config = {
         .addrs = addrs, .naddrs = cluster->n, .name = name, .seed = io_random(), .trace = &c->trace};
+    gethostname(config.host, sizeof config.host - 1);
     c->kv = kv_client_new(io_net(c->loop), io_clock(c->loop), &config);
 }
 

@@ -22,6 +22,7 @@ cluster_sources = files(
   'renewal.c',
   'request.c',
   'revocation.c',
+  'scan.c',
   'scope.c',
   'store_request.c',
   'stores.c',

@@ -1,5 +1,6 @@
 monitor_sources = files(
   'alert.c',
+  'clients.c',
   'disks.c',
   'health.c',
   'http.c',

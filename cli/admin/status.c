@@ -169,7 +169,10 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
         json_object_set_new(m, "seat", json_string(n->seat));
         json_object_set_new(m, "answered", json_boolean(n->answered));
         if (n->err) json_object_set_new(m, "error", json_string(err_text(n->err)));
-        for (size_t k = 0; k < n->status.lines.n; k++) add_json(m, n->status.lines.v[k].key, n->status.lines.v[k].value);
+        for (size_t k = 0; k < n->status.lines.n; k++) {
+            const struct status_line *line = &n->status.lines.v[k];
+            if (strncmp(line->key, "client.", strlen("client.")) != 0) add_json(m, line->key, line->value); /* see `top` */
+        }
         json_object_set_new(m, "witness", json_boolean(copies_is_witness(f, n)));
         json_object_set_new(m, "disks", disks_json(n));
         json_object_set_new(m, "links", slow_links_json(n));

@@ -6,7 +6,9 @@
 
 #include "cli/backup/catalog.h"
 #include "cli/kv.h"
+#include "admin/client/scan.h"
 #include "admin/client/scope.h"
+#include "admin/client/words.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, MS_PER_S = 1000 };
 enum verb { CREATE, LIST, DELETE, SCHEDULE, DIFF };
@@ -14,7 +16,7 @@ enum verb { CREATE, LIST, DELETE, SCHEDULE, DIFF };
 static const char usage[] =
     "usage: quorumfs snapshot create [NAME]\n"
     "       quorumfs snapshot list [--json]\n"
-    "       quorumfs snapshot delete NAME...\n"
+    "       quorumfs snapshot delete [--dry-run [--json]] NAME...\n"
     "       quorumfs snapshot schedule [--hourly N] [--daily N] [--weekly N] [--every TIME --keep N] [--off]\n"
     "       quorumfs snapshot diff OLDER [NEWER] [--path PATH] [--json]\n"
     "\n"
@@ -26,7 +28,7 @@ struct command {
     const char *spec, *dir;
     uint64_t timeout_ms, every_ms;
     struct kv_schedule schedule;
-    bool json, off, sets_schedule;
+    bool json, dry_run, off, sets_schedule;
     struct parsed_line parsed;
     struct scope scope;
     struct cli_client client;
@@ -39,7 +41,10 @@ struct command {
 
 static const struct option_row options[] = {
     OPTION_CLIENT(FIELD(spec)),
-    {"--json", OPTION_ON, FIELD(json), "print JSON; `diff` prints one object on each line", .verbs = "list diff"},
+    {"--json", OPTION_ON, FIELD(json), "print JSON; `diff` prints one object on each line",
+     .verbs = "list delete diff"},
+    {"--dry-run", OPTION_ON, FIELD(dry_run), "delete nothing, and print the space that would be freed",
+     .verbs = "delete"},
     {"--hourly N", KEEP(KV_SNAPSHOT_HOURLY), .help = "take a snapshot every hour and keep the newest N"},
     {"--daily N", KEEP(KV_SNAPSHOT_DAILY), .help = "the same every day at 00:00 UTC"},
     {"--weekly N", KEEP(KV_SNAPSHOT_WEEKLY), .help = "the same every Monday"},
@@ -86,6 +91,46 @@ static int create(struct command *c)
     return printf("%.*s\n", (int)made->name.n, (const char *)made->name.p) < 0;
 }
 
+static void print_freed(const struct command *c, size_t count, struct slice items)
+{
+    uint64_t freed = 0, pinned = 0;
+    struct fs_du_item item;
+    for (struct reader in = reader_of(items); kv_scan_item_next(&in, &item);) {
+        if (item.kind == FS_DU_SNAPSHOTS) freed = item.amount.bytes;
+        if (item.kind == FS_DU_BACKUPS) pinned = item.amount.bytes;
+    }
+    if (c->json) {
+        kv_json_begin();
+        kv_json_u64("freed_bytes", freed);
+        kv_json_u64("after_backups_bytes", pinned);
+        kv_json_end("\n");
+        return;
+    }
+    printf("deleting %s would free %s", counted(count, "snapshot", "snapshots").text, sized(freed).text);
+    if (pinned) printf(", and %s more when the running backups have ended", sized(pinned).text);
+    putchar('\n');
+}
+
+static bool is_named(const struct command *c, const struct fs_snapshot *snapshot)
+{
+    for (int i = 0; i < c->parsed.count; i++)
+        if (slice_eq(snapshot->name, slice_str(c->parsed.operands[i]))) return true;
+    return false;
+}
+
+static int dry_run(struct command *c)
+{
+    struct buf ids = {0}, items = {0};
+    for (size_t i = 0; i < c->catalog.count; i++)
+        if (is_named(c, &c->catalog.snapshots[i])) put_u32(&ids, c->catalog.snapshots[i].id);
+    const struct kv_op op = {.code = KV_SNAPSHOT_DRY_RUN, .data = buf_slice(&ids)};
+    int code = scan_run(&c->client, op, c->timeout_ms, "compute the space", &items);
+    if (!code) print_freed(c, ids.n / sizeof(uint32_t), buf_slice(&items));
+    buf_free(&ids);
+    buf_free(&items);
+    return code;
+}
+
 /* A mistyped name deletes nothing. */
 static int delete_named(struct command *c)
 {
@@ -93,6 +138,7 @@ static int delete_named(struct command *c)
     int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, 0);
     for (int i = 0; !code && i < c->parsed.count; i++)
         code = catalog_find(&c->catalog, c->parsed.operands[i], &snapshot);
+    if (!code && c->dry_run) return dry_run(c);
     for (int i = 0; !code && i < c->parsed.count; i++) {
         int err = call(c, (struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = slice_str(c->parsed.operands[i])}, NULL);
         if (err && err != -ENOENT) code = catalog_failed(err, "delete a snapshot");
@@ -225,6 +271,8 @@ static int check_arguments(struct command *c)
         return usage_error("snapshot", "%s needs the name of a snapshot", p->verb_name);
     const char *problem = p->verb == CREATE && p->count ? kv_snapshot_name_problem(slice_str(p->operands[0])) : NULL;
     if (problem) return usage_error("snapshot", "%s; choose another name", problem);
+    if (p->verb == DELETE && c->json && !c->dry_run)
+        return usage_error("snapshot", "delete takes --json only with --dry-run");
     if (c->off && c->sets_schedule) return usage_error("snapshot", "--off cannot be combined with a schedule");
     if ((c->every_ms == 0) != (c->schedule.keep[KV_SNAPSHOT_EVERY] == 0))
         return usage_error("snapshot", "--every and --keep need each other");

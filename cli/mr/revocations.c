@@ -2,6 +2,7 @@
 #include "cli/mr/revocations.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/authority.h"
 #include "cli/cli.h"
@@ -96,6 +97,7 @@ bool revocations_follow(struct io_loop *loop, const char *path, bool wait)
     *f = (struct follower){
         .loop = loop, .poll = {.fire = begin_round, .arg = f}, .serials = omap_new(), .awaited = wait};
     io_on_free(loop, follower_free, f);
+    gethostname(config.host, sizeof config.host - 1);
     f->client = kv_client_new(io_net(loop), io_clock(loop), &config);
     begin_round(&f->poll);
     while (f->awaited) io_loop_run(loop);

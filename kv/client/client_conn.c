@@ -218,6 +218,17 @@ void kv__link_greet(struct kv_client *c, struct conn *conn, uint32_t version)
     conn_send(conn, KV_FRAME_HELLO, &v, 1);
 }
 
+void kv__link_introduce(struct kv_client *c, struct conn *conn, uint32_t version)
+{
+    if (!c->config.host[0] || version < kv_version_of(LEVEL_0_6)) return;
+    buf_clear(&c->out);
+    put_u8(&c->out, c->config.mount);
+    put_slice16(&c->out, slice_str(QFS_VERSION));
+    put_slice16(&c->out, slice_str(c->config.host));
+    put_slice16(&c->out, slice_str(c->name));
+    conn_send(conn, KV_FRAME_INTRODUCE, &(struct slice){c->out.p, c->out.n}, 1);
+}
+
 static void greet(struct kv_client *c) { kv__link_greet(c, c->conn, c->protocol.version); }
 
 void kv__link_sent(struct kv_client *c)
@@ -352,6 +363,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
     c->state = LINK_READY;
     kv__reach_leader(c);
     if (reports_mode(c)) greet(c);
+    kv__link_introduce(c, c->conn, a.version);
     kv__nearby_members(c, &a);
     trace_debug(c->trace, "client: connected to node %llu at %s", (unsigned long long)c->node, c->target);
     kv__client_pump(c);

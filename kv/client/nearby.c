@@ -93,6 +93,7 @@ static void on_ack(struct kv__source *s, struct slice payload)
     if (!s->ready && ack.version < kv_version_of(kv_client_level(s->client))) on_open(s->conn);
     s->ready = true;
     if (has_advice(ack.version) && !has_advice(s->version)) conn_send(s->conn, KV_FRAME_ADVISE, NULL, 0);
+    if (ack.version != s->version) kv__link_introduce(s->client, s->conn, ack.version);
     s->version = ack.version;
     kv__stage_heard(s);
     if (s->client->protocol.forwarded && ack.node == s->client->node) kv__link_move(s->client, s->member.addr);

@@ -253,6 +253,14 @@ enum kv_events {
     /* STATFS for the volume of INO. */ \
     X(VOLUME_STATFS, 97, QUERY, 0_3, READER, CLIENT, NEVER, NONE, A_INO, R_DATA) \
     \
+    /* -- Use of space (kv/proto/scan.h). OFF is the number of a page. -- */ \
+    /* Reports the directories down to LEN levels below INO. FLAGS may be KV_DU_BY_USER. */ \
+    X(DU, 220, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_INO | A_OFF | A_LEN | A_FLAGS, R_OFF | R_DATA) \
+    /* DATA holds the u32 ids of the snapshots that would be deleted. */ \
+    X(SNAPSHOT_DRY_RUN, 221, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_OFF | A_DATA, R_OFF | R_DATA) \
+    /* Asks the mounts to release deleted files. The reply's OFF is 1 while responsive mounts hold some. */ \
+    X(RELEASE_ASK, 222, QUERY, 0_6, READER, CLIENT, NEVER, NONE, 0, R_OFF) \
+    \
     /* -- Copies (kv/proto/copies.h). -- */ \
     X(COPIES_SET, 200, CHANGE, 0_4, ADMIN, CLIENT, NEVER, NONE, A_FLAGS | A_LEN | A_MODE | A_OFF, 0) \
     X(COPIES_STATUS, 201, QUERY, 0_4, READER, CLIENT, NEVER, NONE, 0, R_DATA) \

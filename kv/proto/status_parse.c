@@ -175,6 +175,18 @@ static void take_mount(struct parser *p, uint64_t id)
     p->disconnected = false;
 }
 
+static void take_client(struct parser *p, uint64_t id)
+{
+    struct status_client client = {.id = id, .mount = status_is(word(p), "mount")};
+    client.connections = number(p);
+    for (unsigned i = 0; i < STATUS_CLIENT_COUNTERS; i++) client.counts[i] = number(p);
+    client.version = word(p);
+    client.host = word(p);
+    client.identity = word(p);
+    client.name = p->rest;
+    if (!p->bad) APPEND(p->out->active_clients, client);
+}
+
 static void take_volume(struct parser *p, uint64_t id)
 {
     struct status_volume row = {.volume.id = id};
@@ -198,6 +210,7 @@ static const struct {
     const char *prefix;
     void (*take)(struct parser *p, uint64_t id);
 } numbered[] = {
+    {"client", take_client},
     {"disk", take_disk},
     {"disk_errors", take_disk_errors},
     {"disk_note", take_disk_note},
@@ -282,6 +295,7 @@ void status_free(struct status *s)
     free(s->hosts.v);
     free(s->disks.v);
     free(s->connected_mounts.v);
+    free(s->active_clients.v);
     free(s->volumes.v);
     free(s->losses.v);
     free(s->lines.v);

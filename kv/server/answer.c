@@ -13,6 +13,7 @@
 #include "kv/server/feed.h"
 #include "kv/server/locks.h"
 #include "kv/server/lost.h"
+#include "kv/server/scans.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
@@ -234,6 +235,8 @@ static void execute(struct kv__query *q, bool lease)
     if (kv_reads_snapshot(&q->op)) s->queries->snapshot_read_at = clock_now(s->clock);
     if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) disk = kv__space_statfs(s);
     if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, res);
+    else if (kv__is_scan(q->op.code)) kv__scans_query(q, res);
+    else if (q->op.code == KV_RELEASE_ASK) kv__orphans_query(q->conn, res);
     else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, res);
     else kv__query(s->store, &q->op, &disk, res);
     if (lease && !node_read_valid(s->node)) {
@@ -245,7 +248,8 @@ static void execute(struct kv__query *q, bool lease)
     if (q->op.code == KV_LOCK_QUERY) kv__locks_review_query(s, &res->reply);
     if (seeks_on(q, res)) {
         q->resumed = true;
-        kv__flow_took(q->conn, kv__named_answers(&q->op) ? KV_TURN_BYTES + 1 : KV_TURN_BYTES / KV_TURN_SEEKS);
+        bool ends_turn = kv__named_answers(&q->op) || kv__is_scan(q->op.code);
+        kv__flow_took(q->conn, ends_turn ? KV_TURN_BYTES + 1 : KV_TURN_BYTES / KV_TURN_SEEKS);
         kv__query_again(q);
     } else if (res->npieces) {
         kv__query_payload(q, res);

@@ -2,6 +2,7 @@
  *
  * Nothing records what a call is waiting for. A review computes its conflicts again, because returning one lease can
  * change where a path leads. */
+#include "kv/server/clients.h"
 #include "kv/server/space.h"
 
 #include <stdlib.h>
@@ -56,6 +57,8 @@ static void park(struct kv__query *q, struct list *after)
     kv__query_pause(q);
     list_insert_after(after, &q->link);
     q->server->review->blocked_bytes += q->nbytes;
+    q->parked_at = clock_now(q->server->clock);
+    if (q->op.code != KV_LEASE_POLL) kv__clients_count_wait(q->conn);
     review_by(q->server, q->poll_until);
 }
 
@@ -64,6 +67,7 @@ static struct kv__query *unpark(struct list *link)
     struct kv__query *q = query_of(link);
     list_remove(link);
     q->server->review->blocked_bytes -= q->nbytes;
+    if (q->op.code != KV_LEASE_POLL) kv__clients_count_waited(q->conn, clock_now(q->server->clock) - q->parked_at);
     return q;
 }
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "kv/server/access.h"
+#include "kv/server/clients.h"
 
 struct kv__sender {
     struct buf out;
@@ -99,6 +100,7 @@ void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const st
         kv__send_reply(c, id, code, &(struct kv_reply){.status = -E2BIG, .index = reply->index});
         return;
     }
+    if (data) kv__clients_count_reply(c, code, reply->data.n);
     kv__traffic_reply(&c->server->traffic, kv_is_change(code), data ? reply->data.n : 0);
     kv__send_frame(c, reply->update.n ? KV_FRAME_REPLY_UPDATE : KV_FRAME_REPLY, v, data ? 2 : 1);
 }

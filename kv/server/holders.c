@@ -2,6 +2,7 @@
  *
  * Safety rests on one rule: the leader proposes a revocation only when the last renewal has run out, with a margin for
  * clock drift, and it does not renew that epoch afterwards. */
+#include "kv/server/clients.h"
 #include "kv/server/space.h"
 
 #include <stdlib.h>
@@ -148,6 +149,7 @@ bool kv__leases_poll(struct kv__query *q)
     if (h && h->recalls.n == 0 && now < q->poll_until) return false;
     struct buf *out = start_renewal(s, h);
     if (h) {
+        kv__clients_count_recalls(q->conn, h->recalls.n / KV_LEASE_REQUEST_BYTES);
         put_bytes(out, buf_slice(&h->recalls));
         buf_free(&h->recalls);
     }

@@ -67,6 +67,13 @@ void kv__orphans_ask(struct kv_server *s)
     }
 }
 
+void kv__orphans_query(const struct kv__conn *caller, struct kv__result *res)
+{
+    kv__orphans_ask(caller->server);
+    kv__query_blank(caller->server->store, res);
+    res->reply.off = kv__orphans_count(caller, 0).held.files > 0;
+}
+
 void kv__orphans_tick(struct kv_server *s)
 {
     if (s->leading && s->store->fs.orphaned_bytes - s->releases->orphaned_bytes >= NOTABLE_SIZE) kv__orphans_ask(s);

@@ -10,6 +10,7 @@
 
 struct kv_server;
 struct kv__conn;
+struct kv__result;
 
 /* The state of one connection. */
 struct kv__releaser {
@@ -30,6 +31,8 @@ void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op);
 /* Counts the unlinked files of one volume, or all of them if `volume` is 0. The caller is never silent. */
 struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t volume);
 void kv__orphans_ask(struct kv_server *s);
+/* Replies to RELEASE_ASK. */
+void kv__orphans_query(const struct kv__conn *caller, struct kv__result *res);
 /* Asks once much data has been deleted, so that `df` follows. */
 void kv__orphans_tick(struct kv_server *s);
 

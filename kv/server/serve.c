@@ -12,6 +12,8 @@
  * a while, and more clients than there is room for are told so and closed. */
 #include "kv/server/admin.h"
 #include "kv/server/advice.h"
+#include "kv/server/clients.h"
+#include "kv/server/scans.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
 #include "kv/server/stage.h"
@@ -50,6 +52,8 @@ static void forget(struct kv__conn *c)
     kv__watch_drop_all(c);
     kv__enroll_drop(c);
     kv__stage_forget(c);
+    kv__scans_forget(c);
+    kv__clients_forget(c);
     kv__conn_unref(c);
 }
 
@@ -203,6 +207,7 @@ static void on_unsupported(struct kv__conn *c, const struct kv__call *call, enum
 static void dispatch(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes)
 {
     kv__orphans_note_call(c, op);
+    kv__clients_count_call(c, op);
     int denied = kv__access_op(c, op);
     enum format_level needed = level_max(kv__op_info(op->code)->level, op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
     if (kv__confined(c)) needed = level_max(needed, LEVEL_0_3);
@@ -232,6 +237,7 @@ static void on_call(struct kv__conn *c, struct slice payload, bool staged)
     if (foreign) call.session = 0;
     if (call.session) c->session = call.session;
     if (kv__any_node_op(op.code)) {
+        kv__clients_count_call(c, &op);
         int denied = kv__access_op(c, &op);
         if (denied) refuse_call(c, &call, op.code, denied);
         else kv__query_start(kv__query_new(c, &call, bytes));
@@ -264,6 +270,11 @@ static void on_enroll(struct kv__conn *c, struct slice payload)
     if (become_client(c)) kv__enroll(c, payload);
 }
 
+static void on_introduce(struct kv__conn *c, struct slice payload)
+{
+    if (!kv__clients_introduce(c, payload)) kv__conn_refuse(c, QE_FRAME, "the client's introduction cannot be decoded");
+}
+
 static void on_forward(struct kv__conn *c)
 {
     struct conn *conn = c->conn;
@@ -288,6 +299,7 @@ static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
     else if (type == KV_FRAME_ADVISE && may_reroute) kv__advice_subscribe(c);
     else if (type == KV_FRAME_FORWARD && may_reroute && !forwarded) on_forward(c);
     else if (type == KV_FRAME_FORWARDED && !c->client) kv__tunnel_accept(c, payload);
+    else if (type == KV_FRAME_INTRODUCE && c->version >= kv_version_of(LEVEL_0_6)) on_introduce(c, payload);
     else if (type == KV_FRAME_WATCH && c->client) kv__watch_open(c, payload);
     else if (type == KV_FRAME_WATCH_STOP && c->client) kv__watch_stop(c, payload);
     else kv__conn_refuse(c, QE_FRAME, "the client sent an unexpected frame");

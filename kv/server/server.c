@@ -9,6 +9,7 @@
 #include "kv/server/admin.h"
 #include "kv/server/advice.h"
 #include "kv/server/any_node.h"
+#include "kv/server/clients.h"
 #include "kv/server/defrag.h"
 #include "kv/server/feed.h"
 #include "kv/server/locks.h"
@@ -18,6 +19,7 @@
 #include "kv/server/enroll.h"
 #include "kv/server/lost.h"
 #include "kv/server/machines.h"
+#include "kv/server/scans.h"
 #include "kv/server/snapshots.h"
 #include "kv/server/space.h"
 #include "kv/server/stage.h"
@@ -188,6 +190,7 @@ static void tick_fired(struct timer *t)
     node_raise_level(s->node, s->store->level); /* a snapshot may have set it */
     kv__access_refresh(s);
     kv__serve_tick(s);
+    kv__clients_tick(s);
     kv__lost_tick(s);
     kv__leases_tick(s);
     kv__locks_tick(s);
@@ -230,6 +233,8 @@ static struct kv_server *create(struct net *net, struct clock *clock, const stru
     kv__orphans_init(s);
     kv__snapshots_init(s);
     kv__blocked_init(s);
+    kv__clients_init(s);
+    kv__scans_init(s);
     kv__advice_init(s);
     kv__watch_init(s);
     kv__leases_init(s);
@@ -328,6 +333,8 @@ void kv_server_free(struct kv_server *s)
     clock_disarm(s->clock, &s->unpin);
     kv__store_free(s->store);
     kv__place_free(s->place);
+    kv__scans_free(s);
+    kv__clients_free(s);
     kv__watch_free(s);
     kv__orphans_free(s);
     kv__any_node_free(s);

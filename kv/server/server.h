@@ -76,6 +76,8 @@ struct kv__conn {
     bool wants_advice;
     bool noticed;                           /* machines.c has looked at its identity */
     struct kv__enrolling *enrolling;        /* its request of enroll.c that waits for the log, or NULL */
+    struct kv__client_row *row;             /* clients.c: its counters, or NULL */
+    uint64_t row_session;                   /* the session by which that row was chosen */
     uint64_t since, session;                /* session: of its last call that named one */
     uint64_t moved, alive_at;               /* conn->moved as it was seen last; when it rose, or was not let rise */
     uint64_t framed, sending_at;            /* conn->moved at its last whole frame; when a partial frame last grew */
@@ -101,6 +103,7 @@ struct kv__query {
     int read_err;
     uint32_t read_bad;                      /* the piece that it is about */
     uint64_t poll_until;                    /* LEASE_POLL: when it is answered without a recall */
+    uint64_t parked_at;                     /* blocked.c: when it began to wait */
     unsigned tries;
     unsigned undecided;                     /* how often a change came back to be compared again */
     bool resumed;                           /* a query that takes several loop iterations */
@@ -134,6 +137,7 @@ struct kv_server {
     struct kv__announced *announced;        /* serve.c */
     struct kv__any_node *any_node;          /* any_node.c */
     struct kv__batches *batches;            /* batches.h */
+    struct kv__clients *clients;            /* clients.c */
     struct kv__defrag *defrag;              /* defrag.c */
     struct kv__expiry *expiry;              /* snapshots.c */
     struct kv__flow *flow;                  /* flow.c */
@@ -144,6 +148,7 @@ struct kv_server {
     struct kv__queries *queries;            /* answer.c */
     struct kv__releases *releases;          /* orphans.c */
     struct kv__review *review;              /* blocked.c */
+    struct kv__scans *scans;                /* scans.c */
     struct kv__sender *sender;              /* conn.c */
     struct kv__stages *stages;              /* stage.c */
     struct kv__stop *stop;                  /* server.c; NULL until the server is told to stop */

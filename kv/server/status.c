@@ -1,4 +1,5 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
+#include "kv/server/clients.h"
 #include "kv/server/defrag.h"
 #include "kv/server/lost.h"
 #include "kv/server/server.h"
@@ -296,4 +297,5 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     kv__lost_status(s, out);
     contents(s, out);
     volumes(&s->store->fs, out);
+    kv__clients_status(s, out);
 }

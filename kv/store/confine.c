@@ -270,7 +270,7 @@ static enum rule rule_of(enum kv_code code)
         [KV_GET] = KEYS, [KV_LIST] = KEYS, [KV_PUT] = KEYS, [KV_APPEND] = KEYS, [KV_DELETE] = KEYS, [KV_CAS] = KEYS,
         [KV_TXN] = KEYS,
         [KV_LEASE_POSITION] = STREAM, [KV_LEASE_RESUME] = STREAM, [KV_LEASE_RESCUED] = STREAM,
-        [KV_LEASE_WAIT] = WAIT, [KV_LEASE_PAGE] = INODE,
+        [KV_LEASE_WAIT] = WAIT, [KV_LEASE_PAGE] = INODE, [KV_DU] = INODE,
         [KV_SNAPSHOT_SCAN] = BACKUP, [KV_SNAPSHOT_READ] = BACKUP, [KV_SNAPSHOT_READ_AT] = BACKUP,
         [KV_VOLUME_LIST] = OWN_VOLUME,
     };

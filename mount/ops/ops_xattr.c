@@ -3,6 +3,7 @@
  * The kernel checks access to each namespace and enforces ACLs. It reads an ACL again whenever it refreshes the inode's
  * attributes, so a change on another mount takes effect at once. ACLs and capabilities need an upgraded cluster,
  * because older nodes neither inherit nor clear them. */
+#include "mount/activity.h"
 #include "mount/ops/ops.h"
 #include "mount/proc_status.h"
 #include "mount/state.h"
@@ -101,6 +102,7 @@ static void get_virtual(fuse_req_t req, fuse_ino_t ino, size_t size, void (*hand
 void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
     if (strcmp(name, MOUNT_STATS_XATTR) == 0) return get_virtual(req, ino, size, mount__stats_reply);
+    if (strcmp(name, MOUNT_ACTIVITY_XATTR) == 0) return get_virtual(req, ino, size, mount__activity_reply);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);
     if (!is_stored(req, name)) return mount__answer_err(req, is_interpreted(name) ? -ENODATA : -EOPNOTSUPP);
     struct request *r =

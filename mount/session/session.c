@@ -3,6 +3,7 @@
  * Happy path: mount_new() mounts; mount_ready() reads requests until there are none and starts each (ops.c), which
  * replies when the store has answered; the kernel's end of the connection (ENODEV) is the end. Nothing here waits:
  * unmounting, which can need answers from this very mount, runs on a thread of its own. */
+#include "mount/activity.h"
 #include "mount/kernel/caching.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
@@ -222,6 +223,7 @@ void mount_free(struct mount *m)
     mount__handles_free(m);
     if (m->cache) cache_free(m->cache);
     mount__names_free(m);
+    mount__activity_stop(m);
     mount__requests_free(m);
     mount__nodes_free(&m->nodes);
     mount__detach(m->se, m->point, m->device);

@@ -66,6 +66,10 @@ restart 1 "$OLD"
 restart 1 "$NEW"
 restart 2 "$NEW"
 lead 2
+expect 0 " $RELEASE +[^ ]+:$M\$" q top -C "$C"
+grep -q 'node 3 is missing, because it is older' <<<"$said"
+expect 1 'mount --upgrade' q top "$M"
+expect 1 'needs release 0.6.0' q du -C "$C"
 
 say "an absent member holds the switch back, and $RELEASE installs a snapshot from an upgraded leader"
 stop 3

@@ -48,6 +48,13 @@ expect 1 'ermission denied' as web snapshot create mine
 as admin snapshot create before
 as web status --json >status.json
 refute grep -q teams status.json
+for who in web long; do
+    expect 0 ' /teams/[a-z-]+$' as $who du
+    refute grep -E 'db|THE REST' <<<"$said"
+done
+expect 1 'ermission denied' q du -C "$C:/teams" --identity web.pem
+expect 1 'confined to a volume' as web top
+expect 1 'confined to the volume' as web snapshot delete --dry-run before
 expect 1 'confined' q mr status "$WORK/job" --identity web.pem
 
 say "a mount shows the volume"

@@ -1,0 +1,20 @@
+/* scan.h - the long queries about space, DU and SNAPSHOT_DRY_RUN.
+ *
+ * The result comes in pages of items, and describes the moment of the first request. OFF is the number of the page. The
+ * reply's OFF is 1 for the last page, and an earlier one may be empty. The state belongs to the connection, so after
+ * QE_GONE the client starts again. EUSERS means that the leader runs too many scans.
+ *
+ * A dry run has two items: FS_DU_SNAPSHOTS is freed at once, and FS_DU_BACKUPS when the running backups have ended. */
+#ifndef QFS_KV_PROTO_SCAN_H
+#define QFS_KV_PROTO_SCAN_H
+
+#include "fs/du.h"
+
+enum { KV_DU_BY_USER = 1 };
+
+/* The name of an FS_DU_SESSION is that of its mount. */
+void kv_scan_item_encode(const struct fs_du_item *item, struct buf *out);
+/* Returns false at the end, or after setting in->bad. */
+bool kv_scan_item_next(struct reader *in, struct fs_du_item *out);
+
+#endif
