@@ -62,6 +62,7 @@ raft_sources = files(
   'log/log_victim.c',
   'log/log_walk.c',
   'log/log_write.c',
+  'log/redundancy.c',
   'log/store.c',
   'log/store_change.c',
   'log/store_dir.c',

@@ -108,7 +108,7 @@ static void on_appended(void *arg, const struct log_entry *e)
     struct version *v = version_of(at, e->term);
     if (v->term == 0) {
         *v = (struct version){.term = e->term, .before = before, .hash = hash};
-        if (e->data && e->data->n >= KIB) v->command = blob_ref(e->data);
+        if (e->data) v->command = blob_ref(e->data);
         return;
     }
     if (v->hash != hash)
@@ -127,7 +127,9 @@ static void on_applying(void *arg, uint64_t index, uint64_t term, struct slice d
     struct sim_cluster *c = cluster_of(s);
     if (s->server->gate.shut) return;
     if (s->server->apply_ns) sim_work(c->world, s->server->at, s->server->apply_ns);
-    if (log_is_thin(s->server->node->log, index)) data = proposed(c->checks, index, term); /* The digests must agree. */
+    struct log_entry cached;
+    bool thin = log_cached(s->server->node->log, index, &cached) && cached.kind == RAFT_THIN;
+    if (thin) data = proposed(c->checks, index, term); /* The digests must agree. */
     struct sim_applied *a = &slot(c->checks, index)->applied;
     if (index <= s->applied)
         sim_fail(c, "server %u applies index %llu after %llu", id_of(s), ULL(index), ULL(s->applied));

@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 
+#include "raft/log/redundancy.h"
+
 #define DAY_S           (UINT64_C(24) * 3600)
 #define RETRY_S         DAY_S /* the interval after a pass that left damage */
 #define SLEEP_MAX_S     600u  /* the wall clock may be set while the node sleeps */
@@ -440,7 +442,7 @@ void data__scrub_init(struct node_data *nd)
     if (!s->record->since) s->record->since = wall_seconds(nd); /* the next election or entry saves it */
     if (nd->cfg->scrub.interval_s == NODE_SCRUB_OFF) s->record->end = 0;
     /* The record does not say which ranges are damaged, and they count as copies until they are found again. */
-    s->requested = due(nd) && !s->record->end && s->record->last.unrepaired;
+    s->requested = due(nd) && !s->record->end && (s->record->last.unrepaired || log_was_restored(nd->log));
     step_in(nd, START_NS);
 }
 

@@ -208,6 +208,7 @@ bool log_cached(struct log *log, uint64_t index, struct log_entry *e)
     const struct ent *x = raft__ent(log, index);
     if (x->len && !x->data) return false;
     *e = (struct log_entry){.index = index, .kind = x->kind, .data = x->data};
+    if (x->restored && x->kind == RAFT_COMMAND) e->kind = RAFT_THIN;
     return raft__log_term_at(log, index, &e->term);
 }
 
@@ -233,7 +234,7 @@ static void evict(struct log *log)
     uint64_t upto = min_u64(log->w.durable, log->applied);
     while (log->cached > log->cfg.cache_bytes && log->evict_next <= upto && log->evict_next <= log->last) {
         struct ent *e = raft__ent(log, log->evict_next++);
-        if (!e->data) continue;
+        if (!e->data || e->restored) continue;
         log->cached -= e->len;
         raft__log_release(log, e->data);
         e->data = NULL;
@@ -316,7 +317,7 @@ void log_stats(const struct log *log, struct log_stats *out)
                               .compactions = log->compactions, .moved_bytes = log->moved_bytes};
     const struct image *newest = raft__image_newest(log);
     if (newest) out->checkpoint_bytes = newest->payload_bytes;
-    list_for_each(l, &log->images) out->disk_bytes += container_of(l, struct image, link)->pages * PAGE_BYTES;
+    list_for_each(l, &log->images) out->disk_bytes += raft__image_disk_bytes(container_of(l, struct image, link));
     for (uint32_t i = 0; i < log->stores.nknown; i++)
         if (log->stores.known[i]->readable) out->disk_bytes += log->stores.known[i]->bytes;
     out->segments = log->nseg - log->table.nvacant;

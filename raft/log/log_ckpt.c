@@ -50,7 +50,11 @@ struct ckpt_io {
     struct pages mem;
 };
 
-uint64_t raft__ckpt_bytes(const struct log *log) { return log->ckpt ? log->ckpt->page0 * PAGE_BYTES - log->ckpt->unwritten : 0; }
+uint64_t raft__ckpt_bytes(const struct log *log)
+{
+    const struct log_ckpt *ck = log->ckpt;
+    return ck ? (ck->page0 * PAGE_BYTES - ck->unwritten) * (1u + ck->im.has_twin) : 0;
+}
 
 uint64_t raft__ckpt_upto(const struct log *log) { return log->ckpt && !log->ckpt->install ? log->ckpt->im.index : 0; }
 
@@ -79,6 +83,26 @@ void raft__ckpt_drop(struct log *log)
 
 /* ---- the stream ---- */
 
+static bool is_for_twin(const struct disk_io *io) { return strcmp(io->name, TWIN_TMP) == 0; }
+
+/* A checkpoint without a twin is better than none, because only a checkpoint frees the log. */
+static void drop_twin(struct log_ckpt *ck)
+{
+    if (ck->im.has_twin && !ck->log->failed) raft__remove_file(ck->log, TWIN_TMP, 0);
+    ck->im.has_twin = false;
+}
+
+/* Submits a completed operation on the checkpoint again for its twin. Returns false if there is nothing to repeat. */
+static bool repeat_for_twin(struct log_ckpt *ck, struct disk_io *io)
+{
+    if (!ck->im.has_twin || is_for_twin(io)) return false;
+    *io = (struct disk_io){.op = io->op, .lane = io->lane, .name = TWIN_TMP, .off = io->off, .p = io->p, .n = io->n,
+                           .done = io->done, .arg = io->arg};
+    if (io->op == DISK_RENAME) raft__twin_name(io->to, ck->im.index);
+    raft__submit(ck->log, io);
+    return true;
+}
+
 static void page_written(struct disk_io *io, int64_t result)
 {
     struct ckpt_io *w = container_of(io, struct ckpt_io, io);
@@ -89,7 +113,9 @@ static void page_written(struct disk_io *io, int64_t result)
         raft__log_fail(log, result < 0 ? (int)result : -EIO, "writing a checkpoint");
         return;
     }
-    if (result == -ENOSPC) ck->err = -ENOSPC;
+    if (result == -ENOSPC && !is_for_twin(io)) ck->err = -ENOSPC;
+    if (result == -ENOSPC) drop_twin(ck);
+    if (repeat_for_twin(ck, io)) return;
     ck->nios--;
     ck->unwritten -= io->n;
     list_remove(&w->link);
@@ -174,6 +200,7 @@ struct log_ckpt *log_ckpt_begin(struct log *log, uint64_t index, uint64_t term, 
     ck->im.index = index;
     ck->im.term = term;
     ck->im.state = install ? 0 : log->state;
+    ck->im.has_twin = log->redundancy.on && raft__twin_fits(log);
     list_init(&ck->link);
     list_init(&ck->ios);
     log->ckpt = ck;
@@ -224,6 +251,7 @@ void log_ckpt_abort(struct log_ckpt *ck)
     check(ck->phase == OPEN && log->ckpt == ck);
     log->ckpt = NULL;
     ck->aborted = true;
+    drop_twin(ck);
     raft__place_free(log, &log->staged);
     if (ck->nios)
         list_push_back(&log->zombies, &ck->link);
@@ -257,6 +285,7 @@ static void fail(struct log_ckpt *ck)
     void *arg = ck->done_arg;
     int err = ck->err;
     log->ckpt = NULL;
+    drop_twin(ck);
     if (ck->reset) log->w.hold = false;
     raft__place_free(log, &log->staged);
     ckpt_free(ck);
@@ -269,6 +298,8 @@ static void fail(struct log_ckpt *ck)
 static bool without_space(struct log_ckpt *ck, int64_t result)
 {
     if (result != -ENOSPC) return false;
+    drop_twin(ck);
+    if (is_for_twin(&ck->io)) return false;
     ck->err = -ENOSPC;
     fail(ck);
     return true;
@@ -506,10 +537,11 @@ static void ckpt_renamed(struct disk_io *io, int64_t result)
     struct log *log = ck->log;
     if (raft__submitted(log)) return;
     if (without_space(ck, result)) return;      /* for the directory */
-    if (result < 0) {
+    if (result < 0 && result != -ENOSPC) {
         raft__log_fail(log, (int)result, "renaming a checkpoint");
         return;
     }
+    if (repeat_for_twin(ck, io)) return;
     void (*done)(void *arg, int err) = ck->done;
     void *arg = ck->done_arg;
     log->ckpt = NULL;       /* first: how much room there is, is looked at anew */
@@ -524,10 +556,11 @@ static void ckpt_synced(struct disk_io *io, int64_t result)
     struct log *log = ck->log;
     if (raft__submitted(log)) return;
     if (without_space(ck, result)) return;
-    if (result < 0) {
+    if (result < 0 && result != -ENOSPC) {
         raft__log_fail(log, (int)result, "syncing a checkpoint");
         return;
     }
+    if (repeat_for_twin(ck, io)) return;
     ck->io = (struct disk_io){.op = DISK_RENAME, .lane = DISK_LANE_BULK, .name = CKPT_TMP, .done = ckpt_renamed, .arg = ck};
     raft__image_name(ck->io.to, ck->im.index);
     ck->phase = RENAMING;

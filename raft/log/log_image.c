@@ -13,6 +13,8 @@
 
 void raft__image_name(char *out, uint64_t index) { snprintf(out, DISK_NAME_MAX, "ckpt-%016llx", (unsigned long long)index); }
 
+void raft__twin_name(char *out, uint64_t index) { snprintf(out, DISK_NAME_MAX, "twin-%016llx", (unsigned long long)index); }
+
 void raft__image_free(struct image *im)
 {
     if (!im) return;
@@ -26,6 +28,8 @@ void raft__image_maybe_remove(struct log *log, struct image *im)
     if (im == raft__image_newest(log) || im->holds || im->readers || log->failed) return;
     raft__image_name(name, im->index);
     raft__remove_file(log, name, (uint64_t)im->pages * PAGE_BYTES);
+    raft__twin_name(name, im->index);
+    if (im->has_twin) raft__remove_file(log, name, (uint64_t)im->pages * PAGE_BYTES);
     list_remove(&im->link);
     raft__image_free(im);
 }
@@ -55,7 +59,7 @@ bool log_ckpt_newest(const struct log *log, uint64_t *index, uint64_t *term, uin
 uint64_t log_ckpt_file_bytes(const struct log *log)
 {
     const struct image *im = raft__image_newest(log);
-    return im ? im->pages * PAGE_BYTES : 0;
+    return im ? raft__image_disk_bytes(im) : 0;
 }
 
 /* ---- footer ---- */
@@ -106,27 +110,40 @@ static int foot_get(const uint8_t *page, uint64_t index, uint64_t pages, struct 
 
 /* ---- blocking reads, for recovery ---- */
 
-static int load_pages(struct log *log, uint64_t index, uint64_t page0, uint32_t n)
+static bool load_from_twin(struct log *log, struct image *im, uint64_t page, uint8_t *to)
 {
     char name[DISK_NAME_MAX];
-    raft__image_name(name, index);
-    raft__pages_reserve(&log->scratch, n);
-    int64_t got = disk_load(log->disk, name, page0 * PAGE_BYTES, log->scratch.p, (size_t)n * PAGE_BYTES);
-    if (got < 0 && got != -EIO) return (int)got;
-    if (got != (int64_t)n * PAGE_BYTES) return QE_CORRUPT;
-    for (uint32_t i = 0; i < n; i++) {
-        struct page_tag tag;
-        if (!raft__page_check(log->scratch.p + (size_t)i * PAGE_BYTES, PAGE_CKPT, index, (uint32_t)page0 + i, &tag)) return QE_CORRUPT;
+    struct page_tag tag;
+    raft__twin_name(name, im->index);
+    if (disk_load(log->disk, name, page * PAGE_BYTES, to, PAGE_BYTES) != PAGE_BYTES) return false;
+    if (!im->damaged) {
+        trace_warn(log->trace, "log: checkpoint %llu is damaged; using its second copy", (unsigned long long)im->index);
+        log->damage.errors.checksum++;
     }
-    return 0;
+    im->damaged = true;
+    return raft__page_check(to, PAGE_CKPT, im->index, (uint32_t)page, &tag);
 }
 
-static int load_stream(struct log *log, uint64_t index, uint64_t pos, uint8_t *to, size_t n)
+static int load_pages(struct log *log, struct image *im, uint64_t page0, uint32_t n)
+{
+    char name[DISK_NAME_MAX];
+    raft__image_name(name, im->index);
+    int err = raft__pages_load(log->disk, name, (uint32_t)page0, n, &log->scratch);
+    for (uint32_t i = 0; i < n && !err; i++) {
+        struct page_tag tag;
+        uint8_t *page = log->scratch.p + (size_t)i * PAGE_BYTES;
+        if (!raft__page_check(page, PAGE_CKPT, im->index, (uint32_t)page0 + i, &tag) && !load_from_twin(log, im, page0 + i, page))
+            err = QE_CORRUPT;
+    }
+    return err;
+}
+
+static int load_stream(struct log *log, struct image *im, uint64_t pos, uint8_t *to, size_t n)
 {
     while (n) {
         uint64_t page0 = pos / PAGE_DATA;
         uint32_t pages = (uint32_t)min_u64(raft__stream_pages(pos + n) - page0, LOAD_PAGES);
-        int err = load_pages(log, index, page0, pages);
+        int err = load_pages(log, im, page0, pages);
         if (err) return err;
         size_t step = min_u64(n, (page0 + pages) * PAGE_DATA - pos);
         raft__stream_get(log->scratch.p, pos - page0 * PAGE_DATA, to, step);
@@ -141,7 +158,7 @@ static int load_table(struct log *log, struct image *im)
 {
     size_t n = (size_t)im->nblocks * 12;
     uint8_t *raw = xmalloc(n + 1);
-    int err = load_stream(log, im->index, im->table_pos, raw, n);
+    int err = load_stream(log, im, im->table_pos, raw, n);
     im->blocks = xcalloc(im->nblocks + 1u, sizeof *im->blocks);
     for (uint32_t i = 0; i < im->nblocks && !err; i++) {
         im->blocks[i] = (struct image_block){load_u64(raw + (size_t)i * 12), load_u32(raw + (size_t)i * 12 + 8)};
@@ -157,10 +174,12 @@ int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct imag
 {
     uint64_t pages = size / PAGE_BYTES;
     if (pages < 2 || size % PAGE_BYTES || pages > UINT32_MAX) return QE_CORRUPT;
-    int err = load_pages(log, index, pages - 1, 1);
+    struct image footer = {.index = index};
+    int err = load_pages(log, &footer, pages - 1, 1);
     if (err) return err;
     struct image *im = xcalloc(1, sizeof *im);
     err = foot_get(log->scratch.p, index, pages, im);
+    im->damaged = footer.damaged;
     list_init(&im->link);
     if (!err) err = load_table(log, im);
     if (err)
@@ -170,31 +189,31 @@ int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct imag
     return err;
 }
 
-int raft__image_verify(struct log *log, const struct image *im)
+int raft__image_verify(struct log *log, struct image *im)
 {
     for (uint64_t at = 0; at < im->pages; at += LOAD_PAGES) {
-        int err = load_pages(log, im->index, at, (uint32_t)min_u64(LOAD_PAGES, im->pages - at));
+        int err = load_pages(log, im, at, (uint32_t)min_u64(LOAD_PAGES, im->pages - at));
         if (err) return err;
     }
     return 0;
 }
 
-int raft__image_local(struct log *log, const struct image *im, const struct image_local *cb)
+int raft__image_local(struct log *log, struct image *im, const struct image_local *cb)
 {
     enum { ROOM = PIECE_BYTES * 2048 };
     uint8_t *buf = xmalloc(ROOM), count[4];
     uint64_t pos = im->local_pos + 4, end = im->local_pos + im->local_len;
-    int err = im->local_len < 4 ? QE_CORRUPT : load_stream(log, im->index, im->local_pos, count, 4);
+    int err = im->local_len < 4 ? QE_CORRUPT : load_stream(log, im, im->local_pos, count, 4);
     uint32_t n = err ? 0 : load_u32(count);
     if (!err && n > (im->local_len - 4) / 12) err = QE_CORRUPT;
     for (uint32_t i = 0; i < n && !err; i++, pos += 12) {
-        err = load_stream(log, im->index, pos, buf, 12);
+        err = load_stream(log, im, pos, buf, 12);
         if (!err) cb->covered(cb->arg, load_u64(buf), load_u32(buf + 8));
     }
     if (!err && (end - pos) % PIECE_BYTES) err = QE_CORRUPT;
     while (pos < end && !err) {
         size_t step = min_u64(end - pos, ROOM);
-        err = load_stream(log, im->index, pos, buf, step);
+        err = load_stream(log, im, pos, buf, step);
         for (size_t at = 0; at < step && !err; at += PIECE_BYTES) {
             struct piece p = {.index = load_u64(buf + at), .off = load_u32(buf + at + 16), .len = load_u32(buf + at + 20),
                               .pos = load_u32(buf + at + 24)};
@@ -217,13 +236,13 @@ void raft__image_piece_put(uint8_t *to, const struct piece *p, uint64_t seg)
 
 int log_ckpt_load(struct log *log, int (*each)(void *arg, struct slice block), void *arg)
 {
-    const struct image *im = raft__image_newest(log);
+    struct image *im = raft__image_newest(log);
     if (!im) return 0;
     uint8_t *buf = xmalloc(LOG_BLOCK_MAX + 8);
     int err = 0;
     for (uint32_t i = 0; i < im->nblocks && !err; i++) {
         const struct image_block *b = &im->blocks[i];
-        err = load_stream(log, im->index, b->pos, buf, b->len + 8);
+        err = load_stream(log, im, b->pos, buf, b->len + 8);
         if (!err && (load_u32(buf) != b->len || load_u32(buf + 4) != crc32c(0, buf + 8, b->len))) err = QE_CORRUPT;
         if (!err) err = each(arg, slice_of(buf + 8, b->len));
     }

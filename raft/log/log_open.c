@@ -14,12 +14,13 @@ enum found_kind { FOUND_SEG, FOUND_PAY, FOUND_FREE, FOUND_CKPT };
 struct found {
     enum found_kind kind;
     uint64_t no, size;
+    bool twin;                          /* of a checkpoint */
 };
 
 struct listing {
     struct found *v;
     size_t n, cap;
-    bool tmp;
+    bool tmp, tmp_twin;
     uint64_t most;                      /* the highest segment number seen */
 };
 
@@ -50,14 +51,16 @@ bool raft__parse_no(const char *hex, uint64_t *no)
 
 static void found_file(void *arg, const char *name, uint64_t size)
 {
-    static const char *const prefix[] = {"seg-", "pay-", "free-", "ckpt-"};
+    static const char *const prefix[] = {"seg-", "pay-", "free-", "ckpt-", "twin-"};
     struct listing *ls = arg;
     struct found f = {.size = size};
     if (strcmp(name, CKPT_TMP) == 0) ls->tmp = true;
-    for (unsigned k = 0; k < 4; k++) {
+    if (strcmp(name, TWIN_TMP) == 0) ls->tmp_twin = true;
+    for (unsigned k = 0; k < sizeof prefix / sizeof *prefix; k++) {
         size_t n = strlen(prefix[k]);
         if (strncmp(name, prefix[k], n) != 0 || !raft__parse_no(name + n, &f.no) || f.no >= NUMBER_MAX) continue;
-        f.kind = (enum found_kind)k;
+        f.twin = k > FOUND_CKPT;
+        f.kind = f.twin ? FOUND_CKPT : (enum found_kind)k;
         if (ls->n == ls->cap) {
             ls->cap = ls->cap ? ls->cap * 2 : 64;
             ls->v = xrealloc(ls->v, ls->cap * sizeof *ls->v);
@@ -72,7 +75,7 @@ static int cmp_found(const void *a, const void *b)
 {
     const struct found *x = a, *y = b;
     if ((x->kind == FOUND_CKPT) != (y->kind == FOUND_CKPT)) return x->kind == FOUND_CKPT ? 1 : -1;
-    if (x->no == y->no) return 0;
+    if (x->no == y->no) return x->twin - y->twin;
     return (x->no < y->no) != (x->kind == FOUND_CKPT) ? -1 : 1;
 }
 
@@ -121,7 +124,9 @@ static int open_meta(struct log *log, const struct listing *ls, bool *lost, stru
 
 /* ---- checkpoints and log ---- */
 
-static bool more_ckpts(const struct listing *ls, size_t i) { return i + 1 < ls->n; }
+static bool more_ckpts(const struct listing *ls, size_t i) { return ls->v[ls->n - 1].no != ls->v[i].no; }
+
+static bool twin_follows(const struct listing *ls, size_t i) { return i + 1 < ls->n && ls->v[i + 1].no == ls->v[i].no; }
 
 /* The newest that can be used; *damaged is the index of the newest that cannot. */
 static int open_image(struct log *log, const struct listing *ls, struct image **im, uint64_t *damaged, struct buf *why)
@@ -132,13 +137,17 @@ static int open_image(struct log *log, const struct listing *ls, struct image **
         if (ls->v[i].kind != FOUND_CKPT) continue;
         int err = raft__image_open(log, ls->v[i].no, ls->v[i].size, im);
         if (!err && more_ckpts(ls, i)) err = raft__image_verify(log, *im);      /* there is a choice: look closely */
-        if (!err) return 0;
+        if (!err) {
+            (*im)->has_twin = ls->v[i].twin || twin_follows(ls, i);
+            return 0;
+        }
         raft__image_free(*im);
         *im = NULL;
         if (err != QE_CORRUPT) {
             say(why, "ckpt-%016llx: %s", (unsigned long long)ls->v[i].no, err_text(err));
             return err;
         }
+        if (twin_follows(ls, i)) continue;      /* The file may have the wrong size. */
         trace_warn(log->trace, "log: checkpoint %llu is damaged", (unsigned long long)ls->v[i].no);
         if (*damaged == 0) *damaged = ls->v[i].no;
     }
@@ -207,9 +216,11 @@ static void tidy_up(struct log *log, const struct listing *ls)
 {
     char name[DISK_NAME_MAX];
     if (ls->tmp) raft__remove_file(log, CKPT_TMP, 0);
+    if (ls->tmp_twin) raft__remove_file(log, TWIN_TMP, 0);
     for (size_t i = 0; i < ls->n; i++) {
         if (ls->v[i].kind != FOUND_CKPT || (!list_empty(&log->images) && ls->v[i].no == raft__ckpt_index(log))) continue;
-        raft__image_name(name, ls->v[i].no);
+        if (ls->v[i].twin) raft__twin_name(name, ls->v[i].no);
+        else raft__image_name(name, ls->v[i].no);
         raft__remove_file(log, name, 0);
     }
 }

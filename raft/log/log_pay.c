@@ -137,6 +137,7 @@ static void item_place(struct log *log, struct pay_item *it, uint32_t seg, uint3
 static bool deserves_outline(const struct log *log)
 {
     uint64_t bytes = 0, rows = 0;
+    if (log->redundancy.on && room(log) > 3 * PAGE_DATA) return true;
     if (!log->pay.in_store || room(log) < OUTLINED_BYTES) return false;
     list_for_each(l, &log->pay.queue) {
         const struct pay_item *it = container_of(l, struct pay_item, link);

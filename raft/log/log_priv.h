@@ -15,6 +15,7 @@
 #include "raft/log/damage.h"
 #include "raft/log/lineage.h"
 #include "raft/log/log.h"
+#include "raft/log/redundancy.h"
 #include "raft/log/store_priv.h"
 #include "raft/log/thin.h"
 #include "raft/log/verify.h"
@@ -39,7 +40,7 @@
 #define STEP_NS (1 * NS_PER_MS)         /* background work: between two steps */
 #define STEP_ITEMS 4096u                /* ... and how much a step looks at */
 
-enum page_kind { PAGE_LOG = 1, PAGE_PAYLOAD = 2, PAGE_CKPT = 3 };
+enum page_kind { PAGE_LOG = 1, PAGE_PAYLOAD = 2, PAGE_CKPT = 3, PAGE_SKELETON = 4 };
 
 /* ---- log_page.c ---- */
 
@@ -218,6 +219,7 @@ void raft__log_start(struct log *log);          /* what was asked for before the
 void raft__space_check(struct log *log);
 /* What space there is is needed by the checkpoint that is being written, or by the next one, which sets log free. */
 bool raft__space_is_ckpts(const struct log *log);
+bool raft__twin_fits(const struct log *log);
 uint64_t raft__ckpt_upto(const struct log *log);  /* the index of one of our own that is being written, 0: none is */
 bool raft__ckpt_listing(const struct log *log);   /* a checkpoint is recording the segments and places */
 uint64_t raft__ckpt_bytes(const struct log *log); /* that the checkpoint being written takes on disk already */
@@ -386,18 +388,22 @@ struct image {                          /* a checkpoint on disk */
     uint64_t payload_bytes;             /* of the blocks */
     uint64_t state;                     /* log->state when it was made; 0: not known yet */
     uint32_t holds, readers;
+    bool has_twin;                      /* see redundancy.h */
+    bool damaged;                       /* Some page could be read only from the twin. */
 };
 void raft__image_name(char *out, uint64_t index);
+void raft__twin_name(char *out, uint64_t index);
+static inline uint64_t raft__image_disk_bytes(const struct image *im) { return im->pages * PAGE_BYTES * (1u + im->has_twin); }
 /* Blocking. QE_CORRUPT, QE_VERSION, QE_CLUSTER, -errno. */
 int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct image **out);
-int raft__image_verify(struct log *log, const struct image *im);     /* reads every page */
+int raft__image_verify(struct log *log, struct image *im);     /* reads every page */
 /* Blocking: hands out the local section's parts. */
 struct image_local {
     void (*covered)(void *arg, uint64_t seg, uint32_t pages);
     void (*piece)(void *arg, uint64_t seg, const struct piece *p);
     void *arg;
 };
-int raft__image_local(struct log *log, const struct image *im, const struct image_local *cb);
+int raft__image_local(struct log *log, struct image *im, const struct image_local *cb);
 void raft__image_foot_put(uint8_t *page, const struct image *im, uint64_t node);
 void raft__image_piece_put(uint8_t *to, const struct piece *p, uint64_t seg);
 void raft__image_reads_drop(struct log *log);
@@ -407,6 +413,7 @@ static inline struct image *raft__image_newest(const struct log *log);
 #define CKPT_HEAD_MAGIC 0x504b4351u     /* "QCKP" */
 #define CKPT_FOOT_MAGIC 0x464b4351u     /* "QCKF" */
 #define CKPT_TMP "tmp-ckpt"
+#define TWIN_TMP "tmp-twin"
 #define META_NAME "meta"
 #define META_PAGES 4u
 void raft__ckpt_turn(struct log *log);  /* goes on with a commit that waits for the log */
@@ -457,6 +464,7 @@ struct ent {
     struct blob *data;                  /* NULL: not in memory, or no bytes */
     uint32_t len;
     uint8_t kind;
+    bool restored;                      /* See raft__entry_restored(). */
 };
 
 struct flight {                         /* a record of the batch being written; index 0: void, truncated meanwhile */
@@ -529,6 +537,13 @@ struct gc {
     struct omap *damaged;               /* the entries of which a damaged part stays in the victim; may be NULL */
 };
 
+struct redundancy {
+    bool on;
+    thin_parts_fn *file_data;
+    uint64_t exposed;                   /* the last entry that is not stored twice */
+    bool restored;                      /* see log_was_restored() */
+};
+
 struct held {                           /* blobs to let go at the end of the turn */
     struct blob **v;
     size_t n, cap;
@@ -588,6 +603,7 @@ struct log {
     struct pages scratch;
     struct stores stores;
     struct log_damage damage;
+    struct redundancy redundancy;
 
     struct timer turn, mark, retry, local;
     struct held held;
@@ -633,10 +649,12 @@ static inline uint64_t raft__trusted(const struct log *log)
 /* Whether the log has the entry as it was proposed, so that its bytes are those of its addresses. */
 static inline bool raft__is_full(const struct log *log, uint64_t index)
 {
-    return index >= log->first && index <= log->last && raft__ent(log, index)->kind != RAFT_THIN;
+    if (index < log->first || index > log->last) return false;
+    return raft__ent(log, index)->kind != RAFT_THIN && !raft__ent(log, index)->restored;
 }
 /* Returns the address of the first byte of an entry's body. */
 static inline uint32_t raft__body_offset(uint8_t kind) { return kind == RAFT_THIN ? THIN_OFFSET : 0; }
+struct blob *raft__thin_wrap(struct slice command);     /* returns a thin body that omits nothing */
 void raft__thin_drop_body(struct log *log, uint64_t index);
 uint64_t raft__sure_on_disk(const struct log *log);
 
@@ -660,6 +678,27 @@ void raft__gc_wake(struct log *log);
 void raft__gc_cancel(struct log *log);
 void raft__gc_fired(struct timer *t);
 bool raft__installing(const struct log *log);
+
+/* ---- skeletons: redundancy.c. `pages` is the whole segment in memory. ---- */
+
+#define SKELETON_RUN_HEAD 8u
+/* A skeleton takes at most this much beyond the cost of its records, including the padding of its batch. */
+#define SKELETON_OVERHEAD (PAGE_DATA + 2 * BATCH_HEAD + SKELETON_RUN_HEAD)
+/* Returns the bytes that a record of the entry from `off` on adds to the skeleton. */
+uint64_t raft__skeleton_cost(const struct log *log, const struct ent *e, uint32_t off);
+/* Adds the skeleton, if any, to the sealed batch that starts at page `first`. Returns its pages. */
+uint32_t raft__skeleton_append(struct log *log, uint64_t number, uint32_t first);
+/* Returns the length of the skeleton of batch `seq` at this page, or 0 if it is absent or damaged. */
+uint32_t raft__skeleton_pages(const struct seg *s, const uint8_t *pages, uint32_t page, uint64_t seq);
+/* Returns the first page from `from` on at which a batch with an intact skeleton starts, or s->pages. */
+uint32_t raft__skeleton_next_batch(const struct seg *s, const uint8_t *pages, uint32_t from);
+/* Replaces the bad pages of that batch in memory, with zeros for file data. Returns false if the batch may be a torn write. */
+bool raft__skeleton_restore(struct log *log, const struct seg *s, uint8_t *pages, uint32_t first, uint64_t durable_seq);
+/* Accepts a page of a batch or of a skeleton. */
+bool raft__log_page_check(const struct seg *s, const uint8_t *pages, uint32_t page, struct page_tag *tag);
+/* Keeps an entry of a restored batch in memory. A command is applied and sent as a thin entry, so its file data is only ever
+ * read from the disk, where the checksums show which part is damaged. */
+void raft__entry_restored(struct log *log, uint64_t index);
 
 /* ---- recovery: log_scan.c ---- */
 

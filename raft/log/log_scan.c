@@ -44,6 +44,8 @@ struct scan {
 
     struct record part;                 /* an entry whose records have not all come; index 0: none */
     struct blob *part_data;
+    bool restored, part_restored;       /* A skeleton has restored the current batch, or one with a record of `part`. */
+    uint32_t restorable;                /* see raft__skeleton_next_batch() */
     struct piece *rec;                  /* the records of the entries so far, ascending (len 0 possible) */
     size_t nrec, rec_cap;
 };
@@ -167,6 +169,7 @@ static void part_drop(struct scan *sc)
     blob_unref(sc->part_data);
     sc->part_data = NULL;
     sc->part = (struct record){0};
+    sc->part_restored = false;
 }
 
 static void rec_push(struct scan *sc, const struct record *r, uint32_t seg, uint32_t pos)
@@ -192,6 +195,12 @@ static bool resume(struct scan *sc, const struct batch_head *h, const struct rec
     return true;
 }
 
+static bool worth_caching(const struct scan *sc, const struct record *r)
+{
+    bool room = sc->log->cached + r->total <= sc->log->cfg.cache_bytes || r->kind == RAFT_CONFIG; /* the node reads those first */
+    return r->index > sc->base && room;
+}
+
 /* An entry's first record: where the log stands must allow it. */
 static bool begin_entry(struct scan *sc, const struct record *r)
 {
@@ -203,17 +212,22 @@ static bool begin_entry(struct scan *sc, const struct record *r)
     if (log->first <= log->last && (!raft__log_term_at(log, log->last, &term) || r->term < term)) return false;
     sc->part = *r;
     sc->part.len = 0;
-    bool room = log->cached + r->total <= log->cfg.cache_bytes || r->kind == RAFT_CONFIG; /* the node reads those first */
-    bool keep = r->total && r->index > sc->base && room;
+    bool may_be_restored = sc->restored || r->len < r->total;
+    bool keep = r->total && (may_be_restored || worth_caching(sc, r));
     if (keep) sc->part_data = blob_new(r->total);
     return true;
 }
 
 static void end_entry(struct scan *sc)
 {
+    if (!sc->part_restored && !worth_caching(sc, &sc->part)) {
+        blob_unref(sc->part_data);
+        sc->part_data = NULL;
+    }
     struct log_entry e = {.index = sc->part.index, .term = sc->part.term, .kind = sc->part.kind, .data = sc->part_data};
     raft__log_put(sc->log, &e, sc->part.total);
-    if (e.kind == RAFT_THIN) sc->committed = max_u64(sc->committed, e.index);
+    if (sc->part_restored) raft__entry_restored(sc->log, e.index);
+    if (e.kind == RAFT_THIN || sc->part_restored) sc->committed = max_u64(sc->committed, e.index);
     sc->part_data = NULL;       /* the log has it now */
     part_drop(sc);
 }
@@ -226,6 +240,7 @@ static bool take_record(struct scan *sc, const struct record *r, uint32_t seg, u
     if (r->len == 0 && r->total) return false;
     if (sc->part_data) raft__stream_get(batch, at, sc->part_data->p + r->off, r->len);
     p->len += r->len;
+    sc->part_restored |= sc->restored;
     rec_push(sc, r, seg, pos);
     if (p->len == p->total) end_entry(sc);
     return true;
@@ -266,12 +281,30 @@ static void replay_batch(struct scan *sc, const struct chain_seg *c, uint32_t pa
 static void stray_page(struct scan *sc, const struct seg *s, uint32_t page, uint64_t limit)
 {
     struct page_tag tag;
-    if (!raft__page_check(sc->mem.p + (size_t)page * PAGE_BYTES, PAGE_LOG, s->no, page, &tag) || tag.seq == 0) return;
+    if (!raft__log_page_check(s, sc->mem.p, page, &tag) || tag.seq == 0) return;
     if (limit && tag.seq > limit) return;
     sc->proven = max_u64(sc->proven, tag.seq - 1);
     if (limit) return;
     sc->tail_clean = false;
     sc->torn += PAGE_BYTES;
+}
+
+/* Returns the last batch of the segment that another file proves to have been durable. */
+static uint64_t durable_in(const struct scan *sc, const struct chain_seg *c)
+{
+    if (c->limit) return c->limit;
+    uint64_t seq = sc->log->meta.dur_seg == c->s->no ? sc->log->meta.dur_seq : 0;
+    return sc->im && sc->im->dur_seg == c->s->no ? max_u64(seq, sc->im->dur_seq) : seq;
+}
+
+static bool get_or_restore(struct scan *sc, const struct chain_seg *c, uint32_t page, struct batch_head *h)
+{
+    const struct seg *s = c->s;
+    sc->restored = false;
+    if (raft__batch_get(sc->mem.p, s->pages, PAGE_LOG, s->no, page, h) == 0) return true;
+    if (sc->restorable < page) sc->restorable = raft__skeleton_next_batch(s, sc->mem.p, page);
+    sc->restored = sc->restorable == page && raft__skeleton_restore(sc->log, s, sc->mem.p, page, durable_in(sc, c));
+    return sc->restored && raft__batch_get(sc->mem.p, s->pages, PAGE_LOG, s->no, page, h) == 0;
 }
 
 static int replay_seg(struct scan *sc, size_t i)
@@ -283,8 +316,9 @@ static int replay_seg(struct scan *sc, size_t i)
     if (c->info) sc->proven = max_u64(sc->proven, c->first_seq - 1);
     if (sc->want == 0 && c->info) sc->want = sc->next = c->first_seq;
     sc->tail_clean = true;
+    sc->restorable = 0;
     for (uint32_t page = 1; page < c->s->pages && !sc->stop;) {
-        bool good = raft__batch_get(sc->mem.p, c->s->pages, PAGE_LOG, c->s->no, page, &h) == 0;
+        bool good = get_or_restore(sc, c, page, &h);
         if (good && c->limit && h.seq > c->limit) break;
         good = good && h.seq >= sc->next && records_sane(sc->mem.p + (size_t)page * PAGE_BYTES, &h);
         if (!good) {
@@ -295,6 +329,9 @@ static int replay_seg(struct scan *sc, size_t i)
         replay_batch(sc, c, page, &h);
         if (sc->stop) break;
         page += h.npages;
+        uint32_t skeleton_pages = raft__skeleton_pages(c->s, sc->mem.p, page, h.seq);
+        if (!skeleton_pages || sc->restored) sc->log->redundancy.exposed = sc->log->last;
+        page += skeleton_pages;
         sc->next = h.seq + 1;
         if (sc->skipped) continue;
         sc->want = h.seq + 1;

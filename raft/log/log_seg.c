@@ -118,8 +118,14 @@ static uint64_t next_image(const struct log *log)
     const struct image *im = raft__image_newest(log);
     uint64_t bytes = log->state;
     if (im) bytes = im->pages * PAGE_BYTES + log->state - min_u64(log->state, im->state);
-    bytes = bytes / 4 * 5;
+    bytes = bytes / 4 * 5 * (1u + log->redundancy.on);
     return bytes - min_u64(bytes, raft__ckpt_bytes(log));
+}
+
+bool raft__twin_fits(const struct log *log)
+{
+    uint64_t total, avail;
+    return disk_space(log->disk, &total, &avail) || avail >= next_image(log);
 }
 
 bool raft__space_is_ckpts(const struct log *log)

@@ -9,18 +9,24 @@
  * room. A write that finds no space is repeated (log_lane.c); any other failed write is fatal. */
 #include "raft/log/log_priv.h"
 
+static uint64_t room_in(const struct log *log, uint64_t pages)
+{
+    uint64_t overhead = BATCH_HEAD + (log->redundancy.on ? SKELETON_OVERHEAD : 0);
+    return pages * PAGE_DATA - min_u64(pages * PAGE_DATA, overhead);
+}
+
 /* Bytes of records that still fit into the current segment as one batch. */
 static uint64_t room(const struct log *log)
 {
     const struct writer *w = &log->w;
     if (w->seg == SEG_NONE) return 0;
     uint32_t at = w->page ? w->page : 1, pages = raft__seg_at(log, w->seg)->pages;
-    return at >= pages ? 0 : (uint64_t)(pages - at) * PAGE_DATA - BATCH_HEAD;
+    return at >= pages ? 0 : room_in(log, pages - at);
 }
 
 static uint64_t room_fresh(const struct log *log)
 {
-    return (uint64_t)(log->cfg.segment_bytes / PAGE_BYTES - 1) * PAGE_DATA - BATCH_HEAD;
+    return room_in(log, log->cfg.segment_bytes / PAGE_BYTES - 1);
 }
 
 /* A split costs one more synced write. The figures of df rely on this limit for the unused end of a segment. */
@@ -61,14 +67,17 @@ static bool build(struct log *log, uint32_t first)
     w->n = 0;
     raft__batch_begin(&w->batch, w->page == 0);
     while (w->next <= log->last) {
-        uint64_t need = RECORD_HEAD + (uint64_t)(raft__ent(log, w->next)->len - w->next_off);
+        const struct ent *e = raft__ent(log, w->next);
+        uint64_t skeleton = raft__skeleton_cost(log, e, w->next_off);
+        uint64_t need = RECORD_HEAD + (uint64_t)(e->len - w->next_off) + skeleton;
         if (used + need <= limit || (used == 0 && need <= left)) {
-            add_record(log, first, (uint32_t)(need - RECORD_HEAD));
+            add_record(log, first, e->len - w->next_off);
             used += need;
             continue;
         }
         if (used == 0 && (need > room_fresh(log) ? left >= PAGE_DATA : left > unused_max(log))) {
-            add_record(log, first, (uint32_t)(left - RECORD_HEAD));
+            skeleton = min_u64(skeleton, (left + 1) / 2);       /* It is never longer than its record. */
+            add_record(log, first, (uint32_t)(left - skeleton - RECORD_HEAD));
             used = left;
         }
         break;
@@ -133,6 +142,7 @@ static void write_batch(struct log *log, uint32_t first)
     w->head = (struct batch_head){.seq = w->seq, .base_index = base, .base_term = term, .prev_seg = w->prev_seg};
     w->head.committed = raft__sure_on_disk(log);
     raft__batch_seal(&w->batch, PAGE_LOG, s->no, first, &w->head);
+    uint32_t skeleton_pages = raft__skeleton_append(log, s->no, first);
     if (w->batch.lead) {
         s->begin = base + 1 + (w->v[0].off > 0);
         s->prev = w->prev_seg;
@@ -144,7 +154,7 @@ static void write_batch(struct log *log, uint32_t first)
                              .off = (uint64_t)(w->batch.lead ? 0 : first) * PAGE_BYTES, .n = w->batch.mem.n * PAGE_BYTES,
                              .done = written, .arg = log};
     raft__seg_name(w->io.name, PAGE_LOG, s->no);
-    w->page = s->used = first + w->head.npages;
+    w->page = s->used = first + w->head.npages + skeleton_pages;
     check(w->page <= s->pages);
     w->busy = true;
     w->started = clock_now(log->clock);

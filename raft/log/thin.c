@@ -30,6 +30,17 @@ struct blob *thin_encode(struct slice command, thin_parts_fn *parts)
     return body;
 }
 
+struct blob *raft__thin_wrap(struct slice command)
+{
+    const size_t field = sizeof(uint32_t);
+    struct blob *body = blob_new(command.n + 3 * field);
+    store_u32(body->p, (uint32_t)command.n);
+    store_u32(body->p + field, (uint32_t)command.n);
+    memcpy(body->p + 2 * field, command.p, command.n);
+    store_u32(body->p + 2 * field + command.n, 0);
+    return body;
+}
+
 bool thin_is_valid(struct slice body)
 {
     struct reader in = reader_of(body);

@@ -8,6 +8,8 @@
 
 #include <stdio.h>
 
+#include "raft/log/redundancy.h"
+
 static struct raft_event event(struct node *n, enum raft_event_kind kind)
 {
     return (struct raft_event){.kind = kind, .now = clock_now(n->clock)};
@@ -96,6 +98,15 @@ static void role_changed(struct node *n)
     n->sm.role(n->sm.arg, n->role, n->term, n->leader);
 }
 
+/* No leader could rebuild a sole voter. */
+static void set_redundancy(struct node *n)
+{
+    const struct raft_members *members = raft_members_now(n->core);
+    bool alone = !members->joint && raft_members_find(members, n->cfg.id) >= 0;
+    for (uint32_t i = 0; i < members->n; i++) alone &= (members->seat[i] == RAFT_VOTING) == (members->m[i].id == n->cfg.id);
+    log_set_redundant(n->log, alone, n->sm.file_data);
+}
+
 /* kind, proposal: of the entry that was proposed, if any. */
 static void carry_out(struct node *n, const struct raft_update *up, enum raft_kind kind, struct blob *proposal)
 {
@@ -153,6 +164,7 @@ static void carry_out(struct node *n, const struct raft_update *up, enum raft_ki
         n->term = up->term;
         n->leader = up->leader;
     }
+    if (flags & RAFT_UP_MEMBERS) set_redundancy(n);
     if (flags & RAFT_UP_MEMBERS) node__peers_fit(n);
     if (flags & RAFT_UP_MEMBERS) data_members_changed(n->data);
     if (flags & RAFT_UP_INSTALL && !keep_suffix) n->change_lost = n->commit + 1;
@@ -643,6 +655,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     n->damaged = rec.damaged;
     if (rec.raft.hard.standing == RAFT_UNFORMED) await_others(n);
     n->core = make_core(n, &rec.raft);
+    set_redundancy(n);
     data_attach(n->data, n->core, rec.raft.hard.standing);
     bool stray = raft_members_now(n->core)->n == 0;
     if (stray && !n->cfg.join && n->cfg.nmembers == 0) {

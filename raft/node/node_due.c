@@ -4,6 +4,7 @@
  * Replaying a command costs about as much as writing its bytes to a checkpoint. File data is only read and verified, so
  * DATA_FACTOR bytes of it count as one. Checkpoints thus add about an eighth to large writes, at any size of the map.
  */
+#include "raft/log/redundancy.h"
 #include "raft/node/node_priv.h"
 
 #define DATA_FACTOR        8u
@@ -40,9 +41,10 @@ bool node__ckpt_due(struct node *n, uint64_t now, bool sending)
 void node__ckpt_cover(struct node *n)
 {
     uint64_t least = max_u64(n->cfg.checkpoint_bytes, (uint64_t)UNCOVERED_SEGMENTS * n->cfg.log.segment_bytes);
-    if (log_uncovered(n->log) < max_u64(least, DATA_FACTOR * log_ckpt_file_bytes(n->log))) return;
+    uint64_t exposed = log_exposed_index(n->log);
+    if (!exposed && log_uncovered(n->log) < max_u64(least, DATA_FACTOR * log_ckpt_file_bytes(n->log))) return;
     if (!n->dead && !n->in.active && clock_now(n->clock) >= n->in_pause_until && !n->in_wanted)
-        node__ckpt_request(n, n->ckpt_index);
+        node__ckpt_request(n, max_u64(exposed, n->ckpt_index));
 }
 
 /* ---- requesting one ---- */

@@ -8,6 +8,9 @@ foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow',
     suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow']}.get(name, 'unit'), timeout: 600)
 endforeach
 
+test('sim-lone', executable('test_sim_lone', 'test_sim_lone.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
+
 test('sim-place', executable('test_sim_place', 'test_sim_place.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['optimized', 'slow'], timeout: 600)
 

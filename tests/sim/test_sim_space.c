@@ -526,7 +526,7 @@ static void behind_and_full(uint64_t seed)
 
 static void test_behind_and_full(void **state) { sim_seeds(1, 6, behind_and_full); }
 
-/* A disk has room for two and a half times the state: overwriting is not refused, and checkpoints are made no more often than
+/* A disk has room for two and a half checkpoints with their twins: overwriting is not refused, and checkpoints are made no more often than
  * is needed. (Space that the next checkpoint already took was kept for it once more.) */
 static void room_for_checkpoint(uint64_t seed)
 {
@@ -544,7 +544,7 @@ static void room_for_checkpoint(uint64_t seed)
     struct node *n = c->servers[0].node;
     checkpoint_soon(n);
     sim_sleep(c, 20000);
-    sim_disk_capacity(c->servers[0].disk, sim_disk_used(c->servers[0].disk) + n->ckpt_size * 26 / 10 + 3 * MIB);
+    sim_disk_capacity(c->servers[0].disk, sim_disk_used(c->servers[0].disk) + log_ckpt_file_bytes(n->log) * 26 / 10 + 3 * MIB);
     uint64_t last = n->ckpt_index;
     unsigned made = 0;
     for (unsigned i = 0; i < 300; i++) {

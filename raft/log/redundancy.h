@@ -1,0 +1,20 @@
+/* redundancy.h - lets a log that no peer can rebuild survive bad blocks.
+ *
+ * A redundant log stores everything twice except file data. Each checkpoint has an identical *twin* file, and each
+ * batch of entries is followed by its *skeleton*, which is the batch without its file data. Recovery uses either one
+ * whenever it finds it, and earlier releases ignore both. */
+#ifndef QFS_RAFT_LOG_REDUNDANCY_H
+#define QFS_RAFT_LOG_REDUNDANCY_H
+
+#include "raft/log/thin.h"
+
+/* Applies to later writes. Only a sole voter may turn it on, because recovery takes an entry that it restores for
+ * committed. If `file_data` is NULL, skeletons omit nothing. */
+void log_set_redundant(struct log *log, bool on, thin_parts_fn *file_data);
+/* Returns the index that a new checkpoint must exceed so that a restart needs nothing that is stored only once.
+ * Returns 0 if that is already so, if the log is not redundant, or if space is short. */
+uint64_t log_exposed_index(const struct log *log);
+/* Returns whether recovery has needed a skeleton for an entry after the checkpoint, so that file data may be lost. */
+bool log_was_restored(const struct log *log);
+
+#endif
