@@ -447,6 +447,10 @@ acknowledged writes. *--rejoin* and *--copy-to* bring the data of other director
 *--survivor* _ID_
 	A survivor on another machine. It stays a member, and the cluster waits for its data.
 
+*--newest*
+	Keep all entries of a member that was catching up, although files whose new data it never
+	received are then unreadable. The default is its last complete state, unless *--survivor* is given.
+
 *--rejoin* _CLUSTER_
 	Make the directory a member of the cluster that was recovered from another survivor.
 

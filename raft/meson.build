@@ -18,6 +18,7 @@ raft_sources = files(
   'core/transfer.c',
   'data/band.c',
   'data/data.c',
+  'data/fallback.c',
   'data/fetch.c',
   'data/fetch_reply.c',
   'data/holding.c',

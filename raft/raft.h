@@ -313,6 +313,7 @@ struct node_status {
     uint64_t omitted_index;             /* as in struct node_report */
     uint64_t missing_bytes;             /* file data that its state refers to and its disk lacks */
     uint64_t incoming_bytes;            /* of bands that are being moved here; not part of missing_bytes */
+    bool no_complete_state;             /* `recover` from this node alone would leave files unreadable. */
     uint64_t refill_seconds;            /* an estimate of the time to fetch them; 0: there is none */
     uint32_t snapshot_blocks_left;      /* of a snapshot that is being received; at least 1 until it is installed */
     uint64_t behind_seconds;            /* how long it takes to store and apply what it hears is committed */

@@ -19,10 +19,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The former cluster may have had later terms than these copies know. A survivor can rejoin only if it has seen none of
- * the new cluster's terms. */
-#define TERM_GAP 1000000u
-
 /* ---- the copies ---- */
 
 /* Of two that go equally far one that was being refilled may lack bytes of files. */
@@ -49,7 +45,7 @@ static void show_loss(const struct survivor *best)
            "What may be lost: writes that the lost members had acknowledged after that entry. The copies do not show\n"
            "whether there were any. Sessions, locks and mounts of the old cluster end. Revisions after %llu will be reused:\n"
            "restart watches, and do not pass one of those revisions to --from.\n",
-           (unsigned long long)survivor_id(best), (unsigned long long)best->last, (unsigned long long)best->last);
+           (unsigned long long)survivor_id(best), (unsigned long long)best->fork.last, (unsigned long long)best->last);
     if (best->rec.raft.hard.standing != RAFT_VOTER)
         printf("This copy was being repaired (%s): acknowledged writes before that entry may also be missing.\n",
                raft_standing_name(best->rec.raft.hard.standing));
@@ -69,21 +65,50 @@ static void show_lost_files(struct recover_data *d)
     at_risk_free(&lost);
 }
 
-/* The chosen copy gets the file data that it should have and lacks. */
-static int complete_data(struct recovery *r, struct survivor *best)
+static void add_sources(const struct recovery *r, struct recover_data *d)
 {
-    struct recover_data d = {.target = best, .elsewhere = r->elsewhere};
     for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
-        int err = c != best && c->disk ? recover_add_source(&d, c) : 0;
+        int err = c != d->target && c->disk ? recover_add_source(d, c) : 0;
         if (err && err != -ENOENT)
             printf("%s: its file data is not used: %s\n", c->dir, err == -EXDEV ? "it is of another cluster" : err_text(err));
     }
-    if (recover_data(&d, r->yes)) return EXIT_FAILED;
-    if (d.found)
-        printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d.found).text,
+}
+
+static int go_back(struct survivor *best, uint64_t index, struct at_risk *lost)
+{
+    int64_t newest = kv_offline_time(best->state);
+    if (survivor_go_back(best, index)) return EXIT_FAILED;
+    printf("\nnode %" PRIu64 " was catching up, and never received the newest contents of:\n", survivor_id(best));
+    at_risk_print(stdout, lost);
+    printf("The recovery therefore uses its last complete state, and leaves out all changes of its last %.0f seconds\n"
+           "(entries %" PRIu64 " to %" PRIu64 "). To keep them, and leave these files unreadable, use --newest.\n",
+           (double)(newest - kv_offline_time(best->state)) / NS_PER_S, index + 1, best->last);
+    return EXIT_OK;
+}
+
+/* A survivor on another machine may have the missing data, and could not rejoin an earlier state. */
+static int choose_state(const struct recovery *r, struct recover_data *d)
+{
+    struct at_risk lost = {0};
+    uint64_t index = r->newest || r->elsewhere.n ? d->target->last : recover_complete_index(d);
+    if (index == d->target->last) return EXIT_OK;
+    int code = recover_data(d, false); /* This also searches the directories that have no usable log. */
+    if (!code && recover_lost(d, &lost)) code = go_back(d->target, index, &lost);
+    recover_data_free(d);
+    at_risk_free(&lost);
+    return code;
+}
+
+/* The chosen copy gets the file data that it should have and lacks. */
+static int complete_data(struct recovery *r, struct recover_data *d)
+{
+    const struct survivor *best = d->target;
+    if (recover_data(d, r->yes)) return EXIT_FAILED;
+    if (d->found)
+        printf("This copy lacked %s of file data, which %s copied from the other survivors.\n", sized(d->found).text,
                r->yes ? "was" : "will be");
-    show_lost_files(&d);
-    recover_data_free(&d);
+    show_lost_files(d);
+    recover_data_free(d);
     for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++)
         if ((!c->log || c->ckpt_err) && kv_offline_has_bands(best->state))
             printf("\n%s cannot rejoin, but may have the only copy of some data. Reading that fails until you give this\n"
@@ -114,8 +139,13 @@ static int choose_members(struct recovery *r, const struct survivor *best)
             return fail(EXIT_FAILED, "--survivor %" PRIu64 " is not one of the other members of the cluster", *id);
         code = keep_member(r, best, *id);
     }
-    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n && !code; c++)
-        if (survivor_is_usable(c) && kv_offline_has_bands(best->state)) code = keep_member(r, best, survivor_id(c));
+    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n && !code; c++) {
+        if (c == best || !survivor_is_usable(c)) continue;
+        if (c->sure > best->fork.last && best->fork.last < best->last)
+            printf("%s has later entries and cannot rejoin; add its machine as a new member.\n", c->dir);
+        else if (kv_offline_has_bands(best->state))
+            code = keep_member(r, best, survivor_id(c));
+    }
     return code;
 }
 
@@ -165,9 +195,10 @@ static int write_new(struct recovery *r, struct survivor *c)
     struct buf bytes = {0};
     uint64_t cluster = io_random() | 1, term = c->last_term;
     for (unsigned i = 0; i < r->all.n; i++) term = max_u64(term, r->all.v[i].rec.raft.hard.term);
-    c->fork.next_term = term += TERM_GAP;
+    c->fork.next_term = term += RECOVER_TERM_GAP;
     if (survivor_move_to(c, cluster, last_committed(c), &(struct raft_hard){.term = term, .vote = survivor_id(c), .standing = RAFT_VOTER}))
         return EXIT_FAILED;
+    survivor_void_omitted(c, term);
     if (kv_offline_level(c->state) >= LEVEL_0_4)
         survivor_append(c, term, RAFT_COMMAND, kv_fork_entry(&c->fork, clock_wall(io_clock(r->all.loop))));
     raft_members_encode(&r->members, cluster, &bytes);
@@ -197,11 +228,15 @@ static int recover(struct recovery *r)
     if (!best && broken) return fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
     if (!best) return fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
     if (survivor_check_writable(best)) return EXIT_FAILED;
-    show_loss(best);
     if (!r->address && recovered_find_machine(best->dir, &r->machine)) r->address = r->machine.node.addr;
     if (!r->address && r->yes)
         return fail(EXIT_FAILED, "%s is not this machine's data directory; repeat the command on its machine, or give --address", best->dir);
-    if (survivor_replay(best, best->last) || choose_members(r, best) || complete_data(r, best)) return EXIT_FAILED;
+    struct recover_data data = {.target = best, .elsewhere = r->elsewhere};
+    if (survivor_replay(best, best->last)) return EXIT_FAILED;
+    add_sources(r, &data);
+    if (choose_state(r, &data)) return EXIT_FAILED;
+    show_loss(best);
+    if (choose_members(r, best) || complete_data(r, &data)) return EXIT_FAILED;
     show_learners(r);
     if (r->yes) return write_new(r, best);
     fflush(stdout);

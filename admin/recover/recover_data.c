@@ -246,20 +246,38 @@ static uint32_t count_missing(const struct recover_data *r, struct fs_loc loc, u
     return (uint32_t)bytes;
 }
 
+static uint32_t count_absent(void *ctx, struct node_range whole)
+{
+    const struct recover_data *r = ctx;
+    uint32_t absent = 0;
+    for (uint32_t done = 0; done < whole.n;) {
+        struct node_range range = {whole.index, whole.off + done, whole.n - done};
+        bool here = has_prefix(r->target->log, &range);
+        for (unsigned i = 0; i < r->nsources && !here; i++) here = source_has_prefix(&r->sources[i], &range);
+        if (!here) absent += range.n;
+        done += range.n;
+    }
+    return absent;
+}
+
 static uint32_t count_lost(void *ctx, struct fs_loc loc, uint32_t len)
 {
     const struct recover_data *r = ctx;
-    uint32_t lost = 0;
     if (may_be_elsewhere(r, loc.index)) return 0;
     if (is_wanted(r->target, loc.index)) return count_missing(r, loc, len);
-    for (uint32_t done = 0; done < len;) {
-        struct node_range range = {loc.index, loc.off + done, len - done};
-        bool here = has_prefix(r->target->log, &range);
-        for (unsigned i = 0; i < r->nsources && !here; i++) here = source_has_prefix(&r->sources[i], &range);
-        if (!here) lost += range.n;
-        done += range.n;
-    }
-    return lost;
+    return count_absent(ctx, (struct node_range){loc.index, loc.off, len});
+}
+
+static int apply_to_target(void *ctx, struct kv_offline *state, uint64_t index)
+{
+    return survivor_apply(((struct recover_data *)ctx)->target, state, index);
+}
+
+uint64_t recover_complete_index(struct recover_data *r)
+{
+    const struct recover_log log = {r->target->log, survivor_id(r->target), r, apply_to_target, count_absent};
+    uint64_t index;
+    return recover_point(&log, &index) ? r->target->last : index;
 }
 
 struct loss {

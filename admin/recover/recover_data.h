@@ -28,6 +28,8 @@ int recover_add_source(struct recover_data *r, const struct survivor *s);
 /* Looks for the data that the target should have and cannot read. With `copy`, it also stores it there, durably. It
  * returns an exit code and has printed any error. */
 int recover_data(struct recover_data *r, bool copy);
+/* Returns the newest entry of the target whose state the directories can complete. */
+uint64_t recover_complete_index(struct recover_data *r);
 /* Lists what has data on no survivor. Returns the bytes of that data. */
 uint64_t recover_lost(struct recover_data *r, struct at_risk *out);
 void recover_data_free(struct recover_data *r); /* after a successful recover_data() */

@@ -220,32 +220,23 @@ void survivor_print_start(const struct survivor *s, const char *address, const c
 struct replay {
     struct log_fetch fetch;
     struct survivor *survivor;
+    struct kv_offline *state;
     bool done;
     int err;
 };
 
-static int apply_cached(struct survivor *s, uint64_t index)
-{
-    struct log_entry e;
-    if (!log_cached(s->log, index, &e)) return -EAGAIN;
-    if (!e.data || (e.kind != RAFT_COMMAND && e.kind != RAFT_THIN)) return 0;
-    struct blob *command = e.kind == RAFT_THIN ? thin_expand(blob_slice(e.data)) : blob_ref(e.data);
-    int err = command ? kv_offline_apply(s->state, index, blob_slice(command)) : QE_CORRUPT;
-    blob_unref(command);
-    return err;
-}
-
 static void fetched(struct log_fetch *fetch, int err)
 {
     struct replay *r = fetch->arg;
-    r->err = err ? err : apply_cached(r->survivor, fetch->first);
+    r->err = err ? err : kv_offline_apply_cached(r->state, r->survivor->log, fetch->first);
     r->done = true;
     io_loop_stop(r->survivor->all->loop);
 }
 
-static int apply_entry(struct survivor *s, uint64_t index)
+int survivor_apply(void *survivor, struct kv_offline *state, uint64_t index)
 {
-    struct replay r = {.survivor = s, .err = apply_cached(s, index)};
+    struct survivor *s = survivor;
+    struct replay r = {.survivor = s, .state = state, .err = kv_offline_apply_cached(state, s->log, index)};
     if (r.err != -EAGAIN) return r.err;
     r.fetch = (struct log_fetch){.first = index, .last = index, .done = fetched, .arg = &r};
     log_fetch(s->log, &r.fetch);
@@ -255,11 +246,18 @@ static int apply_entry(struct survivor *s, uint64_t index)
 
 int survivor_replay(struct survivor *s, uint64_t last)
 {
-    int err = kv_offline_open(s->log, &s->state);
-    for (uint64_t index = s->rec.raft.snapshot_index + 1; index <= last && !err; index++) err = apply_entry(s, index);
+    kv_offline_free(s->state);
+    int err = recover_replay(&(struct recover_log){.log = s->log, .arg = s, .apply = survivor_apply}, last, &s->state);
     if (!err) return EXIT_OK;
     return fail(EXIT_FAILED, "%s: cannot replay its log: %s. Repeat the command without this directory", s->dir,
                 err_text(err));
+}
+
+int survivor_go_back(struct survivor *s, uint64_t index)
+{
+    s->fork.last = index;
+    s->fork.committed = min_u64(s->fork.committed, index);
+    return survivor_replay(s, index);
 }
 
 /* ---- writing ---- */
@@ -269,6 +267,14 @@ void survivor_append(struct survivor *s, uint64_t term, enum raft_kind kind, str
     s->last_term = term;
     log_append(s->log, &(struct log_entry){.index = ++s->last, .term = term, .kind = (uint8_t)kind, .data = data});
     blob_unref(data);
+}
+
+void survivor_void_omitted(struct survivor *s, uint64_t term)
+{
+    uint64_t last = s->last;
+    log_truncate(s->log, s->fork.last + 1);
+    s->last = s->durable = s->fork.last;
+    while (s->last < last) survivor_append(s, term, RAFT_NOOP, NULL);
 }
 
 int survivor_move_to(struct survivor *s, uint64_t cluster, uint64_t shared, const struct raft_hard *hard)

@@ -4,6 +4,7 @@
 #define QFS_CLI_ADMIN_RECOVER_SURVIVOR_H
 
 #include "admin/client/cluster.h"
+#include "admin/recover/recover_point.h"
 
 struct survivors;
 
@@ -53,6 +54,13 @@ const char *survivor_address_of(const struct survivor *s, uint64_t id);
 /* Prints the command that starts its node. `join` may be NULL. */
 void survivor_print_start(const struct survivor *s, const char *address, const char *join);
 
+/* Applies one of its entries to the state. Returns 0 or a negative error. */
+int survivor_apply(void *survivor, struct kv_offline *state, uint64_t index);
+/* Makes `fork` and `state` end at an earlier entry. It does not change the directory. */
+int survivor_go_back(struct survivor *s, uint64_t index);
+/* Replaces the entries after the fork by empty ones. Their indexes are not reused, because the disks still have data with
+ * those addresses and record them as committed. */
+void survivor_void_omitted(struct survivor *s, uint64_t term);
 /* Builds the state after the entry `last`. */
 int survivor_replay(struct survivor *s, uint64_t last);
 /* Appends an entry after the last one, and takes the reference to `data`. */

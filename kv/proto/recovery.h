@@ -68,11 +68,14 @@ struct kv_offline;
 /* Loads the newest checkpoint, blocking. Returns 0 or a negative error. */
 int kv_offline_open(struct log *log, struct kv_offline **out);
 void kv_offline_free(struct kv_offline *state);
-/* Applies the next entry of the kind RAFT_COMMAND. */
-int kv_offline_apply(struct kv_offline *state, uint64_t index, struct slice entry);
+/* Applies the log's next entry, of any kind. Returns -EAGAIN if it has to be fetched first. */
+int kv_offline_apply_cached(struct kv_offline *state, struct log *log, uint64_t index);
+int64_t kv_offline_time(const struct kv_offline *state); /* of the last command, in nanoseconds since 1970 */
+bool kv_offline_is_witness(const struct kv_offline *state, uint64_t id);
 enum format_level kv_offline_level(const struct kv_offline *state);
 /* Lists the live file data in log order. */
 void kv_offline_ranges(const struct kv_offline *state, log_range_fn *emit, void *ctx);
+void kv_offline_entry_ranges(const struct kv_offline *state, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx);
 /* Returns whether members may have dropped data. */
 bool kv_offline_has_bands(const struct kv_offline *state);
 /* Returns false if no band contains the index. */

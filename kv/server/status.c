@@ -149,6 +149,7 @@ static void waiting(const struct node_status *st, struct buf *out)
     STATUS_PRINT(out, file_data, "%s", file_data_state(st));
     STATUS_PUT(out, omitted_index, st->omitted_index);
     STATUS_PUT(out, missing_bytes, st->missing_bytes);
+    STATUS_PUT(out, no_complete_state, st->no_complete_state);
     STATUS_PUT(out, refill_seconds, st->refill_seconds);
     STATUS_PUT(out, behind_seconds, st->behind_seconds);
 }

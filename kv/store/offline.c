@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "kv/store/at_risk.h"
+#include "kv/store/copies.h"
 #include "kv/store/forks.h"
 #include "kv/store/store.h"
 
@@ -37,16 +38,31 @@ void kv_offline_free(struct kv_offline *state)
     free(state);
 }
 
-int kv_offline_apply(struct kv_offline *state, uint64_t index, struct slice entry)
+int kv_offline_apply_cached(struct kv_offline *state, struct log *log, uint64_t index)
 {
-    return kv__store_apply(state->store, index, entry);
+    struct log_entry e;
+    if (!log_cached(log, index, &e)) return -EAGAIN;
+    if (!e.data || (e.kind != RAFT_COMMAND && e.kind != RAFT_THIN)) return 0;
+    struct blob *command = e.kind == RAFT_THIN ? thin_expand(blob_slice(e.data)) : blob_ref(e.data);
+    int err = command ? kv__store_apply(state->store, index, blob_slice(command)) : QE_CORRUPT;
+    blob_unref(command);
+    return err;
 }
+
+int64_t kv_offline_time(const struct kv_offline *state) { return state->store->wall; }
+
+bool kv_offline_is_witness(const struct kv_offline *state, uint64_t id) { return kv__member_flags(state->store->map, id) & MEMBER_WITNESS; }
 
 enum format_level kv_offline_level(const struct kv_offline *state) { return state->store->level; }
 
 void kv_offline_ranges(const struct kv_offline *state, log_range_fn *emit, void *ctx)
 {
     fs_all_ranges(&state->store->fs, emit, ctx);
+}
+
+void kv_offline_entry_ranges(const struct kv_offline *state, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
+{
+    fs_live_ranges(&state->store->fs, index, emit, ctx);
 }
 
 bool kv_offline_has_bands(const struct kv_offline *state) { return kv__bands_count(state->store) > 0; }

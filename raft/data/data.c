@@ -66,6 +66,7 @@ void data_update_report(struct node_data *nd, bool lags)
     if (nd->postponed.backoff_ns) has_data &= !nd->postponed.ranges.n && repair_idle(nd->queue, REPAIR_COMPACTION);
     report->lost_bytes = count_lost(nd);
     data__scrub_review(nd);
+    data__fallback_review(nd);
     data__holding_doubt(nd);
     report->disowns = data__holding_disowns(nd, lags);
     report->retracts = data__holding_retracts(nd);
@@ -81,6 +82,7 @@ void data_status(const struct node_data *nd, struct node_status *out)
 {
     out->repairs = nd->repairs;
     out->omitted_index = nd->omitted.last;
+    out->no_complete_state = data__lacks_complete_state(nd);
     data__refill_status(nd, out);
     data__scrub_status(nd, out);
 }

@@ -71,6 +71,12 @@ void data_set_standing(struct node_data *nd, enum raft_standing standing);
 void data_damaged(struct node_data *nd, struct node_range range); /* Compaction could not read the range. */
 void data_update_report(struct node_data *nd, bool lags);         /* once a second */
 
+/* ---- the last complete state (fallback.h) ---- */
+
+void data_applying_thin(struct node_data *nd, uint64_t index);
+bool data_keeps_fallback(const struct node_data *nd);
+void data_abandon_fallback(struct node_data *nd, const char *reason);
+
 /* ---- messages ---- */
 
 void data_fetch_requested(struct node_data *nd, uint64_t peer, struct conn *c, struct slice payload);

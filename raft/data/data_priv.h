@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "raft/data/data.h"
+#include "raft/data/fallback.h"
 #include "raft/data/fetch.h"
 #include "raft/data/holding.h"
 #include "raft/data/linger.h"
@@ -32,6 +33,7 @@ struct node_data {
     struct postponed postponed;
     struct refill refill;
     struct omitted omitted;
+    struct fallback fallback;
     struct holding holding;
     struct surplus surplus;
     struct linger linger;

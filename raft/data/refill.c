@@ -53,6 +53,7 @@ static void find_absent(void *ctx, uint32_t off, uint32_t len)
         run = log_run(nd->log, &entry, off, (uint32_t)min_u64(end - off, REQUEST_BYTES), &here);
         if (here) continue;
         if (r->phase == REFILL_COUNT) {
+            if (!r->counted) r->first_absent = r->cursor;
             r->counted += run;
             data__holding_lacks(nd, r->cursor);
         } else {

@@ -45,6 +45,7 @@ struct refill {
     uint64_t from;    /* Earlier entries are known to lack nothing. */
     uint64_t cursor;  /* the next entry of the walk; UINT64_MAX after the last */
     uint64_t counted;
+    uint64_t first_absent; /* the oldest entry whose data the last count found missing */
     uint64_t phase_at, count_at, fetch_at, backoff_ns;
 
     /* The FETCH pass. */

@@ -24,4 +24,7 @@ struct log_commit_record {
  * log starts to record what it knows. */
 bool log_commit_recorded(struct log *log, struct log_commit_record *record, uint64_t index);
 
+/* While this is on, the log keeps the data that the state machine releases, also across a restart. */
+void log_retain_dead(struct log *log, bool on);
+
 #endif

@@ -360,7 +360,7 @@ static bool local_step(struct log_ckpt *ck, const struct places *m, uint64_t las
         if (p->off >= THIN_OFFSET || (p->index > last && !log_is_thin(log, p->index))) continue;
         if (asked != p->index) live = raft__place_live_of(m, p->index);
         asked = p->index;
-        if (live == 0 && p->index <= last && !ck->install && log->gc.ready && !log->gc.sweeping) continue;
+        if (live == 0 && p->index <= last && !ck->install && log->gc.ready && !log->gc.sweeping && !log->gc.retains) continue;
         raft__image_piece_put(row, p, raft__seg_at(log, p->seg)->no);
         put(ck, row, sizeof row);
     }

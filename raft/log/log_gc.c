@@ -7,6 +7,7 @@
  * live, read and verify them, put them into the payload segment, sync, and only then switch the places and free the victim.
  * Pieces are immutable and named by (index, offset, length), so a crash at any step leaves a valid copy somewhere.
  * Damaged ranges stay in the victim, which is tried again when the first of them is repaired or dead. No space: later. */
+#include "raft/log/drop.h"
 #include "raft/log/grouping.h"
 #include "raft/log/log_priv.h"
 
@@ -25,13 +26,29 @@ void raft__gc_wake(struct log *log)
 
 /* ---- trim and sweep ---- */
 
+static void drop_if_dead(struct log *log, uint64_t index)
+{
+    if (!log->gc.retains && raft__place_live_of(&log->places, index) == 0) raft__place_drop(log, &log->places, index);
+}
+
+void log_retain_dead(struct log *log, bool on)
+{
+    struct gc *g = &log->gc;
+    if (g->retains == on) return;
+    g->retains = on;
+    if (on && g->victim != SEG_NONE && g->phase == GC_WALK && !g->moving) g->bad = true;
+    g->sweeping = g->ready && !on;
+    g->sweep_index = 0;
+    raft__gc_wake(log);
+}
+
 static bool trim_step(struct log *log)
 {
     struct gc *g = &log->gc;
     if (log->first >= g->trim_to || raft__installing(log)) return false;
     uint64_t to = min_u64(g->trim_to, log->first + STEP_ITEMS);
     for (uint64_t i = log->first; i < to; i++)
-        if (raft__ent(log, i)->len && raft__place_live_of(&log->places, i) == 0) raft__place_drop(log, &log->places, i);
+        if (raft__ent(log, i)->len) drop_if_dead(log, i);
     for (uint64_t i = log->first; i < to; i++)
         if (log_is_thin(log, i)) raft__thin_drop_body(log, i);
     raft__log_trim(log, to);
@@ -51,7 +68,7 @@ static bool sweep_step(struct log *log)
         uint64_t index = raft__place_get(&log->places, &it)->index;
         if (index >= log->first) break;
         g->sweep_index = index + 1;
-        if (raft__place_live_of(&log->places, index) == 0) raft__place_drop(log, &log->places, index);
+        drop_if_dead(log, index);
     }
     g->sweeping = n > STEP_ITEMS;
     return g->sweeping;
@@ -63,7 +80,7 @@ void log_live_add(struct log *log, uint64_t index, int64_t delta)
     if (!log->gc.ready) return;
     if (delta > 0) log->referenced += (uint64_t)delta;
     if (delta >= 0 || index >= log->first) return;
-    if (raft__place_live_of(&log->places, index) == 0) raft__place_drop(log, &log->places, index);
+    drop_if_dead(log, index);
     raft__gc_wake(log);
 }
 
@@ -88,7 +105,7 @@ static void choose(struct log *log)
 {
     struct gc *g = &log->gc;
     struct seg *best = may_compact(log) && clock_now(log->clock) >= g->retry_at ? raft__victim_next(log) : NULL;
-    if (!best) return;
+    if (!best || (g->retains && !raft__victim_moves(log, best))) return;
     raft__seg_sort_runs(best);
     g->moving = raft__victim_moves(log, best);
     g->victim = best->slot;
@@ -143,7 +160,7 @@ static void ask(struct log *log, struct ranges *r, uint64_t index)
     if (r->index == index) return;
     r->index = index;
     r->n = 0;
-    if (index >= log->first) {          /* followers may want it whole */
+    if (index >= log->first || log->gc.retains) {       /* followers or `recover` may want it whole */
         emit(r, 0, LOG_ENTRY_MAX);
         return;
     }

@@ -513,6 +513,7 @@ struct gc {
     uint64_t rest_ns;                   /* after a step: it is a tenth of the loop's time at most, unless space is needed */
     uint64_t trim_to;                   /* log_first is to become this */
     bool sweeping;
+    bool retains;                       /* see log_retain_dead() */
     uint64_t sweep_index;
     uint64_t retry_at;                  /* no compaction before: there was no space */
     struct timer timer;

@@ -158,6 +158,7 @@ void node__ckpt_maybe(struct node *n)
     if (log_disk_full(n->log)) send_newest(n);
     n->ckpt = log_ckpt_begin(n->log, n->applied, n->applied_term, false);
     if (!n->ckpt) return;
+    if (data_keeps_fallback(n->data)) data_abandon_fallback(n->data, "a checkpoint can wait no longer");
     n->ckpt_wanted = false;
     n->ckpt_retry_at = 0;
     n->ckpt_begun_at = now;

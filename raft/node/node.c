@@ -282,6 +282,7 @@ static void apply_thin(struct node *n, const struct log_entry *e, struct slice b
         node__fatal(n, QE_CORRUPT, "a thin entry of the log is invalid; " LOG_EMPTY_IT);
         return;
     }
+    if (log_is_thin(n->log, e->index)) data_applying_thin(n->data, e->index);
     apply_command(n, e, blob_slice(command));
     n->since_ckpt += command->n / REPLAY_DIVISOR;
     blob_unref(command);

@@ -484,6 +484,7 @@ static void install_done(void *arg, int err)
         return;
     }
     node__restored(n, n->in.index);
+    data_abandon_fallback(n->data, "it has installed the leader's checkpoint");
     data_refill(n->data, n->in.deferred_bytes); /* before the core acknowledges the snapshot */
     if (n->in.lost.n) tell_lost(n);
     struct snap_in in = n->in;

@@ -16,3 +16,6 @@ sim_laws = executable('test_sim_laws', sim_laws_sources, dependencies: [sim_clus
 test('sim-laws', sim_laws, suite: ['optimized', 'slow'], timeout: 900)
 test('sim-links', executable('test_sim_links', 'test_sim_links.c', dependencies: [sim_cluster_dep, monitor_dep, cmocka]),
   suite: ['optimized', 'slow'], timeout: 600)
+test('sim-full-member',
+  executable('test_sim_full_member', 'test_sim_full_member.c', 'full_member.c', dependencies: [sim_cluster_dep, recover_dep, cmocka]),
+  suite: 'unit', timeout: 600)

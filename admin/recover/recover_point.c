@@ -1,0 +1,94 @@
+/* recover_point.c - see recover_point.h. */
+#include "admin/recover/recover_point.h"
+
+/* What one state lacks. */
+struct shortfall {
+    const struct recover_log *r;
+    struct kv_offline *state;
+    uint64_t first, last; /* the entries whose data is counted */
+    uint64_t bytes;
+    bool assigned_elsewhere;
+};
+
+static uint64_t checkpoint_of(const struct log *log)
+{
+    uint64_t index, term;
+    uint32_t blocks;
+    return log_ckpt_newest(log, &index, &term, &blocks) ? index : 0;
+}
+
+int recover_replay(const struct recover_log *r, uint64_t last, struct kv_offline **out)
+{
+    int err = kv_offline_open(r->log, out);
+    for (uint64_t index = checkpoint_of(r->log) + 1; index <= last && !err; index++) err = r->apply(r->arg, *out, index);
+    return err;
+}
+
+static void count_in_entry(void *ctx, uint32_t off, uint32_t len)
+{
+    struct shortfall *s = ctx;
+    s->bytes += s->r->absent(s->r->arg, (struct node_range){s->first, off, len});
+}
+
+static bool lacks_data_of(const struct recover_log *r, struct kv_offline *state, uint64_t index)
+{
+    struct shortfall s = {.r = r, .first = index};
+    kv_offline_entry_ranges(state, index, count_in_entry, &s);
+    return s.bytes > 0;
+}
+
+static void count_in_state(void *ctx, uint64_t index, uint32_t off, uint32_t len)
+{
+    struct shortfall *s = ctx;
+    struct band band;
+    if (index > s->last || log_has(s->r->log, index, off, len)) return;
+    s->bytes += s->r->absent(s->r->arg, (struct node_range){index, off, len});
+    s->assigned_elsewhere |= kv_offline_band(s->state, index, &band) && !band_wanted_by(&band, s->r->node_id);
+}
+
+static struct shortfall shortfall_of(const struct recover_log *r, struct kv_offline *state, uint64_t last)
+{
+    struct shortfall s = {.r = r, .state = state, .last = last};
+    kv_offline_ranges(state, count_in_state, &s);
+    return s;
+}
+
+static bool begins_recovery(const struct log *log, uint64_t index)
+{
+    return log_term_of(log, index) >= log_term_of(log, index - 1) + RECOVER_TERM_GAP;
+}
+
+/* Replays the whole log, and finds the last state that lacks no data of its thin entries. Dead data never becomes live
+ * again, so an entry that lacks nothing is not examined twice. An earlier recovery is never undone. */
+static int find_candidate(const struct recover_log *r, struct kv_offline *state, uint64_t *out)
+{
+    *out = checkpoint_of(r->log);
+    for (uint64_t index = *out + 1, lacking = index; index <= log_last(r->log); index++) {
+        int err = r->apply(r->arg, state, index);
+        if (err) return err;
+        if (begins_recovery(r->log, index)) lacking = index;
+        while (lacking <= index && !(log_is_thin(r->log, lacking) && lacks_data_of(r, state, lacking))) lacking++;
+        if (lacking > index) *out = index;
+    }
+    return 0;
+}
+
+/* The node may have freed data of the earlier state, or never have held it. */
+static bool is_better(const struct recover_log *r, struct kv_offline *earlier, struct kv_offline *newest, uint64_t index)
+{
+    struct shortfall then = shortfall_of(r, earlier, index), now = shortfall_of(r, newest, index);
+    return !kv_offline_is_witness(newest, r->node_id) && !then.assigned_elsewhere && then.bytes <= now.bytes;
+}
+
+int recover_point(const struct recover_log *r, uint64_t *out)
+{
+    struct kv_offline *newest = NULL, *earlier = NULL;
+    uint64_t candidate = *out = log_last(r->log);
+    int err = kv_offline_open(r->log, &newest);
+    if (!err) err = find_candidate(r, newest, &candidate);
+    if (!err && candidate < *out) err = recover_replay(r, candidate, &earlier);
+    if (!err && earlier && is_better(r, earlier, newest, candidate)) *out = candidate;
+    kv_offline_free(earlier);
+    kv_offline_free(newest);
+    return err;
+}

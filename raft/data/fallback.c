@@ -1,0 +1,48 @@
+/* fallback.c - see fallback.h. */
+#include <inttypes.h>
+
+#include "raft/data/data_priv.h"
+
+static bool awaits_data(const struct node_data *nd) { return nd->refill.missing > nd->refill.last.lost_bytes; }
+
+void data_applying_thin(struct node_data *nd, uint64_t index)
+{
+    nd->fallback.complete_at = 0;
+    if (nd->cfg->witness || nd->fallback.state != FALLBACK_NONE) return;
+    nd->fallback = (struct fallback){.state = FALLBACK_KEPT, .index = index - 1};
+    log_retain_dead(nd->log, true);
+}
+
+bool data_keeps_fallback(const struct node_data *nd) { return nd->fallback.state == FALLBACK_KEPT; }
+
+void data_abandon_fallback(struct node_data *nd, const char *reason)
+{
+    if (data_keeps_fallback(nd))
+        trace_warn(nd->trace, "node %" PRIu64 ": discarding its last complete state, of entry %" PRIu64 ", because %s",
+                   nd->cfg->id, nd->fallback.index, reason);
+    nd->fallback = (struct fallback){.state = FALLBACK_ABANDONED};
+    log_retain_dead(nd->log, false);
+}
+
+void data__fallback_review(struct node_data *nd)
+{
+    struct fallback *f = &nd->fallback;
+    if (f->state == FALLBACK_NONE) return;
+    if (!f->complete_at && nd->refill.filled && !nd->omitted.last && !awaits_data(nd)) f->complete_at = data__view(nd).applied;
+    if (f->complete_at && log_durable(nd->log) >= f->complete_at) {
+        /* Data that is lost for good is no reason for a later `recover` to go back to this point. */
+        if (data_keeps_fallback(nd) && nd->refill.missing) nd->host.request_checkpoint(nd->host.arg, f->index);
+        *f = (struct fallback){.state = FALLBACK_NONE};
+        log_retain_dead(nd->log, false);
+    } else if (data_keeps_fallback(nd) && (log_tight(nd->log) || nd->refill.pass.no_space)) {
+        data_abandon_fallback(nd, "disk space is short");
+    }
+}
+
+bool data__lacks_complete_state(const struct node_data *nd)
+{
+    if (nd->cfg->witness || nd->surplus.fenced) return false;
+    if (nd->fallback.state == FALLBACK_ABANDONED && nd->omitted.last) return true;
+    if (!awaits_data(nd) || nd->refill.replaying) return false;
+    return !data_keeps_fallback(nd) || nd->refill.first_absent <= nd->fallback.index;
+}

@@ -1,0 +1,24 @@
+/* fallback.h - keeps a state that `recover` can use while this node lacks the data of thin entries.
+ *
+ * Such a node applies overwrites and deletions before it has the new data. The state before its first thin entry is its
+ * *fallback*. To keep it, the node writes no checkpoint and frees no file data until it has caught up.
+ *
+ *     NONE -- a thin entry --> KEPT -- no space, or a checkpoint --> ABANDONED
+ *       ^                       |                                       |
+ *       +-----------------------+------ all data has arrived -----------+ */
+#ifndef QFS_RAFT_DATA_FALLBACK_H
+#define QFS_RAFT_DATA_FALLBACK_H
+
+#include "raft/data/data.h"
+
+struct fallback {
+    enum { FALLBACK_NONE, FALLBACK_KEPT, FALLBACK_ABANDONED } state;
+    uint64_t index;       /* of the kept state */
+    uint64_t complete_at; /* A later state lacks nothing, but this entry may not be durable yet. 0: there is none. */
+};
+
+void data__fallback_review(struct node_data *nd);
+/* Returns whether the node lacks data, and has no earlier state that is complete either. */
+bool data__lacks_complete_state(const struct node_data *nd);
+
+#endif
