@@ -68,9 +68,6 @@ struct node_sm {
     uint64_t (*digest)(void *arg);
     /* The node cannot go on (disk error, digest differs): text for the user. The process should stop. */
     void (*fatal)(void *arg, int err, const char *text);
-    /* No member has these bytes any more, as an installation, a refill or a scrub has found. They ascend, and v lives during
-     * the call. May be NULL. */
-    void (*lost)(void *arg, const struct node_range *v, size_t n);
     /* node_relayed() has become true for a transfer. It must not call the node. May be NULL if node_relay() is not used. */
     void (*relayed)(void *arg);
     /* Find the first band that ends at or after `index`, in the state and in the image being restored. The state machine
@@ -278,6 +275,10 @@ void node_raise_level(struct node *n, enum format_level level);
 /* Starts a scrub from the beginning, at `rate` bytes per second (0: as configured). Returns the value that record.passes
  * will have when it has finished. */
 uint64_t node_scrub(struct node *n, uint64_t rate);
+/* Advances *at to the first range that ends after it and that no member has, up to the entry `last`. */
+bool node_next_lost(const struct node *n, struct node_range *at, uint64_t last);
+bool node_scrub_left_damage(const struct node *n);     /* in its last complete pass */
+
 struct node_scrub_status {
     struct scrub_record record;
     bool running, waiting;              /* waiting: the running pass is paused until the node has caught up */
@@ -285,8 +286,6 @@ struct node_scrub_status {
     uint64_t due;                       /* the next pass, in seconds since 1970; 0: none is scheduled */
     uint64_t pass_seconds;              /* the estimated length of a scheduled pass */
     uint64_t interval_s;                /* 0: the schedule is off */
-    const struct node_range *lost;      /* what the latest pass has found on no member; valid until the loop runs again */
-    size_t nlost;
 };
 
 struct node_status {

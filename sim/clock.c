@@ -30,6 +30,8 @@ struct sim_world {
     struct prng prng;
     void (*changed)(void *arg, unsigned proc);
     void *changed_arg;
+    void (*stepped)(void *arg);
+    void *stepped_arg;
     unsigned used; /* processes above have never had a clock */
     int running;
     struct proc procs[SIM_PROCS_MAX];
@@ -226,7 +228,7 @@ static void run_event(struct sim_world *w)
 }
 
 /* False: nothing happens until `limit`. */
-static bool step(struct sim_world *w, uint64_t limit)
+static bool run_next(struct sim_world *w, uint64_t limit)
 {
     uint64_t timer_at;
     struct proc *p = next_timer(w, &timer_at);
@@ -246,6 +248,19 @@ static bool step(struct sim_world *w, uint64_t limit)
 static void pass_to(struct sim_world *w, uint64_t at)
 {
     if (w->now < at) advance(w, at);
+}
+
+static bool step(struct sim_world *w, uint64_t until)
+{
+    if (!run_next(w, until)) return false;
+    if (w->stepped) w->stepped(w->stepped_arg);
+    return true;
+}
+
+void sim_after_step(struct sim_world *w, void (*stepped)(void *arg), void *arg)
+{
+    w->stepped = stepped;
+    w->stepped_arg = arg;
 }
 
 bool sim_step(struct sim_world *w) { return step(w, UINT64_MAX); }

@@ -69,5 +69,7 @@ void sim_set_running(struct sim_world *w, int proc);
 
 /* Called after a process changed its state; for the simulated net. One a world. */
 void sim_on_change(struct sim_world *w, void (*changed)(void *arg, unsigned proc), void *arg);
+/* Called after each event and each timer. */
+void sim_after_step(struct sim_world *w, void (*stepped)(void *arg), void *arg);
 
 #endif

@@ -157,6 +157,15 @@ static void describe(struct sim_options *o)
              (unsigned)(log->trail_bytes / KIB), (unsigned)(o->node.checkpoint_bytes / KIB));
 }
 
+static void check_damage_records(void *cluster)
+{
+    struct sim_cluster *c = cluster;
+    for (const struct sim_server *s = c->servers; s < c->servers + c->opt.n; s++) {
+        const char *fault = s->node && !s->gate.shut ? data_invariant(s->node->data) : NULL;
+        if (fault) sim_fail(c, "server %u: %s", s->at + 1, fault);
+    }
+}
+
 struct sim_cluster *sim_cluster_new(const struct sim_options *opt)
 {
     struct sim_cluster *c = xcalloc(1, sizeof *c);
@@ -175,6 +184,7 @@ struct sim_cluster *sim_cluster_new(const struct sim_options *opt)
     c->net = sim_net_new(c->world, &net);
     c->checks = sim_checks_new(c);
     c->bands = sim_bands_new(c);
+    sim_after_step(c->world, check_damage_records, c);
     for (unsigned i = 0; i < opt->n; i++) server_init(c, i);
     return c;
 }

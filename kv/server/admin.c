@@ -100,8 +100,9 @@ static void list_lost_ranges(struct kv_server *s, struct kv__admin *a)
     struct node_status st;
     struct buf text = {0};
     node_status(s->node, &st);
-    for (uint64_t i = a->ask.id; i < st.scrub.nlost && i - a->ask.id < LOST_PAGE_RANGES; i++)
-        buf_printf(&text, "%llu %u %u\n", (unsigned long long)st.scrub.lost[i].index, st.scrub.lost[i].off, st.scrub.lost[i].n);
+    struct node_range lost = {0};
+    for (uint64_t i = 0; i < a->ask.id + LOST_PAGE_RANGES && node_next_lost(s->node, &lost, UINT64_MAX); i++)
+        if (i >= a->ask.id) buf_printf(&text, "%llu %u %u\n", (unsigned long long)lost.index, lost.off, lost.n);
     put_u8(&text, 0);
     kv__admin_resp_encode(st.scrub.running ? QE_BUSY : 0, 0, "", (const char *)text.p, kv__out(a->conn));
     kv__send_out(a->conn, KV_FRAME_ADMIN_RESP);

@@ -12,7 +12,6 @@
 #include "kv/server/any_node.h"
 #include "kv/server/feed.h"
 #include "kv/server/locks.h"
-#include "kv/server/lost.h"
 #include "kv/server/scans.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
@@ -354,15 +353,6 @@ void kv__query_release_held(struct kv__conn *c)
 
 /* ---- bytes out of the log ---- */
 
-static void tell_unreadable(const struct kv__query *q, const struct kv__result *res, int err)
-{
-    trace_error(q->server->trace, "%s: cannot read file data: %s", kv_code_name(q->op.code), err_text(err));
-    if (err != QE_GONE || q->read_bad >= res->npieces) return;
-    const struct kv__piece *p = &res->pieces[q->read_bad];
-    if (q->op.code == KV_READ || q->op.code == KV_READ_PROBE) kv__lost_read(q->server, q->op.ino, q->op.off + p->at, p);
-    if (q->op.code == KV_GET) kv__lost_read(q->server, res->reply.attr.ino, p->at, p);
-}
-
 static void payload_done(struct kv__query *q, struct kv__result *res, int err)
 {
     if (!q->conn->conn) {
@@ -400,7 +390,7 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
         return;
     }
     if (err) {
-        tell_unreadable(q, res, err);
+        trace_error(q->server->trace, "%s: cannot read file data: %s", kv_code_name(q->op.code), err_text(err));
         res->reply = (struct kv_reply){.status = -EIO, .index = res->reply.index};
     }
     kv__query_answer(q, &res->reply);

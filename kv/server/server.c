@@ -267,7 +267,6 @@ static int start(struct kv_server *s, struct disk *disk, struct buf *why)
         .role = sm_role,
         .digest = sm_digest,
         .fatal = sm_fatal,
-        .lost = kv__lost_ranges,
         .relayed = sm_relayed,
         .band_from = sm_band_from,
         .restore_band_from = sm_restore_band_from,

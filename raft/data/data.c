@@ -3,7 +3,12 @@
 
 static void start_fetch(void *nd, struct repair_fetch *request) { data__fetch(nd, request); }
 
-static void review_stored(void *nd, uint64_t index) { data__surplus_review(nd, index, index); }
+static void note_result(void *nd, const struct repair_result *result)
+{
+    uint64_t index = result->part.range.index;
+    if (result->outcome == REPAIR_STORED || result->outcome == REPAIR_NO_SPACE) data__surplus_review(nd, index, index);
+    data__damage_result(nd, result);
+}
 
 struct node_data *data_new(const struct data_config *config)
 {
@@ -15,7 +20,8 @@ struct node_data *data_new(const struct data_config *config)
     nd->sm = config->sm;
     nd->trace = config->node->trace;
     nd->report = config->report;
-    nd->queue = repair_new(nd->log, nd->clock, (struct repair_host){nd, start_fetch, review_stored});
+    nd->queue = repair_new(nd->log, nd->clock, (struct repair_host){nd, start_fetch, note_result});
+    damage_set_init(&nd->damage.set);
     data__fetch_init(nd);
     data__payload_init(nd);
     data__refill_init(nd);
@@ -37,7 +43,7 @@ void data_free(struct node_data *nd)
     data__fetch_free(nd);
     repair_free(nd->queue);
     data__payload_free(nd);
-    data__postponed_free(nd);
+    damage_set_free(&nd->damage.set);
     data__refill_free(nd);
     data__omitted_free(nd);
     data__holding_free(nd);
@@ -49,22 +55,13 @@ void data_free(struct node_data *nd)
 
 struct repair_queue *data_repairs(struct node_data *nd) { return nd->queue; }
 
-/* The refill's figure covers data outside bands, and is updated less often. */
-static uint64_t count_lost(struct node_data *nd)
-{
-    if (nd->report->lost_bytes) data__holding_recount(nd);
-    uint64_t in_bands = data__holding_lost(nd);
-    uint64_t absent = min_u64(nd->refill.last.lost_bytes, nd->refill.missing);
-    if (!data_has_bands(nd)) return max_u64(absent, data__scrub_lost(nd));
-    return in_bands ? in_bands : absent;
-}
-
 void data_update_report(struct node_data *nd, bool lags)
 {
     struct node_report *report = nd->report;
     bool has_data = nd->refill.filled && !(nd->refill.missing && log_awaits_store(nd->log));
-    if (nd->postponed.backoff_ns) has_data &= !nd->postponed.ranges.n && repair_idle(nd->queue, REPAIR_COMPACTION);
-    report->lost_bytes = count_lost(nd);
+    data__damage_review(nd);
+    has_data &= !nd->damage.unsettled;
+    report->lost_bytes = damage_set_bytes(&nd->damage.set, DAMAGE_LOST);
     data__scrub_review(nd);
     data__fallback_review(nd);
     data__holding_doubt(nd);

@@ -92,6 +92,7 @@ void data_band_changed(struct node_data *nd, const struct band *b);
 void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min);
 void data_linger(struct node_data *nd, struct node_range range);
 uint64_t data_scrub(struct node_data *nd, uint64_t rate);
+bool data_next_lost(const struct node_data *nd, struct node_range *at, uint64_t last);
 bool data_installing(const struct node_data *nd);
 void data_status(const struct node_data *nd, struct node_status *out);
 
@@ -109,5 +110,7 @@ bool data_waits_only_for(struct node_data *nd, uint64_t id);
 bool data_may_drop(const struct node_data *nd, uint64_t as_of);
 /* Returns whether the other members' copies of the band, as of that entry, allow this node to delete its own. */
 bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space);
+/* For tests, between two events. Returns NULL, or how the record of damage disagrees with what the node claims. */
+const char *data_invariant(const struct node_data *nd);
 
 #endif

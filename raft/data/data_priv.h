@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "raft/data/damage.h"
 #include "raft/data/data.h"
 #include "raft/data/fallback.h"
 #include "raft/data/fetch.h"
@@ -11,7 +12,6 @@
 #include "raft/data/linger.h"
 #include "raft/data/omitted.h"
 #include "raft/data/payload.h"
-#include "raft/data/postponed.h"
 #include "raft/data/refill.h"
 #include "raft/data/scrub.h"
 #include "raft/data/surplus.h"
@@ -30,7 +30,7 @@ struct node_data {
     struct repair_queue *queue;
     struct fetcher fetcher;
     struct payload_reads reads;
-    struct postponed postponed;
+    struct damage damage;
     struct refill refill;
     struct omitted omitted;
     struct fallback fallback;

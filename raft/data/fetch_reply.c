@@ -120,7 +120,7 @@ static void reply_read(struct log_read *r, int err)
     bool absent = err == QE_GONE;
     if (err == QE_CORRUPT && r->run < r->n) err = describe_parts(a, 0, r->run, &bytes);
     if (err == QE_CORRUPT && !r->staged && !log_may_regain_data(a->data->log))
-        data__holding_corrupt(a->data, (struct node_range){r->index, r->off, r->n});
+        data__damage_corrupt(a->data, (struct node_range){r->index, r->off, r->n});
     if (absent) err = which_are_here(a, &bytes);
     if (absent && err == QE_CORRUPT) err = why_absent(a);
     if (err == QE_CORRUPT && log_may_regain_data(a->data->log))

@@ -8,7 +8,6 @@
 #define CLAIMS_PER_FRAME 1024u
 #define CLAIM_AGAIN_NS   (500 * NS_PER_MS)
 #define STALLED_NS       (1 * NS_PER_S)
-#define CORRUPT_RANGES   1024u
 
 static uint64_t now(const struct node_data *nd) { return clock_now(nd->clock); }
 
@@ -52,7 +51,6 @@ static void duty_end(struct holding *h, struct duty *d)
     omap_del(h->duties, key_of(key, d->last));
     list_remove(&d->link);
     list_remove(&d->claim_link);
-    free(d->corrupt.v);
     free(d);
 }
 
@@ -102,7 +100,7 @@ static bool must_verify(const struct node_data *nd, const struct band *b)
     if (recorded != BAND_LACKING) return recorded == BAND_EXCUSED;
     if (b->holders.n == 1 && b->holders.ids[0] == nd->cfg->id) return true;
     if (b->keepers.n && !band_has(&b->keepers, nd->cfg->id)) return true;
-    return scrub->last.unrepaired || scrub->current.unrepaired || nd->postponed.backoff_ns;
+    return scrub->last.unrepaired || scrub->current.unrepaired || nd->damage.unsettled;
 }
 
 /* Brings the band's duty up to date, or creates it. The band may have absorbed its neighbours. */
@@ -111,12 +109,7 @@ static struct duty *duty_for(struct node_data *nd, const struct band *b)
     struct holding *h = &nd->holding;
     struct duty *d = duty_from(h, b->last), *part;
     if (!d || d->last != b->last) d = duty_new(h, b->last);
-    while ((part = duty_from(h, b->first)) != d) {
-        for (size_t i = 0; i < part->corrupt.n; i++)
-            data_ranges_push(&d->corrupt, part->corrupt.v[i].index, part->corrupt.v[i].off, part->corrupt.v[i].n);
-        d->overflowed |= part->overflowed;
-        duty_end(h, part);
-    }
+    while ((part = duty_from(h, b->first)) != d) duty_end(h, part);
     d->first = b->first;
     for (enum band_holding finding = BAND_LACKING; finding <= BAND_EXCUSED; finding++)
         d->differs[finding] = band_claim_differs(b, nd->cfg->id, finding);
@@ -131,10 +124,16 @@ static struct duty *duty_for(struct node_data *nd, const struct band *b)
     return d;
 }
 
+static bool has_damage(const struct node_data *nd, uint64_t first, uint64_t last, unsigned flags)
+{
+    return data__damage_next(nd, &(struct damage_item){.range.index = first}, last, flags);
+}
+
 /* The refill's count does not look at a band that is moving away. */
 static bool needs_duty(const struct node_data *nd, const struct band *b)
 {
     bool may_lack = !nd->refill.filled || nd->refill.missing;
+    if (has_damage(nd, b->first, b->last, DAMAGE_CORRUPT)) return true;
     return band_claim_differs(b, nd->cfg->id, BAND_COMPLETE) || (may_lack && !band_has(&b->holders, nd->cfg->id));
 }
 
@@ -165,21 +164,28 @@ void data__holding_lacks(struct node_data *nd, uint64_t index)
     nd->holding.losses_pending |= d && d->state == DUTY_UNCHECKED;
 }
 
-static bool add_corrupt(struct duty *d, struct node_range range)
+void data__holding_damaged(struct node_data *nd, uint64_t index, uint32_t bytes)
 {
-    if (data_ranges_cover(&d->corrupt, range)) return false;
-    data_ranges_push(&d->corrupt, range.index, range.off, range.n);
-    d->missing += range.n;
-    return true;
+    struct duty *d = duty_at(nd, index);
+    if (!d || d->state == DUTY_UNCHECKED) return;
+    d->missing += bytes;
+    if (bytes || d->state == DUTY_COMPLETE) enter(nd, d, DUTY_LACKING);
 }
 
-void data__holding_corrupt(struct node_data *nd, struct node_range range)
+void data__holding_healed(struct node_data *nd, uint64_t index)
 {
-    struct duty *d = duty_at(nd, range.index);
-    if (!d) return;
-    d->overflowed |= d->corrupt.n >= CORRUPT_RANGES;
-    if (d->overflowed || !add_corrupt(d, range)) return;
-    if (d->state != DUTY_UNCHECKED) enter(nd, d, DUTY_LACKING);
+    struct duty *d = duty_from(&nd->holding, index);
+    if (!d || d->state != DUTY_EXCUSED || has_damage(nd, d->first, d->last, DAMAGE_ANY)) return;
+    d->backoff_ns = 0; /* A pass ends the excuse. */
+    data__refill_poll(nd);
+}
+
+bool data__holding_vouches_for(const struct node_data *nd, uint64_t index)
+{
+    struct band b;
+    const struct duty *d = duty_from(&nd->holding, index);
+    if (!data__band_at(nd, index, &b) || !band_involves(&b, nd->cfg->id)) return false;
+    return !d || d->first > index || d->state == DUTY_COMPLETE;
 }
 
 /* An empty band is deleted without notice. */
@@ -209,7 +215,7 @@ static void verified(struct log_verify *v, bool intact)
         h->check.singly = true;
     } else {
         const struct log_range *r = &h->check.batch[--h->check.nbatch];
-        if (!intact) add_corrupt(d, (struct node_range){r->index, r->off, r->n});
+        if (!intact) data__damage_corrupt(nd, (struct node_range){r->index, r->off, r->n});
     }
 }
 
@@ -253,7 +259,13 @@ static void begin_check(struct holding *h, struct duty *d)
     h->check.serial = d->serial;
     h->check.at = (struct log_position){.index = d->first};
     h->check.nbatch = 0;
-    d->missing = data_ranges_bytes(&d->corrupt);
+    d->missing = 0;
+}
+
+static void end_check(struct node_data *nd, struct duty *d)
+{
+    d->missing += data__damage_bytes(nd, d->first, d->last, DAMAGE_CORRUPT);
+    enter(nd, d, d->missing ? DUTY_LACKING : DUTY_COMPLETE);
 }
 
 /* Returns when the checks continue. */
@@ -271,72 +283,13 @@ static uint64_t check_step(struct node_data *nd)
         else if (h->check.at.index <= d->last)
             ranges += (uint32_t)max_u64(check_some(nd, d), 1);
         else
-            enter(nd, d, d->missing ? DUTY_LACKING : DUTY_COMPLETE);
+            end_check(nd, d);
     }
     if (h->losses_pending && list_empty(&h->unchecked)) {
         h->losses_pending = false;
         data__refill_poll(nd);
     }
     return UINT64_MAX;
-}
-
-/* ---- lost data ---- */
-
-uint64_t data__holding_lost(const struct node_data *nd)
-{
-    uint64_t bytes = 0;
-    list_for_each(l, &nd->holding.incomplete)
-    {
-        const struct duty *d = container_of(l, struct duty, link);
-        if (d->state == DUTY_EXCUSED) bytes += d->missing;
-    }
-    return bytes;
-}
-
-/* A range that is partly absent also counts as corrupt, so this omits that part. */
-static uint64_t live_corrupt_bytes(const struct node_data *nd, const struct duty *d)
-{
-    uint64_t bytes = 0;
-    for (const struct node_range *r = d->corrupt.v; r && r < d->corrupt.v + d->corrupt.n; r++) {
-        const struct log_range range = {r->index, r->off, r->n};
-        if (log_is_live(nd->log, range)) bytes += r->n - absent_bytes(nd, &range);
-    }
-    return bytes;
-}
-
-/* Returns false if the budget has ended before the band. */
-static bool recount_band(struct node_data *nd, struct duty *d, uint32_t *budget)
-{
-    struct holding *h = &nd->holding;
-    struct log_range batch[LOG_VERIFY_RANGES];
-    if (h->recount.serial != d->serial) {
-        h->recount.serial = d->serial;
-        h->recount.at = (struct log_position){.index = d->first};
-        h->recount.missing = 0;
-    }
-    while (h->recount.at.index <= d->last) {
-        if (*budget == 0) return false;
-        uint32_t count = log_list_used(nd->log, &h->recount.at, d->last, batch);
-        for (uint32_t i = 0; i < count; i++) h->recount.missing += absent_bytes(nd, &batch[i]);
-        *budget -= (uint32_t)min_u64(*budget, max_u64(count, 1));
-    }
-    d->missing = h->recount.missing + live_corrupt_bytes(nd, d);
-    h->recount.serial = 0;
-    if (!d->missing) { /* A pass ends the excuse. */
-        d->backoff_ns = 0;
-        data__refill_poll(nd);
-    }
-    return true;
-}
-
-void data__holding_recount(struct node_data *nd)
-{
-    struct holding *h = &nd->holding;
-    uint32_t budget = STEP_RANGES;
-    if (data__view(nd).stopped || data__view(nd).receiving) return;
-    for (struct duty *d; (d = duty_from(h, h->recount.last)); h->recount.last = d->last + 1)
-        if (d->state == DUTY_EXCUSED && !recount_band(nd, d, &budget)) return;
-    h->recount.last = 0;
 }
 
 /* ---- claiming ---- */
@@ -493,14 +446,10 @@ void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial,
     d->failed_at = now(nd);
     d->backoff_ns = repair_backoff(d->backoff_ns, result == PASS_EXCUSED);
     if (result == PASS_COMPLETE) {
-        d->corrupt.n = 0;
-        bool recheck = d->overflowed;
-        d->overflowed = false;
-        d->verifies |= recheck;
-        enter(nd, d, recheck ? DUTY_UNCHECKED : DUTY_COMPLETE);
+        enter(nd, d, has_damage(nd, d->first, d->last, DAMAGE_CORRUPT) ? DUTY_LACKING : DUTY_COMPLETE);
     } else if (result == PASS_EXCUSED && d->state != DUTY_EXCUSED) {
         enter(nd, d, DUTY_EXCUSED);
-        nd->report->lost_bytes += d->missing;
+        nd->report->lost_bytes = damage_set_bytes(&nd->damage.set, DAMAGE_LOST);
         nd->host.send_report(nd->host.arg); /* The leader needs the amount when the claim arrives. */
     }
 }
@@ -541,30 +490,15 @@ void data__holding_free(struct node_data *nd)
     omap_free(nd->holding.duties);
 }
 
-/* Only a duty remembers corrupt ranges, and the leader may not have heard of them. Such a duty is checked again. */
-static void end_all_but_corrupt(struct node_data *nd)
-{
-    struct band b;
-    uint64_t next = 0;
-    for (struct duty *d; (d = duty_from(&nd->holding, next));) {
-        next = d->last + 1;
-        if (d->corrupt.n && data__band_at(nd, d->last, &b) && band_involves(&b, nd->cfg->id))
-            d->generation = 0;
-        else
-            duty_end(&nd->holding, d);
-    }
-}
-
 /* The refill's count examines the counted copies, but it may begin late. A fenced node cannot wait for it, because it
  * may have caught up before any leader heard that its confirmations are void. */
 void data__holding_begin(struct node_data *nd)
 {
-    end_all_but_corrupt(nd);
+    end_all(&nd->holding);
     nd->holding.losses_pending = false;
     for (struct band b = {0}; data__band_from(nd, b.last + 1, &b);) {
         bool counted = band_holding_of(&b, nd->cfg->id) == BAND_COMPLETE && band_owed_by(&b, nd->cfg->id);
-        const struct duty *d = duty_from(&nd->holding, b.first);
-        bool is_in_doubt = nd->surplus.fenced || (d && d->last <= b.last);
+        bool is_in_doubt = nd->surplus.fenced || has_damage(nd, b.first, b.last, DAMAGE_CORRUPT);
         if (band_involves(&b, nd->cfg->id) && (!counted || is_in_doubt)) duty_for(nd, &b);
     }
 }

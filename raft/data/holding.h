@@ -35,9 +35,7 @@ struct duty {
     uint32_t copies;
     bool owed; /* see band_owed_by() */
     bool verifies;
-    bool overflowed;       /* `corrupt` is incomplete, so the band is read before it is confirmed. */
-    uint64_t missing;      /* bytes, including `corrupt` */
-    struct ranges corrupt; /* stored here, but unreadable */
+    uint64_t missing; /* bytes that are absent or corrupt */
     uint64_t failed_at, backoff_ns, claim_at;
 };
 
@@ -61,11 +59,6 @@ struct holding {
         uint32_t nbatch;
         bool busy, singly; /* singly: the batch has failed, and its ranges are verified one by one */
     } check;
-
-    struct { /* of an excused duty; they take turns */
-        uint64_t last, serial, missing;
-        struct log_position at;
-    } recount;
 };
 
 /* What a refill pass has found out about a band. */
@@ -75,15 +68,15 @@ struct node_data;
 
 void data__holding_init(struct node_data *nd);
 void data__holding_free(struct node_data *nd);
-/* Forgets all findings, after a start, an installation or the loss of a disk. */
+/* Checks the bands again, after a start, an installation or the loss of a disk. */
 void data__holding_begin(struct node_data *nd);
 void data__holding_lacks(struct node_data *nd, uint64_t index); /* The refill has found data of this entry absent. */
-/* The range is unreadable here and could not be repaired. */
-void data__holding_corrupt(struct node_data *nd, struct node_range range);
+/* Data of this entry is unreadable here and could not be repaired. `bytes` of it were not known to be. */
+void data__holding_damaged(struct node_data *nd, uint64_t index, uint32_t bytes);
+void data__holding_healed(struct node_data *nd, uint64_t index); /* Damaged data of it was repaired or deleted. */
+/* Returns whether the node confirms the entry's band as complete, or leaves such a confirmation standing. */
+bool data__holding_vouches_for(const struct node_data *nd, uint64_t index);
 uint64_t data__holding_incoming(const struct node_data *nd); /* bytes that are still to be moved here */
-uint64_t data__holding_lost(const struct node_data *nd);     /* bytes that it is excused from having */
-/* Continues to count the lost bytes again, because deletions and overwrites reduce them. */
-void data__holding_recount(struct node_data *nd);
 
 /* Returns the duty to fetch next, or NULL and the time at which one is due. With `urgent`, it considers only owed bands
  * that have not been tried yet. */

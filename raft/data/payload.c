@@ -62,9 +62,6 @@ static void on_result(void *arg, const struct repair_result *result)
     nd->repairs += result->outcome == REPAIR_FETCHED;
     if (result->outcome == REPAIR_NO_SPACE)
         trace_warn(nd->trace, "there is no space to store a repaired range of entry %" PRIu64, part->range.index);
-    bool failed =
-        result->outcome == REPAIR_NO_SPACE || result->outcome == REPAIR_WAITING || result->outcome == REPAIR_LOST;
-    if (failed && part->corrupt) data__repair_failed(nd, result);
 }
 
 /* Data that is still being moved here is left to the refill. */

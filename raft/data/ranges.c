@@ -53,10 +53,3 @@ uint64_t data_ranges_bytes(const struct ranges *rs)
     for (size_t i = 0; i < rs->n; i++) bytes += rs->v[i].n;
     return bytes;
 }
-
-bool data_ranges_cover(const struct ranges *rs, struct node_range range)
-{
-    for (const struct node_range *r = rs->v; r && r < rs->v + rs->n; r++)
-        if (r->index == range.index && r->off <= range.off && range.off + range.n <= r->off + r->n) return true;
-    return false;
-}

@@ -18,6 +18,5 @@ void data_ranges_join(struct ranges *rs);
 /* Adds to an unordered set, which is joined before it grows. */
 void data_ranges_add(struct ranges *rs, uint64_t index, uint32_t off, uint32_t len);
 uint64_t data_ranges_bytes(const struct ranges *rs);
-bool data_ranges_cover(const struct ranges *rs, struct node_range range); /* One of them contains it. */
 
 #endif

@@ -18,7 +18,6 @@
 #define RECOUNT_SHARE 20u            /* repeated counts take at most this fraction of the time */
 #define SILENCE_NS    (3 * NS_PER_S) /* a member may be connecting or restarting, so a shorter wait is not reported */
 #define GIVE_UP_BYTES (16u * MIB)    /* A pass over a band ends when this much waits for silent members. */
-#define LOST_RANGES   1024u
 
 static uint64_t now(const struct node_data *nd) { return clock_now(nd->clock); }
 
@@ -89,7 +88,7 @@ static void enter(struct node_data *nd, enum refill_phase phase)
     r->phase_at = now(nd);
     r->cursor = r->from;
     r->counted = r->band.last = 0;
-    r->queue.n = r->queue_at = r->lost.n = 0;
+    r->queue.n = r->queue_at = 0;
     repair_cancel(nd->queue, REPAIR_REFILL);
 }
 
@@ -116,8 +115,6 @@ static void on_result(void *arg, const struct repair_result *result)
     check(r->phase == REFILL_FETCH);
     repair_tally_add(&r->pass, result);
     if (result->outcome == REPAIR_STORED) count_stored(nd, range.n);
-    if (result->outcome == REPAIR_LOST && r->lost.n < LOST_RANGES)
-        data_ranges_add(&r->lost, range.index, range.off, range.n);
 }
 
 static bool lags(const struct node_data *nd)
@@ -225,16 +222,6 @@ static void summarize(struct node_data *nd)
     r->begun_at = now(nd);
 }
 
-static void tell_lost(struct node_data *nd)
-{
-    struct refill *r = &nd->refill;
-    data_ranges_join(&r->lost);
-    trace_error(nd->trace,
-                "node %" PRIu64 ": no member has %" PRIu64 " bytes of file data (entry %" PRIu64 ", offset %u)",
-                nd->cfg->id, r->pass.lost_bytes, r->lost.v[0].index, r->lost.v[0].off);
-    if (nd->sm->lost) nd->sm->lost(nd->sm->arg, r->lost.v, r->lost.n);
-}
-
 static void report(struct node_data *nd)
 {
     struct refill *r = &nd->refill;
@@ -244,7 +231,6 @@ static void report(struct node_data *nd)
     if (r->pass.no_space && !r->last.no_space)
         trace_warn(nd->trace, "node %" PRIu64 ": no disk space for the remaining %" PRIu64 " bytes of file data",
                    nd->cfg->id, r->missing);
-    if (r->pass.lost_bytes > r->last.lost_bytes) tell_lost(nd);
     r->last = r->pass;
 }
 
@@ -271,7 +257,6 @@ static void end_band(struct node_data *nd)
     bool members_changed = r->members_index != raft_members_now(nd->core)->index;
     bool may_turn_up = r->pass.lost_bytes && (members_changed || log_may_regain_data(nd->log));
     if (r->pass.waiting_bytes || r->pass.no_space || may_turn_up) result = PASS_FAILED;
-    if (result == PASS_EXCUSED && !r->band.excused) tell_lost(nd);
     data__holding_fetched(nd, r->band.last, r->band.serial, result);
     enter(nd, r->band.resumes);
     step_at(nd, result == PASS_FAILED ? now(nd) + STEP_GAP_NS : 0);
@@ -331,13 +316,10 @@ static bool begin_band(struct node_data *nd, bool urgent, uint64_t *due_at)
     enum refill_phase resumes = r->phase;
     begin_pass(nd);
     r->band = (struct refill_band){
-        .last = d->last, .serial = d->serial, .owed = d->owed, .excused = d->state == DUTY_EXCUSED, .resumes = resumes};
+        .last = d->last, .serial = d->serial, .owed = d->owed, .resumes = resumes};
     r->cursor = d->first;
-    for (size_t i = 0; i < d->corrupt.n; i++) {
-        struct node_range bad = d->corrupt.v[i];
-        if (log_is_live(nd->log, (struct log_range){bad.index, bad.off, bad.n}))
-            data_ranges_push(&r->queue, bad.index, bad.off, bad.n);
-    }
+    for (struct damage_item bad = {.range.index = d->first}; data__damage_next(nd, &bad, d->last, DAMAGE_CORRUPT);)
+        data_ranges_push(&r->queue, bad.range.index, bad.range.off, bad.range.n);
     return true;
 }
 
@@ -503,7 +485,6 @@ void data__refill_free(struct node_data *nd)
     struct refill *r = &nd->refill;
     clock_disarm(nd->clock, &r->timer);
     free(r->queue.v);
-    free(r->lost.v);
 }
 
 void data_members_changed(struct node_data *nd)

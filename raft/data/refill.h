@@ -31,7 +31,7 @@ enum refill_phase { REFILL_PAUSE, REFILL_COUNT, REFILL_FETCH, REFILL_DONE };
 /* The band that a FETCH pass is confined to. */
 struct refill_band {
     uint64_t last, serial; /* of its duty; `last` is 0 in any other pass */
-    bool owed, excused;
+    bool owed;
     enum refill_phase resumes;
 };
 
@@ -54,7 +54,6 @@ struct refill {
     uint64_t members_index; /* of the configuration at its start */
     struct ranges queue;    /* those from `queue_at` on are still to be requested */
     size_t queue_at;
-    struct ranges lost; /* the first of the lost ranges */
     struct repair_tally pass, last;
     uint64_t pass_bytes;
     uint64_t waiting_since; /* for silent members, without any progress; 0: it is not waiting */

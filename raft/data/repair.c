@@ -78,8 +78,9 @@ static void part_free(struct part *p)
 static void report(struct part *p, enum repair_outcome outcome)
 {
     const struct lane *lane = lane_of(p);
-    if (p->round != lane->round) return;
-    lane->client.result(lane->client.arg, &(struct repair_result){p->fetch.request, outcome, &p->fetch.silent});
+    const struct repair_result result = {p->fetch.request, outcome, &p->fetch.silent};
+    p->queue->host.result(p->queue->host.arg, &result);
+    if (p->round == lane->round && outcome != REPAIR_INTACT) lane->client.result(lane->client.arg, &result);
 }
 
 static void report_progress(const struct lane *lane)
@@ -123,7 +124,6 @@ static void stored(struct log_store *store, int err)
     struct lane *lane = lane_of(p);
     lane->load.stores--;
     lane->load.store_bytes -= range_of(p).n;
-    p->queue->host.stored(p->queue->host.arg, store->index);
     clock_arm(p->queue->clock, &p->queue->timer, 0);
     report(p, err ? REPAIR_NO_SPACE : REPAIR_STORED);
     part_free(p);
@@ -239,10 +239,14 @@ static void find_copy(struct part *p)
 
 static void verified(struct log_verify *verify, bool intact)
 {
-    if (intact)
-        end(verify->arg);
-    else
-        find_copy(verify->arg);
+    struct part *p = verify->arg;
+    if (intact) {
+        report(p, REPAIR_INTACT);
+        end(p);
+        return;
+    }
+    p->fetch.request.corrupt = true; /* unless the read finds it absent */
+    find_copy(p);
 }
 
 static void start(struct part *p)

@@ -32,6 +32,7 @@ struct repair_request {
 enum repair_outcome {
     REPAIR_FETCHED, /* It is followed by one of the next two, unless the request forwards. */
     REPAIR_STORED,
+    REPAIR_INTACT, /* The local copy has passed its verification. Only the host gets this result. */
     REPAIR_NO_SPACE,
     REPAIR_OBSOLETE, /* A newer state has deleted the range, or assigned it to other members. */
     REPAIR_LOST,     /* Every member has denied it. */
@@ -65,7 +66,7 @@ struct repair_fetch {
 struct repair_host {
     void *arg;
     void (*fetch)(void *arg, struct repair_fetch *fetch);
-    void (*stored)(void *arg, uint64_t index);
+    void (*result)(void *arg, const struct repair_result *result); /* gets those of all causes, before their clients */
 };
 
 struct repair_load {

@@ -78,7 +78,6 @@ static void begin_pass(struct node_data *nd)
     s->phase = SCRUB_META;
     s->nbatch = 0;
     s->repair.due = false;
-    s->repair.lost.n = 0;
     s->repair.only_lost = true;
     s->repair.last_failed = (struct node_range){0};
     s->renewal.covers = 0;
@@ -106,8 +105,6 @@ static void end_pass(struct node_data *nd)
     trace_line(nd->trace, record->last.repaired || record->last.unrepaired ? TRACE_WARN : TRACE_INFO,
                "scrub: checked %" PRIu64 " bytes; %" PRIu64 " ranges repaired, %" PRIu64 " not repaired",
                record->last.bytes, record->last.repaired, record->last.unrepaired);
-    data_ranges_join(&s->repair.lost);
-    if (s->repair.lost.n && nd->sm->lost) nd->sm->lost(nd->sm->arg, s->repair.lost.v, s->repair.lost.n);
 }
 
 static void await_schedule(struct node_data *nd)
@@ -312,8 +309,7 @@ static void on_result(void *arg, const struct repair_result *result)
     r->only_lost &= result->outcome == REPAIR_LOST;
     r->reason = reasons[result->outcome];
     data_ranges_add(&r->failed, range.index, range.off, range.n);
-    if (result->outcome != REPAIR_LOST || result->part.corrupt) data__repair_failed(nd, result);
-    if (result->outcome == REPAIR_LOST) data_ranges_add(&r->lost, range.index, range.off, range.n);
+    if (result->outcome != REPAIR_LOST && !result->part.corrupt) data__holding_damaged(nd, range.index, 0);
 }
 
 /* Adjacent failures count as one range. */
@@ -394,23 +390,10 @@ uint64_t data_scrub(struct node_data *nd, uint64_t rate)
 void data__scrub_review(struct node_data *nd)
 {
     struct scrub *s = &nd->scrub;
-    struct ranges *lost = &s->repair.lost;
-    if (s->record->end || !lost->n || !s->repair.only_lost) return;
-    while (lost->n && !is_live(nd, lost->v[lost->n - 1])) lost->n--;
-    if (lost->n) return;
-    trace_info(nd->trace, "scrub: all the lost data has been deleted");
+    if (s->record->end || !s->record->last.unrepaired || !s->repair.only_lost) return;
+    if (damage_set_bytes(&nd->damage.set, DAMAGE_ANY)) return;
     s->record->last.unrepaired = 0;
     save(nd);
-}
-
-uint64_t data__scrub_lost(struct node_data *nd)
-{
-    enum { COUNTED_MAX = 4096 };
-    const struct ranges *lost = &nd->scrub.repair.lost;
-    uint64_t bytes = 0;
-    for (size_t i = lost->n - min_u64(lost->n, COUNTED_MAX); i < lost->n; i++)
-        if (is_live(nd, lost->v[i])) bytes += lost->v[i].n;
-    return bytes;
 }
 
 void data__scrub_status(const struct node_data *nd, struct node_status *out)
@@ -422,8 +405,6 @@ void data__scrub_status(const struct node_data *nd, struct node_status *out)
     uint64_t estimate = pass_bytes(nd);
     status->pass_seconds = estimate / achieved_rate(nd);
     if (status->due) status->interval_s = nd->cfg->scrub.interval_s;
-    status->lost = s->repair.lost.v;
-    status->nlost = s->repair.lost.n;
     if (!s->record->end) return;
     status->waiting = must_wait(nd);
     status->percent = (uint32_t)min_u64(s->record->current.bytes * 100 / (estimate + 1), 99);
@@ -450,5 +431,4 @@ void data__scrub_free(struct node_data *nd)
 {
     clock_disarm(nd->clock, &nd->scrub.timer);
     free(nd->scrub.repair.failed.v);
-    free(nd->scrub.repair.lost.v);
 }

@@ -14,8 +14,7 @@ struct scrub_repair {
     struct ranges failed; /* the parts of the batch that could not be repaired */
     const char *reason;
     struct node_range last_failed;
-    struct ranges lost; /* in this pass */
-    bool only_lost;     /* The pass has run from its start, and has left no other damage. */
+    bool only_lost;     /* The pass has run from its start, and has left no damage but lost ranges. */
 };
 
 /* Recovery reads the log and the checkpoint, so their damage is repaired only by a newer checkpoint. */
@@ -47,10 +46,9 @@ struct scrub {
 };
 
 void data__scrub_init(struct node_data *nd);
-uint64_t data__scrub_lost(struct node_data *nd); /* a lower bound of the live bytes that have no intact copy */
 void data__scrub_free(struct node_data *nd);
 void data__scrub_status(const struct node_data *nd, struct node_status *out);
-/* Stops reporting the damage of the last pass once all the lost data has been deleted. */
+/* Stops reporting the damage of the last pass once no data is lost any more. */
 void data__scrub_review(struct node_data *nd);
 
 #endif

@@ -96,7 +96,7 @@ struct snap_in {
     struct ranges ranges;               /* to be pulled; those before range_at were asked for */
     size_t range_at;
     uint64_t gone;
-    struct ranges later, lost;          /* nobody who answered has them, and some did not; or all did */
+    struct ranges later;                /* nobody who answered has them, and some did not */
     uint64_t retry_at, retry_ns;        /* when `later` is asked for again, 0: not yet; how long that was put off */
     struct repair_tally tally;
     uint64_t deferred_bytes, deferred_ranges;   /* left to the refill */

@@ -36,7 +36,6 @@ static void in_reset(struct node *n)
     repair_cancel(data_repairs(n->data), REPAIR_INSTALL);
     free(n->in.ranges.v);
     free(n->in.later.v);
-    free(n->in.lost.v);
     n->in = (struct snap_in){0};
 }
 
@@ -163,7 +162,6 @@ static void all_pulled(struct node *n)
     if (n->in.gone)
         trace_info(n->trace, "node %llu: snapshot %llu: %llu ranges were already deleted on the leader",
                    (unsigned long long)n->cfg.id, (unsigned long long)n->in.index, (unsigned long long)n->in.gone);
-    data_ranges_join(&n->in.lost);
     struct raft_event ev = {
         .kind = RAFT_EV_SNAPSHOT_RECEIVED, .now = clock_now(n->clock), .index = n->in.index, .term = n->in.term};
     node__step(n, &ev);
@@ -244,7 +242,6 @@ static void pulled(void *arg, const struct repair_result *result)
     struct node_range range = result->part.range;
     repair_tally_add(&n->in.tally, result);
     n->in.gone += result->outcome == REPAIR_OBSOLETE;
-    if (result->outcome == REPAIR_LOST) data_ranges_add(&n->in.lost, range.index, range.off, range.n);
     if (result->outcome == REPAIR_WAITING) data_ranges_add(&n->in.later, range.index, range.off, range.n);
     if (result->outcome != REPAIR_NO_SPACE) return;
     make_room(n);
@@ -459,17 +456,6 @@ static void install_gave_up(struct node *n)
     node__wake(n);
 }
 
-static void tell_lost(struct node *n)
-{
-    struct ranges *lost = &n->in.lost;
-    trace_error(n->trace,
-                "node %llu: no reachable member has %llu bytes of file data (entry %llu, offset %u); snapshot installed without "
-                "them",
-                (unsigned long long)n->cfg.id, (unsigned long long)data_ranges_bytes(lost),
-                (unsigned long long)lost->v[0].index, lost->v[0].off);
-    if (n->sm.lost) n->sm.lost(n->sm.arg, lost->v, lost->n);
-}
-
 static void install_done(void *arg, int err)
 {
     struct node *n = arg;
@@ -486,7 +472,6 @@ static void install_done(void *arg, int err)
     node__restored(n, n->in.index);
     data_abandon_fallback(n->data, "it has installed the leader's checkpoint");
     data_refill(n->data, n->in.deferred_bytes); /* before the core acknowledges the snapshot */
-    if (n->in.lost.n) tell_lost(n);
     struct snap_in in = n->in;
     in_reset(n);
     if (in.members.n) n->members_applied = in.members;

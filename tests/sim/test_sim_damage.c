@@ -204,11 +204,11 @@ static bool is_intact_on_disk(struct sim_server *s, struct node_range range)
     return !err;
 }
 
-/* A node lists only so many corrupt ranges of a band. It repairs the others too before it confirms the band again. */
-static void more_ranges_than_listed(uint64_t seed)
+/* A node repairs thousands of corrupt ranges of a band before it confirms the band again. */
+static void many_corrupt_ranges(uint64_t seed)
 {
     static uint8_t bytes[300000];
-    struct sim_options o = scene_options(seed, "more ranges than listed");
+    struct sim_options o = scene_options(seed, "many corrupt ranges");
     o.witness = 3;
     o.node.log.segment_bytes = MIB;
     o.node.log.cache_bytes = 8 * KIB;
@@ -223,7 +223,7 @@ static void more_ranges_than_listed(uint64_t seed)
     turn_bad(s, 0);
     assert_false(is_intact_on_disk(s, value));
     for (uint32_t i = 0; i < sizeof bytes / 50; i++)
-        data__holding_corrupt(s->node->data, (struct node_range){value.index, value.off + i * 50, 50});
+        data__damage_corrupt(s->node->data, (struct node_range){value.index, value.off + i * 50, 50});
     sim_sleep(c, 30000);
     static uint8_t read[sizeof bytes];
     sim_server_end(c, 1, SIM_KILLED);
@@ -361,7 +361,7 @@ static bool installed_hoarding(void *arg)
 {
     struct hoard *h = arg;
     const struct refill *r = &h->s->node->data->refill;
-    h->peak = max_u64(h->peak, r->queue.cap + repair_load(h->s->node->data->queue, REPAIR_REFILL).requests + r->lost.cap);
+    h->peak = max_u64(h->peak, r->queue.cap + repair_load(h->s->node->data->queue, REPAIR_REFILL).requests + omap_count(h->s->node->data->damage.set.items));
     return scene_installed(h->s);
 }
 
@@ -1282,7 +1282,7 @@ static void test_forked_checkpoint(void **state) { sim_seeds(1, 6, forked_checkp
 static void test_other_history(void **state) { sim_seeds(1, 6, other_history); }
 static void test_scattered(void **state) { sim_seeds(1, 12, scattered); }
 static void test_not_yet_known(void **state) { sim_seeds(1, 6, not_yet_known); }
-static void test_more_ranges_than_listed(void **state) { sim_seeds(1, 2, more_ranges_than_listed); }
+static void test_many_corrupt_ranges(void **state) { sim_seeds(1, 2, many_corrupt_ranges); }
 static void test_nowhere(void **state) { sim_seeds(1, 12, nowhere); }
 static void test_healed(void **state) { sim_seeds(1, 4, healed); }
 static void test_all_lost(void **state) { sim_seeds(1, 2, all_lost); }
@@ -1318,7 +1318,7 @@ int main(void)
         cmocka_unit_test(test_forked_checkpoint),
         cmocka_unit_test(test_scattered),
         cmocka_unit_test(test_not_yet_known),
-        cmocka_unit_test(test_more_ranges_than_listed),
+        cmocka_unit_test(test_many_corrupt_ranges),
         cmocka_unit_test(test_nowhere),
         cmocka_unit_test(test_healed),
         cmocka_unit_test(test_all_lost),

@@ -380,6 +380,8 @@ uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MA
 }
 
 const struct identity *node_member_identity(struct node *n, uint64_t id) { return NULL; }
+bool node_next_lost(const struct node *n, struct node_range *at, uint64_t last) { return false; }
+bool node_scrub_left_damage(const struct node *n) { return false; }
 bool node_awaits_store(const struct node *n) { return false; }
 
 uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]) { return 0; }
