@@ -199,6 +199,21 @@ static void lost(void *arg)
     if (p->mount) mount_session_lost(p->mount);
 }
 
+/* The kernel's inode numbers may now name other files. The dead mount stays, so that no program writes below it. */
+static void rolled_back(void *arg)
+{
+    struct process *p = arg;
+    p->succession->ledger->ending = true;
+    if (mount_log_uncommitted(p->mount, "could not commit changes to")) mount_record_leave_loss(&p->cluster_record);
+    report(p, EXIT_FAILED,
+           "the cluster has gone back in time and lacks changes that this mount has seen, so all access to %s now fails; "
+           "mount it again, and restart the programs that use it",
+           p->args->config.mount.mountpoint);
+    mount_record_remove(&p->system_record);
+    mount_record_remove(&p->cluster_record);
+    _exit(EXIT_FAILED);
+}
+
 static void space_needed(void *arg)
 {
     struct process *p = arg;
@@ -258,6 +273,7 @@ static void start_serving(struct process *p)
     }
     if (!p->succession->word) p->succession->ledger->position.level = kv_client_level(p->client);
     kv_client_publish(p->client, &p->succession->ledger->client);
+    kv_client_track_history(p->client, &p->succession->ledger->moment, rolled_back);
     mount_start(p->mount, p->client);
     p->upgrade = (struct mount_upgrade){.clock = io_clock(p->loop),
                                         .mount = p->mount,

@@ -44,6 +44,7 @@
     X(COUNTERS, 'g') /* fs/key.c */ \
     X(PINNED, 'h') /* fs/pinned.h */ \
     X(INODE, 'i') /* fs/inode.c */ \
+    X(ERA, 'j') /* kv/store/eras.h */ \
     X(STATE, 'k') /* kv/store/store.c */ \
     X(TARGET, 'l') /* fs/key.c */ \
     X(MOUNT, 'm') /* fs/key.c */ \

@@ -3,6 +3,7 @@
 #define QFS_KV_HANDOVER_H
 
 #include "kv/kv.h"
+#include "kv/proto/era.h"
 
 /* ---- the session (client/client_handover.c) ---- */
 

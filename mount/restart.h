@@ -48,6 +48,7 @@ struct mount_ledger {
     struct inotify_ledger inotify;
     uint64_t nodes_incomplete; /* in an upgrade: nodes.incomplete */
     uint64_t inotify_weakened;
+    struct kv_moment moment; /* Releases before 0.6.0 leave it unchanged, which keeps it true. */
 };
 
 /* Returns the descriptor of an empty ledger. */

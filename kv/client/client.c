@@ -232,11 +232,17 @@ static bool fail_unsupported(struct kv_client *c, struct kv__ccall *q)
     return true;
 }
 
+static bool may_send(const struct kv_client *c, const struct kv__ccall *q)
+{
+    if (c->history.state != HISTORY_CONFIRMED) return q->user == &c->history.check;
+    return !c->succeeding || q->user == &c->barrier;
+}
+
 static void pump_lane(struct kv_client *c, struct kv__lane *lane)
 {
     while (!list_empty(&lane->queue) && conn_queued(c->conn) <= KV_CLIENT_SEND_HIGH) {
         struct kv__ccall *q = first_of(&lane->queue);
-        if (c->succeeding && q->user != &c->barrier) return;
+        if (!may_send(c, q)) return;
         if (q->stage.state == KV_STAGE_WAITING) return;
         if (fail_unsupported(c, q)) continue;
         if (lane == &c->lane) {
@@ -305,6 +311,8 @@ static void submit(struct kv_client *c, struct kv_call *call)
     kv__stage_start(c, q);
     if (!kv__nearby_route(c, q, &call->op)) kv__client_pump(c);
 }
+
+void kv__client_submit(struct kv_client *c, struct kv_call *call) { submit(c, call); }
 
 void kv_call(struct kv_client *c, struct kv_call *call)
 {
@@ -377,6 +385,7 @@ static void answered(struct kv_client *c, struct kv__ccall *q, const struct kv_r
         return;
     }
     if (!lost && needs_session(q) && q->user->session == c->session) c->alive = max_u64(c->alive, q->sent_at);
+    if (reply->status >= 0) c->history.executed_seq = max_u64(c->history.executed_seq, q->seq);
     if (q->code == KV_SESSION_OPEN) c->alive = q->sent_at;
     if (!lost || !q->seq) kv__client_finish(q, reply);
     if (lost) kv__client_session_lost(c); /* it answers all that have numbers */
@@ -422,6 +431,7 @@ static void opened(struct kv_call *call, const struct kv_reply *reply)
     }
     c->session = reply->off;
     c->next_seq = 1;
+    c->history.executed_seq = 0;
     kv__client_publish(c);
     c->last_change = clock_now(c->clock);
     clock_arm(c->clock, &c->keep, c->last_change + keep_ns(c));

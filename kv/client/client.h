@@ -6,6 +6,7 @@
 #include "kv/client/client_reach.h"
 #include "kv/client/nearby.h"
 #include "kv/enroll.h"
+#include "kv/proto/era.h"
 #include "kv/proto/wire.h"
 
 #define KV_ADDRS_MAX 32u
@@ -54,6 +55,14 @@ enum kv__link_state {
     LINK_WAIT,                              /* until the next try */
     LINK_DIAL,                              /* connecting and greeting */
     LINK_READY,
+};
+
+struct kv__client_history {
+    enum { HISTORY_CONFIRMED, HISTORY_CHECKING, HISTORY_LOST } state;
+    struct kv_moment seen, *stored;         /* Nothing is checked while `stored` is NULL. */
+    uint64_t executed_seq;                  /* the session's highest change that has succeeded */
+    struct kv_call check;
+    void (*rolled_back)(void *arg);
 };
 
 struct kv_client {
@@ -112,6 +121,7 @@ struct kv_client {
     struct buf out;
 
     struct kv__nearby nearby;
+    struct kv__client_history history;
 
     struct list watches, ending;
     uint64_t next_watch;
@@ -150,6 +160,10 @@ void kv__client_enter(struct kv_client *c);
 void kv__client_leave(struct kv_client *c);                 /* c may be gone afterwards */
 uint64_t kv__client_floor(const struct kv_client *c);
 void kv__client_session_lost(struct kv_client *c);
+void kv__client_submit(struct kv_client *c, struct kv_call *call);      /* also while the client is closing */
+/* client_history.c */
+void kv__history_connected(struct kv_client *c);            /* before the link becomes ready */
+void kv__history_moment(struct kv_client *c, struct slice payload);
 /* client_handover.c */
 void kv__client_publish(struct kv_client *c);
 /* client_watch.c */

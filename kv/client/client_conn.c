@@ -169,7 +169,7 @@ void kv__link_move(struct kv_client *c, const char *addr)
 
 void kv__link_want(struct kv_client *c)
 {
-    if (c->state == LINK_IDLE && c->naddrs) dial(c);
+    if (c->state == LINK_IDLE && c->naddrs && c->history.state != HISTORY_LOST) dial(c);
 }
 
 /* ---- silence ---- */
@@ -360,6 +360,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
     if (a.cluster) c->cluster = a.cluster;
     if (c->published) c->published->cluster = c->cluster;
     clock_disarm(c->clock, &c->retry);
+    kv__history_connected(c);
     c->state = LINK_READY;
     kv__reach_leader(c);
     if (reports_mode(c)) greet(c);
@@ -424,6 +425,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
     case KV_FRAME_REPLY:
     case KV_FRAME_REPLY_UPDATE: kv__client_reply(c, type, payload); break;
     case KV_FRAME_ADVICE: kv__nearby_advised(c, NULL, payload); break;
+    case KV_FRAME_MOMENT: kv__history_moment(c, payload); break;
     case KV_FRAME_EVENTS: kv__watch_events(c, payload); break;
     case KV_FRAME_WATCH_END: kv__watch_ended(c, payload); break;
     case KV_FRAME_RELEASE_NOW:

@@ -278,6 +278,7 @@ enum kv_events {
     X(AT_RISK, 210, QUERY, 0_4, READER, CLIENT, NEVER, NONE, A_NAME | A_DATA, R_DATA) \
     X(FORK, 211, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_DATA, 0) \
     X(FORK_GET, 212, QUERY, 0_4, READER, CLIENT, NEVER, NONE, A_OFF, R_DATA) \
+    X(ERA_CHECK, 213, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_INO | A_INO2 | A_OFF | A_OFF2 | A_LEN, 0) /* kv/proto/era.h */ \
     \
     /* -- Certificates. NAME is a serial number. -- */ \
     /* NAME2 is the holder's name. */ \

@@ -38,6 +38,7 @@ enum {
     KV_FRAME_ADVICE,            /* u64 term, u64 leader (0: unknown), u8 KV_ADVICE_ flags */
     KV_FRAME_FORWARD,           /* nothing; from version 8: asks a follower to pass all later frames to its leader */
     KV_FRAME_FORWARDED,         /* from that follower to the leader: the client's address and identity */
+    KV_FRAME_MOMENT = 114,      /* u64 era, id, index, oldest known era; from version 9, to mounts (era.h) */
     KV_FRAME_INTRODUCE = 118,   /* u8 1 for a mount, text release, text host, text name; from version 9 */
 };
 

@@ -3,6 +3,7 @@
 
 #include "kv/server/access.h"
 #include "kv/server/clients.h"
+#include "kv/store/eras.h"
 
 struct kv__sender {
     struct buf out;
@@ -85,8 +86,24 @@ void kv__send_out(struct kv__conn *c, uint8_t type)
     kv__send_frame(c, type, &v, 1);
 }
 
+static void send_moment(struct kv__conn *c)
+{
+    if (!c->mount_mode || c->version < kv_version_of(LEVEL_0_6)) return;
+    struct kv__era era = kv__era_current(c->server->store);
+    if (era.latest.era == c->known_era && era.latest.index == c->known_index) return;
+    c->known_era = era.latest.era;
+    c->known_index = era.latest.index;
+    struct buf *out = kv__out(c);
+    put_u64(out, era.latest.era);
+    put_u64(out, era.latest.id);
+    put_u64(out, era.latest.index);
+    put_u64(out, era.oldest);
+    kv__send_out(c, KV_FRAME_MOMENT);
+}
+
 void kv__send_reply(struct kv__conn *c, uint64_t id, enum kv_code code, const struct kv_reply *reply)
 {
+    if (code != KV_ERA_CHECK) send_moment(c);
     struct buf *out = kv__out(c);
     if (reply->update.n) put_slice32(out, reply->update);
     put_u64(out, id);

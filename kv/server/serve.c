@@ -210,6 +210,7 @@ static void dispatch(struct kv__conn *c, const struct kv__call *call, const stru
     kv__clients_count_call(c, op);
     int denied = kv__access_op(c, op);
     enum format_level needed = level_max(kv__op_info(op->code)->level, op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
+    if (op->code == KV_ERA_CHECK) needed = LEVEL_0_1; /* Only a read proves that the level has gone back. */
     if (kv__confined(c)) needed = level_max(needed, LEVEL_0_3);
     if (denied) refuse_call(c, call, op->code, denied);
     else if (needed > LEVEL_0_1 && needed > kv__level(c->server)) on_unsupported(c, call, op->code);

@@ -56,6 +56,7 @@ struct kv__conn {
     enum format_level known_level;                 /* reported in its last HELLO_ACK */
     uint8_t mount_mode;                     /* of its last HELLO */
     uint32_t restarts;                      /* likewise */
+    uint64_t known_era, known_index;        /* of the last MOMENT that it was sent */
     bool paused;                            /* not read from */
     bool choked;                            /* because it brought a change when there were too many */
     bool away;                              /* a call of it was sent away, so all others are */

@@ -3,6 +3,7 @@
 #include "kv/store/query.h"
 #include "kv/store/locks.h"
 #include "kv/store/at_risk.h"
+#include "kv/store/eras.h"
 #include "kv/store/forks.h"
 #include "kv/store/named.h"
 #include "kv/store/revoked.h"
@@ -290,6 +291,7 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_LEASE_POSITION: err = kv__lease_position(st, op->off, &r->off); break;
     case KV_CERT_LIST: err = kv__revoked_list(st, op, res); break;
     case KV_AT_RISK: err = kv__at_risk_query(st, op, res); break;
+    case KV_ERA_CHECK: err = kv__eras_check(st, op); break;
     case KV_FORK_GET: err = kv__fork_get(st->map, op->off, &r->data); break;
     case KV_SESSIONS: err = sessions_text(st, res); break;
     default: break;

@@ -11,6 +11,7 @@
 #include "kv/store/store.h"
 #include "kv/store/confine.h"
 #include "kv/store/copies.h"
+#include "kv/store/eras.h"
 #include "kv/store/forks.h"
 #include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
@@ -406,6 +407,7 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
     if (entry.p[0] > st->level) kv__store_set_level(st, entry.p[0]);
     st->cluster = max_u64(cluster, st->cluster);
     if (!st->born) be_born(st);
+    kv__eras_batch_begins(st, index);
     kv__history_open(&st->history, index);
     kv__history_open(&st->feed.ring, index);
     st->fs.freed = 0;

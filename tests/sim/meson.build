@@ -3,7 +3,8 @@ foreach name : ['clock', 'net']
     suite: 'unit', timeout: 300)
 endforeach
 
-foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels', 'bands', 'thin']
+foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels', 'bands', 'thin',
+  'rollback']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
     suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow']}.get(name, 'unit'), timeout: 600)
 endforeach
