@@ -22,7 +22,7 @@
 #define LAWS_NOTICE_MS   8000u  /* how long the cluster may take to notice a fault */
 #define LAWS_PATIENCE_MS 60000u /* after which the operator cancels a removal */
 
-enum law { LAW_CLAIMS = 1, LAW_NO_HARM, LAW_REPAIR, LAW_HALF_BROKEN, LAW_DAMAGE };
+enum law { LAW_CLAIMS = 1, LAW_NO_HARM, LAW_REPAIR, LAW_HALF_BROKEN, LAW_DAMAGE, LAW_FULL_MEMBER = 7 };
 
 enum copy_state {
     COPY_ABSENT,
@@ -53,6 +53,7 @@ struct laws_machine {
     struct sim_server *server;
     unsigned bad_sectors;
     bool used, member, voter;
+    bool had_disk_fault;
     bool small;               /* It may lack the space for a copy of everything. */
     unsigned off;             /* the number of reasons for which it is switched off */
     unsigned unreachable;     /* the number of faults that keep the others from using it while it runs */
@@ -197,6 +198,7 @@ void laws_scrub(struct laws *w);
 /* ---- recover.c ---- */
 
 void laws_recover(struct laws *w);
+void laws_check_full_members(struct laws *w);
 
 /* ---- checks.c ---- */
 

@@ -4,6 +4,7 @@ sim_laws_sources = files(
   'claim_stories.c',
   'client.c',
   'faults.c',
+  'full_member.c',
   'operator.c',
   'recover.c',
   'stories.c',
@@ -12,7 +13,7 @@ sim_laws_sources = files(
   'trials.c',
   'world.c',
 )
-sim_laws = executable('test_sim_laws', sim_laws_sources, dependencies: [sim_cluster_dep, monitor_dep, cmocka])
+sim_laws = executable('test_sim_laws', sim_laws_sources, dependencies: [sim_cluster_dep, monitor_dep, recover_dep, cmocka])
 test('sim-laws', sim_laws, suite: ['optimized', 'slow'], timeout: 900)
 test('sim-links', executable('test_sim_links', 'test_sim_links.c', dependencies: [sim_cluster_dep, monitor_dep, cmocka]),
   suite: ['optimized', 'slow'], timeout: 600)

@@ -4,8 +4,10 @@
  * because the other checkers do not allow the loss of a committed entry. */
 #include "tests/sim/laws/laws.h"
 
+#include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
+#include "tests/sim/laws/full_member.h"
 
 #define TERM_GAP   1000u
 #define WRITE_MS   200u
@@ -133,4 +135,29 @@ void laws_recover(struct laws *w)
     laws_connect(w);
     promote_survivors(w);
     delete_lost_files(w);
+}
+
+/* ---- law 7 ---- */
+
+/* A trial copies the disks, so it is made only while the member lacks data and does not warn of it. */
+static bool is_worth_a_trial(const struct laws_machine *m)
+{
+    struct node *n = m->server->node;
+    struct node_status status;
+    if (!n || !m->voter || m->server->witness || m->had_disk_fault || n->data->refill.replaying) return false;
+    if (!(n->report.omitted_index || n->report.missing_bytes) || n->report.lost_bytes || n->in.active) return false;
+    node_status(n, &status);
+    return status.raft.standing == RAFT_VOTER && !status.no_complete_state;
+}
+
+void laws_check_full_members(struct laws *w)
+{
+    laws_each_machine(m, w)
+    {
+        if (!is_worth_a_trial(m)) continue;
+        struct laws_recovery r = laws_try_recovery(m->server);
+        if (r.assigned_all && r.unreadable_bytes)
+            laws_broken(w, LAW_FULL_MEMBER, "recovery from server %u at entry %" PRIu64 " leaves %" PRIu64 " bytes unreadable",
+                        laws_id(m), r.index, r.unreadable_bytes);
+    }
 }

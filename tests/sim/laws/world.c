@@ -191,6 +191,7 @@ static void tick(struct laws *w)
     note_seats(w);
     follow_members(w);
     if (++w->ticks % SURVEY_TICKS == 0) laws_check_status(w);
+    if (w->ticks % SURVEY_TICKS == 0) laws_check_full_members(w);
     if (w->in_trial) return;
     laws_end_faults(w, laws_now(w));
     laws_continue_change(w);
