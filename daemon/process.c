@@ -205,10 +205,11 @@ static void rolled_back(void *arg)
     struct process *p = arg;
     p->succession->ledger->ending = true;
     if (mount_log_uncommitted(p->mount, "could not commit changes to")) mount_record_leave_loss(&p->cluster_record);
-    report(p, EXIT_FAILED,
-           "the cluster has gone back in time and lacks changes that this mount has seen, so all access to %s now fails; "
-           "mount it again, and restart the programs that use it",
-           p->args->config.mount.mountpoint);
+    report(
+        p, EXIT_FAILED,
+        "the cluster has gone back in time and lacks changes that this mount has seen, so all access to %s now fails; "
+        "mount it again, and restart the programs that use it",
+        p->args->config.mount.mountpoint);
     mount_record_remove(&p->system_record);
     mount_record_remove(&p->cluster_record);
     _exit(EXIT_FAILED);

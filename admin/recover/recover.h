@@ -11,7 +11,7 @@ struct recovery {
     struct band_members elsewhere; /* survivors whose directories were not given */
     const char *address, *rejoin, *copy_to;
     struct machine machine; /* supplies the address if none was given */
-    bool newest; /* Keep all entries, even if their file data is missing. */
+    bool newest;            /* Keep all entries, even if their file data is missing. */
     bool yes;
     struct survivors all;
     struct raft_members members; /* of the new cluster; the voter is first */

@@ -20,7 +20,8 @@ static uint64_t checkpoint_of(const struct log *log)
 int recover_replay(const struct recover_log *r, uint64_t last, struct kv_offline **out)
 {
     int err = kv_offline_open(r->log, out);
-    for (uint64_t index = checkpoint_of(r->log) + 1; index <= last && !err; index++) err = r->apply(r->arg, *out, index);
+    for (uint64_t index = checkpoint_of(r->log) + 1; index <= last && !err; index++)
+        err = r->apply(r->arg, *out, index);
     return err;
 }
 
@@ -74,7 +75,8 @@ static int find_candidate(const struct recover_log *r, struct kv_offline *state,
 }
 
 /* The node may have freed data of the earlier state, or never have held it. */
-static bool is_better(const struct recover_log *r, struct kv_offline *earlier, struct kv_offline *newest, uint64_t index)
+static bool is_better(const struct recover_log *r, struct kv_offline *earlier, struct kv_offline *newest,
+                      uint64_t index)
 {
     struct shortfall then = shortfall_of(r, earlier, index), now = shortfall_of(r, newest, index);
     return !kv_offline_is_witness(newest, r->node_id) && !then.assigned_elsewhere && then.bytes <= now.bytes;

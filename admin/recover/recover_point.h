@@ -8,8 +8,8 @@
 
 #include "kv/kv.h"
 
-/* The former cluster may have had later terms than the survivors know. A survivor can rejoin only if it has seen none of
- * the new cluster's terms. */
+/* The former cluster may have had later terms than the survivors know. A survivor can rejoin only if it has seen none
+ * of the new cluster's terms. */
 #define RECOVER_TERM_GAP 1000000u
 
 struct recover_log {

@@ -58,8 +58,8 @@ void survivor_print_start(const struct survivor *s, const char *address, const c
 int survivor_apply(void *survivor, struct kv_offline *state, uint64_t index);
 /* Makes `fork` and `state` end at an earlier entry. It does not change the directory. */
 int survivor_go_back(struct survivor *s, uint64_t index);
-/* Replaces the entries after the fork by empty ones. Their indexes are not reused, because the disks still have data with
- * those addresses and record them as committed. */
+/* Replaces the entries after the fork by empty ones. Their indexes are not reused, because the disks still have data
+ * with those addresses and record them as committed. */
 void survivor_void_omitted(struct survivor *s, uint64_t term);
 /* Builds the state after the entry `last`. */
 int survivor_replay(struct survivor *s, uint64_t last);

@@ -46,7 +46,8 @@ static const struct option_row options[] = {
      "make the survivor a member of this recovered cluster, with its data"},
     {"--copy-to DIR", OPTION_TEXT, FIELD(copy_to),
      "give the stopped member with this data directory the file data that it lacks"},
-    {"--newest", OPTION_ON, FIELD(newest), "keep the newest changes even if their file data is missing, instead of the last complete state"},
+    {"--newest", OPTION_ON, FIELD(newest),
+     "keep the newest changes even if their file data is missing, instead of the last complete state"},
     {"--yes", OPTION_ON, FIELD(yes), "perform the recovery; otherwise only show each copy and what may be lost"},
     {0},
 };
@@ -65,7 +66,8 @@ static int check_options(struct recovery *r, struct cluster *rejoin)
         return usage_error("recover", "--from-survivor and --address are required");
     if (r->copy_to && (r->rejoin || r->address || r->elsewhere.n))
         return usage_error("recover", "--copy-to cannot be combined with --rejoin, --address or --survivor");
-    if (r->newest && (r->rejoin || r->copy_to)) return usage_error("recover", "--newest cannot be combined with --rejoin or --copy-to");
+    if (r->newest && (r->rejoin || r->copy_to))
+        return usage_error("recover", "--newest cannot be combined with --rejoin or --copy-to");
     if (r->rejoin && (r->ndirs > 1 || r->elsewhere.n))
         return usage_error("recover", "--rejoin takes one survivor at a time");
     const char *fault = r->address ? address_fault(r->address, true) : NULL;

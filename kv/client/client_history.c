@@ -46,7 +46,8 @@ void kv__history_connected(struct kv_client *c)
     if (!h->stored || !h->seen.era) return;
     h->state = HISTORY_CHECKING;
     if (!h->check.priv) {
-        h->check = (struct kv_call){.op = kv_op_era_check(h->seen, c->session, h->executed_seq), .done = on_checked, .arg = c};
+        h->check =
+            (struct kv_call){.op = kv_op_era_check(h->seen, c->session, h->executed_seq), .done = on_checked, .arg = c};
         kv__client_submit(c, &h->check);
     }
     struct kv__ccall *q = h->check.priv;

@@ -15,14 +15,16 @@ struct kv_moment {
     uint64_t index; /* of a command in that era */
 };
 
-/* It fails with -ESTALE if the history lacks the moment, or if the session exists and has not executed the change `seq`. */
+/* It fails with -ESTALE if the history lacks the moment, or if the session exists and has not executed the change
+ * `seq`. */
 static inline struct kv_op kv_op_era_check(struct kv_moment moment, uint64_t session, uint64_t seq)
 {
-    return (struct kv_op){.code = KV_ERA_CHECK, .ino = moment.era, .ino2 = session, .off = moment.index, .off2 = moment.id, .len = seq};
+    return (struct kv_op){
+        .code = KV_ERA_CHECK, .ino = moment.era, .ino2 = session, .off = moment.index, .off2 = moment.id, .len = seq};
 }
 
-/* Makes the client of a mount keep its last moment in *stored, which may hold that of a predecessor. If the cluster loses
- * that moment, the client calls rolled_back() and sends no further call. */
+/* Makes the client of a mount keep its last moment in *stored, which may hold that of a predecessor. If the cluster
+ * loses that moment, the client calls rolled_back() and sends no further call. */
 void kv_client_track_history(struct kv_client *c, struct kv_moment *stored, void (*rolled_back)(void *arg));
 
 #endif

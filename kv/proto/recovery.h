@@ -75,7 +75,8 @@ bool kv_offline_is_witness(const struct kv_offline *state, uint64_t id);
 enum format_level kv_offline_level(const struct kv_offline *state);
 /* Lists the live file data in log order. */
 void kv_offline_ranges(const struct kv_offline *state, log_range_fn *emit, void *ctx);
-void kv_offline_entry_ranges(const struct kv_offline *state, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx);
+void kv_offline_entry_ranges(const struct kv_offline *state, uint64_t index,
+                             void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx);
 /* Returns whether members may have dropped data. */
 bool kv_offline_has_bands(const struct kv_offline *state);
 /* Returns false if no band contains the index. */

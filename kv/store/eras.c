@@ -44,7 +44,8 @@ struct kv__era kv__era_current(const struct kv__store *st)
 
 static void save_current(struct kv__store *st, const struct kv__era *era)
 {
-    const uint64_t fields[] = {era->latest.era, era->latest.id, era->latest.index, era->oldest, era->wall, era->cluster_time};
+    const uint64_t fields[] = {era->latest.era, era->latest.id, era->latest.index,
+                               era->oldest,     era->wall,      era->cluster_time};
     write_row(st, CURRENT, fields, FIELDS_MAX);
 }
 

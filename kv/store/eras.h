@@ -4,9 +4,9 @@
  *   j            the current era: u64 number, id, last index, oldest known number, first wall time, first cluster time
  *   j | number   an earlier era: u64 id, last index
  *
- * Cluster time stands still while no leader runs, and wall time does not. A new era begins when the two have moved apart,
- * as after any restart from older disks. One also begins every ten minutes, because a virtual machine that is reverted
- * with its memory may continue both clocks. The id is a hash of the era's first timestamps. */
+ * Cluster time stands still while no leader runs, and wall time does not. A new era begins when the two have moved
+ * apart, as after any restart from older disks. One also begins every ten minutes, because a virtual machine that is
+ * reverted with its memory may continue both clocks. The id is a hash of the era's first timestamps. */
 #ifndef QFS_KV_STORE_ERAS_H
 #define QFS_KV_STORE_ERAS_H
 

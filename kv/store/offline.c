@@ -51,7 +51,10 @@ int kv_offline_apply_cached(struct kv_offline *state, struct log *log, uint64_t 
 
 int64_t kv_offline_time(const struct kv_offline *state) { return state->store->wall; }
 
-bool kv_offline_is_witness(const struct kv_offline *state, uint64_t id) { return kv__member_flags(state->store->map, id) & MEMBER_WITNESS; }
+bool kv_offline_is_witness(const struct kv_offline *state, uint64_t id)
+{
+    return kv__member_flags(state->store->map, id) & MEMBER_WITNESS;
+}
 
 enum format_level kv_offline_level(const struct kv_offline *state) { return state->store->level; }
 
@@ -60,7 +63,8 @@ void kv_offline_ranges(const struct kv_offline *state, log_range_fn *emit, void 
     fs_all_ranges(&state->store->fs, emit, ctx);
 }
 
-void kv_offline_entry_ranges(const struct kv_offline *state, uint64_t index, void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
+void kv_offline_entry_ranges(const struct kv_offline *state, uint64_t index,
+                             void (*emit)(void *ctx, uint32_t off, uint32_t len), void *ctx)
 {
     fs_live_ranges(&state->store->fs, index, emit, ctx);
 }

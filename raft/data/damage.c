@@ -35,7 +35,8 @@ bool data__damage_next(const struct node_data *nd, struct damage_item *at, uint6
 uint64_t data__damage_bytes(const struct node_data *nd, uint64_t first, uint64_t last, unsigned flags)
 {
     uint64_t bytes = 0;
-    for (struct damage_item item = {.range.index = first}; data__damage_next(nd, &item, last, flags);) bytes += item.range.n;
+    for (struct damage_item item = {.range.index = first}; data__damage_next(nd, &item, last, flags);)
+        bytes += item.range.n;
     return bytes;
 }
 
@@ -156,7 +157,8 @@ static void review_some(struct node_data *nd)
         }
         uint64_t index = d->reviewed.range.index;
         forget_deleted(nd, index);
-        for (struct damage_item item = {.range.index = index}; damage_set_next(&d->set, &item, index, DAMAGE_ANY); count++)
+        for (struct damage_item item = {.range.index = index}; damage_set_next(&d->set, &item, index, DAMAGE_ANY);
+             count++)
             review_item(nd, &item);
         note_unsettled(nd, index);
         d->reviewed = (struct damage_item){.range.index = index + 1};
@@ -174,7 +176,8 @@ static void retry_some(struct node_data *nd, struct damage_retry *retry, unsigne
         }
         if (flags == DAMAGE_CORRUPT && !is_unsettled_corruption(nd, item)) continue;
         bool forwards = item->state == DAMAGE_LOST_ELSEWHERE;
-        repair_submit(nd->queue, (struct repair_request){.cause = REPAIR_COMPACTION, .range = item->range, .forwards = forwards});
+        repair_submit(nd->queue,
+                      (struct repair_request){.cause = REPAIR_COMPACTION, .range = item->range, .forwards = forwards});
     }
 }
 
@@ -184,10 +187,12 @@ static void log_new_loss(struct node_data *nd)
     struct damage_item first = {0};
     uint64_t bytes = damage_set_bytes(&d->set, DAMAGE_ANY_LOSS);
     if (bytes > d->logged_bytes && damage_set_next(&d->set, &first, UINT64_MAX, DAMAGE_ANY_LOSS))
-        trace_error(nd->trace, "node %" PRIu64 ": no member has %" PRIu64 " bytes of file data (entry %" PRIu64 ", offset %u)",
+        trace_error(nd->trace,
+                    "node %" PRIu64 ": no member has %" PRIu64 " bytes of file data (entry %" PRIu64 ", offset %u)",
                     nd->cfg->id, bytes, first.range.index, first.range.off);
     if (!bytes && d->logged_bytes)
-        trace_warn(nd->trace, "node %" PRIu64 ": all lost file data can be read again or has been deleted", nd->cfg->id);
+        trace_warn(nd->trace, "node %" PRIu64 ": all lost file data can be read again or has been deleted",
+                   nd->cfg->id);
     d->logged_bytes = bytes;
 }
 
@@ -214,7 +219,8 @@ const char *data_invariant(const struct node_data *nd)
     if (!omap_count(set->items) || data__view(nd).stopped) return NULL;
     for (struct damage_item item = {0}; data__damage_next(nd, &item, UINT64_MAX, DAMAGE_CORRUPT);) {
         if (data__holding_vouches_for(nd, item.range.index)) return "a band with a corrupt range counts as a copy";
-        if (nd->report->complete && is_unsettled_corruption(nd, &item)) return "the node is complete despite a corrupt range";
+        if (nd->report->complete && is_unsettled_corruption(nd, &item))
+            return "the node is complete despite a corrupt range";
     }
     if (set->bytes[DAMAGE_ANY_LOSS] || set->bytes[DAMAGE_ANY]) return "a range is lost both here and elsewhere";
     return damage_set_invariant(set);

@@ -1,8 +1,8 @@
 /* damage.h - the node's one record of the file data that is corrupt here or lost everywhere.
  *
- * Every result of the repair queue updates it, whatever its cause. A range leaves it when it is repaired or deleted, but
- * not when the state is replaced or a disk changes. After a restart, a scrub and the refill find the ranges again. Data
- * that is merely absent is not recorded, because the log knows that.
+ * Every result of the repair queue updates it, whatever its cause. A range leaves it when it is repaired or deleted,
+ * but not when the state is replaced or a disk changes. After a restart, a scrub and the refill find the ranges again.
+ * Data that is merely absent is not recorded, because the log knows that.
  *
  *     state                            consequence                          repeated by
  *     corrupt, in a settled band       The confirmation is retracted.       the band's duty (holding.h)
@@ -21,8 +21,8 @@ struct damage_retry {
 
 struct damage {
     struct damage_set set;
-    struct damage_item reviewed;          /* the position of the review, which takes several steps in a large set */
-    bool unsettled, unsettled_in_review;  /* There is a range of the second kind; the current review has met one. */
+    struct damage_item reviewed;         /* the position of the review, which takes several steps in a large set */
+    bool unsettled, unsettled_in_review; /* There is a range of the second kind; the current review has met one. */
     struct damage_retry corrupt, lost;
     uint64_t backoff_ns;
     uint64_t logged_bytes; /* lost bytes that the node's log has mentioned */

@@ -95,12 +95,14 @@ uint64_t damage_set_bytes(const struct damage_set *set, unsigned flags)
 const char *damage_set_invariant(const struct damage_set *set)
 {
     uint64_t bytes[DAMAGE_ANY + 1] = {0};
-    for (struct damage_item item = {0}, previous = {0}; damage_set_next(set, &item, UINT64_MAX, DAMAGE_ANY); previous = item) {
+    for (struct damage_item item = {0}, previous = {0}; damage_set_next(set, &item, UINT64_MAX, DAMAGE_ANY);
+         previous = item) {
         bytes[item.state] += item.range.n;
         if (!item.range.n) return "a damaged range is empty";
         if (item.range.index != previous.range.index) continue;
         if (item.range.off < end_of(previous.range)) return "damaged ranges overlap";
-        if (item.range.off == end_of(previous.range) && item.state == previous.state) return "damaged ranges are not joined";
+        if (item.range.off == end_of(previous.range) && item.state == previous.state)
+            return "damaged ranges are not joined";
     }
     return memcmp(bytes, set->bytes, sizeof bytes) == 0 ? NULL : "the totals of the damaged ranges are wrong";
 }

@@ -28,7 +28,8 @@ void data__fallback_review(struct node_data *nd)
 {
     struct fallback *f = &nd->fallback;
     if (f->state == FALLBACK_NONE) return;
-    if (!f->complete_at && nd->refill.filled && !nd->omitted.last && !awaits_data(nd)) f->complete_at = data__view(nd).applied;
+    if (!f->complete_at && nd->refill.filled && !nd->omitted.last && !awaits_data(nd))
+        f->complete_at = data__view(nd).applied;
     if (f->complete_at && log_durable(nd->log) >= f->complete_at) {
         /* Data that is lost for good is no reason for a later `recover` to go back to this point. */
         if (data_keeps_fallback(nd) && nd->refill.missing) nd->host.request_checkpoint(nd->host.arg, f->index);

@@ -315,8 +315,7 @@ static bool begin_band(struct node_data *nd, bool urgent, uint64_t *due_at)
     }
     enum refill_phase resumes = r->phase;
     begin_pass(nd);
-    r->band = (struct refill_band){
-        .last = d->last, .serial = d->serial, .owed = d->owed, .resumes = resumes};
+    r->band = (struct refill_band){.last = d->last, .serial = d->serial, .owed = d->owed, .resumes = resumes};
     r->cursor = d->first;
     for (struct damage_item bad = {.range.index = d->first}; data__damage_next(nd, &bad, d->last, DAMAGE_CORRUPT);)
         data_ranges_push(&r->queue, bad.range.index, bad.range.off, bad.range.n);

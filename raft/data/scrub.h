@@ -14,7 +14,7 @@ struct scrub_repair {
     struct ranges failed; /* the parts of the batch that could not be repaired */
     const char *reason;
     struct node_range last_failed;
-    bool only_lost;     /* The pass has run from its start, and has left no damage but lost ranges. */
+    bool only_lost; /* The pass has run from its start, and has left no damage but lost ranges. */
 };
 
 /* Recovery reads the log and the checkpoint, so their damage is repaired only by a newer checkpoint. */

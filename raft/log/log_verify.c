@@ -110,7 +110,8 @@ static void checkpoint_read(struct disk_io *io, int64_t result)
     bool intact = result == (int64_t)io->n;
     for (size_t off = 0; off < io->n; off += PAGE_BYTES, v->page++) {
         struct page_tag tag;
-        intact = intact && raft__page_check(j->mem.p + off, PAGE_CKPT, v->checkpoint, (uint32_t)((io->off + off) / PAGE_BYTES), &tag);
+        intact = intact && raft__page_check(j->mem.p + off, PAGE_CKPT, v->checkpoint,
+                                            (uint32_t)((io->off + off) / PAGE_BYTES), &tag);
     }
     if (!intact && v->checkpoint == raft__ckpt_index(j->log)) j->err = QE_CORRUPT;
     report(j);
@@ -124,8 +125,10 @@ bool log_verify_checkpoint(struct log *log, struct log_verify *v)
     uint32_t pages = (uint32_t)min_u64(im->pages - first, READ_BYTES_MAX / PAGE_BYTES);
     struct disk_io *io = page_read(log, v, pages, checkpoint_read);
     io->off = first * PAGE_BYTES;
-    if (v->page < im->pages) raft__image_name(io->name, im->index);
-    else raft__twin_name(io->name, im->index);
+    if (v->page < im->pages)
+        raft__image_name(io->name, im->index);
+    else
+        raft__twin_name(io->name, im->index);
     raft__submit(log, io);
     return true;
 }

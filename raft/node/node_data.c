@@ -95,7 +95,10 @@ void node_linger(struct node *n, struct node_range range) { data_linger(n->data,
 
 uint64_t node_scrub(struct node *n, uint64_t rate) { return data_scrub(n->data, rate); }
 
-bool node_next_lost(const struct node *n, struct node_range *at, uint64_t last) { return data_next_lost(n->data, at, last); }
+bool node_next_lost(const struct node *n, struct node_range *at, uint64_t last)
+{
+    return data_next_lost(n->data, at, last);
+}
 
 bool node_scrub_left_damage(const struct node *n) { return log_scrub_record(n->log)->last.unrepaired; }
 

@@ -8,7 +8,7 @@
 #include "raft/node/node_priv.h"
 
 #define DATA_FACTOR        8u
-#define UNCOVERED_SEGMENTS 16u             /* A restart may always have to read this many. */
+#define UNCOVERED_SEGMENTS 16u /* A restart may always have to read this many. */
 #define FALLBACK_INTERVALS 16u /* The last complete state is worth a restart that replays this many times more. */
 #define TIGHT_INTERVAL_NS  (30 * NS_PER_S) /* the least time between checkpoints of a quiet node with a full disk */
 #define TIGHT_BYTES_PER_MS 4096u           /* A large checkpoint lengthens that interval. */
@@ -35,7 +35,8 @@ bool node__ckpt_due(struct node *n, uint64_t now, bool sending)
     if (log_blocked(n->log) && n->applied > log_durable(n->log) && node__acts_as_witness(n))
         return false; /* It could not finish. */
     if (n->ckpt_wanted || frees_needed_space(n, now, sending)) return true;
-    if (data_keeps_fallback(n->data)) return logged / FALLBACK_INTERVALS >= max_u64(n->cfg.checkpoint_bytes, log_ckpt_file_bytes(n->log));
+    if (data_keeps_fallback(n->data))
+        return logged / FALLBACK_INTERVALS >= max_u64(n->cfg.checkpoint_bytes, log_ckpt_file_bytes(n->log));
     if (n->cfg.checkpoint_eager) return n->since_ckpt >= n->cfg.checkpoint_bytes;
     return logged >= n->cfg.checkpoint_bytes && logged - data + data / DATA_FACTOR >= log_ckpt_file_bytes(n->log);
 }

@@ -287,7 +287,8 @@ static void transaction_reads_what_it_deletes(uint64_t seed)
     struct repair_fetch *held = NULL; /* The leader's request waits until the holder has applied. */
     struct repair_queue *usual = leader->queue;
     leader->queue =
-        repair_new(leader->log, leader->clock, (struct repair_host){.arg = (void *)&held, .fetch = hold_fetch, .result = ignore_result});
+        repair_new(leader->log, leader->clock,
+                   (struct repair_host){.arg = (void *)&held, .fetch = hold_fetch, .result = ignore_result});
     repair_set_client(leader->queue, REPAIR_READ, (struct repair_client){.result = ignore_result});
     send_request(&r, (struct kv_op){.code = KV_TXN, .data = buf_slice(&request)});
     AWAIT(status_of(2).log.live_bytes < live);

@@ -85,14 +85,16 @@ static uint64_t unreadable_bytes(void)
     const char *address = server->addr;
     uint64_t bytes = 0;
     sim_start(cluster->world, SIM_CLIENT_PROC);
-    struct kv_client *kv = kv_client_new(sim_net_door(cluster->net, SIM_CLIENT_PROC), sim_clock(cluster->world, SIM_CLIENT_PROC),
-                                         &(struct kv_client_config){.addrs = &address, .naddrs = 1});
+    struct kv_client *kv =
+        kv_client_new(sim_net_door(cluster->net, SIM_CLIENT_PROC), sim_clock(cluster->world, SIM_CLIENT_PROC),
+                      &(struct kv_client_config){.addrs = &address, .naddrs = 1});
     for (unsigned i = 0; i < VALUES; i++) {
         struct fs_attr attr;
         assert_int_equal(fs_lookup(&server->kv->store->fs, FS_ROOT_INO, slice_str(key_of(i).text), &attr), 0);
         for (uint32_t off = 0; off < sizes[i]; off += PART) {
             struct reading reading = {PENDING, slice_of(contents + i + off, min_u64(PART, sizes[i] - off))};
-            struct kv_call call = {.op = {KV_READ, .ino = attr.ino, .off = off, .len = PART}, .done = compare, .arg = &reading};
+            struct kv_call call = {
+                .op = {KV_READ, .ino = attr.ino, .off = off, .len = PART}, .done = compare, .arg = &reading};
             kv_call(kv, &call);
             assert_true(sim_wait(cluster, scene_answered, &reading.status, SETTLE_MS));
             if (reading.status) bytes += reading.expected.n;
@@ -140,7 +142,8 @@ static void damage_value(unsigned pages)
     while (raft__ent(log, index)->len < sizes[2]) index++;
     const struct piece *piece = raft__place_find(&log->places, index, 0);
     raft__seg_name(name, PAGE_LOG, raft__seg_at(log, piece->seg)->no);
-    for (unsigned i = 0; i < pages; i++) assert_true(sim_disk_unreadable(server->disk, name, piece->pos / PAGE_DATA + i));
+    for (unsigned i = 0; i < pages; i++)
+        assert_true(sim_disk_unreadable(server->disk, name, piece->pos / PAGE_DATA + i));
 }
 
 static void change_members(struct node_change change)
@@ -257,7 +260,9 @@ static void a_torn_write_is_not_restored(uint64_t seed)
     series_begin(cluster, &series);
     for (unsigned round = 0; round < 20; round++) {
         int status = PENDING;
-        struct kv_call call = {.op = {KV_PUT, .name = slice_str("torn"), .data = slice_of(contents, 9000)}, .done = scene_call_done, .arg = &status};
+        struct kv_call call = {.op = {KV_PUT, .name = slice_str("torn"), .data = slice_of(contents, 9000)},
+                               .done = scene_call_done,
+                               .arg = &status};
         const struct writer *w = &server->node->log->w;
         kv_call(series.kv, &call);
         while (!w->busy || w->take.busy || w->head.npages < 2) sim_step(cluster->world);
@@ -270,16 +275,17 @@ static void a_torn_write_is_not_restored(uint64_t seed)
     sim_cluster_free(cluster);
 }
 
-#define SCENARIOS(X) \
-    X(any_block_costs_only_its_data) \
-    X(a_loss_is_reported_without_a_read) \
-    X(a_new_member_gets_no_zeros) \
-    X(a_lost_copy_of_the_checkpoint_is_replaced) \
-    X(a_scrub_checks_the_twin) \
-    X(the_last_member_covers_its_earlier_log) \
+#define SCENARIOS(X)                                                                                                   \
+    X(any_block_costs_only_its_data)                                                                                   \
+    X(a_loss_is_reported_without_a_read)                                                                               \
+    X(a_new_member_gets_no_zeros)                                                                                      \
+    X(a_lost_copy_of_the_checkpoint_is_replaced)                                                                       \
+    X(a_scrub_checks_the_twin)                                                                                         \
+    X(the_last_member_covers_its_earlier_log)                                                                          \
     X(a_torn_write_is_not_restored)
 
-#define DEFINE(name) static void test_##name(void **state) { sim_seeds(2, 4, name); }
+#define DEFINE(name)                                                                                                   \
+    static void test_##name(void **state) { sim_seeds(2, 4, name); }
 SCENARIOS(DEFINE)
 
 int main(void)

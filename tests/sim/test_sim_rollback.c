@@ -41,14 +41,16 @@ static void begin(uint64_t seed, enum format_level level)
     cluster = sim_cluster_new(&o);
     sim_start_all(cluster);
     const char *address = cluster->servers[0].addr;
-    const struct kv_client_config config = {.addrs = &address, .naddrs = 1, .mount = true, .mount_mode = KV_MOUNT, .seed = seed};
+    const struct kv_client_config config = {
+        .addrs = &address, .naddrs = 1, .mount = true, .mount_mode = KV_MOUNT, .seed = seed};
     client = kv_client_new(sim_net_door(cluster->net, MOUNT_PROC), sim_clock(cluster->world, MOUNT_PROC), &config);
     moment = (struct kv_moment){0};
     noticed = false;
     kv_client_track_history(client, &moment, on_rollback);
     assert_int_equal(call(KV_PUT, "early"), 0);
     sim_sleep(cluster, 1000);
-    for (unsigned i = 0; i < SERVERS; i++) saved[i] = sim_disk_clone(cluster->servers[i].disk, sim_clock(cluster->world, i), seed);
+    for (unsigned i = 0; i < SERVERS; i++)
+        saved[i] = sim_disk_clone(cluster->servers[i].disk, sim_clock(cluster->world, i), seed);
 }
 
 static void write_elsewhere(unsigned count)
@@ -62,7 +64,8 @@ static void restart(void)
     sim_start_all(cluster);
 }
 
-/* The mount sleeps meanwhile. By the seed, the log stays shorter, grows past its old end, or also expires the session. */
+/* The mount sleeps meanwhile. By the seed, the log stays shorter, grows past its old end, or also expires the session.
+ */
 static void roll_back(uint64_t seed)
 {
     sim_pause(cluster->world, MOUNT_PROC, true);
@@ -176,17 +179,18 @@ static void old_eras_are_deleted(uint64_t seed)
     kv__store_free(store);
 }
 
-#define SCENARIOS(X) \
-    X(a_lost_change_is_noticed) \
-    X(a_lost_read_is_noticed) \
-    X(a_reverted_upgrade_is_noticed) \
-    X(a_session_that_went_back_is_noticed) \
-    X(disowned_eras_stop_the_mount) \
-    X(the_loss_of_unseen_changes_is_harmless) \
-    X(failovers_are_harmless) \
+#define SCENARIOS(X)                                                                                                   \
+    X(a_lost_change_is_noticed)                                                                                        \
+    X(a_lost_read_is_noticed)                                                                                          \
+    X(a_reverted_upgrade_is_noticed)                                                                                   \
+    X(a_session_that_went_back_is_noticed)                                                                             \
+    X(disowned_eras_stop_the_mount)                                                                                    \
+    X(the_loss_of_unseen_changes_is_harmless)                                                                          \
+    X(failovers_are_harmless)                                                                                          \
     X(old_eras_are_deleted)
 
-#define DEFINE(name) static void test_##name(void **state) { sim_seeds(1, 12, name); }
+#define DEFINE(name)                                                                                                   \
+    static void test_##name(void **state) { sim_seeds(1, 12, name); }
 SCENARIOS(DEFINE)
 
 int main(void)

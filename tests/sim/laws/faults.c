@@ -274,7 +274,8 @@ static void account(struct laws *w, const struct laws_fault *f, int step)
 {
     sim_say(w->cluster, "laws: %s: server %u %s", step > 0 ? "fault" : "end of fault", laws_id(f->machine),
             f->kind->name);
-    f->machine->had_disk_fault |= f->kind->end != repair_network && f->kind->end != switch_on && f->kind->end != clear_disk;
+    f->machine->had_disk_fault |=
+        f->kind->end != repair_network && f->kind->end != switch_on && f->kind->end != clear_disk;
     f->machine->half_broken += (unsigned)(step * f->kind->half_broken);
     f->machine->unreachable += (unsigned)(step * f->kind->unreachable);
     w->disturbed_at = laws_now(w);

@@ -51,7 +51,8 @@ static void compare(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     free(bytes);
     t->result.intact_bytes += intact ? len : 0;
     t->result.unreadable_bytes += intact ? 0 : len;
-    if (kv_offline_band(t->state, index, &band) && !band_owed_by(&band, t->server->at + 1)) t->result.assigned_all = false;
+    if (kv_offline_band(t->state, index, &band) && !band_owed_by(&band, t->server->at + 1))
+        t->result.assigned_all = false;
 }
 
 struct laws_recovery laws_try_recovery(const struct sim_server *s)

@@ -1,5 +1,5 @@
-/* full_member.h - law 7: `recover` from one member that is assigned all data gives the tree of some earlier moment, with
- * every file readable. */
+/* full_member.h - law 7: `recover` from one member that is assigned all data gives the tree of some earlier moment,
+ * with every file readable. */
 #ifndef QFS_TESTS_SIM_LAWS_FULL_MEMBER_H
 #define QFS_TESTS_SIM_LAWS_FULL_MEMBER_H
 
@@ -11,8 +11,8 @@ struct laws_recovery {
     bool assigned_all;
 };
 
-/* Runs the choice of `recover` on what a power cut would leave of the server's disks, and compares all file data of that
- * state with what the clients wrote. The server keeps running. */
+/* Runs the choice of `recover` on what a power cut would leave of the server's disks, and compares all file data of
+ * that state with what the clients wrote. The server keeps running. */
 struct laws_recovery laws_try_recovery(const struct sim_server *s);
 
 #endif

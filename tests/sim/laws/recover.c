@@ -157,7 +157,8 @@ void laws_check_full_members(struct laws *w)
         if (!is_worth_a_trial(m)) continue;
         struct laws_recovery r = laws_try_recovery(m->server);
         if (r.assigned_all && r.unreadable_bytes)
-            laws_broken(w, LAW_FULL_MEMBER, "recovery from server %u at entry %" PRIu64 " leaves %" PRIu64 " bytes unreadable",
-                        laws_id(m), r.index, r.unreadable_bytes);
+            laws_broken(w, LAW_FULL_MEMBER,
+                        "recovery from server %u at entry %" PRIu64 " leaves %" PRIu64 " bytes unreadable", laws_id(m),
+                        r.index, r.unreadable_bytes);
     }
 }

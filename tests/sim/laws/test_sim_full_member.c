@@ -53,7 +53,8 @@ static struct laws_recovery check_law(void)
 {
     struct laws_recovery r = laws_try_recovery(slow);
     if (r.intact_bytes != ALL_BYTES || r.unreadable_bytes)
-        sim_fail(cluster, "law 7: recovery at entry %" PRIu64 " leaves %" PRIu64 " bytes unreadable", r.index, r.unreadable_bytes);
+        sim_fail(cluster, "law 7: recovery at entry %" PRIu64 " leaves %" PRIu64 " bytes unreadable", r.index,
+                 r.unreadable_bytes);
     return r;
 }
 
