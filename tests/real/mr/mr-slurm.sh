@@ -43,7 +43,7 @@ who=\$SLURM_PROCID; $(meeting 4)
 echo "\$(hostname):\$SLURM_JOB_ID:\$UNIT"
 END
 chmod +x report
-stage="--map ./report --reduce sort --reducers 8 --split-size 16"
+stage="--map ./report --reduce 'cut -f1' --reducers 8 --split-size 16"
 expect 0 "warning: .*without TLS" on 1 "UNIT=metres $run --launcher 'srun -n 4' $stage --then $stage --output chain"
 [ "$(sort -u chain/part-* | xargs)" = "host2:1:metres host3:1:metres" ] || die "wrong output: $(cat chain/part-*)"
 [ "$(grep -ci 'warning\|error' <<<"$said")" = 1 ] || die "there are further messages: $said"

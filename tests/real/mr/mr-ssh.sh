@@ -24,7 +24,7 @@ echo "\$(hostname):\$UNIT:\${#LARGE}"
 END
 chmod +x report
 expect 0 "3 parts" on 1 "UNIT=\"it's-metres\" LARGE=\$(printf %0100000d 0) $run --hosts host2:1,root@host3:2 \
-    --map ./report --reduce sort --reducers 3 --input in --output plain"
+    --map ./report --reduce 'cut -f1' --reducers 3 --input in --output plain"
 [ "$(cut -f1 plain/part-* | sort -u | tr '\n' ' ')" = "host2:it's-metres:100000 host3:it's-metres:100000 " ] ||
     die "wrong output: $(cat plain/part-*)"
 refute grep warning <<<"$said"
@@ -59,7 +59,7 @@ for n in 1 2 3; do
     on $n "'$QFS' mount -o identity=$WORK/private/mount$n.pem,wait=60s${MOUNT_OPTIONS:+,$MOUNT_OPTIONS} host$n:7100 $point"
 done
 on 1 "cp -r in mnt; cp report private/here/shipped"
-stage="--file shipped --map ./shipped --reduce sort --reducers 3 --split-size 16"
+stage="--file shipped --map ./shipped --reduce 'cut -f1' --reducers 3 --split-size 16"
 expect 0 "made by 2 jobs" on 1 "cd private/here; UNIT=feet $run --hosts cluster:1 --input $WORK/mnt/in $stage \
     --then $stage --output $WORK/mnt/chain"
 refute grep -i "warning\|error\|cannot" <<<"$said"
