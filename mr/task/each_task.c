@@ -27,6 +27,7 @@ struct attempt {
     struct input_file input;
     char *directory, *output;
     struct stat attempts; /* of that directory, which has the job's owner and group */
+    struct stat created;  /* has the owner and group that this worker gives to new files */
     int stdout_fd, write_error;
     struct reporter reporter;
     struct buf last_error; /* the last line of stderr */
@@ -48,15 +49,23 @@ static int input_state(const struct input_file *input)
     return (uint64_t)st.st_size == input->size && mr__mtime(&st) == input->mtime_ns ? 0 : -ESTALE;
 }
 
+/* Root gives the directory away at once, so that the job's user can remove it if the attempt is killed. */
+static int make_directory(struct attempt *a, const char *path)
+{
+    if (mkdir(path, ACCESSPERMS) < 0 || stat(path, &a->created) < 0) return -errno;
+    if (geteuid() == 0) mr__access_adopt(path, &a->created, &a->created, &a->attempts);
+    return 0;
+}
+
 /* It creates nothing above the attempt's directory, which would revive the directory of a cancelled job. */
 static int prepare_output(struct attempt *a)
 {
     if (stat(a->job->attempts, &a->attempts) < 0) return -errno;
     for (char *slash = a->output + strlen(a->directory); *slash; slash = strchrnul(slash + 1, '/')) {
         *slash = 0;
-        int rc = mkdir(a->output, ACCESSPERMS);
+        int rc = make_directory(a, a->output);
         *slash = '/';
-        if (rc < 0) return -errno;
+        if (rc < 0) return rc;
     }
     a->stdout_fd = mr__each_names_output(a->job) ? fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0)
                                                  : open(a->output, O_WRONLY | O_CREAT | O_CLOEXEC, DEFFILEMODE);
@@ -128,7 +137,7 @@ static int keep_result(void *arg, const struct mr_result *result)
     mode_t mode = result->st->st_mode;
     a->context->touch(a->context->arg, 0);
     if (S_ISDIR(mode) && (mode & S_IRWXU) != S_IRWXU && chmod(result->path, mode | S_IRWXU) < 0) return -errno;
-    mr__access_adopt(result->path, result->st, result->directory, &a->attempts);
+    mr__access_adopt(result->path, result->st, &a->created, &a->attempts);
     if (!S_ISREG(mode)) return 0;
     int fd = open(result->path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return -errno;
@@ -143,7 +152,6 @@ static int keep_results(struct attempt *a)
     struct mr_tally tally;
     int rc = mr__results_walk(a->directory, keep_result, a, &tally);
     if (rc < 0) return write_failure(a, rc);
-    if (geteuid() == 0) mr__access_adopt_part(a->directory, a->job->attempts);
     if (tally.files == 0)
         mr__warn(&counters->warnings, "the command wrote no file for %s although it succeeded", a->context->path);
     counters->built_in[MR_MAP_PAIRS] = 1;

@@ -9,6 +9,7 @@ from pathlib import Path
 from mr_case import CAT, QFS, JobCase, parts, script, tool, write
 
 FILES = ("--input-format=files", "--reducers=0")
+OTHER_GROUP = "setpriv --regid=1 --clear-groups" if os.getuid() == 0 else "env"
 TABLE = b"pear\t10\nfig\t2\nlime\t33\nfig\t7\n"
 
 
@@ -113,14 +114,19 @@ class Workers(JobCase):
 
     def test_the_job_sets_the_mode_and_group(self):
         write("in", "a\n")
-        other_group = "setpriv --regid=1 --clear-groups" if os.getuid() == 0 else ""
-        script("launch", f'umask 077; exec {other_group} "$@"')
+        script("launch", f'umask 077; exec {OTHER_GROUP} "$@"')
         self.addCleanup(os.umask, os.umask(0o002))
         self.mr("run", "--input=in", "--output=out", "--map=umask", "--reducers=0", "--launcher=./launch")
         self.assertEqual(parts(), b"0002\n")
         self.mr("each", "--input=in", "--output=each", "--launcher=./launch", "--", "sort", "-o", "{out}", "{}")
         for name in "out/part-00000", "each/in":
             self.assertEqual(tool("stat", "--format=%a %g", name), b"664 %d\n" % os.getgid())
+
+    def test_a_running_attempt_belongs_to_the_job(self):
+        write("in/d/a", "")
+        script("convert", 'stat -c %g "${1%/*}" > "$1"')
+        self.mr("each", "--input=in", "--output=out", f"--launcher={OTHER_GROUP}", "--", "./convert", "{out}")
+        self.assertEqual(int(Path("out/d/a").read_text()), os.getgid())
 
     def test_a_job_says_that_its_submitted_workers_have_gone(self):
         write("in", "a\n")
