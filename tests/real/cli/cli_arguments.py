@@ -148,7 +148,7 @@ class Arguments(unittest.TestCase):
                 self.assertEqual(run(f"help {command}").stdout, text)
                 example = re.search(r"^Example:\n  \$ quorumfs (.*)", text, re.M)[1]
                 self.assertTrue(f"{example} ".startswith(f"{command} "), example)
-                self.assertIn("there is no option '--bogus'", run(f"{example} --bogus").stderr)
+                self.assertIn("there is no option '--bogus'", run(example.split(" -- ")[0] + " --bogus").stderr)
 
     def test_help_shows_one_subcommand(self):
         for command, own, other in (("mr status", "--all", "--reducers"), ("kv get", "get KEY", "--absent"),
