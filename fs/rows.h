@@ -59,7 +59,8 @@
     X(FEED_WRITER, 'u') /* kv/store/feed.h */ \
     X(STANDBY,     'w') /* kv/store/standby.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
-    X(FORK, 'y') /* kv/store/forks.h */
+    X(FORK, 'y') /* kv/store/forks.h */ \
+    X(CLEARED, 'z') /* kv/store/cleared.h */
 /* clang-format on */
 
 enum row_kind {

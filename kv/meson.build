@@ -89,6 +89,7 @@ kv_sources = files(
   'store/at_risk.c',
   'store/bands.c',
   'store/changes.c',
+  'store/cleared.c',
   'store/confine.c',
   'store/copies.c',
   'store/eras.c',

@@ -280,6 +280,9 @@ enum kv_events {
     X(FORK_GET, 212, QUERY, 0_4, READER, CLIENT, NEVER, NONE, A_OFF, R_DATA) \
     X(ERA_CHECK, 213, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_INO | A_INO2 | A_OFF | A_OFF2 | A_LEN, 0) /* kv/proto/era.h */ \
     \
+    /* Clears the warning OFF for the event OFF2 (kv/store/cleared.h). */ \
+    X(WARNING_CLEAR, 230, CHANGE, 0_6, ADMIN, CLIENT, NEVER, NONE, A_OFF | A_OFF2, 0) \
+    \
     /* -- Certificates. NAME is a serial number. -- */ \
     /* NAME2 is the holder's name. */ \
     X(CERT_REVOKE, 100, CHANGE, 0_2, ADMIN, CLIENT, NEVER, NONE, A_NAME | A_NAME2, 0) \

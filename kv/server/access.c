@@ -87,6 +87,9 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
     case KV_SNAPSHOT_DELETE:
         snprintf(action, sizeof action, "snapshot delete %.*s", length, name);
         break;
+    case KV_WARNING_CLEAR:
+        snprintf(action, sizeof action, "status --clear");
+        break;
     case KV_COPIES_SET:
         snprintf(action, sizeof action, "copies");
         break;

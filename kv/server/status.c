@@ -6,6 +6,7 @@
 #include "kv/server/machines.h"
 #include "kv/server/watch.h"
 #include "kv/space/place.h"
+#include "kv/store/cleared.h"
 #include "kv/store/named.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/interrupted.h"
@@ -296,6 +297,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     kv__traffic_status(&s->traffic, out);
     waiting(&st, out);
     kv__lost_status(s, out);
+    kv__cleared_status(s->store->map, out);
     contents(s, out);
     volumes(&s->store->fs, out);
     kv__clients_status(s, out);

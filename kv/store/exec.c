@@ -6,6 +6,7 @@
  * the version of the inode it found equal; here it then only matters whether that version is still the current one. */
 #include "kv/lock/rows.h"
 #include "kv/store/changes.h"
+#include "kv/store/cleared.h"
 #include "kv/store/copies.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
@@ -187,6 +188,7 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_VOLUME_CREATE_WITH:
     case KV_VOLUME_SET:
     case KV_VOLUME_DELETE: err = kv__volumes_exec(st, &ctx, op, r); break;
+    case KV_WARNING_CLEAR: err = st->level >= LEVEL_0_6 ? kv__cleared_add(st->map, op->off, op->off2, index) : -EOPNOTSUPP; break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
     case KV_COPIES_SET:
     case KV_MEMBER_DRAIN: err = st->level >= LEVEL_0_4 ? kv__copies_exec(st->map, op) : -EOPNOTSUPP; break;
