@@ -71,7 +71,7 @@ static void consider_group(struct memory_survey *s, const char *group, bool unif
 {
     uint64_t limit = number_in(group, unified ? "memory.max" : "memory.limit_in_bytes", UINT64_MAX);
     if (unified) limit = min_u64(limit, number_in(group, "memory.high", UINT64_MAX));
-    if (limit >= s->ram) return;
+    if (limit > s->ram) return;
     s->lowest_limit = min_u64(s->lowest_limit, limit);
     uint64_t used = number_in(group, unified ? "memory.current" : "memory.usage_in_bytes", 0);
     bool may_swap = unified ? number_in(group, "memory.swap.max", UINT64_MAX) > 0
@@ -112,7 +112,6 @@ static struct memory_survey survey(void)
 {
     struct memory_survey s = {.ram = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE)};
     struct kernel_file file;
-    s.lowest_limit = s.ram;
 
     load(&file, "/proc/self", "status");
     s.resident = number_after(&file, "\nRssAnon:", 0) * KIB;
@@ -120,6 +119,9 @@ static struct memory_survey survey(void)
     consider_rlimit(&s, RLIMIT_AS, "its limit on address space (ulimit -v)", number_after(&file, "\nVmSize:", 0) * KIB);
 
     load(&file, "/proc", "meminfo");
+    /* An LXC container may see its limit only here. */
+    s.ram = min_u64(s.ram, number_after(&file, "\nMemTotal:", s.ram / KIB) * KIB);
+    s.lowest_limit = s.ram;
     s.has_swap = number_after(&file, "\nSwapFree:", 0) > 0;
     struct memory_bound ram = {.name = "the machine's RAM", .limit = s.ram, .own = s.resident, .may_swap = s.has_swap};
     consider(&s, ram, s.ram - min_u64(s.ram, number_after(&file, "\nMemAvailable:", s.ram / KIB) * KIB));

@@ -34,6 +34,12 @@ equal "$(default_cache 4:cpu,memory:/not/visible memory/memory.limit_in_bytes=$(
 equal "$(default_cache 0::/ memory.max=$MIB)" 1
 (($(default_cache 0::/a a/memory.max=max b/memory.max=$MIB) > 32)) || die "the limit of another group was applied"
 
+say "a container that shows its limit only in /proc/meminfo"
+printf '%s: %s kB\n' MemTotal 262144 MemAvailable 240000 >meminfo
+mount --bind meminfo /proc/meminfo
+equal "$(default_cache 0::/ memory.max=max)" 32
+umount /proc/meminfo
+
 say "streaming"
 second_mount
 truncate -s 100M "$M/big"
