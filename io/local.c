@@ -3,7 +3,6 @@
 
 #include <ifaddrs.h>
 #include <netinet/in.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -18,15 +17,13 @@ static bool same_host(const struct sockaddr *a, const struct sockaddr *b)
     return memcmp(ipv6(a), ipv6(b), sizeof(struct in6_addr)) == 0;
 }
 
-static bool find_interface(const struct sockaddr *address, char name[IF_NAMESIZE])
+static bool is_own_address(const struct sockaddr *address)
 {
     struct ifaddrs *all;
     bool found = false;
     if (getifaddrs(&all)) return false;
-    for (const struct ifaddrs *one = all; one && !found; one = one->ifa_next) {
+    for (const struct ifaddrs *one = all; one && !found; one = one->ifa_next)
         found = one->ifa_addr && same_host(address, one->ifa_addr);
-        if (found) snprintf(name, IF_NAMESIZE, "%s", one->ifa_name);
-    }
     freeifaddrs(all);
     return found;
 }
@@ -41,12 +38,5 @@ bool io__peer_is_local(int fd)
     if (getpeername(fd, peer, &(socklen_t){sizeof other})) return false;
     if (other.ss_family == AF_INET && ntohl(ipv4(peer).s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET) return true;
     /* The kernel connects to a secondary address from the primary one. */
-    return same_host(peer, (struct sockaddr *)&own) || find_interface(peer, (char[IF_NAMESIZE]){0});
-}
-
-bool io__socket_interface(int fd, char name[IF_NAMESIZE])
-{
-    struct sockaddr_storage own = {0};
-    if (getsockname(fd, (struct sockaddr *)&own, &(socklen_t){sizeof own})) return false;
-    return find_interface((struct sockaddr *)&own, name);
+    return same_host(peer, (struct sockaddr *)&own) || is_own_address(peer);
 }

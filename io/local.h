@@ -2,12 +2,9 @@
 #ifndef QFS_IO_LOCAL_H
 #define QFS_IO_LOCAL_H
 
-#include <net/if.h>
 #include <stdbool.h>
 
 /* Whether the other end of the connected socket is in this network namespace, or is a unix socket. */
 bool io__peer_is_local(int fd);
-/* Finds the network interface that has the socket's own address. */
-bool io__socket_interface(int fd, char name[IF_NAMESIZE]);
 
 #endif

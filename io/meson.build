@@ -33,6 +33,7 @@ io_sources = files(
   'tls_record.c',
   'tls_token.c',
   'trace.c',
+  'uplink.c',
   'warn.c',
   'watch.c',
   'work.c',

@@ -15,6 +15,7 @@
 #include "io/io_priv.h"
 #include "io/local.h"
 #include "io/meter.h"
+#include "io/uplink.h"
 #include "base/address.h"
 
 #define ACCEPT_BURST   64
@@ -261,7 +262,7 @@ static struct conn_stats op_stats(struct conn *c) { return io__meter_socket(cont
 static struct net_traffic op_traffic(struct conn *base)
 {
     struct io__conn *c = container_of(base, struct io__conn, base);
-    if (!c->interface[0] && !io__socket_interface(c->fd, c->interface)) return (struct net_traffic){0};
+    if (!c->interface[0] && !io__socket_uplink(c->fd, c->interface)) return (struct net_traffic){0};
     return io__meter_interface(c->interface);
 }
 
