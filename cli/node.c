@@ -247,6 +247,11 @@ static int refuse_clone(const char *config, const char *id)
 static int apply_config(int argc, char **argv, const struct node_conf *conf, struct buf *words, struct node_options *o)
 {
     const char *fault = node_conf_arguments(conf, words);
+    for (enum node_setting setting = 0; setting < CONF_COUNT; setting++) {
+        char *doubt = node_conf_doubt(conf, setting);
+        if (doubt) fail(EXIT_OK, "warning: %s: %s", o->config, doubt);
+        free(doubt);
+    }
     if (fault) return fail(EXIT_USAGE, "%s: %s; see quorumfs-node.conf(5)", o->config, fault);
     int code = refuse_clone(o->config, node_conf_get(conf, CONF_ID));
     if (code) return code;

@@ -33,6 +33,8 @@ void node_conf_free(struct node_conf *conf);
 enum node_setting node_conf_find(struct slice name);
 /* Returns the assigned value or the default, which is "" for most settings. */
 const char *node_conf_get(const struct node_conf *conf, enum node_setting setting);
+/* Returns a warning if a value is valid but probably a mistake, or NULL. The caller frees it. */
+char *node_conf_doubt(const struct node_conf *conf, enum node_setting setting);
 /* Appends the arguments for `quorumfs node`, each with a NUL. Returns NULL, or the reason why no node may start. */
 const char *node_conf_arguments(const struct node_conf *conf, struct buf *words);
 

@@ -23,6 +23,14 @@ static void values_are_those_of_the_shell(void **state)
         {"ID=2\nDATA=/n${ID}x", "/n2x"},
         {"DATA=\"/$(echo a b)/\\$ID\"", "/a b/$ID"},
         {"CA='$(echo text)'\nDATA=${CA}", "$(echo text)"},
+        {"ID=2;DATA=/x", "/x"},
+        {"DATA=/x;# it's here", "/x"},
+        {"DATA=\"/a\"#c", "/a#c"},
+        {"DATA=\"/a\"#a comment", "/a"},
+        {"ID=\"2\"#c\nDATA=/n$ID", "/n2"},
+        {"ID=${X:=4}\nDATA=/n$X", "/n4"},
+        {"CA=/c${ID:=4}\nDATA=/n$ID", "/n4"},
+        {"ID=1;BASE=/srv\nNOTIFY=\"$(exit 1)\"\nDATA=$BASE/d", "/srv/d"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct node_conf conf = node_conf_parse(slice_str(cases[i][0]));
@@ -70,6 +78,8 @@ static void mistakes_start_no_node(void **state)
         {"ID=1\nDATA='", "closing quote"},
         {"ID=1\nIDENTITY=$QFS_NOT_SET", "cannot expand"},
         {"ID=1\nIDENTITY=$(false)", "cannot expand"},
+        {"ID=${X:=1}\n\nCA=$(\nDATA=/a", "line 3 has a value"},
+        {"ID=1;exit", "line 1 has a value"},
         {"ID=1\nWITNESS=true", "yes or no"},
         {"ID=1\nSTORES=/a:b", "absolute paths"},
     };
