@@ -77,6 +77,9 @@ static int refuse_command(const char *word)
 {
     struct buf names = {0};
     char hint[64];
+    if (!strcmp(word, "umount") || !strcmp(word, "unmount"))
+        return fail(EXIT_USAGE, "unknown command '%s'; use umount(8): `umount MOUNTPOINT`, or as an ordinary user "
+                                "`fusermount3 -u MOUNTPOINT`", word);
     buf_printf(&names, "help --help --version ");
     for (const struct command *c = commands; c < commands + sizeof commands / sizeof *commands; c++)
         if (c->run) buf_printf(&names, "%s ", c->name);

@@ -54,7 +54,7 @@ void option_list_add(struct option_list *list, const char *value);
 
 /* Rows that many commands share. main() handles --identity. */
 #define OPTION_CLUSTER_HELP                                                                                            \
-    "HOST:PORT,... or the directory of a local cluster (default: $QUORUMFS_CLUSTER, the cluster that holds the "       \
+    "HOST[:PORT],..., a mount point or a cluster's directory (default: $QUORUMFS_CLUSTER, the cluster that holds the " \
     "current directory, or the one that this machine has joined)"
 /* clang-format off */
 #define OPTION_IDENTITY \

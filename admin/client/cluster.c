@@ -1,6 +1,7 @@
 /* cluster.c - which cluster a command talks to, and one client or status call to it. */
 #include "admin/client/cluster.h"
 #include "admin/client/address.h"
+#include "admin/client/cluster_spec.h"
 #include "admin/client/identity.h"
 #include "admin/client/mount_table.h"
 #include "admin/client/machine.h"
@@ -146,6 +147,7 @@ bool cluster_of_path(const char *path, struct cluster *out)
 {
     char source[PATH_MAX];
     const char *spec = cluster_variable();
+    if (spec) spec = cluster_spec_expand(spec, source);
     if (!spec) spec = realpath(path ? path : ".", source) && find_mount(source, sizeof source) ? source : NULL;
     if (!spec) return false;
     int err = cluster_read(spec, out);
@@ -179,7 +181,7 @@ static int parse_directory(const char *command, const char *dir, struct cluster 
 {
     int err = cluster_load(dir, out);
     if (err == -ENOENT)
-        return usage_error(command, "'%s' is not a directory made by `quorumfs up`, `init` or `join`, nor an address of the form HOST:PORT", dir);
+        return usage_error(command, "'%s' is not a directory made by `quorumfs up`, `init` or `join`, nor an address of the form HOST:PORT; -C also takes a mount point or a known host", dir);
     return err ? usage_error(command, "cannot read the cluster in '%s': %s", dir, err_text(err)) : 0;
 }
 
@@ -189,6 +191,8 @@ int cluster_parse_with_path(const char *command, const char *spec, struct cluste
     const char *path;
     *out = (struct cluster){0};
     if (!spec) spec = cluster_variable();
+    bool is_recorded = strcmp(command, "node") == 0 || strcmp(command, "mount") == 0; /* as it was typed */
+    if (spec && !is_recorded) spec = cluster_spec_expand(spec, around);
     if (!spec && find_around(around, sizeof around)) spec = around;
     if (!spec && access(MACHINE_SYSTEM_DIR "/cluster", F_OK) == 0) spec = MACHINE_SYSTEM_DIR;
     if (!spec) return usage_error(command, "no cluster was given; use -C HOST:PORT,... or -C DIR, or run the command inside a mount");
@@ -202,7 +206,7 @@ int cluster_parse_with_path(const char *command, const char *spec, struct cluste
 int cluster_parse(const char *command, const char *spec, struct cluster *out)
 {
     int code = cluster_parse_with_path(command, spec, out);
-    if (code || !spec || !out->path[0]) return code;
+    if (code || !spec || !out->path[0] || !address_path_suffix(spec)) return code;
     return usage_error(command, "this command acts on the whole cluster; omit ':%s' from the address", out->path);
 }
 

@@ -4,6 +4,7 @@ cluster_sources = files(
   'at_risk.c',
   'catch_up.c',
   'cluster.c',
+  'cluster_spec.c',
   'copies.c',
   'diagnose.c',
   'drain.c',

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "admin/client/address.h"
+#include "admin/client/cluster_spec.h"
 #include "admin/client/identity.h"
 #include "mount/mount.h"
 
@@ -199,10 +200,12 @@ int scope_parse(struct scope *s, const char *command, const char *spec, const ch
         s->home_named = path && path[0] == '/' && mount_table_locate(path, &s->home, text);
         if (!s->home_named && getcwd(text, sizeof text)) mount_table_find(text, &s->home);
         if (s->home_named && !cluster_variable()) spec = s->home.source;
+    } else {
+        s->home_named = cluster_spec_is_mount(spec, &s->home);
     }
     int code = cluster_parse_with_path(command, spec, &s->cluster);
     memcpy(s->root, s->cluster.path, PATH_MAX);
-    if (cluster_variable() && s->root[0]) s->home.point[0] = '\0';
+    if (!spec && cluster_variable() && s->root[0]) s->home.point[0] = '\0';
     if (!s->root[0] && cli_identity_volume()[0]) snprintf(s->root, PATH_MAX, "/%s", cli_identity_volume());
     return code;
 }

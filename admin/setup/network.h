@@ -2,9 +2,10 @@
 #ifndef QFS_SETUP_NETWORK_H
 #define QFS_SETUP_NETWORK_H
 
+#include "admin/client/cluster_spec.h"
 #include "admin/client/machine.h"
 
-#define NETWORK_PORT "7100"
+#define NETWORK_PORT CLUSTER_DEFAULT_PORT
 
 /* Completes HOST or HOST:PORT with `port`. Returns NULL, or why other machines cannot use the address. */
 const char *network_parse(const char *given, const char *port, char out[ADDR_MAX]);
