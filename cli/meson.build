@@ -13,6 +13,7 @@ cli_sources = files(
   'admin/scrub_damage.c',
   'admin/scrub_text.c',
   'admin/status.c',
+  'admin/status_clear.c',
   'admin/top.c',
   'admin/top_text.c',
   'backup/advice.c',

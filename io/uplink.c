@@ -34,7 +34,8 @@ static bool receive(int fd, reply_fn *take, struct hop *hop)
 {
     _Alignas(struct nlmsghdr) uint8_t buffer[REPLY_BYTES];
     for (ssize_t left; (left = recv(fd, buffer, sizeof buffer, MSG_DONTWAIT)) > 0;) {
-        for (struct nlmsghdr *reply = (struct nlmsghdr *)buffer; NLMSG_OK(reply, left); reply = NLMSG_NEXT(reply, left)) {
+        for (struct nlmsghdr *reply = (struct nlmsghdr *)buffer; NLMSG_OK(reply, left);
+             reply = NLMSG_NEXT(reply, left)) {
             if (reply->nlmsg_type < NLMSG_MIN_TYPE) return false;
             if (take(slice_of(NLMSG_DATA(reply), NLMSG_PAYLOAD(reply, 0)), hop)) return true;
         }

@@ -16,13 +16,14 @@ store.
 
 An _ADDR_ is _HOST_:_PORT_, [_IPV6_]:_PORT_ or unix:_PATH_. To listen on all IPv4 and IPv6 addresses,
 use \*:_PORT_. A _TIME_ is a whole number of seconds, or has the unit
-ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the binary unit k, M, G or T.
+ms, s, m, h or d. A _SIZE_ is a number of bytes, or has the unit k, M, G, T or P, as in 1.5T. All
+units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 
 # COMMON OPTIONS
 
 *-C*, *--cluster*, *--dir* _CLUSTER_
-	The cluster for a client command: a comma-separated list of addresses, or a directory made by *up*,
-	*init* or *join*.
+	The cluster for a client command: a comma-separated list of hosts or addresses, a mount point, or a
+	directory made by *up*, *init* or *join*. The default port is 7100.
 	One reachable member is enough. The default is *QUORUMFS_CLUSTER*, and then the cluster whose mount
 	or directory contains the current directory, and then the one that this machine has joined.
 
@@ -298,11 +299,16 @@ reloads its identity.
 
 ## status
 
-Shows how many failures the cluster survives, and its members, copies, disks and mounts. The exit code
+Shows how many failures the cluster survives, and its members, copies, disks and mounts. It ends
+with the problems and warnings, and the code and remedy of each. The exit code
 is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *--check*
-	Print a one-line verdict, and exit with 1 if the cluster is degraded.
+	Print a one-line verdict, and exit with 1 if the cluster is degraded. Warnings do not count.
+
+*--clear* _CODE_
+	Clear the present warnings with this code for the whole cluster, until the event happens again. It
+	applies to disk-errors, writes-rescued, snapshots-deleted and join-unfinished, and needs the role admin.
 
 *--timeout* _TIME_
 	How long to wait for each member's reply. The default is 1500ms.
@@ -742,8 +748,11 @@ operations
 
 ## notify
 
-Runs the *NOTIFY* command of *quorumfs-node.conf*(5) if a problem of *status --check* has appeared or ended since the command
-last succeeded. The command gets the verdict in QUORUMFS\_HEALTH, and the verdict and the problems on standard input.
+Runs the *NOTIFY* command of *quorumfs-node.conf*(5) if a problem or warning of *status* has begun, worsened or
+ended since the command last succeeded. The command gets the verdict in QUORUMFS\_HEALTH, and the verdict, the problems
+and their remedies on standard input. A problem worsens when use reaches 95% and 99%, a disk's errors double, a disk
+fails, another copy or more data is lost, more writes are rescued, or snapshots are deleted on another day. It does
+not end while its node does not answer or the cluster has no quorum.
 To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the command fails.
 
 *--test*
@@ -753,7 +762,7 @@ To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the
 	Read the settings from _FILE_ instead of /etc/quorumfs/node.conf.
 
 *--state* _FILE_
-	Keep the last report in _FILE_ instead of /run/quorumfs-notify.state.
+	Keep the known problems in _FILE_ instead of /run/quorumfs-notify.state.
 
 *--timeout* _TIME_
 	Wait this long for each member's reply. The default is 5s.

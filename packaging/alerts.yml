@@ -1,97 +1,143 @@
 # Example Prometheus alert rules for quorumfs. They assume that one job, named quorumfs, scrapes all nodes of a cluster.
+#
+# The nodes decide what is a problem, exactly as `quorumfs status` does. These rules only choose names, delays and
+# severities. TROUBLESHOOTING.md explains each code.
 groups:
   - name: quorumfs
     rules:
       - alert: QuorumfsNoLeader
-        expr: max by (job) (quorumfs_is_leader) == 0
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="no-quorum"}) unless on (job) quorumfs_is_leader == 1
         for: 1m
         labels: {severity: critical}
-        annotations:
-          summary: The cluster has no leader, so all operations are blocked.
+        annotations: &problem
+          summary: "{{ $labels.subject }}: {{ $labels.code }}. Run quorumfs status for the details and the remedy."
       - alert: QuorumfsCommitsStalled
-        expr: quorumfs_commit_stalled == 1
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="commits-stalled"})
         for: 1m
         labels: {severity: critical}
-        annotations:
-          summary: The leader cannot commit, so changes are blocked. Run quorumfs status to see why.
+        annotations: *problem
       - alert: QuorumfsNodeCloned
-        expr: quorumfs_duplicate_id > 0
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="node-cloned"})
         for: 1m
         labels: {severity: critical}
-        annotations:
-          summary: Two processes run as node {{ $value }}. Stop the copy.
+        annotations: *problem
       - alert: QuorumfsClockWrong
-        expr: abs(quorumfs_clock_timestamp_seconds - timestamp(quorumfs_clock_timestamp_seconds)) > 60
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="clock-wrong"})
         for: 5m
         labels: {severity: warning}
-        annotations:
-          summary: The clock of node {{ $labels.node }} is wrong by more than a minute.
+        annotations: *problem
       - alert: QuorumfsNodeDown
-        expr: up{job="quorumfs"} == 0 or quorumfs_up == 0
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="node-down"})
+          or label_replace(label_replace(up{job="quorumfs"} == 0, "code", "scrape-failed", "", ""), "subject", "$1", "instance", "(.*)")
         for: 2m
         labels: {severity: warning}
-        annotations:
-          summary: A node at {{ $labels.instance }} does not answer.
+        annotations: *problem
       - alert: QuorumfsPeerUnreachable
-        expr: quorumfs_peer_up == 0
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="node-cut-off"})
         for: 2m
         labels: {severity: warning}
-        annotations:
-          summary: The leader cannot reach node {{ $labels.peer }}.
+        annotations: *problem
       - alert: QuorumfsPeerLagging
-        expr: quorumfs_peer_lag_entries > 10000
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="node-lagging"})
         for: 5m
         labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.peer }} lags far behind the leader.
+        annotations: *problem
       - alert: QuorumfsNodeFenced
-        expr: quorumfs_fenced == 1
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="node-rebuilding"})
         for: 15m
         labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.node }} is still being rebuilt.
+        annotations: *problem
       - alert: QuorumfsDataMissing
-        expr: quorumfs_missing_bytes > 0
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="node-catching-up"})
         for: 15m
         labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.node }} lacks {{ $value | humanize1024 }}B of file data, which has fewer copies.
+        annotations: *problem
       - alert: QuorumfsCopiesMissing
-        expr: quorumfs_data_short_bytes > 0
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="copies-missing"})
         for: 15m
         labels: {severity: warning}
-        annotations:
-          summary: "{{ $value | humanize1024 }}B of file data has fewer copies than it should."
+        annotations: *problem
       - alert: QuorumfsDataUnreachable
-        expr: quorumfs_data_bytes{copies="0"} > 0
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="data-unreachable"})
         for: 1m
         labels: {severity: critical}
-        annotations:
-          summary: "{{ $value | humanize1024 }}B of file data has no reachable copy. Start the missing members."
+        annotations: *problem
       - alert: QuorumfsMoveBlocked
-        expr: quorumfs_member_move_blocked == 1
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="move-stuck"})
         for: 15m
         labels: {severity: warning}
-        annotations:
-          summary: The data of node {{ $labels.member }} cannot move. Run quorumfs status to see why.
+        annotations: *problem
       - alert: QuorumfsStoreFaulty
-        expr: quorumfs_store_faulty == 1
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="disk-faulty"})
         for: 2m
         labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.node }} cannot use the disk {{ $labels.path }}. Run quorumfs status to see why.
+        annotations: *problem
       - alert: QuorumfsClusterFilling
-        expr: quorumfs_cluster_available_bytes / quorumfs_cluster_size_bytes < 0.1
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="cluster-filling"})
         for: 5m
         labels: {severity: warning}
-        annotations:
-          summary: The filesystem is more than 90% full. Add a disk or a machine.
+        annotations: *problem
       - alert: QuorumfsNodeNotCatchingUp
-        expr: quorumfs_behind_seconds >= 10 or quorumfs_receiving_snapshot == 1
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="fetch-stalled"})
         for: 15m
         labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.node }} cannot catch up with the leader.
+        annotations: *problem
+      - alert: QuorumfsDiskFilling
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="disk-filling"})
+        for: 5m
+        labels: {severity: warning}
+        annotations: *problem
+      - alert: QuorumfsDiskDamage
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="disk-errors"})
+        for: 1m
+        labels: {severity: warning}
+        annotations: *problem
+      - alert: QuorumfsScrubOverdue
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="scrub-overdue"})
+        for: 10m
+        labels: {severity: warning}
+        annotations: *problem
+      - alert: QuorumfsScrubTooSlow
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="scrub-too-slow"})
+        for: 10m
+        labels: {severity: warning}
+        annotations: *problem
+      - alert: QuorumfsScrubUnrepaired
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="scrub-unrepaired"})
+        for: 1m
+        labels: {severity: critical}
+        annotations: *problem
+      - alert: QuorumfsMemoryLow
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="memory-low"})
+        for: 5m
+        labels: {severity: warning}
+        annotations: *problem
+      - alert: QuorumfsDataLost
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="data-lost"})
+        for: 1m
+        labels: {severity: critical}
+        annotations: *problem
+      - alert: QuorumfsCertificateExpiring
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="certificate-due"})
+        for: 10m
+        labels: {severity: warning}
+        annotations: *problem
+      - alert: QuorumfsHistoryForked
+        expr: max by (job, node, code, subject) (quorumfs_problem{code="node-forked"})
+        for: 1m
+        labels: {severity: critical}
+        annotations: *problem
+      # This rule covers every other code, including those of later releases.
+      - alert: QuorumfsProblem
+        expr: max by (job, node, code, subject) (quorumfs_problem{
+          code!~"no-quorum|commits-stalled|node-cloned|clock-wrong|node-down|node-cut-off",
+          code!~"node-lagging|node-rebuilding|node-catching-up|copies-missing|data-unreachable|move-stuck",
+          code!~"disk-faulty|cluster-filling|fetch-stalled|disk-filling|disk-errors|scrub-overdue",
+          code!~"scrub-too-slow|scrub-unrepaired|memory-low|data-lost|certificate-due|node-forked"})
+        for: 5m
+        labels: {severity: warning}
+        annotations: *problem
+      # These two need the history that only Prometheus has.
       - alert: QuorumfsFrequentElections
         expr: changes(quorumfs_term[15m]) > 4
         for: 1m
@@ -104,51 +150,3 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Commits on node {{ $labels.node }} are slow.
-      - alert: QuorumfsDiskFilling
-        expr: quorumfs_disk_available_bytes / quorumfs_disk_size_bytes < 0.1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: The disk of node {{ $labels.node }} is more than 90% full.
-      - alert: QuorumfsDiskDamage
-        expr: increase(quorumfs_repairs_total[1h]) > 0
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.node }} repaired damaged data. Check its disk.
-      - alert: QuorumfsScrubOverdue
-        expr: time() - quorumfs_scrub_due_timestamp_seconds > 86400
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: The scrub of node {{ $labels.node }} is stuck or too slow for its interval.
-      - alert: QuorumfsScrubTooSlow
-        expr: quorumfs_scrub_estimate_seconds > quorumfs_scrub_interval_seconds
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: A scrub of node {{ $labels.node }} cannot finish within its interval. Raise --scrub-rate or --scrub-interval.
-      - alert: QuorumfsScrubUnrepaired
-        expr: quorumfs_scrub_last_unrepaired_ranges > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: Node {{ $labels.node }} has damage that its last scrub could not repair. Check its log.
-      - alert: QuorumfsMemoryLow
-        expr: quorumfs_memory_low > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: Node {{ $labels.node }} is running out of memory. Its log names the limit.
-      - alert: QuorumfsDataLost
-        expr: quorumfs_lost_ranges > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: File data is lost. Run quorumfs status to list the files.
-      - alert: QuorumfsCertificateExpiring
-        expr: quorumfs_certificate_expiry_timestamp_seconds - time() < 30 * 86400
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: The certificate of node {{ $labels.node }} expires within 30 days.

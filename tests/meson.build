@@ -18,6 +18,7 @@ subdir('fault')
 subdir('explore')
 
 # What cases on real processes need besides the program itself.
+executable('print_uplink', 'real/links/print_uplink.c', dependencies: io_dep)
 executable('overload', 'real/consensus/overload.c', dependencies: kv_dep, include_directories: root)
 executable('rights_probe', 'real/tls/rights_probe.c', dependencies: [setup_dep, kv_dep, io_dep], include_directories: root)
 
@@ -25,6 +26,7 @@ test('manual', find_program('tidy/manual.py'), args: [quorumfs.full_path()], sui
   timeout: 300)
 test('tidy', find_program('tidy/tidy.py'), args: [meson.project_build_root()], suite: 'tidy',
   depends: quorumfs)
+test('problem-table', find_program('tidy/problem_table.py'), suite: 'tidy')
 test('runner', find_program('runner/selftest.py'), suite: 'tidy')
 
 # The bug museum: those mutants that are caught within seconds (scripts/mutants: all).

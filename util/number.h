@@ -4,7 +4,8 @@
 
 #include "base/base.h"
 
-/* "10", "10k", "1.5T", "10GB" to bytes, where all units are binary; "500ms", "10s", "2m" to ms. False if it is neither. */
+/* "10", "10k", "1.5T", "10GB" to bytes, where all units are binary; "500ms", "10s", "2m" to ms. False if it is neither.
+ */
 bool parse_bytes(const char *s, uint64_t *out);
 bool parse_ms(const char *s, uint64_t *out);
 bool parse_u64(const char *s, uint64_t *out);

@@ -115,6 +115,7 @@ void facts_ask_within(struct io_loop *loop, const struct cluster *cluster, uint6
 struct facts_source {
     int (*status)(void *arg, const char *addr, struct buf *text);
     void *arg;
+    int64_t replied_at; /* status() sets it if it supplies a reply that arrived earlier. */
 };
 void facts_collect(const struct facts_source *source, const struct cluster *cluster, struct cluster_facts *out);
 /* Asks one node for its status, and replaces *out. Returns 0 or a negative error, after which *out is empty. */

@@ -2,10 +2,8 @@
 #include "admin/client/diagnose.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 #include "admin/client/identity.h"
-#include "admin/client/member_name.h"
 #include "admin/client/words.h"
 
 void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
@@ -63,14 +61,6 @@ bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_fa
     return false;
 }
 
-static void warn_about_mount(FILE *to, const struct status_mount *mount)
-{
-    char date[IO_DATE_MAX];
-    if (cli_expires_soon(mount->expires))
-        fprintf(to, "warning: the certificate of the mount %s expires on %s\n", mount->name,
-                io_date(mount->expires, date));
-}
-
 const char *diagnose_level(const struct status *s)
 {
     if (s->format_level) return s->format_level;
@@ -87,16 +77,7 @@ const char *diagnose_supported(const struct status *s)
 
 static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
 {
-    enum { WARNING_S = 7 * 24 * 3600 };
-    char date[IO_DATE_MAX];
-    uint64_t retained = status_or(leader->status.snapshot_bytes, 0),
-             expired_at = status_or(leader->status.snapshots_expired_at, 0);
-    if (expired_at && expired_at + WARNING_S > (uint64_t)time(NULL))
-        fprintf(to,
-                "warning: the disks were full, so the oldest scheduled snapshots were deleted early, last on %s; add "
-                "space or "
-                "keep fewer snapshots\n",
-                io_date((int64_t)expired_at, date));
+    uint64_t retained = status_or(leader->status.snapshot_bytes, 0);
     /* Large writes already fail before a disk counts as full. */
     if (retained && (status_nonzero(leader->status.disk_full) || status_below(leader->status.disk_avail, retained)))
         fprintf(to, "warning: snapshots retain %s, which deleting files does not free; see `quorumfs snapshot list`\n",
@@ -109,19 +90,11 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
     struct identity self;
     bool plaintext = false, secured = false;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        int64_t expires = (int64_t)status_or(n->status.tls_expires, 0);
         if (status_is(n->status.tls, "on"))
             secured = true;
         else if (n->answered && !address_is_local(n->member.addr))
             plaintext = true;
-        if (cli_expires_soon(expires))
-            fprintf(to, "warning: the certificate of node %" PRIu64 " expires on %s; %s\n", n->member.id,
-                    io_date(expires, date),
-                    facts_joined(f) ? "its log says why it has not been renewed"
-                                    : "replace its identity file and send it SIGHUP");
     }
-    for (size_t i = 0; f->leader >= 0 && i < f->nodes[f->leader].status.connected_mounts.n; i++)
-        warn_about_mount(to, &f->nodes[f->leader].status.connected_mounts.v[i]);
     if (secured && cli_identity(&self) == EXIT_OK && cli_expires_soon(self.expires))
         fprintf(to, "warning: your certificate (%s) expires on %s\n", self.name, io_date(self.expires, date));
     if (plaintext)

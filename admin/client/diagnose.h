@@ -13,7 +13,7 @@ bool diagnose_revocation(FILE *to, const char *prefix, const struct cluster_fact
 /* If the nodes that answered follow a leader, but this machine reaches too little of the cluster, prints that and
  * returns true. */
 bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f);
-/* Warns about nodes without TLS, certificates that expire soon, and an unfinished upgrade. */
+/* Warns about nodes without TLS, the caller's own certificate, and an unfinished upgrade. */
 void diagnose_warnings(FILE *to, const struct cluster_facts *f);
 /* Returns the release whose formats a node writes. */
 const char *diagnose_level(const struct status *s);

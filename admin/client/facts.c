@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define ASK_MS 1500
 #define HOPS_MAX 16u    /* from one node that knows better to the next: as many changes of members as an address is old */
 
 static int parse_reply(int err, struct buf *text, struct status *out)
@@ -48,7 +47,7 @@ static void ask(const struct facts_source *source, struct node_facts *n, const s
     n->member = *m;
     n->err = parse_reply(source->status(source->arg, m->addr, &text), &text, &n->status);
     n->answered = n->err == 0;
-    n->asked_at = time(NULL);
+    n->asked_at = source->replied_at ? source->replied_at : time(NULL);
 }
 
 /* Whoever is at an address that the user gave. */
@@ -183,28 +182,6 @@ void facts_collect(const struct facts_source *source, const struct cluster *clus
     }
     count(f, who);
     f->leader = leads >= 0 && f->sound + f->fenced > f->voters / 2 ? who : -1;
-}
-
-struct patient_source {
-    struct io_loop *loop;
-    uint64_t reply_ms;
-};
-
-static int ask_and_wait(void *arg, const char *addr, struct buf *text)
-{
-    const struct patient_source *source = arg;
-    return cli_node_status(source->loop, addr, source->reply_ms, text);
-}
-
-void facts_ask_within(struct io_loop *loop, const struct cluster *cluster, uint64_t reply_ms, struct cluster_facts *f)
-{
-    struct patient_source source = {loop, reply_ms ? reply_ms : ASK_MS};
-    facts_collect(&(struct facts_source){.status = ask_and_wait, .arg = &source}, cluster, f);
-}
-
-void facts_ask(struct io_loop *loop, const struct cluster *cluster, struct cluster_facts *f)
-{
-    facts_ask_within(loop, cluster, 0, f);
 }
 
 /* ", "-separated behind `title`: those voters that do not answer, or that answer with this standing. */

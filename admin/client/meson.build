@@ -27,6 +27,7 @@ cluster_sources = files(
   'scope.c',
   'store_request.c',
   'stores.c',
+  'survey.c',
   'token_text.c',
   'util.c',
   'volumes.c',

@@ -1,14 +1,24 @@
-/* alert.h - decides whether the health of a cluster has changed enough to notify its operator. */
+/* alert.h - decides when the operator gets a message: when a problem begins, worsens or ends.
+ *
+ * A problem that keeps returning is flapping. Its end is reported only after it has stayed away for a while, so its
+ * further returns cause no messages. The state is a JSON object, which the caller keeps between checks. */
 #ifndef QFS_MONITOR_ALERT_H
 #define QFS_MONITOR_ALERT_H
 
-#include "base/base.h"
+#include "admin/monitor/problem.h"
 
-/* A report is the verdict and then each problem, one on a line. */
-#define ALERT_HEALTHY "ok\n"
+enum {
+    ALERT_FLAPPING_STARTS = 3, /* A problem is flapping when it has begun this often. */
+    ALERT_QUIET_S = 3600,      /* A problem that has stayed away for this long is forgotten. */
+};
 
-/* Returns false if two reports differ only in figures, such as the bytes and the time that a repair has left. The
- * numbers of nodes and the paths of disks are no figures. */
-bool alert_differs(const char *earlier, const char *current);
+/* Returns a new state from the saved text, which may be NULL, damaged or the last report of release 0.5.0. */
+json_t *alert_load(const char *saved);
+/* Records the result of a check at the time `now`, in seconds. Returns true if a message is due. */
+bool alert_update(json_t *state, const struct problems *current, int64_t now);
+/* Prints the message: the verdict, a line for each problem, the problems that have ended, and the remedies. */
+void alert_print(FILE *to, json_t *state, const struct problems *current);
+/* Records that the message has been delivered. Until then it stays due, and no problem is forgotten. */
+void alert_delivered(json_t *state, const struct problems *current);
 
 #endif

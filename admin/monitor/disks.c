@@ -96,13 +96,21 @@ json_t *disks_json(const struct node_facts *n)
     return list;
 }
 
-static void add_problem(void *problems, const struct node_facts *n, const struct status_disk *disk)
+static enum problem_remedy remedy_of(const struct node_facts *n, const struct status_disk *disk)
 {
-    struct buf text = {0};
-    if (!disk->faulty) return;
-    buf_printf(&text, "node %" PRIu64 " cannot use the disk %s (%s)", n->member.id, disk->path, disk->state);
-    json_array_append_new(problems, report_string((const char *)text.p));
-    buf_free(&text);
+    if (status_is(disk->state, "hanging")) return REMEDY_CHECK_DISK;
+    if (status_is(disk->state, "foreign")) return REMEDY_CORRECT_DISK;
+    if (disk->note && strstr(disk->note, "quorumfs disk add")) return REMEDY_DISK_NOTE; /* The disk can stay. */
+    if (!status_nonzero(n->status.tls_ca)) return REMEDY_ACCEPT_BY_HAND;
+    return status_is(disk->state, "missing") ? REMEDY_MOUNT_DISK : REMEDY_USUAL;
 }
 
-void disks_problems(json_t *problems, const struct node_facts *n) { disks_each(n, add_problem, problems); }
+static void add_problem(void *list, const struct node_facts *n, const struct status_disk *disk)
+{
+    if (!disk->faulty) return;
+    struct disk_note note = disk->note ? disks_note(n, disk) : (struct disk_note){""};
+    PROBLEM_ADD(list, DISK_FAULTY, .node = n, .kind = "disk", .name = disk->path, .detail = disk->state,
+                .remedy = remedy_of(n, disk), .advice = note.text, .grade = status_is(disk->state, "failed"));
+}
+
+void disks_problems(struct problems *list, const struct node_facts *n) { disks_each(n, add_problem, list); }

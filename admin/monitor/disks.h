@@ -5,7 +5,7 @@
 #include <limits.h>
 #include <jansson.h>
 
-#include "admin/client/cluster.h"
+#include "admin/monitor/problem.h"
 
 /* A node of release 0.3.0 has no disks. */
 typedef void disk_fn(void *ctx, const struct node_facts *n, const struct status_disk *disk);
@@ -17,8 +17,8 @@ void disks_print(FILE *to, const struct cluster_facts *f);
 void disks_print_list(FILE *to, const struct cluster_facts *f);
 /* Returns a new array with an object for each disk. */
 json_t *disks_json(const struct node_facts *n);
-/* Appends a sentence to `problems` for each faulty disk. */
-void disks_problems(json_t *problems, const struct node_facts *n);
+/* Appends a problem for each faulty disk. */
+void disks_problems(struct problems *list, const struct node_facts *n);
 
 struct disk_note {
     char text[3 * PATH_MAX];

@@ -1,11 +1,14 @@
-/* health.c - decides whether a cluster is healthy. docs/MONITORING.md lists the rules. */
+/* health.c - decides whether a cluster is healthy. problems.def has the texts, and docs/TROUBLESHOOTING.md the rules.
+ */
 #include "admin/monitor/health.h"
 #include "admin/client/diagnose.h"
 #include "admin/client/catch_up.h"
 #include "admin/client/copies.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/placement.h"
+#include "admin/monitor/remedy.h"
 #include "admin/monitor/slow.h"
+#include "admin/monitor/warnings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -55,16 +58,72 @@ uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n)
     return commit > n->match ? commit - n->match : 0;
 }
 
-const char *health_node_fault(const struct node_facts *n) { return safety_node_fault(n->answered ? &n->status : NULL); }
+static const struct status *reply_of(const struct node_facts *n) { return n->answered ? &n->status : NULL; }
 
-static const char *replication_fault(const struct cluster_facts *f, const struct node_facts *n)
+const char *health_node_fault(const struct node_facts *n)
 {
-    if (n->stranger) return "belongs to another cluster";
-    const char *fault = health_node_fault(n);
-    if (fault || f->leader < 0) return fault;
-    if (n->silent) return "is not reachable from the leader";
-    bool lags = health_lag(f, n) > LAG_ENTRIES_MAX || status_at_least(n->status.behind_seconds, LAG_SECONDS_MAX);
-    return lags || n->needs_checkpoint ? "lags far behind the leader" : NULL;
+    if (safety_fault_of(reply_of(n)) == SAFETY_FENCED && n->status.members.n == 1)
+        return "has lost data and needs `quorumfs recover`";
+    return safety_node_fault(reply_of(n));
+}
+
+/* Returns the problem that a node's own fault amounts to, and selects its remedy. */
+static enum problem_code classify(const struct cluster_facts *f, enum safety_fault fault, struct problem_case *c)
+{
+    switch (fault) {
+    case SAFETY_DOWN:
+        remedy_for_silence(f, c);
+        return PROBLEM_NODE_DOWN;
+    case SAFETY_FORKED:
+        return PROBLEM_NODE_FORKED;
+    case SAFETY_UNFORMED:
+        if (remedy_lacks_member(f)) c->remedy = REMEDY_START_OTHERS;
+        return PROBLEM_NODE_UNFORMED;
+    case SAFETY_FENCED:
+        if (remedy_needs_recovery(f)) return PROBLEM_NODE_STRANDED;
+        remedy_for_catching_up(f, c);
+        return PROBLEM_NODE_REBUILDING;
+    case SAFETY_LOG_FULL:
+        return PROBLEM_LOG_FULL;
+    case SAFETY_DISK_STALLED:
+        return PROBLEM_DISK_STALLED;
+    default:
+        check(fault == SAFETY_LEADERLESS || fault == SAFETY_COMMIT_STALLED);
+        if (!health_has_quorum(f)) c->remedy = REMEDY_RESTORE_QUORUM;
+        return PROBLEM_NODE_CUT_OFF;
+    }
+}
+
+static bool lags(const struct cluster_facts *f, const struct node_facts *n)
+{
+    return health_lag(f, n) > LAG_ENTRIES_MAX || status_at_least(n->status.behind_seconds, LAG_SECONDS_MAX) ||
+           n->needs_checkpoint;
+}
+
+static void check_replication(struct problems *list, const struct cluster_facts *f, const struct node_facts *n)
+{
+    enum safety_fault fault = safety_fault_of(reply_of(n));
+    struct problem_case found = {.node = n, .detail = safety_node_fault(reply_of(n))};
+    if (n->stranger) {
+        PROBLEM_ADD(list, OTHER_CLUSTER, .node = n);
+    } else if (fault != SAFETY_SOUND) {
+        enum problem_code code = classify(f, fault, &found);
+        problems_add(list, code, &found);
+    } else if (f->leader >= 0 && n->silent) {
+        PROBLEM_ADD(list, NODE_CUT_OFF, .node = n, .detail = "is not reachable from the leader");
+    } else if (f->leader >= 0 && lags(f, n)) {
+        PROBLEM_ADD(list, NODE_LAGGING, .node = n);
+    }
+}
+
+static void check_file_data(struct problems *list, const struct cluster_facts *f, const struct node_facts *n)
+{
+    char *lack = n->stranger ? NULL : catch_up_text(n);
+    if (!lack) return;
+    struct problem_case found = {.node = n, .detail = lack};
+    remedy_for_catching_up(f, &found);
+    problems_add(list, PROBLEM_NODE_CATCHING_UP, &found);
+    free(lack);
 }
 
 static bool is_low_on_space(const struct node_facts *n)
@@ -90,11 +149,6 @@ static bool certificate_expires(const struct node_facts *n)
     return expires && expires < (uint64_t)time(NULL) + EXPIRY_MARGIN_S;
 }
 
-static void add(json_t *problems, const struct node_facts *n, const char *fault)
-{
-    if (fault) json_array_append_new(problems, json_sprintf("node %" PRIu64 " %s", n->member.id, fault));
-}
-
 /* ---- clocks ---- */
 
 static bool has_clock(const struct node_facts *n)
@@ -113,27 +167,29 @@ static unsigned agreement(const struct cluster_facts *f, int64_t offset)
     return weight;
 }
 
-static void add_clock(json_t *problems, const char *subject, int64_t error)
+/* `n` is NULL for this machine. */
+static void add_clock(struct problems *list, const struct node_facts *n, int64_t error)
 {
+    char amount[48];
     if (llabs(error) <= CLOCK_ERROR_MAX_S) return;
-    json_array_append_new(problems, json_sprintf("%s has a clock that is %lld s %s", subject, llabs(error),
-                                                 error > 0 ? "ahead" : "behind"));
+    snprintf(amount, sizeof amount, "%lld s %s", llabs(error), error > 0 ? "ahead" : "behind");
+    if (n)
+        PROBLEM_ADD(list, CLOCK_WRONG, .node = n, .amount = amount);
+    else
+        PROBLEM_ADD(list, CLOCK_WRONG, .kind = "this machine", .detail = "compared with the nodes, ", .amount = amount);
 }
 
 /* The time that most machines agree with counts as correct. */
-static void check_clocks(json_t *problems, const struct cluster_facts *f)
+static void check_clocks(struct problems *list, const struct cluster_facts *f)
 {
     int64_t correct = 0;
-    char subject[32];
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         if (has_clock(n) && llabs(clock_offset(n)) > CLOCK_ERROR_MAX_S &&
             agreement(f, clock_offset(n)) > agreement(f, correct))
             correct = clock_offset(n);
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        snprintf(subject, sizeof subject, "node %" PRIu64, n->member.id);
-        if (has_clock(n)) add_clock(problems, subject, clock_offset(n) - correct);
-    }
-    add_clock(problems, "compared with the nodes, this machine", -correct);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (has_clock(n)) add_clock(list, n, clock_offset(n) - correct);
+    add_clock(list, NULL, -correct);
 }
 
 /* ---- cloned nodes ---- */
@@ -172,49 +228,69 @@ static bool has_stalled(const struct cluster_facts *f, const struct node_facts *
     return member && member->stalled;
 }
 
-void health_member_problems(json_t *problems, const struct cluster_facts *f, const struct node_facts *n)
+static void check_member(struct problems *list, const struct cluster_facts *f, const struct node_facts *n)
 {
-    add(problems, n, replication_fault(f, n));
-    char *lack = n->stranger ? NULL : catch_up_text(n);
-    add(problems, n, lack);
-    free(lack);
-    if (is_cloned(f, n)) add(problems, n, "is cloned: two processes use its id; stop the copy");
-    disks_problems(problems, n);
-    if (status_nonzero(n->status.memory_low)) add(problems, n, "is low on memory; its log names the limit");
+    check_replication(list, f, n);
+    check_file_data(list, f, n);
+    if (is_cloned(f, n)) PROBLEM_ADD(list, NODE_CLONED, .node = n);
+    disks_problems(list, n);
+    if (status_nonzero(n->status.memory_low)) PROBLEM_ADD(list, MEMORY_LOW, .node = n);
     if (is_low_on_space(n))
-        add(problems, n, "is low on disk space");
+        PROBLEM_ADD(list, DISK_FULL, .node = n, .detail = "is low on disk space");
     else if (lacks_log_space(f, n))
-        add(problems, n, "has too little disk space to take new writes");
-    if (has_stalled(f, n)) add(problems, n, "has stopped fetching the file data that it was assigned; see its log");
-    if (status_nonzero(n->status.lost_parts)) add(problems, n, "reports lost file data");
+        PROBLEM_ADD(list, DISK_FULL, .node = n, .detail = "has too little disk space to take new writes");
+    if (has_stalled(f, n)) PROBLEM_ADD(list, FETCH_STALLED, .node = n);
+    if (status_nonzero(n->status.lost_parts))
+        PROBLEM_ADD(list, DATA_LOST, .node = n, .remedy = remedy_for_loss(f), .grade = n->status.lost_parts.value);
     if (status_nonzero(n->status.scrub_last_unrepaired))
-        add(problems, n, "has damage that its last scrub could not repair");
-    if (certificate_expires(n)) add(problems, n, "has a certificate that is valid for less than a week");
+        PROBLEM_ADD(list, SCRUB_UNREPAIRED, .node = n, .grade = n->status.scrub_last_unrepaired.value);
+    if (certificate_expires(n)) PROBLEM_ADD(list, CERTIFICATE_EXPIRING, .node = n, .remedy = remedy_for_certificate(f));
+}
+
+static void check_quorum(struct problems *list, const struct cluster_facts *f)
+{
+    struct safety_view view = copies_view(f);
+    struct problem_case found = {.detail = safety_outage(&view)};
+    if (!safety_has_majority(&view)) {
+        remedy_for_quorum(f, &found);
+        problems_add(list, PROBLEM_NO_QUORUM, &found);
+    } else if (found.detail) {
+        for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+            if (n->votes && safety_log_is_full(&n->status)) found.remedy = REMEDY_FREE_VOTERS;
+        problems_add(list, PROBLEM_COMMITS_STALLED, &found);
+    }
+}
+
+static void check_copies_and_space(struct problems *list, const struct cluster_facts *f)
+{
+    struct kv_copies_status copies;
+    bool has_copies = copies_of_cluster(f, &copies);
+    if (has_copies) placement_problems(list, f, &copies);
+    if (has_copies && placement_limits_space(&copies)) {
+        if (health_has_quorum(f) && !copies.avail_bytes) placement_shortage(list, f, &copies);
+    } else if (refuses_writes(f)) {
+        PROBLEM_ADD(list, CLUSTER_FULL, .detail = "too few voters have disk space", .remedy = remedy_for_space(f));
+    }
+}
+
+struct problems health_check(const struct cluster_facts *f)
+{
+    struct problems list = {0};
+    check_quorum(&list, f);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->is_member) check_member(&list, f, n);
+    check_copies_and_space(&list, f);
+    slow_problems(&list, f);
+    check_clocks(&list, f);
+    warnings_find(&list, f);
+    warnings_drop_cleared(&list, f);
+    return list;
 }
 
 json_t *health_problems(const struct cluster_facts *f)
 {
-    json_t *problems = json_array();
-    struct safety_view view = copies_view(f);
-    const char *outage = safety_has_majority(&view) ? safety_outage(&view) : "no leader with a quorum is reachable";
-    if (outage) json_array_append_new(problems, json_string(outage));
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->is_member) health_member_problems(problems, f, n);
-    struct kv_copies_status copies;
-    bool has_copies = copies_of_cluster(f, &copies);
-    if (has_copies) placement_problems(problems, &copies);
-    if (has_copies && placement_limits_space(&copies)) {
-        if (health_has_quorum(f) && !copies.avail_bytes) json_array_append_new(problems, placement_shortage(&copies));
-    } else if (refuses_writes(f)) {
-        json_array_append_new(problems, json_string("writes fail, because too few voters have disk space"));
-    }
-    slow_problems(problems, f);
-    check_clocks(problems, f);
-    return problems;
-}
-
-const char *health_name(const struct cluster_facts *f, const json_t *problems)
-{
-    if (!health_has_quorum(f)) return "unavailable";
-    return json_array_size(problems) ? "degraded" : "ok";
+    struct problems list = health_check(f);
+    json_t *sentences = problems_sentences(&list, 0);
+    problems_free(&list);
+    return sentences;
 }

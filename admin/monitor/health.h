@@ -6,6 +6,7 @@
 
 #include "admin/client/cluster.h"
 #include "admin/client/words.h"
+#include "admin/monitor/problem.h"
 
 /* Why operations hang although a majority of the voters follows a leader, or NULL. */
 const char *health_outage(const struct cluster_facts *f);
@@ -17,12 +18,10 @@ unsigned health_survives(const struct cluster_facts *f);
 struct words health_summary(const struct cluster_facts *f);
 /* The number of committed entries that a member lacks according to the leader, or 0 without a leader. */
 uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n);
-/* Returns a new array with one sentence for each problem. The sentences contain no file names. */
+/* Returns all problems and the warnings that have not been cleared. The caller frees the list. */
+struct problems health_check(const struct cluster_facts *f);
+/* Returns a new array with the sentence of each problem that is not a warning. */
 json_t *health_problems(const struct cluster_facts *f);
-/* Appends those that concern one member. */
-void health_member_problems(json_t *problems, const struct cluster_facts *f, const struct node_facts *n);
-/* "ok", "degraded" or "unavailable". */
-const char *health_name(const struct cluster_facts *f, const json_t *problems);
 /* Why a node cannot take part in its cluster, judged from its own status alone, or NULL if it can. */
 const char *health_node_fault(const struct node_facts *n);
 

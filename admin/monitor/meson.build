@@ -9,8 +9,11 @@ monitor_sources = files(
   'monitor.c',
   'overview.c',
   'placement.c',
-  'slow.c', 'survey.c',
+  'problem.c',
+  'remedy.c',
+  'slow.c',
   'table.c',
+  'warnings.c',
 )
 monitor_sources += custom_target('status-page', input: ['page.html', 'page.css', 'page.js'], output: 'page.c',
   command: [find_program('embed.py'), '@INPUT@'], capture: true)

@@ -6,14 +6,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "admin/client/survey.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/http.h"
 #include "admin/monitor/libmicrohttpd.h"
 #include "admin/monitor/report.h"
-#include "admin/monitor/survey.h"
 
+#define REPLY_MS 1000
 /* Requests share a survey for this long, which bounds the load that they can put on the peers. */
 #define SURVEY_REUSE_MS 250
+/* A silent peer must not make a node's scrape time out. After a short wait, it gets the previous survey's problems. */
+#define SCRAPE_WAIT_MS  250
+#define SURVEY_STALE_MS 300000
 #define LISTEN_ERROR    "cannot serve HTTP on %s: %s; give --http another address"
 
 /* embed.py generates these from the files of the same names. */
@@ -26,6 +30,7 @@ struct monitor {
     struct kv_server *node; /* NULL in the process of monitor_spawn() */
     struct survey *survey;  /* in progress, or NULL */
     uint64_t survey_started_ms;
+    struct timer scrape_wait;
     struct {
         struct cluster_facts facts;
         uint64_t started_ms, expires_ms;
@@ -48,10 +53,10 @@ static void survey_done(void *arg, const struct cluster_facts *facts)
 /* Starts a survey and returns false if the last one is too old for this request. */
 static bool survey_ready(struct monitor *m, const struct http_request *request)
 {
-    if (request->resumed || now_ms(m) < m->last.expires_ms) return true;
+    if ((request->resumed && !m->survey) || now_ms(m) < m->last.expires_ms) return true;
     if (!m->survey) {
         m->survey_started_ms = now_ms(m);
-        m->survey = survey_start(m->loop, &m->cluster, m->node, survey_done, m);
+        m->survey = survey_start(m->loop, &m->cluster, m->node, REPLY_MS, survey_done, m);
     }
     return false;
 }
@@ -66,13 +71,33 @@ static void read_own_status(const struct monitor *m, struct cluster_facts *f)
     f->nodes[0].member.id = status_or(f->nodes[0].status.id, 0);
 }
 
+static void end_scrape_wait(struct timer *timer)
+{
+    struct monitor *m = timer->arg;
+    http_resume(m->http);
+}
+
+static enum http_status serve_node_metrics(struct monitor *m, struct http_request *request)
+{
+    struct cluster_facts own;
+    if (!request->resumed && !survey_ready(m, request)) {
+        clock_arm(io_clock(m->loop), &m->scrape_wait, (m->survey_started_ms + SCRAPE_WAIT_MS) * NS_PER_MS);
+        return HTTP_LATER;
+    }
+    read_own_status(m, &own);
+    report_metrics(request->body, &own);
+    facts_free(&own);
+    bool is_recent = m->last.facts.n && now_ms(m) < m->last.started_ms + SURVEY_STALE_MS;
+    report_problem_metric(request->body, is_recent ? &m->last.facts : NULL);
+    return HTTP_OK;
+}
+
 static enum http_status serve_metrics(struct monitor *m, struct http_request *request)
 {
-    struct cluster_facts own = {0};
-    if (!m->node && !survey_ready(m, request)) return HTTP_LATER;
-    if (m->node) read_own_status(m, &own);
-    report_metrics(request->body, m->node ? &own : &m->last.facts);
-    facts_free(&own);
+    if (m->node) return serve_node_metrics(m, request);
+    if (!survey_ready(m, request)) return HTTP_LATER;
+    report_metrics(request->body, &m->last.facts);
+    report_problem_metric(request->body, &m->last.facts);
     return HTTP_OK;
 }
 
@@ -147,6 +172,7 @@ struct monitor *monitor_start(struct io_loop *loop, const char *addr, struct kv_
     const char *why = NULL;
     struct monitor *m = xmalloc(sizeof *m);
     *m = (struct monitor){.loop = loop, .node = node, .cluster = {.n = 1, .guessed = true}};
+    m->scrape_wait = (struct timer){.fire = end_scrape_wait, .arg = m};
     snprintf(m->cluster.members[0].addr, ADDR_MAX, "%s", listen);
     m->http = http_start(loop, addr, on_request, m, &why);
     if (m->http) return m;
@@ -159,6 +185,7 @@ void monitor_stop(struct monitor *m)
 {
     if (!m) return;
     if (m->survey) survey_cancel(m->survey);
+    clock_disarm(io_clock(m->loop), &m->scrape_wait);
     http_stop(m->http);
     facts_free(&m->last.facts);
     free(m);

@@ -9,8 +9,8 @@ struct monitor;
 /* Checks the value of --http. Returns 0, or prints the error and returns EXIT_USAGE. */
 int monitor_check_address(const char *command, const char *addr);
 
-/* Serves on the loop of a node whose own address is `listen`. /metrics and /health describe only that node and never
- * wait for its peers. Prints the error and returns NULL if it cannot listen. */
+/* Serves on the loop of a node whose own address is `listen`. /metrics and /health describe only that node, except for
+ * the metric of the cluster's problems. Prints the error and returns NULL if it cannot listen. */
 struct monitor *monitor_start(struct io_loop *loop, const char *addr, struct kv_server *node, const char *listen);
 /* Must be called before the node and the loop are freed. Accepts NULL. */
 void monitor_stop(struct monitor *m);

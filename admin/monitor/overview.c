@@ -30,7 +30,8 @@ static json_t *describe_field(const struct status *s, const struct status_field 
                                                                : json_null();
 }
 
-static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n)
+static json_t *describe_member(const struct cluster_facts *f, const struct node_facts *n,
+                               const struct problems *problems)
 {
     char value[IDENTITY_NAME_MAX + 1];
     bool answered = n->answered && !n->stranger;
@@ -42,10 +43,7 @@ static json_t *describe_member(const struct cluster_facts *f, const struct node_
     json_object_set_new(member, "disks", disks_json(n));
     json_object_set_new(member, "links", slow_links_json(n));
     if (f->leader >= 0 && n->is_member) json_set_number(member, "lag", health_lag(f, n));
-    json_t *problems = json_array();
-    if (n->is_member) health_member_problems(problems, f, n);
-    if (n->is_member && answered) slow_member_problems(problems, f, n);
-    json_object_set_new(member, "problems", problems);
+    json_object_set_new(member, "problems", n->is_member ? problems_sentences(problems, n->member.id) : json_array());
     if (!answered) return member;
     for (const struct status_field *field = status_fields; field->name; field++)
         if (field->page != STATUS_HIDDEN) json_object_set_new(member, field->name, describe_field(&n->status, field));
@@ -73,16 +71,18 @@ static void add_volume(json_t *list, const struct fs_volume *volume, const char 
 void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms)
 {
     struct kv_copies_status copies;
-    json_t *problems = health_problems(f), *members = json_array();
-    json_t *root = json_pack("{s:s, s:o, s:n, s:o, s:[], s:[]}", "health", health_name(f, problems), "problems",
-                             problems, "leader", "members", members, "mounts", "mount_details");
+    struct problems problems = health_check(f);
+    json_t *members = json_array();
+    json_t *root = json_pack("{s:n, s:o, s:[], s:[]}", "leader", "members", members, "mounts", "mount_details");
+    problems_set_json(&problems, root);
     json_object_set_new(root, "volumes", json_array());
     json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "summary", json_string(health_summary(f).text));
     json_set_number(root, "survives", health_survives(f));
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
     json_set_number(root, "sampled_ms", sampled_ms);
-    for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i]));
+    for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i], &problems));
+    problems_free(&problems);
     if (f->leader >= 0) {
         json_set_number(root, "leader", f->nodes[f->leader].member.id);
         const struct status *s = &f->nodes[f->leader].status;

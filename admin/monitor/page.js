@@ -165,7 +165,7 @@ function setList(id, items) {
   byId(id).replaceChildren(...items.map(text => element("li", text)));
 }
 
-function drawHealth(health, problems, slow = [], summary = "") {
+function drawHealth({ health, problems, warnings = [], findings = [], slow = [], summary = "" }) {
   if (byId("summary").textContent !== summary) byId("summary").textContent = summary;
   document.title = `quorumfs: ${health}`;
   if (byId("health").textContent !== health) {
@@ -173,6 +173,8 @@ function drawHealth(health, problems, slow = [], summary = "") {
   }
   document.querySelector("main").classList.toggle("stale", health === "disconnected");
   setList("problems", problems);
+  setList("warnings", warnings);
+  setList("remedies", findings.map(f => `${f.code} (${f.subject}): ${f.remedy}`));
   setList("slow", slow);
 }
 
@@ -222,7 +224,7 @@ function drawDisks(members) {
 function drawStatus(status) {
   const answering = status.members.filter(m => m.answered);
   const leader = answering.find(m => m.id === status.leader);
-  drawHealth(status.health, status.problems, status.slow, status.summary);
+  drawHealth(status);
   byId("leader").textContent = leader ? leader.host ?? `node ${leader.id}` : "none";
   byId("data").textContent = bytes(leader?.bytes);
   byId("files").textContent = count(leader?.files);
@@ -256,7 +258,7 @@ async function poll(previous, history) {
   const samples = [...history.filter(sample => time - sample.time <= WINDOW_MS), { ...rates, time }];
   setTimeout(poll, POLL_MS, status, samples);
   if (status) drawStatus(status);
-  else drawHealth("disconnected", ["The server of this page does not answer. The values below are out of date."]);
+  else drawHealth({ health: "disconnected", problems: ["The server of this page does not answer. The values below are out of date."] });
   for (const chart of CHARTS) drawChart(chart, samples);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/format.h"
 #include "admin/client/copies.h"
+#include "admin/monitor/remedy.h"
 #include "util/json.h"
 
 static void print_bytes_by_copies(FILE *to, const struct kv_copies_status *status)
@@ -92,23 +93,40 @@ json_t *placement_json(const struct kv_copies_status *status)
     return object;
 }
 
+/* Returns how many copies the worst readable data lacks. */
+static unsigned copies_lacking(const struct kv_copies_status *status)
+{
+    for (unsigned copies = 1; copies < min_u64(status->effective, RAFT_PEERS_MAX); copies++)
+        if (status->bytes_by_copies[copies]) return status->effective - copies;
+    return 0;
+}
+
+static void check_move(struct problems *list, const struct cluster_facts *f, const struct node_facts *n,
+                       const struct kv_member_copies *m)
+{
+    if (!m || !m->stuck || !m->held_bytes) return;
+    enum problem_remedy remedy = remedy_for_copies(f, m->stuck);
+    if (m->state == KV_MEMBER_DRAINING && (remedy == REMEDY_ADD_SPACE || remedy == REMEDY_ADD_MEMBER))
+        remedy = REMEDY_CANCEL_REMOVAL;
+    PROBLEM_ADD(list, MOVE_STUCK, .node = n, .detail = copies_obstacle(m->stuck), .remedy = remedy);
+}
+
 /* With full copies, the rules about single members already report everything. */
-void placement_problems(json_t *problems, const struct kv_copies_status *status)
+void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status)
 {
     uint64_t unreachable = status->bytes_by_copies[0];
+    enum problem_remedy remedy = remedy_for_copies(f, status->stuck);
     if (!status->placing) return;
     if (unreachable)
-        json_array_append_new(problems, json_sprintf("%s of file data has no reachable copy", sized(unreachable).text));
+        PROBLEM_ADD(list, DATA_UNREACHABLE, .amount = sized(unreachable).text, .remedy = remedy_for_loss(f));
     if (status->short_bytes > unreachable)
-        json_array_append_new(problems, json_sprintf("%s of file data has fewer than %s",
-                                                     sized(status->short_bytes - unreachable).text,
-                                                     counted(status->effective, "copy", "copies").text));
+        PROBLEM_ADD(list, COPIES_MISSING, .amount = sized(status->short_bytes - unreachable).text,
+                    .detail = counted(status->effective, "copy", "copies").text, .remedy = remedy,
+                    .grade = copies_lacking(status));
     if (status->stuck && status->short_bytes > unreachable)
-        json_array_append_new(problems, json_sprintf("the repair is stuck: %s", copies_obstacle(status->stuck)));
-    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
-        if (m->stuck && m->held_bytes)
-            json_array_append_new(problems, json_sprintf("the data of node %" PRIu64 " cannot move: %s", m->id,
-                                                         copies_obstacle(m->stuck)));
+        PROBLEM_ADD(list, REPAIR_STUCK, .detail = copies_obstacle(status->stuck), .remedy = remedy);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->is_member) check_move(list, f, n, kv_copies_member(status, n->member.id));
 }
 
 bool placement_limits_space(const struct kv_copies_status *status)
@@ -130,19 +148,32 @@ static unsigned count_takers(const struct kv_copies_status *status, uint64_t min
 }
 
 /* The members with the most free space are not named, as long as they are too few for all copies. */
-json_t *placement_shortage(const struct kv_copies_status *status)
+static void name_fullest(struct buf *out, const struct kv_copies_status *status, unsigned copies)
+{
+    const char *separator = " (fullest: node ";
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++) {
+        if (!takes_data(m) || count_takers(status, m->free_bytes) < copies) continue;
+        buf_printf(out, "%s%" PRIu64, separator, m->id);
+        separator = ", ";
+    }
+    buf_printf(out, ")");
+}
+
+void placement_shortage(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status)
 {
     unsigned takers = count_takers(status, 0), copies = (unsigned)min_u64(status->effective, takers);
-    if (takers == 0) return json_string("writes fail, because no storage member is running");
-    if (takers < status->settings.min)
-        return json_sprintf("writes fail, because they need %s and too few members are running",
-                            counted(status->settings.min, "copy", "copies").text);
-    struct buf ids = {0};
-    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
-        if (takes_data(m) && count_takers(status, m->free_bytes) >= copies)
-            buf_printf(&ids, "%s%" PRIu64, ids.n ? ", " : "", m->id);
-    json_t *text = json_sprintf("writes fail, because too few members have disk space for %s (fullest: node %.*s)",
-                                counted(copies, "copy", "copies").text, (int)ids.n, (const char *)ids.p);
-    buf_free(&ids);
-    return text;
+    struct buf cause = {0};
+    if (takers == 0) {
+        PROBLEM_ADD(list, TOO_FEW_MEMBERS, .detail = "no storage member is running", .remedy = REMEDY_ADD_MEMBER);
+    } else if (takers < status->settings.min) {
+        buf_printf(&cause, "they need %s and too few members are running",
+                   counted(status->settings.min, "copy", "copies").text);
+        PROBLEM_ADD(list, TOO_FEW_MEMBERS, .detail = (const char *)cause.p,
+                    .amount = shown_number((struct status_number){true, takers}).text);
+    } else {
+        buf_printf(&cause, "too few members have disk space for %s", counted(copies, "copy", "copies").text);
+        name_fullest(&cause, status, copies);
+        PROBLEM_ADD(list, CLUSTER_FULL, .detail = (const char *)cause.p, .remedy = remedy_for_space(f));
+    }
+    buf_free(&cause);
 }

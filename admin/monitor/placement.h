@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "admin/client/cluster.h"
+#include "admin/monitor/problem.h"
 
 /* Prints the number of copies, the bytes that have each number, and what is moving. */
 void placement_print(FILE *to, const struct kv_copies_status *status);
@@ -12,11 +12,11 @@ void placement_print(FILE *to, const struct kv_copies_status *status);
 void placement_print_rules(FILE *to, const struct kv_copies *settings);
 /* Returns a new object, whose fields docs/COPIES.md lists. */
 json_t *placement_json(const struct kv_copies_status *status);
-/* Appends a sentence to `problems` for each missing copy and each move that cannot proceed. */
-void placement_problems(json_t *problems, const struct kv_copies_status *status);
+/* Appends a problem for each missing copy and each move that cannot proceed. */
+void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status);
 /* Returns whether the number of copies decides how much data fits. Otherwise a majority of the disks does. */
 bool placement_limits_space(const struct kv_copies_status *status);
-/* Returns a new sentence that says why no space is available. */
-json_t *placement_shortage(const struct kv_copies_status *status);
+/* Appends the reason why no space is available. */
+void placement_shortage(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status);
 
 #endif

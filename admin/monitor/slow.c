@@ -12,9 +12,9 @@
     for (const struct node_facts *(m) = (f)->nodes; (m) < (f)->nodes + (f)->n; (m)++)                                  \
         if ((m)->is_member && (m)->answered && !(m)->stranger)
 
-/* Either list may be NULL, in which case Jansson frees the finding. */
 struct findings {
-    json_t *problems, *notes;
+    struct problems *problems;
+    json_t *notes; /* If it is NULL, Jansson frees each note. */
 };
 
 /* ---- links ---- */
@@ -40,14 +40,20 @@ static void count_between(struct link_faults *sum, const struct node_facts *a, c
     count_direction(sum, b, a);
 }
 
-static void add_link(const struct findings *out, const char *subject, const struct link_faults *faults, bool witness)
+static bool is_witness(const struct node_facts *n) { return n && status_nonzero(n->status.witness); }
+
+static void add_link(const struct findings *out, struct problem_case link, const struct link_faults *faults)
 {
-    if (faults->lossy)
-        json_array_append_new(out->problems, json_sprintf("%s loses packets; check the cables and ports", subject));
-    else if (faults->slow)
-        json_array_append_new(witness ? out->notes : out->problems,
-                              json_sprintf("%s is much slower than the others (%.3g Mbit/s)", subject,
-                                           (double)faults->rate / BYTES_PER_MBIT));
+    char rate[32];
+    snprintf(rate, sizeof rate, "%.3g Mbit/s", (double)faults->rate / BYTES_PER_MBIT);
+    link.amount = rate;
+    if (!faults->lossy && !faults->slow) return;
+    problems_add(out->problems, faults->lossy ? PROBLEM_LINK_LOSSY : PROBLEM_LINK_SLOW, &link);
+    if (faults->lossy || (!is_witness(link.node) && !is_witness(link.peer))) return;
+    /* The slow link of a witness may be intended, so its sentence becomes a note. */
+    size_t last = out->problems->n - 1;
+    json_array_append_new(out->notes, json_string(out->problems->v[last].text));
+    problems_remove(out->problems, last);
 }
 
 static bool is_impaired(const struct node_facts *n) { return status_nonzero(n->status.link_impaired); }
@@ -55,24 +61,20 @@ static bool is_impaired(const struct node_facts *n) { return status_nonzero(n->s
 static void check_own_link(const struct findings *out, const struct cluster_facts *f, const struct node_facts *n)
 {
     struct link_faults faults = {0};
-    char subject[64];
     each_member(other, f) count_between(&faults, n, other);
-    snprintf(subject, sizeof subject, "the link of node %" PRIu64, n->member.id);
-    add_link(out, subject, &faults, status_nonzero(n->status.witness));
+    add_link(out, (struct problem_case){.node = n, .detail = "of"}, &faults);
 }
 
 /* A member that has just returned is still down for the others, so both ends must agree on that. */
 static void check_pair(const struct findings *out, const struct node_facts *a, const struct node_facts *b)
 {
     struct link_faults faults = {0};
-    char subject[96];
+    struct problem_case link = {.node = a, .peer = b, .detail = "between"};
     count_between(&faults, a, b);
-    snprintf(subject, sizeof subject, "the link between node %" PRIu64 " and node %" PRIu64, a->member.id,
-             b->member.id);
     if (faults.down == 2)
-        json_array_append_new(out->problems, json_sprintf("%s is down; check routes, firewalls and the MTU", subject));
+        problems_add(out->problems, PROBLEM_LINK_DOWN, &link);
     else if (!is_impaired(a) && !is_impaired(b))
-        add_link(out, subject, &faults, status_nonzero(a->status.witness) || status_nonzero(b->status.witness));
+        add_link(out, link, &faults);
 }
 
 /* ---- members ---- */
@@ -113,20 +115,17 @@ static void check_all(const struct findings *out, const struct cluster_facts *f)
     }
 }
 
-void slow_problems(json_t *problems, const struct cluster_facts *f)
+void slow_problems(struct problems *list, const struct cluster_facts *f)
 {
-    check_all(&(struct findings){.problems = problems}, f);
-}
-
-void slow_member_problems(json_t *problems, const struct cluster_facts *f, const struct node_facts *n)
-{
-    if (is_impaired(n)) check_own_link(&(struct findings){.problems = problems}, f, n);
+    check_all(&(struct findings){.problems = list}, f);
 }
 
 json_t *slow_notes(const struct cluster_facts *f)
 {
+    struct problems ignored = {0};
     json_t *notes = json_array();
-    check_all(&(struct findings){.notes = notes}, f);
+    check_all(&(struct findings){&ignored, notes}, f);
+    problems_free(&ignored);
     return notes;
 }
 

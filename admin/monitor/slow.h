@@ -5,12 +5,10 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "admin/client/cluster.h"
+#include "admin/monitor/problem.h"
 
 /* Appends the findings that make a cluster degraded. */
-void slow_problems(json_t *problems, const struct cluster_facts *f);
-/* Appends those that concern only this member. */
-void slow_member_problems(json_t *problems, const struct cluster_facts *f, const struct node_facts *n);
+void slow_problems(struct problems *list, const struct cluster_facts *f);
 /* Returns the other findings, such as the slow link of a witness, which may be intended. */
 json_t *slow_notes(const struct cluster_facts *f);
 void slow_print_notes(FILE *to, const struct cluster_facts *f);

@@ -82,7 +82,8 @@ static void set_value(struct node_conf *conf, enum node_setting setting, struct 
 static bool assign(struct node_conf *conf, enum node_setting setting, const char *word)
 {
     struct buf value = {0};
-    if (setting == CONF_NOTIFY) put_bytes(&value, is_quote(*word) ? slice_of(word + 1, strlen(word) - 2) : slice_str(word));
+    if (setting == CONF_NOTIFY)
+        put_bytes(&value, is_quote(*word) ? slice_of(word + 1, strlen(word) - 2) : slice_str(word));
     bool assigned = setting == CONF_NOTIFY || expand(conf, word, &value);
     if (assigned) set_value(conf, setting, buf_slice(&value));
     buf_free(&value);
@@ -129,7 +130,8 @@ static const char *parse_line(struct node_conf *conf, struct conf_line *line, ch
     size_t more = continuation(line->setting, end);
     if (!is_comment_or_blank(end)) {
         bool follows_hash = !is_quote(*word) && memchr(word, '#', (size_t)(end - word)); /* as in ID=2;# a comment */
-        if (!follows_hash || line->setting == CONF_NOTIFY) return "needs one pair of straight quotes around its whole value";
+        if (!follows_hash || line->setting == CONF_NOTIFY)
+            return "needs one pair of straight quotes around its whole value";
         more = strlen(end);
     }
     end[more] = '\0';
@@ -158,7 +160,8 @@ static void write_script(struct buf *script, const struct conf_line *lines, size
         continued = code.n && code.p[code.n - 1] == '\\';
     }
     buf_printf(script, "\nprintf >&3 '\\000%%s'");
-    for (enum node_setting setting = 0; setting < CONF_COUNT; setting++) buf_printf(script, " \"$%s\"", settings[setting].name);
+    for (enum node_setting setting = 0; setting < CONF_COUNT; setting++)
+        buf_printf(script, " \"$%s\"", settings[setting].name);
 }
 
 /* Returns true if the script has printed all values. */
@@ -179,7 +182,8 @@ static void take_values(struct node_conf *conf, const struct conf_line *lines, s
     for (enum node_setting setting = 0; setting < CONF_COUNT; setting++) {
         output += strlen(output) + 1;
         bool assigned = strcmp(output, settings[setting].preset) != 0;
-        for (size_t i = 0; i < count; i++) assigned |= lines[i].assignment.n && !lines[i].fault && lines[i].setting == setting;
+        for (size_t i = 0; i < count; i++)
+            assigned |= lines[i].assignment.n && !lines[i].fault && lines[i].setting == setting;
         if (assigned) set_value(conf, setting, slice_str(output));
     }
 }
@@ -197,7 +201,8 @@ static bool evaluate(struct node_conf *conf, struct conf_line *lines, size_t cou
     } else {
         const char *last = strrchr((const char *)output.p, ' ');
         size_t reached = last ? strtoul(last, NULL, 10) : first;
-        lines[reached < count && !lines[reached].fault ? reached : first].fault = "has a value that the shell cannot expand";
+        lines[reached < count && !lines[reached].fault ? reached : first].fault =
+            "has a value that the shell cannot expand";
     }
     buf_free(&output);
     return succeeded;
@@ -223,7 +228,8 @@ struct node_conf node_conf_parse(struct slice text)
     }
     while (!evaluate(&conf, lines, count)) continue;
     for (size_t i = 0; i < count && !conf.fault; i++)
-        if (lines[i].fault) conf.fault = str_printf("line %zu %s: %s", i + 1, lines[i].fault, text_show(lines[i].text).text);
+        if (lines[i].fault)
+            conf.fault = str_printf("line %zu %s: %s", i + 1, lines[i].fault, text_show(lines[i].text).text);
     free(lines);
     return conf;
 }
@@ -242,7 +248,8 @@ static const char *likely_mistake(enum node_setting setting, const char *value)
 char *node_conf_doubt(const struct node_conf *conf, enum node_setting setting)
 {
     const char *value = node_conf_get(conf, setting), *mistake = likely_mistake(setting, value);
-    return mistake ? str_printf("in %s=%s, %s", settings[setting].name, text_show(slice_str(value)).text, mistake) : NULL;
+    return mistake ? str_printf("in %s=%s, %s", settings[setting].name, text_show(slice_str(value)).text, mistake)
+                   : NULL;
 }
 
 /* ---- the node's arguments ---- */

@@ -1,11 +1,10 @@
-/* notify.c - `quorumfs notify`: runs the NOTIFY command of node.conf when the health of the cluster has changed.
- *
- * The state file holds the last report (alert.h). It starts with UNDELIVERED until the command has succeeded. */
+/* notify.c - `quorumfs notify`: runs the NOTIFY command of node.conf when the health of the cluster has changed. */
 #include "cli/options.h"
 
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "admin/client/identity.h"
@@ -19,7 +18,6 @@
 
 #define DEFAULT_CONFIG MACHINE_SYSTEM_DIR "/node.conf"
 #define DEFAULT_STATE  "/run/quorumfs-notify.state" /* It must be writable when a disk is full or dead. */
-#define UNDELIVERED    "undelivered\n"
 
 enum { DEFAULT_TIMEOUT_MS = 5000, STATE_MODE = 0600, COMMAND_TIMEOUT_S = 120, SIGNAL_STATUS = 128 };
 
@@ -34,7 +32,7 @@ struct notify_args {
 static const struct option_row options[] = {
     OPTION_CLIENT(FIELD(spec)),
     {"--config FILE", OPTION_PATH, FIELD(config), "read NOTIFY from this file (default " DEFAULT_CONFIG ")"},
-    {"--state FILE", OPTION_PATH, FIELD(state), "keep the last report here (default " DEFAULT_STATE ")"},
+    {"--state FILE", OPTION_PATH, FIELD(state), "keep the known problems here (default " DEFAULT_STATE ")"},
     {"--test", OPTION_ON, FIELD(test), "run the command even if nothing has changed"},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each member's reply (default 5s)",
      .min = 1, .max = KV_ADMIN_WAIT_MAX_MS},
@@ -61,32 +59,30 @@ static int find_cluster(const struct notify_args *a, const struct node_conf *con
     return code ? code : cluster_parse("notify", members, out);
 }
 
-/* A check that cannot run, as with an expired identity, is a fault to report too. The caller frees the report. */
-static char *check_health(const struct notify_args *a, const struct node_conf *conf)
+/* A check that cannot run, as with an expired identity, is a fault to report too. The caller frees the list. */
+static struct problems check_health(const struct notify_args *a, const struct node_conf *conf)
 {
     struct cluster cluster;
     struct cluster_facts facts;
-    struct buf report = {0};
-    if (find_cluster(a, conf, &cluster))
-        return str_printf("unavailable\nthis machine cannot check the cluster; `quorumfs notify` prints the cause\n");
+    struct problems problems = {0};
+    if (find_cluster(a, conf, &cluster)) {
+        PROBLEM_ADD(&problems, CHECK_FAILED, .kind = "this machine");
+        return problems;
+    }
     struct io_loop *loop = io_loop_new();
     facts_ask_within(loop, &cluster, a->timeout_ms, &facts);
     io_loop_free(loop);
-    json_t *problems = health_problems(&facts);
-    buf_printf(&report, "%s\n", health_name(&facts, problems));
-    for (size_t i = 0; i < json_array_size(problems); i++)
-        buf_printf(&report, "%s\n", json_string_value(json_array_get(problems, i)));
-    json_decref(problems);
+    problems = health_check(&facts);
     facts_free(&facts);
-    return (char *)report.p;
+    return problems;
 }
 
-/* The problems reach the command only on its stdin, so no shell interprets them. `missed` may be NULL. */
-static int run_command(const char *command, const char *report, const char *missed)
+/* The problems reach the command only on its stdin, so no shell interprets them. */
+static int run_command(const char *command, json_t *state, const struct problems *problems)
 {
     struct buf script = {0};
-    buf_printf(&script, "export QUORUMFS_HEALTH=%.*s; exec timeout -v -k 5 %d /bin/sh -c ", (int)strcspn(report, "\n"),
-               report, COMMAND_TIMEOUT_S);
+    buf_printf(&script, "export QUORUMFS_HEALTH=%s; exec timeout -v -k 5 %d /bin/sh -c ", problems_verdict(problems),
+               COMMAND_TIMEOUT_S);
     text_shell_quote(&script, command);
     put_u8(&script, 0);
     signal(SIGPIPE, SIG_DFL);
@@ -94,8 +90,7 @@ static int run_command(const char *command, const char *report, const char *miss
     signal(SIGPIPE, SIG_IGN);
     buf_free(&script);
     if (!input) return fail(EXIT_FAILED, "cannot start the NOTIFY command: %s", err_text(-errno));
-    fputs(report, input);
-    if (missed) fprintf(input, "\nThis earlier report could not be delivered:\n%s", missed);
+    alert_print(input, state, problems);
     fflush(input); /* The command need not read its input. */
     int status = pclose(input);
     if (status == 0) return EXIT_OK;
@@ -103,23 +98,26 @@ static int run_command(const char *command, const char *report, const char *miss
                 WIFEXITED(status) ? WEXITSTATUS(status) : SIGNAL_STATUS + WTERMSIG(status));
 }
 
-static int save_state(const char *path, const char *prefix, const char *report)
+static int save_state(const char *path, const json_t *state)
 {
-    char *text = str_printf("%s%s", prefix, report);
+    char *text = json_dumps(state, JSON_INDENT(2));
     int err = file_replace(path, slice_str(text), STATE_MODE);
     free(text);
     return err ? fail(EXIT_FAILED, "cannot write %s: %s; run as root, or use --state", path, err_text(err)) : EXIT_OK;
 }
 
 /* A fault that ends while the command keeps failing is still reported afterwards. */
-static int notify_change(const struct notify_args *a, const char *command, const char *state, const char *report)
+static int notify_change(const struct notify_args *a, const char *command, json_t *state,
+                         const struct problems *problems)
 {
-    const char *missed = strncmp(state, UNDELIVERED, strlen(UNDELIVERED)) == 0 ? state + strlen(UNDELIVERED) : NULL;
-    if (!missed && !a->test && !alert_differs(state, report)) return EXIT_OK;
-    if (missed && (!alert_differs(missed, report) || !alert_differs(missed, ALERT_HEALTHY))) missed = NULL;
-    int unsaved = missed ? EXIT_OK : save_state(a->state, UNDELIVERED, report);
-    int code = run_command(command, report, missed);
-    return code || unsaved ? EXIT_FAILED : save_state(a->state, "", report);
+    json_t *before = json_deep_copy(state);
+    bool due = alert_update(state, problems, time(NULL));
+    int unsaved = json_equal(before, state) ? EXIT_OK : save_state(a->state, state);
+    json_decref(before);
+    if (!due && !a->test) return unsaved;
+    if (run_command(command, state, problems) || unsaved) return EXIT_FAILED;
+    alert_delivered(state, problems);
+    return save_state(a->state, state);
 }
 
 static int notify(const struct notify_args *a, const struct node_conf *conf)
@@ -127,10 +125,13 @@ static int notify(const struct notify_args *a, const struct node_conf *conf)
     const char *command = node_conf_get(conf, CONF_NOTIFY);
     if (conf->fault) fail(0, "%s: %s", a->config, conf->fault);
     if (!command[0]) return fail(EXIT_USAGE, "NOTIFY is not set in %s; see quorumfs-node.conf(5)", a->config);
-    char *report = check_health(a, conf), *state = file_read_text(a->state);
-    int code = notify_change(a, command, state ? state : ALERT_HEALTHY, report);
-    free(state);
-    free(report);
+    struct problems problems = check_health(a, conf);
+    char *saved = file_read_text(a->state);
+    json_t *state = alert_load(saved);
+    int code = notify_change(a, command, state, &problems);
+    json_decref(state);
+    free(saved);
+    problems_free(&problems);
     return code;
 }
 

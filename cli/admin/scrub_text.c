@@ -21,29 +21,6 @@ static void print_time(const char *prefix, uint64_t seconds)
     printf("%s%s", prefix, valid ? text : "?");
 }
 
-static void print_duration(uint64_t seconds)
-{
-    enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S };
-    if (seconds >= DAY_S)
-        printf("%.1f days", (double)seconds / DAY_S);
-    else if (seconds >= HOUR_S)
-        printf("%.1f hours", (double)seconds / HOUR_S);
-    else
-        printf("%" PRIu64 " s", seconds);
-}
-
-static void warn_if_too_slow(const struct node_facts *n)
-{
-    uint64_t estimate = status_or(n->status.scrub_estimate_seconds, 0),
-             interval = status_or(n->status.scrub_interval_seconds, 0);
-    if (!interval || estimate <= interval) return;
-    printf("    warning: a pass takes about ");
-    print_duration(estimate);
-    printf(" and cannot finish within its interval of ");
-    print_duration(interval);
-    printf("; raise --scrub-rate or --scrub-interval\n");
-}
-
 static void print_node(const struct node_facts *n)
 {
     printf("  node %" PRIu64 ": ", n->member.id);
@@ -61,7 +38,6 @@ static void print_node(const struct node_facts *n)
     else
         printf("; the schedule is off");
     putchar('\n');
-    warn_if_too_slow(n);
 }
 
 void scrub_print_status(const struct cluster_facts *f)

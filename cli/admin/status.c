@@ -7,9 +7,9 @@
 #include "admin/monitor/placement.h"
 #include "admin/monitor/slow.h"
 #include "admin/monitor/table.h"
-#include "admin/client/catch_up.h"
 #include "admin/client/diagnose.h"
 #include "cli/admin/scrub.h"
+#include "cli/admin/status_clear.h"
 #include "admin/client/address.h"
 #include "admin/client/machine.h"
 #include "admin/client/member_name.h"
@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 struct status_args {
-    const char *spec;
+    const char *spec, *clear;
     uint64_t timeout_ms;
     bool json, verdict;
 };
@@ -34,14 +34,16 @@ static const struct option_row options[] = {
      .max = KV_ADMIN_WAIT_MAX_MS},
     {"--json", OPTION_ON, FIELD(json), "print a JSON object"},
     {"--check", OPTION_ON, FIELD(verdict), "print a one-line verdict, and exit with 1 if the cluster is degraded"},
+    {"--clear CODE", OPTION_TEXT, FIELD(clear), "clear the warnings about a past event, such as disk-errors"},
     {0},
 };
 
 static const struct command_line command_line = {
     .name = "status",
     .usage = "usage: quorumfs status [-C CLUSTER] [--timeout TIME] [--json] [--check]\n"
+             "       quorumfs status [-C CLUSTER] --clear CODE\n"
              "\n"
-             "Shows the members, copies, disks and mounts of a cluster.\n",
+             "Shows the members, copies, disks and mounts of a cluster, and what to do about its problems.\n",
     .notes = "The exit code is 3 if the cluster cannot complete operations, as without a leader or a quorum.\n",
     .options = options,
 };
@@ -100,22 +102,14 @@ static void print_absent_disk(void *found, const struct node_facts *n, const str
     *(bool *)found = true;
 }
 
-/* What needs somebody: members that are waited for, files that have lost bytes. */
+/* What needs somebody: members that lack space, files that have lost bytes. */
 static void print_needs(const struct cluster_facts *f)
 {
     bool lost = false;
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
-        char *lack = catch_up_text(n);
-        if (lack) printf("\nnode %llu %s\n", (unsigned long long)n->member.id, lack);
-        free(lack);
-        const char *waits = status_shown(n->status.snapshot_waits_for);
-        if (waits[0] >= '0' && waits[0] <= '9')
-            printf("\nnode %llu cannot complete its copy until node %s answers, which may hold %s bytes that the others have "
-                   "lost.\nStart that node; if it is permanently lost, remove it with `quorumfs member remove`.\n",
-                   (unsigned long long)n->member.id, waits, shown_number(n->status.snapshot_waits_bytes).text);
         if (status_nonzero(n->status.snapshot_lacks_bytes)) {
-            printf("\nnode %llu needs %s more disk space for its copy of the files.\nAdd space or delete files.\n",
+            printf("\nnode %llu needs %s more disk space for its copy of the files.\n",
                    (unsigned long long)n->member.id, shown_size(n->status.snapshot_lacks_bytes).text);
         }
         if (!status_nonzero(n->status.lost_parts)) continue;
@@ -135,8 +129,7 @@ static void print_needs(const struct cluster_facts *f)
                (unsigned long long)f->nodes[i].member.id);
         silent = true;
     }
-    if (!silent) printf("No member holds this data, so reading it fails with EIO. Restore the files from a backup or delete them.\n"
-                        "`quorumfs scrub --list-damaged` names all affected files and snapshots.\n");
+    if (!silent) printf("No member holds this data, so reading it fails with EIO.\n");
 }
 
 static void add_json(json_t *ctx, const char *key, const char *val)
@@ -156,7 +149,7 @@ static void add_json(json_t *ctx, const char *key, const char *val)
     free(coded);
 }
 
-static void print_json(const struct cluster_facts *f, json_t *problems)
+static void print_json(const struct cluster_facts *f, const struct problems *problems)
 {
     json_t *root = json_object(), *members = json_array();
     for (unsigned i = 0; i < f->n; i++) {
@@ -182,46 +175,51 @@ static void print_json(const struct cluster_facts *f, json_t *problems)
     json_object_set_new(root, "leader",
                         led ? json_integer((json_int_t)f->nodes[f->leader].member.id) : json_null());
     json_object_set_new(root, "quorum", json_boolean(health_has_quorum(f)));
-    json_object_set_new(root, "health", json_string(health_name(f, problems)));
+    problems_set_json(problems, root);
     json_set_number(root, "survives", health_survives(f));
     struct kv_copies_status copies;
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
-    json_object_set(root, "problems", problems);
     json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "members", members);
     put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 }
 
-static void print_missing(const struct cluster_facts *f)
+/* Returns false if only this machine has the fault, so that its view of the cluster's problems is wrong. */
+static bool print_missing(const struct cluster_facts *f)
 {
-    if (diagnose_revocation(stdout, "\n", f)) return;
+    if (diagnose_revocation(stdout, "\n", f)) return false;
     if (f->voters == 0) {
         printf("\nno member of a cluster answered at the given addresses\n");
-        return;
+        return true;
     }
-    if (diagnose_partial_view(stdout, "\n", f)) return;
+    if (diagnose_partial_view(stdout, "\n", f)) return false;
     char *missing = facts_missing(f);
     printf("\n%s: %s\n", f->leader < 0 ? "no leader with a majority" : "nothing can be written", missing);
     free(missing);
+    return true;
 }
 
-static void print_verdict(const struct cluster_facts *f, const json_t *problems)
+static void print_verdict(const struct problems *problems)
 {
-    fputs(health_name(f, problems), stdout);
-    for (size_t i = 0; i < json_array_size(problems); i++)
-        printf("%s %s", i ? ";" : ":", json_string_value(json_array_get(problems, i)));
+    const char *separator = ":";
+    fputs(problems_verdict(problems), stdout);
+    problems_each(p, problems) {
+        if (p->severity == SEVERITY_WARNING) continue;
+        printf("%s %s", separator, p->text);
+        separator = ";";
+    }
     putchar('\n');
 }
 
 /* Only this machine can tell why its node does not reply. */
-static bool add_lost_address(json_t *problems, const struct cluster *cluster, struct cluster_facts *f)
+static bool add_lost_address(struct problems *problems, const struct cluster *cluster, struct cluster_facts *f)
 {
     struct machine m;
     if (!cluster->dir[0] || access(machine_path(cluster->dir, "machine").text, R_OK) != 0) return false;
     if (machine_load(cluster->dir, &m) != EXIT_OK || m.stage != STAGE_DONE || !m.node.id) return false;
     const struct node_facts *own = facts_find(f, m.node.id);
     bool lost = own && !own->answered && address_is_missing(m.node.addr);
-    if (lost) json_array_append_new(problems, json_string(machine_lost_address(&m).text));
+    if (lost) PROBLEM_ADD(problems, ADDRESS_LOST, .node = own, .detail = machine_lost_address(&m).text, .advice = machine_option(&m).text);
     return lost;
 }
 
@@ -230,20 +228,22 @@ int cmd_status(int argc, char **argv)
     struct status_args a = {0};
     struct cluster cluster;
     int code = options_parse(&command_line, argc, argv, &a, NULL);
+    if (!code && a.clear && (a.json || a.verdict)) code = usage_error("status", "--clear cannot be combined with --json or --check");
     if (!code) code = cluster_parse("status", a.spec, &cluster);
     if (code) return code;
+    if (a.clear) return status_clear(&cluster, a.clear, a.timeout_ms);
     struct cluster_facts f;
     struct io_loop *loop = io_loop_new();
     facts_ask_within(loop, &cluster, a.timeout_ms, &f);
     io_loop_free(loop);
     bool healthy = health_has_quorum(&f);
-    json_t *problems = health_problems(&f);
-    bool lost_address = add_lost_address(problems, &cluster, &f);
-    bool degraded = json_array_size(problems) > 0;
+    struct problems problems = health_check(&f);
+    bool lost_address = add_lost_address(&problems, &cluster, &f);
+    bool degraded = strcmp(problems_verdict(&problems), "ok") != 0;
     if (a.json) {
-        print_json(&f, problems);
+        print_json(&f, &problems);
     } else if (a.verdict) {
-        print_verdict(&f, problems);
+        print_verdict(&problems);
         if (!healthy) diagnose_unreachable(stderr, &f);
     } else {
         printf("%s\n\n", health_summary(&f).text);
@@ -254,13 +254,15 @@ int cmd_status(int argc, char **argv)
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         scrub_print_status(&f);
         bool leaderless = !healthy && !health_outage(&f);
-        if (leaderless) print_missing(&f);
-        if (leaderless ? lost_address : degraded) print_verdict(&f, problems);
+        bool sees_cluster = !leaderless || print_missing(&f) || lost_address;
+        if (sees_cluster && degraded) print_verdict(&problems);
         print_needs(&f);
+        problems_print_warnings(stdout, &problems);
         diagnose_warnings(stdout, &f);
+        if (sees_cluster) problems_print_remedies(stdout, &problems);
     }
     facts_free(&f);
-    json_decref(problems);
+    problems_free(&problems);
     if (!healthy) return EXIT_UNREACHABLE;
     return a.verdict && degraded ? EXIT_FAILED : EXIT_OK;
 }

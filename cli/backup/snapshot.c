@@ -285,7 +285,8 @@ static int check_arguments(struct command *c)
 int cmd_snapshot(int argc, char **argv)
 {
     if (argc > 1 && text_word_position("restore rollback revert", argv[1]) >= 0)
-        return usage_error("snapshot", "unknown subcommand '%s'; `quorumfs undelete` restores files from a snapshot", argv[1]);
+        return usage_error("snapshot", "unknown subcommand '%s'; `quorumfs undelete` restores files from a snapshot",
+                           argv[1]);
     static int (*const verbs[])(struct command *) = {create, list, delete_named, schedule, diff};
     struct command c = {.timeout_ms = DEFAULT_TIMEOUT_MS};
     int code = options_parse(&command_line, argc, argv, &c, &c.parsed);

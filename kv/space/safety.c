@@ -65,19 +65,31 @@ bool safety_is_catching_up(const struct status *status)
            status_is(status->file_data, "checking") || status_is(status->file_data, "refilling");
 }
 
+enum safety_fault safety_fault_of(const struct status *status)
+{
+    if (!status) return SAFETY_DOWN;
+    if (status_nonzero(status->forked)) return SAFETY_FORKED;
+    if (status_is(status->standing, "unformed")) return SAFETY_UNFORMED;
+    if (status_is(status->standing, "fenced")) return SAFETY_FENCED;
+    if (!status_nonzero(status->leader)) return SAFETY_LEADERLESS;
+    if (safety_log_is_full(status)) return SAFETY_LOG_FULL;
+    if (status_is(status->disk, "late")) return SAFETY_DISK_STALLED;
+    return status_nonzero(status->commit_stalled) ? SAFETY_COMMIT_STALLED : SAFETY_SOUND;
+}
+
 const char *safety_node_fault(const struct status *status)
 {
-    if (!status) return "does not answer";
-    if (status_nonzero(status->forked))
-        return "has acknowledged writes that the leader lacks; keep its data, and see \"A forked history\" in "
-               "TROUBLESHOOTING.md";
-    if (status_is(status->standing, "unformed")) return "has not joined a cluster yet";
-    if (status_is(status->standing, "fenced")) return "has lost data and is being rebuilt";
-    if (!status_nonzero(status->leader)) return "has no leader";
-    if (safety_log_is_full(status)) return "has a full disk and cannot store new entries";
-    if (status_is(status->disk, "late")) return "has a stalled disk";
-    if (status_nonzero(status->commit_stalled)) return "leads but cannot commit";
-    return NULL;
+    static const char *const phrases[] = {
+        [SAFETY_DOWN] = "does not answer",
+        [SAFETY_FORKED] = "has acknowledged writes that the leader lacks; keep its data",
+        [SAFETY_UNFORMED] = "has not joined a cluster yet",
+        [SAFETY_FENCED] = "has lost data and is being rebuilt",
+        [SAFETY_LEADERLESS] = "has no leader",
+        [SAFETY_LOG_FULL] = "has a full disk and cannot store new entries",
+        [SAFETY_DISK_STALLED] = "has a stalled disk",
+        [SAFETY_COMMIT_STALLED] = "leads but cannot commit",
+    };
+    return phrases[safety_fault_of(status)];
 }
 
 /* ---- the quorum ---- */

@@ -26,7 +26,20 @@ struct safety_view safety_view_of(const struct status *const *replies, unsigned 
 /* Returns NULL if there is no such member. */
 const struct safety_member *safety_member(const struct safety_view *v, uint64_t id);
 
-/* Returns why a node cannot take part in its cluster, or NULL if it can. `status` is NULL if it has not replied. */
+enum safety_fault {
+    SAFETY_SOUND,
+    SAFETY_DOWN,
+    SAFETY_FORKED,
+    SAFETY_UNFORMED,
+    SAFETY_FENCED,
+    SAFETY_LEADERLESS,
+    SAFETY_LOG_FULL,
+    SAFETY_DISK_STALLED,
+    SAFETY_COMMIT_STALLED,
+};
+/* Returns why a node cannot take part in its cluster. `status` is NULL if it has not replied. */
+enum safety_fault safety_fault_of(const struct status *status);
+/* Returns the same as a phrase, or NULL for SAFETY_SOUND. */
 const char *safety_node_fault(const struct status *status);
 bool safety_log_is_full(const struct status *status);
 bool safety_is_catching_up(const struct status *status);

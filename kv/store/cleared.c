@@ -64,5 +64,6 @@ void kv__cleared_status(const struct omap *map, struct buf *out)
 {
     struct cleared rows[KV_CLEARED_MAX + 1];
     unsigned count = load_all(map, rows);
-    for (unsigned i = 0; i < count; i++) buf_printf(out, "cleared.%016" PRIx64 " 0x%" PRIx64 "\n", rows[i].id, rows[i].event);
+    for (unsigned i = 0; i < count; i++)
+        buf_printf(out, "cleared.%016" PRIx64 " 0x%" PRIx64 "\n", rows[i].id, rows[i].event);
 }

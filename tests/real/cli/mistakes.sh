@@ -2,6 +2,8 @@
 # limit: 300
 # Nodes started with wrong addresses, numbers or directories: the logs, `status` and `member` say plainly what is wrong.
 . "$TOP/tests/real/lib/lib.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 a=$(addr 1) b=$(addr 2) c=$(addr 3)
 list="1=$a,2=$b,3=$c"
 says() { grep -q -- "$1" "$WORK/out" || die "it does not say '$1': $(cat "$WORK/out")"; }
@@ -38,6 +40,7 @@ mkdir "$D/n9"
 "$QFS" node --id 3 --data "$D/n9" --listen "unix:$D/n9.sock" --cluster "1=$a,2=$b,3=unix:$D/n9.sock" 2> "$D/log/n9" &
 until_ok 60 grep -q "two nodes use the id 3" "$D/log/n1"
 until_ok 30 sh -c "'$QFS' status --check -C '$a' | grep -q 'node 3 is cloned'"
+C=$a advises node-cloned "Stop the copy"
 before=$(lines) from=$(date +%s)
 sleep 5         # to count what is said meanwhile
 said=$(($(lines) - before)) seconds=$(($(date +%s) - from + 1))

@@ -3,6 +3,8 @@
 # acknowledged writes that they lack. It says so, and the advised recovery brings those writes back.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 make_cluster --by-hand --no-mount node node witness
 start() { run_node "$1" --cluster "$C" "${@:2}"; }
 term_of() { sed -n 's/.* of term \([0-9]*\).*/\1/p' "$D/log/n$1" | tail -1; }
@@ -37,6 +39,7 @@ expect "[14]" key1 q kv -C "$C" get key1
 say "node 1 reports the fork"
 start 1
 until_ok 30 reports_fork
+advises node-forked "To keep its writes, use .quorumfs recover"
 logged n1 'lacks entries that are committed here.*"A forked history"'
 
 say "a recovery from its directory has the writes"
@@ -44,3 +47,4 @@ for n in 1 2 3; do end $n; done
 q recover --from-survivor "$D/n1" --address "$(addr 1)" --yes
 run_node 1
 [ "$(q kv -C "$(addr 1)" get key20)" = acknowledged ]
+resolved node-forked

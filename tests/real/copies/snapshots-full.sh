@@ -3,6 +3,8 @@
 # On full disks, scheduled snapshots are deleted before writes fail. Manual ones stay, and the error points to them.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 C=$(addr 1),$(addr 2),$(addr 3)
 export QUORUMFS_CLUSTER=$C
 for i in 1 2 3; do
@@ -34,6 +36,9 @@ put 5
 
 say "a leader whose own disk cannot hold the reservations hands over and keeps the history"
 for i in 1 2 3; do mount -o remount,size=200m "$D/n$i"; done
+advises snapshots-deleted "Add space"
+follow "status --clear"
+resolved snapshots-deleted
 mkdir "$M"
 mount_at --pidfile "$WORK/m.pid" --log "$WORK/m.log" "$C" "$M"
 until_ok 30 fallocate -l 40M "$M/reserved"

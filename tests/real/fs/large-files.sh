@@ -24,4 +24,4 @@ for mode in rw writeback; do
 done
 
 say "a pass over 256 MiB at 1 MiB/s does not fit into 20 s"
-expect 0 'a pass takes about 2[5-9][0-9] s and cannot finish within its interval of 20 s' q status -C "$C"
+expect 0 'a scrub of node 1 takes about [45] min and cannot finish within its interval of 20 s' q status -C "$C"

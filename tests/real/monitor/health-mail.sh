@@ -54,3 +54,9 @@ expect 0 "node 2 does not answer" cat last
 echo "IDENTITY=$WORK/absent" >>node.conf
 q notify --config node.conf --state other
 expect 0 "cannot check the cluster" cat last
+mail_advises() { grep "^  $1 (.*$2" last; }
+mail_advises check-failed "correct the setting"
+expect 0 "$WORK/absent" q notify --config node.conf --state other
+sed -i '$d' node.conf
+q notify --config node.conf --state other
+expect 0 "^ended: this machine cannot check" cat last

@@ -3,6 +3,8 @@
 # A node warns before it runs out of memory, exits with that cause, and returns when it has more.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 MIB=1048576
 make_cluster node node witness
 witness=$(cat m3/n3/lock)
@@ -58,6 +60,9 @@ healthy "$C"
 set_group stat "inactive_file 0"
 logged n1 "low on memory: the limit of its control group is 1.0G"
 is_low 1
+advises memory-low "Raise that limit"
+set_group max $((1536 * MIB))
+resolved memory-low
 
 say "the node exits instead of being throttled when it fills the group itself"
 set_group high "$(($(usage RssAnon $alone) / 2))"

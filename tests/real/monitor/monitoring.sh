@@ -63,6 +63,8 @@ q kv -C "$(addr "$lead")" put one more
 expect 1 "^degraded: node $frozen does not answer" verdict
 expect 0 '"health": "degraded"' q status -C "$C" --json
 expect 0 '"health":"degraded"' get "$other" /status.json
+until_ok 20 shows "$other" /metrics "^quorumfs_problem.node=.$frozen.,code=.node-down.,severity=.degraded.,subject=.node $frozen.. 1"
+get "$other" /metrics | promtool check metrics
 expect 0 "peer_up.*peer=\"$frozen\". 0" get "$lead" /metrics
 expect 0 "peer_lag_entries.*peer=\"$frozen\". [1-9]" get "$lead" /metrics
 

@@ -7,6 +7,7 @@ sim_laws_sources = files(
   'full_member.c',
   'operator.c',
   'recover.c',
+  'remedy_stories.c',
   'stories.c',
   'story.c',
   'test_sim_laws.c',

@@ -17,6 +17,7 @@ struct story {
 #define STORY(function) .name = #function, .tell = function
 
 /* Each table ends with a zeroed row. test_sim_laws.c lists them. */
+extern const struct story remedy_stories[];
 extern const struct story placement_stories[];
 extern const struct story claim_stories[];
 

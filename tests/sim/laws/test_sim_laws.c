@@ -94,6 +94,7 @@ static void tell_stories(const struct story *stories)
 
 static void test_stories(void **state)
 {
+    tell_stories(remedy_stories);
     tell_stories(placement_stories);
     tell_stories(claim_stories);
 }

@@ -184,6 +184,17 @@ static void expect_status(json_t *(*list)(const struct cluster_facts *f), const 
     facts_free(&f);
 }
 
+static void advises(enum problem_code code, const char *words)
+{
+    struct cluster_facts f;
+    collect(&f);
+    struct problems list = health_check(&f);
+    const struct problem *found = problems_find(&list, code, 0);
+    assert_true(found && strstr(found->remedy, words));
+    problems_free(&list);
+    facts_free(&f);
+}
+
 static unsigned survives(void)
 {
     struct cluster_facts f;
@@ -223,6 +234,7 @@ static void a_slow_leader_hands_over(void **state)
         assert_in_range(sim_leader(cluster), 1, cases[i].witness_id ? 1 : 4);
         assert_in_range(speed(c, 4), healthy * 85 / 100, 110);
         expect_status(health_problems, "the link of node 1 is much slower", true);
+        advises(PROBLEM_LINK_SLOW, "replace the cable");
         clients[0].stopped = true;
         sim_heal(cluster->net);
         sim_sleep(cluster, 40000);

@@ -40,6 +40,14 @@ static void collect(struct scenario s, struct cluster_facts *f)
     facts_collect(&(struct facts_source){.status = fake_status, .arg = &s}, &cluster, f);
 }
 
+static const char *verdict_of(const struct cluster_facts *f)
+{
+    struct problems list = health_check(f);
+    const char *verdict = problems_verdict(&list);
+    problems_free(&list);
+    return verdict;
+}
+
 static void test_health_rules(void **state)
 {
     static const struct scenario scenarios[] = {
@@ -66,7 +74,7 @@ static void test_health_rules(void **state)
         collect(*s, &f);
         json_t *problems = health_problems(&f);
         assert_int_equal(json_array_size(problems), s->problem != NULL);
-        assert_string_equal(health_name(&f, problems), s->problem ? "degraded" : "ok");
+        assert_string_equal(verdict_of(&f), s->problem ? "degraded" : "ok");
         if (s->problem) assert_string_equal(json_string_value(json_array_get(problems, 0)), s->problem);
         json_decref(problems);
         facts_free(&f);
@@ -97,7 +105,7 @@ static void expect_verdict(const char *first, const char *second, const char *th
     facts_collect(&(struct facts_source){.status = voter_status, .arg = lines}, &cluster, &f);
     for (unsigned i = 0; i < f.n; i++) f.nodes[i].asked_at = 1000;
     json_t *problems = health_problems(&f);
-    assert_string_equal(health_name(&f, problems), verdict);
+    assert_string_equal(verdict_of(&f), verdict);
     if (problem) assert_non_null(strstr(json_string_value(json_array_get(problems, 0)), problem));
     json_decref(problems);
     facts_free(&f);

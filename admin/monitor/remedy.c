@@ -1,0 +1,120 @@
+/* remedy.c - see remedy.h. */
+#include "admin/monitor/remedy.h"
+
+#include <ctype.h>
+
+#include "admin/client/member_name.h"
+
+bool remedy_needs_recovery(const struct cluster_facts *f)
+{
+    return f->leader < 0 && f->fenced && f->voters - f->fenced - f->empty <= f->voters / 2;
+}
+
+bool remedy_lacks_member(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->is_member && !n->answered) return true;
+    return false;
+}
+
+static bool has_faulty_disk(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        for (size_t i = 0; n->is_member && i < n->status.disks.n; i++)
+            if (n->status.disks.v[i].faulty) return true;
+    return false;
+}
+
+/* A node that refuses a connection for its identity is running. */
+static bool explain_refusal(const struct node_facts *n, struct problem_case *c)
+{
+    if (!identity_error(n->err)) return false;
+    c->remedy = REMEDY_CHECK_IDENTITY;
+    c->advice = err_text(n->err);
+    return true;
+}
+
+void remedy_for_quorum(const struct cluster_facts *f, struct problem_case *c)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (explain_refusal(n, c)) return;
+    if (remedy_needs_recovery(f))
+        c->remedy = REMEDY_RECOVER;
+    else if (f->sound > f->voters / 2 || (f->voters && !remedy_lacks_member(f)))
+        c->remedy = REMEDY_CONNECT_MEMBERS;
+    else if (f->empty && !f->sound)
+        c->remedy = REMEDY_START_FOUNDERS;
+}
+
+/* A node that is down cannot say how it was set up, so the others stand for it. */
+static const char *start_command(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->status.machine_dir || address_is_local(n->member.addr)) return "`quorumfs up --dir DIR`";
+    return facts_joined(f) ? "`systemctl start quorumfs`" : "`systemctl start quorumfs` or the command that ran it";
+}
+
+/* The leader takes a moment to miss a node that has ended, but its connection closes at once. */
+static bool leader_hears(const struct cluster_facts *f, const struct node_facts *n)
+{
+    if (f->leader < 0 || n->silent) return false;
+    unsigned answering = 0;
+    for (const struct node_facts *other = f->nodes; other < f->nodes + f->n; other++)
+        answering += other->is_member && other->answered;
+    return status_at_least(f->nodes[f->leader].status.peers_connected, answering);
+}
+
+void remedy_for_silence(const struct cluster_facts *f, struct problem_case *c)
+{
+    if (explain_refusal(c->node, c)) return;
+    c->advice = start_command(f);
+    if (leader_hears(f, c->node))
+        c->remedy = REMEDY_REACH_NODE;
+    else if (c->node->err == -ETIMEDOUT)
+        c->remedy = REMEDY_CHECK_MACHINE;
+    else if (f->leader >= 0 && facts_joined(f))
+        c->remedy = REMEDY_START_OR_REPLACE;
+}
+
+void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *c)
+{
+    const struct status *s = &c->node->status;
+    if (s->snapshot_waits_for && isdigit((unsigned char)s->snapshot_waits_for[0])) {
+        c->remedy = REMEDY_START_SOURCE;
+        c->advice = s->snapshot_waits_for;
+    } else if (status_nonzero(s->snapshot_lacks_bytes)) {
+        c->remedy = REMEDY_ADD_SPACE;
+    } else if (remedy_needs_recovery(f)) {
+        c->remedy = REMEDY_RECOVER;
+    } else if (remedy_lacks_member(f)) {
+        c->remedy = REMEDY_START_OTHERS;
+    } else if (status_is(s->file_data, "incomplete") || (s->members.n == 1 && status_nonzero(s->missing_bytes))) {
+        c->remedy = remedy_for_loss(f);
+    }
+}
+
+enum problem_remedy remedy_for_loss(const struct cluster_facts *f)
+{
+    if (remedy_lacks_member(f)) return REMEDY_USUAL;
+    return has_faulty_disk(f) ? REMEDY_REPAIR_DISKS : REMEDY_LIST_DAMAGED;
+}
+
+enum problem_remedy remedy_for_copies(const struct cluster_facts *f, enum kv_stuck stuck)
+{
+    if (remedy_lacks_member(f)) return REMEDY_START_OTHERS;
+    if (has_faulty_disk(f)) return REMEDY_REPAIR_DISKS;
+    if (stuck == KV_STUCK_SPACE) return REMEDY_ADD_SPACE;
+    if (stuck == KV_STUCK_MEMBERS) return REMEDY_ADD_MEMBER;
+    return stuck == KV_STUCK_SOURCE ? REMEDY_LIST_DAMAGED : REMEDY_USUAL;
+}
+
+enum problem_remedy remedy_for_space(const struct cluster_facts *f)
+{
+    check(f->leader >= 0);
+    return status_nonzero(f->nodes[f->leader].status.snapshots) ? REMEDY_DELETE_SNAPSHOTS : REMEDY_USUAL;
+}
+
+enum problem_remedy remedy_for_certificate(const struct cluster_facts *f)
+{
+    return facts_joined(f) ? REMEDY_RENEW : REMEDY_USUAL;
+}

@@ -1,0 +1,25 @@
+/* remedy.h - selects the remedies of problems.def that depend on the state of the whole cluster. */
+#ifndef QFS_MONITOR_REMEDY_H
+#define QFS_MONITOR_REMEDY_H
+
+#include "admin/monitor/problem.h"
+
+/* Returns true if so many voters have lost their data that the others can never form a quorum. */
+bool remedy_needs_recovery(const struct cluster_facts *f);
+/* Returns true if a member does not answer. */
+bool remedy_lacks_member(const struct cluster_facts *f);
+
+/* These set the remedy and the advice of a case. The last two need its node. */
+void remedy_for_quorum(const struct cluster_facts *f, struct problem_case *c);
+void remedy_for_silence(const struct cluster_facts *f, struct problem_case *c);
+void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *c);
+
+/* For data that no running member can read. The usual remedy must be to start the missing members. */
+enum problem_remedy remedy_for_loss(const struct cluster_facts *f);
+/* For data that lacks a copy or cannot move. */
+enum problem_remedy remedy_for_copies(const struct cluster_facts *f, enum kv_stuck stuck);
+/* For a cluster that has a leader and little free space. */
+enum problem_remedy remedy_for_space(const struct cluster_facts *f);
+enum problem_remedy remedy_for_certificate(const struct cluster_facts *f);
+
+#endif

@@ -1,0 +1,197 @@
+/* warnings.c - see warnings.h. */
+#include "admin/monitor/warnings.h"
+
+#include <stdlib.h>
+
+#include "admin/client/copies.h"
+#include "admin/client/identity.h"
+#include "admin/monitor/disks.h"
+#include "admin/monitor/remedy.h"
+
+#define DAY_S              (UINT64_C(24) * 3600)
+#define SNAPSHOT_WARNING_S (7 * DAY_S)
+
+/* ---- space ---- */
+
+struct fullness {
+    unsigned percent;
+    unsigned grade; /* the number of thresholds that it has reached */
+    char text[sizeof "4294967295%"];
+};
+
+static struct fullness fullness_of(uint64_t available, uint64_t size)
+{
+    static const unsigned thresholds[] = {90, 95, 99};
+    struct fullness full = {0};
+    if (available < size) full.percent = (unsigned)((double)(size - available) * 100 / (double)size);
+    for (size_t i = 0; i < sizeof thresholds / sizeof *thresholds; i++) full.grade += full.percent >= thresholds[i];
+    snprintf(full.text, sizeof full.text, "%u%%", full.percent);
+    return full;
+}
+
+static void check_cluster_space(struct problems *list, const struct cluster_facts *f)
+{
+    const struct kv_copies_status *copies = f->nodes[f->leader].status.copies;
+    if (!copies || problems_find(list, PROBLEM_TOO_FEW_MEMBERS, 0)) return;
+    struct fullness full = fullness_of(copies->avail_bytes, copies->size_bytes);
+    if (full.grade)
+        PROBLEM_ADD(list, CLUSTER_FILLING, .detail = full.text, .amount = sized(copies->avail_bytes).text,
+                    .grade = full.grade, .remedy = remedy_for_space(f));
+}
+
+static void check_node_space(struct problems *list, const struct node_facts *n)
+{
+    uint64_t available = status_or(n->status.disk_avail, UINT64_MAX);
+    struct fullness full = fullness_of(available, status_or(n->status.disk_total, 0));
+    if (full.grade)
+        PROBLEM_ADD(list, DISK_FILLING, .node = n, .detail = full.text, .amount = sized(available).text,
+                    .grade = full.grade);
+}
+
+/* Reports the tighter of the two limits, and suggests twice the present use as a new one. */
+static void check_volume(struct problems *list, const struct status_volume *row)
+{
+    const struct fs_amount *used = &row->volume.used, *limit = &row->volume.limit;
+    uint64_t bytes_left = limit->bytes - min_u64(limit->bytes, used->bytes);
+    uint64_t files_left = limit->files - min_u64(limit->files, used->files);
+    struct fullness bytes = fullness_of(bytes_left, limit->bytes), files = fullness_of(files_left, limit->files);
+    const struct fullness *full = files.percent > bytes.percent ? &files : &bytes;
+    if (!full->grade) return;
+    struct words left = full == &files ? counted(files_left, "file", "files") : sized(bytes_left);
+    struct buf options = {0};
+    if (bytes.grade) buf_printf(&options, " --size %s", size_text(2 * used->bytes, (char[SIZE_TEXT_MAX]){0}));
+    if (files.grade) buf_printf(&options, " --files %" PRIu64, 2 * used->files);
+    PROBLEM_ADD(list, VOLUME_FILLING, .kind = "volume", .name = row->path, .detail = full->text, .amount = left.text,
+                .advice = (const char *)options.p, .grade = full->grade);
+    buf_free(&options);
+}
+
+/* ---- past events ---- */
+
+static unsigned doublings(uint64_t count)
+{
+    unsigned n = 0;
+    for (; count > 1; count /= 2) n++;
+    return n;
+}
+
+/* The counters restart with the node, so the same number of errors in another process is another event. */
+static void check_disk_errors(void *list, const struct node_facts *n, const struct status_disk *disk)
+{
+    uint64_t read = status_or(disk->read_errors, 0), write = status_or(disk->write_errors, 0);
+    uint64_t checksum = status_or(disk->checksum_errors, 0), total = read + write + checksum;
+    if (!total) return;
+    char *detail =
+        str_printf("%" PRIu64 " read, %" PRIu64 " write and %" PRIu64 " checksum errors", read, write, checksum);
+    PROBLEM_ADD(list, DISK_ERRORS, .node = n, .kind = "disk", .name = disk->path, .detail = detail,
+                .remedy = disk->number ? REMEDY_USUAL : REMEDY_MOVE_DATA, .grade = doublings(total),
+                .event = (status_or(n->status.process, 0) << 32) + total);
+    free(detail);
+}
+
+static void check_rescued_writes(struct problems *list, const struct status *leader)
+{
+    uint64_t changes = status_or(leader->rescued_changes, 0), files = status_or(leader->rescued_files, 0);
+    if (changes || files)
+        PROBLEM_ADD(list, WRITES_RESCUED, .detail = counted(changes, "change", "changes").text,
+                    .amount = counted(files, "file", "files").text, .grade = changes + files, .event = changes + files);
+}
+
+static void check_deleted_snapshots(struct problems *list, const struct status *leader)
+{
+    char date[IO_DATE_MAX];
+    uint64_t deleted_at = status_or(leader->snapshots_expired_at, 0);
+    if (deleted_at && status_below(leader->clock, deleted_at + SNAPSHOT_WARNING_S))
+        PROBLEM_ADD(list, SNAPSHOTS_DELETED, .detail = io_date((int64_t)deleted_at, date), .grade = deleted_at / DAY_S,
+                    .event = status_or(leader->snapshots_expired, 0));
+}
+
+/* ---- unfinished changes ---- */
+
+static void check_disk_removal(void *list, const struct node_facts *n, const struct status_disk *disk)
+{
+    if (status_is(disk->state, "retiring") || status_is(disk->state, "retired"))
+        PROBLEM_ADD(list, DISK_REMOVAL_UNFINISHED, .node = n, .kind = "disk", .name = disk->path,
+                    .remedy = status_nonzero(n->status.tls_ca) ? REMEDY_USUAL : REMEDY_DROP_STORE_OPTION);
+}
+
+/* The second of two machines is meant to be a learner. */
+static void check_membership(struct problems *list, const struct cluster_facts *f, const struct node_facts *n)
+{
+    const struct status *leader = &f->nodes[f->leader].status;
+    const struct kv_member_copies *member = leader->copies ? kv_copies_member(leader->copies, n->member.id) : NULL;
+    if (member && member->state == KV_MEMBER_DRAINING)
+        PROBLEM_ADD(list, REMOVAL_UNFINISHED, .node = n);
+    else if (!n->votes && leader->members.n > 2)
+        PROBLEM_ADD(list, JOIN_UNFINISHED, .node = n, .event = n->member.id);
+}
+
+/* ---- maintenance ---- */
+
+static void check_certificate(struct problems *list, const struct cluster_facts *f, struct problem_case holder,
+                              int64_t expires)
+{
+    char date[IO_DATE_MAX];
+    if (!cli_expires_soon(expires)) return;
+    holder.detail = holder.node ? "" : "the ";
+    holder.amount = io_date(expires, date);
+    holder.remedy = remedy_for_certificate(f);
+    problems_add(list, PROBLEM_CERTIFICATE_DUE, &holder);
+}
+
+static void check_scrub(struct problems *list, const struct node_facts *n)
+{
+    uint64_t estimate = status_or(n->status.scrub_estimate_seconds, 0), due = status_or(n->status.scrub_due, 0);
+    uint64_t interval = status_or(n->status.scrub_interval_seconds, 0), now = status_or(n->status.clock, 0);
+    if (interval && estimate > interval)
+        PROBLEM_ADD(list, SCRUB_TOO_SLOW, .node = n, .amount = timed(estimate).text, .detail = timed(interval).text);
+    else if (due && now > due + estimate + DAY_S)
+        PROBLEM_ADD(list, SCRUB_OVERDUE, .node = n, .amount = timed(now - due).text);
+}
+
+/* ---- all warnings ---- */
+
+static void check_cluster(struct problems *list, const struct cluster_facts *f)
+{
+    const struct status *leader = &f->nodes[f->leader].status;
+    check_cluster_space(list, f);
+    for (size_t i = 0; i < leader->volumes.n; i++) check_volume(list, &leader->volumes.v[i]);
+    check_rescued_writes(list, leader);
+    check_deleted_snapshots(list, leader);
+    for (size_t i = 0; i < leader->connected_mounts.n; i++) {
+        const struct status_mount *mount = &leader->connected_mounts.v[i];
+        check_certificate(list, f, (struct problem_case){.kind = "mount", .name = mount->name}, mount->expires);
+    }
+}
+
+void warnings_find(struct problems *list, const struct cluster_facts *f)
+{
+    if (f->leader >= 0) check_cluster(list, f);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->is_member || n->stranger) continue;
+        if (f->leader >= 0) check_membership(list, f, n);
+        check_node_space(list, n);
+        disks_each(n, check_disk_errors, list);
+        disks_each(n, check_disk_removal, list);
+        check_certificate(list, f, (struct problem_case){.node = n}, (int64_t)status_or(n->status.tls_expires, 0));
+        check_scrub(list, n);
+    }
+}
+
+/* Every member reports the cleared warnings, so they stay cleared while there is no leader. */
+static bool is_cleared(const struct problem *p, const struct cluster_facts *f)
+{
+    char key[sizeof "cleared.0123456789abcdef"], event[sizeof "0x0123456789abcdef"];
+    snprintf(key, sizeof key, "cleared.%016" PRIx64, problem_id(p));
+    snprintf(event, sizeof event, "0x%" PRIx64, p->event);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        for (size_t i = 0; !n->stranger && i < n->status.lines.n; i++)
+            if (status_is(n->status.lines.v[i].key, key) && status_is(n->status.lines.v[i].value, event)) return true;
+    return false;
+}
+
+void warnings_drop_cleared(struct problems *list, const struct cluster_facts *f)
+{
+    for (size_t i = list->n; i-- > 0;)
+        if (list->v[i].event && is_cleared(&list->v[i], f)) problems_remove(list, i);
+}
