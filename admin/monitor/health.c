@@ -4,6 +4,7 @@
 #include "admin/client/diagnose.h"
 #include "admin/client/catch_up.h"
 #include "admin/client/copies.h"
+#include "admin/client/member_name.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/remedy.h"
@@ -275,7 +276,7 @@ static void check_copies_and_space(struct problems *list, const struct cluster_f
 
 struct problems health_check(const struct cluster_facts *f)
 {
-    struct problems list = {0};
+    struct problems list = {.by_hand = !facts_joined(f)};
     check_quorum(&list, f);
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         if (n->is_member) check_member(&list, f, n);

@@ -48,6 +48,17 @@ static void put_dir_option(struct buf *out, const struct node_facts *n)
     text_shell_quote(out, n->status.machine_dir);
 }
 
+static void put_add_disk(struct buf *out, const struct node_facts *n, bool by_hand)
+{
+    if (by_hand) {
+        buf_printf(out, "restart the node with a further --store");
+        return;
+    }
+    buf_printf(out, "run `quorumfs disk add DIR");
+    put_dir_option(out, n);
+    buf_printf(out, "`");
+}
+
 static bool is(struct slice placeholder, const char *name) { return slice_eq(placeholder, slice_str(name)); }
 
 static const char *plain_value(struct slice placeholder, const struct problem_case *c)
@@ -59,7 +70,7 @@ static const char *plain_value(struct slice placeholder, const struct problem_ca
     return c->advice;
 }
 
-static void put_value(struct buf *out, struct slice placeholder, const struct problem_case *c)
+static void put_value(struct buf *out, struct slice placeholder, const struct problem_case *c, bool by_hand)
 {
     if (is(placeholder, "subject")) {
         put_subject(out, c);
@@ -71,20 +82,22 @@ static void put_value(struct buf *out, struct slice placeholder, const struct pr
         text_shell_quote(out, c->name);
     } else if (is(placeholder, "dir")) {
         put_dir_option(out, c->node);
+    } else if (is(placeholder, "add_disk")) {
+        put_add_disk(out, c->node, by_hand);
     } else {
         const char *value = plain_value(placeholder, c);
         if (value) put_bytes(out, slice_str(value));
     }
 }
 
-static char *expand(const char *template, const struct problem_case *c)
+static char *expand(const struct problems *list, const char *template, const struct problem_case *c)
 {
     struct buf raw = {0}, escaped = {0};
     for (const char *open; (open = strchr(template, '{'));) {
         const char *close = strchr(open, '}');
         check(close);
         buf_append(&raw, template, (size_t)(open - template));
-        put_value(&raw, slice_of(open + 1, (size_t)(close - open - 1)), c);
+        put_value(&raw, slice_of(open + 1, (size_t)(close - open - 1)), c, list->by_hand);
         template = close + 1;
     }
     put_bytes(&raw, slice_str(template));
@@ -108,9 +121,9 @@ void problems_add(struct problems *list, enum problem_code code, const struct pr
         .node = found->node && !found->peer ? found->node->member.id : 0,
         .grade = found->grade,
         .event = found->event,
-        .subject = expand("{subject}", found),
-        .text = expand(row->sentence, found),
-        .remedy = expand(found->remedy == REMEDY_USUAL ? row->remedy : remedies[found->remedy], found),
+        .subject = expand(list, "{subject}", found),
+        .text = expand(list, row->sentence, found),
+        .remedy = expand(list, found->remedy == REMEDY_USUAL ? row->remedy : remedies[found->remedy], found),
     };
 }
 

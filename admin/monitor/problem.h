@@ -48,6 +48,7 @@ struct problem {
 struct problems {
     struct problem *v;
     size_t n;
+    bool by_hand; /* The cluster was not made by `init`, so `quorumfs disk` cannot change it. */
 };
 
 #define problems_each(p, list) for (const struct problem *(p) = (list)->v; (p) && (p) < (list)->v + (list)->n; (p)++)

@@ -45,6 +45,7 @@ static void check_node_space(struct problems *list, const struct node_facts *n)
     struct fullness full = fullness_of(available, status_or(n->status.disk_total, 0));
     if (full.grade)
         PROBLEM_ADD(list, DISK_FILLING, .node = n, .detail = full.text, .amount = sized(available).text,
+                    .remedy = status_nonzero(n->status.witness) ? REMEDY_FREE_WITNESS : REMEDY_USUAL,
                     .grade = full.grade);
 }
 
@@ -84,8 +85,8 @@ static void check_disk_errors(void *list, const struct node_facts *n, const stru
     char *detail =
         str_printf("%" PRIu64 " read, %" PRIu64 " write and %" PRIu64 " checksum errors", read, write, checksum);
     PROBLEM_ADD(list, DISK_ERRORS, .node = n, .kind = "disk", .name = disk->path, .detail = detail,
-                .remedy = disk->number ? REMEDY_USUAL : REMEDY_MOVE_DATA, .grade = doublings(total),
-                .event = (status_or(n->status.process, 0) << 32) + total);
+                .remedy = disk->number && status_nonzero(n->status.tls_ca) ? REMEDY_USUAL : REMEDY_MOVE_DATA,
+                .grade = doublings(total), .event = (status_or(n->status.process, 0) << 32) + total);
     free(detail);
 }
 

@@ -7,6 +7,7 @@
 . "$TOP/tests/real/lib/remedy.sh"
 make_cluster --by-hand --no-mount node,size=64M
 restart() { end 1 && run_node 1 "$@"; }
+q copies 1 -C "$C"
 head -c 1M /dev/urandom >value
 
 say "the cluster warns before it is full"
@@ -14,7 +15,7 @@ for ((count = 0; count < 64; count++)); do
     ! has_remedy cluster-filling "" || break
     q kv -C "$C" put "key$count" @value
 done
-advises cluster-filling "Delete files"
+advises cluster-filling "Delete files, or restart the node with a further --store"
 expect 0 '^ok$' q status --check -C "$C"
 fallocate -l "$(($(df --output=avail "$D/n1" | tail -1) - 1024))K" "$D/n1/other"
 advises cluster-full "Delete files"
@@ -45,17 +46,20 @@ until_ok 60 follow scrub
 resolved data-lost scrub-unrepaired
 
 say "scrubs that are too slow or overdue"
-restart --scrub-rate 64k --scrub-interval 20s
+for i in {9..40}; do q kv -C "$C" put "later$i" @value; done
+restart --scrub-rate 1M --scrub-interval 20s
 advises scrub-too-slow "higher --scrub-rate or --scrub-interval"
 restart
 resolved scrub-too-slow
 cc -shared -fPIC -DSECONDS=$((30 * 86400)) -o later.so "$TOP/tests/real/lib/shifted_clock.c"
 export LD_PRELOAD=$WORK/later.so ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0
-restart --scrub-rate 64k
+restart --scrub-rate 1M
 advises scrub-overdue "scrub --node 1"
 follow scrub
-resolved scrub-overdue
+refute has_remedy scrub-overdue ""
 unset LD_PRELOAD
+restart
+resolved scrub-overdue
 
 say "a node that nobody can rebuild"
 end 1

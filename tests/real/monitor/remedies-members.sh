@@ -22,7 +22,7 @@ corrupt() {
 
 say "a disk corrupts data"
 corrupt first
-advises disk-errors "node 3.*move the data directory"
+advises disk-errors "node 3.*move that directory"
 mails "^warning: the disk .* of node 3 has had .* [1-9][0-9]* checksum errors"
 follow scrub
 follow "status --clear"
