@@ -14,6 +14,11 @@ void disks_each(const struct node_facts *n, disk_fn *visit, void *ctx)
     for (size_t i = 0; !n->stranger && i < n->status.disks.n; i++) visit(ctx, n, &n->status.disks.v[i]);
 }
 
+const struct status_disk *disks_of_log(const struct node_facts *n)
+{
+    return n->status.disks.n > 1 && n->status.disks.v[0].number == 0 ? &n->status.disks.v[0] : NULL;
+}
+
 /* A command is either in backquotes, or ends the note. */
 struct disk_note disks_note(const struct node_facts *n, const struct status_disk *disk)
 {

@@ -10,6 +10,8 @@
 /* A node of release 0.3.0 has no disks. */
 typedef void disk_fn(void *ctx, const struct node_facts *n, const struct status_disk *disk);
 void disks_each(const struct node_facts *n, disk_fn *visit, void *ctx);
+/* Returns the disk of the data directory if the node also has stores, whose free space can hide that it is full. */
+const struct status_disk *disks_of_log(const struct node_facts *n);
 
 /* Prints a table of the disks of all members, and the notes about them. */
 void disks_print(FILE *to, const struct cluster_facts *f);

@@ -127,9 +127,11 @@ static void check_file_data(struct problems *list, const struct cluster_facts *f
     free(lack);
 }
 
+static uint64_t low_space_limit(uint64_t size) { return min_u64(size / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES); }
+
 static bool is_low_on_space(const struct node_facts *n)
 {
-    uint64_t limit = min_u64(status_or(n->status.disk_total, UINT64_MAX) / 100 * LOW_SPACE_PERCENT, LOW_SPACE_BYTES);
+    uint64_t limit = low_space_limit(status_or(n->status.disk_total, UINT64_MAX));
     return status_below(n->status.disk_avail, limit) || status_nonzero(n->status.log_blocked) ||
            status_nonzero(n->status.snapshot_lacks_bytes);
 }
@@ -229,6 +231,18 @@ static bool has_stalled(const struct cluster_facts *f, const struct node_facts *
     return member && member->stalled;
 }
 
+static void check_disk_space(struct problems *list, const struct cluster_facts *f, const struct node_facts *n)
+{
+    const struct status_disk *log_disk = disks_of_log(n);
+    if (is_low_on_space(n))
+        PROBLEM_ADD(list, DISK_FULL, .node = n, .detail = "is low on disk space");
+    else if (lacks_log_space(f, n))
+        PROBLEM_ADD(list, DISK_FULL, .node = n, .detail = "has too little disk space to take new writes");
+    else if (log_disk && log_disk->free < low_space_limit(log_disk->size))
+        PROBLEM_ADD(list, DISK_FULL, .node = n, .kind = "disk", .name = log_disk->path,
+                    .detail = "is low on disk space for its data directory", .remedy = REMEDY_FREE_DATA_DIRECTORY);
+}
+
 static void check_member(struct problems *list, const struct cluster_facts *f, const struct node_facts *n)
 {
     check_replication(list, f, n);
@@ -236,10 +250,7 @@ static void check_member(struct problems *list, const struct cluster_facts *f, c
     if (is_cloned(f, n)) PROBLEM_ADD(list, NODE_CLONED, .node = n);
     disks_problems(list, n);
     if (status_nonzero(n->status.memory_low)) PROBLEM_ADD(list, MEMORY_LOW, .node = n);
-    if (is_low_on_space(n))
-        PROBLEM_ADD(list, DISK_FULL, .node = n, .detail = "is low on disk space");
-    else if (lacks_log_space(f, n))
-        PROBLEM_ADD(list, DISK_FULL, .node = n, .detail = "has too little disk space to take new writes");
+    check_disk_space(list, f, n);
     if (has_stalled(f, n)) PROBLEM_ADD(list, FETCH_STALLED, .node = n);
     if (status_nonzero(n->status.lost_parts))
         PROBLEM_ADD(list, DATA_LOST, .node = n, .remedy = remedy_for_loss(f), .grade = n->status.lost_parts.value);

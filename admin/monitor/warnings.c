@@ -45,8 +45,18 @@ static void check_node_space(struct problems *list, const struct node_facts *n)
     struct fullness full = fullness_of(available, status_or(n->status.disk_total, 0));
     if (full.grade)
         PROBLEM_ADD(list, DISK_FILLING, .node = n, .detail = full.text, .amount = sized(available).text,
-                    .remedy = status_nonzero(n->status.witness) ? REMEDY_FREE_WITNESS : REMEDY_USUAL,
+                    .remedy = status_nonzero(n->status.witness) ? REMEDY_FREE_DATA_DIRECTORY : REMEDY_USUAL,
                     .grade = full.grade);
+}
+
+static void check_log_disk_space(struct problems *list, const struct node_facts *n)
+{
+    const struct status_disk *disk = disks_of_log(n);
+    if (!disk) return;
+    struct fullness full = fullness_of(disk->free, disk->size);
+    if (full.grade)
+        PROBLEM_ADD(list, DISK_FILLING, .node = n, .kind = "disk", .name = disk->path, .detail = full.text,
+                    .amount = sized(disk->free).text, .remedy = REMEDY_FREE_DATA_DIRECTORY, .grade = full.grade);
 }
 
 /* Reports the tighter of the two limits, and suggests twice the present use as a new one. */
@@ -172,6 +182,7 @@ void warnings_find(struct problems *list, const struct cluster_facts *f)
         if (!n->is_member || n->stranger) continue;
         if (f->leader >= 0) check_membership(list, f, n);
         check_node_space(list, n);
+        check_log_disk_space(list, n);
         disks_each(n, check_disk_errors, list);
         disks_each(n, check_disk_removal, list);
         check_certificate(list, f, (struct problem_case){.node = n}, (int64_t)status_or(n->status.tls_expires, 0));

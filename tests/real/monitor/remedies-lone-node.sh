@@ -63,7 +63,7 @@ resolved scrub-overdue
 
 say "a node that nobody can rebuild"
 end 1
-rm -r "${D:?}"/n1/*
+umount "$D/n1"
 node 1 --cluster "$C" --new
 for i in {1..9}; do q kv -C "$C" put "key$i" "value $i"; done
 end 1

@@ -63,6 +63,8 @@ static void test_health_rules(void **state)
         {"", "disk_total 1000\ndisk_avail 49", "node 2 is low on disk space"},
         {"", "disk_total 1000000000000\ndisk_avail 2000000000", NULL},
         {"", "disk_total 1000\ndisk_avail 700\ndisk_full 1", NULL},
+        {"", "disk.0 ok 1000 49 1 /data\ndisk.1 ok 9000 9000 0 /store",
+         "node 2 is low on disk space for its data directory"},
         {"disk_full 1", "", "writes fail, because too few voters have disk space"},
         {"duplicate_id 2", "", "node 2 is cloned: two processes use its id; stop the copy"},
         {"", "lost_parts 1", "node 2 reports lost file data"},
