@@ -34,12 +34,18 @@ static bool explain_refusal(const struct node_facts *n, struct problem_case *c)
     return true;
 }
 
+static void advise_recovery(const struct cluster_facts *f, struct problem_case *c)
+{
+    c->remedy = REMEDY_RECOVER;
+    c->advice = facts_joined(f) ? "" : " --address ADDRESS";
+}
+
 void remedy_for_quorum(const struct cluster_facts *f, struct problem_case *c)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         if (explain_refusal(n, c)) return;
     if (remedy_needs_recovery(f))
-        c->remedy = REMEDY_RECOVER;
+        advise_recovery(f, c);
     else if (f->sound > f->voters / 2 || (f->voters && !remedy_lacks_member(f)))
         c->remedy = REMEDY_CONNECT_MEMBERS;
     else if (f->empty && !f->sound)
@@ -85,7 +91,7 @@ void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *
     } else if (status_nonzero(s->snapshot_lacks_bytes)) {
         c->remedy = REMEDY_ADD_SPACE;
     } else if (remedy_needs_recovery(f)) {
-        c->remedy = REMEDY_RECOVER;
+        advise_recovery(f, c);
     } else if (remedy_lacks_member(f)) {
         c->remedy = REMEDY_START_OTHERS;
     } else if (status_is(s->file_data, "incomplete") || (s->members.n == 1 && status_nonzero(s->missing_bytes))) {

@@ -76,6 +76,7 @@ refute grep "being rebuilt" <<<"$said"
 advises no-quorum "Stop the nodes"
 end 1
 remedy=${remedy/DATA_DIR/$D/n1}
+remedy=${remedy/ADDRESS/$(addr 1)}
 expect '[012]' "--yes" follow recover
 q recover --from-survivor "$D/n1" --address "$(addr 1)" --yes
 node 1
