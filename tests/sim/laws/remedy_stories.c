@@ -121,15 +121,15 @@ static void remedy_for_an_empty_member(uint64_t seed)
     ends_ok(w);
 }
 
+/* The member needs 30 seconds to apply a burst of changes, and catches up once they stop. */
 static void remedy_for_a_lagging_member(uint64_t seed)
 {
+    enum { CHANGES = 1000, APPLY_MS = 30 };
     struct laws *w = three_members(seed, 3);
-    laws_switch_off(w, story_machine(w, 3));
-    story_write(w, MIB);
-    sim_limit_machine(w->cluster->net, 2, 8 * KIB, 8 * KIB);
-    laws_switch_on(w, story_machine(w, 3));
-    advises(w, PROBLEM_NODE_LAGGING, "speed of its link");
-    sim_heal(w->cluster->net);
+    story_machine(w, 3)->server->apply_ns = APPLY_MS * NS_PER_MS;
+    for (unsigned i = 0; i < CHANGES; i++)
+        REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_PUT, .name = slice_str("empty")}) == 0);
+    advises(w, PROBLEM_NODE_LAGGING, "Wait");
     ends_ok(w);
 }
 
