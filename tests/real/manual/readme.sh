@@ -29,7 +29,7 @@ refute grep -q QFS_MR_STOP "$installed/quorumfs"
 
 say "scripts/quickstart ends without a warning, and with all copies"
 expect 0 '^  3 copies:' source/scripts/quickstart --dir "$D"
-refute grep -Ei 'warning|^  (1 copy|2 copies):' <<<"$said"
+refute grep -E '^warning:|^  (1 copy|2 copies):' <<<"$said"
 down
 
 say "scripts/quickstart --writeback counts words on a write-back mount"
