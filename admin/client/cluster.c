@@ -181,7 +181,8 @@ static int parse_directory(const char *command, const char *dir, struct cluster 
 {
     int err = cluster_load(dir, out);
     if (err == -ENOENT)
-        return usage_error(command, "'%s' is not a directory made by `quorumfs up`, `init` or `join`, nor an address of the form HOST:PORT; -C also takes a mount point or a known host", dir);
+        return usage_error(command, "'%s' is not a directory made by `quorumfs up`, `init` or `join`, nor an address of the form "
+                                    "HOST:PORT; -C also takes a mount point or a known host", dir);
     return err ? usage_error(command, "cannot read the cluster in '%s': %s", dir, err_text(err)) : 0;
 }
 
