@@ -47,7 +47,10 @@ static void emit(struct walk *w, const struct fs_record *record)
 
 /* ---- candidates ---- */
 
-static bool saved_between(const struct fs_view *a, const struct fs_view *b, uint32_t id) { return (id < a->id) != (id < b->id); }
+static bool saved_between(const struct fs_view *a, const struct fs_view *b, uint32_t id)
+{
+    return (id < a->id) != (id < b->id);
+}
 
 bool fs__delta_next_inode(const struct fs_view *a, const struct fs_view *b, uint64_t *ino, uint64_t *work)
 {
@@ -189,7 +192,8 @@ static void describe_storage(struct walk *w, const struct extent *e, struct fs_r
 }
 
 /* Describes the range that starts at `off`. Its kind is 0 if it is the same in both trees. */
-static struct fs_record next_range(struct walk *w, const struct extent *before, const struct extent *after, uint64_t off)
+static struct fs_record next_range(struct walk *w, const struct extent *before, const struct extent *after,
+                                   uint64_t off)
 {
     struct fs_record range = {.ino = w->after.a.ino, .off = off};
     if (after->off > off) {
@@ -211,7 +215,8 @@ static bool extends(const struct walk *w, const struct fs_record *range, const s
     if (!next->kind || next->kind != range->kind || next->off % alignment_of(next->kind) == 0) return false;
     if (w->work >= DELTA_PAGE_WORK && w->delta->style != FS_DELTA_LISTING) return false;
     if (!range->donor) return true;
-    bool feeds_itself = next->kind == FS_RECORD_FROM_TREE && next->donor == next->ino && next->donor_off + next->len > range->off;
+    bool feeds_itself =
+        next->kind == FS_RECORD_FROM_TREE && next->donor == next->ino && next->donor_off + next->len > range->off;
     return next->donor == range->donor && next->donor_off == range->donor_off + range->len && !feeds_itself;
 }
 
@@ -267,9 +272,12 @@ static bool walk_part(struct walk *w)
     case FS_PART_INODE:
         if (w->after.a.mode) compare_attributes(w);
         break;
-    case FS_PART_XATTRS: return !(w->before.a.has_xattr || w->after.a.has_xattr) || walk_rows(w, ROW_XATTR);
-    case FS_PART_ENTRIES: return !(fs__is_dir(&w->before) || fs__is_dir(&w->after)) || walk_rows(w, ROW_ENTRY);
-    case FS_PART_RANGES: return !fs__is_regular(&w->after) || walk_ranges(w);
+    case FS_PART_XATTRS:
+        return !(w->before.a.has_xattr || w->after.a.has_xattr) || walk_rows(w, ROW_XATTR);
+    case FS_PART_ENTRIES:
+        return !(fs__is_dir(&w->before) || fs__is_dir(&w->after)) || walk_rows(w, ROW_ENTRY);
+    case FS_PART_RANGES:
+        return !fs__is_regular(&w->after) || walk_ranges(w);
     case FS_PART_REMOVAL:
         if (w->before.a.mode && !w->after.a.mode && ino != FS_ROOT_INO)
             emit(w, &(struct fs_record){.kind = FS_RECORD_NO_INODE, .ino = ino});
@@ -344,8 +352,10 @@ int fs_delta_page(const struct fs *fs, struct fs_delta *delta, struct buf *recor
     struct walk w = {.fs = fs, .delta = &next};
     bool bounded = delta->style != FS_DELTA_REWIND;
     next.data_bytes = 0;
-    if (delta->style != FS_DELTA_CHANGES || delta->from == FS_DELTA_LIVE || delta->to == FS_DELTA_LIVE) next.donors = NULL;
-    bool exist = fs_delta_view_open(&w.from, fs, delta->from, bounded) && fs_delta_view_open(&w.to, fs, delta->to, bounded);
+    if (delta->style != FS_DELTA_CHANGES || delta->from == FS_DELTA_LIVE || delta->to == FS_DELTA_LIVE)
+        next.donors = NULL;
+    bool exist =
+        fs_delta_view_open(&w.from, fs, delta->from, bounded) && fs_delta_view_open(&w.to, fs, delta->to, bounded);
     int err = exist ? fill_page(&w) : -ESTALE;
     if (!err) {
         *delta = next;

@@ -9,11 +9,11 @@
 
 /* These stand in for the id of a snapshot. */
 #define FS_DELTA_EMPTY 0U
-#define FS_DELTA_LIVE (UINT32_MAX - 1)
+#define FS_DELTA_LIVE  (UINT32_MAX - 1)
 
-#define FS_DELTA_INO_END (FS_INO_END / 2) /* An import must leave numbers for the time after a promotion. */
-#define FS_DELTA_DATA_MAX ((uint64_t)MIB)
-#define FS_DELTA_SHARE_MAX ((uint64_t)16 * MIB)
+#define FS_DELTA_INO_END     (FS_INO_END / 2) /* An import must leave numbers for the time after a promotion. */
+#define FS_DELTA_DATA_MAX    ((uint64_t)MIB)
+#define FS_DELTA_SHARE_MAX   ((uint64_t)16 * MIB)
 #define FS_DELTA_RESERVE_MAX ((uint64_t)1024 * MIB)
 
 /* ---- positions ---- */
@@ -30,7 +30,7 @@ struct fs_position {
 
 /* The settings of volumes follow all inodes, and `off` is the volume. */
 #define FS_POSITION_VOLUMES ((struct fs_position){.ino = FS_INO_END})
-#define FS_POSITION_END ((struct fs_position){.ino = FS_INO_END + 1})
+#define FS_POSITION_END     ((struct fs_position){.ino = FS_INO_END + 1})
 
 bool fs_position_before(const struct fs_position *a, const struct fs_position *b);
 void fs_position_encode(const struct fs_position *position, struct buf *out);
@@ -100,6 +100,30 @@ struct fs_delta {
 /* Does a bounded amount of work, appends the records and advances delta->at. Fails with -ESTALE if a snapshot does not
  * exist, and with -EAGAIN if it has only prepared for a repetition of the call. */
 int fs_delta_page(const struct fs *fs, struct fs_delta *delta, struct buf *records);
+
+/* ---- the same difference as paths ---- */
+
+/* A directory does not count as changed because of its entries, which are reported themselves. */
+struct fs_path_change {
+    struct slice path;            /* below the start */
+    struct fs_attr before, after; /* zeroed if that tree lacks the path */
+    bool below;                   /* Everything below the path may differ too, and is not reported. */
+};
+
+#define FS_PATH_PASSES 3U
+
+struct fs_path_delta {
+    uint64_t from, to;
+    uint64_t start; /* a directory of both trees */
+    /* The paths come in no order, and one may come repeatedly. */
+    void (*report)(void *ctx, const struct fs_path_change *change);
+    void *ctx;
+    unsigned pass; /* from 0 to FS_PATH_PASSES, which is the end */
+    struct fs_position at;
+};
+
+/* Does a bounded amount of work, and advances `pass` and `at`. Fails with -ESTALE or -ENAMETOOLONG. */
+int fs_path_delta_page(const struct fs *fs, struct fs_path_delta *delta);
 
 /* ---- applying a delta ---- */
 

@@ -50,7 +50,8 @@ static int plan_shared(const struct importer *im, struct data *d, const struct f
 
 static int plan_range(struct importer *im, struct data *d, const struct fs_record *record)
 {
-    struct extent e = {.off = record->off, .len = (uint32_t)record->len, .reserved = record->kind == FS_RECORD_RESERVED};
+    struct extent e = {
+        .off = record->off, .len = (uint32_t)record->len, .reserved = record->kind == FS_RECORD_RESERVED};
     if (record->kind == FS_RECORD_HOLE) return 0;
     if (e.reserved) return fs__plan_add(&d->plan, im->fs->map, &e, false);
     if (fs__extent_end(&e) > d->inode.a.size) return -EINVAL;
@@ -109,7 +110,8 @@ static int import_entry(struct fs *fs, struct inode *dir, const struct fs_record
     if (fs__volume_excluded(fs->map, dir->volume)) return -EINVAL;
     if (record->kind == FS_RECORD_NO_ENTRY) return remove_entry(fs, dir, name);
     if (!fs__is_dir(dir) || fs__name_check(name) || fs__is_dot(name) || fs__is_dotdot(name)) return -EINVAL;
-    if (fs__dirent_decode(record->value, &entry) || entry.ino >= FS_DELTA_INO_END || entry.type > S_IFMT) return -EINVAL;
+    if (fs__dirent_decode(record->value, &entry) || entry.ino >= FS_DELTA_INO_END || entry.type > S_IFMT)
+        return -EINVAL;
     const struct inode child = {.a = {.ino = entry.ino, .mode = entry.type}};
     int err = fs__dir_may_gain(dir, &child);
     if (!err) err = remove_entry(fs, dir, name);
@@ -185,7 +187,8 @@ static void change_volume(struct fs *fs, const struct inode *n)
     struct fs_volume volume;
     fs__quota_account(fs->map, n->a.ino, NULL);
     omap_del(fs->map, fs__key_id(&k, ROW_INODE, n->a.ino));
-    if (n->volume && !fs_volume_get(fs, n->volume, &volume)) fs__volume_put(fs->map, &(struct fs_volume){.id = n->volume});
+    if (n->volume && !fs_volume_get(fs, n->volume, &volume))
+        fs__volume_put(fs->map, &(struct fs_volume){.id = n->volume});
 }
 
 /* A file that was once emptied here finds its extents under another number, which an imported inode must not have. */
@@ -267,9 +270,12 @@ static int import_record(struct importer *im, const struct fs_record *record)
     if (!err && is_hidden(fs, &n)) return -EINVAL;
     raise_version(im, &n);
     switch (record->kind) {
-    case FS_RECORD_INODE: return import_inode(im, &n, record);
-    case FS_RECORD_NO_INODE: return err ? 0 : remove_inode(im, &n);
-    case FS_RECORD_VOLUME: return err ? 0 : import_volume(fs, &n, record->value);
+    case FS_RECORD_INODE:
+        return import_inode(im, &n, record);
+    case FS_RECORD_NO_INODE:
+        return err ? 0 : remove_inode(im, &n);
+    case FS_RECORD_VOLUME:
+        return err ? 0 : import_volume(fs, &n, record->value);
     case FS_RECORD_XATTR:
         if (!err) fs__xattr_put(fs->map, &n, record->name, record->value);
         break;
@@ -280,7 +286,8 @@ static int import_record(struct importer *im, const struct fs_record *record)
     case FS_RECORD_NO_ENTRY:
         if (!err) err = import_entry(fs, &n, record);
         break;
-    default: return import_range(im, &n, record);
+    default:
+        return import_range(im, &n, record);
     }
     if (!err) fs__inode_put(fs->map, &n);
     return err;

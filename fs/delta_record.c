@@ -31,7 +31,10 @@ static struct slice get_text(struct reader *in, size_t max)
 
 /* ---- positions ---- */
 
-static struct slice name_of(const struct fs_position *position) { return slice_of(position->name, position->name_bytes); }
+static struct slice name_of(const struct fs_position *position)
+{
+    return slice_of(position->name, position->name_bytes);
+}
 
 static void set_name(struct fs_position *position, struct slice name)
 {
@@ -178,7 +181,9 @@ static bool decode_by_type(struct reader *in, struct inode *n, struct slice *tar
     }
     n->a.nlink = (uint32_t)get_number(in, FS_LINK_MAX);
     switch (n->a.mode & S_IFMT) {
-    case S_IFREG: n->a.size = get_number(in, FS_SIZE_MAX); break;
+    case S_IFREG:
+        n->a.size = get_number(in, FS_SIZE_MAX);
+        break;
     case S_IFLNK:
         *target = get_text(in, FS_SYMLINK_MAX);
         n->a.size = target->n;
@@ -186,8 +191,11 @@ static bool decode_by_type(struct reader *in, struct inode *n, struct slice *tar
     case S_IFIFO:
     case S_IFSOCK:
     case S_IFCHR:
-    case S_IFBLK: n->a.rdev = varint_get(in); break;
-    default: return false;
+    case S_IFBLK:
+        n->a.rdev = varint_get(in);
+        break;
+    default:
+        return false;
     }
     return n->a.nlink != 0 && n->volume != n->a.ino;
 }

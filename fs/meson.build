@@ -6,6 +6,7 @@ fs_sources = files(
   'delta.c',
   'delta_donors.c',
   'delta_import.c',
+  'delta_paths.c',
   'delta_record.c',
   'dirent.c',
   'discard.c',

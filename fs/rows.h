@@ -57,7 +57,7 @@
     X(VOLUME_ALIAS, 'v') /* kv/store/alias.h */ \
     X(FEED_READER, 't') /* kv/store/feed.h */ \
     X(FEED_WRITER, 'u') /* kv/store/feed.h */ \
-    X(STANDBY,     'w') /* kv/store/standby.h */ \
+    X(STANDBY, 'w') /* kv/store/standby.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
     X(FORK, 'y') /* kv/store/forks.h */ \
     X(CLEARED, 'z') /* kv/store/cleared.h */

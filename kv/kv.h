@@ -137,6 +137,9 @@ enum kv_defrag {
     KV_DEFRAG_EAGER,                    /* for the simulator: rewrites any two fragments, even while they are being written */
 };
 
+#define KV_HASH_BYTES 32U
+typedef void kv_hash_fn(struct slice bytes, uint8_t out[KV_HASH_BYTES]);
+
 struct kv_server_config {
     const char *listen;                 /* address for peers and clients */
     struct node_config node;
@@ -144,6 +147,7 @@ struct kv_server_config {
     void (*fatal)(void *arg, int err, const char *text);        /* stop the process */
     void *fatal_arg;
     void (*process_status)(struct buf *out);                    /* appends fields to the status; may be NULL */
+    kv_hash_fn *hash;                       /* for comparisons with another cluster; may be NULL */
     enum kv_defrag defrag;
     uint64_t band_bytes;                /* for the simulator: the largest band; 0: 1 GiB */
     bool manual_bands;                  /* for the simulator: the leader does not cut or assign bands by itself */
@@ -177,6 +181,7 @@ struct kv_client_config {
     char host[IDENTITY_NAME_MAX + 1];   /* for `top`; if it is empty, the client does not introduce itself */
     bool mount;                         /* this session keeps files open */
     uint8_t mount_mode;                 /* KV_MOUNT and its flags, or 0 */
+    bool gateway;                           /* it dials only `addrs`, and has a follower forward its connection */
     uint32_t ttl_ms;                    /* session expiry; 0: 60 s */
     uint32_t stage_bytes;               /* the smallest change that is staged; 0: 64 KiB, or more for a distant leader */
     uint64_t seed;

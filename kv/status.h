@@ -81,7 +81,7 @@ struct status_client {
     const char *version, *host, *identity, *name;
 };
 
-/* volume.ID BYTES MAX_BYTES FILES MAX_FILES PATH */
+/* volume.ID BYTES MAX_BYTES FILES MAX_FILES PATH, and standby_omits.ID if standbys lack its files */
 struct status_volume {
     struct fs_volume volume;
     const char *path;
@@ -91,6 +91,13 @@ struct status_volume {
 struct status_loss {
     uint64_t offset, length;
     const char *name;
+};
+
+/* standby.N LAG MAX_LAG LEFT SKIPPED HAS_COPY NAME, followed by standby_error.N TEXT */
+struct status_standby {
+    uint64_t lag_seconds, max_lag_seconds, left, skipped;
+    bool has_copy;
+    const char *name, *error; /* error: NULL if the last transfer worked */
 };
 
 #define STATUS_LIST(type)                                                                                              \
@@ -114,6 +121,7 @@ struct status {
     STATUS_LIST(status_mount) connected_mounts; /* A session outlives a crash of its machine for a while. */
     STATUS_LIST(status_client) active_clients;
     STATUS_LIST(status_volume) volumes;
+    STATUS_LIST(status_standby) standbys;
     STATUS_LIST(status_loss) losses;
     STATUS_LIST(status_line) lines; /* all of them, including those of later releases */
     char *strings;                  /* owns every text above */

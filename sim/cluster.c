@@ -240,6 +240,12 @@ void sim_server_fatal(struct sim_server *s, int err, const char *text)
     sim_at(s->cluster->world, &s->ending, sim_now(s->cluster->world));
 }
 
+static void weak_hash(struct slice bytes, uint8_t out[KV_HASH_BYTES])
+{
+    memset(out, 0, KV_HASH_BYTES);
+    store_u64(out, hash64(0, bytes.p, bytes.n));
+}
+
 static void on_fatal(void *arg, int err, const char *text) { sim_server_fatal(arg, err, text); }
 
 static uint64_t one_of(struct prng *r, uint64_t a, uint64_t b, uint64_t c)
@@ -303,6 +309,7 @@ static int bring_up(struct sim_server *s, struct buf *why)
     }
     struct kv_server_config kc = {.listen = s->addr, .node = nc, .trace = &s->trace, .fatal = on_fatal, .fatal_arg = s};
     kc.defrag = c->opt.defrag;
+    kc.hash = weak_hash;
     kc.manual_bands = c->opt.copies && !c->opt.placement.copies;
     kc.band_bytes = c->opt.placement.copies ? BAND_BYTES : 0;
     err = kv_server_new(&s->gate.door, sim_net_door(c->net, s->at), sim_clock(c->world, s->at), &kc, &s->kv, why);

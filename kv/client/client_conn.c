@@ -151,7 +151,7 @@ void kv__link_retry_later(struct kv_client *c)
 static void redirected(struct kv_client *c, uint64_t leader, const char *addr)
 {
     trace_debug(c->trace, "client: %s reports that node %llu is the leader (%s)", c->target, (unsigned long long)leader, addr);
-    bool good = leader && addr[0] && strcmp(addr, c->unreached) != 0;
+    bool good = !c->config.gateway && leader && addr[0] && strcmp(addr, c->unreached) != 0;
     bool soon = good && strcmp(addr, c->target) != 0 && c->hops < HOPS_MAX;
     kv__reach_follower(c, leader, addr);
     c->hops++;
@@ -318,8 +318,9 @@ static const char *leader_addr(const struct kv__ack *a)
 /* Returns whether the follower that sent the greeting has been asked to forward the connection. */
 static bool ask_to_forward(struct kv_client *c, const struct kv__ack *a)
 {
-    if (!c->config.mount || c->state != LINK_DIAL || c->protocol.forwarded || a->level < LEVEL_0_5) return false;
-    if (!kv__reach_is_cut_from(c, leader_addr(a)) || conn_send(c->conn, KV_FRAME_FORWARD, NULL, 0)) return false;
+    if (c->state != LINK_DIAL || c->protocol.forwarded || a->level < LEVEL_0_5) return false;
+    bool cut = c->config.gateway ? a->leader != 0 : kv__reach_is_cut_from(c, leader_addr(a));
+    if (!cut || conn_send(c->conn, KV_FRAME_FORWARD, NULL, 0)) return false;
     trace_info(c->trace, "client: cannot reach the leader at %s; connecting through %s", leader_addr(a), c->target);
     c->protocol.forwarded = true;
     c->node = 0;
@@ -338,7 +339,7 @@ static void on_ack(struct kv_client *c, struct slice payload)
         next(c, false);
         return;
     }
-    for (uint32_t i = 0; i < a.n; i++) {
+    for (uint32_t i = 0; i < a.n && !c->config.gateway; i++) {
         if (c->naddrs == KV_ADDRS_MAX && !known(c, a.members[i].addr)) forget_stale(c, &a);
         learn(c, a.members[i].id, a.members[i].addr);
     }

@@ -4,6 +4,7 @@
 const char *kv_snapshot_kind_name(unsigned kind)
 {
     static const char names[KV_SNAPSHOT_KINDS][8] = {"manual", "hourly", "daily", "weekly", "every"};
+    if (kind == KV_SNAPSHOT_COPY) return "copy";
     return kind < KV_SNAPSHOT_KINDS ? names[kind] : "unknown";
 }
 

@@ -20,6 +20,7 @@ enum kv_snapshot_kind {
     KV_SNAPSHOT_WEEKLY,
     KV_SNAPSHOT_EVERY,
     KV_SNAPSHOT_KINDS,
+    KV_SNAPSHOT_COPY = KV_SNAPSHOT_KINDS, /* published by a standby; no schedule counts it */
 };
 /* The limit applies to each kind, so that manual snapshots cannot crowd out scheduled ones. */
 #define KV_SNAPSHOTS_PER_KIND (FS_SNAPSHOTS_MAX / KV_SNAPSHOT_KINDS)
@@ -33,6 +34,9 @@ struct kv_schedule {
     uint32_t every_s;                 /* the period of KV_SNAPSHOT_EVERY */
     uint32_t keep[KV_SNAPSHOT_KINDS]; /* 0: this kind is not scheduled */
 };
+
+/* What a full disk does to scheduled snapshots. */
+enum kv_when_full { KV_WHEN_FULL_DELETE, KV_WHEN_FULL_KEEP };
 
 /* A reply to SNAPSHOT_LIST is one summary, followed by snapshots in the order of their creation. */
 struct kv_snapshot_summary {

@@ -39,7 +39,8 @@ enum kv_role {
     KV_ROLE_READER = 1, /* It leaves every file as it is. */
     KV_ROLE_VARIES,     /* READER for the arguments that access.c lists, and otherwise WRITER. */
     KV_ROLE_WRITER,
-    KV_ROLE_ADMIN, /* Every request is written to the audit log. */
+    KV_ROLE_PAIRED, /* An admin, or the machine of another site that it concerns (kv/server/standby.c). */
+    KV_ROLE_ADMIN,  /* Every request is written to the audit log. */
 };
 
 enum kv_sender {
@@ -235,10 +236,38 @@ enum kv_events {
     X(SNAPSHOT_HOLD, 140, CHANGE, 0_4, READER, CLIENT, NEVER, NONE, A_OFF | A_FLAGS, 0) \
     /* As SNAPSHOT_CREATE. The reply's DATA names the mounts whose changes it may lack, each as a text16. */ \
     X(SNAPSHOT_TAKE, 142, CHANGE, 0_4, WRITER, CLIENT, NEVER, NONE, A_NAME, R_OFF | R_DATA) \
+    /* The changed paths below NAME. OFF and OFF2 are as for SNAPSHOT_SCAN, and only OFF2 may be a session. MODE and */ \
+    /* DATA are the pass and position of fs_path_delta. EXDEV: NAME is not the same directory in both trees. */ \
+    X(SNAPSHOT_DIFF, 157, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_OFF | A_OFF2 | A_MODE | A_NAME | A_DATA, R_OFF | R_DATA) \
+    /* MODE and the reply's OFF are an enum kv_when_full. */ \
+    X(WHEN_FULL_SET, 158, CHANGE, 0_6, ADMIN, CLIENT, NEVER, NONE, A_MODE, 0) \
+    X(WHEN_FULL_GET, 159, QUERY, 0_6, READER, CLIENT, NEVER, NONE, 0, R_OFF) \
     /* See fs_copy_gaps_add(). */ \
     X(SNAPSHOT_GAPS, 143, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_DATA, 0) \
     /* See fs_snapshots_retire(). */ \
     X(SNAPSHOT_RETIRE, 125, CHANGE, 0_3, ADMIN, LEADER, NEVER, NONE, 0, 0) \
+    \
+    /* -- Standbys (kv/proto/standby.h). -- */ \
+    /* A page of the delta from tree OFF to tree OFF2, between the two positions in DATA. The reply's OFF counts data. */ \
+    X(DELTA, 144, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_OFF | A_OFF2 | A_MODE | A_DATA, R_OFF | R_DATA) \
+    /* As SNAPSHOT_READ from tree OFF2, but it returns a hash of each range. */ \
+    X(DELTA_HASH, 145, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_OFF2 | A_LEN | A_DATA, R_DATA) \
+    X(INODE_PATH, 146, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_INO, R_DATA) \
+    X(STANDBY_STATUS, 147, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_FLAGS, R_DATA) \
+    /* NAME is the standby's machine, and DATA is a kv_standby_progress. */ \
+    X(STANDBY_ADD, 148, CHANGE, 0_6, ADMIN, CLIENT, NEVER, NONE, A_NAME, 0) \
+    X(STANDBY_REMOVE, 149, CHANGE, 0_6, ADMIN, CLIENT, NEVER, NONE, A_NAME, 0) \
+    X(STANDBY_REPORT, 150, CHANGE, 0_6, PAIRED, CLIENT, NEVER, NONE, A_NAME | A_DATA, R_OFF) \
+    /* These two wait and reply like SNAPSHOT_TAKE. NAME is the machine that may push. */ \
+    X(STANDBY_DEMOTE, 151, CHANGE, 0_6, ADMIN, CLIENT, NEVER, NONE, A_NAME, R_DATA) \
+    X(STANDBY_FOLLOW, 152, CHANGE, 0_6, PAIRED, CLIENT, NEVER, NONE, A_FLAGS, R_DATA) \
+    /* It is repeated until the reply's OFF is KV_SITE_PRIMARY. */ \
+    X(STANDBY_PROMOTE, 153, CHANGE, 0_6, ADMIN, CLIENT, NEVER, NONE, A_FLAGS, R_OFF) \
+    /* Applies the records NAME2 with their DATA. NAME is the new cursor, and LEN counts skipped ranges. */ \
+    X(STANDBY_IMPORT, 154, CHANGE, 0_6, PAIRED, CLIENT, ALWAYS, NONE, A_OFF | A_LEN | A_NAME | A_NAME2 | A_DATA, 0) \
+    X(STANDBY_STEP, 155, CHANGE, 0_6, PAIRED, CLIENT, NEVER, NONE, A_OFF | A_LEN | A_FLAGS | A_MODE | A_DATA, 0) \
+    /* Takes the name, the error, the allowed lag and `final` from the kv_standby_progress in DATA. */ \
+    X(STANDBY_NOTE, 156, CHANGE, 0_6, PAIRED, CLIENT, NEVER, NONE, A_FLAGS | A_DATA, 0) \
     \
     /* -- Volumes (kv/proto/volume.h). LEN and OFF are the limits on bytes and files. -- */ \
     X(VOLUME_CREATE, 93, CHANGE, 0_3, ADMIN, CLIENT, ALWAYS, MAKES, A_INO | A_NAME | A_LEN | A_OFF | A_OWNER, R_ATTR) \

@@ -198,6 +198,28 @@ static void take_volume(struct parser *p, uint64_t id)
     if (!p->bad) APPEND(p->out->volumes, row);
 }
 
+static void take_standby(struct parser *p, uint64_t id)
+{
+    struct status_standby standby = {.lag_seconds = number(p)};
+    standby.max_lag_seconds = number(p);
+    standby.left = number(p);
+    standby.skipped = number(p);
+    standby.has_copy = number(p);
+    standby.name = p->rest;
+    if (!p->bad) APPEND(p->out->standbys, standby);
+}
+
+static void take_standby_error(struct parser *p, uint64_t id)
+{
+    if (id && id <= p->out->standbys.n) p->out->standbys.v[id - 1].error = p->rest;
+}
+
+static void take_standby_omits(struct parser *p, uint64_t id)
+{
+    for (size_t i = 0; i < p->out->volumes.n; i++)
+        if (p->out->volumes.v[i].volume.id == id) p->out->volumes.v[i].volume.no_snapshots = true;
+}
+
 static void take_loss(struct parser *p, uint64_t id)
 {
     struct status_loss loss = {.offset = number(p)};
@@ -223,6 +245,9 @@ static const struct {
     {"mount_expires", take_mount_expires},
     {"mount_mode", take_mount_mode},
     {"peer", take_peer},
+    {"standby", take_standby},
+    {"standby_error", take_standby_error},
+    {"standby_omits", take_standby_omits},
     {"volume", take_volume},
 };
 
@@ -297,6 +322,7 @@ void status_free(struct status *s)
     free(s->connected_mounts.v);
     free(s->active_clients.v);
     free(s->volumes.v);
+    free(s->standbys.v);
     free(s->losses.v);
     free(s->lines.v);
     free(s->strings);

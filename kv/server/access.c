@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "kv/lock/table.h"
+#include "kv/server/standby.h"
 #include "kv/store/alias.h"
 #include "kv/store/confine.h"
 #include "kv/store/ownership.h"
@@ -90,6 +91,12 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
     case KV_WARNING_CLEAR:
         snprintf(action, sizeof action, "status --clear");
         break;
+    case KV_STANDBY_ADD:
+    case KV_STANDBY_REMOVE:
+    case KV_STANDBY_DEMOTE:
+    case KV_STANDBY_PROMOTE:
+        snprintf(action, sizeof action, "%s", kv_code_name(op->code));
+        break;
     case KV_COPIES_SET:
         snprintf(action, sizeof action, "copies");
         break;
@@ -97,6 +104,7 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
         snprintf(action, sizeof action, "%s node %llu", op->flags ? "drain" : "stop draining",
                  (unsigned long long)op->ino);
         break;
+    case KV_WHEN_FULL_SET:
     case KV_SNAPSHOT_SCHEDULE:
         snprintf(action, sizeof action, "snapshot schedule");
         break;
@@ -111,6 +119,7 @@ int kv__access_op(const struct kv__conn *c, const struct kv_op *op)
 {
     enum kv_role needed = kv__op_info(op->code)->role;
     if (needed == KV_ROLE_ADMIN) return audit_op(c, op) ? 0 : -EACCES;
+    if (needed == KV_ROLE_PAIRED) return kv__standby_permits(c->server->store, conn_caller(c->conn), op) ? 0 : -EACCES;
     if (kv__confined(c) && !kv__confinable(op->code)) return -EACCES;
     if (needed == KV_ROLE_READER || role_of(c) != ROLE_READ_ONLY) return 0;
     return needed == KV_ROLE_VARIES && only_reads(op) ? 0 : -EROFS;

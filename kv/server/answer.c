@@ -17,6 +17,7 @@
 #include "kv/server/server.h"
 #include "kv/server/space.h"
 #include "kv/store/named.h"
+#include "kv/store/standby.h"
 #include "raft/links.h"
 
 #include <stdlib.h>
@@ -72,6 +73,7 @@ static size_t cost_of(const struct kv__query *q)
     if (q->op.code == KV_READ_PROBE) return min_u64(min_u64(q->op.len, q->op.off2), KV_DATA_MAX) + 1;
     if (q->op.code == KV_SNAPSHOT_READ || q->op.code == KV_SNAPSHOT_SCAN) return min_u64(q->op.len, KV_DATA_MAX) + 1;
     if (q->op.code == KV_SESSIONS || q->op.code == KV_LOCK_LIST || q->op.code == KV_SNAPSHOT_LIST) return KV_PAGE_MAX;
+    if (q->op.code == KV_DELTA || q->op.code == KV_DELTA_HASH || q->op.code == KV_SNAPSHOT_DIFF) return KV_PAGE_MAX;
     if (q->op.code == KV_LEASE_PAGE) return min_u64(q->op.len, KV_LEASE_PAGE_MAX) * FS_NAME_MAX + 1;
     if (q->op.code == KV_READDIR) return min_u64(q->op.len, KV_PAGE_MAX) + 1;
     if (q->op.code == KV_LIST && q->op.len > KV_LIST_DEFAULT) return KV_PAGE_MAX;
@@ -247,12 +249,13 @@ static void execute(struct kv__query *q, bool lease)
     if (q->op.code == KV_LOCK_QUERY) kv__locks_review_query(s, &res->reply);
     if (seeks_on(q, res)) {
         q->resumed = true;
-        bool ends_turn = kv__named_answers(&q->op) || kv__is_scan(q->op.code);
+        bool ends_turn = kv__named_answers(&q->op) || kv__is_scan(q->op.code) || q->op.code == KV_DELTA;
         kv__flow_took(q->conn, ends_turn ? KV_TURN_BYTES + 1 : KV_TURN_BYTES / KV_TURN_SEEKS);
         kv__query_again(q);
     } else if (res->npieces) {
         kv__query_payload(q, res);
     } else if (!must_wait(q, res->data.n)) {
+        kv__standby_hash(&q->op, s->config.hash, res);
         kv__query_answer(q, &res->reply);
     }
 }
@@ -393,6 +396,7 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
         trace_error(q->server->trace, "%s: cannot read file data: %s", kv_code_name(q->op.code), err_text(err));
         res->reply = (struct kv_reply){.status = -EIO, .index = res->reply.index};
     }
+    kv__standby_hash(&q->op, q->server->config.hash, res);
     kv__query_answer(q, &res->reply);
 }
 

@@ -44,7 +44,8 @@ struct kv__defrag {
 
 static bool is_enabled(const struct kv_server *s)
 {
-    return s->leading && s->store->fs.extended && s->config.defrag != KV_DEFRAG_OFF;
+    return s->leading && s->store->fs.extended && s->config.defrag != KV_DEFRAG_OFF &&
+           s->store->site == KV_SITE_PRIMARY;
 }
 
 static bool is_eager(const struct kv_server *s) { return s->config.defrag == KV_DEFRAG_EAGER; }

@@ -47,6 +47,8 @@ struct kv__joins {
     struct list connections; /* oldest first */
     unsigned count;
 };
+/* Takes over the connection of a node that has sent KV_FRAME_JOIN_RELAY. */
+void kv__join_relayed(struct kv_server *s, struct conn *follower, struct slice payload);
 void kv__joins_free(struct kv_server *s);
 
 #endif

@@ -10,6 +10,7 @@
 #include "kv/server/upgrade.h"
 #include "kv/store/tokens.h"
 #include "base/address.h"
+#include "kv/store/standby.h"
 
 #define CONNECTIONS_MAX 64
 
@@ -23,6 +24,8 @@ struct join {
     struct kv_enroll_reply reply;
     uint64_t term; /* in which the record was proposed */
     struct timer poll;
+    struct conn *relay; /* to the leader, or NULL */
+    bool relayed;       /* `conn` leads to a follower */
 };
 
 static void send_reply(struct join *j, int status)
@@ -182,11 +185,69 @@ static void refuse_with_cluster_id(struct join *j)
     j->reply.data = (struct slice){0};
 }
 
+/* ---- relaying ---- */
+
+/* Another site may reach only one node, so a follower passes its request on. */
+static bool is_for_other_site(const struct kv_server *s, const struct token_grant *grant)
+{
+    const struct kv_site_state state = kv__site_state(s->store);
+    bool known = state.role != KV_SITE_PRIMARY && memcmp(state.pusher, grant->id, sizeof grant->id) == 0;
+    for (struct kv_standby standby = {0}; !known && kv__standby_next(s->store, &standby);)
+        known = memcmp(standby.machine, grant->id, sizeof grant->id) == 0;
+    return known && grant->role == ROLE_READ_ONLY;
+}
+
+static void end_relay(struct join *j)
+{
+    if (!j->relay) return;
+    j->relay->arg = NULL;
+    conn_close(j->relay);
+    j->relay = NULL;
+}
+
+static void on_relay_open(struct conn *conn)
+{
+    const struct join *j = conn->arg;
+    struct buf grant = {0};
+    if (!j) return;
+    token_grant_encode(&j->grant, &grant);
+    conn_send(conn, KV_FRAME_JOIN_RELAY, (struct slice[]){buf_slice(&grant), buf_slice(&j->payload)}, 2);
+    buf_free(&grant);
+}
+
+static void on_relay_frame(struct conn *conn, uint8_t type, struct slice payload)
+{
+    struct join *j = conn->arg;
+    if (!j || type != KV_FRAME_ENROLL_RESP) return;
+    conn_send(j->conn, type, &payload, 1);
+    end_relay(j);
+}
+
+static void on_relay_closed(struct conn *conn, int err)
+{
+    struct join *j = conn->arg;
+    if (!j) return;
+    j->relay = NULL;
+    send_reply(j, QE_NOT_LEADER);
+}
+
+static bool start_relay(struct join *j)
+{
+    static const struct conn_cb callbacks = {.open = on_relay_open, .frame = on_relay_frame, .closed = on_relay_closed};
+    struct kv_server *s = j->server;
+    struct raft_member leader;
+    if (j->relayed || s->leading || !is_for_other_site(s, &j->grant) || !node_member(s->node, s->leader, &leader))
+        return false;
+    j->relay = net_dial(s->net, leader.addr, &callbacks, j);
+    return true;
+}
+
 /* ---- connections ---- */
 
 static void forget(struct join *j)
 {
     j->conn->arg = NULL;
+    end_relay(j);
     clock_disarm(j->server->clock, &j->poll);
     list_remove(&j->link);
     j->server->joins->count--;
@@ -213,6 +274,7 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
         return;
     }
     int err = begin(j);
+    if (err == QE_NOT_LEADER && start_relay(j)) return;
     if (err == -EINVAL && !j->request.name[0])
         refuse_with_cluster_id(j);
     else if (err)
@@ -239,6 +301,20 @@ static void on_accept(void *arg, struct conn *conn, const struct token_grant *gr
     /* A spent token still completes the handshake, so its holder must not be able to use up the descriptors. */
     if (++s->joins->count <= CONNECTIONS_MAX) return;
     hang_up(container_of(s->joins->connections.next, struct join, link));
+}
+
+void kv__join_relayed(struct kv_server *s, struct conn *follower, struct slice payload)
+{
+    struct reader in = reader_of(payload);
+    struct token_grant grant;
+    if (!s->joins || !token_grant_decode(&in, &grant) || !is_for_other_site(s, &grant)) {
+        conn_close(follower);
+        return;
+    }
+    on_accept(s, follower, &grant);
+    struct join *j = follower->arg;
+    j->relayed = true;
+    on_frame(follower, KV_FRAME_ENROLL, get_bytes(&in, reader_left(&in)));
 }
 
 void kv_server_use_authority(struct kv_server *s, struct authority *authority)

@@ -284,6 +284,15 @@ static void on_forward(struct kv__conn *c)
     kv__tunnel_open(c->server, conn);
 }
 
+static void on_join_relay(struct kv__conn *c, struct slice payload)
+{
+    struct conn *conn = c->conn;
+    if (!kv__access_peer(c)) return;
+    conn->arg = NULL;
+    forget(c);
+    kv__join_relayed(c->server, conn, payload);
+}
+
 static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
 {
     bool may_stage = c->version >= kv_version_of(LEVEL_0_4);
@@ -301,6 +310,8 @@ static void take_frame(struct kv__conn *c, uint8_t type, struct slice payload)
     else if (type == KV_FRAME_FORWARD && may_reroute && !forwarded) on_forward(c);
     else if (type == KV_FRAME_FORWARDED && !c->client) kv__tunnel_accept(c, payload);
     else if (type == KV_FRAME_INTRODUCE && c->version >= kv_version_of(LEVEL_0_6)) on_introduce(c, payload);
+    else if (type == KV_FRAME_JOIN_RELAY && !c->client)
+        on_join_relay(c, payload);
     else if (type == KV_FRAME_WATCH && c->client) kv__watch_open(c, payload);
     else if (type == KV_FRAME_WATCH_STOP && c->client) kv__watch_stop(c, payload);
     else kv__conn_refuse(c, QE_FRAME, "the client sent an unexpected frame");

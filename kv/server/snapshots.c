@@ -5,6 +5,7 @@
 #include "kv/server/snapshots.h"
 #include "kv/server/space.h"
 #include "kv/store/named.h"
+#include "kv/store/standby.h"
 
 /* A lack of space must last this long, because a leader whose own disk is full hands over instead. */
 #define CONFIRM_NS (3 * NS_PER_S)
@@ -62,10 +63,10 @@ static void explain(struct kv_server *s, const struct fs_snapshot_totals *totals
 {
     if (totals->retained == 0 || (s->expiry->explained_at && now - s->expiry->explained_at < EXPLAIN_NS)) return;
     s->expiry->explained_at = now;
+    bool keeps = kv__named_when_full(s->store) == KV_WHEN_FULL_KEEP;
     trace_warn(s->trace,
-               "the disks are full, and snapshots retain %" PRIu64 " bytes, but deleting scheduled ones would not free "
-               "enough; see `quorumfs snapshot list`",
-               totals->retained);
+               "the disks are full, and snapshots retain %" PRIu64 " bytes, but %s; see `quorumfs snapshot list`",
+               totals->retained, keeps ? "this cluster keeps them" : "deleting scheduled ones would not free enough");
 }
 
 /* ---- which snapshots free how much ---- */
@@ -126,6 +127,18 @@ static bool is_expirable(void *store, const struct fs_snapshot *snapshot)
     return kv__named_expirable(store, snapshot);
 }
 
+static bool is_dispensable(void *store, const struct fs_snapshot *snapshot)
+{
+    return is_expirable(store, snapshot) && !kv__standby_needs(store, snapshot->id);
+}
+
+/* The snapshots that standbys need go last. */
+static bool choose(const struct kv_server *s, uint64_t bytes, struct buf *ids)
+{
+    return fs_yield_choose(s->expiry->survey, &s->store->fs, bytes, is_dispensable, s->store, ids) ||
+           fs_yield_choose(s->expiry->survey, &s->store->fs, bytes, is_expirable, s->store, ids);
+}
+
 static void expire(struct kv_server *s, struct slice ids)
 {
     struct fs_snapshot snapshot;
@@ -134,6 +147,8 @@ static void expire(struct kv_server *s, struct slice ids)
         check(fs_snapshot_get(&s->store->fs, get_u32(&in), &snapshot));
         trace_warn(s->trace, "the disks are full: deleting the scheduled snapshot %.*s", (int)snapshot.name.n,
                    (const char *)snapshot.name.p);
+        if (kv__standby_needs(s->store, snapshot.id))
+            trace_warn(s->trace, "a standby needed that snapshot, so its next transfer compares all files");
         const struct kv_op op = kv_op_snapshot_expire(snapshot.id);
         s->expiry->deleting = snapshot.id;
         kv__propose_own(s, &op);
@@ -159,7 +174,7 @@ bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes)
     bool hopeless = bytes > totals.retained + unawaited_bytes(s);
     if (!hopeless && awaits_deletion(s, &totals, now)) return true;
     if (!hopeless && !survey(s, totals.retained)) return true;
-    bool helps = !hopeless && fs_yield_choose(s->expiry->survey, &s->store->fs, bytes, is_expirable, s->store, &ids);
+    bool helps = !hopeless && choose(s, bytes, &ids);
     if (!helps) explain(s, &totals, now);
     /* If the leader can hand over, only its own disk lacks the space. */
     if (helps && is_confirmed(s->expiry, now) && !kv__space_hand_over(s)) expire(s, buf_slice(&ids));

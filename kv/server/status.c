@@ -14,6 +14,7 @@
 #include "raft/links.h"
 #include "base/address.h"
 #include "base/format.h"
+#include "kv/server/standby.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -301,4 +302,5 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     contents(s, out);
     volumes(&s->store->fs, out);
     kv__clients_status(s, out);
+    kv__standby_status(s, out);
 }

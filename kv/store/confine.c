@@ -230,6 +230,13 @@ static int check_backup(const struct check *k, const struct kv_op *op)
     return err;
 }
 
+/* A diff reveals what two scans of the same directory would. */
+static int check_diff(const struct check *k, const struct kv_op *op)
+{
+    int err = check_backup(k, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = op->off, .name = op->name});
+    return err ? err : check_backup(k, &(struct kv_op){.code = KV_SNAPSHOT_SCAN, .off = op->off2, .name = op->name});
+}
+
 /* ---- the rules ---- */
 
 enum rule {
@@ -272,6 +279,7 @@ static enum rule rule_of(enum kv_code code)
         [KV_LEASE_POSITION] = STREAM, [KV_LEASE_RESUME] = STREAM, [KV_LEASE_RESCUED] = STREAM,
         [KV_LEASE_WAIT] = WAIT, [KV_LEASE_PAGE] = INODE, [KV_DU] = INODE,
         [KV_SNAPSHOT_SCAN] = BACKUP, [KV_SNAPSHOT_READ] = BACKUP, [KV_SNAPSHOT_READ_AT] = BACKUP,
+        [KV_SNAPSHOT_DIFF] = BACKUP, [KV_WHEN_FULL_GET] = ALLOWED,
         [KV_VOLUME_LIST] = OWN_VOLUME,
     };
     /* clang-format on */
@@ -306,7 +314,7 @@ int kv__confine(const struct kv__store *st, const struct kv__confinement *c, con
     case WAIT:
         return check_wait(&k, op);
     case BACKUP:
-        return check_backup(&k, op);
+        return op->code == KV_SNAPSHOT_DIFF ? check_diff(&k, op) : check_backup(&k, op);
     case OWN_VOLUME:
         return op->flags & KV_VOLUME_ONLY_ONE && fs_volume_next(k.fs, op->ino, &volume) && volume.id == c->volume
                    ? 0

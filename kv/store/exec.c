@@ -12,6 +12,7 @@
 #include "kv/store/named.h"
 #include "kv/store/txn.h"
 #include "kv/store/revoked.h"
+#include "kv/store/standby.h"
 #include "kv/store/volumes.h"
 
 #include <stdlib.h>
@@ -183,12 +184,22 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_SNAPSHOT_TAKE:
     case KV_SNAPSHOT_HOLD:
     case KV_SNAPSHOT_DELETE:
+    case KV_WHEN_FULL_SET:
     case KV_SNAPSHOT_SCHEDULE: err = kv__named_exec(st, op, index, r); break;
     case KV_VOLUME_CREATE:
     case KV_VOLUME_CREATE_WITH:
     case KV_VOLUME_SET:
     case KV_VOLUME_DELETE: err = kv__volumes_exec(st, &ctx, op, r); break;
     case KV_WARNING_CLEAR: err = st->level >= LEVEL_0_6 ? kv__cleared_add(st->map, op->off, op->off2, index) : -EOPNOTSUPP; break;
+    case KV_STANDBY_ADD:
+    case KV_STANDBY_REMOVE:
+    case KV_STANDBY_REPORT:
+    case KV_STANDBY_DEMOTE:
+    case KV_STANDBY_FOLLOW:
+    case KV_STANDBY_PROMOTE:
+    case KV_STANDBY_IMPORT:
+    case KV_STANDBY_STEP:
+    case KV_STANDBY_NOTE: err = kv__standby_exec(st, op, loc, r); break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
     case KV_COPIES_SET:
     case KV_MEMBER_DRAIN: err = st->level >= LEVEL_0_4 ? kv__copies_exec(st->map, op) : -EOPNOTSUPP; break;

@@ -125,6 +125,7 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
     if (op->code == KV_LIST) check_list(&s, op);
     if (kv__pins_opens(op) || op->code == KV_SNAPSHOT_CREATE || op->code == KV_SNAPSHOT_TAKE)
         check_snapshot(&s, kv__pins_volume(st, session, op));
+    if (op->code == KV_STANDBY_DEMOTE || op->code == KV_STANDBY_FOLLOW) check_snapshot(&s, 0);
     if (op->code == KV_VOLUME_SET && !op->flags) check_volume(&s, op->ino);
     return s.found;
 }

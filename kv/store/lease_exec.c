@@ -113,7 +113,7 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
         if (unwanted || attr.size > min_u64(allowed->listing, allowed->entries)) return KV_LEASE_ATTR;
         allowed->entries -= attr.size;
     }
-    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback;
+    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback && r->st->site == KV_SITE_PRIMARY;
     exclusive = exclusive && !kv__pins_preparing(r->st, request->ino) && volume_allows_writeback(r, request->ino);
     return exclusive && !others_hold_more(r, request->ino, KV_LEASE_NONE) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
 }

@@ -5,7 +5,8 @@
  * tolerates wrong clocks.
  *
  *   key    value
- *   X      the schedule; for each scheduled kind, the u64 start of its last slot; u64 expired; i64 expired_at */
+ *   X      the schedule; for each scheduled kind, the u64 start of its last slot; u64 expired; i64 expired_at;
+ *          u8 KV_WHEN_FULL_KEEP if that is set */
 #ifndef QFS_KV_STORE_NAMED_H
 #define QFS_KV_STORE_NAMED_H
 
@@ -23,6 +24,18 @@ bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *s
 /* Ends the session's holds, and deletes the snapshots that have outlived their schedule because of them. */
 void kv__named_session_ends(struct kv__store *st, uint64_t session);
 struct kv_snapshot_summary kv__named_summary(const struct kv__store *st);
+/* Only a primary ever deletes snapshots for space. */
+enum kv_when_full kv__named_when_full(const struct kv__store *st);
+/* Takes a snapshot whose name is `word` and the time. */
+int kv__named_take(struct kv__store *st, enum kv_snapshot_kind kind, const char *word, uint64_t index);
+int kv__named_delete(struct kv__store *st, uint32_t id);
+/* Deletes the snapshots that have outlived their schedule and are no longer held. */
+void kv__named_delete_surplus(struct kv__store *st);
+/* Fills the slots that are due. A standby does this only when it publishes a copy. */
+void kv__named_run_schedule(struct kv__store *st, uint64_t index);
+
+/* named_diff.c */
+int kv__named_diff(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 
 /* named_query.c */
 /* Returns whether kv__named_query() answers the operation. */

@@ -7,6 +7,7 @@
 #include "kv/store/forks.h"
 #include "kv/store/named.h"
 #include "kv/store/revoked.h"
+#include "kv/store/standby.h"
 #include "kv/store/volumes.h"
 
 #include <stdio.h>
@@ -257,8 +258,9 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     const struct fs *fs = &st->fs;
     struct kv_reply *r = &res->reply;
     kv__query_blank(st, res);
-    if (kv__named_answers(op)) {
-        int status = kv__named_query(st, op, res);
+    bool of_standby = kv__standby_root_answers(st, op);
+    if (of_standby || kv__named_answers(op)) {
+        int status = of_standby ? kv__standby_root_query(st, op, res) : kv__named_query(st, op, res);
         r->status = status;
         return;
     }
@@ -289,6 +291,15 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_SNAPSHOT_READ: err = kv__pins_query(st, op, res); break;
     case KV_LEASE_PAGE: err = kv__lease_page(st, op, res); break;
     case KV_LEASE_POSITION: err = kv__lease_position(st, op->off, &r->off); break;
+    case KV_SNAPSHOT_DIFF: err = kv__named_diff(st, op, res); break;
+    case KV_WHEN_FULL_GET:
+        r->off = kv__named_when_full(st);
+        err = 0;
+        break;
+    case KV_DELTA:
+    case KV_DELTA_HASH:
+    case KV_INODE_PATH:
+    case KV_STANDBY_STATUS: err = kv__standby_query(st, op, res); break;
     case KV_CERT_LIST: err = kv__revoked_list(st, op, res); break;
     case KV_AT_RISK: err = kv__at_risk_query(st, op, res); break;
     case KV_ERA_CHECK: err = kv__eras_check(st, op); break;

@@ -17,6 +17,7 @@
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
 #include "kv/store/ownership.h"
+#include "kv/store/standby.h"
 #include "kv/store/tokens.h"
 
 #include <stdlib.h>
@@ -75,6 +76,7 @@ struct kv__store *kv__store_new(const struct kv__store_cb *cb)
     st->fs = (struct fs){.map = st->map, .on_live = on_live, .on_live_arg = st};
     st->level = LEVEL_0_1;
     st->fs.gaps = omap_new();
+    st->donors = fs_donors_new();
     fs_format(&st->fs, 0);
     kv__history_init(&st->history);
     kv__history_init(&st->feed.ring);
@@ -87,6 +89,7 @@ void kv__store_free(struct kv__store *st)
     kv__restore_cancel(st);
     kv__pins_clear(st);
     omap_free(st->fs.gaps);
+    fs_donors_free(st->donors);
     omap_free(st->map);
     buf_free(&st->scratch);
     buf_free(&st->draft);
@@ -132,6 +135,7 @@ void kv__store_load_state(struct kv__store *st)
     st->sessions = st->born ? load_u64(row.p + 16) : 0;
     st->mounts = st->born ? load_u64(row.p + 24) : 0;
     fs_snapshots_load(&st->fs);
+    st->site = kv__site_state(st).role;
     kv__lease_recount(st);
     kv__feed_load(st);
     st->cur.id = 0;
@@ -177,6 +181,13 @@ static void session_ends(struct kv__store *st)
         fs_session_del(&st->fs, s->id);
     }
     s->id = 0;
+}
+
+/* The tree of a new standby is about to be replaced, so nothing may hold its files, locks or leases. */
+static void end_other_sessions(struct kv__store *st, uint64_t own)
+{
+    for (struct kv__session s = {0}; kv__session_next(st->map, s.id, &s);)
+        if (s.id != own && select_session(st, s.id)) session_ends(st);
 }
 
 static int32_t session_open(struct kv__store *st, const struct kv_op *op, uint64_t index, uint32_t pos, uint64_t *id)
@@ -280,6 +291,7 @@ static void apply_numbered(struct kv__store *st, const struct kv__record *rec, c
     }
     struct kv__confinement confinement;
     if (op && kv__confinement_load(st, s->id, &confinement) && (refusal = kv__confine(st, &confinement, op))) op = NULL;
+    if (op && (refusal = kv__site_refusal(st, op))) op = NULL;
     if (op && kv__lease_blocks(st, rec->seq, op)) {
         no_answer(st, pos, KV__BLOCKED);
         return;
@@ -303,6 +315,7 @@ static void apply_numbered(struct kv__store *st, const struct kv__record *rec, c
 static void rewrite(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry)
 {
     struct fs_loc loc = {.index = index, .off = op->data.n ? (uint32_t)(op->data.p - entry) : 0};
+    if (st->site != KV_SITE_PRIMARY) return;
     if (fs_rewrite(&st->fs, op->ino, op->off, (uint32_t)op->data.n, op->off2, loc) == 0) st->rewritten_bytes += op->data.n;
     else if (st->fs.on_fragment) st->fs.on_fragment(st->fs.on_fragment_arg, op->ino);
 }
@@ -415,7 +428,9 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
         struct kv__record rec;
         err = kv__batch_next(&r, &rec);
         st->record = &rec;
+        bool was_standby = st->site == KV_SITE_STANDBY;
         if (!err) err = apply_record(st, &rec, index, pos, entry.p);
+        if (!was_standby && st->site == KV_SITE_STANDBY) end_other_sessions(st, rec.session);
         st->record = NULL;
     }
     if (!err && !reader_done(&r)) err = QE_FRAME;

@@ -3,6 +3,7 @@
 #ifndef QFS_KV_STORE_H
 #define QFS_KV_STORE_H
 
+#include "kv/proto/standby.h"
 #include "kv/store/bands.h"
 #include "kv/store/feed.h"
 #include "kv/store/history.h"
@@ -63,6 +64,8 @@ struct kv__store {
     struct kv__restore *restore;
     struct kv__lease_state leases;
     struct kv__pins pins;
+    enum kv_site_role site;                 /* as in the map */
+    struct fs_donors *donors;               /* not part of the state */
     const struct kv__record *record;        /* the one being applied */
     const struct kv_lease_record *streamed; /* gives the change being executed its time and inode number; usually NULL */
 };

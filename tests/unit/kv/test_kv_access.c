@@ -3,7 +3,10 @@
 
 #include "kv/client/client.h"
 #include "kv/lock/table.h"
+#include "kv/server/standby.h"
+#include "kv/store/machines.h"
 #include "kv/store/revoked.h"
+#include "kv/store/standby.h"
 
 static struct world *w;
 static struct sync result;
@@ -76,6 +79,30 @@ static void a_reader_changes_nothing(void **state)
     assert_int_equal(run_txn(reader, KV_GET), 0);
     assert_int_equal(run(reader, op_get("key")), 0);
     assert_true(slice_eq(buf_slice(&result.data), slice_str("value")));
+}
+
+static void another_site_has_only_its_own_rights(void **state)
+{
+    struct kv__store *st = kv__store_new(&(struct kv__store_cb){0});
+    const struct kv_machine own = {.id = {1}, .role = ROLE_READ_ONLY, .name = "vault"};
+    const struct kv_machine other = {.id = {2}, .role = ROLE_READ_ONLY, .name = "vault"};
+    const struct identity site = {.role = ROLE_READ_ONLY, .name = "vault", .origin = {.serial = "1", .machine = {1}}};
+    const struct kv_op import = {.code = KV_STANDBY_IMPORT}, follow = {.code = KV_STANDBY_FOLLOW};
+    kv__store_set_level(st, LEVEL_NEWEST);
+    kv__machine_save(st, &own);
+    kv__machine_save(st, &other);
+    struct kv_op report = {.code = KV_STANDBY_REPORT, .name = slice_of(own.id, sizeof own.id)};
+    assert_true(kv__standby_permits(st, &site, &report));
+    report.name.p = other.id;
+    assert_false(kv__standby_permits(st, &site, &report));
+    assert_false(kv__standby_permits(st, &site, &import));
+    kv__site_save(st, &(struct kv_site_state){.role = KV_SITE_STANDBY, .pusher = {2}});
+    assert_false(kv__standby_permits(st, &site, &import));
+    kv__site_save(st, &(struct kv_site_state){.role = KV_SITE_STANDBY, .pusher = {1}});
+    assert_true(kv__standby_permits(st, &site, &import));
+    assert_false(kv__standby_permits(st, &site, &follow));
+    kv__store_free(st);
+    assert_int_equal(run(connect_as("writer", ROLE_READ_WRITE), follow), -EACCES);
 }
 
 static void only_an_admin_destroys_history(void **state)
@@ -219,6 +246,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_reader_changes_nothing),
+        TEST(another_site_has_only_its_own_rights),
         TEST(only_an_admin_destroys_history),
         TEST(a_reader_takes_only_shared_locks),
         TEST(a_reader_cannot_use_another_session),

@@ -140,6 +140,7 @@ static const enum aim aims[CODES] = {
     [KV_ERA_CHECK] = NO_OBJECT,
     [KV_LEASE_POSITION] = AT_STREAM, [KV_LEASE_RESUME] = AT_STREAM, [KV_LEASE_RESCUED] = AT_STREAM,
     [KV_SNAPSHOT_SCAN] = AT_BACKUP, [KV_SNAPSHOT_READ] = AT_BACKUP, [KV_SNAPSHOT_READ_AT] = AT_BACKUP,
+    [KV_SNAPSHOT_DIFF] = AT_BACKUP, [KV_WHEN_FULL_GET] = NO_OBJECT,
     [KV_VOLUME_LIST] = AT_VOLUME,
 };
 /* clang-format on */
@@ -171,6 +172,7 @@ static struct kv_op aimed(enum kv_code code, const struct tenant *t, uint64_t ta
     if (aim == AT_SESSION) op.off = kv_client_session(t->client);
     if (aim == AT_STREAM) op.off = t->stream;
     if (aim == AT_BACKUP) op.off = KV_SNAPSHOT_NAMED | store()->fs.newest.id;
+    if (code == KV_SNAPSHOT_DIFF) op.off2 = op.off;
     if (aim == AT_BACKUP) op.name = slice_str(t->root);
     if (aim == AT_VOLUME) op.ino--;
     if (aim == AT_VOLUME) op.flags = KV_VOLUME_ONLY_ONE;

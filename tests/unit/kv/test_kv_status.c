@@ -40,7 +40,7 @@ static void numbered_lines_become_rows(void **state)
 static void a_leader_writes_exactly_the_declared_fields(void **state)
 {
     static const char conditional[] = " machine_dir memory_available memory_limit memory_low scrub_due "
-                                      "scrub_interval_seconds tls_ca tls_expires tls_name ";
+                                      "scrub_interval_seconds site standby_lag_seconds tls_ca tls_expires tls_name ";
     struct world *w = world_new(1);
     struct kv_client *c = client(w, 1, false);
     struct sync put = {0};
