@@ -32,6 +32,7 @@ subdir('raft')
 subdir('fs')
 subdir('kv')
 subdir('cache')
+subdir('standby')
 subdir('util')
 subdir('io')
 subdir('mount')
@@ -41,7 +42,7 @@ subdir('admin')
 subdir('daemon')
 subdir('cli')
 
-quorumfs_deps = [recover_dep, setup_dep, daemon_dep, mount_dep, mr_dep, verify_dep, backup_dep, kv_dep, io_dep, jansson, libmount, microhttpd_headers, lab_dep]
+quorumfs_deps = [pairing_dep, recover_dep, setup_dep, daemon_dep, mount_dep, mr_dep, verify_dep, backup_dep, kv_dep, io_dep, jansson, libmount, microhttpd_headers, lab_dep]
 quorumfs = executable('quorumfs', cli_sources,
   dependencies: quorumfs_deps,
   include_directories: root, install: true, export_dynamic: true)

@@ -24,6 +24,7 @@ int cmd_mr(int argc, char **argv);
 int cmd_backup(int argc, char **argv);
 int cmd_restore(int argc, char **argv);
 int cmd_snapshot(int argc, char **argv);
+int cmd_standby(int argc, char **argv);
 int cmd_undelete(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
 int cmd_scrub(int argc, char **argv);

@@ -44,6 +44,7 @@ static const struct command commands[] = {
     {"undelete", cmd_undelete, "restore a file or tree from a snapshot"},
     {"backup", cmd_backup, "write a consistent snapshot to a tar archive, or verify one"},
     {"restore", cmd_restore, "load a backup into an empty cluster or directory"},
+    {"standby", cmd_standby, "keep a copy at another site, and switch to it"},
     {"disk", cmd_disk, "list, add, replace or remove disks"},
     {"copies", cmd_copies, "show or set how many members keep each byte: copies [N]"},
     {"scrub", cmd_scrub, "verify the data on every disk and repair damage"},

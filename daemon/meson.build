@@ -5,6 +5,7 @@ daemon_sources = files(
   'memory_watch.c',
   'node_process.c',
   'process.c',
+  'standby_service.c',
   'succession.c',
   'upgrade.c',
   'upkeep.c',

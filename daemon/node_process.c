@@ -16,6 +16,8 @@
 #include "kv/status.h"
 #include "raft/log/store_change.h"
 #include "admin/client/address.h"
+#include "daemon/standby_service.h"
+#include "io/sha256.h"
 
 #define FILES_RESERVED   512 /* for the disk, the peers and libraries */
 #define FILES_OF_STORE   264
@@ -171,7 +173,9 @@ static void serve(struct process *p)
     const char *list = p->args->member_file;
     struct member_file *member_file =
         list ? member_file_start(list, kv_server_node(p->server), io_clock(p->loop), &p->trace) : NULL;
+    struct standby_service *standby = standby_service_start(p->loop, p->args->ca, &p->trace);
     io_loop_run(p->loop);
+    standby_service_stop(standby);
     member_file_stop(member_file);
     clock_disarm(io_clock(p->loop), &p->address_check);
     renewal_stop(p->renewal);
@@ -233,6 +237,7 @@ int node_process_run(const struct node_args *args)
     p.config.fatal = on_fatal;
     p.config.fatal_arg = &p;
     p.config.process_status = process_status;
+    p.config.hash = io_sha256;
     find_machine_dir(args->ca);
     memory_watch_start(&p.trace);
     bound_clients(&p);

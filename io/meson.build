@@ -25,6 +25,7 @@ io_sources = files(
   'process.c',
   'resolve.c',
   'scheduler.c',
+  'sha256.c',
   'signal.c',
   'spin.c',
   'tls.c',

@@ -86,6 +86,10 @@ It can be repeated after an interruption, or to correct *--address*, *--data* or
 *--dir* _DIR_
 	Keep everything in _DIR_ and do without systemd. _DIR_ then works with *-C*, *up* and *down*.
 
+*--standby* _TOKEN_
+	Make the new cluster a standby of the one where *token create --standby* made the token. With -, the token is read
+	from stdin. See *standby* for the further options *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
+
 ## join
 
 *join* [_TOKEN_]
@@ -109,6 +113,10 @@ It can be repeated after an interruption, or to correct *--address*, *--data* or
 *token create --replace* _MEMBER_
 	Print a token whose node takes the place of a member. *join* then removes that member and revokes
 	its machine.
+
+*token create --standby*
+	Print a token for *init --standby* or *standby follow* at another site. Unless the cluster has snapshots with a
+	period of their own, this schedules one every five minutes and keeps two.
 
 *token list* [*--json*]
 	List the tokens that can still be used, with their ids and who created them.
@@ -528,8 +536,14 @@ subcommands but *list* need the role admin.
 	Replace the schedule, which keeps the newest _N_ snapshots of each kind. This needs the role admin. Without
 	options, show the schedule.
 
-*snapshot diff* _OLDER_ [_NEWER_] [*--path* _PATH_] [*--json*]
+*snapshot schedule --when-full* delete|keep
+	By default, a write that finds the disks full deletes scheduled snapshots. With keep, it fails instead. A new
+	schedule leaves this setting as it is. A standby always keeps its snapshots.
+
+*snapshot diff* _OLDER_ [_NEWER_] [*--path* _PATH_] [*--renames*] [*--json*]
 	List the paths that were added (A), changed (M) or removed (D). _NEWER_ defaults to the current tree.
+	With *--renames*, a removal and an addition of the same inode are one line (R), which also covers what has moved
+	with a directory. In JSON, such a change is renamed, and has the field from.
 
 *--timeout* _TIME_
 	How long to wait for each reply of the cluster. The default is 30s.
@@ -588,6 +602,64 @@ subcommands but *list* need the role admin.
 
 *--to* _DIR_
 	Restore into this directory of the cluster, which must be empty or absent.
+
+## standby
+
+A standby is a second cluster that copies the newest snapshot of its source, and shows it under *latest* in its mount. It
+keeps each copy for an hour after the next one, but only about 32 of them, and fills its own schedule when a copy arrives.
+Each of these commands can be repeated after an interruption.
+
+*standby sync*
+	Wait until the standby has the snapshot that is the source's newest now. On the source, wait for all standbys. The
+	command takes no snapshot, and it fails if the transfer has stopped.
+
+*standby verify* [*--repair*]
+	Compare the latest copy with its origin, and print the files that differ. With *--repair*, compare with the
+	source's newest snapshot, fetch the differences and publish a new copy. Older snapshots are not repaired.
+
+*standby set*
+	Print or change this machine's *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
+
+*standby demote* [*--force*]
+	Wait for the changes of write-back mounts, take the snapshot demoted-_DATE_, and refuse all further changes. Print a
+	token for *standby push*, which is valid for a day. Without *--force*, the cluster must have a standby, and no files
+	in volumes without snapshots.
+
+*standby promote* [*--force*]
+	Make a standby accept changes. Without *--force*, its source must be demoted, and the last snapshot must have
+	arrived. A forced promotion continues with inode numbers above 2^32. On a demoted cluster, it undoes the demotion.
+
+*standby follow* _TOKEN_ [*--force*]
+	Make this cluster a standby of the one that made the token, or give a standby a new token. The cluster must be
+	empty, or share its past with the other. It keeps its files in the snapshot diverged-_DATE_. It needs *--force* if a
+	volume without snapshots has files; those are deleted if the new source lacks the volume.
+
+*standby push* _TOKEN_
+	Make the demoted cluster that printed the token a standby, and send this cluster's snapshots to it.
+
+*standby remove* _NAME_
+	On the source, release the snapshots that a standby needs, and revoke its identity. If several have the name, the
+	command lists their ids, which it also accepts.
+
+*standby run*
+	The service that transfers the snapshots. The node starts it, and its messages go to the node's log.
+
+*--via* _HOST_:_PORT_
+	Reach the other cluster only at this address. If it leads to a follower, that node forwards the connection. The
+	value off selects the addresses of the members.
+
+*--rate* _SIZE_
+	Transfer at most this many bytes per second. The default, 0, sets no limit.
+
+*--max-lag* _TIME_
+	Both clusters are degraded while the copied snapshot is older than this. The default is 1h.
+
+*--skip-damaged*, *--no-skip-damaged*
+	Leave a hole of up to 1 MiB for each range that the source cannot read, and warn until *standby verify --repair*
+	finds none. By default the transfer stops until the file is replaced or deleted.
+
+*--timeout* _TIME_
+	Give up after this time. By default a command gives up only if a cluster is out of reach for 30s.
 
 ## cert
 

@@ -1,10 +1,38 @@
-/* diff.c - the differences between two snapshots. */
+/* diff.c - the differences between two snapshots.
+ *
+ * The cluster finds the changed paths from its history, so only added and removed directories are scanned. If it
+ * cannot, as before format level 0.6.0 or if the start itself was replaced, both trees are scanned. */
+#include <stdlib.h>
+#include <sys/stat.h>
+
 #include "admin/backup/scan.h"
+#include "kv/proto/standby.h"
 
 struct comparison {
+    struct backup_job *job;
+    struct backup__tree trees[2];
+    struct buf start;
+    struct slice scanned; /* the path of the current scan, below the start */
     backup_diff_fn *report;
     void *ctx;
 };
+
+struct change {
+    struct buf path;
+    struct fs_path_change found; /* without its path */
+};
+
+/* The caller frees the result. */
+static struct buf joined(struct slice dir, struct slice below)
+{
+    struct buf path = {0};
+    put_bytes(&path, dir);
+    if (dir.n && below.n) put_u8(&path, '/');
+    put_bytes(&path, below);
+    return path;
+}
+
+/* ---- scanning ---- */
 
 /* A directory does not count as changed because of its entries, which are reported themselves. */
 static bool is_same(const struct backup__member *older, const struct backup__member *newer)
@@ -15,31 +43,125 @@ static bool is_same(const struct backup__member *older, const struct backup__mem
            (!(a->has_xattr || b->has_xattr) || slice_eq(buf_slice(&older->xattrs), buf_slice(&newer->xattrs)));
 }
 
+static void report_member(const struct comparison *c, enum backup_difference kind, const struct backup__member *member)
+{
+    struct buf path = joined(c->scanned, buf_slice(&member->path));
+    c->report(c->ctx, kind, buf_slice(&path), &member->attr);
+    buf_free(&path);
+}
+
 static void compare(void *ctx, struct backup__member *older, struct backup__member *newer)
 {
-    const struct comparison *c = ctx;
     if (!older)
-        c->report(c->ctx, BACKUP_ADDED, buf_slice(&newer->path), &newer->attr);
+        report_member(ctx, BACKUP_ADDED, newer);
     else if (!newer)
-        c->report(c->ctx, BACKUP_REMOVED, buf_slice(&older->path), &older->attr);
+        report_member(ctx, BACKUP_REMOVED, older);
     else if (!is_same(older, newer))
-        c->report(c->ctx, BACKUP_CHANGED, buf_slice(&newer->path), &newer->attr);
+        report_member(ctx, BACKUP_CHANGED, newer);
+}
+
+/* A tree that lacks the path is not asked, because its scan would follow a renamed volume. */
+static void scan_below(struct comparison *c, enum backup_difference kind, struct slice below)
+{
+    struct backup__scan scan;
+    struct buf path = joined(buf_slice(&c->start), below);
+    c->scanned = below;
+    if (kind == BACKUP_CHANGED) {
+        backup__scan_both(c->job, c->trees, &path, compare, c);
+    } else {
+        backup__scan_open(&scan, c->job, c->trees[kind == BACKUP_ADDED], &path);
+        while (backup__scan_next(&scan)) report_member(c, kind, &scan.member);
+        backup__scan_close(&scan);
+    }
+    buf_free(&path);
+}
+
+/* ---- asking for the changes ---- */
+
+static int take_changes(const struct comparison *c, struct reader *in, struct buf *changes)
+{
+    for (struct fs_path_change found; kv_path_change_next(in, &found);) {
+        if (found.below && c->start.n + found.path.n >= FS_KEY_MAX) return -ENAMETOOLONG;
+        struct change change = {.found = found};
+        put_bytes(&change.path, found.path);
+        buf_append(changes, &change, sizeof change);
+    }
+    return reader_done(in) ? 0 : QE_FRAME;
+}
+
+static int fetch_changes(const struct comparison *c, struct buf *changes)
+{
+    struct kv_op op = {
+        .code = KV_SNAPSHOT_DIFF, .off = c->trees[0].handle, .off2 = c->trees[1].handle, .name = buf_slice(&c->start)};
+    struct backup__request request = {0};
+    struct fs_position at = {0};
+    struct buf position = {0};
+    int err = 0;
+    while (!err && op.mode < FS_PATH_PASSES) {
+        buf_clear(&position);
+        fs_position_encode(&at, &position);
+        op.data = buf_slice(&position);
+        backup__start(c->job, &request, &op);
+        err = backup__finish(c->job, &request);
+        struct reader in = reader_of(request.reply.data);
+        at = fs_position_decode(&in);
+        op.mode = (uint32_t)request.reply.off;
+        if (!err) err = take_changes(c, &in, changes);
+    }
+    buf_free(&position);
+    buf_free(&request.data);
+    return err;
+}
+
+static int by_path(const void *a, const void *b)
+{
+    return backup__compare_paths(&((const struct change *)a)->path, &((const struct change *)b)->path);
+}
+
+static void report_change(struct comparison *c, const struct change *change)
+{
+    const struct fs_path_change *found = &change->found;
+    enum backup_difference kind = !found->before.ino  ? BACKUP_ADDED
+                                  : !found->after.ino ? BACKUP_REMOVED
+                                                      : BACKUP_CHANGED;
+    if (found->below)
+        scan_below(c, kind, buf_slice(&change->path));
+    else
+        c->report(c->ctx, kind, buf_slice(&change->path), found->after.ino ? &found->after : &found->before);
+}
+
+/* After an error, nothing has been reported. */
+static int report_changes(struct comparison *c)
+{
+    struct buf changes = {0};
+    int err = fetch_changes(c, &changes);
+    struct change *all = (void *)changes.p;
+    size_t count = changes.n / sizeof *all;
+    if (count) qsort(all, count, sizeof *all, by_path);
+    for (size_t i = 0; !err && !c->job->err && i < count; i++)
+        if (i == 0 || by_path(&all[i - 1], &all[i]) != 0) report_change(c, &all[i]);
+    for (size_t i = 0; i < count; i++) buf_free(&all[i].path);
+    buf_free(&changes);
+    return err;
 }
 
 int backup_diff(struct backup_job *job, const char *dir, backup_diff_fn *report, void *ctx)
 {
-    struct backup__tree trees[2];
-    struct buf path = {0};
+    struct comparison c = {.job = job, .report = report, .ctx = ctx};
     job->action = "compare";
-    int err = backup__path_argument(job, dir, &path);
-    if (!err) err = backup__tree_open(job, job->since, &trees[0]);
-    if (!err) err = backup__tree_open(job, job->snapshot, &trees[1]);
-    if (!err && !job->snapshot) trees[1].handle |= KV_SCAN_ANY_TYPE;
-    trees[0].optional = trees[1].optional = true;
-    if (err)
-        backup__read_failed(job, err, &path);
-    else
-        backup__scan_both(job, trees, &path, compare, &(struct comparison){report, ctx});
-    buf_free(&path);
+    int err = backup__path_argument(job, dir, &c.start);
+    if (!err) err = backup__tree_open(job, job->since, &c.trees[0]);
+    if (!err) err = backup__tree_open(job, job->snapshot, &c.trees[1]);
+    if (!err && !job->snapshot) c.trees[1].handle |= KV_SCAN_ANY_TYPE;
+    c.trees[0].optional = c.trees[1].optional = true;
+    if (!err) {
+        err = report_changes(&c);
+        if (err && err != -ETIMEDOUT) {
+            scan_below(&c, BACKUP_CHANGED, (struct slice){0});
+            err = 0;
+        }
+    }
+    if (err) backup__read_failed(job, err, &c.start);
+    buf_free(&c.start);
     return job->err;
 }

@@ -128,7 +128,7 @@ void backup__scan_close(struct backup__scan *s)
 /* ---- two trees ---- */
 
 /* A slash sorts before every byte of a name. */
-static int compare_paths(const struct buf *a, const struct buf *b)
+int backup__compare_paths(const struct buf *a, const struct buf *b)
 {
     for (size_t i = 0; i < a->n && i < b->n; i++)
         if (a->p[i] != b->p[i]) return a->p[i] == '/' ? -1 : b->p[i] == '/' ? 1 : a->p[i] - b->p[i];
@@ -146,7 +146,7 @@ int backup__scan_both(struct backup_job *job, const struct backup__tree trees[2]
         backup_fail(job, -ENOENT, "neither tree has " PATH_FORMAT "; give the path from the root of the cluster",
                     backup__text(path));
     while ((has_older || has_newer) && !job->err) {
-        int order = !has_older ? 1 : !has_newer ? -1 : compare_paths(&older.member.path, &newer.member.path);
+        int order = !has_older ? 1 : !has_newer ? -1 : backup__compare_paths(&older.member.path, &newer.member.path);
         visit(ctx, order <= 0 ? &older.member : NULL, order >= 0 ? &newer.member : NULL);
         if (order <= 0) has_older = backup__scan_next(&older);
         if (order >= 0) has_newer = backup__scan_next(&newer);

@@ -38,6 +38,8 @@ void backup__scan_open(struct backup__scan *scan, struct backup_job *job, struct
 bool backup__scan_next(struct backup__scan *scan);
 void backup__scan_close(struct backup__scan *scan);
 
+/* Compares two paths in the order of a scan. */
+int backup__compare_paths(const struct buf *a, const struct buf *b);
 /* Calls `visit` for each path of either tree, in the order of a scan. The argument for a tree that lacks it is NULL.
  * At least one of the trees must have `path`. */
 typedef void backup__pair_fn(void *ctx, struct backup__member *older, struct backup__member *newer);

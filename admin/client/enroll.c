@@ -178,8 +178,8 @@ int enroll_failed(const char *action, int err, const struct enroll_result *resul
     }
 }
 
-int token_print_new(const struct cluster *cluster, const struct token_wish *wish, uint64_t timeout_ms,
-                    const char *prefix, const char *suffix)
+int token_create(const struct cluster *cluster, const struct token_wish *wish, uint64_t timeout_ms, struct token *token,
+                 char **text)
 {
     struct kv_enroll_request request = {.kind = wish->replaces ? KV_ENROLL_REPLACEMENT : KV_ENROLL_TOKEN,
                                         .role = wish->role,
@@ -187,16 +187,25 @@ int token_print_new(const struct cluster *cluster, const struct token_wish *wish
                                         .member.id = wish->replaces};
     const char *volume = wish->volume ? wish->volume : "";
     struct enroll_result result;
-    struct token token;
     if (volume[0]) snprintf(request.volume, sizeof request.volume, "/%s", volume);
     int err = enroll_call(cluster, &request, timeout_ms, &result);
     struct reader r = reader_of(result.reply.data);
-    if (!err && !token_decode(&r, &token)) err = QE_FRAME;
+    if (!err && !token_decode(&r, token)) err = QE_FRAME;
     buf_free(&result.bytes);
     if (err == -ENODEV) return fail(EXIT_FAILED, "/%s is not a volume; run `quorumfs volume create` first", volume);
     if (err == -ENOENT) return fail(EXIT_FAILED, "the node to replace is no longer a member");
     if (err) return enroll_failed("create a token", err, &result);
-    char *text = token_format(&token, result.reply.members, result.reply.nmembers);
+    *text = token_format(token, result.reply.members, result.reply.nmembers);
+    return EXIT_OK;
+}
+
+int token_print_new(const struct cluster *cluster, const struct token_wish *wish, uint64_t timeout_ms,
+                    const char *prefix, const char *suffix)
+{
+    struct token token;
+    char *text = NULL;
+    int code = token_create(cluster, wish, timeout_ms, &token, &text);
+    if (code) return code;
     printf("%s%s%s\n", prefix, text, suffix);
     free(text);
     return fflush(stdout) ? fail(EXIT_FAILED, "cannot write the token: %s", err_text(-errno)) : EXIT_OK;

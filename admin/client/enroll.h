@@ -40,7 +40,10 @@ struct token_wish {
     const char *volume; /* may be NULL */
     uint64_t life_ms, replaces;
 };
-/* Asks the cluster for a token, and prints it on stdout between `prefix` and `suffix`. Returns an exit code. */
+/* Asks the cluster for a token. Returns an exit code, and on success a text that the caller frees. */
+int token_create(const struct cluster *cluster, const struct token_wish *wish, uint64_t timeout_ms, struct token *token,
+                 char **text);
+/* The same, but it prints the text on stdout between `prefix` and `suffix`. */
 int token_print_new(const struct cluster *cluster, const struct token_wish *wish, uint64_t timeout_ms,
                     const char *prefix, const char *suffix);
 

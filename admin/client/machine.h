@@ -23,6 +23,10 @@
 #define MACHINE_NODE_LIST   MACHINE_TLS "/cluster"
 #define MACHINE_WRITEBACK   " --writeback" /* follows the token in a printed `join` command */
 
+/* See admin/standby/pairing.h. */
+#define MACHINE_PAIRING          MACHINE_TLS "/standby"
+#define MACHINE_PAIRING_SETTINGS "settings.json"
+
 /* A stage is recorded once its work is durable, so a repeated command continues from it. */
 enum machine_stage {
     STAGE_NONE,     /* there is no file */

@@ -160,6 +160,16 @@ struct renewal {
 
 static int64_t earlier(int64_t a, int64_t b) { return a < b ? a : b; }
 
+int64_t renewal_from_afar(const char *path, const struct cluster *cluster)
+{
+    struct io_validity v;
+    if (file_is_due(path, time(NULL)) && cli_identity_select(path) == EXIT_OK) renew(path, cluster, ENROLL_TIMEOUT_MS);
+    fflush(stdout);
+    int64_t now = time(NULL);
+    if (!io_identity_validity(path, &v)) return now + RETRY_MAX_S;
+    return now < due_time(v) ? due_time(v) : now + RETRY_FIRST_S + earlier(RETRY_MAX_S, (v.ends - now) / RETRY_SHARE);
+}
+
 static void wake_at(struct renewal *r, int64_t when)
 {
     struct clock *clock = io_clock(r->loop);

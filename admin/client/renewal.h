@@ -11,6 +11,10 @@
 /* `quorumfs cert renew`. `path` and `spec` may be NULL. The exit code is EXIT_ABSENT if no node can renew the file. */
 int renewal_run(const char *path, const char *spec, bool only_if_due, uint64_t timeout_ms);
 
+/* Renews a file that is due at any of these addresses, for a machine that cannot reach a majority to confirm the time.
+ * It may select the file as the identity of the process. Returns when to call it again, in seconds since 1970. */
+int64_t renewal_from_afar(const char *path, const struct cluster *cluster);
+
 struct renewal_config {
     const char *dir; /* its *.pem files are renewed too; may be NULL */
     const struct trace *trace;

@@ -9,6 +9,7 @@
 #include "admin/monitor/placement.h"
 #include "admin/monitor/remedy.h"
 #include "admin/monitor/slow.h"
+#include "admin/monitor/standby.h"
 #include "admin/monitor/warnings.h"
 
 #include <inttypes.h>
@@ -294,6 +295,7 @@ struct problems health_check(const struct cluster_facts *f)
     check_copies_and_space(&list, f);
     slow_problems(&list, f);
     check_clocks(&list, f);
+    standby_problems(&list, f);
     warnings_find(&list, f);
     warnings_drop_cleared(&list, f);
     return list;

@@ -12,6 +12,7 @@ monitor_sources = files(
   'problem.c',
   'remedy.c',
   'slow.c',
+  'standby.c',
   'table.c',
   'warnings.c',
 )

@@ -8,6 +8,7 @@
 #include "admin/client/enroll.h"
 #include "admin/client/files.h"
 #include "io/authority.h"
+#include "util/file.h"
 
 /* Nothing replaces the CA automatically, so it must outlive the cluster. */
 #define CA_LIFETIME_S (36500 * IO_DAY_S)
@@ -74,6 +75,8 @@ int identities_remove(const struct machine *m)
     int code = files_remove(machine_path(m->dir, MACHINE_NODE_LIST).text);
     for (size_t i = 0; !code && i < sizeof names / sizeof *names; i++)
         code = files_remove(machine_path(tls.text, names[i]).text);
+    int err = code ? 0 : file_remove_tree(machine_path(m->dir, MACHINE_PAIRING).text);
+    if (err) code = fail(EXIT_FAILED, "cannot remove %s/" MACHINE_PAIRING ": %s", m->dir, err_text(err));
     rmdir(tls.text); /* It may hold other files of the administrator. */
     return code;
 }

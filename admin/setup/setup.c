@@ -115,7 +115,9 @@ static int resume(struct setup *s)
 static int enroll(struct setup *s)
 {
     struct machine *m = &s->machine;
-    int code = m->founder ? identities_create(m) : identities_request(m, &s->request.token, &s->request.members);
+    const struct setup_standby *standby = &s->request.standby;
+    int code = standby->arg ? standby->enroll(m, standby->arg) : EXIT_OK;
+    if (!code) code = m->founder ? identities_create(m) : identities_request(m, &s->request.token, &s->request.members);
     if (m->founder) m->node.id = 1;
     if (!code && m->data[0]) code = data_make_empty(m->data);
     if (!code && m->role == ROLE_NODE) code = host_of(m)->place_data(m);
@@ -153,21 +155,22 @@ static int choose_copies(const struct cluster *cluster)
 }
 
 /* Gives a new cluster its first settings. Each step must be safe to repeat. */
-static int configure_new_cluster(const struct machine *m)
+static int configure_new_cluster(const struct machine *m, const struct setup_standby *standby)
 {
     struct cluster cluster;
     int code = cluster_parse("init", m->dir, &cluster);
-    if (!code && geteuid() != 0) up_own_root(&cluster);
+    if (!code && standby->arg) code = standby->follow(&cluster, standby->arg);
+    if (!code && !standby->arg && geteuid() != 0) up_own_root(&cluster);
     if (!code) code = choose_copies(&cluster);
     return code ? code : schedule_snapshots(&cluster);
 }
 
-static int form_cluster(const struct machine *m)
+static int form_cluster(const struct machine *m, const struct setup_standby *standby)
 {
     int err = machine_write_members(m->dir, &m->node, 1);
     if (err) return fail(EXIT_FAILED, "cannot write %s/cluster: %s", m->dir, err_text(err));
     int code = identities_register(m);
-    return code ? code : configure_new_cluster(m);
+    return code ? code : configure_new_cluster(m, standby);
 }
 
 /* The second start_node() stores the settings without --new, with which an emptied node would form a second cluster. */
@@ -182,7 +185,7 @@ static int run_node(struct setup *s)
     if (!code) code = replace_recall(m, grant);
     if (!code && m->stage == STAGE_ENROLLED) code = replace_make_way(m, grant);
     if (!code && m->stage == STAGE_ENROLLED) {
-        code = m->founder ? form_cluster(m) : membership_enter(m, grant->replaces);
+        code = m->founder ? form_cluster(m, &s->request.standby) : membership_enter(m, grant->replaces);
         if (!code) code = machine_save(m, STAGE_MEMBER);
         if (!code && m->founder) code = host_of(m)->start_node(m, false);
     }
@@ -256,7 +259,7 @@ static int run_stages(struct setup *s)
     code = host_select_identity(m);
     if (!code && m->role == ROLE_NODE) code = run_node(s);
     if (!code) code = m->no_mount ? finish_unmounted(m) : run_mount(m);
-    return code || !m->founder ? code : invite(m);
+    return code || !m->founder || s->request.standby.arg ? code : invite(m);
 }
 
 static int run_locked(struct setup *s)

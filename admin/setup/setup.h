@@ -8,6 +8,14 @@
 
 #define SYSTEM_MOUNT "/mnt/quorumfs"
 
+/* The further steps of `init --standby`. Each returns an exit code, and can be repeated. */
+struct machine;
+struct setup_standby {
+    int (*enroll)(const struct machine *m, const void *arg);       /* before the machine gets identities of its own */
+    int (*follow)(const struct cluster *cluster, const void *arg); /* before the first snapshot */
+    const void *arg;                                               /* NULL without --standby */
+};
+
 /* The arguments of `quorumfs init` or `join`. An option that was not given is NULL. */
 struct setup_request {
     const char *command;
@@ -19,6 +27,7 @@ struct setup_request {
     bool has_token;         /* without one, `join` only repeats an earlier `join` */
     struct token token;     /* of `join` */
     struct cluster members; /* in the token */
+    struct setup_standby standby;
 };
 /* These functions print their errors and return an exit code. */
 int setup_run(const struct setup_request *request);

@@ -13,6 +13,7 @@
 #include "admin/client/address.h"
 #include "admin/client/machine.h"
 #include "admin/client/member_name.h"
+#include "admin/monitor/standby.h"
 #include "util/json.h"
 
 #include <jansson.h>
@@ -77,6 +78,7 @@ static void print_rest(const struct node_facts *leader)
     if (status_nonzero(leader->status.snapshots))
         printf("snapshots: %s %s\n", shown_count(leader->status.snapshots, "that retains", "that retain").text,
                shown_size(leader->status.snapshot_bytes).text);
+    standby_print(stdout, &leader->status);
     if (status_nonzero(leader->status.backups))
         printf("backups: %" PRIu64 " running; deleting older data frees no space meanwhile\n", leader->status.backups.value);
     if (status_nonzero(leader->status.late_changes) || status_nonzero(leader->status.rescued_changes))
@@ -179,6 +181,7 @@ static void print_json(const struct cluster_facts *f, const struct problems *pro
     json_set_number(root, "survives", health_survives(f));
     struct kv_copies_status copies;
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
+    standby_set_json(f, root);
     json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "members", members);
     put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);

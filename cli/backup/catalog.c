@@ -10,6 +10,12 @@ int catalog_failed(int err, const char *action)
         return fail(EXIT_FAILED, "snapshots need release 0.3.0 on every node; see `quorumfs status`");
     if (err == -EACCES)
         return fail(EXIT_FAILED, "cannot %s: permission denied; use an identity with the role admin", action);
+    if (err == QE_STANDBY)
+        return fail(
+            EXIT_FAILED,
+            "cannot %s: a standby or a demoted cluster keeps its latest snapshot, and only a standby between two "
+            "transfers can take one; see `quorumfs status`",
+            action);
     if (err == -EROFS)
         return fail(EXIT_FAILED, "cannot %s: this identity is read-only; use one with the role read-write", action);
     return fail(EXIT_FAILED, "cannot %s: %s", action, err_text(err));

@@ -10,6 +10,7 @@
 #include "admin/client/scan.h"
 #include "admin/client/scope.h"
 #include "admin/client/words.h"
+#include "cli/backup/renames.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, MS_PER_S = 1000 };
 enum verb { CREATE, LIST, DELETE, SCHEDULE, DIFF };
@@ -30,6 +31,8 @@ struct command {
     uint64_t timeout_ms, every_ms;
     struct kv_schedule schedule;
     bool json, dry_run, off, sets_schedule;
+    enum kv_when_full when_full;
+    bool renames;
     struct parsed_line parsed;
     struct scope scope;
     struct cli_client client;
@@ -53,6 +56,11 @@ static const struct option_row options[] = {
      .max = (uint64_t)366 * 24 * 3600 * MS_PER_S, .verbs = "schedule", .tag = 1},
     {"--keep N", KEEP(KV_SNAPSHOT_EVERY), .min = 1, .help = "how many snapshots of --every to keep"},
     {"--off", OPTION_ON, FIELD(off), "take no more snapshots; the existing ones stay", .verbs = "schedule"},
+    {"--when-full ACTION", OPTION_CHOICE, FIELD(when_full),
+     "on a full disk, delete scheduled snapshots (the default), or keep them and refuse writes",
+     .choices = "delete keep", .verbs = "schedule"},
+    {"--renames", OPTION_ON, FIELD(renames), "report a rename as such, not as a removal and an addition",
+     .verbs = "diff"},
     {"--path PATH", OPTION_PATH, FIELD(dir), "compare only this file or directory", .verbs = "diff"},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each reply of the cluster (default 30s)"},
     {0},
@@ -149,8 +157,9 @@ static int delete_named(struct command *c)
 
 /* ---- list and schedule ---- */
 
-static void print_schedule(const struct kv_schedule *schedule)
+static void print_schedule(const struct command *c)
 {
+    const struct kv_schedule *schedule = &c->catalog.summary.schedule;
     bool any = false;
     fputs("schedule:", stdout);
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) {
@@ -160,11 +169,12 @@ static void print_schedule(const struct kv_schedule *schedule)
         printf(" %" PRIu32, schedule->keep[kind]);
         any = true;
     }
-    puts(any ? "" : " none");
+    printf("%s%s\n", any ? "" : " none", c->when_full == KV_WHEN_FULL_KEEP ? " --when-full keep" : "");
 }
 
-static void print_table(const struct catalog *catalog)
+static void print_table(const struct command *c)
 {
+    const struct catalog *catalog = &c->catalog;
     char date[IO_DATE_MAX], size[SIZE_TEXT_MAX];
     const struct fs_snapshot_totals *totals = &catalog->summary.totals;
     int width = (int)strlen("NAME");
@@ -175,11 +185,12 @@ static void print_table(const struct catalog *catalog)
                io_date(s->time / (int64_t)NS_PER_S, date), s->files, size_text(s->bytes, size));
     printf("\nretained: %s of data that only snapshots hold%s\n", size_text(totals->retained, size),
            totals->sweeping ? "; deleted snapshots are still being freed" : "");
-    print_schedule(&catalog->summary.schedule);
+    print_schedule(c);
 }
 
-static void print_json(const struct catalog *catalog)
+static void print_json(const struct command *c)
 {
+    const struct catalog *catalog = &c->catalog;
     const struct kv_schedule *schedule = &catalog->summary.schedule;
     char text[160];
     kv_json_begin();
@@ -190,6 +201,7 @@ static void print_json(const struct catalog *catalog)
              schedule->keep[KV_SNAPSHOT_HOURLY], schedule->keep[KV_SNAPSHOT_DAILY], schedule->keep[KV_SNAPSHOT_WEEKLY],
              schedule->every_s, schedule->keep[KV_SNAPSHOT_EVERY]);
     kv_json_raw("schedule", text);
+    kv_json_text("when_full", c->when_full == KV_WHEN_FULL_KEEP ? "keep" : "delete");
     kv_json_array("snapshots");
     for (const struct fs_snapshot *s = catalog->snapshots; s < catalog->snapshots + catalog->count; s++) {
         if (s != catalog->snapshots) putchar(',');
@@ -206,23 +218,43 @@ static void print_json(const struct catalog *catalog)
     kv_json_end("\n");
 }
 
+static int load_when_full(struct command *c)
+{
+    struct kv_reply reply = {0};
+    int err = call(c, (struct kv_op){.code = KV_WHEN_FULL_GET}, &reply);
+    c->when_full = err ? KV_WHEN_FULL_DELETE : (enum kv_when_full)reply.off;
+    return err && err != -EOPNOTSUPP ? catalog_failed(err, "get the schedule") : EXIT_OK;
+}
+
+static int store_when_full(struct command *c)
+{
+    int err = call(c, (struct kv_op){.code = KV_WHEN_FULL_SET, .mode = c->when_full}, NULL);
+    if (err == -EOPNOTSUPP)
+        return fail(EXIT_FAILED, "--when-full needs release 0.6.0 on every node; see `quorumfs status`");
+    return err ? catalog_failed(err, "change the schedule") : EXIT_OK;
+}
+
 static int list(struct command *c)
 {
     int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, 0);
-    if (!code) (c->json ? print_json : print_table)(&c->catalog);
+    if (!code) code = load_when_full(c);
+    if (!code) (c->json ? print_json : print_table)(c);
     return code;
 }
 
 static int schedule(struct command *c)
 {
     struct buf encoded = {0};
+    int code = options_given(&c->parsed, "--when-full") ? store_when_full(c) : EXIT_OK;
+    if (code) return code;
     kv_schedule_encode(&c->schedule, &encoded);
     bool changes = c->sets_schedule || c->off;
     int err = changes ? call(c, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&encoded)}, NULL) : 0;
     buf_free(&encoded);
-    int code = err ? catalog_failed(err, "change the schedule")
-                   : catalog_load(&c->catalog, &c->client, c->timeout_ms, UINT32_MAX);
-    if (!code) print_schedule(&c->catalog.summary.schedule);
+    code = err ? catalog_failed(err, "change the schedule")
+               : catalog_load(&c->catalog, &c->client, c->timeout_ms, UINT32_MAX);
+    if (!code) code = load_when_full(c);
+    if (!code) print_schedule(c);
     return code;
 }
 
@@ -247,6 +279,26 @@ static void print_difference(void *command, enum backup_difference kind, struct 
     }
 }
 
+static void print_rename(void *command, struct slice from, struct slice to, const struct fs_attr *attr)
+{
+    const struct command *c = command;
+    const char *slash = S_ISDIR(attr->mode) ? "/" : "";
+    if (c->json) {
+        kv_json_begin();
+        kv_json_text("change", "renamed");
+        kv_json_bytes("path", to);
+        kv_json_bytes("from", from);
+        kv_json_raw("directory", slash[0] ? "true" : "false");
+        kv_json_end("\n");
+    } else {
+        fputs("R ", stdout);
+        kv_print_word(from, false);
+        printf("%s -> ", slash);
+        kv_print_word(to, false);
+        puts(slash);
+    }
+}
+
 static int diff(struct command *c)
 {
     char path[PATH_MAX];
@@ -257,7 +309,11 @@ static int diff(struct command *c)
     if (!code) code = scope_open(&c->scope, &c->client, c->timeout_ms);
     if (!code) code = scope_directory(&c->scope, c->dir, false, path);
     if (code) return code;
-    return backup_diff(&job, path, print_difference, c) ? catalog_job_failed(&job, &c->client) : 0;
+    struct buf all = {0};
+    int err =
+        c->renames ? backup_diff(&job, path, renames_collect, &all) : backup_diff(&job, path, print_difference, c);
+    renames_report(&all, print_difference, print_rename, c);
+    return err ? catalog_job_failed(&job, &c->client) : 0;
 }
 
 /* ---- the command ---- */

@@ -5,34 +5,49 @@
 #include "admin/client/enroll.h"
 #include "admin/client/machine.h"
 #include "admin/setup/setup.h"
+#include "cli/setup/standby.h"
 
 struct setup_args {
     struct setup_request request;
     struct option_list stores;
+    const char *standby;
+    struct pairing_request pairing;
 };
 
 #define FIELD(member) OPTION_FIELD(struct setup_args, request.member)
 
-/* `init` omits the first row. */
-static const struct option_row options[] = {
+/* clang-format off */
+#define MACHINE_OPTIONS \
+    {"--address HOST[:PORT]", OPTION_PATH, FIELD(address), \
+     "where the other machines reach this one (default: its IP address, and port 7100)"}, \
+    {"--data DIR", OPTION_PATH, FIELD(data), \
+     "the node's data directory (default /var/lib/quorumfs, or DIR/nID with --dir)"}, \
+    {"--store DIR", OPTION_LIST, OPTION_FIELD(struct setup_args, stores), \
+     "also keep file data in DIR, on another disk; repeat the option for each disk, or the command to add one"}, \
+    {"--remove-store DIR", OPTION_PATH, FIELD(remove_store), "stop using a store that has been retired", .once = true}, \
+    {"--http ADDRESS", OPTION_PATH, FIELD(http), \
+     "serve /metrics, /health and a status page on HOST:PORT, or stop that with `off`"}, \
+    {"--mount DIR", OPTION_PATH, FIELD(mount), "the mount point (default " SYSTEM_MOUNT ", or DIR/mnt with --dir)"}, \
+    {"--no-mount", OPTION_ON, FIELD(no_mount), "run only the node, which needs no FUSE"}, \
+    {"--mount-options LIST", OPTION_TEXT, FIELD(mount_options), \
+     "further options for the mount, separated by commas; see mount.quorumfs(8)"}, \
+    {"--writeback", OPTION_ON, FIELD(writeback), \
+     "mount in write-back mode, where changes are durable only after fsync"}, \
+    {"--dir DIR", OPTION_PATH, FIELD(dir), \
+     "keep everything in DIR and do without systemd; then use DIR with -C, `up` and `down`"}
+/* clang-format on */
+
+static const struct option_row init_options[] = {
+    MACHINE_OPTIONS,
+    {"--standby TOKEN", OPTION_PATH, OPTION_FIELD(struct setup_args, standby),
+     "make the new cluster a standby of the one where `token create --standby` made TOKEN; - reads it from stdin"},
+    OPTION_PAIRING(struct setup_args, NULL),
+    {0},
+};
+
+static const struct option_row join_options[] = {
     {"--witness", OPTION_ON, FIELD(witness), "vote, but keep file data only until the other members have it"},
-    {"--address HOST[:PORT]", OPTION_PATH, FIELD(address),
-     "where the other machines reach this one (default: its IP address, and port 7100)"},
-    {"--data DIR", OPTION_PATH, FIELD(data),
-     "the node's data directory (default /var/lib/quorumfs, or DIR/nID with --dir)"},
-    {"--store DIR", OPTION_LIST, OPTION_FIELD(struct setup_args, stores),
-     "also keep file data in DIR, on another disk; repeat the option for each disk, or the command to add one"},
-    {"--remove-store DIR", OPTION_PATH, FIELD(remove_store), "stop using a store that has been retired", .once = true},
-    {"--http ADDRESS", OPTION_PATH, FIELD(http),
-     "serve /metrics, /health and a status page on HOST:PORT, or stop that with `off`"},
-    {"--mount DIR", OPTION_PATH, FIELD(mount), "the mount point (default " SYSTEM_MOUNT ", or DIR/mnt with --dir)"},
-    {"--no-mount", OPTION_ON, FIELD(no_mount), "run only the node, which needs no FUSE"},
-    {"--mount-options LIST", OPTION_TEXT, FIELD(mount_options),
-     "further options for the mount, separated by commas; see mount.quorumfs(8)"},
-    {"--writeback", OPTION_ON, FIELD(writeback),
-     "mount in write-back mode, where changes are durable only after fsync"},
-    {"--dir DIR", OPTION_PATH, FIELD(dir),
-     "keep everything in DIR and do without systemd; then use DIR with -C, `up` and `down`"},
+    MACHINE_OPTIONS,
     {0},
 };
 
@@ -43,7 +58,7 @@ static const struct command_line init_line = {
         "\n"
         "Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It prints\n"
         "a command for each of the next two machines. An interrupted command can be repeated.\n",
-    .options = options + 1,
+    .options = init_options,
 };
 
 static const struct command_line join_line = {
@@ -52,7 +67,7 @@ static const struct command_line join_line = {
              "\n"
              "Adds this machine to the cluster that made the token, mounts it, and makes the node and the mount start\n"
              "at boot. If TOKEN is -, it is read from stdin. An interrupted command can be repeated.\n",
-    .options = options,
+    .options = join_options,
     .operands = 1,
 };
 
@@ -64,13 +79,17 @@ static int run(struct setup_args *a)
     for (size_t i = 0; i < r->store_count; i++)
         if (!r->stores[i][0]) return options_bad_value(r->command, "--store", "a directory", "");
     int code = mount_check_options(r->command, r->mount_options, r->writeback);
-    return code ? code : setup_run(r);
+    if (code) return code;
+    return a->standby ? standby_run_init(r, &a->pairing) : setup_run(r);
 }
 
 int cmd_init(int argc, char **argv)
 {
-    struct setup_args a = {.request = {.command = "init", .founder = true}};
+    struct setup_args a = {.request = {.command = "init", .founder = true}, .pairing.options = PAIRING_NO_OPTIONS};
     int code = options_parse(&init_line, argc, argv, &a, NULL);
+    if (!code && !a.standby && pairing_options_given(&a.pairing.options))
+        code = usage_error("init", "--via, --rate, --max-lag and --skip-damaged need --standby");
+    if (!code && a.standby) code = standby_take_token("init", a.standby, &a.pairing);
     if (!code) code = run(&a);
     free(a.stores.items);
     return code;

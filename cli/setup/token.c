@@ -10,12 +10,13 @@
 #include "admin/client/machine.h"
 #include "admin/client/member_name.h"
 #include "admin/client/revocation.h"
+#include "admin/standby/commands.h"
 
 struct token_args {
     const char *spec, *volume, *replace, *operand;
     enum role role;
     uint64_t life_ms, timeout_ms;
-    bool json;
+    bool json, standby;
     struct cluster cluster;
 };
 
@@ -48,10 +49,22 @@ static void print_next_step(const struct token_args *a, enum role role)
     if (writeback) fprintf(stderr, "To mount in this machine's mode, run: quorumfs join TOKEN" MACHINE_WRITEBACK "\n");
 }
 
+static int create_for_standby(struct token_args *a)
+{
+    if (a->role || a->volume || a->replace)
+        return usage_error("token", "--standby cannot be combined with --role, --volume or --replace");
+    int code = cluster_parse("token", a->spec, &a->cluster);
+    if (!code) code = standby_run_token(&a->cluster, a->life_ms, a->timeout_ms);
+    if (!code && isatty(STDERR_FILENO))
+        fputs("On a machine at the other site, run: quorumfs init --standby TOKEN\n", stderr);
+    return code;
+}
+
 static int run_create(struct token_args *a)
 {
     struct identity subject = {.role = a->role ? a->role : a->volume ? ROLE_READ_WRITE : ROLE_NODE};
     if (a->operand) return usage_error("token", "unexpected argument '%s'", a->operand);
+    if (a->standby) return create_for_standby(a);
     if (a->replace && !member_text_valid(a->replace))
         return usage_error("token", "--replace needs the number of a member, or its host name");
     if (a->replace && (subject.role != ROLE_NODE || a->volume))
@@ -208,6 +221,8 @@ static const struct option_row options[] = {
      "the new machine takes the place of this member, whose machine is then revoked", .verbs = "create", .once = true},
     {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the machine to this volume; the default role is read-write",
      .verbs = "create"},
+    {"--standby", OPTION_ON, FIELD(standby),
+     "the token is for a standby at another site: `quorumfs init --standby TOKEN`", .verbs = "create"},
     {"--ttl TIME", OPTION_TIME, FIELD(life_ms), "how long the token is valid (default 1h)", .min = 1000,
      .max = KV_TOKEN_LIFE_MAX_S * UINT64_C(1000), .verbs = "create"},
     {"--json", OPTION_ON, FIELD(json), "print JSON", .verbs = "list"},
@@ -218,7 +233,7 @@ static const struct option_row options[] = {
 
 static const struct command_line command_line = {
     .name = "token",
-    .usage = "usage: quorumfs token create [--role ROLE | --replace MEMBER] [OPTIONS]\n"
+    .usage = "usage: quorumfs token create [--role ROLE | --replace MEMBER | --standby]\n"
              "       quorumfs token list [--json]\n"
              "       quorumfs token revoke (ID | TOKEN)\n"
              "\n"

@@ -8,6 +8,7 @@ FOLDERS = {
     "fs": "base",
     "kv": "base raft fs",
     "cache": "base raft fs kv",
+    "standby": "base raft fs kv",
     "util": "base",
     "io": "base util",
     "mount": "base raft fs kv cache util",
@@ -19,13 +20,14 @@ FOLDERS = {
     "admin/monitor": "base raft fs kv util io admin/client",
     "admin/setup": "base raft fs kv util io mount admin/client admin/monitor",
     "admin/recover": "base raft fs kv util io admin/client admin/setup",
+    "admin/standby": "base raft fs kv standby util io admin/client admin/setup",
     "daemon": "base raft fs kv util io mount admin/client admin/monitor",
     "cli": "base raft fs kv cache util io mount mr sim daemon "
-           "admin/verify admin/backup admin/client admin/monitor admin/setup admin/recover",
+           "admin/verify admin/backup admin/client admin/monitor admin/setup admin/recover admin/standby",
 }
 
 # These folders make no system calls and have no writable globals. Each is built as FOLDER/libqfs_FOLDER.a.
-PURE = "base raft fs kv cache"
+PURE = "base raft fs kv cache standby"
 
 # The folders whose private headers a folder may include. The simulator's checkers inspect internal state.
 PRIVATE = {
@@ -34,11 +36,11 @@ PRIVATE = {
 }
 
 # These folders are collections of modules, each with a public header of its own.
-MODULES = "util daemon admin/client admin/monitor admin/setup admin/recover"
+MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admin/recover"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/format.h cache/loans.h "
-          "fs/delta.h io/authority.h io/library.h io/store.h "
+          "fs/delta.h io/authority.h io/library.h io/sha256.h io/store.h kv/proto/standby.h "
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
           "kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
           "fs/dry_run.h fs/du.h kv/proto/scan.h mount/activity.h "

@@ -25,7 +25,7 @@ def page(name):
 
 
 def bold_words(text):
-    return re.findall(r"[\w-]+", " ".join(re.findall(r"\*([^*]+)\*", text)))
+    return re.findall(r"[\w-]+", " ".join(re.findall(r"\*([^*]+)\*", text.replace("\\*", ""))))
 
 
 def complete(*words):

@@ -1,0 +1,12 @@
+/* standby.h - how far the standbys are behind, as the source or the standby itself sees it. */
+#ifndef QFS_MONITOR_STANDBY_H
+#define QFS_MONITOR_STANDBY_H
+
+#include "admin/monitor/problem.h"
+
+void standby_problems(struct problems *list, const struct cluster_facts *f);
+void standby_print(FILE *to, const struct status *leader);
+/* Sets the fields `site` and `standbys`. */
+void standby_set_json(const struct cluster_facts *f, json_t *object);
+
+#endif

@@ -1,0 +1,25 @@
+/* site.h - a struct standby_site on a real event loop. */
+#ifndef QFS_ADMIN_STANDBY_SITE_H
+#define QFS_ADMIN_STANDBY_SITE_H
+
+#include "admin/client/cluster.h"
+#include "standby/standby.h"
+
+#define SITE_PATIENCE_MS 30000U
+
+struct site {
+    struct standby_site handle;
+    struct cli_client client;
+    struct site *other;   /* Its loop gets a turn now and then while this one waits. May be NULL. */
+    uint64_t patience_ms; /* A wait fails with -ETIMEDOUT if the cluster has been out of reach for about this long. */
+    int64_t deadline_s;   /* From this time since 1970, a wait fails with -ETIME. 0: never */
+};
+
+/* With `gateway`, the client uses only the given addresses. `identity` is NULL for that of the process. */
+void site_open(struct site *site, const char *title, const struct cluster *cluster, const char *identity, bool gateway);
+void site_close(struct site *site);
+/* Prints an error that has no special meaning for `action`, which completes "cannot". Returns an exit code, and
+ * accepts 0. */
+int site_failed(const struct site *site, int err, const char *action);
+
+#endif

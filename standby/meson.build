@@ -1,0 +1,3 @@
+standby_sources = files('call.c', 'compare.c', 'pipeline.c', 'role.c', 'update.c', 'verify.c')
+standby_lib = static_library('qfs_standby', standby_sources, include_directories: root, dependencies: [kv_dep])
+standby_dep = declare_dependency(link_with: standby_lib, include_directories: root, dependencies: [kv_dep])

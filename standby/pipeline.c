@@ -1,0 +1,251 @@
+/* pipeline.c - see pipeline.h. */
+#include "standby/pipeline.h"
+
+#include <stdlib.h>
+
+enum {
+    BATCHES = 32,
+    WINDOW_BYTES = 4 * MIB, /* of the reads, and also of the imports */
+    RECORDS_MAX = KV_SNAPSHOT_RANGES_MAX,
+    RECORD_BYTES_MAX = 128 * KIB,
+    PACED_BATCHES_PER_S = 4,
+    PACED_BYTES_MIN = 16 * KIB,
+};
+#define REPORT_NS (10 * NS_PER_S)
+
+struct batch {
+    struct buf records, ranges;
+    uint64_t count, data_bytes, shared_bytes, skipped;
+    struct fs_position cursor;
+    struct standby_call read, import;
+};
+
+struct standby_pipeline {
+    struct standby_link *link;
+    struct kv_site_state *state;
+    uint64_t batch_bytes;
+    /* Batches are numbered. Those from `importing` on are with the standby, and those from `reading` on with the
+     * source. */
+    uint64_t importing, reading, filling;
+    struct batch batches[BATCHES];
+};
+
+static struct batch *batch_at(struct standby_pipeline *p, uint64_t number) { return &p->batches[number % BATCHES]; }
+
+static void clear(struct batch *batch)
+{
+    buf_free(&batch->records);
+    buf_free(&batch->ranges);
+    standby__call_free(&batch->read);
+    standby__call_free(&batch->import);
+    *batch = (struct batch){0};
+}
+
+struct standby_pipeline *standby__pipeline_new(struct standby_link *link)
+{
+    struct standby_pipeline *p = xcalloc(1, sizeof *p);
+    p->link = link;
+    p->state = &link->of_standby.state;
+    p->batch_bytes = FS_DELTA_DATA_MAX;
+    while (link->settings.rate && p->batch_bytes > max_u64(link->settings.rate / PACED_BATCHES_PER_S, PACED_BYTES_MIN))
+        p->batch_bytes /= 2;
+    return p;
+}
+
+void standby__pipeline_free(struct standby_pipeline *p)
+{
+    for (unsigned i = 0; i < BATCHES; i++) clear(&p->batches[i]);
+    free(p);
+}
+
+/* ---- reading ---- */
+
+static struct kv_op read_op(uint32_t snapshot, const struct buf *ranges, uint64_t bytes)
+{
+    return (struct kv_op){
+        .code = KV_SNAPSHOT_READ, .off = KV_SNAPSHOT_NAMED | snapshot, .len = bytes, .data = buf_slice(ranges)};
+}
+
+int standby__read_range(struct standby_link *link, uint32_t snapshot, const struct kv_file_range *range,
+                        struct buf *out)
+{
+    struct buf ranges = {0};
+    kv_file_range_encode(range, &ranges);
+    const struct kv_op op = read_op(snapshot, &ranges, range->len);
+    int err = standby_ask(link->source, &op, NULL, out);
+    buf_free(&ranges);
+    return err;
+}
+
+static int skip_or_fail(struct standby_link *link, const struct kv_file_range *range)
+{
+    struct buf path = {0};
+    standby__path(link, range->ino, &path);
+    int length = (int)min_u64(path.n, KV_STANDBY_ERROR_MAX / 2);
+    for (int i = 0; i < length; i++)
+        if (path.p[i] < ' ') path.p[i] = '?';
+    if (link->settings.skip_damaged) {
+        trace_warn(link->trace, "standby: the source cannot read a part of %.*s; the copy has a hole there", length,
+                   (char *)path.p);
+    } else {
+        link->unreadable = *range;
+        standby__fail(link, -EIO,
+                      "the source cannot read a file; replace or delete %.*s there, or run `quorumfs standby set "
+                      "--skip-damaged`",
+                      length, (char *)path.p);
+    }
+    buf_free(&path);
+    return link->settings.skip_damaged ? 0 : -EIO;
+}
+
+/* Finds the unreadable ranges of a batch. */
+static int read_one_by_one(struct standby_pipeline *p, struct batch *batch)
+{
+    struct buf records = {0};
+    struct fs_record record;
+    int err = 0;
+    for (struct reader in = reader_of(buf_slice(&batch->records)); !err && fs_record_next(&in, &record);) {
+        const struct kv_file_range range = {record.ino, record.off, record.len};
+        if (record.kind == FS_RECORD_DATA)
+            err = standby__read_range(p->link, p->state->progress.target.id, &range, &batch->read.data);
+        if (err == -EIO) {
+            err = skip_or_fail(p->link, &range);
+            record.kind = FS_RECORD_HOLE;
+            batch->data_bytes -= range.len;
+            batch->skipped++;
+        }
+        fs_record_encode(&record, &records);
+    }
+    buf_free(&batch->records);
+    batch->records = records;
+    return err;
+}
+
+/* ---- importing ---- */
+
+static int start_import(struct standby_pipeline *p)
+{
+    struct batch *batch = batch_at(p, p->reading);
+    struct buf cursor = {0};
+    int err = batch->data_bytes ? standby__finish(&batch->read) : 0;
+    if (err == -EIO) err = read_one_by_one(p, batch);
+    if (!err && batch->read.data.n != batch->data_bytes) err = QE_FRAME;
+    if (err) return standby__site_failed(p->link, p->link->source, err);
+    fs_position_encode(&batch->cursor, &cursor);
+    const struct kv_op op = {.code = KV_STANDBY_IMPORT,
+                             .off = p->state->step,
+                             .len = batch->skipped,
+                             .name = buf_slice(&cursor),
+                             .name2 = buf_slice(&batch->records),
+                             .data = buf_slice(&batch->read.data)};
+    p->state->step = kv_standby_next_step(&op);
+    standby__start(&batch->import, p->link->standby, &op);
+    standby__call_free(&batch->read);
+    buf_free(&cursor);
+    p->reading++;
+    return 0;
+}
+
+static int finish_import(struct standby_pipeline *p)
+{
+    struct batch *batch = batch_at(p, p->importing);
+    struct kv_standby_progress *progress = &p->state->progress;
+    int err = standby__finish(&batch->import);
+    if (err) return standby__site_failed(p->link, p->link->standby, err);
+    progress->left -= min_u64(progress->left, batch->data_bytes);
+    progress->error[0] = '\0';
+    clear(batch);
+    p->importing++;
+    return 0;
+}
+
+/* ---- flow ---- */
+
+/* After a failure, one batch at a time is enough to find out whether it persists. */
+static bool exceeds_window(struct standby_pipeline *p, uint64_t first, uint64_t end)
+{
+    uint64_t bytes = 0;
+    for (uint64_t number = first; number < end; number++) bytes += batch_at(p, number)->data_bytes;
+    return bytes >= WINDOW_BYTES || end - first >= (p->state->progress.error[0] ? 1 : BATCHES / 2);
+}
+
+static bool is_read(const struct batch *batch) { return !batch->data_bytes || batch->read.done; }
+
+/* Passes on the batches that are ready, and waits for those that exceed a window. */
+static int advance(struct standby_pipeline *p)
+{
+    int err = 0;
+    while (!err) {
+        if (batch_at(p, p->importing)->import.done || exceeds_window(p, p->importing, p->reading))
+            err = finish_import(p);
+        else if (p->reading < p->filling &&
+                 (is_read(batch_at(p, p->reading)) || exceeds_window(p, p->reading, p->filling)))
+            err = start_import(p);
+        else
+            break;
+    }
+    return err;
+}
+
+static int send_batch(struct standby_pipeline *p)
+{
+    struct standby_link *link = p->link;
+    struct batch *batch = batch_at(p, p->filling);
+    if (link->lacks_memory && link->lacks_memory())
+        return standby__fail(link, -ENOSPC,
+                             "the standby is short of memory; add some, or delete some of its snapshots");
+    int err = standby__pace(link, batch->data_bytes + batch->records.n);
+    if (!err && clock_now(link->source->clock) - link->reported_at >= REPORT_NS) err = standby__report(link, NULL);
+    if (err) return err;
+    const struct kv_op op = read_op(p->state->progress.target.id, &batch->ranges, batch->data_bytes);
+    if (batch->data_bytes) standby__start(&batch->read, link->source, &op);
+    link->fetched_bytes += batch->data_bytes;
+    batch->cursor = p->state->cursor;
+    p->filling++;
+    return advance(p);
+}
+
+int standby__pipeline_drain(struct standby_pipeline *p)
+{
+    int err = send_batch(p);
+    while (!err && p->reading < p->filling) err = start_import(p);
+    while (!err && p->importing < p->reading) err = finish_import(p);
+    return err;
+}
+
+static int add_to_batch(struct standby_pipeline *p, const struct fs_record *record)
+{
+    struct batch *batch = batch_at(p, p->filling);
+    uint64_t data_bytes = record->kind == FS_RECORD_DATA ? record->len : 0;
+    bool full = batch->count == RECORDS_MAX || batch->records.n >= RECORD_BYTES_MAX ||
+                batch->shared_bytes >= FS_DELTA_SHARE_MAX || batch->data_bytes + data_bytes > p->batch_bytes;
+    int err = full ? send_batch(p) : 0;
+    if (err) return err;
+    batch = batch_at(p, p->filling);
+    fs_record_encode(record, &batch->records);
+    if (data_bytes)
+        kv_file_range_encode(&(struct kv_file_range){record->ino, record->off, record->len}, &batch->ranges);
+    batch->count++;
+    batch->data_bytes += data_bytes;
+    if (record->donor) batch->shared_bytes += record->len;
+    return 0;
+}
+
+int standby__pipeline_add(struct standby_pipeline *p, const struct fs_record *record)
+{
+    if (record->kind != FS_RECORD_DATA) return add_to_batch(p, record);
+    uint64_t end = record->off + record->len;
+    int err = 0;
+    for (struct fs_record part = *record; !err && part.off < end; part.off += part.len) {
+        part.len = min_u64(end - part.off, p->batch_bytes);
+        err = add_to_batch(p, &part);
+    }
+    return err;
+}
+
+void standby__pipeline_mark(struct standby_pipeline *p, const struct fs_position *cursor)
+{
+    p->state->cursor = *cursor;
+}
+
+void standby__pipeline_skip(struct standby_pipeline *p) { batch_at(p, p->filling)->skipped++; }
