@@ -7,6 +7,7 @@ sim_disk = meson.project_source_root() / 'sim' / 'disk.c'
 fuzz_targets = {
   'wire': [[], kv_dep],
   'store': [[], kv_dep],
+  'import': [['../sim/standby/tree.c'], kv_dep],
   'enroll': [[], kv_dep],
   'token': [[], cluster_dep],
   'server': [[kv_unit / 'fake.c', kv_unit / 'fake_node.c'], kv_dep],

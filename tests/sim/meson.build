@@ -58,3 +58,4 @@ test('sim-orphans', executable('test_sim_orphans', 'test_sim_orphans.c', 'cache_
   suite: 'unit', timeout: 600)
 
 subdir('laws')
+subdir('standby')

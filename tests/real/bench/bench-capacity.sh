@@ -19,6 +19,8 @@ if [ "$TIER" = long ]; then
     [ "$(grep -Ec '^\| .* \| [0-9.]+(x| %) \|$' table)" = 7 ] || die "the copies table lacks figures"
     bench jobs 0.01 --rounds 1
     grep -Eq '^\| each .*x \|$' table || die "the jobs table lacks GNU parallel"
+    bench standby 0.02 # It uses bench/delay.
+    grep -q "^| Nothing after that" table
     bench usage 0.01 --rounds 1 --systems default
     grep -q "Longest write during it" table
     for suite in tls backup locks; do

@@ -47,3 +47,19 @@ power_on() {
             { echo 127.0.0.1 localhost; printf '10.77.0.%d host%d\n' 1 1 2 2 3 3; } | sed 's/10.77.0.$n/127.0.1.1/' >/etc/hosts"
     done
 }
+
+# The machines also have the package's files, and a stand-in for systemctl.
+# shellcheck disable=SC2016 # The script for `on` is expanded on the machines.
+power_on_with_package() {
+    local n
+    overlay /usr
+    install "$QFS" /usr/bin/quorumfs
+    power_on
+    install "$TOP/tests/real/lib/systemctl" /usr/sbin
+    printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin /usr/sbin/sudo
+    for n in 1 2 3; do
+        on $n 'mkdir -p /run/systemd/system; install -Dm 644 -t /etc/quorumfs "$TOP/packaging/node.conf"
+            id quorumfs >/dev/null 2>&1 || useradd --system --user-group quorumfs
+            echo "# a comment" >/etc/fstab'
+    done
+}

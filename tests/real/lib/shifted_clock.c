@@ -13,3 +13,14 @@ int clock_gettime(clockid_t clock, struct timespec *now)
     if (clock == CLOCK_REALTIME) now->tv_sec += SECONDS;
     return result;
 }
+
+/* Certificates are checked and renewed by this clock. */
+#ifdef SHIFT_TIME
+time_t time(time_t *out)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (out) *out = now.tv_sec;
+    return now.tv_sec;
+}
+#endif

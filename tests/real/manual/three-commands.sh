@@ -5,16 +5,7 @@
 # shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
 # shellcheck source=tests/real/lib/debian-hosts.sh
 . "$TOP/tests/real/lib/debian-hosts.sh"
-overlay /usr
-install "$QFS" /usr/bin/quorumfs
-power_on
-install "$TOP/tests/real/lib/systemctl" /usr/sbin
-printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin /usr/sbin/sudo
-for n in 1 2 3; do
-    on $n 'mkdir -p /run/systemd/system; install -Dm 644 -t /etc/quorumfs "$TOP/packaging/node.conf"
-        id quorumfs >/dev/null 2>&1 || useradd --system --user-group quorumfs
-        echo "# a comment" >/etc/fstab'
-done
+power_on_with_package
 # command_for HOST prints the README's command for that machine.
 command_for() { sed -n "s/^ *\(sudo quorumfs [^#]*\)# on $1\b.*/\1/p" "$TOP/README.md" | grep .; }
 boot() { on "$1" "test -e /etc/quorumfs.enabled; systemctl start quorumfs.service; mount -a"; }

@@ -1,0 +1,278 @@
+/* Deltas between two stores, without a network: random trees, interruptions, rewinds and changes of direction. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "fs/delta_walk.h"
+#include "kv/store/named.h"
+#include "kv/store/query.h"
+#include "kv/store/store.h"
+#include "tests/sim/standby/tree.h"
+
+enum { SEEDS = 20, ROUNDS = 20, MANY = 20000 };
+
+struct site {
+    struct kv__store *store;
+    struct fs *fs;
+    struct buf log, starts; /* the bytes of all entries, and the u64 offset of each */
+};
+
+static uint64_t records_seen[FS_RECORD_KINDS];
+
+static struct site site_new(void)
+{
+    struct kv__store *store = kv__store_new(&(struct kv__store_cb){0});
+    kv__store_set_level(store, LEVEL_NEWEST);
+    return (struct site){.store = store, .fs = &store->fs};
+}
+
+static void site_free(struct site *s)
+{
+    kv__store_free(s->store);
+    buf_free(&s->log);
+    buf_free(&s->starts);
+}
+
+static uint64_t add_entry(struct site *s, struct slice bytes)
+{
+    put_u64(&s->starts, s->log.n);
+    put_bytes(&s->log, bytes);
+    s->store->wall += (int64_t)NS_PER_S;
+    return s->starts.n / sizeof(uint64_t);
+}
+
+static void read_log(void *site, uint64_t ino, const struct fs_piece *piece, struct buf *out)
+{
+    const struct site *s = site;
+    buf_append(out, s->log.p + load_u64(s->starts.p + (piece->loc.index - 1) * sizeof(uint64_t)) + piece->loc.off,
+               piece->len);
+}
+
+static struct kv_reply change(struct site *s, struct kv_op op)
+{
+    struct kv_reply reply = {0};
+    kv__exec_unwatched(s->store, &op, add_entry(s, op.data), op.data.p, &reply);
+    return reply;
+}
+
+static uint32_t take(struct site *s)
+{
+    assert_int_equal(kv__named_take(s->store, KV_SNAPSHOT_MANUAL, "test", add_entry(s, slice_str(""))), 0);
+    return s->fs->newest.id;
+}
+
+static uint64_t digest(struct site *s, uint32_t snapshot) { return tree_digest(s->fs, snapshot, read_log, s); }
+
+/* A busy entry discards extents instead of freeing them, and moves contents to other numbers. */
+static void pretend_load(struct site *s, struct prng *rng) { s->fs->freed = prng_chance(rng, 20) ? PIECES_MAX + 1 : 0; }
+
+static void mutate(struct site *s, struct prng *rng, uint64_t changes)
+{
+    while (changes--) {
+        pretend_load(s, rng);
+        change(s, tree_draw_change(s->fs, rng));
+        if (prng_chance(rng, 2)) fs_sweep(s->fs);
+        if (prng_chance(rng, 1)) take(s);
+    }
+}
+
+static void import(struct site *to, uint32_t base, struct site *from, uint64_t snapshot, const struct fs_record *record)
+{
+    struct buf encoded = {0};
+    struct kv__result read = {0};
+    fs_record_encode(record, &encoded);
+    if (record->kind == FS_RECORD_DATA) {
+        const struct kv_op op = {.code = KV_READ,
+                                 .ino = record->ino | fs_snapshot_tag((uint32_t)snapshot),
+                                 .off = record->off,
+                                 .len = record->len};
+        kv__query(from->store, &op, NULL, &read);
+    }
+    for (uint32_t i = 0; i < read.npieces; i++) {
+        const struct kv__piece *piece = &read.pieces[i];
+        struct buf gap = {.p = read.data.p + piece->at, .cap = piece->len};
+        read_log(from, 0, &(struct fs_piece){.loc = {piece->index, piece->off}, .len = piece->len}, &gap);
+    }
+    const struct fs_import page = {
+        base, buf_slice(&encoded), buf_slice(&read.data), {add_entry(to, buf_slice(&read.data)), 0}};
+    assert_int_equal(fs_import_page(to->fs, &page), 0);
+    records_seen[record->kind]++;
+    kv__result_free(&read);
+    buf_free(&encoded);
+}
+
+/* Applies up to `limit` records, and now and then asks again from the last one. Returns the size of the pages. */
+static size_t transfer(struct site *to, uint32_t base, struct site *from, struct fs_delta delta, struct prng *rng,
+                       uint64_t limit)
+{
+    size_t bytes = 0;
+    for (delta.until = FS_POSITION_END; limit && fs_position_before(&delta.at, &delta.until);) {
+        struct buf page = {0};
+        struct fs_record record;
+        int err = fs_delta_page(from->fs, &delta, &page);
+        assert_true(err == 0 || err == -EAGAIN);
+        for (struct reader in = reader_of(buf_slice(&page)); limit && fs_record_next(&in, &record); limit--) {
+            if (rng) pretend_load(to, rng);
+            import(to, base, from, delta.to, &record);
+            if (!rng || !prng_chance(rng, 5)) continue;
+            delta.at = fs_record_position(&record);
+            break;
+        }
+        bytes += page.n;
+        buf_free(&page);
+    }
+    return bytes;
+}
+
+static uint32_t publish(struct site *s, uint64_t next_ino, uint64_t expected)
+{
+    fs_import_finish(s->fs, next_ino);
+    tree_check(s->fs);
+    assert_int_equal(digest(s, take(s)), expected);
+    return s->fs->newest.id;
+}
+
+static void rewind_to(struct site *s, uint32_t base, struct prng *rng)
+{
+    transfer(s, base, s, (struct fs_delta){.from = FS_DELTA_LIVE, .to = base, .style = FS_DELTA_REWIND}, rng,
+             UINT64_MAX);
+    publish(s, 0, digest(s, base));
+}
+
+struct trial {
+    struct prng rng;
+    struct site *source, *standby;
+    uint32_t origin, base;
+    struct remembered {
+        struct site *site;
+        uint32_t id;
+        uint64_t digest;
+    } history[2 * ROUNDS];
+    unsigned remembered;
+};
+
+static void remember(struct trial *t, struct site *s)
+{
+    uint32_t id = take(s);
+    t->history[t->remembered++] = (struct remembered){s, id, digest(s, id)};
+}
+
+static void copy_or_abandon(struct trial *t)
+{
+    mutate(t->source, &t->rng, prng_below(&t->rng, 200));
+    const struct fs_delta delta = {.from = t->origin, .to = take(t->source), .donors = t->source->store->donors};
+    mutate(t->source, &t->rng, prng_below(&t->rng, 60));
+    fs__donors_start(&delta);
+    bool abandons = t->base && prng_chance(&t->rng, 30);
+    transfer(t->standby, t->base, t->source, delta, &t->rng, abandons ? prng_below(&t->rng, 200) : UINT64_MAX);
+    if (abandons) {
+        rewind_to(t->standby, t->base, &t->rng);
+        return;
+    }
+    kv__named_delete(t->source->store, t->origin);
+    t->origin = (uint32_t)delta.to;
+    t->base = publish(t->standby, t->source->fs->newest.next_ino, digest(t->source, t->origin));
+    remember(t, t->standby);
+}
+
+static void fail_over(struct trial *t)
+{
+    struct site *old = t->source;
+    uint32_t common = t->origin;
+    fs_reserve_inos(t->standby->fs, prng_between(&t->rng, (uint64_t)MIB, UINT32_MAX));
+    remember(t, old);
+    while (!fs_import_ready(old->fs)) fs_sweep(old->fs);
+    rewind_to(old, common, &t->rng);
+    t->source = t->standby;
+    t->standby = old;
+    t->origin = t->base;
+    t->base = common;
+}
+
+static void every_copy_equals_its_origin(void **state)
+{
+    uint64_t seeds = getenv("QFS_SEEDS") ? strtoull(getenv("QFS_SEEDS"), NULL, 0) : SEEDS;
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        struct site a = site_new(), b = site_new();
+        struct trial t = {.source = &a, .standby = &b};
+        prng_seed(&t.rng, seed);
+        for (unsigned round = 0; round < ROUNDS; round++) {
+            copy_or_abandon(&t);
+            if (prng_chance(&t.rng, 20)) fail_over(&t);
+        }
+        for (const struct remembered *old = t.history; old < t.history + t.remembered; old++)
+            assert_int_equal(digest(old->site, old->id), old->digest);
+        site_free(&a);
+        site_free(&b);
+    }
+    for (unsigned kind = FS_RECORD_INODE; kind < FS_RECORD_KINDS; kind++) assert_true(records_seen[kind] > 0);
+}
+
+static size_t copy(struct trial *t)
+{
+    const struct fs_delta delta = {.from = t->origin, .to = take(t->source), .donors = t->source->store->donors};
+    size_t bytes = transfer(t->standby, t->base, t->source, delta, NULL, UINT64_MAX);
+    t->origin = (uint32_t)delta.to;
+    t->base = publish(t->standby, 0, digest(t->source, t->origin));
+    return bytes;
+}
+
+static void large_objects_span_pages(void **state)
+{
+    struct site a = site_new(), b = site_new();
+    struct trial t = {.source = &a, .standby = &b};
+    char key[32];
+    uint64_t file = change(&a, (struct kv_op){.code = KV_PUT, .name = slice_str("sparse")}).attr.ino;
+    for (uint64_t i = 0; i < MANY; i++) {
+        snprintf(key, sizeof key, "dir/%u", (unsigned)i);
+        change(&a, (struct kv_op){.code = KV_PUT, .name = slice_str(key)});
+        change(&a, (struct kv_op){.code = KV_WRITE, .ino = file, .off = i * KIB, .data = slice_str(key)});
+        if (i == 0) copy(&t);
+    }
+    assert_true(copy(&t) > (size_t)MIB / 2);
+    change(&a, (struct kv_op){.code = KV_RENAME,
+                              .ino = FS_ROOT_INO,
+                              .name = slice_str("dir"),
+                              .ino2 = FS_ROOT_INO,
+                              .name2 = slice_str("moved")});
+    change(&a, (struct kv_op){.code = KV_WRITE, .ino = file, .off = (uint64_t)MIB, .data = slice_str("xy")});
+    assert_true(copy(&t) < 200);
+    rewind_to(&b, 1, NULL);
+    site_free(&a);
+    site_free(&b);
+}
+
+static void no_record_hides_an_old_volume(void **state)
+{
+    struct site s = site_new();
+    struct buf settings = {0};
+    uint64_t root =
+        change(&s, (struct kv_op){.code = KV_VOLUME_CREATE, .ino = FS_ROOT_INO, .name = slice_str("v")}).attr.ino;
+    uint64_t file =
+        change(&s, (struct kv_op){.code = KV_PUT, .name = slice_str("v/f"), .data = slice_str("kept")}).attr.ino;
+    uint32_t old = take(&s);
+    uint64_t before = digest(&s, old);
+    fs__delta_volume_encode(&(struct fs_volume){.no_snapshots = true}, &settings);
+    const struct fs_record exclude = {.kind = FS_RECORD_VOLUME, .ino = root, .value = buf_slice(&settings)};
+    const struct fs_record records[] = {exclude,
+                                        {.kind = FS_RECORD_NO_ENTRY, .ino = root, .name = slice_str("f")},
+                                        {.kind = FS_RECORD_NO_INODE, .ino = file},
+                                        exclude};
+    for (size_t i = 0; i < sizeof records / sizeof *records; i++) import(&s, old, &s, old, &records[i]);
+    assert_int_equal(digest(&s, old), before);
+    buf_free(&settings);
+    site_free(&s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(every_copy_equals_its_origin),
+                                       cmocka_unit_test(large_objects_span_pages),
+                                       cmocka_unit_test(no_record_hides_an_old_volume)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

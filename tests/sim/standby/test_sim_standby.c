@@ -1,0 +1,430 @@
+/* Two clusters and the service between them. pair_attempt() checks that every published snapshot equals its origin. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "kv/store/eras.h"
+#include "kv/store/store.h"
+#include "sim/scene.h"
+#include "tests/sim/standby/pair.h"
+#include "tests/sim/standby/tree.h"
+
+#define MIB64 ((uint64_t)MIB)
+
+/* ---- random runs ---- */
+
+enum { SEEDS = 20, ROUNDS = 12 };
+/* These need the swarm's own clients. */
+#define CLIENT_FAULTS (SIM_FAULT(CLIENT) | SIM_FAULT(CLIENT_CUT) | SIM_FAULT(STOP))
+
+static struct {
+    uint64_t copies, service_crashes, server_crashes, comparisons, switches, rewinds;
+} seen;
+
+static void promote(struct pair *p, bool force)
+{
+    int err = QE_SESSION;
+    while (err == QE_SESSION) err = standby_promote(&p->standby->user, force);
+    assert_true(err == 0 || err == -EALREADY);
+}
+
+static void demote(struct pair *p)
+{
+    const struct kv_op op = {.code = KV_STANDBY_DEMOTE, .name = slice_of(p->link.settings.machine, IDENTITY_ID_BYTES)};
+    assert_int_equal(place_ask(p->source, op), 0);
+}
+
+static uint64_t digest_now(struct place *place)
+{
+    place_snapshot(place);
+    return place_digest(place, place_status(place).newest.id);
+}
+
+/* The old source keeps everything in a snapshot, and after a planned switch the new one has it too. */
+static void switch_sites(struct pair *p, bool planned)
+{
+    uint64_t last_state = digest_now(p->source);
+    if (planned) {
+        demote(p);
+        pair_sync(p);
+    }
+    seen.rewinds += place_status(p->standby).state.phase != KV_STANDBY_IDLE;
+    promote(p, !planned);
+    uint64_t last_copy = place_digest(p->standby, place_status(p->standby).state.base.id);
+    assert_int_equal(digest_now(p->standby), planned ? last_state : last_copy);
+    pair_reverse(p);
+    uint32_t saved = place_status(p->standby).state.base.id;
+    pair_sync(p);
+    assert_int_equal(place_digest(p->standby, saved), last_state);
+    seen.switches++;
+}
+
+static void run_round(struct pair *p)
+{
+    place_mutate(p->source, &p->rng, prng_below(&p->rng, 80));
+    place_snapshot(p->source);
+    place_mutate(p->source, &p->rng, prng_below(&p->rng, 10));
+    p->link.settings.rate = prng_chance(&p->rng, 50) ? 64 * KIB : 0; /* It makes the batches small. */
+    do pair_attempt(p, prng_between(&p->rng, 1, 25));
+    while (prng_chance(&p->rng, 50));
+    const struct kv_site_state state = place_status(p->standby).state;
+    seen.comparisons += state.phase == KV_STANDBY_COMPARING;
+    if (prng_chance(&p->rng, 15)) place_delete_snapshot(p->source, state.progress.origin.id);
+    if (prng_chance(&p->rng, 15)) place_delete_snapshot(p->source, state.progress.target.id);
+    if (state.base.id && prng_chance(&p->rng, 15)) switch_sites(p, prng_chance(&p->rng, 30));
+    standby_sleep(&p->source->user, prng_below(&p->rng, NS_PER_S));
+}
+
+static void count_difference(void *count, struct slice path) { ++*(unsigned *)count; }
+
+static unsigned differences(struct pair *p)
+{
+    unsigned count = 0;
+    assert_int_equal(standby_verify(&p->link, count_difference, &count), 0);
+    return count;
+}
+
+static void run_with_faults(uint64_t seed)
+{
+    struct sim_swarm swarms[2];
+    struct sim_nemesis *nemeses[2];
+    struct pair p;
+    for (unsigned i = 0; i < 2; i++)
+        sim_swarm_draw(4 * seed + i, NULL, 0, &swarms[i]); /* These seeds need no assigner. */
+    pair_start(&p, &swarms[0].cluster, &swarms[1].cluster);
+    for (unsigned i = 0; i < 2; i++)
+        nemeses[i] = sim_nemesis_new(p.places[i].cluster, NULL, swarms[i].faults & ~CLIENT_FAULTS,
+                                     max_u64(swarms[i].pause_ms, 1000));
+    for (unsigned round = 0; round < ROUNDS; round++) run_round(&p);
+    for (unsigned i = 0; i < 2; i++) sim_nemesis_stop(nemeses[i]);
+    place_snapshot(p.source);
+    pair_sync(&p);
+    assert_int_equal(differences(&p), 0);
+    for (unsigned i = 0; i < 2; i++) {
+        tree_check(place_fs(&p.places[i]));
+        seen.server_crashes += p.places[i].cluster->crashes;
+        sim_nemesis_free(nemeses[i]);
+    }
+    seen.copies += p.copies;
+    seen.service_crashes += p.crashes;
+    pair_stop(&p);
+}
+
+static void test_faults(void **state)
+{
+    sim_seeds(1, SEEDS, run_with_faults);
+    if (sim_seed_count(SEEDS) < SEEDS) return;
+    assert_true(seen.copies && seen.service_crashes && seen.server_crashes);
+    assert_true(seen.comparisons && seen.switches && seen.rewinds);
+}
+
+/* ---- stories ---- */
+
+static void start_lone_nodes(struct pair *p, uint64_t source_capacity, uint64_t standby_capacity)
+{
+    struct sim_options options[2] = {scene_options(1, "source"), scene_options(2, "standby")};
+    for (unsigned i = 0; i < 2; i++) {
+        options[i].n = 1;
+        options[i].node.log.segment_bytes = 2 * MIB64;
+        options[i].disk.capacity = i ? standby_capacity : source_capacity;
+    }
+    pair_start(p, &options[0], &options[1]);
+}
+
+static int put(struct place *place, const char *key, const char *value)
+{
+    return place_ask(place, (struct kv_op){.code = KV_PUT, .name = slice_str(key), .data = slice_str(value)});
+}
+
+static uint64_t inode_of(struct place *place, const char *key)
+{
+    struct fs_attr attr;
+    assert_int_equal(fs_walk(place_fs(place), slice_str(key), &attr), 0);
+    return attr.ino;
+}
+
+static int try_to_write(struct pair *p, const char *key, unsigned mebibytes)
+{
+    static uint64_t words[MIB64 / sizeof(uint64_t)];
+    for (unsigned i = 0; i < mebibytes; i++) {
+        words[0] = prng_u64(&p->rng);
+        const struct kv_op op = {
+            .code = i ? KV_APPEND : KV_PUT, .name = slice_str(key), .data = slice_of(words, sizeof words)};
+        int err = place_ask(p->source, op);
+        if (err) return err;
+    }
+    return 0;
+}
+
+static void write_file(struct pair *p, const char *key, unsigned mebibytes)
+{
+    assert_int_equal(try_to_write(p, key, mebibytes), 0);
+}
+
+/* Returns the bytes of file data that a new snapshot costs. */
+static uint64_t copy_now(struct pair *p)
+{
+    uint64_t before = p->link.fetched_bytes;
+    place_snapshot(p->source);
+    pair_sync(p);
+    return p->link.fetched_bytes - before;
+}
+
+static void schedule(struct place *place, struct kv_schedule wanted)
+{
+    struct buf encoded = {0};
+    kv_schedule_encode(&wanted, &encoded);
+    assert_int_equal(place_ask(place, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&encoded)}), 0);
+    buf_free(&encoded);
+}
+
+static bool has_snapshot(struct place *place, uint32_t id)
+{
+    return fs_snapshot_get(place_fs(place), id, &(struct fs_snapshot){0});
+}
+
+static void test_a_crash_repeats_little(void **state)
+{
+    enum { SIZE = 48 };
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "large", SIZE);
+    place_snapshot(p.source);
+    while (pair_attempt(&p, 20) == -EINTR) {
+        const struct kv_site_state now = place_status(p.standby).state;
+        assert_true(now.base.id || p.link.fetched_bytes <= now.cursor.off + 16 * MIB64);
+        p.link.fetched_bytes = now.cursor.off;
+        assert_true(p.crashes < SIZE);
+    }
+    assert_true(p.crashes >= 2);
+    assert_int_equal(p.copies, 1);
+    pair_stop(&p);
+}
+
+static void test_a_lost_base_costs_no_full_copy(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "large", 12);
+    put(p.source, "deleted/file", "x");
+    copy_now(&p);
+    place_delete_snapshot(p.source, p.checked.id);
+    assert_int_equal(standby_verify(&p.link, count_difference, NULL), -ESTALE);
+    place_ask(p.source, (struct kv_op){.code = KV_DELETE, .name = slice_str("deleted/file")});
+    place_ask(p.source,
+              (struct kv_op){
+                  .code = KV_WRITE, .ino = inode_of(p.source, "large"), .off = 5 * MIB64, .data = slice_str("xy")});
+    assert_int_equal(copy_now(&p), MIB64);
+    pair_stop(&p);
+}
+
+static int send_in_turn(struct pair *p, struct kv_op op)
+{
+    op.off = place_status(p->standby).state.step;
+    return place_ask(p->standby, op);
+}
+
+/* Publishes the origin again, with wrong bytes in one file. */
+static void falsify(struct pair *p, const char *key)
+{
+    struct buf origin = {0}, end = {0}, record = {0};
+    kv_snapshot_ref_encode(p->checked, &origin);
+    fs_position_encode(&FS_POSITION_END, &end);
+    fs_record_encode(
+        &(struct fs_record){.kind = FS_RECORD_DATA, .ino = inode_of(p->source, key), .off = MIB64, .len = 3}, &record);
+    const struct kv_op import = {
+        .code = KV_STANDBY_IMPORT, .name = buf_slice(&end), .name2 = buf_slice(&record), .data = slice_str("bad")};
+    const struct kv_op publish = {.code = KV_STANDBY_STEP, .mode = KV_STEP_PUBLISH, .data = buf_slice(&origin)};
+    assert_int_equal(
+        send_in_turn(p, (struct kv_op){.code = KV_STANDBY_STEP, .mode = KV_STEP_COPY, .data = buf_slice(&origin)}), 0);
+    assert_int_equal(send_in_turn(p, publish), -EINVAL);
+    assert_int_equal(place_ask(p->standby, (struct kv_op){.code = KV_SNAPSHOT_CREATE}), QE_STANDBY);
+    assert_int_equal(place_ask(p->standby, import), QE_MISMATCH);
+    assert_int_equal(send_in_turn(p, import), 0);
+    assert_int_equal(send_in_turn(p, publish), 0);
+    buf_free(&origin);
+    buf_free(&end);
+    buf_free(&record);
+}
+
+static void test_repair_fixes_wrong_contents(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "large", 6);
+    copy_now(&p);
+    falsify(&p, "large");
+    assert_int_equal(differences(&p), 1);
+    place_ask(p.standby, (struct kv_op){.code = KV_STANDBY_NOTE, .flags = KV_STANDBY_REPAIR});
+    assert_int_equal(copy_now(&p), MIB64);
+    assert_int_equal(differences(&p), 0);
+    pair_stop(&p);
+}
+
+static bool always(void) { return true; }
+
+static void test_a_full_standby_keeps_its_history(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 96 * MIB64);
+    schedule(p.standby, (struct kv_schedule){.keep[KV_SNAPSHOT_DAILY] = 7});
+    write_file(&p, "file", 20);
+    copy_now(&p);
+    uint64_t good = place_digest(p.standby, 1);
+    put(p.source, "file", "overwritten");
+    copy_now(&p);
+    write_file(&p, "flood", 80);
+    place_snapshot(p.source);
+    p.link.lacks_memory = always;
+    assert_int_equal(pair_attempt(&p, UINT64_MAX), -ENOSPC);
+    assert_int_equal(place_status(p.standby).state.imported, 0);
+    p.link.lacks_memory = NULL;
+    for (unsigned i = 0; i < 5; i++) {
+        assert_int_equal(pair_attempt(&p, UINT64_MAX), -ENOSPC);
+        standby_sleep(&p.source->user, 5 * NS_PER_S);
+    }
+    assert_non_null(strstr(p.link.error, "is full"));
+    put(p.source, "flood", "small again");
+    copy_now(&p);
+    assert_int_equal(place_digest(p.standby, 1), good);
+    pair_stop(&p);
+}
+
+static void test_a_flood_of_snapshots_displaces_no_history(void **state)
+{
+    enum { FLOOD = 60, DAY_S = 86400 };
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    schedule(p.standby, (struct kv_schedule){.keep[KV_SNAPSHOT_DAILY] = 2});
+    copy_now(&p);
+    put(p.source, "file", "good");
+    copy_now(&p);
+    uint32_t good = place_status(p.standby).state.base.id;
+    for (int64_t day = 1; day <= FLOOD; day++) {
+        sim_wall_offset(p.source->cluster->world, 0, day * DAY_S * (int64_t)NS_PER_S);
+        copy_now(&p);
+    }
+    assert_true(has_snapshot(p.standby, 1) && has_snapshot(p.standby, good));
+    assert_true(fs_snapshot_totals(place_fs(p.standby)).count < FLOOD);
+    sim_wall_offset(p.standby->cluster->world, 0, DAY_S * (int64_t)NS_PER_S);
+    copy_now(&p);
+    assert_true(has_snapshot(p.standby, 1) && !has_snapshot(p.standby, good));
+    pair_stop(&p);
+}
+
+static void when_full(struct place *place, enum kv_when_full action)
+{
+    assert_int_equal(place_ask(place, (struct kv_op){.code = KV_WHEN_FULL_SET, .mode = action}), 0);
+}
+
+static void test_any_cluster_can_keep_its_snapshots(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 128 * MIB64, 0);
+    write_file(&p, "file", 64);
+    when_full(p.source, KV_WHEN_FULL_KEEP);
+    schedule(p.source, (struct kv_schedule){.keep[KV_SNAPSHOT_WEEKLY] = 4});
+    standby_sleep(&p.source->user, 3 * NS_PER_S);
+    assert_int_equal(try_to_write(&p, "file", 64), -ENOSPC);
+    assert_true(has_snapshot(p.source, 1));
+    when_full(p.source, KV_WHEN_FULL_DELETE);
+    write_file(&p, "file", 64);
+    assert_false(has_snapshot(p.source, 1));
+    pair_stop(&p);
+}
+
+static void test_an_absent_standby_cannot_fill_the_source(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 128 * MIB64, 0);
+    write_file(&p, "file", 64);
+    when_full(p.source, KV_WHEN_FULL_KEEP);
+    schedule(p.source, (struct kv_schedule){.every_s = 60, .keep[KV_SNAPSHOT_EVERY] = 1});
+    pair_sync(&p);
+    put(p.source, "file", "");
+    standby_sleep(&p.source->user, 150 * NS_PER_S);
+    assert_true(has_snapshot(p.source, p.checked.id));
+    write_file(&p, "file", 64);
+    assert_false(has_snapshot(p.source, p.checked.id));
+    copy_now(&p);
+    pair_stop(&p);
+}
+
+static void test_failback_fetches_only_the_difference(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    assert_int_equal(standby_promote(&p.standby->user, true), -ENODATA);
+    write_file(&p, "large", 4);
+    copy_now(&p);
+    put(p.source, "large", "unsent");
+    put(p.source, "unsent", "x");
+    const struct kv_op old_write = {.code = KV_WRITE, .ino = inode_of(p.source, "unsent"), .data = slice_str("late")};
+    assert_int_equal(put(p.standby, "new", "four"), -EROFS);
+    assert_int_equal(standby_promote(&p.standby->user, false), -EPERM);
+    promote(&p, true);
+    assert_int_equal(put(p.standby, "new", "four"), 0);
+    pair_reverse(&p);
+    assert_int_equal(copy_now(&p), strlen("four"));
+    assert_int_equal(place_ask(p.standby, old_write), -EROFS);
+    switch_sites(&p, true);
+    assert_int_equal(place_ask(p.source, old_write), -ENOENT);
+    pair_stop(&p);
+}
+
+static void test_failback_without_a_common_snapshot_stops_old_mounts(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "large", 4);
+    copy_now(&p);
+    place_delete_snapshot(p.source, p.checked.id);
+    const struct kv__store *old = container_of(place_fs(p.source), struct kv__store, fs);
+    uint64_t era = kv__era_current(old).latest.era;
+    promote(&p, true);
+    pair_reverse(&p);
+    assert_int_equal(copy_now(&p), 0);
+    assert_true(kv__era_current(old).oldest > era);
+    pair_stop(&p);
+}
+
+static void test_a_distant_link_is_kept_busy(void **state)
+{
+    enum { SIZE = 128, BYTES_PER_S = 12500000, ONE_WAY_MS = 25 };
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "large", SIZE);
+    place_snapshot(p.source);
+    struct sim_cluster *c = p.source->cluster;
+    sim_net_config(c->net)->kernel_bytes = 4 * MIB64;
+    sim_limit_machine(c->net, SERVICE_PROC, BYTES_PER_S, BYTES_PER_S);
+    sim_slow_way(c->net, 0, SERVICE_PROC, ONE_WAY_MS * NS_PER_MS);
+    sim_slow_way(c->net, SERVICE_PROC, 0, ONE_WAY_MS * NS_PER_MS);
+    uint64_t start = sim_ms(c), ideal_ms = SIZE * MIB64 * 1000 / BYTES_PER_S;
+    assert_int_equal(standby_update(&p.link), 1);
+    assert_in_range(sim_ms(c) - start, ideal_ms, ideal_ms * 100 / 90);
+    pair_stop(&p);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_crash_repeats_little),
+        cmocka_unit_test(test_a_lost_base_costs_no_full_copy),
+        cmocka_unit_test(test_repair_fixes_wrong_contents),
+        cmocka_unit_test(test_a_full_standby_keeps_its_history),
+        cmocka_unit_test(test_a_flood_of_snapshots_displaces_no_history),
+        cmocka_unit_test(test_any_cluster_can_keep_its_snapshots),
+        cmocka_unit_test(test_an_absent_standby_cannot_fill_the_source),
+        cmocka_unit_test(test_failback_fetches_only_the_difference),
+        cmocka_unit_test(test_failback_without_a_common_snapshot_stops_old_mounts),
+        cmocka_unit_test(test_a_distant_link_is_kept_busy),
+        cmocka_unit_test(test_faults),
+    };
+    if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
