@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "admin/client/copies.h"
+#include "admin/monitor/clients.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/placement.h"
@@ -80,6 +81,7 @@ void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_m
     json_object_set_new(root, "summary", json_string(health_summary(f).text));
     json_set_number(root, "survives", health_survives(f));
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
+    json_object_set_new(root, "mount_activity", clients_json(f, true));
     json_set_number(root, "sampled_ms", sampled_ms);
     for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i], &problems));
     problems_free(&problems);

@@ -7,6 +7,8 @@ const WINDOW_MS = 120000;
 const PLOT = { left: 68, right: 336, top: 14, bottom: 134, viewBox: "0 0 340 152" };
 const UNKNOWN = "–";
 const COUNTERS = ["reads", "writes", "read_bytes", "write_bytes", "commits", "commit_us_sum"];
+const MOUNT_COUNTERS = ["operations", "read_bytes", "write_bytes", "recalls", "waits"];
+const OPERATION_BYTES = 65536; // So many bytes weigh as much as one operation, as in `quorumfs top`.
 
 function scaled(value, step, units) {
   if (!Number.isFinite(value)) return UNKNOWN;
@@ -75,6 +77,14 @@ function sampleBetween(before, after) {
     sample.p99 = valueAtRank(histogram, 0.99 * sample.commits);
   }
   return sample;
+}
+
+// The counters of a mount are sums over the nodes, so two surveys are comparable only if the same nodes have answered.
+function mountRates(before, after, id) {
+  const sources = status => status.members.filter(m => m.answered).map(m => m.id).sort().join();
+  const old = before?.mount_activity[id], seconds = (after.sampled_ms - before?.sampled_ms) / 1000;
+  if (!old || seconds <= 0 || sources(before) !== sources(after)) return {};
+  return Object.fromEntries(MOUNT_COUNTERS.map(key => [key, Math.max(0, after.mount_activity[id][key] - old[key]) / seconds]));
 }
 
 // ---- drawing ----
@@ -221,7 +231,21 @@ function drawDisks(members) {
   setList("disk-notes", disks.filter(d => d.note).map(d => `Node ${d.id}, ${d.path}: ${d.note}`));
 }
 
-function drawStatus(status) {
+// A leader of a release before 0.6.0 reports mounts without their activity.
+function drawMounts(status, previous) {
+  const unmatched = new Set(Object.keys(status.mount_activity));
+  const mounts = status.mount_details.map(details => {
+    const id = [...unmatched].find(key => status.mount_activity[key].name === details.name);
+    unmatched.delete(id);
+    return { ...details, version: status.mount_activity[id]?.version, ...mountRates(previous, status, id) };
+  });
+  const weight = m => m.operations + (m.read_bytes + m.write_bytes) / OPERATION_BYTES || 0;
+  const rate = value => scaled(value, 1000, ["", "k", "M"]);
+  setTable("mounts", mounts.sort((a, b) => weight(b) - weight(a)).map(m => [m.name, m.mode ?? UNKNOWN, m.version ?? UNKNOWN,
+    rate(m.operations), bytes(m.read_bytes), bytes(m.write_bytes), rate(m.recalls), rate(m.waits), date(m.tls_expires)]));
+}
+
+function drawStatus(status, previous) {
   const answering = status.members.filter(m => m.answered);
   const leader = answering.find(m => m.id === status.leader);
   drawHealth(status);
@@ -239,7 +263,7 @@ function drawStatus(status) {
   markFaulty("upkeep", status.members.map(m => m.scrub_last_unrepaired));
   byId("volumes").closest("section").hidden = status.volumes.length === 0;
   setTable("volumes", status.volumes.map(v => [v.path, bytes(v.bytes), bytes(v.max_bytes), count(v.files), count(v.max_files)]));
-  setTable("mounts", status.mount_details.map(m => [m.name, m.mode ?? UNKNOWN, date(m.tls_expires)]));
+  drawMounts(status, previous);
 }
 
 // ---- polling ----
@@ -257,7 +281,7 @@ async function poll(previous, history) {
   const rates = status && previous && status.sampled_ms > previous.sampled_ms ? sampleBetween(previous, status) : {};
   const samples = [...history.filter(sample => time - sample.time <= WINDOW_MS), { ...rates, time }];
   setTimeout(poll, POLL_MS, status, samples);
-  if (status) drawStatus(status);
+  if (status) drawStatus(status, previous);
   else drawHealth({ health: "disconnected", problems: ["The server of this page does not answer. The values below are out of date."] });
   for (const chart of CHARTS) drawChart(chart, samples);
 }

@@ -50,6 +50,7 @@ def check_charts(browser, cluster):
     browser.wait_for("#operations p", r"writes [1-9]", write)
     browser.wait_for("#throughput p", r"written [\d.]+ [KM]iB/s", write)
     browser.wait_for("#latency p", r"p99 [\d.]+ .?s", write)
+    browser.wait_for("#mounts tr", r"/mnt\s.*\s\d+\.\d+\.\d+\s+[1-9]", write)      # The busy mount comes first.
     browser.wait_for("#throughput p", r"written [\d.]+ B/s")
     assert browser.evaluate("document.querySelector('#throughput path.series-1').getBBox().height") > 10
     browser.wait_for("#data", "^64 KiB$")
