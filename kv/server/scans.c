@@ -7,8 +7,8 @@
 #include "kv/proto/scan.h"
 
 enum {
-    STEP_ROWS = 1024,
-    PAGE_STEPS = 64, /* The client hears of progress at least this often. */
+    STEP_ROWS = 256,  /* The loop runs several steps before it polls the network again. */
+    PAGE_STEPS = 256, /* The client hears of progress at least this often. */
     PAGE_BYTES = 48 * KIB,
     RECLAIM_PAGES = 1024,
 };
