@@ -33,6 +33,7 @@ int cmd_disk(int argc, char **argv);
 int cmd_copies(int argc, char **argv);
 int cmd_transfer(int argc, char **argv);
 int cmd_recover(int argc, char **argv);
+int cmd_lock(int argc, char **argv);
 int cmd_locks(int argc, char **argv);
 int cmd_notify(int argc, char **argv);
 int cmd_verify(int argc, char **argv);

@@ -30,6 +30,7 @@ static const char *const examples[] = {
     "kv txn script.txt",
     "kv watch config/",
     "leave",
+    "lock /mnt/quorumfs/nightly.lock -- ./nightly-job",
     "locks --json",
     "member list",
     "member add 4=host4:7100",

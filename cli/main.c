@@ -28,6 +28,7 @@ static const struct command commands[] = {
     {.name = "Use the data"},
     {"mount", cmd_mount, "mount a cluster at a directory"},
     {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch"},
+    {"lock", cmd_lock, "run a command on one machine at a time: lock FILE -- COMMAND"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},
     {"volume", cmd_volume, "create, change, list and delete directories with limits"},
     {"volume-plugin", cmd_volume_plugin, "provide volumes to Docker, Swarm and Podman"},

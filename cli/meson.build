@@ -36,6 +36,8 @@ cli_sources = files(
   'kv/kv_txn.c',
   'kv/kv_watch.c',
   'main.c',
+  'lock/lock.c',
+  'lock/watchdog.c',
   'lock_list.c',
   'mount/mount.c',
   'mount/mount_caller.c',

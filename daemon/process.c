@@ -76,6 +76,7 @@ static void drained(struct kv_call *call, const struct kv_reply *reply)
     if (p->lost_changes) return; /* The process has given up. */
     p->lost_changes = reply->status < 0;
     if (p->lost_changes) report(p, EXIT_FAILED, "some changes were not committed; the earlier messages name the files");
+    if (mount_has_promised_locks(p->mount)) return client_closed(p);
     kv_client_close(p->client, clock_now(io_clock(p->loop)) + CLOSE_SESSION_MS * NS_PER_MS, client_closed, p);
 }
 

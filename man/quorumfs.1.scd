@@ -839,6 +839,19 @@ To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the
 *--timeout* _TIME_
 	Wait this long for each member's reply. The default is 5s.
 
+## lock _FILE_ -- _COMMAND_ [_ARGUMENT_...]
+
+Runs _COMMAND_ under an exclusive *flock*(2) lock on _FILE_, a regular file in a mount that is created if necessary. The
+command has its own process group, which is stopped when the command ends or the lock is no longer confirmed.
+*QUORUMFS_FENCE* in its environment is greater than that of every earlier holder. The signals HUP, INT, QUIT, TERM, USR1
+and USR2 are passed on, and the command cannot be suspended from the terminal.
+
+The exit code is that of the command, 128 plus the signal that ended it, or 126 or 127 if it could not be run. It is 3 if
+the lock was lost, and 5 if *--wait* expired.
+
+*--wait* _DURATION_
+	Give up after this time. With 0, give up if the lock is held. The default is to wait forever.
+
 ## locks
 
 Lists the holders of file locks on all mounts, and the waiters in queue order.

@@ -14,6 +14,11 @@ void mount__op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 void mount__op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int operation);
 void mount__op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 
+/* ops_lock_lease.c */
+void mount__lock_lease_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned command, const struct fuse_file_info *fi);
+/* Blocks until the promises of a crashed predecessor have expired, so that its locks may be released. */
+void mount__lock_lease_outwait(const struct mount *m);
+
 /* reply.c */
 void mount__reply_lock(struct request *r, const struct flock *range);
 

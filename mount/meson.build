@@ -43,6 +43,7 @@ mount_sources = files(
   'ops/ops_file.c',
   'ops/ops_ioctl.c',
   'ops/ops_lock.c',
+  'ops/ops_lock_lease.c',
   'ops/ops_name.c',
   'ops/ops_xattr.c',
   'owed.c',

@@ -89,6 +89,8 @@ void mount_flush(struct mount *m, struct kv_call *call);
 void mount_drain(struct mount *m, struct kv_call *call);
 /* Logs the path of everything whose changes are only in memory, each after `prefix`, and returns their number. */
 uint64_t mount_log_uncommitted(const struct mount *m, const char *prefix);
+/* Whether a program relies on a lock that closing the session would release too early (mount/lock_lease.h). */
+bool mount_has_promised_locks(const struct mount *m);
 /* Unmounts if that has not happened; what is under way gets EINTR. Before the client is freed. */
 void mount_free(struct mount *m);
 /* Requests under way, for a clean stop. */

@@ -85,7 +85,7 @@ int cli_identity_confine(const char *command, struct identity *id, const char *v
 
 static bool never_connects(const char *command)
 {
-    static const char *const commands[] = {"down", "init", "join", "recover", "sim", "verify"};
+    static const char *const commands[] = {"down", "init", "join", "lock", "recover", "sim", "verify"};
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
         if (strcmp(command, commands[i]) == 0) return true;
     return false;

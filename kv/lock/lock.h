@@ -100,6 +100,8 @@ void kv_locks_abandon(struct kv_lock_call *call, int status);
 void kv_locks_close(struct kv_locks *locks, uint64_t ino, uint64_t handle);
 /* Returns whether the mount holds locks that the cluster may have taken away. */
 bool kv_locks_in_doubt(const struct kv_locks *locks);
+/* Returns for how long the leader has promised not to evict the mount. Leave a margin for clock drift. */
+uint64_t kv_locks_safe_ns(const struct kv_locks *locks);
 /* Must be called from the kv client's session_lost callback. Returns whether locks were lost; the caller must then
  * fence the programs that relied on them. Otherwise outstanding calls continue in the next session. */
 bool kv_locks_session_lost(struct kv_locks *locks);

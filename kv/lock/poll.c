@@ -74,6 +74,13 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     }
 }
 
+uint64_t kv_locks_safe_ns(const struct kv_locks *locks)
+{
+    if (!locks->poll.lease_until) return 0;
+    uint64_t promised_until = locks->poll.lease_until - LEASE_NS + KV_LOCK_SILENCE_S * NS_PER_S;
+    return promised_until - min_u64(promised_until, kv__locks_now(locks));
+}
+
 static void on_retry(struct timer *timer) { kv__lock_poll_start(timer->arg); }
 
 void kv__lock_poll_init(struct kv_locks *locks) { locks->poll.retry = (struct timer){.fire = on_retry, .arg = locks}; }

@@ -2,6 +2,8 @@
  *
  * The kernel checks who may set a flag, but it does not enforce the flags of a FUSE inode. The store does that. */
 #include "mount/caller/caller.h"
+#include "mount/lock_lease.h"
+#include "mount/locks.h"
 #include "mount/ops/ops.h"
 
 #include <linux/capability.h>
@@ -69,6 +71,8 @@ static void set_xflags(fuse_req_t req, fuse_ino_t ino, const void *in)
 void mount__op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned command, void *arg, struct fuse_file_info *fi,
                      unsigned flags, const void *in, size_t in_size, size_t out_size)
 {
+    if (command == MOUNT_IOC_LOCK_LEASE || command == MOUNT_IOC_LOCK_FENCE)
+        return mount__lock_lease_ioctl(req, ino, command, fi);
     if (command == FS_IOC_SETFLAGS && in_size >= sizeof(uint32_t)) return set_flags(req, ino, load_u32(in), FLAGS);
     if (command == FS_IOC_FSSETXATTR && in_size >= sizeof(struct fsxattr)) return set_xflags(req, ino, in);
     if (command != FS_IOC_GETFLAGS && command != FS_IOC_FSGETXATTR) return mount__answer_err(req, -ENOTTY);

@@ -139,6 +139,7 @@ void mount__op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 {
     struct kv_lock lock = {.kind = KV_LOCK_FLOCK, .owner = fi->fh, .last = KV_LOCK_EOF};
     lock.pid = (uint32_t)fuse_req_ctx(req)->pid;
+    if (operation & LOCK_UN) mount__slot_of(req, fi)->lock_promised = false;
     if (operation & LOCK_SH) lock.type = KV_LOCK_SHARED;
     if (operation & LOCK_EX) lock.type = KV_LOCK_EXCLUSIVE;
     submit(req, fi, (struct kv_lock_call){.ino = ino, .lock = lock, .wait = !(operation & LOCK_NB)});

@@ -145,7 +145,10 @@ static void recover(struct mount *m)
     const struct kv_held_lock flushed = finish_close(&m->ledger);
     restore_slots(m);
     mount__held_restore(m, &flushed);
-    if (fenced || lost) mount__fence_lose_locks(m, "the file locks were lost in the crash");
+    if (fenced || lost) {
+        mount__lock_lease_outwait(m);
+        mount__fence_lose_locks(m, "the file locks were lost in the crash");
+    }
     reset_change_numbers(&m->ledger);
     distrust_pages(m);
     m->nodes.incomplete = true;

@@ -25,6 +25,7 @@ COVERAGE = {
     "cli/admin": (None, "consensus copies disks monitor tls"),
     "cli/backup": (None, "backup"),
     "cli/kv": (None, "kv"),
+    "cli/lock": (None, "locks"),
     "cli/mount": (None, "install restart"),
     "cli/mr": (None, "mr"),
     "cli/setup": (None, "machines"),

@@ -44,7 +44,7 @@ PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/f
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
           "kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
           "fs/dry_run.h fs/du.h kv/proto/scan.h mount/activity.h "
-          "mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
+          "mount/lock_lease.h mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
           "raft/log/grouping.h raft/log/store_change.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
@@ -79,6 +79,7 @@ SUBFOLDERS = {
     "cli/admin": ".",
     "cli/backup": ".",
     "cli/kv": ".",
+    "cli/lock": ".",
     "cli/mount": ".",
     "cli/mr": ".",
     "cli/setup": ".",
