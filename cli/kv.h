@@ -7,7 +7,8 @@
 struct kv_args {
     const char *spec, *from, *to, *encoding;
     uint64_t timeout_ms, limit;
-    bool absent, sizes, json, zero, exact;
+    bool absent, sizes, json, zero, exact, replace, values;
+    int plain_operands; /* those before "--", including the verb */
     struct scope *scope;
     size_t root_length; /* the bytes that the scope's root adds to each key */
 };
@@ -31,12 +32,16 @@ int kv_read_value(const char *arg, bool may_stdin, struct buf *out);
 int kv_explain(struct slice key, int status, bool changed);
 /* Refuses a key (if `exact`) or a prefix that no key can match. Returns 0 or an exit code. */
 int kv_check_prefix(struct slice key, bool exact);
+/* Waits for a first reply from the cluster. Returns 0 or an exit code. */
+int kv_connect(struct cli_client *c, const struct kv_args *a);
 int kv_flush(void);                     /* stdout: 0 or an exit code */
 
 /* kv_list.c, kv_txn.c, kv_watch.c: 0 or an exit code */
 int kv_list(struct cli_client *c, const struct kv_args *a, int argc, char **argv);
 int kv_txn(struct cli_client *c, const struct kv_args *a, int argc, char **argv);
 int kv_watch_keys(struct cli_client *c, const struct kv_args *a, int argc, char **argv);
+/* kv_trigger.c: runs the command after changes of the key or prefix. Returns an exit code. */
+int kv_trigger(struct cli_client *c, const struct kv_args *a, struct slice key, char *const *command);
 
 /* kv_print.c: a JSON object on one line, begun and ended by these; bytes that are no UTF-8 get the name NAME_base64 */
 void kv_json_begin(void);

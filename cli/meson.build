@@ -33,6 +33,7 @@ cli_sources = files(
   'kv/kv_keys.c',
   'kv/kv_list.c',
   'kv/kv_print.c',
+  'kv/kv_trigger.c',
   'kv/kv_txn.c',
   'kv/kv_watch.c',
   'main.c',

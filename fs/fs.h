@@ -251,6 +251,10 @@ int fs_walk_from(const struct fs *fs, uint64_t dir, struct slice path, struct fs
  * marked as made so. */
 int fs_put(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct slice data, struct fs_loc loc,
            struct fs_attr *out);
+/* As fs_put, but as if a new file were renamed over an existing one, so open descriptors keep the old contents. The new
+ * file gets the owner, mode, flags and extended attributes that a write would leave. */
+int fs_replace(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct slice data, struct fs_loc loc,
+               struct fs_attr *out);
 int fs_append(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct slice data, struct fs_loc loc,
               struct fs_attr *out);
 /* Unlinks the file and prunes empty parents that only a put had made and nobody has renamed or changed since. */

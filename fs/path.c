@@ -9,6 +9,7 @@
 #include "fs/protect.h"
 #include "fs/quota.h"
 #include "fs/remove.h"
+#include "fs/xattr.h"
 
 #define FILE_MODE (S_IFREG | 0666u)
 #define DIR_MODE (S_IFDIR | 0777u)
@@ -107,6 +108,18 @@ static uint64_t missing_names(const struct spot *s)
     return count;
 }
 
+static int check_new(const struct fs *fs, const struct fs_ctx *ctx, const struct spot *s, const struct inode *dir,
+                     struct slice data, struct fs_loc loc)
+{
+    struct creation c;
+    int err = fs__creation_init(&c, fs, dir, s->rest.n ? DIR_MODE : FILE_MODE);
+    if (!err) err = fs__quota_create(fs, ctx, dir, s->name, (struct fs_amount){data.n, missing_names(s)});
+    /* Room for all the directories of a key. */
+    if (!err && (c.counters.next_ino | c.counters.dirs) >> 61) err = -EUCLEAN;
+    if (!err && data.n > FS_INLINE_MAX) err = fs__payload_check(fs->map, loc, (uint32_t)data.n, false);
+    return err;
+}
+
 /* Who puts a key is no user: it belongs to who owns the directory, and can use it. */
 static int put_new(struct fs *fs, const struct fs_ctx *by, struct spot *s, struct slice data, struct fs_loc loc,
                    struct fs_attr *out)
@@ -121,11 +134,7 @@ static int put_new(struct fs *fs, const struct fs_ctx *by, struct spot *s, struc
         owner.uid = dir.a.uid;
         owner.gid = dir.a.gid;
     }
-    if (!err) err = fs__creation_init(&c, fs, &dir, s->rest.n ? DIR_MODE : FILE_MODE);
-    if (!err) err = fs__quota_create(fs, ctx, &dir, s->name, (struct fs_amount){data.n, missing_names(s)});
-    /* Room for all the directories of a key. */
-    if (!err && (c.counters.next_ino | c.counters.dirs) >> 61) err = -EUCLEAN;
-    if (!err && data.n > FS_INLINE_MAX) err = fs__payload_check(fs->map, loc, (uint32_t)data.n, false);
+    if (!err) err = check_new(fs, ctx, s, &dir, data, loc);
     if (err) return err;
     make_parents(fs, ctx, s, &dir);
     check(fs__creation_init(&c, fs, &dir, FILE_MODE) == 0);
@@ -172,6 +181,49 @@ int fs_put(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct sli
     if (!err) err = fs__may_modify(&s.child);
     if (!err) err = fs__quota_replace(fs, ctx, &s.child, data.n);
     return err ? err : put_over(fs, ctx, &s.child, data, loc, out);
+}
+
+/* `before` is the filesystem in which `old` still exists. */
+static void inherit_attributes(struct fs *fs, const struct fs_ctx *ctx, const struct fs *before, const struct inode *old,
+                               struct fs_attr *created)
+{
+    struct inode n;
+    struct slice name = slice_str(""), value;
+    check(fs__inode_get(fs->map, created->ino, &n) == 0);
+    n.a.mode = old->a.mode;
+    n.a.uid = old->a.uid;
+    n.a.gid = old->a.gid;
+    n.a.flags = old->a.flags;
+    fs__xattr_del(fs->map, &n, slice_str(FS_XATTR_ACL_ACCESS)); /* from the directory's default ACL */
+    while (fs_next_xattr(before, old->a.ino, name, &name, &value)) fs__xattr_put(fs->map, &n, name, value);
+    fs__strip_on_write(fs, ctx, &n);
+    fs__inode_put(fs->map, &n);
+    *created = n.a;
+}
+
+int fs_replace(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct slice data, struct fs_loc loc,
+               struct fs_attr *out)
+{
+    struct spot s;
+    struct inode dir;
+    if (data.n > UINT32_MAX) return -EFBIG;
+    int err = locate(&s, fs->map, key);
+    if (err) return err;
+    if (!s.exists) return put_new(fs, ctx, &s, data, loc, out);
+    err = must_be_file(&s.child);
+    if (!err) err = dir_of(&s, fs->map, &dir);
+    if (!err) err = check_new(fs, ctx, &s, &dir, data, loc);
+    if (err) return err;
+
+    const struct inode old = s.child;
+    const struct fs before = {.map = omap_snapshot(fs->map)};
+    struct fs_ctx admitted = *ctx;
+    admitted.overdraws = true; /* Nothing may refuse the new file once the old one is gone. */
+    err = fs__remove(fs, ctx, &dir, s.name, &s.child, false);
+    if (!err) err = put_new(fs, &admitted, &s, data, loc, out);
+    if (!err) inherit_attributes(fs, ctx, &before, &old, out);
+    omap_free(before.map);
+    return err;
 }
 
 int fs_append(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct slice data, struct fs_loc loc,

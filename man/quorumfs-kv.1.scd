@@ -24,7 +24,7 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 *kv get* _KEY_
 	Print the value.
 
-*kv put* [*--absent*] _KEY_ _VALUE_
+*kv put* [*--absent*] [*--replace*] _KEY_ _VALUE_
 	Set the value atomically and durably. With *--absent*, set it only if the key does not exist.
 
 *kv append* _KEY_ _VALUE_
@@ -33,18 +33,25 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 *kv delete* _KEY_
 	Delete the key.
 
-*kv cas* _KEY_ _OLD_ _NEW_
+*kv cas* [*--replace*] _KEY_ _OLD_ _NEW_
 	Set _NEW_ if the value is _OLD_. With *--absent* in place of _OLD_, set it if the key does not
 	exist.
 
-*kv list* [_PREFIX_] [*-l*] [*-0*] [*--from* _KEY_] [*--to* _KEY_] [*--limit* _N_]
+*kv list* [_PREFIX_] [*-l*] [*--values*] [*-0*] [*--from* _KEY_] [*--to* _KEY_] [*--limit* _N_]
 	List keys in byte order. The range includes *--from* and excludes *--to*. *-l* adds sizes, and *-0* or *--null*
-	ends each entry with a NUL byte.
+	ends each entry with a NUL byte. *--values* adds each value, and quotes keys and values as in a
+	transaction; with *-0*, both are unquoted and end with a NUL. Each value is read separately, and one of
+	more than 4 MiB ends the listing with an error.
 
 *kv watch* [_PREFIX_] [*--exact*] [*-0*] [*--from* _REVISION_] [*--limit* _N_]
 	Print changes as they happen, or starting at _REVISION_. *--exact* watches one key.
 
-*kv txn* [_FILE_] [*--encoding* _NAME_]
+*kv watch* _PREFIX_ [*--exact*] [*--limit* _N_] -- _COMMAND_ [_ARGUMENT_...]
+	Run _COMMAND_ at the start and after changes, without a shell and with empty input. A failed run is
+	reported, and the watch continues. *--limit* ends it after _N_ runs, with code 1 if the last one failed.
+	Give '' as _PREFIX_ to watch all keys.
+
+*kv txn* [_FILE_] [*--replace*] [*--encoding* _NAME_]
 	Run a transaction from _FILE_ or standard input. The script is UTF-8 unless a byte order mark or
 	*--encoding* says otherwise.
 
@@ -67,6 +74,11 @@ The common options of *quorumfs*(1) select the cluster and the identity.
 
 *--timeout* _TIME_
 	How long to wait for a reply. The default is 30s, and 0 means no limit.
+
+*--replace*
+	Store each value in a new file that takes the place of the old one, as a rename does. The file keeps its
+	owner, mode, flags, ACL and extended attributes, except capabilities, which any write removes. Other hard
+	links and locks stay with the old file. A volume needs free space for the new file.
 
 *--json*
 	Print JSON, including versions. Bytes that are not UTF-8 are encoded in base64.

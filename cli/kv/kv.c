@@ -20,7 +20,8 @@ static const char usage[] =
     "  cas --absent KEY NEW       create the key if it does not exist\n"
     "  list [PREFIX]              list keys in byte order\n"
     "  txn [FILE]                 run a transaction script from FILE or stdin\n"
-    "  watch [PREFIX]             print each change as \"REVISION put|delete KEY\"\n";
+    "  watch [PREFIX]             print each change as \"REVISION put|delete KEY\"\n"
+    "  watch PREFIX -- COMMAND    run COMMAND at the start and after changes, one run at a time\n";
 
 static const char notes[] =
     "A key is a relative path in the mount: `kv put a/b x` creates the file a/b. A key has at most 4095 bytes, and\n"
@@ -157,6 +158,20 @@ int kv_check_prefix(struct slice key, bool exact)
     return is_impossible(key, exact) ? kv_explain(key, -EINVAL, false) : 0;
 }
 
+int kv_connect(struct cli_client *c, const struct kv_args *a)
+{
+    int status = cli_call(c, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, a->timeout_ms, NULL, NULL);
+    return status < 0 ? kv_explain(slice_str("the cluster"), status, false) : 0;
+}
+
+/* A node of an earlier release could not decode the request. */
+static int require_replace(struct cli_client *c, const struct kv_args *a)
+{
+    int code = kv_connect(c, a);
+    if (code || kv_client_level(c->kv) >= LEVEL_0_6) return code;
+    return fail(EXIT_FAILED, "--replace needs release 0.6.0 on all nodes; upgrade them, or rename a new file in a mount");
+}
+
 /* What was done to a key, or found there; value NULL: it was not asked for. */
 static int print_facts(struct slice key, const struct kv_reply *reply, bool attr, const struct slice *value)
 {
@@ -174,7 +189,7 @@ static int print_facts(struct slice key, const struct kv_reply *reply, bool attr
 
 static int simple(struct cli_client *c, const struct kv_args *a, enum kv_code code, int argc, char **argv)
 {
-    bool has_value = code == KV_PUT || code == KV_APPEND;
+    bool has_value = kv_stores_value(code);
     if (argc != (has_value ? 2 : 1))
         return usage_error("kv", has_value ? "expected exactly one KEY and one VALUE" : "expected exactly one KEY");
     struct buf key = {0}, value = {0}, data = {0};
@@ -210,7 +225,7 @@ static int cas(struct cli_client *c, const struct kv_args *a, int argc, char **a
                            .name = buf_slice(&key),
                            .name2 = buf_slice(&old),
                            .data = buf_slice(&value),
-                           .flags = a->absent};
+                           .flags = a->absent | (a->replace ? KV_CAS_REPLACES : 0u)};
         int status = cli_call(c, &op, a->timeout_ms, &reply, NULL);
         if (status == QE_MISMATCH && a->absent) result = fail(EXIT_CONFLICT, "%s: the key already exists", argv[0]);
         else if (status < 0) result = kv_explain(slice_str(argv[0]), status, true);
@@ -230,7 +245,7 @@ static int run_get(struct cli_client *c, const struct kv_args *a, int argc, char
 }
 static int run_put(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
-    return a->absent && argc == 2 ? cas(c, a, argc, argv) : simple(c, a, KV_PUT, argc, argv);
+    return a->absent && argc == 2 ? cas(c, a, argc, argv) : simple(c, a, a->replace ? KV_REPLACE : KV_PUT, argc, argv);
 }
 static int run_append(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
@@ -248,9 +263,12 @@ static const struct option_row options[] = {
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for a reply (default: 30s; 0 waits forever)"},
     {"--json", OPTION_ON, FIELD(json), "print one JSON object (watch: one for each event); invalid UTF-8 appears as NAME_base64"},
     {"--absent", OPTION_ON, FIELD(absent), "put, cas: only if the key does not exist", .verbs = "put cas"},
+    {"--replace", OPTION_ON, FIELD(replace), "put, cas, txn: store a new file, as a rename does, so that programs "
+     "that read it in a mount see one whole value", .verbs = "put cas txn"},
+    {"--values", OPTION_ON, FIELD(values), "list: add the values", .verbs = "list"},
     {"--from START", OPTION_TEXT, FIELD(from), "list: the first key; watch: the first revision (default: now)", .verbs = "list watch"},
     {"--to KEY", OPTION_TEXT, FIELD(to), "list: stop before this key", .verbs = "list"},
-    {"--limit N", OPTION_NUMBER, FIELD(limit), "list, watch: stop after N keys or events", .verbs = "list watch"},
+    {"--limit N", OPTION_NUMBER, FIELD(limit), "list, watch: stop after N keys, events or runs", .verbs = "list watch"},
     {"-l", OPTION_ON, FIELD(sizes), "list: add sizes", .verbs = "list"},
     {"-0, --null", OPTION_ON, FIELD(zero), "list, watch: end each key with a NUL", .verbs = "list watch"},
     {"--exact", OPTION_ON, FIELD(exact), "watch: follow a single key", .verbs = "watch"},
@@ -261,6 +279,12 @@ static const struct option_row options[] = {
 
 static const char *advise(void *args, const char *word) { return "put '--' before a VALUE that begins with '-'"; }
 
+static int observe(void *args, const struct option_row *row, const char *word)
+{
+    ((struct kv_args *)args)->plain_operands += !row;
+    return 0;
+}
+
 static const struct command_line command_line = {
     .name = "kv",
     .usage = usage,
@@ -268,6 +292,7 @@ static const struct command_line command_line = {
     .options = options,
     .verbs = "get put append delete cas list txn watch",
     .operands = OPERANDS_ANY,
+    .observe = observe,
     .advise = advise,
 };
 
@@ -292,6 +317,7 @@ int cmd_kv(int argc, char **argv)
     result = scope_open(&scope, &client, a.timeout_ms);
     a.scope = &scope;
     a.root_length = strlen(scope.root);
+    if (!result && a.replace) result = require_replace(&client, &a);
     if (!result) result = verbs[parsed.verb](&client, &a, parsed.count, parsed.operands);
     cli_client_close(&client);
     return result;

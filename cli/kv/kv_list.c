@@ -7,7 +7,15 @@
 
 #define PAGE_KEYS 1000u
 
-static void print_key(const struct kv_args *a, struct slice key, const struct fs_attr *attr, uint64_t nth)
+/* With values, a line has the words of a transaction script, so that spaces and line feeds stay unambiguous. */
+static void print_field(const struct kv_args *a, struct slice text, char end)
+{
+    if (a->values && !a->zero) kv_print_word(text, false);
+    else if (text.n) fwrite(text.p, 1, text.n, stdout);
+    putchar(a->zero ? 0 : end);
+}
+
+static void print_key(const struct kv_args *a, struct slice key, const struct fs_attr *attr, struct slice value, uint64_t nth)
 {
     if (a->json) {
         fputs(nth ? ",\n  " : "\n  ", stdout);
@@ -15,29 +23,43 @@ static void print_key(const struct kv_args *a, struct slice key, const struct fs
         kv_json_bytes("key", key);
         kv_json_u64("size", attr->size);
         kv_json_version(attr->ino, attr->version);
+        if (a->values) kv_json_bytes("value", value);
         kv_json_end("");
         return;
     }
     if (a->sizes) printf("%12llu  ", (unsigned long long)attr->size);
-    fwrite(key.p, 1, key.n, stdout);
-    putchar(a->zero ? 0 : '\n');
+    print_field(a, key, a->values ? ' ' : '\n');
+    if (a->values) print_field(a, value, '\n');
 }
 
-/* The keys of a page; `from` becomes the smallest key behind them. False: there was nothing. */
-static bool print_page(const struct kv_args *a, struct slice page, struct buf *from, uint64_t *total)
+/* Omits a key that has been deleted since it was listed. Returns 0 or an exit code. */
+static int print_with_value(struct cli_client *c, const struct kv_args *a, struct slice key, uint64_t *total)
+{
+    struct buf value = {0};
+    struct kv_reply reply;
+    int status = cli_call(c, &(struct kv_op){.code = KV_GET, .name = key}, a->timeout_ms, &reply, &value);
+    if (status >= 0) print_key(a, kv_shown_key(a, key), &reply.attr, buf_slice(&value), (*total)++);
+    buf_free(&value);
+    bool deleted = status == -ENOENT || status == -ENOTDIR || status == -EISDIR;
+    return status >= 0 || deleted ? 0 : kv_explain(kv_shown_key(a, key), status, false);
+}
+
+/* The keys of a page; `from` becomes the smallest key behind them. Returns 0 or an exit code. */
+static int print_page(struct cli_client *c, const struct kv_args *a, struct slice page, struct buf *from, uint64_t *total)
 {
     struct reader r = reader_of(page);
     struct slice key;
     struct fs_attr attr;
-    bool any = false;
-    for (; kv_dirent_next(&r, &key, &attr); any = true) {
+    int code = 0;
+    while (!code && kv_dirent_next(&r, &key, &attr)) {
         buf_clear(from);
         buf_append(from, key.p, key.n);
         if (!attr.mode) continue;       /* no key, but the place to go on from */
         put_u8(from, 0);
-        print_key(a, kv_shown_key(a, key), &attr, (*total)++);
+        if (a->values) code = print_with_value(c, a, key, total);
+        else print_key(a, kv_shown_key(a, key), &attr, (struct slice){0}, (*total)++);
     }
-    return any;
+    return code;
 }
 
 static void print_begin(const struct kv_args *a, uint64_t revision)
@@ -88,8 +110,9 @@ int kv_list(struct cli_client *c, const struct kv_args *a, int argc, char **argv
         if (!begun) print_begin(a, reply.index);
         begun = true;
         if (a->limit == 0) break;
-        got = print_page(a, buf_slice(&page), &from, &total);
-        result = kv_flush(); /* nobody may read it any more */
+        got = page.n > 0;
+        result = print_page(c, a, buf_slice(&page), &from, &total);
+        if (!result) result = kv_flush(); /* nobody may read it any more */
         more = reply.off != 1;
     }
     if (a->json && begun) {

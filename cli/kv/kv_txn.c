@@ -28,6 +28,7 @@ struct script {
     struct kv_txn *txn;
     struct buf *texts;                  /* the words' and values' bytes */
     size_t ntexts;
+    bool replace;
     uint64_t loaded;                    /* bytes of the @FILE values so far */
 };
 
@@ -186,6 +187,7 @@ static int step(struct script *s, enum kv_txn_branch b, struct word *w, unsigned
     for (unsigned i = 0; n > 1 && i < 4; i++)
         if (is(w[1].text, codes[i].name) && n == codes[i].words) st->code = codes[i].code;
     if (!st->code) return wrong(s, "a step is: get KEY, put KEY VALUE, append KEY VALUE, delete KEY");
+    if (st->code == KV_PUT && s->replace) st->code = KV_REPLACE;
     t->nsteps[b]++;
     st->key = w[2].text;
     return n == 4 ? take_value(s, &w[3], &st->value) : 0;
@@ -220,7 +222,8 @@ static int parse(struct script *s, struct slice text)
 
 /* ---- what it did ---- */
 
-static const char *const code_names[] = {[KV_GET] = "get", [KV_PUT] = "put", [KV_APPEND] = "append", [KV_DELETE] = "delete"};
+static const char *const code_names[] = {[KV_GET] = "get", [KV_PUT] = "put", [KV_REPLACE] = "put",
+                                         [KV_APPEND] = "append", [KV_DELETE] = "delete"};
 
 static void print_text(const struct kv_step *st, const struct kv_txn_result *res)
 {
@@ -310,7 +313,7 @@ static int expand_keys(const struct kv_args *a, struct script *s)
     for (unsigned i = 0; i < t->nconds && !code; i++) code = expand_key(a, s, &t->conds[i].key, false);
     for (unsigned b = 0; b < 2; b++)
         for (unsigned i = 0; i < t->nsteps[b] && !code; i++)
-            code = expand_key(a, s, &t->steps[b][i].key, t->steps[b][i].code == KV_PUT || t->steps[b][i].code == KV_APPEND);
+            code = expand_key(a, s, &t->steps[b][i].key, kv_stores_value(t->steps[b][i].code));
     return code;
 }
 
@@ -364,7 +367,7 @@ int kv_txn(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
     if (argc > 1) return usage_error("kv", "txn takes one FILE at most (none or '-': stdin)");
     struct buf text = {0};
     struct kv_txn t = {0};
-    struct script s = {.name = argc && strcmp(argv[0], "-") ? argv[0] : "stdin", .txn = &t};
+    struct script s = {.name = argc && strcmp(argv[0], "-") ? argv[0] : "stdin", .txn = &t, .replace = a->replace};
     int code = read_script(argc ? argv[0] : NULL, &text);
     if (!code) code = decode_script(s.name, a->encoding, &text);
     if (!code) code = parse(&s, buf_slice(&text));

@@ -98,8 +98,6 @@ static int watch(struct cli_client *c, const struct kv_args *a, struct slice key
                                 .moved = on_moved,
                                 .ended = on_ended,
                                 .arg = &w};
-    int code = kv_check_prefix(w.watch.key, a->exact);
-    if (code) return code;
     if (a->from && (!parse_u64(a->from, &w.watch.revision) || !w.watch.revision))
         return usage_error("kv", "watch --from requires a revision, a number greater than 0");
     w.patience = (struct timer){.fire = out_of_patience, .arg = &w};
@@ -114,11 +112,15 @@ static int watch(struct cli_client *c, const struct kv_args *a, struct slice key
 
 int kv_watch_keys(struct cli_client *c, const struct kv_args *a, int argc, char **argv)
 {
-    if (argc > 1) return usage_error("kv", "watch takes one PREFIX (or, with --exact, one KEY) at most");
+    if (argc > 1 && a->plain_operands != 2)
+        return usage_error("kv", "watch takes one PREFIX (or, with --exact, one KEY) at most; to run a command, write "
+                                 "PREFIX -- COMMAND, where PREFIX may be ''");
+    argv[argc] = NULL;
     if (a->exact && !argc) return usage_error("kv", "watch --exact requires a KEY");
     struct buf key = {0};
     int code = kv_full_key(a, slice_str(argc ? argv[0] : ""), &key);
-    if (!code) code = watch(c, a, buf_slice(&key));
+    if (!code) code = kv_check_prefix(buf_slice(&key), a->exact);
+    if (!code) code = argc > 1 ? kv_trigger(c, a, buf_slice(&key), argv + 1) : watch(c, a, buf_slice(&key));
     buf_free(&key);
     return code;
 }

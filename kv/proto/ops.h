@@ -24,6 +24,7 @@ enum {
     KV_AT_END = 1,    /* As O_APPEND. */
     KV_HELD_OPEN = 1, /* The caller's mount has the removed file open. */
     KV_DESPITE_LOCKS = 1,
+    KV_CAS_REPLACES = 4, /* The CAS stores its value as REPLACE does. It needs LEVEL_0_6. */
 };
 
 enum kv_kind {
@@ -151,6 +152,8 @@ enum kv_events {
     /* is as for READDIR. An entry with mode 0 is no key; it marks where the next page starts. */ \
     X(LIST, 41, QUERY, 0_1, READER, CLIENT, NEVER, NONE, A_NAME | A_NAME2 | A_DATA | A_LEN, R_OFF | R_DATA) \
     X(PUT, 48, CHANGE, 0_1, WRITER, CLIENT, ALWAYS, KEY, A_NAME | A_DATA, R_ATTR) \
+    /* As PUT, but a new file takes the place of an existing one; see fs_replace(). */ \
+    X(REPLACE, 53, CHANGE, 0_6, WRITER, CLIENT, ALWAYS, KEY, A_NAME | A_DATA, R_ATTR) \
     X(APPEND, 49, CHANGE, 0_1, WRITER, CLIENT, ALWAYS, KEY, A_NAME | A_DATA, R_ATTR) \
     X(DELETE, 50, CHANGE, 0_1, WRITER, CLIENT, NEVER, KEY, A_NAME, 0) \
     /* Expects the contents NAME2, or absence if FLAGS is 1. Only the leader sets INO, OFF and FLAGS 2 (cas.c). */ \
@@ -340,6 +343,19 @@ struct kv_op {
     struct slice name, name2, data;
     struct fs_caller caller; /* optional with any code; requires kv_client_extended() */
 };
+
+/* Whether an operation or a step of a transaction stores DATA under the key NAME, without a condition. */
+static inline bool kv_stores_value(enum kv_code code)
+{
+    return code == KV_PUT || code == KV_REPLACE || code == KV_APPEND;
+}
+
+/* Returns the operation that a CAS performs if its comparison holds, and the code of any other operation. */
+static inline enum kv_code kv_effect_of(const struct kv_op *op)
+{
+    if (op->code != KV_CAS) return op->code;
+    return op->flags & KV_CAS_REPLACES ? KV_REPLACE : KV_PUT;
+}
 
 struct kv_op_info {
     const char *name;

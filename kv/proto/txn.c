@@ -18,9 +18,8 @@ static bool names_version(enum kv_cond_kind k)
 
 static bool is_step(unsigned code)
 {
-    return code == KV_GET || code == KV_PUT || code == KV_APPEND || code == KV_DELETE;
+    return code == KV_GET || code == KV_DELETE || kv_stores_value(code);
 }
-static bool has_value(enum kv_code code) { return code == KV_PUT || code == KV_APPEND; }
 
 /* ---- requests ---- */
 
@@ -43,7 +42,7 @@ static int put_step(struct buf *out, const struct kv_step *s)
     if (s->value.n > KV_DATA_MAX) return -EFBIG;
     put_u8(out, (uint8_t)s->code);
     put_slice16(out, s->key);
-    if (has_value(s->code)) put_slice32(out, s->value);
+    if (kv_stores_value(s->code)) put_slice32(out, s->value);
     return 0;
 }
 
@@ -80,7 +79,7 @@ static void get_step(struct reader *r, struct kv_step *s)
     *s = (struct kv_step){.code = (enum kv_code)code};
     s->key = get_slice16(r);
     if (!is_step(code)) r->bad = true;
-    else if (has_value(s->code)) s->value = get_slice32(r);
+    else if (kv_stores_value(s->code)) s->value = get_slice32(r);
 }
 
 int kv_txn_decode(struct slice in, struct kv_txn *t)
@@ -101,6 +100,16 @@ bool kv__txn_plain(const struct kv_txn *t)
     for (unsigned i = 0; i < t->nconds; i++)
         if (t->conds[i].kind >= KV_IF_EQUAL_AT) return false;
     return true;
+}
+
+bool kv__op_replaces(const struct kv_op *op)
+{
+    struct kv_txn t;
+    if (op->code != KV_TXN || kv_txn_decode(op->data, &t)) return kv_effect_of(op) == KV_REPLACE;
+    for (unsigned b = 0; b < 2; b++)
+        for (unsigned i = 0; i < t.nsteps[b]; i++)
+            if (t.steps[b][i].code == KV_REPLACE) return true;
+    return false;
 }
 
 /* ---- results ---- */

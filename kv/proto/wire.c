@@ -100,7 +100,7 @@ int kv__call_decode(struct slice in, struct kv__call *c, struct slice *op)
 
 bool kv__may_stage(enum kv_code code)
 {
-    return code == KV_WRITE || code == KV_LEASE_STREAM || code == KV_PUT || code == KV_APPEND;
+    return code == KV_WRITE || code == KV_LEASE_STREAM || kv_stores_value(code);
 }
 
 void kv__stage_resp_encode(const struct kv__stage_resp *resp, struct buf *out)

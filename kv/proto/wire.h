@@ -166,6 +166,8 @@ void kv__code_encode(unsigned code, bool has_caller, struct buf *out);
 unsigned kv__code_decode(struct reader *r, bool *has_caller);   /* sets r->bad */
 /* Do all conditions come from a client: none is the leader's? */
 bool kv__txn_plain(const struct kv_txn *t);
+/* Whether the operation is a REPLACE, or a CAS or transaction that can perform one. */
+bool kv__op_replaces(const struct kv_op *op);
 size_t kv__op_size(const struct kv_op *op);
 /* All of a reply but the bytes of its data, which follow on the wire. */
 void kv__reply_encode_head(enum kv_code code, const struct kv_reply *r, struct buf *out);

@@ -32,7 +32,7 @@ void kv__pending_free(struct kv_server *s, struct kv__pending *p)
 /* A change by key may also create or remove the directories of the key, and write a row for each mount. */
 static uint64_t rows_of(const struct kv_server *s, enum kv_code code, struct slice key)
 {
-    uint64_t n = code == KV_DELETE ? s->store->mounts : 0;
+    uint64_t n = code == KV_DELETE || code == KV_REPLACE ? s->store->mounts : 0;
     for (size_t i = 0; i < key.n && code != KV_GET; i++) n += key.p[i] == '/';
     return n;
 }
@@ -80,10 +80,11 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
         rows = op->data.n / sizeof(uint64_t);
         break;
     case KV_PUT:
+    case KV_REPLACE:
     case KV_APPEND:
     case KV_CAS:
     case KV_DELETE:
-        rows = rows_of(s, op->code, op->name);
+        rows = rows_of(s, kv_effect_of(op), op->name);
         break;
     default:
         break;

@@ -187,7 +187,7 @@ static bool forbidden(const struct kv_op *op)
     if (kv__op_info(op->code)->sender != KV_SENDER_CLIENT) return true;
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
-    return op->code == KV_CAS && op->flags > 1;
+    return op->code == KV_CAS && (op->flags & ~(uint32_t)KV_CAS_REPLACES) > 1;
 }
 
 /* A change is refused through the log, because an earlier attempt with the same number may have been executed. */
@@ -212,6 +212,7 @@ static void dispatch(struct kv__conn *c, const struct kv__call *call, const stru
     enum format_level needed = level_max(kv__op_info(op->code)->level, op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
     if (op->code == KV_ERA_CHECK) needed = LEVEL_0_1; /* Only a read proves that the level has gone back. */
     if (kv__confined(c)) needed = level_max(needed, LEVEL_0_3);
+    if (kv__op_replaces(op)) needed = level_max(needed, LEVEL_0_6);
     if (denied) refuse_call(c, call, op->code, denied);
     else if (needed > LEVEL_0_1 && needed > kv__level(c->server)) on_unsupported(c, call, op->code);
     else if (kv_is_change(op->code)) on_change(c, call, op, bytes);

@@ -205,6 +205,7 @@ void kv__changes_after(struct kv__store *st, const struct kv_op *op, const struc
         if (r->off) file_changed(st, op->ino2, attr);
         break;
     case KV_PUT:
+    case KV_REPLACE:
     case KV_CAS: kv__changes_key(st, KV_EVENT_PUT, op->name, attr); break;
     case KV_APPEND:
         if (!b->file || attr->version != b->version) kv__changes_key(st, KV_EVENT_PUT, op->name, attr);

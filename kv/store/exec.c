@@ -165,11 +165,13 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_SETFLAGS: err = fs_setflags(fs, &ctx, op->ino, op->flags, op->mode, &r->attr); break;
     case KV_RELEASE: err = release(st, &ctx, op->data); break;
     case KV_PUT: err = fs_put(fs, &ctx, op->name, op->data, loc, &r->attr); break;
+    case KV_REPLACE: err = fs_replace(fs, &ctx, op->name, op->data, loc, &r->attr); break;
     case KV_APPEND: err = fs_append(fs, &ctx, op->name, op->data, loc, &r->attr); break;
     case KV_DELETE: err = fs_delete(fs, &ctx, op->name); break;
     case KV_CAS:
         err = compare(st, op, &undecided);
-        if (!err && !undecided) err = fs_put(fs, &ctx, op->name, op->data, loc, &r->attr);
+        if (err || undecided) break;
+        err = (kv_effect_of(op) == KV_REPLACE ? fs_replace : fs_put)(fs, &ctx, op->name, op->data, loc, &r->attr);
         break;
     case KV_TXN: return kv__txn_exec(st, op, &ctx, index, entry, r);
     case KV_LOCK:
@@ -270,7 +272,7 @@ static int txn_full_disk_error(struct slice request)
     if (kv_txn_decode(request, &t)) return 0;
     for (unsigned b = 0; b < 2; b++)
         for (unsigned i = 0; i < t.nsteps[b]; i++)
-            if (t.steps[b][i].code == KV_PUT || t.steps[b][i].code == KV_APPEND) return -ENOSPC;
+            if (kv_stores_value(t.steps[b][i].code)) return -ENOSPC;
     return 0;
 }
 

@@ -14,6 +14,7 @@ struct probe {
     uint64_t ino, version;      /* ino is 0 if there was no such entry */
     uint32_t type, nlink;
     bool starts_key; /* the first component of a key; the others follow */
+    bool replaces;   /* the last component of the key of a REPLACE */
 };
 
 static struct probe probe_entry(const struct fs *fs, uint64_t dir, struct slice name)
@@ -44,9 +45,25 @@ static struct kv_change deletion_of(const struct probe *old)
     return change;
 }
 
+static void add_move(struct kv__store *st, const struct probe *source, const struct probe *target, bool exchange)
+{
+    struct kv_change change = change_at(KV_CHANGE_MOVED, source);
+    if (source->ino == target->ino) return;
+    change.to = target->entry;
+    if (exchange) {
+        change.at.dir = 0;
+        kv__feed_add(st, (struct kv_change){
+                             .kind = KV_CHANGE_MOVED, .ino = target->ino, .type = target->type, .to = source->entry});
+    } else if (had_one_name(target)) {
+        change.replaced = target->ino;
+        change.replaced_type = target->type;
+    }
+    kv__feed_add(st, change);
+}
+
 /* ---- operations by key ---- */
 
-static void probe_key(const struct fs *fs, struct slice key, struct buf *out)
+static void probe_key(const struct fs *fs, enum kv_code code, struct slice key, struct buf *out)
 {
     uint64_t dir = FS_ROOT_INO;
     if (key.n > FS_KEY_MAX) return;
@@ -55,6 +72,7 @@ static void probe_key(const struct fs *fs, struct slice key, struct buf *out)
         size_t length = slash ? (size_t)(slash - key.p) - at : key.n - at;
         struct probe probe = probe_entry(fs, dir, slice_sub(key, at, length));
         probe.starts_key = at == 0;
+        probe.replaces = code == KV_REPLACE && !slash;
         keep_probe(probe, out);
         dir = probe.ino;
         at += length + 1;
@@ -67,7 +85,8 @@ static void probe_transaction(const struct fs *fs, struct slice request, struct 
     if (kv_txn_decode(request, &txn)) return;
     for (unsigned branch = 0; branch < 2; branch++)
         for (unsigned i = 0; i < txn.nsteps[branch]; i++)
-            if (txn.steps[branch][i].code != KV_GET) probe_key(fs, txn.steps[branch][i].key, out);
+            if (txn.steps[branch][i].code != KV_GET)
+                probe_key(fs, txn.steps[branch][i].code, txn.steps[branch][i].key, out);
 }
 
 /* Several keys of a transaction can share an entry, which is reported once. */
@@ -80,6 +99,19 @@ static bool is_first_report(struct omap *seen, enum kv_change_kind kind, const s
     return true;
 }
 
+static bool was_replaced(const struct kv__store *st, const struct probe *old)
+{
+    const struct probe now = probe_entry(&st->fs, old->entry.dir, old->entry.name);
+    return old->replaces && S_ISREG(old->type) && S_ISREG(now.type) && now.ino != old->ino;
+}
+
+/* Watchers see a replacement as a rename from a directory that they do not watch. */
+static void add_replacement(struct kv__store *st, const struct probe *old, struct omap *seen)
+{
+    const struct probe source = {.ino = fs_child(&st->fs, old->entry.dir, old->entry.name, NULL), .type = S_IFREG};
+    if (is_first_report(seen, KV_CHANGE_MOVED, old)) add_move(st, &source, old, false);
+}
+
 /* Reports the removed entries of one key, deepest first. Their directories may be gone, so the path stands in. */
 static void add_removals(struct kv__store *st, const struct probe *old, size_t depth, struct omap *seen)
 {
@@ -87,7 +119,7 @@ static void add_removals(struct kv__store *st, const struct probe *old, size_t d
     while (depth-- > 0) {
         const struct probe *probe = &old[depth];
         if (!probe->ino || fs_child(&st->fs, probe->entry.dir, probe->entry.name, NULL) == probe->ino) continue;
-        if (!is_first_report(seen, KV_CHANGE_DELETED, probe)) continue;
+        if (was_replaced(st, probe) || !is_first_report(seen, KV_CHANGE_DELETED, probe)) continue;
         buf_clear(&ancestors);
         for (size_t i = 0; i <= depth; i++) put_u64(&ancestors, old[i].entry.dir);
         kv__feed_add_below(st, deletion_of(probe), buf_slice(&ancestors));
@@ -98,6 +130,7 @@ static void add_removals(struct kv__store *st, const struct probe *old, size_t d
 static void add_writes(struct kv__store *st, const struct probe *old, size_t depth, struct omap *seen)
 {
     struct probe now = {.ino = FS_ROOT_INO};
+    if (was_replaced(st, &old[depth - 1])) return add_replacement(st, &old[depth - 1], seen);
     for (size_t i = 0; i < depth; i++) {
         now = probe_entry(&st->fs, now.ino, old[i].entry.name);
         struct kv_change change = change_at(KV_CHANGE_CREATED, &now);
@@ -124,22 +157,6 @@ static void compare_keys(struct kv__store *st, const struct probe *old, size_t c
 }
 
 /* ---- operations by inode ---- */
-
-static void add_move(struct kv__store *st, const struct probe *source, const struct probe *target, bool exchange)
-{
-    struct kv_change change = change_at(KV_CHANGE_MOVED, source);
-    if (source->ino == target->ino) return;
-    change.to = target->entry;
-    if (exchange) {
-        change.at.dir = 0;
-        kv__feed_add(st, (struct kv_change){
-                             .kind = KV_CHANGE_MOVED, .ino = target->ino, .type = target->type, .to = source->entry});
-    } else if (had_one_name(target)) {
-        change.replaced = target->ino;
-        change.replaced_type = target->type;
-    }
-    kv__feed_add(st, change);
-}
 
 static void add_creation(struct kv__store *st, uint64_t dir, struct slice name, bool open)
 {
@@ -175,7 +192,7 @@ void kv__feed_before(const struct kv__store *st, const struct kv_op *op, struct 
         keep_probe(probe_entry(&st->fs, op->ino2, op->name2), before);
         break;
     case KV_EVENTS_KEY:
-        probe_key(&st->fs, op->name, before);
+        probe_key(&st->fs, kv_effect_of(op), op->name, before);
         break;
     case KV_EVENTS_KEYS:
         probe_transaction(&st->fs, op->data, before);

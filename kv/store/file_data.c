@@ -12,7 +12,7 @@ struct finder {
 /* Shorter data may be copied into the map. */
 static void report(const struct finder *f, enum kv_code code, struct slice data)
 {
-    bool writes = code == KV_WRITE || code == KV_REWRITE || code == KV_PUT || code == KV_APPEND || code == KV_CAS;
+    bool writes = code == KV_WRITE || code == KV_REWRITE || kv_stores_value(code) || code == KV_CAS;
     if (writes && data.n > FS_INLINE_MAX) f->omit(f->ctx, data);
 }
 

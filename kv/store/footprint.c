@@ -46,7 +46,7 @@ static void use_key(const struct walk *w, enum kv_code code, struct slice key, u
     uint64_t dir;
     uint64_t file = use_path(w, key, &dir);
     use(w, file, code == KV_GET ? KV_ACCESS_READ : KV_ACCESS_WRITE);
-    if (code == KV_GET || (code != KV_DELETE && file)) return;
+    if (code == KV_GET || (code != KV_DELETE && code != KV_REPLACE && file)) return;
     use(w, dir, KV_ACCESS_WRITE);
     for (size_t depth = 0; code == KV_DELETE && depth < key.n; depth++) {
         uint64_t parent = fs_prunable(w->fs, dir, steps);
@@ -132,10 +132,11 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
         break;
     case KV_GET:
     case KV_PUT:
+    case KV_REPLACE:
     case KV_APPEND:
     case KV_CAS:
     case KV_DELETE:
-        use_key(w, op->code, op->name, 1);
+        use_key(w, kv_effect_of(op), op->name, 1);
         break;
     case KV_TXN:
         use_transaction(w, op->data);
