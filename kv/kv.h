@@ -253,12 +253,15 @@ struct kv_stage_stats kv_client_stage_stats(const struct kv_client *c);
 struct kv_call {
     struct kv_op op;
     uint64_t deadline;                  /* ns, 0: none */
+    uint64_t silence;                   /* if set, the deadline moves to this long after the client last moved data */
     void (*done)(struct kv_call *call, const struct kv_reply *reply);   /* reply lives during the call */
     void *arg;
     uint64_t session, seq;              /* the client tells the number it sends a change under; 0: none so far */
     void *priv;                         /* the client's */
 };
 void kv_call(struct kv_client *c, struct kv_call *call);
+/* The same for a call that times out only after `silence_ms` without a transfer. 0 means no limit. */
+void kv_call_patiently(struct kv_client *c, struct kv_call *call, uint64_t silence_ms);
 /* done() is called with -EINTR before this returns. A change may still happen, as after -ETIMEDOUT, but not any more once a
  * later one has been answered. */
 void kv_cancel(struct kv_client *c, struct kv_call *call);

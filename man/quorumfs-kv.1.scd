@@ -73,7 +73,7 @@ A transaction has at most 128 lines of each kind, and 4 MiB of keys and values.
 The common options of *quorumfs*(1) select the cluster and the identity.
 
 *--timeout* _TIME_
-	How long to wait for a reply. The default is 30s, and 0 means no limit.
+	How long to wait for a reply while no data moves. The default is 30s, and 0 means no limit.
 
 *--replace*
 	Store each value in a new file that takes the place of the old one, as a rename does. The file keeps its

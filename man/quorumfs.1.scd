@@ -588,7 +588,7 @@ subcommands but *list* need the role admin.
 	Fail if the output accepts nothing for this long. The default is 10m, and 0 means no limit.
 
 *--timeout* _TIME_
-	How long to wait for each reply of the cluster. The default is 30s, and 0 means no limit.
+	Fail if no data moves to or from the cluster for this long. The default is 30s, and 0 means no limit.
 
 *-q*, *--quiet*
 	Print only errors and warnings.

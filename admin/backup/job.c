@@ -39,8 +39,7 @@ void backup__warn(struct backup_job *job, const char *format, ...)
 
 void backup__send(struct backup_job *job, struct kv_call *call)
 {
-    if (job->timeout_ms) call->deadline = clock_now(io_clock(job->loop)) + job->timeout_ms * NS_PER_MS;
-    kv_call(job->kv, call);
+    kv_call_patiently(job->kv, call, job->timeout_ms);
 }
 
 static void keep_reply(struct kv_call *call, const struct kv_reply *reply)

@@ -271,8 +271,7 @@ int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, 
 {
     struct pending p = {.client = c, .reply = reply, .data = data};
     struct kv_call call = {.op = *op, .done = answered, .arg = &p};
-    if (timeout_ms) call.deadline = clock_now(io_clock(c->loop)) + timeout_ms * NS_PER_MS;
-    kv_call(c->kv, &call);
+    kv_call_patiently(c->kv, &call, timeout_ms);
     while (!p.done) io_loop_run(c->loop);
     if (p.status == -ETIMEDOUT && kv_client_rejected(c->kv)) return kv_client_rejected(c->kv);
     if (p.status == -EROFS) fail(EXIT_FAILED, "permission denied: this identity has the role read-only");

@@ -45,7 +45,7 @@ struct command {
 /* ---- arguments ---- */
 
 #define FIELD(member) OPTION_FIELD(struct command, member)
-#define TIMEOUT_HELP  "how long to wait for each reply of the cluster (default 30s; 0: no limit)"
+#define TIMEOUT_HELP  "fail if no data moves to or from the cluster for this long (default 30s; 0: no limit)"
 
 enum { OFFLINE = 1 }; /* the tag of the options that --verify can use */
 

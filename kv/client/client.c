@@ -94,6 +94,7 @@ void kv__client_leave(struct kv_client *c)
 /* Takes the record off before the callback, which may do anything, even free the client. */
 void kv__client_finish(struct kv__ccall *q, const struct kv_reply *reply)
 {
+    if (q->user->silence && reply->status >= 0) q->client->progressed = clock_now(q->client->clock);
     struct kv_client *c = q->client;
     struct kv_call *user = q->user;
     record_free(q);
@@ -139,6 +140,8 @@ static void deadline_fired(struct timer *t)
 {
     struct kv__ccall *q = t->arg;
     struct kv_client *c = q->client;
+    uint64_t silent_at = c->progressed + q->user->silence;
+    if (silent_at > clock_now(c->clock) && !kv_client_rejected(c)) return clock_arm(c->clock, t, silent_at);
     kv__client_enter(c);
     give_up(q, -ETIMEDOUT);
     if (!c->dead) kv__client_pump(c);
@@ -326,6 +329,13 @@ void kv_call(struct kv_client *c, struct kv_call *call)
     q->err = err;
     list_push_back(&c->failed, &q->link);
     clock_arm(c->clock, &c->turn, 0);
+}
+
+void kv_call_patiently(struct kv_client *c, struct kv_call *call, uint64_t silence_ms)
+{
+    call->silence = silence_ms ? silence_ms * NS_PER_MS : INT64_MAX;
+    call->deadline = silence_ms ? clock_now(c->clock) + call->silence : 0;
+    kv_call(c, call);
 }
 
 void kv_cancel(struct kv_client *c, struct kv_call *call)

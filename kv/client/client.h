@@ -105,6 +105,7 @@ struct kv_client {
     bool lazy;                              /* only for watches: at KV_IDLE_NS */
     uint64_t heard, pinged;                 /* last frame; last ping since then, 0: none */
     uint64_t passed;                        /* when a part of a frame was last seen to come or go */
+    uint64_t progressed;                    /* the same for any connection, or when a patient call last got its reply */
     uint64_t moved, flow;                   /* of conn (doors.h), when it was looked at last */
     uint64_t patience;
 

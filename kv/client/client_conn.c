@@ -196,9 +196,17 @@ static uint64_t oldest(const struct kv_client *c)
     return at;
 }
 
+static bool has_patient_call(const struct kv_client *c)
+{
+    for (uint32_t i = 0; i < c->nslots; i++)
+        if (c->slots[i] && c->slots[i]->user->silence) return true;
+    return false;
+}
+
 static uint64_t give_up_at(const struct kv_client *c)
 {
     uint64_t sent = oldest(c);
+    if (has_patient_call(c)) return max_u64(sent, c->progressed) + c->patience;
     return min_u64(max_u64(sent, c->passed) + c->patience, sent + KV_PATIENCE_MAX_NS);
 }
 
@@ -250,7 +258,7 @@ static void look_at_bytes(struct kv_client *c, uint64_t now)
     c->moved = c->conn->moved;
     c->flow = flow;
     if (!alive) return;
-    c->heard = c->passed = now;
+    c->heard = c->passed = c->progressed = now;
     if (c->pinged) c->pinged = now;
 }
 

@@ -65,6 +65,7 @@ static void on_deadline(struct timer *timer)
     if (!s->ready) {
         disconnect(s, RETRY_NS);
     } else if (s->conn->moved != s->moved) {
+        s->client->progressed = clock_now(s->client->clock);
         expect_progress(s);
     } else if (!list_empty(&s->flight)) {
         kv__nearby_give_up(s);

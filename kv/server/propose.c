@@ -40,7 +40,8 @@ static void propose_sweep(struct kv_server *s)
     if (s->leading && !s->batches->sweeping && (fs_unswept(&s->store->fs) || kv__upgrade_due(s))) propose_end(s, 0);
 }
 
-/* Signs of life may wait in a connection that is not read from, or behind a large frame that is still coming. */
+/* Signs of life may wait in a connection that is not read from, or behind a large frame that is still coming. A client
+ * also sends none while the reply to the last one waits behind large replies. */
 static bool may_live(const struct kv_server *s, uint64_t session)
 {
     uint64_t now = clock_now(s->clock);
@@ -49,6 +50,7 @@ static bool may_live(const struct kv_server *s, uint64_t session)
         const struct kv__conn *c = container_of(l, struct kv__conn, link);
         if (c->session == session && (!list_empty(&c->blocked.changes) || kv__bulk_holds(s, c))) return true;
         if (c->session == session && c->conn && c->alive_at && now - c->alive_at < 2 * KV_TICK_NS) return true;
+        if (c->session == session && c->receiving_at && now - c->receiving_at < KV_UNREAD_NS) return true;
     }
     return false;
 }

@@ -398,6 +398,9 @@ static void look_for_life(struct kv__conn *c, uint64_t now)
     bool held_back = c->choked || kv__flow_load(c->server)->flooded || c->conn->waits;
     if (held_back || c->conn->moved > max_u64(c->moved, c->framed)) c->sending_at = now;
     c->moved = c->conn->moved;
+    uint64_t flow = c->session ? conn_flow(c->conn) : 0;
+    if (flow && c->flow && flow != c->flow) c->receiving_at = now;
+    c->flow = flow;
 }
 
 /* Its pings are not read while it is held back: without a sign of life it would connect anew and send all once more. */

@@ -81,6 +81,7 @@ struct kv__conn {
     uint64_t row_session;                   /* the session by which that row was chosen */
     uint64_t since, session;                /* session: of its last call that named one */
     uint64_t moved, alive_at;               /* conn->moved as it was seen last; when it rose, or was not let rise */
+    uint64_t flow, receiving_at;            /* conn_flow() at the last tick; when its replies were last seen to drain */
     uint64_t framed, sending_at;            /* conn->moved at its last whole frame; when a partial frame last grew */
     uint64_t last_bulk;                     /* the number of its last change in kv__bulk */
     uint64_t turn;                          /* the last one in which it got a large answer */
