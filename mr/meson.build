@@ -39,7 +39,6 @@ mr_sources = files(
   'input/magic.c',
   'input/row.c',
   'input/source.c',
-  'input/unpack.c',
   'job/access.c',
   'job/address.c',
   'job/chain_directory.c',
@@ -130,7 +129,6 @@ mr_sources = files(
   'worker/workdir.c',
   'worker/worker.c',
 )
-mr_deps = [util_dep, io_dep, jansson, zlib, zstd, dependency('liblzma'), meson.get_compiler('c').find_library('bz2'),
-  dependency('libutf8proc'), dependency('re2'), dependency('gmp')]
+mr_deps = [util_dep, io_dep, jansson, zlib, zstd, dependency('libutf8proc'), dependency('re2'), dependency('gmp')]
 mr_lib = static_library('qfs_mr', mr_sources, include_directories: root, dependencies: mr_deps)
 mr_dep = declare_dependency(link_with: mr_lib, include_directories: root, dependencies: mr_deps)

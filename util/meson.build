@@ -5,7 +5,9 @@ util_sources = files(
   'number.c',
   'pidfile.c',
   'text.c',
+  'unpack.c',
 )
-util_deps = [base_dep, dependency('libutf8proc')]
+util_deps = [base_dep, zlib, zstd, dependency('liblzma'), meson.get_compiler('c').find_library('bz2'),
+  dependency('libutf8proc')]
 util_lib = static_library('qfs_util', util_sources, include_directories: root, dependencies: util_deps)
 util_dep = declare_dependency(link_with: util_lib, include_directories: root, dependencies: util_deps)

@@ -5,7 +5,6 @@ backup_sources = files(
   'create.c',
   'diff.c',
   'fetch.c',
-  'gzip.c',
   'increment.c',
   'job.c',
   'kept.c',
@@ -28,6 +27,6 @@ backup_sources = files(
   'writer.c',
 )
 libarchive_headers = dependency('libarchive', version: '>=3.6').partial_dependency(compile_args: true, includes: true)
-backup_deps = [kv_dep, io_dep, libarchive_headers, zlib, zstd]
+backup_deps = [kv_dep, io_dep, libarchive_headers, util_dep, zstd]
 backup_lib = static_library('qfs_backup', backup_sources, include_directories: root, dependencies: backup_deps)
 backup_dep = declare_dependency(link_with: backup_lib, include_directories: root, dependencies: backup_deps)

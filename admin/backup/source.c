@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/backup/gzip.h"
 #include "admin/backup/libarchive.h"
 #include "admin/backup/seal.h"
+#include "util/unpack.h"
+
+#define GZIP_MAGIC "\x1f\x8b\x08"
 
 enum { BUFFER_BYTES = 256 * 1024, POLL_MS = 5 };
 
@@ -16,8 +18,7 @@ struct backup__source {
     struct buf *member;
     int fd;
     struct slice input; /* the part of `raw` that has not been passed on */
-    bool gzipped;
-    struct backup__gzip gzip;
+    struct unpack *gzip; /* or NULL; libarchive would not compare the CRC at the end of a stream */
     struct buf inflated;
     struct archive *decompressor;
     struct slice unread; /* part of `plain`; starts at a block boundary */
@@ -62,11 +63,14 @@ static bool read_more(struct backup__source *s)
 
 static struct slice next_inflated(struct backup__source *s)
 {
+    struct buf why = {0};
+    buf_clear(&s->inflated);
     do {
-        const char *damage = backup__gzip_step(&s->gzip, &s->input, &s->inflated);
-        if (damage) backup__source_damaged(s, damage);
+        if (unpack_next(s->gzip, &s->input, &s->inflated, BUFFER_BYTES, &why))
+            backup__source_damaged(s, "its gzip data is invalid or does not match its checksum");
     } while (s->inflated.n == 0 && read_more(s));
-    if (s->inflated.n == 0 && s->gzip.within) backup__source_damaged(s, "its gzip data ends unexpectedly");
+    if (s->inflated.n == 0 && unpack_end(s->gzip, &why)) backup__source_damaged(s, "its gzip data ends unexpectedly");
+    buf_free(&why);
     return buf_slice(&s->inflated);
 }
 
@@ -81,7 +85,7 @@ static struct slice next_raw(struct backup__source *s)
 static la_ssize_t on_input(struct archive *decompressor, void *source, const void **out)
 {
     struct backup__source *s = source;
-    struct slice bytes = s->gzipped ? next_inflated(s) : next_raw(s);
+    struct slice bytes = s->gzip ? next_inflated(s) : next_raw(s);
     *out = bytes.p;
     return s->job->err ? -1 : (la_ssize_t)bytes.n;
 }
@@ -105,8 +109,7 @@ static void open_decompressor(struct backup__source *s)
     check(a);
     while (s->input.n < TAR_BLOCK && read_more(s)) {
     }
-    s->gzipped = backup__gzip_detect(s->input);
-    if (s->gzipped) backup__gzip_init(&s->gzip);
+    if (memcmp(s->raw, GZIP_MAGIC, strlen(GZIP_MAGIC)) == 0) s->gzip = unpack_new(PACKING_GZIP, 0);
     libarchive.read_support_filter_zstd(a);
     libarchive.read_support_filter_bzip2(a);
     libarchive.read_support_filter_xz(a);
@@ -180,7 +183,7 @@ void backup__source_finish(struct backup__source *s, uint64_t end)
 void backup__source_free(struct backup__source *s)
 {
     libarchive.read_free(s->decompressor);
-    backup__gzip_free(&s->gzip);
+    unpack_free(s->gzip);
     buf_free(&s->inflated);
     free(s);
 }

@@ -75,11 +75,11 @@ static bool has_control_bytes(struct slice head)
 static bool inflates(struct slice head)
 {
     if (head.n < 2 || head.p[0] != 'x' || (head.p[0] << 8 | head.p[1]) % 31) return false;
-    struct unpack *codec = mr__unpack_new(PACKING_ZLIB, 0);
+    struct unpack *codec = unpack_new(PACKING_ZLIB, 0);
     struct buf out = {0}, why = {0};
     bool whole = head.n < MR_MAGIC_BYTES, binary = has_control_bytes(head);
-    bool valid = mr__unpack(codec, &head, &out, MIB, &why) == 0 && (whole ? mr__unpack_end(codec, &why) == 0 : binary);
-    mr__unpack_free(codec);
+    bool valid = unpack_next(codec, &head, &out, MIB, &why) == 0 && (whole ? unpack_end(codec, &why) == 0 : binary);
+    unpack_free(codec);
     buf_free(&out);
     buf_free(&why);
     return valid;

@@ -2,7 +2,7 @@
 #ifndef QFS_MR_INPUT_MAGIC_H
 #define QFS_MR_INPUT_MAGIC_H
 
-#include "mr/input/unpack.h"
+#include "util/unpack.h"
 
 #define MR_MAGIC_BYTES 512U /* enough for every signature */
 

@@ -44,14 +44,14 @@ static int read_packed(struct source *s, size_t want, struct buf *out, struct bu
     int rc = 0;
     while (rc == 0 && !s->drained) {
         struct slice in = slice_after(buf_slice(&s->packed.bytes), s->packed.used);
-        rc = mr__unpack(s->packed.codec, &in, out, goal - out->n, &cause);
+        rc = unpack_next(s->packed.codec, &in, out, goal - out->n, &cause);
         s->packed.used = s->packed.bytes.n - in.n;
         if (rc < 0 || out->n == goal) break;
         if (in.n) memmove(s->packed.bytes.p, in.p, in.n);
         s->packed.bytes.n = in.n;
         s->packed.used = 0;
         s->drained = s->offset == s->size;
-        rc = s->drained ? mr__unpack_end(s->packed.codec, &cause) : read_file(s, STEP_BYTES, &s->packed.bytes, why);
+        rc = s->drained ? unpack_end(s->packed.codec, &cause) : read_file(s, STEP_BYTES, &s->packed.bytes, why);
     }
     return report(s, rc, &cause, why);
 }
@@ -111,7 +111,7 @@ static struct file_type type_of(const struct source *s)
 enum packing mr__packing_by_name(const struct format *f, const char *path)
 {
     if (f->raw) return PACKING_NONE;
-    return f->tagged && f->input != MR_IN_FILES && mr__is_named_deflate(path) ? PACKING_ZLIB : mr__packing_of(path);
+    return f->tagged && f->input != MR_IN_FILES && mr__is_named_deflate(path) ? PACKING_ZLIB : packing_of(path);
 }
 
 /* Binary records may begin with any bytes, so for them the file name must agree. */
@@ -132,7 +132,7 @@ static enum packing choose_packing(const struct source *s)
 
 static int start_unpacking(struct source *s, enum packing packing, struct buf *why)
 {
-    s->packed.codec = mr__unpack_new(packing, s->format->window ? s->format->window : DEFAULT_WINDOW);
+    s->packed.codec = unpack_new(packing, s->format->window ? s->format->window : DEFAULT_WINDOW);
     s->packed.bytes = s->pending;
     s->pending = (struct buf){0};
     s->drained = false;
@@ -175,7 +175,7 @@ void mr__source_seek(struct source *s, uint64_t offset)
 
 void mr__source_close(struct source *s)
 {
-    mr__unpack_free(s->packed.codec);
+    unpack_free(s->packed.codec);
     mr__decoder_close(&s->decoder);
     buf_free(&s->packed.bytes);
     buf_free(&s->pending);

@@ -5,7 +5,7 @@
 #define QFS_MR_INPUT_SOURCE_H
 
 #include "mr/input/decode.h"
-#include "mr/input/unpack.h"
+#include "util/unpack.h"
 #include "mr/job/format.h"
 
 struct source {

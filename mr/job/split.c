@@ -371,7 +371,7 @@ static bool over(const struct split_reader *r)
 
 static int finish(struct split_reader *r, struct buf *why)
 {
-    if (r->source.packed.codec && mr__unpack_trailing(r->source.packed.codec))
+    if (r->source.packed.codec && unpack_trailing(r->source.packed.codec))
         mr__warn(&r->warnings, "%s has trailing bytes after its compressed data; they were ignored", r->file.path);
     return check_unchanged(r, why); /* else what was given may be of two files */
 }

@@ -5,7 +5,7 @@
 
 #include "mr/apps/words.h"
 #include "mr/lab/lab.h"
-#include "mr/input/unpack.h"
+#include "util/unpack.h"
 #include "mr/util.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -15,21 +15,21 @@ enum { GZIP, ZSTD, JSON, PAIRS, LINES, WORDS, KINDS };
 
 static void unpack(enum packing kind, struct slice in)
 {
-    struct unpack *u = mr__unpack_new(kind, 128 * MIB);
+    struct unpack *u = unpack_new(kind, 128 * MIB);
     struct buf out = {0}, why = {0};
     size_t had, left;
     int rc;
     do {
         had = out.n;
         left = in.n;
-        rc = mr__unpack(u, &in, &out, 1000, &why);
+        rc = unpack_next(u, &in, &out, 1000, &why);
         check(in.n <= left && out.n <= had + 1000);
     } while (rc == 0 && out.n < OUT_MAX && (out.n > had || in.n < left));
     check(rc == 0 || why.n);
-    if (rc == 0) (void)!mr__unpack_end(u, &why);
+    if (rc == 0) (void)!unpack_end(u, &why);
     buf_free(&out);
     buf_free(&why);
-    mr__unpack_free(u);
+    unpack_free(u);
 }
 
 /* What is read and can be written is read again. */

@@ -5,7 +5,7 @@
 
 #include "mr/shuffle/shuffle.h"
 #include "mr/job/split.h"
-#include "mr/input/unpack.h"
+#include "util/unpack.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct slice str(const char *s) { return slice_str(s); }
@@ -116,7 +116,7 @@ static void zstd_to(struct buf *out, struct slice in)
 /* Gives it `step` bytes at a time. */
 static int unpack_all(enum packing kind, struct slice in, size_t step, size_t want, struct buf *out)
 {
-    struct unpack *u = mr__unpack_new(kind, 128 * MIB);
+    struct unpack *u = unpack_new(kind, 128 * MIB);
     struct buf why = {0};
     int rc = 0;
     while (rc == 0 && in.n) {
@@ -124,14 +124,14 @@ static int unpack_all(enum packing kind, struct slice in, size_t step, size_t wa
         size_t had = piece.n, before;
         do {
             before = out->n;
-            rc = mr__unpack(u, &piece, out, want, &why);
+            rc = unpack_next(u, &piece, out, want, &why);
         } while (rc == 0 && (piece.n || out->n > before));
         in = slice_sub(in, had, in.n - had);
     }
-    if (rc == 0) rc = mr__unpack_end(u, &why);
+    if (rc == 0) rc = unpack_end(u, &why);
     assert_true(rc == 0 || why.n > 0);
     buf_free(&why);
-    mr__unpack_free(u);
+    unpack_free(u);
     return rc;
 }
 
@@ -165,10 +165,10 @@ static void compressed(void **state)
         buf_free(&packed);
         buf_free(&out);
     }
-    assert_int_equal(mr__packing_of("a.gz"), PACKING_GZIP);
-    assert_int_equal(mr__packing_of("a.zst"), PACKING_ZSTD);
-    assert_int_equal(mr__packing_of(".gz"), PACKING_NONE);
-    assert_int_equal(mr__packing_of("gz"), PACKING_NONE);
+    assert_int_equal(packing_of("a.gz"), PACKING_GZIP);
+    assert_int_equal(packing_of("a.zst"), PACKING_ZSTD);
+    assert_int_equal(packing_of(".gz"), PACKING_NONE);
+    assert_int_equal(packing_of("gz"), PACKING_NONE);
 }
 
 /* ---- splits ---- */

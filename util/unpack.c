@@ -2,7 +2,7 @@
  *
  * Zeros between streams are padding. Other bytes after a complete gzip or bzip2 stream are ignored and reported, as
  * those programs do, unless they begin another stream. */
-#include "mr/input/unpack.h"
+#include "util/unpack.h"
 
 #include <bzlib.h>
 #include <lzma.h>
@@ -11,7 +11,7 @@
 #include <zstd.h>
 #include <zstd_errors.h>
 
-#include "mr/util.h"
+#include "base/format.h"
 
 #define STEP_BYTES  (1u << 30) /* zlib and libbz2 count in 32 bits */
 #define XZ_OVERHEAD MIB        /* the decoder's state beside its dictionary */
@@ -29,7 +29,7 @@ struct unpack {
     lzma_stream xz;
 };
 
-enum packing mr__packing_of(const char *path)
+enum packing packing_of(const char *path)
 {
     size_t n = strlen(path);
     if (n > 3 && strcmp(path + n - 3, ".gz") == 0) return PACKING_GZIP;
@@ -37,7 +37,7 @@ enum packing mr__packing_of(const char *path)
     return PACKING_NONE;
 }
 
-struct unpack *mr__unpack_new(enum packing kind, uint64_t memory)
+struct unpack *unpack_new(enum packing kind, uint64_t memory)
 {
     struct unpack *u = xcalloc(1, sizeof *u);
     u->kind = kind;
@@ -53,7 +53,7 @@ struct unpack *mr__unpack_new(enum packing kind, uint64_t memory)
     return u;
 }
 
-void mr__unpack_free(struct unpack *u)
+void unpack_free(struct unpack *u)
 {
     if (!u) return;
     if (u->z.state) inflateEnd(&u->z);
@@ -63,7 +63,7 @@ void mr__unpack_free(struct unpack *u)
     free(u);
 }
 
-bool mr__unpack_trailing(const struct unpack *u) { return u->trailing; }
+bool unpack_trailing(const struct unpack *u) { return u->trailing; }
 
 /* Each step consumes from `in` and writes at most *to_n bytes, then sets *to_n to the number written. It returns 1 at
  * the end of a stream, 0 within one, or a negative error and `why`. */
@@ -152,7 +152,7 @@ static void skip_between_streams(struct unpack *u, struct slice *in)
     *in = slice_after(*in, in->n);
 }
 
-int mr__unpack(struct unpack *u, struct slice *in, struct buf *out, size_t want, struct buf *why)
+int unpack_next(struct unpack *u, struct slice *in, struct buf *out, size_t want, struct buf *why)
 {
     static unpack_step *const steps[] = {
         [PACKING_GZIP] = gunzip, [PACKING_ZSTD] = unzstd, [PACKING_BZIP2] = bunzip2, [PACKING_XZ] = unxz,
@@ -174,7 +174,7 @@ int mr__unpack(struct unpack *u, struct slice *in, struct buf *out, size_t want,
     return 0;
 }
 
-int mr__unpack_end(const struct unpack *u, struct buf *why)
+int unpack_end(const struct unpack *u, struct buf *why)
 {
     if (!u->within) return 0;
     buf_printf(why, "it ends in the middle of its compressed data");
