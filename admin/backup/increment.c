@@ -41,14 +41,20 @@ static void add_removal(struct backup__increment *plan, const struct backup__mem
     add_with_parents(plan, parent);
 }
 
-/* Only an empty directory can become a volume or cease to be one, so such a change replaces all directories there. */
+static uint64_t volume_at(const struct backup__member *dir)
+{
+    return backup__member_is_volume(dir) ? dir->attr.ino : 0;
+}
+
+/* Only an empty directory can become a volume or cease to be one, so such a change replaces all directories there. So
+ * does another volume at the same path, whose settings may differ. */
 static bool keeps_directory(struct backup__increment *plan, const struct backup__member *older,
                             const struct backup__member *newer)
 {
     if (!older || !newer || !S_ISDIR(older->attr.mode) || !S_ISDIR(newer->attr.mode)) return false;
     struct slice path = buf_slice(&newer->path);
     if (path.n && plan->replacing && kv_path_contains(buf_slice(&plan->replaced), path)) return false;
-    plan->replacing = backup__member_is_volume(older) != backup__member_is_volume(newer);
+    plan->replacing = volume_at(older) != volume_at(newer);
     buf_clear(&plan->replaced);
     if (plan->replacing) put_bytes(&plan->replaced, path);
     return !plan->replacing || path.n == 0;

@@ -18,7 +18,7 @@ struct backup__increment {
     struct omap *paths;  /* hashes of the paths to archive */
     struct omap *linked; /* inodes that did not change but have a new path, because a directory was renamed */
     uint64_t bytes;      /* of the files to archive */
-    struct buf replaced; /* if `replacing`, the directory being compared that is a volume in only one of the trees */
+    struct buf replaced; /* if `replacing`, the directory being compared that is not the same volume in both trees */
     bool replacing;
 };
 

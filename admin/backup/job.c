@@ -37,10 +37,7 @@ void backup__warn(struct backup_job *job, const char *format, ...)
 
 /* ---- requests ---- */
 
-void backup__send(struct backup_job *job, struct kv_call *call)
-{
-    kv_call_patiently(job->kv, call, job->timeout_ms);
-}
+void backup__send(struct backup_job *job, struct kv_call *call) { kv_call_patiently(job->kv, call, job->timeout_ms); }
 
 static void keep_reply(struct kv_call *call, const struct kv_reply *reply)
 {

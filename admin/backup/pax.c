@@ -100,6 +100,25 @@ static void take_size(struct backup__pax *pax, const struct record *record, uint
     value[record->value.n - 1] = '1';
 }
 
+static void hide_record(uint8_t *records, const struct record *record)
+{
+    uint8_t *key = records + (record->key.p - records);
+    memset(key, ' ', record->key.n + 1 + record->value.n);
+    memcpy(key, IGNORED_KEY, sizeof IGNORED_KEY - 1);
+}
+
+void backup__pax_hide_cut_name(uint8_t *records, size_t length)
+{
+    struct record record;
+    bool binary = false, has_path = false;
+    for (size_t at = 0; at < length && parse_record(slice_of(records + at, length - at), &record);
+         at += record.length) {
+        binary |= slice_eq(record.key, slice_str("hdrcharset"));
+        has_path |= slice_eq(record.key, slice_str("path"));
+        if (binary && has_path && slice_eq(record.key, slice_str("GNU.sparse.name"))) hide_record(records, &record);
+    }
+}
+
 bool backup__pax_take(struct backup__pax *pax, uint8_t *records, size_t length)
 {
     struct record record;
@@ -112,9 +131,7 @@ bool backup__pax_take(struct backup__pax *pax, uint8_t *records, size_t length)
          at += record.length) {
         uint8_t *key = records + (record.key.p - records);
         take_size(pax, &record, key + record.key.n + 1);
-        if (!take_record(pax, &record, has_xattrs)) continue;
-        memset(key, ' ', record.key.n + 1 + record.value.n);
-        memcpy(key, IGNORED_KEY, sizeof IGNORED_KEY - 1);
+        if (take_record(pax, &record, has_xattrs)) hide_record(records, &record);
     }
     return true;
 }

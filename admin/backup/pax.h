@@ -24,6 +24,9 @@ size_t backup__decimal(struct slice text, uint64_t *value);
 size_t backup__pax_length(const uint8_t *block);
 /* Moves records into `pax`, and leaves harmless ones of the same length. Returns false if a record is malformed. */
 bool backup__pax_take(struct backup__pax *pax, uint8_t *records, size_t length);
+/* In a header with binary names, libarchive cuts the name of a sparse file, and readers prefer that record to the whole
+ * path. This turns it into a comment. Bytes that are not records stay as they are. */
+void backup__pax_hide_cut_name(uint8_t *records, size_t length);
 void backup__pax_clear(struct backup__pax *pax);
 void backup__pax_free(struct backup__pax *pax);
 

@@ -24,6 +24,8 @@ static struct slice take_extended_header(struct backup__reader *r, size_t length
         put_bytes(&r->header, bytes);
     if (r->header.n < total || !backup__pax_take(&r->pax, r->header.p + TAR_BLOCK, length))
         backup__source_damaged(r->source, "an extended header is incomplete or malformed");
+    else if (r->job->index) /* The backups of 0.5.0 and earlier have such names. */
+        backup__pax_hide_cut_name(r->header.p + TAR_BLOCK, length);
     return buf_slice(&r->header);
 }
 
@@ -137,6 +139,17 @@ int backup__reader_check(struct backup_job *job, int fd)
     }
     backup__reader_close(&reader);
     return job->err;
+}
+
+bool backup_is_archive(struct io_loop *loop, int fd)
+{
+    struct backup_job job = {.loop = loop};
+    struct backup__reader reader;
+    if (backup__libarchive_load(&job)) return false;
+    backup__reader_open(&reader, &job, fd);
+    backup__reader_next(&reader);
+    backup__reader_close(&reader);
+    return job.index || reader.members;
 }
 
 int backup_verify(struct backup_job *job, int fd)

@@ -276,6 +276,32 @@ static void forget_attributes(struct restore *r)
     buf_free(&request.data);
 }
 
+static void open_target(struct restore *r)
+{
+    struct slice top = slice_str("");
+    open_directory(r, backup__inode_existing(&r->pipeline, r->target.ino, top), top,
+                   clock_wall(io_clock(r->job->loop)));
+}
+
+/* Deletes a volume that the list of removals has emptied but does not name. That is the target, or in an increment of
+ * 0.5.0 or earlier a volume whose path another one has taken. */
+static void delete_volume(struct restore *r, struct slice path)
+{
+    struct kv_reply reply;
+    struct fs_attr dir = path.n ? r->target : (struct fs_attr){.ino = FS_ROOT_INO, .mode = S_IFDIR};
+    struct slice parent = path.n ? path : buf_slice(r->volumes.target), name = kv_path_last(&parent);
+    while (path.n == 0 && r->stack.n) close_directory(r);
+    backup__volumes_forget(&r->volumes, path);
+    backup__pipeline_drain(&r->pipeline);
+    int err = backup__walk(r->job, parent, KV_PATH_FIND, &dir);
+    if (!err)
+        err = backup__call(r->job, &(struct kv_op){.code = KV_VOLUME_DELETE, .ino = dir.ino, .name = name}, &reply);
+    if (err) backup__restore_failed(r->job, err, backup__text(&r->reader.member.path));
+    if (path.n) return;
+    find_target(r, r->volumes.target, KV_PATH_CREATE);
+    open_target(r);
+}
+
 /* ---- archives ---- */
 
 static void restore_member(struct restore *r, struct backup__member *member)
@@ -288,6 +314,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
                      KV_SNAPSHOTS_NAME);
     }
     if (!r->reader.repeated && seen_before(r, path)) remove_earlier(r, member);
+    if (!r->reader.repeated && backup__volumes_outdated(&r->volumes, member)) delete_volume(r, path);
     if (r->reader.repeated) {
         struct backup__inode *inode = backup__inode_existing(&r->pipeline, find_restored(r, &member->path), path);
         if (member->xattrs.n && backup__pipeline_drain(&r->pipeline) == 0) backup__inode_restore_xattrs(inode, member);
@@ -298,8 +325,6 @@ static void restore_member(struct restore *r, struct backup__member *member)
         current(r)->mtime = member->attr.mtime;
         current(r)->implicit = path.n && r->job->base_id && backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT);
         if (r->job->base_id) forget_attributes(r);
-        if (!backup__member_is_volume(member) && backup__volumes_forget(&r->volumes, path))
-            backup__warn(r->job, "the target stays a volume without limits, although the newest backup has none there");
         backup__inode_reset(current(r)->inode, S_IFDIR);
         restore_inode(r, current(r)->inode);
     }
@@ -307,9 +332,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
 
 static void extract(struct restore *r)
 {
-    struct slice top = slice_str("");
-    open_directory(r, backup__inode_existing(&r->pipeline, r->target.ino, top), top,
-                   clock_wall(io_clock(r->job->loop)));
+    open_target(r);
     if (r->job->base_id && backup__reader_next(&r->reader)) apply_removals(r);
     while (backup__reader_next(&r->reader)) restore_member(r, &r->reader.member);
     place_kept(r);

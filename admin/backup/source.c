@@ -17,7 +17,7 @@ struct backup__source {
     struct backup_job *job;
     struct buf *member;
     int fd;
-    struct slice input; /* the part of `raw` that has not been passed on */
+    struct slice input;  /* the part of `raw` that has not been passed on */
     struct unpack *gzip; /* or NULL; libarchive would not compare the CRC at the end of a stream */
     struct buf inflated;
     struct archive *decompressor;

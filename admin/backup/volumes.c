@@ -6,6 +6,7 @@
 struct volume {
     uint64_t id; /* 0: the restore has not created it */
     struct fs_amount limit;
+    bool no_snapshots;
 };
 
 static struct slice key_of(uint64_t *hash, struct slice path)
@@ -111,6 +112,7 @@ void backup__volumes_restore(struct backup__volumes *volumes, const struct backu
     if (volumes->target->n && member->path.n) put_u8(&path, '/');
     put_bytes(&path, buf_slice(&member->path));
     const struct fs_volume options = {.no_snapshots = backup__member_is_excluded(member)};
+    volume.no_snapshots = options.no_snapshots;
     if (is_new && create(volumes->job, &path, ino, volume.limit, options)) volume.id = ino;
     if (is_new && volume.id && !has_limits)
         backup__warn(volumes->job, PATH_FORMAT " is restored as a volume without limits, because the backup lacks them",
@@ -137,6 +139,14 @@ bool backup__volumes_exclude(struct backup_job *job, struct slice path)
     while (path.n && backup__walk(job, kv_path_next(&path), KV_PATH_FIND, &dir) == 0)
         if (is_volume(job, dir.ino, &volume)) return volume.no_snapshots;
     return false;
+}
+
+bool backup__volumes_outdated(const struct backup__volumes *volumes, const struct backup__member *member)
+{
+    uint64_t hash;
+    struct volume volume;
+    if (!find(volumes, key_of(&hash, buf_slice(&member->path)), &volume) || !volume.id) return false;
+    return !backup__member_is_volume(member) || volume.no_snapshots != backup__member_is_excluded(member);
 }
 
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path)

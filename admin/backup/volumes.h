@@ -21,6 +21,8 @@ void backup__volumes_revive(struct backup_job *job, const struct backup__member 
                             uint64_t ino);
 /* Returns whether a directory above the current `path` is a volume that snapshots leave out. */
 bool backup__volumes_exclude(struct backup_job *job, struct slice path);
+/* Whether the restore has made a volume at the member's path that cannot be changed into what the member is. */
+bool backup__volumes_outdated(const struct backup__volumes *volumes, const struct backup__member *member);
 /* Forgets a directory that is no longer a volume. Returns whether the restore had made it one. */
 bool backup__volumes_forget(struct backup__volumes *volumes, struct slice path);
 void backup__volumes_set_limits(struct backup__volumes *volumes);

@@ -22,7 +22,7 @@ struct backup__writer {
     locale_t utf8;
     struct archive_entry *entry;
     struct reader xattrs; /* those of the current member that have not been written */
-    bool sparse;
+    bool sparse, in_header;
     uint64_t bypassed; /* bytes of the current member that the encoder has not seen */
 };
 
@@ -49,13 +49,25 @@ static void emit_omitted(struct backup__writer *w)
     emit(w, slice_of(block, sizeof block));
 }
 
+/* The encoder writes all records of an extended header at once. */
+static void emit_header_part(struct backup__writer *w, struct slice bytes)
+{
+    struct buf copy = {0};
+    put_bytes(&copy, bytes);
+    backup__pax_hide_cut_name(copy.p, copy.n);
+    emit(w, buf_slice(&copy));
+    buf_free(&copy);
+}
+
 static la_ssize_t on_output(struct archive *encoder, void *writer, const void *bytes, size_t size)
 {
     struct backup__writer *w = writer;
     size_t filler = min_u64(size, w->bypassed);
     if (w->job->err) return -1;
     w->bypassed -= filler;
-    if (encoder == w->encoder && filler < size) emit(w, slice_sub(slice_of(bytes, size), filler, size - filler));
+    if (encoder == w->encoder && filler < size)
+        (w->sparse && w->in_header ? emit_header_part : emit)(w,
+                                                              slice_sub(slice_of(bytes, size), filler, size - filler));
     return (la_ssize_t)size;
 }
 
@@ -104,7 +116,9 @@ static void write_header(struct backup__writer *w, struct backup__member *member
 {
     locale_t previous = uselocale(w->utf8);
     w->encoder = is_text(&member->path) && is_text(&member->link) ? w->text : w->binary;
+    w->in_header = true;
     require(w, libarchive.write_header(w->encoder, w->entry) >= ARCHIVE_WARN);
+    w->in_header = false;
     uselocale(previous);
 }
 

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/backup/backup_file.h"
@@ -63,7 +64,7 @@ static const struct option_row backup_options[] = {
      "leave out and list the files that have lost data; the exit code is then 7"},
     {"--verify", OPTION_ON, FIELD(verify), "check the backup in FILE (- means stdin), without a cluster",
      .tag = OFFLINE},
-    {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors", .tag = OFFLINE},
+    {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors and warnings", .tag = OFFLINE},
     {0},
 };
 
@@ -206,6 +207,43 @@ static bool implies_other_compression(const char *suffix)
     return false;
 }
 
+static bool is_other_file(struct io_loop *loop, const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) || !S_ISREG(st.st_mode) || st.st_size == 0) return false;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return true;
+    bool archive = backup_is_archive(loop, fd);
+    close(fd);
+    return !archive;
+}
+
+/* People take FILE for the thing to back up. Returns 0 or an exit code. */
+static int confirm_replacement(const char *path)
+{
+    char reply[sizeof "yes\n"] = "";
+    struct io_loop *loop = io_loop_new();
+    bool other = !backup_file_is_stdout(path) && is_other_file(loop, path);
+    io_loop_free(loop);
+    if (!other) return 0;
+    fail(0, "warning: '%s' is not an archive, and the backup will replace it", path);
+    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return 0;
+    fputs("Replace it? [y/N] ", stderr);
+    if (fgets(reply, sizeof reply, stdin) && rpmatch(reply) == 1) return 0;
+    return fail(EXIT_FAILED, "nothing was written; name the archive as FILE, and the directory to save with --path");
+}
+
+static void warn_if_in_cluster(struct command *c)
+{
+    char redirected[PATH_MAX] = "", located[PATH_MAX];
+    bool standard = backup_file_is_stdout(c->file);
+    if (standard && (readlink("/proc/self/fd/1", redirected, sizeof redirected - 1) < 0 || redirected[0] != '/'))
+        return;
+    if (scope_locate(&c->scope, standard ? redirected : c->file, located) == 0)
+        fail(0,
+             "warning: this backup is written into the cluster itself, and would be lost with it; copy it elsewhere");
+}
+
 static int write_archive(struct command *c)
 {
     struct backup_file file;
@@ -215,8 +253,10 @@ static int write_archive(struct command *c)
     if (implies_other_compression(suffix))
         return usage_error(c->name, "cannot write %s files; end the name in .zst or .tar, or pipe - to a compressor",
                            suffix);
-    int code = connect_and_locate(c, false);
+    int code = confirm_replacement(c->file);
+    if (!code) code = connect_and_locate(c, false);
     if (code) return code;
+    warn_if_in_cluster(c);
     signal(SIGXFSZ, SIG_IGN);
     int err = backup_file_open(&file, c->file);
     start_job(c, "backed up");

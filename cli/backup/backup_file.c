@@ -27,11 +27,13 @@ static int open_temporary(struct backup_file *f, char *path)
     return f->named ? 0 : -errno;
 }
 
+bool backup_file_is_stdout(const char *path) { return strcmp(path, "-") == 0 || strcmp(path, "/dev/stdout") == 0; }
+
 int backup_file_open(struct backup_file *f, const char *path)
 {
     struct stat st;
     char resolved[PATH_MAX];
-    bool standard = strcmp(path, "-") == 0 || strcmp(path, "/dev/stdout") == 0;
+    bool standard = backup_file_is_stdout(path);
     *f = (struct backup_file){.fd = -1, .dir = -1};
     if (standard || (stat(path, &st) == 0 && !S_ISREG(st.st_mode))) {
         f->fd = standard ? dup(STDOUT_FILENO) : open(path, O_WRONLY | O_CLOEXEC);

@@ -13,6 +13,7 @@ struct backup_file {
     bool named;         /* The temporary name exists. */
 };
 
+bool backup_file_is_stdout(const char *path);
 /* The path "-" means stdout. These functions return 0 or -errno, and the caller closes the file in either case. */
 int backup_file_open(struct backup_file *file, const char *path);
 int backup_file_commit(struct backup_file *file);

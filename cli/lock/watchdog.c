@@ -44,7 +44,8 @@ static int exit_code(int status)
 
 /* ---- the command's process ---- */
 
-/* Only the watchdog keeps this pipe open. If it is killed, closing one end makes the kernel signal the other's owner. */
+/* Only the watchdog keeps this pipe open. If it is killed, closing one end makes the kernel signal the other's owner.
+ */
 static void die_with_watchdog(const int lifeline[2])
 {
     for (int end = 0; end < 2; end++) {

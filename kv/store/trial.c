@@ -10,8 +10,8 @@ static int try_plain(struct kv__store *st, const struct kv_op *op, const uint8_t
     bool decided = kv__exec_unwatched(st, op, st->applied + 1, entry, &reply);
     if (decided) return reply.status;
     check(op->code == KV_CAS);
-    kv__exec_unwatched(st, &(struct kv_op){.code = kv_effect_of(op), .name = op->name, .data = op->data}, st->applied + 1, entry,
-                       &reply);
+    kv__exec_unwatched(st, &(struct kv_op){.code = kv_effect_of(op), .name = op->name, .data = op->data},
+                       st->applied + 1, entry, &reply);
     return reply.status;
 }
 
