@@ -7,18 +7,19 @@
 
 bool catch_up_pending(const struct node_facts *n) { return safety_is_catching_up(&n->status); }
 
-static char *missing_text(uint64_t bytes, uint64_t seconds)
+static char *missing_text(const struct node_facts *n, uint64_t bytes, uint64_t seconds)
 {
-    if (!seconds) return str_printf("lacks %s of file data", sized(bytes).text);
-    return str_printf("lacks %s of file data, about %s left", sized(bytes).text, timed(seconds).text);
+    const char *risk = status_nonzero(n->status.no_complete_state) ? ", and has no complete state to recover from" : "";
+    if (!seconds) return str_printf("lacks %s of file data%s", sized(bytes).text, risk);
+    return str_printf("lacks %s of file data, about %s left%s", sized(bytes).text, timed(seconds).text, risk);
 }
 
 char *catch_up_text(const struct node_facts *n)
 {
     uint64_t missing = status_or(n->status.missing_bytes, 0);
     if (status_nonzero(n->status.snapshot_blocks_left)) return str_printf("is receiving a snapshot to catch up");
-    if (missing && status_nonzero(n->status.snapshot_lacks_bytes)) return missing_text(missing, 0);
-    if (missing) return missing_text(missing, status_or(n->status.refill_seconds, 0));
+    if (missing && status_nonzero(n->status.snapshot_lacks_bytes)) return missing_text(n, missing, 0);
+    if (missing) return missing_text(n, missing, status_or(n->status.refill_seconds, 0));
     return status_is(n->status.file_data, "checking") ? str_printf("is checking that it has all file data") : NULL;
 }
 

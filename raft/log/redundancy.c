@@ -162,7 +162,7 @@ bool raft__skeleton_restore(struct log *log, const struct seg *s, uint8_t *pages
     struct page_tag tag;
     uint32_t end = first + 1;
     while (end < s->pages && !skeleton_at(s, pages, end, &head)) end++;
-    if (end == s->pages || head.base_index != first) return false;
+    if (end >= s->pages || head.base_index != first) return false;
     if (head.seq > durable_seq && !has_successor(s, pages, end, head.seq)) return false;
     uint8_t *batch = expand(pages + (size_t)end * PAGE_BYTES, &head, end - first);
     if (!batch) return false;

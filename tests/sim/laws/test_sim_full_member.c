@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include <cmocka.h>
+#undef fail /* The commands have a function of that name. */
 
+#include "admin/client/catch_up.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
 #include "tests/sim/laws/full_member.h"
@@ -28,6 +30,26 @@ static struct node_status slow_status(void)
     struct node_status status;
     sim_status(cluster, SLOW, &status);
     return status;
+}
+
+static int ask_server(void *arg, const char *address, struct buf *text)
+{
+    if (strcmp(address, slow->addr) != 0) return -ETIMEDOUT;
+    kv_server_status(slow->kv, text);
+    return 0;
+}
+
+static bool status_warns(void)
+{
+    struct cluster named = {.n = 1, .members[0].id = SLOW + 1};
+    struct cluster_facts facts;
+    memcpy(named.members[0].addr, slow->addr, sizeof slow->addr);
+    facts_collect(&(struct facts_source){.status = ask_server}, &named, &facts);
+    char *text = catch_up_text(facts_find(&facts, SLOW + 1));
+    bool warns = text && strstr(text, "no complete state");
+    free(text);
+    facts_free(&facts);
+    return warns;
 }
 
 /* The slow member writes checkpoints and compacts eagerly. The others keep their logs, so it needs no installation. */
@@ -64,7 +86,7 @@ static void finish(void)
     sim_limit_machine(cluster->net, SLOW, 0, 0);
     sim_sleep(cluster, 40000);
     assert_int_equal(check_law().omitted_entries, 0);
-    assert_false(slow_status().no_complete_state);
+    assert_false(status_warns());
     assert_in_range(slow_status().log.disk_bytes, ALL_BYTES, 3 * ALL_BYTES);
     sim_cluster_free(cluster);
 }
@@ -94,11 +116,11 @@ static void a_full_disk_gives_the_state_up_and_says_so(uint64_t seed)
     }
     sim_sleep(cluster, 2000);
     assert_true(check_law().omitted_entries > 0);
-    assert_false(slow_status().no_complete_state);
+    assert_false(status_warns());
     sim_disk_capacity(slow->disk, sim_disk_used(slow->disk) + 256 * KIB);
     sim_sleep(cluster, 2000);
     assert_true(laws_try_recovery(slow).unreadable_bytes > 0);
-    assert_true(slow_status().no_complete_state);
+    assert_true(status_warns());
     finish();
 }
 
