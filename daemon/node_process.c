@@ -31,7 +31,7 @@ struct process {
     struct io_loop *loop;
     struct kv_server *server;
     struct renewal *renewal;
-    struct store_receiver stores; /* Its disk is set while the node serves. */
+    struct store_receiver stores;
     struct trace trace;
     struct kv_status_call probes[RAFT_PEERS_MAX];
     struct timer address_check;
@@ -77,7 +77,6 @@ static void reload(void *arg)
 static void on_hangup(void *arg, int signum)
 {
     struct process *p = arg;
-    if (p->stores.disk) store_request_serve(&p->stores, p->args->data, node_log(kv_server_node(p->server)));
     reload(p);
     renewal_check(p->renewal);
 }
@@ -174,7 +173,9 @@ static void serve(struct process *p)
     struct member_file *member_file =
         list ? member_file_start(list, kv_server_node(p->server), io_clock(p->loop), &p->trace) : NULL;
     struct standby_service *standby = standby_service_start(p->loop, p->args->ca, &p->trace);
+    store_receiver_start(&p->stores, p->args->data, node_log(kv_server_node(p->server)));
     io_loop_run(p->loop);
+    store_receiver_stop(&p->stores);
     standby_service_stop(standby);
     member_file_stop(member_file);
     clock_disarm(io_clock(p->loop), &p->address_check);
@@ -200,7 +201,6 @@ static void open_and_serve(struct process *p, struct buf *why)
     if (p->code && p->args->ca && address_is_missing(p->config.listen))
         fail(p->code, "this machine does not have the address %s; restore it, or run `quorumfs address NEW_ADDRESS`",
              p->config.listen);
-    p->stores.disk = NULL;
     io_disk_close(disk); /* first, because its threads may still write from the server's buffers */
     stores_close(&p->config.node.log.stores, p->code);
     kv_server_free(p->server);

@@ -110,9 +110,10 @@ It can be repeated after an interruption, or to correct *--address*, *--data* or
 	admin can also administer the cluster. The command needs the role admin. With *--volume*, the
 	machine mounts only that volume, and its default role is read-write.
 
-*token create --replace* _MEMBER_
+*token create --replace* _MEMBER_ [*--with-stores*]
 	Print a token whose node takes the place of a member. *join* then removes that member and revokes
-	its machine.
+	its machine. A dead member that has the only copy of some data is refused, unless *--with-stores*
+	says that the new machine joins with that member's stores.
 
 *token create --standby*
 	Print a token for *init --standby* or *standby follow* at another site. Unless the cluster has snapshots with a

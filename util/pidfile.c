@@ -1,11 +1,14 @@
 /* pidfile.c - see pidfile.h. */
 #include "util/pidfile.h"
 
+#include <dirent.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -41,6 +44,36 @@ pid_t pidfile_holder(const char *path)
     return pid;
 }
 
+/* The names are compared first, because another descriptor may be on a filesystem that hangs. */
+static bool refers_to(int fds, const char *fd, const char *path)
+{
+    char target[PATH_MAX] = "";
+    struct stat open_file, file;
+    if (readlinkat(fds, fd, target, sizeof target - 1) < 0) return errno == EACCES;
+    if (strcmp(basename(target), basename(path)) != 0) return false;
+    if (fstatat(fds, fd, &open_file, 0) != 0 || stat(path, &file) != 0) return false;
+    return open_file.st_dev == file.st_dev && open_file.st_ino == file.st_ino;
+}
+
+/* Returns false if /proc shows that the process does not have the file open. */
+static bool may_have_open(pid_t pid, const char *path)
+{
+    char name[sizeof "/proc/2147483647/fd"];
+    snprintf(name, sizeof name, "/proc/%u/fd", (unsigned)pid);
+    DIR *fds = opendir(name);
+    if (!fds) return true;
+    bool found = false;
+    for (const struct dirent *e; !found && (e = readdir(fds));) found = refers_to(dirfd(fds), e->d_name, path);
+    closedir(fds);
+    return found;
+}
+
+bool pidfile_signal(const char *path, int signum)
+{
+    pid_t pid = pidfile_holder(path);
+    return pid > 1 && may_have_open(pid, path) && kill(pid, signum) == 0;
+}
+
 void pause_ms(unsigned ms)
 {
     struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
@@ -61,9 +94,9 @@ bool pidfile_stop(const char *path, uint64_t grace_ms)
 {
     pid_t pid = pidfile_holder(path);
     if (pid <= 1) return true;
-    kill(pid, SIGTERM);
-    kill(pid, SIGCONT);
+    pidfile_signal(path, SIGTERM);
+    pidfile_signal(path, SIGCONT);
     if (gone_within(path, grace_ms)) return true;
-    kill(pid, SIGKILL);
+    pidfile_signal(path, SIGKILL);
     return gone_within(path, 5000);
 }

@@ -13,6 +13,9 @@ int pidfile_lock(const char *path, pid_t *holder);
 void pause_ms(unsigned ms);
 /* The pid of the process that holds the lock of this file; 0: nobody. */
 pid_t pidfile_holder(const char *path);
+/* Signals that process, and returns whether it did. If the holder runs in a container, its number means another process
+ * here, which is left alone. */
+bool pidfile_signal(const char *path, int signum);
 /* SIGTERM, and after `grace_ms` SIGKILL; waits until the lock is free. False if even that did not help. */
 bool pidfile_stop(const char *path, uint64_t grace_ms);
 

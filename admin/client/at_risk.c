@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "admin/client/words.h"
+#include "admin/client/copies.h"
 #include "util/text.h"
 
 #define RANGES_PER_SEARCH 65536u
@@ -143,3 +143,17 @@ static void print_record(void *to, const struct kv_at_risk *record)
 void at_risk_print(FILE *to, const struct at_risk *list) { at_risk_each(list, print_record, to); }
 
 void at_risk_free(struct at_risk *list) { buf_free(&list->records); }
+
+void at_risk_list_last_copies(const struct cluster_facts *f, uint64_t id)
+{
+    enum { CALL_MS = 30000 };
+    struct kv_copies_status status;
+    copies_of_cluster(f, &status);
+    const struct kv_member_copies *member = kv_copies_member(&status, id);
+    if (!member || !member->last_copy_bytes || status.nmembers == 1) return;
+    fprintf(stderr, "node %" PRIu64 " has the only copy of %s of file data\n", id, sized(member->last_copy_bytes).text);
+    struct cluster leader = {.members[0] = f->nodes[f->leader].member, .n = 1};
+    struct at_risk files = {0};
+    if (at_risk_find(&leader, &id, 1, CALL_MS, &files) == EXIT_OK) at_risk_print(stderr, &files);
+    at_risk_free(&files);
+}

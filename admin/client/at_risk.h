@@ -21,5 +21,7 @@ void at_risk_each(const struct at_risk *list, void (*visit)(void *ctx, const str
 /* Prints an indented line for each file and snapshot. */
 void at_risk_print(FILE *to, const struct at_risk *list);
 void at_risk_free(struct at_risk *list);
+/* Lists on stderr the files whose only copy is on the member, if there are any. */
+void at_risk_list_last_copies(const struct cluster_facts *f, uint64_t id);
 
 #endif

@@ -7,7 +7,6 @@ cluster_sources = files(
   'cluster_spec.c',
   'copies.c',
   'diagnose.c',
-  'drain.c',
   'enroll.c',
   'facts.c',
   'files.c',

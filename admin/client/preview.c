@@ -4,10 +4,6 @@
 #include "admin/client/copies.h"
 #include "util/json.h"
 
-#define ASK_MS             3000
-#define POLL_MS            100
-#define SAME_SPACE_DIVISOR 100 /* The figures of equal disks differ by less than this part of their size. */
-
 struct forecast preview_forecast(const struct cluster_facts *f, const struct forecast_change *change)
 {
     struct safety_view view = copies_view(f);
@@ -44,85 +40,16 @@ void preview_print(const struct admin *j, const struct forecast_change *change)
     fflush(stdout);
 }
 
-/* ---- more copies and more members ---- */
+/* ---- more copies ---- */
 
-void preview_candidate(struct admin *j, uint64_t id, const char *addr, struct forecast_change *change)
+char *preview_copies_objection(const struct cluster_facts *f, const struct forecast_change *change)
 {
-    struct status node = {0};
-    facts_ask_node(j->loop, addr, ASK_MS, &node);
-    /* A node measures its capacity a second after its start. */
-    for (unsigned waited = 0; status_equals(node.capacity, 0) && waited < ASK_MS; waited += POLL_MS) {
-        pause_ms(POLL_MS);
-        status_free(&node);
-        node = (struct status){0};
-        facts_ask_node(j->loop, addr, ASK_MS, &node);
-    }
-    change->join.id = id;
-    change->join.witness = status_nonzero(node.witness);
-    change->join.capacity = status_or(node.capacity, status_or(node.disk_avail, 0));
-    change->join.disk_bytes = status_or(node.disk_total, 0);
-    status_free(&node);
-}
-
-int preview_check_copies(const struct admin *j, const struct forecast_change *change)
-{
-    const struct forecast after = preview_forecast(&j->f, change);
-    if (!after.excess_bytes || after.copies <= preview_forecast(&j->f, NULL).copies) return EXIT_OK;
-    return fail(EXIT_FAILED,
-                "%s of the file data does not fit in %u copies, and node %" PRIu64 " would be full. Nothing was "
-                "changed; add disks or delete files%s",
-                sized(after.excess_bytes).text, after.copies, after.fullest,
-                change->settings ? "" : ", or keep the present number with `quorumfs copies N`");
-}
-
-/* Setting `auto` again makes the leader record the number anew. */
-static int record_copies(struct admin *j, const struct kv_copies *settings)
-{
-    struct cluster members = j->cluster;
-    struct kv_copies_status status;
-    admin_leader_first(j, &members);
-    int err = copies_call(&members, kv_op_copies_set(settings, KV_COPIES_SET_COPIES), ADMIN_TIMEOUT_MS);
-    for (; !err; pause_ms(POLL_MS)) {
-        int code = admin_find_leader(j);
-        if (code || (copies_of_cluster(&j->f, &status) && status.settings.recorded)) return code;
-        if (clock_now(io_clock(j->loop)) >= j->deadline) err = -ETIMEDOUT;
-    }
-    return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot keep the number of copies: %s",
-                err_text(err));
-}
-
-int preview_keep_space(struct admin *j, const struct forecast_change *change)
-{
-    struct kv_copies_status status;
-    if (!copies_of_cluster(&j->f, &status) || !status.settings.recorded || !change->join.disk_bytes) return EXIT_OK;
-    const struct forecast before = preview_forecast(&j->f, NULL), after = preview_forecast(&j->f, change);
-    bool costs_space =
-        after.excess_bytes || after.avail_bytes + before.size_bytes / SAME_SPACE_DIVISOR < before.avail_bytes;
-    if (before.voters < BUDGET_AUTO_VOTERS || after.copies <= before.copies || !costs_space) return EXIT_OK;
-    status.settings.recorded = 0;
-    if (kv_copies_effective(&status.settings, before.voters, before.storage_members) != before.copies) return EXIT_OK;
-    fail(EXIT_OK,
-         "warning: the cluster stays at %s, because %u would lower the free space from %s to %s; "
-         "`quorumfs copies auto` raises the number if the data fits",
-         counted(before.copies, "copy", "copies").text, after.copies, sized(before.avail_bytes).text,
-         sized(after.avail_bytes).text);
-    return record_copies(j, &status.settings);
-}
-
-/* Once some member no longer keeps everything, each one sets space aside for the data that passes through its log. */
-int preview_check_join(const struct admin *j, const struct forecast_change *change)
-{
-    struct kv_copies_status status;
-    if (!copies_of_cluster(&j->f, &status) || change->join.witness || !change->join.disk_bytes) return EXIT_OK;
-    const struct forecast before = preview_forecast(&j->f, NULL), after = preview_forecast(&j->f, change);
-    if (after.copies > before.copies) return status.placing ? preview_check_copies(j, change) : EXIT_OK;
-    bool begins_reserve = before.copies >= BUDGET_AUTO_VOTERS && before.copies == before.storage_members;
-    if (!status.settings.recorded || !begins_reserve || !before.survives || after.avail_bytes >= before.avail_bytes)
-        return EXIT_OK;
-    return fail(EXIT_FAILED,
-                "node %" PRIu64 " is so small that it would lower the free space from %s to %s, and was not added; "
-                "give it a larger disk",
-                change->join.id, sized(before.avail_bytes).text, sized(after.avail_bytes).text);
+    const struct forecast after = preview_forecast(f, change);
+    if (!after.excess_bytes || after.copies <= preview_forecast(f, NULL).copies) return NULL;
+    return str_printf("%s of the file data does not fit in %u copies, and node %" PRIu64 " would be full. Nothing was "
+                      "changed; add disks or delete files%s",
+                      sized(after.excess_bytes).text, after.copies, after.fullest,
+                      change->settings ? "" : ", or keep the present number with `quorumfs copies N`");
 }
 
 void preview_suggest_copies(FILE *to, const struct cluster_facts *f)

@@ -1,6 +1,6 @@
 /* store_request.h - passes a change of its stores to the node on this machine.
  *
- * The sender writes a file in the data directory and sends SIGHUP, and the node deletes the file. Only a user who could
+ * The sender writes a file in the data directory, and the node finds and deletes it. Only a user who could
  * also change the node's settings can therefore make it open a path. The outcome shows in the node's status. */
 #ifndef QFS_CLUSTER_STORE_REQUEST_H
 #define QFS_CLUSTER_STORE_REQUEST_H
@@ -17,8 +17,12 @@ struct store_receiver {
     struct disk *disk; /* of the data directory */
     struct log_stores_config *config;
     char paths[LOG_STORES_MAX][LOG_STORE_PATH_MAX]; /* of the stores that were added */
+    const char *data;
+    struct log *log;
+    struct timer timer;
 };
-/* Carries out the request in the data directory, if its sender still waits. */
-void store_request_serve(struct store_receiver *r, const char *data, struct log *log);
+/* Carries out the requests that appear in the data directory. The caller has set the first three fields. */
+void store_receiver_start(struct store_receiver *r, const char *data, struct log *log);
+void store_receiver_stop(struct store_receiver *r);
 
 #endif

@@ -160,8 +160,7 @@ static int stop_nodes(const struct cluster *cluster)
     /* All nodes get the signal before the first wait, so that they stop in parallel. */
     for (unsigned i = 0; i < cluster->n; i++) {
         snprintf(locks[i], UP_PATH_MAX, "%s/n%" PRIu64 "/lock", cluster->dir, cluster->members[i].id);
-        pid_t pid = pidfile_holder(locks[i]);
-        if (pid > 1 && kill(pid, SIGTERM) == 0) stopped++;
+        if (pidfile_signal(locks[i], SIGTERM)) stopped++;
     }
     for (unsigned i = 0; i < cluster->n; i++)
         if (!pidfile_stop(locks[i], NODE_STOP_MS))

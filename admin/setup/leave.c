@@ -52,25 +52,41 @@ static void explain_copy(const struct machine *m)
         printf("%s is a copy of another machine, whose identities stay valid\n", machine_subject(m));
 }
 
-/* The mount stays during the drain, which can take days. It goes before the node does, because a write-back mount may
- * need this node to store its last changes. */
+struct unmounting {
+    const struct machine *m;
+    bool force, attempted, was_mounted;
+    int code;
+};
+
+static int unmount_once(struct unmounting *u)
+{
+    if (u->attempted) return u->code;
+    u->attempted = true;
+    u->was_mounted = !u->m->no_mount && mount_is_at(host_mount_point(u->m).text);
+    if (u->m->stage >= STAGE_MEMBER) u->code = host_of(u->m)->unmount(u->m, u->force);
+    return u->code;
+}
+
+static int unmount_for_change(void *unmounting, const struct change_action *action, const struct status *node)
+{
+    check(action->verb == CHANGE_UNMOUNT);
+    return unmount_once(unmounting);
+}
+
 static int withdraw(struct machine *m, bool force, bool *revoke)
 {
-    bool revoked = is_revoked(m), abandons = false;
+    bool revoked = is_revoked(m);
     int code = m->stage >= STAGE_ENROLLED ? check_copy(m, force || revoked) : EXIT_OK;
     if (code) return code;
     bool ask = may_be_member(m) && !m->is_copy && !revoked;
-    int refusal = ask ? membership_check_exit(m, force) : EXIT_OK;
-    if (ask && !refusal) refusal = membership_drain(m, force, &abandons);
-    if (refusal && !force) return refusal;
-    bool mounted = !m->no_mount && mount_is_at(host_mount_point(m).text);
-    if (m->stage >= STAGE_MEMBER) code = host_of(m)->unmount(m, force);
-    if (code) return ask && !refusal ? membership_remains(m, code) : code;
-    if (ask && !refusal) refusal = membership_exit(m, force, abandons);
+    struct unmounting u = {.m = m, .force = force};
+    int refusal = ask ? membership_exit(m, force, &(struct change_machine){unmount_for_change, &u}) : EXIT_OK;
     if (refusal && !force) {
-        if (mounted) host_of(m)->mount(m);
+        if (u.was_mounted && !u.code) host_of(m)->mount(m);
         return refusal;
     }
+    code = unmount_once(&u);
+    if (code) return code;
     if (refusal) membership_list_last_copies(m);
     if (refusal)
         fail(EXIT_OK,
@@ -111,7 +127,7 @@ static int preview(struct machine *m, bool force)
 {
     bool is_member = m->stage < STAGE_LEAVING && may_be_member(m) && !is_revoked(m);
     int code = is_member ? check_copy(m, force) : EXIT_OK;
-    if (code || (is_member && !m->is_copy)) return code ? code : membership_preview_exit(m, force);
+    if (code || (is_member && !m->is_copy)) return code ? code : membership_exit(m, force, NULL);
     printf("leaving removes no member, so the space and the failures survived stay the same\n");
     return EXIT_OK;
 }

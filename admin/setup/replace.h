@@ -10,8 +10,6 @@
 int replace_recall(const struct machine *m, struct token_grant *grant);
 /* Makes the machine a witness if it replaces one, unless it has stores. */
 int replace_inherit(struct machine *m, const struct token_grant *grant);
-/* Removes the old member first if the new one needs its address or its place in a full cluster. */
-int replace_make_way(const struct machine *m, const struct token_grant *grant);
 /* Gives the new member the old one's role, and then removes and revokes the old one. It waits until the data has
  * its copies again. */
 int replace_finish(const struct machine *m, const struct token_grant *grant);

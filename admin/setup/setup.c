@@ -183,7 +183,6 @@ static int run_node(struct setup *s)
     if (!code && s->restart) membership_warn_of_restart(m);
     if (!code) code = host_of(m)->start_node(m, s->restart);
     if (!code) code = replace_recall(m, grant);
-    if (!code && m->stage == STAGE_ENROLLED) code = replace_make_way(m, grant);
     if (!code && m->stage == STAGE_ENROLLED) {
         code = m->founder ? form_cluster(m, &s->request.standby) : membership_enter(m, grant->replaces);
         if (!code) code = machine_save(m, STAGE_MEMBER);

@@ -125,7 +125,9 @@ static int change(struct admin *j, struct copies_args *a, const struct kv_copies
     const struct forecast_change proposal = {.settings = &a->wanted};
     int code = check_wanted(a, status);
     if (!code && a->dry_run) preview_print(j, &proposal);
-    if (!code) code = preview_check_copies(j, &proposal);
+    char *objection = code ? NULL : preview_copies_objection(&j->f, &proposal);
+    if (objection) code = fail(EXIT_FAILED, "%s", objection);
+    free(objection);
     if (code || a->dry_run) return code;
     admin_leader_first(j, &members);
     int err = copies_call(&members, kv_op_copies_set(&a->wanted, a->which), a->timeout_ms);

@@ -1,10 +1,9 @@
-/* member.c - `quorumfs member` and `quorumfs transfer`. The changes themselves are in admin/client/admin.c. */
+/* member.c - `quorumfs member` and `quorumfs transfer`. The changes themselves are in admin/change/. */
 #include "cli/admin/ok_to_stop.h"
 #include "cli/options.h"
+#include "admin/change/run.h"
 #include "admin/client/address.h"
-#include "admin/client/admin.h"
 #include "admin/client/copies.h"
-#include "admin/client/drain.h"
 #include "admin/client/member_name.h"
 #include "admin/client/revocation.h"
 #include "util/json.h"
@@ -122,8 +121,18 @@ static int resolve_for_revocation(struct admin *j, const char *text, uint64_t ti
     return code;
 }
 
+static int change(struct admin *j, const struct member_args *a, struct change_intent intent)
+{
+    intent.timeout_ms = a->timeout_ms;
+    intent.learner = a->learner;
+    intent.force = a->force;
+    intent.dry_run = a->dry_run;
+    if (intent.leaves) admin_leader_first(j, &j->cluster); /* The only address that was given may be that member's. */
+    return change_run(j, &intent, NULL);
+}
+
 /* The removal comes first, because the old and the new voters must both confirm it. */
-static int remove_and_revoke(struct admin *j, const char *text)
+static int remove_and_revoke(struct admin *j, const struct member_args *a, const char *text)
 {
     struct kv_machine_info old;
     uint64_t id = 0;
@@ -135,18 +144,10 @@ static int remove_and_revoke(struct admin *j, const char *text)
         return fail(EXIT_FAILED, "this command uses an identity of that machine; run `quorumfs leave` there, or run "
                                  "this command on another machine");
     const struct node_facts *n = facts_find(&j->f, id);
-    if (j->dry_run) return admin_remove(j, id);
-    if (n && n->is_member) code = admin_remove(j, id);
+    if (a->dry_run || (n && n->is_member)) code = change(j, a, (struct change_intent){CHANGE_REMOVE, .leaves = id});
+    if (a->dry_run) return code;
     if (!code) code = revocation_of_machine(&j->cluster, &old.machine, ENROLL_TIMEOUT_MS, j->json ? NULL : "revoked");
     if (!code && j->json) put_json(json_pack("{sIss}", "id", (json_int_t)id, "result", "revoked"), JSON_PRESERVE_ORDER);
-    return code;
-}
-
-static int replace(struct admin *j, uint64_t old, uint64_t id, const char *addr)
-{
-    admin_leader_first(j, &j->cluster); /* The only address that was given may be that of the old member. */
-    int code = admin_replace(j, old, id, addr);
-    if (!code && !j->dry_run) drain_await_repair(j);
     return code;
 }
 
@@ -174,14 +175,14 @@ static int run(struct admin *j, const char *verb, const struct member_args *a, i
     if (fault) return usage_error("member", "the address '%s' is not valid: %s", addr, fault);
     if (a->cancel && (a->force || a->revoke)) return usage_error("member", "--cancel does not go with --force or --revoke");
     int code = admin_find_leader(j);
-    if (!code && a->revoke) return remove_and_revoke(j, argv[0]);
+    if (!code && a->revoke) return remove_and_revoke(j, a, argv[0]);
     if (!code && argc && !adds) code = member_resolve(&j->f, argv[0], replaces ? &old : &id);
     if (code) return code;
     if (lists) return list(j);
-    if (adds) return admin_add(j, id, addr);
-    if (replaces) return replace(j, old, id, addr);
-    if (promotes) return admin_promote(j, id);
-    if (removes) return a->cancel ? drain_cancel(j, id) : admin_remove(j, id);
+    if (adds) return change(j, a, (struct change_intent){CHANGE_ADD, .node = id, .addr = addr});
+    if (replaces) return change(j, a, (struct change_intent){CHANGE_REPLACE, .node = id, .addr = addr, .leaves = old});
+    if (promotes) return change(j, a, (struct change_intent){CHANGE_PROMOTE, .node = id});
+    if (removes) return change(j, a, (struct change_intent){a->cancel ? CHANGE_CANCEL_REMOVAL : CHANGE_REMOVE, .leaves = id});
     return admin_transfer(j, id);
 }
 
@@ -228,11 +229,7 @@ static int run_command(const struct command_line *line, int argc, char **argv)
     if (!code) code = cluster_parse(line->name, a.spec, &cluster);
     if (code) return code;
     admin_open(&j, &cluster, a.timeout_ms ? a.timeout_ms : ADMIN_TIMEOUT_MS);
-    j.strict = a.timeout_ms != 0;
-    j.learner = a.learner;
     j.json = a.json;
-    j.force = a.force;
-    j.dry_run = a.dry_run;
     code = run(&j, line->verbs ? parsed.verb_name : line->name, &a, parsed.count, parsed.operands);
     admin_close(&j);
     return code;

@@ -5,7 +5,7 @@
 
 #include "cli/options.h"
 #include "admin/client/admin.h"
-#include "admin/client/drain.h"
+#include "admin/change/run.h"
 #include "admin/client/identity.h"
 #include "admin/client/machine.h"
 #include "admin/client/member_name.h"
@@ -16,7 +16,7 @@ struct token_args {
     const char *spec, *volume, *replace, *operand;
     enum role role;
     uint64_t life_ms, timeout_ms;
-    bool json, standby;
+    bool json, standby, with_stores;
     struct cluster cluster;
 };
 
@@ -33,7 +33,8 @@ static int find_replaced(struct token_args *a, uint64_t *id)
     const struct node_facts *n = code ? NULL : facts_find(&admin.f, *id);
     if (!code && (!n || !n->is_member))
         code = fail(EXIT_FAILED, "node %" PRIu64 " is not a member; see `quorumfs member list`", *id);
-    if (!code) code = drain_check(&admin, *id, true);
+    const struct change_intent intent = {CHANGE_CHECK_REPLACEABLE, .leaves = *id, .with_stores = a->with_stores};
+    if (!code) code = change_run(&admin, &intent, NULL);
     if (!code) admin_leader_first(&admin, &a->cluster);
     admin_close(&admin);
     return code ? code : revocation_find_node(&a->cluster, *id, a->timeout_ms, &old);
@@ -64,6 +65,7 @@ static int run_create(struct token_args *a)
 {
     struct identity subject = {.role = a->role ? a->role : a->volume ? ROLE_READ_WRITE : ROLE_NODE};
     if (a->operand) return usage_error("token", "unexpected argument '%s'", a->operand);
+    if (a->with_stores && !a->replace) return usage_error("token", "--with-stores needs --replace");
     if (a->standby) return create_for_standby(a);
     if (a->replace && !member_text_valid(a->replace))
         return usage_error("token", "--replace needs the number of a member, or its host name");
@@ -219,6 +221,8 @@ static const struct option_row options[] = {
      .call = take_role, .verbs = "create"},
     {"--replace MEMBER", OPTION_PATH, FIELD(replace),
      "the new machine takes the place of this member, whose machine is then revoked", .verbs = "create", .once = true},
+    {"--with-stores", OPTION_ON, FIELD(with_stores),
+     "the new machine brings the stores of that member, which may hold last copies", .verbs = "create"},
     {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the machine to this volume; the default role is read-write",
      .verbs = "create"},
     {"--standby", OPTION_ON, FIELD(standby),

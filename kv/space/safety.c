@@ -170,12 +170,15 @@ static void estimate_census(const struct safety_view *v, struct census *out)
                                                          .draining = known && known->state == KV_MEMBER_DRAINING};
     }
     budget_derive(b);
-    plan_set sources = 0;
-    for (uint32_t i = 0; i < copies->nmembers; i++)
-        if (copies->members[i].reachable) sources |= budget_find(b, copies->members[i].id);
+    plan_set sources = 0, with_last_copies = 0;
+    for (const struct kv_member_copies *m = copies->members; m < copies->members + copies->nmembers; m++) {
+        if (m->reachable) sources |= budget_find(b, m->id);
+        if (m->last_copy_bytes) with_last_copies |= budget_find(b, m->id);
+    }
     for (unsigned n = 0; n <= RAFT_PEERS_MAX; n++) {
         bool needs_witness = (b->eligible & ~sources) || n > plan_count(sources & ~b->witnesses);
-        census_spread(out, copies->bytes_by_copies[n], needs_witness ? sources : sources & ~b->witnesses, n);
+        plan_set members = needs_witness ? sources : sources & ~b->witnesses;
+        census_spread(out, copies->bytes_by_copies[n], n == 1 ? plan_prefer(members, with_last_copies) : members, n);
     }
     if (!v->leader->copies) out->fresh[b->all] = status_or(v->leader->bytes, 0);
     if (!copies->placing) b->open_bytes = census_total(out);

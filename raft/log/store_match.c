@@ -155,14 +155,16 @@ static void create(struct store_dir *d)
     attach(d, store);
 }
 
-/* Returns the store number of the segments in the directory, or 0. */
-static uint32_t inspect_files(const struct store_dir *d, bool *is_data_dir)
+/* Returns the store number of the segments in the directory, or 0. It also notes their size. */
+static uint32_t inspect_files(struct store_dir *d, bool *is_data_dir)
 {
     const struct disk_file *files = (const struct disk_file *)d->files.p;
     uint64_t no = 0;
     *is_data_dir = false;
+    d->listed_bytes = 0;
     for (size_t i = 0; i < d->files.n / sizeof *files; i++) {
         no = max_u64(no, raft__store_file_number(files[i].name));
+        if (raft__store_file_number(files[i].name)) d->listed_bytes += files[i].size;
         *is_data_dir |= strcmp(files[i].name, META_NAME) == 0;
     }
     return (uint32_t)(no >> STORE_NUMBER_SHIFT);

@@ -256,10 +256,20 @@ static bool has_only_damage(const struct store_dir *d)
     return d->store->nsegs > 0;
 }
 
+/* A store that waits for its node to join is not attached, but `join` has to know its space. */
+static struct log_disk describe_waiting(const struct store_dir *d, struct log_disk disk)
+{
+    disk.size = d->probe.total;
+    disk.free = d->probe.avail;
+    disk.used = d->listed_bytes;
+    return disk;
+}
+
 static struct log_disk describe(const struct store_dir *d)
 {
     struct log_disk disk = {.path = d->path, .note = d->note, .state = d->problem, .errors = d->errors};
     if (!d->store) {
+        if (disk.state == LOG_DISK_SCANNING) return describe_waiting(d, disk);
         if (disk.state == LOG_DISK_OK) disk.state = LOG_DISK_SCANNING;
         return disk;
     }

@@ -12,6 +12,7 @@ STORAGE = "copies disks upgrade"
 # each folder above it. A file without a row selects the quick tier, and so do the folders in SHARED.
 COVERAGE = {
     "admin/backup": (r"backup-|fuzz-pax", "backup volumes"),
+    "admin/change": (r"setup-|sim-laws", "consensus copies disks machines"),
     "admin/client": (r"setup-|cli-", "cli consensus copies machines monitor tls"),
     "admin/monitor": (r"cli-monitor", "copies monitor"),
     "admin/recover": (None, "copies disks"),

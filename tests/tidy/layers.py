@@ -18,12 +18,13 @@ FOLDERS = {
     "admin/backup": "base fs kv util io",
     "admin/client": "base raft fs kv util io mount",
     "admin/monitor": "base raft fs kv util io admin/client",
-    "admin/setup": "base raft fs kv util io mount admin/client admin/monitor",
+    "admin/change": "base raft kv admin/client admin/monitor",
+    "admin/setup": "base raft fs kv util io mount admin/change admin/client admin/monitor",
     "admin/recover": "base raft fs kv util io admin/client admin/setup",
     "admin/standby": "base raft fs kv standby util io admin/client admin/setup",
     "daemon": "base raft fs kv util io mount admin/client admin/monitor",
     "cli": "base raft fs kv cache util io mount mr sim daemon "
-           "admin/verify admin/backup admin/client admin/monitor admin/setup admin/recover admin/standby",
+           "admin/verify admin/backup admin/change admin/client admin/monitor admin/setup admin/recover admin/standby",
 }
 
 # These folders make no system calls and have no writable globals. Each is built as FOLDER/libqfs_FOLDER.a.
@@ -45,7 +46,7 @@ PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/f
           "kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
           "fs/dry_run.h fs/du.h kv/proto/scan.h mount/activity.h "
           "mount/lock_lease.h mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
-          "raft/log/grouping.h raft/log/store_change.h")
+          "raft/log/grouping.h raft/log/store_change.h admin/change/run.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.

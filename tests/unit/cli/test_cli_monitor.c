@@ -10,7 +10,7 @@
 
 #include "base/format.h"
 #include "admin/client/copies.h"
-#include "admin/client/drain.h"
+#include "kv/space/removal.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/report.h"
 #include "kv/server/traffic.h"

@@ -104,7 +104,7 @@ static bool survives(const char *members)
         *n = (struct node_facts){.member.id = f.n, .is_member = true, .votes = *m != 'l', .answered = *m != 'd'};
         if (n->answered) n->status.standing = *m == 'f' ? "fenced" : "voter";
     }
-    bool result = membership_survives_exit(&f, 1);
+    bool result = change_keeps_majority(&f, 1);
     facts_free(&f);
     return result;
 }

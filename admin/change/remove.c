@@ -1,0 +1,398 @@
+/* remove.c - the steps that move a member's file data to the others, and then remove it.
+ *
+ * The cluster records a drain, so it continues if the command is interrupted. kv/space/removal.h has the rules. */
+#include "admin/change/step.h"
+
+#include "admin/client/member_name.h"
+
+#define OFFERS_MS 30000u /* for a successor to offer and confirm some of the data on its reused stores */
+
+/* ---- the verdict ---- */
+
+/* A member as the leader last described it. */
+struct view {
+    struct kv_copies_status status;
+    struct kv_member_copies member;
+    enum drain_step step;
+    enum kv_stuck obstacle; /* that the leader has met, or else that the forecast shows */
+    uint64_t bytes, lagging;
+};
+
+/* With --force, a removal that is going to fail still moves what it can. */
+static struct view look(const struct change *c, const struct forecast_change *proposal)
+{
+    struct safety_view members = copies_view(c->in->facts);
+    struct removal r = removal_judge(&members, proposal, c->removal.since);
+    struct view v = {.member.id = proposal->leave, .step = r.step, .bytes = r.bytes, .lagging = r.lagging};
+    copies_of_cluster(c->in->facts, &v.status);
+    if (kv_copies_member(&v.status, proposal->leave)) v.member = *kv_copies_member(&v.status, proposal->leave);
+    if (c->intent.force && v.step == DRAIN_BLOCKED && v.status.placing && v.member.held_bytes) v.step = DRAIN_MOVE;
+    v.obstacle = v.member.stuck || v.step != DRAIN_BLOCKED ? v.member.stuck : r.obstacle;
+    return v;
+}
+
+/* A successor or --force overrides the minimum, but the data is still saved on the present members. */
+static struct view look_at_drain(const struct change *c)
+{
+    struct kv_copies_status status;
+    struct forecast_change proposal = {.leave = c->removal.id};
+    copies_of_cluster(c->in->facts, &status);
+    status.settings.min = 1;
+    if (c->removal.makes_way || c->intent.force) proposal.settings = &status.settings;
+    return look(c, &proposal);
+}
+
+/* Until the members have reported to a new leader, it assumes that any of them may have the last copy. A backlog
+ * usually ends within that time too. */
+static bool is_in_doubt(struct change *c, const struct view *v)
+{
+    if (v->step == DRAIN_STRANDED || v->step == DRAIN_BLOCKED || v->lagging)
+        return c->now - c->removal.trusted_at < CHANGE_REPORTS_MS;
+    c->removal.trusted_at = c->now;
+    return false;
+}
+
+/* The last copies of a dead member may have come back on the stores of its successor. */
+static bool is_inherited(const struct change *c, const struct view *v)
+{
+    return v->step == DRAIN_STRANDED && c->brings_stores;
+}
+
+static bool can_finish(const struct change *c, const struct view *v)
+{
+    return v->step == DRAIN_DONE || v->step == DRAIN_MOVE || is_inherited(c, v);
+}
+
+/* If several members will still keep everything, nothing moves. The removal only waits until they have the data. */
+static bool only_waits(const struct view *v) { return !v->status.placing && v->status.effective > 2; }
+
+static bool is_draining(const struct change *c, uint64_t id)
+{
+    return look(c, &(struct forecast_change){.leave = id}).member.state == KV_MEMBER_DRAINING;
+}
+
+/* Returns another member whose unfinished drain would make this removal cost a copy, or 0. */
+static uint64_t find_earlier_drain(const struct change *c, const struct view *v, const struct forecast_change *proposal)
+{
+    const struct kv_copies_status *s = &v->status;
+    if (c->intent.force || !v->member.reachable || v->member.witness || v->member.state == KV_MEMBER_DRAINING) return 0;
+    const struct forecast after = preview_forecast(c->in->facts, proposal);
+    if (after.copies >= min_u64(s->effective, kv_copies_effective(&s->settings, after.voters, after.storage_members)))
+        return 0;
+    for (const struct kv_member_copies *m = s->members; m < s->members + s->nmembers; m++)
+        if (m->state == KV_MEMBER_DRAINING && m->reachable && !m->witness) return m->id;
+    return 0;
+}
+
+static bool majority_remains(const struct change *c, uint64_t id)
+{
+    unsigned voters = 0, heard = 0;
+    change__each_node(n, c)
+    {
+        voters += n->votes && n->member.id != id;
+        heard += n->votes && n->member.id != id && (n->answered || !n->silent);
+    }
+    return heard > voters / 2;
+}
+
+/* ---- refusals ---- */
+
+static void list_last_copies(struct change *c, uint64_t id)
+{
+    if (c->output.list_last_copies) c->output.list_last_copies(c->output.arg, id);
+}
+
+static enum step_result refuse_too_few(struct change *c, const struct view *v)
+{
+    if (copies_storage_members(&v->status) == 1)
+        return change__fail(c, EXIT_FAILED,
+                            "node %" PRIu64
+                            " is the last storage member, and a witness keeps no file data. Nothing was "
+                            "changed; add a storage member first",
+                            v->member.id);
+    return change__fail(c, EXIT_FAILED,
+                        "without node %" PRIu64 ", writes would fail, because they need %" PRIu32
+                        " copies. Nothing was "
+                        "changed; add a storage member first, or lower `quorumfs copies --min`",
+                        v->member.id, v->status.settings.min);
+}
+
+static enum step_result refuse_stranded(struct change *c, uint64_t id)
+{
+    if (!c->brings_stores && facts_joined(c->in->facts))
+        change__warn(c,
+                     "note: if its stores have survived, run `quorumfs token create --replace %" PRIu64
+                     " --with-stores`, and give them to `quorumfs join` with --store",
+                     id);
+    return change__fail(c, EXIT_FAILED,
+                        "node %" PRIu64
+                        " does not answer, and stays a member. Start it and repeat the command. If it is "
+                        "gone for ever, `quorumfs member remove %" PRIu64 " --force` gives up that data",
+                        id, id);
+}
+
+static enum step_result refuse(struct change *c, const struct view *v)
+{
+    if (v->step == DRAIN_TOO_FEW) return refuse_too_few(c, v);
+    list_last_copies(c, v->member.id);
+    if (v->step == DRAIN_STRANDED) return refuse_stranded(c, v->member.id);
+    const char *remedy = v->obstacle >= KV_STUCK_SOURCE
+                             ? "Bring back the members and disks that `quorumfs status` reports"
+                             : "Add or start a member, delete files, or lower `quorumfs copies`";
+    return change__fail(c, EXIT_FAILED,
+                        "node %" PRIu64 " stays a member, because %s of its data cannot move: %s. %s. With --force, it "
+                        "is removed anyway and that data %s",
+                        v->member.id, sized(v->bytes).text, copies_obstacle(v->obstacle), remedy,
+                        v->member.last_copy_bytes ? "is lost or has fewer copies" : "has fewer copies");
+}
+
+static enum step_result refuse_second_drain(struct change *c, uint64_t earlier)
+{
+    return change__fail(c, EXIT_FAILED,
+                        "node %" PRIu64
+                        " is being removed too, and without both the data would have fewer copies. First finish that "
+                        "removal, or keep that node with `quorumfs member remove %" PRIu64 " --cancel`",
+                        earlier, earlier);
+}
+
+static enum step_result refuse_unknown(struct change *c)
+{
+    return change__fail(c, EXIT_FAILED, "there is no node %" PRIu64 " in the cluster", c->intent.leaves);
+}
+
+enum step_result change__check_removal(struct change *c, const struct forecast_change *proposal)
+{
+    if (c->intent.force && !c->intent.dry_run) return STEP_DONE;
+    const struct view v = look(c, proposal);
+    if (is_in_doubt(c, &v)) return STEP_PENDING;
+    if (c->intent.dry_run) change__show_forecast(c, proposal);
+    uint64_t earlier = find_earlier_drain(c, &v, proposal);
+    if (earlier) return refuse_second_drain(c, earlier);
+    if (!can_finish(c, &v)) {
+        bool is_last_storage = v.step == DRAIN_TOO_FEW && copies_storage_members(&v.status) == 1;
+        if (!c->intent.force || is_last_storage) return refuse(c, &v);
+        list_last_copies(c, proposal->leave);
+    }
+    return c->intent.dry_run ? STEP_LAST : STEP_DONE;
+}
+
+enum step_result change__plan_removal(struct change *c)
+{
+    uint64_t id = c->intent.leaves;
+    if (!c->intent.dry_run) {
+        c->removal.id = id;
+        return STEP_DONE;
+    }
+    if (!change__member(c, id)) return refuse_unknown(c);
+    if (majority_remains(c, id)) return change__check_removal(c, &(struct forecast_change){.leave = id});
+    return change__fail(c, EXIT_FAILED,
+                        "the cluster would have no majority without node %" PRIu64 "; start or add voters first", id);
+}
+
+/* ---- starting and stopping a drain ---- */
+
+static void show_move(struct change *c, uint64_t bytes, uint64_t rate)
+{
+    change__progress(c, "moving data off node %" PRIu64 ": %s", c->removal.id, copies_progress(bytes, rate).text);
+}
+
+static enum step_result drain_was_set(struct change *c, int err, const char *text)
+{
+    const struct kv_op *op = &c->action.op;
+    const char *why = err_text(err);
+    if (!err) {
+        c->removal.started_drain = op->flags != 0;
+        if (c->removal.started_drain && c->removal.bytes) show_move(c, c->removal.bytes, 0);
+        if (c->intent.kind == CHANGE_CANCEL_REMOVAL) change__result(c, op->ino, "stays a member, and keeps data again");
+        return STEP_DONE;
+    }
+    if (err == -EACCES) why = "that needs the role admin";
+    if (err == -EPERM) why = "no other storage member would remain";
+    return change__fail(c, err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED,
+                        "cannot %s moving the data of node %" PRIu64 ": %s", op->flags ? "start" : "stop", op->ino,
+                        why);
+}
+
+static enum step_result set_draining(struct change *c, uint64_t id, bool on)
+{
+    const struct change_action action = {.verb = CHANGE_SEND_OP, .op = kv_op_member_drain(id, on)};
+    return change__request(c, action, drain_was_set);
+}
+
+enum step_result change__cancel_drain(struct change *c)
+{
+    if (!change__member(c, c->intent.leaves)) return refuse_unknown(c);
+    if (is_draining(c, c->intent.leaves)) return set_draining(c, c->intent.leaves, false);
+    change__result(c, c->intent.leaves, "is not being removed");
+    return STEP_DONE;
+}
+
+enum step_result change__undo_drain(struct change *c)
+{
+    uint64_t id = c->removal.id;
+    if (c->code == EXIT_FAILED && c->removal.started_drain) return set_draining(c, id, false);
+    if (c->removal.started_drain || (id && is_draining(c, id)))
+        change__warn(c,
+                     "node %" PRIu64 " is still draining; repeat the command, or keep the node with `quorumfs member "
+                     "remove %" PRIu64 " --cancel`",
+                     id, id);
+    return STEP_DONE;
+}
+
+void change__announce_removal(struct change *c, const struct forecast_change *proposal)
+{
+    unsigned before = preview_forecast(c->in->facts, NULL).copies;
+    unsigned after = preview_forecast(c->in->facts, proposal).copies;
+    if (!after || after >= before) return;
+    change__warn(c, "warning: without node %" PRIu64 ", the cluster keeps %s of the data instead of %u",
+                 proposal->leave, counted(after, "copy", "copies").text, before);
+}
+
+/* No data moves for a removal that the leader is going to refuse. `leave` has checked that, and may name an heir. */
+static bool needs_drain(const struct change *c)
+{
+    if (!c->removal.id || c->removal.abandons) return false;
+    return c->intent.kind == CHANGE_LEAVE || majority_remains(c, c->removal.id);
+}
+
+static enum step_result give_up(struct change *c, const struct view *v)
+{
+    if (!c->intent.force || v->step == DRAIN_TOO_FEW) return refuse(c, v);
+    list_last_copies(c, v->member.id);
+    change__warn(c, "warning: removing node %" PRIu64 " anyway, %s", v->member.id,
+                 v->member.last_copy_bytes ? "which loses that data" : "which leaves some data with fewer copies");
+    c->removal.abandons = true;
+    return STEP_DONE;
+}
+
+enum step_result change__begin_drain(struct change *c)
+{
+    struct change_removal *r = &c->removal;
+    if (!c->watch.goal) r->since = c->watch.goal = status_or(change__leader(c)->status.commit, 0);
+    if (!needs_drain(c)) return STEP_DONE;
+    const struct view v = look_at_drain(c);
+    if (is_in_doubt(c, &v)) return STEP_PENDING;
+    const struct forecast_change proposal = {.leave = r->id};
+    uint64_t earlier = find_earlier_drain(c, &v, &proposal);
+    if (earlier) return refuse_second_drain(c, earlier);
+    if (!r->announced && (c->intent.force || can_finish(c, &v))) change__announce_removal(c, &proposal);
+    r->announced = true;
+    if (!can_finish(c, &v)) return give_up(c, &v);
+    /* A successor that has taken the member's address and stores can offer their data only after the removal. */
+    r->abandons = is_inherited(c, &v) && r->makes_way;
+    if (r->abandons)
+        change__warn(c,
+                     "note: node %" PRIu64
+                     " had the only copy of %s; what is on the reused stores returns when this node has joined",
+                     r->id, sized(v.member.last_copy_bytes).text);
+    r->bytes = v.bytes;
+    bool moves = v.step != DRAIN_DONE && !r->abandons && !only_waits(&v);
+    return moves && v.member.state != KV_MEMBER_DRAINING ? set_draining(c, r->id, true) : STEP_DONE;
+}
+
+/* ---- waiting for the data ---- */
+
+static enum step_result time_out(struct change *c, const struct view *v)
+{
+    static const char format[] = "cannot remove node %" PRIu64 ": node %" PRIu64 " %s; repeat the command later";
+    uint64_t id = v->member.id;
+    change__each_node(n, c)
+    {
+        if (only_waits(v) && n->is_member && n->answered && n->member.id != id && safety_is_catching_up(&n->status))
+            return change__fail(c, EXIT_UNREACHABLE, format, id, n->member.id, "is still fetching its file data");
+    }
+    if (v->lagging)
+        return change__fail(c, EXIT_UNREACHABLE, format, id, v->lagging, "has yet to store the newest writes");
+    return change__fail(c, EXIT_UNREACHABLE, "node %" PRIu64 " still holds %s", id, sized(v->bytes).text);
+}
+
+static bool is_scanning(const struct node_facts *n)
+{
+    for (size_t i = 0; n && i < n->status.disks.n; i++)
+        if (change_store_is(&n->status.disks.v[i], LOG_DISK_SCANNING)) return true;
+    return false;
+}
+
+static enum step_result await_offers(struct change *c, const struct view *v)
+{
+    if (is_scanning(change__member(c, c->intent.node))) c->watch.moved_at = c->now;
+    if (change__track(c, v->member.last_copy_bytes) >= OFFERS_MS || change__is_late(c)) return give_up(c, v);
+    change__extend_deadline(c);
+    if (change__progress_is_due(c))
+        change__progress(c, "looking for the last copies of node %" PRIu64 " on the reused stores: %s left",
+                         v->member.id, sized(v->member.last_copy_bytes).text);
+    return STEP_PENDING;
+}
+
+static enum step_result await_move(struct change *c, const struct view *v)
+{
+    struct change_watch *watch = &c->watch;
+    bool is_waiting = v->lagging || only_waits(v); /* Its bytes then only follow the clients' changes. */
+    if (v->bytes < watch->position && !is_waiting) change__extend_deadline(c);
+    watch->position = v->bytes;
+    if (!v->obstacle && !(c->intent.force && is_waiting)) watch->unhindered_at = c->now;
+    if (c->now - watch->unhindered_at >= CHANGE_STUCK_MS) return give_up(c, v);
+    if (watch->seen && v->member.state != KV_MEMBER_DRAINING) {
+        c->removal.started_drain = false;
+        return change__fail(c, EXIT_FAILED, "the removal of node %" PRIu64 " was cancelled", v->member.id);
+    }
+    watch->seen = v->member.state == KV_MEMBER_DRAINING;
+    if (change__is_late(c)) return time_out(c, v);
+    if (c->removal.started_drain && !watch->shown_at) watch->shown_at = watch->begun_at;
+    if (change__progress_is_due(c)) show_move(c, v->bytes, v->status.move_rate);
+    return STEP_PENDING;
+}
+
+enum step_result change__await_drain(struct change *c)
+{
+    if (!needs_drain(c)) return STEP_DONE;
+    const struct view v = look_at_drain(c);
+    if (is_in_doubt(c, &v)) return STEP_PENDING;
+    if (v.step == DRAIN_DONE) return STEP_DONE;
+    if (is_inherited(c, &v)) return await_offers(c, &v);
+    return v.step == DRAIN_MOVE ? await_move(c, &v) : give_up(c, &v);
+}
+
+/* ---- the removal ---- */
+
+/* The removed member may have been the only one whose address the command knows, so this is counted beforehand. */
+static void count_remaining_voters(struct change *c)
+{
+    struct change_removal *r = &c->removal;
+    r->voters = r->running = 0;
+    change__each_node(n, c)
+    {
+        if (!n->votes || n->member.id == r->id) continue;
+        r->voters++;
+        r->running += !n->stranger && status_is(n->status.standing, "voter");
+    }
+    r->how_to_enlarge = facts_joined(c->in->facts) ? "Add a machine with `quorumfs token create` and `quorumfs join`."
+                                                   : "Add a voter with `quorumfs member add`.";
+}
+
+static enum step_result was_removed(struct change *c, int err, const char *text)
+{
+    struct change_removal *r = &c->removal;
+    if (err == -ENOENT && r->was_member) err = 0; /* An earlier request has taken effect. */
+    enum step_result result = change__conclude(c, err, text, "remove", "removed");
+    if (result != STEP_DONE) return result;
+    if (r->voters && r->running <= r->voters / 2 + 1)
+        change__warn(c, "warning: the cluster will not survive a failure: %u of %s running, and it needs %u. %s",
+                     r->running, counted(r->voters, "voter is", "voters are").text, r->voters / 2 + 1,
+                     r->running < r->voters ? "Start the other voters." : r->how_to_enlarge);
+    *r = (struct change_removal){0};
+    return STEP_DONE;
+}
+
+/* Each request rests on a new verdict, until the removal is in the log. */
+enum step_result change__remove(struct change *c)
+{
+    struct change_removal *r = &c->removal;
+    if (!r->id) return STEP_DONE;
+    const struct node_facts *member = change__member(c, r->id);
+    enum step_result drained = member && !status_is(member->seat, "leaving") ? change__await_drain(c) : STEP_DONE;
+    if (drained != STEP_DONE) return drained;
+    r->was_member |= member != NULL;
+    if (member && member->votes && !c->intent.node) count_remaining_voters(c);
+    return change__ask_leader(c, r->abandons ? KV_ADMIN_REMOVE_FORCED : KV_ADMIN_REMOVE, r->id, was_removed);
+}

@@ -1,0 +1,91 @@
+/* replace.c - the steps that connect the addition of one member with the removal of another. */
+#include "admin/change/step.h"
+
+#include "admin/client/catch_up.h"
+
+#define QUIET_MS 2000u /* A shorter repair shows no progress. */
+
+enum step_result change__check_replaceable(struct change *c)
+{
+    const struct forecast_change proposal = {.leave = c->intent.leaves, .join.id = REMOVAL_ANY_SUCCESSOR};
+    c->brings_stores = c->intent.with_stores;
+    return change__check_removal(c, &proposal);
+}
+
+/* The successor of a learner stays a learner. If the old member is gone, `join` knows its role from the token. */
+enum step_result change__plan_replacement(struct change *c)
+{
+    struct change_intent *intent = &c->intent;
+    const struct node_facts *old = change__member(c, intent->leaves), *own = change__member(c, intent->node);
+    if (intent->kind == CHANGE_FINISH_JOIN) {
+        if (old) intent->learner = !old->votes;
+        return STEP_DONE;
+    }
+    if (intent->learner && change__is_voter(c, intent->leaves))
+        return change__fail(c, EXIT_USAGE,
+                            "node %" PRIu64 " is a voter; --learner applies only when replacing a learner",
+                            intent->leaves);
+    if (intent->leaves == intent->node)
+        return change__fail(c, EXIT_FAILED,
+                            "the new member needs another number than %" PRIu64 ". A node that lost its disk needs no "
+                            "replacement: start it again and it is rebuilt",
+                            intent->leaves);
+    if (!old && !own)
+        return change__fail(c, EXIT_FAILED, "there is no node %" PRIu64 " in the cluster", intent->leaves);
+    intent->learner |= old ? !old->votes : !own->votes;
+    return STEP_DONE;
+}
+
+enum step_result change__check_replacement(struct change *c)
+{
+    bool is_checked_later = c->intent.kind == CHANGE_JOIN && !c->is_new;
+    return !c->intent.leaves || is_checked_later ? STEP_DONE : change__check_removal(c, &c->proposal);
+}
+
+enum step_result change__announce_replacement(struct change *c)
+{
+    if (c->proposal.join.witness) change__announce_removal(c, &c->proposal);
+    return STEP_DONE;
+}
+
+enum step_result change__choose_predecessor(struct change *c)
+{
+    const struct change_intent *intent = &c->intent;
+    const struct node_facts *own = change__member(c, intent->node);
+    if (!own) return change__check_still_member(c);
+    c->added = false;
+    if (!change__member(c, intent->leaves)) {
+        if (intent->kind != CHANGE_REPLACE) return STEP_DONE;
+        change__result(c, intent->leaves, "is no longer a member");
+        if (!own->votes) change__result(c, intent->node, "stays a learner; `quorumfs member promote` gives it a vote");
+        return STEP_DONE;
+    }
+    if (!own->votes && own->answered && catch_up_pending(own))
+        return change__fail(c, EXIT_UNREACHABLE,
+                            "node %" PRIu64 " does not have all data yet, so node %" PRIu64
+                            " stays; repeat the command",
+                            intent->node, intent->leaves);
+    c->removal = (struct change_removal){.id = intent->leaves, .announced = true};
+    return STEP_DONE;
+}
+
+/* The replacement itself has succeeded, so a repair that cannot finish is only a warning. */
+enum step_result change__await_repair(struct change *c)
+{
+    const struct kv_copies_status *s = change__leader(c)->status.copies;
+    struct change_watch *watch = &c->watch;
+    if (!s || !s->placing) return STEP_DONE;
+    uint64_t left = s->short_bytes - (c->brings_stores ? 0 : s->bytes_by_copies[0]);
+    if (!left) return STEP_DONE;
+    if (left < watch->position || (s->moving_bytes && !s->stuck)) watch->unhindered_at = c->now;
+    watch->position = left;
+    change__extend_deadline(c);
+    if (c->now - watch->unhindered_at >= CHANGE_STUCK_MS || change__is_late(c)) {
+        change__warn(c, "warning: %s of file data still has fewer than %s; see `quorumfs status`", sized(left).text,
+                     counted(s->effective, "copy", "copies").text);
+        return STEP_DONE;
+    }
+    if (change__waited(c) >= QUIET_MS && change__progress_is_due(c))
+        change__progress(c, "restoring copies: %s", copies_progress(left, s->move_rate).text);
+    return STEP_PENDING;
+}
