@@ -242,6 +242,8 @@ struct node_report {
     uint64_t disowns;                   /* 1 if it has lost data, and does not know the current bands well enough to say which */
     uint64_t omitted_index;             /* Up to this entry it may lack unsettled data, although it is complete. 0: it does not. */
     uint64_t retracts;                  /* 1 while the bands may record a copy that it has lost */
+    uint64_t foreign_bytes;             /* the part of disk_bytes that other programs use */
+    uint64_t crowded;                   /* 1 if its stores have space that it cannot use, because its data directory is full */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "kv/store/copies.h"
 #include "kv/store/store.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
@@ -192,6 +193,15 @@ bool sim_bands_can_spare(const struct sim_server *s)
 
 /* ---- afterwards ---- */
 
+/* The copy that a drain would cost stays until the member is removed. */
+static bool drain_lowers_copies(struct sim_cluster *c, const struct band *b)
+{
+    const struct kv_copies settings = kv__copies_load(newest(c)->map);
+    bool drains = false;
+    for (unsigned id = 1; id <= c->opt.n; id++) drains |= (kv__member_flags(newest(c)->map, id) & MEMBER_DRAINING) != 0;
+    return drains && b->holders.n < kv_copies_effective(&settings, c->opt.n, c->opt.n - (c->opt.witness != 0));
+}
+
 static const char *fault_of(const struct sim_server *s, const struct band *b)
 {
     size_t all;
@@ -200,6 +210,7 @@ static const char *fault_of(const struct sim_server *s, const struct band *b)
         if (band_holding_of(b, s->at + 1) != BAND_COMPLETE) return "has not confirmed";
         return s->suspect || has_all(s, b) ? NULL : "lacks data of";
     }
+    if (drain_lowers_copies(s->cluster, b)) return NULL;
     return count_stored(s, b->first, min_u64(b->last, log_first(s->node->log) - 1), &all) ? "has a surplus copy of"
                                                                                           : NULL;
 }

@@ -8,6 +8,7 @@ enum {
     BAND_BYTES_MIN = 4096,
     RESERVE_BANDS = 2, /* the open range, and a band that is settling */
     RESERVE_SEGMENTS = 3,
+    SHORT_SEGMENTS = 4, /* With less room, writes are about to fail. */
 };
 
 /* ---- the members ---- */
@@ -82,6 +83,7 @@ static void choose_copies(struct budget *b)
     unsigned storage = plan_count(b->all & ~b->witnesses), eligible = plan_count(b->eligible);
     b->min = (unsigned)min_u64(b->settings.min, storage);
     b->k = (unsigned)max_u64(kv_copies_effective(&b->settings, voters, eligible), b->min);
+    b->kept = (unsigned)max_u64(kv_copies_effective(&b->settings, plan_count(b->voters), storage), b->k);
     b->placing =
         storage && (b->has_bands || b->witnesses || b->k < eligible || drains_to_one(b) || outgrows_degraded(b));
 }
@@ -174,23 +176,38 @@ static uint64_t available_without(const struct budget *b, plan_set off)
     return plan_minus(budget_bound(room, takers, k), b->open_bytes);
 }
 
-/* Returns the members that have lost a disk, or whose rebuild has stalled or has run out of space. */
+/* Returns the members that are full because another program has taken their space. */
+static plan_set squeezed(const struct budget *b)
+{
+    plan_set result = 0;
+    plan_for_each(m, b->present)
+    {
+        bool is_full =
+            !b->members[m].free_bytes || budget_room(b, m) < b->open_bytes + SHORT_SEGMENTS * b->segment_bytes;
+        if (b->members[m].lost_space && is_full) result |= plan_one(m);
+    }
+    return result;
+}
+
+/* Returns the members that have lost a disk or its space, or whose rebuild has stalled or has run out of space. */
 static plan_set faulty(const struct budget *b)
 {
     plan_set stopped = b->stalled;
     plan_for_each(m, b->reachable) stopped |= b->members[m].free_bytes ? 0 : plan_one(m);
-    return b->degraded | (stopped & ~b->complete);
+    return b->degraded | squeezed(b) | (stopped & ~b->complete);
 }
 
-/* A faulty member adds what space it has, but never limits the others more than if it were off. */
-uint64_t budget_available(const struct budget *b)
+/* These members add what space they have, but never limit the others more than if they were off. */
+static uint64_t available_despite(const struct budget *b, plan_set members)
 {
-    plan_set optional = budget_takers(b) & faulty(b);
+    plan_set optional = budget_takers(b) & members;
     uint64_t most = available_without(b, 0);
     for (plan_set off = optional; off; off = (plan_set)(off - 1) & optional)
         if (off != (b->present & ~b->witnesses)) most = max_u64(most, available_without(b, off));
     return most;
 }
+
+uint64_t budget_available(const struct budget *b) { return available_despite(b, faulty(b)); }
 
 static uint64_t size_on(const struct budget *b, plan_set members)
 {
@@ -235,17 +252,23 @@ enum { MARGIN_SEGMENTS = 3 };
  * sets only this fraction aside for the credit, or it would seem full. */
 enum { CREDIT_DIVISOR = 16 };
 
-/* The space of a storage member that is absent, faulty, undersized or draining may come back. */
-static bool has_all_space(const struct budget *b)
+/* Deleting a snapshot cannot be undone, so it needs evidence. Every storage member has to be there with all its disks
+ * and its usual space. The shortage also has to remain without the members whose disks are mostly used by others. */
+static bool own_data_explains_shortage(const struct budget *b)
 {
-    return (budget_takers(b) & b->reachable & ~faulty(b)) == (b->all & ~b->witnesses);
+    plan_set storage = b->all & ~b->witnesses, sound = budget_takers(b) & b->reachable & ~faulty(b), shared = 0;
+    plan_for_each(m, storage)
+    {
+        if (b->members[m].lost_space || b->members[m].mostly_foreign) shared |= plan_one(m);
+    }
+    return sound == storage && available_despite(b, shared) <= budget_available(b) + SHORT_SEGMENTS * b->segment_bytes;
 }
 
 struct budget_balance budget_balance(const struct budget *b)
 {
     return (struct budget_balance){.bounded = b->placing || b->settings.copies != KV_COPIES_ALL || b->settings.min > 1,
                                    .placing = b->placing,
-                                   .keeps_snapshots = !has_all_space(b),
+                                   .keeps_snapshots = !own_data_explains_shortage(b),
                                    .available = budget_available(b),
                                    .size = budget_size(b),
                                    .segment_bytes = b->segment_bytes};

@@ -24,6 +24,8 @@ struct plan_member {
     bool complete;          /* It is reachable, follows the log, and lacks no data that the cluster relies on it for. */
     bool degraded;          /* One of its data disks is missing or has failed. */
     bool stalled;           /* It has stopped fetching the bands that it was assigned. */
+    bool lost_space;        /* Another program has lately taken some of its space. */
+    bool mostly_foreign;    /* Other programs use most of its disks. */
     uint64_t capacity;      /* the live bytes that it could store in all */
     uint64_t disk_bytes;    /* the size of its disks; 0 until it has reported */
     uint64_t free_bytes;    /* what its log can take now */
@@ -45,9 +47,10 @@ struct budget {
     bool has_bands;
 
     /* budget_derive() sets the remaining fields. */
-    bool placing; /* Bands are in use, because some member need not keep everything. */
-    unsigned k;   /* the number of holders that a band should have */
-    unsigned min; /* the setting, but at most the number of storage members */
+    bool placing;  /* Bands are in use, because some member need not keep everything. */
+    unsigned k;    /* the number of holders that a band should have */
+    unsigned kept; /* what k would be without any drain; no member drops a copy below that number */
+    unsigned min;  /* the setting, but at most the number of storage members */
     plan_set all, voters, witnesses, out, reachable, present, complete, degraded, stalled;
     plan_set eligible; /* storage members that are not draining */
     uint64_t band_bytes, cut_bytes, reserve;
@@ -88,7 +91,7 @@ struct budget_promises {
 struct budget_balance {
     bool bounded;         /* The number of copies limits the space. Otherwise a majority of the logs does. */
     bool placing;         /* Bands are in use, so a full log is only a reason to wait. */
-    bool keeps_snapshots; /* A shortage would pass, or deleting old data would not end it. */
+    bool keeps_snapshots; /* There is no evidence that the cluster's own data causes a shortage. */
     uint64_t available, size, segment_bytes;
 
     /* budget_balance() leaves these to the caller. */

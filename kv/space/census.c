@@ -32,8 +32,9 @@ void census_spread(struct census *c, uint64_t bytes, plan_set members, unsigned 
 
 /* The order on the wire. */
 #define MEMBER(field) offsetof(struct plan_member, field)
-static const size_t flags[] = {MEMBER(voter),     MEMBER(witness), MEMBER(out),      MEMBER(draining), MEMBER(leaving),
-                               MEMBER(reachable), MEMBER(present), MEMBER(complete), MEMBER(degraded), MEMBER(stalled)};
+static const size_t flags[] = {MEMBER(voter),    MEMBER(witness),   MEMBER(out),       MEMBER(draining),
+                               MEMBER(leaving),  MEMBER(reachable), MEMBER(present),   MEMBER(complete),
+                               MEMBER(degraded), MEMBER(stalled),   MEMBER(lost_space)};
 #define NFLAGS (sizeof flags / sizeof *flags)
 
 static void put_member(struct buf *out, const struct budget *b, unsigned m)

@@ -17,7 +17,7 @@
 #define PRESSED_NS        (250 * NS_PER_MS)
 #define HOLD_NS           (100 * NS_PER_MS)
 #define WARN_NS           (60 * NS_PER_S)
-enum { IDLE_TICKS = 3, RATE_TICKS = 60 };
+enum { IDLE_TICKS = 3, RATE_TICKS = 60, ABANDONED_TICKS = 120 };
 
 /* A lack of space in logs. */
 struct shortage {
@@ -86,6 +86,15 @@ static void survey(struct kv__place *pl, struct plan *p)
     pl->transit_bytes = transit;
 }
 
+static void describe(struct kv__place *pl, struct kv_copies_status *out)
+{
+    struct plan plan;
+    survey(pl, &plan);
+    plan_decide(&plan);
+    plan_describe(&plan, out);
+    out->move_rate = out->moving_bytes && !out->stuck ? pl->view.moved_bytes / max_u64(pl->moving_ticks, 1) : 0;
+}
+
 static void propose(struct kv__place *pl, struct kv_op op)
 {
     pl->in_flight++;
@@ -109,9 +118,18 @@ static void mark_member(struct kv__place *pl, const struct plan *p, unsigned m)
     if (wanted != flags) propose(pl, kv__op_member_mark(id, MEMBER_WITNESS | MEMBER_OUT, wanted));
 }
 
+static void end_abandoned_drain(struct kv__place *pl, struct place_member *member)
+{
+    if (member->drained_ticks < ABANDONED_TICKS) return;
+    trace_warn(pl->env.config->trace, "node %" PRIu64 " was drained but not removed; it keeps data again", member->id);
+    member->drained_ticks = 0;
+    propose(pl, kv__op_member_mark(member->id, MEMBER_DRAINING, 0));
+}
+
 static void mark_members(struct kv__place *pl, const struct plan *p)
 {
     plan_for_each(m, p->budget.all) mark_member(pl, p, m);
+    plan_for_each(m, p->budget.all) end_abandoned_drain(pl, &pl->view.members[m]);
     for (uint64_t id = 0; (id = kv__member_flagged_after(pl->env.store->map, id));)
         if (place_view_find(&pl->view, id) < 0) propose(pl, kv__op_member_mark(id, MEMBER_FLAGS_ALL, 0));
 }
@@ -220,8 +238,23 @@ static struct budget bare_budget(const struct kv__place *pl)
 static void pass_on_target(struct kv__place *pl)
 {
     struct budget b = bare_budget(pl);
-    if (pl->env.config->manual_bands) b.k = b.min = 1;
-    node_set_copies(node_of(pl), b.k, b.min);
+    if (pl->env.config->manual_bands) b.kept = b.min = 1;
+    node_set_copies(node_of(pl), b.kept, b.min);
+}
+
+/* A drain that lowers the number of copies leaves the member's own in place, but they are no longer counted or
+ * scrubbed. That must not last if its command is gone. */
+static void watch_drains(struct kv__place *pl)
+{
+    const struct budget b = bare_budget(pl);
+    struct kv_copies_status status = {0};
+    if (pl->leading && b.k < b.kept) describe(pl, &status);
+    plan_for_each(m, b.all)
+    {
+        const struct kv_member_copies *member = &status.members[m];
+        bool is_drained = member->state == KV_MEMBER_DRAINING && !member->held_bytes && !status.moving_bytes;
+        pl->view.members[m].drained_ticks = is_drained ? pl->view.members[m].drained_ticks + 1 : 0;
+    }
 }
 
 /* A leader that lacks data or a disk gains no space by waiting for bands to settle. */
@@ -238,6 +271,7 @@ void kv__place_tick(struct kv__place *pl)
     if (pl->has_leader) place_view_tick(&pl->view);
     place_view_members(&pl->view, &pl->env);
     pass_on_target(pl);
+    watch_drains(pl);
     if (pl->view.only_witnesses) warn_only_witnesses(pl);
     if (should_hand_over(pl)) node_hand_over(node_of(pl));
     pl->recent_bytes /= 2;
@@ -299,15 +333,6 @@ void kv__place_finished(struct kv__place *pl, enum kv_code code)
 }
 
 /* ---- status ---- */
-
-static void describe(struct kv__place *pl, struct kv_copies_status *out)
-{
-    struct plan plan;
-    survey(pl, &plan);
-    plan_decide(&plan);
-    plan_describe(&plan, out);
-    out->move_rate = out->moving_bytes && !out->stuck ? pl->view.moved_bytes / max_u64(pl->moving_ticks, 1) : 0;
-}
 
 void kv__place_status(struct kv__place *pl, struct kv_copies_status *out)
 {

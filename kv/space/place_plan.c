@@ -288,6 +288,9 @@ static plan_set stalled_holders(const struct plan *p, const struct plan_band *b)
 static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
 {
     plan_set sound = b->holders & p->budget.eligible & ~p->budget.out & (plan_copies(p, b) | p->budget.present);
+    plan_set draining = p->budget.reachable & ~p->budget.eligible & ~p->budget.witnesses;
+    /* A band leaves a draining member only when all of its holders have confirmed it. */
+    if ((b->holders | b->keepers) & draining) sound &= p->budget.present;
     plan_set linked = go_betweens(p, b);
     if (linked && !(linked & sound)) sound &= b->copies;
     return sound & ~cut_off(p, b) & ~overfull_holders(p, b) & ~stalled_holders(p, b);

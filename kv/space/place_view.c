@@ -14,6 +14,16 @@ enum {
     SHUNNED_TICKS = 60,   /* A member whose bands have gone to others is tried again after this long. */
 };
 
+enum {
+    /* Other programs' files count as usual if they would take this long to fill a disk. */
+    FOREIGN_TICKS = 30 * 24 * 3600,
+    /* This part of a disk and so many segments may be the node's own files, which are being created or deleted. */
+    FOREIGN_NOISE_DIVISOR = 32,
+    FOREIGN_NOISE_SEGMENTS = 4,
+    /* A log that has met a full disk reports its space again only after its next attempt to write. */
+    SQUEEZED_TICKS = 60,
+};
+
 /* ---- members ---- */
 
 int place_view_find(const struct place_view *v, uint64_t id)
@@ -39,6 +49,20 @@ static void follow_configuration(struct place_view *v, const struct node_seat *s
     place_view_forget_bands(v);
 }
 
+/* A new disk may come with other files. That includes all disks in a member's first report. */
+static void follow_foreign_bytes(struct place_member *member, const struct node_report *report)
+{
+    uint64_t added = plan_minus(report->disk_bytes, member->report.disk_bytes);
+    member->usual_foreign_bytes = min_u64(member->usual_foreign_bytes + added, report->foreign_bytes);
+}
+
+static bool has_lost_space(const struct place_member *member, uint64_t segment_bytes)
+{
+    const struct node_report *report = &member->report;
+    uint64_t noise = report->disk_bytes / FOREIGN_NOISE_DIVISOR + FOREIGN_NOISE_SEGMENTS * segment_bytes;
+    return report->crowded || plan_minus(report->foreign_bytes, member->usual_foreign_bytes) > noise;
+}
+
 static void take_report(struct place_member *member, const struct kv__place_env *env)
 {
     const struct node_report *report = node_member_report(*env->node, member->id);
@@ -46,7 +70,9 @@ static void take_report(struct place_member *member, const struct kv__place_env 
     if (!member->reachable) return;
     if (report->fetched_bytes != member->report.fetched_bytes) member->waiting_ticks = member->shunned_ticks = 0;
     if (report->omitted_index != member->report.omitted_index) member->omitted_ticks = 0;
+    follow_foreign_bytes(member, report);
     member->report = *report;
+    if (has_lost_space(member, node_room_step(*env->node))) member->squeezed_ticks = SQUEEZED_TICKS;
     member->has_reported = true;
     member->silent_ticks = 0;
 }
@@ -71,6 +97,8 @@ static struct plan_member describe(struct place_member *member, const struct nod
                                 .complete = member->reachable && report->complete,
                                 .degraded = member->reachable && report->degraded,
                                 .stalled = member->reachable && member->shunned_ticks,
+                                .lost_space = member->squeezed_ticks > 0,
+                                .mostly_foreign = report->foreign_bytes > report->disk_bytes / 2,
                                 .capacity = min_u64(report->capacity, LOG_CAPACITY_MAX),
                                 .disk_bytes = min_u64(report->disk_bytes, LOG_CAPACITY_MAX),
                                 .free_bytes = report->free_bytes,
@@ -132,6 +160,8 @@ void place_view_tick(struct place_view *v)
     for (struct place_member *m = v->members; m < v->members + v->input.nmembers; m++) {
         m->silent_ticks += m->silent_ticks < UINT32_MAX;
         m->omitted_ticks += m->omitted_ticks < UINT32_MAX;
+        m->usual_foreign_bytes += m->report.disk_bytes / FOREIGN_TICKS;
+        m->squeezed_ticks -= m->squeezed_ticks > 0;
         watch_progress(m);
     }
 }

@@ -18,6 +18,9 @@ struct place_member {
     uint32_t omitted_ticks; /* since its last thin entry */
     uint64_t drain_index;   /* the entry applied when it was first seen draining; 0: it is not draining */
     uint64_t loss_index;
+    uint64_t usual_foreign_bytes; /* It follows report.foreign_bytes down at once, and up only slowly. */
+    uint32_t squeezed_ticks;      /* for which it still counts as having lost space */
+    uint32_t drained_ticks;       /* for which its drain has been complete and has lowered the copies */
 };
 
 struct place_view {

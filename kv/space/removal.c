@@ -55,7 +55,7 @@ static uint64_t relied_on(const struct evidence *e, unsigned copies)
     return bytes;
 }
 
-/* A band settles only when all of its holders confirm it, and an absent one is replaced only once it is out. */
+/* A band settles only when all of its holders confirm it, and an absent one needs another member to take its place. */
 static bool shares_with_absent(const struct evidence *e)
 {
     const struct budget *b = &e->in.census.budget;
@@ -75,7 +75,7 @@ static enum kv_stuck obstacle_to(const struct evidence *e, unsigned copies)
 {
     bool lacks_disk = e->in.census.budget.degraded & e->leaver;
     if (lacks_disk && e->member->last_copy_bytes && e->status->bytes_by_copies[0]) return KV_STUCK_SOURCE;
-    if (shares_with_absent(e)) return KV_STUCK_MEMBERS;
+    if (shares_with_absent(e) && e->takers < copies) return KV_STUCK_MEMBERS;
     return relied_on(e, copies) ? shortage_after(e, copies) : KV_STUCK_NOT;
 }
 

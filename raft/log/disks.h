@@ -73,6 +73,7 @@ struct log_space {
     uint64_t total, avail; /* of the data directory and all stores that accept data */
     uint64_t log_room;     /* the data directory's part of log_room() */
     uint64_t store_free;   /* what the stores on other filesystems can take */
+    uint64_t foreign;      /* what other programs use of this log's share of `total` */
     bool degraded;         /* a store is missing or has failed */
 };
 void log_space(struct log *log, struct log_space *out);

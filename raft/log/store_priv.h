@@ -104,7 +104,7 @@ struct store_dir {
     struct store_marker marker;
     int marker_err; /* 0, -ENOENT without a valid marker, or another error */
     bool has_retire, has_new;
-    struct buf files; /* struct disk_file */
+    struct buf files;      /* struct disk_file */
     uint64_t listed_bytes; /* of the segments among them */
 
     enum store_step step;

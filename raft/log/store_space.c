@@ -245,6 +245,8 @@ void log_space(struct log *log, struct log_space *out)
     out->avail -= min_u64(out->avail, raft__data_kept_free(log));
     out->total += raft__stores_size(log);
     out->avail += out->store_free;
+    uint64_t used = (out->total - min_u64(out->total, out->avail)) / max_u64(log->cfg.sharers, 1);
+    out->foreign = used - min_u64(used, log->file_bytes + raft__stores_used(log));
 }
 
 static bool has_only_damage(const struct store_dir *d)

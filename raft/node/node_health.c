@@ -49,6 +49,8 @@ static void update_report(struct node *n)
     n->report.free_bytes = 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2);
     n->report.capacity = log_capacity(n->log);
     if (data_has_bands(n->data)) n->report.capacity -= min_u64(n->report.capacity, log_closed_to_moves(n->log));
+    n->report.foreign_bytes = space.foreign;
+    n->report.crowded = !n->report.free_bytes && space.store_free >= n->cfg.log.segment_bytes;
     n->report.degraded = space.degraded;
     data_update_report(n->data, behind_ns(n, clock_now(n->clock)) >= COMPLETE_LAG_NS);
 }

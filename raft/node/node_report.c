@@ -16,6 +16,7 @@ static const size_t fields[] = {
     offsetof(struct node_report, lost_bytes),    offsetof(struct node_report, degraded),
     offsetof(struct node_report, fetched_bytes), offsetof(struct node_report, disowns),
     offsetof(struct node_report, omitted_index), offsetof(struct node_report, retracts),
+    offsetof(struct node_report, foreign_bytes), offsetof(struct node_report, crowded),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 

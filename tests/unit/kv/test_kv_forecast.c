@@ -26,7 +26,7 @@ struct faults {
     plan_set down, degraded, full, lagging;
     plan_set one_segment;     /* Their logs have only that much space left. */
     plan_set stalled, shrunk; /* These lack data. A shrunk one has less capacity than its bands need. */
-    plan_set refilling, draining;
+    plan_set refilling, draining, lost_space, mostly_foreign;
 };
 
 static const struct layout mirror = {2, {100, 40, 4}, C, {{A | B, 27}}};
@@ -57,6 +57,8 @@ static struct forecast_input input_of(const struct layout *l, struct faults faul
         member->reachable = member->present = member->complete = !(faults.down & plan_one(m));
         member->degraded = faults.degraded & plan_one(m);
         member->draining = faults.draining & plan_one(m);
+        member->lost_space = faults.lost_space & plan_one(m);
+        member->mostly_foreign = faults.mostly_foreign & plan_one(m);
         member->disk_bytes = l->disks[m] * GIB;
         member->capacity = faults.full & plan_one(m) ? b->assigned[m] : member->disk_bytes;
         member->free_bytes = faults.one_segment & plan_one(m) ? b->segment_bytes : member->capacity - b->assigned[m];
@@ -81,6 +83,11 @@ static void budgets_the_members(void **state)
         {&mirror, {0}, 13, false},
         {&mirror, {.down = C}, 13, false},
         {&mirror, {.full = B}, 0, false},
+        {&mirror, {.full = B, .lost_space = B}, 73, true},
+        {&mirror, {.full = B, .lost_space = A}, 0, false},
+        {&mirror, {.full = A | B, .lost_space = A | B}, 0, true},
+        {&mirror, {.full = B, .mostly_foreign = B}, 0, true},
+        {&mirror, {.full = A | B, .mostly_foreign = A | B}, 0, false},
         {&mirror, {.down = B}, 73, true},
         {&mirror, {.degraded = B, .full = B}, 73, true},
         {&mirror, {.degraded = A | B, .full = A | B}, 0, true},
