@@ -10,6 +10,12 @@
 
 static const char *const paths[SIM_STORES_MAX] = {"/mnt/a", "/mnt/b", "/mnt/c"};
 
+const char *sim_store_path(unsigned i)
+{
+    check(i < SIM_STORES_MAX);
+    return paths[i];
+}
+
 void sim_stores_add(struct sim_stores *stores, struct sim_server *s, uint64_t seed, uint64_t capacity,
                     bool (*admit)(void *server))
 {
@@ -43,6 +49,7 @@ struct sim_stores *sim_stores_copy(const struct sim_stores *stores, struct clock
     struct sim_stores *copies = xcalloc(1, sizeof *copies);
     copies->n = stores->n;
     for (unsigned i = 0; i < stores->n; i++) {
+        copies->unlisted[i] = stores->unlisted[i];
         copies->disks[i] = copy(stores->disks[i], clock);
         sim_store_init(&copies->places[i], clock, copies->disks[i]);
     }
@@ -65,8 +72,9 @@ void sim_stores_end(struct sim_stores *stores, bool power_cut)
 
 void sim_stores_configure(struct sim_stores *stores, struct log_stores_config *config)
 {
-    for (config->n = 0; stores && config->n < stores->n; config->n++)
-        config->dirs[config->n] = (struct log_store_dir){paths[config->n], &stores->places[config->n].door};
+    config->n = 0;
+    for (unsigned i = 0; stores && i < stores->n; i++)
+        if (!stores->unlisted[i]) config->dirs[config->n++] = (struct log_store_dir){paths[i], &stores->places[i].door};
 }
 
 /* ---- faults ---- */

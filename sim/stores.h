@@ -13,7 +13,10 @@ struct sim_stores {
     unsigned n;
     struct sim_store places[SIM_STORES_MAX];
     struct sim_disk *disks[SIM_STORES_MAX];
+    bool unlisted[SIM_STORES_MAX]; /* The node's settings omit it. */
 };
+
+const char *sim_store_path(unsigned i);
 
 /* Gives a server between 0 and SIM_STORES_MAX stores of random sizes. admit() is that of struct sim_store. */
 struct sim_stores *sim_stores_new(struct sim_server *s, bool (*admit)(void *server));

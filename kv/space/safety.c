@@ -265,14 +265,6 @@ struct forecast safety_forecast(const struct safety_view *v, const struct foreca
 
 unsigned safety_survives(const struct safety_view *v) { return safety_forecast(v, NULL).survives; }
 
-bool safety_may_stop(const struct safety_view *v, const uint64_t *ids, unsigned count)
-{
-    struct forecast_change change = {0};
-    check(count <= RAFT_PEERS_MAX);
-    for (unsigned i = 0; i < count; i++) change.stop[i] = ids[i];
-    return safety_forecast(v, &change).fault == FORECAST_OK;
-}
-
 static bool stops(const struct forecast_change *change, uint64_t id)
 {
     for (unsigned i = 0; i < RAFT_PEERS_MAX; i++)

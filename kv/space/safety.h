@@ -57,8 +57,6 @@ void safety_input(const struct safety_view *v, struct forecast_input *out);
 struct forecast safety_forecast(const struct safety_view *v, const struct forecast_change *change);
 /* Returns how many more members can fail while every file stays readable and writes continue. */
 unsigned safety_survives(const struct safety_view *v);
-/* Returns true if that holds when these members stop. */
-bool safety_may_stop(const struct safety_view *v, const uint64_t *ids, unsigned count);
 /* Returns true if the voters that `change` does not stop and that have stored the entry form a majority. */
 bool safety_others_have(const struct safety_view *v, const struct forecast_change *change, uint64_t index);
 

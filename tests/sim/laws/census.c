@@ -114,7 +114,7 @@ static void note_space(struct laws *w, struct laws_machine *m)
     const struct sim_server *s = m->server;
     uint64_t bytes = spare_bytes(s->disk, s->stores ? 50 : 0);
     for (unsigned i = 0; s->stores && !m->half_broken && i < s->stores->n; i++)
-        if (!sim_disk_size(s->stores->disks[i], LOG_STORE_RETIRE)) bytes += spare_bytes(s->stores->disks[i], 0);
+        if (!s->stores->unlisted[i] && !laws_store_retires(m, i)) bytes += spare_bytes(s->stores->disks[i], 0);
     if (bytes < FULL_BYTES) m->full_until = laws_now(w) + LAWS_NOTICE_MS;
 }
 

@@ -225,7 +225,7 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
     bool was_overtaken = w->fault_at >= removed->seated_at && laws_now(w) > removed->seated_at + LAWS_NOTICE_MS;
     if (removed->absent_in_removal || was_overtaken) return;
     laws_survey(w);
-    laws_each_machine(m, w) storage += m->member && !m->server->witness;
+    laws_each_machine(m, w) storage += m->member && !m->server->witness && !m->draining;
     unsigned needed = (unsigned)min_u64(recent_target(w), storage);
     if (removed->server->lost) needed = 1; /* Its rebuild may never end, and what it has fetched was never counted. */
     laws_each_file(f, w)
@@ -245,11 +245,12 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
 /* ---- law 3 ---- */
 
 /* A store that misses a recovery is recognized only through the data directory, which may have been lost since. */
-static bool has_store_of_former_cluster(const struct sim_server *s)
+bool laws_has_store_of_former_cluster(const struct sim_server *s)
 {
     for (unsigned i = 0; s->stores && i < s->stores->n; i++) {
         uint8_t marker[LOG_STORE_MARKER_BYTES];
         uint64_t cluster, node;
+        if (s->stores->unlisted[i]) continue;
         if (disk_load(sim_disk_door(s->stores->disks[i]), LOG_STORE_MARKER, 0, marker, sizeof marker) < 0) continue;
         if (log_marker_owner(slice_of(marker, sizeof marker), &cluster, &node)) continue;
         if (cluster && cluster != node_cluster(s->node)) return true;
@@ -262,8 +263,8 @@ static unsigned count_healthy_storage(struct laws *w)
     enum { FAILING_SECTORS = 16 }; /* A store with so many counts as failed. */
     unsigned count = 0;
     laws_each_machine(m, w) count += laws_serves(m) && !m->server->witness && !m->small && !m->half_broken &&
-                                     m->bad_sectors < FAILING_SECTORS && m != w->change.leaves &&
-                                     !has_store_of_former_cluster(m->server);
+                                     m->bad_sectors < FAILING_SECTORS && !m->draining &&
+                                     !laws_has_store_of_former_cluster(m->server);
     return count;
 }
 
@@ -271,7 +272,7 @@ static unsigned count_healthy_storage(struct laws *w)
 static bool has_left(const struct laws *w, const struct laws_machine *m)
 {
     struct node_seat seats[RAFT_PEERS_MAX];
-    if (m != w->change.leaves || !m->server->node) return false;
+    if (!m->removal_begun_at || !m->server->node) return false;
     for (uint32_t i = node_seats(m->server->node, seats); i-- > 0;)
         if (seats[i].id == laws_id(m)) return seats[i].leaving;
     return true;

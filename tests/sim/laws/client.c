@@ -57,6 +57,7 @@ static struct outcome run_call(struct laws *w, struct kv_op op, struct slice exp
     struct kv_call call = {.op = op, .deadline = clock_now(client_clock(w)) + CALL_NS, .done = replied, .arg = &out};
     kv_call(w->client, &call);
     laws_await(w, &out.done);
+    w->has_unknown_data |= out.err == -ETIMEDOUT;
     if (out.err) sim_say(w->cluster, "laws: %s fails: %s", kv_code_name(op.code), err_text(out.err));
     return out;
 }

@@ -18,10 +18,10 @@ static bool can_lose_vote(struct laws *w, const struct laws_machine *victim)
     laws_each_machine(m, w)
     {
         voters += m->voter;
-        others += m->voter && m != victim && m != w->change.leaves && !m->server->lost &&
+        others += m->voter && m != victim && !m->removal_begun_at && !m->server->lost &&
                   sim_durable_voter(w->cluster->checks, m->server->at);
     }
-    return others > (voters + (w->change.joins != NULL)) / 2;
+    return others > (voters + (w->command.change && w->command.intent.node)) / 2;
 }
 
 static bool has_last_copy(struct laws *w, const struct laws_machine *m)
@@ -95,7 +95,8 @@ static bool cut_one_link(struct laws *w, struct laws_fault *f)
 
 static bool replace_disk(struct laws *w, struct laws_fault *f)
 {
-    if (!can_lose_vote(w, f->machine) || has_last_copy(w, f->machine)) return false;
+    if ((f->machine->small && f->machine->half_broken) || !can_lose_vote(w, f->machine) || has_last_copy(w, f->machine))
+        return false;
     laws_switch_off(w, f->machine);
     sim_server_wipe(w->cluster, f->machine->server->at);
     laws_switch_on(w, f->machine);
@@ -132,6 +133,22 @@ static bool fill_disk(struct laws *w, struct laws_fault *f)
     return true;
 }
 
+/* The program takes every byte that the node frees. */
+static void take_free_space(struct laws *w, struct laws_fault *f)
+{
+    struct sim_disk *disk = f->machine->server->disk;
+    uint64_t total, avail;
+    if (disk_space(sim_disk_door(disk), &total, &avail) == 0) sim_disk_occupy(disk, total - sim_disk_used(disk));
+}
+
+static bool start_runaway_log(struct laws *w, struct laws_fault *f)
+{
+    if (f->machine->small) return false;
+    f->machine->small = true;
+    take_free_space(w, f);
+    return true;
+}
+
 static void clear_disk(struct laws *w, struct laws_fault *f)
 {
     sim_disk_occupy(f->machine->server->disk, 0);
@@ -151,7 +168,7 @@ static bool choose_store(struct laws *w, struct laws_fault *f)
         if (w->failing_disks && other->kind && other->kind->half_broken && other->machine == f->machine &&
             other->part == f->part)
             return false;
-    return place_of(f)->mounted && sim_disk_serves_reads(store_of(f));
+    return !f->machine->server->stores->unlisted[f->part] && place_of(f)->mounted && sim_disk_serves_reads(store_of(f));
 }
 
 static bool unmount_store(struct laws *w, struct laws_fault *f)
@@ -237,6 +254,8 @@ static const struct laws_fault_kind kinds[] = {
     {"gets an empty disk", 2, .begin = replace_disk},
     {"gets a smaller, empty disk", 5, .begin = replace_with_smaller_disk, .end = enlarge_disk},
     {"has its disk filled by other files", 1, .begin = fill_disk, .end = clear_disk},
+    {"has its system disk filled by another program", 3, .begin = start_runaway_log, .end = clear_disk,
+     .tick = take_free_space, .half_broken = true},
     {"has a store unmounted", 5, .begin = unmount_store, .end = mount_store, .half_broken = true},
     {"has a dead store", 4, .begin = kill_store, .end = replace_store, .half_broken = true},
     {"has a hanging store", 3, .begin = hang_store, .end = resume_store, .half_broken = true, .failing_disk = true},
@@ -311,6 +330,12 @@ bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name)
     for (const struct laws_fault_kind *kind = kinds; kind < kinds + KINDS; kind++)
         if (strcmp(kind->name, name) == 0) return begin(w, (struct laws_fault){kind, m, .ends_at = UINT64_MAX});
     return false;
+}
+
+void laws_continue_faults(struct laws *w)
+{
+    for (struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++)
+        if (f->kind && f->kind->tick) f->kind->tick(w, f);
 }
 
 void laws_end_faults(struct laws *w, uint64_t due)

@@ -2,7 +2,7 @@
  *
  *   1. Claims are true.                       4. Half broken is no worse than off.
  *   2. The cluster makes nothing worse.       5. Damage does not spread.
- *   3. Redundancy returns.
+ *   3. Redundancy returns.                    6. Safe commands finish.
  *
  * The evidence is what the simulated disks hold (census.c) and what a client gets (client.c). The claims come from the
  * code behind `quorumfs status`. All sizes are 1/256 of the shipped ones, and all rules and times are the shipped ones.
@@ -10,19 +10,22 @@
 #ifndef QFS_TESTS_SIM_LAWS_H
 #define QFS_TESTS_SIM_LAWS_H
 
-#include "admin/client/cluster.h"
-#include "kv/space/removal.h"
+#include <limits.h>
+
+#include "admin/change/change.h"
 #include "sim/stores.h"
 
-#define LAWS_SEGMENT     (UINT64_C(64) * KIB)
-#define LAWS_WRITTEN_MAX (UINT64_C(4) * MIB) /* in a whole run; a normal storage member has three times that space */
-#define LAWS_FILES_MAX   512u
-#define LAWS_FAULTS_MAX  32u
-#define LAWS_TICK_MS     250u
-#define LAWS_NOTICE_MS   8000u  /* how long the cluster may take to notice a fault */
-#define LAWS_PATIENCE_MS 60000u /* after which the operator cancels a removal */
+#define LAWS_SEGMENT      (UINT64_C(64) * KIB)
+#define LAWS_WRITTEN_MAX  (UINT64_C(4) * MIB) /* in a whole run; a normal storage member has three times that space */
+#define LAWS_FILES_MAX    512u
+#define LAWS_FAULTS_MAX   32u
+#define LAWS_TICK_MS      250u
+#define LAWS_NOTICE_MS    8000u               /* how long the cluster may take to notice a fault */
+#define LAWS_PATIENCE_MS  100000u             /* for a command that the operator awaits */
+#define LAWS_SYSTEM_BYTES (24 * LAWS_SEGMENT) /* of the smallest system disk */
+#define LAWS_KILLED       137                 /* the exit code of a killed command */
 
-enum law { LAW_CLAIMS = 1, LAW_NO_HARM, LAW_REPAIR, LAW_HALF_BROKEN, LAW_DAMAGE, LAW_FULL_MEMBER = 7 };
+enum law { LAW_CLAIMS = 1, LAW_NO_HARM, LAW_REPAIR, LAW_HALF_BROKEN, LAW_DAMAGE, LAW_FINISH, LAW_FULL_MEMBER };
 
 enum copy_state {
     COPY_ABSENT,
@@ -54,6 +57,7 @@ struct laws_machine {
     unsigned bad_sectors;
     bool used, member, voter;
     bool had_disk_fault;
+    bool draining;            /* as of the last survey */
     bool small;               /* It may lack the space for a copy of everything. */
     unsigned off;             /* the number of reasons for which it is switched off */
     unsigned unreachable;     /* the number of faults that keep the others from using it while it runs */
@@ -82,19 +86,26 @@ struct laws_fault_kind {
     unsigned weight;
     bool (*begin)(struct laws *w, struct laws_fault *f); /* returns false if it does not apply */
     void (*end)(struct laws *w, struct laws_fault *f);   /* NULL: the cluster has to repair it */
+    void (*tick)(struct laws *w, struct laws_fault *f);  /* optional */
     bool half_broken, unreachable;                       /* see struct laws_machine */
     bool failing_disk;                                   /* It is drawn only with laws.failing_disks. */
 };
 
-/* A change of the members, which runs in the background like a command in another terminal. */
-struct laws_change {
-    enum { CHANGE_NONE, CHANGE_ADD, CHANGE_PROMOTE, CHANGE_DRAIN, CHANGE_CANCEL } phase;
-    struct laws_machine *joins, *leaves;
-    uint64_t cancel_at;
-    uint64_t since; /* see removal_judge() */
-    bool busy;
+struct laws_text {
+    char text[256];
+};
+
+/* A command, which runs in the background as if in another terminal. */
+struct laws_command {
+    struct change *change; /* NULL once it has ended */
+    struct change_intent intent;
+    unsigned steps_left; /* until it is killed */
+    bool is_awaited;     /* It also runs during a trial. */
+    bool busy;           /* with a request */
     struct kv_admin_call admin;
     struct kv_call call;
+    int code;
+    struct laws_text problem; /* the last error or warning */
 };
 
 struct laws {
@@ -107,14 +118,15 @@ struct laws {
     struct kv_client *client;
     struct laws_fault faults[LAWS_FAULTS_MAX];
     unsigned nfaults;
-    struct laws_change change;
+    struct laws_command command;
     uint64_t ticks, next_tick_at;
     uint64_t members_index;
     uint64_t disturbed_at; /* the time of the last fault or command */
     uint64_t fault_at;     /* when the last fault began */
     bool failing_disks;
-    bool in_trial;    /* Faults neither begin nor end, and the operator waits. */
-    bool may_be_full; /* Some storage member has been small. */
+    bool has_unknown_data; /* in snapshots, or from a call with an unknown outcome */
+    bool in_trial;         /* Faults neither begin nor end, and the operator waits. */
+    bool may_be_full;      /* Some storage member has been small. */
 
     /* What the operator saw last. */
     struct cluster_facts facts;
@@ -146,6 +158,10 @@ void laws_provision(struct laws *w, struct laws_machine *m, bool witness); /* dr
 void laws_switch_off(struct laws *w, struct laws_machine *m);
 void laws_switch_on(struct laws *w, struct laws_machine *m);
 struct laws_machine *laws_any_member(struct laws *w);
+struct laws_machine *laws_unused_machine(struct laws *w); /* or NULL */
+bool laws_store_retires(const struct laws_machine *m, unsigned store);
+unsigned laws_working_stores(const struct laws_machine *m); /* those that are listed and do not retire */
+int laws_status_of(void *laws, const char *addr, struct buf *text);
 /* These two let time pass, while the checks, the faults and the operator continue. */
 void laws_sleep(struct laws *w, uint64_t ms);
 void laws_await(struct laws *w, bool *done);
@@ -183,6 +199,7 @@ unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those 
 
 void laws_inject(struct laws *w);
 bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name); /* a lasting fault */
+void laws_continue_faults(struct laws *w);
 void laws_end_faults(struct laws *w, uint64_t due);
 bool laws_end_link_fault(struct laws *w, const struct laws_machine *m); /* returns false if it has none */
 const char *laws_unused_fault(bool failing_disk);                       /* one that no run has injected, or NULL */
@@ -190,10 +207,34 @@ const char *laws_unused_fault(bool failing_disk);                       /* one t
 /* ---- operator.c ---- */
 
 void laws_operate(struct laws *w);
-void laws_begin_change(struct laws *w, struct laws_machine *joins, struct laws_machine *leaves, uint64_t patience_ms);
-void laws_continue_change(struct laws *w);
+bool laws_draw_command(struct laws *w, struct change_intent *out); /* and prepares its machine or disk */
+/* Returns the command that removes a store, unless `removed` is "". With `adds`, it mounts a new disk for it to add. */
+struct change_intent laws_disk_command(struct laws_machine *m, const char *removed, bool adds);
+void laws_schedule_snapshots(struct laws *w);
 void laws_set_copies(struct laws *w);
 void laws_scrub(struct laws *w);
+
+/* ---- commands.c: one command runs at a time ---- */
+
+void laws_begin_command(struct laws *w, struct change_intent intent);
+void laws_continue_command(struct laws *w);
+void laws_kill_command(struct laws *w);
+int laws_run_command(struct laws *w, struct change_intent intent); /* returns its exit code */
+
+/* ---- finish.c ---- */
+
+bool laws_is_safe(struct laws *w, const struct change_intent *intent);
+void laws_require_success(struct laws *w, struct change_intent intent);
+void laws_try_command(struct laws *w);
+unsigned laws_safe_commands(void); /* that laws_try_command() has run, in all runs */
+void laws_check_unfinished(struct laws *w);
+
+/* ---- reinstall.c ---- */
+
+/* Deletes the files whose last copy is on the machine's system disk. */
+void laws_delete_doomed_files(struct laws *w, const struct laws_machine *m);
+struct laws_machine *laws_reinstall(struct laws *w, struct laws_machine *old); /* The new machine has yet to join. */
+void laws_try_reinstall(struct laws *w);
 
 /* ---- recover.c ---- */
 
@@ -203,9 +244,6 @@ void laws_check_full_members(struct laws *w);
 /* ---- checks.c ---- */
 
 __attribute__((format(printf, 3, 4))) void laws_broken(struct laws *w, enum law law, const char *format, ...);
-struct laws_text {
-    char text[256];
-};
 struct laws_text laws_describe(struct laws *w, struct laws_file *f);
 void laws_say_budget(struct laws *w); /* as of the last survey */
 void laws_check_status(struct laws *w);
@@ -214,10 +252,13 @@ void laws_check_clean_scrub(struct laws *w, const struct laws_machine *m);
 void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_machine *m);
 void laws_note_surplus(struct laws *w, const struct laws_machine *leaver);
 void laws_check_removal(struct laws *w, const struct laws_machine *m);
+bool laws_has_store_of_former_cluster(const struct sim_server *s);
 void laws_check_repair(struct laws *w);
 
 /* ---- trials.c ---- */
 
+void laws_begin_trial(
+    struct laws *w); /* It waits until the cluster has noticed all faults. The caller resets in_trial. */
 void laws_try_claim(struct laws *w);
 void laws_try_without_faulty(struct laws *w, uint32_t bytes); /* after a write of that size has failed */
 void laws_try_reads(struct laws *w);

@@ -1,146 +1,106 @@
-/* operator.c - the operator's commands. None is forced, and the product's own functions decide what they may do. */
+/* operator.c - draws the operator's commands. None is forced. */
 #include "tests/sim/laws/laws.h"
 
-#define CALL_MS 3000u
+#define NEW_STORE_BYTES (3 * LAWS_WRITTEN_MAX)
 
-/* ---- join, leave, replace and cancel ---- */
+/* ---- members ---- */
 
-static struct clock *operator_clock(const struct laws *w) { return sim_clock(w->cluster->world, SIM_CLIENT_PROC); }
-
-static void administered(struct kv_admin_call *call, int err, struct slice text)
+static bool draw_join(struct laws *w, struct change_intent *out)
 {
-    struct laws *w = call->arg;
-    w->change.busy = false;
-    if (err) sim_say(w->cluster, "laws: the leader replies: %.*s", (int)text.n, text.n ? (const char *)text.p : "");
+    struct laws_machine *m = laws_unused_machine(w);
+    if (!m) return false;
+    laws_provision(w, m, prng_chance(&w->rng, 30));
+    *out = (struct change_intent){prng_chance(&w->rng, 70) ? CHANGE_JOIN : CHANGE_ADD, .node = laws_id(m)};
+    return true;
 }
 
-static void administer(struct laws *w, enum kv_admin_what what, const struct laws_machine *m)
+static bool draw_removal(struct laws *w, struct change_intent *out)
 {
-    struct kv_admin_call *call = &w->change.admin;
-    *call = (struct kv_admin_call){.what = what, .id = laws_id(m), .wait_ms = CALL_MS, .done = administered, .arg = w};
-    call->deadline = clock_now(operator_clock(w)) + NS_PER_MS * 2 * CALL_MS;
-    snprintf(call->addr, sizeof call->addr, "%s", w->view.leader->addr);
-    snprintf(call->member_addr, sizeof call->member_addr, "%s", m->server->addr);
-    w->change.busy = true;
-    kv_admin(sim_net_door(w->cluster->net, SIM_CLIENT_PROC), operator_clock(w), call);
+    const struct laws_machine *m = laws_any_member(w);
+    bool leaves = laws_serves(m) && prng_chance(&w->rng, 50);
+    *out = (struct change_intent){leaves ? CHANGE_LEAVE : CHANGE_REMOVE, .leaves = laws_id(m)};
+    return w->view.nmembers > 2;
 }
 
-static void drain_was_set(struct kv_call *call, const struct kv_reply *reply)
+static bool draw_replacement(struct laws *w, struct change_intent *out)
 {
-    struct laws_change *change = call->arg;
-    change->busy = false;
-    if (change->phase == CHANGE_CANCEL && reply->status != -ETIMEDOUT) *change = (struct laws_change){0};
+    struct laws_machine *m = laws_unused_machine(w), *old = laws_any_member(w);
+    if (!m) return false;
+    laws_provision(w, m, old->server->witness);
+    *out = (struct change_intent){prng_chance(&w->rng, 70) ? CHANGE_JOIN : CHANGE_REPLACE, laws_id(m),
+                                  .leaves = laws_id(old)};
+    return true;
 }
 
-static void set_draining(struct laws *w, bool on)
-{
-    struct laws_change *change = &w->change;
-    change->call = (struct kv_call){.op = kv_op_member_drain(laws_id(change->leaves), on),
-                                    .deadline = clock_now(operator_clock(w)) + CALL_MS * NS_PER_MS,
-                                    .done = drain_was_set,
-                                    .arg = change};
-    change->busy = true;
-    kv_call(w->client, &change->call);
-}
+/* ---- disks ---- */
 
-static void continue_removal(struct laws *w)
+struct change_intent laws_disk_command(struct laws_machine *m, const char *removed, bool adds)
 {
-    struct laws_machine *m = w->change.leaves;
-    if (!w->change.since) w->change.since = status_or(w->view.leader->commit, 0);
-    enum drain_step step =
-        removal_judge(&w->view, &(struct forecast_change){.leave = laws_id(m)}, w->change.since).step;
-    if (!laws_serves(m)) m->absent_in_removal = true;
-    if (step == DRAIN_DONE)
-        administer(w, KV_ADMIN_REMOVE, m);
-    else if (step != DRAIN_MOVE)
-        w->change.cancel_at = 0;
-    else if (kv_copies_member(laws_copies(w), laws_id(m))->state != KV_MEMBER_DRAINING)
-        set_draining(w, true);
-}
-
-static void advance_phase(struct laws *w)
-{
-    struct laws_change *c = &w->change;
-    if (c->phase == CHANGE_ADD && (!c->joins || c->joins->member)) c->phase = CHANGE_PROMOTE;
-    if (c->phase == CHANGE_PROMOTE && (!c->joins || c->joins->voter)) c->phase = CHANGE_DRAIN;
-    if (c->phase == CHANGE_DRAIN && (!c->leaves || !c->leaves->member)) *c = (struct laws_change){0};
-    if (c->phase == CHANGE_DRAIN && laws_now(w) >= c->cancel_at) {
-        sim_say(w->cluster, "laws: the removal is cancelled");
-        c->phase = CHANGE_CANCEL;
+    struct change_intent intent = {CHANGE_DISKS, laws_id(m), .disks = {.removed = removed, .added = ""}};
+    if (adds) {
+        sim_server_add_store(m->server, NEW_STORE_BYTES);
+        unsigned last = m->server->stores->n - 1;
+        m->server->stores->unlisted[last] = true;
+        intent.disks.added = sim_store_path(last);
+        intent.disks.added_bytes = NEW_STORE_BYTES;
     }
+    sim_say(m->server->cluster, "laws: server %u is to add '%s' and remove '%s'", laws_id(m), intent.disks.added,
+            removed);
+    return intent;
 }
 
-void laws_continue_change(struct laws *w)
+static bool draw_disk_change(struct laws *w, struct change_intent *out)
 {
-    struct laws_change *c = &w->change;
-    if (c->busy) return;
-    advance_phase(w);
-    if (c->phase == CHANGE_NONE) return;
-    laws_survey(w);
-    if (!laws_copies(w)) return;
-    if (c->phase == CHANGE_ADD) administer(w, KV_ADMIN_ADD, c->joins);
-    if (c->phase == CHANGE_PROMOTE) administer(w, KV_ADMIN_PROMOTE, c->joins);
-    if (c->phase == CHANGE_DRAIN) continue_removal(w);
-    if (c->phase == CHANGE_CANCEL) set_draining(w, false);
+    struct laws_machine *m = laws_any_member(w);
+    const struct sim_stores *stores = m->server->stores;
+    unsigned old = (unsigned)prng_below(&w->rng, SIM_STORES_MAX);
+    bool removes = stores && old < stores->n && !stores->unlisted[old];
+    bool adds = !removes || laws_working_stores(m) < 2 || prng_chance(&w->rng, 50);
+    if (m->server->witness || (adds && stores && stores->n == SIM_STORES_MAX)) return false;
+    *out = laws_disk_command(m, removes ? sim_store_path(old) : "", adds);
+    return true;
 }
 
-static struct laws_machine *unused_machine(struct laws *w)
+/* ---- running them ---- */
+
+bool laws_draw_command(struct laws *w, struct change_intent *out)
+{
+    static bool (*const draws[])(struct laws *, struct change_intent *) = {
+        draw_join, draw_removal, draw_replacement, draw_replacement, draw_disk_change, draw_disk_change};
+    return draws[prng_below(&w->rng, sizeof draws / sizeof *draws)](w, out);
+}
+
+/* A quarter of the commands are killed, and never repeated. */
+static void begin_command(struct laws *w)
+{
+    enum { EARLY_STEPS = 4, LATE_STEPS = 16 };
+    struct change_intent intent;
+    if (w->command.change || !laws_draw_command(w, &intent)) return;
+    laws_begin_command(w, intent);
+    if (prng_chance(&w->rng, 25))
+        w->command.steps_left = (unsigned)prng_between(&w->rng, 1, intent.node ? LATE_STEPS : EARLY_STEPS);
+}
+
+static void cancel_removal(struct laws *w)
 {
     laws_each_machine(m, w)
     {
-        if (!m->used) return m;
+        if (!m->member || !m->draining) continue;
+        laws_kill_command(w);
+        laws_begin_command(w, (struct change_intent){CHANGE_CANCEL_REMOVAL, .leaves = laws_id(m)});
+        return;
     }
-    return NULL;
 }
 
-void laws_begin_change(struct laws *w, struct laws_machine *joins, struct laws_machine *leaves, uint64_t patience_ms)
+/* ---- settings ---- */
+
+void laws_schedule_snapshots(struct laws *w)
 {
-    w->change = (struct laws_change){CHANGE_ADD, joins, leaves, .cancel_at = laws_now(w) + patience_ms};
-    if (joins) laws_provision(w, joins, leaves ? leaves->server->witness : prng_chance(&w->rng, 20));
-    if (!leaves) return;
-    sim_say(w->cluster, "laws: server %u %s", laws_id(leaves), joins ? "is being replaced" : "is leaving");
-    leaves->removal_begun_at = laws_now(w);
-    leaves->absent_in_removal = false;
-    laws_note_surplus(w, leaves);
-}
-
-static void begin_change(struct laws *w, struct laws_machine *joins, struct laws_machine *leaves)
-{
-    if (w->change.phase != CHANGE_NONE) return;
-    laws_begin_change(w, joins, leaves, prng_chance(&w->rng, 20) ? prng_below(&w->rng, CALL_MS) : LAWS_PATIENCE_MS);
-}
-
-static void join(struct laws *w) { begin_change(w, unused_machine(w), NULL); }
-
-static void leave(struct laws *w)
-{
-    if (w->view.nmembers > 2) begin_change(w, NULL, laws_any_member(w));
-}
-
-static void replace(struct laws *w)
-{
-    if (unused_machine(w)) begin_change(w, unused_machine(w), laws_any_member(w));
-}
-
-/* ---- disks and settings ---- */
-
-static void add_store(struct laws *w)
-{
-    struct laws_machine *m = laws_any_member(w);
-    if (m->server->witness || (m->server->stores && m->server->stores->n == SIM_STORES_MAX)) return;
-    sim_say(w->cluster, "laws: server %u gets another store", laws_id(m));
-    laws_switch_off(w, m);
-    sim_server_add_store(m->server, 3 * LAWS_WRITTEN_MAX);
-    laws_switch_on(w, m);
-}
-
-static void retire_store(struct laws *w)
-{
-    struct laws_machine *m = laws_any_member(w);
-    struct sim_stores *stores = m->server->stores;
-    if (!stores || stores->n < 2 || m->half_broken) return;
-    sim_say(w->cluster, "laws: server %u retires its first store", laws_id(m));
-    sim_store_touch(&stores->places[0], LOG_STORE_RETIRE);
+    struct buf data = {0};
+    kv_schedule_encode(&(struct kv_schedule){.every_s = 10, .keep = {[KV_SNAPSHOT_EVERY] = 20}}, &data);
+    check(laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&data)}) == 0);
+    w->has_unknown_data = true;
+    buf_free(&data);
 }
 
 void laws_set_copies(struct laws *w)
@@ -173,8 +133,10 @@ void laws_scrub(struct laws *w)
 
 void laws_operate(struct laws *w)
 {
-    static void (*const commands[])(struct laws *) = {
-        join, leave, replace, replace, add_store, retire_store, laws_set_copies, laws_set_copies, laws_scrub};
-    commands[prng_below(&w->rng, sizeof commands / sizeof *commands)](w);
+    static void (*const others[])(struct laws *) = {cancel_removal, laws_set_copies, laws_set_copies, laws_scrub};
+    if (prng_chance(&w->rng, 60))
+        begin_command(w);
+    else
+        others[prng_below(&w->rng, sizeof others / sizeof *others)](w);
     w->disturbed_at = laws_now(w);
 }

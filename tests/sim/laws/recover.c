@@ -86,18 +86,16 @@ static void move_to_cluster(struct laws *w, struct laws_machine *m, uint64_t clu
 static bool can_continue_from(struct laws *w, const struct laws_machine *best)
 {
     const struct node *n = best->server->node;
-    if (w->change.phase != CHANGE_NONE || best->small || best->half_broken || best->server->witness) return false;
+    if (w->command.change || best->small || best->half_broken || best->server->witness) return false;
     return laws_serves(best) && n->report.complete && log_durable(n->log) == log_last(n->log);
 }
 
 static void promote_survivors(struct laws *w)
 {
-    uint64_t end = laws_now(w) + PROMOTE_MS;
     laws_each_machine(m, w)
     {
-        if (!m->member || w->change.phase != CHANGE_NONE) continue;
-        w->change = (struct laws_change){.phase = CHANGE_PROMOTE, .joins = m};
-        while (w->change.phase != CHANGE_NONE && laws_now(w) < end) laws_sleep(w, LAWS_TICK_MS);
+        if (m->member && !m->voter)
+            laws_run_command(w, (struct change_intent){CHANGE_PROMOTE, laws_id(m), .timeout_ms = PROMOTE_MS});
     }
 }
 

@@ -108,8 +108,7 @@ static void removal_waits_for_a_backlog(uint64_t seed, const char *layout)
     laws_census(w);
     struct laws_file *newest = &w->files[w->nfiles - 1];
     REQUIRE(w, laws_copy_on(newest, slow)->state == COPY_ABSENT);
-    laws_begin_change(w, NULL, leaver, LAWS_PATIENCE_MS);
-    while (w->change.phase != CHANGE_NONE) laws_sleep(w, LAWS_TICK_MS);
+    REQUIRE(w, laws_run_command(w, (struct change_intent){CHANGE_REMOVE, .leaves = laws_id(leaver)}) == EXIT_OK);
     REQUIRE(w, !leaver->member && laws_copy_on(newest, slow)->state == COPY_INTACT);
     story_end(w);
 }
@@ -178,8 +177,7 @@ static void early_removal_keeps_the_number_of_copies(uint64_t seed)
     story_set_copies(w, KV_COPIES_AUTO);
     struct laws_machine *dead = &w->machines[sim_leader(w->cluster) == 0];
     laws_switch_off(w, dead);
-    laws_begin_change(w, NULL, dead, LAWS_PATIENCE_MS);
-    while (w->change.phase != CHANGE_NONE) laws_sleep(w, LAWS_TICK_MS);
+    REQUIRE(w, laws_run_command(w, (struct change_intent){CHANGE_REMOVE, .leaves = laws_id(dead)}) == EXIT_OK);
     laws_sleep(w, LAWS_NOTICE_MS);
     struct forecast_change successor = {.join = {.id = 5, .capacity = LAWS_WRITTEN_MAX}};
     REQUIRE(w, !dead->member && safety_forecast(&w->view, &successor).copies == 3);

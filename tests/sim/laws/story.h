@@ -20,6 +20,7 @@ struct story {
 extern const struct story remedy_stories[];
 extern const struct story placement_stories[];
 extern const struct story claim_stories[];
+extern const struct story command_stories[];
 
 static inline struct laws_machine *story_machine(struct laws *w, unsigned id) { return &w->machines[id - 1]; }
 

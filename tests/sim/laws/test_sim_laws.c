@@ -1,4 +1,4 @@
-/* Random runs that check the five laws of laws.h. */
+/* Random runs that check the laws of laws.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -29,19 +29,11 @@ static void delete_files(struct laws *w)
         laws_delete(w, &w->files[prng_below(&w->rng, w->nfiles)]);
 }
 
-static void schedule_snapshots(struct laws *w)
-{
-    struct buf data = {0};
-    kv_schedule_encode(&(struct kv_schedule){.every_s = 10, .keep = {[KV_SNAPSHOT_EVERY] = 20}}, &data);
-    assert_int_equal(laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&data)}), 0);
-    buf_free(&data);
-}
-
 static void take_step(struct laws *w)
 {
-    static void (*const steps[])(struct laws *) = {laws_inject,  laws_inject,  laws_inject,  laws_inject,
-                                                   laws_operate, laws_operate, laws_operate, write_files,
-                                                   write_files,  write_files,  delete_files, laws_try_claim};
+    static void (*const steps[])(struct laws *) = {
+        laws_inject, laws_inject, laws_inject, laws_inject,  laws_operate,   laws_operate,    laws_operate,
+        write_files, write_files, write_files, delete_files, laws_try_claim, laws_try_command};
     steps[prng_below(&w->rng, sizeof steps / sizeof *steps)](w);
     if (prng_chance(&w->rng, 20)) laws_scrub(w);
     if (prng_chance(&w->rng, 2)) laws_recover(w);
@@ -55,7 +47,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     w->failing_disks = failing_disks;
     laws_sleep(w, 3000);
     laws_set_copies(w);
-    if (prng_chance(&w->rng, 60)) schedule_snapshots(w);
+    if (prng_chance(&w->rng, 60)) laws_schedule_snapshots(w);
     write_files(w);
     for (unsigned i = 0; i < STEPS; i++) take_step(w);
 
@@ -69,6 +61,8 @@ static void run_with(uint64_t seed, bool failing_disks)
     laws_check_repair(w);
     laws_scrub(w);
     laws_check_repair(w);
+    laws_check_unfinished(w);
+    laws_try_command(w);
     laws_try_claim(w);
     laws_free(w);
 }
@@ -97,11 +91,13 @@ static void test_stories(void **state)
     tell_stories(remedy_stories);
     tell_stories(placement_stories);
     tell_stories(claim_stories);
+    tell_stories(command_stories);
 }
 
 static void test_laws(void **state)
 {
     sim_seeds(1, SEEDS, run);
+    if (sim_seed_count(SEEDS) >= COVERING_SEEDS) assert_true(laws_safe_commands() >= sim_seed_count(SEEDS) / 4);
     if (sim_seed_count(SEEDS) >= COVERING_SEEDS && laws_unused_fault(false))
         sim_fail(NULL, "no server %s", laws_unused_fault(false));
 }

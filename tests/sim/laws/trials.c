@@ -1,18 +1,19 @@
 /* trials.c - the checks that switch machines off and see what a client can do. */
 #include "tests/sim/laws/laws.h"
 
+#include "admin/client/preview.h"
 #include "admin/monitor/health.h"
 
 #define SMALL_WRITE 8192u
 #define FAILOVER_MS 10000u
 #define ADAPT_MS    30000u /* for a cluster to work around a half-broken machine */
 
-static void begin_trial(struct laws *w)
+void laws_begin_trial(struct laws *w)
 {
     uint64_t hang_noticed_at = 0;
     w->in_trial = true;
     laws_each_machine(m, w) hang_noticed_at = max_u64(hang_noticed_at, m->hang_noticed_at);
-    while (w->change.busy || laws_now(w) < max_u64(w->disturbed_at, hang_noticed_at) + LAWS_NOTICE_MS)
+    while (w->command.busy || laws_now(w) < max_u64(w->disturbed_at, hang_noticed_at) + LAWS_NOTICE_MS)
         laws_sleep(w, LAWS_TICK_MS);
     laws_survey(w);
 }
@@ -73,12 +74,22 @@ static void stop_victims(struct laws *w, const struct victims *v, const char *cl
     for (unsigned i = 0; i < v->n; i++) laws_switch_on(w, &w->machines[v->ids[i] - 1]);
 }
 
+static bool is_ok_to_stop(const struct laws *w, const struct victims *v)
+{
+    struct forecast_change change = {0};
+    memcpy(change.stop, v->ids, v->n * sizeof *v->ids);
+    char *objection = preview_objection(&w->facts, &change);
+    bool ok = !objection;
+    free(objection);
+    return ok;
+}
+
 void laws_try_claim(struct laws *w)
 {
-    begin_trial(w);
+    laws_begin_trial(w);
     unsigned survives = health_survives(&w->facts);
     struct victims v = draw_victims(w, survives + 1);
-    if (v.n && safety_may_stop(&w->view, v.ids, v.n)) {
+    if (v.n && is_ok_to_stop(w, &v)) {
         stop_victims(w, &v, "\"ok to stop\"");
     } else if (survives) {
         v = draw_victims(w, survives);
@@ -107,7 +118,7 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
     laws_each_machine(m, w)
     {
         if (!is_faulty(m)) continue;
-        begin_trial(w);
+        laws_begin_trial(w);
         int err = write_within(w, bytes, ADAPT_MS);
         if (!err) break;
         if (!is_faulty(m) || (err == -ENOSPC && is_merely_full(w, m, bytes))) continue;
@@ -127,7 +138,7 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
 
 void laws_try_reads(struct laws *w)
 {
-    begin_trial(w);
+    laws_begin_trial(w);
     laws_each_file(f, w)
     {
         if (!laws_copies(w) || !laws_intact_copies(w, f)) continue;

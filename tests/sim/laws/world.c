@@ -54,11 +54,34 @@ struct laws_machine *laws_any_member(struct laws *w)
     }
 }
 
+struct laws_machine *laws_unused_machine(struct laws *w)
+{
+    laws_each_machine(m, w)
+    {
+        if (!m->used) return m;
+    }
+    return NULL;
+}
+
+bool laws_store_retires(const struct laws_machine *m, unsigned store)
+{
+    uint8_t block[DISK_BLOCK];
+    return disk_load(sim_disk_door(m->server->stores->disks[store]), LOG_STORE_RETIRE, 0, block, sizeof block) >= 0;
+}
+
+unsigned laws_working_stores(const struct laws_machine *m)
+{
+    const struct sim_stores *stores = m->server->stores;
+    unsigned count = 0;
+    for (unsigned i = 0; stores && i < stores->n; i++) count += !stores->unlisted[i] && !laws_store_retires(m, i);
+    return count;
+}
+
 static struct sim_options draw_options(struct prng *rng, uint64_t seed)
 {
     struct sim_options o;
     sim_options_default(&o, seed);
-    o.title = "the five laws";
+    o.title = "the laws";
     o.n = SIM_SERVERS_MAX;
     o.members = prng_chance(rng, 50) ? 3 : (unsigned)prng_between(rng, 4, 6);
     o.loses_bands = o.trusts_claims = true;
@@ -78,7 +101,7 @@ struct laws *laws_new(uint64_t seed, const char *layout)
     prng_seed(&w->rng, hash_mix(seed));
     struct sim_options o = draw_options(&w->rng, seed);
     if (layout) o.members = (unsigned)strlen(layout);
-    uint64_t witnesses = prng_chance(&w->rng, 60) ? prng_between(&w->rng, 1, (o.members - 1) / 2) : 0;
+    uint64_t witnesses = prng_chance(&w->rng, 60) ? prng_between(&w->rng, 1, max_u64((o.members - 1) / 2, 1)) : 0;
     w->cluster = sim_cluster_new(&o);
     for (unsigned i = 0; i < o.n; i++) w->machines[i].server = &w->cluster->servers[i];
     for (unsigned i = 0; i < o.members; i++) {
@@ -95,7 +118,7 @@ struct laws *laws_new(uint64_t seed, const char *layout)
 void laws_free(struct laws *w)
 {
     w->in_trial = true;
-    while (w->change.busy) laws_sleep(w, LAWS_TICK_MS);
+    laws_kill_command(w);
     laws_disconnect(w);
     facts_free(&w->facts);
     sim_cluster_free(w->cluster);
@@ -138,9 +161,9 @@ static void follow_members(struct laws *w)
 
 /* ---- the operator's view ---- */
 
-static int status_of(void *arg, const char *addr, struct buf *text)
+int laws_status_of(void *laws, const char *addr, struct buf *text)
 {
-    struct laws *w = arg;
+    struct laws *w = laws;
     laws_each_machine(m, w)
     {
         if (!m->server->kv || m->unreachable || strcmp(m->server->addr, addr) != 0) continue;
@@ -155,6 +178,19 @@ const struct kv_copies_status *laws_copies(const struct laws *w)
     return safety_has_quorum(&w->view) ? w->view.leader->copies : NULL;
 }
 
+/* A member that is draining counts until it has been removed. */
+static unsigned target_of(struct laws *w, const struct kv_copies_status *shown)
+{
+    unsigned voters = 0, storage = 0;
+    laws_each_machine(m, w)
+    {
+        bool stays = m->member && kv_copies_member(shown, laws_id(m));
+        voters += stays && m->voter;
+        storage += stays && !m->server->witness;
+    }
+    return (unsigned)max_u64(shown->effective, kv_copies_effective(&shown->settings, voters, storage));
+}
+
 void laws_survey(struct laws *w)
 {
     struct cluster named = {0};
@@ -167,7 +203,7 @@ void laws_survey(struct laws *w)
         memcpy(named.members[named.n++].addr, m->server->addr, sizeof m->server->addr);
     }
     facts_free(&w->facts);
-    facts_collect(&(struct facts_source){.status = status_of, .arg = w}, &named, &w->facts);
+    facts_collect(&(struct facts_source){.status = laws_status_of, .arg = w}, &named, &w->facts);
     for (const struct node_facts *n = w->facts.nodes; n < w->facts.nodes + w->facts.n; n++)
         if (n->answered) replies[count++] = &n->status;
     w->view = safety_view_of(replies, count);
@@ -178,7 +214,9 @@ void laws_survey(struct laws *w)
         w->target_seen_until[w->last_target] =
             max_u64(w->target_seen_until[w->last_target], laws_now(w) + LAWS_NOTICE_MS / 4);
     if (shown->settings.min == 1) w->min_one_until = laws_now(w) + LAWS_NOTICE_MS / 4;
-    w->last_target = shown->effective;
+    for (uint32_t i = 0; i < shown->nmembers; i++)
+        w->machines[shown->members[i].id - 1].draining = shown->members[i].state == KV_MEMBER_DRAINING;
+    w->last_target = target_of(w, shown);
     w->target_seen_until[w->last_target] = laws_now(w) + LAWS_NOTICE_MS;
 }
 
@@ -192,9 +230,9 @@ static void tick(struct laws *w)
     follow_members(w);
     if (++w->ticks % SURVEY_TICKS == 0) laws_check_status(w);
     if (w->ticks % SURVEY_TICKS == 0) laws_check_full_members(w);
-    if (w->in_trial) return;
-    laws_end_faults(w, laws_now(w));
-    laws_continue_change(w);
+    laws_continue_faults(w);
+    if (!w->in_trial) laws_end_faults(w, laws_now(w));
+    if (!w->in_trial || w->command.is_awaited) laws_continue_command(w);
 }
 
 static bool is_set(void *flag) { return *(bool *)flag; }

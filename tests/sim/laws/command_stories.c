@@ -1,0 +1,233 @@
+/* command_stories.c - stories about the operator's commands, and about space that other programs take. */
+#include "tests/sim/laws/story.h"
+
+static unsigned provision(struct laws *w, bool witness)
+{
+    struct laws_machine *m = laws_unused_machine(w);
+    laws_provision(w, m, witness);
+    return laws_id(m);
+}
+
+static void require_copies(struct laws *w, unsigned copies)
+{
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) >= copies);
+}
+
+/* ---- a full system disk ---- */
+
+static struct laws *begin_with_snapshot_of_deleted_files(uint64_t seed, const char *layout)
+{
+    struct laws *w = story_begin(seed, layout, KV_COPIES_AUTO, 2 * MIB);
+    laws_schedule_snapshots(w);
+    laws_sleep(w, 12000);
+    while (w->nfiles > 1) laws_delete(w, w->files);
+    return w;
+}
+
+/* Every survey checks that no snapshot has expired. */
+static void write_beside_a_runaway_log(uint64_t seed, const char *layout, unsigned id)
+{
+    struct laws *w = begin_with_snapshot_of_deleted_files(seed, layout);
+    story_elect(w, 1);
+    story_strike(w, id, "has its system disk filled by another program");
+    REQUIRE(w, status_nonzero(safety_member(&w->view, id)->status->disk_full));
+    story_write(w, 2 * MIB);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+static void full_system_disk_beside_empty_stores(uint64_t seed) { write_beside_a_runaway_log(seed, "111", 3); }
+
+static void full_system_disk_of_the_leader(uint64_t seed) { write_beside_a_runaway_log(seed, "11w", 1); }
+
+static void full_system_disk_without_stores(uint64_t seed) { write_beside_a_runaway_log(seed, "000", 3); }
+
+/* No node remembers that the space was there, but the cluster's own data still does not explain the shortage. */
+static void full_system_disk_after_a_restart_of_all(uint64_t seed)
+{
+    struct laws *w = begin_with_snapshot_of_deleted_files(seed, "000");
+    story_leave_free(w, 3, 3 * LAWS_SEGMENT);
+    for (unsigned id = 1; id <= 3; id++) laws_switch_off(w, story_machine(w, id));
+    for (unsigned id = 1; id <= 3; id++) laws_switch_on(w, story_machine(w, id));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    while (laws_write(w, FILE_BYTES) == 0) {
+        REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
+        laws_sleep(w, 1000);
+    }
+    REQUIRE(w, !status_nonzero(w->view.leader->snapshots_expired));
+    sim_disk_occupy(story_machine(w, 3)->server->disk, 0);
+    story_end(w);
+}
+
+/* ---- abandoned commands ---- */
+
+enum { SUCCESSOR = 4 };
+
+/* The command is killed when member 2 has begun to drain. */
+static struct laws *begin_with_abandoned_replacement(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "01w", KV_COPIES_AUTO, 3 * MIB);
+    provision(w, false);
+    sim_limit_machine(w->cluster->net, SUCCESSOR - 1, 256 * KIB, 256 * KIB);
+    laws_begin_command(w, (struct change_intent){CHANGE_JOIN, SUCCESSOR, .leaves = 2});
+    while (w->command.change && !story_machine(w, 2)->draining) laws_sleep(w, LAWS_TICK_MS);
+    laws_kill_command(w);
+    return w;
+}
+
+static void successor_leaves_only_after_the_cancellation(uint64_t seed)
+{
+    const struct change_intent leave = {CHANGE_LEAVE, .leaves = SUCCESSOR};
+    struct laws *w = begin_with_abandoned_replacement(seed);
+    laws_sleep(w, 30000);
+    REQUIRE(w, laws_run_command(w, leave) == EXIT_FAILED && strstr(w->command.problem.text, "remove 2 --cancel"));
+    laws_require_success(w, (struct change_intent){CHANGE_CANCEL_REMOVAL, .leaves = 2});
+    laws_require_success(w, leave);
+    require_copies(w, 2);
+    story_end(w);
+}
+
+static void abandoned_replacement_keeps_both_copies(uint64_t seed)
+{
+    struct laws *w = begin_with_abandoned_replacement(seed);
+    story_strike(w, SUCCESSOR, "is switched off");
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = SUCCESSOR});
+    laws_sleep(w, 30000);
+    REQUIRE(w, story_machine(w, 2)->draining);
+    laws_check_unfinished(w);
+    laws_sleep(w, 150000);
+    REQUIRE(w, !story_machine(w, 2)->draining && safety_survives(&w->view) == 1);
+    require_copies(w, 2);
+    story_end(w);
+}
+
+/* Each run of the command gets one step further, and is left alone for a while. */
+static void repeat_until_done(struct laws *w, struct change_intent intent)
+{
+    unsigned steps = 0;
+    do {
+        laws_begin_command(w, intent);
+        w->command.steps_left = ++steps;
+        while (w->command.change) laws_sleep(w, LAWS_TICK_MS);
+        laws_sleep(w, LAWS_NOTICE_MS + 1000);
+        laws_check_unfinished(w);
+        require_copies(w, 2);
+    } while (w->command.code == LAWS_KILLED);
+    REQUIRE(w, steps > 2 && w->command.code == EXIT_OK);
+}
+
+static void killed_commands_can_be_repeated(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "11w", 2, MIB);
+    repeat_until_done(w, laws_disk_command(story_machine(w, 1), sim_store_path(0), true));
+    repeat_until_done(w, (struct change_intent){CHANGE_JOIN, provision(w, false), .leaves = 2});
+    REQUIRE(w, story_machine(w, 1)->server->stores->unlisted[0] && !story_machine(w, 2)->member);
+    story_end(w);
+}
+
+/* ---- joins that fit ---- */
+
+static void reused_store_counts_as_space(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "11w", KV_COPIES_AUTO, LAWS_WRITTEN_MAX);
+    unsigned fresh = laws_id(laws_reinstall(w, story_machine(w, 2)));
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 2});
+    laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = fresh});
+    story_end(w);
+}
+
+static void reinstalled_machine_brings_the_last_copies(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
+    laws_delete_doomed_files(w, story_machine(w, 2));
+    unsigned fresh = laws_id(laws_reinstall(w, story_machine(w, 2)));
+    REQUIRE(w, laws_run_command(w, (struct change_intent){CHANGE_CHECK_REPLACEABLE, .leaves = 2}) == EXIT_FAILED);
+    REQUIRE(w,
+            laws_run_command(w, (struct change_intent){CHANGE_JOIN, provision(w, false), .leaves = 2}) == EXIT_FAILED);
+    laws_require_success(w, (struct change_intent){CHANGE_CHECK_REPLACEABLE, .leaves = 2, .with_stores = true});
+    laws_require_success(w, (struct change_intent){CHANGE_JOIN, fresh, .leaves = 2});
+    require_copies(w, 1);
+    story_end(w);
+}
+
+/* The witness gets a checkpoint without bands before its first report tells the leader what it is. */
+static void small_witness_joins(uint64_t seed)
+{
+    struct laws *w = laws_new(seed, "00");
+    sim_limit_machine(w->cluster->net, 2, 100 * MIB, 100 * MIB);
+    laws_sleep(w, 3000);
+    story_write(w, LAWS_WRITTEN_MAX);
+    laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = provision(w, true)});
+    story_end(w);
+}
+
+/* ---- an unrelated member is off ---- */
+
+static void disk_is_replaced_beside_an_absent_member(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", KV_COPIES_AUTO, 2 * MIB);
+    story_strike(w, 3, "is switched off");
+    laws_require_success(w, laws_disk_command(story_machine(w, 1), sim_store_path(0), true));
+    story_strike(w, 2, "has a dead store");
+    laws_require_success(w, laws_disk_command(story_machine(w, 2), sim_store_path(0), true));
+    require_copies(w, 2);
+    story_end(w);
+}
+
+static void member_leaves_beside_an_absent_member(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00000", 3, 3 * MIB);
+    story_strike(w, 5, "is switched off");
+    laws_require_success(w, (struct change_intent){CHANGE_LEAVE, .leaves = 4});
+    story_end(w);
+}
+
+/* ---- failed commands ---- */
+
+static void failed_disk_add_is_undone(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", KV_COPIES_AUTO, MIB);
+    struct sim_stores *stores = story_machine(w, 1)->server->stores;
+    const struct change_intent add = laws_disk_command(story_machine(w, 1), "", true);
+    sim_disk_break(stores->disks[1], 1u << DISK_WRITE | 1u << DISK_ALLOC, -EROFS);
+    REQUIRE(w, laws_run_command(w, add) == EXIT_FAILED);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, stores->unlisted[1] && !change_find_store(safety_member(&w->view, 1)->status, sim_store_path(1)));
+    sim_disk_break(stores->disks[1], 0, 0);
+    laws_require_success(w, add);
+    story_end(w);
+}
+
+static void failed_join_is_undone(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, LAWS_WRITTEN_MAX);
+    struct laws_machine *m = laws_unused_machine(w);
+    const struct change_intent join = {CHANGE_JOIN, .node = laws_id(m)};
+    sim_disk_capacity(m->server->disk, LAWS_SYSTEM_BYTES);
+    sim_server_start(w->cluster, m->server->at);
+    REQUIRE(w, laws_run_command(w, join) == EXIT_FAILED && strstr(w->command.problem.text, "more free space"));
+    laws_sleep(w, 2000);
+    REQUIRE(w, !m->member && m->off);
+    sim_disk_capacity(m->server->disk, 3 * LAWS_WRITTEN_MAX);
+    laws_switch_on(w, m);
+    laws_require_success(w, join);
+    story_end(w);
+}
+
+const struct story command_stories[] = {
+    {STORY(full_system_disk_beside_empty_stores)},
+    {STORY(full_system_disk_of_the_leader)},
+    {STORY(full_system_disk_without_stores)},
+    {STORY(full_system_disk_after_a_restart_of_all)},
+    {STORY(abandoned_replacement_keeps_both_copies)},
+    {STORY(killed_commands_can_be_repeated)},
+    {STORY(reused_store_counts_as_space)},
+    {STORY(reinstalled_machine_brings_the_last_copies)},
+    {STORY(small_witness_joins)},
+    {STORY(disk_is_replaced_beside_an_absent_member)},
+    {STORY(member_leaves_beside_an_absent_member)},
+    {STORY(failed_disk_add_is_undone)},
+    {STORY(failed_join_is_undone)},
+    {STORY(successor_leaves_only_after_the_cancellation)},
+    {0},
+};
