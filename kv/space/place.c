@@ -268,7 +268,7 @@ static bool should_hand_over(const struct kv__place *pl)
 void kv__place_tick(struct kv__place *pl)
 {
     if (!is_enabled(pl)) return;
-    if (pl->has_leader) place_view_tick(&pl->view);
+    if (pl->has_leader) place_view_tick(&pl->view, &pl->env);
     place_view_members(&pl->view, &pl->env);
     pass_on_target(pl);
     watch_drains(pl);

@@ -9,6 +9,7 @@
 
 enum {
     PRESENT_TICKS = 5,
+    LAGGING_TICKS = 6,
     STALLED_TICKS = 20,
     STARTING_TICKS = 300, /* instead, while the member installs a checkpoint or finds out what it lacks */
     SHUNNED_TICKS = 60,   /* A member whose bands have gone to others is tried again after this long. */
@@ -94,7 +95,8 @@ static struct plan_member describe(struct place_member *member, const struct nod
                                 .leaving = seat->leaving,
                                 .reachable = member->reachable,
                                 .present = present,
-                                .complete = member->reachable && report->complete,
+                                .complete =
+                                    member->reachable && report->complete && member->lagging_ticks < LAGGING_TICKS,
                                 .degraded = member->reachable && report->degraded,
                                 .stalled = member->reachable && member->shunned_ticks,
                                 .lost_space = member->squeezed_ticks > 0,
@@ -154,14 +156,27 @@ static void watch_progress(struct place_member *member)
         member->shunned_ticks--;
 }
 
-/* Counting ticks instead of time keeps a paused or isolated node from blaming the others. */
-void place_view_tick(struct place_view *v)
+/* A member that gets no entries at all does not know that it lags, and keeps reporting that it is complete. */
+static void watch_lag(struct place_member *member, const struct raft_status *raft)
 {
+    bool lags = false;
+    for (const struct raft_peer_status *p = raft->peers; p < raft->peers + raft->npeers; p++)
+        lags |= raft->role == RAFT_LEADER && p->id == member->id && p->match < member->awaited_index;
+    member->lagging_ticks = lags ? member->lagging_ticks + 1 : 0;
+    if (!lags) member->awaited_index = raft->commit;
+}
+
+/* Counting ticks instead of time keeps a paused or isolated node from blaming the others. */
+void place_view_tick(struct place_view *v, const struct kv__place_env *env)
+{
+    struct node_status status;
+    node_status(*env->node, &status);
     for (struct place_member *m = v->members; m < v->members + v->input.nmembers; m++) {
         m->silent_ticks += m->silent_ticks < UINT32_MAX;
         m->omitted_ticks += m->omitted_ticks < UINT32_MAX;
         m->usual_foreign_bytes += m->report.disk_bytes / FOREIGN_TICKS;
         m->squeezed_ticks -= m->squeezed_ticks > 0;
+        watch_lag(m, &status.raft);
         watch_progress(m);
     }
 }

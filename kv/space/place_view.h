@@ -18,6 +18,8 @@ struct place_member {
     uint32_t omitted_ticks; /* since its last thin entry */
     uint64_t drain_index;   /* the entry applied when it was first seen draining; 0: it is not draining */
     uint64_t loss_index;
+    uint64_t awaited_index;       /* a committed entry, */
+    uint32_t lagging_ticks;       /* and for how long the leader has waited for the member to store it */
     uint64_t usual_foreign_bytes; /* It follows report.foreign_bytes down at once, and up only slowly. */
     uint32_t squeezed_ticks;      /* for which it still counts as having lost space */
     uint32_t drained_ticks;       /* for which its drain has been complete and has lowered the copies */
@@ -38,7 +40,7 @@ struct place_view {
 void place_view_members(struct place_view *v, const struct kv__place_env *env);
 /* Updates all of `input`, except for `open_idle`, `pressed` and `cut`. */
 void place_view_update(struct place_view *v, const struct kv__place_env *env);
-void place_view_tick(struct place_view *v);
+void place_view_tick(struct place_view *v, const struct kv__place_env *env);
 void place_view_band_changed(struct place_view *v, uint64_t last);
 void place_view_claimed(struct place_view *v, uint64_t member, const struct band_claim *claim);
 /* Call this when an entry has been applied. The members repeat the retractions that still apply. */

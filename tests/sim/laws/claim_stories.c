@@ -124,8 +124,27 @@ static void outdated_row_costs_no_surplus_copy(uint64_t seed)
     story_end(w);
 }
 
+/* The member's reports get through, but the first entry that would tell it of its backlog does not. */
+static void member_that_gets_no_entries_is_no_copy(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 3, MIB);
+    story_elect(w, 1);
+    laws_switch_off(w, story_machine(w, 3));
+    story_write(w, MIB);
+    sim_limit_machine(w->cluster->net, 2, 8 * KIB, 8 * KIB);
+    laws_switch_on(w, story_machine(w, 3));
+    laws_sleep(w, 15000);
+    REQUIRE(w, count_copies(w, 3, COPY_ABSENT) && laws_copies(w)->short_bytes);
+    sim_heal(w->cluster->net);
+    story_end(w);
+}
+
 const struct story claim_stories[] = {
-    {STORY(damage_outlasts_an_installation)},     {STORY(emptied_member_retracts_before_its_refill)},
-    {STORY(retraction_counts_before_it_commits)}, {STORY(leader_without_its_store_doubts_its_copies)},
-    {STORY(outdated_row_costs_no_surplus_copy)},  {0},
+    {STORY(damage_outlasts_an_installation)},
+    {STORY(emptied_member_retracts_before_its_refill)},
+    {STORY(retraction_counts_before_it_commits)},
+    {STORY(leader_without_its_store_doubts_its_copies)},
+    {STORY(outdated_row_costs_no_surplus_copy)},
+    {STORY(member_that_gets_no_entries_is_no_copy)},
+    {0},
 };
