@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "kv/space/forecast.h"
+#include "kv/space/safety.h"
 
 #define GIB              (UINT64_C(1) << 30)
 #define COUNT(rows)      (sizeof(rows) / sizeof *(rows))
@@ -265,6 +265,21 @@ static void decodes_only_a_whole_census(void **state)
     buf_free(&second);
 }
 
+/* A leader of 0.4.0 has no census, but it does name the members that may have a last copy. */
+static void locates_single_copies_without_a_census(void **state)
+{
+    struct kv_copies_status copies = {
+        .settings = *COPIES(2, 1), .placing = true, .nmembers = 2, .bytes_by_copies[1] = GIB};
+    copies.members[0] = (struct kv_member_copies){.id = 1, .reachable = true, .last_copy_bytes = GIB};
+    copies.members[1] = (struct kv_member_copies){.id = 2, .reachable = true};
+    const struct status leader = {.copies = &copies};
+    const struct safety_view view = {.leader = &leader, .nmembers = 2, .members = {{.id = 1}, {.id = 2}}};
+    struct forecast_input in;
+    safety_input(&view, &in);
+    assert_int_equal(in.census.settled[A], GIB);
+    assert_int_equal(in.census.settled[B], 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -276,6 +291,7 @@ int main(void)
         cmocka_unit_test(foresees_the_space),
         cmocka_unit_test(foresees_a_smaller_replacement),
         cmocka_unit_test(decodes_only_a_whole_census),
+        cmocka_unit_test(locates_single_copies_without_a_census),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -109,6 +110,24 @@ static bool survives(const char *members)
     return result;
 }
 
+/* A process in a container writes a number that means another process outside. Signal 0 has no effect. */
+static void only_the_holder_of_a_pid_file_is_signalled(void **state)
+{
+    int running[2];
+    assert_int_equal(pipe(running), 0);
+    pid_t other = fork();
+    if (other == 0) _exit(close(running[1]) || read(running[0], &(char){0}, 1));
+    int fd = pidfile_lock("lock", NULL);
+    assert_true(pidfile_signal("lock", 0));
+    assert_true(dprintf(fd, "%d\n", other) > 0);
+    assert_int_equal(pidfile_holder("lock"), other);
+    assert_false(pidfile_signal("lock", 0));
+    close(fd);
+    close(running[0]);
+    close(running[1]);
+    assert_int_equal(waitpid(other, NULL, 0), other);
+}
+
 static void leaving_must_keep_a_majority(void **state)
 {
     assert_true(survives("vvv") && survives("vv") && survives("vvvd") && survives("vvvvd") && survives("lv") &&
@@ -201,6 +220,7 @@ int main(void)
         cmocka_unit_test(the_block_leaves_other_lines_alone),
         cmocka_unit_test(addresses_are_completed_or_refused),
         cmocka_unit_test(a_clone_is_never_taken_for_its_original),
+        cmocka_unit_test(only_the_holder_of_a_pid_file_is_signalled),
         cmocka_unit_test(leaving_must_keep_a_majority),
         cmocka_unit_test_setup_teardown(settings_of_0_3_0_are_read_and_new_ones_kept, enter, remove_all),
         cmocka_unit_test_setup_teardown(only_an_unmoved_founder_lists_itself_as_the_cluster, enter, remove_all),
