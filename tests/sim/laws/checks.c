@@ -302,11 +302,10 @@ static struct laws_file *find_short(struct laws *w, unsigned wanted)
 /* The simulated clocks differ from this machine's, which is always reported. */
 static bool names_obstacle(struct laws *w)
 {
-    json_t *problems = health_problems(&w->facts);
-    bool named = false;
-    for (size_t i = 0; i < json_array_size(problems); i++)
-        named |= !strstr(json_string_value(json_array_get(problems, i)), "clock");
-    json_decref(problems);
+    struct problems problems = health_check(&w->facts);
+    bool named = problems_find(&problems, PROBLEM_REMOVAL_UNFINISHED, 0);
+    problems_each(p, &problems) named |= p->severity != SEVERITY_WARNING && p->code != PROBLEM_CLOCK_WRONG;
+    problems_free(&problems);
     return named;
 }
 
@@ -322,6 +321,7 @@ void laws_check_repair(struct laws *w)
                     f ? laws_describe(w, f).text : "the quorum");
         break;
     }
+    laws_census(w);
     laws_survey(w);
     struct laws_file *f = find_short(w, recent_target(w));
     if (f && !names_obstacle(w))
