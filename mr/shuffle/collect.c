@@ -198,6 +198,16 @@ static bool keys_rarely_repeat(const struct collect *c)
     return c->table->used >= TRIAL_KEYS && c->table->used > c->pairs - c->pairs / 8;
 }
 
+static void table_to_entries(struct collect *c);
+
+static void bypass_table(struct collect *c)
+{
+    c->bypasses_table = true;
+    settle(c);
+    table_to_entries(c);
+    mr__table_clear(c->table);
+}
+
 /* The table has a sum for each number of places, which the tag holds. */
 bool mr__collect_short(struct collect *c, struct slice key, struct slice value)
 {
@@ -210,7 +220,7 @@ bool mr__collect_short(struct collect *c, struct slice key, struct slice value)
     else
         mr__table_add(c->table, key, 1 + scale, units);
     if (++c->pairs % LOOK_EACH == 1 || key.n > 16 || c->entries_n == UINT32_MAX) {
-        c->bypasses_table |= c->sums_runs && keys_rarely_repeat(c);
+        if (c->sums_runs && keys_rarely_repeat(c)) bypass_table(c);
         spill_if_full(c);
     }
     return true;
