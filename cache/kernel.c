@@ -60,7 +60,8 @@ uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_
     struct loans_offer offer = {
         .at = at, .thread = thread, .subdirectory = attr && S_ISDIR(attr->mode) ? attr->ino : 0};
     if (!dir || (!offer.subdirectory && c->now < dir->loan.quiet_at)) return 0;
-    offer.is_long = !attr && is_searched(c, dir);
+    offer.absent = !attr;
+    offer.is_long = offer.absent && is_searched(c, dir);
     cache__tick_by(c, c->now + LOANS_TICK_NS);
     return loans_lend(names_now(c), &offer);
 }

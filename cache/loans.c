@@ -29,6 +29,7 @@ struct borrower {
     struct loans_change change;
     uint64_t subdirectory;
     uint64_t since;
+    bool absent; /* The kernel installs an absent name without sleeping. */
     bool probed;
     uint64_t first_run_ns, last_run_ns;
 };
@@ -228,6 +229,7 @@ static void probe(struct loans *l, unsigned slot)
     struct borrower *b = &l->borrowers[slot];
     struct loans_probe seen = l->hooks.probe(l->hooks.arg, l->summary->threads[slot]);
     if (!b->probed) b->first_run_ns = seen.run_ns;
+    seen.idle |= b->absent && seen.blocked && seen.run_ns;
     if (seen.idle || seen.run_ns >= b->first_run_ns + LOANS_INSTALL_NS) {
         take_receipt(l, slot);
         return;
@@ -242,7 +244,7 @@ static void probe(struct loans *l, unsigned slot)
 
 uint64_t loans_lend(struct loans *l, const struct loans_offer *offer)
 {
-    check(!offer->is_long || !offer->subdirectory);
+    check(!offer->is_long || offer->absent);
     if (!offer->thread || l->bytes >= l->bytes_max) return 0;
     if (offer->subdirectory && l->now < l->moved_until[offer->subdirectory % MOVED_SLOTS]) return 0;
     struct name_loan *n = record_for(l, offer->at);
@@ -250,6 +252,7 @@ uint64_t loans_lend(struct loans *l, const struct loans_offer *offer)
     if (!b) return 0;
     l->summary->long_loans += offer->is_long && !n->is_long;
     n->is_long |= offer->is_long;
+    b->absent = offer->absent;
     b->subdirectory = offer->subdirectory;
     await_receipt(l, b, n);
     classify(l, n);

@@ -37,7 +37,7 @@ struct loans_name {
 struct loans_probe {
     bool idle;       /* The thread sleeps interruptibly, is stopped or has ended. */
     bool blocked;    /* It sleeps uninterruptibly, or cannot be inspected. */
-    uint64_t run_ns; /* Its CPU time, which differs whenever it has run. */
+    uint64_t run_ns; /* Its CPU time, which differs whenever it has run; 0 if it cannot be inspected. */
 };
 
 /* The hooks must not call this module. */
@@ -68,7 +68,8 @@ struct loans_offer {
     struct loans_name at;
     int32_t thread;        /* that gets the reply; 0 if it cannot be observed */
     uint64_t subdirectory; /* the inode that has the name, if that is a directory */
-    bool is_long;          /* only for an absent name */
+    bool absent;
+    bool is_long; /* only for an absent name */
 };
 
 /* Returns the timeout for a current name of a leased directory, or 0. The reply must follow at once. */

@@ -238,6 +238,7 @@ static void answer_lookup(struct thread *t)
     const struct loans_offer offer = {.at = place_of(t->name),
                                       .thread = id_of(t),
                                       .subdirectory = m.inodes_are_directories ? ino : 0,
+                                      .absent = !ino,
                                       .is_long = !ino && draw(2)};
     loans_receipt(m.loans, id_of(t));
     if (offer.subdirectory) loans_found_directory(m.loans, offer.at, ino);
@@ -539,6 +540,8 @@ static void cached_names_are_true_and_calls_end(void **state)
     assert_true(seen.stalled_passes && seen.moves && seen.lost_outcomes && seen.restarts);
 }
 
+/* ---- orders that random runs rarely reach ---- */
+
 static void call_until(struct thread *t, enum call call, unsigned name, unsigned target, enum phase last)
 {
     *t = (struct thread){.phase = CHECKS_PERMISSION, .call = call, .name = name, .target = target};
@@ -546,7 +549,6 @@ static void call_until(struct thread *t, enum call call, unsigned name, unsigned
     while (t->phase != last) step_thread(t);
 }
 
-/* Random runs rarely reach this order and the next. */
 static void a_walk_past_the_gate_finds_no_replaced_source(void **state)
 {
     enum { SOURCE = 0, REPLACEMENT = 1, TARGET = 3 };
@@ -586,10 +588,31 @@ static void a_revalidation_that_spans_a_rename_lends_nothing(void **state)
     loans_free(m.loans);
 }
 
+static void a_late_reply_follows_a_directory_that_a_lookup_has_moved(void **state)
+{
+    enum { SOURCE = 0, TARGET = 3 };
+    struct thread *starved = &m.threads[0];
+    struct thread *walker = &m.threads[1];
+    start(1, false);
+    m.inodes_are_directories = true;
+    call_until(starved, WALK, SOURCE, SOURCE, IDLE);
+    m.dirs[0].leased = true;
+    call_until(starved, WALK, SOURCE, SOURCE, LOOKUP_REPLIED);
+    end_lease(0);
+    assert_true(apply(RENAME, SOURCE, TARGET));
+    call_until(walker, WALK, TARGET, TARGET, IDLE);
+    assert_true(apply(UNLINK, TARGET, TARGET));
+    step_thread(starved);
+    assert_true(m.cached[TARGET]->until > m.kernel_time);
+    assert_false(loans_admit(m.loans, place_of(TARGET).dir));
+    loans_free(m.loans);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(cached_names_are_true_and_calls_end),
                                        cmocka_unit_test(a_walk_past_the_gate_finds_no_replaced_source),
-                                       cmocka_unit_test(a_revalidation_that_spans_a_rename_lends_nothing)};
+                                       cmocka_unit_test(a_revalidation_that_spans_a_rename_lends_nothing),
+                                       cmocka_unit_test(a_late_reply_follows_a_directory_that_a_lookup_has_moved)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,6 +32,8 @@ holders = {mount: Process(f"{mount}/{name}") for mount, name in names.items()}
 rivals = {mount: Process(f"{healthy}/{name}") for mount, name in names.items()}
 writer, reader, mapper = Process(f"{frozen}/data"), Process(f"{frozen}/data"), Process(f"{frozen}/mapped")
 expect(mapper.call(map_file, mapper.fd), b"old")
+cached = reader.call(os.open, f"{frozen}/journal", os.O_RDONLY)
+expect(reader.call(os.pread, cached, 3, 0), b"old")
 
 print("--- locks and waiters survive the death of the leader", flush=True)
 for holder in holders.values():
@@ -77,6 +79,9 @@ mapper.child.join()
 assert mapper.child.exitcode == -signal.SIGBUS or mapper.result() == "EIO"
 for mount in healthy, frozen:
     expect([Path(mount, name).read_text() for name in ("data", "journal", "mapped")], ["new", "old", "old"])
+for _ in range(50):
+    os.stat(f"{frozen}/journal")
+    expect(reader.call(os.pread, cached, 3, 0), "EIO")
 
 print("--- new descriptors work, and a mount that held no lock is not fenced", flush=True)
 expect(former.call(os.close, former.fd), None)

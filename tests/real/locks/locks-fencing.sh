@@ -8,7 +8,7 @@ up
 mounts=("$WORK/frozen" "$WORK/idle" "$WORK/killed")
 for mount in "${mounts[@]}"; do
     mkdir "$mount"
-    mount_at -o norestart --pidfile "$mount.pid" --log "$D/log/${mount##*/}" "$D" "$mount"
+    mount_at -o norestart,pagecache --pidfile "$mount.pid" --log "$D/log/${mount##*/}" "$D" "$mount"
 done
 QUORUMFS_CLUSTER=$D python3 -B "$TOP/tests/real/locks/fencing.py" "$(pid_of "$(leader)")" "$M" "${mounts[@]}"
 [ "$(cat "$D"/log/* | grep -c 'evicting session')" -ge 3 ] || die "the leader did not evict all three mounts"
