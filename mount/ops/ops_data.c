@@ -124,11 +124,15 @@ static void finish_write(struct request *r, const struct kv_reply *reply)
 /* Each request carries the current flags, so O_APPEND set by fcntl(2) counts. A page of a mapping never appends. */
 void mount__op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    if (mount__fence_handle(req, fi)) return;
+    struct node *node = mount__handle_of(req, fi)->node;
+    if (mount__fence_handle(req, fi)) {
+        node->pages.version = 0; /* the pages may hold the refused write */
+        return;
+    }
     struct request *r = mount__begin(req, KV_WRITE, ino, finish_write);
     if (!r) return;
     r->fi = *fi;
-    r->node = mount__handle_of(req, fi)->node;
+    r->node = node;
     r->size = min_u64(size, KV_DATA_MAX);
     r->direct = is_direct(fi);
     r->off = (uint64_t)off;

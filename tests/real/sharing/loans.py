@@ -55,11 +55,12 @@ class Quiet(Case):
         return stats(root)["requests"] - before
 
     def borrow(self, directory, names=NAMES):
-        """Returns when the kernel of mount B answers for all the names."""
-        def look_at_all():
-            return [look(self.b / directory / name) for name in names]
-
-        self.wait_until(lambda: self.requests(look_at_all) <= self.requests(list))
+        """Waits until the kernel of mount B answers for each name, and then renews the loans."""
+        fd = self.open(self.b / directory, os.O_RDONLY)
+        for name in names:
+            self.wait_until(lambda: self.requests(lambda: [os.access(name, 0, dir_fd=fd) for _ in range(12)]) < 12)
+        for name in names:
+            look(self.b / directory / name)
 
     def assert_same(self, directory, names=NAMES):
         self.assertEqual(*([look(top / directory / name) for name in names] for top in (self.b, self.a)), directory)
