@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# capacity.sh - the README's recipes for a witness and for adding space. It replaces all hosts.
+# capacity.sh - the manual's recipes for a witness and for adding space. It replaces all hosts.
 # shellcheck disable=SC2016 # The scripts for `on` are expanded in the containers.
 
 add_file() { on "$1" "cd /mnt/quorumfs; head -c 20M /dev/urandom | tee $2 | sha256sum | sed 's/-/$2/' >>sums; sync ."; }

@@ -8,11 +8,9 @@ cd "$WORK"
 mkdir bin
 ln -s "$QFS" bin/quorumfs
 export PATH=$WORK/bin:$PATH QUORUMFS_CLUSTER=$D
-# example HEADING prints the first shell example below that heading.
-example() { sed -n "/^#* $1/,/^\`\`\`$/p" "$TOP/docs/KEY-VALUE.md" | sed '1,/^```sh/d; $d'; }
 
 say "values are listed unambiguously"
-expect 0 'config/port 9090$' bash -ec "$(example "Using the" | grep -v '^export')"
+expect 0 'config/port 9090$' bash -ec "$(manual_example KEY-VALUE "Using the" | grep -v '^export')"
 kv put "list/a b" $'two\nlines'
 kv put list/empty ""
 kv list --values list/ | diff - <(printf '%s\n' '"list/a b" "two\nlines"' 'list/empty ""')
@@ -32,7 +30,7 @@ exit 9
 EOF
 chmod +x bin/systemctl
 touch hold
-bash -c "exec $(example Reloading)" 2>watch.err &
+bash -c "exec $(manual_example KEY-VALUE Reloading)" 2>watch.err &
 watcher=$!
 until_ok 30 grep -qx 9090 reloads
 for port in 1 2 3; do kv put --replace config/port $port; done
@@ -65,10 +63,10 @@ second_mount
 printf '#!/bin/sh\necho $QUORUMFS_FENCE >>terms\nexec sleep 300\n' >"$M/scheduler"
 chmod +x "$M/scheduler"
 leaders_are() { [ "$(wc -l <"$M/terms")" = "$1" ] && [ "$(kv get leader)" = "$(hostname) $(tail -1 "$M/terms")" ]; }
-env -C "$M" bash -c "exec $(example Electing)" &
+env -C "$M" bash -c "exec $(manual_example KEY-VALUE Electing)" &
 first=$!
 until_ok 30 leaders_are 1
-env -C m2 bash -c "exec $(example Electing)" &
+env -C m2 bash -c "exec $(manual_example KEY-VALUE Electing)" &
 second=$!
 until_ok 30 sh -c "quorumfs locks | grep '^waiting'"
 leaders_are 1

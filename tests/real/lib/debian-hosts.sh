@@ -1,8 +1,9 @@
 # shellcheck shell=bash
 # debian-hosts.sh - three simulated Debian machines, host1 to host3, each with its own network, name, /etc, /mnt, /run and
-# /var/lib. Their bridge ports are port1 to port3. Source it instead of net.sh.
+# /var/lib. Their bridge ports are port1 to port3. Source it instead of net.sh. Set HOSTS for more machines.
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"
+HOSTS=3
 
 # The machines have no sshd, so ssh and scp enter their namespaces.
 ssh() { nsenter -t "$(cat "$WORK/$1.pid")" --net --mount --uts "${@:2}"; }
@@ -35,7 +36,7 @@ power_on() {
     ln -sf "$QFS" /usr/sbin/quorumfs
     ln -sf "$QFS" /usr/sbin/mount.quorumfs
     ip link add lan up type bridge
-    for n in 1 2 3; do
+    for n in $(seq $HOSTS); do
         mkdir "home$n"
         unshare --net --mount --uts sh -c "echo \$\$ >host$n.pid; exec sleep infinity" &
         until_ok 10 test -s "host$n.pid"
@@ -57,7 +58,7 @@ power_on_with_package() {
     power_on
     install "$TOP/tests/real/lib/systemctl" /usr/sbin
     printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin /usr/sbin/sudo
-    for n in 1 2 3; do
+    for n in $(seq $HOSTS); do
         on $n 'mkdir -p /run/systemd/system; install -Dm 644 -t /etc/quorumfs "$TOP/packaging/node.conf"
             id quorumfs >/dev/null 2>&1 || useradd --system --user-group quorumfs
             echo "# a comment" >/etc/fstab'

@@ -88,6 +88,8 @@ refute() {
     "$@" || got=$?
     [ $got = 1 ] || die "expected '$*' to be false (exit code 1), but got $got"
 }
+# manual_example PAGE HEADING prints the first shell example below that heading of docs/PAGE.md.
+manual_example() { sed -n "/^#\+ $2/,/^\`\`\`$/p" "$TOP/docs/$1.md" | sed '1,/^```sh/d; $d' | grep .; }
 # exits_with CODE PID waits for a background job.
 exits_with() {
     local got=0

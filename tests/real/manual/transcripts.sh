@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# limit: 400
+# The README's transcripts work for the ordinary user and on the machines that they show, and print what they show. So do
+# the manual's recipes for importing data and for giving it a quota.
+# shellcheck source=tests/real/lib/debian-hosts.sh
+. "$TOP/tests/real/lib/debian-hosts.sh"
+HOSTS=4
+power_on_with_package
+on 1 "quorumfs init --writeback"
+for n in 2 3; do on $n "quorumfs join $(on 1 "quorumfs token create") --writeback"; done
+for n in 1 2 3 4; do
+    on $n "useradd --uid 54321 ann; install -d -o ann /run/ann; ln -sf /usr/bin/quorumfs /usr/sbin/quorumfs"
+done
+until_ok 60 on 2 "quorumfs status --check"
+
+# type_in HOST COMMAND runs a command as ann, or as root if it begins with sudo. Her current directory carries over.
+type_in() {
+    local user=ann
+    [[ $2 != sudo\ * ]] || user=root
+    on "$1" "cd \"\$(cat /run/ann/cwd 2>/dev/null || echo /run/ann)\"
+        HOME=/run/ann setpriv --reuid $user --regid $user --clear-groups bash -ec ${2@Q}'
+            [ $user = root ] || pwd >/run/ann/cwd'" </dev/null
+}
+outputs=0 printed=''
+while read -r line; do
+    if [[ $line =~ ^ann@host([0-9])\$\ (.*) ]]; then
+        say "$line"
+        printed=$(type_in "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]/TOKEN/$printed}")
+    elif [ -n "$line" ]; then
+        [ "$printed" = "$line" ] || die "the README shows '$line', but the command printed '$printed'"
+        outputs=$((outputs + 1))
+    fi
+done < <(sed -n '/^    ann@/,/^$/p' "$TOP/README.md")
+((outputs >= 4)) || die "only $outputs outputs were compared"
+
+say "imported data keeps its attributes, also when it gets a quota"
+on 1 "mount -t tmpfs none /srv; mkdir -p /srv/data/dir; cd /srv/data; echo text >dir/file; ln dir/file link; chown -R ann ."
+on 1 "$(manual_example INSTALL "Importing existing data")"
+on 1 "$(manual_example VOLUMES "A quota for an existing directory")"
+expect 0 '^$' on 1 "rsync -aHAXcni /srv/data/ /mnt/quorumfs/data/"
+expect 0 ' 10G ' on 2 "df -h /mnt/quorumfs/data"
+expect 0 '^2262-' on 1 "touch -d 2300-01-01 /mnt/quorumfs/late; stat -c %y /mnt/quorumfs/late"
