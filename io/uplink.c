@@ -148,13 +148,16 @@ static bool descend(struct hop *hop)
 static struct hop hop_at(const struct sockaddr_storage *end)
 {
     struct hop hop = {.family = AF_INET};
-    const struct in6_addr *v6 = &((const struct sockaddr_in6 *)end)->sin6_addr;
+    struct sockaddr_in6 ipv6;
+    memcpy(&ipv6, end, sizeof ipv6);
+    const struct in6_addr *v6 = &ipv6.sin6_addr;
     if (end->ss_family == AF_INET) {
         memcpy(hop.address, &((const struct sockaddr_in *)end)->sin_addr, sizeof(struct in_addr));
     } else if (IN6_IS_ADDR_V4MAPPED(v6)) {
         memcpy(hop.address, v6->s6_addr + sizeof *v6 - sizeof(struct in_addr), sizeof(struct in_addr));
     } else {
         hop.family = AF_INET6;
+        hop.interface = ipv6.sin6_scope_id; /* of a link-local address */
         memcpy(hop.address, v6, sizeof *v6);
     }
     return hop;
@@ -166,7 +169,6 @@ bool io__socket_uplink(int fd, char name[IF_NAMESIZE])
     if (getsockname(fd, (struct sockaddr *)&own, &(socklen_t){sizeof own}) || own.ss_family == AF_UNIX) return false;
     if (getpeername(fd, (struct sockaddr *)&peer, &(socklen_t){sizeof peer})) return false;
     struct hop source = hop_at(&own), hop = hop_at(&peer);
-    if (hop.family == AF_INET6) hop.interface = ((const struct sockaddr_in6 *)&peer)->sin6_scope_id;
     if (!hop.interface && !follow_route(&source, &hop)) return false;
     search_neighbours(hop.family, take_neighbour, &hop);
     for (unsigned layer = 0; layer < LAYERS_MAX; layer++)
