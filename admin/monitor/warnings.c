@@ -134,7 +134,8 @@ static void check_membership(struct problems *list, const struct cluster_facts *
     if (member && member->state == KV_MEMBER_DRAINING)
         PROBLEM_ADD(list, REMOVAL_UNFINISHED, .node = n);
     else if (!n->votes && leader->members.n > 2)
-        PROBLEM_ADD(list, JOIN_UNFINISHED, .node = n, .event = n->member.id);
+        PROBLEM_ADD(list, JOIN_UNFINISHED, .node = n, .event = n->member.id,
+                    .remedy = n->answered ? REMEDY_USUAL : REMEDY_DROP_LEARNER);
 }
 
 /* ---- maintenance ---- */

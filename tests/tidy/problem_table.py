@@ -14,7 +14,8 @@ def read(pattern):
 
 def selects(selector, labels):
     matchers = re.findall(r'(\w+)(=~|!~|!=|=)"([^"]*)"', selector)
-    return all(bool(re.fullmatch(value, labels[name])) != operator.startswith("!") for name, operator, value in matchers)
+    return all(bool(re.fullmatch(value, labels[name])) != operator.startswith("!")
+               for name, operator, value in matchers)
 
 
 def faults():

@@ -75,3 +75,11 @@ q member add "4=$(addr 4)" --learner -C "$C"
 advises join-unfinished "node 4"
 follow "member promote"
 resolved join-unfinished
+
+say "a learner has been abandoned"
+run_node 5 --join "$C"
+q member add "5=$(addr 5)" --learner -C "$C"
+end 5
+advises join-unfinished "node 5.*give it up"
+follow "member remove"
+resolved join-unfinished
