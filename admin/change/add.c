@@ -183,7 +183,7 @@ enum step_result change__undo_add(struct change *c)
     uint64_t id = c->intent.node;
     const struct node_facts *learner = change__member(c, id);
     const struct safety_view view = copies_view(c->in->facts);
-    if (!learner || learner->votes) return STEP_DONE;
+    if (!learner || learner->listed.votes) return STEP_DONE;
     if (removal_judge(&view, &(struct forecast_change){.leave = id}, 0).step == DRAIN_DONE)
         return change__ask_leader(c, KV_ADMIN_REMOVE, id, was_taken_back);
     change__warn(c, "node %" PRIu64 " stays a learner; to give it up, run `quorumfs member remove %" PRIu64 "`", id,
@@ -206,7 +206,7 @@ enum step_result change__choose_own(struct change *c)
 enum step_result change__await_data(struct change *c)
 {
     const struct node_facts *n = change__member(c, c->newcomer);
-    if (!n || n->votes || change__is_late(c)) return STEP_DONE;
+    if (!n || n->listed.votes || change__is_late(c)) return STEP_DONE;
     if (!n->answered) return c->watch.seen ? STEP_PENDING : STEP_DONE;
     if (!catch_up_pending(n)) return STEP_DONE;
     c->watch.seen = true;

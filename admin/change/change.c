@@ -108,7 +108,7 @@ const struct node_facts *change__other_learner(const struct change *c, uint64_t 
 {
     change__each_node(n, c)
     {
-        if (n->is_member && !n->votes && n->member.id != own && status_nonzero(n->status.leader)) return n;
+        if (n->is_member && !n->listed.votes && n->member.id != own && status_nonzero(n->status.leader)) return n;
     }
     return NULL;
 }

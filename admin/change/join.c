@@ -32,7 +32,7 @@ enum step_result change__plan_votes(struct change *c)
     unsigned voters = c->in->facts->voters;
     const struct node_facts *old = change__member(c, c->intent.leaves);
     const struct node_facts *other = voters == 1 && !old ? change__other_learner(c, c->intent.node) : NULL;
-    bool votes = old ? old->votes : voters > 1 || other;
+    bool votes = old ? old->listed.votes : voters > 1 || other;
     c->proposal.promote[0] = votes ? c->intent.node : 0;
     c->proposal.promote[1] = other ? other->member.id : 0;
     return STEP_DONE;
@@ -62,7 +62,7 @@ static void show_progress(struct change *c, const struct node_facts *own)
         change__progress(c, "catching up: this node %s", text);
     else
         change__progress(c, "catching up: about %" PRIu64 " of %" PRIu64 " MiB, %" PRIu64 " of %" PRIu64 " log entries",
-                         min_u64(status_or(own->status.log_disk_bytes, 0), total) / MIB, total / MIB, own->match,
+                         min_u64(status_or(own->status.log_disk_bytes, 0), total) / MIB, total / MIB, own->listed.match,
                          status_or(leader->commit, 0));
     free(text);
 }
@@ -86,7 +86,7 @@ enum step_result change__catch_up(struct change *c)
     struct change_watch *watch = &c->watch;
     if (!own) return change__check_still_member(c);
     if (!watch->goal) watch->goal = status_or(leader->status.commit, UINT64_MAX);
-    bool has_log = own == leader || (own->match >= watch->goal && !own->fenced);
+    bool has_log = own == leader || (own->listed.match >= watch->goal && !own->listed.fenced);
     bool is_done = has_log && !(own->answered && catch_up_pending(own));
     if (is_done || change__progress_is_due(c)) show_progress(c, own);
     if (is_done) return STEP_DONE;
@@ -107,7 +107,7 @@ enum step_result change__catch_up(struct change *c)
 enum step_result change__choose_other_learner(struct change *c)
 {
     uint64_t own = c->intent.node;
-    if (change__member(c, own)->votes) return STEP_LAST;
+    if (change__member(c, own)->listed.votes) return STEP_LAST;
     if (c->in->facts->voters > 1) return STEP_DONE;
     const struct node_facts *other = change__other_learner(c, own);
     if (other) {
@@ -117,7 +117,7 @@ enum step_result change__choose_other_learner(struct change *c)
     change__result(c, own, "stays a learner until a third node is running, because two voters survive no failure");
     change__each_node(n, c)
     {
-        if (n->is_member && !n->votes && n->member.id != own)
+        if (n->is_member && !n->listed.votes && n->member.id != own)
             change__warn(c, "warning: node %" PRIu64 " does not reply; start it and repeat this command", n->member.id);
     }
     return STEP_LAST;

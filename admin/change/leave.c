@@ -5,9 +5,9 @@ bool change_keeps_majority(const struct cluster_facts *f, uint64_t id)
 {
     unsigned voters = 0, available = 0;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        if (!n->votes || n->member.id == id) continue;
+        if (!n->listed.votes || n->member.id == id) continue;
         voters++;
-        available += n->answered && !n->stranger && !n->fenced && status_is(n->status.standing, "voter");
+        available += n->answered && !n->stranger && !n->listed.fenced && status_is(n->status.standing, "voter");
     }
     return available > voters / 2;
 }
@@ -15,7 +15,7 @@ bool change_keeps_majority(const struct cluster_facts *f, uint64_t id)
 static bool is_only_voter(const struct change *c)
 {
     const struct node_facts *own = change__member(c, c->intent.leaves);
-    return own && own->votes && c->in->facts->voters == 1;
+    return own && own->listed.votes && c->in->facts->voters == 1;
 }
 
 /* The only voter first gives its vote to a learner. */

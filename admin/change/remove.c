@@ -89,8 +89,8 @@ static bool majority_remains(const struct change *c, uint64_t id)
     unsigned voters = 0, heard = 0;
     change__each_node(n, c)
     {
-        voters += n->votes && n->member.id != id;
-        heard += n->votes && n->member.id != id && (n->answered || !n->silent);
+        voters += n->listed.votes && n->member.id != id;
+        heard += n->listed.votes && n->member.id != id && (n->answered || !n->listed.silent);
     }
     return heard > voters / 2;
 }
@@ -362,7 +362,7 @@ static void count_remaining_voters(struct change *c)
     r->voters = r->running = 0;
     change__each_node(n, c)
     {
-        if (!n->votes || n->member.id == r->id) continue;
+        if (!n->listed.votes || n->member.id == r->id) continue;
         r->voters++;
         r->running += !n->stranger && status_is(n->status.standing, "voter");
     }
@@ -393,6 +393,6 @@ enum step_result change__remove(struct change *c)
     enum step_result drained = member && !status_is(member->seat, "leaving") ? change__await_drain(c) : STEP_DONE;
     if (drained != STEP_DONE) return drained;
     r->was_member |= member != NULL;
-    if (member && member->votes && !c->intent.node) count_remaining_voters(c);
+    if (member && member->listed.votes && !c->intent.node) count_remaining_voters(c);
     return change__ask_leader(c, r->abandons ? KV_ADMIN_REMOVE_FORCED : KV_ADMIN_REMOVE, r->id, was_removed);
 }

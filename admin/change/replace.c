@@ -18,7 +18,7 @@ enum step_result change__plan_replacement(struct change *c)
     struct change_intent *intent = &c->intent;
     const struct node_facts *old = change__member(c, intent->leaves), *own = change__member(c, intent->node);
     if (intent->kind == CHANGE_FINISH_JOIN) {
-        if (old) intent->learner = !old->votes;
+        if (old) intent->learner = !old->listed.votes;
         return STEP_DONE;
     }
     if (intent->learner && change__is_voter(c, intent->leaves))
@@ -32,7 +32,7 @@ enum step_result change__plan_replacement(struct change *c)
                             intent->leaves);
     if (!old && !own)
         return change__fail(c, EXIT_FAILED, "there is no node %" PRIu64 " in the cluster", intent->leaves);
-    intent->learner |= old ? !old->votes : !own->votes;
+    intent->learner |= old ? !old->listed.votes : !own->listed.votes;
     return STEP_DONE;
 }
 
@@ -57,10 +57,11 @@ enum step_result change__choose_predecessor(struct change *c)
     if (!change__member(c, intent->leaves)) {
         if (intent->kind != CHANGE_REPLACE) return STEP_DONE;
         change__result(c, intent->leaves, "is no longer a member");
-        if (!own->votes) change__result(c, intent->node, "stays a learner; `quorumfs member promote` gives it a vote");
+        if (!own->listed.votes)
+            change__result(c, intent->node, "stays a learner; `quorumfs member promote` gives it a vote");
         return STEP_DONE;
     }
-    if (!own->votes && own->answered && catch_up_pending(own))
+    if (!own->listed.votes && own->answered && catch_up_pending(own))
         return change__fail(c, EXIT_UNREACHABLE,
                             "node %" PRIu64 " does not have all data yet, so node %" PRIu64
                             " stays; repeat the command",

@@ -55,7 +55,8 @@ int admin_explain_no_leader(const struct admin *j)
 static bool all_have_a_leader(const struct cluster_facts *f)
 {
     for (unsigned i = 0; i < f->n; i++)
-        if (f->nodes[i].answered && f->nodes[i].votes && !status_nonzero(f->nodes[i].status.leader)) return false;
+        if (f->nodes[i].answered && f->nodes[i].listed.votes && !status_nonzero(f->nodes[i].status.leader))
+            return false;
     return true;
 }
 

@@ -7,7 +7,7 @@
 #include "base/address.h"
 #include "io/io.h"
 #include "kv/kv.h"
-#include "kv/status.h"
+#include "kv/space/safety.h"
 #include "util/number.h"
 #include "util/pidfile.h"
 
@@ -89,16 +89,15 @@ bool status_value(struct slice text, const char *key, char *out, size_t size);
 
 /* One node, as it answers and as the leader sees it. */
 struct node_facts {
-    struct raft_member member;             /* id 0: not known */
-    bool answered, stranger;               /* stranger: it is of another cluster than whose word counts */
-    uint64_t instead;                      /* not 0: it did not answer at its address, but this other node */
-    struct status status;                  /* empty unless it answered */
-    int64_t asked_at;                      /* by this machine's clock, in seconds since 1970 */
-    int err;                               /* why the request for it failed, or 0 */
-    bool is_member, votes, fenced, silent; /* by the leader's words; is_member: by anybody's who answers */
-    bool needs_checkpoint;                 /* according to the leader, which also covers members of older releases */
-    char seat[16];                         /* "voter", "learner", "joining", "leaving", "-": no member */
-    uint64_t match;                        /* entries it has, by the leader's words */
+    struct raft_member member;   /* id 0: not known */
+    bool answered, stranger;     /* stranger: it is of another cluster than whose word counts */
+    uint64_t instead;            /* not 0: it did not answer at its address, but this other node */
+    struct status status;        /* empty unless it answered */
+    int64_t asked_at;            /* by this machine's clock, in seconds since 1970 */
+    int err;                     /* why the request for it failed, or 0 */
+    bool is_member;              /* according to the leader, or to the newest configuration */
+    struct safety_member listed; /* what that node says about it; listed.status is NULL */
+    char seat[16];               /* "voter", "learner", "joining", "leaving", "-": no member */
 };
 struct cluster_facts {
     struct node_facts nodes[2 * RAFT_PEERS_MAX];

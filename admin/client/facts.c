@@ -97,7 +97,7 @@ static int best_of(const struct cluster_facts *f, int who, bool leads)
     return best;
 }
 
-static void take_member(const struct facts_source *source, struct cluster_facts *f, const struct status_member *row, bool leads)
+static void take_member(const struct facts_source *source, struct cluster_facts *f, const struct status *from, const struct status_member *row)
 {
     struct raft_member m = {.id = row->id};
     const char *seat = row->seat;
@@ -114,30 +114,19 @@ static void take_member(const struct facts_source *source, struct cluster_facts 
     n->member = m;
     n->is_member = true;
     snprintf(n->seat, sizeof n->seat, "%s", seat);
-    n->votes = strcmp(seat, "voter") == 0 || strcmp(seat, "leaving") == 0 || strcmp(seat, "joining") == 0;
-    n->fenced = leads && row->fenced;
+    n->listed = safety_member_of(from, row);
 }
 
-static void take_peer(struct cluster_facts *f, const struct status_peer *peer)
-{
-    struct node_facts *n = facts_find(f, peer->id);
-    if (!n) return;
-    n->match = peer->match;
-    n->silent = peer->silent;
-    n->needs_checkpoint = status_is(peer->state, "snapshot");
-}
-
-static void take_words(const struct facts_source *source, struct cluster_facts *f, int of, bool leads)
+static void take_words(const struct facts_source *source, struct cluster_facts *f, int of)
 {
     const struct status *s = &f->nodes[of].status;
-    for (size_t i = 0; i < s->members.n; i++) take_member(source, f, &s->members.v[i], leads);
-    for (size_t i = 0; leads && i < s->peers.n; i++) take_peer(f, &s->peers.v[i]);
+    for (size_t i = 0; i < s->members.n; i++) take_member(source, f, s, &s->members.v[i]);
 }
 
 static void forget_words(struct cluster_facts *f)
 {
     for (unsigned i = 0; i < f->n; i++) {
-        f->nodes[i].is_member = f->nodes[i].votes = false;
+        f->nodes[i].is_member = f->nodes[i].listed.votes = false;
         memcpy(f->nodes[i].seat, "-", 2);
     }
 }
@@ -154,8 +143,8 @@ static void count(struct cluster_facts *f, int who)
     for (unsigned i = 0; i < f->n; i++) {
         struct node_facts *n = &f->nodes[i];
         n->stranger = who >= 0 && is_stranger(n, &f->nodes[who]);
-        f->voters += n->votes;
-        if (!n->votes || !n->answered || n->stranger) continue;
+        f->voters += n->listed.votes;
+        if (!n->listed.votes || !n->answered || n->stranger) continue;
         const char *standing = status_shown(n->status.standing);
         *(!strcmp(standing, "fenced") ? &f->fenced : !strcmp(standing, "unformed") ? &f->empty : &f->sound) += 1;
     }
@@ -172,7 +161,7 @@ void facts_collect(const struct facts_source *source, const struct cluster *clus
         if (next == who) break;
         who = next;
         forget_words(f);
-        take_words(source, f, who, leads >= 0);   /* asks nodes that were not named: one may know better */
+        take_words(source, f, who);   /* asks nodes that were not named: one may know better */
     }
     for (unsigned i = f->n; i-- > 0;) {
         if (!is_nobody(f, &f->nodes[i], leads >= 0)) continue;
@@ -190,7 +179,7 @@ static void name_voters(FILE *to, const struct cluster_facts *f, const char *tit
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         bool there = n->answered && !n->stranger;
-        if (!n->votes || there != (standing != NULL)) continue;
+        if (!n->listed.votes || there != (standing != NULL)) continue;
         if (standing && !status_is(n->status.standing, standing)) continue;
         fprintf(to, "%snode %llu (%s)", title, (unsigned long long)n->member.id, n->member.addr);
         title = ", ";
@@ -202,7 +191,7 @@ static bool all_blank(const struct cluster_facts *f)
 {
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
-        if (!n->votes) continue;
+        if (!n->listed.votes) continue;
         if (status_cluster_id(&n->status) || status_nonzero(n->status.applied)) return false;
     }
     return true;

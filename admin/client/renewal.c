@@ -51,7 +51,7 @@ static bool majority_offset(const struct cluster_facts *f, int64_t *offset)
         unsigned agreeing = 0;
         *offset = clock_offset(candidate);
         for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-            agreeing += n->votes && has_offset(n, *offset);
+            agreeing += n->listed.votes && has_offset(n, *offset);
         if (candidate->answered && agreeing > f->voters / 2) return true;
     }
     return false;

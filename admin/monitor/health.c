@@ -57,7 +57,7 @@ uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n)
 {
     if (f->leader < 0 || n == &f->nodes[f->leader]) return 0;
     uint64_t commit = status_or(f->nodes[f->leader].status.commit, 0);
-    return commit > n->match ? commit - n->match : 0;
+    return commit > n->listed.match ? commit - n->listed.match : 0;
 }
 
 static const struct status *reply_of(const struct node_facts *n) { return n->answered ? &n->status : NULL; }
@@ -99,7 +99,7 @@ static enum problem_code classify(const struct cluster_facts *f, enum safety_fau
 static bool lags(const struct cluster_facts *f, const struct node_facts *n)
 {
     return health_lag(f, n) > LAG_ENTRIES_MAX || status_at_least(n->status.behind_seconds, LAG_SECONDS_MAX) ||
-           n->needs_checkpoint;
+           n->listed.needs_checkpoint;
 }
 
 static void check_replication(struct problems *list, const struct cluster_facts *f, const struct node_facts *n)
@@ -111,7 +111,7 @@ static void check_replication(struct problems *list, const struct cluster_facts 
     } else if (fault != SAFETY_SOUND) {
         enum problem_code code = classify(f, fault, &found);
         problems_add(list, code, &found);
-    } else if (f->leader >= 0 && n->silent) {
+    } else if (f->leader >= 0 && n->listed.silent) {
         PROBLEM_ADD(list, NODE_CUT_OFF, .node = n, .detail = "is not reachable from the leader");
     } else if (f->leader >= 0 && lags(f, n)) {
         PROBLEM_ADD(list, NODE_LAGGING, .node = n);
@@ -143,7 +143,7 @@ static bool refuses_writes(const struct cluster_facts *f)
     unsigned with_space = 0;
     if (!health_has_quorum(f)) return false;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        with_space += n->votes && n->answered && !status_nonzero(n->status.disk_full);
+        with_space += n->listed.votes && n->answered && !status_nonzero(n->status.disk_full);
     return with_space <= f->voters / 2 || status_nonzero(f->nodes[f->leader].status.disk_full);
 }
 
@@ -269,7 +269,7 @@ static void check_quorum(struct problems *list, const struct cluster_facts *f)
         problems_add(list, PROBLEM_NO_QUORUM, &found);
     } else if (found.detail) {
         for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-            if (n->votes && safety_log_is_full(&n->status)) found.remedy = REMEDY_FREE_VOTERS;
+            if (n->listed.votes && safety_log_is_full(&n->status)) found.remedy = REMEDY_FREE_VOTERS;
         problems_add(list, PROBLEM_COMMITS_STALLED, &found);
     }
 }

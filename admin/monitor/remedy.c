@@ -63,7 +63,7 @@ static const char *start_command(const struct cluster_facts *f)
 /* The leader takes a moment to miss a node that has ended, but its connection closes at once. */
 static bool leader_hears(const struct cluster_facts *f, const struct node_facts *n)
 {
-    if (f->leader < 0 || n->silent) return false;
+    if (f->leader < 0 || n->listed.silent) return false;
     unsigned answering = 0;
     for (const struct node_facts *other = f->nodes; other < f->nodes + f->n; other++)
         answering += other->is_member && other->answered;

@@ -13,7 +13,7 @@ const char *status_role(const struct cluster_facts *f, const struct node_facts *
 {
     if (status_is(n->status.standing, "unformed")) return "unformed";
     if (status_is(n->status.standing, "fenced")) return "fenced";
-    return !n->is_member ? "none" : !n->votes ? "learner" : copies_is_witness(f, n) ? "witness" : "voter";
+    return !n->is_member ? "none" : !n->listed.votes ? "learner" : copies_is_witness(f, n) ? "witness" : "voter";
 }
 
 /* The column is left out if no host name is known. */

@@ -133,7 +133,7 @@ static void check_membership(struct problems *list, const struct cluster_facts *
     const struct kv_member_copies *member = leader->copies ? kv_copies_member(leader->copies, n->member.id) : NULL;
     if (member && member->state == KV_MEMBER_DRAINING)
         PROBLEM_ADD(list, REMOVAL_UNFINISHED, .node = n);
-    else if (!n->votes && leader->members.n > 2)
+    else if (!n->listed.votes && leader->members.n > 2)
         PROBLEM_ADD(list, JOIN_UNFINISHED, .node = n, .event = n->member.id,
                     .remedy = n->answered ? REMEDY_USUAL : REMEDY_DROP_LEARNER);
 }

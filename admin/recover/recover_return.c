@@ -51,7 +51,7 @@ static int check_rejoin(struct admin *j, const struct survivor *s, const struct 
                     "%s has committed entries that the recovered cluster lacks, so it cannot rejoin. To get those "
                     "writes, recover it as a cluster of its own and copy the files. " COPY_INSTEAD,
                     s->dir);
-    if (member && member->is_member && (member->votes || (member->answered && !member->stranger)))
+    if (member && member->is_member && (member->listed.votes || (member->answered && !member->stranger)))
         return fail(EXIT_FAILED, "the cluster already has another node %" PRIu64 ". " COPY_INSTEAD, survivor_id(s));
     return EXIT_OK;
 }

@@ -60,9 +60,9 @@ static void print_list(const struct admin *j)
         if (!n->is_member) continue;
         bool leads = n == leader;
         printf("%-6llu %-8s %-10s %14llu  %s\n", (unsigned long long)n->member.id,
-               n->votes && copies_is_witness(&j->f, n) ? "witness" : n->seat,
-               leads ? "leads" : !n->answered || n->stranger ? "no answer" : n->fenced ? "fenced" : "follows",
-               (unsigned long long)n->match, n->member.addr);
+               n->listed.votes && copies_is_witness(&j->f, n) ? "witness" : n->seat,
+               leads ? "leads" : !n->answered || n->stranger ? "no answer" : n->listed.fenced ? "fenced" : "follows",
+               (unsigned long long)n->listed.match, n->member.addr);
     }
     printf("the log has %s entries\n", shown_number(leader->status.last).text);
     facts_strangers(stdout, &j->f);
@@ -81,8 +81,8 @@ static void print_list_json(const struct admin *j)
         json_object_set_new(m, "witness", json_boolean(copies_is_witness(&j->f, n)));
         json_object_set_new(m, "leads", json_boolean((int)i == j->f.leader));
         json_object_set_new(m, "answered", json_boolean(n->answered && !n->stranger));
-        json_object_set_new(m, "fenced", json_boolean(n->fenced));
-        json_set_number(m, "entries", n->match);
+        json_object_set_new(m, "fenced", json_boolean(n->listed.fenced));
+        json_set_number(m, "entries", n->listed.match);
         json_array_append_new(members, m);
     }
     json_set_number(root, "leader", j->f.nodes[j->f.leader].member.id);

@@ -16,16 +16,19 @@ static const struct status *newest_leader(const struct status *const *replies, u
     return leader;
 }
 
-static struct safety_member member_of(const struct status *leader, const struct status_member *row)
+struct safety_member safety_member_of(const struct status *source, const struct status_member *row)
 {
-    struct safety_member m = {.id = row->id, .fenced = row->fenced};
+    struct safety_member m = {.id = row->id};
     m.votes = status_is(row->seat, "voter") || status_is(row->seat, "leaving") || status_is(row->seat, "joining");
-    for (size_t i = 0; i < leader->peers.n; i++) {
-        if (leader->peers.v[i].id != m.id) continue;
-        m.silent = leader->peers.v[i].silent;
-        m.match = leader->peers.v[i].match;
+    if (!status_is(source->role, "leader")) return m;
+    m.fenced = row->fenced;
+    for (size_t i = 0; i < source->peers.n; i++) {
+        if (source->peers.v[i].id != m.id) continue;
+        m.silent = source->peers.v[i].silent;
+        m.match = source->peers.v[i].match;
+        m.needs_checkpoint = status_is(source->peers.v[i].state, "snapshot");
     }
-    if (status_equals(leader->id, m.id)) m.match = status_or(leader->persisted, 0);
+    if (status_equals(source->id, m.id)) m.match = status_or(source->persisted, 0);
     return m;
 }
 
@@ -34,7 +37,7 @@ struct safety_view safety_view_of(const struct status *const *replies, unsigned 
     struct safety_view v = {.leader = newest_leader(replies, count)};
     for (; v.leader && v.nmembers < min_u64(v.leader->members.n, RAFT_PEERS_MAX); v.nmembers++) {
         struct safety_member *m = &v.members[v.nmembers];
-        *m = member_of(v.leader, &v.leader->members.v[v.nmembers]);
+        *m = safety_member_of(v.leader, &v.leader->members.v[v.nmembers]);
         for (unsigned i = 0; i < count && !m->status; i++)
             if (status_equals(replies[i]->id, m->id)) m->status = replies[i];
     }

@@ -12,7 +12,11 @@ struct safety_member {
     uint64_t match;              /* the last entry that the leader knows it to have stored */
     const struct status *status; /* NULL if it has not replied */
     bool votes, fenced, silent;  /* according to the leader */
+    bool needs_checkpoint;
 };
+
+/* Decodes what the `source` of a row says about that member. Unless it leads, that is only whether the member votes. */
+struct safety_member safety_member_of(const struct status *source, const struct status_member *row);
 
 /* It borrows the status of each member. */
 struct safety_view {
