@@ -8,6 +8,8 @@
 #define REPORTED_MS 2000u   /* for the leader to learn of it */
 #define STALL_MS    120000u /* without progress */
 
+#define NEGLIGIBLE_PART 100u /* of a new disk */
+
 /* ---- the node's view ---- */
 
 const struct status_disk *change_find_store(const struct status *node, const char *path)
@@ -140,6 +142,19 @@ static struct forecast_change propose(const struct change *c)
     return p;
 }
 
+/* With N copies, a disk can add at least 1/N of its size if the other members have space to match it. */
+static void explain_unused_space(struct change *c, uint64_t disk_bytes, const struct forecast *after)
+{
+    const struct forecast before = preview_forecast(c->in->facts, NULL);
+    uint64_t gain = after->avail_bytes - min_u64(after->avail_bytes, before.avail_bytes);
+    if (after->copies < 2 || gain >= disk_bytes / after->copies / 2) return;
+    bool is_nothing = gain < disk_bytes / NEGLIGIBLE_PART;
+    change__warn(c,
+                 "note: %s adds %s space for now, because each byte has %u copies on different machines, and the "
+                 "other machines have no space to match it. Add disks to them too, or see `quorumfs copies --help`",
+                 c->intent.disks.added, is_nothing ? "no" : "little", after->copies);
+}
+
 /* The leader may not know yet of a disk that another command has just added. */
 enum step_result change__check_disk_space(struct change *c)
 {
@@ -154,6 +169,7 @@ enum step_result change__check_disk_space(struct change *c)
     if (must_fit && change_store_works(new_disk(c)) && change__waited(c) < REPORTED_MS) return STEP_PENDING;
     if (overflows && change__waited(c) < CHANGE_STUCK_MS) return STEP_PENDING;
     change__show_forecast(c, &proposal);
+    if (!old) explain_unused_space(c, proposal.disk.added_bytes, &after);
     if (!overflows) return c->intent.dry_run ? STEP_LAST : STEP_DONE;
     return change__fail(
         c, EXIT_FAILED,

@@ -59,6 +59,21 @@ static uint64_t space_at(const char *path)
     return 0;
 }
 
+static bool shares_filesystem(const char *path, const char *other)
+{
+    struct stat a, b;
+    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev;
+}
+
+/* Returns a directory of the node whose free space a further store would merely share, or NULL. */
+static const char *sharing_directory(const struct command *c)
+{
+    if (c->removed[0] || stores_find(&c->m.stores, c->added) >= 0) return NULL;
+    for (unsigned i = 0; i < c->m.stores.n; i++)
+        if (shares_filesystem(c->added, c->m.stores.path[i])) return c->m.stores.path[i];
+    return shares_filesystem(c->added, c->m.data) ? c->m.data : NULL;
+}
+
 static int check_added(struct command *c)
 {
     struct machine others = c->m;
@@ -224,6 +239,7 @@ static int run(struct command *c)
     if (code) return code;
     host_local_address(&c->m, c->address);
     const struct machine_path option = machine_option(&c->m);
+    const char *sharing = sharing_directory(c);
     const struct change_intent intent = {.kind = CHANGE_DISKS,
                                          .node = c->m.node.id,
                                          .addr = c->address,
@@ -232,9 +248,11 @@ static int run(struct command *c)
                                          .disks = {.removed = c->removed,
                                                    .added = c->added,
                                                    .option = option.text,
-                                                   .added_bytes = space_at(c->added),
+                                                   .added_bytes = sharing ? 0 : space_at(c->added),
                                                    .added_is_store = c->added[0] && data_is_store(c->added)}};
     code = change_run(&c->admin, &intent, &(struct change_machine){act, c});
+    if (!code && sharing)
+        fail(EXIT_OK, "note: %s adds no space, because it is on the same filesystem as %s", c->added, sharing);
     if (!code && !intent.dry_run) print_result(c);
     return code;
 }
