@@ -1,6 +1,6 @@
 """A standby beside rsync: the speed of the first copy over a distant link, and the bytes that each change costs.
 
-Both servers listen on this network's loopback. Host 1 forwards their ports with a delay, and host 2 is the other site."""
+Both servers listen on the loopback. Host 1 forwards their ports with a delay, and host 2 is the other site."""
 import argparse
 import os
 import re
@@ -28,7 +28,8 @@ class Sites(System):
         self.cleanup.callback(self.at_source, "down")
         config = self.root / "rsyncd.conf"
         config.write_text(f"[files]\npath = {self.point}\nuid = 0\n")
-        self.spawn("rsync", "--daemon", "--no-detach", "--address=127.0.0.1", f"--port={RSYNC_PORT}", f"--config={config}")
+        self.spawn("rsync", "--daemon", "--no-detach", "--address=127.0.0.1", f"--port={RSYNC_PORT}",
+                   f"--config={config}")
         gateway = self.forward(NODE_PORT)
         self.rsync_url = f"rsync://{self.forward(RSYNC_PORT)}/files/"
         self.wait_for("the forwarded ports", lambda: run(*self.network.on(2), "rsync", self.rsync_url))
@@ -46,8 +47,10 @@ class Sites(System):
 
     def forward(self, port: int) -> str:
         router, address = self.network.on(1), self.network.address(1)
-        self.spawn(*router, self.settings.build / "bench/delay", f"/proc/{os.getpid()}/ns/net", ROUND_TRIP_MS * 500, port)
-        self.spawn(*router, "socat", "-b65536", f"TCP-LISTEN:{port},bind={address},fork,nodelay", f"TCP:127.0.0.1:{port},nodelay")
+        self.spawn(*router, self.settings.build / "bench/delay", f"/proc/{os.getpid()}/ns/net",
+                   ROUND_TRIP_MS * 500, port)
+        self.spawn(*router, "socat", "-b65536", f"TCP-LISTEN:{port},bind={address},fork,nodelay",
+                   f"TCP:127.0.0.1:{port},nodelay")
         return f"{address}:{port}"
 
     def change(self, script: str) -> None:
@@ -94,7 +97,7 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
         ideal_seconds = (large_mib * MIB + 2 * quarter) / sites.network.bytes_per_second
         rows = [["Bytes on the link", "Standby", "rsync"]]
         standby, rsync = (ideal_seconds / seconds for _, seconds in sites.costs())
-        yield f"The first copy at {RATE} and {ROUND_TRIP_MS} ms reaches {standby:.2f}x of the link, and rsync {rsync:.2f}x."
+        yield f"The first copy at {RATE} and {ROUND_TRIP_MS} ms uses {standby:.2f}x of the link; rsync: {rsync:.2f}x."
         for label, script in changes.items():
             sites.change(script)
             rows.append([label, *(f"{sent:,}" for sent, _ in sites.costs())])

@@ -11,8 +11,8 @@
  * although pings are answered, a new connection repeats it - but not while parts of large frames come or go, which over a
  * slow link takes long.
  *
- * A mount need not wait for that silence, because the nodes from which it reads announce a new leader (nearby.c). If it
- * reaches only followers, it asks one of them to forward the connection (kv/server/tunnel.h). */
+ * A mount need not wait for that silence, because the nodes from which it reads announce a new leader (nearby.c). A client that
+ * reaches only followers asks one of them to forward the connection (kv/server/tunnel.h). */
 #include "kv/client/client.h"
 #include "base/address.h"
 

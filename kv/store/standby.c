@@ -140,11 +140,13 @@ static void enter_phase(struct kv_site_state *state, enum kv_standby_phase phase
 
 /* If a former source shares no snapshot with the new one, the numbers that its mounts know may name other files there,
  * as in two results of `recover`. Those mounts must stop. */
-static int begin(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op, struct kv_snapshot_ref target)
+static int begin(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op,
+                 struct kv_snapshot_ref target)
 {
     bool compares = op->mode == KV_STEP_COMPARE;
     if (!target.id || (!compares && state->phase != KV_STANDBY_IDLE)) return -EINVAL;
-    if (compares && state->phase == KV_STANDBY_IDLE && state->base.id && !state->progress.origin.id) kv__eras_forget(st);
+    if (compares && state->phase == KV_STANDBY_IDLE && state->base.id && !state->progress.origin.id)
+        kv__eras_forget(st);
     enter_phase(state, compares ? KV_STANDBY_COMPARING : KV_STANDBY_COPYING);
     state->progress.target = target;
     state->progress.left = op->len;

@@ -1,4 +1,4 @@
-"""snapshot_diff.py MOUNT ROUNDS changes a tree at random, and checks `snapshot diff` between all pairs of its states."""
+"""snapshot_diff.py MOUNT ROUNDS changes a tree at random, and checks `snapshot diff` between all of its states."""
 import contextlib
 import itertools
 import os
@@ -21,7 +21,8 @@ def change():
     old = rng.choice(paths)
     new = rng.choice([MOUNT] + [path for path in paths if path.is_dir()]) / rng.choice(["a", "a-", "b", "c"])
     actions = [new.mkdir, new.touch, lambda: old.write_text("x"), lambda: os.link(old, new),
-               lambda: old.chmod(0o700 + rng.randrange(8)), lambda: os.setxattr(old, "user.x", rng.choice([b"1", b"2"]))]
+               lambda: old.chmod(0o700 + rng.randrange(8)),
+               lambda: os.setxattr(old, "user.x", rng.choice([b"1", b"2"]))]
     if old.name not in ("team", "scratch"):
         actions += [old.unlink, old.rmdir, lambda: old.rename(new), lambda: old.rename(new)]
     with contextlib.suppress(OSError):

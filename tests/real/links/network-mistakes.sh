@@ -39,6 +39,7 @@ for command in status "member list --timeout 1s" "kv get key --timeout 1s"; do
     expect 3 "only followers are reachable .* node 1 at name1:7101" with_hosts partial "$QFS" "${words[@]}" -C "$(addr 2)"
     refute grep -E "recover|no leader" <<<"$said"
 done
+with_hosts partial "$QFS" kv put forwarded value -C "$(addr 2)" # With more time, it goes through a follower.
 
 say "a resolver that takes two seconds works"
 echo "hosts: files dns" >/etc/nsswitch.conf

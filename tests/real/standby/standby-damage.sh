@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
+# tier: long
 # Damaged data on the disks of the standby and of the source.
 # shellcheck source=tests/real/lib/sites.sh
 . "$TOP/tests/real/lib/sites.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# tier: long
 # The two commands on machines that have the package's files: the service runs as the node's user, starts at boot, and
 # ends with `leave`.
 # shellcheck source=tests/real/lib/debian-hosts.sh
