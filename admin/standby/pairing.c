@@ -16,9 +16,13 @@
 
 /* ---- the settings ---- */
 
+/* Returns false if the text had to be cut. */
 static bool copy_text(char *out, size_t size, const char *text)
 {
-    return (size_t)snprintf(out, size, "%s", text) < size;
+    size_t length = min_u64(strlen(text), size - 1);
+    memcpy(out, text, length);
+    out[length] = '\0';
+    return !text[length];
 }
 
 static bool read_settings(struct machine_path dir, struct pairing *out)
