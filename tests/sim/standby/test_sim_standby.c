@@ -285,6 +285,7 @@ static void test_a_full_standby_keeps_its_history(void **state)
     p.link.lacks_memory = NULL;
     for (unsigned i = 0; i < 5; i++) {
         assert_int_equal(pair_attempt(&p, UINT64_MAX), -ENOSPC);
+        standby_record_error(&p.link, p.link.standby);
         standby_sleep(&p.source->user, 5 * NS_PER_S);
     }
     assert_non_null(strstr(p.link.error, "is full"));
