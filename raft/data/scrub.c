@@ -91,6 +91,12 @@ static void begin_pass(struct node_data *nd)
     warn_if_too_slow(nd);
 }
 
+/* Returns whether all that the pass could not repair has since been deleted or found again. */
+static bool damage_is_gone(const struct node_data *nd)
+{
+    return nd->scrub.repair.only_lost && !data__damage_next(nd, &(struct damage_item){0}, UINT64_MAX, DAMAGE_ANY);
+}
+
 static void end_pass(struct node_data *nd)
 {
     struct scrub *s = &nd->scrub;
@@ -98,6 +104,7 @@ static void end_pass(struct node_data *nd)
     record->passes++;
     record->last_finished = wall_seconds(nd);
     record->last_seconds = record->last_finished - min_u64(record->last_finished, record->since);
+    if (damage_is_gone(nd)) record->current.unrepaired = 0;
     record->last = record->current;
     record->current = (struct scrub_counts){0};
     record->end = s->rate = 0;
@@ -390,8 +397,7 @@ uint64_t data_scrub(struct node_data *nd, uint64_t rate)
 void data__scrub_review(struct node_data *nd)
 {
     struct scrub *s = &nd->scrub;
-    if (s->record->end || !s->record->last.unrepaired || !s->repair.only_lost) return;
-    if (damage_set_bytes(&nd->damage.set, DAMAGE_ANY)) return;
+    if (s->record->end || !s->record->last.unrepaired || !damage_is_gone(nd)) return;
     s->record->last.unrepaired = 0;
     save(nd);
 }
