@@ -12,7 +12,7 @@
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
 
-enum { SEGMENT = 384 * KIB, VALUE = 24000, LARGE_VALUE = 120000, SETTLE_MS = 5000 };
+enum { SEGMENT = 384 * KIB, VALUE = 24000, LARGE_VALUE = 112000, SETTLE_MS = 5000 };
 
 static uint8_t value[3 * LARGE_VALUE];
 
@@ -123,9 +123,9 @@ static void dense_segments_stay_while_there_is_space(void **state)
 {
     struct sim_cluster *c = start(state, 1);
     sim_disk_capacity(c->servers[0].disk, 200 * MIB);
-    put_many(c, 'a', 90, LARGE_VALUE);
+    put_many(c, 'a', 89, LARGE_VALUE); /* They fill whole segments. */
     uint64_t moved = stats(c->servers).moved_bytes;
-    delete_some(c, 'a', 90, 1, 3);
+    delete_some(c, 'a', 89, 1, 3);
     sim_sleep(c, 40000);
     assert_int_equal(stats(c->servers).moved_bytes, moved);
 }
