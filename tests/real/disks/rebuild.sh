@@ -27,7 +27,7 @@ slow_link
 node 3 --cluster "$C" "${options[@]}"
 until_ok 60 lacks_less 3 $((total - 10000000))
 expect 1 'node 3 lacks [0-9.]+M of file data, about [0-9]+ (s|min) left' q status -C "$C" --check
-expect 0 '^node 3 lacks' q status -C "$C"
+expect 0 '^degraded: .*node 3 lacks' q status -C "$C"
 is 3 standing fenced
 
 say "the leader changes, and the rebuild continues"
