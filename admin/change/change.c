@@ -3,6 +3,7 @@
 
 #include "base/format.h"
 
+#define OUTAGE_MS       10000u /* that a running command sits out */
 #define PROGRESS_MS     2000u
 #define REMOVAL_WAIT_MS 3000u /* at the leader; the removal is then judged again */
 
@@ -118,9 +119,11 @@ enum step_result change__await_leader(struct change *c)
     const struct cluster_facts *f = c->in->facts;
     if (f->leader >= 0) {
         c->leaderless_at = c->now;
+        c->patient_until = c->now + OUTAGE_MS;
         return STEP_DONE;
     }
-    if (admin_expects_leader(f, c->now, &c->leaderless_at) && !change__is_late(c)) return STEP_PENDING;
+    bool may_return = admin_expects_leader(f, c->now, &c->leaderless_at) || c->now < c->patient_until;
+    if (may_return && !change__is_late(c)) return STEP_PENDING;
     if (c->output.explain_no_leader) c->output.explain_no_leader(c->output.arg);
     return fail_silently(c, EXIT_UNREACHABLE);
 }

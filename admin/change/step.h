@@ -60,7 +60,7 @@ struct change {
     int code;
 
     const struct change_input *in; /* only during change_step() */
-    uint64_t now, deadline, leaderless_at;
+    uint64_t now, deadline, leaderless_at, patient_until;
     struct change_action action;
     change_reply_fn *on_reply;
 

@@ -146,7 +146,7 @@ static int use_store(struct command *c, const char *path)
         code = d && !change_store_is(d, LOG_DISK_FOREIGN) ? host_of(&c->m)->give(&c->m, path)
                                                           : reuse_store(&c->admin, &c->m, path, 0);
     if (!code) code = files_remove(machine_path(path, LOG_STORE_RETIRE).text);
-    if (!code && change_store_is(d, LOG_DISK_FAILED) && (d->size || data_is_store(path)))
+    if (!code && d && change_store_is(d, LOG_DISK_FAILED) && (d->size || data_is_store(path)))
         code = files_write(machine_path(path, LOG_STORE_NEW).text, slice_str(""), 0644);
     if (!code && !listed) {
         memcpy(c->m.stores.path[c->m.stores.n++], path, strlen(path) + 1);

@@ -182,6 +182,20 @@ static void member_leaves_beside_an_absent_member(uint64_t seed)
     story_end(w);
 }
 
+static void command_sits_out_a_short_outage(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_AUTO, MIB);
+    laws_begin_command(w, (struct change_intent){CHANGE_JOIN, .node = provision(w, false)});
+    laws_sleep(w, LAWS_TICK_MS);
+    for (unsigned id = 1; id <= 2; id++) laws_switch_off(w, story_machine(w, id));
+    laws_sleep(w, 4000);
+    REQUIRE(w, w->command.change && w->facts.leader < 0);
+    for (unsigned id = 1; id <= 2; id++) laws_switch_on(w, story_machine(w, id));
+    while (w->command.change) laws_sleep(w, LAWS_TICK_MS);
+    REQUIRE(w, w->command.code == EXIT_OK && story_machine(w, 4)->voter);
+    story_end(w);
+}
+
 /* ---- failed commands ---- */
 
 static void failed_disk_add_is_undone(uint64_t seed)
@@ -229,5 +243,6 @@ const struct story command_stories[] = {
     {STORY(failed_disk_add_is_undone)},
     {STORY(failed_join_is_undone)},
     {STORY(successor_leaves_only_after_the_cancellation)},
+    {STORY(command_sits_out_a_short_outage)},
     {0},
 };
