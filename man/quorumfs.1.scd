@@ -515,8 +515,8 @@ subcommands but *list* need the role admin.
 	~/.kube/config, in that order.
 
 	It changes only volumes with the extended attribute *trusted.quorumfs.claim*, in which it records the claim's name. It
-	raises a quota that is below the claim's size, and never lowers one. If a PersistentVolume is deleted by hand, its volume
-	stays in _DIR_. Claims with a *selector*, a *dataSource*, a *volumeAttributesClassName* or the mode *Block* are refused.
+	sets a quota that is missing or below the claim's size, and never lowers one. If a PersistentVolume is deleted by hand, its
+	volume stays in _DIR_. Claims with a *selector*, a *dataSource*, a *volumeAttributesClassName* or the mode *Block* are refused.
 
 ## snapshot
 

@@ -8,16 +8,23 @@
 
 #define PARENT_UMASK 022
 
+/* An empty name gets every refusal before EINVAL. */
+int volumes_check_parent(struct volumes *v, uint64_t directory)
+{
+    const struct kv_op trial = {.code = KV_VOLUME_CREATE, .ino = directory};
+    int err = cli_call(&v->client, &trial, v->timeout_ms, NULL, NULL);
+    if (err == -EINVAL) return 0;
+    return err < 0 ? err : QE_FRAME;
+}
+
 /* A directory above a volume is created as by mkdir(1), so a default ACL takes the place of the umask. */
 static int call_for_walk(void *ctx, const struct kv_op *given, struct kv_reply *reply)
 {
     struct volumes *v = ctx;
     struct kv_op op = *given;
     if (op.code == KV_MKNOD) {
-        /* A refused command must leave no directories behind. An empty name gets every refusal before EINVAL. */
-        const struct kv_op trial = {.code = KV_VOLUME_CREATE, .ino = op.ino};
-        int err = cli_call(&v->client, &trial, v->timeout_ms, NULL, NULL);
-        if (err != -EINVAL) return err < 0 ? err : QE_FRAME;
+        int err = volumes_check_parent(v, op.ino);
+        if (err) return err;
         op.mode = S_IFDIR | ACCESSPERMS;
         op.uid = geteuid();
         op.gid = getegid();

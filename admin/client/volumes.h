@@ -10,6 +10,8 @@ struct volumes {
     uint64_t timeout_ms;
 };
 
+/* Fails if a volume below the directory would be refused. A refused command must leave no directories behind. */
+int volumes_check_parent(struct volumes *v, uint64_t directory);
 /* Finds the inode of a path. With `make`, missing directories are created. */
 int volumes_walk(struct volumes *v, struct slice path, bool make, uint64_t *ino);
 int volumes_find(struct volumes *v, const char *path, struct fs_attr *out);

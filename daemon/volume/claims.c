@@ -110,7 +110,8 @@ static void provision(struct plan *p, const char *name, const json_t *claim)
 
 /* ---- bound claims ---- */
 
-/* The quota is checked even after a growth has ended, because a delayed provisioner may set an earlier size. */
+/* The quota is checked even after a growth has ended, because a delayed provisioner may set an earlier size, and a
+ * volume that was restored from a snapshot has no quota. */
 static void maintain(struct plan *p, const json_t *claim, const json_t *persistent)
 {
     const char *name = object_text(persistent, "metadata name"), *size = object_text(claim, REQUESTED);
@@ -122,10 +123,10 @@ static void maintain(struct plan *p, const json_t *claim, const json_t *persiste
     if (!find_volume(p, name, &volume)) return;
     uint64_t quota = (uint64_t)json_integer_value(object_get(volume, "Size"));
     if (!volume)
-        refuse_volume(p, name, "the volume is missing; move it back, or restore it with `quorumfs undelete`");
+        refuse_volume(p, name, "the volume is missing; move it back, or restore it with `quorumfs undelete --replace`");
     else if (!wanted)
         refuse(p, BAD_SIZE);
-    else if (quota && quota < wanted)
+    else if (quota < wanted)
         emit(p, CLAIMS_GROW_VOLUME, json_pack("{ss sI}", "Name", name, "Size", (json_int_t)wanted));
     else if (quantity_bytes(object_text(persistent, "spec capacity storage")) < wanted)
         emit(p, CLAIMS_PATCH_VOLUME_OBJECT, object_new_capacity(persistent, "spec", size));

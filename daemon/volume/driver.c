@@ -22,6 +22,7 @@ struct call {
     const struct driver *driver;
     const json_t *request;
     const char *name, *label;
+    struct scope scope;
     struct volumes volumes;
     char directory[PATH_MAX];                  /* in the cluster */
     char path[PATH_MAX + DRIVER_NAME_MAX + 1]; /* of the volume, in the cluster */
@@ -152,6 +153,7 @@ static int make_private_directory(struct call *c)
     if (err != -ENOENT) return err;
     op.name = kv_path_last(&above);
     err = volumes_walk(&c->volumes, above, true, &op.ino);
+    if (!err) err = volumes_check_parent(&c->volumes, op.ino);
     if (!err) err = cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, NULL, NULL);
     return err == -EEXIST ? 0 : err;
 }
@@ -165,6 +167,14 @@ static int prepare_directory(struct call *c, struct kv_op attributes)
     return err ? err : cli_call(&c->volumes.client, &attributes, c->volumes.timeout_ms, NULL, NULL);
 }
 
+/* A real directory with the name .snapshots would hide the snapshots from every mount. */
+static json_t *refuse_snapshots(struct call *c)
+{
+    int code = scope_refuse_snapshots(&c->scope, c->path);
+    if (code == EXIT_UNREACHABLE) return failure(c, -ETIMEDOUT);
+    return code ? driver_error("%s is in a read-only snapshot; choose another directory", c->driver->directory) : NULL;
+}
+
 /* Each host that uses a volume may create it. The owner and the mode of an existing one stay, because containers change
  * them. */
 static json_t *create(struct call *c)
@@ -172,6 +182,7 @@ static json_t *create(struct call *c)
     struct settings s = {.attributes.code = KV_SETATTR};
     struct fs_volume existing;
     json_t *refusal = parse_options(json_object_get(c->request, "Opts"), &s);
+    if (!refusal) refusal = refuse_snapshots(c);
     if (refusal) return refusal;
     int err = find(c, &existing);
     if (err) {
@@ -247,8 +258,7 @@ static json_t *grow(struct call *c)
     struct fs_volume volume;
     struct fs_amount limit = {.bytes = (uint64_t)json_integer_value(json_object_get(c->request, "Size"))};
     int err = find(c, &volume);
-    if (!err && volume.limit.bytes && volume.limit.bytes < limit.bytes)
-        err = volumes_set(&c->volumes, c->path, limit, KV_VOLUME_BYTES);
+    if (!err && volume.limit.bytes < limit.bytes) err = volumes_set(&c->volumes, c->path, limit, KV_VOLUME_BYTES);
     return err ? failure(c, err) : json_object();
 }
 
@@ -306,18 +316,21 @@ static json_t *survey(struct call *c) { return collect(c, json_object(), add_des
 
 static json_t *with_cluster(struct call *c, json_t *(*answer)(struct call *c))
 {
-    struct scope scope;
     struct mount_entry mount;
     const char *directory = c->driver->directory;
-    if (!mount_table_locate(directory, &mount, c->directory) ||
-        scope_parse(&scope, "volume-plugin", mount.source, NULL)) {
+    if (!mount_table_locate(directory, &mount, c->directory)) {
         c->failure = DRIVER_UNMOUNTED;
         return driver_error("the cluster is not mounted at %s; mount it and try again", directory);
     }
+    if (scope_parse(&c->scope, "volume-plugin", mount.source, NULL)) {
+        c->failure = DRIVER_UNMOUNTED;
+        return driver_error("cannot read the addresses or an identity for the cluster at %s; see the service's log",
+                            directory);
+    }
     c->volumes.timeout_ms = c->driver->timeout_ms;
-    cli_client_open(&c->volumes.client, &scope.cluster, "volume-plugin");
-    int code = scope_open(&scope, &c->volumes.client, c->volumes.timeout_ms);
-    if (!code) code = scope_locate(&scope, directory, c->directory);
+    cli_client_open(&c->volumes.client, &c->scope.cluster, "volume-plugin");
+    int code = scope_open(&c->scope, &c->volumes.client, c->volumes.timeout_ms);
+    if (!code) code = scope_locate(&c->scope, directory, c->directory);
     snprintf(c->path, sizeof c->path, "%s/%s", c->directory, c->name ? c->name : "");
     if (code) c->failure = code == EXIT_UNREACHABLE ? DRIVER_SILENT : DRIVER_UNMOUNTED;
     json_t *reply =

@@ -24,7 +24,7 @@ enum driver_verb {
     /* The remaining verbs are the provisioner's. A label is a text that is stored with a volume. */
     DRIVER_SURVEY, /* The reply's Volumes maps each name to its Label, Size and Empty. */
     DRIVER_LABEL,  /* sets the Label */
-    DRIVER_GROW,   /* raises the limit to Size bytes */
+    DRIVER_GROW,   /* sets the limit to Size bytes if it is lower or missing */
     DRIVER_DELETE, /* deletes an empty volume */
 };
 

@@ -128,7 +128,7 @@ static char *execute(const struct provisioner *p, const struct claims_step *step
     case CLAIMS_LABEL_VOLUME:
         return drive(p, DRIVER_LABEL, step->argument, object_text(step->argument, "Label"));
     case CLAIMS_GROW_VOLUME:
-        return drive(p, DRIVER_GROW, step->argument, "enlarged");
+        return drive(p, DRIVER_GROW, step->argument, "the quota now matches its claim");
     case CLAIMS_RETIRE_VOLUME:
         return retire(p, step);
     case CLAIMS_DELETE_VOLUME:

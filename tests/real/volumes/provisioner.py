@@ -164,6 +164,22 @@ def volumes_of_others(top):
     assert events("pvc-aliased", "another PersistentVolume")
 
 
+def restored_as_advised(top):
+    volume = top / "pvc-lost"
+    add_claim("lost")
+    serve(top)
+    (volume / "file").write_text("saved")
+    subprocess.check_call([QFS, "snapshot", "create"], cwd=MOUNT)
+    (volume / "file").unlink()
+    subprocess.check_call([QFS, "volume", "delete", volume])
+    serve(top, code=1)
+    event, = current("event").values()
+    advice = event["message"].split("`")[1].split()
+    subprocess.check_call([QFS, *advice[1:], volume])
+    serve(top)
+    assert ((volume / "file").read_text(), quota(volume)) == ("saved", MIB)
+
+
 def refusals(top):
     add_class("typo", parameters={"snapshot": "false"})
     reasons = {"block": {"volumeMode": "Block"}, "dataSource": {"dataSource": {"name": "old"}},
@@ -175,6 +191,37 @@ def refusals(top):
     for _ in range(2):
         serve(top, code=1)
     assert all(events(word, word) == 1 for word in reasons) and os.listdir(top) == ["pvc-good"]
+
+
+def directory_in_snapshot(_top):
+    subprocess.check_call([QFS, "snapshot", "create", "kept"], cwd=MOUNT)
+    add_claim("new")
+    serve(MOUNT / ".snapshots/kept/claims", code=1)
+    assert events("new", "read-only") and ".snapshots" not in os.listdir(MOUNT)
+
+
+def directory_in_volume(top):
+    subprocess.check_call([QFS, "volume", "create", top])
+    add_claim("new")
+    serve(top / "claims", code=1)
+    assert events("new", "do not nest") and not os.listdir(top)
+
+
+def with_tls(_top):
+    machine = Path("machine").absolute()
+    top = machine / "mnt/claims"
+    subprocess.check_call([QFS, "init", "--dir", machine, "--address", "127.0.0.1"])
+    add_claim("secure")
+    (machine / "tls").rename("identities")
+    (machine / "tls").mkdir()
+    (machine / "tls/admin.pem").write_text("damaged")
+    serve(top, code=1)
+    assert events("secure", "identity") and not events("secure", "not mounted")
+    serve(top, "--identity", "identities/mount.pem", code=1)
+    assert events("secure", "role admin") and not top.exists()
+    (machine / "tls/admin.pem").unlink()
+    Path("identities").rename(machine / "tls")
+    live_and_die(top, "secure", lambda: serve(top))
 
 
 def outages(top):
@@ -204,7 +251,7 @@ def configuration(top):
 
 
 for scenario in (killed_at_each_step, several_at_once, claim_deleted_halfway, retained, volumes_of_others, refusals,
-                 outages, configuration):
+                 restored_as_advised, directory_in_snapshot, directory_in_volume, with_tls, outages, configuration):
     print("---", scenario.__name__, flush=True)
     Path("kubernetes.json").write_text("")
     serve(MOUNT / scenario.__name__)
