@@ -102,7 +102,7 @@ static bool survives(const char *members)
     struct cluster_facts f = {0};
     for (const char *m = members; *m; m++) {
         struct node_facts *n = &f.nodes[f.n++];
-        *n = (struct node_facts){.member.id = f.n, .is_member = true, .votes = *m != 'l', .answered = *m != 'd'};
+        *n = (struct node_facts){.member.id = f.n, .is_member = true, .listed.votes = *m != 'l', .answered = *m != 'd'};
         if (n->answered) n->status.standing = *m == 'f' ? "fenced" : "voter";
     }
     bool result = change_keeps_majority(&f, 1);
