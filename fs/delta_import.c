@@ -123,16 +123,6 @@ static int import_entry(struct fs *fs, struct inode *dir, const struct fs_record
 
 /* ---- inodes ---- */
 
-/* Removes the rows that depend on the inode's type. */
-static int remove_contents(struct importer *im, struct inode *n)
-{
-    struct key k;
-    if (fs__is_regular(n)) return import_range(im, n, &(struct fs_record){.kind = FS_RECORD_HOLE, .len = FS_SIZE_MAX});
-    if (fs__is_dir(n)) remove_entries(im->fs, n);
-    omap_del(im->fs->map, fs__key_id(&k, ROW_TARGET, n->a.ino));
-    return 0;
-}
-
 static int free_inode(struct fs *fs, struct inode *n)
 {
     struct counters counters;
@@ -145,6 +135,28 @@ static int free_inode(struct fs *fs, struct inode *n)
     }
     fs__funeral_free(&funeral);
     return err;
+}
+
+/* A former source can have files in a volume without snapshots. No delta names them. */
+static void free_hidden_files(struct fs *fs, uint64_t volume)
+{
+    struct inode n;
+    for (uint64_t ino = fs_next_inode(fs, 0); ino; ino = fs_next_inode(fs, ino + 1)) {
+        if (fs__inode_get(fs->map, ino, &n) || n.volume != volume || ino == volume) continue;
+        if (fs__is_dir(&n)) remove_entries(fs, &n);
+        free_inode(fs, &n);
+    }
+}
+
+/* Removes the rows that depend on the inode's type. */
+static int remove_contents(struct importer *im, struct inode *n)
+{
+    struct key k;
+    if (fs__is_regular(n)) return import_range(im, n, &(struct fs_record){.kind = FS_RECORD_HOLE, .len = FS_SIZE_MAX});
+    if (n->a.size && fs__volume_excluded(im->fs->map, n->volume)) free_hidden_files(im->fs, n->volume);
+    if (fs__is_dir(n)) remove_entries(im->fs, n);
+    omap_del(im->fs->map, fs__key_id(&k, ROW_TARGET, n->a.ino));
+    return 0;
 }
 
 static int remove_inode(struct importer *im, struct inode *n)
@@ -248,17 +260,6 @@ static int import_volume(struct fs *fs, const struct inode *root, struct slice s
     return 0;
 }
 
-/* A former source can have files in a volume without snapshots. No delta names them. */
-static void free_hidden_files(struct fs *fs, uint64_t volume)
-{
-    struct inode n;
-    for (uint64_t ino = fs_next_inode(fs, 0); ino; ino = fs_next_inode(fs, ino + 1)) {
-        if (fs__inode_get(fs->map, ino, &n) || n.volume != volume) continue;
-        if (fs__is_dir(&n)) remove_entries(fs, &n);
-        free_inode(fs, &n);
-    }
-}
-
 /* ---- pages ---- */
 
 static int import_record(struct importer *im, const struct fs_record *record)
@@ -318,7 +319,6 @@ void fs_import_finish(struct fs *fs, uint64_t next_ino)
     struct counters counters;
     for (struct fs_volume volume = {0}; fs_volume_next(fs, volume.id, &volume);) {
         if (fs_volume_of(fs, volume.id) == volume.id) continue;
-        if (volume.no_snapshots && volume.used.files) free_hidden_files(fs, volume.id);
         omap_del(fs->map, fs__key_id(&k, ROW_VOLUME, volume.id));
     }
     if (fs__counters_get(fs->map, &counters)) return;
