@@ -87,7 +87,8 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
         f"A directory of {DIRECTORY_FILES:,} files renamed": "mv dir renamed",
         "`chmod -R` there": "chmod -R go-rwx renamed",
         f"`cp` of {large_mib} MiB": "cp large copy",
-        f"{files:,} empty files added": f"mkdir many; cd many; seq {files} | xargs touch",
+        f"{files:,} empty files added":
+            f"for n in $(seq {files // 100}); do mkdir d$n; seq -f d$n/%g 100 | xargs touch; done",
         "Nothing after that": "true",
     }
     sites = Sites("standby", root / "sites", settings)

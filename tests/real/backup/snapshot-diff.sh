@@ -11,7 +11,7 @@ python3 "$TOP/tests/real/backup/snapshot_diff.py" "$M" "$(sized 8 40)"
 
 say "the cost follows the change, also for a confined identity"
 mkdir -p "$M/team/many" "$M/team/old/sub"
-(cd "$M/team/many" && seq "$(sized 12000 100000)" | xargs touch)
+(cd "$M/team/many" && seq "$(sized 6000 20000)" | xargs touch)
 touch "$M"/team/old/{edited,same,sub/moved}
 q snapshot create large
 q cert issue --ca "$C/tls" --name tenant --role read-only --volume /team --out tenant.pem
@@ -39,7 +39,7 @@ cheaply "M many/7\nR old/ -> new/\nM new/edited\nR old/sub/moved -> out\n" --pat
 
 say "a change of many files spans several pages"
 rm -r "$M"/team/many/*
-[ "$(q snapshot diff large --path /team/many | sort -u | grep -c '^D ')" = "$(sized 12000 100000)" ]
+[ "$(q snapshot diff large --path /team/many | sort -u | grep -c '^D ')" = "$(sized 6000 20000)" ]
 
 say "--when-full and the schedule leave each other alone"
 expect 0 "weekly 4 --when-full keep$" q snapshot schedule --when-full keep

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 1200
-# Only the change crosses the link, which may be slow. The long tier uses the sizes of docs/STANDBY.md.
+# Only the change crosses the link, which may be slow. The long tier uses 256 MiB and 100,000 files.
 # shellcheck source=tests/real/lib/sites.sh
 . "$TOP/tests/real/lib/sites.sh"
 make_cluster --writeback node
@@ -8,7 +8,7 @@ connect_sites 1
 mkdir "$M/dir" "$M/many"
 head -c "$(sized 32M 256M)" /dev/urandom | dd of="$M/large" bs=1M iflag=fullblock status=none
 head -c "$(sized 1000K 64000K)" /dev/urandom | split --bytes "$(sized 1K 64K)" --suffix-length 3 - "$M/dir/"
-(cd "$M/many" && seq "$(sized 2000 100000)" | xargs touch)
+for n in $(seq "$(sized 4 200)"); do mkdir "$M/many/$n" && touch "$M/many/$n"/{1..500}; done
 make_standby
 q snapshot schedule -C "$C" --off >/dev/null
 copy_now

@@ -194,7 +194,9 @@ static void test_a_crash_repeats_little(void **state)
     start_lone_nodes(&p, 0, 0);
     write_file(&p, "large", SIZE);
     place_snapshot(p.source);
-    while (pair_attempt(&p, 20) == -EINTR) {
+    for (int result; (result = pair_attempt(&p, 20)) < 0;) {
+        assert_int_equal(result, -EINTR);
+        standby_sleep(&p.standby->user, NS_PER_S); /* The last imports of the crashed service take effect. */
         const struct kv_site_state now = place_status(p.standby).state;
         assert_true(now.base.id || p.link.fetched_bytes <= now.cursor.off + 16 * MIB64);
         p.link.fetched_bytes = now.cursor.off;
