@@ -8,6 +8,7 @@
 
 #define LOAN_NS        (CACHE_KERNEL_NS + 900 * NS_PER_MS)
 #define QUIET_NS       NS_PER_S
+#define SETTLED_NS     (30 * NS_PER_S)
 #define SEARCH_LOOKUPS 8u  /* So many absent names within CACHE_KERNEL_NS mark a directory of a search path. */
 #define NAMES_SHARE    16u /* of the memory limit */
 
@@ -52,6 +53,13 @@ static bool is_searched(const struct cache *c, struct entry *dir)
     return absent->count >= SEARCH_LOOKUPS || cache__burst(absent, c->now, CACHE_KERNEL_NS) >= SEARCH_LOOKUPS;
 }
 
+/* A writer that holds the directory's lock may have to wait until the names time out. Programs such as make search the
+ * directories that they write to, and must not wait for long loans at every step. */
+static bool is_settled(const struct cache *c, const struct entry *dir)
+{
+    return !dir->loan.quiet_at || c->now >= dir->loan.quiet_at + SETTLED_NS;
+}
+
 /* Subdirectories are on the path of many calls, so they are lent even while their parent changes. A present name would
  * gain nothing from a long loan, because its attributes time out. */
 uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_attr *attr, int32_t thread)
@@ -61,7 +69,7 @@ uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_
         .at = at, .thread = thread, .subdirectory = attr && S_ISDIR(attr->mode) ? attr->ino : 0};
     if (!dir || (!offer.subdirectory && c->now < dir->loan.quiet_at)) return 0;
     offer.absent = !attr;
-    offer.is_long = offer.absent && is_searched(c, dir);
+    offer.is_long = offer.absent && is_settled(c, dir) && is_searched(c, dir);
     cache__tick_by(c, c->now + LOANS_TICK_NS);
     return loans_lend(names_now(c), &offer);
 }

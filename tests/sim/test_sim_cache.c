@@ -171,6 +171,9 @@ static void only_a_quiet_directory_lends_files_and_absent_names(void **state)
     assert_int_equal(borrow(&r.a, "absent"), 0);
     sim_sleep(r.cluster, 1100);
     assert_int_equal(borrow(&r.a, "f"), LOANS_SHORT_NS);
+    for (unsigned i = 1; i <= 20; i++) assert_int_equal(borrow(&r.a, "absent"), LOANS_SHORT_NS);
+    sim_sleep(r.cluster, 30000);
+    rig_warm(&r.a, FS_ROOT_INO, "d");
     for (unsigned i = 1; i <= 8; i++) assert_int_equal(borrow(&r.a, "absent"), i < 8 ? LOANS_SHORT_NS : LOANS_LONG_NS);
     assert_false(cache_prepare_pause(r.a.cache, 0));
     assert_int_equal(borrow(&r.a, "d"), 0);
