@@ -135,7 +135,9 @@ class Visibility(Quiet):
 
     def test_open_files_keep_their_paths(self):
         self.make("d")
-        fds = {name: self.open(self.b / "d" / name, os.O_RDONLY) for name in ("file", "sub")}
+        # Before Linux 6.6, the attributes of a file with a readable descriptor are not lent.
+        mode = os.O_RDONLY if DIRECT_MMAP else os.O_PATH
+        fds = {name: self.open(self.b / "d" / name, mode) for name in ("file", "sub")}
         self.borrow("d")
         (self.a / "d/absent").touch()
         self.assert_same("d")
