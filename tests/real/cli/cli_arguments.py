@@ -22,6 +22,7 @@ USAGE_ERRORS = {
     "leave --dir d": "stray, --writeback",
     "up --dir d": "stray, --no-mount --writeback, --json",
     "snapshot list -C {c}": "stray, --hourly=1, --path=d",
+    "standby sync -C {c}": "stray, --repair, --rate=1M, --force",
     "undelete f -C {c}": "--json, --force",
     "down --dir d": "stray, --nodes=3",
     "status -C {c}": "stray, --learner",

@@ -35,8 +35,7 @@ until_ok 120 shows "standby vault: .* [0-9]{2}(\.[0-9])?M left" vault status
 
 say "all three machines are destroyed"
 for n in 1 2 3; do kill -9 "$(cat "m$n/n$n/lock")"; done
-for n in 1 2 3; do kill_for_good "$(cat "m$n/mnt.pid")"; done
-umount --lazy --no-canonicalize "$WORK"/m{1,2,3}/mnt || true # A guard may have done it.
+for n in 1 2 3; do halt "m$n"; done
 rm -rf m1 m2 m3
 diff before <(full_listing "$V/mnt/latest")
 expect 1 "add --force if it is lost" vault standby promote
