@@ -233,6 +233,9 @@ Everything in the directory of one successful attempt becomes part of the output
 output also has \_SUCCESS and \_counters, where output\_lines counts its files. *--replace* needs
 *--force* if a name or size in it has changed since.
 
+Directories keep their attributes, but their owner always gets full access. The command must not change,
+move or delete its input, because an attempt may be discarded and repeated.
+
 A command makes progress while it or a descendant uses the processor, reads or writes. Raise
 *--task-timeout* for one that waits in silence for a server.
 

@@ -48,7 +48,7 @@ struct assembly {
     const struct run *run;
     char *tree;
     struct stat attempts;   /* of that directory, which has the job's owner and group */
-    struct buf directories; /* made in the tree; each path ends in a NUL */
+    struct buf directories; /* pairs of an attempt's directory and its copy in the tree; each ends in a NUL */
     uint32_t task;
     uint64_t checksum;
     bool has_other_owners;
@@ -71,13 +71,14 @@ static const char *earlier_producer(const struct assembly *a, const char *name)
     return mr__is_output_record(name) ? "the job itself" : "an earlier file";
 }
 
-/* Several inputs may share a directory. */
-static int add_directory(struct assembly *a, const char *path, mode_t mode)
+/* Several inputs may share a directory, which gets the attributes of the first. */
+static int add_directory(struct assembly *a, const struct mr_result *result, const char *path)
 {
     struct stat st;
     if (lstat(path, &st) == 0) return S_ISDIR(st.st_mode) ? 0 : -EEXIST;
+    buf_append(&a->directories, result->path, strlen(result->path) + 1);
     buf_append(&a->directories, path, strlen(path) + 1);
-    return mkdir(path, mode & ALLPERMS) < 0 ? -errno : 0;
+    return mkdir(path, result->st->st_mode & ALLPERMS) < 0 ? -errno : 0;
 }
 
 static int add_result(void *arg, const struct mr_result *result)
@@ -87,8 +88,7 @@ static int add_result(void *arg, const struct mr_result *result)
     int rc = -EEXIST;
     if (!mr__access_adopt(result->path, result->st, result->directory, &a->attempts)) a->has_other_owners = true;
     if (!mr__is_output_record(result->name))
-        rc = S_ISDIR(result->st->st_mode) ? add_directory(a, path, result->st->st_mode)
-                                          : mr__output_link(result->path, path);
+        rc = S_ISDIR(result->st->st_mode) ? add_directory(a, result, path) : mr__output_link(result->path, path);
     if (rc == -EEXIST)
         buf_printf(a->why, "%s and %s both produce %s; to keep both, rename %s in its directory and resume the job",
                    earlier_producer(a, result->name), a->run->plan.files[a->task].path, result->name, result->path);
@@ -113,11 +113,14 @@ static int add_task(struct assembly *a)
     return rc;
 }
 
-static int sync_directories(const struct assembly *a)
+static int finish_directories(const struct assembly *a)
 {
     char **paths = mr__string_vector(buf_slice(&a->directories));
     int rc = 0;
-    for (size_t i = 0; paths[i] && rc == 0; i++) rc = file_sync_directory(paths[i]);
+    for (size_t i = 0; paths[i] && rc == 0; i += 2) {
+        rc = mr__access_copy_directory(paths[i], paths[i + 1]);
+        if (rc == 0) rc = file_sync_directory(paths[i + 1]);
+    }
     free(paths);
     return rc;
 }
@@ -128,8 +131,11 @@ int mr__each_publish(struct run *r, struct counters *all, struct buf *why)
     int rc = mr__output_begin(&r->place, &a.tree);
     if (rc == 0 && stat(r->place.attempts, &a.attempts) < 0) rc = -errno;
     for (; rc == 0 && a.task < r->plan.files_n; a.task++) rc = add_task(&a);
-    if (rc == 0) rc = sync_directories(&a);
+    if (rc == 0) rc = finish_directories(&a);
     if (a.has_other_owners) mr__access_warn_of_owners(r->place.output);
+    if (rc == 0 && r->plan.bytes && !all->built_in[MR_OUTPUT_BYTES] && !mr__each_names_output(&r->job))
+        mr__say("warning: all results are empty, because the command has no {out} and wrote nothing to stdout; write "
+                "{out} where it takes its output file, or make it print the result, as gzip -c does");
     mr__results_seal(all, a.checksum);
     buf_free(&a.directories);
     free(a.tree);

@@ -276,7 +276,8 @@ int mr__resume_replay(struct run *r)
     }
     for (size_t i = 0; i < r->plan.splits_n; i++) maps += r->restored[SCHED_MAP][i].done;
     if (r->job.format.each) {
-        mr__say("resuming the job %s: %u of %zu files are done", r->job.id, maps, r->plan.files_n);
+        mr__say("resuming the job %s: %u of %zu files are done; any that were added since its start are not read",
+                r->job.id, maps, r->plan.files_n);
         return 0;
     }
     mr__say("resuming the job %s in epoch %u: %u of %u reduce tasks are done, and %u of %zu map outputs may still "

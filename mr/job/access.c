@@ -3,6 +3,7 @@
 #include "mr/job/access.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <linux/limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -137,6 +138,20 @@ int mr__access_carry_over(const char *output, const char *fresh, struct buf *why
     if (rc < 0) return rc;
     copy_other_attributes(output, fresh);
     return copy_access(output, &wanted, fresh, why);
+}
+
+int mr__access_copy_directory(const char *from, const char *to)
+{
+    struct stat wanted, st;
+    if (lstat(from, &wanted) < 0 || lstat(to, &st) < 0) return -errno;
+    if (st.st_uid != wanted.st_uid || st.st_gid != wanted.st_gid) (void)!lchown(to, wanted.st_uid, wanted.st_gid);
+    copy_other_attributes(from, to);
+    int rc = copy_attribute(from, DEFAULT_ACL, to, DEFAULT_ACL);
+    if (rc == 0) rc = copy_attribute(from, ACCESS_ACL, to, ACCESS_ACL);
+    if (rc < 0) return rc;
+    if (st.st_mode != wanted.st_mode && chmod(to, wanted.st_mode & ALLPERMS) < 0) return -errno;
+    const struct timespec times[] = {wanted.st_atim, wanted.st_mtim};
+    return utimensat(AT_FDCWD, to, times, 0) < 0 && errno != EPERM ? -errno : 0;
 }
 
 bool mr__access_adopt(const char *path, const struct stat *file, const struct stat *worker, const struct stat *job)

@@ -15,6 +15,10 @@ int mr__access_restrict_job(const char *output, const char *directory, struct bu
  * its namesake, or else of the first old part, or else what it would inherit if it were created in `output`. */
 int mr__access_carry_over(const char *output, const char *fresh, struct buf *why);
 
+/* Gives the directory `to` the mode, ACLs and times of `from`, and its owner, group and other extended attributes as
+ * far as that is permitted. Returns 0 or a negative error. */
+int mr__access_copy_directory(const char *from, const char *to);
+
 /* A worker may run as another user or group than its job. Gives a file the owner and group of `job` where it has those
  * of `worker`. Returns false if that is not permitted. */
 bool mr__access_adopt(const char *path, const struct stat *file, const struct stat *worker, const struct stat *job);

@@ -160,15 +160,34 @@ static int keep_results(struct attempt *a)
     return 0;
 }
 
+static int input_failure(const struct attempt *a, int rc)
+{
+    mr__input_error(a->why, rc, a->input.path);
+    if (rc == -ESTALE)
+        buf_printf(a->why, "; a command that edits {} in place would do so again, so make it write {out}");
+    return rc;
+}
+
+static int check_input_afterwards(const struct attempt *a)
+{
+    int state = input_state(&a->input);
+    if (state == -ENOENT)
+        mr__warn(&a->context->counters->warnings,
+                 "%s is gone after its command ran; delete inputs only after the job, because unpublished results may "
+                 "be discarded",
+                 a->context->path);
+    return state == -ESTALE ? input_failure(a, state) : 0;
+}
+
 static int run_once(struct attempt *a)
 {
     int rc = input_state(&a->input);
     buf_clear(a->why);
     a->bad_input = rc == -ENOENT;
-    if (rc < 0) return mr__input_error(a->why, rc, a->input.path);
+    if (rc < 0) return input_failure(a, rc);
     rc = write_failure(a, prepare_output(a));
     if (rc == 0) rc = run_command(a);
-    if (rc == 0 && input_state(&a->input) == -ESTALE) rc = mr__input_error(a->why, -ESTALE, a->input.path);
+    if (rc == 0) rc = check_input_afterwards(a);
     if (rc == 0) rc = keep_results(a);
     if (rc == 0) return 0;
     file_remove_tree(a->directory);

@@ -65,6 +65,19 @@ class Names(EachCase):
                          {"a/size": b"%d\n" % (5 << 30), "a/inode": b"%d\n" % os.stat("out/a/size").st_ino})
         self.assertEqual(os.stat("out/a/size").st_nlink, 1)
 
+    def test_directories_keep_their_attributes(self):
+        def attributes(path):
+            return tool("stat", "-c%a %y", path), {name: os.getxattr(path, name) for name in os.listxattr(path)}
+
+        write("in/a", "")
+        write("tree/shared/file", "")
+        os.chmod("tree", 0o2777)
+        tool("setfacl", "-m", "user:56:rwx,group::-,default:user:78:r", "tree/shared")
+        tool("touch", "-d2001-02-03", "tree", "tree/shared")
+        self.each("--", "cp", "-a", "tree", "{out}")
+        for name in ".", "shared":
+            self.assertEqual(attributes(f"out/a/{name}"), attributes(f"tree/{name}"))
+
     def test_two_inputs_with_one_output(self):
         write("in/a.jpg", "1")
         write("in/a.png", "2")
@@ -112,6 +125,15 @@ class Commands(EachCase):
             self.each(*args, status=status)
             self.assertIn(message, self.said)
 
+    def test_commands_that_work_in_place(self):
+        self.assertEqual(self.each("--", "gzip", "{}"), {"a": b""})
+        self.assertIn("all results are empty", self.said)
+        self.assertIn("in/a is gone", self.said)
+        self.each("--", "gzip", "-c", "{}")
+        self.assertNotIn("warning", self.said)
+        self.each("--", "truncate", "--size=+1", "{}", status=1)
+        self.assertIn("edits {} in place", self.said)
+
     def test_its_words_are_not_our_options(self):
         script("show", 'echo "$greeting" "$@"')
         words = "--then", "--help", "", "--identity", "--"
@@ -152,7 +174,8 @@ class Failures(EachCase):
     def test_resume_after_a_repair(self):
         self.fail_on_c("--local")
         write("in/c", "c")
-        self.assertIn("2 of 4 files are done", self.mr("run", "--resume=out", "--workers=1"))
+        write("in/later", "")
+        self.assertRegex(self.mr("run", "--resume=out", "--workers=1"), "2 of 4 files are done.* added .* not read")
         self.assertEqual(results(), {name: name.encode() for name in "abcd"})
         self.assertEqual(Path("ran").read_text(), "cd")
 
