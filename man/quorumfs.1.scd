@@ -851,7 +851,8 @@ The exit code is that of the command, 128 plus the signal that ended it, or 126 
 the lock was lost, and 5 if *--wait* expired.
 
 *--wait* _DURATION_
-	Give up after this time. With 0, give up if the lock is held. The default is to wait forever.
+	Give up after this time, also during an outage. With 0, give up if the lock is held, or with code 3 if the
+	cluster does not reply for 30 seconds. The default is to wait forever.
 
 ## locks
 

@@ -3,18 +3,21 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/time.h>
 #include <unistd.h>
 
+#include "admin/client/mount_table.h"
 #include "cli/lock/watchdog.h"
 #include "cli/options.h"
 #include "mount/lock_lease.h"
+#include "util/fatal.h"
 
 #define FENCE_VARIABLE "QUORUMFS_FENCE"
 #define WAIT_FOREVER   UINT64_MAX
+#define REPLY_WAIT_MS  30000 /* with --wait 0; longer than the eviction of a dead mount */
 #define RENEW_MS       200
 #define CONFIRM_MS     5
 #define START_LEASE_NS (2 * WATCHDOG_NOTICE_NS)
@@ -26,17 +29,42 @@ struct lock_args {
 
 /* ---- waiting ---- */
 
-static volatile sig_atomic_t wait_expired;
+/* During an outage, a handled signal does not end a call into the mount, but the exit of another thread does. */
+struct wait_limit {
+    const char *path;
+    uint64_t wait_ms;
+    pthread_t thread;
+    int cancel[2]; /* a pipe that is closed when the wait is over */
+};
 
-static void on_alarm(int signal_number) { wait_expired = true; }
-
-/* The signal repeats, because the first one may arrive just before a blocking call. A time of 0 cancels it. */
-static void interrupt_after(uint64_t ms)
+static int report_not_in_time(const char *path)
 {
-    const struct itimerval timer = {.it_value = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)},
-                                    .it_interval.tv_usec = RENEW_MS * 1000L};
-    sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL);
-    setitimer(ITIMER_REAL, &timer, NULL);
+    return fail(EXIT_CONFLICT, "did not get the lock on %s in time; `quorumfs locks` shows its holder", path);
+}
+
+static void *exit_at_limit(void *arg)
+{
+    const struct wait_limit *limit = arg;
+    uint64_t start = watchdog_now(), limit_ms = limit->wait_ms ? limit->wait_ms : REPLY_WAIT_MS;
+    for (uint64_t waited_ms = 0; waited_ms < limit_ms; waited_ms = (watchdog_now() - start) / NS_PER_MS) {
+        struct pollfd cancelled = {.fd = limit->cancel[0]};
+        if (poll(&cancelled, 1, (int)min_u64(limit_ms - waited_ms, INT_MAX)) > 0) return NULL;
+    }
+    if (limit->wait_ms) _exit(report_not_in_time(limit->path));
+    _exit(fail(EXIT_UNREACHABLE, "cannot lock %s: the cluster does not reply; check `quorumfs status`", limit->path));
+}
+
+static void start_limit(struct wait_limit *limit)
+{
+    fatal_unless(pipe2(limit->cancel, O_CLOEXEC) == 0, "create a pipe");
+    fatal_if_error(-pthread_create(&limit->thread, NULL, exit_at_limit, limit), "start a thread");
+}
+
+static void cancel_limit(const struct wait_limit *limit)
+{
+    close(limit->cancel[1]);
+    pthread_join(limit->thread, NULL);
+    close(limit->cancel[0]);
 }
 
 /* A restart of the mount fails the calls that were in flight. */
@@ -49,12 +77,22 @@ struct held_lock {
     uint64_t fence, deadline;
 };
 
+static bool is_in_a_mount(const char *path)
+{
+    struct mount_entry mount;
+    char rest[PATH_MAX];
+    return mount_table_locate(path, &mount, rest);
+}
+
 /* In a sticky directory, O_CREAT can fail on another user's file. */
 static int open_lock_file(const char *path)
 {
     const int flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
     int fd = open(path, flags);
-    if (fd < 0 && errno == ENOENT) fd = open(path, flags | O_CREAT, 0666);
+    if (fd < 0 && errno == ENOENT) {
+        if (!is_in_a_mount(path)) return -ENOTTY;
+        fd = open(path, flags | O_CREAT, 0666);
+    }
     return fd < 0 ? -errno : fd;
 }
 
@@ -76,16 +114,15 @@ static int lock_open_file(struct held_lock *lock, const char *path, bool may_wai
     if (stat(path, &named)) return errno == ENOENT ? -ESTALE : -errno;
     if (named.st_ino != opened.st_ino) return -ESTALE;
     if (ioctl(lock->fd, MOUNT_IOC_LOCK_FENCE, &lock->fence)) return -errno;
-    for (; !wait_expired; poll(NULL, 0, CONFIRM_MS)) {
+    for (;; poll(NULL, 0, CONFIRM_MS)) {
         int err = renew(lock);
         if (err || lock->deadline > watchdog_now() + START_LEASE_NS) return err;
     }
-    return -EINTR;
 }
 
 static int acquire(struct held_lock *lock, const char *path, bool may_wait)
 {
-    while (!wait_expired) {
+    for (;;) {
         lock->fd = open_lock_file(path);
         if (is_transient(lock->fd)) continue;
         if (lock->fd < 0) return lock->fd;
@@ -93,21 +130,21 @@ static int acquire(struct held_lock *lock, const char *path, bool may_wait)
         if (err != -ESTALE && !is_transient(err)) return err;
         close(lock->fd);
     }
-    return -EAGAIN;
 }
 
 static int explain(const char *path, int err)
 {
     switch (err) {
     case -EAGAIN:
-        return fail(EXIT_CONFLICT, "did not get the lock on %s in time; `quorumfs locks` shows its holder", path);
+        return report_not_in_time(path);
     case -ENOTTY:
     case -ENOSYS:
     case -EINVAL:
-        return fail(EXIT_FAILED,
-                    "%s is not a regular file in a quorumfs mount of release 0.6.0 or later; name such a file, or "
-                    "update the mount with `quorumfs mount --upgrade MOUNTPOINT`",
-                    path);
+        return fail(
+            EXIT_FAILED,
+            "%s is not a regular file in a quorumfs mount of release 0.6.0 or later; check that it is mounted, or "
+            "update the mount with `quorumfs mount --upgrade MOUNTPOINT`",
+            path);
     default:
         return fail(EXIT_FAILED, "cannot lock %s: %s", path, err_text(err));
     }
@@ -154,7 +191,8 @@ static const struct command_line command_line = {
     .notes = "If the mount loses contact with the cluster, the command's process group is stopped before another\n"
              "machine can get the lock. $" FENCE_VARIABLE " is greater for each new holder.\n"
              "\n"
-             "Exit codes: that of the command, or 1 failure, 2 usage error, 3 the lock was lost, 5 --wait expired.\n",
+             "Exit codes: that of the command, or 1 failure, 2 usage error, 3 the lock was lost or the cluster\n"
+             "does not reply, 5 --wait expired.\n",
     .options = options,
     .operands = OPERANDS_ANY,
     .observe = observe,
@@ -169,8 +207,9 @@ int cmd_lock(int argc, char **argv)
     if (code) return code;
     if (!a.words_before_command || parsed.count < 2) return usage_error("lock", "expected FILE -- COMMAND");
     parsed.operands[parsed.count] = NULL;
-    if (a.wait_ms != WAIT_FOREVER) interrupt_after(a.wait_ms);
+    struct wait_limit limit = {.path = parsed.operands[0], .wait_ms = a.wait_ms};
+    start_limit(&limit);
     int err = acquire(&lock, parsed.operands[0], a.wait_ms != 0);
-    interrupt_after(0);
+    cancel_limit(&limit);
     return err ? explain(parsed.operands[0], err) : run_locked(&lock, parsed.operands + 1);
 }

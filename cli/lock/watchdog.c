@@ -183,7 +183,8 @@ int watchdog_start(struct watchdog *w, char *const *command, uint64_t deadline)
     }
     close(ends[0]);
     watchdog_pid = w->pid;
-    for (size_t i = 0; i < PASSED_SIGNALS; i++) signal(passed_signals[i], pass_signal);
+    const struct sigaction passing = {.sa_handler = pass_signal, .sa_flags = SA_RESTART};
+    for (size_t i = 0; i < PASSED_SIGNALS; i++) sigaction(passed_signals[i], &passing, NULL);
     signal(SIGTSTP, SIG_IGN); /* A suspended parent could not extend the deadline. */
     sigprocmask(SIG_SETMASK, &original, NULL);
     return 0;

@@ -39,6 +39,8 @@ expect 2 "expected FILE -- COMMAND" q lock "$M/file" --
 for path in "$M" "$WORK/local"; do expect 1 "not a regular file in a quorumfs mount" q lock "$path" -- touch ran; done
 for wait in 0 300ms; do expect 5 "in time" flock "$M/file" "$QFS" lock --wait $wait "$M/file" -- touch ran; done
 refute test -e ran
+refute test -e local
+expect 1 "not a regular file in a quorumfs mount" q lock "$QFS" -- true
 expect 1 '' q lock "$M/file" -- flock --nonblock "$M/file" true
 refute kill -0 "$(q lock "$M/file" -- sh -c 'sleep 300 >/dev/null & echo $!')"
 expect 0 "got typed" script -qec "'$QFS' lock '$M/file' -- sh -c 'read -r line; echo got \$line'" /dev/null <<<typed
@@ -53,6 +55,14 @@ cp "$QFS" quorumfs
     q lock "$M/file" -- printenv QUORUMFS_FENCE
 } >fences
 sort --check --numeric-sort --unique fences
+
+say "--wait also expires during an outage, and leaves no lock behind"
+nodes=("$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)")
+kill -STOP "${nodes[@]}"
+for path in "$M/file" steady/new; do expect 5 "in time" timeout 20 "$QFS" lock --wait 300ms "$path" -- touch ran; done
+[ "$TIER" != long ] || expect 3 "does not reply" timeout 60 "$QFS" lock --wait 0 "$M/file" -- touch ran
+kill -CONT "${nodes[@]}"
+for path in steady/file "$M/new"; do q lock --wait 60s "$path" -- test ! -e ran; done
 
 say "the command survives a new leader, and an upgrade and a crash of its mount"
 hold steady
@@ -70,14 +80,19 @@ say "it ends first if its mount is frozen, aborted or loses changes, or if quoru
 for name in frozen aborted stopped killed; do new_mount $name; done
 new_mount lossy writeback
 for name in frozen aborted stopped killed lossy; do hold $name; done
+node=$(pid_of "$(leader)")
 kill -STOP "$(cat frozen.pid)" "${holder[stopped]}" "${holder[aborted]}" "${holder[lossy]}"
 umount --force --lazy aborted
 kill -9 "${holder[killed]}"
 exec 5>lossy/data
-for _ in 1 2 3; do echo committed >&5 && sync lossy/data; done
-node=$(pid_of "$(leader)")
-kill -STOP "$node"
-echo uncommitted >&5
+# Without an exclusive lease, the last write would wait for the stopped leader.
+write_uncommitted() {
+    kill -CONT "$node"
+    for _ in 1 2 3; do echo committed >&5 && sync lossy/data; done
+    kill -STOP "$node"
+    timeout --signal KILL 1 echo uncommitted >&5
+}
+until_ok 30 write_uncommitted
 kill -9 "$(cat lossy.pid)"
 kill -CONT "$node"
 for name in frozen aborted lossy; do passed_on $name 3; done
