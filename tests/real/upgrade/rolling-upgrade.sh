@@ -70,6 +70,7 @@ expect 0 " $RELEASE +[^ ]+:$M\$" q top -C "$C"
 grep -q 'node 3 is missing, because it is older' <<<"$said"
 expect 1 'mount --upgrade' q top "$M"
 expect 1 'needs release 0.6.0' q du -C "$C"
+expect 1 'needs release 0.6.0' q kv put --replace -C "$C" old value
 
 say "an absent member holds the switch back, and $RELEASE installs a snapshot from an upgraded leader"
 stop 3

@@ -27,12 +27,16 @@ as admin volume create /teams/web --size 100M
 as admin volume create $LONG
 
 say "keys, backups and the status"
-as web kv put key value
+as web kv put key first
+as web kv put --replace key value
 expect 0 '^value$' as admin kv get teams/web/key
 expect 0 '^key$' as web kv list
 expect 1 'confined to the volume' q kv get secret -C "$C:/teams/db" --identity web.pem
 expect 1 'permission denied' q kv watch '' -C "$C:/teams" --identity web.pem
 expect 1 'read-only' as long kv put key value
+expect 1 'read-only' as long kv put --replace key value
+expect 1 'confined to the volume' q kv put --replace secret x -C "$C:/teams/db" --identity web.pem
+expect 0 '^key value$' as web kv list --values
 expect 1 'permission denied' as web volume set / --size 0
 expect 0 '/teams/web$' as web volume list
 as web backup web.tar
