@@ -18,6 +18,7 @@ kv_sources = files(
   'lock/handover.c',
   'lock/held.c',
   'lock/poll.c',
+  'lock/promise.c',
   'lock/request.c',
   'lock/rows.c',
   'lock/table.c',

@@ -4,6 +4,7 @@
  * applied, the store refuses whatever the predecessor still had in flight. */
 #include "kv/client/client.h"
 #include "kv/handover.h"
+#include "kv/promise.h"
 
 /* If the predecessor's last number is unknown, this one is above it. */
 #define FINAL_SEQ (UINT64_C(1) << 62)
@@ -37,6 +38,29 @@ uint64_t kv_client_observe(struct kv_client *c, uint64_t session)
 {
     c->session = session;
     return c->cluster;
+}
+
+struct kv_client *kv_client_new_observer(const struct kv_client *c)
+{
+    const char *target = c->target;
+    const struct kv_client_config config = {.addrs = &target,
+                                            .naddrs = 1,
+                                            .mount_mode = c->config.mount_mode,
+                                            .gateway = c->protocol.forwarded,
+                                            .seed = c->session,
+                                            .trace = c->trace};
+    struct kv_client *observer = kv_client_new(c->net, c->clock, &config);
+    observer->cluster = c->cluster;
+    observer->restarts = c->restarts;
+    kv_client_observe(observer, c->session);
+    return observer;
+}
+
+/* In a continued session, `alive` is only an assumption until a change has succeeded. */
+uint64_t kv_client_session_safe_until(const struct kv_client *c)
+{
+    bool connected = c->state == LINK_READY && c->history.state == HISTORY_CONFIRMED;
+    return connected && c->session && c->history.executed_seq ? c->alive + c->config.ttl_ms * NS_PER_MS : 0;
 }
 
 void kv_client_continue(struct kv_client *c, const struct kv_position *position)

@@ -73,6 +73,14 @@ struct kv_locks {
         struct timer retry;
         uint64_t sent_at, heard_at, digest, lease_until;
     } poll;
+    struct {
+        uint64_t until;
+        struct kv_client *client; /* of the second connection, or NULL */
+        bool active;
+        struct kv_call call;
+        uint64_t sent_at;
+        struct timer idle;
+    } promise;
 };
 
 static inline uint64_t kv__locks_now(const struct kv_locks *locks) { return clock_now(locks->config.clock); }
@@ -128,5 +136,10 @@ void kv__lock_poll_init(struct kv_locks *locks);
 void kv__lock_poll_start(struct kv_locks *locks);
 /* Cancels the poll and ends the lease. */
 void kv__lock_poll_stop(struct kv_locks *locks);
+
+/* promise.c */
+/* Records the reply to a poll, whose promise counts only until `limit`. */
+void kv__lock_promise_note(struct kv_locks *locks, uint64_t sent_at, uint64_t limit);
+void kv__lock_promise_end(struct kv_locks *locks);
 
 #endif

@@ -47,6 +47,7 @@ static void renew(struct kv_locks *locks, const struct kv_reply *reply)
     bool lapsed = !kv__locks_leased(locks);
     locks->poll.heard_at = kv__locks_now(locks);
     locks->poll.lease_until = locks->poll.sent_at + LEASE_NS;
+    kv__lock_promise_note(locks, locks->poll.sent_at, UINT64_MAX);
     /* A reply that is older than a lease may grant a lock that has been lost since. */
     if (!kv__locks_leased(locks)) return;
     locks->poll.digest = reply->off;
@@ -68,17 +69,11 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     } else if (call->op.code == KV_LOCK_POLL && reply->status == QE_SESSION) {
         /* The kv client notices the end of its session only in the reply to a change. */
         locks->poll.lease_until = 0;
+        kv__lock_promise_end(locks);
         send_op(locks, (struct kv_op){.code = KV_SESSION_KEEP});
     } else {
         clock_arm(locks->config.clock, &locks->poll.retry, kv__locks_now(locks) + RETRY_NS);
     }
-}
-
-uint64_t kv_locks_safe_ns(const struct kv_locks *locks)
-{
-    if (!locks->poll.lease_until) return 0;
-    uint64_t promised_until = locks->poll.lease_until - LEASE_NS + KV_LOCK_SILENCE_S * NS_PER_S;
-    return promised_until - min_u64(promised_until, kv__locks_now(locks));
 }
 
 static void on_retry(struct timer *timer) { kv__lock_poll_start(timer->arg); }
@@ -89,6 +84,7 @@ void kv__lock_poll_stop(struct kv_locks *locks)
 {
     clock_disarm(locks->config.clock, &locks->poll.retry);
     locks->poll.lease_until = locks->poll.digest = 0;
+    kv__lock_promise_end(locks);
     if (!locks->poll.active) return;
     locks->poll.active = false;
     kv_cancel(locks->config.client, &locks->poll.call);

@@ -1,5 +1,6 @@
 /* ops_lock_lease.c - serves the ioctls of mount/lock_lease.h. A promise is recorded in the ledger, so that a successor
  * of this process keeps it. */
+#include "kv/promise.h"
 #include "mount/lock_lease.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
@@ -21,6 +22,7 @@ void mount__lock_lease_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned command, c
     struct request *r = mount__begin(req, KV_SESSION_KEEP, ino, finish_fence);
     if (!r) return;
     if (command == MOUNT_IOC_LOCK_FENCE) return mount__send(r);
+    kv_locks_renew_promise(m->locks.client);
     uint64_t safe_ns = kv_locks_safe_ns(m->locks.client);
     mount__slot_of(req, fi)->lock_promised = true;
     mount__reply_ioctl(r, slice_of(&safe_ns, sizeof safe_ns));

@@ -43,7 +43,7 @@ MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admi
 PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/format.h cache/loans.h "
           "fs/delta.h io/authority.h io/library.h io/sha256.h io/store.h kv/proto/standby.h "
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
-          "kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
+          "kv/promise.h kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
           "fs/dry_run.h fs/du.h kv/proto/scan.h mount/activity.h "
           "mount/lock_lease.h mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
           "raft/log/grouping.h raft/log/store_change.h admin/change/run.h")
