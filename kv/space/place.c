@@ -390,7 +390,9 @@ struct kv_statfs kv__place_df(struct kv__place *pl)
     if (!b.bounded || !b.size) {
         struct node_status status;
         node_status(node_of(pl), &status);
-        b.size = status.disk_total;
+        /* Nodes on one disk divide its free space. The report has this node's share of its size. */
+        const struct node_report *own = node_member_report(node_of(pl), status.raft.id);
+        b.size = own && own->disk_bytes ? own->disk_bytes : status.disk_total;
     }
     return budget_df(&b);
 }
