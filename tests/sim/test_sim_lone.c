@@ -238,6 +238,26 @@ static void a_scrub_checks_the_twin(uint64_t seed)
     sim_cluster_free(cluster);
 }
 
+/* `quorumfs scrub` reads the result as soon as the pass ends. */
+static void a_scrub_does_not_count_data_deleted_meanwhile(uint64_t seed)
+{
+    enum { SLOW_RATE = KIB };
+    begin(seed, 1, false);
+    write_checkpoint();
+    damage_value(1);
+    stop();
+    start();
+    const struct scrub_record *record = log_scrub_record(server->node->log);
+    uint64_t pass = node_scrub(server->node, SLOW_RATE);
+    while (!record->current.unrepaired && record->passes < pass) sim_step(cluster->world);
+    assert_true(record->current.unrepaired > 0);
+    scene_put(cluster, key_of(2).text, contents, 1);
+    assert_true(record->passes < pass);
+    while (record->passes < pass) sim_step(cluster->world);
+    assert_int_equal(record->last.unrepaired, 0);
+    sim_cluster_free(cluster);
+}
+
 static void the_last_member_covers_its_earlier_log(uint64_t seed)
 {
     begin(seed, 2, false);
@@ -281,6 +301,7 @@ static void a_torn_write_is_not_restored(uint64_t seed)
     X(a_new_member_gets_no_zeros)                                                                                      \
     X(a_lost_copy_of_the_checkpoint_is_replaced)                                                                       \
     X(a_scrub_checks_the_twin)                                                                                         \
+    X(a_scrub_does_not_count_data_deleted_meanwhile)                                                                   \
     X(the_last_member_covers_its_earlier_log)                                                                          \
     X(a_torn_write_is_not_restored)
 
