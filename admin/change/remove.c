@@ -119,7 +119,12 @@ static enum step_result refuse_too_few(struct change *c, const struct view *v)
 
 static enum step_result refuse_stranded(struct change *c, uint64_t id)
 {
-    if (!c->brings_stores && facts_joined(c->in->facts))
+    if (c->brings_stores)
+        change__warn(c,
+                     "note: the reused stores lack some of that data. If node %" PRIu64
+                     " had other stores, name all of them with --store, and repeat the command",
+                     id);
+    else if (facts_joined(c->in->facts))
         change__warn(c,
                      "note: if its stores have survived, run `quorumfs token create --replace %" PRIu64
                      " --with-stores`, and give them to `quorumfs join` with --store",

@@ -70,6 +70,20 @@ enum step_result change__choose_predecessor(struct change *c)
     return STEP_DONE;
 }
 
+static void warn_of_missing_copies(struct change *c, const struct kv_copies_status *s)
+{
+    uint64_t unreadable = s->bytes_by_copies[0];
+    if (s->short_bytes > unreadable)
+        change__warn(c, "warning: %s of file data still has fewer than %s; see `quorumfs status`",
+                     sized(s->short_bytes - unreadable).text, counted(s->effective, "copy", "copies").text);
+    if (unreadable && c->brings_stores)
+        change__warn(c,
+                     "warning: %s of file data has no reachable copy. If node %" PRIu64
+                     " had other stores, name all of them with --store, and repeat the command. Otherwise see "
+                     "`quorumfs status`",
+                     sized(unreadable).text, c->intent.leaves);
+}
+
 /* The replacement itself has succeeded, so a repair that cannot finish is only a warning. */
 enum step_result change__await_repair(struct change *c)
 {
@@ -82,8 +96,7 @@ enum step_result change__await_repair(struct change *c)
     watch->position = left;
     change__extend_deadline(c);
     if (c->now - watch->unhindered_at >= CHANGE_STUCK_MS || change__is_late(c)) {
-        change__warn(c, "warning: %s of file data still has fewer than %s; see `quorumfs status`", sized(left).text,
-                     counted(s->effective, "copy", "copies").text);
+        warn_of_missing_copies(c, s);
         return STEP_DONE;
     }
     if (change__waited(c) >= QUIET_MS && change__progress_is_due(c))

@@ -29,10 +29,15 @@ static int assign(const char *path, struct buf *marker, uint64_t node)
     return code;
 }
 
-static int read_owner(const char *path, struct buf *marker, uint64_t *cluster, uint64_t *node)
+static bool find_owner(const char *path, struct buf *marker, uint64_t *cluster, uint64_t *node)
 {
     int err = file_read(machine_path(path, LOG_STORE_MARKER).text, LOG_STORE_MARKER_BYTES, marker);
-    if (err || log_marker_owner(buf_slice(marker), cluster, node))
+    return !err && !log_marker_owner(buf_slice(marker), cluster, node);
+}
+
+static int read_owner(const char *path, struct buf *marker, uint64_t *cluster, uint64_t *node)
+{
+    if (!find_owner(path, marker, cluster, node))
         return fail(EXIT_FAILED, "%s has a marker that this release cannot read" UNCHANGED "move its files away first",
                     path);
     return EXIT_OK;
@@ -121,16 +126,30 @@ int reuse_check_stores(const struct machine *m, const struct token *token, const
     return code;
 }
 
-int reuse_stores(const struct machine *m, struct token_grant *grant)
+/* A member can add an empty store, or one of its own, without a quorum. */
+static bool needs_taking(const struct machine *m, const char *path)
+{
+    struct buf marker = {0};
+    uint64_t cluster = 0, node = 0;
+    if (m->stage == STAGE_ENROLLED) return true;
+    bool has_owner = find_owner(path, &marker, &cluster, &node);
+    buf_free(&marker);
+    return has_owner && node != m->node.id;
+}
+
+int reuse_stores(const struct machine *m, unsigned first, struct token_grant *grant)
 {
     struct cluster cluster;
     struct admin a;
-    if (!m->stores.n) return EXIT_OK;
+    bool has_work = false;
+    for (unsigned i = first; i < m->stores.n; i++) has_work |= needs_taking(m, m->stores.path[i]);
+    if (!has_work) return EXIT_OK;
     int code = replace_recall(m, grant);
     if (!code) code = cluster_parse("join", m->dir, &cluster);
     if (code) return code;
     admin_open(&a, &cluster, ADMIN_TIMEOUT_MS);
-    for (unsigned i = 0; !code && i < m->stores.n; i++) code = reuse_store(&a, m, m->stores.path[i], grant->replaces);
+    for (unsigned i = first; !code && i < m->stores.n; i++)
+        if (needs_taking(m, m->stores.path[i])) code = reuse_store(&a, m, m->stores.path[i], grant->replaces);
     admin_close(&a);
     return code;
 }

@@ -9,8 +9,8 @@
 
 /* Also sets the owner of the directory, which may be empty. `replaces` is a member that this machine replaces, or 0. */
 int reuse_store(struct admin *a, const struct machine *m, const char *path, uint64_t replaces);
-/* Does that for all stores of a machine that joins. */
-int reuse_stores(const struct machine *m, struct token_grant *grant);
+/* Does that for the stores of a machine that runs or repeats `join`, from the one at index `first` on. */
+int reuse_stores(const struct machine *m, unsigned first, struct token_grant *grant);
 /* Refuses the stores of another cluster or member without spending the token. */
 int reuse_check_stores(const struct machine *m, const struct token *token, const struct cluster *members);
 

@@ -5,6 +5,7 @@
 #include "admin/monitor/disks.h"
 #include "admin/setup/data.h"
 #include "admin/setup/host.h"
+#include "admin/setup/reuse.h"
 #include "util/file.h"
 #include "util/text.h"
 
@@ -167,6 +168,7 @@ int stores_correct(struct setup *s)
     if (!code) code = stores_choose(s, &changed);
     if (code || (kept == m->stores.n && kept == changed.stores.n)) return code;
     code = stores_prepare(&changed, m);
+    if (!code && m->stage >= STAGE_MEMBER && !m->founder) code = reuse_stores(&changed, kept, &s->request.token.grant);
     if (code) return code;
     if (m->stage >= STAGE_MEMBER) return host_reconfigure(m, &changed);
     *m = changed;
