@@ -700,7 +700,7 @@ Mounts a cluster. See *mount.quorumfs*(8).
 
 *du* [_PATH_]
 	Show the space and the inodes of a directory and its sub-directories, largest first. _PATH_ is in a mount, in the
-	cluster or in a snapshot, and must contain no symbolic link of the cluster. The default is the root, or the directory
+	cluster or in a snapshot. Its symbolic links are followed only in a mount. The default is the root, or the directory
 	of a sub-directory mount or confined identity. A file with several names counts under the first in byte order.
 
 *-d*, *--depth* _N_

@@ -12,7 +12,7 @@
 
 #define COLUMNS "%8s %10s  "
 
-enum { DEFAULT_TIMEOUT_MS = 30 * 1000 };
+enum { DEFAULT_TIMEOUT_MS = 30 * 1000, FOUND_LINK = SCOPE_ELSEWHERE - 1 };
 
 static const char usage[] =
     "usage: quorumfs du [PATH] [-C CLUSTER] [--depth N] [--by user] [--json]\n"
@@ -199,22 +199,41 @@ static int translate(struct du *du, const char *given, char out[PATH_MAX])
     return code == SCOPE_ELSEWHERE ? scope_directory(&du->scope, given, true, out) : code;
 }
 
+/* Returns FOUND_LINK, without a message, if the path is or contains a symbolic link. */
 static int find_start(struct du *du, const char *path, struct fs_attr *at)
 {
     const struct text_shown shown = text_show(slice_str(path));
+    buf_clear(&du->path);
+    buf_clear(&du->start);
     if (!kv_path_normalize(path, &du->path)) return fail(EXIT_FAILED, "give the path %s without '..'", shown.text);
     if (du->path.n) put_u8(&du->start, '/');
     put_bytes(&du->start, buf_slice(&du->path));
+    *at = (struct fs_attr){.ino = FS_ROOT_INO};
     int err = kv_path_walk(look_up, du, buf_slice(&du->path), KV_PATH_FIND, at);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
-    if (S_ISLNK(at->mode))
-        return fail(EXIT_FAILED, "%s is or contains a symbolic link; give the path that realpath(1) prints",
-                    shown.text);
+    if (S_ISLNK(at->mode)) return FOUND_LINK;
     if (err) return fail(EXIT_FAILED, "cannot find %s in the cluster: %s", shown.text, err_text(err));
     if (fs_tag_of(at->ino) == FS_TAG_LIST)
         return fail(EXIT_FAILED, "%s lists the snapshots; name one of them, or see `quorumfs snapshot list`",
                     shown.text);
     return 0;
+}
+
+/* The target of a link depends on where the cluster is mounted, so only the kernel can follow it. This is not the first
+ * attempt, because it would hang without a quorum. */
+static int follow_links(struct du *du, const char *given, struct fs_attr *at)
+{
+    char local[PATH_MAX], path[PATH_MAX];
+    const struct text_shown shown = text_show(buf_slice(&du->start));
+    int code = given ? scope_locate(&du->scope, given, path) : SCOPE_ELSEWHERE;
+    if (code == SCOPE_ELSEWHERE)
+        return fail(EXIT_FAILED, "%s is or contains a symbolic link; give its path in a mount", shown.text);
+    if (code) return code;
+    if (!realpath(given, local)) return fail(EXIT_FAILED, "cannot follow %s: %s", shown.text, strerror(errno));
+    code = scope_locate(&du->scope, local, path);
+    if (code == SCOPE_ELSEWHERE) return fail(EXIT_FAILED, "%s leads out of the cluster", shown.text);
+    if (!code) code = find_start(du, path, at);
+    return code == FOUND_LINK ? fail(EXIT_FAILED, "%s has just changed; try again", shown.text) : code;
 }
 
 static int measure(struct du *du, const char *given)
@@ -224,6 +243,7 @@ static int measure(struct du *du, const char *given)
     int code = scope_open(&du->scope, &du->client, du->timeout_ms);
     if (!code) code = translate(du, given, path);
     if (!code) code = find_start(du, path, &at);
+    if (code == FOUND_LINK) code = follow_links(du, given, &at);
     if (code) return code;
     du->whole = at.ino == FS_ROOT_INO;
     const struct kv_op op = {.code = KV_DU, .ino = at.ino, .len = du->depth, .flags = du->by_user ? KV_DU_BY_USER : 0};

@@ -44,8 +44,14 @@ expect 0 ' /a/deep$' q du -C "$D:/a"
 expect 0 ' /a/deep$' q du c/mnt/a/
 (cd "$M/a" && expect 0 ' /a/deep/er$' q du deep && expect 0 ' /b$' q du ../b)
 expect 1 'cannot find /missing in the cluster' q du "$M/missing"
-expect 1 'realpath' q du "$M/symlink/deep"
-expect 0 ' /a/deep/er$' q du "$(realpath "$M/symlink/deep")"
+expect 1 'give its path in a mount' q du -C "$D" /symlink/deep
+expect 0 ' /a/deep/er$' q du "$M/symlink/deep"
+ln -s "$M" "$M/top"
+ln -s "$WORK" "$M/outside"
+ln -s loop "$M/loop"
+expect 0 'THE REST' q du m2/top
+expect 1 'leads out of the cluster' q du "$M/outside"
+expect 1 'cannot follow /loop: Too many levels' q du "$M/loop"
 expect 2 'user' q du "$M" --by group
 expect 2 '1000' q du "$M" --depth 1001
 mkdir "$M/empty/"$'\e[2J\n\xff'
