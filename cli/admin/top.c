@@ -16,8 +16,10 @@
 #include "mount/mount.h"
 
 #define CLEAR_SCREEN "\033[H\033[J"
+#define WRAP_OFF     "\033[?7l" /* Wrapped lines would push the busiest rows off the screen. */
+#define WRAP_ON      "\033[?7h"
 
-enum { MOUNT_POLL_US = 100 * 1000, JSON_DIGITS = 10 };
+enum { MOUNT_POLL_US = 100 * 1000, JSON_DIGITS = 10, FRAME_BYTES = 256 * KIB };
 
 static const char usage[] =
     "usage: quorumfs top [-C CLUSTER] [--once] [--json]\n"
@@ -59,9 +61,10 @@ static int show(const struct top *t, json_t *report, void (*print)(const json_t 
     }
     if (!t->once) {
         ioctl(STDOUT_FILENO, TIOCGWINSZ, &window);
-        fputs(CLEAR_SCREEN, stdout);
+        fputs(CLEAR_SCREEN WRAP_OFF, stdout);
     }
     print(report, window.ws_row ? window.ws_row : SIZE_MAX);
+    if (!t->once) fputs(WRAP_ON, stdout);
     json_decref(report);
     return kv_flush();
 }
@@ -206,5 +209,7 @@ int cmd_top(int argc, char **argv)
     int code = options_parse(&command_line, argc, argv, &t, &parsed);
     if (code) return code;
     t.once |= t.json;
+    static char frame[FRAME_BYTES]; /* A frame is written at once, so that Ctrl-C does not leave wrapping off. */
+    setvbuf(stdout, frame, _IOFBF, sizeof frame);
     return parsed.count ? watch_mount(&t, parsed.operands[0]) : watch_cluster(&t);
 }

@@ -76,6 +76,7 @@ for target in m2 "-C $D"; do
     until_ok 60 refreshed
     kill "$(cat top.id)"
     wait $! || true
+    grep -o $'\e\[?7[lh]' screen | tr -cd lh | grep -Ex '(lh)+' || die "wrapping must be off only within a frame"
 done
 
 say "mistakes and outages"
