@@ -47,22 +47,28 @@ static int save(struct command *c)
 
 static bool is_in_place(const struct command *c) { return strcmp(c->added, c->removed) == 0; }
 
-/* Returns the space of a directory that may not exist yet. */
+/* A new store may not exist yet. Returns the nearest directory at or above the absolute `path` that does. */
+static const char *existing_part(const char *path, char part[PATH_MAX])
+{
+    for (size_t n = strlen(path); n; n--) {
+        snprintf(part, PATH_MAX, "%.*s", (int)n, path);
+        if ((!path[n] || path[n] == '/') && access(part, F_OK) == 0) return part;
+    }
+    return path[0] ? "/" : path;
+}
+
 static uint64_t space_at(const char *path)
 {
     struct statvfs fs;
     char part[PATH_MAX];
-    for (size_t n = strlen(path); n; n--) {
-        snprintf(part, sizeof part, "%.*s", (int)n, path);
-        if ((!path[n] || path[n] == '/') && statvfs(part, &fs) == 0) return (uint64_t)fs.f_bavail * fs.f_frsize;
-    }
-    return 0;
+    return statvfs(existing_part(path, part), &fs) == 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : 0;
 }
 
 static bool shares_filesystem(const char *path, const char *other)
 {
     struct stat a, b;
-    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev;
+    char part[PATH_MAX];
+    return stat(existing_part(path, part), &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev;
 }
 
 /* Returns a directory of the node whose free space a further store would merely share, or NULL. */

@@ -19,3 +19,4 @@ until_ok 30 has_grown
 
 touch disk3/second/use-this-filesystem
 expect 0 "adds no space, because it is on the same filesystem as .*first" q disk add "$WORK/disk3/second" --dir m3
+expect 0 "same filesystem as .*first" q disk add "$WORK/disk3/not-yet-made" --dir m3 --dry-run
