@@ -177,12 +177,16 @@ static int parse_list(const char *command, const char *list, struct cluster *out
     return 0;
 }
 
+/* These commands record their cluster as it was typed, so they take no short form. */
+static bool records_spec(const char *command) { return strcmp(command, "node") == 0 || strcmp(command, "mount") == 0; }
+
 static int parse_directory(const char *command, const char *dir, struct cluster *out)
 {
+    const char *hint = records_spec(command) ? "the usual port is " CLUSTER_DEFAULT_PORT : "-C also takes a mount point or a known host";
     int err = cluster_load(dir, out);
     if (err == -ENOENT)
         return usage_error(command, "'%s' is not a directory made by `quorumfs up`, `init` or `join`, nor an address of the form "
-                                    "HOST:PORT; -C also takes a mount point or a known host", dir);
+                                    "HOST:PORT; %s", dir, hint);
     return err ? usage_error(command, "cannot read the cluster in '%s': %s", dir, err_text(err)) : 0;
 }
 
@@ -192,8 +196,7 @@ int cluster_parse_with_path(const char *command, const char *spec, struct cluste
     const char *path;
     *out = (struct cluster){0};
     if (!spec) spec = cluster_variable();
-    bool is_recorded = strcmp(command, "node") == 0 || strcmp(command, "mount") == 0; /* as it was typed */
-    if (spec && !is_recorded) spec = cluster_spec_expand(spec, around);
+    if (spec && !records_spec(command)) spec = cluster_spec_expand(spec, around);
     if (!spec && find_around(around, sizeof around)) spec = around;
     if (!spec && access(MACHINE_SYSTEM_DIR "/cluster", F_OK) == 0) spec = MACHINE_SYSTEM_DIR;
     if (!spec) return usage_error(command, "no cluster was given; use -C HOST:PORT,... or -C DIR, or run the command inside a mount");

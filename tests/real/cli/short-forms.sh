@@ -35,6 +35,7 @@ end 1
 expect 3 "cannot connect to $(addr)" q status -C "$M"
 
 say "hints"
+expect 2 "HOST:PORT; the usual port is 7100" q mount host1 part
 expect 2 "quorumfs undelete" q snapshot restore monday
 expect 2 "umount\(8\)" q umount "$M"
 validate() { printf '%s\n' ID=1 "$1" >node.conf && q node --config node.conf --validate; }
