@@ -5,6 +5,8 @@
 
 #include "admin/client/member_name.h"
 
+#define MINOR_PART 10u /* Deleting less than 1/10 of the size cannot end the warnings of a full cluster. */
+
 bool remedy_needs_recovery(const struct cluster_facts *f)
 {
     return f->leader < 0 && f->fenced && f->voters - f->fenced - f->empty <= f->voters / 2;
@@ -117,7 +119,10 @@ enum problem_remedy remedy_for_copies(const struct cluster_facts *f, enum kv_stu
 enum problem_remedy remedy_for_space(const struct cluster_facts *f)
 {
     check(f->leader >= 0);
-    return status_nonzero(f->nodes[f->leader].status.snapshots) ? REMEDY_DELETE_SNAPSHOTS : REMEDY_USUAL;
+    const struct status *leader = &f->nodes[f->leader].status;
+    if (leader->copies && status_below(leader->log_live_bytes, leader->copies->size_bytes / MINOR_PART))
+        return REMEDY_ENLARGE_DISKS;
+    return status_nonzero(leader->snapshots) ? REMEDY_DELETE_SNAPSHOTS : REMEDY_USUAL;
 }
 
 enum problem_remedy remedy_for_certificate(const struct cluster_facts *f)

@@ -9,6 +9,14 @@ make_cluster --by-hand --no-mount node,size=64M
 restart() { end 1 && run_node 1 "$@"; }
 q copies 1 -C "$C"
 head -c 1M /dev/urandom >value
+fill_disk() { fallocate -l "$(($(df --output=avail "$D/n1" | tail -1) - 1024))K" "$D/n1/other"; }
+
+say "an empty cluster has no files to delete"
+fill_disk
+advises cluster-full "other programs' files"
+expect 0 "$D/n1" follow disk
+rm "$D/n1/other"
+resolved cluster-full cluster-filling
 
 say "the cluster warns before it is full"
 for ((count = 0; count < 64; count++)); do
@@ -17,9 +25,14 @@ for ((count = 0; count < 64; count++)); do
 done
 advises cluster-filling "Delete files, or restart the node with a further --store"
 expect 0 '^ok$' q status --check -C "$C"
-fallocate -l "$(($(df --output=avail "$D/n1" | tail -1) - 1024))K" "$D/n1/other"
+q snapshot create full -C "$C"
+advises cluster-filling "the snapshots that retain them"
+expect 0 "kept only by snapshots" follow du
+q snapshot delete full -C "$C"
+fill_disk
 advises cluster-full "Delete files"
 advises disk-filling "Free space"
+expect 0 "in total" follow du
 for ((i = 1; i < count; i++)); do q kv -C "$C" delete "key$i"; done
 rm "$D/n1/other"
 resolved cluster-full cluster-filling disk-filling

@@ -43,6 +43,7 @@ refute has_remedy volume-filling ""
 head -c 950K /dev/urandom >value
 q kv -C "$C" put "$name/file" @value
 advises volume-filling "--size"
+expect 0 "[0-9]  /." follow du
 expect 0 '^ok$' q status --check -C "$C"
 follow "volume set"
 resolved volume-filling

@@ -70,6 +70,14 @@ def check_rates(browser):
     assert (sample["writes"], sample["mean"], sample["p99"]) == (50, 120, 198), sample
 
 
+def check_warnings(browser, cluster):
+    subprocess.check_call([os.environ["QFS"], "volume", "create", "<b>v", "--size", "64K", "-C", cluster])
+    (cluster / "mnt/<b>v/file").write_bytes(bytes(60 * 1024))
+    browser.wait_for("#warnings", "the volume /<b>v is 93% full")
+    browser.wait_for("#remedies", "quorumfs du '/<b>v'")
+    browser.wait_for("#health", "^ok$")
+
+
 def check_failures(browser, cluster):
     def kill(pidfile):
         os.kill(int((cluster / pidfile).read_text()), signal.SIGKILL)
@@ -116,6 +124,7 @@ def main(driver, page, cluster):
         browser.wait_for("#disks", r"3\s+\S+/n3\s+ok")
         check_rates(browser)
         check_charts(browser, Path(cluster))
+        check_warnings(browser, Path(cluster))
         check_failures(browser, Path(cluster))
     finally:
         browser.call("", method="DELETE")
