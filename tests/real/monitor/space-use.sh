@@ -7,7 +7,7 @@
 value() { python3 -c 'import json, sys; print(eval(sys.argv[1], json.load(sys.stdin)))' "$1"; }
 total() { q du -C "$D" --json | value "$1"; }
 is() { [ "$("${@:2}")" = "$1" ]; }
-fill() { head -c "$1" /dev/urandom >"$2"; }
+fill() { head -c "$1" /dev/urandom | dd of="$2" bs=1M iflag=fullblock status=none; }
 # agrees DIRECTORY DEPTH
 agrees() {
     for pair in bytes:--block-size=1 inodes:--inodes; do
