@@ -741,6 +741,9 @@ The leader runs at most 16 such scans at once, including those of *snapshot dele
 *--once*
 	Print one report and exit. Otherwise a terminal is updated every second.
 
+*--timeout* _TIME_
+	Wait this long for the reply of each member. The default is 1500ms.
+
 *--json*
 	Print one JSON object with these fields, and exit.
 

@@ -22,7 +22,7 @@
 enum { MOUNT_POLL_US = 100 * 1000, JSON_DIGITS = 10, FRAME_BYTES = 256 * KIB };
 
 static const char usage[] =
-    "usage: quorumfs top [-C CLUSTER] [--once] [--json]\n"
+    "usage: quorumfs top [-C CLUSTER] [--timeout TIME] [--once] [--json]\n"
     "       quorumfs top MOUNTPOINT [--once] [--json]\n"
     "\n"
     "Shows what each mount and client asks of the cluster, busiest first. With a MOUNTPOINT, it shows\n"
@@ -32,6 +32,7 @@ static const char usage[] =
 
 struct top {
     const char *spec;
+    uint64_t timeout_ms;
     bool json, once;
     struct mount_entry mount;
     struct cluster cluster;
@@ -46,6 +47,8 @@ static const struct option_row options[] = {
     OPTION_CLIENT(FIELD(spec)),
     {"--json", OPTION_ON, FIELD(json), "print one JSON object and exit"},
     {"--once", OPTION_ON, FIELD(once), "print one report and exit, even on a terminal"},
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each member's reply (default 1500ms)",
+     .min = 1, .max = KV_ADMIN_WAIT_MAX_MS},
     {0},
 };
 
@@ -97,6 +100,7 @@ static int watch_mount(struct top *t, const char *path)
     char rest[PATH_MAX];
     int code;
     if (t->spec) return usage_error("top", "give either a mount point or -C, not both");
+    if (t->timeout_ms) return usage_error("top", "--timeout does not apply to a mount point");
     if (!mount_table_locate(path, &t->mount, rest))
         return fail(EXIT_FAILED,
                     "%s is not in a mount of quorumfs; name a cluster with -C, or see: findmnt -t " MOUNT_TYPE, path);
@@ -154,7 +158,7 @@ static void survey(struct top *t)
 {
     t->facts = xcalloc(1, sizeof *t->facts);
     t->surveyed_at = clock_now(io_clock(t->loop));
-    facts_ask(t->loop, &t->cluster, t->facts);
+    facts_ask_within(t->loop, &t->cluster, t->timeout_ms, t->facts);
 }
 
 static void free_survey(struct cluster_facts *f)

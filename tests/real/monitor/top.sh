@@ -82,8 +82,9 @@ done
 say "mistakes and outages"
 expect 1 'is not in a mount of quorumfs' q top "$WORK"
 expect 2 'not both' q top m2 -C "$D"
+expect 2 'does not apply' q top m2 --timeout 5s
 kill_node 3
-expect 0 'node 3 is missing, because it does not answer' q top -C "$D"
+expect 0 'node 3 is missing, because it does not answer' q top -C "$D" --timeout 5s
 kill_node 2
 kill_node 1
 expect 3 'no answer' q top -C "$D"
