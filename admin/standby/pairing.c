@@ -12,6 +12,7 @@
 #include "util/file.h"
 
 #define PREPARED        "standby.new"
+#define RETIRED         MACHINE_PAIRING ".old"
 #define SETTINGS_FORMAT "{ss ss ss sI sI sb sb}"
 
 /* ---- the settings ---- */
@@ -82,13 +83,21 @@ int pairing_save(struct pairing *pairing, const struct pairing_options *changes)
     return code;
 }
 
-static int remove_tree(struct machine_path dir)
+/* The service may still be writing into the directory, so that is renamed first. */
+static int uninstall(const char *home)
 {
-    int err = file_remove_tree(dir.text);
-    return err ? fail(EXIT_FAILED, "cannot remove %s: %s", dir.text, err_text(err)) : EXIT_OK;
+    const struct machine_path retired = machine_path(home, RETIRED);
+    int err = file_remove_tree(retired.text);
+    if (!err && rename(machine_path(home, MACHINE_PAIRING).text, retired.text) && errno != ENOENT) err = -errno;
+    return err ? err : file_remove_tree(retired.text);
 }
 
-int pairing_remove(const char *home) { return remove_tree(machine_path(home, MACHINE_PAIRING)); }
+int pairing_remove(const char *home)
+{
+    int err = uninstall(home);
+    return err ? fail(EXIT_FAILED, "cannot remove %s: %s", machine_path(home, MACHINE_PAIRING).text, err_text(err))
+               : EXIT_OK;
+}
 
 /* ---- connecting ---- */
 
@@ -203,7 +212,7 @@ int pairing_install(const char *home, const struct pairing *pairing)
     int err = stat(machine_path(home, MACHINE_TLS).text, &owner) ? -errno : 0;
     for (size_t i = 0; !err && owner.st_uid != geteuid() && i < sizeof files / sizeof *files; i++)
         if (lchown(files[i].text, owner.st_uid, owner.st_gid)) err = -errno;
-    if (!err) err = file_remove_tree(installed.text);
+    if (!err) err = uninstall(home);
     if (!err) err = rename(dir, installed.text) ? -errno : file_sync_parent(installed.text);
     return err ? fail(EXIT_FAILED, "cannot install %s: %s; repeat the command", installed.text, err_text(err))
                : EXIT_OK;

@@ -36,9 +36,13 @@ static int64_t renew_if_due(const struct service *s)
     return renewal_from_afar(machine_identity(s->pairing.dir.text, ROLE_READ_ONLY).text, &other);
 }
 
+/* The service outlives its pairing for a moment, and must not write into the next one. */
 static void store_members(void *arg, const struct raft_member *members, uint32_t n)
 {
     const struct service *s = arg;
+    struct token token = {0};
+    memcpy(token.grant.id, s->pairing.settings.machine, sizeof token.grant.id);
+    if (!pairing_has_token(s->home, &token)) return;
     int err = n ? machine_write_members(s->pairing.dir.text, members, n) : 0;
     if (err) trace_warn(&s->trace, "standby: cannot store the members of the other cluster: %s", err_text(err));
 }
