@@ -57,7 +57,9 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
     if (err == -EEXIST) cause = "a file of that name exists already, and restore never overwrites";
     if (err == -ENOTEMPTY) cause = "the archive also has a directory of that name, which is not empty";
     if (err == -ENOTDIR) cause = "its path goes through a file or through a symlink, which could leave the target";
-    if (err == -EROFS) cause = "this identity is read-only; use one with the role read-write";
+    if (err == -EROFS)
+        cause = "this identity is read-only, or the cluster is a standby or demoted; use an identity with the role "
+                "read-write, or see `quorumfs status`";
     if (err == -EDQUOT) cause = "Disk quota exceeded; free space in the volume, or see `quorumfs volume set`";
     if ((err == -EEXIST || err == -ENOTEMPTY) && job->snapshot) cause = "another program has created files there";
     if (err == -ESTALE && job->snapshot) cause = "the snapshot has been deleted";

@@ -277,7 +277,9 @@ int cli_call(struct cli_client *c, const struct kv_op *op, uint64_t timeout_ms, 
     kv_call_patiently(c->kv, &call, timeout_ms);
     while (!p.done) io_loop_run(c->loop);
     if (p.status == -ETIMEDOUT && kv_client_rejected(c->kv)) return kv_client_rejected(c->kv);
-    if (p.status == -EROFS) fail(EXIT_FAILED, "permission denied: this identity has the role read-only");
+    if (p.status == -EROFS)
+        fail(EXIT_FAILED,
+             "permission denied: this identity has the role read-only, or the cluster is a standby or demoted");
     bool only_asks = op->code == KV_VOLUME_LIST && op->flags & KV_VOLUME_OWN;
     if (p.status == -EACCES && cli_identity_volume()[0] && !only_asks)
         fail(EXIT_FAILED, "this identity is confined to the volume /%s, which must exist", cli_identity_volume());

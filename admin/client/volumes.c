@@ -120,8 +120,9 @@ const char *volumes_explain(int err)
     case -EMLINK:
         return "the cluster has as many volumes as it can have; delete one first";
     case -EACCES:
-    case -EROFS:
         return "permission denied: this needs an identity with the role admin";
+    case -EROFS:
+        return "permission denied: this needs an identity with the role admin, and a cluster that accepts changes";
     case -EOPNOTSUPP:
         return "volumes need release 0.3.0, and those without snapshots 0.4.0; upgrade and start all nodes first";
     case -ETIMEDOUT:

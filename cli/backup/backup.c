@@ -113,7 +113,7 @@ static int find_snapshots(struct command *c)
 {
     struct backup_job *job = &c->job;
     int code = catalog_load(&c->catalog, &c->client, job->timeout_ms, 0);
-    if (!code) code = catalog_find(&c->catalog, c->snapshot, &job->snapshot);
+    if (!code) code = catalog_resolve(&c->catalog, &c->client, job->timeout_ms, c->snapshot, &job->snapshot);
     if (!code && c->since) code = catalog_find(&c->catalog, c->since, &job->since);
     if (!code && (backup_hold(job, job->snapshot) || (c->since && backup_hold(job, job->since))))
         code = catalog_job_failed(job, &c->client);

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "kv/proto/standby.h"
+
 int catalog_failed(int err, const char *action)
 {
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
@@ -52,6 +54,28 @@ int catalog_find(const struct catalog *catalog, const char *name, const struct f
     for (*out = catalog->snapshots; *out < catalog->snapshots + catalog->count; ++*out)
         if (slice_eq((*out)->name, slice_str(name))) return 0;
     return fail(EXIT_FAILED, "there is no snapshot named '%s'; see `quorumfs snapshot list`", name);
+}
+
+/* Returns 0 unless the cluster is a standby that has a copy. */
+static uint32_t latest_copy(struct cli_client *client, uint64_t timeout_ms)
+{
+    struct kv_site_status status;
+    struct buf reply = {0};
+    int err = cli_call(client, &(struct kv_op){.code = KV_STANDBY_STATUS}, timeout_ms, NULL, &reply);
+    struct reader in = reader_of(buf_slice(&reply));
+    kv_site_status_decode(&in, &status);
+    buf_free(&reply);
+    return !err && !in.bad && status.state.role == KV_SITE_STANDBY ? status.state.base.id : 0;
+}
+
+int catalog_resolve(const struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, const char *name,
+                    const struct fs_snapshot **out)
+{
+    bool may_be_link = strcmp(name, KV_STANDBY_LATEST) == 0 && kv_client_level(client->kv) >= LEVEL_0_6;
+    uint32_t id = may_be_link ? latest_copy(client, timeout_ms) : 0;
+    if (!id) return catalog_find(catalog, name, out);
+    *out = catalog_by_id(catalog, id);
+    return *out ? 0 : fail(EXIT_FAILED, "a new copy has just arrived; repeat the command");
 }
 
 const struct fs_snapshot *catalog_by_id(const struct catalog *catalog, uint32_t id)

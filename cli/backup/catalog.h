@@ -16,6 +16,9 @@ struct catalog {
 /* Loads the snapshots whose id is above `after`. The caller frees the catalog in any case. */
 int catalog_load(struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, uint32_t after);
 int catalog_find(const struct catalog *catalog, const char *name, const struct fs_snapshot **out);
+/* The same, but on a standby the name `latest` means what it does in the mount. */
+int catalog_resolve(const struct catalog *catalog, struct cli_client *client, uint64_t timeout_ms, const char *name,
+                    const struct fs_snapshot **out);
 /* Returns NULL if there is no such snapshot. */
 const struct fs_snapshot *catalog_by_id(const struct catalog *catalog, uint32_t id);
 void catalog_free(struct catalog *catalog);

@@ -304,8 +304,9 @@ static int diff(struct command *c)
     char path[PATH_MAX];
     struct backup_job job = {.loop = c->client.loop, .kv = c->client.kv, .timeout_ms = c->timeout_ms};
     int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, 0);
-    if (!code) code = catalog_find(&c->catalog, c->parsed.operands[0], &job.since);
-    if (!code && c->parsed.count > 1) code = catalog_find(&c->catalog, c->parsed.operands[1], &job.snapshot);
+    if (!code) code = catalog_resolve(&c->catalog, &c->client, c->timeout_ms, c->parsed.operands[0], &job.since);
+    if (!code && c->parsed.count > 1)
+        code = catalog_resolve(&c->catalog, &c->client, c->timeout_ms, c->parsed.operands[1], &job.snapshot);
     if (!code) code = scope_open(&c->scope, &c->client, c->timeout_ms);
     if (!code) code = scope_directory(&c->scope, c->dir, false, path);
     if (code) return code;
