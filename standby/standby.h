@@ -42,6 +42,8 @@ struct standby_link {
 /* Publishes the source's newest snapshot on the standby, unless it is there. An interrupted transfer is completed
  * instead. Returns 1 if it has published a copy, 0 if there was nothing to do, or an error. */
 int standby_update(struct standby_link *link);
+/* Whether the source, as last seen, has only snapshots that are older than the latest copy. The standby then waits. */
+bool standby_is_ahead(const struct standby_link *link);
 /* Records link->error in one of the two clusters, which shows it in its status. */
 void standby_record_error(struct standby_link *link, struct standby_site *site);
 /* Fails unless the standby's cluster may follow the source. It need not be a standby yet. */

@@ -1,6 +1,7 @@
 /* update.c - decides what a standby needs next, and carries out one transfer. See standby.h. */
 #include <inttypes.h>
 
+#include "kv/proto/standby_keep.h"
 #include "standby/compare.h"
 #include "standby/pipeline.h"
 
@@ -32,6 +33,12 @@ int standby_check(struct standby_link *link)
 static bool is_final(const struct standby_link *link, struct kv_snapshot_ref snapshot)
 {
     return link->of_source.state.role == KV_SITE_DEMOTED && kv_same_snapshot(snapshot, link->of_source.newest);
+}
+
+bool standby_is_ahead(const struct standby_link *link)
+{
+    struct kv_snapshot_ref origin = link->of_standby.state.progress.origin, newest = link->of_source.newest;
+    return link->of_source.state.role == KV_SITE_PRIMARY && newest.id < origin.id && newest.time < origin.time;
 }
 
 static int send_note(struct standby_link *link)
@@ -154,12 +161,27 @@ static int seek_common_snapshot(struct standby_link *link, uint64_t *has)
     return err ? err : hold(link, link->of_source.newest, has);
 }
 
+/* After `recover` on the source, or the promotion of a standby that was further behind, the latest copy can be the only
+ * one of some changes. A comparison in progress has passed this point already. */
+static int keep_unknown_copy(struct standby_link *link)
+{
+    const struct kv_site_state *state = &link->of_standby.state;
+    if (!state->progress.origin.id || state->phase == KV_STANDBY_COMPARING ||
+        kv_same_snapshot(state->progress.origin, link->of_source.state.progress.origin))
+        return 0;
+    trace_warn(link->trace, "standby: the source may lack changes of the latest copy, so a manual snapshot keeps it");
+    int err = state->phase == KV_STANDBY_IDLE ? 0 : run_step(link, (struct step){.kind = KV_STEP_REWIND});
+    if (!err) err = finish_rewind(link);
+    return err ? err : run_step(link, (struct step){.kind = KV_STEP_KEEP});
+}
+
 static int begin_transfer(struct standby_link *link)
 {
     const struct kv_site_state *state = &link->of_standby.state;
     struct step step = {.kind = KV_STEP_COMPARE, .snapshot = link->of_source.newest};
     uint64_t has = 0;
     int err = hold(link, step.snapshot, &has);
+    if (!err && !(has & KV_REMEMBERS_ORIGIN)) err = keep_unknown_copy(link);
     if (!err && !(has & KV_HAS_ORIGIN)) err = seek_common_snapshot(link, &has);
     if (err) return err;
     if (!(has & KV_HAS_TARGET)) return standby__site_failed(link, link->source, -ESTALE);
@@ -289,7 +311,7 @@ int standby_update(struct standby_link *link)
     if (!link->of_source.newest.id)
         return standby__fail(link, -ENODATA, "the source has no snapshot; run `quorumfs snapshot create` there");
     bool current = state->phase == KV_STANDBY_IDLE && !state->repair &&
-                   kv_same_snapshot(state->progress.origin, link->of_source.newest);
+                   (kv_same_snapshot(state->progress.origin, link->of_source.newest) || standby_is_ahead(link));
     err = refresh_note(link, current);
     if (err) return err;
     bool reported = link->reported_at && clock_now(link->source->clock) - link->reported_at < IDLE_REPORT_NS;

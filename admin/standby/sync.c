@@ -37,13 +37,14 @@ static void print_arrival(const struct kv_standby_progress *progress)
 /* ---- on the machine that runs the service ---- */
 
 /* The ids of two snapshots can be compared only if the same source has made them. */
-static bool has_arrived(const struct kv_site_state *state, struct kv_snapshot_ref wanted,
-                        struct kv_snapshot_ref at_first)
+static bool has_arrived(const struct standby_link *link, struct kv_snapshot_ref at_first)
 {
-    struct kv_snapshot_ref origin = state->progress.origin;
+    const struct kv_site_state *state = &link->of_standby.state;
+    struct kv_snapshot_ref origin = state->progress.origin, wanted = link->of_source.newest;
     if (!origin.id || state->repair || state->phase == KV_STANDBY_COMPARING || state->phase == KV_STANDBY_REWINDING)
         return false;
-    return kv_same_snapshot(origin, wanted) || (!kv_same_snapshot(origin, at_first) && origin.id > wanted.id);
+    if (kv_same_snapshot(origin, wanted) || standby_is_ahead(link)) return true;
+    return !kv_same_snapshot(origin, at_first) && origin.id > wanted.id;
 }
 
 /* After an error, the service pauses for up to some minutes. */
@@ -60,7 +61,7 @@ int standby_await(struct pairing *pairing, struct standby_link *link)
     int code = standby_link_failed(link, standby_check(link));
     if (!code && state->progress.error[0]) code = retry_now(pairing, link);
     const struct kv_snapshot_ref at_first = state->progress.origin;
-    while (!code && !has_arrived(state, link->of_source.newest, at_first)) {
+    while (!code && !has_arrived(link, at_first)) {
         if (state->role != KV_SITE_STANDBY) return fail(EXIT_FAILED, "the standby has been promoted");
         if (state->progress.error[0]) return service_failed(state->progress.error);
         int err = standby_sleep(link->standby, POLL_NS);

@@ -3,6 +3,7 @@
  * The source decides only what new snapshots contain. Their names, times and deletion follow the standby's clock. */
 #include "kv/store/standby.h"
 
+#include "kv/proto/standby_keep.h"
 #include "kv/store/alias.h"
 #include "kv/store/eras.h"
 #include "kv/store/holds.h"
@@ -221,6 +222,17 @@ static int rewind_part(struct kv__store *st, struct kv_site_state *state, uint64
     return 0;
 }
 
+/* The limit keeps a source from using up the standby's snapshots. */
+static int keep_tree(struct kv__store *st, const struct kv_site_state *state, uint64_t index)
+{
+    if (state->phase != KV_STANDBY_IDLE || !state->base.id) return -EINVAL;
+    if (st->fs.newest.kind == KV_SNAPSHOT_MANUAL) return 0;
+    uint32_t manual = 0;
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s);) manual += s.kind == KV_SNAPSHOT_MANUAL;
+    if (manual >= KV_SNAPSHOTS_PER_KIND) return -EMLINK;
+    return kv__named_take(st, KV_SNAPSHOT_MANUAL, "diverged", index);
+}
+
 static int run_step(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op, uint64_t index)
 {
     struct reader in = reader_of(op->data);
@@ -238,6 +250,8 @@ static int run_step(struct kv__store *st, struct kv_site_state *state, const str
         return rewind_part(st, state, index);
     case KV_STEP_PUBLISH:
         return publish(st, state, op, index);
+    case KV_STEP_KEEP:
+        return keep_tree(st, state, index);
     default:
         return -EINVAL;
     }
@@ -272,6 +286,13 @@ static int demote(struct kv__store *st, struct kv_site_state *state, const struc
     return take_base(st, state, KV_SNAPSHOT_MANUAL, "demoted", index);
 }
 
+/* A standby never deletes snapshots for space. This setting protects its history after a promotion too. */
+static int keep_when_full(struct kv__store *st, uint64_t index)
+{
+    const struct kv_op op = {.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_KEEP};
+    return kv__named_exec(st, &op, index, &(struct kv_reply){0});
+}
+
 static int follow(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op, uint64_t index)
 {
     struct fs_attr root;
@@ -285,7 +306,7 @@ static int follow(struct kv__store *st, struct kv_site_state *state, const struc
     bool unused = !st->fs.newest.id && fs_getattr(&st->fs, FS_ROOT_INO, &root) == 0 && !root.size && !root.has_xattr;
     if (before == KV_SITE_DEMOTED) return 0;
     state->base = (struct kv_snapshot_ref){0};
-    return unused ? 0 : take_base(st, state, KV_SNAPSHOT_MANUAL, "diverged", index);
+    return unused ? keep_when_full(st, index) : take_base(st, state, KV_SNAPSHOT_MANUAL, "diverged", index);
 }
 
 /* The role changes with the last part of the rewind, so an abandoned promotion leaves a working standby. The base

@@ -1,4 +1,5 @@
 /* standby_list.c - what a source records about its standbys. See standby.h. */
+#include "kv/proto/standby_keep.h"
 #include "kv/store/named.h"
 #include "kv/store/standby.h"
 #include "kv/store/tokens.h"
@@ -93,10 +94,12 @@ static int report(struct kv__store *st, struct kv_standby *standby, struct slice
     int64_t as_of = progress->name[0] ? progress->as_of : st->wall;
     kv_standby_progress_decode(&in, progress);
     if (!reader_done(&in) || !identity_name_valid(progress->name)) return -EINVAL;
+    int64_t origin_time = progress->origin.time;
     if (!kv__snapshot_exists(&st->fs, progress->origin)) progress->origin = (struct kv_snapshot_ref){0};
     if (!kv__snapshot_exists(&st->fs, progress->target)) progress->target = (struct kv_snapshot_ref){0};
     progress->as_of = progress->origin.id ? progress->origin.time : as_of;
     *has = (progress->origin.id ? KV_HAS_ORIGIN : 0) | (progress->target.id ? KV_HAS_TARGET : 0);
+    if (progress->as_of == origin_time) *has |= KV_REMEMBERS_ORIGIN;
     save(st, standby);
     release_base(st, progress->origin);
     return 0;

@@ -267,6 +267,20 @@ static void test_repair_fixes_wrong_contents(void **state)
     pair_stop(&p);
 }
 
+static void test_a_standby_does_not_go_back(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    copy_now(&p);
+    put(p.source, "recent", "x");
+    copy_now(&p);
+    place_delete_snapshot(p.source, p.checked.id);
+    assert_int_equal(pair_attempt(&p, UINT64_MAX), 0);
+    place_snapshot(p.source);
+    assert_int_equal(pair_attempt(&p, UINT64_MAX), 1);
+    pair_stop(&p);
+}
+
 static bool always(void) { return true; }
 
 static void test_a_full_standby_keeps_its_history(void **state)
@@ -419,6 +433,7 @@ int main(void)
         cmocka_unit_test(test_a_crash_repeats_little),
         cmocka_unit_test(test_a_lost_base_costs_no_full_copy),
         cmocka_unit_test(test_repair_fixes_wrong_contents),
+        cmocka_unit_test(test_a_standby_does_not_go_back),
         cmocka_unit_test(test_a_full_standby_keeps_its_history),
         cmocka_unit_test(test_a_flood_of_snapshots_displaces_no_history),
         cmocka_unit_test(test_any_cluster_can_keep_its_snapshots),
