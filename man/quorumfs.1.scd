@@ -843,7 +843,9 @@ To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the
 *--timeout* _TIME_
 	Wait this long for each member's reply. The default is 5s.
 
-## lock _FILE_ -- _COMMAND_ [_ARGUMENT_...]
+## lock
+
+*quorumfs lock* [*--wait* _DURATION_] _FILE_ -- _COMMAND_ [_ARGUMENT_...]
 
 Runs _COMMAND_ under an exclusive *flock*(2) lock on _FILE_, a regular file in a mount that is created if necessary. The
 command has its own process group, which is stopped when the command ends or the lock is no longer confirmed.

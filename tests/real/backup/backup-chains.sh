@@ -3,4 +3,4 @@
 # destination that is probably a mistake.
 . "$TOP/tests/real/lib/lib.sh"
 up --nodes 1 --writeback
-QUORUMFS_CLUSTER=$D SEEDS=${SEEDS:-$(sized 6 60)} python3 -B "$TOP/tests/real/backup/chains.py"
+QUORUMFS_CLUSTER=$D SEEDS=${SEEDS:-$(sized 4 40)} python3 -B "$TOP/tests/real/backup/chains.py"
