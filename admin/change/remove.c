@@ -75,7 +75,7 @@ static bool is_draining(const struct change *c, uint64_t id)
 static uint64_t find_earlier_drain(const struct change *c, const struct view *v, const struct forecast_change *proposal)
 {
     const struct kv_copies_status *s = &v->status;
-    if (c->intent.force || !v->member.reachable || v->member.witness || v->member.state == KV_MEMBER_DRAINING) return 0;
+    if (c->intent.force || v->member.witness || v->member.state == KV_MEMBER_DRAINING) return 0;
     const struct forecast after = preview_forecast(c->in->facts, proposal);
     if (after.copies >= min_u64(s->effective, kv_copies_effective(&s->settings, after.voters, after.storage_members)))
         return 0;
@@ -172,7 +172,7 @@ enum step_result change__check_removal(struct change *c, const struct forecast_c
     if (is_in_doubt(c, &v)) return STEP_PENDING;
     if (c->intent.dry_run) change__show_forecast(c, proposal);
     uint64_t earlier = find_earlier_drain(c, &v, proposal);
-    if (earlier) return refuse_second_drain(c, earlier);
+    if (earlier && v.member.reachable) return refuse_second_drain(c, earlier);
     if (!can_finish(c, &v)) {
         bool is_last_storage = v.step == DRAIN_TOO_FEW && copies_storage_members(&v.status) == 1;
         if (!c->intent.force || is_last_storage) return refuse(c, &v);
@@ -279,8 +279,13 @@ enum step_result change__begin_drain(struct change *c)
     if (is_in_doubt(c, &v)) return STEP_PENDING;
     const struct forecast_change proposal = {.leave = r->id};
     uint64_t earlier = find_earlier_drain(c, &v, &proposal);
-    if (earlier) return refuse_second_drain(c, earlier);
+    if (earlier && v.member.reachable) return refuse_second_drain(c, earlier);
     if (!r->announced && (c->intent.force || can_finish(c, &v))) change__announce_removal(c, &proposal);
+    if (earlier && !r->announced)
+        change__warn(c,
+                     "note: node %" PRIu64 " is being removed too. To keep it and its copy, run `quorumfs member "
+                     "remove %" PRIu64 " --cancel`",
+                     earlier, earlier);
     r->announced = true;
     if (!can_finish(c, &v)) return give_up(c, &v);
     /* A successor that has taken the member's address and stores can offer their data only after the removal. */

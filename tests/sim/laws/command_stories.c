@@ -101,6 +101,23 @@ static void abandoned_replacement_keeps_both_copies(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 has given its data to the successor, and has to fetch it again. */
+static void late_death_of_a_successor_is_repaired(uint64_t seed)
+{
+    struct laws *w = begin_with_abandoned_replacement(seed);
+    laws_sleep(w, 60000);
+    story_strike(w, SUCCESSOR, "is switched off");
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = SUCCESSOR});
+    REQUIRE(w, strstr(w->command.problem.text, "remove 2 --cancel"));
+    if (seed % 2)
+        laws_require_success(w, (struct change_intent){CHANGE_CANCEL_REMOVAL, .leaves = 2});
+    else
+        laws_sleep(w, 150000);
+    laws_sleep(w, 30000);
+    require_copies(w, 2);
+    story_end(w);
+}
+
 /* Each run of the command gets one step further, and is left alone for a while. */
 static void repeat_until_done(struct laws *w, struct change_intent intent)
 {
@@ -243,6 +260,7 @@ const struct story command_stories[] = {
     {STORY(failed_disk_add_is_undone)},
     {STORY(failed_join_is_undone)},
     {STORY(successor_leaves_only_after_the_cancellation)},
+    {STORY(late_death_of_a_successor_is_repaired)},
     {STORY(command_sits_out_a_short_outage)},
     {0},
 };
