@@ -26,7 +26,7 @@ microhttpd_headers = dependency('libmicrohttpd', version: '>=0.9.71').partial_de
 cmocka = dependency('cmocka', required: get_option('tests'))
 threads = dependency('threads')
 
-# One static library a folder, in the order of the include table (docs/ARCHITECTURE.md, tests/tidy).
+# One static library a folder, in the order of the include table (docs/dev/ARCHITECTURE.md, tests/tidy).
 subdir('base')
 subdir('raft')
 subdir('fs')

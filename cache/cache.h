@@ -2,7 +2,7 @@
  *
  * The cache answers an operation locally if it holds leases on every inode that the operation uses. Otherwise it
  * forwards the operation and asks for the leases. Either way, operations are linearizable with those of all other
- * clients. docs/ARCHITECTURE.md describes the protocol. The code is pure and runs unchanged in the simulator. */
+ * clients. docs/dev/ARCHITECTURE.md describes the protocol. The code is pure and runs unchanged in the simulator. */
 #ifndef QFS_CACHE_H
 #define QFS_CACHE_H
 

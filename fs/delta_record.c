@@ -1,4 +1,4 @@
-/* delta_record.c - the encoding of positions and records. See delta.h and docs/FORMATS.md. */
+/* delta_record.c - the encoding of positions and records. See delta.h and docs/dev/FORMATS.md. */
 #include "fs/delta_walk.h"
 #include "fs/key.h"
 #include "fs/varint.h"

@@ -13,7 +13,7 @@
 
 #define EXACT_READ_MIN (32u * KIB) /* Smaller reads profit from the kernel's read-ahead. */
 
-/* docs/FORMATS.md describes these files. */
+/* docs/dev/FORMATS.md describes these files. */
 #define MARKER "store"
 #define LIST   "stores"
 

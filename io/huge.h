@@ -1,7 +1,7 @@
 /* huge.h - memory in huge pages, to make direct writes from. Private to io/.
  *
  * A direct write reaches the device as a list of physically contiguous pieces: from the heap one for each 4 KiB, from a huge
- * page a single one. Virtual disks pay for each piece, far more than it costs to copy it (docs/ARCHITECTURE.md). The pages are
+ * page a single one. Virtual disks pay for each piece, far more than it costs to copy it (docs/dev/ARCHITECTURE.md). The pages are
  * the kernel's transparent ones: where it has none to give this is ordinary memory, and only speed is lost. */
 #ifndef QFS_IO_HUGE_H
 #define QFS_IO_HUGE_H

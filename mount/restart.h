@@ -2,7 +2,7 @@
  *
  * The ledger is a memory file that outlives the mount process. It has three parts: the header below, a table of what is
  * open, locked or damaged (ledger.h), and in an upgrade the saved state (restart/saved.c). The first two are current
- * whenever a reply reaches the kernel, so they suffice after a crash. docs/FORMATS.md has the layout. */
+ * whenever a reply reaches the kernel, so they suffice after a crash. docs/dev/FORMATS.md has the layout. */
 #ifndef QFS_MOUNT_RESTART_H
 #define QFS_MOUNT_RESTART_H
 

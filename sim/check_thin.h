@@ -1,4 +1,4 @@
-/* check_thin.h - checks the rules for thin entries (docs/STORAGE.md) against the servers' disks. */
+/* check_thin.h - checks the rules for thin entries (docs/dev/STORAGE.md) against the servers' disks. */
 #ifndef QFS_SIM_CHECK_THIN_H
 #define QFS_SIM_CHECK_THIN_H
 

@@ -3,7 +3,7 @@
 the simulator, and a few cases on real processes and mounts.
 
 The last line is 'N passed, N failed, N skipped'. The exit code is 0 if a test passed and none failed.
-See docs/TESTING.md."""
+See docs/dev/TESTING.md."""
 import argparse
 import concurrent.futures
 import os

@@ -1,4 +1,4 @@
-/* increment.h - decides what an incremental backup contains. See "Backups" in docs/FORMATS.md.
+/* increment.h - decides what an incremental backup contains. See "Backups" in docs/dev/FORMATS.md.
  *
  * An increment starts with a list of the paths to remove, which includes the old versions of changed files. It then has
  * each new or changed object, each volume, the directories above them, and all names of each file that it has. */

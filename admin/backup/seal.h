@@ -1,4 +1,4 @@
-/* seal.h - the checksums of a backup. See "Backups" in docs/FORMATS.md.
+/* seal.h - the checksums of a backup. See "Backups" in docs/dev/FORMATS.md.
  *
  * A seal is a pax global header with one comment, which other tar programs ignore. It holds the checksum of all bytes
  * before it. libarchive neither writes nor reports such headers, so seals are handled in the byte stream below it. */

@@ -1,4 +1,4 @@
-/* alert.c - see alert.h. docs/FORMATS.md describes the state. */
+/* alert.c - see alert.h. docs/dev/FORMATS.md describes the state. */
 #include "admin/monitor/alert.h"
 
 #include <stdlib.h>

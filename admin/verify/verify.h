@@ -1,5 +1,5 @@
 /* verify.h - checks through system calls that several paths to one directory behave like a single copy of it.
- * docs/TESTING.md describes the workloads and the checks. */
+ * docs/VERIFY.md describes the workloads and the checks. */
 #ifndef QFS_VERIFY_H
 #define QFS_VERIFY_H
 

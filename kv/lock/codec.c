@@ -1,4 +1,4 @@
-/* codec.c - the encoding of lock records in rows, operations and replies. See docs/FORMATS.md. */
+/* codec.c - the encoding of lock records in rows, operations and replies. See docs/dev/FORMATS.md. */
 #include "kv/lock/table.h"
 
 void kv__lock_encode(const struct kv_lock *lock, struct buf *out)

@@ -1,4 +1,4 @@
-/* handover.c - saves and loads the state of a lock client. See kv/handover.h and docs/FORMATS.md.
+/* handover.c - saves and loads the state of a lock client. See kv/handover.h and docs/dev/FORMATS.md.
  *
  * The session continues, so the cluster notices nothing: delegations stay in the mount, and waiters keep their ids. A
  * grant or a recall that arrives in between is repeated in the reply to the next poll. */

@@ -1,7 +1,7 @@
 /* feed.h - the change feed, from which a mount learns what other sessions do to files and directories.
  *
  * Unlike a watch, the feed names inodes and directory entries. The nodes record it in memory, and only while a session
- * has subscribed. docs/FORMATS.md has the encoding. */
+ * has subscribed. docs/dev/FORMATS.md has the encoding. */
 #ifndef QFS_KV_PROTO_FEED_H
 #define QFS_KV_PROTO_FEED_H
 

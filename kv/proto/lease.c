@@ -1,4 +1,4 @@
-/* lease.c - wire formats of the lease protocol. docs/FORMATS.md lists the fields. */
+/* lease.c - wire formats of the lease protocol. docs/dev/FORMATS.md lists the fields. */
 #include "kv/proto/wire.h"
 
 static bool has_more(const struct reader *in) { return !in->bad && reader_left(in) > 0; }

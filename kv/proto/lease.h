@@ -1,4 +1,4 @@
-/* lease.h - the lease protocol between the store and a mount's cache. Included by kv.h; see docs/ARCHITECTURE.md.
+/* lease.h - the lease protocol between the store and a mount's cache. Included by kv.h; see docs/dev/ARCHITECTURE.md.
  *
  * A session becomes a lease holder with LEASE_OPEN, which starts an epoch. Grants, returns, write-back changes and
  * ordinary changes are all numbered changes of that session, so both sides see them in the same order. */

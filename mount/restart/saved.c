@@ -1,4 +1,4 @@
-/* saved.c - the state that a mount passes on in an upgrade, beyond the table of the ledger. See docs/FORMATS.md.
+/* saved.c - the state that a mount passes on in an upgrade, beyond the table of the ledger. See docs/dev/FORMATS.md.
  *
  * A change to this encoding needs a new MOUNT_LEDGER_VERSION, and the old one must stay readable. */
 #include "mount/ops/ops.h"

@@ -1,6 +1,6 @@
 /* journal.h - what a coordinator writes down before it counts: "epoch-N/journal" in the job's directory, one file a
  * coordinator, records with checksums, only appended to. All of them in the order of their epochs are the job's
- * history; a torn record at the end of one is as if it had never been written. Format: docs/FORMATS.md. */
+ * history; a torn record at the end of one is as if it had never been written. Format: docs/dev/FORMATS.md. */
 #ifndef QFS_MR_JOURNAL_H
 #define QFS_MR_JOURNAL_H
 

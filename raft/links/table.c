@@ -1,4 +1,4 @@
-/* table.c - see table.h. docs/FORMATS.md specifies a row. */
+/* table.c - see table.h. docs/dev/FORMATS.md specifies a row. */
 #include "raft/links/table.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
  * checkpoint (and a trail kept for slow followers) need not be replayed any more; of it only payload that is still
  * referenced ("live") is kept, and compaction moves live payload out of sparse segments into fresh ones.
  *
- * Files (docs/FORMATS.md has the bytes): `meta` two checksummed slots with hard state and identity; `seg-N` segments of
+ * Files (docs/dev/FORMATS.md has the bytes): `meta` two checksummed slots with hard state and identity; `seg-N` segments of
  * 4 KiB pages, each with a CRC32C seeded by (segment number, page number), so that a torn, stale or misdirected page
  * is told from a good one; `ckpt-INDEX` checkpoints.
  *

@@ -1,4 +1,4 @@
-/* log_page.c - the only coder of segment bytes: pages, batches, records (docs/FORMATS.md).
+/* log_page.c - the only coder of segment bytes: pages, batches, records (docs/dev/FORMATS.md).
  *
  * A page is a tag (batch number, kind, first-of-batch), data and a CRC32C seeded with (kind, file number, page number,
  * format): a torn page, one of the file's former life, one that belongs elsewhere and a rotten one all fail the same check.

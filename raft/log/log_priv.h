@@ -1,4 +1,4 @@
-/* log_priv.h - what the files of the log share. raft/log.h is the contract, docs/FORMATS.md the bytes.
+/* log_priv.h - what the files of the log share. raft/log.h is the contract, docs/dev/FORMATS.md the bytes.
  *
  *   log.c       open, close, append, truncate, memory, the loop's turn      log_read.c   payload and entries from disk
  *   log_page.c  pages, batches, records: the only coder of segment bytes    log_pay.c    payload segments: store, moved bytes

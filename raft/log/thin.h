@@ -1,4 +1,4 @@
-/* thin.h - thin entries: committed commands without their file data. docs/STORAGE.md has the rules.
+/* thin.h - thin entries: committed commands without their file data. docs/dev/STORAGE.md has the rules.
  *
  * The body of a thin entry is a u32 with the length of the command, and then pairs of a kept part (u32 length, bytes)
  * and the u32 length of an omitted part. The log addresses the body from THIN_OFFSET on. Every address of the command

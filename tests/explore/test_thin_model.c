@@ -1,4 +1,4 @@
-/* Visits every state of a small model of thin entries, and checks the invariant of docs/STORAGE.md in each.
+/* Visits every state of a small model of thin entries, and checks the invariant of docs/dev/STORAGE.md in each.
  *
  * Three voters hold elections, replicate, restart, write and install checkpoints, and fetch data. One disk can be lost
  * and one voter removed. Each step is atomic and durable, except that a restart can forget the commit index. Deposed

@@ -1,5 +1,5 @@
 /* Elections, one rule a test: pre-vote, votes, stickiness, CheckQuorum, durability of votes, broken connections.
- * Numbers in brackets name the known bug that the rule excludes (museum of such bugs, docs/TESTING.md). */
+ * Numbers in brackets name the known bug that the rule excludes (museum of such bugs, docs/dev/TESTING.md). */
 #include "core_rig.h"
 
 static const struct raft_run runs_2[] = {{1, 1}, {4, 2}}; /* terms 1 1 1 2 2 */
