@@ -8,7 +8,7 @@ manage() { q disk "$@" --dir m1; }
 is() { manage list | grep -E "^1 +store +$2 .* $WORK/$1$"; }
 as_user() { setpriv --reuid 65534 --regid 65534 --clear-groups ./quorumfs "$@" --dir m1 >/dev/null; }
 cp "$QFS" quorumfs
-chmod a+x "$WORK"
+chmod a+x "$WORK" "$WORK/.."
 install -d -o 65534 m1
 as_user init --address "$(addr 1)" --no-mount
 

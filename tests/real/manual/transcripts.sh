@@ -18,7 +18,7 @@ type_in() {
     local user=ann
     [[ $2 != sudo\ * ]] || user=root
     on "$1" "cd \"\$(cat /run/ann/cwd 2>/dev/null || echo /run/ann)\"
-        HOME=/run/ann setpriv --reuid $user --regid $user --clear-groups bash -ec ${2@Q}'
+        HOME=/run/ann TMPDIR=/run/ann setpriv --reuid $user --regid $user --clear-groups bash -ec ${2@Q}'
             [ $user = root ] || pwd >/run/ann/cwd'" </dev/null
 }
 outputs=0 printed=''
