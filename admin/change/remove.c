@@ -52,10 +52,19 @@ static bool is_in_doubt(struct change *c, const struct view *v)
     return false;
 }
 
-/* The last copies of a dead member may have come back on the stores of its successor. */
+static uint64_t bytes_on_stores(const struct status *node)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 1; i < node->disks.n; i++) bytes += node->disks.v[i].used;
+    return bytes;
+}
+
+/* The last copies of a dead member may have come back on the stores of its successor. If the member has to go before
+ * those can be scanned, their size is the only evidence. */
 static bool is_inherited(const struct change *c, const struct view *v)
 {
-    return v->step == DRAIN_STRANDED && c->brings_stores;
+    if (v->step != DRAIN_STRANDED || !c->brings_stores) return false;
+    return !c->removal.makes_way || bytes_on_stores(c->in->node) >= v->member.last_copy_bytes;
 }
 
 static bool can_finish(const struct change *c, const struct view *v)
@@ -75,7 +84,8 @@ static bool is_draining(const struct change *c, uint64_t id)
 static uint64_t find_earlier_drain(const struct change *c, const struct view *v, const struct forecast_change *proposal)
 {
     const struct kv_copies_status *s = &v->status;
-    if (c->intent.force || v->member.witness || v->member.state == KV_MEMBER_DRAINING) return 0;
+    if (c->intent.force && v->member.reachable) return 0;
+    if (v->member.witness || v->member.state == KV_MEMBER_DRAINING) return 0;
     const struct forecast after = preview_forecast(c->in->facts, proposal);
     if (after.copies >= min_u64(s->effective, kv_copies_effective(&s->settings, after.voters, after.storage_members)))
         return 0;
@@ -173,6 +183,8 @@ enum step_result change__check_removal(struct change *c, const struct forecast_c
     if (c->intent.dry_run) change__show_forecast(c, proposal);
     uint64_t earlier = find_earlier_drain(c, &v, proposal);
     if (earlier && v.member.reachable) return refuse_second_drain(c, earlier);
+    if (earlier && c->intent.dry_run)
+        change__warn(c, "note: the removal of node %" PRIu64 " would be cancelled first, to keep its copy", earlier);
     if (!can_finish(c, &v)) {
         bool is_last_storage = v.step == DRAIN_TOO_FEW && copies_storage_members(&v.status) == 1;
         if (!c->intent.force || is_last_storage) return refuse(c, &v);
@@ -222,6 +234,26 @@ static enum step_result set_draining(struct change *c, uint64_t id, bool on)
 {
     const struct change_action action = {.verb = CHANGE_SEND_OP, .op = kv_op_member_drain(id, on)};
     return change__request(c, action, drain_was_set);
+}
+
+static enum step_result earlier_drain_was_cancelled(struct change *c, int err, const char *text)
+{
+    if (err) return drain_was_set(c, err, text);
+    change__warn(c,
+                 "note: the removal of node %" PRIu64
+                 " was cancelled, because the cluster needs its copy without node %" PRIu64,
+                 c->action.op.ino, c->removal.id);
+    return STEP_PENDING;
+}
+
+/* A drain that relied on a dead member ends before that member is removed, so the number of copies never falls. A
+ * removal that is already in the log cannot be cancelled. */
+static enum step_result cancel_earlier_drain(struct change *c, uint64_t id)
+{
+    const struct change_action action = {.verb = CHANGE_SEND_OP, .op = kv_op_member_drain(id, false)};
+    const struct node_facts *member = change__member(c, id);
+    if (!member || status_is(member->seat, "leaving") || change__is_late(c)) return refuse_second_drain(c, id);
+    return change__request(c, action, earlier_drain_was_cancelled);
 }
 
 enum step_result change__cancel_drain(struct change *c)
@@ -280,12 +312,8 @@ enum step_result change__begin_drain(struct change *c)
     const struct forecast_change proposal = {.leave = r->id};
     uint64_t earlier = find_earlier_drain(c, &v, &proposal);
     if (earlier && v.member.reachable) return refuse_second_drain(c, earlier);
+    if (earlier && (c->intent.force || can_finish(c, &v))) return cancel_earlier_drain(c, earlier);
     if (!r->announced && (c->intent.force || can_finish(c, &v))) change__announce_removal(c, &proposal);
-    if (earlier && !r->announced)
-        change__warn(c,
-                     "note: node %" PRIu64 " is being removed too. To keep it and its copy, run `quorumfs member "
-                     "remove %" PRIu64 " --cancel`",
-                     earlier, earlier);
     r->announced = true;
     if (!can_finish(c, &v)) return give_up(c, &v);
     /* A successor that has taken the member's address and stores can offer their data only after the removal. */

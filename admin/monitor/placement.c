@@ -111,6 +111,21 @@ static void check_move(struct problems *list, const struct cluster_facts *f, con
     PROBLEM_ADD(list, MOVE_STUCK, .node = n, .detail = copies_obstacle(m->stuck), .remedy = remedy);
 }
 
+/* A drain lowers the target at once. If its member then stays, the data lacks a copy that the cluster could keep. */
+static void check_drained(struct problems *list, const struct cluster_facts *f, const struct node_facts *n,
+                          const struct kv_copies_status *status)
+{
+    const struct kv_member_copies *m = kv_copies_member(status, n->member.id);
+    if (!m || m->state != KV_MEMBER_DRAINING || m->witness || m->held_bytes) return;
+    unsigned wanted = kv_copies_effective(&status->settings, f->voters, copies_storage_members(status));
+    uint64_t bytes = 0;
+    for (unsigned copies = 1; copies < wanted; copies++) bytes += status->bytes_by_copies[copies];
+    if (bytes && wanted > status->effective)
+        PROBLEM_ADD(list, COPIES_MISSING, .node = n, .amount = sized(bytes).text,
+                    .detail = counted(wanted, "copy", "copies").text, .remedy = REMEDY_CANCEL_REMOVAL,
+                    .grade = wanted - status->effective);
+}
+
 /* With full copies, the rules about single members already report everything. */
 void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status)
 {
@@ -125,8 +140,11 @@ void placement_problems(struct problems *list, const struct cluster_facts *f, co
                     .grade = copies_lacking(status));
     if (status->stuck && status->short_bytes > unreachable)
         PROBLEM_ADD(list, REPAIR_STUCK, .detail = copies_obstacle(status->stuck), .remedy = remedy);
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->is_member) check_move(list, f, n, kv_copies_member(status, n->member.id));
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->is_member) continue;
+        check_move(list, f, n, kv_copies_member(status, n->member.id));
+        check_drained(list, f, n, status);
+    }
 }
 
 bool placement_limits_space(const struct kv_copies_status *status)

@@ -13,16 +13,17 @@ dd if=/dev/zero of="$M/filler" bs=1M count=100 conv=fsync status=none
 rm "$M/filler"
 placed 1
 
-# reinstall DIR NODE ADDRESS EXIT_CODE
+# reinstall DIR NODE ADDRESS
 reinstall() {
     local join
     halt "$1"
     expect 1 "token create --replace $2 --with-stores" q token create -C "$C" --replace "$2"
     join=(as_host host2 join "$(q token create -C "$C" --replace "$2" --with-stores)" --dir "after$2" --address "$3")
-    expect "$4" "If node $2 had other stores" "${join[@]}" --store "$D/store2.1"
+    expect 1 "If node $2 had other stores" "${join[@]}" --store "$D/store2.1"
+    holds "any(m['id'] == $2 for m in members)"
     expect 0 "store2.2: reusing the data of node $2" "${join[@]}" --store "$D/store2.1" --store "$D/store2.2"
     intact files
     healthy
 }
-reinstall m2 2 "$(addr 4)" 1
-reinstall after2 4 "$(addr 4)" 0
+reinstall m2 2 "$(addr 4)"
+reinstall after2 4 "$(addr 4)"

@@ -1,6 +1,8 @@
 /* command_stories.c - stories about the operator's commands, and about space that other programs take. */
 #include "tests/sim/laws/story.h"
 
+#include "admin/monitor/health.h"
+
 static unsigned provision(struct laws *w, bool witness)
 {
     struct laws_machine *m = laws_unused_machine(w);
@@ -87,17 +89,19 @@ static void successor_leaves_only_after_the_cancellation(uint64_t seed)
     story_end(w);
 }
 
+static void remove_dead_successor(struct laws *w, bool force)
+{
+    story_strike(w, SUCCESSOR, "is switched off");
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = SUCCESSOR, .force = force});
+    laws_sleep(w, 15000);
+    require_copies(w, 2);
+    REQUIRE(w, !story_machine(w, 2)->draining && safety_survives(&w->view) == 1);
+}
+
 static void abandoned_replacement_keeps_both_copies(uint64_t seed)
 {
     struct laws *w = begin_with_abandoned_replacement(seed);
-    story_strike(w, SUCCESSOR, "is switched off");
-    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = SUCCESSOR});
-    laws_sleep(w, 30000);
-    REQUIRE(w, story_machine(w, 2)->draining);
-    laws_check_unfinished(w);
-    laws_sleep(w, 150000);
-    REQUIRE(w, !story_machine(w, 2)->draining && safety_survives(&w->view) == 1);
-    require_copies(w, 2);
+    remove_dead_successor(w, false);
     story_end(w);
 }
 
@@ -106,14 +110,24 @@ static void late_death_of_a_successor_is_repaired(uint64_t seed)
 {
     struct laws *w = begin_with_abandoned_replacement(seed);
     laws_sleep(w, 60000);
-    story_strike(w, SUCCESSOR, "is switched off");
-    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = SUCCESSOR});
-    REQUIRE(w, strstr(w->command.problem.text, "remove 2 --cancel"));
-    if (seed % 2)
-        laws_require_success(w, (struct change_intent){CHANGE_CANCEL_REMOVAL, .leaves = 2});
-    else
-        laws_sleep(w, 150000);
+    remove_dead_successor(w, seed % 2);
+    story_end(w);
+}
+
+static void abandoned_removal_is_reported_and_cancelled(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "01w", KV_COPIES_AUTO, 3 * MIB);
+    REQUIRE(w, laws_call(w, kv_op_member_drain(2, true)) == 0);
     laws_sleep(w, 30000);
+    REQUIRE(w, story_machine(w, 2)->draining);
+    laws_check_unfinished(w);
+    require_copies(w, 2);
+    struct problems problems = health_check(&w->facts);
+    const struct problem *missing = problems_find(&problems, PROBLEM_COPIES_MISSING, 2);
+    REQUIRE(w, missing && strstr(missing->remedy, "remove 2 --cancel"));
+    problems_free(&problems);
+    laws_sleep(w, 150000);
+    REQUIRE(w, !story_machine(w, 2)->draining && safety_survives(&w->view) == 1);
     require_copies(w, 2);
     story_end(w);
 }
@@ -261,6 +275,7 @@ const struct story command_stories[] = {
     {STORY(failed_join_is_undone)},
     {STORY(successor_leaves_only_after_the_cancellation)},
     {STORY(late_death_of_a_successor_is_repaired)},
+    {STORY(abandoned_removal_is_reported_and_cancelled)},
     {STORY(command_sits_out_a_short_outage)},
     {0},
 };
