@@ -145,9 +145,10 @@ void place_view_members(struct place_view *v, const struct kv__place_env *env)
     refuse_only_witnesses(v, env->store->map);
 }
 
+/* A member whose log is full cannot find out what it lacks, so it gets no extra time for that. */
 static void watch_progress(struct place_member *member)
 {
-    bool is_starting = !member->report.complete && !member->report.missing_bytes;
+    bool is_starting = !member->report.complete && !member->report.missing_bytes && member->report.free_bytes;
     member->waiting_ticks = member->fetching && member->reachable ? member->waiting_ticks + 1 : 0;
     member->fetching = false;
     if (member->waiting_ticks >= (is_starting ? STARTING_TICKS : STALLED_TICKS))

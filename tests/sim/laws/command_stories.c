@@ -61,6 +61,27 @@ static void full_system_disk_after_a_restart_of_all(uint64_t seed)
     story_end(w);
 }
 
+/* The deletions make member 3 seem to have space. It cannot store the entries that assign it more data, so it never
+ * reports that data as missing. */
+static void repair_avoids_a_member_with_a_blocked_log(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
+    story_elect(w, 1);
+    story_strike(w, 3, "has its system disk filled by another program");
+    while (!status_nonzero(safety_member(&w->view, 3)->status->log_blocked)) {
+        REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
+        story_write(w, FILE_BYTES);
+        laws_sleep(w, 1000);
+    }
+    while (w->nfiles > 512 * KIB / FILE_BYTES) laws_delete(w, &w->files[w->nfiles - 1]);
+    story_set_copies(w, 3);
+    laws_sleep(w, 2000);
+    laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = provision(w, false)});
+    laws_sleep(w, 60000);
+    require_copies(w, 3);
+    story_end(w);
+}
+
 /* ---- abandoned commands ---- */
 
 enum { SUCCESSOR = 4 };
@@ -277,5 +298,6 @@ const struct story command_stories[] = {
     {STORY(late_death_of_a_successor_is_repaired)},
     {STORY(abandoned_removal_is_reported_and_cancelled)},
     {STORY(command_sits_out_a_short_outage)},
+    {STORY(repair_avoids_a_member_with_a_blocked_log)},
     {0},
 };
