@@ -20,6 +20,7 @@ char *catch_up_text(const struct node_facts *n)
     if (status_nonzero(n->status.snapshot_blocks_left)) return str_printf("is receiving a snapshot to catch up");
     if (missing && status_nonzero(n->status.snapshot_lacks_bytes)) return missing_text(n, missing, 0);
     if (missing) return missing_text(n, missing, status_or(n->status.refill_seconds, 0));
+    if (status_nonzero(n->status.no_complete_state)) return str_printf("has no complete state to recover from");
     return status_is(n->status.file_data, "checking") ? str_printf("is checking that it has all file data") : NULL;
 }
 

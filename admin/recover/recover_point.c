@@ -74,12 +74,13 @@ static int find_candidate(const struct recover_log *r, struct kv_offline *state,
     return 0;
 }
 
-/* The node may have freed data of the earlier state, or never have held it. */
+/* The node may have freed data of the earlier state, have given it to other members since, or never have held it. */
 static bool is_better(const struct recover_log *r, struct kv_offline *earlier, struct kv_offline *newest,
                       uint64_t index)
 {
     struct shortfall then = shortfall_of(r, earlier, index), now = shortfall_of(r, newest, index);
-    return !kv_offline_is_witness(newest, r->node_id) && !then.assigned_elsewhere && then.bytes <= now.bytes;
+    if (then.assigned_elsewhere || now.assigned_elsewhere) return false;
+    return !kv_offline_is_witness(newest, r->node_id) && then.bytes <= now.bytes;
 }
 
 int recover_point(const struct recover_log *r, uint64_t *out)

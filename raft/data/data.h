@@ -76,6 +76,8 @@ void data_update_report(struct node_data *nd, bool lags);         /* once a seco
 void data_applying_thin(struct node_data *nd, uint64_t index);
 bool data_keeps_fallback(const struct node_data *nd);
 void data_abandon_fallback(struct node_data *nd, const char *reason);
+/* The log has freed the data that a checkpoint at `index` does not contain, although that is not installed. */
+void data_freed_ahead(struct node_data *nd, uint64_t index);
 
 /* ---- messages ---- */
 

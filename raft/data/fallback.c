@@ -24,10 +24,22 @@ void data_abandon_fallback(struct node_data *nd, const char *reason)
     log_retain_dead(nd->log, false);
 }
 
+void data_freed_ahead(struct node_data *nd, uint64_t index)
+{
+    if (nd->cfg->witness || !data__lacks_owed_data(nd)) return;
+    data_abandon_fallback(nd, "disk space is short");
+    nd->fallback.freed_until = index;
+}
+
+static bool refers_to_freed_data(const struct node_data *nd)
+{
+    return data__view(nd).applied < nd->fallback.freed_until;
+}
+
 void data__fallback_review(struct node_data *nd)
 {
     struct fallback *f = &nd->fallback;
-    if (f->state == FALLBACK_NONE) return;
+    if (f->state == FALLBACK_NONE || refers_to_freed_data(nd)) return;
     if (!f->complete_at && nd->refill.filled && !nd->omitted.last && !awaits_data(nd))
         f->complete_at = data__view(nd).applied;
     if (f->complete_at && log_durable(nd->log) >= f->complete_at) {
@@ -43,7 +55,7 @@ void data__fallback_review(struct node_data *nd)
 bool data__lacks_complete_state(const struct node_data *nd)
 {
     if (nd->cfg->witness || nd->surplus.fenced) return false;
-    if (nd->fallback.state == FALLBACK_ABANDONED && nd->omitted.last) return true;
+    if (nd->fallback.state == FALLBACK_ABANDONED && (nd->omitted.last || refers_to_freed_data(nd))) return true;
     if (!awaits_data(nd) || nd->refill.replaying) return false;
     return !data_keeps_fallback(nd) || nd->refill.first_absent <= nd->fallback.index;
 }

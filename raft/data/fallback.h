@@ -15,6 +15,7 @@ struct fallback {
     enum { FALLBACK_NONE, FALLBACK_KEPT, FALLBACK_ABANDONED } state;
     uint64_t index;       /* of the kept state */
     uint64_t complete_at; /* A later state lacks nothing, but this entry may not be durable yet. 0: there is none. */
+    uint64_t freed_until; /* The states before this entry refer to data that has been freed. */
 };
 
 void data__fallback_review(struct node_data *nd);

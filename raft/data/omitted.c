@@ -34,6 +34,16 @@ static uint64_t skip_unneeded(const struct node_data *nd, uint64_t index)
     return search.lacks ? index : log_next_payload(nd->log, index + 1);
 }
 
+bool data__lacks_owed_data(const struct node_data *nd)
+{
+    uint64_t applied = data__view(nd).applied;
+    for (uint64_t index = log_next_payload(nd->log, 0), next; index <= applied; index = next) {
+        next = skip_unneeded(nd, index);
+        if (next == index) return true;
+    }
+    return false;
+}
+
 static void advance(struct node_data *nd, uint64_t applied)
 {
     struct omitted *o = &nd->omitted;

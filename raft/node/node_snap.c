@@ -86,6 +86,7 @@ static void make_room(struct node *n)
     trace_warn(n->trace, "node %llu: no space for snapshot %llu: discarding file data that it does not contain, then retrying",
                (unsigned long long)n->cfg.id, (unsigned long long)n->in.index);
     log_keep_only(n->log, ranges_to_keep, n);
+    data_freed_ahead(n->data, n->in.index);
     n->in_pause_ns = min_u64(2 * max_u64(n->in_pause_ns, IN_PAUSE_NS / 2), IN_PAUSE_NS_MAX);
     n->ckpt_wanted = n->ckpt_awaited = n->applied > n->ckpt_index;
     node__wake(n);

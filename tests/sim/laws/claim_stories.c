@@ -2,6 +2,9 @@
  */
 #include "tests/sim/laws/story.h"
 
+#include "admin/client/catch_up.h"
+#include "tests/sim/laws/full_member.h"
+
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 
@@ -139,6 +142,58 @@ static void member_that_gets_no_entries_is_no_copy(uint64_t seed)
     story_end(w);
 }
 
+static bool admits_incomplete_state(struct laws *w, unsigned id)
+{
+    char *text = catch_up_text(facts_find(&w->facts, id));
+    bool admits = text && strstr(text, "no complete state");
+    free(text);
+    return admits;
+}
+
+/* Member 3 frees the deleted files to make space for the leader's checkpoint, which still does not fit. */
+static void failed_installation_admits_discarded_state(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", 3, MIB);
+    story_elect(w, 1);
+    story_strike(w, 3, "has its system disk filled by another program");
+    story_write(w, 3 * MIB / 2);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, !admits_incomplete_state(w, 3));
+    while (w->nfiles) laws_delete(w, w->files);
+    story_write(w, 3 * MIB / 2);
+    laws_sleep(w, 70000);
+    REQUIRE(w, laws_try_recovery(story_machine(w, 3)->server).unreadable_bytes);
+    REQUIRE(w, admits_incomplete_state(w, 3));
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, 90000);
+    REQUIRE(w, !admits_incomplete_state(w, 3));
+    story_end(w);
+}
+
+/* Member 3 had everything before its first thin entry, but has since given some of that to the others. */
+static void recovery_skips_a_state_that_was_given_away(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 3, MIB);
+    const struct sim_server *slow = story_machine(w, 3)->server;
+    story_elect(w, 1);
+    sim_limit_machine(w->cluster->net, slow->at, 32 * KIB, 32 * KIB);
+    while (!node_own_report(slow->node)->missing_bytes) {
+        REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
+        story_write(w, 4 * FILE_BYTES);
+        laws_sleep(w, 1000);
+    }
+    REQUIRE(w, laws_try_recovery(slow).omitted_entries);
+    story_set_copies(w, 2);
+    for (unsigned i = 0; i < 40; i++) {
+        story_write(w, FILE_BYTES);
+        laws_sleep(w, LAWS_TICK_MS);
+        const struct laws_recovery r = laws_try_recovery(slow);
+        REQUIRE(w, !r.omitted_entries || !r.unreadable_bytes);
+    }
+    sim_heal(w->cluster->net);
+    story_end(w);
+}
+
 const struct story claim_stories[] = {
     {STORY(damage_outlasts_an_installation)},
     {STORY(emptied_member_retracts_before_its_refill)},
@@ -146,5 +201,7 @@ const struct story claim_stories[] = {
     {STORY(leader_without_its_store_doubts_its_copies)},
     {STORY(outdated_row_costs_no_surplus_copy)},
     {STORY(member_that_gets_no_entries_is_no_copy)},
+    {STORY(failed_installation_admits_discarded_state)},
+    {STORY(recovery_skips_a_state_that_was_given_away)},
     {0},
 };
