@@ -7,6 +7,7 @@
 
 #define SAME_SPACE_DIVISOR 100   /* The figures of equal disks differ by less than this part of their size. */
 #define QUIET_MS           1000u /* A shorter wait shows no progress. */
+#define RECLAIM_MS 10000u /* A node that has just caught up may still be freeing space. */
 
 /* ---- the candidate ---- */
 
@@ -137,13 +138,27 @@ static enum step_result check_further_copy(struct change *c)
     return result;
 }
 
+/* While a member is off, writes get fewer copies, so the free space is no basis for a comparison. */
+static struct forecast forecast_with_all_present(const struct change *c, const struct forecast_change *change)
+{
+    const struct safety_view view = copies_view(c->in->facts);
+    struct forecast_input in;
+    struct budget *b = &in.census.budget;
+    safety_input(&view, &in);
+    for (struct plan_member *m = b->members; m < b->members + b->nmembers; m++) {
+        m->present = true;
+        m->out = false;
+    }
+    return forecast_of(&in, change);
+}
+
 /* Once some member no longer keeps everything, each one sets space aside for the data that passes through its log. */
 enum step_result change__check_size(struct change *c)
 {
     if (!enlarges_cluster(c) || c->proposal.join.witness) return STEP_DONE;
     const struct kv_copies_status *copies = change__leader(c)->status.copies;
-    const struct forecast before = preview_forecast(c->in->facts, NULL);
-    const struct forecast after = preview_forecast(c->in->facts, &c->proposal);
+    const struct forecast before = forecast_with_all_present(c, NULL);
+    const struct forecast after = forecast_with_all_present(c, &c->proposal);
     if (after.copies > before.copies) return copies->placing ? check_further_copy(c) : STEP_DONE;
     bool begins_reserve = before.copies >= BUDGET_AUTO_VOTERS && before.copies == before.storage_members;
     if (!copies->settings.recorded || !begins_reserve || !before.survives || after.avail_bytes >= before.avail_bytes)
@@ -223,8 +238,27 @@ static enum step_result was_promoted(struct change *c, int err, const char *text
     return change__conclude(c, err, text, "promote", "has caught up and votes");
 }
 
+static bool has_log_space(const struct node_facts *n) { return n->answered && !status_nonzero(n->status.disk_full); }
+
+/* Returns whether commits would come to depend on a full disk. Not even a removal could then undo the promotion. */
+static bool would_block_commits(const struct cluster_facts *facts, const struct node_facts *learner)
+{
+    unsigned able = 0;
+    if (!learner || learner->listed.votes || !status_nonzero(learner->status.disk_full)) return false;
+    for (const struct node_facts *n = facts->nodes; n < facts->nodes + facts->n; n++)
+        able += n->listed.votes && has_log_space(n);
+    return able > facts->voters / 2 && able <= (facts->voters + 1) / 2;
+}
+
 enum step_result change__promote(struct change *c)
 {
     if (!c->newcomer || c->intent.learner) return STEP_DONE;
+    if (would_block_commits(c->in->facts, change__member(c, c->newcomer))) {
+        if (change__waited(c) < RECLAIM_MS) return STEP_PENDING;
+        return change__fail(c, EXIT_FAILED,
+                            "node %" PRIu64 " has a full disk, and would stop all writes as a voter; free some space "
+                            "there, and repeat the command",
+                            c->newcomer);
+    }
     return change__ask_leader(c, KV_ADMIN_PROMOTE, c->newcomer, was_promoted);
 }

@@ -76,6 +76,16 @@ static bool lacks_nothing(const struct change *c)
     return has_leader(c) && status_is(c->in->node->file_data, "complete") && !lacking_bytes(c);
 }
 
+/* Returns whether the node lacks only data that no member has. */
+static bool lacks_only_lost_data(const struct change *c)
+{
+    const struct safety_view view = copies_view(c->in->facts);
+    struct forecast_input in;
+    if (!has_leader(c) || !status_nonzero(c->in->node->lost_parts)) return false;
+    safety_input(&view, &in);
+    return lacking_bytes(c) <= census_bytes(&in.census, 0);
+}
+
 /* Returns for how long the figure has not changed. */
 static uint64_t report(struct change *c, const char *path, uint64_t bytes, const char *what)
 {
@@ -283,8 +293,9 @@ enum step_result change__await_own_copies(struct change *c)
     if (!path[0] || !c->intent.disks.removed[0]) return STEP_DONE;
     uint64_t stalled = report(c, path, lacking_bytes(c), "left to fetch");
     if (stalled >= REPORTED_MS && lacks_nothing(c)) return STEP_DONE;
-    if (stalled <= (c->intent.force ? NOTICE_MS : STALL_MS)) return STEP_PENDING;
-    if (!c->intent.force) return change__fail(c, EXIT_FAILED, format, path);
+    bool only_warns = c->intent.force || lacks_only_lost_data(c);
+    if (stalled <= (only_warns ? NOTICE_MS : STALL_MS)) return STEP_PENDING;
+    if (!only_warns) return change__fail(c, EXIT_FAILED, format, path);
     change__warn(c, format, path);
     return STEP_DONE;
 }

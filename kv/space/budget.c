@@ -176,6 +176,16 @@ static uint64_t available_without(const struct budget *b, plan_set off)
     return plan_minus(budget_bound(room, takers, k), b->open_bytes);
 }
 
+/* Writes are refused before they reach a member's reserve. Its loss therefore points to another program, even if this
+ * leader has not seen the disk fill. */
+static bool has_lost_reserve(const struct budget *b, unsigned m)
+{
+    const struct plan_member *member = &b->members[m];
+    bool keeps_reserve = budget_usable(b, m) < member->capacity;
+    return keeps_reserve && member->mostly_foreign && !member->free_bytes &&
+           member->capacity < b->assigned[m] + b->reserve / 2;
+}
+
 /* Returns the members that are full because another program has taken their space. */
 static plan_set squeezed(const struct budget *b)
 {
@@ -184,7 +194,7 @@ static plan_set squeezed(const struct budget *b)
     {
         bool is_full =
             !b->members[m].free_bytes || budget_room(b, m) < b->open_bytes + SHORT_SEGMENTS * b->segment_bytes;
-        if (b->members[m].lost_space && is_full) result |= plan_one(m);
+        if ((b->members[m].lost_space && is_full) || has_lost_reserve(b, m)) result |= plan_one(m);
     }
     return result;
 }

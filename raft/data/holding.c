@@ -319,6 +319,7 @@ bool data__holding_disowns(struct node_data *nd, bool lags)
 {
     struct holding *h = &nd->holding;
     h->knows_rows = nd->surplus.fenced && (h->knows_rows || data_may_drop(nd, data__view(nd).applied));
+    if (data__view(nd).receiving && data__holding_retracts(nd)) return true; /* It sends no claims meanwhile. */
     return (nd->surplus.fenced && !h->knows_rows) || (lags && log_awaits_store(nd->log));
 }
 

@@ -194,6 +194,27 @@ static void recovery_skips_a_state_that_was_given_away(uint64_t seed)
     story_end(w);
 }
 
+/* The slow link prolongs the installation. Every survey compares the claimed copies with the disks. */
+static void lost_store_is_admitted_during_an_installation(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "01w", 2, MIB);
+    struct laws_machine *m = story_machine(w, 2);
+    story_elect(w, 1);
+    story_write(w, FILE_BYTES);
+    REQUIRE(w, laws_inject_named(w, m, "has a dead store"));
+    laws_switch_off(w, m);
+    laws_end_faults(w, UINT64_MAX);
+    story_write(w, 2 * MIB);
+    laws_sleep(w, 15000);
+    story_write(w, 512 * KIB);
+    sim_limit_machine(w->cluster->net, m->server->at, 32 * KIB, 32 * KIB);
+    laws_switch_on(w, m);
+    laws_sleep(w, 15000);
+    REQUIRE(w, count_copies(w, 2, COPY_ABSENT));
+    sim_heal(w->cluster->net);
+    story_end(w);
+}
+
 const struct story claim_stories[] = {
     {STORY(damage_outlasts_an_installation)},
     {STORY(emptied_member_retracts_before_its_refill)},
@@ -203,5 +224,6 @@ const struct story claim_stories[] = {
     {STORY(member_that_gets_no_entries_is_no_copy)},
     {STORY(failed_installation_admits_discarded_state)},
     {STORY(recovery_skips_a_state_that_was_given_away)},
+    {STORY(lost_store_is_admitted_during_an_installation)},
     {0},
 };

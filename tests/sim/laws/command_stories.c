@@ -82,6 +82,32 @@ static void repair_avoids_a_member_with_a_blocked_log(uint64_t seed)
     story_end(w);
 }
 
+static void new_leader_writes_beside_a_filled_disk(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00w", 2, MIB);
+    story_strike(w, 2, "has its system disk filled by another program");
+    for (unsigned id = 1; id <= 3; id++) laws_switch_off(w, story_machine(w, id));
+    for (unsigned id = 1; id <= 3; id++) laws_switch_on(w, story_machine(w, id));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_write(w, MIB);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+static void full_learner_gets_no_deciding_vote(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0", KV_COPIES_AUTO, MIB);
+    const struct change_intent promote = {CHANGE_PROMOTE, .node = provision(w, false)};
+    laws_require_success(w, (struct change_intent){CHANGE_ADD, promote.node, .learner = true});
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_strike(w, 2, "has its system disk filled by another program");
+    REQUIRE(w, laws_run_command(w, promote) == EXIT_FAILED && strstr(w->command.problem.text, "full disk"));
+    laws_end_faults(w, UINT64_MAX);
+    laws_require_success(w, promote);
+    REQUIRE(w, story_machine(w, 2)->voter);
+    story_end(w);
+}
+
 /* ---- abandoned commands ---- */
 
 enum { SUCCESSOR = 4 };
@@ -234,6 +260,17 @@ static void member_leaves_beside_an_absent_member(uint64_t seed)
     story_end(w);
 }
 
+static void smaller_machine_joins_beside_an_absent_member(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0000ww", KV_COPIES_AUTO, MIB);
+    struct laws_machine *m = laws_unused_machine(w);
+    sim_disk_capacity(m->server->disk, 2 * LAWS_WRITTEN_MAX);
+    sim_server_start(w->cluster, m->server->at);
+    story_strike(w, 2, "is switched off");
+    laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = laws_id(m)});
+    story_end(w);
+}
+
 static void command_sits_out_a_short_outage(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", KV_COPIES_AUTO, MIB);
@@ -245,6 +282,21 @@ static void command_sits_out_a_short_outage(uint64_t seed)
     for (unsigned id = 1; id <= 2; id++) laws_switch_on(w, story_machine(w, id));
     while (w->command.change) laws_sleep(w, LAWS_TICK_MS);
     REQUIRE(w, w->command.code == EXIT_OK && story_machine(w, 4)->voter);
+    story_end(w);
+}
+
+/* ---- unrelated data is lost ---- */
+
+static void disk_is_replaced_despite_lost_data(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
+    story_strike(w, 3, "is switched off");
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 3, .force = true});
+    story_set_copies(w, 2);
+    laws_sleep(w, 30000);
+    REQUIRE(w, laws_copies(w)->bytes_by_copies[0]);
+    laws_require_success(w, laws_disk_command(story_machine(w, 1), sim_store_path(0), true));
+    REQUIRE(w, strstr(w->command.problem.text, "has not regained its copies"));
     story_end(w);
 }
 
@@ -299,5 +351,9 @@ const struct story command_stories[] = {
     {STORY(abandoned_removal_is_reported_and_cancelled)},
     {STORY(command_sits_out_a_short_outage)},
     {STORY(repair_avoids_a_member_with_a_blocked_log)},
+    {STORY(new_leader_writes_beside_a_filled_disk)},
+    {STORY(full_learner_gets_no_deciding_vote)},
+    {STORY(smaller_machine_joins_beside_an_absent_member)},
+    {STORY(disk_is_replaced_despite_lost_data)},
     {0},
 };

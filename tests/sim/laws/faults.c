@@ -86,9 +86,20 @@ static bool cut_one_link(struct laws *w, struct laws_fault *f)
 {
     const struct laws_machine *other = laws_any_member(w);
     if (network_is_faulty(w) || other == f->machine) return false;
+    f->part = other->server->at;
     sim_cut(w->cluster->net, f->machine->server->at, other->server->at, true);
     sim_cut(w->cluster->net, other->server->at, f->machine->server->at, true);
     return true;
+}
+
+bool laws_is_split_pair(struct laws *w)
+{
+    unsigned serving = 0;
+    laws_each_machine(m, w) serving += laws_serves(m);
+    for (const struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++)
+        if (f->kind && f->kind->begin == cut_one_link)
+            return serving == 2 && laws_serves(f->machine) && laws_serves(&w->machines[f->part]);
+    return false;
 }
 
 /* ---- the data directory ---- */

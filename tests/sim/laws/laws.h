@@ -199,6 +199,8 @@ unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those 
 
 void laws_inject(struct laws *w);
 bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name); /* a lasting fault */
+/* Returns whether only two members serve, and the link between them is cut. */
+bool laws_is_split_pair(struct laws *w);
 void laws_continue_faults(struct laws *w);
 void laws_end_faults(struct laws *w, uint64_t due);
 bool laws_end_link_fault(struct laws *w, const struct laws_machine *m); /* returns false if it has none */

@@ -136,12 +136,19 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
 
 /* ---- law 5 ---- */
 
+/* A copy that no route connects to the leader is like one on a machine that is off. */
+static bool has_reachable_copy(struct laws *w, struct laws_file *f)
+{
+    if (!laws_is_split_pair(w)) return laws_intact_copies(w, f);
+    return f->copies[w->view.leader->id.value - 1].state == COPY_INTACT;
+}
+
 void laws_try_reads(struct laws *w)
 {
     laws_begin_trial(w);
     laws_each_file(f, w)
     {
-        if (!laws_copies(w) || !laws_intact_copies(w, f)) continue;
+        if (!laws_copies(w) || !has_reachable_copy(w, f)) continue;
         int err = laws_read(w, f);
         if (!err || !laws_copies(w)) continue;
         laws_broken(w, LAW_DAMAGE, "%s has an intact copy, but is unreadable: %s", laws_describe(w, f).text,
