@@ -203,6 +203,28 @@ static void killed_commands_can_be_repeated(uint64_t seed)
     story_end(w);
 }
 
+/* The command is killed after the node has released the store, and before the configuration drops it. */
+static void released_store_is_reported_after_a_restart(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "21w", 2, MIB);
+    struct laws_machine *m = story_machine(w, 1);
+    laws_begin_command(w, laws_disk_command(m, sim_store_path(0), false));
+    while (w->command.change && change_find_store(safety_member(&w->view, 1)->status, sim_store_path(0))) {
+        laws_sleep(w, LAWS_TICK_MS / 10);
+        laws_survey(w);
+    }
+    laws_kill_command(w);
+    REQUIRE(w, !m->server->stores->unlisted[0]);
+    require_copies(w, 2);
+    laws_switch_off(w, m);
+    laws_switch_on(w, m);
+    laws_sleep(w, LAWS_NOTICE_MS + 1000);
+    REQUIRE(w, change_find_store(safety_member(&w->view, 1)->status, sim_store_path(0)));
+    laws_check_unfinished(w);
+    require_copies(w, 2);
+    story_end(w);
+}
+
 /* ---- joins that fit ---- */
 
 static void reused_store_counts_as_space(uint64_t seed)
@@ -355,5 +377,6 @@ const struct story command_stories[] = {
     {STORY(full_learner_gets_no_deciding_vote)},
     {STORY(smaller_machine_joins_beside_an_absent_member)},
     {STORY(disk_is_replaced_despite_lost_data)},
+    {STORY(released_store_is_reported_after_a_restart)},
     {0},
 };

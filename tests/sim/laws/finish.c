@@ -124,11 +124,13 @@ void laws_try_command(struct laws *w)
 
 /* ---- commands that have not finished ---- */
 
-static bool has_retiring_store(const struct laws_machine *m)
+/* A store that the node has emptied and released does no harm, even if the configuration still lists it. */
+static bool has_retiring_store(struct laws *w, const struct laws_machine *m)
 {
+    const struct status *status = &facts_find(&w->facts, laws_id(m))->status;
     const struct sim_stores *stores = m->server->stores;
     for (unsigned i = 0; stores && i < stores->n; i++)
-        if (!stores->unlisted[i] && laws_store_retires(m, i)) return true;
+        if (!stores->unlisted[i] && laws_store_retires(m, i) && change_find_store(status, sim_store_path(i))) return true;
     return false;
 }
 
@@ -149,6 +151,6 @@ void laws_check_unfinished(struct laws *w)
         if (!is_sound(m)) continue;
         if (m->draining) require_problem(w, PROBLEM_REMOVAL_UNFINISHED, m);
         if (!m->voter && !m->draining && w->facts.voters > 1) require_problem(w, PROBLEM_JOIN_UNFINISHED, m);
-        if (has_retiring_store(m)) require_problem(w, PROBLEM_DISK_REMOVAL_UNFINISHED, m);
+        if (has_retiring_store(w, m)) require_problem(w, PROBLEM_DISK_REMOVAL_UNFINISHED, m);
     }
 }

@@ -113,6 +113,14 @@ static bool is_merely_full(struct laws *w, const struct laws_machine *m, uint32_
     return laws_write(w, bytes) == -ENOSPC;
 }
 
+/* A new leader may admit a write before it has heard that the others are full. */
+static bool writes_resume(struct laws *w, uint32_t bytes)
+{
+    if (write_within(w, bytes, ADAPT_MS / 2)) return false;
+    laws_sleep(w, LAWS_NOTICE_MS);
+    return laws_write(w, SMALL_WRITE) != -ENOSPC;
+}
+
 void laws_try_without_faulty(struct laws *w, uint32_t bytes)
 {
     laws_each_machine(m, w)
@@ -125,7 +133,7 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
         laws_say_budget(w);
         sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
         laws_switch_off(w, m);
-        bool helps = write_within(w, bytes, ADAPT_MS / 2) == 0;
+        bool helps = writes_resume(w, bytes);
         laws_switch_on(w, m);
         if (helps)
             laws_broken(w, LAW_HALF_BROKEN, "writes fail (%s) until server %u is switched off", err_text(err),
