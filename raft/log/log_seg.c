@@ -115,8 +115,9 @@ void raft__sync_file(struct log *log, const char *name)
 /* How large the next checkpoint may be, less what is written of it. */
 static uint64_t next_image(const struct log *log)
 {
+    enum { FRAME_PAGES = 4 }; /* Even an empty state has a local section, an index and a footer. */
     const struct image *im = raft__image_newest(log);
-    uint64_t bytes = log->state;
+    uint64_t bytes = log->state + (uint64_t)FRAME_PAGES * PAGE_BYTES;
     if (im) bytes = im->pages * PAGE_BYTES + log->state - min_u64(log->state, im->state);
     bytes = bytes / 4 * 5 * (1u + log->redundancy.on);
     return bytes - min_u64(bytes, raft__ckpt_bytes(log));

@@ -2,6 +2,7 @@
 #include "tests/sim/laws/story.h"
 
 #include "admin/monitor/health.h"
+#include "raft/log/store_change.h"
 
 static unsigned provision(struct laws *w, bool witness)
 {
@@ -106,6 +107,33 @@ static void full_learner_gets_no_deciding_vote(uint64_t seed)
     laws_require_success(w, promote);
     REQUIRE(w, story_machine(w, 2)->voter);
     story_end(w);
+}
+
+/* The first checkpoint fails. Before the next attempt, the log takes all segments that it may. */
+static void fill_log_before_first_checkpoint(uint64_t seed, uint64_t odd_bytes)
+{
+    struct laws *w = story_begin(seed, "111", 3, 0);
+    const struct log *log = node_log(story_machine(w, 3)->server->node);
+    story_elect(w, 1);
+    story_leave_free(w, 3, 0);
+    laws_sleep(w, 1000);
+    story_write(w, 3 * FILE_BYTES);
+    laws_sleep(w, 1000);
+    story_leave_free(w, 3, 6 * LAWS_SEGMENT + odd_bytes);
+    laws_sleep(w, 2000);
+    while (!log_blocked(log)) {
+        REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
+        story_write(w, FILE_BYTES);
+        laws_sleep(w, 20);
+    }
+    laws_sleep(w, 60000);
+    REQUIRE(w, log_ckpt_file_bytes(log) && !log_blocked(log));
+    story_end(w);
+}
+
+static void log_leaves_space_for_the_first_checkpoint(uint64_t seed)
+{
+    for (uint64_t blocks = 1; blocks <= 3; blocks++) fill_log_before_first_checkpoint(seed, blocks * DISK_BLOCK);
 }
 
 /* ---- abandoned commands ---- */
@@ -378,5 +406,6 @@ const struct story command_stories[] = {
     {STORY(smaller_machine_joins_beside_an_absent_member)},
     {STORY(disk_is_replaced_despite_lost_data)},
     {STORY(released_store_is_reported_after_a_restart)},
+    {STORY(log_leaves_space_for_the_first_checkpoint)},
     {0},
 };
