@@ -5,9 +5,9 @@
 #include "admin/client/diagnose.h"
 #include "admin/client/member_name.h"
 
-#define SAME_SPACE_DIVISOR 100   /* The figures of equal disks differ by less than this part of their size. */
-#define QUIET_MS           1000u /* A shorter wait shows no progress. */
-#define RECLAIM_MS 10000u /* A node that has just caught up may still be freeing space. */
+#define SAME_SPACE_DIVISOR 100    /* The figures of equal disks differ by less than this part of their size. */
+#define QUIET_MS           1000u  /* A shorter wait shows no progress. */
+#define RECLAIM_MS         10000u /* A node that has just caught up may still be freeing space. */
 
 /* ---- the candidate ---- */
 

@@ -130,7 +130,8 @@ static bool has_retiring_store(struct laws *w, const struct laws_machine *m)
     const struct status *status = &facts_find(&w->facts, laws_id(m))->status;
     const struct sim_stores *stores = m->server->stores;
     for (unsigned i = 0; stores && i < stores->n; i++)
-        if (!stores->unlisted[i] && laws_store_retires(m, i) && change_find_store(status, sim_store_path(i))) return true;
+        if (!stores->unlisted[i] && laws_store_retires(m, i) && change_find_store(status, sim_store_path(i)))
+            return true;
     return false;
 }
 
