@@ -194,7 +194,7 @@ static plan_set squeezed(const struct budget *b)
     {
         bool is_full =
             !b->members[m].free_bytes || budget_room(b, m) < b->open_bytes + SHORT_SEGMENTS * b->segment_bytes;
-        if ((b->members[m].lost_space && is_full) || has_lost_reserve(b, m)) result |= plan_one(m);
+        if (b->members[m].lost_space && is_full) result |= plan_one(m);
     }
     return result;
 }
@@ -217,7 +217,12 @@ static uint64_t available_despite(const struct budget *b, plan_set members)
     return most;
 }
 
-uint64_t budget_available(const struct budget *b) { return available_despite(b, faulty(b)); }
+uint64_t budget_available(const struct budget *b)
+{
+    plan_set optional = faulty(b);
+    plan_for_each(m, b->present) optional |= has_lost_reserve(b, m) ? plan_one(m) : 0;
+    return available_despite(b, optional);
+}
 
 static uint64_t size_on(const struct budget *b, plan_set members)
 {
@@ -271,7 +276,8 @@ static bool own_data_explains_shortage(const struct budget *b)
     {
         if (b->members[m].lost_space || b->members[m].mostly_foreign) shared |= plan_one(m);
     }
-    return sound == storage && available_despite(b, shared) <= budget_available(b) + SHORT_SEGMENTS * b->segment_bytes;
+    uint64_t available = available_without(b, 0);
+    return sound == storage && available_despite(b, shared) <= available + SHORT_SEGMENTS * b->segment_bytes;
 }
 
 struct budget_balance budget_balance(const struct budget *b)

@@ -86,7 +86,7 @@ static void budgets_the_members(void **state)
         {&mirror, {.full = B, .lost_space = B}, 73, true},
         {&mirror, {.full = B, .lost_space = A}, 0, false},
         {&mirror, {.full = A | B, .lost_space = A | B}, 0, true},
-        {&mirror, {.full = B, .mostly_foreign = B}, 0, true},
+        {&mirror, {.full = B, .mostly_foreign = B}, 73, true},
         {&mirror, {.full = A | B, .mostly_foreign = A | B}, 0, false},
         {&mirror, {.down = B}, 73, true},
         {&mirror, {.degraded = B, .full = B}, 73, true},
