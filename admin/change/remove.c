@@ -430,6 +430,9 @@ enum step_result change__remove(struct change *c)
     const struct node_facts *member = change__member(c, r->id);
     enum step_result drained = member && !status_is(member->seat, "leaving") ? change__await_drain(c) : STEP_DONE;
     if (drained != STEP_DONE) return drained;
+    /* With no time left to wait for the outcome, the command could not say whether the member has gone. */
+    if (member && r->started_drain && !r->was_member && change__is_late(c))
+        return change__fail(c, EXIT_UNREACHABLE, "the time ran out before node %" PRIu64 " could be removed", r->id);
     r->was_member |= member != NULL;
     if (member && member->listed.votes && !c->intent.node) count_remaining_voters(c);
     return change__ask_leader(c, r->abandons ? KV_ADMIN_REMOVE_FORCED : KV_ADMIN_REMOVE, r->id, was_removed);
