@@ -31,7 +31,7 @@ has_files() {
 # has_linked_files DIR checks the relative links of the manual.
 has_linked_files() {
     local page link
-    for page in "$1"/*.md "$1"/docs/*.md; do
+    for page in "$1"/*.md "$1"/docs/*.md "$1"/docs/dev/*.md; do
         while read -r link; do
             [ -s "${page%/*}/$link" ] || die "$page links to $link, which is not installed"
         done < <(grep -oP '\]\(\K[^):#]+(?=[)#])' "$page")

@@ -36,7 +36,7 @@ power_on() {
     ln -sf "$QFS" /usr/sbin/quorumfs
     ln -sf "$QFS" /usr/sbin/mount.quorumfs
     ip link add lan up type bridge
-    for n in $(seq $HOSTS); do
+    for n in $(seq "$HOSTS"); do
         mkdir "home$n"
         unshare --net --mount --uts sh -c "echo \$\$ >host$n.pid; exec sleep infinity" &
         until_ok 10 test -s "host$n.pid"
@@ -58,7 +58,7 @@ power_on_with_package() {
     power_on
     install "$TOP/tests/real/lib/systemctl" /usr/sbin
     printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin /usr/sbin/sudo
-    for n in $(seq $HOSTS); do
+    for n in $(seq "$HOSTS"); do
         on $n 'mkdir -p /run/systemd/system; install -Dm 644 -t /etc/quorumfs "$TOP/packaging/node.conf"
             id quorumfs >/dev/null 2>&1 || useradd --system --user-group quorumfs
             echo "# a comment" >/etc/fstab'

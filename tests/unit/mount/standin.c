@@ -1,6 +1,7 @@
 /* standin.c - the loop, the clock and the client of standin.h. Everything of the mounts runs on the loop's thread under
  * one lock. */
 #include "standin.h"
+#include "kv/promise.h"
 
 #include <poll.h>
 #include <pthread.h>
@@ -301,6 +302,9 @@ void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier) { abort
 bool kv_client_feed_wanted(const struct kv_client *c) { return false; }
 uint32_t kv_client_feed_lapses(const struct kv_client *c) { return 0; }
 bool kv_client_succeeding(const struct kv_client *c) { return false; }
+uint64_t kv_client_session_safe_until(const struct kv_client *c) { return 0; }
+struct kv_client *kv_client_new_observer(const struct kv_client *c) { abort(); }
+void kv_client_free(struct kv_client *c) { abort(); }
 struct kv_read_stats kv_client_read_stats(const struct kv_client *c) { return (struct kv_read_stats){0}; }
 struct kv_stage_stats kv_client_stage_stats(const struct kv_client *c) { return (struct kv_stage_stats){0}; }
 
