@@ -289,6 +289,17 @@ static void equally_slow_links_change_nothing(void **state)
     assert_in_range(speed(c, 10), 7, 11);
 }
 
+static bool has_slow_notes(void)
+{
+    struct cluster_facts f;
+    collect(&f);
+    json_t *notes = slow_notes(&f);
+    bool any = json_array_size(notes) > 0;
+    json_decref(notes);
+    facts_free(&f);
+    return any;
+}
+
 static void a_slow_follower_is_named_and_not_counted(void **state)
 {
     begin(3, 0);
@@ -299,6 +310,11 @@ static void a_slow_follower_is_named_and_not_counted(void **state)
     assert_int_equal(term(), first_term);
     expect_status(health_problems, "the link of node 3 is much slower", true);
     if (!survives()) {
+        /* Thin entries shorten the backlog at times. The missing data is then the reason that status gives. */
+        for (unsigned second = 0; second < 20 && !has_slow_notes(); second++) {
+            expect_status(health_problems, "node 3 lacks", true);
+            sim_sleep(cluster, 1000);
+        }
         expect_status(slow_notes, "node 3 needs about", true);
         return;
     }
