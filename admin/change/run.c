@@ -57,7 +57,6 @@ static struct change_action step(struct driver *d)
 {
     struct change_input in = {.facts = &d->admin->f, .node = &d->node};
     uint64_t patience = d->intent->kind == CHANGE_DISKS ? OWN_NODE_MS : CANDIDATE_MS;
-    admin_refresh(d->admin);
     const char *addr = change_node_to_ask(d->change, in.facts);
     if (addr) in.node_err = facts_ask_node(d->admin->loop, addr, patience, &d->node);
     in.now_ms = now_ms(d);
@@ -86,6 +85,8 @@ int change_run(struct admin *admin, const struct change_intent *intent, const st
     d.change = change_new(intent, &output, now_ms(&d));
     for (unsigned pause = 0; !change_has_ended(d.change);) {
         pause_ms(pause);
+        /* The first step can use a status that the caller has just fetched. Each poll waits for a silent member. */
+        if (pause || now_ms(&d) > admin->refreshed_ms + POLL_MS) admin_refresh(admin);
         struct change_action action = step(&d);
         pause = action.verb == CHANGE_WAIT ? POLL_MS : RETRY_MS;
         if (action.verb == CHANGE_WAIT) continue;

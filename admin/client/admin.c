@@ -31,6 +31,7 @@ void admin_refresh(struct admin *j)
 {
     facts_free(&j->f);
     facts_ask(j->loop, &j->cluster, &j->f);
+    j->refreshed_ms = clock_now(io_clock(j->loop)) / NS_PER_MS;
 }
 
 int admin_explain_no_leader(const struct admin *j)

@@ -13,6 +13,7 @@ struct admin {
     uint64_t deadline;      /* by the loop's clock, for all calls together */
     bool json;              /* results are printed as JSON */
     struct cluster_facts f; /* what admin_find_leader() saw last */
+    uint64_t refreshed_ms;  /* and when, by the loop's clock */
 };
 
 void admin_open(struct admin *j, const struct cluster *cluster, uint64_t timeout_ms);
