@@ -589,11 +589,13 @@ static void on_lost(void *arg) { ((struct client *)arg)->nowed = 0; }
 
 /* ---- life ---- */
 
-/* No server has a reason to refuse a client: there are few, of the right cluster and version, and frames come whole. */
+/* No server has a reason to refuse a client: there are few, of the right cluster and version, and frames come whole.
+ * The exception is a follower that forwards a client just when the leader's link to it is down. */
 static void client_line(void *arg, enum trace_level level, const char *line)
 {
     struct client *c = arg;
-    if (strstr(line, " refuses: ")) sim_fail(c->load->cluster, "client %u: %s", c->at, line);
+    if (strstr(line, " refuses: ") && !strstr(line, "may forward a client; try again"))
+        sim_fail(c->load->cluster, "client %u: %s", c->at, line);
     sim_say(c->load->cluster, "client %u: %s", c->at, line);
 }
 

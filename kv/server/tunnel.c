@@ -132,7 +132,7 @@ void kv__tunnel_accept(struct kv__conn *c, struct slice payload)
     if (c->conn->forwarded || (certified && !read_identity(&in, &who)) || !reader_done(&in)) {
         kv__conn_refuse(c, QE_FRAME, "the identity of a forwarded client cannot be decoded");
     } else if (!peer_is_connected_member(c)) {
-        kv__conn_refuse(c, -EACCES, "only a connected member may forward a client");
+        kv__conn_refuse(c, QE_BUSY, "only a connected member may forward a client; try again");
     } else {
         memcpy(c->conn->peer, peer, sizeof peer);
         conn_set_forwarded(c->conn, &who);
