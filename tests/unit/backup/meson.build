@@ -3,7 +3,7 @@ test('backup-headers', executable('test_backup_headers', 'test_backup_headers.c'
 
 # The test runs the jobs on the virtual clock and network of tests/unit/kv, and stops them at chosen requests.
 backup_wrapped = []
-foreach function : ['io_loop_run', 'io_loop_stop', 'io_clock', 'kv_call', 'kv_client_level']
+foreach function : ['io_loop_run', 'io_loop_stop', 'io_clock', 'kv_call_patiently', 'kv_client_level']
   backup_wrapped += '-Wl,--wrap=' + function
 endforeach
 test('backup-undelete', executable('test_backup_undelete',

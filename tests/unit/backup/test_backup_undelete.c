@@ -29,8 +29,8 @@ static struct {
 /* ---- the job's surroundings ---- */
 
 /* NOLINTBEGIN(clang-diagnostic-reserved-identifier): the linker requires these names */
-void __real_kv_call(struct kv_client *c, struct kv_call *call);
-void __wrap_kv_call(struct kv_client *c, struct kv_call *call);
+void __real_kv_call_patiently(struct kv_client *c, struct kv_call *call, uint64_t silence_ms);
+void __wrap_kv_call_patiently(struct kv_client *c, struct kv_call *call, uint64_t silence_ms);
 void __wrap_io_loop_run(struct io_loop *loop);
 void __wrap_io_loop_stop(struct io_loop *loop);
 struct clock *__wrap_io_clock(struct io_loop *loop);
@@ -46,15 +46,15 @@ enum format_level __wrap_kv_client_level(const struct kv_client *c)
     return rig.job ? rig.level : __real_kv_client_level(c);
 }
 
-void __wrap_kv_call(struct kv_client *c, struct kv_call *call)
+void __wrap_kv_call_patiently(struct kv_client *c, struct kv_call *call, uint64_t silence_ms)
 {
     const struct kv_op *op = &call->op;
     if (rig.victim && kv_is_change(op->code) &&
         slice_eq(op->code == KV_RENAME ? op->name2 : op->name, slice_str(rig.victim))) {
         rig.victim = NULL;
-        __real_kv_call(c, &rig.late_write);
+        kv_call(c, &rig.late_write);
     }
-    __real_kv_call(c, call);
+    __real_kv_call_patiently(c, call, silence_ms);
     if (rig.job && kv_is_change(call->op.code) && rig.changes_left && --rig.changes_left == 0)
         backup_fail(rig.job, -EINTR, "killed");
 }
