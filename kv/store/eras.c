@@ -6,7 +6,7 @@
 #define ERA_NS    (600 * NS_PER_S)
 #define OUTAGE_NS (250 * NS_PER_MS)
 
-enum { CURRENT = 0, KEY_MAX = 1 + ORDERED_MAX, FIELDS_MAX = 6 };
+enum { CURRENT = 0, KEY_MAX = 1 + ORDERED_MAX, FIELDS_MAX = 5 };
 
 static struct slice key_of(uint8_t key[KEY_MAX], uint64_t number)
 {
@@ -22,30 +22,42 @@ static struct reader read_row(const struct kv__store *st, uint64_t number)
     return reader_of(omap_get(st->map, key_of(key, number), &row) ? row : slice_str(""));
 }
 
+static uint64_t next_field(struct reader *in)
+{
+    uint64_t value = 0;
+    get_bytes(in, load_ordered(slice_of(in->p, reader_left(in)), &value));
+    return value;
+}
+
+static uint64_t id_of(const struct kv__era *era)
+{
+    return era->latest.era ? hash_mix(hash_mix(era->wall) ^ era->cluster_time) : 0;
+}
+
 static void write_row(struct kv__store *st, uint64_t number, const uint64_t *fields, size_t count)
 {
-    uint8_t key[KEY_MAX], row[FIELDS_MAX * sizeof *fields];
-    for (size_t i = 0; i < count; i++) store_u64(row + i * sizeof *fields, fields[i]);
-    omap_put(st->map, key_of(key, number), slice_of(row, count * sizeof *fields));
+    uint8_t key[KEY_MAX], row[FIELDS_MAX * ORDERED_MAX];
+    size_t length = 0;
+    for (size_t i = 0; i < count; i++) length += store_ordered(row + length, fields[i]);
+    omap_put(st->map, key_of(key, number), slice_of(row, length));
 }
 
 struct kv__era kv__era_current(const struct kv__store *st)
 {
     struct reader in = read_row(st, CURRENT);
     struct kv__era era;
-    era.latest.era = get_u64(&in);
-    era.latest.id = get_u64(&in);
-    era.latest.index = get_u64(&in);
-    era.oldest = get_u64(&in);
-    era.wall = get_u64(&in);
-    era.cluster_time = get_u64(&in);
+    era.latest.era = next_field(&in);
+    era.latest.index = next_field(&in);
+    era.oldest = next_field(&in);
+    era.wall = next_field(&in);
+    era.cluster_time = next_field(&in);
+    era.latest.id = id_of(&era);
     return era;
 }
 
 static void save_current(struct kv__store *st, const struct kv__era *era)
 {
-    const uint64_t fields[] = {era->latest.era, era->latest.id, era->latest.index,
-                               era->oldest,     era->wall,      era->cluster_time};
+    const uint64_t fields[] = {era->latest.era, era->latest.index, era->oldest, era->wall, era->cluster_time};
     write_row(st, CURRENT, fields, FIELDS_MAX);
 }
 
@@ -57,7 +69,7 @@ static void begin_next(struct kv__store *st, struct kv__era *era)
     era->wall = (uint64_t)st->wall;
     era->cluster_time = st->cluster;
     era->latest.era++;
-    era->latest.id = hash_mix(hash_mix(era->wall) ^ era->cluster_time);
+    era->latest.id = id_of(era);
 }
 
 static bool has_ended(const struct kv__store *st, const struct kv__era *era)
@@ -90,8 +102,8 @@ static bool includes(const struct kv__store *st, struct kv_moment moment)
     struct kv_moment last = current.latest;
     if (moment.era != last.era) {
         struct reader in = read_row(st, moment.era);
-        last.id = get_u64(&in);
-        last.index = get_u64(&in);
+        last.id = next_field(&in);
+        last.index = next_field(&in);
     }
     return moment.era >= current.oldest && moment.id == last.id && moment.index <= last.index;
 }

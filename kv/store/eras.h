@@ -1,8 +1,8 @@
 /* eras.h - the recent eras of the log (kv/proto/era.h), from LEVEL_0_6.
  *
- *   key          value
- *   j            the current era: u64 number, id, last index, oldest known number, first wall time, first cluster time
- *   j | number   an earlier era: u64 id, last index
+ *   key          value, as ordered integers (base/cursor.h)
+ *   j            the current era: number, last index, oldest known number, first wall time, first cluster time
+ *   j | number   an earlier era: id, last index
  *
  * Cluster time stands still while no leader runs, and wall time does not. A new era begins when the two have moved
  * apart, as after any restart from older disks. One also begins every ten minutes, because a virtual machine that is
