@@ -229,6 +229,8 @@ static void on_frame(struct conn *c, uint8_t type, struct slice payload)
     struct pipe *p = c->arg;
     if (!p) return;
     unsigned from = p->end[NEAR] == c ? NEAR : FAR;
+    /* In the labs' network, a client has no route to one server through another. */
+    if (type == KV_FRAME_FORWARDED) return pipe_free(p);
     if (p->place[NEAR] == NOBODY) identify(p, type, payload);
     if (is_clerk(p))
         of_clerk(p, from, type, payload);
