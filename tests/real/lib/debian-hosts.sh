@@ -41,7 +41,7 @@ power_on() {
         unshare --net --mount --uts sh -c "echo \$\$ >host$n.pid; exec sleep infinity" &
         until_ok 10 test -s "host$n.pid"
         ip link add "port$n" up master lan type veth peer name eth0 netns $!
-        on $n "hostname host$n; ip link set lo up; ip addr add 10.77.0.$n/24 dev eth0; ip link set eth0 up
+        on "$n" "hostname host$n; ip link set lo up; ip addr add 10.77.0.$n/24 dev eth0; ip link set eth0 up
             umount -l /etc; mount -t tmpfs tmpfs /run; overlay /etc; overlay /mnt; overlay /var/lib
             rm -rf /etc/{hosts,fstab,nsswitch.conf,quorumfs} /var/lib/quorumfs
             echo 'hosts: files' >/etc/nsswitch.conf
@@ -59,7 +59,7 @@ power_on_with_package() {
     install "$TOP/tests/real/lib/systemctl" /usr/sbin
     printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin /usr/sbin/sudo
     for n in $(seq "$HOSTS"); do
-        on $n 'mkdir -p /run/systemd/system; install -Dm 644 -t /etc/quorumfs "$TOP/packaging/node.conf"
+        on "$n" 'mkdir -p /run/systemd/system; install -Dm 644 -t /etc/quorumfs "$TOP/packaging/node.conf"
             id quorumfs >/dev/null 2>&1 || useradd --system --user-group quorumfs
             echo "# a comment" >/etc/fstab'
     done
