@@ -68,6 +68,20 @@ else get KEY | put KEY VALUE | append KEY VALUE | delete KEY
 
 A transaction has at most 128 lines of each kind, and 4 MiB of keys and values.
 
+If a transaction's reply must be repeated after a failure, and a value has been overwritten and
+compacted in the meantime, that value is reported as QE\_GONE although the transaction was applied.
+
+# WATCHES
+
+A watch without *--from* reports every change requested after it began, and possibly some from just
+before. Writes that a write-back mount has merged are one change.
+
+Each node keeps the last 16 MiB of events in memory (about 250,000 with short keys), starting from when
+it loaded its state. Renaming a directory with more than 4,096 keys, or as many other objects, below it
+also restarts this history.
+
+A watcher that reads nothing for 30 s is disconnected, and then resumes where it stopped.
+
 # OPTIONS
 
 The common options of *quorumfs*(1) select the cluster and the identity.

@@ -89,6 +89,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 
 *--pipefail*
 	Fail a command if any stage of its pipeline fails. If /bin/sh lacks that option, *bash*(1) runs the command.
+	In a chain, give the option to each job that needs it.
 
 *--resume* _JOB_
 	Continue a job whose coordinator has stopped.
@@ -158,6 +159,11 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	The mapper may need any earlier record. *--skip-bad* then checks every bad
 	record with a run from the start of its split, which takes quadratic time.
 
+In addition to *--memory*, a task needs a few copies of its largest record, keys above 64 KiB, a
+decompression window and the application's own state. With *--sort-values* a reducer holds one value
+from each of up to 256 map outputs. The coordinator's memory grows only with the number of files and
+tasks.
+
 # DATA OPTIONS
 
 *--input-format lines*|*csv*|*files*|*pairs*
@@ -170,7 +176,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Read records of _N_ lines.
 
 *--header*
-	Treat the first record of each file as a header. Commands receive it at the start of every split.
+	Treat the first record of each file as a header. Commands receive it at the start of every split,
+	and applications never do.
 
 *--columns* _LIST_
 	Give a built-in mapper only these columns, by name or number.
@@ -245,6 +252,65 @@ with 126 or 127, reports a full disk in English, or fails on all of several file
 
 *--resume* runs the command for the files that were unfinished or skipped, or have changed. It does not
 look for new files. A changed script causes a warning, and the finished files are kept.
+
+# HOSTS
+
+For each member, *--hosts cluster* tries an alias with that *HostName* in your ssh configuration, the
+member's address, and then its host name. *--launcher* appends a command line to any program that runs
+it elsewhere. Both serve a whole chain, and Ctrl-C ends the workers everywhere.
+
+A host that lacks one of the following is named in a warning, and the job fails only if no host remains:
+
+- the same release, at this program's path or in PATH;
+- the input, the output and the directory where commands run, at the same paths or in its own mount of
+  the cluster;
+- the same version of each file that a command names, unless *--file* ships it;
+- TCP connections to the coordinator and the other workers;
+- an identity that may write, unless the job has its own key. The job tries the host's
+  QUORUMFS\_IDENTITY, the coordinator's path and then the mount's identity.
+
+Tasks use the job's umask on every host. Their output gets the job's user and group, or a warning says
+that it could not. The job also warns while a launcher such as *sbatch* has left it without workers.
+
+Workers may join and leave at any time. One that is given an address instead of a job needs all files at
+the coordinator's paths. One that loses its coordinator waits six times *--worker-timeout* for another.
+
+If a connection is blocked, a warning names the host and the port within ten seconds, and the job
+continues without that host.
+
+# PROGRAMS
+
+With *--pipe pairs*, commands exchange binary pairs instead, which may contain TABs and newlines. A
+mapper's records then have an empty key, unless the input is pairs.
+
+A command need not read all its input. The task ends when the command has exited and its stdout is
+closed, so redirect the stdout of any background process.
+
+On stderr, the line *reporter:counter:GROUP,NAME,N* adds N to the counter *GROUP:NAME*. The last
+*reporter:status:TEXT* is shown if the task fails.
+
+Each task has a private TMPDIR. *--file PATH* also gives it a private current directory, first in PATH,
+that holds an executable copy of each such file. A directory is copied whole under its last name, and
+symbolic links are followed.
+
+## Differences from a shell pipeline
+
+A job warns about an option that a later one overrides, and in these cases:
+
+- A command's output lacks a final newline, as binary data does, and gets one. Use *--output-format
+  raw*.
+- A line without a TAB reaches the reducer with a TAB after it, and that TAB ends an output line.
+  Use *--reduce sort*, or remove it in the reducer.
+- The reducer sort drops the TAB before an empty value. Use *--reduce identity --sort-values*.
+- The reducer sort orders each of several parts by itself. Use *--partition range*.
+- Different keys tie on a *--sort-key*, and are not ordered by a later one in the value.
+  Raise *--key-fields*.
+- A built-in program writes lines as *raw*, or binary records as *lines*. Use the
+  other *--output-format*.
+- The mapper grep, or sort with a key, passes its internal keys to another reducer. Use *--app*
+  and *--then*.
+- A built-in reducer does not finish the work of the combiner sum or distinct. Use *--reduce sum*, or
+  sort with *unique=1*.
 
 # INPUT
 
@@ -322,6 +388,34 @@ Records that a command or shared object fails on are skipped when two hosts agre
 pairs in this job. Without two such hosts, every host tries the task. With several *--hosts* or a
 *--launcher*, such a task waits for further hosts during the first ten seconds of the job.
 
+The counter *skipped\_records* has the total, and \_skipped in the output lists the file, offset, length
+and reason, up to 1 MiB for each task.
+
+The number of passes over the input depends on the mapper:
+
+*identity*
+	One
+
+A command that reads whole files
+	Two for each bad file
+
+*cut* or *cat*, also followed by a plain *sort*
+	One, and a short check
+
+Another command that leaves bad values to *sum*
+	Usually two
+
+A shared object that changes no variables and has no *end* function
+	Two
+
+A command that prints one pair for each record, and exits on a bad one
+	About three starts for each bad record
+
+Most others
+	About ten runs for each bad record
+
+A program may remember what it has read, so its output comes from a run without the bad records.
+
 # ORDER AND PATTERNS
 
 Range boundaries come from running the mapper on a sample. For CSV and files that cannot be split, the
@@ -336,6 +430,15 @@ The application grep takes POSIX extended regular expressions with \\w, \\s, \\b
 compares Unicode characters in NFC. Its time is linear in the line length, except with back references
 or a pattern too large for a 64 MiB automaton. These cause a warning, as do Perl escapes such as \\d,
 which match only their letter.
+
+By default, a pair goes to the part given by the 32-bit FNV-1a hash of its key, masked to 31 bits,
+modulo *--reducers*.
+
+Except in *--app sort*, different keys that tie, such as *1* and *01*, follow in byte order, which keeps
+equal keys together.
+
+With *--reducers 0*, the mapper's output is copied in input order into at most 32 parts. Progress
+reports show this as reduce tasks.
 
 # OUTPUT
 
@@ -353,6 +456,82 @@ or a plan event for each job. A coordinator that another takes over exits with 1
 
 Warnings of one kind share a line, which appears after five seconds; later ones follow when the job
 ends. Errors that retries overcome appear only with *--json*; the last line names their hosts.
+
+# FAILURES
+
+A resumed job keeps its finished reduce tasks. Finished map outputs stay in *--workdir* for at least ten
+minutes, after which the next job there removes them. Starting a new job with the same output discards
+the interrupted one. If two running jobs have the same output, only the first to finish succeeds.
+
+*--resume* compares the shared objects, each *--file* and the files that the commands name. A changed
+mapper or combiner reruns all tasks, and a changed reducer the reduce tasks.
+
+A dead worker is replaced, and only its unfinished task is repeated. One that is silent
+for *--worker-timeout* is dropped. Lost or corrupt map output is produced again.
+
+A task is stuck after *--task-timeout* without reading, writing (also to stderr) or counting. Suspended
+time does not count. A task is slow if it takes three times as long as its peers for its size, and at
+least 15 seconds.
+
+A job fails when a task has failed *--attempts* times or was lost with its worker ten times as often, or
+when workers keep dying without finishing a task. A retry prefers another machine.
+
+# HADOOP STREAMING
+
+Each entry names options or properties of Hadoop, and then their equivalents.
+
+\-mapper map.py, -combiner, -reducer
+	*--map ./map.py*, *--combine*, *--reduce*
+
+no -reducer, -reducer NONE
+	*--reduce identity*, *--reducers 0*
+
+\-reducer aggregate with LongValueSum or DoubleValueSum
+	*--reduce sum*, without the prefix on the keys
+
+\-numReduceTasks N, mapreduce.job.reduces
+	*--reducers N*
+
+\-file, -files
+	*--file* for each file or directory; archives are not unpacked
+
+\-cmdenv NAME=VALUE, -D for a script's own property
+	*--set NAME=VALUE*
+
+stream.num.map.output.key.fields
+	*--key-fields*
+
+mapreduce.map.output.key.field.separator
+	*--field-separator*
+
+stream.map.output.field.separator
+	no equivalent: a TAB ends the key, and a line without one is all key
+
+a CR before the LF in a script's output
+	kept as data: with Python's *csv.writer*, set *lineterminator='\n'*
+
+KeyFieldBasedPartitioner with -k1,N
+	*--partition field:N*
+
+KeyFieldBasedComparator with -k1,1 -k2,2nr
+	*--sort-key 1,1 --sort-key 2,2nr*
+
+TotalOrderPartitioner
+	*--partition range*
+
+mapreduce.output.fileoutputformat.compress, mapreduce.input.fileinputformat.split.maxsize
+	*--compress*, *--split-size*
+
+mapreduce.task.timeout (milliseconds), mapreduce.map.maxattempts
+	*--task-timeout* (seconds), *--attempts*
+
+# LAB MODE
+
+*quorumfs mr lab* follows lab 1 of MIT 6.824; its *--help* lists the commands and files. The
+intermediate files are streams of JSON objects with *Key* and *Value*, and the result is sorted. Each
+call between master and worker is one connection, and a failed call moves its task to another worker. At
+the end, the master waits for every worker's task count; Ctrl-C ends the wait. *clean* deletes the job's
+files and its inputs, and fails if one is missing.
 
 # ENVIRONMENT
 
@@ -378,7 +557,8 @@ It then runs again with that host's path in the variable, and the job warns; wit
 fails. A shared object always gets a path that it can open, and causes a warning if it emits one that
 differs from the coordinator's.
 
-Programs also get the environment of the coordinator. A worker keeps only the variables that describe
+Programs also get the environment of the coordinator, which is *mr run* or the latest *--resume*.
+A worker keeps only the variables that describe
 its machine: HOME, USER, HOSTNAME, DISPLAY, SSH\_\*, SLURM\_\*, CUDA\_VISIBLE\_DEVICES, your own
 MR\_WORKER\_\* and the others in mr/job/environment.c. The environment is never stored, nor sent over
 TCP without TLS. There, a worker started by hand uses its own. It is refused if its locale, TZ or a
@@ -405,7 +585,8 @@ now/heaviest
 	The ten keys with the most values, which explain a slow reducer.
 
 stderr/PHASE-TASK-ATTEMPT
-	The last 64 KiB of an attempt's stderr. A job that succeeds shows the end of up to three of these.
+	The last 64 KiB of an attempt's stderr. A job that succeeds shows the end of up to three of these,
+	the rarest messages first.
 
 Shared objects and the files that commands name are compared between hosts, and by *--resume*. A name
 may begin with ~ or an environment variable, or follow cd DIR or Python's -m. Imported modules, names
