@@ -145,6 +145,149 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in
 	the foreground.
 
+# CACHE
+
+The limit of *cache* includes the mount's table of inodes, but not a few MiB of code and buffers. File
+data is freed after 30 s without reads or writes, and an inode's metadata after 5 minutes without use.
+
+Data that was read only once is evicted first. The first sequential pass over a file of more than 32 MiB
+takes only memory that is free or holds an earlier such pass, and at most three quarters of the cache.
+If the file does not fit, its start stays.
+
+When a program such as *ls -l*, *du*, *rsync* or *git status* works through a directory or a tree, the
+mount leases up to 4,096 entries ahead of it. With write-back it does the same for *rm -r*. These
+requests skip what another mount is writing, and recall nothing.
+
+A directory of more than 1,024 entries is fetched in pages as they are needed. After another client has
+changed it, only the pages that differ are sent again.
+
+A mount reads from the node on its own machine, or else from a random follower. It repeats a read at the
+leader if that node lags, has had no leader for 3 s, or sends nothing for 1 s. A node that hangs is then
+avoided for 1 to 32 s. Large writes also go through a follower on the mount's machine.
+
+For a leased file, the mount reads ahead of up to 64 forward or backward readers, or half as many
+strided ones. Without a lease, as for a log that another mount appends to, each read asks the leader
+first. The leader then sends up to 4 KiB itself, or 64 KiB if the machine has no node.
+
+# WRITE-BACK
+
+New changes wait while the oldest uncommitted one is 100 ms old, or while the uncommitted data reaches a
+limit. That limit is what the mount has recently committed in half a second, and at most 16 MiB.
+
+A write that exceeds the limit is synchronous. Readers on other mounts do not wait for it, and
+conflicting changes wait up to 3 s. Over TCP, the mount holds only enough writes of 64 KiB or more to
+keep the links busy, and allows them a commit's usual duration on top of the 100 ms.
+
+Consecutive writes to adjacent bytes of one file are merged into writes of up to 1 MiB, which saves
+memory on the nodes. Any other change on the mount ends a merge. The mount collects changes for 10 ms,
+or for about 50 ms while a large write grows.
+
+# RESCUED CHANGES
+
+A rescued file has its latest name, its owner, its mtime, its new *user.* attributes and mode 600. It
+holds only the uncommitted bytes, at their offsets; the rest of an older file is a hole. New directories
+and symbolic links are saved too, but files that a program has removed are not. A directory there has
+mode 700 if one user owns all that is in it, and otherwise 711. If *lost+found* cannot be written, the
+mount keeps the data and tries again.
+
+After a rescue:
+
+- The log names every affected path, including those that only lost a rename or a change of attributes.
+- Open descriptors of those files return EIO. So does the next *fsync* on the mount, once the files are
+  saved, and the first *fsync* of each affected file or directory.
+- A file that lost data cannot replace a good one. On that mount, renaming or linking it, or renaming a
+  directory above it, fails with EIO until the file is emptied, overwritten completely or removed. A
+  file that lost only a change of attributes is blocked until they are set again, and one that lost only
+  a rename is not blocked.
+- The first rename of a directory that lost changes, or of one above it, also fails with EIO.
+
+# CHANGE EVENTS
+
+With *inotify*, the event for a new name is postponed while the name is open, is a working directory, or
+has a mount on or below it. The kernel reports a new name only after dropping its entry for that name,
+which would show the open file as deleted and detach the mounts. The two
+events of a rename wait together. If one of the names changes again first, the rename is reported as
+DELETE and CREATE, with CLOSE\_WRITE for a file. *quorumfs stats* counts a change as weakened if one of
+its events is postponed, replaced or absent.
+
+FUSE does not report working directories, mounts or O\_PATH descriptors, so the mount looks for them in
+/proc. Run it in a PID namespace from which it can see the programs that use it. It finds such
+descriptors only for the last 64 threads that used it.
+
+A write-back mount keeps its lease on a directory while its changes there are reported. It loses the
+lease when a program reads that directory, as a recursive watcher does, and its next changes there are
+synchronous.
+
+# CRASHES AND UPGRADES
+
+Each mount has an idle child process, *qfs-guard*, which starts a new mount process a quarter of a
+second after a crash, or after 1.2 s if the kernel has cached the absent names of a search path. New
+calls wait until that process has reached the cluster. After ten restarts within a minute, the next
+crash is logged and leaves a dead mount, on which calls fail with ENOTCONN.
+
+Calls that were in flight, including waits for a lock, fail with ECONNABORTED, and a page fault raises
+SIGBUS. An interrupted change takes effect at most once, and before any later call. A directory listing
+starts over if the name at which it stopped has been deleted.
+
+The new process updates the pid file and continues the old session, so a database that had no call in
+flight carries on. It keeps unlinked files that are open, except with O\_PATH. It also keeps the locks,
+unless the session has expired, there were more than about 70,000, or write-back changes may have been
+lost. In those cases, the mount is fenced.
+
+The log reports a possible loss of write-back changes, and *fsync* fails once for each descriptor that
+was open and for each changed file and directory. The descriptors that wrote return EIO, and those files
+cannot be renamed until they are written again, even after further restarts.
+
+A mount is not restarted if it was started with *-f* or *-o norestart*, or after *umount*, SIGTERM or
+*quorumfs down*.
+
+Mounting again at the same path replaces a dead mount, and also one that has been restarted. The latter
+is detached and goes on serving the files that are open.
+
+For *--upgrade*, the mount tests the new program and commits its changes while it serves as usual.
+Programs pause only while the calls in flight end and the new program starts, with an empty cache. If
+those calls need more than a second, the mount resumes and tries again. No call fails, and locks, their
+waiters, directory listings and the process id stay as they are.
+
+If the new program fails its test, or the mount cannot become idle within 20 seconds, as without a
+quorum, the old process continues. The command then prints the reason and exits with 1.
+
+# FILES AND ATTRIBUTES
+
+If a leader's clock was more than a minute ahead, times go back five minutes after a node with the right
+time takes over.
+
+A write-back mount estimates the leader's time. Unless the clocks agree, its changes and concurrent ones
+of other mounts can therefore get times in the wrong order. The error is at most a round trip plus
+0.2 ms, plus any jump or change of the leader's clock since the mount's last reply.
+
+The space of a very fragmented file is freed in the background.
+
+*st\_blocks* is the number of bytes written or reserved, rounded up to 512. A mount that has cached the
+file keeps its old count after defragmentation, until the file changes or leaves its cache.
+
+*st\_blksize* is 1 MiB for an empty regular file, so that programs fill it with large writes, 4 KiB for
+a directory of up to 128 entries, and 128 KiB otherwise.
+
+Each entry of a listing has its own offset. It stays valid after reopening and after deletions, as NFS
+and Samba servers need. On another mount, or after the mount has evicted it, the offset costs one search
+of the directory. If its name has been deleted by then, the listing starts over.
+
+Before Linux 6.18, a mount can drop the kernel's entry for a removed file only by its name. A file that
+a program opens under that name at the same moment works, but /proc shows it as deleted. Later kernels
+need this step only for a file that stays in use.
+
+When a change clears the set-id bits, a set-group-id bit without group execute permission is kept if the
+caller is in the file's group or has CAP\_FSETID.
+
+The mount reads the caller's capabilities and groups from /proc. It uses only the user id and primary
+group if the process is not visible there, or if another mount has set the bits since this one last
+examined the file.
+
+Clearing the bits can undo a simultaneous *chmod* on another mount, because the kernel sets a mode that
+it has just read. This affects *chown*, *truncate*, *fallocate*, *copy\_file\_range* and writes through
+the page cache.
+
 # SIGNALS
 
 SIGTERM and SIGINT detach the mount, and the process exits when the last file is closed. A second

@@ -604,6 +604,11 @@ subcommands but *list* need the role admin.
 *--to* _DIR_
 	Restore into this directory of the cluster, which must be empty or absent.
 
+The memory of *backup* and *restore* does not depend on the amount of data. It grows only with the holes
+and attributes of a single file, with hard-linked files whose other names are still to come, and by 9
+bytes for each restored immutable or append-only file. Restoring an ordinary archive also keeps a hash
+of each path, and an increment keeps its changed paths.
+
 ## standby
 
 A standby is a second cluster that copies the newest snapshot of its source, and shows it under *latest* in its mount. It
@@ -691,6 +696,11 @@ Each of these commands can be repeated after an interruption.
 
 *--timeout* _TIME_
 	How long *renew*, *revoke* and *list* wait for the cluster. The default is 10s.
+
+Until an upgrade from 0.4.0 is complete, nodes keep issuing certificates in that release's form, because
+0.4.0 needs it to enforce revocations. *cert issue* uses the form of the *node.pem* in the CA's
+directory, or the new form if there is none. A node of 0.4.0 accepts and revokes the new form like a
+certificate from your own CA.
 
 ## mount
 
@@ -869,6 +879,13 @@ Lists the holders of file locks on all mounts, and the waiters in queue order.
 *--timeout* _TIME_
 	Wait this long for the cluster. The default is 10s.
 
+The state is *unknown*, without further details, if the mount that manages the file's locks did not
+report them in time. The pid is that on the holder's machine; for *flock*, it names the thread.
+
+*--json* prints *{"locks": [...]}* with the table's columns in lower case, plus *session* and *inode*.
+*end* is null for EOF, and *path* for an unlinked file. A name that is not UTF-8 appears as
+*path\_base64* or *mount\_base64*.
+
 ## verify
 
 *quorumfs verify* [_OPTIONS_] _DIR_A_ [_DIR_B_...]
@@ -894,6 +911,9 @@ subdirectory. A violation prints a counterexample and exits with 1.
 
 *--json*
 	Print a JSON object.
+
+The JSON object has *passed* and a list of *workloads*, each with *name*, *result*, *operations*,
+*torn\_reads*, *reason* and *counterexample*.
 
 ## kv
 
@@ -932,6 +952,77 @@ replays it.
 
 *--list*
 	List the scenarios and the kinds of faults.
+
+# RESOURCE LIMITS
+
+A node accepts 16,384 clients, and 1,024 connections that have not finished their handshake; a low
+descriptor limit reduces both. It refuses more than 65,536 sessions and 16,384 watches (256 per
+connection) with QE\_BUSY. A session stores up to 1,024 replies of 64 KiB, until its next change or for
+a third of its timeout.
+
+At the following limits, further work waits unless the entry says otherwise:
+
+Send queue of a connection
+	64 MiB; then Raft messages are dropped and resent, and a client is disconnected
+
+A client's queue
+	8 MiB unsent, 1,024 unanswered changes
+
+Calls on one connection
+	2,048 or 16 MiB; 128 while queries wait
+
+Calls on all connections
+	256 MiB, of which 128 MiB are changes
+
+Unsent output of one connection
+	4 MiB of replies, 64 KiB of events; the connection closes after 30 s without progress
+
+Unsent replies on all connections
+	256 MiB, or 512 MiB for clients that have read 16 MiB; replies of up to 64 KiB are exempt
+
+Replies being assembled
+	16 MiB per connection, 256 MiB in total and 16 MiB more for small queries
+
+Partly received client frames
+	64 KiB each, plus 128 MiB shared; a frame that then stalls for 10 s closes its connection
+
+Entries proposed but not applied
+	32 MiB or 1,024
+
+Unacknowledged entries per follower
+	8 MiB or 128 APPENDs of up to 1 MiB, and less on a slow link
+
+Relayed data
+	8 MiB in transit; a follower holds 32 MiB for 10 s, and gets the rest directly
+
+Messages waiting for a disk read
+	64 per peer; further ones are dropped and resent
+
+ReadIndex rounds
+	32
+
+Checkpoint data
+	4 MiB unwritten; 4 blocks, 64 ranges or 4 MiB in a transfer
+
+A mount's background FUSE requests
+	128
+
+A log entry takes about 1 MiB or 1,024 changes, or 16 transactions or renames, and a log batch takes
+4 MiB. A node caches 32 MiB of log and 256 open files. A mount remembers at least 16,384 directory
+offsets of listed names, and as many of paused listings.
+
+One loop iteration applies at most 8 MiB or 20 ms of entries and builds at most 2 MiB of large replies.
+It looks up 512 pieces per reply (up to 32,768 if the file is being replaced), 65,536 extents per hole
+search, and 8192 events per watch (65,536 in total). The remaining work continues in the next iteration.
+
+Memory also grows with the contents: all metadata, 32 bytes per stored range, and 16 bytes per retained
+log entry. A node's resident size can rise for a while under a constant load, as the watch history fills
+to 16 MiB and freed heap is kept.
+
+Segments that are less than half live are compacted once they hold 64 MiB of dead data, so a disk holds
+up to about twice the live data. It also holds 32 MiB of log before the checkpoint, 64 MiB (or up to
+eight times the checkpoint's size) after it, two to ten spare segments, and two checkpoints during a
+replacement.
 
 # EXIT STATUS
 
