@@ -102,6 +102,14 @@ It can be repeated after an interruption, or to correct *--address*, *--data* or
 	Vote, but keep file data only until the other members have it. A machine without stores that replaces
 	a witness becomes one too.
 
+If a removal has lowered the number of copies from three to two, the next storage machine restores the
+third. However, three copies on three machines must fit on the smallest. If all of the following hold,
+*join* therefore warns, and the cluster keeps two copies until you run *copies auto*:
+
+- The setting is *auto*, and three voters have remained.
+- The machine replaces no other.
+- A third copy would lower the free space by more than 1 % of the size.
+
 ## token
 
 *token create* [*--role* _ROLE_] [*--volume* _PATH_] [*--ttl* _TIME_]
@@ -128,6 +136,11 @@ It can be repeated after an interruption, or to correct *--address*, *--data* or
 *--timeout* _TIME_
 	How long to wait for the cluster. The default is 30s.
 
+If a machine with a token from *--with-stores* omits a store, *join* fails and the old member stays;
+repeat it with all of them. At the old address, *join* can only compare the size of the stores with that
+of the last copies before it removes the member, and it warns afterwards if data is missing. If no store
+is missing, give up the recent writes with *member remove ID --force*, and repeat *join*.
+
 ## leave
 
 Undoes *init* or *join*: it moves the node's data to the other members, unmounts, removes the node,
@@ -146,6 +159,10 @@ membership of the original alone.
 
 *--dir* _DIR_
 	The directory that was given to *init* or *join*.
+
+A clone is recognized by its /etc/machine-id, by its address, and by which process replies under the
+node's id. A machine that only mounts is recognized by its machine id, or while its original is
+connected to the leader from another address.
 
 ## address
 
@@ -194,6 +211,9 @@ the machine.
 *--wait* _TIME_
 	How long to wait for a leader. The default is 60s.
 
+*up --http* starts a separate process, also for a running cluster, which survives the loss of any node.
+It serves the metrics of all nodes, and its /health fails only if the cluster is unavailable.
+
 ## down
 
 Unmounts _DIR_/mnt and stops the processes that *up* started. The nodes stop only after the
@@ -210,6 +230,10 @@ commit their changes and stay mounted. The data is kept.
 *--force*
 	After the wait, stop the nodes anyway. The processes of unmounted filesystems are killed, and changes
 	that they have not stored are lost.
+
+The exit code is 1 if a mount has ended with a loss that no *fsync*(2) reported. A mount that has logged
+that it could not register in DIR/mounts is not asked to commit. The later changes of mounts that stay
+wait in memory for the next *up*.
 
 ## node
 
@@ -234,7 +258,8 @@ reloads its identity.
 	up to 24 disks, in any order. Existing data moves there. The node also starts if a store is missing or
 	has failed, fetches its data from the other members, and writes nothing to an unmounted mount point.
 	Create the file _DIR_/new to use a replaced or emptied disk. Create _DIR_/retire to move the data off a
-	disk, and remove the option when *status* shows it as retired. Neither step needs a restart. Releases
+	disk, and remove the option when *status* shows it as retired. That file also gives up a lost disk.
+	Neither file needs a restart, or applies to a disk that is mounted at _DIR_ later. Releases
 	before 0.4.0 refuse a data directory that has used a store.
 
 	A new store waits for its disk to be mounted if it is on the filesystem of *--data*, of /, or of a system
@@ -325,6 +350,13 @@ is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 *--json*
 	Print a JSON object.
 
+In JSON, *slow* lists the slow links and disks that do not change the verdict. Each member has *links*,
+with the *peer*, *state*, *bytes\_per\_second* and *backlog\_seconds* of each.
+
+Each member has the values of its scrub metrics in *scrub\_\** fields, and also *missing\_bytes*,
+*refill\_seconds*, *behind\_seconds* and *file\_data*. The last is *complete*, *checking*, *refilling*,
+or *incomplete* if no member has the rest.
+
 ## disk
 
 The changes apply to the running node of a machine that *init* or *join* has set up. They print the space before
@@ -382,6 +414,40 @@ and after, report their progress on standard error, and can be interrupted and r
 *--json*
 	Print a JSON object.
 
+With *--dry-run --json*, *copies* and *member* print the objects *before* and *after*, each with
+*size\_bytes*, *available\_bytes*, *copies*, *voters* and *survives*.
+
+Otherwise the JSON object has the following fields. *status --json* has the same object as *copies*, and
+each of its members also has *witness* and *disks*.
+
+*setting*, *copies*, *min*, *repair\_after\_seconds*
+	The settings; *copies* is the number that is now in effect
+
+*survives*
+	How many more members can lose their disks without a loss of data
+
+*size\_bytes*, *available\_bytes*
+	The capacity for file data, and the part that *df* shows as available. The size in *df* is only the
+	current files plus that part.
+
+*bytes\_by\_copies*
+	File data with 0, 1, 2 and so on reachable copies. Lost data has 0 until it is deleted or
+	overwritten.
+
+*short\_bytes*
+	Data that lacks a copy. Fresh writes and data that is only being moved do not count.
+
+*moving\_bytes*, *move\_bytes\_per\_second*
+	Data that has yet to be copied, and the recent speed
+
+*obstacle*
+	Why a repair or move cannot finish, or null. The speed is then 0.
+
+*members*
+	For each: *id*, *witness*, *reachable*, *state* (*in*, *out* or *draining*), *held\_bytes*
+	(including new data that has not been placed), *last\_copy\_bytes*, and in *obstacle* why its data
+	cannot move
+
 ## member
 
 Here and in *transfer*, *scrub* and *token*, a member's host name can stand for its id.
@@ -423,6 +489,27 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 	How long to wait. A change that has started continues. By default, the command shows the progress of a
 	new member or of a move, and waits until there has been none for 60s.
 
+If only one copy will remain after a removal, its holder first reads all of it, and repairs any damage
+from the member that is leaving. The command also waits for a slow member to store what was written
+before the command began; with *--force*, it waits only a few seconds for that.
+
+An abandoned removal costs no copy. If fewer copies are to remain, the member keeps its own until it is
+removed. If that has not happened two minutes after the others have confirmed theirs, the cluster
+cancels the removal. Meanwhile *status* reports *copies-missing*. Removing a dead member, such as the
+successor in a replacement, first cancels any other removal that would then cost a copy. The member that
+stays fetches the data that it had already handed over.
+
+A removal is refused before anything moves in these cases:
+
+- The others lack space, or too few of them are running to hold all copies.
+- Fewer storage members than *--min* would remain.
+- A dead member has the only copy of some data.
+- Another removal is unfinished, and both together would lower the number of copies.
+
+The leader refuses a change that overlaps another, reuses an id or address, promotes a learner that has
+not caught up, or would leave more than nine members, too few working voters, or too few voters that
+have their file data.
+
 ## scrub
 
 Makes every member verify its data on disk now and repair damage from the other members. A running
@@ -445,10 +532,17 @@ remains or a member refuses, and otherwise 3 if a member does not answer.
 *--json*
 	Print the summary as a JSON object.
 
+The first scheduled pass is due one interval after the node's first start. After a pass that leaves
+damage, the next is due after a day or a restart. A restarted node continues its pass, unless the
+interval is *off*. One repair covers up to 64 KiB of data, a checkpoint or the file meta.
+
 ## transfer
 
 *transfer* [*--timeout* _TIME_] [*--json*] [_ID_]
 	Transfer leadership to member _ID_, or to the most up-to-date voter.
+
+On SIGTERM, a leader spends up to a second transferring its leadership. It prefers a voter that has
+applied its log, because a node that has just started may need seconds before it can reply.
 
 ## recover
 
@@ -478,6 +572,24 @@ acknowledged writes. *--rejoin* and *--copy-to* bring the data of other director
 
 *--yes*
 	Make the change. Without it, the command only reports what each directory holds.
+
+A member or a data disk that turns up after the recovery can still be used:
+
+A lost member
+	Bring it back with *--rejoin*.
+
+A lost member with newer writes than the recovered cluster
+	Copy its file data with *--copy-to*.
+
+A survivor's data disk
+	Mount it at its old path, or name its new path to *quorumfs disk add*.
+
+Such a disk with newer writes, from use with another copy of the data directory
+	It shows as *failed*. The node copies the valid data from it and keeps the newer writes. *quorumfs
+	disk add* deletes them and makes it writable.
+
+With *--copy-to*, the command reads all data that the node should have, and replaces what is absent or
+damaged. The other members fetch it from there.
 
 ## volume
 
@@ -853,6 +965,9 @@ To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the
 *--timeout* _TIME_
 	Wait this long for each member's reply. The default is 5s.
 
+A command that fails or takes more than two minutes runs again at the next check, and *journalctl -u
+quorumfs-notify* has its errors. After a reboot, a lasting problem is reported once more.
+
 ## lock
 
 *quorumfs lock* [*--wait* _DURATION_] _FILE_ -- _COMMAND_ [_ARGUMENT_...]
@@ -953,6 +1068,114 @@ replays it.
 *--list*
 	List the scenarios and the kinds of faults.
 
+# STORAGE AND LINKS
+
+## Reserved space
+
+A member's reserve for data that only passes through it is 48 MiB plus up to 4 % of the smallest disk,
+and about 2 GiB at most. No reserve is needed if every storage member keeps everything, and one of these
+holds:
+
+- The cluster has no witness.
+- It has three or more storage members, and the setting is *auto*.
+
+The leader refuses changes that would use the space that *fallocate*(2) has reserved for anything but
+writes to allocated ranges. For the log's overhead it holds back a further twelfth of all reservations
+and three log segments (48 MiB by default).
+
+## Full disks
+
+A full member counts as faulty, because another program has taken its space, in three cases:
+
+- The filesystem of *--data* is full while the member's stores have space.
+- Other files have grown by more than 3 % of the member's disks plus 64 MiB since the leader's node
+  started. Each day, a further 3 % counts as their usual size.
+- Other files use most of a full disk, and have taken over half of the space that the member reserves
+  for data in transit.
+
+Any other full member limits the space of the cluster.
+
+If the members are too small for a repair, it stops early enough to leave a sixteenth of their space for
+writes. If a member fetches nothing for 20 seconds, its share goes to other members. If none can take
+it, *status* names the member.
+
+Deleted data shares log segments with live data, which compaction has to copy first. While less than a
+third of a disk is free, a node compacts segments that are up to 75 % live, and on a nearly full disk up
+to 93 %. *df* shows the space as it returns, and writes that need it wait for compaction.
+
+A copy-on-write filesystem needs free space even to overwrite a file. On btrfs, ZFS and bcachefs, a node
+therefore keeps up to 32 MiB in .reserve-\* files, which it deletes as writes fail and recreates later.
+Only btrfs is tested. There, new segments and *meta* also get the attribute C, so btrfs neither copies,
+compresses nor checksums them.
+
+These precautions fail if the data directory is in a filesystem snapshot, if btrfs has no metadata
+space, or if another program keeps taking all free space. The node then logs *waiting until space is
+freed* and retries. If a majority is in that state, changes, elections, new mounts and reads that need a
+new inode lease block. The current leader still serves key/value reads.
+
+## Faulty disks
+
+A bad sector costs only the 4 KiB block that contains it, and only if no other member has that data. A
+failed disk keeps serving everything else while its data moves away. If a disk completes no read for
+three seconds, the node reads from the other members.
+
+If a node's other stores cannot take the data of a faulty one, it uses *--data*, but leaves half of that
+filesystem free. Reads of data that only the faulty disk has wait, or fail with EIO if this node serves
+them, and the member cannot be removed without *--force*.
+
+An idle store gets no requests, so its disk can spin down. A disk that dies meanwhile is noticed at its
+next use or scrub.
+
+A node lists the lost ranges that it has found in its log and in *status*. It retries them once a
+minute, and drops those that are readable again or were overwritten.
+
+## Rebuilding a node
+
+An empty node first receives the metadata, and then fetches the file data from all members, more slowly
+while clients are active. After a restart or a leader change it fetches only the rest. A node that was
+down for long fetches its missing data in the same way, but it votes meanwhile.
+
+A rebuild needs a quorum without the empty node, with two exceptions. In a cluster of four, two other
+voters are enough if one of them has remained the leader since before the loss. The same holds for the
+other voter in a cluster of two, where an empty node cannot return in any other way.
+
+If the new disk is too small, *status* shows how much space is missing. The node continues within
+minutes after you add space or delete files.
+
+A lagging voter keeps voting while it waits for data that only an absent member may have. If it is still
+installing its checkpoint and the cluster cannot commit without it, it stops waiting after about 10
+seconds.
+
+## Defragmentation
+
+The leader rewrites ranges of up to 512 KiB that have at least 8 pieces of less than 32 KiB on average.
+Contents, holes, times, versions, watches and caches are not affected. It does so 5 to 10 s after the
+last write of more than 32 bytes, at up to 50 MiB/s, and for about a tenth of the time while clients are
+active. A new leader checks every file.
+
+Rewriting pauses during a backup, and while less than 8 log segments (128 MiB) are free. It skips data
+that a snapshot has, because the snapshot would retain a second copy. Files that share data through
+*copy\_file\_range* each get their own copy, but only if *df* shows more space available than used.
+
+In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
+
+## Measuring links
+
+Each member sends the state of its links to the others once a second, with a full-sized packet.
+
+A rate is measured by a probe of about a tenth of a second. Members probe when a link carries much data
+for the first time or its throughput changes, and otherwise every two minutes under load. An idle
+cluster probes only the links that it has found slow, so it finds a newly slow link at the next large
+write. It notices a repaired link within two minutes.
+
+Four slow probes mark a link. A probe does not count while other traffic fills the network interface at
+either end, and its time omits what the kernel attributes to a busy process. On a bridge, the interface
+is the port towards the peer, so the traffic of guests counts too. All rates above 150 MiB/s count as
+equal, so a link that delivers 50 MiB/s is never called slow.
+
+After a retransmission, a member sends about 30 small packets per second and counts those that TCP has
+to repeat.
+
 # RESOURCE LIMITS
 
 A node accepts 16,384 clients, and 1,024 connections that have not finished their handshake; a low
@@ -1023,6 +1246,14 @@ Segments that are less than half live are compacted once they hold 64 MiB of dea
 up to about twice the live data. It also holds 32 MiB of log before the checkpoint, 64 MiB (or up to
 eight times the checkpoint's size) after it, two to ten spare segments, and two checkpoints during a
 replacement.
+
+A node watches the RAM of its machine or container, the limits of its control groups (such as
+*MemoryMax=*), and *ulimit -d* and *-v*. It warns when less than a quarter of a limit is left, unless it
+can still grow by both 128 MiB and a quarter. When only 8 MiB are left, it logs "out of memory" and
+exits. It keeps running if it can swap, or if other programs use most of the memory.
+
+The HTTP server accepts 128 connections, at most 32 from one address, and closes a connection that is
+idle for 10 seconds.
 
 # EXIT STATUS
 
