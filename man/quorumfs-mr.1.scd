@@ -603,6 +603,11 @@ so does one with an empty QUORUMFS\_IDENTITY.
 A worker that is started by hand without an identity uses its mount's or this machine's, if the user can
 read it. It drops that identity, with a warning, to join a job that uses plain TCP.
 
+Coordinators and workers read the list of revoked certificates every second, from QUORUMFS\_CLUSTER or
+else from the cluster that stores the job's output. If that fails, they warn and keep the last list. A
+worker that is given only an address does not know that cluster yet, so it can check its coordinator
+only if you set the variable or start it inside the mount.
+
 # EXIT STATUS
 
 The exit code is 0 on success, 1 if the job failed and left no output, and 2 for an invalid command

@@ -661,6 +661,22 @@ subcommands but *list* need the role admin.
 *--timeout* _TIME_
 	How long to wait for each reply of the cluster. The default is 30s.
 
+The time of *snapshot diff* follows the changes that the snapshots retain, not the size of the tree. It
+reports a directory as changed only for its owner, permissions or attributes.
+
+When a write finds the disks full, it waits while the leader deletes the oldest scheduled snapshots that
+together free enough for it, and at least one log segment (16 MiB by default). *status* warns about that
+for a week. The leader deletes nothing if the write would fail anyway, or if the data also belongs to
+manual snapshots, snapshots in use or a running backup. The write then fails with ENOSPC, and *status*,
+*kv* and the leader's log point to the snapshots. After *snapshot delete*, writes wait for its space.
+
+A snapshot is deleted for space only if the cluster's own data explains the shortage:
+
+- Every storage member is running with all its disks, and none is being removed. If a member or disk is
+  gone for ever, remove it from the cluster.
+- No member is full because another program has just taken its space.
+- The shortage remains if a member whose disks are mostly used by other files is left out.
+
 ## undelete
 
 *undelete* [*--from* _NAME_] [*--to* _PATH_] [*--timeout* _TIME_] _PATH_...
@@ -676,6 +692,21 @@ subcommands but *list* need the role admin.
 
 *undelete --list* _PATH_...
 	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
+
+These rules apply to *--replace*:
+
+- Each attempt takes its own snapshot, but the printed undo command always leads to the state before the
+  first one.
+- The command changes nothing if the tree has a volume that the snapshot lacks, or an immutable or
+  append-only file that differs.
+- It stops at a file that has been written or locked since it took its snapshot. Repeat it to save the
+  new contents and continue. Once every node runs 0.5.0, this check and the file's replacement are one
+  atomic step.
+- It creates a deleted volume again, without limits, which needs the role *admin*. A volume made
+  with *--no-snapshots* stays as it is, and a path inside it is refused.
+- A hard link outside the tree keeps the present contents of a changed file.
+
+A confined identity cannot take snapshots, so it can use *--replace* only with *--dry-run*.
 
 ## backup
 
@@ -694,8 +725,13 @@ subcommands but *list* need the role admin.
 	Check the backup in _FILE_, without a cluster. Here - means standard input.
 
 *--skip-damaged*
-	Leave out the files that have lost data, list them on stderr, and exit with 7 if there are any. All data is read twice.
-	With *--snapshot*, their ctime is updated, so that the next increment tries them again. *restore* keeps their older versions.
+	Leave out the files that have lost data, list them on stderr, and exit with 7 if there are any. All data is read twice,
+	because a file must be known to be whole before its header is written. With *--snapshot*, the ctime of those files is
+	updated, so that the increment of the next snapshot tries them again. If that is not allowed, as with a read-only
+	identity, the command warns; make a full backup when the data returns.
+
+	*backup --verify* and *restore* also exit with 7 for such an archive, even if a later increment has the files. If an
+	increment lacks a file, *restore* keeps the version from the earlier archives, under the file's newer name.
 
 *--stall-timeout* _TIME_
 	Fail if the output accepts nothing for this long. The default is 10m, and 0 means no limit.
@@ -705,6 +741,20 @@ subcommands but *list* need the role admin.
 
 *-q*, *--quiet*
 	Print only errors and warnings.
+
+While write-back mounts commit their changes for a backup, they write synchronously, so that a busy one
+cannot delay it forever. A confined identity makes them commit only in its volume.
+
+*backup* warns before it replaces a file that is not an archive, and asks first on a terminal. It also
+warns if it writes into the cluster itself.
+
+A backup continues through a leader change, unless the new leader has loaded a newer checkpoint, as
+after a restart. It fails on a lost file, and when its output accepts nothing for *--stall-timeout*. A
+failed backup releases its space at once. If the process is killed, stopped or disconnected, the nodes
+release it after 60 s.
+
+If the destination filesystem lacks O\_TMPFILE, a killed backup leaves a file .quorumfs-\*.partial,
+which you can delete.
 
 ## restore
 
@@ -720,6 +770,17 @@ The memory of *backup* and *restore* does not depend on the amount of data. It g
 and attributes of a single file, with hard-linked files whose other names are still to come, and by 9
 bytes for each restored immutable or append-only file. Restoring an ordinary archive also keeps a hash
 of each path, and an increment keeps its changed paths.
+
+*restore* refuses absolute paths, .. and paths through symlinks. If an archive names a file twice, the
+later member replaces the earlier, as in tar.
+
+Volumes get the limits that they had when the backup ran, even with *--snapshot*. If the target is
+inside a volume or the identity lacks the role *admin*, *restore* makes plain directories instead, and
+warns. A target that is a volume keeps its limits.
+
+Unlike *restore*, GNU tar ignores *chattr* flags, leaves spaces and non-ASCII bytes in attribute names
+escaped as *%XX*, and can be up to 2 s off for times before 1970. Without *--acls*, a file with an ACL
+gets the permissions of its owning group in place of the mask.
 
 ## standby
 
@@ -813,6 +874,21 @@ Until an upgrade from 0.4.0 is complete, nodes keep issuing certificates in that
 0.4.0 needs it to enforce revocations. *cert issue* uses the form of the *node.pem* in the CA's
 directory, or the new form if there is none. A node of 0.4.0 accepts and revokes the new form like a
 certificate from your own CA.
+
+One wrong clock cannot replace good certificates. An automatic renewal must be due by the clocks of a
+majority of the voters, and the signing node's clock must be within five minutes of theirs.
+
+A node reissues identities that have expired or are dated in the future when it starts or its clock is
+corrected. They are then valid for at least 730 days, and a revocation still applies to them. A node or
+mount whose clock is earlier than the CA starts with a warning, and connects once the clock is right.
+
+Revoking a machine ends the identities that it got when it joined, and all that were issued to its name
+or written to its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*. Machines that have already
+joined with its tokens stay. A later identity is valid, so *cert issue* can admit the name again.
+
+An identity that fits no single machine, as in a cluster that was set up by hand, counts as a machine of
+its own once it has connected. To revoke a name before that, add *--ca DIR*, which revokes everything
+that this CA has issued to it.
 
 ## mount
 
