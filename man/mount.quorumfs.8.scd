@@ -184,6 +184,7 @@ or for about 50 ms while a large write grows.
 
 # RESCUED CHANGES
 
+An interrupted write-back mount saves the changes that it cannot apply in lost+found/_HOST_-_TIME_.
 A rescued file has its latest name, its owner, its mtime, its new *user.* attributes and mode 600. It
 holds only the uncommitted bytes, at their offsets; the rest of an older file is a hole. New directories
 and symbolic links are saved too, but files that a program has removed are not. A directory there has
@@ -211,7 +212,7 @@ DELETE and CREATE, with CLOSE\_WRITE for a file. *quorumfs stats* counts a chang
 its events is postponed, replaced or absent.
 
 FUSE does not report working directories, mounts or O\_PATH descriptors, so the mount looks for them in
-/proc. Run it in a PID namespace from which it can see the programs that use it. It finds such
+/proc. It finds such
 descriptors only for the last 64 threads that used it.
 
 A write-back mount keeps its lease on a directory while its changes there are reported. It loses the
@@ -254,8 +255,8 @@ quorum, the old process continues. The command then prints the reason and exits 
 
 # FILES AND ATTRIBUTES
 
-If a leader's clock was more than a minute ahead, times go back five minutes after a node with the right
-time takes over.
+If a leader's clock was more than a minute ahead, file times return to the correct time once a node
+with a correct clock has led for five minutes.
 
 A write-back mount estimates the leader's time. Unless the clocks agree, its changes and concurrent ones
 of other mounts can therefore get times in the wrong order. The error is at most a round trip plus

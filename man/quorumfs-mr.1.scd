@@ -280,7 +280,7 @@ continues without that host.
 
 # PROGRAMS
 
-With *--pipe pairs*, commands exchange binary pairs instead, which may contain TABs and newlines. A
+With *--pipe pairs*, commands exchange binary pairs, which unlike lines may contain TABs and newlines. A
 mapper's records then have an empty key, unless the input is pairs.
 
 A command need not read all its input. The task ends when the command has exited and its stdout is
@@ -377,7 +377,7 @@ more fields than the header is bad, and one with fewer causes a warning with its
 ## The search for bad records
 
 Values that sum cannot read, and records that a shared object without state refuses, are usually found
-in one pass. Other bad records need a search. *--stateful* makes commands and shared objects always use it.
+directly. Other bad records need a search. *--stateful* makes commands and shared objects always use it.
 
 The search of *--skip-bad* continues after each bad record, so its cost is linear. A mapper may need
 earlier records to accept later ones, so a task's first 16 finds, each new kind of error and a sample of
@@ -388,7 +388,7 @@ Records that a command or shared object fails on are skipped when two hosts agre
 pairs in this job. Without two such hosts, every host tries the task. With several *--hosts* or a
 *--launcher*, such a task waits for further hosts during the first ten seconds of the job.
 
-The counter *skipped\_records* has the total, and \_skipped in the output lists the file, offset, length
+The counter *skipped\_records* counts the skipped records, and \_skipped in the output lists the file, offset, length
 and reason, up to 1 MiB for each task.
 
 The number of passes over the input depends on the mapper:
@@ -434,7 +434,7 @@ which match only their letter.
 By default, a pair goes to the part given by the 32-bit FNV-1a hash of its key, masked to 31 bits,
 modulo *--reducers*.
 
-Except in *--app sort*, different keys that tie, such as *1* and *01*, follow in byte order, which keeps
+Except in *--app sort*, different keys that tie on a *--sort-key*, such as *1* and *01*, follow in byte order, which keeps
 equal keys together.
 
 With *--reducers 0*, the mapper's output is copied in input order into at most 32 parts. Progress
@@ -460,10 +460,10 @@ ends. Errors that retries overcome appear only with *--json*; the last line name
 # FAILURES
 
 A resumed job keeps its finished reduce tasks. Finished map outputs stay in *--workdir* for at least ten
-minutes, after which the next job there removes them. Starting a new job with the same output discards
-the interrupted one. If two running jobs have the same output, only the first to finish succeeds.
+minutes, after which the next job there removes them.
+If two running jobs have the same output, only the first to finish succeeds.
 
-*--resume* compares the shared objects, each *--file* and the files that the commands name. A changed
+*mr run --resume* compares the shared objects, each *--file* and the files that the commands name. A changed
 mapper or combiner reruns all tasks, and a changed reducer the reduce tasks.
 
 A dead worker is replaced, and only its unfinished task is repeated. One that is silent
@@ -508,7 +508,7 @@ stream.map.output.field.separator
 	no equivalent: a TAB ends the key, and a line without one is all key
 
 a CR before the LF in a script's output
-	kept as data: with Python's *csv.writer*, set *lineterminator='\n'*
+	kept as data: with Python's *csv.writer*, set *lineterminator='\\n'*
 
 KeyFieldBasedPartitioner with -k1,N
 	*--partition field:N*

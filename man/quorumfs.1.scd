@@ -139,7 +139,8 @@ third. However, three copies on three machines must fit on the smallest. If all 
 If a machine with a token from *--with-stores* omits a store, *join* fails and the old member stays;
 repeat it with all of them. At the old address, *join* can only compare the size of the stores with that
 of the last copies before it removes the member, and it warns afterwards if data is missing. If no store
-is missing, give up the recent writes with *member remove ID --force*, and repeat *join*.
+is missing, give up the writes that only the lost data directory had, with
+*member remove ID --force*, and repeat *join*.
 
 ## leave
 
@@ -417,7 +418,7 @@ and after, report their progress on standard error, and can be interrupted and r
 With *--dry-run --json*, *copies* and *member* print the objects *before* and *after*, each with
 *size\_bytes*, *available\_bytes*, *copies*, *voters* and *survives*.
 
-Otherwise the JSON object has the following fields. *status --json* has the same object as *copies*, and
+Otherwise the JSON object has the following fields. *status --json* has it in the field *copies*, and
 each of its members also has *witness* and *disks*.
 
 *setting*, *copies*, *min*, *repair\_after\_seconds*
@@ -502,7 +503,7 @@ stays fetches the data that it had already handed over.
 A removal is refused before anything moves in these cases:
 
 - The others lack space, or too few of them are running to hold all copies.
-- Fewer storage members than *--min* would remain.
+- Fewer storage members than *copies --min* would remain.
 - A dead member has the only copy of some data.
 - Another removal is unfinished, and both together would lower the number of copies.
 
@@ -700,7 +701,7 @@ These rules apply to *--replace*:
 - The command changes nothing if the tree has a volume that the snapshot lacks, or an immutable or
   append-only file that differs.
 - It stops at a file that has been written or locked since it took its snapshot. Repeat it to save the
-  new contents and continue. Once every node runs 0.5.0, this check and the file's replacement are one
+  new contents and continue. From format level 0.5.0, this check and the file's replacement are one
   atomic step.
 - It creates a deleted volume again, without limits, which needs the role *admin*. A volume made
   with *--no-snapshots* stays as it is, and a path inside it is refused.
@@ -883,8 +884,8 @@ corrected. They are then valid for at least 730 days, and a revocation still app
 mount whose clock is earlier than the CA starts with a warning, and connects once the clock is right.
 
 Revoking a machine ends the identities that it got when it joined, and all that were issued to its name
-or written to its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*. Machines that have already
-joined with its tokens stay. A later identity is valid, so *cert issue* can admit the name again.
+or written to its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*.
+A later identity is valid, so *cert issue* can admit the name again.
 
 An identity that fits no single machine, as in a cluster that was set up by hand, counts as a machine of
 its own once it has connected. To revoke a name before that, add *--ca DIR*, which revokes everything
@@ -1041,7 +1042,7 @@ To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the
 *--timeout* _TIME_
 	Wait this long for each member's reply. The default is 5s.
 
-A command that fails or takes more than two minutes runs again at the next check, and *journalctl -u
+A *NOTIFY* command that fails or takes more than two minutes runs again at the next check, and *journalctl -u
 quorumfs-notify* has its errors. After a reboot, a lasting problem is reported once more.
 
 ## lock
@@ -1225,7 +1226,7 @@ seconds.
 ## Defragmentation
 
 The leader rewrites ranges of up to 512 KiB that have at least 8 pieces of less than 32 KiB on average.
-Contents, holes, times, versions, watches and caches are not affected. It does so 5 to 10 s after the
+Contents, holes, times, versions, watches and caches are not affected. This happens 5 to 10 s after the
 last write of more than 32 bytes, at up to 50 MiB/s, and for about a tenth of the time while clients are
 active. A new leader checks every file.
 
@@ -1241,8 +1242,7 @@ Each member sends the state of its links to the others once a second, with a ful
 
 A rate is measured by a probe of about a tenth of a second. Members probe when a link carries much data
 for the first time or its throughput changes, and otherwise every two minutes under load. An idle
-cluster probes only the links that it has found slow, so it finds a newly slow link at the next large
-write. It notices a repaired link within two minutes.
+cluster probes only the links that it has found slow.
 
 Four slow probes mark a link. A probe does not count while other traffic fills the network interface at
 either end, and its time omits what the kernel attributes to a busy process. On a bridge, the interface
@@ -1348,6 +1348,9 @@ idle for 10 seconds.
 *4*
 	*undelete* found no snapshot with the path, or *cert renew* found no node
 	that holds the CA.
+
+*5*
+	*lock --wait* did not get the lock in time.
 
 *7*
 	*backup --skip-damaged* wrote an archive that lacks some files, or *backup --verify* or *restore* has read one.
