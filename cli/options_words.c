@@ -101,6 +101,25 @@ static const struct {
            "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
            "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
            "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail"},
+    /* 0.6.0 */
+    {"init", "address mount writeback dir data store remove-store http mount-options no-mount standby via rate max-lag "
+             "skip-damaged"},
+    {"token", "role volume ttl cluster dir replace json timeout standby with-stores"},
+    {"standby", "repair force via rate max-lag skip-damaged no-skip-damaged timeout cluster dir"},
+    {"status", "dir cluster json check timeout clear"},
+    {"top", "cluster dir json once timeout"},
+    {"du", "cluster dir depth by json timeout"},
+    {"snapshot", "cluster json hourly daily weekly every keep off path timeout dir dry-run when-full renames"},
+    {"recover", "from-survivor address yes survivor rejoin copy-to newest"},
+    {"provisioner", "kubeconfig interval once timeout"},
+    {"lock", "wait"},
+    {"kv", "dir cluster timeout from to limit absent json exact null encoding replace values"},
+    {"mr", "input output app map combine reduce reducers workers local replace force attempts split-size memory "
+           "task-timeout worker-timeout workdir listen json resume standby dry-run all only coordinator host "
+           "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
+           "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
+           "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
+           "backup-attempts"},
 };
 
 const char *options_released(const char *command, unsigned nth)
