@@ -1,7 +1,6 @@
 /* update.c - decides what a standby needs next, and carries out one transfer. See standby.h. */
 #include <inttypes.h>
 
-#include "kv/proto/standby_keep.h"
 #include "standby/compare.h"
 #include "standby/pipeline.h"
 

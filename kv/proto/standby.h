@@ -94,6 +94,7 @@ enum kv_standby_step {
     KV_STEP_REBASE,  /* The first snapshot is the standby's own, or its origin, and it equals the source's second. */
     KV_STEP_REWIND,  /* returns part of the tree to the base; the phase is idle after the last part */
     KV_STEP_PUBLISH, /* LEN is the next_ino of the snapshot, and FLAGS may be KV_STANDBY_FINAL */
+    KV_STEP_KEEP,    /* saves the tree of an idle standby in a manual snapshot, unless the newest snapshot is manual */
 };
 
 /* STANDBY_IMPORT and STANDBY_STEP name the current step in OFF, or fail with QE_MISMATCH. This returns the step after
@@ -110,8 +111,9 @@ enum {
     KV_STANDBY_REPAIR = 1, /* of STANDBY_NOTE, which then has no DATA */
 };
 
-/* The reply's OFF for STANDBY_REPORT says which of the two snapshots the source has. */
-enum { KV_HAS_ORIGIN = 1, KV_HAS_TARGET = 2 };
+/* The reply's OFF for STANDBY_REPORT says which of the two snapshots the source has. A source that does not even
+ * remember the origin has gone back in time, or is another cluster. */
+enum { KV_HAS_ORIGIN = 1, KV_HAS_TARGET = 2, KV_REMEMBERS_ORIGIN = 4 };
 
 /* The decoders set in->bad if the input is malformed. */
 void kv_snapshot_ref_encode(struct kv_snapshot_ref ref, struct buf *out);

@@ -3,7 +3,6 @@
  * The source decides only what new snapshots contain. Their names, times and deletion follow the standby's clock. */
 #include "kv/store/standby.h"
 
-#include "kv/proto/standby_keep.h"
 #include "kv/store/alias.h"
 #include "kv/store/eras.h"
 #include "kv/store/holds.h"

@@ -1,5 +1,4 @@
 /* standby_list.c - what a source records about its standbys. See standby.h. */
-#include "kv/proto/standby_keep.h"
 #include "kv/store/named.h"
 #include "kv/store/standby.h"
 #include "kv/store/tokens.h"
