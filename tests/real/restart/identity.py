@@ -16,6 +16,11 @@ class Identity(Served):
         self.program.unlink()
         self.program.symlink_to(program)
 
+    def has_leases(self):
+        """A new mount opens its cache in the background, and it begins no upgrade before the cluster has replied."""
+        os.listdir(self.top)
+        return self.stat("leases")
+
     def rebuild_cluster(self):
         subprocess.check_call(["umount", CLUSTER / "mnt"])
         for node in CLUSTER.glob("n*/lock"):
@@ -36,6 +41,7 @@ class Identity(Served):
 
     def test_an_old_mount_of_another_cluster_is_not_upgraded(self):
         self.mount_old_release()
+        wait_until(self.has_leases)
         self.rebuild_cluster()
         result = self.upgrade()
         self.assertEqual(result.returncode, 1)
