@@ -10,7 +10,7 @@
 void placement_print(FILE *to, const struct kv_copies_status *status);
 /* Prints the minimum and the delay before a repair. */
 void placement_print_rules(FILE *to, const struct kv_copies *settings);
-/* Returns a new object, whose fields docs/COPIES.md lists. */
+/* Returns a new object, whose fields quorumfs(1) lists. */
 json_t *placement_json(const struct kv_copies_status *status);
 /* Appends a problem for each missing copy and each move that cannot proceed. */
 void placement_problems(struct problems *list, const struct cluster_facts *f, const struct kv_copies_status *status);
