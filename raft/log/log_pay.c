@@ -373,7 +373,7 @@ void raft__pay_turn(struct log *log)
     raft__seg_seal(log, p->seg);
     p->seg = SEG_NONE;
     if (roll_in_store(log)) return;
-    if (!raft__data_takes_payload(log) || (raft__space_is_ckpts(log) && !may_borrow(log))) {
+    if (!raft__data_takes_payload(log) || (raft__payload_must_borrow(log) && !may_borrow(log))) {
         rolled(log, -ENOSPC, SEG_NONE);
         return;
     }

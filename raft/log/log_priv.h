@@ -219,6 +219,8 @@ void raft__log_start(struct log *log);          /* what was asked for before the
 void raft__space_check(struct log *log);
 /* What space there is is needed by the checkpoint that is being written, or by the next one, which sets log free. */
 bool raft__space_is_ckpts(const struct log *log);
+/* The payload of an incoming snapshot may take that space, because it is freed if the installation fails. The log is not. */
+bool raft__payload_must_borrow(const struct log *log);
 bool raft__twin_fits(const struct log *log);
 uint64_t raft__ckpt_upto(const struct log *log);  /* the index of one of our own that is being written, 0: none is */
 bool raft__ckpt_listing(const struct log *log);   /* a checkpoint is recording the segments and places */

@@ -133,10 +133,12 @@ bool raft__space_is_ckpts(const struct log *log)
 {
     const struct seg_take *w = &log->w.take, *p = &log->pay.take;
     uint64_t total, avail, coming = (uint64_t)(log->making != NULL) + (w->busy && !w->spare) + (p->busy && !p->spare);
-    if (raft__installing(log) || disk_space(log->disk, &total, &avail)) return false;
+    if (disk_space(log->disk, &total, &avail)) return false;
     if (raft__data_at_limit(log)) return true;
     return avail / max_u64(log->cfg.sharers, 1) < (1 + coming) * log->cfg.segment_bytes + next_image(log);
 }
+
+bool raft__payload_must_borrow(const struct log *log) { return !raft__installing(log) && raft__space_is_ckpts(log); }
 
 /* ---- spares ---- */
 
@@ -296,7 +298,7 @@ void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, en
     t->kind = kind;
     t->done = done;
     t->spare = takes_spare(log, kind);
-    t->borrows = kind == PAGE_PAYLOAD && raft__space_is_ckpts(log);
+    t->borrows = kind == PAGE_PAYLOAD && raft__payload_must_borrow(log);
     t->busy = true;
     t->io.done = taken;
     take_submit(t, lane);

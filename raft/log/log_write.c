@@ -186,7 +186,7 @@ static void rolled(struct log *log, int err, uint32_t slot)
  * next one while what the last has set free is on its way. */
 static bool waits_for_ckpt(const struct log *log)
 {
-    uint64_t upto = log->ckpt ? raft__ckpt_upto(log) : log->applied;
+    uint64_t upto = log->ckpt && !raft__installing(log) ? raft__ckpt_upto(log) : log->applied;
     if (!raft__space_is_ckpts(log)) return false;
     return (upto > raft__ckpt_index(log) && log->w.next > upto) || log_trimming(log);
 }

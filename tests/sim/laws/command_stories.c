@@ -110,7 +110,7 @@ static void full_learner_gets_no_deciding_vote(uint64_t seed)
 }
 
 /* The first checkpoint fails. Before the next attempt, the log takes all segments that it may. */
-static void fill_log_before_first_checkpoint(uint64_t seed, uint64_t odd_bytes)
+static struct laws *fill_log_before_first_checkpoint(uint64_t seed, uint64_t free_bytes)
 {
     struct laws *w = story_begin(seed, "111", 3, 0);
     const struct log *log = node_log(story_machine(w, 3)->server->node);
@@ -119,13 +119,19 @@ static void fill_log_before_first_checkpoint(uint64_t seed, uint64_t odd_bytes)
     laws_sleep(w, 1000);
     story_write(w, 3 * FILE_BYTES);
     laws_sleep(w, 1000);
-    story_leave_free(w, 3, 6 * LAWS_SEGMENT + odd_bytes);
+    story_leave_free(w, 3, free_bytes);
     laws_sleep(w, 2000);
     while (!log_blocked(log)) {
         REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
         story_write(w, FILE_BYTES);
         laws_sleep(w, 20);
     }
+    return w;
+}
+
+static void end_with_a_checkpoint(struct laws *w)
+{
+    const struct log *log = node_log(story_machine(w, 3)->server->node);
     laws_sleep(w, 60000);
     REQUIRE(w, log_ckpt_file_bytes(log) && !log_blocked(log));
     story_end(w);
@@ -133,7 +139,30 @@ static void fill_log_before_first_checkpoint(uint64_t seed, uint64_t odd_bytes)
 
 static void log_leaves_space_for_the_first_checkpoint(uint64_t seed)
 {
-    for (uint64_t blocks = 1; blocks <= 3; blocks++) fill_log_before_first_checkpoint(seed, blocks * DISK_BLOCK);
+    for (uint64_t blocks = 1; blocks <= 3; blocks++)
+        end_with_a_checkpoint(fill_log_before_first_checkpoint(seed, 6 * LAWS_SEGMENT + blocks * DISK_BLOCK));
+}
+
+/* After further writes, the leader's checkpoint can arrive while the member's entries still wait for space. */
+static void fall_behind_with_a_full_log(uint64_t seed, uint64_t odd_bytes, bool cut_off)
+{
+    struct laws *w = fill_log_before_first_checkpoint(seed, 6 * LAWS_SEGMENT + odd_bytes);
+    if (cut_off) story_cut_link(w, 1, 3);
+    story_write(w, 3 * MIB / 2);
+    sim_heal(w->cluster->net);
+    laws_sleep(w, 30000);
+    struct node_status status;
+    node_status(story_machine(w, 3)->server->node, &status);
+    REQUIRE(w, !cut_off || status.snapshots_installed > 0);
+    end_with_a_checkpoint(w);
+}
+
+static void log_leaves_space_for_the_leaders_checkpoint(uint64_t seed)
+{
+    for (uint64_t blocks = 1; blocks <= 3; blocks++) {
+        fall_behind_with_a_full_log(seed, blocks * DISK_BLOCK, false);
+        fall_behind_with_a_full_log(seed, blocks * DISK_BLOCK, true);
+    }
 }
 
 /* ---- abandoned commands ---- */
@@ -407,5 +436,6 @@ const struct story command_stories[] = {
     {STORY(disk_is_replaced_despite_lost_data)},
     {STORY(released_store_is_reported_after_a_restart)},
     {STORY(log_leaves_space_for_the_first_checkpoint)},
+    {STORY(log_leaves_space_for_the_leaders_checkpoint)},
     {0},
 };
