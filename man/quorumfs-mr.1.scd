@@ -241,7 +241,8 @@ output also has \_SUCCESS and \_counters, where output\_lines counts its files. 
 *--force* if a name or size in it has changed since.
 
 Directories keep their attributes, but their owner always gets full access. The command must not change,
-move or delete its input, because an attempt may be discarded and repeated.
+move or delete its input, because an attempt may be discarded and repeated. If an attempt fails and its input is gone, its
+files are kept beside the output, in a directory named *unfinished-*_JOB_*-*_TASK_.
 
 A command makes progress while it or a descendant uses the processor, reads or writes. Raise
 *--task-timeout* for one that waits in silence for a server.

@@ -1,6 +1,7 @@
 /* results.c - see results.h. */
 #include "mr/job/results.h"
 
+#include <dirent.h>
 #include <fts.h>
 #include <jansson.h>
 #include <stdlib.h>
@@ -8,12 +9,13 @@
 #include "mr/job/omitted.h"
 #include "mr/util.h"
 
+#define TASK_PREFIX  "map-%u-"
 #define SEAL_COUNTER "output_checksum"
 #define SEAL_MASK    ((1ULL << 53) - 1) /* Every reader of JSON can hold such a number. */
 
 char *mr__results_directory(const char *attempts, uint32_t task, uint32_t attempt)
 {
-    return str_printf("%s/map-%u-%u", attempts, task, attempt);
+    return str_printf("%s/" TASK_PREFIX "%u", attempts, task, attempt);
 }
 
 static void count(struct mr_tally *tally, const struct mr_result *result)
@@ -48,6 +50,32 @@ int mr__results_walk(const char *directory, mr_result_fn *visit, void *arg, stru
     if (walk) fts_close(walk);
     free(roots[0]);
     return rc;
+}
+
+static void move_if_it_has_files(const char *attempts, const char *name, const char *destination)
+{
+    char *from = str_printf("%s/%s", attempts, name), *to = str_printf("%s/%s", destination, name);
+    struct mr_tally tally;
+    bool is_empty = mr__results_walk(from, NULL, NULL, &tally) == 0 && tally.files == 0;
+    if (!is_empty && (mkdir(destination, ACCESSPERMS) == 0 || errno == EEXIST)) rename(from, to);
+    free(to);
+    free(from);
+}
+
+char *mr__results_set_aside(const char *attempts, const char *job_id, uint32_t task)
+{
+    char *prefix = str_printf(TASK_PREFIX, task);
+    char *destination = str_printf("%s/../../unfinished-%s-%u", attempts, job_id, task);
+    DIR *listing = opendir(attempts);
+    for (const struct dirent *e; listing && (e = readdir(listing));) {
+        if (mr__starts_with(slice_str(e->d_name), slice_str(prefix)))
+            move_if_it_has_files(attempts, e->d_name, destination);
+    }
+    if (listing) closedir(listing);
+    char *made = realpath(destination, NULL);
+    free(destination);
+    free(prefix);
+    return made;
 }
 
 void mr__results_seal(struct counters *counters, uint64_t checksum)

@@ -26,6 +26,10 @@ typedef int mr_result_fn(void *arg, const struct mr_result *result);
 /* Visits everything below `directory`, parents first, and follows no symbolic link. `visit` may be NULL. */
 int mr__results_walk(const char *directory, mr_result_fn *visit, void *arg, struct mr_tally *tally);
 
+/* Moves the attempts of a task that have files into a directory beside the job's output, where the job does not remove
+ * them. Returns that directory, which the caller frees, or NULL if neither this call nor an earlier one has made it. */
+char *mr__results_set_aside(const char *attempts, const char *job_id, uint32_t task);
+
 /* Returns true if the tally is what the attempt reported. */
 static inline bool mr__results_complete(const struct mr_tally *tally, const struct counters *reported)
 {

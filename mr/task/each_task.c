@@ -24,6 +24,7 @@
 struct attempt {
     const struct job *job;
     const struct program_context *context;
+    uint32_t task;
     struct input_file input;
     char *directory, *output;
     struct stat attempts; /* of that directory, which has the job's owner and group */
@@ -179,17 +180,26 @@ static int check_input_afterwards(const struct attempt *a)
     return state == -ESTALE ? input_failure(a, state) : 0;
 }
 
+/* A command may have moved or deleted its input before it failed or was killed. Its files are then the only copy. */
+static void keep_last_copy(const struct attempt *a)
+{
+    if (input_state(&a->input) != -ENOENT) return;
+    char *kept = mr__results_set_aside(a->job->attempts, a->job->id, a->task);
+    if (kept) buf_printf(a->why, "; the files that its command left are in %s", kept);
+    free(kept);
+}
+
 static int run_once(struct attempt *a)
 {
     int rc = input_state(&a->input);
     buf_clear(a->why);
     a->bad_input = rc == -ENOENT;
-    if (rc < 0) return input_failure(a, rc);
-    rc = write_failure(a, prepare_output(a));
+    rc = rc < 0 ? input_failure(a, rc) : write_failure(a, prepare_output(a));
     if (rc == 0) rc = run_command(a);
     if (rc == 0) rc = check_input_afterwards(a);
     if (rc == 0) rc = keep_results(a);
     if (rc == 0) return 0;
+    keep_last_copy(a);
     file_remove_tree(a->directory);
     mr__counters_free(a->context->counters);
     return rc;
@@ -210,7 +220,7 @@ static void skip_input(struct attempt *a)
 
 int mr__each_run(const struct job *j, const struct task *t, const struct program_context *c, struct task_result *result)
 {
-    struct attempt a = {.job = j, .context = c, .input = mr__task_file(t, 0), .why = &result->why};
+    struct attempt a = {.job = j, .context = c, .task = t->no, .input = mr__task_file(t, 0), .why = &result->why};
     a.directory = mr__results_directory(j->attempts, t->no, t->attempt);
     a.output = str_printf("%s/%s", a.directory, mr__each_name(&a.input));
     int rc = run_once(&a);

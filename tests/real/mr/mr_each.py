@@ -134,6 +134,16 @@ class Commands(EachCase):
         self.each("--", "truncate", "--size=+1", "{}", status=1)
         self.assertIn("edits {} in place", self.said)
 
+    def test_a_moved_input_outlives_its_attempt(self):
+        for ending, skips in itertools.product(["exit 1", "kill -9 $PPID"], [False, True]):
+            write("in/a", "only copy")
+            script("convert", f'mv "$1" "$2"; {ending}')
+            self.each(*["--skip-bad=1"] * skips, *CONVERT, status=0 if skips else 1)
+            report = Path("out/_skipped").read_text() if skips else self.said
+            kept = Path(re.search(r"left are in (\S+\d)", report)[1])
+            self.assertEqual(kept.parent, Path.cwd())
+            self.assertEqual([file.read_text() for file in kept.glob("*/a")], ["only copy"])
+
     def test_its_words_are_not_our_options(self):
         script("show", 'echo "$greeting" "$@"')
         words = "--then", "--help", "", "--identity", "--"
