@@ -22,7 +22,7 @@ share=(//127.0.0.1/office -U smbtest%secret)
 smb() { smbclient "${share[@]}" -c "$1"; }
 until_ok 60 smb ls
 
-python3 "$TOP/tests/real/exports/smb_client.py" one_server "$M/office" "$D"
+python3 "$TOP/tests/real/exports/smb_client.py" one_server $SITE/office "$M/office" "$D"
 
 say "Previous Versions"
 echo yesterday >"$M/office/report"

@@ -11,6 +11,7 @@ from samba.dcerpc import security
 from samba.samba3 import libsmb_samba_internal as libsmb, param
 
 OPEN_OR_CREATE, SHARE_ALL, BATCH_OPLOCK = 3, 7, 6
+READS_FOR_A_LEASE = 16
 
 
 def connect(address):
@@ -61,6 +62,9 @@ def check_cost_of_reads(client, directory, cluster):
     for name in names:
         (directory / name).write_bytes(b"data")
         (directory / name).chmod(0o666)
+        # A lease also costs a log entry, so the mount must get it before the count begins.
+        for _ in range(READS_FOR_A_LEASE):
+            (directory / name).read_bytes()
     handles = [open_file(client, name) for name in names]
     before = commit_index(cluster)
     for handle in handles:
@@ -76,11 +80,11 @@ def check_macos_streams(client):
         assert client.loadfile(f"picture:{stream}") == contents
 
 
-def one_server(other_mount, cluster):
+def one_server(own_mount, other_mount, cluster):
     client = connect("127.0.0.1")
     check_next_read(client, Path(other_mount, "shared"))
     check_macos_streams(client)
-    check_cost_of_reads(client, Path(other_mount), cluster)
+    check_cost_of_reads(client, Path(own_mount), cluster)
 
 
 def two_servers(*addresses):
