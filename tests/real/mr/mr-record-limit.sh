@@ -23,8 +23,12 @@ passes $((${#PWD} + 7)) --app grep --set pattern=aaa --reducers 0
 
 echo a >>in
 zstd -q in
-for options in "--input in" "--input in --input-format csv" "--input in.zst" "--input in.zst --input-format files"; do
+for options in "--input in" "--input in --input-format csv" "--input in.zst" "--input in.zst --input-format files --pipe pairs"; do
     read -ra words <<<"$options"
     refute job --map 'wc -c' --reducers 0 "${words[@]}"
     grep -q 'more than 256 MiB' log || die "$options: $(cut -c-300 log)"
 done
+
+say "a whole file that goes to a command has no limit"
+job --map 'wc -c' --reducers 0 --input in.zst --input-format files
+[ "$(cat out/part-00000)" = $((limit + 2)) ]
