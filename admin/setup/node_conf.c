@@ -106,13 +106,27 @@ static bool is_comment_or_blank(const char *text)
     return !*text || *text == '#';
 }
 
+static bool last_item_has_slash(struct slice list, const char *separators)
+{
+    for (size_t i = list.n; i > 0 && !strchr(separators, list.p[i - 1]); i--)
+        if (list.p[i - 1] == '/') return true;
+    return false;
+}
+
+static bool ends_with_path(enum node_setting setting, struct slice word)
+{
+    if (setting == CONF_OPTIONS) return last_item_has_slash(word, BLANKS);
+    if (setting == CONF_CLUSTER || setting == CONF_JOIN) return last_item_has_slash(word, ",");
+    return word.n > strlen("''") && text_word_position("IDENTITY CA DATA STORES", settings[setting].name) >= 0;
+}
+
 /* To the shell, a # directly after a quote continues the value. Release 0.5.0 took it for a comment, and it remains one
  * where no node could start otherwise. Returns the length of the continuation. */
-static size_t continuation(enum node_setting setting, const char *after)
+static size_t continuation(enum node_setting setting, const char *word, const char *after)
 {
     size_t length = strcspn(after, BLANKS);
-    bool takes_paths = text_word_position("CLUSTER JOIN IDENTITY CA DATA STORES OPTIONS", settings[setting].name) >= 0;
-    return takes_paths && is_comment_or_blank(after + length) ? length : 0;
+    bool is_path = ends_with_path(setting, slice_of(word, (size_t)(after - word)));
+    return is_path && is_comment_or_blank(after + length) ? length : 0;
 }
 
 /* Returns NULL, or what is wrong. An unknown name is an error, or a misspelled IDENTITY would turn TLS off. */
@@ -127,7 +141,7 @@ static const char *parse_line(struct node_conf *conf, struct conf_line *line, ch
     char *end = is_quote(*word) ? strchr(word + 1, *word) : word + strcspn(word, BLANKS "\"'");
     if (!end) return "lacks a closing quote";
     end += is_quote(*word);
-    size_t more = continuation(line->setting, end);
+    size_t more = continuation(line->setting, word, end);
     if (!is_comment_or_blank(end)) {
         bool follows_hash = !is_quote(*word) && memchr(word, '#', (size_t)(end - word)); /* as in ID=2;# a comment */
         if (!follows_hash || line->setting == CONF_NOTIFY)
