@@ -220,7 +220,7 @@ int main(void)
         cmocka_unit_test(the_block_leaves_other_lines_alone),
         cmocka_unit_test(addresses_are_completed_or_refused),
         cmocka_unit_test(a_clone_is_never_taken_for_its_original),
-        cmocka_unit_test(only_the_holder_of_a_pid_file_is_signalled),
+        cmocka_unit_test_setup_teardown(only_the_holder_of_a_pid_file_is_signalled, enter, remove_all),
         cmocka_unit_test(leaving_must_keep_a_majority),
         cmocka_unit_test_setup_teardown(settings_of_0_3_0_are_read_and_new_ones_kept, enter, remove_all),
         cmocka_unit_test_setup_teardown(only_an_unmoved_founder_lists_itself_as_the_cluster, enter, remove_all),
