@@ -338,6 +338,9 @@ Shows how many failures the cluster survives, and its members, copies, disks and
 with the problems and warnings, and the code and remedy of each. The exit code
 is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
+A node's copies count only after it has checked and reported them, which takes a second or more after
+it starts. Right after *up*, readable data can therefore be listed under "no reachable copy".
+
 *--check*
 	Print a one-line verdict, and exit with 1 if the cluster is degraded. Warnings do not count.
 
