@@ -61,9 +61,13 @@ static int check_options(struct recovery *r, struct cluster *rejoin)
 {
     bool own = false;
     for (unsigned i = 0; i < r->ndirs && !own; i++) own = recovered_find_machine(r->dirs[i], &r->machine);
-    if (!r->ndirs && (r->rejoin || r->copy_to)) return usage_error("recover", "--from-survivor is required");
-    if (!r->ndirs || !(r->address || own || r->rejoin || r->copy_to))
-        return usage_error("recover", "--from-survivor and --address are required");
+    if (!r->ndirs) return usage_error("recover", "--from-survivor is required");
+    if (!(r->address || own || r->rejoin || r->copy_to))
+        return usage_error(
+            "recover",
+            "--address is required, because no settings of `init` or `join` were found for '%s'. "
+            "Check the path. If the node was set up with --dir DIR and --data, give its link DIR/nID instead",
+            r->dirs[0]);
     if (r->copy_to && (r->rejoin || r->address || r->elsewhere.n))
         return usage_error("recover", "--copy-to cannot be combined with --rejoin, --address or --survivor");
     if (r->newest && (r->rejoin || r->copy_to))
