@@ -1,5 +1,5 @@
 /* lock.h - advisory file locks across mounts: lock records, and the lock client that runs in each mount.
- * Other folders get this header through kv/kv.h. docs/LOCKS.md describes the protocol. */
+ * Other folders get this header through kv/kv.h. docs/dev/ARCHITECTURE.md describes the protocol. */
 #ifndef QFS_KV_LOCK_H
 #define QFS_KV_LOCK_H
 
