@@ -268,7 +268,8 @@ static int import_record(struct importer *im, const struct fs_record *record)
     struct inode n = {0};
     int err = fs__inode_get(fs->map, record->ino, &n);
     if (err && err != -ENOENT) return err;
-    if (!err && is_hidden(fs, &n)) return -EINVAL;
+    /* Any inode can name a hidden one as its volume, and a rewind then lists that volume. */
+    if (!err && is_hidden(fs, &n)) return record->kind == FS_RECORD_VOLUME ? 0 : -EINVAL;
     raise_version(im, &n);
     switch (record->kind) {
     case FS_RECORD_INODE:
