@@ -74,6 +74,8 @@ struct node_sm {
      * also calls node_band_changed(). All three may be NULL if there are never any bands. */
     bool (*band_from)(void *arg, uint64_t index, struct band *out);
     bool (*restore_band_from)(void *arg, uint64_t index, struct band *out);
+    /* Returns the minimum of node_set_copies() in the image being restored. It may be NULL if there are never any bands. */
+    uint32_t (*restore_min_copies)(void *arg);
     /* Leader: a member has sent claims (band_claim_next()), which are to be proposed. */
     void (*claims)(void *arg, uint64_t member, struct slice claims, bool stalled);   /* stalled: nothing commits, so propose nothing */
     /* Finds the file data in a command. In a thin entry, apply() gets zeros in its place. NULL: no entry travels thin. */

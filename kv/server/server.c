@@ -25,6 +25,7 @@
 #include "kv/server/stage.h"
 #include "kv/server/watch.h"
 #include "kv/space/place.h"
+#include "kv/store/copies.h"
 #include "kv/store/file_data.h"
 #include "raft/log/grouping.h"
 
@@ -110,6 +111,12 @@ static bool sm_band_from(void *arg, uint64_t index, struct band *out)
 static bool sm_restore_band_from(void *arg, uint64_t index, struct band *out)
 {
     return kv__band_from(kv__restore_map(((struct kv_server *)arg)->store), index, out);
+}
+
+static uint32_t sm_restore_min_copies(void *arg)
+{
+    const struct kv_server *s = arg;
+    return s->config.manual_bands ? 1 : kv__copies_load(kv__restore_map(s->store)).min;
 }
 
 static void sm_role(void *arg, enum raft_role role, uint64_t term, uint64_t leader)
@@ -270,6 +277,7 @@ static int start(struct kv_server *s, struct disk *disk, struct buf *why)
         .relayed = sm_relayed,
         .band_from = sm_band_from,
         .restore_band_from = sm_restore_band_from,
+        .restore_min_copies = sm_restore_min_copies,
         .claims = kv__claims_propose,
         .file_data = kv__batch_file_data,
     };

@@ -112,6 +112,8 @@ bool data_waits_only_for(struct node_data *nd, uint64_t id);
 bool data_may_drop(const struct node_data *nd, uint64_t as_of);
 /* Returns whether the other members' copies of the band, as of that entry, allow this node to delete its own. */
 bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space);
+/* Raises the minimum of copies until the node has applied the entry. */
+void data_raise_min_copies(struct node_data *nd, uint32_t min, uint64_t index);
 /* For tests, between two events. Returns NULL, or how the record of damage disagrees with what the node claims. */
 const char *data_invariant(const struct node_data *nd);
 

@@ -45,7 +45,7 @@ bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, 
         if (report && data__peer(nd, *id).is_member)
             copies += short_of_space ? row_is_reliable(nd, report, as_of) : report->complete != 0;
     }
-    return copies >= needed;
+    return copies >= needed && copies >= nd->surplus.later_min;
 }
 
 /* This becomes true before a refill stops for lack of space, and before writes have to wait. */
@@ -164,9 +164,16 @@ void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min)
     struct surplus *s = &nd->surplus;
     s->target = target;
     s->min = min;
+    if (data__view(nd).applied >= s->later_index) s->later_min = 0;
     s->current = data__view(nd).leader && s->horizon && data__view(nd).applied >= s->horizon;
     s->horizon = data__view(nd).leader ? raft_known_commit(nd->core) : 0;
     offer_copies(nd);
+}
+
+void data_raise_min_copies(struct node_data *nd, uint32_t min, uint64_t index)
+{
+    nd->surplus.later_min = min;
+    nd->surplus.later_index = index;
 }
 
 void data__surplus_init(struct node_data *nd)

@@ -356,6 +356,8 @@ static void in_block(struct node *n, uint32_t block, struct slice bytes)
     in->next++;
     in->bytes += bytes.n;
     if (in->next < in->blocks) return;
+    /* The operator may have raised the minimum. It holds even if there is no space to install the snapshot. */
+    if (n->sm.restore_min_copies) data_raise_min_copies(n->data, n->sm.restore_min_copies(n->sm.arg), in->index);
     if (in->nospace) {
         make_room(n);
         in_failed(n);

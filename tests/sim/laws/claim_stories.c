@@ -127,6 +127,34 @@ static void outdated_row_costs_no_surplus_copy(uint64_t seed)
     story_end(w);
 }
 
+/* The member stops while it has surplus copies, and the minimum rises. It has no space for the leader's checkpoint. */
+static void snapshot_brings_its_own_minimum(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 3, 2 * MIB);
+    struct laws_machine *m = story_machine(w, 3);
+    const struct kv_copies raised = {.copies = 3, .min = 2, .out_after_s = 600};
+    story_elect(w, 1);
+    story_cut_link(w, 2, 3); /* The member keeps the copies whose holder it cannot reach. */
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_set_copies(w, 1);
+    laws_sleep(w, 20000);
+    unsigned kept = count_copies(w, 3, COPY_INTACT);
+    laws_switch_off(w, m);
+    sim_disk_exhaust(m->server->disk, true);
+    story_leave_free(w, 3, 0);
+    story_write(w, MIB);
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&raised, KV_COPIES_SET_ALL)) == 0);
+    story_write(w, MIB);
+    laws_switch_on(w, m);
+    laws_sleep(w, 2500);
+    sim_heal(w->cluster->net);
+    laws_sleep(w, 2500); /* The next checkpoint, which comes later, shows it that enough other copies exist. */
+    REQUIRE(w, kept && count_copies(w, 3, COPY_INTACT) >= kept);
+    sim_disk_exhaust(m->server->disk, false);
+    sim_disk_occupy(m->server->disk, 0);
+    story_end(w);
+}
+
 /* The member's reports get through, but the first entry that would tell it of its backlog does not. */
 static void member_that_gets_no_entries_is_no_copy(uint64_t seed)
 {
@@ -225,5 +253,6 @@ const struct story claim_stories[] = {
     {STORY(failed_installation_admits_discarded_state)},
     {STORY(recovery_skips_a_state_that_was_given_away)},
     {STORY(lost_store_is_admitted_during_an_installation)},
+    {STORY(snapshot_brings_its_own_minimum)},
     {0},
 };
