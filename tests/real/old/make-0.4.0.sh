@@ -3,7 +3,7 @@
 # usage: QFS=PROGRAM_OF_0.4.0 WORK=EMPTY_DIRECTORY TOP=$PWD tests/real/old/make-0.4.0.sh
 # `init` and `join` create the machine rows. The nodes then run with small segments, so that a little data fills bands and
 # reaches the stores. They are killed while node 2 lacks the newest file, whose second copy is on the witness.
-# With RELEASE=0.5.0 and that program, it writes 0.5.0.tar.xz, in which the log of the witness also has thin entries.
+# With a later RELEASE and its program, it writes RELEASE.tar.xz, in which the log of the witness also has thin entries.
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
 RELEASE=${RELEASE:-0.4.0}
@@ -34,7 +34,7 @@ seq 100 200 | dd of="$M/volume/changed" conv=notrunc status=none
 placed 2
 for n in 1 2; do until_ok 120 sh -c "grep -rq 'file 1' /run/store$n"; done
 until_ok 120 sh -c "! grep -rq --include='seg-*' --include='pay-*' 'file 2' '$D/n3'"
-if [ "$RELEASE" = 0.5.0 ]; then
+if [ "$RELEASE" != 0.4.0 ]; then
     yes "sent thin" | dd of="$M/thin" bs=100K count=1 iflag=fullblock conv=fsync status=none
     agree
 fi
