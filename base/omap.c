@@ -205,6 +205,22 @@ static void own(struct omap *m, struct path *path)
     }
 }
 
+/* A shared root retains nothing of its own. It must also stay shared, because omap_put_at() goes by that. */
+void omap_shed(struct omap *snapshot, struct slice key)
+{
+    struct path path;
+    check(snapshot->frozen);
+    if (snapshot->root->refs > 1) return;
+    walk(snapshot, key, &path);
+    own(snapshot, &path);
+    for (unsigned d = 0; d < path.leaf; d++) {
+        for (unsigned i = 0; i < path.v[d].at; i++) {
+            omap__page_unref(path.v[d].page->first);
+            omap__remove_child(path.v[d].page, 0);
+        }
+    }
+}
+
 static void resize(struct omap *m, struct path *path, unsigned d, size_t used)
 {
     struct omap_page *p = path->v[d].page;

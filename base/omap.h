@@ -25,6 +25,9 @@ void omap_reclaim(struct buf *retired, size_t pages);
 /* An immutable map that shares the nodes of m; every reading function and omap_snapshot() work on it, a change of it is
  * a caller's mistake. */
 struct omap *omap_snapshot(const struct omap *m);
+/* Lets go of a snapshot's pages before `key`, which must not point into it. Afterwards it may only be read from that
+ * key on, and freed. Its iterators become invalid. */
+void omap_shed(struct omap *snapshot, struct slice key);
 /* m becomes again what it was when this snapshot of it was taken; releases the snapshot. */
 void omap_rollback(struct omap *m, struct omap *snapshot);
 

@@ -170,6 +170,8 @@ static const struct disk_ops ops = {
 /* Signals are for the loop's thread. */
 static void start_lane(struct lane *l, struct io_disk *d, unsigned nthreads)
 {
+    /* The default stacks would take 8 MiB each of `ulimit -d`. */
+    const uv_thread_options_t options = {.flags = UV_THREAD_HAS_STACK_SIZE, .stack_size = MIB};
     sigset_t all, old;
     l->disk = d;
     list_init(&l->queue);
@@ -177,7 +179,7 @@ static void start_lane(struct lane *l, struct io_disk *d, unsigned nthreads)
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
     for (l->nthreads = 0; l->nthreads < nthreads; l->nthreads++) {
-        fatal_if_error(uv_thread_create(&l->threads[l->nthreads], run_lane, l), "start a disk thread");
+        fatal_if_error(uv_thread_create_ex(&l->threads[l->nthreads], &options, run_lane, l), "start a disk thread");
     }
     pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
@@ -219,6 +221,8 @@ int io_disk_open(struct io_loop *l, const char *dir, struct disk **out, struct b
     *out = &d->base.disk;
     return 0;
 }
+
+bool io_disk_copies_on_write(struct disk *disk) { return io__files_copy_on_write(of(disk)->files); }
 
 static void op_submit_read(struct disk *base, struct disk_io *io)
 {

@@ -533,6 +533,8 @@ int io__files_list(struct io__files *f, void (*each)(void *arg, const char *name
     return err;
 }
 
+bool io__files_copy_on_write(const struct io__files *f) { return f->cow.active; }
+
 int io__files_space(struct io__files *f, uint64_t *total, uint64_t *avail)
 {
     struct statvfs v;

@@ -19,4 +19,7 @@ const char *io_store_doubt(const char *dir, const char *data);
 /* As io_disk_open(), for a directory that may be read-only, full or damaged. Only reads are ever carried out. */
 int io_disk_inspect(struct io_loop *l, const char *dir, struct disk **out, struct buf *why);
 
+/* Whether the filesystem of a disk from io_disk_open() may write changed blocks to a new place. */
+bool io_disk_copies_on_write(struct disk *disk);
+
 #endif

@@ -144,12 +144,6 @@ static int move(struct io__conn *c)
 
 /* ---- the exchange ---- */
 
-static int send_step(struct io__conn *c, uint8_t proceed)
-{
-    c->tls->local_steps++;
-    return SSL_write(c->tls->ssl, &proceed, 1) == 1 ? proceed : io__tls_error(c);
-}
-
 static int receive_step(struct io__conn *c)
 {
     uint8_t proceed;
@@ -157,6 +151,15 @@ static int receive_step(struct io__conn *c)
     if (n <= 0) return SSL_get_error(c->tls->ssl, n) == SSL_ERROR_WANT_READ ? -EAGAIN : io__tls_error(c);
     c->tls->local_steps++;
     return proceed <= 1 ? proceed : QE_TLS;
+}
+
+/* A peer that has refused the certificate may have closed the connection already. Its alert says why. */
+static int send_step(struct io__conn *c, uint8_t proceed)
+{
+    c->tls->local_steps++;
+    if (SSL_write(c->tls->ssl, &proceed, 1) == 1) return proceed;
+    int err = io__tls_error(c), alert = receive_step(c);
+    return identity_error(alert) ? alert : err;
 }
 
 /* Returns the byte of the next step, or an error. */

@@ -11,7 +11,8 @@
 
 #include "util/file.h"
 
-#define ROOT "/sys/fs/cgroup"
+#define ROOT         "/sys/fs/cgroup"
+#define SYSTEM_BYTES (UINT64_C(256) * MIB) /* of the RAM, for the kernel and a mount */
 
 /* The start of a file, after a line feed, so that every line follows one. */
 struct kernel_file {
@@ -19,7 +20,8 @@ struct kernel_file {
 };
 
 struct memory_survey {
-    struct memory_bound tightest;
+    struct memory_bound tightest, of_node;
+    unsigned nodes;
     uint64_t lowest_limit, ram, resident;
     bool has_swap;
 };
@@ -52,10 +54,32 @@ static uint64_t number_in(const char *dir, const char *name, uint64_t fallback)
     return number_after(&file, "\n", fallback);
 }
 
-static void consider(struct memory_survey *s, struct memory_bound bound, uint64_t used)
+/* `share` is the part of the limit that a node may plan with. */
+static void consider(struct memory_survey *s, struct memory_bound bound, uint64_t used, uint64_t share)
 {
     bound.available = bound.limit - min_u64(bound.limit, used);
     if (!s->tightest.name || bound.available < s->tightest.available) s->tightest = bound;
+    bound.limit = share;
+    if (!s->of_node.name || share < s->of_node.limit) s->of_node = bound;
+}
+
+/* Counts the processes in a control group whose first argument is "node". The result is between 1 and `most`. */
+static unsigned count_nodes(const char *group, unsigned most)
+{
+    struct kernel_file processes, command;
+    char dir[sizeof "/proc/18446744073709551615"];
+    unsigned nodes = 0;
+    if (most == 1) return 1;
+    load(&processes, group, "cgroup.procs");
+    char *rest = processes.text;
+    for (unsigned long pid; nodes < most && (pid = strtoul(rest, &rest, 10));) {
+        snprintf(dir, sizeof dir, "/proc/%lu", pid);
+        memset(&command, 0, sizeof command);
+        load(&command, dir, "cmdline");
+        size_t second = strlen(command.text) + 1;
+        nodes += second < sizeof command.text && strcmp(command.text + second, "node") == 0;
+    }
+    return nodes ? nodes : 1;
 }
 
 static uint64_t reclaimable(const char *group, bool unified)
@@ -80,7 +104,7 @@ static void consider_group(struct memory_survey *s, const char *group, bool unif
                                  .limit = limit,
                                  .own = s->resident,
                                  .may_swap = s->has_swap && may_swap};
-    consider(s, bound, used - min_u64(used, reclaimable(group, unified)));
+    consider(s, bound, used - min_u64(used, reclaimable(group, unified)), limit / count_nodes(group, s->nodes));
 }
 
 /* A line of /proc/self/cgroup is "ID:CONTROLLERS:GROUP". Version 2 names no controllers. A container may see only its
@@ -105,12 +129,14 @@ static void consider_rlimit(struct memory_survey *s, unsigned resource, const ch
 {
     struct rlimit r;
     if (getrlimit(resource, &r) == 0 && r.rlim_cur != RLIM_INFINITY)
-        consider(s, (struct memory_bound){.name = name, .limit = r.rlim_cur, .own = used}, used);
+        consider(s, (struct memory_bound){.name = name, .limit = r.rlim_cur, .own = used, .is_virtual = true}, used,
+                 r.rlim_cur);
 }
 
-static struct memory_survey survey(void)
+static struct memory_survey survey(unsigned nodes)
 {
-    struct memory_survey s = {.ram = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE)};
+    struct memory_survey s = {.nodes = nodes,
+                              .ram = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE)};
     struct kernel_file file;
 
     load(&file, "/proc/self", "status");
@@ -124,13 +150,21 @@ static struct memory_survey survey(void)
     s.lowest_limit = s.ram;
     s.has_swap = number_after(&file, "\nSwapFree:", 0) > 0;
     struct memory_bound ram = {.name = "the machine's RAM", .limit = s.ram, .own = s.resident, .may_swap = s.has_swap};
-    consider(&s, ram, s.ram - min_u64(s.ram, number_after(&file, "\nMemAvailable:", s.ram / KIB) * KIB));
+    consider(&s, ram, s.ram - min_u64(s.ram, number_after(&file, "\nMemAvailable:", s.ram / KIB) * KIB),
+             (s.ram - min_u64(s.ram / 4, SYSTEM_BYTES)) / nodes);
 
     load(&file, "/proc/self", "cgroup");
     for (char *rest = file.text; rest;) consider_hierarchy(&s, strsep(&rest, "\n"));
     return s;
 }
 
-uint64_t memory_limit(void) { return survey().lowest_limit; }
+uint64_t memory_limit(void) { return survey(1).lowest_limit; }
 
-struct memory_bound memory_tightest(void) { return survey().tightest; }
+struct memory_bound memory_tightest(void) { return survey(1).tightest; }
+
+struct memory_bound memory_of_node(unsigned nodes, struct memory_bound *tightest)
+{
+    const struct memory_survey s = survey(nodes);
+    *tightest = s.tightest;
+    return s.of_node;
+}

@@ -1,9 +1,14 @@
 util_sources = files(
+  'descendants.c',
   'fatal.c',
   'file.c',
+  'interrupt.c',
   'memory.c',
   'number.c',
   'pidfile.c',
+  'supervisor.c',
+  'supervisor_plan.c',
+  'supervisor_process.c',
   'text.c',
   'unpack.c',
 )

@@ -36,6 +36,20 @@ size_t text_valid_prefix(struct slice text)
     return at;
 }
 
+size_t text_fitting_prefix(struct slice text, size_t columns)
+{
+    size_t at = 0;
+    while (at < text.n) {
+        int32_t ch;
+        ssize_t n = utf8proc_iterate(text.p + at, (ssize_t)(text.n - at), &ch);
+        size_t width = n > 0 ? (size_t)utf8proc_charwidth(ch) : 1;
+        if (width > columns) break;
+        columns -= width;
+        at += n > 0 ? (size_t)n : 1;
+    }
+    return at;
+}
+
 static bool is_space(uint8_t ch) { return ch == ' ' || (ch >= '\t' && ch <= '\r'); }
 
 struct slice text_skip_bom(struct slice text)
@@ -113,7 +127,20 @@ static void put_printf(struct buf *out, struct slice bytes)
     buf_printf(out, "')\"'");
 }
 
-void text_shell_quote(struct buf *out, const char *word)
+/* A command substitution drops the newlines at its end, so it has to include the character after them. Only a word that
+ * ends with one needs $'\n', which older versions of dash lack. Returns the number of bytes that it has consumed. */
+static size_t put_newlines(struct buf *out, const char *text)
+{
+    size_t count = strspn(text, "\n");
+    if (!text[count]) {
+        buf_printf(out, "'$'\\n''");
+        return 1;
+    }
+    put_printf(out, slice_of(text, count + 1));
+    return count + 1;
+}
+
+static void quote(struct buf *out, const char *word, bool is_inline)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=./:,%@";
     struct slice rest = slice_str(word);
@@ -126,13 +153,36 @@ void text_shell_quote(struct buf *out, const char *word)
         int32_t ch;
         ssize_t n = utf8proc_iterate(rest.p, (ssize_t)rest.n, &ch);
         struct slice bytes = slice_of(rest.p, n > 0 ? (size_t)n : 1);
-        if (n <= 0 || (is_invisible(ch) && ch != '\n' && ch != '\t'))
+        if (is_inline && rest.p[0] == '\n')
+            bytes.n = put_newlines(out, (const char *)rest.p);
+        else if (n <= 0 || (ch == '\n' || ch == '\t' || ch == '`' ? is_inline : is_invisible(ch)))
             put_printf(out, bytes);
         else
             put_bytes(out, ch == '\'' ? slice_str("'\\''") : bytes);
         rest = slice_after(rest, bytes.n);
     }
     put_u8(out, '\'');
+}
+
+void text_shell_quote(struct buf *out, const char *word) { quote(out, word, false); }
+
+void text_shell_inline(struct buf *out, const char *word) { quote(out, word, true); }
+
+void text_shell_option(struct buf *out, const char *option, const char *value)
+{
+    buf_printf(out, " %s ", option);
+    text_shell_inline(out, value);
+    buf_printf(out, "%s", "");
+}
+
+struct text_word text_word(const char *word)
+{
+    struct text_word result;
+    struct buf quoted = {0};
+    text_shell_inline(&quoted, word);
+    snprintf(result.text, sizeof result.text, "%.*s", (int)quoted.n, (const char *)quoted.p);
+    buf_free(&quoted);
+    return result;
 }
 
 int text_word_position(const char *list, const char *word)

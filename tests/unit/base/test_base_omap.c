@@ -757,6 +757,28 @@ static void test_reclaim_in_steps(void **state)
 }
 
 /* Deep trees: the longest keys make the narrowest inner pages; a snapshot of each size of the tree. */
+static void test_shed_keeps_only_the_rest(void **state)
+{
+    enum { ROWS = 20000, STEP = 777, PAGE_ROWS = 64 };
+    struct omap *m = omap_new();
+    struct omap_iter live, old;
+    for (uint64_t i = 0; i < ROWS; i++) put_number(m, i, 100);
+    struct omap *snapshot = omap_snapshot(m);
+    for (uint64_t i = 0; i < ROWS; i += 50) put_number(m, i, 90);
+    omap_seek(&live, m, slice_of("", 1));
+    for (uint64_t passed = 0; live.valid; passed++, omap_next(&live)) {
+        uint64_t kept = 0;
+        if (passed % STEP) continue;
+        omap_shed(snapshot, omap_iter_key(&live));
+        for (omap_seek(&old, snapshot, slice_of("", 1)); old.valid; omap_next(&old), kept++)
+            assert_int_equal(omap_iter_value(&old).n, 100);
+        assert_in_range(kept, ROWS - passed, ROWS - passed + PAGE_ROWS);
+    }
+    omap_free(snapshot);
+    validate(m);
+    omap_free(m);
+}
+
 static void test_longest_keys(void **state)
 {
     enum { N = 3000 };
@@ -795,6 +817,7 @@ int main(void)
         cmocka_unit_test(test_memory_shrinks),
         cmocka_unit_test(test_nothing_leaks),
         cmocka_unit_test(test_reclaim_in_steps),
+        cmocka_unit_test(test_shed_keeps_only_the_rest),
         cmocka_unit_test(test_longest_keys),
         cmocka_unit_test(test_random_in_place),
         cmocka_unit_test(test_random_with_snapshots),

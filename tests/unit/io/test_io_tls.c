@@ -476,6 +476,33 @@ static void strangers_do_not_get_the_local_socket(void **state)
     connect_beside_strangers(32, AF_INET); /* They fill the listener's queue. */
 }
 
+static bool revokes_all(void *count, const struct identity *peer) { return ++*(unsigned *)count; }
+
+static unsigned refusals;
+
+static void await_refusal(const SSL *ssl, int where, int result)
+{
+    while (where & SSL_CB_HANDSHAKE_DONE && !refusals) run_briefly(loop);
+    if (where & SSL_CB_HANDSHAKE_DONE) run_briefly(loop);
+}
+
+/* The node closes the connection before the dialler sends its first step. */
+static void a_slow_dialler_learns_why_it_is_refused(void **state)
+{
+    listen_as(ROLE_NODE, HOUR_S);
+    net_revocations(io_net(loop), revokes_all, &refusals);
+    struct io_loop *other = dial_from_other_loop(addr);
+    const struct io__conn *dialler = container_of(client.conn, struct io__conn, base);
+    while (!dialler->tls) run_briefly(other);
+    SSL_set_info_callback(dialler->tls->ssl, await_refusal);
+    while (!client.closed) {
+        run_briefly(loop);
+        run_briefly(other);
+    }
+    assert_int_equal(client.err, QE_CERT_REVOKED);
+    io_loop_free(other);
+}
+
 static void forward(int from, int to)
 {
     char bytes[4096];
@@ -523,6 +550,7 @@ int main(void)
         TEST(long_connections_update_their_keys),
         TEST(a_token_authenticates_both_sides),
         TEST(a_revocation_covers_all_renewals),
+        TEST(a_slow_dialler_learns_why_it_is_refused),
         TEST(strangers_do_not_get_the_local_socket),
         TEST(a_connection_through_a_proxy_stays_encrypted),
         LOCAL(frames_survive_backpressure_and_pauses),
