@@ -74,9 +74,11 @@ raft_sources = files(
   'log/store_scan.c',
   'log/store_space.c',
   'log/thin.c',
+  'log/wear.c',
   'node/checkpoint_send.c',
   'node/checkpoint_write.c',
   'node/history.c',
+  'node/log_policy.c',
   'node/node.c',
   'node/node_data.c',
   'node/node_digest.c',
@@ -93,6 +95,7 @@ raft_sources = files(
   'node/relay_pace.c',
   'node/relay_pieces.c',
   'node/relay_stage.c',
+  'node/retained.c',
   'node/thrift.c',
 )
 raft_lib = static_library('qfs_raft', raft_sources, include_directories: root, dependencies: [base_dep])

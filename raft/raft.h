@@ -48,6 +48,7 @@ struct node_sm {
      * snap_next: 1: a block was appended to *block (cleared by the caller), 0: there are no more. */
     void *(*snap_begin)(void *arg);
     int (*snap_next)(void *snap, struct buf *block);
+    void *(*snap_copy)(const void *snap); /* of an image that has not been read */
     void (*snap_end)(void *snap);
     /* How much memory the state takes, about: as it grows, so does the image that disk is kept for. May be NULL. */
     uint64_t (*bytes)(void *arg);
@@ -99,6 +100,8 @@ struct node_scrub_config {
     uint64_t interval_s;                        /* between the starts of two passes; 0: a week; or NODE_SCRUB_OFF */
     uint64_t rate;                              /* bytes read per second; 0: 32 MiB */
 };
+
+#define NODE_LOG_CACHE_BYTES (UINT64_C(32) * MIB) /* the default of log.cache_bytes */
 
 struct node_config {
     uint64_t id;
@@ -195,6 +198,8 @@ void node_live_add(struct node *n, uint64_t index, int64_t delta);
 void node_band_changed(struct node *n, const struct band *band);        /* by the command that is being applied */
 /* Sets the number of copies that data should have, and the least that it may have. See raft/data/surplus.h. */
 void node_set_copies(struct node *n, uint32_t target, uint32_t min);
+/* The node keeps its surplus copies up to this index while it has space, because it is being drained. 0 ends that. */
+void node_keep_surplus(struct node *n, uint64_t index);
 /* Keeps the range for a few seconds even if it is deleted, because the leader may be about to fetch it. */
 void node_linger(struct node *n, struct node_range range);
 /* Leader: whether entries have waited a second for a commit. Periodic proposals must pause then, or they would fill the logs. */
@@ -245,7 +250,9 @@ struct node_report {
     uint64_t omitted_index;             /* Up to this entry it may lack unsettled data, although it is complete. 0: it does not. */
     uint64_t retracts;                  /* 1 while the bands may record a copy that it has lost */
     uint64_t foreign_bytes;             /* the part of disk_bytes that other programs use */
+    uint64_t usual_foreign_bytes;       /* the part of that which is known not to be recent */
     uint64_t crowded;                   /* 1 if its stores have space that it cannot use, because its data directory is full */
+    uint64_t memory_budget;             /* the size of the state machine that its memory allows; 0: unknown */
 };
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */
@@ -281,6 +288,8 @@ void node_raise_level(struct node *n, enum format_level level);
 uint64_t node_scrub(struct node *n, uint64_t rate);
 /* Advances *at to the first range that ends after it and that no member has, up to the entry `last`. */
 bool node_next_lost(const struct node *n, struct node_range *at, uint64_t last);
+/* Stores those of the bytes that are lost, and ignores the others. They come from outside the cluster. */
+void node_supply(struct node *n, struct node_range range, const uint8_t *bytes);
 bool node_scrub_left_damage(const struct node *n);     /* in its last complete pass */
 
 struct node_scrub_status {

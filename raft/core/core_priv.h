@@ -82,7 +82,7 @@ struct raft_peer {
     /* leader: */
     enum raft__state state;
     uint64_t match, next;
-    uint64_t match_round; /* the round that told `match`: who lacks what is before it, and says so in a later one, ... */
+    uint64_t match_round; /* the round when `match` rose: who lacks what is before it, and says so in a later one, ... */
     bool forgot;          /* ... has lost it, and is yet to be told */
     uint64_t acked_round;
     uint64_t hold;     /* for so long it elects no other, as its last answer said; 0: that did not */

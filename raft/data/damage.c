@@ -5,6 +5,8 @@
 
 #define REVIEW_RANGES 4096u
 #define RETRY_RANGES  1024u
+#define SUPPLIED_MAX                                                                                                   \
+    ((uint64_t)64 * MIB) /* More is ignored while the disk is busy, and stays lost until it is sent again. */
 #define LOST_RETRY_NS (60 * NS_PER_S)
 
 static uint64_t now(const struct node_data *nd) { return clock_now(nd->clock); }
@@ -111,6 +113,30 @@ void data__damage_result(struct node_data *nd, const struct repair_result *resul
     }
 }
 
+void data_supply(struct node_data *nd, struct node_range range, const uint8_t *bytes)
+{
+    uint64_t end = (uint64_t)range.off + range.n;
+    struct damage_item item = {.range = {range.index, range.off}};
+    if (repair_load(nd->queue, REPAIR_COMPACTION).request_bytes > SUPPLIED_MAX) return;
+    while (range.n && data__damage_next(nd, &item, range.index, DAMAGE_LOST) && item.range.off < end) {
+        uint32_t from = (uint32_t)max_u64(item.range.off, range.off);
+        const struct node_range part = {range.index, from,
+                                        (uint32_t)(min_u64((uint64_t)item.range.off + item.range.n, end) - from)};
+        repair_supply(
+            nd->queue,
+            (struct repair_request){.cause = REPAIR_COMPACTION, .range = part, .corrupt = item.state & DAMAGE_CORRUPT},
+            bytes + (from - range.off));
+    }
+}
+
+/* A holder that confirms the whole band has found its lost ranges, so the next review asks for them again. */
+void data__damage_band_changed(struct node_data *nd, const struct band *b)
+{
+    struct damage_item item = {.range.index = b->first};
+    if (b->confirmed.n > b->excused.n && damage_set_next(&nd->damage.set, &item, b->last, DAMAGE_ANY_LOSS))
+        nd->damage.lost.at = 0;
+}
+
 /* ---- the review ---- */
 
 struct trim {
@@ -196,11 +222,30 @@ static void log_new_loss(struct node_data *nd)
     d->logged_bytes = bytes;
 }
 
+/* The record changes only after its byte has been checked, and that needs the state that refers to it. */
+static void update_record(struct node_data *nd)
+{
+    struct log_corrupt_byte at = log_corrupt_byte(nd->log);
+    struct damage_item first = {0};
+    if (at.index && !nd->damage.recalled) {
+        if (data__view(nd).applied < at.index) return;
+        if (at.off < LOG_ENTRY_MAX && is_stored(nd, (struct node_range){at.index, at.off, 1}))
+            repair_submit(nd->queue,
+                          (struct repair_request){.cause = REPAIR_COMPACTION, .range = {at.index, at.off, 1}});
+    } else if (data__damage_next(nd, &first, UINT64_MAX, DAMAGE_CORRUPT)) {
+        log_set_corrupt_byte(nd->log, (struct log_corrupt_byte){first.range.index, first.range.off});
+    } else if (repair_idle(nd->queue, REPAIR_COMPACTION)) {
+        log_set_corrupt_byte(nd->log, (struct log_corrupt_byte){0});
+    }
+    nd->damage.recalled = true;
+}
+
 void data__damage_review(struct node_data *nd)
 {
     struct damage *d = &nd->damage;
     if (data__view(nd).stopped || data__view(nd).receiving) return;
     review_some(nd);
+    update_record(nd);
     if (repair_idle(nd->queue, REPAIR_REFILL)) log_new_loss(nd);
     if (!d->unsettled) d->backoff_ns = d->corrupt.at = 0;
     if (!repair_idle(nd->queue, REPAIR_COMPACTION)) return;

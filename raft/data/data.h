@@ -78,6 +78,7 @@ bool data_keeps_fallback(const struct node_data *nd);
 void data_abandon_fallback(struct node_data *nd, const char *reason);
 /* The log has freed the data that a checkpoint at `index` does not contain, although that is not installed. */
 void data_freed_ahead(struct node_data *nd, uint64_t index);
+void data_released(struct node_data *nd, uint64_t entry); /* That entry has deleted or overwritten file data. */
 
 /* ---- messages ---- */
 
@@ -92,9 +93,11 @@ void data_claims_void(struct node_data *nd, uint64_t member); /* on the leader, 
 void data_payload(struct node_data *nd, struct log_read *read);
 void data_band_changed(struct node_data *nd, const struct band *b);
 void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min);
+void data_keep_surplus(struct node_data *nd, uint64_t index);
 void data_linger(struct node_data *nd, struct node_range range);
 uint64_t data_scrub(struct node_data *nd, uint64_t rate);
 bool data_next_lost(const struct node_data *nd, struct node_range *at, uint64_t last);
+void data_supply(struct node_data *nd, struct node_range range, const uint8_t *bytes);
 bool data_installing(const struct node_data *nd);
 void data_status(const struct node_data *nd, struct node_status *out);
 

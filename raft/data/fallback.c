@@ -9,7 +9,8 @@ void data_applying_thin(struct node_data *nd, uint64_t index)
 {
     nd->fallback.complete_at = 0;
     if (nd->cfg->witness || nd->fallback.state != FALLBACK_NONE) return;
-    nd->fallback = (struct fallback){.state = FALLBACK_KEPT, .index = index - 1};
+    nd->fallback =
+        (struct fallback){.state = FALLBACK_KEPT, .index = index - 1, .released_by = nd->fallback.released_by};
     log_retain_dead(nd->log, true);
 }
 
@@ -20,7 +21,7 @@ void data_abandon_fallback(struct node_data *nd, const char *reason)
     if (data_keeps_fallback(nd))
         trace_warn(nd->trace, "node %" PRIu64 ": discarding its last complete state, of entry %" PRIu64 ", because %s",
                    nd->cfg->id, nd->fallback.index, reason);
-    nd->fallback = (struct fallback){.state = FALLBACK_ABANDONED};
+    nd->fallback = (struct fallback){.state = FALLBACK_ABANDONED, .released_by = nd->fallback.released_by};
     log_retain_dead(nd->log, false);
 }
 
@@ -30,6 +31,8 @@ void data_freed_ahead(struct node_data *nd, uint64_t index)
     data_abandon_fallback(nd, "disk space is short");
     nd->fallback.freed_until = index;
 }
+
+void data_released(struct node_data *nd, uint64_t entry) { nd->fallback.released_by = entry; }
 
 static bool refers_to_freed_data(const struct node_data *nd)
 {
@@ -45,7 +48,7 @@ void data__fallback_review(struct node_data *nd)
     if (f->complete_at && log_durable(nd->log) >= f->complete_at) {
         /* Data that is lost for good is no reason for a later `recover` to go back to this point. */
         if (data_keeps_fallback(nd) && nd->refill.missing) nd->host.request_checkpoint(nd->host.arg, f->index);
-        *f = (struct fallback){.state = FALLBACK_NONE};
+        *f = (struct fallback){.state = FALLBACK_NONE, .released_by = f->released_by};
         log_retain_dead(nd->log, false);
     } else if (data_keeps_fallback(nd) && (log_tight(nd->log) || nd->refill.pass.no_space)) {
         data_abandon_fallback(nd, "disk space is short");
@@ -55,7 +58,11 @@ void data__fallback_review(struct node_data *nd)
 bool data__lacks_complete_state(const struct node_data *nd)
 {
     if (nd->cfg->witness || nd->surplus.fenced) return false;
-    if (nd->fallback.state == FALLBACK_ABANDONED && (nd->omitted.last || refers_to_freed_data(nd))) return true;
+    if (!data_keeps_fallback(nd) && log_blocked(nd->log) && log_durable(nd->log) < nd->fallback.released_by)
+        return true;
+    /* The refill may finish a band before it counts the thin entries that it has taken over. */
+    bool may_lack = nd->omitted.last || !nd->refill.filled;
+    if (nd->fallback.state == FALLBACK_ABANDONED && (may_lack || refers_to_freed_data(nd))) return true;
     if (!awaits_data(nd) || nd->refill.replaying) return false;
     return !data_keeps_fallback(nd) || nd->refill.first_absent <= nd->fallback.index;
 }

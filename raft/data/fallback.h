@@ -16,6 +16,7 @@ struct fallback {
     uint64_t index;       /* of the kept state */
     uint64_t complete_at; /* A later state lacks nothing, but this entry may not be durable yet. 0: there is none. */
     uint64_t freed_until; /* The states before this entry refer to data that has been freed. */
+    uint64_t released_by; /* the newest entry that has released data */
 };
 
 void data__fallback_review(struct node_data *nd);

@@ -142,11 +142,15 @@ void data_band_changed(struct node_data *nd, const struct band *b)
     struct holding *h = &nd->holding;
     struct duty *d = duty_from(h, b->first);
     data__refill_note_band_entry(nd);
+    data__damage_band_changed(nd, b);
     if (!band_involves(b, nd->cfg->id)) {
         for (; d && d->last <= b->last; d = duty_from(h, b->first)) duty_end(h, d);
         if (band_surplus_on(b, nd->cfg->id)) data__surplus_review(nd, b->first, b->last);
     } else if ((d && d->last <= b->last) || needs_duty(nd, b)) {
-        compare_with_row(nd, duty_for(nd, b));
+        bool was_skipped = d && d->last <= b->last && !d->owed && d->state != DUTY_COMPLETE;
+        d = duty_for(nd, b);
+        compare_with_row(nd, d);
+        if (was_skipped && d->owed && nd->surplus.fenced) data__refill_recount(nd, b->first);
     }
 }
 
@@ -315,12 +319,28 @@ void data_claims_received(struct node_data *nd, uint64_t member, struct slice cl
         nd->sm->claims(nd->sm->arg, member, claims, stalled);
 }
 
+/* A node that started without a store checks its bands only when its log is committed, which may never happen. */
+static bool has_unchecked_loss(const struct node_data *nd)
+{
+    return !data__refill_reached_goal(nd) && log_awaits_store(nd->log);
+}
+
+static bool cannot_check(struct node_data *nd)
+{
+    struct holding *h = &nd->holding;
+    if (data__view(nd).leads || !has_unchecked_loss(nd))
+        h->doubts_at = 0;
+    else if (!h->doubts_at && data__view(nd).leader)
+        h->doubts_at = now(nd) + STALLED_NS;
+    return h->doubts_at && now(nd) > h->doubts_at;
+}
+
 bool data__holding_disowns(struct node_data *nd, bool lags)
 {
     struct holding *h = &nd->holding;
     h->knows_rows = nd->surplus.fenced && (h->knows_rows || data_may_drop(nd, data__view(nd).applied));
     if (data__view(nd).receiving && data__holding_retracts(nd)) return true; /* It sends no claims meanwhile. */
-    return (nd->surplus.fenced && !h->knows_rows) || (lags && log_awaits_store(nd->log));
+    return cannot_check(nd) || (nd->surplus.fenced && !h->knows_rows) || (lags && log_awaits_store(nd->log));
 }
 
 bool data__holding_retracts(const struct node_data *nd)
@@ -344,8 +364,7 @@ void data_claims_void(struct node_data *nd, uint64_t member)
 
 void data__holding_doubt(struct node_data *nd)
 {
-    if (data_commits_stall(nd) && !data__refill_reached_goal(nd) && log_awaits_store(nd->log))
-        data_claims_void(nd, nd->cfg->id);
+    if (data_commits_stall(nd) && has_unchecked_loss(nd)) data_claims_void(nd, nd->cfg->id);
 }
 
 void data__send_claims(struct node_data *nd, struct slice claims)

@@ -48,6 +48,7 @@ struct holding {
     bool last_failed;    /* the latest pass */
     bool losses_pending; /* an unchecked duty stems from data__holding_lacks() */
     bool recovered;      /* what the log found at its start has been synced */
+    uint64_t doubts_at;  /* when a follower that cannot check its bands disowns them, or 0 */
     bool knows_rows;     /* It is fenced, but has caught up with the bands. */
     struct log_commit_record commit;
 

@@ -472,6 +472,13 @@ bool data__refill_resume(struct node_data *nd, uint64_t first)
     return true;
 }
 
+void data__refill_recount(struct node_data *nd, uint64_t first)
+{
+    if (nd->refill.phase != REFILL_DONE) enter(nd, REFILL_PAUSE);
+    check(data__refill_resume(nd, first));
+    set_filled(nd, false);
+}
+
 void data_start(struct node_data *nd)
 {
     data__omitted_start(nd);

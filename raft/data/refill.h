@@ -10,7 +10,7 @@
  *                         +--------------------+
  *
  * Later entries never revive a dead range, so one walk is enough to prove that nothing is missing. Only thin entries
- * add missing data, and omitted.h starts another walk for them.
+ * (omitted.h) and the cancelled move of a band add missing data, and both start another walk.
  *
  * The node is *filled* once nothing is missing, or once a whole FETCH pass has left only ranges that are deleted or
  * that every member has denied. The core knows this flag (RAFT_EV_FILLED): until it is set, a fenced node stays fenced
@@ -76,6 +76,8 @@ void data__refill_init(struct node_data *nd);
 void data__refill_free(struct node_data *nd);
 /* Looks for missing data again, from this entry on. Returns false, and does nothing, while a walk is in progress. */
 bool data__refill_resume(struct node_data *nd, uint64_t first);
+/* The same for data that an earlier walk has skipped. It interrupts a walk, and the node is no longer filled. */
+void data__refill_recount(struct node_data *nd, uint64_t first);
 void data__refill_poll(struct node_data *nd); /* A band may have become due. */
 void data__refill_note_band_entry(struct node_data *nd);
 bool data__refill_reached_goal(const struct node_data *nd);

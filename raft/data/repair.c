@@ -227,6 +227,8 @@ static void find_copy(struct part *p)
     struct node_range range = range_of(p);
     if (is_cancelled(p) || (client->wanted && !client->wanted(client->arg, range))) {
         end(p);
+    } else if (p->data) { /* It was supplied. */
+        store(p);
     } else if (p->local_run || p->fetch.request.cause == REPAIR_INSTALL) { /* The local entry may be another one. */
         start_fetch(p);
     } else {
@@ -338,6 +340,13 @@ void repair_submit(struct repair_queue *q, struct repair_request request)
         request.range.n = (uint32_t)min_u64(left, FETCH_BYTES_MAX);
         enqueue(q, request, NULL);
     }
+}
+
+void repair_supply(struct repair_queue *q, struct repair_request request, const uint8_t *bytes)
+{
+    struct part *p = enqueue(q, request, NULL);
+    p->data = blob_new(request.range.n);
+    memcpy(p->data->p, bytes, request.range.n);
 }
 
 void repair_read(struct repair_queue *q, struct log_read *read, int err, bool forwards)

@@ -80,6 +80,8 @@ struct repair_queue *repair_new(struct log *log, struct clock *clock, struct rep
 void repair_free(struct repair_queue *q); /* The log must be closed before the loop runs again. */
 void repair_set_client(struct repair_queue *q, enum repair_cause cause, struct repair_client client);
 void repair_submit(struct repair_queue *q, struct repair_request request);
+/* Stores a copy of these bytes instead of fetching the range. */
+void repair_supply(struct repair_queue *q, struct repair_request request, const uint8_t *bytes);
 /* Completes a read that has failed locally with `err`. It does not wait until the data is stored. */
 void repair_read(struct repair_queue *q, struct log_read *read, int err, bool forwards);
 /* The cause's requests yield no further results, but count in its load until they have ended. */

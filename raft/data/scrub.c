@@ -429,7 +429,8 @@ void data__scrub_init(struct node_data *nd)
     if (!s->record->since) s->record->since = wall_seconds(nd); /* the next election or entry saves it */
     if (nd->cfg->scrub.interval_s == NODE_SCRUB_OFF) s->record->end = 0;
     /* The record does not say which ranges are damaged, and they count as copies until they are found again. */
-    s->requested = due(nd) && !s->record->end && (s->record->last.unrepaired || log_was_restored(nd->log));
+    bool has_damage = s->record->last.unrepaired || log_was_restored(nd->log) || log_corrupt_byte(nd->log).index;
+    s->requested = due(nd) && !s->record->end && has_damage;
     step_in(nd, START_NS);
 }
 

@@ -40,6 +40,7 @@ bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, 
 {
     uint32_t needed = short_of_space ? nd->surplus.min : nd->surplus.target, copies = 0;
     if (!needed || !band_surplus_on(b, nd->cfg->id)) return false;
+    if (!short_of_space && b->first <= nd->surplus.keep_until && nd->surplus.keep_until) return false;
     for (const uint64_t *id = b->confirmed.ids; id < b->confirmed.ids + b->confirmed.n; id++) {
         const struct node_report *report = nd->host.report(nd->host.arg, *id);
         if (report && data__peer(nd, *id).is_member)
@@ -169,6 +170,8 @@ void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min)
     s->horizon = data__view(nd).leader ? raft_known_commit(nd->core) : 0;
     offer_copies(nd);
 }
+
+void data_keep_surplus(struct node_data *nd, uint64_t index) { nd->surplus.keep_until = index; }
 
 void data_raise_min_copies(struct node_data *nd, uint32_t min, uint64_t index)
 {

@@ -22,11 +22,12 @@ struct surplus {
     struct buf spans;       /* the ranges of indexes that may have surplus data */
     struct index_span kept; /* covers the copies that had to stay; `last` is 0 if there are none */
     uint64_t kept_at;
-    uint64_t horizon; /* the commit index a second ago; 0 if there was no leader */
-    bool current;     /* The node has reached it. Otherwise its rows and its target may be obsolete. */
-    uint64_t floor;   /* The node has confirmed no assignment after this entry that it has not applied. */
-    uint64_t trimmed; /* log_first() at the last review */
-    uint64_t offered; /* The search for copies to offer continues after this entry. */
+    uint64_t horizon;    /* the commit index a second ago; 0 if there was no leader */
+    bool current;        /* The node has reached it. Otherwise its rows and its target may be obsolete. */
+    uint64_t floor;      /* The node has confirmed no assignment after this entry that it has not applied. */
+    uint64_t trimmed;    /* log_first() at the last review */
+    uint64_t offered;    /* The search for copies to offer continues after this entry. */
+    uint64_t keep_until; /* see node_keep_surplus() */
     bool fenced;
     uint32_t target, min; /* see data_set_copies() */
     /* The minimum in the newest snapshot that has arrived, and its index. It is 0 once `min` is as new. */

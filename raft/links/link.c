@@ -14,7 +14,6 @@
 
 /* The least number of ticks between two probes. */
 #define BUSY_TICKS        3u
-#define CHANGED_TICKS     20u
 #define RECHECK_TICKS_MIN 8u
 #define REFRESH_TICKS     120u
 
@@ -42,13 +41,12 @@ static void judge_probe(struct link_health *l, const struct link_activity *a, co
         l->strikes--; /* The other traffic may have been a probe. */
 }
 
-/* A steady load needs no new probe, and neither does one that shows by itself that the link is fast. */
+/* A steady load needs no new probe, and neither does one that leaves the link mostly idle or shows that it is fast. */
 static bool load_needs_probe(const struct link_health *l, const struct link_activity *a, const struct link_context *c)
 {
     if (l->used_ticks < USED_TICKS) return false;
     if (!l->rate || l->age >= REFRESH_TICKS) return true;
-    unsigned interval = a->busy_ns >= BUSY_NS ? BUSY_TICKS + c->peers : CHANGED_TICKS;
-    return l->load_changed && l->age >= interval && !is_fast(c->traffic, c);
+    return a->busy_ns >= BUSY_NS && l->load_changed && l->age >= BUSY_TICKS + c->peers && !is_fast(c->traffic, c);
 }
 
 static unsigned tick_rate(struct link_health *l, const struct link_activity *a, const struct link_context *c)

@@ -42,9 +42,10 @@ enum log_disk_state {
 };
 const char *log_disk_state_name(enum log_disk_state state);
 
-/* The errors of a disk since the node started. A page counts once, however often it is read. */
+/* The errors of a disk. A page counts once in each process, however often it is read. */
 struct log_disk_errors {
     uint64_t read, write, checksum;
+    uint32_t since; /* the time of the first one, in seconds since 1970 */
 };
 
 struct log_disk {
@@ -77,5 +78,15 @@ struct log_space {
     bool degraded;         /* a store is missing or has failed */
 };
 void log_space(struct log *log, struct log_space *out);
+/* To be called once a second, with the result of log_space(). Returns how much of `foreign` is usual. */
+uint64_t log_watch_disks(struct log *log, const struct log_space *space);
+
+/* One byte of file data that is known to be corrupt here. It survives a restart. An index of 0 means none. */
+struct log_corrupt_byte {
+    uint64_t index;
+    uint32_t off;
+};
+struct log_corrupt_byte log_corrupt_byte(const struct log *log);
+void log_set_corrupt_byte(struct log *log, struct log_corrupt_byte at);
 
 #endif

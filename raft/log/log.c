@@ -229,6 +229,14 @@ void log_applied(struct log *log, uint64_t index)
     if (log->cached > log->cfg.cache_bytes) raft__log_wake(log);
 }
 
+uint64_t log_cache_used(const struct log *log) { return log->cached; }
+
+void log_set_cache(struct log *log, uint64_t bytes)
+{
+    log->cfg.cache_bytes = bytes;
+    if (log->cached > bytes) raft__log_wake(log);
+}
+
 static void evict(struct log *log)
 {
     uint64_t upto = min_u64(log->w.durable, log->applied);
@@ -272,6 +280,7 @@ static void turn_fired(struct timer *t)
 static void mark_fired(struct timer *t)
 {
     struct log *log = t->arg;
+    if (!log->failed) raft__skeletons_sync(log);
     if (log->failed || log->w.busy || log->meta.marked_seq == log->w.dur_seq) return;
     log->meta.want = true;
     raft__log_wake(log);

@@ -49,9 +49,13 @@ struct log_callbacks {
     void (*damaged)(void *arg, uint64_t index, uint32_t off, uint32_t len);
     /* Little space: entries wait, or soon do, for what a checkpoint would set free. May be NULL. */
     void (*starved)(void *arg);
+    /* Returns whether a new segment may take the space that is kept for the next checkpoint. NULL: it may. */
+    bool (*may_take_reserve)(void *arg);
     /* A store has gone or returned, so log_has() may have changed for any entry. May be NULL. */
     void (*stores_changed)(void *arg);
 };
+
+#define LOG_ZERO_AHEAD_BYTES (256u * KIB)
 
 struct log_config {
     uint64_t cluster_id;                /* 0 while not known; see log_set_identity */
@@ -59,6 +63,7 @@ struct log_config {
     uint32_t segment_bytes;             /* multiple of 4096; 16 MiB by default */
     bool whole_entries;                 /* Only an entry larger than a segment is split, as up to 0.3.0. For tests. */
     uint32_t spare_segments;            /* pre-written ones kept ready */
+    uint32_t zero_ahead_bytes;          /* Small writes to a segment that is only allocated add these zeros (zeros.h). */
     uint32_t sharers;                   /* logs on this disk, which fill it alike; 0: this one only */
     uint32_t spare_keep;                /* so many spent ones are kept to be written again, if that is more */
     uint64_t cache_bytes;               /* entries kept in memory for followers, apply and reads */
@@ -214,9 +219,13 @@ struct log_stats {
 /* Compaction is to try again where it found damage. */
 void log_look_again(struct log *log);
 void log_stats(const struct log *log, struct log_stats *out);
+uint64_t log_cache_used(const struct log *log);
+/* Changes log_config.cache_bytes. Entries leave the cache only when they are durable and applied. */
+void log_set_cache(struct log *log, uint64_t bytes);
 /* True when so little space is left that only what frees space should be accepted. */
 bool log_disk_full(const struct log *log);
 bool log_blocked(const struct log *log); /* a write waits for free space */
+bool log_has_spare(const struct log *log); /* The next segment needs no free space. */
 /* So many bytes of entries surely fit before that is so. */
 uint64_t log_room(struct log *log);
 /* Returns the live bytes that the disks could hold in all, if compaction freed what it can. */

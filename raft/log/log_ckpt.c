@@ -56,8 +56,6 @@ uint64_t raft__ckpt_bytes(const struct log *log)
     return ck ? (ck->page0 * PAGE_BYTES - ck->unwritten) * (1u + ck->im.has_twin) : 0;
 }
 
-uint64_t raft__ckpt_upto(const struct log *log) { return log->ckpt && !log->ckpt->install ? log->ckpt->im.index : 0; }
-
 bool raft__ckpt_listing(const struct log *log) { return log->ckpt && log->ckpt->phase > WAIT; }
 
 bool raft__installing(const struct log *log) { return log->ckpt && log->ckpt->install; }
@@ -435,6 +433,8 @@ static void finish_stream(struct log_ckpt *ck)
         store_u32(row + 8, im->blocks[i].len);
         put(ck, row, 12);
     }
+    /* The twin may directly follow the checkpoint on the disk. */
+    while (im->has_twin && raft__keeps_apart(log) && ck->pos < APART_PAGES * PAGE_DATA) put(ck, (uint8_t[256]){0}, 256);
     ck->trim_to = ck->reset ? im->index + 1 : trail_first(ck);
     im->scan_seg = ck->reset ? log->next_no : scan_from(log, ck->trim_to, im->index);
     im->next_seg = log->next_no;

@@ -4,9 +4,8 @@
  * unreadable page fail at once for a while. */
 #include "raft/log/log_priv.h"
 
-#define PAGES_MAX       65536u
-#define AVOID_NS        (600 * NS_PER_S)
-#define READ_ERRORS_MAX 16u /* A store with this many bad pages is emptied. */
+#define PAGES_MAX 65536u
+#define AVOID_NS  (600 * NS_PER_S)
 
 struct bad_page {
     uint64_t seg, page;
@@ -24,7 +23,7 @@ static void count(struct log *log, struct store_dir *d, int err)
     struct log_disk_errors *errors = d ? &d->errors : &log->damage.errors;
     if (err == QE_CORRUPT)
         errors->checksum++;
-    else if (++errors->read >= READ_ERRORS_MAX && d)
+    else if (++errors->read >= STORE_READ_ERRORS_MAX && d)
         raft__store_dir_fail(d, err, "reading");
 }
 
@@ -61,4 +60,48 @@ uint32_t raft__damage_avoid(const struct log *log, const struct seg *s, uint32_t
         if (at > log->damage.retried_at && clock_now(log->clock) < at + AVOID_NS) return (uint32_t)bad.page - page;
     }
     return pages;
+}
+
+/* ---- across restarts ---- */
+
+static void save_meta(struct log *log)
+{
+    log->meta.want = true;
+    raft__log_wake(log);
+}
+
+void raft__damage_record(struct log *log)
+{
+    uint64_t now_s = (uint64_t)clock_wall(log->clock) / NS_PER_S;
+    if (raft__errors_record(&log->meta.wear.errors, log->damage.earlier, log->damage.errors, now_s)) save_meta(log);
+    for (struct store_dir *d = log->stores.dirs; d < log->stores.dirs + log->cfg.stores.n; d++)
+        if (d->store && raft__errors_record(&d->store->errors, d->earlier_errors, d->errors, now_s))
+            raft__store_list_change(log, NULL);
+}
+
+static void discount(struct log_disk_errors *earlier, const struct log_disk_errors *found)
+{
+    earlier->read -= min_u64(earlier->read, found->read);
+    earlier->checksum -= min_u64(earlier->checksum, found->checksum);
+}
+
+/* Each start meets the same bad pages again, and must not add them up. A restored entry is new damage, because a
+ * checkpoint would have covered it otherwise. */
+void raft__damage_opened(struct log *log, bool has_fenced)
+{
+    log->damage.earlier = log->meta.wear.errors;
+    struct log_disk_errors known = log->damage.errors;
+    known.checksum -= known.checksum && log_was_restored(log);
+    discount(&log->damage.earlier, &known);
+    log->damage.errors.checksum += has_fenced;
+    for (struct store_dir *d = log->stores.dirs; d < log->stores.dirs + log->cfg.stores.n; d++)
+        discount(&d->earlier_errors, &d->errors);
+}
+
+struct log_corrupt_byte log_corrupt_byte(const struct log *log) { return log->meta.wear.corrupt; }
+
+void log_set_corrupt_byte(struct log *log, struct log_corrupt_byte at)
+{
+    if (at.index != log->meta.wear.corrupt.index || at.off != log->meta.wear.corrupt.off) save_meta(log);
+    log->meta.wear.corrupt = at;
 }

@@ -31,7 +31,7 @@ static void completed(struct disk_io *io, int64_t result)
 {
     struct log *log = io->arg;
     struct log_lane *lane = &log->lane;
-    if (io->op == DISK_WRITE && result == -ENOSPC && !log->failed) {
+    if (io->op == DISK_WRITE && io->durable && result == -ENOSPC && !log->failed) {
         set_stalled(log, true);
         lane->retry = (struct timer){.fire = retry_fired, .arg = log};
         clock_arm(log->clock, &lane->retry, clock_now(log->clock) + RETRY_NS);
@@ -55,7 +55,6 @@ static void start_head(struct log *log)
 
 void raft__lane_submit(struct log *log, struct disk_io *io)
 {
-    check(io->op != DISK_WRITE || io->durable);
     bool idle = list_empty(&log->lane.queue);
     list_push_back(&log->lane.queue, &io->link);
     if (idle) start_head(log);

@@ -10,6 +10,9 @@
  *   until a leader has brought it up to date.
  * - No readable copy at all beside other files: QE_CORRUPT, the directory is of no use.
  *
+ * One run of bad blocks can take the whole file, and no leader would rebuild a sole voter. It therefore keeps two more copies
+ * in `meta-twin`, far apart. That file is written or zeroed before each write that changes more than positions and statistics.
+ *
  * A slot also tells the newest durable batch, so that a log that ends before it is known to be damaged rather than torn;
  * while the log rests, one write brings it up to date. And up to where entries are known to be committed. */
 #include "raft/log/log_priv.h"
@@ -21,7 +24,9 @@
 #define SCRUB_OFFSET 88u
 #define STORES_OFFSET 200u          /* with stores: the format number that the level alone would give */
 #define LINEAGE_OFFSET 208u
+#define WEAR_OFFSET (LINEAGE_OFFSET + LINEAGE_BYTES)
 #define COPIES META_PAGES           /* slot 0: blocks 0 and 1, slot 1: blocks 2 and 3 */
+#define TWIN_PAGES (APART_PAGES + 2)
 
 enum copy_state { COPY_ZERO, COPY_BAD, COPY_GOOD, COPY_VERSION };
 
@@ -53,6 +58,7 @@ static void copy_put(uint8_t *p, const struct meta *m, uint64_t seq, uint32_t bl
     store_u64(p + 80, m->hard.hold_ns);
     raft__scrub_put(p + SCRUB_OFFSET, &m->scrub);
     raft__lineage_put(p + LINEAGE_OFFSET, &m->lineage);
+    raft__wear_put(p + WEAR_OFFSET, &m->wear);
     store_u32(p + COPY_BYTES - 4, crc32c(0, p, COPY_BYTES - 4));
 }
 
@@ -101,30 +107,57 @@ bool log_was_in_cluster(struct slice meta, uint64_t cluster_id)
     return false;
 }
 
+/* Leaves an intact copy in `page`, if there is one. A torn write may have left the two with different states. */
+static struct copy load_twin(struct log *log, uint8_t *page)
+{
+    struct copy best = {.state = COPY_BAD};
+    for (uint64_t block = 0; block < TWIN_PAGES; block += TWIN_PAGES - 1) {
+        uint8_t *p = page + PAGE_BYTES;
+        int64_t n = disk_load(log->disk, META_TWIN_NAME, block * PAGE_BYTES, p, PAGE_BYTES);
+        if (n == -ENOENT) break;
+        log->meta.twin.may_be_valid |= n < 0 || (n == PAGE_BYTES && load_u32(p));
+        if (n != PAGE_BYTES) continue;
+        struct copy c = copy_get(p, load_u32(p + 16));
+        if (c.state != COPY_GOOD || (best.state == COPY_GOOD && c.seq < best.seq)) continue;
+        memcpy(page, p, PAGE_BYTES);
+        best = c;
+    }
+    return best;
+}
+
 int raft__meta_load(struct log *log, bool data_files, bool *lost)
 {
     struct meta *m = &log->meta;
-    struct copy c[COPIES];
+    struct copy c[COPIES + 1];
     const struct copy *best = NULL;
     unsigned zeros = 0;
-    raft__pages_reserve(&m->mem, COPIES);
+    raft__pages_reserve(&m->mem, COPIES + 2);
     memset(m->mem.p, 0, COPIES * PAGE_BYTES);
     *lost = false;
     for (uint32_t i = 0; i < COPIES; i++) {
         uint8_t *p = m->mem.p + (size_t)i * PAGE_BYTES;
         int64_t n = disk_load(log->disk, META_NAME, (uint64_t)i * PAGE_BYTES, p, PAGE_BYTES);
-        if (n < 0 && n != -ENOENT && n != -EIO) return (int)n;
-        if (n == -EIO) memset(p, 0xff, PAGE_BYTES);     /* cannot be read: damaged */
+        if (n < 0 && n != -ENOENT && !raft__is_media_error(n)) return (int)n;
+        if (raft__is_media_error(n)) memset(p, 0xff, PAGE_BYTES);     /* cannot be read: damaged */
         c[i] = copy_get(p, i);
         if (c[i].state == COPY_VERSION) return QE_VERSION;
         if (c[i].state == COPY_GOOD && (!best || c[i].seq > best->seq)) best = &c[i];
         zeros += c[i].state == COPY_ZERO;
     }
+    c[COPIES] = load_twin(log, m->mem.p + (size_t)COPIES * PAGE_BYTES);
+    const struct copy *twin = data_files && c[COPIES].state == COPY_GOOD ? &c[COPIES] : NULL;
+    if (!best) best = twin;
     if (!best) return zeros == COPIES && !data_files ? 0 : QE_CORRUPT;
     const struct copy *other = &c[best->seq & 1 ? 0 : 2];
     bool other_good = other[0].state == COPY_GOOD || other[1].state == COPY_GOOD;
     bool other_new = other[0].state == COPY_ZERO && other[1].state == COPY_ZERO && best->seq <= 2;
     *lost = !other_good && !other_new;
+    if (*lost && twin) {
+        trace_warn(log->trace, "log: the file meta is damaged; using its second copy");
+        log->damage.errors.checksum++;
+        if (twin->seq > best->seq) best = twin;
+        *lost = false;
+    }
     for (uint32_t i = 0; i < COPIES; i++)
         if (c[i].state != COPY_GOOD || c[i].seq != c[i ^ 1].seq) m->rewrites = 2; /* a state with one copy only is none yet */
     m->exists = true;
@@ -139,6 +172,8 @@ int raft__meta_load(struct log *log, bool data_files, bool *lost)
     m->dur_seq = m->marked_seq = best->dur_seq;
     m->committed = best->committed;
     raft__scrub_get(m->mem.p + (size_t)(best - c) * PAGE_BYTES + SCRUB_OFFSET, &m->scrub);
+    m->wear = raft__wear_get(m->mem.p + (size_t)(best - c) * PAGE_BYTES + WEAR_OFFSET);
+    m->usual = m->wear.usual;
     return 0;
 }
 
@@ -181,6 +216,42 @@ static void meta_written(struct disk_io *io, int64_t result)
     log->cfg.cb.hard_persisted(log->cfg.cb.arg, &hard);
 }
 
+/* Earlier releases would not keep it up to date. */
+static bool wants_twin(const struct log *log) { return raft__keeps_apart(log) && log_level(log) >= LEVEL_0_7; }
+
+static void twin_done(struct disk_io *io, int64_t result)
+{
+    struct log *log = io->arg;
+    if (raft__submitted(log)) return;
+    if (io->op == DISK_ALLOC) {
+        log->meta.twin.allocated = result >= 0;     /* Otherwise the next write tries again. */
+        log->meta.want |= result >= 0;
+    } else if (result != (int64_t)io->n) {
+        raft__log_fail(log, result < 0 ? (int)result : -EIO, "writing the node's hard state (" META_TWIN_NAME ")");
+    }
+}
+
+/* Submits the twin's next operation, if it needs one. `copy` is about to be written to `meta`, on the same lane. */
+static void update_twin(struct log *log, const uint8_t *copy)
+{
+    struct meta_twin *t = &log->meta.twin;
+    bool is_wanted = wants_twin(log);
+    if (is_wanted ? t->current : !t->may_be_valid) return;
+    t->io = (struct disk_io){.op = DISK_ALLOC, .lane = DISK_LANE_LOG, .durable = true, .name = META_TWIN_NAME,
+                             .off = TWIN_PAGES * PAGE_BYTES, .done = twin_done, .arg = log};
+    if (t->allocated || t->may_be_valid) {
+        raft__pages_reserve(&t->mem, TWIN_PAGES);
+        t->io.op = DISK_WRITE;
+        t->io.off = 0;
+        t->io.n = TWIN_PAGES * PAGE_BYTES;
+        t->io.p = memset(t->mem.p, 0, t->io.n);
+        if (is_wanted) memcpy(t->mem.p, copy, PAGE_BYTES);
+        memcpy(t->mem.p + t->io.n - PAGE_BYTES, t->mem.p, PAGE_BYTES);
+        t->current = t->may_be_valid = is_wanted;
+    }
+    raft__submit(log, &t->io);
+}
+
 static void meta_write(struct log *log, uint64_t seq, uint32_t first, uint32_t blocks)
 {
     struct meta *m = &log->meta;
@@ -190,6 +261,8 @@ static void meta_write(struct log *log, uint64_t seq, uint32_t first, uint32_t b
         uint64_t s = blocks == COPIES ? 2 - (first + i) / 2 % 2 : seq;     /* a new file: 2 in slot 0, 1 in slot 1 */
         copy_put(m->mem.p + (size_t)i * PAGE_BYTES, m, s, first + i, raft__sure_on_disk(log));
     }
+    if (m->ask || m->rewrites || m->stores != m->stores_saved) m->twin.current = false;
+    update_twin(log, m->mem.p);
     m->busy = true;
     m->want = false;
     m->told = m->ask;
@@ -241,6 +314,7 @@ void log_raise_level(struct log *log, enum format_level level)
 {
     check(level > log_level(log) && level <= LEVEL_NEWEST);
     log->meta.raised = level - LEVEL_0_1;
+    log->meta.twin.current = false;
     log->meta.want = true;
     raft__log_wake(log);
 }
@@ -249,6 +323,7 @@ void log_set_identity(struct log *log, uint64_t cluster_id)
 {
     if (log->meta.cluster == cluster_id) return;
     log->meta.cluster = cluster_id;
+    log->meta.twin.current = false;
     if (log->cfg.stores.n) raft__stores_wake(log);
     log->meta.want = true;
     raft__log_wake(log);

@@ -185,13 +185,17 @@ static void start_writer(struct log *log, const struct scan_result *found)
     struct writer *w = &log->w;
     w->seg = found->tail_seg;
     w->page = found->tail_page;
+    log->redundancy.far.pages = found->tail_far_pages;
     w->seq = found->tail_seq + 1;
     w->prev_seg = w->dur_seg = found->tail_no;
     w->dur_seq = found->tail_seq;
     w->next = log->last + 1;
     w->durable = log->last;
     log->committed = min_u64(found->committed, log->last);
-    if (w->seg != SEG_NONE) raft__seg_at(log, w->seg)->used = w->page;
+    if (w->seg == SEG_NONE) return;
+    struct seg *s = raft__seg_at(log, w->seg);
+    s->used = w->page;
+    w->untouched = (struct untouched){w->page, (uint32_t)max_u64(w->page, s->pages - found->tail_far_pages)};
 }
 
 /* A process that was killed leaves bytes that a reader sees but a power cut would lose. Of entries and hard state, which
@@ -270,7 +274,8 @@ static struct log *log_new(struct disk *disk, struct clock *clock, const struct 
     log->room = UINT64_MAX;             /* as long as the disk does not tell */
     log->w.seg = log->pay.seg = log->gc.victim = SEG_NONE;
     struct list *lists[] = {&log->ops, &log->zombies, &log->images, &log->jobs, &log->late, &log->block_reads,
-                            &log->pay.queue, &log->pay.writing, &log->pay.written, &log->lane.queue};
+                            &log->pay.queue, &log->pay.writing, &log->pay.written, &log->lane.queue,
+                            &log->redundancy.far.writes};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) list_init(lists[i]);
     raft__table_init(log);
     raft__stores_init(log);
@@ -298,6 +303,7 @@ int log_open(struct disk *disk, struct clock *clock, const struct log_config *co
     err = open_log(log, &ls, &found, why);
     if (err) goto out;
     start_writer(log, &found);
+    bool is_newly_damaged = (found.damaged || lost) && log->meta.hard.standing != RAFT_FENCED;
     report(log, &found, lost, recovered);
     log->gc.trim_to = log->first;
     err = settle(log, why);
@@ -305,6 +311,8 @@ int log_open(struct disk *disk, struct clock *clock, const struct log_config *co
     tidy_up(log, &ls);
     raft__stores_open(log);
     raft__space_check(log);
+    raft__damage_opened(log, is_newly_damaged);
+    if (!log->meta.exists) raft__usual_use_begin(log);
     raft__log_wake(log);
     raft__gc_wake(log);
     *out = log;
@@ -323,6 +331,7 @@ void log_close(struct log *log)
     raft__jobs_drop(log);
     raft__image_reads_drop(log);
     raft__pay_drop(log);
+    raft__skeletons_drop(log);
     raft__place_free(log, &log->places);
     raft__place_free(log, &log->staged);
     raft__segs_drop(log);
@@ -332,6 +341,7 @@ void log_close(struct log *log)
     for (size_t i = 0; i < log->held.n; i++) blob_unref(log->held.v[i]);
     raft__pages_free(&log->w.batch.mem);
     raft__pages_free(&log->meta.mem);
+    raft__pages_free(&log->meta.twin.mem);
     raft__pages_free(&log->scratch);
     free(log->w.v);
     free(log->gc.moved);

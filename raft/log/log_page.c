@@ -258,6 +258,36 @@ void raft__outline_put(struct batch *b, uint64_t number, uint32_t first, const s
     raft__batch_seal(&outline, PAGE_PAYLOAD, number, first - 1, &(struct batch_head){.seq = h->seq, .prev_seg = number});
 }
 
+/* A trailer has batch number 0, which no page with file data has. Two fields that an outline leaves empty lead to it. */
+#define TRAILER_PAGE_AT (8u + 16u)
+#define TRAILER_SEQ_AT (8u + 24u)
+
+void raft__trailer_put(struct batch *b, uint64_t number, uint32_t first, const struct batch_head *h)
+{
+    check(b->lead > 0 && b->mem.n == b->lead + h->npages);
+    raft__pages_reserve(&b->mem, b->mem.n + 1);
+    uint8_t *page = b->mem.p + (size_t)b->mem.n++ * PAGE_BYTES;
+    memcpy(page, batch_pages(b) - PAGE_BYTES, PAGE_BYTES);
+    store_u64(page + TRAILER_PAGE_AT, first - 1);
+    store_u64(page + TRAILER_SEQ_AT, h->seq);
+    raft__page_seal(page, (struct page_tag){.kind = PAGE_PAYLOAD}, number, first + h->npages, PAGE_DATA);
+}
+
+void raft__outlines_restore(uint8_t *pages, uint64_t number, uint32_t from, uint32_t end)
+{
+    struct page_tag tag;
+    for (uint32_t at = from; at < end; at++) {
+        const uint8_t *trailer = pages + (size_t)(at - from) * PAGE_BYTES;
+        if (load_u64(trailer) & TAG_SEQ || !raft__page_check(trailer, PAGE_PAYLOAD, number, at, &tag) || tag.head) continue;
+        uint64_t page = load_u64(trailer + TRAILER_PAGE_AT), seq = load_u64(trailer + TRAILER_SEQ_AT);
+        if (page < from || page >= at || seq >= NUMBER_MAX) continue;
+        uint8_t *outline = pages + (size_t)(page - from) * PAGE_BYTES;
+        if (raft__page_check(outline, PAGE_PAYLOAD, number, (uint32_t)page, &tag)) continue;
+        memcpy(outline, trailer, PAGE_BYTES);
+        raft__page_seal(outline, (struct page_tag){seq, PAGE_PAYLOAD, true}, number, (uint32_t)page, PAGE_DATA);
+    }
+}
+
 bool raft__outline_get(const uint8_t *page, uint32_t row, struct record *r)
 {
     check(row < OUTLINE_ROWS);

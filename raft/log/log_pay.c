@@ -152,7 +152,7 @@ static uint64_t build(struct log *log, uint32_t first, bool outlined)
 {
     struct pay *p = &log->pay;
     struct seg *s = raft__seg_at(log, p->seg);
-    uint64_t left = room(log) - (outlined ? PAGE_DATA : 0), used = 0;
+    uint64_t left = room(log) - (outlined ? PAGE_DATA * (1u + raft__keeps_apart(log)) : 0), used = 0;
     raft__batch_begin(&p->batch, first - p->page);
     while (!list_empty(&p->queue) && used < READ_BYTES_MAX && (!outlined || p->batch.records < OUTLINE_ROWS)) {
         struct pay_item *it = container_of(p->queue.next, struct pay_item, link);
@@ -206,6 +206,7 @@ static void write_items(struct log *log, uint32_t first, bool outlined)
     struct batch_head h = {.seq = ++p->seq, .prev_seg = s->no};
     raft__batch_seal(&p->batch, PAGE_PAYLOAD, s->no, first, &h);
     if (outlined) raft__outline_put(&p->batch, s->no, first, &h);
+    if (outlined && raft__keeps_apart(log)) raft__trailer_put(&p->batch, s->no, first, &h);
     if (p->page == 0) {
         struct seg_head sh = {.cluster = log->meta.cluster, .node = log->meta.node, .number = s->no, .kind = PAGE_PAYLOAD,
                               .pages = s->pages, .first_seq = h.seq, .prev_seg = s->no};
@@ -215,7 +216,7 @@ static void write_items(struct log *log, uint32_t first, bool outlined)
                              .off = (uint64_t)p->page * PAGE_BYTES, .n = p->batch.mem.n * PAGE_BYTES,
                              .done = written, .arg = log};
     raft__seg_name(p->io.name, PAGE_PAYLOAD, s->no);
-    p->page = first + h.npages;
+    p->page += p->batch.mem.n;
     check(p->page <= s->pages);
     p->busy = true;
     raft__store_submit(log, s->store, &p->io, &p->batch.mem);

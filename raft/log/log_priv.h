@@ -19,12 +19,15 @@
 #include "raft/log/store_priv.h"
 #include "raft/log/thin.h"
 #include "raft/log/verify.h"
+#include "raft/log/wear.h"
+#include "raft/log/zeros.h"
 
 #define LOG_FORMAT 1u
 #define PAGE_BYTES DISK_BLOCK
 #define PAGE_DATA 4084u                 /* of a page, between its tag (8) and its CRC (4) */
 #define BATCH_HEAD 48u
 #define RECORD_HEAD 40u
+#define BATCH_BYTES_SMALL (32u * KIB)   /* Batches up to this size take zeros along. */
 #define BATCH_BYTES_LARGE (128u * KIB)  /* from here on zeros written beforehand cost more than they save */
 #define BATCH_BYTES_MAX (4u * MIB)      /* one write, unless a single entry is larger */
 #define READ_BYTES_MAX (1u * MIB)
@@ -40,7 +43,7 @@
 #define STEP_NS (1 * NS_PER_MS)         /* background work: between two steps */
 #define STEP_ITEMS 4096u                /* ... and how much a step looks at */
 
-enum page_kind { PAGE_LOG = 1, PAGE_PAYLOAD = 2, PAGE_CKPT = 3, PAGE_SKELETON = 4 };
+enum page_kind { PAGE_LOG = 1, PAGE_PAYLOAD = 2, PAGE_CKPT = 3, PAGE_SKELETON = 4, PAGE_FAR_SKELETON = 5 };
 
 /* ---- log_page.c ---- */
 
@@ -99,6 +102,10 @@ void raft__batch_seal(struct batch *b, enum page_kind kind, uint64_t number, uin
 #define OUTLINE_ROWS ((PAGE_DATA - BATCH_HEAD) / OUTLINE_ROW)
 /* Writes the outline of a sealed batch into the last of its leading pages. */
 void raft__outline_put(struct batch *b, uint64_t number, uint32_t first, const struct batch_head *h);
+/* Appends a trailer, which repeats the outline. A run of bad blocks that takes both has also taken all data between them. */
+void raft__trailer_put(struct batch *b, uint64_t number, uint32_t first, const struct batch_head *h);
+/* Replaces damaged outlines in memory. `pages` has those from `from` up to `end`. */
+void raft__outlines_restore(uint8_t *pages, uint64_t number, uint32_t from, uint32_t end);
 /* Returns false if the row is invalid. */
 bool raft__outline_get(const uint8_t *page, uint32_t row, struct record *r);
 
@@ -222,7 +229,6 @@ bool raft__space_is_ckpts(const struct log *log);
 /* The payload of an incoming snapshot may take that space, because it is freed if the installation fails. The log is not. */
 bool raft__payload_must_borrow(const struct log *log);
 bool raft__twin_fits(const struct log *log);
-uint64_t raft__ckpt_upto(const struct log *log);  /* the index of one of our own that is being written, 0: none is */
 bool raft__ckpt_listing(const struct log *log);   /* a checkpoint is recording the segments and places */
 uint64_t raft__ckpt_bytes(const struct log *log); /* that the checkpoint being written takes on disk already */
 
@@ -312,10 +318,14 @@ const char *raft__place_invariant(const struct log *log);   /* for tests */
 struct log_damage {
     struct omap *pages;                 /* NULL while there are none */
     uint64_t retried_at;                /* Pages that failed before this time are read again. */
-    struct log_disk_errors errors;      /* of the data directory */
+    struct log_disk_errors errors;      /* of the data directory, in this process */
+    struct log_disk_errors earlier;
 };
 /* `err` is QE_CORRUPT for a wrong checksum. `direct` means that the page cache was not consulted. */
 void raft__damage_note(struct log *log, const struct seg *s, uint32_t page, int err, bool direct);
+/* Recovery has ended. Damage that has just fenced the node counts as one error, because its pages are unknown. */
+void raft__damage_opened(struct log *log, bool has_fenced);
+void raft__damage_record(struct log *log);      /* makes the numbers of errors of all disks durable soon */
 /* Returns how many of these pages precede the first one that is known to be unreadable. */
 uint32_t raft__damage_avoid(const struct log *log, const struct seg *s, uint32_t page, uint32_t pages, bool direct);
 
@@ -418,12 +428,22 @@ static inline struct image *raft__image_newest(const struct log *log);
 #define TWIN_TMP "tmp-twin"
 #define META_NAME "meta"
 #define META_PAGES 4u
+#define META_TWIN_NAME "meta-twin"
 void raft__ckpt_turn(struct log *log);  /* goes on with a commit that waits for the log */
 void raft__ckpt_drop(struct log *log);
 
 /* ---- meta: log_meta.c ---- */
 
+/* A sole voter's further copies of the fields that a start depends on. */
+struct meta_twin {
+    bool allocated, may_be_valid;
+    bool current;                       /* Those fields have not changed since it was written. */
+    struct pages mem;
+    struct disk_io io;
+};
+
 struct meta {
+    struct meta_twin twin;
     uint32_t raised;                /* levels above LEVEL_0_1; see log_raise_level() */
     uint64_t seq;                       /* of the newest write */
     bool exists, busy, want, told;      /* told: the write under way was asked for by log_set_hard */
@@ -438,6 +458,8 @@ struct meta {
     uint64_t marked_seq;                /* the durable position that the newest slot tells */
     uint64_t writing_seq;
     struct scrub_record scrub;
+    struct log_wear wear;
+    struct log_usual_use usual;         /* wear.usual follows it in steps */
     struct pages mem;
     struct disk_io io;
 };
@@ -486,6 +508,7 @@ struct writer {
     uint64_t dur_seg, dur_seq;          /* the newest durable batch */
     uint64_t started;
     uint64_t mean_bytes;                /* of a batch, on average of the last ones */
+    struct untouched untouched;         /* of the current segment */
     struct batch batch;
     struct batch_head head;
     struct flight *v;
@@ -540,7 +563,16 @@ struct gc {
     struct omap *damaged;               /* the entries of which a damaged part stays in the victim; may be NULL */
 };
 
+/* The skeletons at the end of the writer's segment. */
+struct far_skeletons {
+    uint32_t pages;                     /* that they take */
+    uint32_t unsynced;                  /* their number since the last sync, */
+    uint64_t unsynced_seg;              /* in this segment */
+    struct list writes;                 /* struct far_write of redundancy.c */
+};
+
 struct redundancy {
+    struct far_skeletons far;
     bool on;
     thin_parts_fn *file_data;
     uint64_t exposed;                   /* the last entry that is not stored twice */
@@ -685,18 +717,38 @@ bool raft__installing(const struct log *log);
 /* ---- skeletons: redundancy.c. `pages` is the whole segment in memory. ---- */
 
 #define SKELETON_RUN_HEAD 8u
+/* With so many pages between two copies, no run of 64 KiB touches both. */
+#define APART_PAGES 16u
+/* Whether new copies are kept that far apart. Small segments cannot spare the space. */
+static inline bool raft__affords_distance(const struct log *log) { return log->cfg.segment_bytes >= 4 * MIB; }
+static inline bool raft__keeps_apart(const struct log *log) { return log->redundancy.on && raft__affords_distance(log); }
+/* Returns the pages of zeros that each write of the batch in flight may take along. */
+static inline uint32_t raft__zeros_wanted(const struct log *log)
+{
+    uint64_t bytes = max_u64(log->w.mean_bytes, (uint64_t)log->w.batch.mem.n * PAGE_BYTES);
+    return bytes <= BATCH_BYTES_SMALL ? log->cfg.zero_ahead_bytes / PAGE_BYTES : 0;
+}
 /* A skeleton takes at most this much beyond the cost of its records, including the padding of its batch. */
 #define SKELETON_OVERHEAD (PAGE_DATA + 2 * BATCH_HEAD + SKELETON_RUN_HEAD)
 /* Returns the bytes that a record of the entry from `off` on adds to the skeleton. */
 uint64_t raft__skeleton_cost(const struct log *log, const struct ent *e, uint32_t off);
-/* Adds the skeleton, if any, to the sealed batch that starts at page `first`. Returns its pages. */
+/* Makes the skeleton, if any, of the sealed batch that starts at page `first`. Returns the pages that it adds to the batch. */
 uint32_t raft__skeleton_append(struct log *log, uint64_t number, uint32_t first);
-/* Returns the length of the skeleton of batch `seq` at this page, or 0 if it is absent or damaged. */
+void raft__skeleton_submit(struct log *log);    /* after the batch has been submitted */
+void raft__skeletons_sync(struct log *log);
+void raft__skeletons_drop(struct log *log);
+
+/* The intact skeletons of a segment. */
+struct log_skeletons {
+    uint32_t *of_batch;                 /* by the first page of a batch, that of its skeleton or 0; the caller frees it */
+    uint32_t far_pages;                 /* as far_skeletons.pages */
+};
+void raft__skeletons_find(const struct seg *s, const uint8_t *pages, struct log_skeletons *out);
+/* Returns the length of the skeleton that directly follows batch `seq` at this page, or 0 if it is absent or damaged. */
 uint32_t raft__skeleton_pages(const struct seg *s, const uint8_t *pages, uint32_t page, uint64_t seq);
-/* Returns the first page from `from` on at which a batch with an intact skeleton starts, or s->pages. */
-uint32_t raft__skeleton_next_batch(const struct seg *s, const uint8_t *pages, uint32_t from);
-/* Replaces the bad pages of that batch in memory, with zeros for file data. Returns false if the batch may be a torn write. */
-bool raft__skeleton_restore(struct log *log, const struct seg *s, uint8_t *pages, uint32_t first, uint64_t durable_seq);
+/* Replaces the bad pages of a batch in memory, from the skeleton at page `at`, with zeros for file data. Returns false if the
+ * batch may be a torn write. */
+bool raft__skeleton_restore(struct log *log, const struct seg *s, uint8_t *pages, uint32_t at, uint64_t durable_seq);
 /* Accepts a page of a batch or of a skeleton. */
 bool raft__log_page_check(const struct seg *s, const uint8_t *pages, uint32_t page, struct page_tag *tag);
 /* Keeps an entry of a restored batch in memory. A command is applied and sent as a thin entry, so its file data is only ever
@@ -709,7 +761,7 @@ struct scan_result {
     bool damaged;
     uint64_t torn_bytes;
     uint32_t tail_seg;                  /* slot of the newest chain segment, SEG_NONE: none */
-    uint32_t tail_page;
+    uint32_t tail_page, tail_far_pages;
     bool tail_clean;                    /* nothing valid lies behind the tail: it may be continued */
     uint64_t tail_seq;                  /* the last good batch, 0: none */
     uint64_t tail_no;                   /* the segment it lies in */

@@ -38,14 +38,14 @@ struct scan {
     bool missing;                       /* the segment of a known durable batch is gone */
     uint64_t torn;
     size_t tail;                        /* where the last good batch lies */
-    uint32_t tail_page;
+    uint32_t tail_page, tail_far_pages;
     bool tail_clean;
     uint64_t committed;                 /* as the batches that count tell it */
 
     struct record part;                 /* an entry whose records have not all come; index 0: none */
     struct blob *part_data;
     bool restored, part_restored;       /* A skeleton has restored the current batch, or one with a record of `part`. */
-    uint32_t restorable;                /* see raft__skeleton_next_batch() */
+    struct log_skeletons skeletons;     /* of the segment in `mem` */
     struct piece *rec;                  /* the records of the entries so far, ascending (len 0 possible) */
     size_t nrec, rec_cap;
 };
@@ -74,6 +74,25 @@ static int load(struct scan *sc, const struct seg *s, uint32_t page0, uint32_t n
     return raft__pages_load(sc->log->disk, name, page0, n, &sc->mem);
 }
 
+static int load_whole(struct scan *sc, const struct seg *s)
+{
+    int err = load(sc, s, 0, (uint32_t)max_u64(s->pages, 2));
+    if (err) return err;
+    free(sc->skeletons.of_batch);
+    raft__skeletons_find(s, sc->mem.p, &sc->skeletons);
+    return 0;
+}
+
+/* The first batch repeats what the header says, and one run of bad blocks can take both. */
+static int load_first_batch(struct scan *sc, const struct seg *s)
+{
+    struct page_tag tag;
+    if (raft__page_check(sc->mem.p + PAGE_BYTES, PAGE_LOG, s->no, 1, &tag)) return 0;
+    int err = load_whole(sc, s);
+    if (!err && sc->skeletons.of_batch[1]) raft__skeleton_restore(sc->log, s, sc->mem.p, sc->skeletons.of_batch[1], 0);
+    return err;
+}
+
 static int read_info(struct scan *sc, struct chain_seg *c)
 {
     struct seg_head h;
@@ -83,6 +102,8 @@ static int read_info(struct scan *sc, struct chain_seg *c)
     err = raft__seg_head_get(sc->mem.p, PAGE_LOG, c->s->no, &h);
     if (err == QE_VERSION) return err;
     if (err == 0 && h.node != sc->log->meta.node) return QE_CLUSTER;
+    int unread = err ? load_first_batch(sc, c->s) : 0;
+    if (unread) return unread;
     const uint8_t *page1 = sc->mem.p + PAGE_BYTES;
     if (err == 0) {
         c->first_seq = h.first_seq;
@@ -127,13 +148,25 @@ static size_t newest_below(const struct scan *sc, uint64_t no)
     return sc->n;
 }
 
+/* The newest segment may have lost its header and its first batch, and still have all entries after the checkpoint. */
+static size_t find_head(const struct scan *sc)
+{
+    for (size_t i = sc->n; i-- > 0;)
+        if (sc->v[i].info || (sc->im && sc->im->dur_seg == sc->v[i].s->no)) return i;
+    return sc->n;
+}
+
 static void mark_chain(struct scan *sc)
 {
-    sc->head = newest_below(sc, UINT64_MAX);
+    sc->head = find_head(sc);
     for (size_t i = sc->head; i < sc->n;) {
         struct chain_seg *c = &sc->v[i];
         uint64_t prev = c->prev_seg;
         c->in = true;
+        if (!c->info) {
+            i = newest_below(sc, c->s->no);
+            continue;
+        }
         if (prev < sc->scan_seg || prev == 0) return;
         size_t p = i;
         while (p > 0 && sc->v[p].s->no > prev) p--;
@@ -302,8 +335,8 @@ static bool get_or_restore(struct scan *sc, const struct chain_seg *c, uint32_t 
     const struct seg *s = c->s;
     sc->restored = false;
     if (raft__batch_get(sc->mem.p, s->pages, PAGE_LOG, s->no, page, h) == 0) return true;
-    if (sc->restorable < page) sc->restorable = raft__skeleton_next_batch(s, sc->mem.p, page);
-    sc->restored = sc->restorable == page && raft__skeleton_restore(sc->log, s, sc->mem.p, page, durable_in(sc, c));
+    uint32_t skeleton = sc->skeletons.of_batch[page];
+    sc->restored = skeleton && raft__skeleton_restore(sc->log, s, sc->mem.p, skeleton, durable_in(sc, c));
     return sc->restored && raft__batch_get(sc->mem.p, s->pages, PAGE_LOG, s->no, page, h) == 0;
 }
 
@@ -311,12 +344,11 @@ static int replay_seg(struct scan *sc, size_t i)
 {
     const struct chain_seg *c = &sc->v[i];
     struct batch_head h;
-    int err = load(sc, c->s, 0, c->s->pages);
+    int err = load_whole(sc, c->s);
     if (err) return err;
     if (c->info) sc->proven = max_u64(sc->proven, c->first_seq - 1);
     if (sc->want == 0 && c->info) sc->want = sc->next = c->first_seq;
     sc->tail_clean = true;
-    sc->restorable = 0;
     for (uint32_t page = 1; page < c->s->pages && !sc->stop;) {
         bool good = get_or_restore(sc, c, page, &h);
         if (good && c->limit && h.seq > c->limit) break;
@@ -328,16 +360,17 @@ static int replay_seg(struct scan *sc, size_t i)
         sc->proven = max_u64(sc->proven, h.seq - 1);
         replay_batch(sc, c, page, &h);
         if (sc->stop) break;
+        uint32_t safe_from = page + h.npages + (raft__affords_distance(sc->log) ? APART_PAGES : 0);
+        if (sc->skeletons.of_batch[page] < safe_from || sc->restored) sc->log->redundancy.exposed = sc->log->last;
         page += h.npages;
-        uint32_t skeleton_pages = raft__skeleton_pages(c->s, sc->mem.p, page, h.seq);
-        if (!skeleton_pages || sc->restored) sc->log->redundancy.exposed = sc->log->last;
-        page += skeleton_pages;
+        page += raft__skeleton_pages(c->s, sc->mem.p, page, h.seq);
         sc->next = h.seq + 1;
         if (sc->skipped) continue;
         sc->want = h.seq + 1;
         sc->committed = max_u64(sc->committed, h.committed);
         sc->tail = i;
         sc->tail_page = page;
+        sc->tail_far_pages = sc->skeletons.far_pages;
         sc->tail_clean = true;
         sc->torn = 0;
     }
@@ -483,6 +516,7 @@ static int scan_payload(struct scan *sc, struct seg *s)
     struct batch_walk walk;
     if (s->used >= s->pages) return 0;
     int err = load(sc, s, 0, s->pages);
+    if (!err) raft__outlines_restore(sc->mem.p, s->no, 0, s->pages);
     for (uint32_t page = s->used ? s->used : 1; page < s->pages && !err; page += walk.pages) {
         if (!raft__walk_begin(&walk, sc->mem.p + (size_t)page * PAGE_BYTES, s->pages, PAGE_PAYLOAD, s->no, page)) continue;
         payload_batch(sc, s, page, &walk);
@@ -524,9 +558,10 @@ static void conclude(struct scan *sc, struct scan_result *out)
     out->tail_seq = tail_seq;
     out->tail_no = any ? sc->v[sc->tail].s->no : 0;        /* 0 ends the chain */
     out->tail_seg = SEG_NONE;
-    if (any && sc->tail == sc->head && sc->tail_clean && !out->damaged && sc->torn == 0) {
+    if (any && sc->tail == sc->head && sc->v[sc->head].info && sc->tail_clean && !out->damaged && sc->torn == 0) {
         out->tail_seg = sc->v[sc->tail].s->slot;
         out->tail_page = sc->tail_page;
+        out->tail_far_pages = sc->tail_far_pages;
     }
     for (size_t i = 0; i < sc->n; i++) {
         struct chain_seg *c = &sc->v[i];
@@ -560,6 +595,7 @@ int raft__scan(struct log *log, struct image *im, struct scan_result *out)
     }
 out:
     raft__pages_free(&sc.mem);
+    free(sc.skeletons.of_batch);
     free(sc.rec);
     free(sc.v);
     return err;

@@ -119,6 +119,7 @@ static uint64_t next_image(const struct log *log)
     const struct image *im = raft__image_newest(log);
     uint64_t bytes = log->state + (uint64_t)FRAME_PAGES * PAGE_BYTES;
     if (im) bytes = im->pages * PAGE_BYTES + log->state - min_u64(log->state, im->state);
+    if (raft__keeps_apart(log)) bytes = max_u64(bytes, (APART_PAGES + 2) * PAGE_BYTES);
     bytes = bytes / 4 * 5 * (1u + log->redundancy.on);
     return bytes - min_u64(bytes, raft__ckpt_bytes(log));
 }

@@ -19,11 +19,14 @@ enum {
 };
 
 /* Returns VICTIM_TIERS unless the copies take fewer pages than the segment has used, including the padding of two
- * batches. Each compaction therefore leaves less on disk, and they come to an end. */
+ * batches. Each compaction therefore leaves less on disk, and they come to an end. A nearly full disk also regains the
+ * unwritten end of a log segment. That happens only once, because the copies go to a payload segment. */
 static enum victim_tier tier_of(const struct log *log, const struct seg *s, uint64_t bytes)
 {
     uint64_t percent = (uint64_t)(s->pages - 1) * PAGE_DATA / 100;
-    if (raft__stream_pages(bytes) + 3u >= s->used) return VICTIM_TIERS;
+    uint64_t copies = raft__stream_pages(bytes) + 3u;
+    if (copies >= (s->kind == PAGE_LOG ? s->pages : s->used)) return VICTIM_TIERS;
+    if (copies >= s->used && bytes < percent * PACKED_PERCENT) return VICTIM_PACKED;
     if (bytes < percent * log->cfg.compact_live_percent) return VICTIM_SPARSE;
     if (bytes < percent * DENSE_PERCENT) return VICTIM_DENSE;
     return bytes < percent * PACKED_PERCENT ? VICTIM_PACKED : VICTIM_TIERS;

@@ -12,6 +12,7 @@
 static uint64_t room_in(const struct log *log, uint64_t pages)
 {
     uint64_t overhead = BATCH_HEAD + (log->redundancy.on ? SKELETON_OVERHEAD : 0);
+    if (raft__keeps_apart(log)) overhead += APART_PAGES * PAGE_DATA;
     return pages * PAGE_DATA - min_u64(pages * PAGE_DATA, overhead);
 }
 
@@ -20,7 +21,7 @@ static uint64_t room(const struct log *log)
 {
     const struct writer *w = &log->w;
     if (w->seg == SEG_NONE) return 0;
-    uint32_t at = w->page ? w->page : 1, pages = raft__seg_at(log, w->seg)->pages;
+    uint32_t at = w->page ? w->page : 1, pages = raft__seg_at(log, w->seg)->pages - log->redundancy.far.pages;
     return at >= pages ? 0 : room_in(log, pages - at);
 }
 
@@ -113,16 +114,17 @@ static void written(struct disk_io *io, int64_t result)
         return;
     }
     uint64_t before = w->durable, now = clock_now(log->clock);
+    uint64_t bytes = (uint64_t)w->batch.mem.n * PAGE_BYTES;     /* without zeros */
     place_batch(log);
     w->dur_seg = raft__seg_at(log, w->seg)->no;
     w->dur_seq = w->head.seq;
     w->prev_seg = w->dur_seg;
     w->seq++;
-    w->mean_bytes = (7 * w->mean_bytes + io->n) / 8;
+    w->mean_bytes = (7 * w->mean_bytes + bytes) / 8;
     w->busy = false;
     log->sync_ns[log->syncs++ % SYNC_RING] = (uint32_t)min_u64(now - w->started, UINT32_MAX);
     log->batches++;
-    log->logged_bytes += io->n;
+    log->logged_bytes += bytes;
     log->bytes_written += io->n;
     if (w->batch.mem.cap > 2 * BATCH_BYTES_MAX / PAGE_BYTES) raft__pages_free(&w->batch.mem);
     raft__space_check(log);
@@ -131,6 +133,17 @@ static void written(struct disk_io *io, int64_t result)
     uint64_t term;
     if (w->durable > before && raft__log_term_at(log, w->durable, &term))
         log->cfg.cb.persisted(log->cfg.cb.arg, w->durable, term);
+}
+
+static void append_zeros(struct log *log)
+{
+    struct writer *w = &log->w;
+    uint32_t zeros = raft__zeros_after(&w->untouched, w->page, raft__zeros_wanted(log));
+    check(w->page + zeros + log->redundancy.far.pages <= raft__seg_at(log, w->seg)->pages);
+    raft__pages_reserve(&w->batch.mem, w->batch.mem.n + zeros);
+    memset(w->batch.mem.p + w->io.n, 0, (size_t)zeros * PAGE_BYTES);
+    w->io.p = w->batch.mem.p;
+    w->io.n += zeros * PAGE_BYTES;
 }
 
 static void write_batch(struct log *log, uint32_t first)
@@ -155,10 +168,11 @@ static void write_batch(struct log *log, uint32_t first)
                              .done = written, .arg = log};
     raft__seg_name(w->io.name, PAGE_LOG, s->no);
     w->page = s->used = first + w->head.npages + skeleton_pages;
-    check(w->page <= s->pages);
+    append_zeros(log);
     w->busy = true;
     w->started = clock_now(log->clock);
     raft__submit(log, &w->io);
+    raft__skeleton_submit(log);
 }
 
 static void rolled(struct log *log, int err, uint32_t slot)
@@ -177,18 +191,16 @@ static void rolled(struct log *log, int err, uint32_t slot)
         return;
     }
     w->seg = slot;
-    w->page = 0;
+    w->page = log->redundancy.far.pages = 0;
+    w->untouched = (struct untouched){.to = w->take.spare ? 0 : w->take.pages};
     w->told = false;
     raft__log_wake(log);
 }
 
-/* Entries behind a checkpoint that is being written, or can be, do not take its space: it sets log free. Nor do any take that of the
- * next one while what the last has set free is on its way. */
 static bool waits_for_ckpt(const struct log *log)
 {
-    uint64_t upto = log->ckpt && !raft__installing(log) ? raft__ckpt_upto(log) : log->applied;
-    if (!raft__space_is_ckpts(log)) return false;
-    return (upto > raft__ckpt_index(log) && log->w.next > upto) || log_trimming(log);
+    const struct log_callbacks *cb = &log->cfg.cb;
+    return cb->may_take_reserve && raft__space_is_ckpts(log) && !cb->may_take_reserve(cb->arg);
 }
 
 void raft__write_turn(struct log *log)
@@ -217,6 +229,8 @@ void raft__write_turn(struct log *log)
 }
 
 bool log_blocked(const struct log *log) { return log->lane.stalled || (log->w.told && log->w.next <= log->last); }
+
+bool log_has_spare(const struct log *log) { return raft__spares_ready(log) > 0 && !log_blocked(log); }
 
 uint64_t log_logged(const struct log *log) { return log->logged_bytes; }
 

@@ -1,10 +1,23 @@
 /* redundancy.c - writes skeletons, and restores damaged batches from them. See redundancy.h.
  *
  * A skeleton has the layout and the number of its batch, but pages of its own kind and no records. `base_index` is the
- * batch's first page. Its stream is a list of runs: u32 position in the batch's stream, u32 length, and the bytes. */
+ * batch's first page. Its stream is a list of runs: u32 position in the batch's stream, u32 length, and the bytes.
+ *
+ * A *far* skeleton has the batch's pages in `base_term`. These fill the segment from its end, while the batches fill it
+ * from its start. Each is written after its batch is durable, and no commit waits for it. If a crash loses one, the
+ * next start covers its batch with a checkpoint. */
 #include <inttypes.h>
 
 #include "raft/log/log_priv.h"
+
+#define UNSYNCED_MAX 256u
+
+/* A write or a sync of far skeletons. */
+struct far_write {
+    struct disk_io io;
+    struct list link;
+    struct pages mem;
+};
 
 struct run {
     uint32_t pos, len;
@@ -12,6 +25,10 @@ struct run {
 
 void log_set_redundant(struct log *log, bool on, thin_parts_fn *file_data)
 {
+    if (on && !log->redundancy.on && !raft__affords_distance(log))
+        trace_warn(
+            log->trace,
+            "log: this node is the only voter, and needs a --segment of at least 4M to survive adjacent bad blocks");
     log->redundancy.on = on;
     log->redundancy.file_data = file_data;
 }
@@ -91,31 +108,127 @@ static void encode_runs(const struct log *log, uint32_t first, struct buf *out)
     buf_free(&runs);
 }
 
+static void far_write_free(struct far_write *write)
+{
+    list_remove(&write->link);
+    raft__pages_free(&write->mem);
+    free(write);
+}
+
+/* The batches are durable, so a failure costs only their second copy. */
+static void far_write_done(struct disk_io *io, int64_t result)
+{
+    struct log *log = io->arg;
+    raft__submitted(log);
+    if (result != (int64_t)io->n && result != -ENOENT) log->redundancy.exposed = log->last;
+    far_write_free(container_of(io, struct far_write, io));
+}
+
+static struct far_write *far_write_new(struct log *log, enum disk_op op)
+{
+    struct far_write *write = xcalloc(1, sizeof *write);
+    write->io = (struct disk_io){.op = op, .lane = DISK_LANE_LOG, .done = far_write_done, .arg = log};
+    raft__seg_name(write->io.name, PAGE_LOG, log->redundancy.far.unsynced_seg);
+    list_push_back(&log->redundancy.far.writes, &write->link);
+    return write;
+}
+
+void raft__skeletons_sync(struct log *log)
+{
+    if (log->redundancy.far.unsynced) raft__submit(log, &far_write_new(log, DISK_SYNC)->io);
+    log->redundancy.far.unsynced = 0;
+}
+
+void raft__skeletons_drop(struct log *log)
+{
+    const struct list *writes = &log->redundancy.far.writes;
+    for (struct list *l = writes->next, *next; l != writes; l = next) {
+        next = l->next;
+        far_write_free(container_of(l, struct far_write, link));
+    }
+}
+
+/* Appends the unsealed skeleton of the batch in flight to `mem`. */
+static struct batch build(const struct log *log, uint32_t first, struct pages *mem)
+{
+    struct buf runs = {0};
+    encode_runs(log, first, &runs);
+    uint32_t bytes = BATCH_HEAD + (uint32_t)runs.n;
+    raft__pages_reserve(mem, mem->n + raft__stream_pages(bytes));
+    struct batch skeleton = {.mem.p = mem->p + (size_t)mem->n * PAGE_BYTES, .bytes = bytes};
+    raft__stream_put(skeleton.mem.p, BATCH_HEAD, runs.p, runs.n);
+    mem->n += raft__stream_pages(bytes);
+    buf_free(&runs);
+    return skeleton;
+}
+
 uint32_t raft__skeleton_append(struct log *log, uint64_t number, uint32_t first)
 {
     struct writer *w = &log->w;
-    struct pages *mem = &w->batch.mem;
     struct batch_head head = {.seq = w->head.seq, .base_index = first};
-    struct buf runs = {0};
-    if (!log->redundancy.on) {
-        log->redundancy.exposed = w->v[w->n - 1].index;
-        return 0;
-    }
-    encode_runs(log, first, &runs);
-    raft__pages_reserve(mem, mem->n + raft__stream_pages(BATCH_HEAD + runs.n));
-    struct batch skeleton = {.mem.p = mem->p + (size_t)mem->n * PAGE_BYTES, .bytes = BATCH_HEAD + (uint32_t)runs.n};
-    raft__stream_put(skeleton.mem.p, BATCH_HEAD, runs.p, runs.n);
+    if (!log->redundancy.on) log->redundancy.exposed = w->v[w->n - 1].index;
+    if (!log->redundancy.on || raft__keeps_apart(log)) return 0;
+    struct batch skeleton = build(log, first, &w->batch.mem);
     raft__batch_seal(&skeleton, PAGE_SKELETON, number, first + w->head.npages, &head);
-    mem->n += head.npages;
-    buf_free(&runs);
     return head.npages;
+}
+
+/* Submits the skeleton that begins at `page`, with any zeros before it. */
+static void far_write_submit(struct log *log, struct far_write *write, uint32_t page)
+{
+    uint32_t zeros = raft__zeros_before(&log->w.untouched, page, raft__zeros_wanted(log));
+    check(log->w.page + zeros <= page);
+    raft__pages_reserve(&write->mem, write->mem.n + zeros);
+    memmove(write->mem.p + (size_t)zeros * PAGE_BYTES, write->mem.p, (size_t)write->mem.n * PAGE_BYTES);
+    memset(write->mem.p, 0, (size_t)zeros * PAGE_BYTES);
+    write->io.p = write->mem.p;
+    write->io.n = (zeros + write->mem.n) * PAGE_BYTES;
+    write->io.off = (uint64_t)(page - zeros) * PAGE_BYTES;
+    raft__submit(log, &write->io);
+}
+
+void raft__skeleton_submit(struct log *log)
+{
+    const struct writer *w = &log->w;
+    const struct seg *s = raft__seg_at(log, w->seg);
+    struct far_skeletons *far = &log->redundancy.far;
+    if (far->unsynced == UNSYNCED_MAX || far->unsynced_seg != s->no) raft__skeletons_sync(log);
+    if (!raft__keeps_apart(log)) return;
+    uint32_t first = w->page - w->head.npages;
+    far->unsynced++;
+    far->unsynced_seg = s->no;
+    struct far_write *write = far_write_new(log, DISK_WRITE);
+    struct batch skeleton = build(log, first, &write->mem);
+    struct batch_head head = {.seq = w->head.seq, .base_index = first, .base_term = w->head.npages};
+    far->pages += write->mem.n;
+    check(w->page + APART_PAGES + far->pages <= s->pages);
+    raft__batch_seal(&skeleton, PAGE_FAR_SKELETON, s->no, s->pages - far->pages, &head);
+    far_write_submit(log, write, s->pages - far->pages);
 }
 
 /* ---- recovery ---- */
 
 static bool skeleton_at(const struct seg *s, const uint8_t *pages, uint32_t page, struct batch_head *out)
 {
-    return page < s->pages && raft__batch_get(pages, s->pages, PAGE_SKELETON, s->no, page, out) == 0;
+    return page < s->pages && raft__batch_get(pages, s->pages, PAGE_SKELETON, s->no, page, out) == 0 &&
+           out->base_index < page;
+}
+
+static bool far_skeleton_at(const struct seg *s, const uint8_t *pages, uint32_t page, struct batch_head *out)
+{
+    return raft__batch_get(pages, s->pages, PAGE_FAR_SKELETON, s->no, page, out) == 0 && out->base_index < page &&
+           out->base_term > 0 && out->base_term <= page - out->base_index;
+}
+
+void raft__skeletons_find(const struct seg *s, const uint8_t *pages, struct log_skeletons *out)
+{
+    struct batch_head head;
+    *out = (struct log_skeletons){.of_batch = xcalloc(s->pages + 2u, sizeof *out->of_batch)};
+    for (uint32_t page = s->pages; page-- > 1;) {
+        bool is_far = far_skeleton_at(s, pages, page, &head);
+        if (is_far) out->far_pages = s->pages - page;
+        if (is_far || skeleton_at(s, pages, page, &head)) out->of_batch[head.base_index] = page;
+    }
 }
 
 uint32_t raft__skeleton_pages(const struct seg *s, const uint8_t *pages, uint32_t page, uint64_t seq)
@@ -156,15 +269,15 @@ static uint8_t *expand(const uint8_t *skeleton, const struct batch_head *head, u
     return NULL;
 }
 
-bool raft__skeleton_restore(struct log *log, const struct seg *s, uint8_t *pages, uint32_t first, uint64_t durable_seq)
+bool raft__skeleton_restore(struct log *log, const struct seg *s, uint8_t *pages, uint32_t at, uint64_t durable_seq)
 {
     struct batch_head head;
     struct page_tag tag;
-    uint32_t end = first + 1;
-    while (end < s->pages && !skeleton_at(s, pages, end, &head)) end++;
-    if (end >= s->pages || head.base_index != first) return false;
-    if (head.seq > durable_seq && !has_successor(s, pages, end, head.seq)) return false;
-    uint8_t *batch = expand(pages + (size_t)end * PAGE_BYTES, &head, end - first);
+    bool is_far = far_skeleton_at(s, pages, at, &head);
+    if (!is_far && !skeleton_at(s, pages, at, &head)) return false;
+    uint32_t first = (uint32_t)head.base_index, end = is_far ? first + (uint32_t)head.base_term : at;
+    if (!is_far && head.seq > durable_seq && !has_successor(s, pages, end, head.seq)) return false;
+    uint8_t *batch = expand(pages + (size_t)at * PAGE_BYTES, &head, end - first);
     if (!batch) return false;
     for (uint32_t page = first; page < end; page++) {
         uint8_t *p = pages + (size_t)page * PAGE_BYTES;
@@ -177,15 +290,6 @@ bool raft__skeleton_restore(struct log *log, const struct seg *s, uint8_t *pages
     trace_warn(log->trace, "log: segment %" PRIu64 " is damaged; its entries were restored, but file data may be lost",
                s->no);
     return true;
-}
-
-uint32_t raft__skeleton_next_batch(const struct seg *s, const uint8_t *pages, uint32_t from)
-{
-    struct batch_head head;
-    for (uint32_t page = from; page < s->pages; page++)
-        if (skeleton_at(s, pages, page, &head) && head.base_index >= from && head.base_index < page)
-            return (uint32_t)head.base_index;
-    return s->pages;
 }
 
 void raft__entry_restored(struct log *log, uint64_t index)

@@ -1,7 +1,7 @@
 /* redundancy.h - lets a log that no peer can rebuild survive bad blocks.
  *
  * A redundant log stores everything twice except file data. Each checkpoint has an identical *twin* file, and each
- * batch of entries is followed by its *skeleton*, which is the batch without its file data. Recovery uses either one
+ * batch of entries has a *skeleton*, which is the batch without its file data. Recovery uses either one
  * whenever it finds it, and earlier releases ignore both. */
 #ifndef QFS_RAFT_LOG_REDUNDANCY_H
 #define QFS_RAFT_LOG_REDUNDANCY_H

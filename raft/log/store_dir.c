@@ -57,16 +57,24 @@ void raft__store_dir_detach(struct store_dir *d)
     d->active = d->parked = false;
     d->nqueued = 0;
     if (!d->store) return;
+    raft__damage_record(d->log);
     distrust(d);
     d->store->readable = false;
     d->store->dir = NULL;
     d->store = NULL;
 }
 
+static void set_worn(struct store_dir *d, bool worn)
+{
+    if (d->store->worn != worn) raft__store_list_change(d->log, NULL);
+    d->store->worn = worn;
+}
+
 void raft__store_dir_fail(struct store_dir *d, int err, const char *what)
 {
     if (d->failed) return;
     d->failed = true;
+    if (d->store && d->errors.read >= STORE_READ_ERRORS_MAX && !d->dead) set_worn(d, true);
     if (err == -EACCES)
         raft__store_dir_report(d, LOG_DISK_FAILED,
                                "the node's user may not write to it; to set its owner, run: quorumfs disk add %s",
@@ -232,6 +240,15 @@ static void prepare(struct store_dir *d)
     }
 }
 
+/* A restart does not give a worn disk another chance. Mounting it again, or the file `new`, does. */
+static void recall_wear(struct store_dir *d)
+{
+    if (d->log->cfg.stores.inspect) return;
+    set_worn(d, d->store->was_worn && !d->has_new);
+    d->store->was_worn = false;
+    if (d->store->worn) raft__store_dir_fail(d, -EIO, "reading");
+}
+
 /* These steps replace pieces and segments, which a checkpoint must not be listing at that moment. */
 static void run_memory_steps(struct store_dir *d)
 {
@@ -244,6 +261,7 @@ static void run_memory_steps(struct store_dir *d)
     if (d->step == STORE_CHECK_TAIL && !raft__store_tail(d)) d->step = STORE_RECONCILE;
     if (d->step == STORE_RECONCILE) {
         raft__store_reconcile(d);
+        recall_wear(d);
         d->step = STORE_IDLE;
     }
 }
@@ -290,6 +308,7 @@ static enum store_step marker_read(struct store_dir *d, int64_t result)
     if (d->dead && result >= 0) log_look_again(d->log);
     d->errors.read += !d->dead && raft__is_media_error(result);
     d->dead = result < 0 && result != -ENOENT;
+    if (d->store && d->dead) set_worn(d, false); /* A restart may well cure that, or else it notices it again. */
     if (!d->store) {
         d->marker = found;
         d->marker_err = err;

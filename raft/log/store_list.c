@@ -15,7 +15,7 @@
 #define LINEAGE_AT   48u
 #define LINEAGE_END  (LINEAGE_AT + LINEAGE_BYTES)
 
-enum { FLAG_ADOPTED = 1, FLAG_RETIRED = 2 };
+enum { FLAG_ADOPTED = 1, FLAG_RETIRED = 2, FLAG_WORN = 4 };
 
 /* ---- markers ---- */
 
@@ -76,6 +76,7 @@ static bool get_store(struct reader *r, struct store *store)
         return false;
     store->adopted = flags & FLAG_ADOPTED;
     store->retired = flags & FLAG_RETIRED;
+    store->worn = store->was_worn = flags & FLAG_WORN;
     memcpy(store->path, path.p, path.n);
     return true;
 }
@@ -107,6 +108,8 @@ void raft__store_list_load(struct log *log)
     list->cluster = get_u64(&r);
     for (uint32_t n = get_u32(&r); n && log->stores.nknown < STORES_KNOWN_MAX && get_store(&r, &store); n--)
         *raft__store_add(log) = store;
+    for (uint32_t i = 0; i < log->stores.nknown && reader_left(&r) >= WEAR_ERRORS_BYTES && !r.bad; i++)
+        log->stores.known[i]->errors = raft__errors_get(get_bytes(&r, WEAR_ERRORS_BYTES).p);
 }
 
 void log_store_paths(struct disk *data, void (*each)(void *arg, const char *path), void *arg)
@@ -141,9 +144,12 @@ static void encode(const struct stores *all, uint8_t *copy)
         put_u64(&b, store->since);
         put_u64(&b, store->horizon);
         put_u16(&b, (uint16_t)store->number);
-        put_u8(&b, (uint8_t)((store->adopted ? FLAG_ADOPTED : 0) | (store->retired ? FLAG_RETIRED : 0)));
+        put_u8(&b, (uint8_t)((store->adopted ? FLAG_ADOPTED : 0) | (store->retired ? FLAG_RETIRED : 0) |
+                             (store->worn ? FLAG_WORN : 0)));
         put_slice16(&b, slice_str(store->path));
     }
+    for (uint32_t i = 0; i < all->nknown; i++)
+        if (all->known[i]->generation) raft__errors_put(buf_extend(&b, WEAR_ERRORS_BYTES), &all->known[i]->errors);
     check(b.n <= COPY_BYTES - 4);
     memset(copy, 0, COPY_BYTES);
     memcpy(copy, b.p, b.n);

@@ -80,7 +80,10 @@ static void attach(struct store_dir *d, struct store *store)
     d->store = store;
     d->valid_from = d->marker.generation;
     d->failed = false;
-    if (d->problem != LOG_DISK_HANGING) d->errors = (struct log_disk_errors){0};
+    if (d->problem != LOG_DISK_HANGING || !store->generation) {
+        d->errors = (struct log_disk_errors){0};
+        d->earlier_errors = store->errors;
+    }
     if (d->note[0]) trace_info(log->trace, "log: store %s: it is in use now", d->path);
     raft__store_dir_report(d, LOG_DISK_OK, "%s", "");
 }
@@ -185,7 +188,7 @@ static void match_empty(struct store_dir *d, struct store *former)
         raft__store_dir_report(d, LOG_DISK_MISSING,
                                "%s; mount its disk, or to keep file data on this filesystem anyway, run: "
                                "touch %s/" STORE_CONSENT,
-                               d->probe.doubt, d->path);
+                               d->probe.doubt, raft__store_word(d).text);
     else
         create(d);
 }

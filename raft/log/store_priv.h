@@ -19,12 +19,13 @@
 #include "raft/log/pages.h"
 #include "raft/log/store_change.h"
 
-#define STORES_KNOWN_MAX   (2 * LOG_STORES_MAX)
-#define STORE_NUMBER_SHIFT 46u /* a segment's number has that of its store above NUMBER_MAX */
-#define STORE_NUMBER_MAX   0xffffu
-#define STORE_MARKER_PAGES 2u
-#define STORE_NOTE_MAX     1000u
-#define STORE_RETIRED      "it holds no data any more; run `quorumfs disk remove` for it, and then unmount it"
+#define STORES_KNOWN_MAX      (2 * LOG_STORES_MAX)
+#define STORE_NUMBER_SHIFT    46u /* a segment's number has that of its store above NUMBER_MAX */
+#define STORE_NUMBER_MAX      0xffffu
+#define STORE_MARKER_PAGES    2u
+#define STORE_READ_ERRORS_MAX 16u /* A store with this many bad pages is emptied. */
+#define STORE_NOTE_MAX        1000u
+#define STORE_RETIRED         "it holds no data any more; run `quorumfs disk remove` for it, and then unmount it"
 #define STORE_NOT_GIVEN                                                                                                \
     "no --store option names it; use it with `quorumfs disk add`, or give it up with `quorumfs disk remove`"
 
@@ -46,10 +47,13 @@ struct store {
     uint32_t number;
     bool adopted; /* its unscanned data may belong to entries that this log has yet to receive */
     bool retired;
+    bool worn; /* It has failed for its bad pages, which a new process would not notice. */
+    struct log_disk_errors errors;
     char path[LOG_STORE_PATH_MAX];
 
     struct store_dir *dir; /* NULL while it is absent */
     bool readable;
+    bool was_worn;   /* in an earlier process, and it has not been attached since */
     bool trusted;    /* its data counts as present */
     bool swept;      /* it is absent, and compaction removes those of its pieces that are dead */
     bool expendable; /* the node lacks nothing that it could have */
@@ -120,7 +124,7 @@ struct store_dir {
 
     struct list ops; /* struct store_op of store_io.c */
     uint32_t quiet_ticks[DISK_LANES];
-    struct log_disk_errors errors;
+    struct log_disk_errors errors, earlier_errors; /* since and before its store was attached */
     bool dead;    /* Not even its marker can be read, so its errors say nothing about single pages. */
     bool stalled; /* No read has completed for a few seconds. */
     uint32_t full_ticks;
@@ -252,6 +256,7 @@ void raft__data_limit(struct log *log, uint64_t reserve); /* after each update o
 bool raft__data_at_limit(const struct log *log);          /* it may not get another segment */
 bool raft__stores_relieve(const struct log *log);         /* data is leaving the data directory's filesystem */
 uint64_t raft__stores_free_bytes(const struct log *log);
+void raft__usual_use_begin(struct log *log); /* A new node takes the files that it finds as usual. */
 uint64_t raft__stores_size(const struct log *log);
 uint64_t raft__stores_used(const struct log *log);            /* on those that accept data */
 uint64_t raft__stores_retiring(const struct log *log);        /* bytes that have yet to leave those that retire */

@@ -208,12 +208,25 @@ static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, struct
     return true;
 }
 
+static bool is_intact(const struct store_dir *d, const struct seg *s, uint32_t page)
+{
+    struct page_tag tag;
+    return raft__page_check(d->mem.p + (size_t)(page - d->scan_page) * PAGE_BYTES, PAGE_PAYLOAD, s->no, page, &tag);
+}
+
+/* Returns whether a run of bad blocks may begin here. It may have taken an outline whose trailer has not been read. */
+static bool begins_bad_run(const struct store_dir *d, const struct seg *s, uint32_t page, uint32_t end)
+{
+    return page >= d->scan_page + (end - d->scan_page) / 4 && !is_intact(d, s, page) && is_intact(d, s, page - 1);
+}
+
 /* Returns the page at which the next read begins. */
 static uint32_t take_pages(struct store_dir *d, struct seg *s, uint32_t end)
 {
     struct batch_walk walk;
     struct page_tag tag;
     uint32_t page = d->scan_page;
+    raft__outlines_restore(d->mem.p, s->no, page, end);
     while (page < end) {
         const uint8_t *batch = d->mem.p + (size_t)(page - d->scan_page) * PAGE_BYTES;
         if (raft__walk_begin(&walk, batch, end, PAGE_PAYLOAD, s->no, page)) {
@@ -223,6 +236,7 @@ static uint32_t take_pages(struct store_dir *d, struct seg *s, uint32_t end)
         }
         bool may_be_cut = page > d->scan_page && end < s->pages;
         if (may_be_cut && raft__page_check(batch, PAGE_PAYLOAD, s->no, page, &tag) && tag.head) break;
+        if (may_be_cut && begins_bad_run(d, s, page, end)) break;
         page++;
     }
     return page;

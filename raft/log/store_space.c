@@ -249,6 +249,38 @@ void log_space(struct log *log, struct log_space *out)
     out->foreign = used - min_u64(used, log->file_bytes + raft__stores_used(log));
 }
 
+static uint64_t own_share(const struct log *log, uint64_t bytes) { return bytes / max_u64(log->cfg.sharers, 1); }
+
+void raft__usual_use_begin(struct log *log)
+{
+    struct log_space space;
+    log_space(log, &space);
+    log->meta.usual = log->meta.wear.usual = (struct log_usual_use){space.foreign, own_share(log, space.total), 0};
+}
+
+static bool has_ample_space(const struct log *log, const struct log_space *space)
+{
+    enum { AMPLE_DIVISOR = 5 };
+    return space->log_room && space->avail >= space->total / AMPLE_DIVISOR &&
+           space->store_free >= raft__stores_size(log) / AMPLE_DIVISOR;
+}
+
+/* A store that is only late or absent must not count as a new disk when it returns. */
+uint64_t log_watch_disks(struct log *log, const struct log_space *space)
+{
+    struct meta *m = &log->meta;
+    raft__damage_record(log);
+    if (space->degraded || !space->total || raft__stores_starting(log)) return m->usual.foreign;
+    m->usual =
+        raft__usual_use_next(m->usual, space->foreign, own_share(log, space->total), has_ample_space(log, space));
+    if (raft__usual_use_differs(m->usual, m->wear.usual)) {
+        m->wear.usual = m->usual;
+        m->want = true;
+        raft__log_wake(log);
+    }
+    return m->usual.foreign;
+}
+
 static bool has_only_damage(const struct store_dir *d)
 {
     for (uint32_t i = 0; i < d->log->nseg; i++) {
@@ -270,6 +302,8 @@ static struct log_disk describe_waiting(const struct store_dir *d, struct log_di
 static struct log_disk describe(const struct store_dir *d)
 {
     struct log_disk disk = {.path = d->path, .note = d->note, .state = d->problem, .errors = d->errors};
+    const struct store *known = d->store ? d->store : raft__store_absent_from(d->log, d->path);
+    if (known && known->errors.since) disk.errors = known->errors;
     if (!d->store) {
         if (disk.state == LOG_DISK_SCANNING) return describe_waiting(d, disk);
         if (disk.state == LOG_DISK_OK) disk.state = LOG_DISK_SCANNING;
@@ -297,8 +331,9 @@ uint32_t log_disks(struct log *log, const struct log_disk **out)
     const char *path = log->cfg.stores.data_path;
     if (!all->report) all->report = xcalloc(1 + LOG_STORES_MAX + STORES_KNOWN_MAX, sizeof *all->report);
     struct log_disk *disk = all->report;
-    *disk =
-        (struct log_disk){.path = path ? path : "-", .note = "", .used = log->file_bytes, .errors = log->damage.errors};
+    raft__damage_record(log);
+    *disk = (struct log_disk){
+        .path = path ? path : "-", .note = "", .used = log->file_bytes, .errors = log->meta.wear.errors};
     list_for_each(l, &log->images) disk->used += container_of(l, struct image, link)->pages * PAGE_BYTES;
     if (disk_space(log->disk, &disk->size, &disk->free)) disk->size = disk->free = 0;
     for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)

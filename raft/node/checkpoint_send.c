@@ -44,12 +44,9 @@ static void block_got(struct log_ckpt_read *r, int err, struct slice block)
     if (wanted && err) {
         trace_warn(n->trace, "node %llu: block %u of checkpoint %llu cannot be read: %s", (unsigned long long)n->cfg.id,
                    r->block, (unsigned long long)r->index, err_text(err));
-        n->ckpt_wanted = true; /* a fresh one replaces it; it needs a later index, also where nobody writes */
+        node__ckpt_want(n); /* a fresh one replaces it; it needs a later index, also where nobody writes */
         node__snap_stop(n, p, true);
-        if (n->applied == n->ckpt_index)
-            node__members_again(n);
-        else
-            node__wake(n);
+        if (n->applied == n->ckpt.index) node__members_again(n);
     } else if (wanted) {
         if (r->block + 1 == s->blocks && s->last.n == 0) buf_append(&s->last, block.p, block.n);
         if (p->up) send_block(n, p, r->block, block);
@@ -96,8 +93,7 @@ void node__snap_start(struct node *n, struct peer *p)
     s->active = true;
     s->progress_at = clock_now(n->clock);
     if (!log_ckpt_newest(n->log, &index, &term, &blocks)) {
-        n->ckpt_wanted = true; /* snap_start_waiting goes on */
-        node__wake(n);
+        node__ckpt_want(n); /* snap_start_waiting goes on */
         return;
     }
     s->index = index;
@@ -150,8 +146,8 @@ void node__snap_acked(struct node *n, struct peer *p, struct slice payload)
     }
     bool waits = all_out(s) && !s->reading;
     if (next == 0 && s->acked > 0) { /* it gave up half-way: from the beginning, of what is the newest by now */
-        n->ckpt_wanted |= n->applied > n->ckpt_index; /* it may have had no space for what has been deleted since */
-        node__wake(n);
+        /* it may have had no space for what has been deleted since */
+        if (n->applied > n->ckpt.index) node__ckpt_want(n);
         node__snap_start(n, p);
         return;
     }

@@ -7,23 +7,85 @@
 #define CKPT_PAUSE_NS  (2 * NS_PER_MS)
 #define CKPT_RETRY_NS  (10 * NS_PER_S) /* after one that could not be written */
 
-static void ckpt_end(struct node *n)
+/* ---- the state that it is written from ---- */
+
+static struct node_retained *retain(struct node *n)
 {
-    n->sm.snap_end(n->ckpt_snap);
-    n->ckpt_snap = NULL;
-    n->ckpt = NULL;
-    n->ckpt_pending = false;
-    clock_disarm(n->clock, &n->ckpt_timer);
+    struct node_retained *state = xmalloc(sizeof *state);
+    *state = (struct node_retained){.index = n->applied,
+                                    .term = n->applied_term,
+                                    .applied_bytes = n->ckpt.applied_bytes,
+                                    .snap = n->sm.snap_begin(n->sm.arg)};
+    if (n->members_applied.n) node__members_block(n, &state->members);
+    list_push_back(&n->ckpt.retained, &state->link);
+    return state;
+}
+
+/* Returns the last entry of the half segment that follows `index`. That is `index` if the next entry is larger. */
+static uint64_t half_segment_after(const struct node *n, uint64_t index, uint64_t last)
+{
+    uint64_t bytes, half = n->cfg.log.segment_bytes / 2;
+    uint32_t count = log_span(n->log, index + 1, last, half, &bytes);
+    return bytes <= half ? index + count : index;
+}
+
+/* Returns how far the log can store its entries even if the disk fills up. This saves a node that is only slightly
+ * ahead of its log from retaining states. */
+static uint64_t surely_stored(const struct node *n, uint64_t last)
+{
+    uint64_t durable = log_durable(n->log);
+    if (last <= durable) return last;
+    return log_has_spare(n->log) ? half_segment_after(n, durable, last) : durable;
+}
+
+uint64_t node__ckpt_prepare_apply(struct node *n, uint64_t last)
+{
+    const struct node_ckpt *c = &n->ckpt;
+    const struct node_retained *newest = node__retained_at(&c->retained, UINT64_MAX);
+    uint64_t limit = surely_stored(n, last);
+    check(n->applied < last);
+    if (newest) limit = max_u64(limit, half_segment_after(n, newest->index, last));
+    if (limit > n->applied) return limit;
+    if (n->applied > (newest ? newest->index : c->index)) retain(n);
+    return max_u64(n->applied + 1, half_segment_after(n, n->applied, last));
+}
+
+uint64_t node__ckpt_candidate(const struct node *n)
+{
+    const struct node_ckpt *c = &n->ckpt;
+    if (c->writing) return c->writing;
+    if (surely_stored(n, n->applied) == n->applied) return n->applied > c->index ? n->applied : 0;
+    const struct node_retained *stored = node__retained_at(&c->retained, log_durable(n->log));
+    return stored ? stored->index : 0;
+}
+
+static void drop_outdated_states(struct node *n)
+{
+    struct node_ckpt *c = &n->ckpt;
+    const struct node_retained *stored = node__retained_at(&c->retained, log_durable(n->log));
+    if (surely_stored(n, n->applied) == n->applied)
+        node__retained_drop_before(&c->retained, UINT64_MAX, &n->sm);
+    else if (stored)
+        node__retained_drop_before(&c->retained, stored->index, &n->sm);
+}
+
+/* ---- writing ---- */
+
+static struct log_ckpt *end_blocks(struct node *n)
+{
+    struct node_ckpt *c = &n->ckpt;
+    struct log_ckpt *file = c->file;
+    n->sm.snap_end(c->snap);
+    c->snap = c->file = NULL;
+    clock_disarm(n->clock, &c->timer);
+    return file;
 }
 
 void node__ckpt_abort(struct node *n)
 {
-    if (!n->ckpt) return;
-    if (n->ckpt_snap) {
-        log_ckpt_abort(n->ckpt);
-        ckpt_end(n);
-        n->since_ckpt += n->ckpt_behind;
-    }
+    if (!n->ckpt.file) return;
+    log_ckpt_abort(end_blocks(n));
+    n->ckpt.writing = 0;
 }
 
 static bool waits_for_ckpt(const struct peer *p) { return p->snap.active && p->snap.index == 0; }
@@ -37,31 +99,32 @@ static void snap_start_waiting(struct node *n)
 static void ckpt_done(void *arg, int err)
 {
     struct node *n = arg;
-    n->ckpt = NULL;
-    n->ckpt_awaited = false;
+    struct node_ckpt *c = &n->ckpt;
+    uint64_t index = c->writing;
+    c->writing = 0;
+    c->awaited = false;
     if (n->dead) return;
+    node__wake(n); /* what was logged meanwhile may be enough for the next one */
     if (err) {
         trace_warn(n->trace, "node %llu: checkpoint not written: %s; retrying later", (unsigned long long)n->cfg.id,
                    err_text(err));
-        n->since_ckpt += n->ckpt_behind;
-        n->ckpt_retry_at = clock_now(n->clock) + CKPT_RETRY_NS;
-        for (uint32_t i = 0; i < n->npeers; i++) n->ckpt_wanted |= waits_for_ckpt(&n->peers[i]);
-        node__slow_at(n, n->ckpt_retry_at); /* also where nothing else happens */
+        c->retry_at = clock_now(n->clock) + CKPT_RETRY_NS;
+        node__slow_at(n, c->retry_at); /* also where nothing else happens */
         return;
     }
-    uint64_t index, term;
-    uint32_t blocks;
-    if (log_ckpt_newest(n->log, &index, &term, &blocks)) n->ckpt_index = index;
+    c->index = index;
+    c->size = c->written;
+    c->covered = c->covering;
+    node__retained_drop_before(&c->retained, index + 1, &n->sm);
     trace_info(n->trace, "node %llu: checkpoint at %llu, %llu bytes", (unsigned long long)n->cfg.id,
-               (unsigned long long)n->ckpt_index, (unsigned long long)n->ckpt_size);
+               (unsigned long long)c->index, (unsigned long long)c->size);
     snap_start_waiting(n);
-    node__wake(n); /* what was logged meanwhile may be enough for the next one */
 }
 
 static void ckpt_room(void *arg)
 {
     struct node *n = arg;
-    if (n->ckpt_snap) clock_arm(n->clock, &n->ckpt_timer, 0);
+    if (n->ckpt.file) clock_arm(n->clock, &n->ckpt.timer, 0);
 }
 
 /* The index of the oldest checkpoint that a follower is being sent, or fills up; 0: none. */
@@ -88,7 +151,8 @@ static uint64_t resumes_after(struct node *n, const struct raft_peer_status *fol
  * padding. */
 static uint64_t first_needed(struct node *n)
 {
-    uint64_t limit = n->cfg.log.trail_bytes + KEEP_INTERVALS * n->cfg.checkpoint_bytes + KEEP_SNAPSHOTS * n->ckpt_size;
+    uint64_t limit =
+        n->cfg.log.trail_bytes + KEEP_INTERVALS * n->cfg.checkpoint_bytes + KEEP_SNAPSHOTS * n->ckpt.written;
     uint64_t first = 0, last = log_last(n->log);
     struct raft_status st;
     if (n->role != RAFT_LEADER || n->cfg.log.trail_bytes <= 1) return 0; /* --trail 0 keeps nothing. */
@@ -103,39 +167,29 @@ static uint64_t first_needed(struct node *n)
     return first;
 }
 
+static void commit(struct node *n)
+{
+    struct log_ckpt *file = end_blocks(n);
+    log_ckpt_trail(file, oldest_sent(n));
+    log_ckpt_keep(file, first_needed(n));
+    log_ckpt_commit(file, true, ckpt_done, n);
+}
+
 static void ckpt_fired(struct timer *t)
 {
     struct node *n = t->arg;
-    if (n->dead || !n->ckpt_snap) return;
+    struct node_ckpt *c = &n->ckpt;
+    if (n->dead || !c->file) return;
     for (int i = 0; i < BLOCKS_A_TURN; i++) {
-        if (!n->ckpt_pending) {
-            buf_clear(&n->ckpt_block);
-            bool head = n->ckpt_head;
-            n->ckpt_head = false;
-            if (head) {
-                buf_append(&n->ckpt_block, n->ckpt_first.p, n->ckpt_first.n);
-            } else if (!n->sm.snap_next(n->ckpt_snap, &n->ckpt_block)) {
-                struct log_ckpt *ck = n->ckpt;
-                ckpt_end(n);
-                n->ckpt = ck; /* being committed: no second one meanwhile */
-                log_ckpt_trail(ck, oldest_sent(n));
-                log_ckpt_keep(ck, first_needed(n));
-                log_ckpt_commit(ck, true, ckpt_done, n);
-                return;
-            }
-            n->ckpt_size += n->ckpt_block.n;
+        if (!c->block.n && !n->sm.snap_next(c->snap, &c->block)) {
+            commit(n);
+            return;
         }
-        n->ckpt_pending = log_ckpt_write(n->ckpt, buf_slice(&n->ckpt_block)) == -EAGAIN;
-        if (n->ckpt_pending) return; /* ckpt_room goes on */
+        if (log_ckpt_write(c->file, buf_slice(&c->block)) == -EAGAIN) return; /* ckpt_room goes on */
+        c->written += c->block.n;
+        buf_clear(&c->block);
     }
-    clock_arm(n->clock, &n->ckpt_timer, clock_now(n->clock) + CKPT_PAUSE_NS);
-}
-
-static bool sends_blocks(const struct node *n)
-{
-    bool any = false;
-    for (uint32_t i = 0; i < n->npeers; i++) any |= n->peers[i].snap.held;
-    return any;
+    clock_arm(n->clock, &c->timer, clock_now(n->clock) + CKPT_PAUSE_NS);
 }
 
 /* There is no space for a third checkpoint on a full disk: who has not got all blocks of one that is no longer the
@@ -144,43 +198,87 @@ static void send_newest(struct node *n)
 {
     for (uint32_t i = 0; i < n->npeers; i++) {
         struct snap_out *s = &n->peers[i].snap;
-        if (s->held && s->index != n->ckpt_index) node__snap_start(n, &n->peers[i]);
+        if (s->held && s->index != n->ckpt.index) node__snap_start(n, &n->peers[i]);
     }
 }
 
+static void begin(struct node *n, uint64_t index)
+{
+    struct node_ckpt *c = &n->ckpt;
+    struct node_retained *state = node__retained_at(&c->retained, index);
+    if (!state || state->index < index) state = retain(n);
+    check(state->index == index && !c->writing);
+    if (log_disk_full(n->log)) send_newest(n);
+    if (data_keeps_fallback(n->data)) data_abandon_fallback(n->data, "a checkpoint can wait no longer");
+    c->writing = index;
+    c->snap = n->sm.snap_copy(state->snap); /* If it fails, the next attempt may have no other state. */
+    c->file = log_ckpt_begin(n->log, index, state->term, false);
+    check(c->file);
+    c->covering = (struct node_ckpt_work){state->applied_bytes, log_logged(n->log), log_referenced(n->log)};
+    c->begun_at = clock_now(n->clock);
+    c->retry_at = c->written = 0;
+    buf_clear(&c->block);
+    put_bytes(&c->block, buf_slice(&state->members));
+    log_ckpt_on_room(c->file, ckpt_room, n);
+    clock_arm(n->clock, &c->timer, 0);
+    drop_outdated_states(n);
+}
+
+/* ---- events ---- */
+
 void node__ckpt_maybe(struct node *n)
 {
-    /* Entries were quicker than the snapshot that was coming in, and its sender may never finish it. */
-    if (n->in.active && n->in.index <= n->applied) node__snap_in_abort(n);
-    if (n->ckpt || n->in.active || n->applied == n->ckpt_index) return;
-    uint64_t now = clock_now(n->clock);
-    if (!node__ckpt_due(n, now, sends_blocks(n)) || (n->ckpt_retry_at && now < n->ckpt_retry_at)) return;
-    if (log_disk_full(n->log)) send_newest(n);
-    n->ckpt = log_ckpt_begin(n->log, n->applied, n->applied_term, false);
-    if (!n->ckpt) return;
-    if (data_keeps_fallback(n->data)) data_abandon_fallback(n->data, "a checkpoint can wait no longer");
-    n->ckpt_wanted = false;
-    n->ckpt_retry_at = 0;
-    n->ckpt_begun_at = now;
-    n->ckpt_behind = node__logged_since_ckpt(n);
-    n->since_ckpt = 0;
-    n->ckpt_logged = log_logged(n->log);
-    n->ckpt_referenced = log_referenced(n->log);
-    n->ckpt_size = 0;
-    n->ckpt_snap = n->sm.snap_begin(n->sm.arg);
-    buf_clear(&n->ckpt_first);
-    n->ckpt_head = n->members_applied.n > 0;
-    if (n->ckpt_head) node__members_block(n, &n->ckpt_first);
-    n->ckpt_timer = (struct timer){.fire = ckpt_fired, .arg = n};
-    log_ckpt_on_room(n->ckpt, ckpt_room, n);
-    clock_arm(n->clock, &n->ckpt_timer, 0);
+    struct node_ckpt *c = &n->ckpt;
+    drop_outdated_states(n);
+    c->awaits_log = surely_stored(n, n->applied) < n->applied;
+    if (node__decide(n).checkpoint) begin(n, node__ckpt_candidate(n));
+}
+
+void node__ckpt_want(struct node *n)
+{
+    n->ckpt.wanted = max_u64(n->applied, n->ckpt.index + 1);
+    node__wake(n);
+}
+
+void node__ckpt_want_before_install(struct node *n)
+{
+    n->ckpt.awaited = n->applied > n->ckpt.index;
+    n->ckpt.wanted = n->applied;
+    node__wake(n);
+}
+
+void node__ckpt_count_applied(struct node *n, uint64_t bytes) { n->ckpt.applied_bytes += bytes; }
+
+void node__ckpt_adopt(struct node *n, uint64_t index, uint64_t size)
+{
+    struct node_ckpt *c = &n->ckpt;
+    check(!c->writing && index >= c->index);
+    node__retained_drop_before(&c->retained, UINT64_MAX, &n->sm);
+    c->index = index;
+    c->size = size;
+    c->awaited = false;
+    c->covered = (struct node_ckpt_work){c->applied_bytes, log_logged(n->log), log_referenced(n->log)};
+}
+
+void node__ckpt_init(struct node *n)
+{
+    n->ckpt = (struct node_ckpt){.timer = {.fire = ckpt_fired, .arg = n}};
+    list_init(&n->ckpt.retained);
+}
+
+void node__ckpt_free(struct node *n)
+{
+    struct node_ckpt *c = &n->ckpt;
+    node__ckpt_abort(n);
+    node__retained_drop_before(&c->retained, UINT64_MAX, &n->sm);
+    buf_free(&c->block);
 }
 
 void node__ckpt_timeouts(struct node *n, uint64_t now)
 {
     if (log_tight(n->log)) node__wake(n); /* a checkpoint may be due */
-    if (n->ckpt_retry_at > now)
-        node__slow_at(n, n->ckpt_retry_at);
-    else if (n->ckpt_retry_at)
+    if (n->ckpt.retry_at > now)
+        node__slow_at(n, n->ckpt.retry_at);
+    else if (n->ckpt.retry_at)
         node__wake(n);
 }

@@ -62,8 +62,8 @@ static void append_received(struct node *n, const struct raft_update *up)
 {
     for (uint32_t i = 0; i < up->append_n; i++) {
         uint32_t at = up->append_skip + i;
-        struct slice body = n->bodies[at];
-        struct log_entry e = {.index = up->append_first + i, .term = n->metas[at].term, .kind = n->metas[at].kind};
+        struct slice body = n->scratch.bodies[at];
+        struct log_entry e = {.index = up->append_first + i, .term = n->scratch.metas[at].term, .kind = n->scratch.metas[at].kind};
         e.data = node__relay_blob(n, body);
         if (body.n && !e.data) {
             e.data = blob_new(body.n);
@@ -194,15 +194,15 @@ void node__step(struct node *n, struct raft_event *ev)
 static int parse_config(struct node *n, struct raft_msg *m, uint32_t at)
 {
     uint64_t cluster;
-    if (m->nmembers == n->configs_cap) {
-        n->configs_cap = n->configs_cap ? 2 * n->configs_cap : 4;
-        n->configs = xrealloc(n->configs, n->configs_cap * sizeof *n->configs);
+    if (m->nmembers == n->scratch.configs_cap) {
+        n->scratch.configs_cap = n->scratch.configs_cap ? 2 * n->scratch.configs_cap : 4;
+        n->scratch.configs = xrealloc(n->scratch.configs, n->scratch.configs_cap * sizeof *n->scratch.configs);
     }
-    struct raft_members *ms = &n->configs[m->nmembers];
-    if (raft_members_decode(n->bodies[at], &cluster, ms)) return QE_FRAME;
+    struct raft_members *ms = &n->scratch.configs[m->nmembers];
+    if (raft_members_decode(n->scratch.bodies[at], &cluster, ms)) return QE_FRAME;
     ms->index = m->index + 1 + at;
     if (ms->n) m->nmembers++;
-    m->members = n->configs;
+    m->members = n->scratch.configs;
     return 0;
 }
 
@@ -210,27 +210,27 @@ static int parse_entries(struct node *n, struct raft_msg *m, struct slice rest)
 {
     struct reader r = reader_of(rest);
     if (m->n > rest.n / 13) return QE_FRAME;
-    if (m->n > n->metas_cap) {
-        n->metas_cap = m->n + 64;
-        n->metas = xrealloc(n->metas, n->metas_cap * sizeof *n->metas);
-        n->bodies = xrealloc(n->bodies, n->metas_cap * sizeof *n->bodies);
+    if (m->n > n->scratch.metas_cap) {
+        n->scratch.metas_cap = m->n + 64;
+        n->scratch.metas = xrealloc(n->scratch.metas, n->scratch.metas_cap * sizeof *n->scratch.metas);
+        n->scratch.bodies = xrealloc(n->scratch.bodies, n->scratch.metas_cap * sizeof *n->scratch.bodies);
     }
     for (uint32_t i = 0; i < m->n; i++) {
-        n->metas[i].term = get_u64(&r);
-        n->metas[i].kind = get_u8(&r);
-        n->metas[i].len = get_u32(&r);
-        n->bodies[i] = get_bytes(&r, n->metas[i].len);
-        if (!r.bad && n->metas[i].kind == (RAFT_COMMAND | RELAY_REFERENCE)) {
-            if (!node__relay_resolve(n, m, &n->bodies[i])) return QE_GONE;
-            n->metas[i].kind = RAFT_COMMAND;
-            n->metas[i].len = (uint32_t)n->bodies[i].n;
+        n->scratch.metas[i].term = get_u64(&r);
+        n->scratch.metas[i].kind = get_u8(&r);
+        n->scratch.metas[i].len = get_u32(&r);
+        n->scratch.bodies[i] = get_bytes(&r, n->scratch.metas[i].len);
+        if (!r.bad && n->scratch.metas[i].kind == (RAFT_COMMAND | RELAY_REFERENCE)) {
+            if (!node__relay_resolve(n, m, &n->scratch.bodies[i])) return QE_GONE;
+            n->scratch.metas[i].kind = RAFT_COMMAND;
+            n->scratch.metas[i].len = (uint32_t)n->scratch.bodies[i].n;
         }
-        if (r.bad || n->metas[i].len > LOG_ENTRY_MAX || n->metas[i].kind < RAFT_NOOP || n->metas[i].kind > RAFT_THIN)
+        if (r.bad || n->scratch.metas[i].len > LOG_ENTRY_MAX || n->scratch.metas[i].kind < RAFT_NOOP || n->scratch.metas[i].kind > RAFT_THIN)
             return QE_FRAME;
-        if (n->metas[i].kind == RAFT_THIN && !thin_is_valid(n->bodies[i])) return QE_FRAME;
-        if (n->metas[i].kind == RAFT_CONFIG && parse_config(n, m, i)) return QE_FRAME;
+        if (n->scratch.metas[i].kind == RAFT_THIN && !thin_is_valid(n->scratch.bodies[i])) return QE_FRAME;
+        if (n->scratch.metas[i].kind == RAFT_CONFIG && parse_config(n, m, i)) return QE_FRAME;
     }
-    m->entries = n->metas;
+    m->entries = n->scratch.metas;
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 
@@ -257,10 +257,10 @@ void node__sized(struct node *n)
 static void apply_fetched(struct log_fetch *f, int err)
 {
     struct node *n = f->arg;
-    n->fetching_apply = false;
+    n->reload.busy = false;
     if (n->applied >= f->first) err = 0; /* a snapshot has taken the place of these entries meanwhile */
-    bool again = err && !n->apply_again; /* a read may fail once; the log has been found sound at the start */
-    n->apply_again = again;
+    bool again = err && !n->reload.again; /* a read may fail once; the log has been found sound at the start */
+    n->reload.again = again;
     if (err && !again) {
         node__fatal(n, err, "a committed entry cannot be read back from the log; " LOG_EMPTY_IT);
         return;
@@ -284,7 +284,7 @@ static void apply_thin(struct node *n, const struct log_entry *e, struct slice b
     }
     if (log_is_thin(n->log, e->index)) data_applying_thin(n->data, e->index);
     apply_command(n, e, blob_slice(command));
-    n->since_ckpt += command->n / REPLAY_DIVISOR;
+    node__ckpt_count_applied(n, command->n / REPLAY_DIVISOR);
     blob_unref(command);
 }
 
@@ -301,31 +301,18 @@ static void apply_one(struct node *n, const struct log_entry *e)
     n->applied = e->index;
     n->applied_term = e->term;
     history_add(&n->history, e->index, e->term);
-    n->since_ckpt += data.n + 64;
+    node__ckpt_count_applied(n, data.n + 64);
     if (n->role == RAFT_LEADER && e->index >= n->inflight_first)
         n->inflight_bytes -= min_u64(n->inflight_bytes, data.n);
     if (e->index % NODE_DIGEST_EVERY == 0) node__digest_note(n);
-}
-
-/* What the others have committed may be on their disks only. A checkpoint of it waits for the log here, and the log on a tight
- * disk for that checkpoint: there nothing is applied before it is durable. If a witness's log stays blocked although a checkpoint covers
- * all of it, only the waiting entries can free space, by settling bands. A storage member applies only a few of
- * them, because it can write no checkpoint until it has stored them all. */
-static uint64_t may_apply(const struct node *n)
-{
-    enum { AHEAD_SEGMENTS = 4 };
-    uint64_t durable = log_durable(n->log), bytes;
-    uint64_t ahead = n->cfg.witness ? UINT64_MAX : AHEAD_SEGMENTS * (uint64_t)n->cfg.log.segment_bytes;
-    if (n->health.blocked_checks && n->ckpt_index >= durable && node__acts_as_witness(n) && durable < n->commit)
-        return durable + log_span(n->log, durable + 1, n->commit, ahead, &bytes);
-    return log_tight(n->log) ? min_u64(n->commit, log_durable(n->log)) : n->commit;
 }
 
 /* Applies what is committed; false when it has to wait for the disk or for the loop's next turn. */
 static void apply_committed(struct node *n)
 {
     uint64_t before = n->applied, bytes = 0, begun = clock_now(n->clock);
-    while (n->applied < may_apply(n) && !n->fetching_apply && !n->in.installing && !n->dead) {
+    uint64_t limit = n->applied < n->commit ? node__decide(n).apply_to : 0, prepared = 0;
+    while (n->applied < limit && !n->reload.busy && !n->dead) {
         struct log_entry e;
         if (bytes > NODE_APPLY_BYTES || clock_now(n->clock) - begun > NODE_APPLY_NS) {
             node__wake(n);
@@ -333,11 +320,12 @@ static void apply_committed(struct node *n)
         }
         if (!log_cached(n->log, n->applied + 1, &e)) {
             uint64_t got, last = n->applied + log_span(n->log, n->applied + 1, n->commit, 4 * MIB, &got);
-            n->apply_fetch = (struct log_fetch){.first = n->applied + 1, .last = last, .done = apply_fetched, .arg = n};
-            n->fetching_apply = true;
-            log_fetch(n->log, &n->apply_fetch);
+            n->reload.fetch = (struct log_fetch){.first = n->applied + 1, .last = last, .done = apply_fetched, .arg = n};
+            n->reload.busy = true;
+            log_fetch(n->log, &n->reload.fetch);
             break;
         }
+        if (n->applied >= prepared) prepared = node__ckpt_prepare_apply(n, limit);
         struct blob *keep = e.data ? blob_ref(e.data) : NULL;
         apply_one(n, &e);
         bytes += keep ? keep->n : 0;
@@ -414,6 +402,7 @@ static void turn_fired(struct timer *t)
     if (!n->dead) node__name_cluster(n);
     if (n->dead) return;
     reads_run(n);
+    if (!n->dead && n->in.active && node__decide(n).state == NODE_LOG_SUPERSEDED) node__snap_in_abort(n);
     if (!n->dead) node__ckpt_maybe(n);
     if (!n->dead) node__snap_in_wanted(n);
 }
@@ -453,7 +442,7 @@ static void log_persisted(void *arg, uint64_t index, uint64_t term)
     ev.index = index;
     ev.term = term;
     node__step(n, &ev);
-    if (n->applied < n->commit) node__wake(n);
+    if (n->applied < n->commit || n->ckpt.awaits_log) node__wake(n);
 }
 
 static void log_hard_persisted(void *arg, const struct raft_hard *hard)
@@ -462,7 +451,7 @@ static void log_hard_persisted(void *arg, const struct raft_hard *hard)
     struct raft_event ev = event(n, RAFT_EV_HARD_PERSISTED);
     ev.hard = *hard;
     node__step(n, &ev);
-    if (n->in_wanted) node__wake(n);
+    if (n->offers.wanted) node__wake(n);
 }
 
 static void log_failed(void *arg, int err, const char *what) { node__fatal(arg, err, what); }
@@ -489,12 +478,9 @@ static void log_damaged(void *arg, uint64_t index, uint32_t off, uint32_t len)
     data_damaged(n->data, (struct node_range){index, off, len});
 }
 
-static void log_starved(void *arg)
-{
-    struct node *n = arg;
-    n->ckpt_wanted = true;
-    node__wake(n);
-}
+static void log_starved(void *n) { node__ckpt_want(n); }
+
+static bool log_may_take_reserve(void *n) { return node__decide(n).append; }
 
 static void log_stores_changed(void *arg)
 {
@@ -515,7 +501,7 @@ static void set_defaults(struct node_config *c)
     if (!c->log.tight_bytes) c->log.tight_bytes = LOG_ENTRY_MAX;
     if (!c->log.segment_bytes) c->log.segment_bytes = 16 * MIB;
     if (!c->log.spare_segments) c->log.spare_segments = 2;
-    if (!c->log.cache_bytes) c->log.cache_bytes = 32 * MIB;
+    if (!c->log.cache_bytes) c->log.cache_bytes = NODE_LOG_CACHE_BYTES;
     if (!c->log.trail_bytes) c->log.trail_bytes = 32 * MIB;
     if (!c->log.compact_live_percent) c->log.compact_live_percent = 50;
     if (!c->log.compact_slack_bytes) c->log.compact_slack_bytes = c->checkpoint_bytes;
@@ -525,11 +511,17 @@ static void set_defaults(struct node_config *c)
     c->log.node_id = c->id;
 }
 
+struct loading {
+    struct node *node;
+    uint64_t bytes;
+};
+
 static int restore_block(void *arg, struct slice block)
 {
-    struct node *n = arg;
-    bool first = n->ckpt_size == 0;
-    n->ckpt_size += block.n;
+    struct loading *loading = arg;
+    struct node *n = loading->node;
+    bool first = loading->bytes == 0;
+    loading->bytes += block.n;
     if (first) {
         struct raft_members ms;
         int ours = node__members_from_block(block, &ms, &n->cluster_id, &n->history);
@@ -549,7 +541,8 @@ static int restore_checkpoint(struct node *n, struct buf *why)
         return 0;
     }
     n->sm.restore_begin(n->sm.arg);
-    int err = log_ckpt_load(n->log, restore_block, n);
+    struct loading loading = {.node = n};
+    int err = log_ckpt_load(n->log, restore_block, &loading);
     if (!err) err = n->sm.restore_end(n->sm.arg, index);
     if (err) {
         n->sm.restore_cancel(n->sm.arg);
@@ -558,7 +551,8 @@ static int restore_checkpoint(struct node *n, struct buf *why)
         return err;
     }
     node__restored(n, index);
-    n->applied = n->commit = n->ckpt_index = index;
+    n->applied = n->commit = index;
+    node__ckpt_adopt(n, index, loading.bytes);
     n->applied_term = term;
     log_applied(n->log, index);
     node__sized(n);
@@ -615,7 +609,6 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
              const struct node_sm *sm, struct node **out, struct buf *why)
 {
     struct node *n = xcalloc(1, sizeof *n);
-    n->disk = disk;
     n->net = net;
     n->clock = clock;
     n->cfg = *config;
@@ -625,6 +618,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
     n->members_applied = node__first_members(n);
     prng_seed(&n->rng, config->seed);
     init_reads_and_timers(n);
+    node__ckpt_init(n);
     node__relay_init(n);
     node__links_init(n);
     n->cfg.log.cb = (struct log_callbacks){.arg = n,
@@ -635,6 +629,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
                                            .live_ranges = log_live_ranges,
                                            .damaged = log_damaged,
                                            .starved = log_starved,
+                                           .may_take_reserve = log_may_take_reserve,
                                            .stores_changed = log_stores_changed};
     n->cfg.log.stores.seed = config->seed;
     n->cfg.log.trace = n->trace;
@@ -685,7 +680,7 @@ void node_free(struct node *n)
     clock_disarm(n->clock, &n->tick);
     clock_disarm(n->clock, &n->turn);
     clock_disarm(n->clock, &n->slow);
-    node__ckpt_abort(n);
+    node__ckpt_free(n);
     node__snap_in_abort(n);
     node__peers_stop(n);
     node__relay_free(n);
@@ -694,12 +689,10 @@ void node_free(struct node *n)
     log_close(n->log); /* a start that failed behind us (the address is in use): nothing is under way yet */
     raft_free(n->core);
     buf_free(&n->out);
-    buf_free(&n->ckpt_block);
-    buf_free(&n->ckpt_first);
-    free(n->configs);
-    free(n->metas);
-    free(n->bodies);
-    free(n->iov);
+    free(n->scratch.configs);
+    free(n->scratch.metas);
+    free(n->scratch.bodies);
+    free(n->scratch.iov);
     free(n);
 }
 
@@ -741,7 +734,11 @@ bool node_read_valid(struct node *n)
     return !n->dead && n->role == RAFT_LEADER && raft_lease_valid(n->core, clock_now(n->clock));
 }
 
-void node_live_add(struct node *n, uint64_t index, int64_t delta) { log_live_add(n->log, index, delta); }
+void node_live_add(struct node *n, uint64_t index, int64_t delta)
+{
+    log_live_add(n->log, index, delta);
+    if (delta < 0) data_released(n->data, n->applied + 1);
+}
 
 bool node_disk_full(const struct node *n, uint64_t bytes)
 {
@@ -770,7 +767,7 @@ void node_status(struct node *n, struct node_status *out)
     *out = (struct node_status){.cluster_id = n->cluster_id,
                                 .digest_index = n->applied,
                                 .digest = n->sm.digest(n->sm.arg),
-                                .checkpoint_index = n->ckpt_index,
+                                .checkpoint_index = n->ckpt.index,
                                 .snapshots_sent = n->snapshots_sent,
                                 .snapshots_installed = n->snapshots_installed,
                                 .relayed_bytes = n->relay.bytes,

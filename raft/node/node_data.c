@@ -9,13 +9,13 @@ static struct data_view view(void *arg)
     return (struct data_view){.applied = n->applied,
                               .commit = n->commit,
                               .leader = n->leader,
-                              .checkpoint = n->ckpt_index,
+                              .checkpoint = n->ckpt.index,
                               .committed_at = n->moved_at,
-                              .retry_at = n->in_pause_until,
+                              .retry_at = n->offers.pause_until,
                               .leads = n->role == RAFT_LEADER,
                               .stopped = n->dead,
                               .receiving = n->in.active,
-                              .checkpointing = n->ckpt != NULL};
+                              .checkpointing = n->ckpt.writing != 0};
 }
 
 static struct data_peer peer(void *arg, uint32_t slot)
@@ -68,13 +68,13 @@ void node__data_init(struct node *n)
 
 int node_try_payload(struct node *n, uint64_t index, uint32_t off, uint32_t len, uint8_t *p)
 {
-    n->reads.bytes += len;
+    n->health.reads.bytes += len;
     return log_try_read(n->log, index, off, len, p) == 0 ? 0 : -EAGAIN;
 }
 
 void node_try_payloads(struct node *n, struct log_read *reads, size_t count)
 {
-    for (size_t i = 0; i < count; i++) n->reads.bytes += reads[i].n;
+    for (size_t i = 0; i < count; i++) n->health.reads.bytes += reads[i].n;
     log_try_read_many(n->log, reads, count);
 }
 
@@ -91,6 +91,8 @@ void node_band_changed(struct node *n, const struct band *band) { data_band_chan
 
 void node_set_copies(struct node *n, uint32_t target, uint32_t min) { data_set_copies(n->data, target, min); }
 
+void node_keep_surplus(struct node *n, uint64_t index) { data_keep_surplus(n->data, index); }
+
 void node_linger(struct node *n, struct node_range range) { data_linger(n->data, range); }
 
 uint64_t node_scrub(struct node *n, uint64_t rate) { return data_scrub(n->data, rate); }
@@ -99,6 +101,8 @@ bool node_next_lost(const struct node *n, struct node_range *at, uint64_t last)
 {
     return data_next_lost(n->data, at, last);
 }
+
+void node_supply(struct node *n, struct node_range range, const uint8_t *bytes) { data_supply(n->data, range, bytes); }
 
 bool node_scrub_left_damage(const struct node *n) { return log_scrub_record(n->log)->last.unrepaired; }
 

@@ -24,9 +24,11 @@ const char *node__level_text(enum format_level level)
     case LEVEL_0_5:
         return PREFIX ".6";
     case LEVEL_0_6:
+        return PREFIX ".7";
+    case LEVEL_0_7:
         break;
     }
-    return PREFIX ".7";
+    return PREFIX ".8";
 }
 
 enum format_level node__level_parse(const char *text)

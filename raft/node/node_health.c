@@ -18,25 +18,25 @@ bool node_awaits_store(const struct node *n) { return log_awaits_store(n->log); 
 static void sample_lag(struct node *n)
 {
     uint64_t now = clock_now(n->clock), has = min_u64(n->applied, log_durable(n->log));
-    if (has < n->lag.index) return;
-    n->lag.index = raft_known_commit(n->core);
-    n->lag.took_ns = n->lag.since && has < n->lag.index ? now - n->lag.since : 0;
-    n->lag.since = now;
+    if (has < n->health.lag.index) return;
+    n->health.lag.index = raft_known_commit(n->core);
+    n->health.lag.took_ns = n->health.lag.since && has < n->health.lag.index ? now - n->health.lag.since : 0;
+    n->health.lag.since = now;
 }
 
 static void sample_reads(struct node *n)
 {
-    uint64_t now = clock_now(n->clock), elapsed_ms = (now - n->reads.since) / NS_PER_MS;
-    n->report.read_rate = n->reads.bytes * (NS_PER_S / NS_PER_MS) / max_u64(elapsed_ms, 1);
-    n->reads.bytes = 0;
-    n->reads.since = now;
+    uint64_t now = clock_now(n->clock), elapsed_ms = (now - n->health.reads.since) / NS_PER_MS;
+    n->report.read_rate = n->health.reads.bytes * (NS_PER_S / NS_PER_MS) / max_u64(elapsed_ms, 1);
+    n->health.reads.bytes = 0;
+    n->health.reads.since = now;
 }
 
 static uint64_t behind_ns(const struct node *n, uint64_t now)
 {
     uint64_t has = min_u64(n->applied, log_durable(n->log));
     if (has >= raft_known_commit(n->core)) return 0;
-    return max_u64(n->lag.took_ns, has < n->lag.index ? now - n->lag.since : 0);
+    return max_u64(n->health.lag.took_ns, has < n->health.lag.index ? now - n->health.lag.since : 0);
 }
 
 static void update_report(struct node *n)
@@ -50,6 +50,7 @@ static void update_report(struct node *n)
     n->report.capacity = log_capacity(n->log);
     if (data_has_bands(n->data)) n->report.capacity -= min_u64(n->report.capacity, log_closed_to_moves(n->log));
     n->report.foreign_bytes = space.foreign;
+    n->report.usual_foreign_bytes = log_watch_disks(n->log, &space);
     n->report.crowded = !n->report.free_bytes && space.store_free >= n->cfg.log.segment_bytes;
     n->report.degraded = space.degraded;
     data_update_report(n->data, behind_ns(n, clock_now(n->clock)) >= COMPLETE_LAG_NS);

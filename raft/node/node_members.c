@@ -18,6 +18,7 @@
 #define BLOCK_MAGIC   0x4d534651u /* "QFSM" */
 #define BLOCK_VERSION 1u
 #define BLOCK_VERSION_HISTORY 2u
+#define BLOCK_VERSION_COMPACT 3u
 
 /* ---- addresses ------------------------------------------------------------------------------------------- */
 
@@ -147,10 +148,10 @@ void node__members_applied(struct node *n, uint64_t index, struct slice data)
 
 void node__members_block(const struct node *n, struct buf *block)
 {
-    bool has_history = log_level(n->log) >= LEVEL_0_5;
+    bool has_history = log_level(n->log) >= LEVEL_0_5, compact = log_level(n->log) >= LEVEL_0_7;
     put_u32(block, BLOCK_MAGIC);
-    put_u32(block, has_history ? BLOCK_VERSION_HISTORY : BLOCK_VERSION);
-    if (has_history) history_encode(&n->history, block);
+    put_u32(block, compact ? BLOCK_VERSION_COMPACT : has_history ? BLOCK_VERSION_HISTORY : BLOCK_VERSION);
+    if (has_history) history_encode(&n->history, compact, block);
     put_u64(block, n->members_applied.index);
     raft_members_encode(&n->members_applied, n->cluster_id, block);
 }
@@ -162,8 +163,8 @@ int node__members_from_block(struct slice block, struct raft_members *out, uint6
     *out = (struct raft_members){0};
     if (get_u32(&r) != BLOCK_MAGIC || r.bad) return 0;
     uint32_t version = get_u32(&r);
-    if (version != BLOCK_VERSION && version != BLOCK_VERSION_HISTORY) return QE_VERSION;
-    if (version == BLOCK_VERSION_HISTORY) history_decode(&r, history);
+    if (version < BLOCK_VERSION || version > BLOCK_VERSION_COMPACT) return QE_VERSION;
+    if (version >= BLOCK_VERSION_HISTORY) history_decode(&r, version == BLOCK_VERSION_COMPACT, history);
     uint64_t index = get_u64(&r);
     if (r.bad || raft_members_decode(slice_of(r.p, reader_left(&r)), cluster, out)) return QE_CORRUPT;
     out->index = index;

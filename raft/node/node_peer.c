@@ -516,12 +516,12 @@ static uint32_t gather(struct peer *p, const struct raft_msg *m, struct buf *bod
     raft_msg_encode(&known, &n->out);
     size_t head = n->out.n;
     buf_reserve(&n->out, (size_t)m->n * (13 + sizeof(uint64_t)));
-    if (n->iov_cap < 2 * m->n + 1) {
-        n->iov_cap = 2 * m->n + 64;
-        n->iov = xrealloc(n->iov, n->iov_cap * sizeof *n->iov);
+    if (n->scratch.iov_cap < 2 * m->n + 1) {
+        n->scratch.iov_cap = 2 * m->n + 64;
+        n->scratch.iov = xrealloc(n->scratch.iov, n->scratch.iov_cap * sizeof *n->scratch.iov);
     }
     uint32_t nv = 0;
-    n->iov[nv++] = slice_of(n->out.p, head);
+    n->scratch.iov[nv++] = slice_of(n->out.p, head);
     for (uint32_t i = 0; i < m->n; i++) {
         struct log_entry e;
         if (!log_cached(n->log, m->index + 1 + i, &e)) return 0;
@@ -534,8 +534,8 @@ static uint32_t gather(struct peer *p, const struct raft_msg *m, struct buf *bod
         put_u8(&n->out, (uint8_t)(held ? e.kind | RELAY_REFERENCE : e.kind));
         put_u32(&n->out, held ? len + (uint32_t)sizeof held->id : len);
         if (held) put_u64(&n->out, held->id);
-        n->iov[nv++] = slice_of(n->out.p + at, n->out.n - at);
-        if (len) n->iov[nv++] = slice_of(e.data->p, len);
+        n->scratch.iov[nv++] = slice_of(n->out.p + at, n->out.n - at);
+        if (len) n->scratch.iov[nv++] = slice_of(e.data->p, len);
     }
     return nv;
 }
@@ -544,7 +544,7 @@ static bool transmit(struct peer *p, const struct raft_msg *m)
 {
     struct buf bodies = {0};
     uint32_t nv = gather(p, m, &bodies);
-    if (nv && conn_send(p->out, RAFT_FRAME_MSG, p->node->iov, nv))
+    if (nv && conn_send(p->out, RAFT_FRAME_MSG, p->node->scratch.iov, nv))
         trace_debug(p->node->trace, "node %llu: message to %llu dropped, %zu bytes are queued",
                     (unsigned long long)p->node->cfg.id, (unsigned long long)p->member.id, conn_queued(p->out));
     for (size_t i = 0; i < bodies.n / sizeof(struct blob *); i++) blob_unref(((struct blob **)bodies.p)[i]);
@@ -561,8 +561,7 @@ static void unreadable(struct node *n, uint64_t last, int err)
     if (last > n->applied) return; /* later */
     trace_warn(n->trace, "node %llu: entries up to %llu cannot be read back (%s): members that need them will get a snapshot",
                (unsigned long long)n->cfg.id, (unsigned long long)last, err_text(err));
-    n->ckpt_wanted = true;
-    node__wake(n);
+    node__ckpt_want(n);
     struct raft_event ev = {.kind = RAFT_EV_LOG_TRIMMED, .now = clock_now(n->clock), .index = last + 1};
     node__step(n, &ev);
 }

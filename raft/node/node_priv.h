@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "raft/data/data.h"
+#include "raft/node/checkpoint.h"
 #include "raft/node/history.h"
+#include "raft/node/log_policy.h"
 #include "raft/node/node_links.h"
 #include "raft/node/relay.h"
 #include "raft/node/thrift.h"
@@ -86,6 +88,7 @@ struct peer {
 struct snap_in {
     bool active;
     uint64_t from, index, term;
+    uint64_t sender_term;               /* of the last block */
     uint32_t blocks, next;              /* next block expected */
     uint64_t begun_at;
     uint64_t bytes;                     /* of those before */
@@ -109,8 +112,45 @@ struct snap_in {
     struct history history;
 };
 
+/* What node_snap.c remembers between the checkpoints that leaders offer. */
+struct node_offers {
+    uint64_t pause_until, pause_ns;     /* none is begun before; how long that was for want of space */
+    uint64_t lacks;                     /* so much space was missing */
+    uint64_t wanted, wanted_from;       /* index of one that came when none could be begun, 0: none; and its sender */
+};
+
+/* Committed entries that are read back from the log to be applied. */
+struct node_reload {
+    bool busy;
+    bool again;                         /* the last fetch failed */
+    struct log_fetch fetch;
+};
+
+/* The entries of the APPEND that is being stepped, and the parts of the one that is being sent. */
+struct node_scratch {
+    struct raft_entry_meta *metas;
+    struct slice *bodies;
+    uint32_t metas_cap;
+    struct raft_members *configs;
+    uint32_t configs_cap;
+    struct slice *iov;
+    uint32_t iov_cap;
+};
+
+/* The samples of node_health.c. */
+struct node_health {
+    uint64_t durable;                   /* at the last node_check_space() */
+    unsigned blocked_checks;            /* consecutive ones without progress */
+    struct {
+        uint64_t index, since;          /* a commit index that is yet to be reached, and when it was sampled */
+        uint64_t took_ns;               /* to reach the previous sample */
+    } lag;
+    struct {
+        uint64_t bytes, since;          /* file data that clients have asked for since the last report */
+    } reads;
+};
+
 struct node {
-    struct disk *disk;
     struct net *net;
     struct clock *clock;
     struct node_config cfg;
@@ -134,63 +174,27 @@ struct node {
     uint64_t change_lost;               /* changes of members from this index on were truncated since we took one; 0: none */
     enum raft_role role;
     uint64_t term, leader;
-    bool role_told;
     uint64_t commit, applied, applied_term;
     struct history history;
-    bool fetching_apply;
-    bool apply_again;                   /* the last fetch failed */
-    struct log_fetch apply_fetch;
+    struct node_reload reload;
     uint64_t inflight_bytes, inflight_first;    /* leader: proposals of this term, the first one's index */
 
     struct list reads_new, reads_asked, reads_ready;    /* ready: their id is the index that must have been applied */
     uint64_t read_id;
 
-    /* the entries of the APPEND that is being stepped */
-    struct raft_entry_meta *metas;
-    struct slice *bodies;
-    uint32_t metas_cap;
-    struct raft_members *configs;
-    uint32_t configs_cap;
+    struct node_scratch scratch;
     struct buf out;
-    struct slice *iov;
-    uint32_t iov_cap;
 
-    struct log_ckpt *ckpt;              /* a checkpoint of our own that is being written */
-    void *ckpt_snap;
-    struct timer ckpt_timer;
-    struct buf ckpt_block, ckpt_first;
-    bool ckpt_pending, ckpt_wanted;     /* block waits for room; a follower needs one soon */
-    bool ckpt_head;                     /* its first block, ours, is to be written */
-    bool ckpt_awaited;                  /* it makes room for a snapshot, which waits for it */
-    uint64_t ckpt_index, ckpt_size;
-    uint64_t since_ckpt, ckpt_logged;   /* bytes of entries applied since the newest one; log_logged() at that time */
-    uint64_t ckpt_referenced;           /* log_referenced() at that time */
-    uint64_t ckpt_begun_at;
-    uint64_t ckpt_behind, ckpt_retry_at;    /* since_ckpt when the one under way was begun; none is begun before */
-
-    struct {
-        uint64_t durable;                       /* at the last node_check_space() */
-        unsigned blocked_checks;                /* consecutive ones without progress */
-    } health;
-
+    struct node_ckpt ckpt;
+    struct node_health health;
     struct node_report report;
-    struct {
-        uint64_t index, since;                  /* a commit index that is yet to be reached, and when it was sampled */
-        uint64_t took_ns;                       /* to reach the previous sample */
-    } lag;
-    struct {
-        uint64_t bytes, since;                  /* file data that clients have asked for since the last report */
-    } reads;
-
     struct node_data *data;
     struct relay relay;
     struct links *links;
     struct timer links_timer;
     struct node_handover handover;
     struct snap_in in;
-    uint64_t in_pause_until, in_pause_ns;   /* none is begun before; how long that was for want of space */
-    uint64_t in_lacks;                  /* so much space was missing */
-    uint64_t in_wanted, in_wanted_from; /* index of one that came when none could be begun, 0: none; and its sender */
+    struct node_offers offers;
     uint64_t refused, refused_until;    /* that node was refused and will come again: until then it is not said once more */
 
     struct node_digest digests[NODE_DIGESTS];   /* our own, of the last indexes */
@@ -203,13 +207,6 @@ struct node {
 static inline uint32_t node__thin_bytes(const struct node *n) { return (uint32_t)max_u64(n->cfg.inflight_bytes / KIB, KIB); }
 /* Whether the peer is a witness in a cluster that uses thin entries. */
 static inline bool node__may_spare(const struct peer *p) { return p->report.witness && log_level(p->node->log) >= LEVEL_0_5; }
-
-/* Whether settling bands frees space in this node's log, because it holds none or has lost a store. Any other member
- * can have bands to give up too, but it first lets compaction free what it can. */
-static inline bool node__acts_as_witness(const struct node *n)
-{
-    return n->cfg.witness || n->report.degraded || (!log_reclaiming(n->log) && data_has_bands(n->data));
-}
 
 /* node.c */
 void node__core(struct node *n, const struct raft_event *ev, struct raft_update *up);  /* a step, not carried out */
@@ -252,10 +249,6 @@ uint32_t node__members_recovered(struct node *n, uint64_t checkpoint, struct raf
 void node__name_cluster(struct node *n);
 void node__adopt_name(struct node *n, uint64_t cluster); /* if it has none */
 bool node__members_again(struct node *n);
-/* checkpoint_write.c */
-void node__ckpt_maybe(struct node *n);
-void node__ckpt_abort(struct node *n);
-void node__ckpt_timeouts(struct node *n, uint64_t now);
 
 /* checkpoint_send.c */
 void node__snap_start(struct node *n, struct peer *p);
@@ -280,8 +273,7 @@ void node__data_init(struct node *n);
 void node__health_status(struct node *n, struct node_status *out);
 
 /* node_due.c */
-uint64_t node__logged_since_ckpt(const struct node *n);                 /* disk space that entries have taken */
-bool node__ckpt_due(struct node *n, uint64_t now, bool sending);        /* sending: a follower is receiving the current one */
+struct node_log_decision node__decide(struct node *n);
 void node__ckpt_cover(struct node *n);                                  /* requests one after much compaction or repair */
 void node__ckpt_request(struct node *n, uint64_t after);                /* to be repeated until there is one beyond `after` */
 void node__ckpt_advance(struct node *n, struct slice payload);          /* handles RAFT_FRAME_ADVANCE */

@@ -17,6 +17,7 @@ static const size_t fields[] = {
     offsetof(struct node_report, fetched_bytes), offsetof(struct node_report, disowns),
     offsetof(struct node_report, omitted_index), offsetof(struct node_report, retracts),
     offsetof(struct node_report, foreign_bytes), offsetof(struct node_report, crowded),
+    offsetof(struct node_report, memory_budget), offsetof(struct node_report, usual_foreign_bytes),
 };
 #define NFIELDS (sizeof fields / sizeof *fields)
 

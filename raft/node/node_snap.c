@@ -87,18 +87,17 @@ static void make_room(struct node *n)
                (unsigned long long)n->cfg.id, (unsigned long long)n->in.index);
     log_keep_only(n->log, ranges_to_keep, n);
     data_freed_ahead(n->data, n->in.index);
-    n->in_pause_ns = min_u64(2 * max_u64(n->in_pause_ns, IN_PAUSE_NS / 2), IN_PAUSE_NS_MAX);
-    n->ckpt_wanted = n->ckpt_awaited = n->applied > n->ckpt_index;
-    node__wake(n);
+    n->offers.pause_ns = min_u64(2 * max_u64(n->offers.pause_ns, IN_PAUSE_NS / 2), IN_PAUSE_NS_MAX);
+    node__ckpt_want_before_install(n);
 }
 
 /* It cannot be stored (disk full) or is damaged: the leader's repetitions are not to begin it anew at once. Where letting go of old
  * files has not helped, that of a large state, which keeps both busy, takes a tenth of their time at most. */
 static void in_pause(struct node *n)
 {
-    uint64_t now = clock_now(n->clock), pause = max_u64(n->in_pause_ns, IN_PAUSE_NS);
-    if (n->in_lacks && pause > IN_PAUSE_NS) pause = max_u64(pause, min_u64(10 * (now - n->in.begun_at), 10 * IN_PAUSE_NS_MAX));
-    n->in_pause_until = now + pause;
+    uint64_t now = clock_now(n->clock), pause = max_u64(n->offers.pause_ns, IN_PAUSE_NS);
+    if (n->offers.lacks && pause > IN_PAUSE_NS) pause = max_u64(pause, min_u64(10 * (now - n->in.begun_at), 10 * IN_PAUSE_NS_MAX));
+    n->offers.pause_until = now + pause;
 }
 
 static void in_failed(struct node *n)
@@ -115,29 +114,23 @@ static void in_room(void *arg)
     ack_to(n, n->in.from, n->in.index, n->in.next, false);
 }
 
-/* Not while one is being committed, pulls of an older one end, or a new directory is not yet ours on disk. Nor before the log has
- * let go of what makes room. */
-static bool in_can_begin(const struct node *n)
-{
-    return !n->ckpt && repair_idle(data_repairs(n->data), REPAIR_INSTALL) && log_ckpt_ready(n->log) &&
-           !(log_tight(n->log) && log_trimming(n->log));
-}
-
 /* One that came too early is asked for again as soon as it can begin. */
 void node__snap_in_wanted(struct node *n)
 {
-    if (!n->in_wanted || !in_can_begin(n)) return;
-    ack_to(n, n->in_wanted_from, n->in_wanted, 0, false);
-    n->in_wanted = 0;
+    if (!n->offers.wanted || node__decide(n).install != NODE_INSTALL_BEGIN) return;
+    ack_to(n, n->offers.wanted_from, n->offers.wanted, 0, false);
+    n->offers.wanted = 0;
 }
 
 static void in_begin(struct node *n, const struct raft_msg *m, uint64_t cluster, uint32_t blocks)
 {
-    node__snap_in_abort(n);
-    if (!n->ckpt_awaited) node__ckpt_abort(n);
-    n->in_wanted = in_can_begin(n) ? 0 : m->index;
-    n->in_wanted_from = m->from;
-    if (n->in_wanted) return;
+    if (node__decide(n).install == NODE_INSTALL_PREEMPT) {
+        node__snap_in_abort(n);
+        node__ckpt_abort(n);
+    }
+    n->offers.wanted = node__decide(n).install == NODE_INSTALL_BEGIN ? 0 : m->index;
+    n->offers.wanted_from = m->from;
+    if (n->offers.wanted) return;
     node__adopt_name(n, cluster); /* the snapshot itself may carry that of a lost cluster */
     struct log_ckpt *ck = log_ckpt_begin(n->log, m->index, m->log_term, true);
     if (!ck) return;
@@ -253,7 +246,7 @@ static void pull_progressed(void *arg)
 {
     struct node *n = arg;
     pull_more(n);
-    if (n->in_wanted) node__wake(n);
+    if (n->offers.wanted) node__wake(n);
 }
 
 /* Some members have not said whether they have what the others lack: they are asked again in a while. */
@@ -271,7 +264,7 @@ static void pull_later(struct node *n)
 void node__snap_status(const struct node *n, struct node_status *out)
 {
     const struct snap_in *in = &n->in;
-    if (in->active || clock_now(n->clock) < n->in_pause_until) out->lacks_bytes = n->in_lacks;
+    if (in->active || clock_now(n->clock) < n->offers.pause_until) out->lacks_bytes = n->offers.lacks;
     if (in->active) out->snapshot_blocks_left = (uint32_t)max_u64(in->blocks - in->next, 1);
     if (in->active && in->retry_at) repair_tally_status(&in->tally, out);
 }
@@ -322,8 +315,8 @@ static bool has_space(struct node *n)
 {
     uint64_t bytes = data_ranges_bytes(&n->in.ranges) + n->in.deferred_bytes - n->in.settled_bytes;
     uint64_t lacks = log_lacks(n->log, bytes, n->in.ranges.n + n->in.deferred_ranges);
-    if (lacks < n->in_lacks) n->in_pause_ns = 0; /* there comes space */
-    n->in_lacks = lacks;
+    if (lacks < n->offers.lacks) n->offers.pause_ns = 0; /* there comes space */
+    n->offers.lacks = lacks;
     if (lacks)
         trace_warn(n->trace, "node %llu: needs %llu MiB more disk space to receive the remaining %llu MiB of file data",
                    (unsigned long long)n->cfg.id, (unsigned long long)(lacks / MIB + 1), (unsigned long long)(bytes / MIB + 1));
@@ -433,13 +426,14 @@ void node__snap_frame(struct node *n, struct peer *p, struct slice payload)
     }
     if (!take) return;
     bool same = n->in.active && n->in.from == m.from && n->in.index == m.index && n->in.term == m.log_term;
-    if (!same && clock_now(n->clock) < n->in_pause_until) return;
+    if (!same && node__decide(n).install == NODE_INSTALL_IGNORE) return;
     if (!same && block > 0) { /* of this one we have nothing (any more) */
-        if (n->in_wanted != m.index) ack_to(n, m.from, m.index, 0, false);
+        if (n->offers.wanted != m.index) ack_to(n, m.from, m.index, 0, false);
         return;
     }
     if (!same) in_begin(n, &m, cluster, blocks);
     if (!n->in.active || n->in.index != m.index) return;
+    n->in.sender_term = m.term;
     in_block(n, block, bytes);
     if (!n->in.active || n->in.blocked) return;
     ack_to(n, m.from, m.index, n->in.next, false);
@@ -467,6 +461,7 @@ static void install_done(void *arg, int err)
         install_gave_up(n);
         return;
     }
+    node__retained_drop_before(&n->ckpt.retained, UINT64_MAX, &n->sm); /* The new state may need their memory. */
     if (!err) err = n->sm.restore_end(n->sm.arg, n->in.index);
     if (err) {
         node__fatal(n, err, "a snapshot from the leader cannot be installed; " LOG_EMPTY_IT);
@@ -482,12 +477,9 @@ static void install_done(void *arg, int err)
     n->applied_term = in.term;
     n->history = in.history;
     n->commit = max_u64(n->commit, in.index);
-    n->ckpt_index = in.index;
-    n->ckpt_size = in.bytes;
-    n->since_ckpt = 0;
-    n->ckpt_logged = log_logged(n->log);
+    node__ckpt_adopt(n, in.index, in.bytes);
     n->snapshots_installed++;
-    n->in_pause_ns = 0;
+    n->offers.pause_ns = 0;
     log_applied(n->log, in.index);
     node__sized(n);
     trace_info(n->trace, "node %llu: installed snapshot %llu", (unsigned long long)n->cfg.id,

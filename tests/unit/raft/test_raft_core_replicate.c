@@ -95,6 +95,21 @@ static void test_room(void **state)
     rig_free(g);
 }
 
+static void test_a_hanging_disk_has_no_room(void **state)
+{
+    struct rig *g = settled(3);
+    (void)state;
+    assert_true(rig_propose(g, 1, 100));
+    for (unsigned i = 0; i < 60; i++) {
+        tell_room(g, 2, 7, 500);
+        tell_room(g, 3, 6, 9000);
+        if (i == 0) assert_int_equal(raft_room(g->r), 8900);
+        rig_run(g, 100 * RIG_MS);
+    }
+    assert_int_equal(raft_room(g->r), 500);
+    rig_free(g);
+}
+
 static void test_room_of_large_disks(void **state)
 {
     static const uint64_t sizes[] = {RAFT_ROOM_MAX - 1, RAFT_ROOM_MAX, 4ull << 30, 500ull << 40};
@@ -667,6 +682,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_leader_counts_itself_when_durable),
         cmocka_unit_test(test_room),
+        cmocka_unit_test(test_a_hanging_disk_has_no_room),
         cmocka_unit_test(test_room_of_large_disks),
         cmocka_unit_test(test_room_of_who_lags),
         cmocka_unit_test(test_old_terms_are_not_counted),

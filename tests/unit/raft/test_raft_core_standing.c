@@ -380,6 +380,25 @@ static void test_lost_disk_resets_its_match(void **state)
     rig_free(g);
 }
 
+/* The member rejects a later APPEND, restarts, and accepts an earlier one. Its replies arrive in the reverse order. */
+static void test_an_overtaken_rejection_shows_no_loss(void **state)
+{
+    struct rig *g = node(3, RAFT_VOTER);
+    (void)state;
+    rig_elect(g, 1);
+    assert_true(rig_propose(g, 9, 10)); /* up to 10 */
+    uint64_t earlier = rig_round(g, 2);
+    rig_run(g, 110 * RIG_MS);
+    struct raft_msg m = {
+        .type = RAFT_MSG_APPEND_RESP, .from = 2, .term = 1, .reject = true, .last = 10, .index = 4, .log_term = 1};
+    m.round = rig_round(g, 2);
+    assert_true(m.round > earlier);
+    rig_ack(g, 2, 10, earlier);
+    rig_msg(g, m);
+    assert_int_equal(rig_status(g).peers[1].match, 10);
+    rig_free(g);
+}
+
 /* An older copy of the directory, or a disk that loses what it has synced: the node does not know, but its leader does. */
 static void test_a_disk_of_the_past(void **state)
 {
@@ -451,6 +470,7 @@ int main(void)
         cmocka_unit_test(test_single_member_forms_at_once),
         cmocka_unit_test(test_votes_of_a_fenced_node_count_for_nothing),
         cmocka_unit_test(test_lost_disk_resets_its_match),
+        cmocka_unit_test(test_an_overtaken_rejection_shows_no_loss),
         cmocka_unit_test(test_a_disk_of_the_past),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

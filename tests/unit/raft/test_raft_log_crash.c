@@ -242,6 +242,21 @@ static void scene_append(uint64_t seed)
     end(r);
 }
 
+/* Small batches take zeros along, up to the end of a segment and with or without a skeleton. */
+static void scene_zeros(uint64_t seed)
+{
+    struct rig *r = begin(seed, 11, 0, 30000);
+    r->log->cfg.zero_ahead_bytes = r->cfg.zero_ahead_bytes = 3 * PAGE_BYTES;
+    log_set_redundant(r->log, seed % 2, NULL);
+    r->each_step = each_step;
+    for (unsigned i = 0; i < 16; i++) {
+        append(r, i % 3 ? 100 : 5000);
+        while (r->durable < r->last) assert_true(rig_step(r));
+    }
+    assert_true(r->log->bytes_written > log_logged(r->log));
+    end(r);
+}
+
 /* Suffixes are cut off, also while they are being written, and others take their place. */
 static void scene_truncate(uint64_t seed)
 {
@@ -427,6 +442,7 @@ static void scenes(void (*scene)(uint64_t seed))
 #define SCENE(name)                                                                                                    \
     static void test_##name(void **state) { scenes(scene_##name); }
 SCENE(append)
+SCENE(zeros)
 SCENE(truncate)
 SCENE(checkpoint)
 SCENE(compact)
@@ -439,7 +455,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_append),        cmocka_unit_test(test_truncate),     cmocka_unit_test(test_checkpoint),
         cmocka_unit_test(test_compact),       cmocka_unit_test(test_install_reset), cmocka_unit_test(test_install_keep),
-        cmocka_unit_test(test_stale_suffix),  cmocka_unit_test(test_pinned_segment),
+        cmocka_unit_test(test_stale_suffix),  cmocka_unit_test(test_pinned_segment), cmocka_unit_test(test_zeros),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
