@@ -2,6 +2,7 @@
 #include "fs/acl.h"
 
 #include "fs/protect.h"
+#include "fs/quota.h"
 #include "fs/xattr.h"
 
 enum { ACL_VERSION = 2, HEADER_BYTES = 4, ENTRY_BYTES = 8, PERMISSIONS_AT = 2, RWX = 7 };
@@ -82,9 +83,11 @@ int fs__acl_set(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, struct
     struct acl acl;
     if (S_ISLNK(n->a.mode)) return -EOPNOTSUPP;
     int err = parse(value, &acl);
+    bool is_default = slice_eq(name, slice_str(FS_XATTR_ACL_DEFAULT));
+    if (!err && is_default && !fs__is_dir(n)) err = -EACCES;
+    if (!err && (is_default || acl.tags != TAGS_REQUIRED)) err = fs__quota_xattr(fs, ctx, n, name, value);
     if (err) return err;
-    if (slice_eq(name, slice_str(FS_XATTR_ACL_DEFAULT))) {
-        if (!fs__is_dir(n)) return -EACCES;
+    if (is_default) {
         fs__xattr_put(fs->map, n, name, value);
         return 0;
     }

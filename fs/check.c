@@ -414,8 +414,8 @@ int fs_check(const struct fs *fs, struct buf *why)
     if (!err) err = check_counters(&c);
     if (!err) err = check_snapshots(&c);
     if (!err) err = check_hidden(&c);
-    uint64_t ino = err ? 0 : fs__quota_check(fs);
-    if (ino) err = wrong(&c, "inode %llu contradicts the accounting of its volume", INO(ino));
+    uint64_t ino = err ? 0 : fs__account_check(fs);
+    if (ino) err = wrong(&c, "inode or account %llu contradicts the accounting", INO(ino));
     buf_free(&c.named);
     buf_free(&c.borders);
     return err;

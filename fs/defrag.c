@@ -1,21 +1,15 @@
-/* defrag.c - see defrag.h. */
+/* defrag.c - see defrag.h and padding.h. */
 #include "fs/data.h"
 #include "fs/history.h"
+#include "fs/padding.h"
 #include "fs/payload.h"
+#include "fs/quota.h"
 
 enum {
     LARGE_EXTENT = 128 * KIB, /* never copied, so that a few appends do not cause a large rewrite */
     PAGE = 4 * KIB,
     NEIGHBOUR_GAP = 512, /* exceeds the record headers between the data of two writes */
 };
-
-uint64_t fs_next_inode(const struct fs *fs, uint64_t from)
-{
-    struct omap_iter it;
-    struct key k;
-    if (!omap_seek(&it, fs->map, fs__key_id(&k, ROW_INODE, from))) return 0;
-    return fs__key_of_kind(omap_iter_key(&it), ROW_INODE) ? fs__key_get_id(omap_iter_key(&it)) : 0;
-}
 
 uint64_t fs_extents_bound(const struct fs *fs, uint64_t ino)
 {
@@ -45,27 +39,45 @@ static bool is_in_snapshot(const struct fs *fs, uint64_t contents, const struct 
     return fs__extent_in_log(e) && fs__payload_references(fs->map, e->loc, e->len) >= REFERENCE_SAVED;
 }
 
-static bool continues(const struct fs_run *run, const struct extent *e)
+static bool continues(const struct fs_run *run, const struct extent *e, bool pads)
 {
-    return is_small(e) && e->off == run->off + run->len && run->len + e->len <= FS_RUN_BYTES_MAX &&
-           run->extents < PIECES_STEP;
+    uint64_t end = run->off + run->len;
+    if (e->off != end && !(pads && fs_hole_is_tiny(end, e->off))) return false;
+    return is_small(e) && fs__extent_end(e) - run->off <= FS_RUN_BYTES_MAX;
 }
 
-bool fs_next_run(const struct fs *fs, uint64_t ino, uint64_t off, struct fs_run *run)
+/* The run has no holes if `padding` is NULL. */
+static bool find_run(const struct fs *fs, uint64_t ino, uint64_t off, struct fs_run *run, uint32_t *padding)
 {
     struct extent_iter it;
     struct extent last;
     if (!first_extent(fs, ino, off, &it, &last)) return false;
     *run = (struct fs_run){.off = last.off, .len = last.len, .extents = 1, .fragments = 1, .newest = last.loc.index};
     run->in_snapshot = is_in_snapshot(fs, it.contents, &last);
-    for (struct extent e; is_small(&last) && fs__extent_next(&it, &e) > 0 && continues(run, &e); last = e) {
-        if (is_in_snapshot(fs, it.contents, &e) != run->in_snapshot) break;
-        run->len += e.len;
-        run->extents++;
-        run->fragments += !is_neighbour(&last, &e);
+    struct extent e;
+    for (uint32_t seen = 2; seen <= PIECES_STEP && is_small(&last) && fs__extent_next(&it, &e) > 0; seen++) {
+        if (padding && e.reserved && fs_hole_is_tiny(fs__extent_end(&last), fs__extent_end(&e))) continue;
+        if (!continues(run, &e, padding) || is_in_snapshot(fs, it.contents, &e) != run->in_snapshot) break;
+        uint32_t hole = (uint32_t)(e.off - fs__extent_end(&last));
+        if (padding) *padding += hole;
+        run->len += hole + e.len;
+        run->extents = seen;
+        run->fragments += hole || !is_neighbour(&last, &e);
         run->newest = max_u64(run->newest, e.loc.index);
+        last = e;
     }
     return true;
+}
+
+bool fs_next_run(const struct fs *fs, uint64_t ino, uint64_t off, struct fs_run *run)
+{
+    return find_run(fs, ino, off, run, NULL);
+}
+
+bool fs_next_padded_run(const struct fs *fs, uint64_t ino, uint64_t off, struct fs_run *run, uint32_t *padding)
+{
+    *padding = 0;
+    return find_run(fs, ino, off, run, padding);
 }
 
 bool fs_run_is_shared(const struct fs *fs, uint64_t ino, const struct fs_run *run)
@@ -80,7 +92,7 @@ bool fs_run_is_shared(const struct fs *fs, uint64_t ino, const struct fs_run *ru
 
 struct fingerprint {
     uint64_t hash;
-    bool has_hole;
+    bool pads, has_hole;
 };
 
 static void hash_piece(void *ctx, const struct fs_piece *piece)
@@ -92,26 +104,39 @@ static void hash_piece(void *ctx, const struct fs_piece *piece)
     store_u32(address + sizeof(uint64_t) + sizeof(uint32_t), piece->len);
     print->hash = hash64(print->hash, address, sizeof address);
     if (piece->kind == FS_PIECE_INLINE) print->hash = hash64(print->hash, piece->bytes.p, piece->bytes.n);
-    if (piece->kind == FS_PIECE_HOLE) print->has_hole = true;
+    if (piece->kind == FS_PIECE_HOLE)
+        print->has_hole |= !print->pads || !fs_hole_is_tiny(piece->file_off, piece->file_off + piece->len);
+}
+
+static uint64_t hash_range(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, bool pads)
+{
+    struct fingerprint print = {.pads = pads};
+    if (len == 0 || fs_read(fs, ino, off, len, hash_piece, &print) != len || print.has_hole) return 0;
+    return max_u64(print.hash, 1);
 }
 
 uint64_t fs_fingerprint(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len)
 {
-    struct fingerprint print = {0};
-    if (len == 0 || fs_read(fs, ino, off, len, hash_piece, &print) != len || print.has_hole) return 0;
-    return max_u64(print.hash, 1);
+    return hash_range(fs, ino, off, len, false);
+}
+
+uint64_t fs_padded_fingerprint(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len)
+{
+    return hash_range(fs, ino, off, len, fs->level >= LEVEL_0_7);
 }
 
 int fs_rewrite(struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, uint64_t fingerprint, struct fs_loc loc)
 {
     struct data d;
     if (!fs->extended) return -EOPNOTSUPP;
-    if (!fingerprint || fingerprint != fs_fingerprint(fs, ino, off, len)) return -ESTALE;
+    if (!fingerprint || fingerprint != fs_padded_fingerprint(fs, ino, off, len)) return -ESTALE;
     int err = fs__data_init(&d, fs, ino);
     if (!err) err = fs__plan_init_bounded(&d.plan, fs, d.inode.contents, off, off + len);
-    for (size_t i = 0; !err && fs->level >= LEVEL_0_4 && i < d.plan.old.n; i++)
+    bool pads = d.plan.bytes_gone - d.plan.reserved_gone < len;
+    for (size_t i = 0; !err && !pads && fs->level >= LEVEL_0_4 && i < d.plan.old.n; i++)
         if (is_in_snapshot(fs, d.inode.contents, &d.plan.old.v[i])) err = -ESTALE;
     if (!err) err = fs__plan_add(&d.plan, fs->map, &(struct extent){.off = off, .len = len, .loc = loc}, false);
+    if (!err && pads) err = fs__quota_plan(fs, &(struct fs_ctx){0}, &d);
     if (!err) err = fs__data_store_extents(&d, fs);
     fs__plan_free(&d.plan);
     return err;

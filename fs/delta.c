@@ -215,6 +215,7 @@ static bool extends(const struct walk *w, const struct fs_record *range, const s
     if (!next->kind || next->kind != range->kind || next->off % alignment_of(next->kind) == 0) return false;
     if (w->work >= DELTA_PAGE_WORK && w->delta->style != FS_DELTA_LISTING) return false;
     if (!range->donor) return true;
+    if (next->snapshot != range->snapshot) return false;
     bool feeds_itself =
         next->kind == FS_RECORD_FROM_TREE && next->donor == next->ino && next->donor_off + next->len > range->off;
     return next->donor == range->donor && next->donor_off == range->donor_off + range->len && !feeds_itself;
@@ -337,7 +338,7 @@ static int fill_page(struct walk *w)
 {
     struct fs_delta *delta = w->delta;
     w->donors = delta->donors ? fs__donors_find(delta) : NULL;
-    if (w->donors && !fs__donors_build(w->donors, &w->from, &w->to)) return -EAGAIN;
+    if (w->donors && !fs__donors_build(w->donors, w->fs)) return -EAGAIN;
     while (!must_stop(w) && delta->at.ino < FS_INO_END) advance_inode(w);
     while (!must_stop(w) && delta->at.ino == FS_INO_END) advance_volume(w);
     if (w->from.exhausted || w->to.exhausted) return -EAGAIN;

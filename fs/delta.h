@@ -14,6 +14,7 @@
 #define FS_DELTA_INO_END     (FS_INO_END / 2) /* An import must leave numbers for the time after a promotion. */
 #define FS_DELTA_DATA_MAX    ((uint64_t)MIB)
 #define FS_DELTA_SHARE_MAX   ((uint64_t)16 * MIB)
+#define FS_DELTA_OTHERS_MAX  128U
 #define FS_DELTA_RESERVE_MAX ((uint64_t)1024 * MIB)
 
 /* ---- positions ---- */
@@ -52,12 +53,16 @@ enum fs_record_kind {
     FS_RECORD_FROM_TREE, /* the same for an earlier position of the tree that is being built */
     FS_RECORD_NO_INODE,
     FS_RECORD_VOLUME, /* value: the settings */
+    /* From LEVEL_0_7: */
+    FS_RECORD_FROM_OTHER, /* as FS_RECORD_FROM_BASE, but the donor is in `snapshot` */
+    FS_RECORD_MISSING,    /* off, len: a hole in place of data that the sender cannot read */
     FS_RECORD_KINDS,
 };
 
 struct fs_record {
     enum fs_record_kind kind;
     uint64_t ino, off, len, donor, donor_off;
+    uint32_t snapshot;
     struct slice name, value;
 };
 
@@ -93,6 +98,7 @@ struct fs_delta {
     uint64_t from, to; /* Either may be the older one. */
     enum fs_delta_style style;
     struct fs_donors *donors; /* needed for FS_DELTA_CHANGES, unless shared data may be repeated */
+    struct slice others;      /* the u32 ids of further snapshots that the receiver has, in order of their age */
     struct fs_position at, until;
     uint64_t data_bytes; /* of the FS_RECORD_DATA in the last page */
 };
@@ -100,6 +106,10 @@ struct fs_delta {
 /* Does a bounded amount of work, appends the records and advances delta->at. Fails with -ESTALE if a snapshot does not
  * exist, and with -EAGAIN if it has only prepared for a repetition of the call. */
 int fs_delta_page(const struct fs *fs, struct fs_delta *delta, struct buf *records);
+
+/* Reports a bounded number of the extents that a snapshot has in the log, and advances `at`, whose inode is FS_INO_END
+ * after the last one. If `emit` returns false, the page ends after that extent. Fails with -ESTALE. */
+int fs_delta_extents(const struct fs *fs, uint64_t snapshot, struct fs_extent_at *at, fs_extent_fn *emit, void *ctx);
 
 /* ---- the same difference as paths ---- */
 
@@ -138,6 +148,9 @@ struct fs_import {
 bool fs_import_ready(const struct fs *fs);
 /* The records need not be trusted: none can change a snapshot. After an error, the earlier ones stay applied. */
 int fs_import_page(struct fs *fs, const struct fs_import *page);
+/* Gives a file the contents that it has in the snapshot `base`, or else those of the file that it has replaced since.
+ * A file that has no such version is removed. `index` is that of the log entry. */
+int fs_import_withhold(struct fs *fs, uint32_t base, uint64_t ino, uint64_t index);
 /* Follows the last page. Inode numbers below `next_ino` will not be allocated. */
 void fs_import_finish(struct fs *fs, uint64_t next_ino);
 

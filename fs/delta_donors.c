@@ -1,7 +1,8 @@
 /* delta_donors.c - finds the data of a delta that its receiver already has, as after `cp` or `undelete`.
  *
- * No row leads from an address to its files, so one pass over the base and the changed files indexes their shared
- * extents. It is the only work for a delta that grows with the tree. */
+ * No row leads from an address to its files, so the shared extents are indexed in passes: over the base, over what
+ * differs in each other snapshot of the receiver, and over the changed files. The first pass is the only work for a
+ * delta that grows with the tree. */
 #include <stdlib.h>
 
 #include "fs/delta_walk.h"
@@ -18,15 +19,14 @@ struct donor {
     enum fs_record_kind kind;
     uint64_t ino, off;
     struct fs_loc loc;
-    uint32_t len;
+    uint32_t len, snapshot;
 };
-
-enum pass { PASS_BASE, PASS_CHANGES, PASS_DONE };
 
 struct donor_index {
     uint64_t from, to;
     struct omap *by_address; /* NULL if the index is unused */
-    enum pass pass;
+    struct buf others;
+    size_t pass;
     struct fs_extent_at at;
 };
 
@@ -38,6 +38,7 @@ struct fs_donors {
 static void forget(struct donor_index *index)
 {
     omap_free(index->by_address);
+    buf_free(&index->others);
     *index = (struct donor_index){0};
 }
 
@@ -63,7 +64,8 @@ struct donor_index *fs__donors_find(const struct fs_delta *delta)
 {
     for (unsigned i = 0; i < INDEXES; i++) {
         struct donor_index *index = &delta->donors->indexes[i];
-        if (index->by_address && index->from == delta->from && index->to == delta->to) return index;
+        if (!index->by_address || index->from != delta->from || index->to != delta->to) continue;
+        if (slice_eq(buf_slice(&index->others), delta->others)) return index;
     }
     return NULL;
 }
@@ -73,6 +75,7 @@ void fs__donors_start(const struct fs_delta *delta)
     struct donor_index *index = &delta->donors->indexes[delta->donors->started++ % INDEXES];
     forget(index);
     *index = (struct donor_index){.from = delta->from, .to = delta->to, .by_address = omap_new()};
+    put_bytes(&index->others, delta->others);
 }
 
 /* ---- searching ---- */
@@ -87,7 +90,7 @@ static struct slice address_key(uint8_t key[ADDRESS_BYTES], struct fs_loc loc, u
 
 static bool has_arrived(const struct donor *donor, const struct fs_record *record)
 {
-    if (donor->kind == FS_RECORD_FROM_BASE || donor->ino < record->ino) return true;
+    if (donor->kind != FS_RECORD_FROM_TREE || donor->ino < record->ino) return true;
     return donor->ino == record->ino && donor->off + donor->len <= record->off;
 }
 
@@ -104,6 +107,7 @@ void fs__donors_apply(const struct donor_index *index, struct fs_loc loc, struct
         if (skipped >= donor.len || !has_arrived(&donor, record)) continue;
         record->kind = donor.kind;
         record->donor = donor.ino;
+        record->snapshot = donor.snapshot;
         record->donor_off = donor.off + skipped;
         record->len = min_u64(record->len, donor.len - skipped);
         return;
@@ -124,47 +128,92 @@ bool fs__extent_is_shared(const struct omap *rows, const struct extent *e)
     return shared;
 }
 
-static void add_donor(struct donor_index *index, const struct extent *e)
-{
-    uint8_t key[ADDRESS_BYTES];
-    struct fs_record known = {.ino = index->at.ino, .off = e->off, .len = e->len};
-    fs__donors_apply(index, e->loc, &known);
-    if ((known.donor && known.len == e->len) || omap_count(index->by_address) >= DONORS_MAX) return;
-    enum fs_record_kind kind = index->pass == PASS_BASE ? FS_RECORD_FROM_BASE : FS_RECORD_FROM_TREE;
-    const struct donor donor = {kind, index->at.ino, e->off, e->loc, e->len};
-    omap_put(index->by_address, address_key(key, e->loc, e->len), slice_of(&donor, sizeof donor));
-}
+/* A pass visits the extents that `tree` has in the files that may differ from `other`. */
+struct pass {
+    uint64_t tree, other;
+    struct fs_extent_at *at;
+    fs_extent_fn *emit;
+    void *ctx;
+};
 
 /* Returns true at the end of the file. */
-static bool index_file(struct donor_index *index, const struct fs_view *view, uint64_t *work)
+static bool visit_file(const struct pass *pass, const struct fs_view *view, uint64_t *work)
 {
     struct inode n;
     struct extent_iter it;
     struct extent e;
-    if (fs__inode_get(view->map, index->at.ino, &n) || !fs__is_regular(&n)) return true;
-    int got = fs__extent_first(&it, view->map, n.contents, index->at.off, &e);
+    if (fs__inode_get(view->map, pass->at->ino, &n) || !fs__is_regular(&n)) return true;
+    int got = fs__extent_first(&it, view->map, n.contents, pass->at->off, &e);
     for (; got > 0 && !view->exhausted && *work < DELTA_PAGE_WORK; got = fs__extent_next(&it, &e)) {
-        if (fs__extent_is_shared(view->rows, &e)) add_donor(index, &e);
-        index->at.off = fs__extent_end(&e);
-        *work += DELTA_ROW_WORK;
+        bool goes_on = !fs__extent_in_log(&e) || pass->emit(pass->ctx, n.a.ino, e.off, e.loc, e.len);
+        pass->at->off = fs__extent_end(&e);
+        *work += goes_on ? DELTA_ROW_WORK : DELTA_PAGE_WORK;
     }
     return got <= 0 && !view->exhausted;
 }
 
-bool fs__donors_build(struct donor_index *index, const struct fs_view *from, const struct fs_view *to)
+static int advance_pass(const struct fs *fs, const struct pass *pass)
 {
-    const struct fs_view empty = {.rows = from->rows};
-    if (index->pass == PASS_DONE) return true;
-    bool in_base = index->pass == PASS_BASE;
-    for (uint64_t work = 0; work < DELTA_PAGE_WORK; work += DELTA_ROW_WORK) {
-        if (!fs__delta_next_inode(from, in_base ? &empty : to, &index->at.ino, &work)) break;
-        if (index->at.ino == FS_INO_END) {
-            index->pass++;
-            index->at = (struct fs_extent_at){0};
-            break;
-        }
-        if (!index_file(index, in_base ? from : to, &work)) break;
-        index->at = (struct fs_extent_at){.ino = index->at.ino + 1};
+    struct fs_view tree = {0}, other = {0};
+    struct fs_extent_at *at = pass->at;
+    bool exist = fs_delta_view_open(&tree, fs, pass->tree, true) && fs_delta_view_open(&other, fs, pass->other, true);
+    for (uint64_t work = 0; exist && work < DELTA_PAGE_WORK; work += DELTA_ROW_WORK) {
+        if (!fs__delta_next_inode(&tree, &other, &at->ino, &work) || at->ino == FS_INO_END) break;
+        if (!visit_file(pass, &tree, &work)) break;
+        *at = (struct fs_extent_at){.ino = at->ino + 1};
+    }
+    fs_view_close(&tree);
+    fs_view_close(&other);
+    return exist ? 0 : -ESTALE;
+}
+
+int fs_delta_extents(const struct fs *fs, uint64_t snapshot, struct fs_extent_at *at, fs_extent_fn *emit, void *ctx)
+{
+    return advance_pass(fs, &(struct pass){snapshot, FS_DELTA_EMPTY, at, emit, ctx});
+}
+
+struct builder {
+    const struct fs *fs;
+    struct donor_index *index;
+    enum fs_record_kind kind;
+    uint32_t snapshot;
+};
+
+static bool add_donor(void *builder, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+{
+    const struct builder *b = builder;
+    uint8_t key[ADDRESS_BYTES];
+    struct fs_record known = {.ino = ino, .off = off, .len = len};
+    if (!fs__extent_is_shared(b->fs->map, &(struct extent){.len = len, .loc = loc})) return true;
+    fs__donors_apply(b->index, loc, &known);
+    if ((known.donor && known.len == len) || omap_count(b->index->by_address) >= DONORS_MAX) return true;
+    const struct donor donor = {b->kind, ino, off, loc, len, b->snapshot};
+    omap_put(b->index->by_address, address_key(key, loc, len), slice_of(&donor, sizeof donor));
+    return true;
+}
+
+/* Number 0 is the base. */
+static uint64_t received_tree(const struct donor_index *index, size_t number)
+{
+    return number ? load_u32(index->others.p + (number - 1) * sizeof(uint32_t)) : index->from;
+}
+
+/* A pass whose snapshot has been deleted is left out. */
+bool fs__donors_build(struct donor_index *index, const struct fs *fs)
+{
+    size_t last = index->others.n / sizeof(uint32_t) + 1;
+    struct builder builder = {.fs = fs, .index = index, .kind = FS_RECORD_FROM_TREE};
+    struct pass pass = {index->to, index->from, &index->at, add_donor, &builder};
+    if (index->pass > last) return true;
+    if (index->pass < last) {
+        pass.tree = received_tree(index, index->pass);
+        pass.other = index->pass ? received_tree(index, index->pass - 1) : FS_DELTA_EMPTY;
+        builder.kind = index->pass ? FS_RECORD_FROM_OTHER : FS_RECORD_FROM_BASE;
+        builder.snapshot = (uint32_t)pass.tree;
+    }
+    if (advance_pass(fs, &pass) || index->at.ino == FS_INO_END) {
+        index->pass++;
+        index->at = (struct fs_extent_at){0};
     }
     return false;
 }

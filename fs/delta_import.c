@@ -1,8 +1,8 @@
 /* delta_import.c - applies the records of a delta to the current tree. See delta.h.
  *
  * A record has no side effects, and neither flags nor quotas refuse it. Snapshots stay as they are because every
- * changed row is saved as usual. The one exception would be a volume without snapshots, so no record may put anything
- * into such a volume, or exclude a volume that has ever had entries. */
+ * changed row is saved as usual. The one exception would be a volume without snapshots, so nothing is put into a volume
+ * while it is excluded, and none is excluded of which a snapshot shows entries. */
 #include "fs/data.h"
 #include "fs/delta_walk.h"
 #include "fs/dirent.h"
@@ -40,8 +40,9 @@ static int plan_shared(const struct importer *im, struct data *d, const struct f
     struct fs_view base;
     struct inode donor;
     if (im->fs->freed > PAGE_ROWS_MAX) return -E2BIG;
-    if (!fs_delta_view_open(&base, im->fs, im->page->base, false)) return -ESTALE;
-    const struct omap *map = record->kind == FS_RECORD_FROM_BASE ? base.map : im->fs->map;
+    uint32_t snapshot = record->kind == FS_RECORD_FROM_OTHER ? record->snapshot : im->page->base;
+    if (!fs_delta_view_open(&base, im->fs, snapshot, false)) return -ESTALE;
+    const struct omap *map = record->kind == FS_RECORD_FROM_TREE ? im->fs->map : base.map;
     int err = fs__regular_get(map, record->donor, &donor);
     if (!err) err = fs__data_plan_copy(d, im->fs, map, donor.contents, record->donor_off, record->off, record->len);
     fs_view_close(&base);
@@ -52,7 +53,7 @@ static int plan_range(struct importer *im, struct data *d, const struct fs_recor
 {
     struct extent e = {
         .off = record->off, .len = (uint32_t)record->len, .reserved = record->kind == FS_RECORD_RESERVED};
-    if (record->kind == FS_RECORD_HOLE) return 0;
+    if (record->kind == FS_RECORD_HOLE || record->kind == FS_RECORD_MISSING) return 0;
     if (e.reserved) return fs__plan_add(&d->plan, im->fs->map, &e, false);
     if (fs__extent_end(&e) > d->inode.a.size) return -EINVAL;
     if (record->kind != FS_RECORD_DATA) return plan_shared(im, d, record);
@@ -107,7 +108,8 @@ static int import_entry(struct fs *fs, struct inode *dir, const struct fs_record
 {
     struct dirent entry;
     struct slice name = record->name;
-    if (fs__volume_excluded(fs->map, dir->volume)) return -EINVAL;
+    if (fs__volume_excluded(fs->map, dir->volume))
+        return fs->level >= LEVEL_0_7 && record->kind == FS_RECORD_NO_ENTRY ? 0 : -EINVAL;
     if (record->kind == FS_RECORD_NO_ENTRY) return remove_entry(fs, dir, name);
     if (!fs__is_dir(dir) || fs__name_check(name) || fs__is_dot(name) || fs__is_dotdot(name)) return -EINVAL;
     if (fs__dirent_decode(record->value, &entry) || entry.ino >= FS_DELTA_INO_END || entry.type > S_IFMT)
@@ -197,7 +199,7 @@ static void change_volume(struct fs *fs, const struct inode *n)
 {
     struct key k;
     struct fs_volume volume;
-    fs__quota_account(fs->map, n->a.ino, NULL);
+    fs__account_removal(fs->map, n->a.ino);
     omap_del(fs->map, fs__key_id(&k, ROW_INODE, n->a.ino));
     if (n->volume && !fs_volume_get(fs, n->volume, &volume))
         fs__volume_put(fs->map, &(struct fs_volume){.id = n->volume});
@@ -236,6 +238,19 @@ static int import_inode(struct importer *im, struct inode *old, const struct fs_
 
 /* ---- volumes ---- */
 
+/* The size of a volume's root also counts the entries that were hidden. Those have no saved rows. */
+static bool has_saved_entry(const struct fs *fs, uint64_t dir, uint32_t since)
+{
+    struct key k;
+    struct saved_key first;
+    struct omap_iter it;
+    struct saved_row row;
+    omap_seek(&it, fs->map, fs__saved_key(&first, fs__key_id(&k, ROW_ENTRY, dir), 0));
+    for (; fs__saved_row(&it, &row) && row.key.p[0] == ROW_ENTRY && fs__key_get_id(row.key) == dir; omap_next(&it))
+        if (row.present && row.id >= since) return true;
+    return false;
+}
+
 static bool was_always_empty(const struct fs *fs, const struct inode *root)
 {
     struct key k;
@@ -243,7 +258,8 @@ static bool was_always_empty(const struct fs *fs, const struct inode *root)
     struct slice key = fs__key_id(&k, ROW_INODE, root->a.ino);
     for (struct saved_row row = {0}; fs__saved_find(fs->map, key, row.id + 1, &row);) {
         if (!row.present || fs__inode_decode(row.value, root->a.ino, &past)) continue;
-        if (fs__is_volume_root(&past) && past.a.size) return false;
+        if (fs__is_volume_root(&past) && past.a.size)
+            return fs->level >= LEVEL_0_7 && root->a.size == 0 && !has_saved_entry(fs, root->a.ino, row.id);
     }
     return root->a.size == 0;
 }
@@ -260,12 +276,26 @@ static int import_volume(struct fs *fs, const struct inode *root, struct slice s
     return 0;
 }
 
+/* A site that got a volume only from a snapshot, after its deletion, does not know that it was excluded. If such a
+ * site sends files for it, the volume gets snapshots, unless it has hidden files, which may be the only copy. */
+static int include_volume(struct fs *fs, const struct inode *root)
+{
+    struct fs_volume volume;
+    if (fs->level < LEVEL_0_7 || !fs__is_dir(root) || !fs__volume_excluded(fs->map, root->volume)) return 0;
+    if (root->a.size) return -ENOTEMPTY;
+    check(fs_volume_get(fs, root->volume, &volume));
+    volume.no_snapshots = false;
+    fs__volume_put(fs->map, &volume);
+    return 0;
+}
+
 /* ---- pages ---- */
 
 static int import_record(struct importer *im, const struct fs_record *record)
 {
     struct fs *fs = im->fs;
     struct inode n = {0};
+    if (record->kind > FS_RECORD_VOLUME && fs->level < LEVEL_0_7) return -EINVAL;
     int err = fs__inode_get(fs->map, record->ino, &n);
     if (err && err != -ENOENT) return err;
     /* Any inode can name a hidden one as its volume, and a rewind then lists that volume. */
@@ -286,6 +316,7 @@ static int import_record(struct importer *im, const struct fs_record *record)
         break;
     case FS_RECORD_ENTRY:
     case FS_RECORD_NO_ENTRY:
+        if (!err && record->kind == FS_RECORD_ENTRY) err = include_volume(fs, &n);
         if (!err) err = import_entry(fs, &n, record);
         break;
     default:
@@ -316,13 +347,65 @@ int fs_import_page(struct fs *fs, const struct fs_import *page)
 /* The rows of deleted volumes stay until now, so that a rewind finds their settings. */
 void fs_import_finish(struct fs *fs, uint64_t next_ino)
 {
-    struct key k;
     struct counters counters;
     for (struct fs_volume volume = {0}; fs_volume_next(fs, volume.id, &volume);) {
         if (fs_volume_of(fs, volume.id) == volume.id) continue;
-        omap_del(fs->map, fs__key_id(&k, ROW_VOLUME, volume.id));
+        fs__volume_remove(fs, volume.id);
     }
     if (fs__counters_get(fs->map, &counters)) return;
     counters.next_ino = max_u64(counters.next_ino, min_u64(next_ino, FS_DELTA_INO_END));
     fs__counters_put(fs->map, &counters);
+}
+
+/* ---- withholding a file ---- */
+
+/* Appends a record that removes the name. */
+static bool list_name(void *records, uint64_t dir, struct slice name)
+{
+    fs_record_encode(&(struct fs_record){.kind = FS_RECORD_NO_ENTRY, .ino = dir, .name = name}, records);
+    return true;
+}
+
+static bool find_earlier_version(const struct omap *base, const struct inode *n, struct slice names, struct inode *out)
+{
+    struct fs_record name;
+    struct dirent entry;
+    if (fs__regular_get(base, n->a.ino, out) == 0 && out->a.btime == n->a.btime) return true;
+    for (struct reader in = reader_of(names); fs_record_next(&in, &name);)
+        if (fs__dirent_get(base, name.ino, name.name, &entry) == 0 && fs__regular_get(base, entry.ino, out) == 0)
+            return true;
+    return false;
+}
+
+/* The earlier contents get their earlier owner and mode, because the new ones may admit other users. */
+static int restore_version(struct importer *im, struct inode *n, const struct inode *earlier)
+{
+    const struct fs_record contents = {.kind = FS_RECORD_FROM_BASE, .donor = earlier->a.ino, .len = earlier->a.size};
+    raise_version(im, n);
+    n->a.size = earlier->a.size;
+    n->a.mtime = earlier->a.mtime;
+    n->a.mode = earlier->a.mode;
+    n->a.uid = earlier->a.uid;
+    n->a.gid = earlier->a.gid;
+    int err = remove_contents(im, n);
+    im->fs->freed = 0; /* The file cannot be restored in parts, so the limit of a page does not apply. */
+    return err || !contents.len ? err : import_range(im, n, &contents);
+}
+
+int fs_import_withhold(struct fs *fs, uint32_t base, uint64_t ino, uint64_t index)
+{
+    struct fs_view view;
+    struct inode n, earlier;
+    struct buf removal = {0};
+    if (fs__regular_get(fs->map, ino, &n) || is_hidden(fs, &n)) return 0;
+    if (!fs_delta_view_open(&view, fs, base, false)) return -ESTALE;
+    fs_names(fs, ino, list_name, &removal);
+    bool found = find_earlier_version(view.map, &n, buf_slice(&removal), &earlier);
+    fs_view_close(&view);
+    fs_record_encode(&(struct fs_record){.kind = FS_RECORD_NO_INODE, .ino = ino}, &removal);
+    const struct fs_import page = {.base = base, .records = buf_slice(&removal), .loc.index = index};
+    int err =
+        found ? restore_version(&(struct importer){.fs = fs, .page = &page}, &n, &earlier) : fs_import_page(fs, &page);
+    buf_free(&removal);
+    return err;
 }

@@ -87,6 +87,8 @@ static const struct layout {
     [FS_RECORD_FROM_TREE] = {FS_PART_RANGES, .donor = true, .len_max = FS_DELTA_SHARE_MAX},
     [FS_RECORD_NO_INODE] = {.part = FS_PART_REMOVAL},
     [FS_RECORD_VOLUME] = {.value = true},
+    [FS_RECORD_FROM_OTHER] = {FS_PART_RANGES, .donor = true, .len_max = FS_DELTA_SHARE_MAX},
+    [FS_RECORD_MISSING] = {FS_PART_RANGES, .len_max = FS_DELTA_DATA_MAX},
 };
 
 void fs_record_encode(const struct fs_record *record, struct buf *out)
@@ -104,6 +106,7 @@ void fs_record_encode(const struct fs_record *record, struct buf *out)
         put_number(out, record->donor);
         put_number(out, record->donor_off);
     }
+    if (record->kind == FS_RECORD_FROM_OTHER) put_number(out, record->snapshot);
 }
 
 bool fs_record_next(struct reader *in, struct fs_record *out)
@@ -122,6 +125,7 @@ bool fs_record_next(struct reader *in, struct fs_record *out)
         out->donor = get_number(in, FS_DELTA_INO_END - 1);
         out->donor_off = get_number(in, FS_SIZE_MAX - out->len);
     }
+    if (out->kind == FS_RECORD_FROM_OTHER) out->snapshot = (uint32_t)get_number(in, FS_DELTA_LIVE - 1);
     if (!out->kind || !out->ino || (layout->name && !out->name.n) || (layout->len_max && !out->len)) in->bad = true;
     return !in->bad;
 }

@@ -22,7 +22,8 @@ bool fs__delta_volume_decode(struct slice value, struct fs_volume *volume);
 
 /* ---- delta_donors.c ---- */
 
-/* Maps the addresses of shared data to a place in the base, or to their first place in the changed files. */
+/* Maps the addresses of shared data to a place in a snapshot that the receiver has, or to their first place in the
+ * changed files. */
 struct donor_index;
 
 bool fs__extent_is_shared(const struct omap *rows, const struct extent *e);
@@ -30,7 +31,7 @@ bool fs__extent_is_shared(const struct omap *rows, const struct extent *e);
 struct donor_index *fs__donors_find(const struct fs_delta *delta);
 void fs__donors_start(const struct fs_delta *delta);
 /* Does a bounded amount of work. Returns true if there was none left. */
-bool fs__donors_build(struct donor_index *index, const struct fs_view *from, const struct fs_view *to);
+bool fs__donors_build(struct donor_index *index, const struct fs *fs);
 /* Makes a FS_RECORD_DATA for the bytes at `loc` refer to a donor, if there is one. That may shorten the record. */
 void fs__donors_apply(const struct donor_index *index, struct fs_loc loc, struct fs_record *record);
 

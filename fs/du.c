@@ -3,13 +3,14 @@
 
 #include <stdlib.h>
 
+#include "fs/account.h"
 #include "fs/inode.h"
 #include "fs/pinned.h"
 
 /* Costs, in rows of the current tree. */
 enum { DIRECTORY_COST = 4, TABLE_COST = 2, VIEW_COST_FACTOR = 4, NAME_BYTES_PER_ROW = 64 };
 
-enum phase { START, TREE, UNLINKED, PINNED, SUMS, DONE };
+enum phase { START, TREE, UNLINKED, PINNED, SURVEY, RETAINED, SUMS, DONE };
 
 /* A directory that the walk is in. */
 struct ancestor {
@@ -23,13 +24,15 @@ struct fs_du {
     struct fs_du_request request;
     enum phase phase;
     int64_t budget;
-    struct buf stack;       /* of struct ancestor */
-    struct buf path;        /* of the last visited entry */
-    struct omap *linked;    /* the counted inodes that have several names */
-    struct omap *gaps;      /* see struct fs_view */
-    struct omap *sums;      /* the kind and id of an item, to its struct fs_amount */
-    struct omap_iter row;   /* the next one, in the phases after TREE */
-    uint64_t last_unlinked; /* the inode that was last counted as FS_DU_UNLINKED */
+    struct buf stack;        /* of struct ancestor */
+    struct buf path;         /* of the last visited entry */
+    struct omap *linked;     /* the counted inodes that have several names */
+    struct omap *gaps;       /* see struct fs_view */
+    struct omap *sums;       /* the kind and id of an item, to its struct fs_amount */
+    struct omap_iter row;    /* the next one, in the phases after TREE */
+    uint64_t last_unlinked;  /* the inode that was last counted as FS_DU_UNLINKED */
+    struct fs_yield *survey; /* from the phase SURVEY on */
+    uint64_t last_account;   /* that was reported as FS_DU_RETAINED */
 };
 
 struct fs_du *fs_du_new(const struct fs *fs, const struct fs_du_request *request)
@@ -52,6 +55,7 @@ void fs_du_free(struct fs_du *du)
     omap_free(du->linked);
     omap_free(du->gaps);
     omap_free(du->sums);
+    fs_yield_free(du->survey);
     free(du);
 }
 
@@ -222,7 +226,30 @@ static void count_pinned(struct fs_du *du)
         return;
     }
     add_to_sum(du, FS_DU_SNAPSHOTS, 0, (struct fs_amount){.bytes = fs_snapshot_totals(&du->fs).retained});
-    begin_phase(du, SUMS);
+    if (fs_snapshot_totals(&du->fs).retained == 0) return begin_phase(du, SUMS);
+    du->survey = fs_yield_new_by_account(&du->fs);
+    du->phase = SURVEY;
+}
+
+static void survey_snapshots(struct fs_du *du)
+{
+    if (fs_yield_step(du->survey, &du->fs)) du->phase = RETAINED;
+    du->budget = 0;
+}
+
+/* A deleted volume has no name, so only the owners of its files are reported. */
+static void emit_retained(struct fs_du *du)
+{
+    uint64_t id = du->last_account = fs_yield_next_account(du->survey, du->last_account);
+    if (id == 0) return begin_phase(du, SUMS);
+    buf_clear(&du->path);
+    if (fs_account_kind(id) == FS_ACCOUNT_VOLUME && fs_volume_key(&du->fs, id, &du->path)) return;
+    const struct fs_du_item item = {.kind = FS_DU_RETAINED,
+                                    .id = id,
+                                    .amount.bytes = fs_yield_retained(du->survey, id),
+                                    .name = buf_slice(&du->path)};
+    du->budget -= (int64_t)(item.name.n / NAME_BYTES_PER_ROW);
+    du->request.emit(du->request.ctx, &item);
 }
 
 static void emit_sum(struct fs_du *du)
@@ -240,8 +267,11 @@ static void emit_sum(struct fs_du *du)
 
 int fs_du_step(struct fs_du *du, uint32_t rows)
 {
-    static void (*const next_row[])(struct fs_du *) = {
-        [UNLINKED] = count_unlinked, [PINNED] = count_pinned, [SUMS] = emit_sum};
+    static void (*const next_row[])(struct fs_du *) = {[UNLINKED] = count_unlinked,
+                                                       [PINNED] = count_pinned,
+                                                       [SURVEY] = survey_snapshots,
+                                                       [RETAINED] = emit_retained,
+                                                       [SUMS] = emit_sum};
     check(rows > 0);
     du->budget = rows;
     if (du->phase <= TREE) return fs_tag_of(du->request.ino) ? walk_snapshot(du) : walk(du, &du->fs, NULL);

@@ -18,6 +18,7 @@ enum fs_du_kind {
     FS_DU_FREEING,   /* deleted files that wait for fs_sweep() */
     FS_DU_SNAPSHOTS, /* data that only named snapshots keep */
     FS_DU_BACKUPS,   /* data that only backup pins keep */
+    FS_DU_RETAINED,  /* the part of FS_DU_SNAPSHOTS that belongs to account `id`; `name` is the key of a volume */
     FS_DU_KINDS,
 };
 

@@ -103,9 +103,9 @@ struct fs {
     /* Extents and files freed, and extents copied, about, since the caller set it to 0, as for each entry of the log: see
      * fs_sweep. */
     uint64_t freed;
-    /* While the leader tries a change out, this returns the unlinked files of a volume that are really open: see
+    /* While the leader tries a change out, this returns the unlinked files of an account that are really open: see
      * fs/quota.h. Otherwise it is NULL. */
-    struct fs_amount (*open_unlinked)(void *arg, uint64_t volume);
+    struct fs_amount (*open_unlinked)(void *arg, uint64_t account);
     void *open_unlinked_arg;
     struct omap *gaps;                /* see struct fs_view; may be NULL; not replicated */
     uint64_t orphaned_bytes;          /* of all files so far that mounts had to release; not replicated */
@@ -289,9 +289,6 @@ struct fs_extent_at {
 };
 typedef bool fs_extent_fn(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len);
 bool fs_some_extents(const struct fs *fs, struct fs_extent_at *at, uint32_t max, fs_extent_fn *emit, void *ctx);
-/* As fs_read(), but `ino` may also be such a pseudo file, of which only the retained pieces are emitted. */
-int64_t fs_read_stored(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
-                       void (*emit)(void *ctx, const struct fs_piece *piece), void *ctx);
 
 /* Walks everything and checks what must hold between the rows (link counts, parents, extents against payload
  * references, counters). 0, or -EUCLEAN with a text of the first contradiction. For tests and `quorumfs check`. */

@@ -179,3 +179,11 @@ void fs__history_sweep(struct fs *fs)
     state.totals.retained = retained;
     fs__snapshot_state_put(fs->map, &state);
 }
+
+bool fs__saved_inode(const struct omap *map, uint64_t ino, uint32_t snapshot, struct inode *out)
+{
+    struct key k;
+    struct saved_row row;
+    if (!fs__saved_find(map, fs__key_id(&k, ROW_INODE, ino), snapshot, &row)) return fs__inode_get(map, ino, out) == 0;
+    return row.present && fs__inode_decode(row.value, ino, out) == 0;
+}

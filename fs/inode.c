@@ -114,7 +114,7 @@ void fs__inode_put(struct omap *map, const struct inode *n)
     if (n->a.flags) *p++ = n->a.flags;
     if (row[0] & FLAG_ALLOCATION) p = varint_put(varint_put(p, n->allocation.bytes), n->allocation.rounding);
     if (n->volume) p = varint_put(p, n->volume);
-    if (n->volume) fs__quota_account(map, n->a.ino, n);
+    fs__account_inode(map, n);
     struct key k;
     omap_put_at(map, fs__key_id(&k, ROW_INODE, n->a.ino), slice_of(row, (size_t)(p - row)), &n->spot);
 }
@@ -223,4 +223,12 @@ void fs_usage(const struct fs *fs, struct fs_usage *out)
     struct counters c;
     if (fs__counters_get(fs->map, &c) != 0) c = (struct counters){0};
     *out = (struct fs_usage){.files = c.files, .dirs = c.dirs, .bytes = c.blocks * BLOCK_BYTES};
+}
+
+uint64_t fs_next_inode(const struct fs *fs, uint64_t from)
+{
+    struct omap_iter it;
+    struct key k;
+    if (!omap_seek(&it, fs->map, fs__key_id(&k, ROW_INODE, from))) return 0;
+    return fs__key_of_kind(omap_iter_key(&it), ROW_INODE) ? fs__key_get_id(omap_iter_key(&it)) : 0;
 }

@@ -13,6 +13,7 @@
  *   U | key | 0 | u32 id     empty (absent); or u8 1, value                    a row as snapshots see it: fs/history.h
  *   V | 0 | name             u32 id                                            the row `T`, found by name
  *   W | contents | end       start[, first snapshot that lacks them]           discarded extent rows: see fs/discard.h
+ *   ^ | id                   see fs/account_row.c                              user, group, or settings of a volume
  *   a | ino | name           bytes                                             extended attribute
  *   b | ino | dir | name     empty                                             the entry `e`, found by inode
  *   e | dir | name           u8 type (S_IFMT >> 12), ino                       directory entry

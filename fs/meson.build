@@ -1,4 +1,6 @@
 fs_sources = files(
+  'account.c',
+  'account_row.c',
   'acl.c',
   'check.c',
   'data.c',
@@ -28,6 +30,7 @@ fs_sources = files(
   'op_unlink.c',
   'op_write.c',
   'op_xattr.c',
+  'owners.c',
   'partial.c',
   'path.c',
   'paths.c',

@@ -40,6 +40,7 @@ static int set_with_size(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, 
     struct data d;
     int err = fs__data_init(&d, fs, ino);
     if (!err) err = fs__may_modify(&d.inode);
+    if (!err) err = fs__quota_chown(fs, ctx, &d.inode, mask, in);
     if (err) return err;
     if (mask & FS_SET_IF_NAMED && d.inode.a.nlink == 0) return -ENOENT;
     if (in->size > FS_SIZE_MAX) return -EFBIG;
@@ -64,6 +65,7 @@ int fs_setattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t m
     if (mask & FS_SET_SIZE) return set_with_size(fs, ctx, ino, mask, in, out);
     int err = fs__inode_get(fs->map, ino, &n);
     if (!err && mask) err = fs__may_setattr(&n, mask);
+    if (!err) err = fs__quota_chown(fs, ctx, &n, mask, in);
     if (err) return err;
     if (mask) {
         set_plain(fs, ctx, &n, mask, in);

@@ -166,8 +166,7 @@ int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t pare
     if (n.a.nlink == 0 && !n.linkable) return -ENOENT;
     if (n.a.nlink >= FS_LINK_MAX) return -EMLINK;
     err = fs__dir_may_gain(&dir, &n);
-    if (!err && n.linkable && fs->level >= LEVEL_0_4)
-        err = fs__quota_create(fs, ctx, &dir, name, (struct fs_amount){n.a.blocks * BLOCK_BYTES, 1});
+    if (!err && fs->level >= LEVEL_0_4) err = fs__quota_link(fs, ctx, &dir, name, &n);
     if (err) return err;
     if (n.linkable && !fs__orphan_adopt(fs->map, ctx->session, ino)) return -ENOENT;
     if (n.linkable && !fs__volume_excluded(fs->map, n.volume)) fs__hidden_forget(fs, n.contents);

@@ -1,8 +1,7 @@
 /* op_read.c - where a file's bytes are: reading, and SEEK_DATA/SEEK_HOLE. Damage in the middle of a read is answered
  * with -EUCLEAN after the pieces before it; the caller then has no use for them. */
 #include "fs/extent.h"
-
-#define SEEK_BLOCK 4096u
+#include "fs/padding.h"
 
 struct reading {
     uint64_t pos, end;
@@ -89,7 +88,7 @@ int64_t fs_data_end(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t *b
     return got < 0 ? got : (int64_t)min_u64(off, n.a.size);
 }
 
-static uint64_t block_start(uint64_t off) { return off - off % SEEK_BLOCK; }
+static uint64_t block_start(uint64_t off) { return off - off % FS_HOLE_BLOCK; }
 
 int64_t fs_seek_blocks(const struct fs *fs, uint64_t ino, uint64_t off, bool hole, bool *more)
 {
@@ -109,7 +108,7 @@ int64_t fs_seek_blocks(const struct fs *fs, uint64_t ino, uint64_t off, bool hol
         if (e.reserved) continue;
         *more = seen++ == fs_seek_max(fs);
         if (*more) break;
-        off = block_start(fs__extent_end(&e) + SEEK_BLOCK - 1);
+        off = block_start(fs__extent_end(&e) + FS_HOLE_BLOCK - 1);
     }
     return got < 0 ? got : (int64_t)min_u64(off, n.a.size);
 }

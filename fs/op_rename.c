@@ -149,7 +149,7 @@ static int apply_whiteout(struct move *m, struct fs *fs, const struct fs_ctx *ct
     owner.uid = ctx->caller.uid;
     owner.gid = ctx->caller.gid;
     int err = fs__creation_init(&c, fs, m->from, S_IFCHR);
-    if (!err) err = fs__quota_create(fs, ctx, m->from, m->name, (struct fs_amount){.files = 1});
+    if (!err) err = fs__quota_create(fs, &owner, m->from, m->name, (struct fs_amount){.files = 1});
     if (!err) err = apply_move(m, fs, ctx, held);
     if (err) return err;
     check(fs__creation_init(&c, fs, m->from, S_IFCHR) == 0);    /* the move changed the directory and the counters */

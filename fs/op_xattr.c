@@ -2,6 +2,7 @@
  * nothing. */
 #include "fs/acl.h"
 #include "fs/protect.h"
+#include "fs/quota.h"
 #include "fs/xattr.h"
 
 enum { XATTR_MUST_CREATE = 1, XATTR_MUST_REPLACE = 2 };      /* as in setxattr(2) */
@@ -57,15 +58,17 @@ static bool has_most(const struct fs *fs, uint64_t ino)
     return n == max;
 }
 
-static int set_plain(struct fs *fs, struct inode *n, struct slice name, struct slice value, uint32_t flags)
+static int set_plain(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, struct slice name, struct slice value,
+                     uint32_t flags)
 {
     struct slice old;
     bool exists = fs__xattr_get(fs->map, n, name, &old);
     if (exists && (flags & XATTR_MUST_CREATE)) return -EEXIST;
     if (!exists && (flags & XATTR_MUST_REPLACE)) return -ENODATA;
     if (!exists && has_most(fs, n->a.ino)) return -ENOSPC;
-    fs__xattr_put(fs->map, n, name, value);
-    return 0;
+    int err = fs__quota_xattr(fs, ctx, n, name, value);
+    if (!err) fs__xattr_put(fs->map, n, name, value);
+    return err;
 }
 
 int fs_setxattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, struct slice name, struct slice value,
@@ -77,7 +80,7 @@ int fs_setxattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, struct sl
     if (!err && value.n > FS_XATTR_VALUE_MAX) err = -E2BIG;
     if (!err) err = fs__inode_get(fs->map, ino, &n);
     if (!err) err = fs__may_modify(&n);
-    if (!err) err = fs__is_acl(fs, name) ? fs__acl_set(fs, ctx, &n, name, value) : set_plain(fs, &n, name, value, flags);
+    if (!err) err = fs__is_acl(fs, name) ? fs__acl_set(fs, ctx, &n, name, value) : set_plain(fs, ctx, &n, name, value, flags);
     if (err) return err;
     n.implicit = false;
     fs__touch_attr(&n, ctx->now);

@@ -201,6 +201,15 @@ static void inherit_attributes(struct fs *fs, const struct fs_ctx *ctx, const st
     *created = n.a;
 }
 
+/* The new file is charged to the owner and the group of the old one. */
+static int check_successor(const struct fs *fs, struct fs_ctx ctx, const struct spot *s, struct inode dir,
+                           struct slice data, struct fs_loc loc)
+{
+    ctx.uid = s->child.a.uid;
+    ctx.gid = dir.a.gid = s->child.a.gid;
+    return check_new(fs, &ctx, s, &dir, data, loc);
+}
+
 int fs_replace(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct slice data, struct fs_loc loc,
                struct fs_attr *out)
 {
@@ -212,7 +221,7 @@ int fs_replace(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct
     if (!s.exists) return put_new(fs, ctx, &s, data, loc, out);
     err = must_be_file(&s.child);
     if (!err) err = dir_of(&s, fs->map, &dir);
-    if (!err) err = check_new(fs, ctx, &s, &dir, data, loc);
+    if (!err) err = check_successor(fs, *ctx, &s, dir, data, loc);
     if (err) return err;
 
     const struct inode old = s.child;

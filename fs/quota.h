@@ -1,28 +1,68 @@
-/* quota.h - counts what each volume uses, and enforces its limits. See volume.h.
+/* quota.h - counts what each account uses, and enforces its limits. See account.h.
  *
  * A deleted file stays until every mount has released it. Its space is available to named files at once, as long as
- * the volume stays within twice its limit. Only the leader can learn which of these files are really open. From
+ * the account stays within twice its limit. Only the leader can learn which of these files are really open. From
  * LEVEL_0_4 they therefore count only while it tries a change out (fs.open_unlinked), and not when the change is
  * applied. */
 #ifndef QFS_FS_QUOTA_H
 #define QFS_FS_QUOTA_H
 
+#include "fs/account.h"
 #include "fs/data.h"
 
 static inline bool fs__is_volume_root(const struct inode *n) { return n->volume == n->a.ino; }
 
-void fs__volume_put(struct omap *map, const struct fs_volume *volume);
-/* Call this before the row of an inode in a volume changes. `next` is NULL if the row is deleted. */
-void fs__quota_account(struct omap *map, uint64_t ino, const struct inode *next);
+/* ---- volume_row.c and account_row.c ---- */
 
-/* These return 0 or -EDQUOT. The first is for new inodes at and below `name`, which is empty for an unlinked file. */
+struct fs_amount fs__amount_get(struct reader *in);
+uint8_t *fs__amount_put(uint8_t *p, struct fs_amount amount);
+bool fs__volume_get(const struct omap *map, uint64_t id, struct fs_volume *out);
+void fs__volume_put(struct omap *map, const struct fs_volume *volume);
+struct fs_accounting fs__accounting_get(const struct omap *map);
+void fs__accounting_put(struct omap *map, const struct fs_accounting *state);
+bool fs__account_get(const struct omap *map, const struct fs_accounting *state, uint64_t id, struct fs_account *out);
+void fs__account_put(struct omap *map, const struct fs_accounting *state, const struct fs_account *account);
+bool fs__account_is_used(const struct fs_account *account);
+/* Copies the limits that are given in `by`. */
+void fs__limits_override(struct fs_limits *limit, const struct fs_limits *by);
+struct fs_payers fs__payers(const struct omap *map, uint64_t volume, uint32_t uid, uint32_t gid);
+
+/* ---- account.c ---- */
+
+/* The root of a volume is charged like an inode outside of it. */
+struct fs_payers fs__payers_of_inode(const struct omap *map, const struct inode *n);
+/* Returns what the inode's user and group are charged. */
+struct fs_amount fs__owned_amount(const struct fs *fs, const struct inode *n);
+
+/* Returns the bytes that an attribute adds to the use of its inode's owner and group. */
+uint64_t fs__xattr_charge(struct slice name, struct slice value);
+
+/* Call these before the rows change. A removal includes the attributes. `value` is NULL if the attribute is removed. */
+void fs__account_inode(struct omap *map, const struct inode *next);
+void fs__account_removal(struct omap *map, uint64_t ino);
+void fs__account_xattr(struct omap *map, uint64_t ino, struct slice name, const struct slice *value);
+
+/* Counts a bounded number of the inodes that have not been counted yet. */
+void fs__account_sweep(struct fs *fs);
+/* Deletes the rows of a volume. */
+void fs__volume_remove(struct fs *fs, uint64_t id);
+/* Recounts all accounts. Returns 0, or the number of an inode or the id of an account that contradicts the others. */
+uint64_t fs__account_check(const struct fs *fs);
+
+/* ---- quota.c: each function returns 0 or -EDQUOT ---- */
+
+/* For new inodes at and below `name`, which is empty for an unlinked file. */
 int fs__quota_create(const struct fs *fs, const struct fs_ctx *ctx, const struct inode *dir, struct slice name,
                      struct fs_amount more);
+int fs__quota_link(const struct fs *fs, const struct fs_ctx *ctx, const struct inode *dir, struct slice name,
+                   const struct inode *n);
 int fs__quota_plan(const struct fs *fs, const struct fs_ctx *ctx, const struct data *d);
 /* For a file whose contents are replaced by `bytes` bytes. */
 int fs__quota_replace(const struct fs *fs, const struct fs_ctx *ctx, const struct inode *n, uint64_t bytes);
-
-/* Recounts all volumes. Returns 0, or the number of an inode or volume that contradicts the others. */
-uint64_t fs__quota_check(const struct fs *fs);
+int fs__quota_xattr(const struct fs *fs, const struct fs_ctx *ctx, const struct inode *n, struct slice name,
+                    struct slice value);
+/* For the owner and the group that fs_setattr() would set. */
+int fs__quota_chown(const struct fs *fs, const struct fs_ctx *ctx, const struct inode *n, uint32_t mask,
+                    const struct fs_attr *in);
 
 #endif

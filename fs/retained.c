@@ -35,20 +35,3 @@ bool fs__some_retained(const struct fs *fs, struct fs_extent_at *at, uint32_t ma
     }
     return false;
 }
-
-int64_t fs_read_stored(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
-                       void (*emit)(void *ctx, const struct fs_piece *piece), void *ctx)
-{
-    struct omap_iter it;
-    struct run run;
-    uint64_t index, wanted = ino & ~FS_INO_RETAINED;
-    if (!(ino & FS_INO_RETAINED)) return fs_read(fs, ino, off, len, emit, ctx);
-    seek_run(&it, fs->map, wanted, off);
-    for (; run_here(&it, &index, &run) && index == wanted && run.lo < off + len; omap_next(&it)) {
-        uint64_t lo = max_u64(run.lo, off), hi = min_u64(run.hi, off + len);
-        struct fs_piece piece = {
-            .kind = FS_PIECE_LOG, .file_off = lo, .len = (uint32_t)(hi - lo), .loc = {index, (uint32_t)lo}};
-        if (lo < hi && fs__is_retained(run.refs)) emit(ctx, &piece);
-    }
-    return len;
-}

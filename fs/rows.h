@@ -35,6 +35,7 @@
     X(SCHEDULE, 'X') /* kv/store/named.c */ \
     X(MEMBER_FLAGS, 'Y') /* kv/store/copies.h */ \
     X(MACHINE, 'Z') /* kv/store/machines.h */ \
+    X(ACCOUNT, '^') /* fs/account_row.c */ \
     X(XATTR, 'a') /* fs/key.c */ \
     X(NAME, 'b') /* fs/key.c */ \
     X(TOKEN, 'c') /* kv/store/tokens.h */ \
@@ -58,6 +59,7 @@
     X(FEED_READER, 't') /* kv/store/feed.h */ \
     X(FEED_WRITER, 'u') /* kv/store/feed.h */ \
     X(STANDBY, 'w') /* kv/store/standby.h */ \
+    X(SITE, '{') /* kv/store/site.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
     X(FORK, 'y') /* kv/store/forks.h */ \
     X(CLEARED, 'z') /* kv/store/cleared.h */
@@ -69,8 +71,8 @@ enum row_kind {
 #undef X
 };
 
-/* Each kind is a letter, so one bit of a 64-bit number can stand for it. The sum of these bits equals their union only
- * if no two kinds have the same letter. */
+/* Each kind is a byte from 'A' to '~', so one bit of a 64-bit number can stand for it. The sum of these bits equals
+ * their union only if no two kinds have the same byte. */
 #define ROW_BIT(byte)         (UINT64_C(1) << ((byte) - 'A'))
 #define ROW_SUM(name, byte)   +ROW_BIT(byte) /* NOLINT(bugprone-macro-parentheses) */
 #define ROW_UNION(name, byte) | ROW_BIT(byte)

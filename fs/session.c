@@ -39,10 +39,10 @@ void fs__funeral_apply(struct funeral *f, struct fs *fs, struct inode *n, struct
     fs__plan_apply(&f->plan, fs, n, c);
     if (fs__is_regular(n)) fs__hidden_forget(fs, n->contents);
     fs->freed++;
+    fs__account_removal(fs->map, n->a.ino);
     if (n->a.has_xattr) drop_xattrs(fs, n->a.ino);
     struct key k;
     if (S_ISLNK(n->a.mode)) omap_del(fs->map, fs__key_id(&k, ROW_TARGET, n->a.ino));
-    if (n->volume) fs__quota_account(fs->map, n->a.ino, NULL);
     omap_del(fs->map, fs__key_id(&k, ROW_INODE, n->a.ino));
     if (fs__is_dir(n)) {
         c->dirs--;
@@ -251,13 +251,14 @@ void fs_sweep(struct fs *fs)
     while (fs->freed < fs__step(fs) && (session = ended_debtor(fs->map)) != 0) answer_all(fs, session);
     fs__history_sweep(fs);
     fs__pinned_sweep(fs);
+    fs__account_sweep(fs);
 }
 
 bool fs_unswept(const struct fs *fs)
 {
     uint64_t ino;
     return fs_owed(fs, 0, 0, &ino, 1) || ended_debtor(fs->map) || fs__discard_pending(fs->map) ||
-           fs_snapshot_totals(fs).sweeping || fs__pinned_sweeping(fs->map);
+           fs_snapshot_totals(fs).sweeping || fs__pinned_sweeping(fs->map) || fs_is_counting(fs_accounting(fs));
 }
 
 void fs_session_add(struct fs *fs, uint64_t session)
@@ -296,7 +297,13 @@ uint32_t fs_owed(const struct fs *fs, uint64_t session, uint64_t after, uint64_t
     return n;
 }
 
-bool fs_session_holdings(const struct fs *fs, uint64_t session, uint64_t volume, struct omap *seen, uint32_t *budget,
+static bool is_charged_to(const struct fs *fs, const struct inode *n, uint64_t account)
+{
+    const struct fs_payers payers = fs__payers_of_inode(fs->map, n);
+    return account == n->volume || account == payers.ids[FS_PAYER_USER] || account == payers.ids[FS_PAYER_GROUP];
+}
+
+bool fs_session_holdings(const struct fs *fs, uint64_t session, uint64_t account, struct omap *seen, uint32_t *budget,
                          struct fs_amount *sum)
 {
     struct omap_iter it;
@@ -307,9 +314,9 @@ bool fs_session_holdings(const struct fs *fs, uint64_t session, uint64_t volume,
         if (*budget == 0) return false;
         --*budget;
         if (!fs__key_second(omap_iter_key(&it), &ino) || omap_get(seen, number, &none)) continue;
-        if (fs__inode_get(fs->map, ino, &n) || (volume && n.volume != volume)) continue;
+        if (fs__inode_get(fs->map, ino, &n) || (account && !is_charged_to(fs, &n, account))) continue;
         omap_put(seen, number, (struct slice){0});
-        sum->bytes += n.a.blocks * BLOCK_BYTES;
+        sum->bytes += account > FS_DEFAULT_ACCOUNT ? fs__owned_amount(fs, &n).bytes : n.a.blocks * BLOCK_BYTES;
         sum->files++;
     }
     return true;

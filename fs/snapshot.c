@@ -197,6 +197,19 @@ int fs_snapshot_create(struct fs *fs, struct fs_snapshot *snapshot)
     return 0;
 }
 
+void fs_snapshot_relabel(struct fs *fs, uint32_t id, uint8_t kind, struct slice name)
+{
+    struct fs_snapshot snapshot;
+    struct key k;
+    check(!fs_snapshot_named(fs, name, &snapshot) && fs_snapshot_get(fs, id, &snapshot));
+    struct slice old_key = name_key(&k, snapshot.name);
+    snapshot.kind = kind;
+    snapshot.name = name.n ? name : fs__key_tail(old_key);
+    omap_del(fs->map, old_key);
+    put_record(fs->map, &snapshot);
+    fs_snapshots_load(fs);
+}
+
 int fs_snapshot_delete(struct fs *fs, uint32_t id)
 {
     struct snapshot_state state;

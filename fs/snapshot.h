@@ -38,6 +38,8 @@ struct fs_snapshot {
 int fs_snapshot_create(struct fs *fs, struct fs_snapshot *snapshot);
 /* Removes a snapshot at once; fs_sweep() then frees what only this snapshot needed. */
 int fs_snapshot_delete(struct fs *fs, uint32_t id);
+/* Changes the kind of an existing snapshot and, unless `name` is empty, its name. The name must be valid and unused. */
+void fs_snapshot_relabel(struct fs *fs, uint32_t id, uint8_t kind, struct slice name);
 /* Must be called after fs->map has been replaced. `fs` must then keep its address. */
 void fs_snapshots_load(struct fs *fs);
 

@@ -97,13 +97,12 @@ int fs_volume_set(struct fs *fs, uint64_t id, struct fs_amount limit)
 
 int fs_volume_delete(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name)
 {
-    struct key k;
     struct inode dir, root;
     int err = load_parent(fs, parent, name, &dir);
     if (!err) err = fs__child_get(fs->map, parent, name, &root);
     if (err) return err;
     if (!fs__is_volume_root(&root)) return -ENODEV;
     err = root.a.size ? -ENOTEMPTY : fs__remove(fs, ctx, &dir, name, &root, false);
-    if (!err) omap_del(fs->map, fs__key_id(&k, ROW_VOLUME, root.volume));
+    if (!err) fs__volume_remove(fs, root.volume);
     return err;
 }

@@ -51,9 +51,9 @@ int fs_volume_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, s
 int fs_volume_set(struct fs *fs, uint64_t id, struct fs_amount limit);
 int fs_volume_delete(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, struct slice name);
 
-/* Adds the unlinked files that a session holds to *sum, but only those of `volume` unless that is 0. `seen` collects
+/* Adds the unlinked files that a session holds to *sum, but only those of `account` unless that is 0. `seen` collects
  * their numbers, so that each counts once. Returns false if *budget, a number of files to examine, has run out. */
-bool fs_session_holdings(const struct fs *fs, uint64_t session, uint64_t volume, struct omap *seen, uint32_t *budget,
+bool fs_session_holdings(const struct fs *fs, uint64_t session, uint64_t account, struct omap *seen, uint32_t *budget,
                          struct fs_amount *sum);
 /* From now on, a mount session gets orphan references only to files of this volume. */
 void fs_session_confine(struct fs *fs, uint64_t session, uint64_t volume);

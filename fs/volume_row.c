@@ -7,14 +7,14 @@
 
 enum { FLAG_NO_SNAPSHOTS = 1 };
 
-static struct fs_amount get_amount(struct reader *in)
+struct fs_amount fs__amount_get(struct reader *in)
 {
     struct fs_amount amount = {.bytes = varint_get(in)};
     amount.files = varint_get(in);
     return amount;
 }
 
-static uint8_t *put_amount(uint8_t *p, struct fs_amount amount)
+uint8_t *fs__amount_put(uint8_t *p, struct fs_amount amount)
 {
     return varint_put(varint_put(p, amount.bytes), amount.files);
 }
@@ -23,27 +23,29 @@ void fs__volume_put(struct omap *map, const struct fs_volume *volume)
 {
     struct key k;
     uint8_t row[8 * VARINT_MAX];
-    uint8_t *end = put_amount(put_amount(put_amount(row, volume->limit), volume->used), volume->unlinked);
+    uint8_t *end = fs__amount_put(fs__amount_put(fs__amount_put(row, volume->limit), volume->used), volume->unlinked);
     if (volume->no_snapshots || volume->predecessor)
         end = varint_put(varint_put(end, volume->no_snapshots ? FLAG_NO_SNAPSHOTS : 0), volume->predecessor);
     omap_put(map, fs__key_id(&k, ROW_VOLUME, volume->id), slice_of(row, (size_t)(end - row)));
 }
 
-bool fs_volume_get(const struct fs *fs, uint64_t id, struct fs_volume *out)
+bool fs__volume_get(const struct omap *map, uint64_t id, struct fs_volume *out)
 {
     struct key k;
     struct slice row;
-    if (!id || !omap_get(fs->map, fs__key_id(&k, ROW_VOLUME, id), &row)) return false;
+    if (!id || !omap_get(map, fs__key_id(&k, ROW_VOLUME, id), &row)) return false;
     struct reader in = reader_of(row);
-    *out = (struct fs_volume){.id = id, .limit = get_amount(&in)};
-    out->used = get_amount(&in);
-    out->unlinked = get_amount(&in);
+    *out = (struct fs_volume){.id = id, .limit = fs__amount_get(&in)};
+    out->used = fs__amount_get(&in);
+    out->unlinked = fs__amount_get(&in);
     if (reader_left(&in)) {
         out->no_snapshots = varint_get(&in) & FLAG_NO_SNAPSHOTS;
         out->predecessor = varint_get(&in);
     }
     return reader_done(&in);
 }
+
+bool fs_volume_get(const struct fs *fs, uint64_t id, struct fs_volume *out) { return fs__volume_get(fs->map, id, out); }
 
 bool fs_volume_next(const struct fs *fs, uint64_t after, struct fs_volume *out)
 {

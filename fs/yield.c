@@ -4,8 +4,9 @@
 #include "fs/extent.h"
 #include "fs/history.h"
 #include "fs/payload.h"
+#include "fs/quota.h"
 
-enum { STEP_ROWS = 2048 };
+enum { STEP_ROWS = 2048, STEP_ROWS_BY_ACCOUNT = 512 };
 
 struct member {
     uint32_t id;
@@ -26,6 +27,9 @@ struct fs_yield {
     size_t cursor_bytes;     /* 0: all have been examined */
     struct omap *shared;     /* the key of a payload row with several saved references, to a struct span */
     struct omap *spans;      /* the positions of the last and the first member, to a struct span */
+    /* Only a survey by account has the rest. */
+    struct omap *files;    /* the number that a file's extents are found by, to its inode if that differs */
+    struct omap *retained; /* an account to its bytes */
 };
 
 struct fs_yield *fs_yield_new(const struct fs *fs, uint64_t pinned)
@@ -44,13 +48,72 @@ struct fs_yield *fs_yield_new(const struct fs *fs, uint64_t pinned)
     return survey;
 }
 
+/* Saved inodes sort before saved extents. */
+struct fs_yield *fs_yield_new_by_account(const struct fs *fs)
+{
+    struct fs_yield *survey = fs_yield_new(fs, 0);
+    survey->cursor.p[1] = ROW_INODE;
+    survey->files = omap_new();
+    survey->retained = omap_new();
+    return survey;
+}
+
 void fs_yield_free(struct fs_yield *survey)
 {
     if (!survey) return;
     omap_free(survey->shared);
     omap_free(survey->spans);
+    omap_free(survey->files);
+    omap_free(survey->retained);
     free(survey->members);
     free(survey);
+}
+
+/* ---- accounts ---- */
+
+static uint64_t get_number(const struct omap *map, uint64_t id)
+{
+    struct key k;
+    struct slice value;
+    return omap_get(map, fs__key_id(&k, ROW_ACCOUNT, id), &value) ? load_u64(value.p) : 0;
+}
+
+static void put_number(struct omap *map, uint64_t id, uint64_t number)
+{
+    struct key k;
+    uint8_t value[sizeof number];
+    store_u64(value, number);
+    omap_put(map, fs__key_id(&k, ROW_ACCOUNT, id), slice_of(value, sizeof value));
+}
+
+uint64_t fs_yield_retained(const struct fs_yield *survey, uint64_t account)
+{
+    return get_number(survey->retained, account);
+}
+
+uint64_t fs_yield_next_account(const struct fs_yield *survey, uint64_t after)
+{
+    struct key k;
+    struct omap_iter it;
+    bool found = after < UINT64_MAX && omap_seek(&it, survey->retained, fs__key_id(&k, ROW_ACCOUNT, after + 1));
+    return found ? fs__key_get_id(omap_iter_key(&it)) : 0;
+}
+
+static void examine_inode(struct fs_yield *survey, const struct saved_row *row)
+{
+    struct inode n;
+    if (!row->present || fs__inode_decode(row->value, fs__key_get_id(row->key), &n)) return;
+    if (n.a.nlink && n.contents != n.a.ino) put_number(survey->files, n.contents, n.a.ino);
+}
+
+static void charge(struct fs_yield *survey, const struct fs *fs, uint64_t contents, uint32_t snapshot, uint64_t bytes)
+{
+    struct inode n;
+    uint64_t ino = get_number(survey->files, contents);
+    if (!fs__saved_inode(fs->map, ino ? ino : contents, snapshot, &n)) return;
+    const struct fs_payers payers = fs__payers_of_inode(fs->map, &n);
+    for (const uint64_t *id = payers.ids; id < payers.ids + FS_PAYERS; id++)
+        if (*id) put_number(survey->retained, *id, get_number(survey->retained, *id) + bytes);
 }
 
 /* ---- surveying ---- */
@@ -90,11 +153,12 @@ struct reference {
     struct fs_yield *survey;
     struct extent extent;
     uint32_t first, last;
+    uint64_t new_bytes; /* retained bytes that no earlier reference has reached */
 };
 
 static void attribute_run(void *ctx, const struct run *run)
 {
-    const struct reference *r = ctx;
+    struct reference *r = ctx;
     struct span span = {.first = r->first, .last = r->last, .bytes = run->hi - run->lo};
     struct key k;
     struct slice key = fs__key_payload(&k, r->extent.loc.index, (uint32_t)run->lo), value;
@@ -103,11 +167,14 @@ static void attribute_run(void *ctx, const struct run *run)
         span.bytes =
             min_u64(run->hi, (uint64_t)r->extent.loc.off + r->extent.len) - max_u64(run->lo, r->extent.loc.off);
         add_span(r->survey, span);
+        r->new_bytes += span.bytes;
         return;
     }
     if (omap_get(r->survey->shared, key, &value)) {
         span.first = (uint32_t)min_u64(span.first, span_of(value).first);
         span.last = (uint32_t)max_u64(span.last, span_of(value).last);
+    } else {
+        r->new_bytes += span.bytes;
     }
     omap_put(r->survey->shared, key, slice_of(&span, sizeof span));
 }
@@ -127,26 +194,29 @@ static void examine_row(struct fs_yield *survey, const struct fs *fs, const stru
     r.last = end - 1;
     if (r.first < end && r.extent.loc.index > survey->pinned)
         fs__payload_runs(fs->map, r.extent.loc, r.extent.len, attribute_run, &r);
+    if (survey->retained && r.new_bytes)
+        charge(survey, fs, fs__key_get_id(row->key), survey->members[r.last].id, r.new_bytes);
 }
 
 bool fs_yield_step(struct fs_yield *survey, const struct fs *fs)
 {
     struct omap_iter it;
     struct saved_row row;
-    unsigned rows = 0;
+    unsigned rows = 0, limit = survey->retained ? STEP_ROWS_BY_ACCOUNT : STEP_ROWS;
     if (survey->cursor_bytes) {
         omap_seek(&it, fs->map, slice_of(survey->cursor.p, survey->cursor_bytes));
-        for (; fs__saved_row(&it, &row) && row.key.p[0] == ROW_EXTENT; omap_next(&it)) {
-            if (rows++ == STEP_ROWS) {
+        for (; fs__saved_row(&it, &row) && row.key.p[0] <= ROW_EXTENT; omap_next(&it)) {
+            if (rows++ == limit) {
                 survey->cursor_bytes = omap_iter_key(&it).n;
                 memcpy(survey->cursor.p, omap_iter_key(&it).p, survey->cursor_bytes);
                 return false;
             }
-            examine_row(survey, fs, &it, &row);
+            if (row.key.p[0] == ROW_INODE) examine_inode(survey, &row);
+            if (row.key.p[0] == ROW_EXTENT) examine_row(survey, fs, &it, &row);
         }
         survey->cursor_bytes = 0;
     }
-    for (; rows < STEP_ROWS && omap_seek(&it, survey->shared, slice_of("", 1)); rows++) {
+    for (; rows < limit && omap_seek(&it, survey->shared, slice_of("", 1)); rows++) {
         add_span(survey, span_of(omap_iter_value(&it)));
         omap_del(survey->shared, omap_iter_key(&it));
     }

@@ -12,6 +12,13 @@ struct fs_yield;
 
 /* Data in the log entries up to `pinned` is not counted, because something else keeps it. */
 struct fs_yield *fs_yield_new(const struct fs *fs, uint64_t pinned);
+/* Such a survey also charges each retained byte to the accounts (fs/account.h) that its file had in the newest snapshot
+ * which shows the byte. Data that several files shared is charged for one of them. */
+struct fs_yield *fs_yield_new_by_account(const struct fs *fs);
+/* Returns the bytes that a complete survey has charged to an account. */
+uint64_t fs_yield_retained(const struct fs_yield *survey, uint64_t account);
+/* Returns the first account above `after` that it has charged, or 0. */
+uint64_t fs_yield_next_account(const struct fs_yield *survey, uint64_t after);
 /* Accepts NULL. */
 void fs_yield_free(struct fs_yield *survey);
 /* Examines a bounded number of rows. Returns true once the survey is complete. */

@@ -3,7 +3,9 @@
 
 #include <fcntl.h>
 
+#include "fs/account.h"
 #include "fs/extent.h"
+#include "fs/padding.h"
 
 enum { RECORD = 100, RECORDS = 20000, SIZE = RECORD * RECORDS, SPAN = 8192, SEEDS = 15, STEPS = 400 };
 enum { HOLE = 0, RESERVED = 1, DATA = 2 };
@@ -234,6 +236,48 @@ static void changed_inline_bytes_prevent_a_rewrite(void **state)
     world_free(w);
 }
 
+static void limit_owner(struct world *w, uint64_t ino, uint64_t bytes)
+{
+    const struct fs_limits limit = {.given = FS_LIMIT_BYTES, .bytes = bytes};
+    assert_int_equal(fs_account_set(&w->fs, fs_user(world_attr(w, ino).uid), 0, &limit), 0);
+    while (fs_is_counting(fs_accounting(&w->fs))) fs_sweep(&w->fs);
+}
+
+/* Each refusal stands for a change between the leader's read and its entry. */
+static void padding_is_checked_when_it_is_applied(void **state)
+{
+    enum { START = 1000, LENGTH = 6000 };
+    uint64_t ino;
+    uint32_t padding;
+    struct copy copy;
+    struct buf bytes = {0};
+    struct world *w = start(true, 100, &ino);
+    w->fs.level = LEVEL_0_7;
+    allocate(w, ino, PUNCH, START, LENGTH);
+    assert_true(fs_next_padded_run(&w->fs, ino, 0, &copy.run, &padding));
+    assert_int_equal(padding, LENGTH);
+    assert_int_equal(world_read(w, &w->fs, ino, 0, copy.run.len, &bytes), 100 * RECORD);
+    copy.fingerprint = fs_padded_fingerprint(&w->fs, ino, 0, copy.run.len);
+    copy.loc = world_log(w, buf_slice(&bytes));
+
+    w->fs.level = LEVEL_0_6;
+    assert_int_equal(rewrite(w, ino, copy), -ESTALE);
+    w->fs.level = LEVEL_0_7;
+    assert_int_equal(world_write(w, ino, START + 1, "x", 1), 0);
+    assert_int_equal(rewrite(w, ino, copy), -ESTALE);
+    allocate(w, ino, PUNCH, START, LENGTH);
+    allocate(w, ino, ZERO, START, RECORD);
+    limit_owner(w, ino, LENGTH);
+    assert_int_equal(rewrite(w, ino, copy), -EDQUOT);
+    limit_owner(w, ino, MIB);
+    assert_int_equal(rewrite(w, ino, copy), 0);
+    assert_int_equal(world_attr(w, ino).blocks, fs__blocks(bytes.n));
+    assert_int_equal(fs_reserved(&w->fs), 0);
+    world_check(w);
+    buf_free(&bytes);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -242,6 +286,7 @@ int main(void)
         cmocka_unit_test(every_removal_takes_small_steps),
         cmocka_unit_test(random_operations_match_the_model),
         cmocka_unit_test(changed_inline_bytes_prevent_a_rewrite),
+        cmocka_unit_test(padding_is_checked_when_it_is_applied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
