@@ -23,7 +23,7 @@
 #define KV_DATA_MAX (4u * 1024 * 1024)      /* of one operation; larger values go through a mount */
 #define KV_WINDOW 1024u                     /* unanswered changes of one session */
 #define KV_RELEASE_MAX 16384u               /* inos of one RELEASE */
-#define KV_VERSION 9u                       /* each level has its own client protocol */
+#define KV_VERSION 10u                      /* each level has its own client protocol */
 #define KV_VERSION_LEGACY 4u                /* the client protocol of 0.1.0 */
 
 static inline uint32_t kv_version_of(enum format_level level) { return KV_VERSION_LEGACY + level - LEVEL_0_1; }
@@ -41,7 +41,7 @@ struct kv_reply {
 struct kv_statfs {
     uint64_t total, avail;              /* bytes of the leader's disk; what files can still take */
     struct fs_usage used;
-    struct fs_amount limit;             /* of a volume; otherwise zero */
+    struct fs_amount limit;             /* of a volume, or zero; for a mount, the nodes' memory also limits the files */
 };
 
 const char *kv_code_name(enum kv_code code);                    /* NULL: no such operation */
@@ -140,13 +140,23 @@ enum kv_defrag {
 #define KV_HASH_BYTES 32U
 typedef void kv_hash_fn(struct slice bytes, uint8_t out[KV_HASH_BYTES]);
 
+struct kv_memory {
+    uint64_t limit;     /* what the node may use in all, whatever other programs do; 0: unknown */
+    uint64_t used;      /* by the node itself, without the free parts of its heap */
+    uint64_t available; /* what it can still get now */
+};
+
+struct kv_server;
 struct kv_server_config {
     const char *listen;                 /* address for peers and clients */
     struct node_config node;
     const struct trace *trace;
     void (*fatal)(void *arg, int err, const char *text);        /* stop the process */
     void *fatal_arg;
-    void (*process_status)(struct buf *out);                    /* appends fields to the status; may be NULL */
+    void (*process_status)(struct kv_server *s, struct buf *out); /* appends fields to the status; may be NULL */
+    /* Measures the memory. `local` members, this one included, run on this machine. It may be NULL. */
+    struct kv_memory (*memory)(void *arg, unsigned local);
+    void *memory_arg;
     kv_hash_fn *hash;                       /* for comparisons with another cluster; may be NULL */
     enum kv_defrag defrag;
     uint64_t band_bytes;                /* for the simulator: the largest band; 0: 1 GiB */
@@ -157,7 +167,6 @@ struct kv_server_config {
 };
 #define KV_CLIENTS_MAX 16384u
 #define KV_STRANGERS_MAX 1024u
-struct kv_server;
 /* Recovers (blocking) and starts. On failure a negative error and a text for the user in `why`. */
 int kv_server_new(struct disk *disk, struct net *net, struct clock *clock, const struct kv_server_config *config,
                   struct kv_server **out, struct buf *why);
@@ -166,6 +175,7 @@ void kv_server_free(struct kv_server *s);
 void kv_server_stop(struct kv_server *s, void (*done)(void *arg), void *arg);
 /* The facts of `quorumfs status` as lines "key value\n". */
 void kv_server_status(struct kv_server *s, struct buf *out);
+bool kv_server_has_revoked(const struct kv_server *s, const struct identity *id);
 struct node *kv_server_node(struct kv_server *s);               /* for tests and the simulator */
 struct omap *kv_server_map(struct kv_server *s);                /* for checkers */
 

@@ -6,6 +6,9 @@
 
 /* The directory that lists the snapshots at the root of a mount, unless a real entry has this name. */
 #define KV_SNAPSHOTS_NAME ".snapshots"
+/* Followed by a snapshot's tag as a decimal number from 1, this names an attribute of that directory. Its value is the
+ * snapshot's u64 id and u64 time. */
+#define KV_SNAPSHOT_AGE_XATTR "user.quorumfs.snapshot."
 
 /* Removes the first component from a path and returns it. It is empty if the path starts with a slash. */
 struct slice kv_path_next(struct slice *path);

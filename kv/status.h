@@ -51,9 +51,11 @@ struct status_host {
 struct status_disk {
     unsigned number; /* 0 holds the data directory, and the others are stores */
     const char *state, *path;
-    const char *note; /* the cause of a fault and the next step, or NULL */
+    const char *exact_path; /* see struct status_volume; the line is disk_path.N */
+    const char *note;       /* the cause of a fault and the next step, or NULL */
     uint64_t size, free, used;
     struct status_number read_errors, write_errors, checksum_errors;
+    uint64_t errors_since; /* from disk_errors_since.N TIME; 0 if the counters restart with the node */
     bool faulty;
 };
 
@@ -85,6 +87,8 @@ struct status_client {
 struct status_volume {
     struct fs_volume volume;
     const char *path;
+    /* `path` may be cut short, and has ? for control characters. A following line volume_path.ID HEX then has this. */
+    const char *exact_path;
 };
 
 /* lost.N OFFSET LENGTH NAME */
@@ -93,10 +97,12 @@ struct status_loss {
     const char *name;
 };
 
-/* standby.N LAG MAX_LAG LEFT SKIPPED HAS_COPY NAME, followed by standby_error.N TEXT */
+/* standby.N LAG MAX_LAG LEFT SKIPPED HAS_COPY NAME, followed by standby_error.N TEXT and standby_link.N DIALER PROMOTED
+ */
 struct status_standby {
     uint64_t lag_seconds, max_lag_seconds, left, skipped;
-    bool has_copy;
+    uint64_t dialer; /* the node of this cluster that runs the transfers, or 0 */
+    bool has_copy, promoted;
     const char *name, *error; /* error: NULL if the last transfer worked */
 };
 
@@ -121,7 +127,9 @@ struct status {
     STATUS_LIST(status_mount) connected_mounts; /* A session outlives a crash of its machine for a while. */
     STATUS_LIST(status_client) active_clients;
     STATUS_LIST(status_volume) volumes;
+    STATUS_LIST(kv_quota) accounts; /* those that a warning may name; see kv/proto/quota.h */
     STATUS_LIST(status_standby) standbys;
+    STATUS_LIST(status_standby) former_standbys; /* standby_former.N NAME, on a cluster that is itself a standby now */
     STATUS_LIST(status_loss) losses;
     STATUS_LIST(status_line) lines; /* all of them, including those of later releases */
     char *strings;                  /* owns every text above */

@@ -411,6 +411,8 @@ void kv__client_reply(struct kv_client *c, uint8_t type, struct slice payload)
     uint32_t slot = (uint32_t)id;
     struct kv__ccall *q = slot < c->nslots ? c->slots[slot] : NULL;
     if (r.bad || c->state != LINK_READY) return;
+    /* No call has the id 0. With it, the leader asks the client to check its session. */
+    if (id == 0 && code == KV_SESSION_KEEP && c->session && !c->closing) return keep_session(c);
     if (!q || q->id != id) return;      /* cancelled, or past its deadline */
     struct kv_reply reply;
     bool known = code == q->code || q->user == &c->nobody; /* that may be the answer to what was given up */

@@ -44,7 +44,13 @@ void kv_locks_submit(struct kv_locks *locks, struct kv_lock_call *call)
         return;
     }
     if (!file) file = kv__lock_file_new(locks, call->ino);
+    enum lock_guard guard = kv__lock_database_guard(file, call);
+    if (guard == LOCK_FORBIDDEN) {
+        call->done(call, -EAGAIN);
+        return;
+    }
     struct lock_request *request = kv__lock_request_new(file, action_of(call), &call->lock);
+    request->guarded = guard == LOCK_GUARDED;
     request->call = call;
     request->handle = call->handle;
     call->priv = request;
@@ -67,10 +73,22 @@ void kv_locks_abandon(struct kv_lock_call *call, int status)
     kv__lock_file_run(file);
 }
 
+void kv_locks_may_close(struct kv_locks *locks, uint64_t ino, uint64_t handle)
+{
+    struct lock_file *file = kv__lock_file_find(locks, ino);
+    if (!file) return;
+    list_for_each(l, &file->holders)
+    {
+        struct lock_holder *holder = container_of(l, struct lock_holder, link);
+        holder->may_close |= holder->handle == handle;
+    }
+}
+
 void kv_locks_close(struct kv_locks *locks, uint64_t ino, uint64_t handle)
 {
     struct lock_file *file = kv__lock_file_find(locks, ino);
     if (!file) return;
+    kv__lock_database_forget(file, handle);
     list_for_each(l, &file->holders)
     {
         const struct lock_holder *holder = container_of(l, struct lock_holder, link);

@@ -17,7 +17,13 @@ struct lock_request {
     bool granted;            /* a notice has arrived */
     bool refused;            /* a lock of another mount has refused it once */
     bool needs_commit;       /* the next step of a test goes through the log, because a query has failed */
+    bool guarded;            /* it is sent with LOCK_ONE_MOUNT */
     bool closing;            /* an unlock that applies only while `handle` is the holder's handle */
+    struct {
+        enum { CLOSE_NOT_AWAITED, CLOSE_AWAITING, CLOSE_AWAITED } state;
+        struct kv_lock holder;
+        uint64_t backlog; /* when the wait began */
+    } late_close;         /* of a holder on this mount that has refused it */
     uint64_t not_before;
     uint64_t submitted_at, enqueued_at, interrupted_at;
 };
@@ -29,6 +35,7 @@ struct lock_holder {
     uint64_t handle;
     struct lock_table held; /* its locks, according to the results that have arrived */
     bool ranges_unknown;    /* `held` is not valid, because the locks were taken before an upgrade */
+    bool may_close;         /* see kv_locks_may_close() */
     struct buf tracked;     /* what config.track() has been given */
 };
 
@@ -50,8 +57,13 @@ struct lock_file {
     struct {
         bool recalled;
         uint64_t since;
+        size_t records;               /* its part of locks->delegated_records */
         uint64_t backoff, not_before; /* for asking for the next one */
     } delegation;
+    struct {
+        struct omap *refusals; /* handle to the name of the mount that refused it, empty for this one; may be NULL */
+        uint64_t reported, quiet_until; /* the hash of the last name that was reported, and when to repeat it */
+    } database;
     /* At most one operation per file is in flight, so replies describe the table in order. */
     struct {
         bool active;
@@ -67,6 +79,7 @@ struct kv_locks {
     struct omap *index; /* inode number to struct lock_file pointer */
     struct list files, busy;
     uint64_t next_id, holders;
+    size_t delegated_records;
     struct {
         bool active;
         struct kv_call call;
@@ -111,6 +124,14 @@ struct lock_holder *kv__lock_holder_find(const struct lock_file *file, const str
 /* Finds or adds the holder, and notes the handle and the pid. */
 struct lock_holder *kv__lock_holder_get(struct lock_file *file, const struct kv_lock *owner, uint64_t handle);
 void kv__lock_holder_free(struct lock_file *file, struct lock_holder *holder);
+
+/* database.c */
+enum lock_guard { LOCK_UNGUARDED, LOCK_GUARDED, LOCK_FORBIDDEN };
+enum lock_guard kv__lock_database_guard(struct lock_file *file, const struct kv_lock_call *call);
+/* Notes the final refusal of a guarded call. */
+void kv__lock_database_refused(struct lock_file *file, const struct kv_lock_call *call,
+                               const struct lock_result *result);
+void kv__lock_database_forget(struct lock_file *file, uint64_t handle);
 
 /* held.c */
 void kv__lock_held_apply(struct lock_holder *holder, const struct kv_lock *lock);

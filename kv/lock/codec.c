@@ -49,7 +49,8 @@ void kv__lock_result_encode(const struct lock_result *result, const struct lock_
     put_u8(out, result->holds);
     put_u8(out, result->shared);
     put_u8(out, result->delegated);
-    if (result->outcome == LOCK_CONFLICT) kv__lock_encode(&result->conflict, out);
+    if (kv__lock_refused(result)) kv__lock_encode(&result->conflict, out);
+    if (result->outcome == LOCK_OPEN_ELSEWHERE) put_slice16(out, result->mount);
     kv__lock_table_encode(records, out);
 }
 
@@ -60,8 +61,9 @@ bool kv__lock_result_decode(struct slice in, struct lock_result *result, struct 
     result->holds = get_u8(&r);
     result->shared = get_u8(&r);
     result->delegated = get_u8(&r);
-    if (result->outcome == LOCK_CONFLICT) kv__lock_decode(&r, &result->conflict);
-    if (r.bad || result->outcome > LOCK_RECALLING) return false;
+    if (kv__lock_refused(result)) kv__lock_decode(&r, &result->conflict);
+    if (result->outcome == LOCK_OPEN_ELSEWHERE) result->mount = get_slice16(&r);
+    if (r.bad || result->outcome > LOCK_OPEN_ELSEWHERE) return false;
     return kv__lock_table_decode(get_bytes(&r, reader_left(&r)), records);
 }
 

@@ -8,12 +8,17 @@
 #include <stdlib.h>
 
 #define IDLE_NS          (10 * NS_PER_S)   /* an unused delegation is returned */
+#define RISKY_IDLE_NS    NS_PER_S          /* likewise if it endangers locks */
 #define REVIEW_NS        (250 * NS_PER_MS) /* between checks of the time limits of requests */
 #define BACKOFF_MIN_NS   NS_PER_S          /* after contention, the mount asks for no delegation */
 #define BACKOFF_MAX_NS   (8 * NS_PER_S)
 #define RETRY_MIN_NS     NS_PER_MS /* before an operation is repeated */
 #define RETRY_MAX_NS     (200 * NS_PER_MS)
 #define CACHED_FILES_MAX 4096U /* beyond this many files, no delegation is requested and no idle file is kept */
+/* The nodes cannot refuse a returned table for lack of memory, so a mount's tables are limited to this total. */
+#define CACHED_RECORDS_MAX ((size_t)2 * KV_LOCKS_MAX)
+
+static bool has_many_records(const struct kv_locks *locks) { return locks->delegated_records > CACHED_RECORDS_MAX; }
 
 static bool has_many_files(const struct kv_locks *locks) { return omap_count(locks->index) > CACHED_FILES_MAX; }
 
@@ -75,7 +80,8 @@ static void on_result(struct lock_file *file, struct lock_request *request, stru
         on_returned(file);
 }
 
-/* The operation had no effect. Everything that releases state is repeated until it succeeds or the session ends. */
+/* The operation had no effect. Everything that releases state is repeated until it succeeds or the session ends. An
+ * unlock that would split a range can get -ENOLCK. */
 static void on_error(struct lock_file *file, struct lock_request *request, int err)
 {
     bool optional = request && !request->enqueued && request->lock.type != KV_LOCK_NONE;
@@ -83,7 +89,7 @@ static void on_error(struct lock_file *file, struct lock_request *request, int e
         request->needs_commit = true;
     else if (optional && err == -EOPNOTSUPP)
         file->location = LOCK_UNPUBLISHED;
-    else if (optional && err != QE_SESSION)
+    else if ((optional && err != QE_SESSION) || (request && err == -ENOLCK))
         kv__lock_request_finish(request, err);
     else
         retry_later(file);
@@ -178,11 +184,14 @@ static bool return_range_waiters(struct kv_locks *locks)
 static struct kv_op op_for(const struct lock_file *file, const struct lock_request *request)
 {
     const struct kv_client *client = file->locks->config.client;
-    bool may_query = request->action == LOCK_TEST && kv_client_level(client) >= LEVEL_0_6;
+    bool guarded = request->guarded && !request->enqueued && kv_client_level(client) >= LEVEL_0_7;
+    bool may_query = request->action == LOCK_TEST && !guarded && kv_client_level(client) >= LEVEL_0_6;
     if (may_query && !request->needs_commit)
         return (struct kv_op){.code = KV_LOCK_QUERY, .off = kv_client_session(client)};
-    bool delegate = kv__locks_now(file->locks) >= file->delegation.not_before && !has_many_files(file->locks);
-    return (struct kv_op){.code = KV_LOCK, .mode = kv__lock_request_action(request), .flags = delegate && !may_query};
+    bool delegate = kv__locks_now(file->locks) >= file->delegation.not_before && !has_many_files(file->locks) &&
+                    !has_many_records(file->locks);
+    uint32_t flags = (delegate && !may_query ? LOCK_DELEGATE : 0) | (guarded ? LOCK_ONE_MOUNT : 0);
+    return (struct kv_op){.code = KV_LOCK, .mode = kv__lock_request_action(request), .flags = flags};
 }
 
 static void execute_in_store(struct lock_file *file, struct lock_request *request)
@@ -239,7 +248,18 @@ static bool is_idle(const struct lock_file *file, uint64_t now)
 static bool is_unused(const struct lock_file *file)
 {
     return list_empty(&file->requests) && list_empty(&file->holders) && !file->rpc.active &&
-           file->location != LOCK_IN_MOUNT;
+           file->location != LOCK_IN_MOUNT && !file->database.refusals;
+}
+
+/* If the mount falls silent, any request for a delegated file costs it all its locks, because the store cannot tell
+ * whether they conflict. With an exclusive lock on the whole file, a rival would conflict anyway. */
+static bool endangers_locks(const struct lock_file *file)
+{
+    for (size_t i = 0; i < file->table.n; i++) {
+        const struct kv_lock *lock = &file->table.v[i];
+        if (lock->type == KV_LOCK_EXCLUSIVE && lock->first == 0 && lock->last == KV_LOCK_EOF) return false;
+    }
+    return file->locks->holders > 0;
 }
 
 static bool must_return(const struct lock_file *file, const struct lock_request *next, uint64_t now)
@@ -247,8 +267,9 @@ static bool must_return(const struct lock_file *file, const struct lock_request 
     if (file->location == LOCK_IN_STORE) return false;
     if (file->location == LOCK_UNPUBLISHED) return kv_client_extended(file->locks->config.client);
     if (file->delegation.recalled) return true;
-    if (next) return must_wait_in_store(file, next);
-    return list_empty(&file->requests) && now >= file->used_at + IDLE_NS;
+    if (next) return has_many_records(file->locks) || must_wait_in_store(file, next);
+    if (!list_empty(&file->requests) || now < file->used_at + RISKY_IDLE_NS) return false;
+    return now >= file->used_at + IDLE_NS || endangers_locks(file);
 }
 
 static struct lock_request *next_request(const struct lock_file *file, uint64_t now)
@@ -284,6 +305,7 @@ static uint64_t next_wakeup(const struct lock_file *file, uint64_t now)
     if (is_unused(file) && is_idle(file, now)) return now;
     bool quiet = list_empty(&file->requests) && file->location != LOCK_UNPUBLISHED;
     uint64_t at = now + (quiet ? IDLE_NS : REVIEW_NS);
+    if (file->location == LOCK_IN_MOUNT) at = min_u64(at, now + RISKY_IDLE_NS);
     if (file->rpc.not_before > now) at = min_u64(at, file->rpc.not_before);
     list_for_each(l, &file->requests)
     {
@@ -297,6 +319,8 @@ void kv__lock_file_run(struct lock_file *file)
 {
     uint64_t now = kv__locks_now(file->locks);
     while (step(file, now)) continue;
+    file->locks->delegated_records += file->table.n - file->delegation.records;
+    file->delegation.records = file->table.n;
     clock_arm(file->locks->config.clock, &file->timer, next_wakeup(file, now));
 }
 
@@ -339,7 +363,9 @@ void kv__lock_file_free(struct lock_file *file)
     clock_disarm(file->locks->config.clock, &file->timer);
     omap_del(file->locks->index, slice_of(&file->ino, sizeof file->ino));
     list_remove(&file->link);
+    file->locks->delegated_records -= file->delegation.records;
     kv__lock_table_free(&file->table);
     buf_free(&file->rpc.data);
+    omap_free(file->database.refusals);
     free(file);
 }

@@ -43,6 +43,13 @@ struct kv_lock_entry {
 /* Returns false at the end of the reply, or with r->bad set if the reply is malformed. */
 bool kv_lock_entry_next(struct reader *r, struct kv_lock_entry *out);
 
+/* A library whose processes share memory, which they can do only on one mount. */
+enum kv_lock_database { KV_DATABASE_NONE, KV_DATABASE_SQLITE, KV_DATABASE_LMDB };
+/* Returns the library that gives its index file this name. */
+enum kv_lock_database kv_lock_database_named(struct slice name);
+/* Returns the library that marks a database as open with this lock on its index file. */
+enum kv_lock_database kv_lock_database_of(const struct kv_lock *lock);
+
 /* ---- the lock client. Its callbacks may call only kv_locks_in_doubt(). ---- */
 
 struct kv_call;
@@ -65,6 +72,11 @@ struct kv_locks_config {
     void (*confirmed)(void *arg);
     /* Called by kv_locks_session_lost() for each owner and file with a lost lock. */
     void (*lost)(void *arg, uint32_t pid, uint64_t handle);
+    /* A call with `database` set has been refused because of the named mount. Repeats are omitted for a while. */
+    void (*database_refused)(void *arg, uint64_t ino, struct slice mount);
+    /* Optional. Returns the number of reads and writes that began up to `time` and are still in progress, or 0 if they
+     * are too few to delay the kernel's report of a close. */
+    uint64_t (*backlog)(void *arg, uint64_t time);
     /* Optional. They keep a copy of the held locks for a successor. untrack() gets the result of track(), which is
      * not 0. */
     uint64_t (*track)(void *arg, const struct kv_held_lock *held);
@@ -76,8 +88,10 @@ struct kv_locks_config {
  * which happens exactly once and may happen inside kv_locks_submit(). */
 struct kv_lock_call {
     uint64_t ino;
-    uint64_t handle;     /* the open file description, for kv_locks_close() */
-    struct kv_lock lock; /* owner, range, pid, kind and type */
+    uint64_t handle;                /* the open file description, for kv_locks_close() */
+    struct kv_lock lock;            /* owner, range, pid, kind and type */
+    enum kv_lock_database database; /* if set, the shared locks of other mounts refuse the call too */
+    bool follows_attempt;           /* the handle's previous call tried to get the database's lock exclusively */
     bool wait;
     bool test;        /* replace `lock` with a conflicting lock (pid 0 if on another mount), or set its type to NONE */
     uint64_t timeout; /* give up after this many ns without a reply from the cluster; 0 means never */
@@ -96,6 +110,8 @@ void kv_locks_interrupt(struct kv_lock_call *call);
 /* The caller is gone: done(status) runs before this returns. An unlock still takes effect. If the owner has other
  * locks on the file, the requested lock may be added to them. */
 void kv_locks_abandon(struct kv_lock_call *call, int status);
+/* A descriptor of this handle has been closed. If it was the last one, kv_locks_close() follows some time later. */
+void kv_locks_may_close(struct kv_locks *locks, uint64_t ino, uint64_t handle);
 /* Releases, in the background, the locks of each owner that last locked the file through this handle. */
 void kv_locks_close(struct kv_locks *locks, uint64_t ino, uint64_t handle);
 /* Returns whether the mount holds locks that the cluster may have taken away. */

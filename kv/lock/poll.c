@@ -67,7 +67,8 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
         renew(locks, reply);
         kv__lock_poll_start(locks);
     } else if (call->op.code == KV_LOCK_POLL && reply->status == QE_SESSION) {
-        /* The kv client notices the end of its session only in the reply to a change. */
+        /* The kv client notices the end of its session only in the reply to a change, which also wakes a dormant one.
+         */
         locks->poll.lease_until = 0;
         kv__lock_promise_end(locks);
         send_op(locks, (struct kv_op){.code = KV_SESSION_KEEP});

@@ -11,6 +11,10 @@
  * may still be on its way from another mount. A refused request is therefore tried once more after this delay. */
 #define FLOCK_RECHECK_NS (20 * NS_PER_MS)
 #define RANGE_RECHECK_NS (2 * NS_PER_MS)
+/* On this mount, that report waits for a free slot among the asynchronous reads and writes. It is near the head of the
+ * queue, because the kernel blocks programs that submit more, so it arrives once a few of them have ended. */
+#define CLOSE_POLL_NS (2 * NS_PER_MS)
+#define CLOSE_SLOTS   8U
 /* A healthy leader answers a poll within this time. */
 #define POLL_PERIOD_NS (2 * NS_PER_S)
 
@@ -162,6 +166,34 @@ static void handle_signal(struct lock_request *request, uint64_t now)
         schedule_cancel(request);
 }
 
+/* ---- late closes ---- */
+
+static uint64_t backlog_of(const struct lock_request *request)
+{
+    const struct kv_locks_config *config = &request->file->locks->config;
+    return config->backlog ? config->backlog(config->arg, request->submitted_at) : 0;
+}
+
+/* The request is repeated one interval after the wait, in which the mount reads the report. */
+static void poll_late_close(struct lock_request *request)
+{
+    uint64_t backlog = kv__lock_holder_find(request->file, &request->late_close.holder) ? backlog_of(request) : 0;
+    bool moved = !backlog || backlog + CLOSE_SLOTS <= request->late_close.backlog;
+    request->late_close.state = moved ? CLOSE_AWAITED : CLOSE_AWAITING;
+    request->not_before = kv__locks_now(request->file->locks) + CLOSE_POLL_NS;
+}
+
+/* Returns false if the refusal is final. */
+static bool await_late_close(struct lock_request *request, const struct kv_lock *conflict)
+{
+    const struct lock_holder *holder = kv__lock_holder_find(request->file, conflict);
+    if (!holder || !holder->may_close || request->late_close.state != CLOSE_NOT_AWAITED) return false;
+    request->late_close.holder = *conflict;
+    request->late_close.backlog = backlog_of(request);
+    poll_late_close(request);
+    return true;
+}
+
 /* ---- progress ---- */
 
 /* Time spent waiting for another owner does not count while the cluster responds. */
@@ -197,6 +229,8 @@ void kv__lock_request_review(struct lock_request *request)
         kv__lock_request_abandon(request, -ETIMEDOUT);
     } else if (request->interrupted_at) {
         handle_signal(request, now);
+    } else if (request->late_close.state == CLOSE_AWAITING && now >= request->not_before) {
+        poll_late_close(request);
     } else if (request->enqueued && request->action == LOCK_WAIT && now >= request->enqueued_at + DEFER_NS) {
         request->action = LOCK_OVERTAKE;
         request->ready = true;
@@ -223,8 +257,9 @@ static void on_done(struct lock_request *request, bool holds)
     complete(request);
 }
 
-static void on_conflict(struct lock_request *request, const struct kv_lock *conflict)
+static void on_conflict(struct lock_request *request, const struct lock_result *result)
 {
+    const struct kv_lock *conflict = &result->conflict;
     bool remote = conflict->session != 0;
     if (request->call && remote && !request->refused) {
         uint64_t delay = conflict->kind == KV_LOCK_FLOCK ? FLOCK_RECHECK_NS : RANGE_RECHECK_NS;
@@ -232,6 +267,8 @@ static void on_conflict(struct lock_request *request, const struct kv_lock *conf
         request->not_before = kv__locks_now(request->file->locks) + delay;
         return;
     }
+    if (request->call && await_late_close(request, conflict)) return;
+    if (request->call && request->guarded) kv__lock_database_refused(request->file, request->call, result);
     if (request->call && request->action == LOCK_TEST) {
         request->call->lock = *conflict;
         if (remote) request->call->lock.pid = 0;
@@ -256,7 +293,8 @@ void kv__lock_request_result(struct lock_request *request, const struct lock_res
         on_done(request, result->holds);
         break;
     case LOCK_CONFLICT:
-        on_conflict(request, &result->conflict);
+    case LOCK_OPEN_ELSEWHERE:
+        on_conflict(request, result);
         break;
     case LOCK_QUEUED:
         on_queued(request);

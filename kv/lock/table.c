@@ -43,6 +43,19 @@ const struct kv_lock *kv__lock_blocker(const struct lock_table *table, const str
     return lowest;
 }
 
+const struct kv_lock *kv__lock_held_elsewhere(const struct lock_table *table, const struct kv_lock *request)
+{
+    const struct kv_lock *found = NULL;
+    for (size_t i = 0; i < table->n; i++) {
+        const struct kv_lock *lock = &table->v[i];
+        if (lock->state != KV_LOCK_HELD || lock->kind != request->kind) continue;
+        if (lock->first > request->last || request->first > lock->last) continue;
+        if (lock->session == request->session) return NULL;
+        found = lock;
+    }
+    return found;
+}
+
 /* Gives the owner exactly the requested type on the range. Its overlapping and adjacent locks are merged into the
  * new one if they have the same type, and are trimmed or split otherwise. */
 static void assign(struct lock_table *table, struct kv_lock request)

@@ -24,6 +24,12 @@ enum lock_action {
     LOCK_WITHDRAW, /* remove waiter `id` and all locks of its owner */
 };
 
+/* The flags of KV_LOCK. */
+enum {
+    LOCK_DELEGATE = 1,
+    LOCK_ONE_MOUNT = 2, /* from LEVEL_0_7: fail if only other mounts hold locks on the range */
+};
+
 enum lock_outcome {
     LOCK_DONE,
     LOCK_CONFLICT,
@@ -31,7 +37,8 @@ enum lock_outcome {
     LOCK_CANCELLED,
     LOCK_DEADLOCK,
     LOCK_FULL,
-    LOCK_RECALLING, /* from the store only: another mount has the table, so the request must be repeated */
+    LOCK_RECALLING,      /* from the store only: another mount has the table, so the request must be repeated */
+    LOCK_OPEN_ELSEWHERE, /* from the store only: the refusal of a request with LOCK_ONE_MOUNT */
 };
 
 struct lock_result {
@@ -39,8 +46,14 @@ struct lock_result {
     bool holds;              /* the owner has a lock on the file afterwards */
     bool shared;             /* from the store only: other mounts use the file */
     bool delegated;          /* from the store only: the reply carries the table */
-    struct kv_lock conflict; /* valid for LOCK_CONFLICT */
+    struct kv_lock conflict; /* valid if kv__lock_refused() */
+    struct slice mount;      /* the holder's name for LOCK_OPEN_ELSEWHERE; borrowed */
 };
+
+static inline bool kv__lock_refused(const struct lock_result *result)
+{
+    return result->outcome == LOCK_CONFLICT || result->outcome == LOCK_OPEN_ELSEWHERE;
+}
 
 /* Gives the deadlock search access to other files. visit() must call kv__lock_follow() for each table in which
  * `session` has waiters. */
@@ -79,6 +92,8 @@ void kv__lock_append(struct lock_table *table, const struct kv_lock *lock);
 void kv__lock_assign(struct lock_table *table, const struct kv_lock *request);
 /* Returns the conflicting held lock with the lowest offset, or NULL. */
 const struct kv_lock *kv__lock_blocker(const struct lock_table *table, const struct kv_lock *request);
+/* Returns a held lock on the request's range, or NULL if there is none or the request's session has one. */
+const struct kv_lock *kv__lock_held_elsewhere(const struct lock_table *table, const struct kv_lock *request);
 /* Executes one request, then grants the locks of the waiters that can proceed. */
 struct lock_result kv__lock_execute(struct lock_table *table, enum lock_action action, const struct kv_lock *request,
                                     const struct lock_graph *graph);

@@ -78,6 +78,7 @@ void kv_copies_status_encode(const struct kv_copies_status *status, struct buf *
         put_u8(out, status->members[i].stalled);
         put_u8(out, (uint8_t)status->members[i].stuck);
     }
+    put_u8(out, status->reports_pending);
 }
 
 static enum kv_stuck get_stuck(struct reader *in) { return (enum kv_stuck)min_u64(get_u8(in), KV_STUCK_STALLED); }
@@ -115,6 +116,7 @@ int kv_copies_status_decode(struct slice in, struct kv_copies_status *out)
     for (; out->nmembers < count; out->nmembers++)
         if (!get_member(&r, &out->members[out->nmembers])) return QE_FRAME;
     if (!r.bad && reader_left(&r)) get_fields_of_0_5(&r, out);
+    if (!r.bad && reader_left(&r)) out->reports_pending = get_u8(&r);
     return r.bad ? QE_FRAME : 0;
 }
 

@@ -95,18 +95,23 @@ bool kv_lease_condition_next(struct reader *in, struct kv_lease_condition *out)
     return !in->bad;
 }
 
+enum { RENEWAL_CREDIT = 1, RENEWAL_TIGHT = 2 };
+
 void kv_lease_renewal_encode(const struct kv_lease_renewal *renewal, struct buf *out)
 {
     put_u64(out, renewal->epoch);
     put_i64(out, renewal->wall);
-    put_u8(out, renewal->credit);
+    put_u8(out, (renewal->credit ? RENEWAL_CREDIT : 0) | (renewal->tight.n ? RENEWAL_TIGHT : 0));
+    if (renewal->tight.n) put_slice32(out, renewal->tight);
 }
 
 struct kv_lease_renewal kv_lease_renewal_decode(struct reader *in)
 {
     struct kv_lease_renewal renewal = {.epoch = get_u64(in)};
     renewal.wall = get_i64(in);
-    renewal.credit = get_u8(in) != 0;
+    uint8_t flags = get_u8(in);
+    renewal.credit = flags & RENEWAL_CREDIT;
+    if (flags & RENEWAL_TIGHT) renewal.tight = get_slice32(in);
     return in->bad ? (struct kv_lease_renewal){0} : renewal;
 }
 

@@ -82,6 +82,8 @@ struct kv_lease_renewal {
     uint64_t epoch; /* 0: the leases are not renewed, and the holder must start a new epoch. */
     int64_t wall;   /* the leader's time, which is later than that of any committed change */
     bool credit;    /* The disks have room for KV_LEASE_CREDIT more bytes. */
+    /* See kv/proto/tight.h. It is empty if the holder has the current list. */
+    struct slice tight;
 };
 void kv_lease_renewal_encode(const struct kv_lease_renewal *renewal, struct buf *out);
 struct kv_lease_renewal kv_lease_renewal_decode(struct reader *in);

@@ -21,7 +21,10 @@ enum kv_snapshot_kind {
     KV_SNAPSHOT_EVERY,
     KV_SNAPSHOT_KINDS,
     KV_SNAPSHOT_COPY = KV_SNAPSHOT_KINDS, /* published by a standby; no schedule counts it */
+    KV_SNAPSHOT_HIDDEN,                   /* from LEVEL_0_7: only a transfer needs it, and no list shows it */
 };
+/* A hidden snapshot has this name, followed by its id. */
+#define KV_HIDDEN_PREFIX ".standby-"
 /* The limit applies to each kind, so that manual snapshots cannot crowd out scheduled ones. */
 #define KV_SNAPSHOTS_PER_KIND (FS_SNAPSHOTS_MAX / KV_SNAPSHOT_KINDS)
 

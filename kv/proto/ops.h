@@ -269,8 +269,28 @@ enum kv_events {
     /* Applies the records NAME2 with their DATA. NAME is the new cursor, and LEN counts skipped ranges. */ \
     X(STANDBY_IMPORT, 154, CHANGE, 0_6, PAIRED, CLIENT, ALWAYS, NONE, A_OFF | A_LEN | A_NAME | A_NAME2 | A_DATA, 0) \
     X(STANDBY_STEP, 155, CHANGE, 0_6, PAIRED, CLIENT, NEVER, NONE, A_OFF | A_LEN | A_FLAGS | A_MODE | A_DATA, 0) \
-    /* Takes the name, the error, the allowed lag and `final` from the kv_standby_progress in DATA. */ \
+    /* Takes the name, the error, the allowed lag, `final` and from LEVEL_0_7 `as_of` from the kv_standby_progress in DATA. */ \
     X(STANDBY_NOTE, 156, CHANGE, 0_6, PAIRED, CLIENT, NEVER, NONE, A_FLAGS | A_DATA, 0) \
+    /* STANDBY_STATUS with the fields of LEVEL_0_7. */ \
+    X(STANDBY_STATE, 240, QUERY, 0_7, READER, CLIENT, NEVER, NONE, A_FLAGS, R_DATA) \
+    /* Lists a kv_origin for each of the first LEN snapshots whose id is above OFF. */ \
+    X(STANDBY_ORIGINS, 241, QUERY, 0_7, READER, CLIENT, NEVER, NONE, A_OFF | A_LEN, R_DATA) \
+    /* On the source: the machine NAME works for the site with the key NAME2. INO is the node that pushes, or 0. */ \
+    X(STANDBY_PAIR, 242, CHANGE, 0_7, PAIRED, CLIENT, NEVER, NONE, A_NAME | A_NAME2 | A_INO | A_FLAGS, 0) \
+    /* On the standby: the machine NAME runs the transfers, on node INO. NAME2 becomes the site key if there is none. \
+     * OFF is the time of the snapshot with whose copy the source was promoted, or 0. */ \
+    X(STANDBY_CLAIM, 243, CHANGE, 0_7, PAIRED, CLIENT, NEVER, NONE, A_NAME | A_NAME2 | A_INO | A_OFF | A_FLAGS, 0) \
+    /* Returns the site key as a text16, and then the DATA of the last STANDBY_SET. */ \
+    X(STANDBY_GET, 244, QUERY, 0_7, PAIRED, CLIENT, NEVER, NONE, 0, R_DATA) \
+    X(STANDBY_SET, 245, CHANGE, 0_7, ADMIN, CLIENT, NEVER, NONE, A_DATA, 0) \
+    /* Lists lost data of the snapshot OFF2 from offset OFF of inode INO on; see struct kv_damage. */ \
+    X(STANDBY_DAMAGE, 246, QUERY, 0_7, READER, CLIENT, NEVER, NONE, A_INO | A_OFF | A_OFF2, R_OFF | R_DATA) \
+    /* Each node stores what it has lost of DATA, which belongs at offset OFF2 of the log entry OFF. */ \
+    X(STANDBY_SUPPLY, 247, CHANGE, 0_7, PAIRED, CLIENT, ALWAYS, NONE, A_OFF | A_OFF2 | A_DATA, 0) \
+    /* Returns the kv_gap of the first file after inode INO that has one, or nothing. */ \
+    X(STANDBY_GAP, 248, QUERY, 0_7, READER, CLIENT, NEVER, NONE, A_INO, R_DATA) \
+    /* Returns the snapshots that a promotion has kept to their schedule. The reply's OFF counts those that it deletes. */ \
+    X(STANDBY_RELEASE, 249, CHANGE, 0_7, ADMIN, CLIENT, NEVER, NONE, 0, R_OFF) \
     \
     /* -- Volumes (kv/proto/volume.h). LEN and OFF are the limits on bytes and files. -- */ \
     X(VOLUME_CREATE, 93, CHANGE, 0_3, ADMIN, CLIENT, ALWAYS, MAKES, A_INO | A_NAME | A_LEN | A_OFF | A_OWNER, R_ATTR) \
@@ -284,6 +304,15 @@ enum kv_events {
     X(VOLUME_LIST, 96, QUERY, 0_3, READER, CLIENT, NEVER, NONE, A_INO | A_FLAGS, R_DATA) \
     /* STATFS for the volume of INO. */ \
     X(VOLUME_STATFS, 97, QUERY, 0_3, READER, CLIENT, NEVER, NONE, A_INO, R_DATA) \
+    \
+    /* -- Quotas (kv/proto/quota.h). -- */ \
+    /* See kv_op_quota_set(). The second operation copies a source's setting to its standby. */ \
+    X(QUOTA_SET, 235, CHANGE, 0_7, ADMIN, CLIENT, NEVER, NONE, A_INO | A_FLAGS | A_MODE | A_LEN | A_OFF | A_OFF2, 0) \
+    X(QUOTA_IMPORT, 236, CHANGE, 0_7, PAIRED, CLIENT, NEVER, NONE, A_INO | A_FLAGS | A_MODE | A_LEN | A_OFF | A_OFF2, 0) \
+    /* Lists the accounts whose id is above OFF. */ \
+    X(QUOTA_LIST, 237, QUERY, 0_7, READER, CLIENT, NEVER, NONE, A_OFF | A_FLAGS, R_OFF | R_DATA) \
+    /* Returns the volume of INO, and the accounts whose u64 ids are in DATA. */ \
+    X(QUOTA_GET, 238, QUERY, 0_7, READER, CLIENT, NEVER, NONE, A_INO | A_FLAGS | A_DATA, R_OFF | R_DATA) \
     \
     /* -- Use of space (kv/proto/scan.h). OFF is the number of a page. -- */ \
     /* Reports the directories down to LEN levels below INO. FLAGS may be KV_DU_BY_USER. */ \
@@ -299,6 +328,7 @@ enum kv_events {
     X(MEMBER_DRAIN, 202, CHANGE, 0_4, ADMIN, CLIENT, NEVER, NONE, A_INO | A_FLAGS, 0) \
     /* See kv/store/copies.h. */ \
     X(MEMBER_MARK, 203, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_INO | A_FLAGS | A_MODE, 0) \
+    X(MEMBER_SILENT, 205, CHANGE, 0_7, ADMIN, LEADER, NEVER, NONE, A_INO | A_LEN, 0) \
     X(COPIES_RECORD, 184, CHANGE, 0_5, ADMIN, LEADER, NEVER, NONE, A_LEN, 0) \
     \
     /* -- Bands (kv/store/bands.h). OFF and OFF2 are the first and the last index. -- */ \

@@ -27,6 +27,14 @@ uint64_t kv_standby_next_step(const struct kv_op *op)
     return what.n ? hash64(step, what.p, what.n) : step;
 }
 
+struct kv_standby_progress kv_site_progress(const struct kv_site_state *state)
+{
+    struct kv_standby_progress progress = state->progress;
+    if (state->partial && !progress.error[0]) memcpy(progress.error, KV_STANDBY_WITHHELD, sizeof KV_STANDBY_WITHHELD);
+    if (state->start_origin.id) progress.origin = state->start_origin;
+    return progress;
+}
+
 void kv_snapshot_ref_encode(struct kv_snapshot_ref ref, struct buf *out)
 {
     put_u32(out, ref.id);
@@ -97,7 +105,7 @@ void kv_site_state_encode(const struct kv_site_state *state, struct buf *out)
 
 void kv_site_state_decode(struct reader *in, struct kv_site_state *out)
 {
-    out->role = get_u8(in);
+    *out = (struct kv_site_state){.role = get_u8(in)};
     out->phase = get_u8(in);
     out->step = get_u64(in);
     out->base = kv_snapshot_ref_decode(in);
@@ -121,6 +129,7 @@ void kv_site_status_encode(const struct kv_site_status *status, struct buf *out)
 
 void kv_site_status_decode(struct reader *in, struct kv_site_status *out)
 {
+    *out = (struct kv_site_status){0};
     kv_site_state_decode(in, &out->state);
     out->newest = kv_snapshot_ref_decode(in);
     out->newest_bytes = get_u64(in);
@@ -138,7 +147,100 @@ void kv_standby_encode(const struct kv_standby *standby, struct buf *out)
 bool kv_standby_next(struct reader *in, struct kv_standby *out)
 {
     if (reader_left(in) == 0) return false;
+    *out = (struct kv_standby){0};
     get_machine(in, out->machine);
     kv_standby_progress_decode(in, &out->progress);
+    return !in->bad;
+}
+
+/* ---- from LEVEL_0_7 ---- */
+
+/* The service polls its source, so the extension of any cluster but a standby is empty. */
+void kv_site_extension_encode(const struct kv_site_state *state, struct buf *out)
+{
+    if (state->role != KV_SITE_STANDBY) return;
+    buf_append(out, state->pairing, sizeof state->pairing);
+    put_u64(out, state->dialer);
+    put_u32(out, state->start);
+    kv_snapshot_ref_encode(state->start_origin, out);
+    put_u32(out, state->partial);
+    put_u8(out, state->unverified);
+}
+
+void kv_site_extension_decode(struct reader *in, struct kv_site_state *out)
+{
+    if (out->role != KV_SITE_STANDBY) return;
+    get_machine(in, out->pairing);
+    out->dialer = get_u64(in);
+    out->start = get_u32(in);
+    out->start_origin = kv_snapshot_ref_decode(in);
+    out->partial = get_u32(in);
+    out->unverified = get_u8(in);
+}
+
+void kv_standby_extension_encode(const struct kv_standby *standby, struct buf *out)
+{
+    put_u64(out, standby->dialer);
+    put_i64(out, standby->seen_at);
+    put_i64(out, standby->promoted_at);
+}
+
+void kv_standby_extension_decode(struct reader *in, struct kv_standby *out)
+{
+    out->dialer = get_u64(in);
+    out->seen_at = get_i64(in);
+    out->promoted_at = get_i64(in);
+}
+
+void kv_origin_encode(const struct kv_origin *origin, struct buf *out)
+{
+    kv_snapshot_ref_encode(origin->snapshot, out);
+    kv_snapshot_ref_encode(origin->original, out);
+    put_u8(out, origin->has_holes);
+}
+
+bool kv_origin_next(struct reader *in, struct kv_origin *out)
+{
+    if (reader_left(in) == 0) return false;
+    out->snapshot = kv_snapshot_ref_decode(in);
+    out->original = kv_snapshot_ref_decode(in);
+    out->has_holes = get_u8(in);
+    return !in->bad;
+}
+
+void kv_gap_encode(const struct kv_gap *gap, struct buf *out)
+{
+    put_u64(out, gap->ino);
+    put_u64(out, gap->off);
+    put_u64(out, gap->end);
+}
+
+bool kv_gap_next(struct reader *in, struct kv_gap *out)
+{
+    if (reader_left(in) == 0) return false;
+    out->ino = get_u64(in);
+    out->off = get_u64(in);
+    out->end = get_u64(in);
+    return !in->bad;
+}
+
+void kv_damage_encode(const struct kv_damage *damage, struct buf *out)
+{
+    put_u64(out, damage->range.ino);
+    put_u64(out, damage->range.off);
+    put_u32(out, (uint32_t)damage->range.len);
+    put_u64(out, damage->loc.index);
+    put_u32(out, damage->loc.off);
+}
+
+bool kv_damage_next(struct reader *in, struct kv_damage *out)
+{
+    if (reader_left(in) == 0) return false;
+    out->range.ino = get_u64(in);
+    out->range.off = get_u64(in);
+    out->range.len = get_u32(in);
+    out->loc.index = get_u64(in);
+    out->loc.off = get_u32(in);
+    if (out->range.len > FS_DELTA_DATA_MAX) in->bad = true;
     return !in->bad;
 }

@@ -12,10 +12,17 @@
 #define KV_STANDBY_ERROR_MAX 512U
 #define KV_STANDBY_LATEST    "latest"
 #define KV_STANDBY_MAX_LAG_S 3600U
+#define KV_STANDBY_SET_MAX   16384U
+/* A standby proves with its site key, a random secret, that a new token is for the same cluster as an earlier one. */
+#define KV_SITE_KEY_BYTES 16U
+/* The error of a standby that copies everything else. */
+#define KV_STANDBY_WITHHELD                                                                                            \
+    "the files that the source cannot read; all others arrive, and `quorumfs standby verify` names these"
 
 /* ---- deltas ---- */
 
-/* The MODE of DELTA. Its reply's DATA has the next position, followed by what the mode names. */
+/* The MODE of DELTA. Its reply's DATA has the next position, followed by what the mode names. From LEVEL_0_7,
+ * fs_delta.others may follow the positions in the request. */
 enum kv_delta_mode {
     KV_DELTA_CHANGES,
     KV_DELTA_SIZE,         /* nothing; only the reply's OFF is wanted */
@@ -40,6 +47,25 @@ static inline bool kv_same_snapshot(struct kv_snapshot_ref a, struct kv_snapshot
 {
     return a.id == b.id && a.index == b.index && a.time == b.time;
 }
+
+/* Two snapshots of any clusters have the same files if they have the same original. */
+struct kv_origin {
+    struct kv_snapshot_ref snapshot;
+    struct kv_snapshot_ref original; /* in the cluster that first took it, which may be this one */
+    bool has_holes;                  /* in place of some data of the original */
+};
+
+/* Any hole in this part of a file may stand for data that the source could not read. */
+struct kv_gap {
+    uint64_t ino, off, end;
+};
+
+/* The reply to STANDBY_DAMAGE has these, and then one without a length that holds the next position. For the snapshot
+ * 0, it has only a hash of all lost ranges in OFF, which is 0 if the leader knows of none. */
+struct kv_damage {
+    struct kv_file_range range;
+    struct fs_loc loc;
+};
 
 /* What both clusters know about a standby. The snapshots are the source's. */
 struct kv_standby_progress {
@@ -68,12 +94,28 @@ struct kv_site_state {
     bool repair;                       /* The next transfer is to compare everything. */
     uint8_t pusher[IDENTITY_ID_BYTES]; /* the machine that may import without the role admin, or zero */
     struct kv_standby_progress progress;
+    /* From LEVEL_0_7: */
+    uint8_t pairing[IDENTITY_ID_BYTES];  /* the machine that runs the transfers, or zero */
+    uint64_t dialer;                     /* its node, if that belongs to this cluster */
+    uint32_t start;                      /* Unless it is 0, the transfer starts from this snapshot and not the base. */
+    struct kv_snapshot_ref start_origin; /* the source's snapshot that equals it */
+    /* Unless it is 0, the base has earlier versions of the files with gaps. This hidden snapshot has them as they
+     * arrived, and the next transfer starts from it. */
+    uint32_t partial;
+    bool unverified; /* The last comparison has kept data that the source could not read. */
 };
 
 /* A standby, as its source records it. The name is empty until its first report. */
 struct kv_standby {
     uint8_t machine[IDENTITY_ID_BYTES];
     struct kv_standby_progress progress;
+    /* From LEVEL_0_7: */
+    uint64_t dialer;     /* the node that pushes to it, or 0 */
+    int64_t seen_at;     /* the last report of a working transfer, or 0 */
+    int64_t promoted_at; /* 0 unless it has reported its promotion */
+    /* No reply has these: */
+    uint8_t key[KV_SITE_KEY_BYTES];
+    int64_t remembered; /* the time of the newest snapshot that it has copied from here */
 };
 
 /* The reply to STANDBY_STATUS. With FLAGS 1, a struct kv_standby follows for each standby. */
@@ -83,18 +125,24 @@ struct kv_site_status {
     uint64_t newest_bytes, next_ino; /* of that snapshot */
     int64_t lineage;                 /* the root's time of birth, which copies inherit */
     bool empty;
+    bool extended;      /* The reply has the fields of LEVEL_0_7. */
+    int64_t current_at; /* No standby of this demoted cluster had taken over by this time. */
 };
 
 /* ---- changes ---- */
 
-/* The MODE of STANDBY_STEP. Its DATA is one kv_snapshot_ref, or two for a rebase. */
+/* The MODE of STANDBY_STEP. Its DATA is one kv_snapshot_ref, or two for a rebase and for a publication with
+ * KV_STANDBY_ORIGINAL. */
 enum kv_standby_step {
     KV_STEP_COPY,    /* starts a transfer of this snapshot, of LEN bytes; the standby must be idle */
     KV_STEP_COMPARE, /* the same from any state of the tree */
     KV_STEP_REBASE,  /* The first snapshot is the standby's own, or its origin, and it equals the source's second. */
     KV_STEP_REWIND,  /* returns part of the tree to the base; the phase is idle after the last part */
     KV_STEP_PUBLISH, /* LEN is the next_ino of the snapshot, and FLAGS may be KV_STANDBY_FINAL */
-    KV_STEP_KEEP,    /* saves the tree of an idle standby in a manual snapshot, unless the newest snapshot is manual */
+    KV_STEP_KEEP,    /* saves the tree of an idle standby in a manual snapshot, unless the newest snapshot is one */
+    /* From LEVEL_0_7: a COPY from any state that starts at another snapshot than the base. Two more references follow:
+     * that snapshot, and its equal on the source. The step is repeated until the phase is KV_STANDBY_COPYING. */
+    KV_STEP_COPY_FROM,
 };
 
 /* STANDBY_IMPORT and STANDBY_STEP name the current step in OFF, or fail with QE_MISMATCH. This returns the step after
@@ -105,8 +153,11 @@ uint64_t kv_standby_next_step(const struct kv_op *op);
 /* FLAGS */
 enum {
     KV_STANDBY_FINAL = 1,
+    KV_STANDBY_ORIGINAL = 2,
+    KV_STANDBY_UNVERIFIED = 4,
+    KV_STANDBY_PROMOTED = 1, /* of STANDBY_PAIR */
     KV_STANDBY_WITH_LIST = 1,
-    KV_STANDBY_FORCE = 1,  /* of STANDBY_PROMOTE */
+    KV_STANDBY_FORCE = 1,  /* of STANDBY_PROMOTE, and of a STANDBY_CLAIM that displaces another machine */
     KV_STANDBY_PUSHED = 1, /* of STANDBY_FOLLOW: the cluster must be demoted, and keeps its pusher */
     KV_STANDBY_REPAIR = 1, /* of STANDBY_NOTE, which then has no DATA */
 };
@@ -115,7 +166,16 @@ enum {
  * remember the origin has gone back in time, or is another cluster. */
 enum { KV_HAS_ORIGIN = 1, KV_HAS_TARGET = 2, KV_REMEMBERS_ORIGIN = 4 };
 
-/* The decoders set in->bad if the input is malformed. */
+static inline bool kv_standby_has_failed(const struct kv_standby_progress *progress)
+{
+    return progress->error[0] && strcmp(progress->error, KV_STANDBY_WITHHELD) != 0;
+}
+
+/* Returns the progress of a standby as its status and its reports show it. */
+struct kv_standby_progress kv_site_progress(const struct kv_site_state *state);
+
+/* The decoders set in->bad if the input is malformed. An extension holds the fields of LEVEL_0_7, and follows the
+ * others. */
 void kv_snapshot_ref_encode(struct kv_snapshot_ref ref, struct buf *out);
 struct kv_snapshot_ref kv_snapshot_ref_decode(struct reader *in);
 void kv_standby_progress_encode(const struct kv_standby_progress *progress, struct buf *out);
@@ -127,5 +187,15 @@ void kv_site_status_decode(struct reader *in, struct kv_site_status *out);
 void kv_standby_encode(const struct kv_standby *standby, struct buf *out);
 /* Also returns false at the end of the input. */
 bool kv_standby_next(struct reader *in, struct kv_standby *out);
+void kv_site_extension_encode(const struct kv_site_state *state, struct buf *out);
+void kv_site_extension_decode(struct reader *in, struct kv_site_state *out);
+void kv_standby_extension_encode(const struct kv_standby *standby, struct buf *out);
+void kv_standby_extension_decode(struct reader *in, struct kv_standby *out);
+void kv_origin_encode(const struct kv_origin *origin, struct buf *out);
+bool kv_origin_next(struct reader *in, struct kv_origin *out);
+void kv_gap_encode(const struct kv_gap *gap, struct buf *out);
+bool kv_gap_next(struct reader *in, struct kv_gap *out);
+void kv_damage_encode(const struct kv_damage *damage, struct buf *out);
+bool kv_damage_next(struct reader *in, struct kv_damage *out);
 
 #endif

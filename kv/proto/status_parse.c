@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "kv/proto/quota.h"
+
 #define FIELD(field, shown) .name = #field, .offset = offsetof(struct status, field), .page = STATUS_##shown
 
 const struct status_field status_fields[] = {
@@ -84,6 +86,17 @@ static uint64_t number(struct parser *p)
     return n.value;
 }
 
+/* Decodes the rest of the line in place. */
+static const char *hex_text(struct parser *p)
+{
+    struct buf bytes = {0};
+    status_decode_hex(p->rest, &bytes);
+    put_u8(&bytes, 0);
+    memcpy(p->rest, bytes.p, bytes.n);
+    buf_free(&bytes);
+    return p->rest;
+}
+
 /* ---- numbered lines ---- */
 
 /* The capacity of a list is the next power of two. */
@@ -139,8 +152,13 @@ static void take_disk(struct parser *p, uint64_t id)
     disk.size = number(p);
     disk.free = number(p);
     disk.used = number(p);
-    disk.path = p->rest;
+    disk.path = disk.exact_path = p->rest;
     if (!p->bad) APPEND(p->out->disks, disk);
+}
+
+static void take_disk_path(struct parser *p, uint64_t id)
+{
+    if (p->out->disks.n) p->out->disks.v[p->out->disks.n - 1].exact_path = hex_text(p);
 }
 
 static void take_disk_note(struct parser *p, uint64_t id)
@@ -159,6 +177,11 @@ static void take_disk_errors(struct parser *p, uint64_t id)
         disk->write_errors = (struct status_number){.known = true, .value = write};
         disk->checksum_errors = (struct status_number){.known = true, .value = checksum};
     }
+}
+
+static void take_disk_errors_since(struct parser *p, uint64_t id)
+{
+    if (p->out->disks.n) p->out->disks.v[p->out->disks.n - 1].errors_since = number(p);
 }
 
 static void take_mount_expires(struct parser *p, uint64_t id) { p->mount.expires = (int64_t)(number(p) & INT64_MAX); }
@@ -194,8 +217,27 @@ static void take_volume(struct parser *p, uint64_t id)
     row.volume.limit.bytes = number(p);
     row.volume.used.files = number(p);
     row.volume.limit.files = number(p);
-    row.path = p->rest;
+    row.path = row.exact_path = p->rest;
     if (!p->bad) APPEND(p->out->volumes, row);
+}
+
+static void take_volume_path(struct parser *p, uint64_t id)
+{
+    if (p->out->volumes.n) p->out->volumes.v[p->out->volumes.n - 1].exact_path = hex_text(p);
+}
+
+/* account.ID BYTES MAX_BYTES FILES MAX_FILES RETAINED MAX_RETAINED REFUSED */
+static void take_account(struct parser *p, uint64_t id)
+{
+    struct kv_quota row = {.account.id = id};
+    row.account.used.bytes = number(p);
+    row.account.limit.bytes = number(p);
+    row.account.used.files = number(p);
+    row.account.limit.files = number(p);
+    row.retained = number(p);
+    row.account.limit.retained = number(p);
+    row.refused = number(p);
+    if (!p->bad) APPEND(p->out->accounts, row);
 }
 
 static void take_standby(struct parser *p, uint64_t id)
@@ -212,6 +254,19 @@ static void take_standby(struct parser *p, uint64_t id)
 static void take_standby_error(struct parser *p, uint64_t id)
 {
     if (id && id <= p->out->standbys.n) p->out->standbys.v[id - 1].error = p->rest;
+}
+
+static void take_standby_link(struct parser *p, uint64_t id)
+{
+    if (!id || id > p->out->standbys.n) return;
+    p->out->standbys.v[id - 1].dialer = number(p);
+    p->out->standbys.v[id - 1].promoted = number(p);
+}
+
+static void take_standby_former(struct parser *p, uint64_t id)
+{
+    const struct status_standby standby = {.name = p->rest};
+    APPEND(p->out->former_standbys, standby);
 }
 
 static void take_standby_omits(struct parser *p, uint64_t id)
@@ -232,10 +287,13 @@ static const struct {
     const char *prefix;
     void (*take)(struct parser *p, uint64_t id);
 } numbered[] = {
+    {"account", take_account},
     {"client", take_client},
     {"disk", take_disk},
     {"disk_errors", take_disk_errors},
+    {"disk_errors_since", take_disk_errors_since},
     {"disk_note", take_disk_note},
+    {"disk_path", take_disk_path},
     {"host", take_host},
     {"link", take_link},
     {"lost", take_loss},
@@ -247,8 +305,11 @@ static const struct {
     {"peer", take_peer},
     {"standby", take_standby},
     {"standby_error", take_standby_error},
+    {"standby_former", take_standby_former},
+    {"standby_link", take_standby_link},
     {"standby_omits", take_standby_omits},
     {"volume", take_volume},
+    {"volume_path", take_volume_path},
 };
 
 static void take_numbered(struct parser *p, char *key)
@@ -322,7 +383,9 @@ void status_free(struct status *s)
     free(s->connected_mounts.v);
     free(s->active_clients.v);
     free(s->volumes.v);
+    free(s->accounts.v);
     free(s->standbys.v);
+    free(s->former_standbys.v);
     free(s->losses.v);
     free(s->lines.v);
     free(s->strings);

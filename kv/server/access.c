@@ -3,8 +3,10 @@
 
 #include <stdio.h>
 
+#include "fs/account.h"
 #include "kv/lock/table.h"
 #include "kv/server/standby.h"
+#include "kv/status.h"
 #include "kv/store/alias.h"
 #include "kv/store/confine.h"
 #include "kv/store/ownership.h"
@@ -62,9 +64,8 @@ static bool only_reads(const struct kv_op *op)
 
 static enum role role_of(const struct kv__conn *c) { return conn_caller(c->conn)->role; }
 
-bool kv__access_audit(const struct kv__conn *c, const char *action)
+static bool audit(const struct kv__conn *c, const char *action, bool allowed)
 {
-    bool allowed = role_of(c) == ROLE_ADMIN || role_of(c) == ROLE_UNRESTRICTED;
     char text[TEXT_MAX];
     snprintf(text, sizeof text, "%s", action);
     for (char *p = text; *p; p++)
@@ -73,6 +74,19 @@ bool kv__access_audit(const struct kv__conn *c, const char *action)
     trace_info(c->server->trace, "audit: %s (%s) at %s %s: %s", name[0] ? name : "anonymous",
                identity_role_name(role_of(c)), c->conn->peer, allowed ? "requested" : "was denied", text);
     return allowed;
+}
+
+bool kv__access_audit(const struct kv__conn *c, const char *action)
+{
+    return audit(c, action, role_of(c) == ROLE_ADMIN || role_of(c) == ROLE_UNRESTRICTED);
+}
+
+/* The steps of a transfer are too frequent for the audit log. */
+static bool permits_paired(const struct kv__conn *c, const struct kv_op *op)
+{
+    bool allowed = kv__standby_permits(c->server->store, conn_caller(c->conn), op);
+    bool is_audited = op->code == KV_STANDBY_FOLLOW || (op->code == KV_STANDBY_CLAIM && op->flags & KV_STANDBY_FORCE);
+    return is_audited ? audit(c, kv_code_name(op->code), allowed) : allowed;
 }
 
 static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
@@ -93,9 +107,15 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
         break;
     case KV_STANDBY_ADD:
     case KV_STANDBY_REMOVE:
+    case KV_STANDBY_SET:
+    case KV_STANDBY_RELEASE:
     case KV_STANDBY_DEMOTE:
     case KV_STANDBY_PROMOTE:
         snprintf(action, sizeof action, "%s", kv_code_name(op->code));
+        break;
+    case KV_QUOTA_SET:
+        snprintf(action, sizeof action, "quota %s %s %llu", op->flags ? "set" : "unset", fs_account_kind_name(op->ino),
+                 (unsigned long long)fs_account_number(op->ino));
         break;
     case KV_COPIES_SET:
         snprintf(action, sizeof action, "copies");
@@ -119,7 +139,7 @@ int kv__access_op(const struct kv__conn *c, const struct kv_op *op)
 {
     enum kv_role needed = kv__op_info(op->code)->role;
     if (needed == KV_ROLE_ADMIN) return audit_op(c, op) ? 0 : -EACCES;
-    if (needed == KV_ROLE_PAIRED) return kv__standby_permits(c->server->store, conn_caller(c->conn), op) ? 0 : -EACCES;
+    if (needed == KV_ROLE_PAIRED) return permits_paired(c, op) ? 0 : -EACCES;
     if (kv__confined(c) && !kv__confinable(op->code)) return -EACCES;
     if (needed == KV_ROLE_READER || role_of(c) != ROLE_READ_ONLY) return 0;
     return needed == KV_ROLE_VARIES && only_reads(op) ? 0 : -EROFS;
@@ -237,6 +257,7 @@ static bool is_public_line(const char *line, size_t length)
     const char *space = memchr(line, ' ', length);
     const char *dot = space ? memchr(line, '.', (size_t)(space - line)) : NULL;
     struct slice kind = slice_of(line, dot ? (size_t)(dot - line) : 0);
+    if (space && slice_eq(slice_of(line, (size_t)(space - line)), slice_str(STATUS_KEY(map_owners)))) return false;
     return !dot || slice_eq(kind, slice_str("peer")) || slice_eq(kind, slice_str("member"));
 }
 
@@ -255,6 +276,11 @@ void kv__access_status(const struct kv__conn *c, struct buf *text)
 }
 
 /* ---- revocation ---- */
+
+bool kv_server_has_revoked(const struct kv_server *s, const struct identity *id)
+{
+    return kv__identity_revoked(s->store, id);
+}
 
 static bool is_revoked(void *store, const struct identity *peer) { return kv__identity_revoked(store, peer); }
 

@@ -1,4 +1,7 @@
 /* admit.c - see admit.h. */
+#include "kv/proto/quota.h"
+#include "kv/server/memory.h"
+#include "kv/server/quotas.h"
 #include "kv/server/snapshots.h"
 #include "kv/space/place.h"
 #include "kv/server/space.h"
@@ -28,7 +31,7 @@ struct applicant {
     const struct kv_op *op;
     uint64_t now;
     struct kv__orphans orphans; /* as last counted */
-    bool counted;
+    uint64_t counted;           /* the account that they were counted for, or 0 */
 };
 
 /* ---- how long a change has waited ---- */
@@ -101,12 +104,14 @@ static int await_release(const struct applicant *a)
     struct kv__applicant *applicant = &a->conn->applicant;
     struct kv__holder holder;
     bool again = applicant->refused_at && a->now - applicant->refused_at < RECENT_NS;
-    if (time_waited(a) >= (again && !a->orphans.awaited ? RELEASE_AGAIN_NS : RELEASE_NS)) {
+    bool sends_again = a->op->code != KV_LEASE_RESUME && kv__holder_load(a->server->store->map, a->session, &holder);
+    /* One user's quota must not hold up the other users of a mount. */
+    bool delays_others = !sends_again && a->conn->mount_mode && a->counted > FS_DEFAULT_ACCOUNT;
+    if (time_waited(a) >= (delays_others || (again && !a->orphans.awaited) ? RELEASE_AGAIN_NS : RELEASE_NS)) {
         applicant->refused_at = a->now;
         return 0;
     }
     kv__orphans_ask(a->server);
-    bool sends_again = a->op->code != KV_LEASE_RESUME && kv__holder_load(a->server->store->map, a->session, &holder);
     return sends_again ? QE_LEASED : KV__ADMIT_WAIT;
 }
 
@@ -132,16 +137,14 @@ static bool may_exceed(uint64_t limit, uint64_t used, uint64_t growth)
     return limit && (growth > limit || used > limit - growth);
 }
 
-static void estimate_volume(void *ctx, uint64_t ino, enum kv_access access)
+static void estimate_account(void *ctx, uint64_t id, uint64_t ino)
 {
     struct estimate *e = ctx;
-    struct fs_volume v;
-    if (access < KV_ACCESS_WRITE || !fs_volume_get(e->fs, fs_volume_of(e->fs, ino), &v) || !v.unlinked.files) return;
-    e->tight |= may_exceed(v.limit.bytes, v.used.bytes + v.unlinked.bytes, e->growth.bytes) ||
-                may_exceed(v.limit.files, v.used.files + v.unlinked.files, e->growth.files);
+    struct fs_account a;
+    if (!fs_account_get(e->fs, id, &a) || !a.unlinked.files) return;
+    e->tight |= may_exceed(a.limit.bytes, a.used.bytes + a.unlinked.bytes, e->growth.bytes) ||
+                may_exceed(a.limit.files, a.used.files + a.unlinked.files, e->growth.files);
 }
-
-static void estimate_any(void *ctx, uint64_t ino, enum kv_access access) { estimate_volume(ctx, ino, KV_ACCESS_WRITE); }
 
 /* Returns whether unlinked files could matter to a quota that the change is subject to. A step of a transaction takes
  * more than 8 bytes and wastes less than a block, and each name in a key takes a byte. */
@@ -150,25 +153,25 @@ static bool is_tight(const struct fs *fs, const struct kv_op *op)
     enum { BLOCK = 512, BLOCKS_PER_TXN_BYTE = BLOCK / 8 };
     struct fs_volume first;
     struct estimate e = {.fs = fs, .growth = {.bytes = op->data.n + BLOCK, .files = 1 + op->name.n}};
-    if (kv__op_info(op->code)->space == KV_SPACE_NEVER || !fs_volume_next(fs, 0, &first)) return false;
+    if (!fs_volume_next(fs, 0, &first) && !fs_accounting(fs).generation) return false;
     if (op->code == KV_FALLOCATE || op->code == KV_COPY_RANGE) e.growth.bytes += min_u64(op->len, FS_SIZE_MAX);
     if (op->code == KV_TXN) e.growth = (struct fs_amount){op->data.n * BLOCKS_PER_TXN_BYTE, op->data.n};
-    kv_footprint(fs, op, op->code == KV_TMPFILE ? estimate_any : estimate_volume, &e);
+    kv_payers(fs, op, estimate_account, &e);
     return e.tight;
 }
 
-/* Without a complete count, all of the volume's unlinked files count. */
+/* Without a complete count, all of the account's unlinked files count. */
 static struct fs_amount count_open(void *arg, uint64_t id)
 {
     struct applicant *a = arg;
-    struct fs_volume volume;
+    struct fs_account account;
     a->orphans = kv__orphans_count(a->conn, id);
-    a->counted = true;
-    check(fs_volume_get(&a->server->store->fs, id, &volume));
-    return a->orphans.uncounted && a->orphans.held.files ? volume.unlinked : a->orphans.held;
+    a->counted = id;
+    check(fs_account_get(&a->server->store->fs, id, &account));
+    return a->orphans.uncounted && a->orphans.held.files ? account.unlinked : a->orphans.held;
 }
 
-static int admit_to_volume(struct applicant *a)
+static int admit_to_accounts(struct applicant *a)
 {
     struct kv__store *st = a->server->store;
     if (st->level < LEVEL_0_4 || !is_tight(&st->fs, a->op)) return 0;
@@ -199,6 +202,7 @@ static int admit_to_disks(struct applicant *a)
     uint64_t shortfall = kv__space_shortfall(s, a->op), useful = max_u64(shortfall, node_room_step(s->node));
     uint64_t died = recently_died(s->admission), retained = fs_snapshot_totals(fs).retained;
     a->orphans = kv__orphans_count(a->conn, 0);
+    a->counted = 0;
     uint64_t held = a->orphans.held.bytes;
     bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
     struct budget_balance balance = kv__place_balance(s->place);
@@ -213,6 +217,19 @@ static int admit_to_disks(struct applicant *a)
     if (verdict) return verdict;
     if (reuses || (snapshots && balance.provisional)) return KV__ADMIT_WAIT;
     return may_expire && kv__snapshots_make_space(s, useful) ? KV__ADMIT_WAIT : -ENOSPC;
+}
+
+/* ---- memory ---- */
+
+/* The memory of deleted files and snapshots returns a little later, so a refused change waits for it. */
+static int await_memory(struct applicant *a)
+{
+    struct kv_server *s = a->server;
+    a->orphans = kv__orphans_count(a->conn, 0);
+    int verdict = a->orphans.uncounted || a->orphans.held.files ? await_release(a) : 0;
+    if (verdict) return verdict;
+    bool may_change = fs_unswept(&s->store->fs) || !kv__memory_is_certain(s);
+    return may_change && time_waited(a) < REUSE_NS ? KV__ADMIT_WAIT : -ENOSPC;
 }
 
 /* ---- copies from snapshots ---- */
@@ -230,7 +247,10 @@ static bool find_gaps(const struct applicant *a, struct buf *gaps)
 
 static int decide(struct applicant *a, int refusal)
 {
-    int verdict = refusal == -ENOSPC || !refusal ? admit_to_volume(a) : refusal;
+    int shortage = kv__memory_admit(a->server, a->session, a->op);
+    if (shortage) return shortage == -ENOSPC ? await_memory(a) : shortage;
+    int verdict = refusal == -ENOSPC || !refusal ? kv__quotas_admit(a->server, a->op, refusal) : refusal;
+    if (!verdict) verdict = admit_to_accounts(a);
     return verdict || !refusal ? verdict : admit_to_disks(a);
 }
 
@@ -239,7 +259,8 @@ int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int 
     struct kv_server *s = c->server;
     struct applicant a = {.server = s, .conn = c, .session = session, .op = op};
     struct buf gaps = {0};
-    if (kv__op_info(op->code)->space == KV_SPACE_NEVER) return refusal;
+    if ((op->code == KV_RENAME || op->code == KV_SETFLAGS) && !refusal) refusal = kv__quotas_admit(s, op, false);
+    if (kv__op_info(op->code)->space == KV_SPACE_NEVER) return refusal ? refusal : kv__memory_admit(s, session, op);
     a.now = clock_now(s->clock);
     bool searching = !find_gaps(&a, &gaps);
     int verdict = searching ? KV__ADMIT_WAIT : decide(&a, refusal);

@@ -12,11 +12,14 @@
 #include "kv/server/any_node.h"
 #include "kv/server/feed.h"
 #include "kv/server/locks.h"
+#include "kv/server/quotas.h"
 #include "kv/server/scans.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
+#include "kv/server/memory.h"
 #include "kv/server/space.h"
 #include "kv/store/named.h"
+#include "kv/server/standby.h"
 #include "kv/store/standby.h"
 #include "raft/links.h"
 
@@ -235,9 +238,12 @@ static void execute(struct kv__query *q, bool lease)
     struct kv_statfs disk = {0};
     if (kv_reads_snapshot(&q->op)) s->queries->snapshot_read_at = clock_now(s->clock);
     if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) disk = kv__space_statfs(s);
+    if (disk.total && q->conn->mount_mode) disk.limit.files = kv__memory_files_max(s);
     if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, res);
     else if (kv__is_scan(q->op.code)) kv__scans_query(q, res);
     else if (q->op.code == KV_RELEASE_ASK) kv__orphans_query(q->conn, res);
+    else if (q->op.code == KV_QUOTA_LIST || q->op.code == KV_QUOTA_GET) kv__quotas_query(q, kv__leases_informed(s), res);
+    else if (q->op.code == KV_STANDBY_DAMAGE) kv__standby_damage(s, &q->op, res);
     else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, res);
     else kv__query(s->store, &q->op, &disk, res);
     if (lease && !node_read_valid(s->node)) {

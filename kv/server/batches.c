@@ -1,6 +1,7 @@
 /* batches.c - adds changes to the batches that wait to be proposed. See batches.h. */
 #include "kv/server/batches.h"
 #include "kv/server/stage.h"
+#include "kv/space/memory.h"
 
 #include <stdlib.h>
 
@@ -19,6 +20,8 @@ void kv__pending_free(struct kv_server *s, struct kv__pending *p)
     if (p->batch.blob) kv__flow_drop_writes(s, p->batch.blob->n);
     kv__batch_free(&p->batch);
     p->n = p->work = 0;
+    s->batches->growth -= p->growth;
+    p->growth = 0;
     p->sealed = p->refused = false;
     p->transfer = p->holders.stage = 0;
     if (s->node && p->cap <= FREE_PENDING_WAITERS && list_empty(&s->batches->free_pending)) {
@@ -145,6 +148,9 @@ void kv__batches_add(struct kv_server *s, const struct kv__record *rec, const st
     kv__flow_add_writes(s, p->batch.blob->n - before);
     *add_waiter(p) = *w;
     p->work += work;
+    uint64_t growth = op ? memory_growth_of(op) : 0;
+    p->growth += growth;
+    s->batches->growth += growth;
     check(p->n == p->batch.n);
     clock_arm(s->clock, &s->turn, 0);
 }
@@ -185,6 +191,7 @@ void kv__propose_yield(struct kv__query *q)
 }
 
 const struct kv__query *kv__propose_alone(const struct kv_server *s) { return s->batches->alone; }
+uint64_t kv__propose_growth(const struct kv_server *s) { return s->batches->growth; }
 bool kv__propose_has_queue(const struct kv_server *s) { return !list_empty(&s->batches->queue); }
 
 bool kv__propose_in_flight(const struct kv_server *s)

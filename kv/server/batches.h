@@ -28,6 +28,7 @@ struct kv__pending {
     uint64_t transfer;           /* of node_relay(), or 0 */
     struct node_holders holders; /* if the batch is a stage, which takes no more changes either */
     uint32_t work;               /* like n, but an expensive change counts as several */
+    uint64_t growth;             /* the sum of memory_growth_of() */
 };
 
 struct kv__batches {
@@ -42,6 +43,7 @@ struct kv__batches {
     bool sweeping;                /* A step of fs_sweep() is in flight. */
     struct kv__query *alone;      /* All other changes wait until it is decided, or until alone_until. */
     uint64_t alone_until;
+    uint64_t growth; /* of all batches */
 };
 
 /* Adds a record that encodes `op`, or a refusal with `err` if `op` is NULL. */

@@ -1,8 +1,12 @@
 /* defrag.c - see defrag.h. */
 #include <stdlib.h>
 
+#include "fs/account.h"
+#include "fs/padding.h"
 #include "kv/server/defrag.h"
+#include "kv/server/memory.h"
 #include "kv/server/space.h"
+#include "kv/store/named.h"
 
 enum {
     FRAGMENTS_MIN = 8,
@@ -12,6 +16,7 @@ enum {
     STEP_WORK = 2048,          /* files and extents examined between two pauses */
     BUSY_REST_FACTOR = 9,      /* While clients are active, rewriting takes a tenth of the time. */
     SPARE_SEGMENTS = 8,        /* free space that is left to clients */
+    SLIGHT_PADDING = 64,       /* Padding of up to this fraction of a run may use scarce space. */
 };
 #define PAUSE_NS    (10 * NS_PER_MS)
 #define REST_NS_MAX (2 * NS_PER_S)
@@ -33,9 +38,11 @@ struct kv__defrag {
     uint64_t queue_from;  /* the position of the current pass over the queue */
     uint64_t scan_from;   /* the position of the scan over all files; 0: none is running */
     bool scan_wanted;
-    bool skipped;           /* A run was left alone because a snapshot has it. */
-    uint64_t cut_off_among; /* A run was unreachable with these members, as reachable_members() gives them; or 0. */
-    struct fs_extent_at at; /* ino 0: between files */
+    bool skipped;            /* A run was left alone because a snapshot has it. */
+    uint64_t cut_off_among;  /* A run was unreachable with these members, as reachable_members() gives them; or 0. */
+    struct fs_extent_at at;  /* ino 0: between files */
+    uint64_t unpadded_until; /* In that file, holes before this offset are left alone. */
+    struct omap *postponed;  /* each obstacle to the last struct padding that it has prevented */
     unsigned ticks;
     uint64_t sampled, settled; /* the applied index at the start of this period, and of the previous one */
     uint64_t activity;         /* a count of entries and queries, as of the last rewrite */
@@ -95,6 +102,7 @@ static bool next_file(struct kv_server *s)
         d->scan_from = ino ? ino + 1 : 0;
     }
     d->at = (struct fs_extent_at){.ino = ino};
+    d->unpadded_until = 0;
     return ino != 0;
 }
 
@@ -161,13 +169,91 @@ static void start_rewrite(struct kv_server *s, uint64_t ino, const struct fs_run
 {
     struct kv__rewrite *rewrite = &s->defrag->rewrite;
     struct kv__result *contents = &rewrite->contents;
-    uint64_t fingerprint = fs_fingerprint(&s->store->fs, ino, run->off, run->len);
+    uint64_t fingerprint = fs_padded_fingerprint(&s->store->fs, ino, run->off, run->len);
     *rewrite = (struct kv__rewrite){.active = true, .started = clock_now(s->clock)};
     rewrite->op = kv_op_rewrite(ino, run->off, fingerprint);
     kv__query(s->store, &(struct kv_op){.code = KV_READ, .ino = ino, .off = run->off, .len = run->len}, NULL, contents);
     rewrite->err = contents->reply.status;
     rewrite->reads = kv__piece_reads(contents, 0, contents->npieces, on_read, s);
     read_more(s);
+}
+
+/* ---- the space for padding (fs/padding.h) ---- */
+
+struct padding {
+    struct fs_payers payers;
+    uint32_t bytes;
+    bool slight, in_snapshot;
+};
+
+/* Any other obstacle is the id of an account. */
+#define OBSTACLE_LEVEL     UINT64_MAX
+#define OBSTACLE_DISKS     (UINT64_MAX - 1)
+#define OBSTACLE_SNAPSHOTS (UINT64_MAX - 2)
+
+static bool has_schedule(const struct kv_server *s)
+{
+    const struct kv_schedule schedule = kv__named_summary(s->store).schedule;
+    for (unsigned kind = 0; kind < KV_SNAPSHOT_KINDS; kind++)
+        if (schedule.keep[kind]) return true;
+    return false;
+}
+
+static bool is_a_third_free(struct kv_server *s)
+{
+    struct fs_usage usage;
+    fs_usage(&s->store->fs, &usage);
+    return has_space(s, (usage.bytes + fs_snapshot_totals(&s->store->fs).retained) / 2);
+}
+
+static bool account_affords(const struct fs_account *account, const struct padding *padding)
+{
+    uint64_t limit = account->limit.bytes, spare = FS_HOLE_BLOCK + (padding->slight ? 0 : limit / 3);
+    if (padding->in_snapshot && account->limit.retained) return false;
+    return !limit || account->used.bytes + account->unlinked.bytes + padding->bytes + spare <= limit;
+}
+
+/* Returns 0 if the run may be padded. With a schedule, some snapshot will always have the run, so waiting is useless.
+ * Its old copy and extents then stay until the present snapshots expire. */
+static uint64_t obstacle_to(struct kv_server *s, const struct padding *padding)
+{
+    struct fs_account account;
+    if (s->store->level < LEVEL_0_7) return OBSTACLE_LEVEL;
+    if (padding->in_snapshot && !(has_schedule(s) && kv__memory_is_ample(s))) return OBSTACLE_SNAPSHOTS;
+    if ((padding->in_snapshot || !padding->slight) && !is_a_third_free(s)) return OBSTACLE_DISKS;
+    for (unsigned i = 0; i < FS_PAYERS; i++)
+        if (fs_account_get(&s->store->fs, padding->payers.ids[i], &account) && !account_affords(&account, padding))
+            return account.id;
+    return 0;
+}
+
+static bool admit_padding(struct kv_server *s, uint64_t ino, const struct fs_run *run, uint32_t bytes)
+{
+    const struct fs *fs = &s->store->fs;
+    struct fs_attr attr;
+    if (fs_getattr(fs, ino, &attr)) return false;
+    const struct padding padding = {.payers = fs_payers_of(fs, fs_volume_of(fs, ino), attr.uid, attr.gid),
+                                    .bytes = bytes,
+                                    .slight = bytes <= run->len / SLIGHT_PADDING,
+                                    .in_snapshot = run->in_snapshot};
+    uint8_t key[sizeof(uint64_t)];
+    uint64_t obstacle = obstacle_to(s, &padding);
+    if (!obstacle) return true;
+    store_u64(key, obstacle);
+    omap_put(s->defrag->postponed, slice_of(key, sizeof key), slice_of(&padding, sizeof padding));
+    s->defrag->skipped |= run->in_snapshot;
+    return false;
+}
+
+static bool has_an_obstacle_ended(struct kv_server *s)
+{
+    struct omap_iter it;
+    struct padding padding;
+    for (omap_seek(&it, s->defrag->postponed, slice_of("", 1)); it.valid; omap_next(&it)) {
+        memcpy(&padding, omap_iter_value(&it).p, sizeof padding);
+        if (obstacle_to(s, &padding) != load_u64(omap_iter_key(&it).p)) return true;
+    }
+    return false;
 }
 
 /* ---- choosing runs ---- */
@@ -232,13 +318,21 @@ static uint32_t examine_run(struct kv_server *s)
 {
     struct kv__defrag *d = s->defrag;
     struct fs_run run;
-    if (!fs_next_run(&s->store->fs, d->at.ino, d->at.off, &run)) {
+    uint32_t padding = 0;
+    bool found = d->at.off < d->unpadded_until
+                     ? fs_next_run(&s->store->fs, d->at.ino, d->at.off, &run)
+                     : fs_next_padded_run(&s->store->fs, d->at.ino, d->at.off, &run, &padding);
+    if (!found) {
         d->at.ino = 0;
         return 1;
     }
+    if (padding && !(is_fragmented(s, &run) && admit_padding(s, d->at.ino, &run, padding))) {
+        d->unpadded_until = run.off + run.len;
+        return run.extents;
+    }
     d->at.off = run.off + run.len;
     if (!is_fragmented(s, &run)) return run.extents;
-    if (run.in_snapshot)
+    if (run.in_snapshot && !padding)
         d->skipped = true;
     else if (run.newest > d->settled && !is_eager(s))
         enqueue(s, d->at.ino);
@@ -276,7 +370,10 @@ void kv__defrag_tick(struct kv_server *s)
         d->cut_off_among = 0;
         d->scan_wanted = true;
     }
+    if (has_an_obstacle_ended(s)) d->scan_wanted = true;
     if (d->scan_wanted && !d->scan_from) {
+        omap_free(d->postponed);
+        d->postponed = omap_new();
         d->scan_wanted = false;
         d->scan_from = FS_ROOT_INO;
     }
@@ -290,6 +387,8 @@ uint64_t kv__defrag_pending(const struct kv_server *s)
 }
 
 bool kv__defrag_is_reading(const struct kv_server *s) { return s->defrag->rewrite.reading > 0; }
+
+bool kv__defrag_is_rewriting(const struct kv_server *s) { return s->defrag->rewrite.active; }
 
 /* A rewrite in progress ends by itself. */
 void kv__defrag_reset(struct kv_server *s)
@@ -306,6 +405,7 @@ void kv__defrag_init(struct kv_server *s)
 {
     s->defrag = xcalloc(1, sizeof *s->defrag);
     s->defrag->timer = (struct timer){.fire = step, .arg = s};
+    s->defrag->postponed = omap_new();
     s->store->fs.on_fragment = enqueue;
     s->store->fs.on_fragment_arg = s;
     kv__defrag_reset(s);
@@ -316,5 +416,6 @@ void kv__defrag_free(struct kv_server *s)
     clock_disarm(s->clock, &s->defrag->timer);
     free_buffers(&s->defrag->rewrite);
     omap_free(s->defrag->queue);
+    omap_free(s->defrag->postponed);
     free(s->defrag);
 }

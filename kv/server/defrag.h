@@ -18,5 +18,6 @@ void kv__defrag_finished(struct kv_server *s);
 /* Returns the number of files that wait to be examined. An unfinished scan of all files counts as one. */
 uint64_t kv__defrag_pending(const struct kv_server *s);
 bool kv__defrag_is_reading(const struct kv_server *s);
+bool kv__defrag_is_rewriting(const struct kv_server *s);
 
 #endif

@@ -2,7 +2,10 @@
  *
  * Safety rests on one rule: the leader proposes a revocation only when the last renewal has run out, with a margin for
  * clock drift, and it does not renew that epoch afterwards. */
+#include "kv/proto/tight.h"
 #include "kv/server/clients.h"
+#include "kv/server/memory.h"
+#include "kv/server/quotas.h"
 #include "kv/server/space.h"
 
 #include <stdlib.h>
@@ -26,10 +29,11 @@ struct holder {
     struct list link;
     uint64_t session, epoch;
     uint64_t renewed;
-    uint64_t streamed; /* when its stream last made progress */
-    uint64_t recalled; /* since when some call has been waiting for it; 0: none has */
-    uint64_t review;   /* the last review in which a call was waiting for it */
-    bool fenced;
+    uint64_t streamed;  /* when its stream last made progress */
+    uint64_t recalled;  /* since when some call has been waiting for it; 0: none has */
+    uint64_t review;    /* the last review in which a call was waiting for it */
+    uint32_t tight_tag; /* of the list that it is known to have, or 0 */
+    bool writeback, fenced;
     enum kv_lease revoked; /* the highest level whose revocation has been proposed */
     struct buf recalls;    /* not delivered yet */
 };
@@ -60,6 +64,7 @@ static struct holder *renewable(struct kv_server *s, uint64_t session)
     struct kv__holder row;
     if (!kv__holder_load(s->store->map, session, &row) || !row.epoch || row.expired) return NULL;
     struct holder *h = find_or_add(s, session, row.epoch);
+    h->writeback = row.writeback;
     return h->fenced ? NULL : h;
 }
 
@@ -123,13 +128,43 @@ void kv__leases_tick(struct kv_server *s)
 static bool has_room_for_credit(struct kv_server *s)
 {
     uint64_t needed = kv__flow_bytes(s) + 2 * (kv__space_credit(s) + KV_LEASE_CREDIT);
-    return !node_disk_full(s->node, needed) && needed <= kv__space_available(s);
+    return !node_disk_full(s->node, needed) && needed <= kv__space_available(s) && kv__memory_has_credit(s);
 }
 
-static struct buf *start_renewal(struct kv_server *s, const struct holder *h)
+static bool knows_accounts(const struct kv__conn *c) { return c->version >= kv_version_of(LEVEL_0_7); }
+
+static bool lacks_list(const struct holder *h, struct slice tight)
 {
-    const struct kv_lease_renewal renewal = {
+    return h->writeback && tight.n && h->tight_tag != kv_tight_tag(tight);
+}
+
+static void report_tight(const struct kv__conn *c, struct holder *h, struct kv_lease_renewal *renewal)
+{
+    struct slice tight = kv__quotas_tight(c->server);
+    if (!knows_accounts(c)) {
+        renewal->credit &= !kv_tight_has_any(tight);
+    } else if (lacks_list(h, tight)) {
+        renewal->tight = tight;
+        h->tight_tag = 0;
+    }
+}
+
+bool kv__leases_informed(struct kv_server *s)
+{
+    struct slice tight = kv__quotas_tight(s);
+    for (struct kv__holder row = {0}; tight.n && kv__holder_next(s->store->map, row.session, &row);) {
+        const struct holder *h = find(s, row.epoch);
+        if (row.exclusive && (!h || h->tight_tag != kv_tight_tag(tight))) return false;
+    }
+    return true;
+}
+
+static struct buf *start_renewal(const struct kv__conn *c, struct holder *h)
+{
+    struct kv_server *s = c->server;
+    struct kv_lease_renewal renewal = {
         .epoch = h ? h->epoch : 0, .wall = kv__wall_now(s), .credit = has_room_for_credit(s)};
+    if (h && h->writeback) report_tight(c, h, &renewal);
     buf_clear(&s->leases->scratch);
     kv_lease_renewal_encode(&renewal, &s->leases->scratch);
     return &s->leases->scratch;
@@ -143,11 +178,13 @@ bool kv__leases_poll(struct kv__query *q)
     if (h && h->epoch != q->op.off) h = NULL;
     if (h && !q->poll_until) {
         bool urgent = q->op.flags & KV_LEASE_NO_WAIT || q->call.flags & KV_CALL_RESENT;
+        h->tight_tag = q->op.flags & ~KV_LEASE_NO_WAIT;
+        urgent |= knows_accounts(q->conn) && lacks_list(h, kv__quotas_tight(s));
         h->renewed = now;
         q->poll_until = urgent ? now : now + KV_LEASE_POLL_NS;
     }
     if (h && h->recalls.n == 0 && now < q->poll_until) return false;
-    struct buf *out = start_renewal(s, h);
+    struct buf *out = start_renewal(q->conn, h);
     if (h) {
         kv__clients_count_recalls(q->conn, h->recalls.n / KV_LEASE_REQUEST_BYTES);
         put_bytes(out, buf_slice(&h->recalls));
@@ -157,15 +194,16 @@ bool kv__leases_poll(struct kv__query *q)
     return true;
 }
 
-struct slice kv__leases_update(struct kv_server *s)
+struct slice kv__leases_update(const struct kv__conn *c)
 {
+    struct kv_server *s = c->server;
     const struct kv_op *op = s->store->leases.op;
     if (!op) return (struct slice){0};
     uint64_t now = clock_now(s->clock);
     if (op->code == KV_LEASE_STREAM) find_or_add(s, s->store->cur.id, op->off)->streamed = now;
     struct holder *h = renewable(s, s->store->cur.id);
     if (h) h->renewed = now;
-    struct buf *out = start_renewal(s, h);
+    struct buf *out = start_renewal(c, h);
     kv__lease_images(s->store, out);
     return buf_slice(out);
 }

@@ -38,7 +38,9 @@ bool kv__leases_have_recalls(struct kv_server *s, uint64_t epoch);
 /* Answers a LEASE_POLL, or returns false if it should wait until q->poll_until. */
 bool kv__leases_poll(struct kv__query *q);
 /* The kv_reply.update of the change whose outcome is being reported; empty unless its session holds leases. */
-struct slice kv__leases_update(struct kv_server *s);
+struct slice kv__leases_update(const struct kv__conn *c);
+/* Returns whether every holder of exclusive leases is known to have the current list of kv/proto/tight.h. */
+bool kv__leases_informed(struct kv_server *s);
 /* The kv_reply.update of a query. It renews nothing. */
 struct slice kv__leases_time(struct kv_server *s);
 /* Whether the session cannot be using a lease. If so, it gets no more renewals, and its end may be proposed. */

@@ -6,6 +6,7 @@
 #include "kv/server/locks.h"
 
 #include "kv/lock/rows.h"
+#include "kv/store/dormant.h"
 #include "kv/store/locks.h"
 
 #define SILENT_TICKS (KV_LOCK_SILENCE_S * NS_PER_S / KV_TICK_NS)
@@ -132,7 +133,7 @@ void kv__locks_tick(struct kv_server *s)
     struct omap *next = omap_new();
     keep_evictions(s, next);
     for (uint64_t session = 0; kv__lock_next_id(s->store->map, LOCK_ROW_FILE, &session);)
-        set_silence(next, session, count_tick(s, session));
+        if (!kv__is_dormant(s->store->map, session)) set_silence(next, session, count_tick(s, session));
     omap_free(s->lock_silence);
     s->lock_silence = next;
 }

@@ -27,7 +27,7 @@ static bool can_be_asked(const struct kv__conn *c)
     return c->conn && c->releaser.primary && c->session && fs_owed(&c->server->store->fs, c->session, 0, &ino, 1);
 }
 
-struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t volume)
+struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t account)
 {
     struct kv_server *s = caller->server;
     struct kv__orphans orphans = {0};
@@ -36,7 +36,7 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t vol
     uint32_t budget = COUNTED_MAX;
     /* The caller comes first, so that the files of other sessions cannot hide its own. */
     if (caller->session)
-        orphans.uncounted = !fs_session_holdings(&s->store->fs, caller->session, volume, seen, &budget, &orphans.held);
+        orphans.uncounted = !fs_session_holdings(&s->store->fs, caller->session, account, seen, &budget, &orphans.held);
     orphans.awaited = caller->releaser.asked_at && now - caller->releaser.asked_at < SILENT_NS;
     list_for_each(link, &s->conns)
     {
@@ -44,7 +44,7 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t vol
         if (c == caller || !can_be_asked(c) || (c->releaser.asked_at && now - c->releaser.asked_at >= SILENT_NS))
             continue;
         orphans.awaited |= c->releaser.asked_at != 0;
-        orphans.uncounted |= !fs_session_holdings(&s->store->fs, c->session, volume, seen, &budget, &orphans.held);
+        orphans.uncounted |= !fs_session_holdings(&s->store->fs, c->session, account, seen, &budget, &orphans.held);
     }
     omap_free(seen);
     return orphans;

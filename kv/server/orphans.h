@@ -28,8 +28,8 @@ void kv__orphans_init(struct kv_server *s);
 void kv__orphans_free(struct kv_server *s);
 /* Call this for each call that only the leader serves. */
 void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op);
-/* Counts the unlinked files of one volume, or all of them if `volume` is 0. The caller is never silent. */
-struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t volume);
+/* Counts the unlinked files of one account, or all of them if `account` is 0. The caller is never silent. */
+struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t account);
 void kv__orphans_ask(struct kv_server *s);
 /* Replies to RELEASE_ASK. */
 void kv__orphans_query(const struct kv__conn *caller, struct kv__result *res);

@@ -80,6 +80,17 @@ void kv__propose_tick(struct kv_server *s)
     propose_sweep(s);
 }
 
+/* A new standby has ended its sessions. An idle mount would otherwise learn that from the failure of a change. */
+static void prompt_mounts(struct kv_server *s)
+{
+    list_for_each_safe(l, next, &s->conns)
+    {
+        struct kv__conn *c = container_of(l, struct kv__conn, link);
+        if (c->conn && c->mount_mode && c->version >= kv_version_of(LEVEL_0_7))
+            kv__send_reply(c, 0, KV_SESSION_KEEP, &(struct kv_reply){.status = QE_SESSION});
+    }
+}
+
 /* ---- waiters ---- */
 
 static void release(struct kv_server *s, struct kv__waiter *w)
@@ -211,9 +222,10 @@ static void keep_blocked(struct kv_server *s, struct kv__waiter *w)
 
 static void send_outcome(struct kv_server *s, const struct kv__waiter *w, enum kv_code code, struct kv_reply reply)
 {
-    reply.update = kv__leases_update(s);
+    reply.update = kv__leases_update(w->conn);
     if (w->code == KV_SESSION_OPEN && reply.status == 0) w->conn->session = reply.off;
     kv__send_change_reply(w->conn, w->id, code ? code : w->code, &reply);
+    if (w->code == KV_STANDBY_FOLLOW && reply.status == 0) prompt_mounts(s);
 }
 
 void kv__propose_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code code,

@@ -28,6 +28,9 @@ bool kv__propose_in_flight(const struct kv_server *s);
 typedef uint64_t kv__measure_fn(const struct fs *fs, const struct kv_op *op);
 uint64_t kv__propose_sum(const struct kv_server *s, kv__measure_fn *measure);
 
+/* Estimates what the changes in flight will add to the map. */
+uint64_t kv__propose_growth(const struct kv_server *s);
+
 /* ---- for server.c (propose.c) ---- */
 
 void kv__propose_init(struct kv_server *s);

@@ -13,6 +13,7 @@
 #include "kv/server/admin.h"
 #include "kv/server/advice.h"
 #include "kv/server/clients.h"
+#include "kv/server/memory.h"
 #include "kv/server/scans.h"
 #include "kv/server/server.h"
 #include "kv/server/space.h"
@@ -162,6 +163,13 @@ static bool answered_before(struct kv__conn *c, const struct kv__call *call, enu
     return true;
 }
 
+/* A change is refused through the log, because an earlier attempt with the same number may have been executed. */
+static void refuse_call(struct kv__conn *c, const struct kv__call *call, enum kv_code code, int err)
+{
+    if (kv_is_change(code) && call->seq) kv__propose_refusal(c->server, c, call, code, err, NULL);
+    else kv__send_reply(c, call->id, code, &(struct kv_reply){.status = err, .index = c->server->store->as_of});
+}
+
 static void on_change(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes)
 {
     struct kv_server *s = c->server;
@@ -171,6 +179,7 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
     if (refusal == -ENOSPC && kv__space_hand_over(s)) return kv__send_redirect(c, call->id);
     struct kv__query *q = compares ? kv__query_new(c, call, bytes) : NULL;
     refusal = kv__admit(c, call->session, op, refusal);
+    if (refusal && op->code == KV_SESSION_OPEN) return refuse_call(c, call, op->code, refusal);
     if (refusal == KV__ADMIT_WAIT) {
         if (!q) q = kv__query_new(c, call, bytes);
         q->awaits_space = true;
@@ -188,13 +197,6 @@ static bool forbidden(const struct kv_op *op)
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
     return op->code == KV_CAS && (op->flags & ~(uint32_t)KV_CAS_REPLACES) > 1;
-}
-
-/* A change is refused through the log, because an earlier attempt with the same number may have been executed. */
-static void refuse_call(struct kv__conn *c, const struct kv__call *call, enum kv_code code, int err)
-{
-    if (kv_is_change(code) && call->seq) kv__propose_refusal(c->server, c, call, code, err, NULL);
-    else kv__send_reply(c, call->id, code, &(struct kv_reply){.status = err, .index = c->server->store->as_of});
 }
 
 /* A new leader may have the switch to a higher level in its log without having applied it: the client retries. */
@@ -251,6 +253,7 @@ static void on_call(struct kv__conn *c, struct slice payload, bool staged)
     }
     struct buf tagged = {0};
     kv__access_tag_session(c, &op, &tagged);
+    kv__memory_withhold_delegation(s, &op, &tagged);
     if (tagged.n) check(kv_op_decode(buf_slice(&tagged), &op) == 0);
     dispatch(c, &call, &op, tagged.n ? buf_slice(&tagged) : bytes);
     buf_free(&tagged);

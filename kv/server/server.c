@@ -12,6 +12,7 @@
 #include "kv/server/clients.h"
 #include "kv/server/defrag.h"
 #include "kv/server/feed.h"
+#include "kv/server/quotas.h"
 #include "kv/server/locks.h"
 #include "kv/server/server.h"
 #include "kv/server/access.h"
@@ -19,6 +20,7 @@
 #include "kv/server/enroll.h"
 #include "kv/server/lost.h"
 #include "kv/server/machines.h"
+#include "kv/server/memory.h"
 #include "kv/server/scans.h"
 #include "kv/server/snapshots.h"
 #include "kv/server/space.h"
@@ -28,6 +30,7 @@
 #include "kv/store/copies.h"
 #include "kv/store/file_data.h"
 #include "raft/log/grouping.h"
+#include "raft/log/store_change.h"
 
 #include <stdlib.h>
 
@@ -73,6 +76,7 @@ static void sm_applied(void *arg, uint64_t index)
     kv__locks_wake(s);
     kv__feed_wake(s);
     kv__place_applied(s->place);
+    kv__memory_applied(s);
     unpin(s);
     kv__flow_turn(s);
 }
@@ -82,12 +86,19 @@ static uint64_t sm_bytes(void *arg) { return omap_bytes(((struct kv_server *)arg
 static void sm_restore_begin(void *arg) { kv__restore_begin(((struct kv_server *)arg)->store); }
 static int sm_restore_block(void *arg, struct slice block)
 {
-    return kv__restore_block(((struct kv_server *)arg)->store, block);
+    struct kv_server *s = arg;
+    if (kv__memory_lacks_second_map(s)) kv__restore_keep_outline(s->store);
+    return kv__restore_block(s->store, block);
 }
+
+static int reload_block(void *store, struct slice block) { return kv__restore_block(store, block); }
+
 static int sm_restore_end(void *arg, uint64_t index)
 {
-    kv__place_reset(((struct kv_server *)arg)->place);
-    return kv__restore_end(((struct kv_server *)arg)->store, index);
+    struct kv_server *s = arg;
+    kv__place_reset(s->place);
+    int err = kv__restore_again(s->store) ? node_checkpoint_load(node_log(s->node), reload_block, s->store) : 0;
+    return err ? err : kv__restore_end(s->store, index);
 }
 static void sm_restore_cancel(void *arg) { kv__restore_cancel(((struct kv_server *)arg)->store); }
 static uint64_t sm_digest(void *arg) { return kv__store_digest(((struct kv_server *)arg)->store); }
@@ -178,6 +189,11 @@ static void store_band(void *arg, const struct band *band)
     kv__place_band_changed(s->place, band->last);
 }
 
+static void store_supplied(void *arg, struct node_range range, const uint8_t *bytes)
+{
+    node_supply(((struct kv_server *)arg)->node, range, bytes);
+}
+
 static void store_replies_with(void *arg, struct node_range range) { node_linger(((struct kv_server *)arg)->node, range); }
 
 /* ---- time ---- */
@@ -204,9 +220,11 @@ static void tick_fired(struct timer *t)
     kv__propose_tick(s);
     kv__defrag_tick(s);
     kv__snapshots_tick(s);
+    kv__quotas_tick(s);
     kv__machines_tick(s);
     kv__orphans_tick(s);
     kv__admit_tick(s);
+    kv__memory_tick(s);
     node_check_space(s->node);
     kv__advice_update(s);
     kv__place_tick(s->place);
@@ -237,8 +255,10 @@ static struct kv_server *create(struct net *net, struct clock *clock, const stru
     kv__any_node_init(s);
     kv__lost_init(s);
     kv__admit_init(s);
+    kv__memory_init(s);
     kv__orphans_init(s);
     kv__snapshots_init(s);
+    kv__quotas_init(s);
     kv__blocked_init(s);
     kv__clients_init(s);
     kv__scans_init(s);
@@ -247,7 +267,7 @@ static struct kv_server *create(struct net *net, struct clock *clock, const stru
     kv__leases_init(s);
     kv__admin_init(s);
     struct kv__store_cb cb = {.arg = s, .live = store_live, .band = store_band, .outcome = kv__propose_outcome,
-                              .wrote = store_wrote,
+                              .wrote = store_wrote, .supplied = store_supplied,
                               .replies_with = store_replies_with};
     s->store = kv__store_new(&cb);
     kv__space_init(s);
@@ -263,6 +283,7 @@ static int start(struct kv_server *s, struct disk *disk, struct buf *why)
         .applied = sm_applied,
         .snap_begin = sm_snap_begin,
         .snap_next = kv__snap_next,
+        .snap_copy = kv__snap_copy,
         .snap_end = kv__snap_end,
         .bytes = sm_bytes,
         .restore_begin = sm_restore_begin,
@@ -287,6 +308,7 @@ static int start(struct kv_server *s, struct disk *disk, struct buf *why)
         return err;
     }
     kv__access_refresh(s);
+    kv__memory_tick(s);
     err = net_listen(s->net, s->config.listen, kv__serve_accept, s);
     if (!err) return 0;
     static const char text[] = "cannot listen on ";
@@ -328,7 +350,9 @@ void kv_server_free(struct kv_server *s)
     kv__propose_drop_all(s);
     kv__defrag_free(s);
     kv__snapshots_free(s);
+    kv__quotas_free(s);
     kv__admit_free(s);
+    kv__memory_free(s);
     kv__blocked_free(s);
     kv__query_free_all(s);
     kv__leases_free(s);

@@ -9,6 +9,7 @@
 #define QFS_KV_SERVER_H
 
 #include "kv/server/admit.h"
+#include "kv/proto/limits.h"
 #include "kv/server/conn.h"
 #include "kv/server/flow.h"
 #include "kv/server/leases.h"
@@ -36,7 +37,6 @@
 #define KV_PROVEN_BYTES (16u * MIB)         /* more than what the system may buffer for one that does not read */
 #define KV_TURN_BYTES (2u * MIB)            /* larger answers that one turn makes */
 #define KV_TURN_SEEKS 8u                    /* long looks for a hole that are as much work */
-#define KV_WATCHES_MAX 16384u               /* of all connections */
 #define KV_CONN_WATCHES 256u                /* of one */
 #define KV_WATCH_SEND_HIGH (64u * 1024)     /* unsent bytes of a connection beyond which no event is put there */
 #define KV_TICK_NS (1 * NS_PER_S)
@@ -146,8 +146,10 @@ struct kv_server {
     struct kv__joins *joins;                /* enroll.h; NULL unless this node holds the CA key */
     struct kv__leases *leases;              /* holders.c */
     struct kv__lost *lost;                  /* lost.c */
+    struct kv__memory *memory;              /* memory.c */
     struct kv__place *place;                /* kv/space/place.h */
     struct kv__queries *queries;            /* answer.c */
+    struct kv__quotas *quotas;              /* quotas.c */
     struct kv__releases *releases;          /* orphans.c */
     struct kv__review *review;              /* blocked.c */
     struct kv__scans *scans;                /* scans.c */

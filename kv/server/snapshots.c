@@ -148,7 +148,7 @@ static void expire(struct kv_server *s, struct slice ids)
         trace_warn(s->trace, "the disks are full: deleting the scheduled snapshot %.*s", (int)snapshot.name.n,
                    (const char *)snapshot.name.p);
         if (kv__standby_needs(s->store, snapshot.id))
-            trace_warn(s->trace, "a standby needed that snapshot, so its next transfer compares all files");
+            trace_warn(s->trace, "a standby needed that snapshot, so its next transfer may compare all files");
         const struct kv_op op = kv_op_snapshot_expire(snapshot.id);
         s->expiry->deleting = snapshot.id;
         kv__propose_own(s, &op);

@@ -61,14 +61,6 @@ uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op)
     return budget_shortfall(&balance, op->data.n, bytes_to_reserve(&s->store->fs, op));
 }
 
-static bool writes_allocated_range(const struct fs *fs, const struct kv_op *op)
-{
-    struct fs_attr attr;
-    if (op->code != KV_WRITE || fs_getattr(fs, op->ino, &attr) != 0) return false;
-    bool appends = op->flags & KV_AT_END;
-    return fs_unallocated(fs, op->ino, appends ? attr.size : op->off, op->data.n) == 0;
-}
-
 static bool logs_take(const struct kv_server *s, const struct budget_balance *b, uint64_t bytes)
 {
     return b->placing || !node_disk_full(s->node, b->promised.in_flight + bytes);
@@ -82,7 +74,7 @@ static bool fits(struct kv_server *s, const struct budget_balance *b, const stru
         if (op->code == KV_FALLOCATE) return budget_fits_reservation(b, bytes, new_reservations(s, op));
         if (budget_fits(b, bytes)) return true;
     }
-    return b->promised.reserved && writes_allocated_range(fs, op) && budget_fits_reserved(b, bytes) &&
+    return b->promised.reserved && kv__writes_allocated_range(fs, op) && budget_fits_reserved(b, bytes) &&
            logs_take(s, b, bytes);
 }
 

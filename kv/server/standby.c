@@ -3,6 +3,7 @@
 
 #include "base/format.h"
 #include "kv/status.h"
+#include "kv/store/bands.h"
 #include "kv/store/ownership.h"
 #include "kv/store/standby.h"
 
@@ -11,24 +12,114 @@ bool kv__standby_permits(const struct kv__store *st, const struct identity *call
     struct kv_machine owner;
     if (caller->role == ROLE_ADMIN || caller->role == ROLE_UNRESTRICTED) return true;
     if (caller->volume[0] || !kv__identity_owner(st, caller, &owner)) return false;
-    if (op->code == KV_STANDBY_REPORT) return slice_eq(op->name, slice_of(owner.id, sizeof owner.id));
+    if (op->code == KV_STANDBY_REPORT || op->code == KV_STANDBY_PAIR)
+        return slice_eq(op->name, slice_of(owner.id, sizeof owner.id));
     if (op->code == KV_STANDBY_FOLLOW && !(op->flags & KV_STANDBY_PUSHED)) return false;
     const struct kv_site_state state = kv__site_state(st);
     return state.role != KV_SITE_PRIMARY && memcmp(state.pusher, owner.id, sizeof owner.id) == 0;
 }
 
+/* ---- lost data ---- */
+
+enum { DAMAGE_PAGE_BYTES = 32 * KIB };
+
+struct damage_list {
+    const struct kv_server *server;
+    bool with_suspects;
+    struct buf *out;
+};
+
+static uint64_t lost_by_members(struct node *node)
+{
+    struct node_seat seats[RAFT_PEERS_MAX];
+    uint64_t bytes = 0;
+    for (uint32_t i = node_seats(node, seats); i-- > 0;) {
+        const struct node_report *report = node_member_report(node, seats[i].id);
+        if (report) bytes += report->lost_bytes;
+    }
+    return bytes;
+}
+
+/* A leader that does not hold a band learns of its lost ranges only by reading them. */
+static bool is_suspect(const struct kv_server *s, const struct band *b)
+{
+    return !band_wanted_by(b, s->config.node.id) && band_copies(b).n <= b->excused.n;
+}
+
+/* A suspect range has no location. */
+static void list_suspects(const struct damage_list *list, uint64_t ino, uint64_t off, uint64_t index, uint32_t len)
+{
+    struct band b;
+    if (!kv__band_from(list->server->store->map, index, &b) || !is_suspect(list->server, &b)) return;
+    for (uint64_t at = 0; at < len; at += FS_DELTA_DATA_MAX)
+        kv_damage_encode(&(struct kv_damage){.range = {ino, off + at, min_u64(len - at, FS_DELTA_DATA_MAX)}},
+                         list->out);
+}
+
+static bool list_damage(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+{
+    const struct damage_list *list = ctx;
+    const struct node *node = list->server->node;
+    uint64_t end = (uint64_t)loc.off + len;
+    size_t before = list->out->n;
+    for (struct node_range r = {loc.index, loc.off, 0}; node_next_lost(node, &r, loc.index) && r.off < end;) {
+        uint64_t to = min_u64((uint64_t)r.off + r.n, end);
+        for (uint64_t at = max_u64(r.off, loc.off); at < to; at += FS_DELTA_DATA_MAX) {
+            const struct kv_file_range range = {ino, off + (at - loc.off), min_u64(to - at, FS_DELTA_DATA_MAX)};
+            kv_damage_encode(&(struct kv_damage){range, {loc.index, (uint32_t)at}}, list->out);
+        }
+    }
+    if (list->with_suspects && list->out->n == before) list_suspects(list, ino, off, loc.index, len);
+    return list->out->n < DAMAGE_PAGE_BYTES;
+}
+
+static uint64_t digest_of_losses(const struct kv_server *s)
+{
+    uint64_t digest = 0, lost = lost_by_members(s->node);
+    for (struct node_range r = {0}; node_next_lost(s->node, &r, UINT64_MAX);) digest = hash64(digest, &r, sizeof r) | 1;
+    for (struct band b = {0}; lost && kv__band_from(s->store->map, b.last + 1, &b);)
+        if (is_suspect(s, &b)) digest = hash64(digest + lost, &b.last, sizeof b.last) | 1;
+    return digest;
+}
+
+void kv__standby_damage(const struct kv_server *s, const struct kv_op *op, struct kv__result *res)
+{
+    struct fs_extent_at at = {.ino = min_u64(op->ino, FS_INO_END), .off = min_u64(op->off, FS_SIZE_MAX)};
+    kv__query_blank(s->store, res);
+    if (!op->off2) {
+        /* An absent disk may return with the data, and until then the node may have nowhere to store it. */
+        res->reply.off = node_awaits_store(s->node) ? 0 : digest_of_losses(s);
+        return;
+    }
+    struct damage_list list = {s, lost_by_members(s->node) > 0, &res->data};
+    res->reply.status = fs_delta_extents(&s->store->fs, op->off2, &at, list_damage, &list);
+    kv_damage_encode(&(struct kv_damage){.range = {.ino = at.ino, .off = at.off}}, &res->data);
+    res->reply.data = buf_slice(&res->data);
+}
+
+/* ---- the status ---- */
+
 /* The lag is the age of the copied snapshot, so it also grows if the source has stopped taking snapshots. */
-static uint64_t put_progress(const struct kv_server *s, const struct kv_standby_progress *progress, unsigned number,
-                             struct buf *out)
+static uint64_t put_standby(const struct kv_server *s, const struct kv_standby *standby, unsigned number,
+                            struct buf *out)
 {
     int64_t now = clock_wall(s->clock);
-    bool final = progress->final && s->store->site != KV_SITE_PRIMARY;
-    uint64_t lag_s = final || now < progress->as_of ? 0 : ((uint64_t)now - (uint64_t)progress->as_of) / NS_PER_S;
+    const struct kv_standby_progress *progress = &standby->progress;
+    uint64_t lag_s = now < progress->as_of ? 0 : ((uint64_t)now - (uint64_t)progress->as_of) / NS_PER_S;
     buf_printf(out, "standby.%u %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %d %s\n", number, lag_s,
                progress->max_lag_s, progress->left, progress->skipped, progress->origin.id != 0,
                progress->name[0] ? progress->name : "-");
     if (progress->error[0]) buf_printf(out, "standby_error.%u %s\n", number, progress->error);
+    buf_printf(out, "standby_link.%u %" PRIu64 " %d\n", number, standby->dialer, standby->promoted_at != 0);
     return lag_s;
+}
+
+static void put_kept(const struct kv__store *st, struct buf *out)
+{
+    uint32_t kept = 0, through = kv__site_past(st).kept_through;
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&st->fs, s.id, &s) && s.id <= through;)
+        kept += s.kind != KV_SNAPSHOT_MANUAL && s.kind != KV_SNAPSHOT_HIDDEN;
+    if (kept) STATUS_PUT(out, promotion_keeps, kept);
 }
 
 void kv__standby_status(const struct kv_server *s, struct buf *out)
@@ -36,9 +127,16 @@ void kv__standby_status(const struct kv_server *s, struct buf *out)
     const struct kv_site_state state = kv__site_state(s->store);
     bool is_standby = state.role == KV_SITE_STANDBY;
     unsigned count = 0;
-    uint64_t lag_s = is_standby ? put_progress(s, &state.progress, ++count, out) : 0;
-    for (struct kv_standby standby = {0}; !is_standby && kv__standby_next(s->store, &standby);)
-        if (standby.progress.name[0]) lag_s = max_u64(lag_s, put_progress(s, &standby.progress, ++count, out));
+    const struct kv_standby own = {.progress = kv_site_progress(&state), .dialer = state.dialer};
+    uint64_t lag_s = is_standby ? put_standby(s, &own, ++count, out) : 0;
+    for (struct kv_standby standby = {0}; kv__standby_next_shown(s->store, &standby);) {
+        if (!standby.progress.name[0]) continue;
+        if (is_standby)
+            buf_printf(out, "standby_former.%u %s\n", ++count, standby.progress.name);
+        else
+            lag_s = max_u64(lag_s, put_standby(s, &standby, ++count, out));
+    }
+    put_kept(s->store, out);
     if (state.role != KV_SITE_PRIMARY) STATUS_PRINT(out, site, "%s", is_standby ? "standby" : "demoted");
     if (!count) return;
     STATUS_PUT(out, standby_lag_seconds, lag_s);

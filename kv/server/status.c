@@ -4,6 +4,8 @@
 #include "kv/server/lost.h"
 #include "kv/server/server.h"
 #include "kv/server/machines.h"
+#include "kv/server/memory.h"
+#include "kv/server/quotas.h"
 #include "kv/server/watch.h"
 #include "kv/space/place.h"
 #include "kv/store/cleared.h"
@@ -30,6 +32,17 @@ __attribute__((format(printf, 2, 3))) static void line(struct buf *out, const ch
     size_t len = n < 0 ? 0 : min_u64((uint64_t)n, sizeof text - 2);
     text[len++] = '\n';
     buf_append(out, text, len);
+}
+
+/* Adds the exact form of a path if the line before has altered it, because remedies quote it. Thousands of long paths must
+ * not make the status too large to send. */
+static void exact_path(struct buf *out, const char *key, uint64_t id, struct slice path)
+{
+    bool is_intact = out->n > path.n && slice_eq(slice_of(out->p + out->n - 1 - path.n, path.n), path);
+    if (is_intact || out->n + 2 * path.n > MIB) return;
+    buf_printf(out, "%s.%" PRIu64 " ", key, id);
+    for (size_t i = 0; i < path.n; i++) buf_printf(out, "%02x", path.p[i]);
+    put_u8(out, '\n');
 }
 
 static void consensus(struct kv_server *s, const struct node_status *st, struct buf *out)
@@ -87,9 +100,11 @@ static void disks(const struct node_status *st, struct buf *out)
                    d->free, d->used);
         for (const char *c = d->path; *c; c++) put_u8(out, (uint8_t)*c < ' ' ? '?' : (uint8_t)*c);
         put_u8(out, '\n');
+        exact_path(out, "disk_path", i, slice_str(d->path));
         if (d->note[0]) buf_printf(out, "disk_note.%u %s\n", i, d->note);
         line(out, "disk_errors.%u %" PRIu64 " %" PRIu64 " %" PRIu64, i, d->errors.read, d->errors.write,
              d->errors.checksum);
+        if (d->errors.since) line(out, "disk_errors_since.%u %" PRIu32, i, d->errors.since);
     }
 }
 
@@ -156,13 +171,15 @@ static void waiting(const struct node_status *st, struct buf *out)
     STATUS_PUT(out, behind_seconds, st->behind_seconds);
 }
 
+/* A mount may also have a connection for reads, which reports no mode. */
 static const struct kv__conn *connection_of_mount(struct kv_server *s, uint64_t session)
 {
+    const struct kv__conn *found = NULL;
     list_for_each(link, &s->conns) {
         const struct kv__conn *c = container_of(link, struct kv__conn, link);
-        if (c->conn && c->session == session) return c;
+        if (c->conn && c->session == session && (!found || c->mount_mode)) found = c;
     }
-    return NULL;
+    return found;
 }
 
 static void describe_mount(struct buf *out, unsigned n, const struct kv__conn *c)
@@ -186,6 +203,13 @@ static uint64_t mount_restarts(struct kv_server *s)
     return sum;
 }
 
+static uint64_t manual_snapshots(const struct fs *fs)
+{
+    uint64_t count = 0;
+    for (struct fs_snapshot each = {0}; fs_snapshot_next(fs, each.id, &each);) count += each.kind == KV_SNAPSHOT_MANUAL;
+    return count;
+}
+
 static void contents(struct kv_server *s, struct buf *out)
 {
     struct fs_usage used;
@@ -203,6 +227,7 @@ static void contents(struct kv_server *s, struct buf *out)
     STATUS_PUT(out, snapshot_newest_at, (uint64_t)s->store->fs.newest.time / NS_PER_S);
     STATUS_PUT(out, snapshots_expired, snapshots.expired);
     STATUS_PUT(out, snapshots_expired_at, (uint64_t)snapshots.expired_at / NS_PER_S);
+    STATUS_PUT(out, snapshots_manual, manual_snapshots(&s->store->fs));
     STATUS_PUT(out, sessions, s->store->sessions);
     STATUS_PUT(out, mounts, s->store->mounts);
     STATUS_PUT(out, mount_restarts, mount_restarts(s));
@@ -211,11 +236,12 @@ static void contents(struct kv_server *s, struct buf *out)
     STATUS_PUT(out, rescued_changes, writeback.rescued_changes);
     STATUS_PUT(out, rescued_files, writeback.rescued_files);
     STATUS_PUT(out, clients, s->nclients);
+    STATUS_PUT(out, clients_limit, s->config.clients_max);
     STATUS_PUT(out, watches, kv__watch_count(s));
     STATUS_PUT(out, history_from, s->store->history.begin + 1);
     struct kv__session ss = {0};
     for (unsigned n = 0; n < s->store->mounts && kv__session_next(s->store->map, ss.id, &ss);) {
-        if (!ss.mount) continue;
+        if (!ss.mount || ss.dormant) continue;
         for (unsigned i = 0; i < ss.name_n; i++)
             if ((uint8_t)ss.name[i] < ' ') ss.name[i] = '?';
         describe_mount(out, n, connection_of_mount(s, ss.id));
@@ -225,15 +251,20 @@ static void contents(struct kv_server *s, struct buf *out)
 
 static void volumes(const struct fs *fs, struct buf *out)
 {
-    struct buf key = {0};
+    struct buf key = {0}, path = {0};
     for (struct fs_volume v = {0}; fs_volume_next(fs, v.id, &v);) {
         buf_clear(&key);
         fs_volume_key(fs, v.id, &key);
+        buf_clear(&path);
+        put_u8(&path, '/');
+        put_bytes(&path, buf_slice(&key));
         for (size_t i = 0; i < key.n; i++)
             if (key.p[i] < ' ') key.p[i] = '?';
         line(out, "volume.%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " /%.*s", v.id, v.used.bytes,
              v.limit.bytes, v.used.files, v.limit.files, (int)key.n, key.n ? (const char *)key.p : "");
+        exact_path(out, "volume_path", v.id, buf_slice(&path));
     }
+    buf_free(&path);
     buf_free(&key);
 }
 
@@ -286,7 +317,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     STATUS_PRINT(out, addr, "%s", s->config.listen);
     STATUS_PUT(out, process, (uint32_t)hash_mix(s->config.node.seed)); /* differs between two copies of one node */
     STATUS_PUT(out, clock, (uint64_t)clock_wall(s->clock) / NS_PER_S);
-    if (s->config.process_status) s->config.process_status(out);
+    if (s->config.process_status) s->config.process_status(s, out);
     security(s, out);
     consensus(s, &st, out);
     links(s, &st.raft, out);
@@ -300,7 +331,9 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     kv__lost_status(s, out);
     kv__cleared_status(s->store->map, out);
     contents(s, out);
+    kv__memory_status(s, out);
     volumes(&s->store->fs, out);
+    kv__quotas_status(s, out);
     kv__clients_status(s, out);
     kv__standby_status(s, out);
 }

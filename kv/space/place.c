@@ -17,7 +17,8 @@
 #define PRESSED_NS        (250 * NS_PER_MS)
 #define HOLD_NS           (100 * NS_PER_MS)
 #define WARN_NS           (60 * NS_PER_S)
-enum { IDLE_TICKS = 3, RATE_TICKS = 60, ABANDONED_TICKS = 120 };
+enum { IDLE_TICKS = 3, RATE_TICKS = 60, ABANDONED_TICKS = 120, NEEDED_TICKS = 12 };
+enum { SILENCE_STEPS = 32, SILENCE_STEP_MIN_S = 10, SILENCE_STEP_MAX_S = 600 };
 
 /* A lack of space in logs. */
 struct shortage {
@@ -27,6 +28,7 @@ struct shortage {
 struct kv__place {
     struct kv__place_env env;
     bool leading, has_leader;
+    bool is_draining; /* this node */
     struct place_view view;
     struct timer timer;
     bool armed;
@@ -118,16 +120,32 @@ static void mark_member(struct kv__place *pl, const struct plan *p, unsigned m)
     if (wanted != flags) propose(pl, kv__op_member_mark(id, MEMBER_WITNESS | MEMBER_OUT, wanted));
 }
 
+/* A process that has never heard from the member continues the count of earlier leaders. */
+static void record_silence(struct kv__place *pl, const struct plan *p, unsigned m)
+{
+    struct place_member *seen = &pl->view.members[m];
+    uint32_t recorded = kv__member_silence(pl->env.store->map, seen->id);
+    uint64_t step =
+        min_u64(max_u64(p->in->settings.out_after_s / SILENCE_STEPS, SILENCE_STEP_MIN_S), SILENCE_STEP_MAX_S);
+    if (pl->env.store->level < LEVEL_0_7 || (p->budget.present & plan_one(m) && !seen->reachable)) return;
+    if (!seen->has_reported && seen->silent_ticks < recorded) seen->silent_ticks = recorded;
+    bool is_due = p->budget.placing && !(p->budget.out & plan_one(m)) && seen->silent_ticks >= recorded + step;
+    if (is_due || (recorded && seen->reachable)) propose(pl, kv__op_member_silent(seen->id, seen->silent_ticks));
+}
+
 static void end_abandoned_drain(struct kv__place *pl, struct place_member *member)
 {
-    if (member->drained_ticks < ABANDONED_TICKS) return;
-    trace_warn(pl->env.config->trace, "node %" PRIu64 " was drained but not removed; it keeps data again", member->id);
-    member->drained_ticks = 0;
+    if (member->drained_ticks < ABANDONED_TICKS && member->needed_ticks < NEEDED_TICKS) return;
+    trace_warn(pl->env.config->trace, "node %" PRIu64 " %s; it keeps data again", member->id,
+               member->needed_ticks ? "was being drained, but the others cannot hold all copies"
+                                    : "was drained but not removed");
+    member->drained_ticks = member->needed_ticks = 0;
     propose(pl, kv__op_member_mark(member->id, MEMBER_DRAINING, 0));
 }
 
 static void mark_members(struct kv__place *pl, const struct plan *p)
 {
+    plan_for_each(m, p->budget.all) record_silence(pl, p, m);
     plan_for_each(m, p->budget.all) mark_member(pl, p, m);
     plan_for_each(m, p->budget.all) end_abandoned_drain(pl, &pl->view.members[m]);
     for (uint64_t id = 0; (id = kv__member_flagged_after(pl->env.store->map, id));)
@@ -242,18 +260,40 @@ static void pass_on_target(struct kv__place *pl)
     node_set_copies(node_of(pl), b.kept, b.min);
 }
 
+/* Its successor may die before the removal. This cannot wait for a tick, because the first bands move at once. */
+static void keep_copies_while_draining(struct kv__place *pl)
+{
+    const struct kv__store *st = pl->env.store;
+    bool drains = kv__member_flags(st->map, pl->env.config->node.id) & MEMBER_DRAINING && !pl->env.config->node.witness;
+    if (drains != pl->is_draining) node_keep_surplus(node_of(pl), drains ? st->applied : 0);
+    pl->is_draining = drains;
+}
+
+/* Returns whether readable data lacks a copy that no wait will bring back. A member that is not out yet may return. */
+static bool repair_lacks_members(const struct budget *b, const struct kv_copies_status *status)
+{
+    if (status->short_bytes <= status->bytes_by_copies[0] || b->eligible & ~b->reachable & ~b->out) return false;
+    return status->stuck && (status->stuck != KV_STUCK_SOURCE || !status->moving_bytes);
+}
+
 /* A drain that lowers the number of copies leaves the member's own in place, but they are no longer counted or
- * scrubbed. That must not last if its command is gone. */
+ * scrubbed. That must not last if its command is gone. Nor may a drain keep a sound member from a repair that the
+ * others cannot do. A command that still runs gives up sooner. */
 static void watch_drains(struct kv__place *pl)
 {
     const struct budget b = bare_budget(pl);
     struct kv_copies_status status = {0};
-    if (pl->leading && b.k < b.kept) describe(pl, &status);
+    plan_set draining = b.all & ~b.witnesses & ~b.eligible;
+    if (pl->leading && (draining || b.k < b.kept)) describe(pl, &status);
     plan_for_each(m, b.all)
     {
         const struct kv_member_copies *member = &status.members[m];
-        bool is_drained = member->state == KV_MEMBER_DRAINING && !member->held_bytes && !status.moving_bytes;
+        bool is_drained =
+            b.k < b.kept && member->state == KV_MEMBER_DRAINING && !member->held_bytes && !status.moving_bytes;
         pl->view.members[m].drained_ticks = is_drained ? pl->view.members[m].drained_ticks + 1 : 0;
+        bool can_help = draining & b.complete & ~b.degraded & plan_one(m) && !b.members[m].leaving;
+        bool is_needed = can_help && (member->stuck || !member->held_bytes) && repair_lacks_members(&b, &status);
+        pl->view.members[m].needed_ticks = is_needed ? pl->view.members[m].needed_ticks + 1 : 0;
     }
 }
 
@@ -271,6 +311,7 @@ void kv__place_tick(struct kv__place *pl)
     if (pl->has_leader) place_view_tick(&pl->view, &pl->env);
     place_view_members(&pl->view, &pl->env);
     pass_on_target(pl);
+    keep_copies_while_draining(pl);
     watch_drains(pl);
     if (pl->view.only_witnesses) warn_only_witnesses(pl);
     if (should_hand_over(pl)) node_hand_over(node_of(pl));
@@ -310,6 +351,7 @@ void kv__place_reset(struct kv__place *pl)
 void kv__place_band_changed(struct kv__place *pl, uint64_t last)
 {
     place_view_band_changed(&pl->view, last);
+    if (node_of(pl)) keep_copies_while_draining(pl);
     wake(pl);
 }
 
@@ -327,8 +369,8 @@ void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
 
 void kv__place_finished(struct kv__place *pl, enum kv_code code)
 {
-    bool is_placement =
-        code == KV_BAND_ASSIGN || code == KV_BAND_DELETE || code == KV_MEMBER_MARK || code == KV_COPIES_RECORD;
+    bool is_placement = code == KV_BAND_ASSIGN || code == KV_BAND_DELETE || code == KV_MEMBER_MARK ||
+                        code == KV_MEMBER_SILENT || code == KV_COPIES_RECORD;
     if (is_placement && pl->in_flight && --pl->in_flight == 0) wake(pl);
 }
 
@@ -338,6 +380,7 @@ void kv__place_status(struct kv__place *pl, struct kv_copies_status *out)
 {
     describe(pl, out);
     struct kv_statfs df = kv__place_df(pl);
+    out->reports_pending = place_view_is_starting(&pl->view) && (out->short_bytes || !df.avail);
     out->size_bytes = df.total;
     out->avail_bytes = df.avail;
 }

@@ -51,7 +51,7 @@ static uint64_t lost_everywhere(const struct plan *p)
 
 static void count_band(const struct plan *p, const struct plan_band *b, uint64_t lost, struct census *out)
 {
-    (b->proven ? out->settled : out->fresh)[plan_copies(p, b) & ~b->retracting] += b->bytes - lost;
+    (b->proven ? out->settled : out->fresh)[plan_copies(p, b) & ~b->retracting & ~p->in->disowning] += b->bytes - lost;
     out->settled[b->proven ? b->confirmed & ~b->excused : 0] += lost;
 }
 

@@ -32,6 +32,19 @@ static plan_set cut_off(const struct plan *p, const struct plan_band *b)
     return b->proven && sources ? members : 0;
 }
 
+/* Returns the full members that may be wrong to have retracted the last copy. Such a member frees deleted data without
+ * storing the deletion, and misses that data after a restart. Only another holder can show that the band is whole. */
+static plan_set doubters(const struct plan *p, const struct plan_band *b)
+{
+    plan_set members = 0;
+    if (b->copies) return 0;
+    plan_for_each(m, p->budget.reachable & ~p->budget.complete & ~p->budget.degraded)
+    {
+        if (!p->in->members[m].free_bytes) members |= plan_one(m);
+    }
+    return members;
+}
+
 void plan_survey(struct plan *p, const struct plan_input *in)
 {
     *p = (struct plan){.in = in,
@@ -50,7 +63,7 @@ void plan_survey(struct plan *p, const struct plan_input *in)
         bool has_source = b->copies & p->budget.reachable;
         if (b->proven) {
             plan_set supplied = has_source ? p->budget.all : go_betweens(p, b);
-            if (b->bytes) p->fetching |= lacking & supplied;
+            if (b->bytes) p->fetching |= lacking & (supplied | doubters(p, b));
             plan_for_each(m, lacking & ~supplied) p->stranded[m] += b->bytes;
             plan_for_each(m, lacking) p->incoming[m] += b->bytes;
         } else {
@@ -291,6 +304,8 @@ static plan_set sound_holders(const struct plan *p, const struct plan_band *b)
     plan_set draining = p->budget.reachable & ~p->budget.eligible & ~p->budget.witnesses;
     /* A band leaves a draining member only when all of its holders have confirmed it. */
     if ((b->holders | b->keepers) & draining) sound &= p->budget.present;
+    /* A copy that is not counted takes the place of absent ones at once, because reads wait for them. */
+    if (b->offered & p->budget.reachable && !(b->copies & p->budget.present)) sound &= p->budget.present;
     plan_set linked = go_betweens(p, b);
     if (linked && !(linked & sound)) sound &= b->copies;
     return sound & ~cut_off(p, b) & ~overfull_holders(p, b) & ~stalled_holders(p, b);

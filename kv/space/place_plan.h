@@ -35,6 +35,7 @@ struct plan_input {
     struct plan_member members[RAFT_PEERS_MAX];
     plan_set heard_by[RAFT_PEERS_MAX]; /* the members that are known to have a link to this one */
     plan_set cut_from[RAFT_PEERS_MAX]; /* the members that report that link as down */
+    plan_set disowning;                /* members that report that their confirmations are void */
     const struct plan_band *bands;     /* ascending */
     size_t nbands;
     uint64_t open_first, open_bytes;
@@ -59,7 +60,7 @@ struct plan {
     uint64_t incoming[RAFT_PEERS_MAX]; /* the bands that it has been assigned and still has to fetch */
     uint64_t stranded[RAFT_PEERS_MAX]; /* the part of that which has no counted copy within reach */
     uint64_t band_total;               /* the live bytes of all bands */
-    plan_set fetching;                 /* members that have a band to fetch of which a copy is reachable */
+    plan_set fetching;                 /* members that have a band to fetch of which a copy may be reachable */
 
     uint32_t nactions;
     struct plan_action actions[PLAN_ACTIONS_MAX];

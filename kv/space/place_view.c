@@ -10,14 +10,13 @@
 enum {
     PRESENT_TICKS = 5,
     LAGGING_TICKS = 6,
+    REPORTING_TICKS = 8,
     STALLED_TICKS = 20,
     STARTING_TICKS = 300, /* instead, while the member installs a checkpoint or finds out what it lacks */
     SHUNNED_TICKS = 60,   /* A member whose bands have gone to others is tried again after this long. */
 };
 
 enum {
-    /* Other programs' files count as usual if they would take this long to fill a disk. */
-    FOREIGN_TICKS = 30 * 24 * 3600,
     /* This part of a disk and so many segments may be the node's own files, which are being created or deleted. */
     FOREIGN_NOISE_DIVISOR = 32,
     FOREIGN_NOISE_SEGMENTS = 4,
@@ -50,18 +49,18 @@ static void follow_configuration(struct place_view *v, const struct node_seat *s
     place_view_forget_bands(v);
 }
 
-/* A new disk may come with other files. That includes all disks in a member's first report. */
-static void follow_foreign_bytes(struct place_member *member, const struct node_report *report)
-{
-    uint64_t added = plan_minus(report->disk_bytes, member->report.disk_bytes);
-    member->usual_foreign_bytes = min_u64(member->usual_foreign_bytes + added, report->foreign_bytes);
-}
-
 static bool has_lost_space(const struct place_member *member, uint64_t segment_bytes)
 {
     const struct node_report *report = &member->report;
     uint64_t noise = report->disk_bytes / FOREIGN_NOISE_DIVISOR + FOREIGN_NOISE_SEGMENTS * segment_bytes;
-    return report->crowded || plan_minus(report->foreign_bytes, member->usual_foreign_bytes) > noise;
+    return report->crowded || plan_minus(report->foreign_bytes, report->usual_foreign_bytes) > noise;
+}
+
+/* Returns whether a member that has stalled is worth another attempt. */
+static bool has_recovered(const struct node_report *before, const struct node_report *now)
+{
+    bool was_faulty = before->degraded || !before->free_bytes, is_faulty = now->degraded || !now->free_bytes;
+    return now->fetched_bytes != before->fetched_bytes || (was_faulty && !is_faulty);
 }
 
 static void take_report(struct place_member *member, const struct kv__place_env *env)
@@ -69,9 +68,8 @@ static void take_report(struct place_member *member, const struct kv__place_env 
     const struct node_report *report = node_member_report(*env->node, member->id);
     member->reachable = report && (report->disk_bytes || report->capacity); /* This node's is empty at first. */
     if (!member->reachable) return;
-    if (report->fetched_bytes != member->report.fetched_bytes) member->waiting_ticks = member->shunned_ticks = 0;
+    if (has_recovered(&member->report, report)) member->waiting_ticks = member->shunned_ticks = 0;
     if (report->omitted_index != member->report.omitted_index) member->omitted_ticks = 0;
-    follow_foreign_bytes(member, report);
     member->report = *report;
     if (has_lost_space(member, node_room_step(*env->node))) member->squeezed_ticks = SQUEEZED_TICKS;
     member->has_reported = true;
@@ -136,9 +134,11 @@ void place_view_members(struct place_view *v, const struct kv__place_env *env)
     struct node_seat seats[RAFT_PEERS_MAX];
     follow_configuration(v, seats, node_seats(*env->node, seats));
     v->awaits_reports = false;
+    v->input.disowning = 0;
     for (uint32_t m = 0; m < v->input.nmembers; m++) {
         take_report(&v->members[m], env);
         v->input.members[m] = describe(&v->members[m], &seats[m], env);
+        if (v->members[m].reachable && v->members[m].report.disowns) v->input.disowning |= plan_one(m);
         describe_links(v, node_links(*env->node), m);
         v->awaits_reports |= v->input.members[m].present && !v->members[m].has_reported;
     }
@@ -146,9 +146,22 @@ void place_view_members(struct place_view *v, const struct kv__place_env *env)
 }
 
 /* A member whose log is full cannot find out what it lacks, so it gets no extra time for that. */
+static bool is_checking(const struct node_report *report)
+{
+    return !report->complete && !report->missing_bytes && report->free_bytes;
+}
+
+bool place_view_is_starting(const struct place_view *v)
+{
+    bool waits = v->awaits_reports;
+    for (const struct place_member *m = v->members; m < v->members + v->input.nmembers; m++)
+        waits |= m->reachable && is_checking(&m->report);
+    return waits && v->ticks < REPORTING_TICKS;
+}
+
 static void watch_progress(struct place_member *member)
 {
-    bool is_starting = !member->report.complete && !member->report.missing_bytes && member->report.free_bytes;
+    bool is_starting = is_checking(&member->report);
     member->waiting_ticks = member->fetching && member->reachable ? member->waiting_ticks + 1 : 0;
     member->fetching = false;
     if (member->waiting_ticks >= (is_starting ? STARTING_TICKS : STALLED_TICKS))
@@ -172,10 +185,10 @@ void place_view_tick(struct place_view *v, const struct kv__place_env *env)
 {
     struct node_status status;
     node_status(*env->node, &status);
+    v->ticks += v->ticks < REPORTING_TICKS;
     for (struct place_member *m = v->members; m < v->members + v->input.nmembers; m++) {
         m->silent_ticks += m->silent_ticks < UINT32_MAX;
         m->omitted_ticks += m->omitted_ticks < UINT32_MAX;
-        m->usual_foreign_bytes += m->report.disk_bytes / FOREIGN_TICKS;
         m->squeezed_ticks -= m->squeezed_ticks > 0;
         watch_lag(m, &status.raft);
         watch_progress(m);

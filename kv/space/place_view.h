@@ -18,11 +18,11 @@ struct place_member {
     uint32_t omitted_ticks; /* since its last thin entry */
     uint64_t drain_index;   /* the entry applied when it was first seen draining; 0: it is not draining */
     uint64_t loss_index;
-    uint64_t awaited_index;       /* a committed entry, */
-    uint32_t lagging_ticks;       /* and for how long the leader has waited for the member to store it */
-    uint64_t usual_foreign_bytes; /* It follows report.foreign_bytes down at once, and up only slowly. */
-    uint32_t squeezed_ticks;      /* for which it still counts as having lost space */
-    uint32_t drained_ticks;       /* for which its drain has been complete and has lowered the copies */
+    uint64_t awaited_index;  /* a committed entry, */
+    uint32_t lagging_ticks;  /* and for how long the leader has waited for the member to store it */
+    uint32_t squeezed_ticks; /* for which it still counts as having lost space */
+    uint32_t needed_ticks;   /* for which its drain has stood in the way of a repair */
+    uint32_t drained_ticks;  /* for which its drain has been complete and has lowered the copies */
 };
 
 struct place_view {
@@ -31,6 +31,7 @@ struct place_view {
     bool only_witnesses;                         /* Every member asks to be a witness. */
     bool awaits_reports;                         /* The space of some member is not known yet. */
     bool has_retractions;                        /* Some band has `retracting` members. */
+    uint32_t ticks;                              /* for which this process has known a leader */
     struct plan_band *bands;
     size_t capacity;
     uint64_t moved_bytes; /* confirmed by new holders; the caller resets it */
@@ -46,6 +47,8 @@ void place_view_claimed(struct place_view *v, uint64_t member, const struct band
 /* Call this when an entry has been applied. The members repeat the retractions that still apply. */
 void place_view_forget_retractions(struct place_view *v);
 void place_view_forget_bands(struct place_view *v);
+/* Returns true shortly after a start, while some member has yet to say which data it has. */
+bool place_view_is_starting(const struct place_view *v);
 /* Returns the member's position, or -1. */
 int place_view_find(const struct place_view *v, uint64_t id);
 

@@ -33,6 +33,13 @@ unsigned kv__member_flags(const struct omap *map, uint64_t id)
     return omap_get(map, key_of(id, &key), &row) && row.n ? row.p[0] : 0;
 }
 
+uint32_t kv__member_silence(const struct omap *map, uint64_t id)
+{
+    struct member_key key;
+    struct slice row;
+    return omap_get(map, key_of(id, &key), &row) && row.n > sizeof(uint32_t) ? load_u32(row.p + 1) : 0;
+}
+
 uint64_t kv__member_flagged_after(const struct omap *map, uint64_t after)
 {
     struct member_key key;
@@ -82,16 +89,24 @@ static int set_copies(struct omap *map, const struct kv_op *op)
     return 0;
 }
 
-static int mark(struct omap *map, uint64_t id, unsigned mask, unsigned flags)
+static int save_member(struct omap *map, uint64_t id, unsigned flags, uint64_t silence)
 {
     struct member_key key;
-    if (id == 0 || mask & ~(unsigned)MEMBER_FLAGS_ALL || flags & ~mask) return -EINVAL;
-    uint8_t row = (uint8_t)((kv__member_flags(map, id) & ~mask) | flags);
-    if (row)
-        omap_put(map, key_of(id, &key), slice_of(&row, sizeof row));
+    uint8_t row[1 + sizeof(uint32_t)] = {(uint8_t)flags};
+    if (id == 0 || silence > UINT32_MAX) return -EINVAL;
+    store_u32(row + 1, (uint32_t)silence);
+    if (flags || silence)
+        omap_put(map, key_of(id, &key), slice_of(row, silence ? sizeof row : 1));
     else
         omap_del(map, key_of(id, &key));
     return 0;
+}
+
+static int mark(struct omap *map, uint64_t id, unsigned mask, unsigned flags)
+{
+    if (mask & ~(unsigned)MEMBER_FLAGS_ALL || flags & ~mask) return -EINVAL;
+    uint32_t silence = mask == MEMBER_FLAGS_ALL ? 0 : kv__member_silence(map, id);
+    return save_member(map, id, (kv__member_flags(map, id) & ~mask) | flags, silence);
 }
 
 int kv__copies_exec(struct omap *map, const struct kv_op *op)
@@ -99,6 +114,7 @@ int kv__copies_exec(struct omap *map, const struct kv_op *op)
     if (op->code == KV_COPIES_SET) return set_copies(map, op);
     if (op->code == KV_COPIES_RECORD) return record_copies(map, op->len);
     if (op->code == KV_MEMBER_MARK) return mark(map, op->ino, op->mode, op->flags);
+    if (op->code == KV_MEMBER_SILENT) return save_member(map, op->ino, kv__member_flags(map, op->ino), op->len);
     check(op->code == KV_MEMBER_DRAIN);
     return op->flags > 1 ? -EINVAL : mark(map, op->ino, MEMBER_DRAINING, op->flags ? MEMBER_DRAINING : 0);
 }

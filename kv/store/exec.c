@@ -188,6 +188,8 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_SNAPSHOT_DELETE:
     case KV_WHEN_FULL_SET:
     case KV_SNAPSHOT_SCHEDULE: err = kv__named_exec(st, op, index, r); break;
+    case KV_QUOTA_SET:
+    case KV_QUOTA_IMPORT:
     case KV_VOLUME_CREATE:
     case KV_VOLUME_CREATE_WITH:
     case KV_VOLUME_SET:
@@ -201,6 +203,11 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_STANDBY_PROMOTE:
     case KV_STANDBY_IMPORT:
     case KV_STANDBY_STEP:
+    case KV_STANDBY_PAIR:
+    case KV_STANDBY_CLAIM:
+    case KV_STANDBY_SET:
+    case KV_STANDBY_SUPPLY:
+    case KV_STANDBY_RELEASE:
     case KV_STANDBY_NOTE: err = kv__standby_exec(st, op, loc, r); break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
     case KV_COPIES_SET:
@@ -263,6 +270,14 @@ bool kv__exec(struct kv__store *st, const struct kv_op *op, uint64_t index, cons
     if (op->code != KV_DISPLACE) return exec_watched(st, op, index, entry, r);
     r->status = displace(st, op, index, entry);
     return true;
+}
+
+bool kv__writes_allocated_range(const struct fs *fs, const struct kv_op *op)
+{
+    struct fs_attr attr;
+    if (op->code != KV_WRITE || fs_getattr(fs, op->ino, &attr) != 0) return false;
+    bool appends = op->flags & KV_AT_END;
+    return fs_unallocated(fs, op->ino, appends ? attr.size : op->off, op->data.n) == 0;
 }
 
 /* Either branch may be taken. */

@@ -44,4 +44,13 @@ bool kv__holds_remove(struct omap *map, uint64_t session)
     return any;
 }
 
+uint32_t kv__hold_of(const struct omap *map, uint64_t session)
+{
+    struct row_key key;
+    struct slice unused;
+    uint64_t id = 0;
+    while ((id = next_held(map, id + 1)) && !omap_get(map, key_of(&key, id, session), &unused)) continue;
+    return (uint32_t)id;
+}
+
 bool kv__is_held(const struct omap *map, uint32_t id) { return next_held(map, id) == id; }

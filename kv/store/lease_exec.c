@@ -3,7 +3,6 @@
 
 #include <sys/stat.h>
 
-#include "kv/lock/rows.h"
 #include "kv/store/confine.h"
 #include "kv/store/interrupted.h"
 #include "kv/store/silent.h"
@@ -382,9 +381,7 @@ static void end_holder(struct kv__store *st, uint64_t session)
 
 void kv__lease_session_ends(struct kv__store *st, uint64_t session)
 {
-    uint64_t ino = 0;
     if (st->leases.present) end_holder(st, session);
-    if (kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &ino)) kv__interrupted_fence(st->map, session);
 }
 
 void kv__lease_recount(struct kv__store *st)

@@ -3,6 +3,7 @@
  * The store does not check that the inode exists: with write-back, its creation may not have been committed yet.
  * Inode numbers are never reused, and every record is removed when its session ends. */
 #include "kv/lock/rows.h"
+#include "kv/store/interrupted.h"
 #include "kv/store/locks.h"
 
 /* A delegation travels in a reply, which is stored in one row for retries. */
@@ -68,6 +69,7 @@ struct change {
     struct lock_table in;    /* the operation's records */
     struct lock_table out;   /* the reply's records */
     struct lock_result result;
+    struct kv__session rival; /* has the name that the result borrows */
 };
 
 static void visit_waiters(void *map, uint64_t session, struct lock_search *search)
@@ -80,17 +82,29 @@ static void visit_waiters(void *map, uint64_t session, struct lock_search *searc
     kv__lock_table_free(&table);
 }
 
+/* The lock is reported as exclusive, because that is how it acts on the caller. */
+static void refuse_second_mount(const struct kv__store *st, struct kv_lock held, struct change *c)
+{
+    held.type = KV_LOCK_EXCLUSIVE;
+    c->result.outcome = LOCK_OPEN_ELSEWHERE;
+    c->result.conflict = held;
+    if (kv__session_load(st->map, held.session, &c->rival)) c->result.mount = slice_of(c->rival.name, c->rival.name_n);
+}
+
 static int execute_request(struct kv__store *st, const struct kv_op *op, struct change *c)
 {
     const struct lock_graph graph = {.visit = visit_waiters, .arg = st->map};
     uint64_t session = st->cur.id;
     if (c->in.n != 1 || op->mode > LOCK_WITHDRAW || kv__lock_delegate_of(&c->table)) return -EINVAL;
-    c->result = kv__lock_execute(&c->table, op->mode, &c->in.v[0], &graph);
-    if (c->result.outcome == LOCK_CONFLICT && c->result.conflict.session != session)
+    const struct kv_lock *held = op->flags & LOCK_ONE_MOUNT ? kv__lock_held_elsewhere(&c->table, &c->in.v[0]) : NULL;
+    const struct kv_lock elsewhere = held ? *held : (struct kv_lock){0};
+    c->result = kv__lock_execute(&c->table, held ? LOCK_TEST : op->mode, &c->in.v[0], &graph);
+    if (elsewhere.session) refuse_second_mount(st, elsewhere, c);
+    if (kv__lock_refused(&c->result) && c->result.conflict.session != session)
         kv__lock_set_wanted(st->map, c->result.conflict.session, st->cluster);
     kv__lock_take_grants(&c->table, session, &c->out);
     c->result.shared = has_other_sessions(&c->table, session);
-    c->result.delegated = op->flags && !c->result.shared && can_delegate(&c->table);
+    c->result.delegated = op->flags & LOCK_DELEGATE && !c->result.shared && can_delegate(&c->table);
     if (c->result.delegated) delegate(&c->table, session, &c->out);
     return 0;
 }
@@ -123,7 +137,8 @@ static int take_back(const struct kv_op *op, uint64_t session, struct change *c)
 
 static int change_table(struct kv__store *st, const struct kv_op *op, struct change *c)
 {
-    if (!st->cur.mount || !op->ino || op->flags > 1 || !kv__lock_table_decode(op->data, &c->in)) return -EINVAL;
+    uint32_t known = op->code == KV_LOCK && st->level >= LEVEL_0_7 ? LOCK_DELEGATE | LOCK_ONE_MOUNT : 1;
+    if (!st->cur.mount || !op->ino || op->flags & ~known || !kv__lock_table_decode(op->data, &c->in)) return -EINVAL;
     for (size_t i = 0; i < c->in.n; i++) c->in.v[i].session = st->cur.id;
     kv__lock_load(st->map, op->ino, &c->table);
     uint64_t holder = kv__lock_delegate_of(&c->table);
@@ -158,6 +173,8 @@ int kv__locks_exec(struct kv__store *st, const struct kv_op *op, struct kv_reply
 void kv__locks_end_session(struct kv__store *st, uint64_t session)
 {
     struct lock_table table = {0};
+    uint64_t first = 0;
+    if (kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &first)) kv__interrupted_fence(st->map, session);
     for (uint64_t ino = 0; kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &ino);) {
         kv__lock_load(st->map, ino, &table);
         kv__lock_remove_session(&table, session);

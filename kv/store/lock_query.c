@@ -1,12 +1,13 @@
 /* lock_query.c - reads the lock tables for a mount's poll, for F_GETLK, for `quorumfs locks` and for the leader. */
 #include "kv/lock/rows.h"
+#include "kv/store/dormant.h"
 #include "kv/store/locks.h"
 
 int kv__locks_poll(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
     struct kv__session session;
     struct lock_table table = {0};
-    if (!kv__session_load(st->map, op->off, &session)) return QE_SESSION;
+    if (!kv__session_load(st->map, op->off, &session) || session.dormant) return QE_SESSION;
     for (uint64_t ino = 0; kv__lock_next_file(st->map, LOCK_ROW_NOTICE, session.id, &ino);) {
         kv__lock_load(st->map, ino, &table);
         for (size_t i = 0; i < table.n; i++)
@@ -40,11 +41,34 @@ int kv__locks_test(const struct kv__store *st, const struct kv_op *op, struct kv
     if (!kv__lock_decode(&in, &request) || !reader_done(&in)) return -EINVAL;
     /* An evicted mount must not conclude that its owners have simply released their locks. */
     if (op->off && !kv__session_load(st->map, op->off, &session)) return QE_SESSION;
+    if (kv__dormant_obstacle(st, op)) return -EBUSY;
     request.session = op->off;
     kv__lock_load(st->map, op->ino, &table);
     int err = test_table(&table, &request, res);
     kv__lock_table_free(&table);
     return err;
+}
+
+struct kv__lock_growth kv__locks_growth(const struct kv__store *st, uint64_t session, const struct kv_op *op)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_lock request;
+    struct lock_table table = {0};
+    if (op->mode > LOCK_WAIT || !kv__lock_decode(&in, &request)) return (struct kv__lock_growth){0};
+    request.session = session;
+    kv__lock_load(st->map, op->ino, &table);
+    struct kv__lock_growth growth = {.before = table.n, .unlocks = request.type == KV_LOCK_NONE};
+    kv__lock_assign(&table, &request);
+    growth.after = table.n;
+    kv__lock_table_free(&table);
+    return growth;
+}
+
+bool kv__locks_on_more_files(const struct kv__store *st, uint64_t session, unsigned files)
+{
+    for (uint64_t ino = 0; kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &ino); files--)
+        if (files == 0) return true;
+    return false;
 }
 
 static bool keep_first_path(void *path, struct slice key)
@@ -59,6 +83,10 @@ static void list_file(const struct kv__store *st, uint64_t ino, uint64_t skip, s
     struct lock_table table = {0};
     struct buf path = {0};
     kv__lock_load(st->map, ino, &table);
+    size_t active = 0;
+    for (size_t i = 0; i < table.n; i++)
+        if (!kv__is_dormant(st->map, table.v[i].session)) table.v[active++] = table.v[i];
+    table.n = active;
     if (table.n) fs_keys(&st->fs, ino, keep_first_path, &path);
     for (uint64_t i = skip; i < table.n && page->n < KV_PAGE_MAX; i++) {
         struct kv_lock_entry entry = {.ino = ino, .lock = table.v[i], .path = buf_slice(&path)};

@@ -6,11 +6,14 @@
 #include "kv/store/holds.h"
 #include "kv/store/silent.h"
 #include "base/calendar.h"
-#include "kv/store/standby.h"
+#include "kv/store/site.h"
 
 enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, WEEK_S = 7 * DAY_S, NAME_BYTES = 80 };
 #define MONDAY_OFFSET_S ((uint64_t)3 * DAY_S) /* 1970 began on a Thursday. */
 #define TIME_MAX_S      ((uint64_t)INT64_MAX / NS_PER_S)
+/* A copy stays for this long after the next one, for the programs that have entered it through `latest`. */
+#define COPY_GRACE_NS ((uint64_t)3600 * NS_PER_S)
+#define COPIES_MAX    32U
 
 static const uint8_t SCHEDULE_KEY[] = {ROW_SCHEDULE};
 
@@ -48,10 +51,23 @@ static void save_row(struct omap *map, const struct schedule_row *row)
     buf_free(&bytes);
 }
 
+/* No other name starts with a dot, so the hidden snapshots are adjacent. Start with the name KV_HIDDEN_PREFIX. */
+static bool next_hidden(const struct fs *fs, struct fs_snapshot *snapshot)
+{
+    return fs_snapshot_next_named(fs, snapshot->name, snapshot) && snapshot->kind == KV_SNAPSHOT_HIDDEN;
+}
+
+struct fs_snapshot_totals kv__named_totals(const struct fs *fs)
+{
+    struct fs_snapshot_totals totals = fs_snapshot_totals(fs);
+    for (struct fs_snapshot s = {.name = slice_str(KV_HIDDEN_PREFIX)}; next_hidden(fs, &s);) totals.count--;
+    return totals;
+}
+
 struct kv_snapshot_summary kv__named_summary(const struct kv__store *st)
 {
     struct schedule_row row = load_row(st->map);
-    return (struct kv_snapshot_summary){fs_snapshot_totals(&st->fs), row.schedule, row.expired, row.expired_at};
+    return (struct kv_snapshot_summary){kv__named_totals(&st->fs), row.schedule, row.expired, row.expired_at};
 }
 
 /* ---- names ---- */
@@ -66,10 +82,10 @@ static size_t format_name(char name[NAME_BYTES], const char *word, uint64_t time
 
 /* ---- manual snapshots ---- */
 
-static uint32_t count_kind(const struct fs *fs, unsigned kind)
+static uint32_t count_kind(const struct fs *fs, unsigned kind, uint32_t after)
 {
     uint32_t count = 0;
-    for (struct fs_snapshot s = {0}; fs_snapshot_next(fs, s.id, &s);) count += s.kind == kind;
+    for (struct fs_snapshot s = {.id = after}; fs_snapshot_next(fs, s.id, &s);) count += s.kind == kind;
     return count;
 }
 
@@ -93,8 +109,10 @@ static int create_manual(struct kv__store *st, const struct kv_op *op, uint64_t 
         .name = op->name.n ? op->name : unused_name(st, kv_snapshot_kind_name(KV_SNAPSHOT_MANUAL), name)};
     kv__pins_session_ends(st, st->cur.id); /* This ends the session's SNAPSHOT_PREPARE. */
     if (kv_snapshot_name_problem(snapshot.name)) return -EINVAL;
-    if (count_kind(&st->fs, KV_SNAPSHOT_MANUAL) >= KV_SNAPSHOTS_PER_KIND) return -EMLINK;
+    if (count_kind(&st->fs, KV_SNAPSHOT_MANUAL, 0) >= KV_SNAPSHOTS_PER_KIND) return -EMLINK;
     int err = fs_snapshot_create(&st->fs, &snapshot);
+    if (!err && st->site == KV_SITE_STANDBY)
+        kv__origin_share(st, snapshot.id - 1, kv__origin_of(st, kv__site_state(st).base));
     reply->off = snapshot.id;
     if (op->code == KV_SNAPSHOT_TAKE) {
         buf_clear(&st->draft);
@@ -117,8 +135,67 @@ int kv__named_delete(struct kv__store *st, uint32_t id)
     omap_free(st->fs.gaps);
     st->fs.gaps = omap_new();
     int err = fs_snapshot_delete(&st->fs, id);
+    kv__site_put(st, KV__SITE_ORIGIN, id, slice_str(""));
     fs_donors_prune(st->donors, &st->fs);
     return err;
+}
+
+/* ---- copies and hidden snapshots ---- */
+
+void kv__named_hide(struct kv__store *st, uint32_t id)
+{
+    char name[NAME_BYTES];
+    check(st->level >= LEVEL_0_7);
+    snprintf(name, sizeof name, KV_HIDDEN_PREFIX "%u", id);
+    fs_snapshot_relabel(&st->fs, id, KV_SNAPSHOT_HIDDEN, slice_str(name));
+}
+
+void kv__named_reveal(struct kv__store *st, uint32_t id, const char *word)
+{
+    char name[NAME_BYTES];
+    struct fs_snapshot snapshot;
+    if (fs_snapshot_get(&st->fs, id, &snapshot) && snapshot.kind == KV_SNAPSHOT_HIDDEN)
+        fs_snapshot_relabel(&st->fs, id, KV_SNAPSHOT_COPY, unused_name(st, word, name));
+}
+
+void kv__named_prune_hidden(struct kv__store *st)
+{
+    const struct fs_snapshot start = {.name = slice_str(KV_HIDDEN_PREFIX)};
+    for (struct fs_snapshot s = start; next_hidden(&st->fs, &s);)
+        if (!kv__standby_needs(st, s.id) && kv__named_delete(st, s.id) == 0) s = start;
+}
+
+/* Without its base, a standby could have to compare all files. */
+static int delete_or_hide(struct kv__store *st, const struct fs_snapshot *snapshot)
+{
+    if (st->level < LEVEL_0_7 || st->site == KV_SITE_STANDBY || snapshot->kind == KV_SNAPSHOT_HIDDEN ||
+        !kv__standby_holds(st, snapshot->id))
+        return kv__named_delete(st, snapshot->id);
+    kv__named_hide(st, snapshot->id);
+    return 0;
+}
+
+static bool is_outdated(const struct kv__store *st, const struct fs_snapshot *copy)
+{
+    for (struct fs_snapshot next = *copy; fs_snapshot_next(&st->fs, next.id, &next);)
+        if (next.index > copy->index)
+            return st->wall > next.time && (uint64_t)st->wall - (uint64_t)next.time > COPY_GRACE_NS;
+    return false;
+}
+
+/* If there are too many, the middle one goes, so that a burst of publications displaces neither the state from before
+ * it nor the copies that are likely to be in use. */
+void kv__named_prune_copies(struct kv__store *st)
+{
+    uint32_t kept = 0, middle = 0;
+    for (struct fs_snapshot copy = {.id = kv__site_past(st).kept_through}; fs_snapshot_next(&st->fs, copy.id, &copy);) {
+        if (copy.kind != KV_SNAPSHOT_COPY || kv__is_held(st->map, copy.id) || kv__standby_needs(st, copy.id)) continue;
+        if (is_outdated(st, &copy))
+            kv__named_delete(st, copy.id);
+        else if (++kept == COPIES_MAX / 2)
+            middle = copy.id;
+    }
+    if (kept >= COPIES_MAX) kv__named_delete(st, middle);
 }
 
 /* ---- the schedule ---- */
@@ -146,8 +223,8 @@ bool kv__named_due(const struct kv__store *st, uint64_t now_s)
 
 static void keep_newest(struct kv__store *st, unsigned kind, uint32_t keep)
 {
-    uint32_t count = count_kind(&st->fs, kind);
-    for (struct fs_snapshot s = {0}; count > keep && fs_snapshot_next(&st->fs, s.id, &s);)
+    uint32_t kept_through = kv__site_past(st).kept_through, count = count_kind(&st->fs, kind, kept_through);
+    for (struct fs_snapshot s = {.id = kept_through}; count > keep && fs_snapshot_next(&st->fs, s.id, &s);)
         if (s.kind == kind &&
             (kv__is_held(st->map, s.id) || kv__standby_needs(st, s.id) || kv__named_delete(st, s.id) == 0))
             count--;
@@ -159,10 +236,13 @@ void kv__named_delete_surplus(struct kv__store *st)
     struct kv_schedule schedule = load_row(st->map).schedule;
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
         if (schedule.keep[kind]) keep_newest(st, kind, schedule.keep[kind]);
+    kv__named_prune_hidden(st);
 }
 
+/* A standby copies only the last snapshot of one run, and the shared origin lets it find the others too. */
 static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
 {
+    uint32_t before = st->fs.newest.id;
     struct schedule_row row = load_row(st->map);
     for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) {
         char name[NAME_BYTES];
@@ -175,6 +255,8 @@ static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
         keep_newest(st, kind, row.schedule.keep[kind] - 1);
         fs_snapshot_create(&st->fs, &snapshot);
     }
+    if (kv__standby_next(st, &(struct kv_standby){0}))
+        kv__origin_share(st, before, (struct kv_origin){.original = kv__snapshot_ref(&st->fs.newest)});
 }
 
 void kv__named_run_schedule(struct kv__store *st, uint64_t index) { run_schedule(st, wall_seconds(st), index); }
@@ -215,6 +297,8 @@ static bool is_kept_only_for_standby(const struct kv__store *st, const struct fs
 
 bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *snapshot)
 {
+    if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return st->site == KV_SITE_PRIMARY || !kv__site_holds(st, snapshot->id);
+    if (snapshot->id <= kv__site_past(st).kept_through) return false;
     if (kv__named_when_full(st) == KV_WHEN_FULL_KEEP && !is_kept_only_for_standby(st, snapshot)) return false;
     return snapshot->kind != KV_SNAPSHOT_MANUAL && !kv__is_held(st->map, snapshot->id);
 }
@@ -261,7 +345,7 @@ int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index,
     case KV_SNAPSHOT_TAKE:
         return create_manual(st, op, index, reply);
     case KV_SNAPSHOT_DELETE:
-        return fs_snapshot_named(&st->fs, op->name, &snapshot) ? kv__named_delete(st, snapshot.id) : -ENOENT;
+        return fs_snapshot_named(&st->fs, op->name, &snapshot) ? delete_or_hide(st, &snapshot) : -ENOENT;
     case KV_WHEN_FULL_SET:
         return set_when_full(st, op->mode);
     case KV_SNAPSHOT_SCHEDULE:
@@ -271,7 +355,7 @@ int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index,
             expire(st, op->off2);
         else if (st->site == KV_SITE_PRIMARY)
             run_schedule(st, min_u64(op->off, TIME_MAX_S), index);
-        kv__standby_prune_copies(st);
+        kv__named_prune_copies(st);
         return 0;
     }
 }

@@ -31,6 +31,15 @@ int kv__named_take(struct kv__store *st, enum kv_snapshot_kind kind, const char 
 int kv__named_delete(struct kv__store *st, uint32_t id);
 /* Deletes the snapshots that have outlived their schedule and are no longer held. */
 void kv__named_delete_surplus(struct kv__store *st);
+/* Deletes the copies that were superseded long enough ago. */
+void kv__named_prune_copies(struct kv__store *st);
+void kv__named_hide(struct kv__store *st, uint32_t id);
+/* If the snapshot is hidden, it becomes a copy whose name is `word` and the time. */
+void kv__named_reveal(struct kv__store *st, uint32_t id, const char *word);
+/* Deletes the hidden snapshots that no transfer needs. */
+void kv__named_prune_hidden(struct kv__store *st);
+/* The count leaves out the hidden snapshots. */
+struct fs_snapshot_totals kv__named_totals(const struct fs *fs);
 /* Fills the slots that are due. A standby does this only when it publishes a copy. */
 void kv__named_run_schedule(struct kv__store *st, uint64_t index);
 

@@ -24,8 +24,11 @@ static int list_snapshots(const struct kv__store *st, const struct kv_op *op, st
     struct kv_snapshot_summary summary = kv__named_summary(st);
     struct fs_snapshot snapshot = {.id = (uint32_t)min_u64(op->off, UINT32_MAX)};
     kv_snapshot_summary_encode(&summary, &res->data);
-    for (unsigned n = 0; n < KV_SNAPSHOT_PAGE && fs_snapshot_next(&st->fs, snapshot.id, &snapshot); n++)
+    for (unsigned n = 0; n < KV_SNAPSHOT_PAGE && fs_snapshot_next(&st->fs, snapshot.id, &snapshot);) {
+        if (snapshot.kind == KV_SNAPSHOT_HIDDEN) continue;
         kv_snapshot_encode(&snapshot, &res->data);
+        n++;
+    }
     res->reply.data = buf_slice(&res->data);
     return 0;
 }
@@ -36,6 +39,7 @@ static int list_snapshots(const struct kv__store *st, const struct kv_op *op, st
 static bool directory_in(const struct fs *fs, const struct fs_snapshot *snapshot, uint64_t dir, struct fs_attr *attr)
 {
     struct fs_view view;
+    if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return false;
     fs_view_open(&view, fs, snapshot, NULL);
     bool found = fs_follow_directory(fs, &(struct fs){.map = view.map}, dir, attr);
     fs_view_close(&view);
@@ -46,11 +50,12 @@ static bool directory_in(const struct fs *fs, const struct fs_snapshot *snapshot
 /* The link count of 1 tells find(1) that the number of subdirectories is unknown. */
 static struct fs_attr list_attributes(const struct fs *fs, const struct fs_attr *dir)
 {
-    struct fs_snapshot_totals totals = fs_snapshot_totals(fs);
+    struct fs_snapshot_totals totals = kv__named_totals(fs);
     int64_t time = fs->newest.id ? fs->newest.time : dir->btime;
     return (struct fs_attr){.ino = dir->ino | FS_TAG_LIST,
                             .mode = LIST_MODE,
                             .nlink = 1,
+                            .has_xattr = true,
                             .size = totals.count,
                             .atime = time,
                             .mtime = time,
@@ -73,6 +78,27 @@ static int read_list(const struct fs *fs, uint64_t dir, const struct kv_op *op, 
     return 0;
 }
 
+static int read_age(const struct fs *fs, uint64_t dir, struct slice name, struct kv__result *res)
+{
+    const struct slice prefix = slice_str(KV_SNAPSHOT_AGE_XATTR);
+    struct reader in = reader_of(name);
+    struct fs_snapshot snapshot;
+    struct fs_attr attr;
+    uint64_t tag = 0;
+    if (!slice_eq(get_bytes(&in, prefix.n), prefix)) return -ENODATA;
+    while (reader_left(&in)) {
+        unsigned digit = (unsigned)get_u8(&in) - '0';
+        tag = 10 * tag + digit;
+        if (digit > 9 || tag >= FS_TAG_LIST >> FS_TAG_SHIFT) return -ENODATA;
+    }
+    if (!fs_snapshot_tagged(fs, tag << FS_TAG_SHIFT, &snapshot) || !directory_in(fs, &snapshot, dir, &attr))
+        return -ENODATA;
+    put_u64(&res->data, snapshot.id);
+    put_u64(&res->data, (uint64_t)snapshot.time);
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}
+
 static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__result *res)
 {
     struct fs_attr *attr = &res->reply.attr, dir;
@@ -89,7 +115,7 @@ static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__re
     case KV_READDIR:
         return read_list(fs, dir.ino, op, res);
     case KV_GETXATTR:
-        return -ENODATA;
+        return read_age(fs, dir.ino, op->name, res);
     case KV_LISTXATTR:
         return 0;
     case KV_LOOKUP:
@@ -126,7 +152,7 @@ static int walk_in_snapshot(const struct fs *fs, uint64_t dir, struct slice rest
 {
     struct fs_snapshot snapshot;
     struct fs_view view;
-    if (!fs_snapshot_named(fs, kv_path_next(&rest), &snapshot)) return -ENOENT;
+    if (!fs_snapshot_named(fs, kv_path_next(&rest), &snapshot) || snapshot.kind == KV_SNAPSHOT_HIDDEN) return -ENOENT;
     fs_view_open(&view, fs, &snapshot, NULL);
     const struct fs past = {.map = view.map};
     uint64_t volume = fs_volume_of(fs, dir);
@@ -184,7 +210,7 @@ int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct k
     if (op->code == KV_SNAPSHOT_LIST) return list_snapshots(st, op, res);
     if (!scans && fs_tag_of(op->ino) == FS_TAG_LIST) return query_list(&st->fs, op, res);
     bool found = scans ? kv__named_scanned(&st->fs, op, &snapshot) : fs_snapshot_tagged(&st->fs, op->ino, &snapshot);
-    if (!found) return -ESTALE;
+    if (!found || (snapshot.kind == KV_SNAPSHOT_HIDDEN && op->code != KV_SNAPSHOT_READ)) return -ESTALE;
     fs_view_open(&view, &st->fs, &snapshot, st->fs.gaps);
     const struct fs tree = {.map = view.map, .extended = true, .view = true};
     int err = scans ? kv__tree_query(st, &tree, op, res) : query_inode(st, &tree, op, res);

@@ -208,11 +208,21 @@ static int owed(const struct kv__store *st, const struct kv_op *op, struct kv__r
     return 0;
 }
 
+/* Without a limit, a mount reports one free inode for each free block. */
+static void limit_files(struct kv_statfs *s, uint64_t left)
+{
+    uint64_t most = max_u64(s->used.files + s->used.dirs + left, 1);
+    if (s->limit.files ? most < s->limit.files : left < s->avail / DISK_BLOCK) s->limit.files = most;
+}
+
 static int statfs_numbers(const struct kv__store *st, uint64_t ino, const struct kv_statfs *disk, struct kv__result *res)
 {
     struct kv_statfs s = *disk;
     fs_usage(&st->fs, &s.used);
+    uint64_t files_left = s.limit.files - min_u64(s.limit.files, s.used.files + s.used.dirs);
+    s.limit.files = 0;
     kv__volume_statfs(&st->fs, ino, &s);
+    if (disk->limit.files) limit_files(&s, files_left);
     kv__statfs_encode(&s, &res->data);
     res->reply.data = buf_slice(&res->data);
     return 0;
@@ -222,6 +232,7 @@ static int sessions_text(const struct kv__store *st, struct kv__result *res)
 {
     struct kv__session s = {0};
     while (kv__session_next(st->map, s.id, &s) && res->data.n < KV_PAGE_MAX) {
+        if (s.dormant) continue;
         char line[160];
         uint64_t idle = st->cluster > s.seen ? st->cluster - s.seen : 0;
         int n = snprintf(line, sizeof line, "%llx %s ttl_ms %u idle_ms %llu answered %llu ", (unsigned long long)s.id,
@@ -299,6 +310,10 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_DELTA:
     case KV_DELTA_HASH:
     case KV_INODE_PATH:
+    case KV_STANDBY_STATE:
+    case KV_STANDBY_ORIGINS:
+    case KV_STANDBY_GAP:
+    case KV_STANDBY_GET:
     case KV_STANDBY_STATUS: err = kv__standby_query(st, op, res); break;
     case KV_CERT_LIST: err = kv__revoked_list(st, op, res); break;
     case KV_AT_RISK: err = kv__at_risk_query(st, op, res); break;

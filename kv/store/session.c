@@ -4,6 +4,7 @@
 #include "kv/store/session.h"
 
 #define ROW_FIXED 38u /* bytes of a session's row before its name */
+#define DORMANT_MOUNT 2u
 
 struct row_key {
     uint8_t p[1 + 2 * ORDERED_MAX];
@@ -30,7 +31,9 @@ static bool decode(uint64_t id, struct slice value, struct kv__session *s)
     s->high = get_u64(&r);
     s->nonce = get_u64(&r);
     s->ttl_ms = get_u32(&r);
-    s->mount = get_u8(&r) != 0;
+    uint8_t mount = get_u8(&r);
+    s->mount = mount != 0;
+    s->dormant = mount == DORMANT_MOUNT;
     s->name_n = get_u8(&r);
     struct slice name = get_bytes(&r, s->name_n);
     bool answer = reader_left(&r) > 0;
@@ -59,7 +62,7 @@ void kv__session_save(struct omap *map, const struct kv__session *s)
     store_u64(row + 16, s->high);
     store_u64(row + 24, s->nonce);
     store_u32(row + 32, s->ttl_ms);
-    row[36] = s->mount;
+    row[36] = s->dormant ? DORMANT_MOUNT : s->mount;
     row[37] = s->name_n;
     memcpy(row + ROW_FIXED, s->name, s->name_n);
     if (s->last_seq) {

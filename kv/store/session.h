@@ -17,13 +17,14 @@
 #define QFS_KV_SESSION_H
 
 #include "kv/kv.h"
+#include "kv/proto/limits.h"
 
 #define KV_SESSION_NAME_MAX 255u
-#define KV_SESSIONS_MAX 65536u
 #define KV_LAST_MAX 128u        /* a larger answer has a row of its own at once */
 #define KV_TTL_MS_DEFAULT 60000u
 #define KV_TTL_MS_MIN 1000u
 #define KV_TTL_MS_MAX (24u * 3600 * 1000)
+#define KV_DORMANT_NS ((uint64_t)7 * 24 * 3600 * NS_PER_S)
 
 struct kv__session {
     uint64_t id;
@@ -33,6 +34,7 @@ struct kv__session {
     uint64_t nonce;
     uint32_t ttl_ms;
     bool mount;
+    bool dormant;               /* see dormant.h; stored as the value 2 of `mount` */
     uint8_t name_n;
     char name[KV_SESSION_NAME_MAX];
     uint64_t last_seq;          /* whose answer `last` is; 0: none */
@@ -51,7 +53,7 @@ bool kv__session_next(const struct omap *map, uint64_t after, struct kv__session
 /* The last cluster time at which it has not expired, unless it is seen again. */
 static inline uint64_t kv__session_due(const struct kv__session *s)
 {
-    uint64_t ttl = (uint64_t)s->ttl_ms * 1000000u;
+    uint64_t ttl = (uint64_t)s->ttl_ms * 1000000u + (s->dormant ? KV_DORMANT_NS : 0);
     return s->seen > UINT64_MAX - ttl ? UINT64_MAX : s->seen + ttl;
 }
 static inline bool kv__session_expired(const struct kv__session *s, uint64_t cluster)

@@ -1,36 +1,35 @@
-/* standby.h - standbys in the replicated store (kv/proto/standby.h).
- *
- *   key            value
- *   w              kv_site_state_encode(); absent in a cluster that has always been a primary
- *   w | machine    kv_standby_encode() of one standby of this cluster */
+/* standby.h - standbys in the replicated store (kv/proto/standby.h). Their rows are in site.h. */
 #ifndef QFS_KV_STORE_STANDBY_H
 #define QFS_KV_STORE_STANDBY_H
 
-#include "kv/proto/standby.h"
 #include "kv/store/query.h"
-#include "kv/store/store.h"
+#include "kv/store/site.h"
 
-/* ---- standby.c: the role of this cluster, and its imports ---- */
+/* ---- standby.c: the role of this cluster ---- */
 
-struct kv_site_state kv__site_state(const struct kv__store *st);
-void kv__site_save(struct kv__store *st, const struct kv_site_state *state);
 /* Returns -EROFS or QE_STANDBY for a change that the cluster's role does not allow, and otherwise 0. */
 int kv__site_refusal(const struct kv__store *st, const struct kv_op *op);
 int kv__standby_exec(struct kv__store *st, const struct kv_op *op, struct fs_loc loc, struct kv_reply *reply);
-/* Deletes the copies that were superseded long enough ago. */
-void kv__standby_prune_copies(struct kv__store *st);
 
-struct kv_snapshot_ref kv__snapshot_ref(const struct fs_snapshot *snapshot);
-bool kv__snapshot_exists(const struct fs *fs, struct kv_snapshot_ref ref);
+/* ---- standby_transfer.c: the imports of a standby. The caller saves the state unless they fail. ---- */
+
+/* Executes STANDBY_IMPORT, STANDBY_STEP or STANDBY_NOTE. */
+int kv__transfer_exec(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op, struct fs_loc loc);
+/* Returns a part of the tree to the base. The phase is idle after the last part. */
+int kv__transfer_rewind(struct kv__store *st, struct kv_site_state *state, uint64_t index);
+/* Makes a new snapshot the base. */
+int kv__transfer_take_base(struct kv__store *st, struct kv_site_state *state, enum kv_snapshot_kind kind,
+                           const char *word, uint64_t index);
 
 /* ---- standby_list.c: the standbys of this cluster ---- */
 
-/* Replaces `standby` with the next one. Start with a zeroed struct. */
-bool kv__standby_next(const struct kv__store *st, struct kv_standby *standby);
 int kv__standby_list_exec(struct kv__store *st, const struct kv_op *op, struct kv_reply *reply);
-void kv__standby_list_clear(struct kv__store *st);
-/* Returns whether a transfer needs the snapshot. Its schedule then spares it, and a full disk deletes it last. */
-bool kv__standby_needs(const struct kv__store *st, uint32_t id);
+/* Revokes a token of another site, or the identity that it has given. */
+void kv__standby_revoke(struct kv__store *st, const uint8_t machine[IDENTITY_ID_BYTES]);
+/* As kv__standby_next(), but a standby has a name as soon as it has an identity, and its lag counts from `as_of`. */
+bool kv__standby_next_shown(const struct kv__store *st, struct kv_standby *standby);
+/* Returns kv_site_status.current_at, or 0 unless the cluster is demoted. */
+int64_t kv__standby_current_at(const struct kv__store *st);
 
 /* ---- standby_query.c ---- */
 

@@ -17,9 +17,25 @@ static int site_status(const struct kv__store *st, const struct kv_op *op, struc
                                           .lineage = root.btime,
                                           .empty = usage.files + usage.dirs == 1 && !root.size && !root.has_xattr};
     kv_site_status_encode(&status, out);
-    for (struct kv_standby standby = {0}; op->flags & KV_STANDBY_WITH_LIST && kv__standby_next(st, &standby);)
+    bool extended = op->code == KV_STANDBY_STATE;
+    if (extended) {
+        kv_site_extension_encode(&status.state, out);
+        put_i64(out, kv__standby_current_at(st));
+    }
+    for (struct kv_standby standby = {0}; op->flags & KV_STANDBY_WITH_LIST && kv__standby_next_shown(st, &standby);) {
         kv_standby_encode(&standby, out);
+        if (extended) kv_standby_extension_encode(&standby, out);
+    }
     return 0;
+}
+
+static void list_origins(const struct kv__store *st, const struct kv_op *op, struct buf *out)
+{
+    struct fs_snapshot s = {.id = (uint32_t)min_u64(op->off, UINT32_MAX)};
+    for (uint64_t count = 0; count < op->len && fs_snapshot_next(&st->fs, s.id, &s); count++) {
+        const struct kv_origin origin = kv__origin_of(st, kv__snapshot_ref(&s));
+        kv_origin_encode(&origin, out);
+    }
 }
 
 static int read_records(const struct fs *tree, struct slice records, struct kv__result *res)
@@ -49,6 +65,7 @@ static int delta_page(const struct kv__store *st, const struct kv_op *op, struct
     struct buf records = {0};
     struct fs_delta delta = {.from = op->off, .to = op->off2, .donors = st->donors, .at = fs_position_decode(&in)};
     delta.until = fs_position_decode(&in);
+    delta.others = get_bytes(&in, min_u64(reader_left(&in) / sizeof(uint32_t), FS_DELTA_OTHERS_MAX) * sizeof(uint32_t));
     delta.style = op->mode >= KV_DELTA_LISTING ? FS_DELTA_LISTING : FS_DELTA_CHANGES;
     if (!reader_done(&in) || op->mode > KV_DELTA_LISTING_HASH) return -EINVAL;
     int err = fs_delta_page(&st->fs, &delta, &records);
@@ -62,8 +79,19 @@ static int delta_page(const struct kv__store *st, const struct kv_op *op, struct
 
 int kv__standby_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
-    int err;
+    struct kv__gap gap;
+    int err = 0;
     switch (op->code) {
+    case KV_STANDBY_ORIGINS:
+        list_origins(st, op, &res->data);
+        break;
+    case KV_STANDBY_GAP:
+        if (kv__gap_next(st, op->ino, &gap)) kv_gap_encode(&gap.range, &res->data);
+        break;
+    case KV_STANDBY_GET:
+        put_slice16(&res->data, kv__site_get(st, KV__SITE_KEY, 0));
+        put_bytes(&res->data, kv__site_get(st, KV__SITE_SETTINGS, 0));
+        break;
     case KV_DELTA:
         err = delta_page(st, op, res);
         break;

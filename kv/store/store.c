@@ -11,6 +11,7 @@
 #include "kv/store/store.h"
 #include "kv/store/confine.h"
 #include "kv/store/copies.h"
+#include "kv/store/dormant.h"
 #include "kv/store/eras.h"
 #include "kv/store/forks.h"
 #include "kv/store/lease_conflict.h"
@@ -163,24 +164,48 @@ static bool select_session(struct kv__store *st, uint64_t id)
     return id != 0 && kv__session_load(st->map, id, &st->cur);
 }
 
-static void session_ends(struct kv__store *st)
+/* Releases all that a dormant session does not keep. */
+static void session_releases(struct kv__store *st)
 {
-    struct kv__session *s = &st->cur;
-    kv__session_drop(st->map, s);
+    const struct kv__session *s = &st->cur;
     kv__lease_session_ends(st, s->id);
     kv__pins_session_ends(st, s->id);
     kv__feed_session_ends(st, s->id);
     kv__named_session_ends(st, s->id);
-    kv__confinement_delete(st, s->id);
     st->sessions--;
-    if (s->mount) {
-        st->mounts--;
-        fs_session_del(&st->fs, s->id);
-        kv__locks_end_session(st, s->id);
-    } else if (st->level >= LEVEL_0_4) {
-        fs_session_del(&st->fs, s->id);
-    }
+    st->mounts -= s->mount;
+    if (s->mount || st->level >= LEVEL_0_4) fs_session_del(&st->fs, s->id);
+}
+
+static void session_ends(struct kv__store *st)
+{
+    struct kv__session *s = &st->cur;
+    kv__session_drop(st->map, s);
+    if (s->dormant) kv__dormant_forget(st, s->id);
+    else session_releases(st);
+    kv__confinement_delete(st, s->id);
+    if (s->mount) kv__locks_end_session(st, s->id);
     s->id = 0;
+}
+
+static void session_expires(struct kv__store *st)
+{
+    if (kv__dormant_begin(st)) session_releases(st);
+    else session_ends(st);
+}
+
+static bool select_active_session(struct kv__store *st, uint64_t id)
+{
+    if (!select_session(st, id)) return false;
+    if (st->cur.dormant && !kv__dormant_wake(st)) session_ends(st);
+    return st->cur.id != 0;
+}
+
+static void end_dormant_obstacles(struct kv__store *st, const struct kv_op *op)
+{
+    uint64_t own = st->cur.id;
+    for (uint64_t id; (id = kv__dormant_obstacle(st, op)) && select_session(st, id);) session_ends(st);
+    check(select_session(st, own));
 }
 
 /* The tree of a new standby is about to be replaced, so nothing may hold its files, locks or leases. */
@@ -262,7 +287,7 @@ static void apply_numbered(struct kv__store *st, const struct kv__record *rec, c
 {
     enum kv_code code = op ? op->code : 0;
     struct kv_reply reply = {.index = index};
-    if (!select_session(st, rec->session)) {
+    if (!select_active_session(st, rec->session)) {
         reply.status = QE_SESSION;
         answer(st, pos, code, &reply);
         return;
@@ -301,6 +326,7 @@ static void apply_numbered(struct kv__store *st, const struct kv__record *rec, c
         answer(st, pos, code, &reply);
         return;
     }
+    if (op) end_dormant_obstacles(st, op);
     if (!op) reply.status = refusal;
     else if (!kv__lease_exec(st, op, index, pos, entry, &reply)) {
         no_answer(st, pos, KV__UNDECIDED);
@@ -382,6 +408,7 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         return 0;
     case KV_COPIES_RECORD:
     case KV_MEMBER_MARK:
+    case KV_MEMBER_SILENT:
         if (st->level >= kv__op_info(op.code)->level) kv__copies_exec(st->map, &op);
         no_answer(st, pos, KV__SILENT);
         return 0;
@@ -395,7 +422,7 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         return 0;
     case KV_SESSION_EXPIRE:
         if (op.ino == 0) fs_sweep(&st->fs);
-        else if (select_session(st, op.ino) && kv__session_expired(&st->cur, st->cluster)) session_ends(st);
+        else if (select_session(st, op.ino) && kv__session_expired(&st->cur, st->cluster)) session_expires(st);
         no_answer(st, pos, KV__SILENT);
         return 0;
     default:

@@ -31,6 +31,8 @@ struct kv__store_cb {
     void (*band)(void *arg, const struct band *band);
     /* The reply to the change being applied contains these bytes of a band, which the change may also delete. May be NULL. */
     void (*replies_with)(void *arg, struct node_range range);
+    /* A standby's source has sent the bytes of this range again. May be NULL. */
+    void (*supplied)(void *arg, struct node_range range, const uint8_t *bytes);
     /* These bytes were written to a file. May be NULL. */
     void (*wrote)(void *arg, struct node_range range, uint64_t ino);
 };
@@ -81,9 +83,14 @@ uint64_t kv__store_digest(const struct kv__store *st);
 #define KV_SNAP_BLOCK (64u * 1024)
 void *kv__snap_begin(struct kv__store *st);
 int kv__snap_next(void *snap, struct buf *block);
+void *kv__snap_copy(const void *snap);
 void kv__snap_end(void *snap);
 void kv__restore_begin(struct kv__store *st);
 int kv__restore_block(struct kv__store *st, struct slice block);
+/* Saves memory by keeping only the image's *outline*: the rows that say which file data the node needs. */
+void kv__restore_keep_outline(struct kv__store *st);
+/* Returns true if only the outline was kept. It has then freed the old state, and needs all blocks again. */
+bool kv__restore_again(struct kv__store *st);
 int kv__restore_end(struct kv__store *st, uint64_t index);
 void kv__restore_cancel(struct kv__store *st);
 const struct omap *kv__restore_map(const struct kv__store *st);
@@ -113,6 +120,8 @@ void kv__store_load_state(struct kv__store *st);    /* takes the row `k` over in
 struct fs kv__store_fs_of(struct omap *map);
 /* The refusal a change gets on a full disk: -ENOSPC for what needs new space, 0 for the rest. */
 int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op);
+/* Returns whether the change is a write to a range without holes. */
+bool kv__writes_allocated_range(const struct fs *fs, const struct kv_op *op);
 
 #define KV_ROW_STATE ((struct slice){(const uint8_t[]){ROW_STATE}, 1})
 

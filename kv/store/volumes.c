@@ -1,6 +1,7 @@
 /* volumes.c - see volumes.h. */
 #include "kv/store/volumes.h"
 
+#include "fs/account.h"
 #include "kv/store/alias.h"
 
 static int set_limits(struct fs *fs, const struct kv_op *op)
@@ -11,6 +12,12 @@ static int set_limits(struct fs *fs, const struct kv_op *op)
     if (op->flags & KV_VOLUME_BYTES) volume.limit.bytes = op->len;
     if (op->flags & KV_VOLUME_FILES) volume.limit.files = op->off;
     return fs_volume_set(fs, volume.id, volume.limit);
+}
+
+static int set_account(struct fs *fs, const struct kv_op *op)
+{
+    const struct fs_limits limit = {.given = op->flags, .bytes = op->len, .files = op->off, .retained = op->off2};
+    return fs_account_set(fs, op->ino, op->mode, &limit);
 }
 
 static int create(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *op, struct fs_attr *root)
@@ -36,6 +43,9 @@ static int remove_volume(struct fs *fs, const struct fs_ctx *ctx, const struct k
 int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op, struct kv_reply *reply)
 {
     if (st->level < kv__op_info(op->code)->level) return -EOPNOTSUPP;
+    if (op->code == KV_QUOTA_SET && st->site != KV_SITE_PRIMARY) return -EROFS;
+    if (op->code == KV_QUOTA_IMPORT && st->site != KV_SITE_STANDBY) return QE_MISMATCH;
+    if (op->code == KV_QUOTA_SET || op->code == KV_QUOTA_IMPORT) return set_account(&st->fs, op);
     if (op->code == KV_VOLUME_SET) return set_limits(&st->fs, op);
     return op->code == KV_VOLUME_DELETE ? remove_volume(&st->fs, ctx, op) : create(&st->fs, ctx, op, &reply->attr);
 }
@@ -65,11 +75,8 @@ void kv__volume_statfs(const struct fs *fs, uint64_t ino, struct kv_statfs *numb
     numbers->limit = v.limit;
 }
 
-static bool is_near(uint64_t limit, uint64_t used, uint64_t margin) { return limit && used + margin > limit; }
-
 bool kv__volume_nearly_full(const struct fs *fs, uint64_t id)
 {
-    struct fs_volume v;
-    return fs_volume_get(fs, id, &v) && (is_near(v.limit.bytes, v.used.bytes + v.unlinked.bytes, KV_LEASE_CREDIT) ||
-                                         is_near(v.limit.files, v.used.files + v.unlinked.files, KV_LEASE_INOS));
+    struct fs_account volume;
+    return fs_account_kind(id) == FS_ACCOUNT_VOLUME && fs_account_get(fs, id, &volume) && fs_account_is_tight(&volume);
 }

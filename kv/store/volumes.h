@@ -4,7 +4,7 @@
 
 #include "kv/store/query.h"
 
-/* Executes an operation that creates, changes or deletes a volume. */
+/* Executes an operation that creates, changes or deletes a volume, or that changes the settings of an account. */
 int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op, struct kv_reply *reply);
 int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
 /* Replaces the cluster's numbers by those of the inode's volume, if it is in one. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "raft/log/grouping.h"
+#include "raft/log/store_change.h"
 #include "raft/links.h"
 
 struct fake_cluster *fake_cluster;
@@ -381,15 +382,19 @@ uint32_t node_members(const struct node *n, struct raft_member out[RAFT_PEERS_MA
 
 const struct identity *node_member_identity(struct node *n, uint64_t id) { return NULL; }
 bool node_next_lost(const struct node *n, struct node_range *at, uint64_t last) { return false; }
+void node_supply(struct node *n, struct node_range range, const uint8_t *bytes) {}
 bool node_scrub_left_damage(const struct node *n) { return false; }
 bool node_awaits_store(const struct node *n) { return false; }
 
 uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]) { return 0; }
 bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes) { return false; }
 struct node_report *node_own_report(struct node *n) { return NULL; }
+struct log *node_log(struct node *n) { return NULL; }
+int node_checkpoint_load(struct log *log, int (*each)(void *arg, struct slice block), void *arg) { return -EIO; }
 const struct node_report *node_member_report(struct node *n, uint64_t id) { return NULL; }
 
 void node_set_copies(struct node *n, uint32_t target, uint32_t min) {}
+void node_keep_surplus(struct node *n, uint64_t index) {}
 
 uint64_t node_members_index(const struct node *n) { return 0; }
 

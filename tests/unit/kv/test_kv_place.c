@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "kv/space/place_plan.h"
+#include "kv/space/place_view.h"
 #include "kv/store/copies.h"
 
 #define GIB (UINT64_C(1) << 30)
@@ -681,10 +682,19 @@ static void a_round_is_bounded_at_50000_bands(void **state)
     assert_int_equal(status.moving_bytes, 30000 * GIB);
 }
 
+static void does_not_wait_for_a_member_whose_log_is_full(void **state)
+{
+    struct place_view view = {.input.nmembers = 1, .members = {{.reachable = true, .report.free_bytes = GIB}}};
+    assert_true(place_view_is_starting(&view));
+    view.members[0].report.free_bytes = 0;
+    assert_false(place_view_is_starting(&view));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(computes_the_bound),
+        cmocka_unit_test(does_not_wait_for_a_member_whose_log_is_full),
         cmocka_unit_test(validates_and_stores_the_settings),
         cmocka_unit_test(cuts_nothing_while_every_member_keeps_everything),
         cmocka_unit_test(fills_unequal_disks),

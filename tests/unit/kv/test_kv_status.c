@@ -39,8 +39,10 @@ static void numbered_lines_become_rows(void **state)
 /* A field that no node writes would silently disable the health rule that reads it. */
 static void a_leader_writes_exactly_the_declared_fields(void **state)
 {
-    static const char conditional[] = " machine_dir memory_available memory_limit memory_low scrub_due "
-                                      "scrub_interval_seconds site standby_lag_seconds tls_ca tls_expires tls_name ";
+    static const char conditional[] =
+        " http_error machine_dir map_limit map_owners map_snapshot_bytes memory_available "
+        "memory_budget memory_limit memory_low mount_revoked promotion_keeps scrub_due "
+        "scrub_interval_seconds site standby_lag_seconds tls_ca tls_expires tls_name ";
     struct world *w = world_new(1);
     struct kv_client *c = client(w, 1, false);
     struct sync put = {0};

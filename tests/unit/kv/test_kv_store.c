@@ -645,7 +645,7 @@ static void random_twins(void **state)
 
 /* ---- images ---- */
 
-static void damaged_images(void **state)
+static void damage_image_of(enum format_level level)
 {
     struct rig *g = rig_new(), *to = rig_new();
     struct kv_op open = op_open(1, true, 0);
@@ -658,7 +658,9 @@ static void damaged_images(void **state)
     }
     struct buf blocks[64] = {{0}};
     unsigned n = 0;
+    g->st->level = level;
     void *snap = kv__snap_begin(g->st);
+    g->st->level = LEVEL_NEWEST;
     struct kv_op more = op_put("later", "x");
     one(g, 400, 0, id, 301, 301, &more);            /* not in the image */
     while (kv__snap_next(snap, &blocks[n]) == 1) n++;
@@ -685,7 +687,7 @@ static void damaged_images(void **state)
     kv__restore_begin(to->st);                      /* a missing block */
     for (unsigned i = 0; i + 1 < n; i++) assert_int_equal(kv__restore_block(to->st, buf_slice(&blocks[i])), 0);
     assert_int_equal(kv__restore_end(to->st, 301), QE_CORRUPT);
-    blocks[0].p[4] = 2;                             /* of the version before */
+    if (level < LEVEL_0_7) blocks[0].p[4] = 2;      /* of the version before */
     kv__restore_begin(to->st);                      /* begun anew, whole */
     for (unsigned i = 0; i < n; i++) assert_int_equal(kv__restore_block(to->st, buf_slice(&blocks[i])), 0);
     assert_int_equal(kv__restore_end(to->st, 301), 0);
@@ -697,6 +699,12 @@ static void damaged_images(void **state)
     for (unsigned i = 0; i < n; i++) buf_free(&blocks[i]);
     rig_free(g);
     rig_free(to);
+}
+
+static void damaged_images(void **state)
+{
+    damage_image_of(LEVEL_0_6);
+    damage_image_of(LEVEL_NEWEST);
 }
 
 /* ---- queries ---- */

@@ -1,0 +1,59 @@
+/* quota.c - see quota.h. */
+#include "kv/proto/quota.h"
+
+void kv_quota_encode(const struct kv_quota *entry, struct buf *out)
+{
+    const struct fs_account *a = &entry->account;
+    const uint64_t numbers[] = {a->id,         a->limit.bytes,    a->limit.files,    a->limit.retained, a->used.bytes,
+                                a->used.files, a->unlinked.bytes, a->unlinked.files, entry->retained};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) put_u64(out, numbers[i]);
+    put_u8(out, (uint8_t)a->limit.given);
+    put_u8(out, entry->refused);
+    put_slice16(out, entry->key);
+}
+
+bool kv_quota_next(struct reader *in, struct kv_quota *out)
+{
+    struct fs_account *a = &out->account;
+    uint64_t *numbers[] = {&a->id,         &a->limit.bytes,    &a->limit.files,    &a->limit.retained, &a->used.bytes,
+                           &a->used.files, &a->unlinked.bytes, &a->unlinked.files, &out->retained};
+    if (in->bad || reader_left(in) == 0) return false;
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) *numbers[i] = get_u64(in);
+    a->limit.given = get_u8(in);
+    out->refused = get_u8(in);
+    out->key = get_slice16(in);
+    in->bad |= fs_account_kind(a->id) > FS_ACCOUNT_GROUP;
+    return !in->bad;
+}
+
+int kv_quota_list(kv_quota_call_fn *call, void *ctx, uint32_t flags, struct buf *entries)
+{
+    struct kv_op op = {.code = KV_QUOTA_LIST, .flags = flags};
+    for (;;) {
+        size_t start = entries->n;
+        int err = call(ctx, &op, entries);
+        if (err || entries->n == start) return err;
+        struct reader in = reader_of(slice_sub(buf_slice(entries), start, entries->n - start));
+        for (struct kv_quota entry; kv_quota_next(&in, &entry); op.off = entry.account.id)
+            if (entry.account.id <= op.off) return QE_FRAME;
+        if (in.bad) return QE_FRAME;
+    }
+}
+
+struct kv_op kv_op_quota_set(uint64_t id, uint32_t unset, struct fs_limits limit)
+{
+    return (struct kv_op){.code = KV_QUOTA_SET,
+                          .ino = id,
+                          .flags = limit.given,
+                          .mode = unset,
+                          .len = limit.bytes,
+                          .off = limit.files,
+                          .off2 = limit.retained};
+}
+
+bool kv_same_settings(const struct fs_limits *a, const struct fs_limits *b)
+{
+    return a->given == b->given && (!(a->given & FS_LIMIT_BYTES) || a->bytes == b->bytes) &&
+           (!(a->given & FS_LIMIT_FILES) || a->files == b->files) &&
+           (!(a->given & FS_LIMIT_RETAINED) || a->retained == b->retained);
+}

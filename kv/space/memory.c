@@ -1,0 +1,156 @@
+/* memory.c - see memory.h. */
+#include "kv/space/memory.h"
+
+#include "kv/space/budget.h"
+#include "kv/store/lease_table.h"
+#include "kv/store/locks.h"
+
+#define BUFFER_BYTES   (UINT64_C(128) * MIB) /* the log's cache, the watch history and requests in flight */
+#define SHORT_BYTES    (UINT64_C(96) * MIB)
+#define CRITICAL_BYTES (UINT64_C(32) * MIB)
+#define FILE_BYTES     UINT64_C(512) /* a file with a long name or with inline data */
+#define EXTENT_BYTES   UINT64_C(64)
+
+enum {
+    ASSUMED_FILES = 1024, /* the weight of FILE_BYTES in the average size of a file */
+    COPIED_EXTENTS_MAX = 16384,
+    FEW_LEASES = 1024,
+    FEW_SESSIONS = 1024,
+    FEW_LOCKS = 64,         /* on one file */
+    FEW_LOCKED_FILES = 256, /* of one mount */
+};
+
+/* ---- budgets ---- */
+
+/* Two fifths remain for the ceiling, the log's index, gaps in the heap, and the old pages that a checkpoint or a backup
+ * retains. If these take more, the budget shrinks. Other programs affect only the cache. */
+struct memory_plan memory_plan_of(const struct kv_memory *memory, uint64_t map_bytes, uint64_t cached_bytes)
+{
+    uint64_t limit = memory->limit, share = (limit - min_u64(BUFFER_BYTES, limit / 2)) / 5 * 3;
+    uint64_t overhead = plan_minus(memory->used, map_bytes + cached_bytes);
+    uint64_t spare = plan_minus(memory->available + cached_bytes, min_u64(SHORT_BYTES, limit / 4));
+    return (struct memory_plan){
+        .budget = max_u64(min_u64(share, plan_minus(limit - limit / 6, overhead)), 1),
+        .log_cache = max_u64(min_u64(spare, limit / 16), MIB),
+        .writes = max_u64(limit / 16, KV_DATA_MAX),
+        .unsent = max_u64(limit / 16, KV_DATA_MAX),
+        .critical = memory->available < min_u64(CRITICAL_BYTES, limit / 8) && memory->used > limit / 2,
+    };
+}
+
+uint64_t memory_ceiling(uint64_t budget) { return budget + budget / 8; }
+
+uint64_t memory_majority_budget(const uint64_t *budgets, unsigned n, unsigned voters)
+{
+    uint64_t best = 0;
+    check(n <= voters);
+    for (unsigned i = 0; i < n; i++) {
+        unsigned enough = 0;
+        for (unsigned k = 0; k < n; k++) enough += !budgets[k] || budgets[k] >= budgets[i];
+        if (enough > voters / 2 || enough == n) best = max_u64(best, budgets[i]);
+    }
+    return best;
+}
+
+uint64_t memory_files_left(uint64_t budget, uint64_t map_bytes, uint64_t files)
+{
+    uint64_t average = (map_bytes + ASSUMED_FILES * FILE_BYTES) / (files + ASSUMED_FILES) + 1;
+    return (plan_minus(budget, map_bytes) + average - 1) / average;
+}
+
+/* ---- changes ---- */
+
+/* A key can create a directory for each of its slashes. */
+static uint64_t growth_of_key(struct slice key)
+{
+    uint64_t bytes = FILE_BYTES + 2 * key.n;
+    for (size_t i = 0; i < key.n; i++) bytes += key.p[i] == '/' ? FILE_BYTES : 0;
+    return bytes;
+}
+
+static uint64_t growth_of_transaction(struct slice request)
+{
+    struct kv_txn txn;
+    uint64_t bytes = 0;
+    if (kv_txn_decode(request, &txn)) return 0;
+    for (unsigned branch = 0; branch < 2; branch++)
+        for (unsigned i = 0; i < txn.nsteps[branch]; i++) bytes += growth_of_key(txn.steps[branch][i].key);
+    return bytes;
+}
+
+uint64_t memory_growth_of(const struct kv_op *op)
+{
+    switch (op->code) {
+    case KV_SETXATTR:
+        return FILE_BYTES + op->data.n;
+    case KV_COPY_RANGE:
+    case KV_FALLOCATE:
+        return FILE_BYTES + min_u64(op->len, COPIED_EXTENTS_MAX) * EXTENT_BYTES;
+    case KV_TXN:
+        return growth_of_transaction(op->data);
+    case KV_LEASE_STREAM:
+        return min_u64(op->len, KV_LEASE_BATCH_MAX) * FILE_BYTES;
+    case KV_STANDBY_IMPORT:
+        return 4 * op->name2.n + min_u64(op->data.n, 16 * op->name2.n);
+    default:
+        return growth_of_key(op->name) + 2 * op->name2.n;
+    }
+}
+
+/* Decides for a change that a full disk accepts. A mount whose request for leases fails gives up all its leases, and
+ * continues to work. */
+static bool enlarges_map(const struct kv__store *st, uint64_t session, const struct kv_op *op)
+{
+    struct kv__holder holder;
+    bool saves_rows = st->fs.newest.id != 0;
+    switch (op->code) {
+    case KV_FALLOCATE: /* A hole splits an extent. */
+        return true;
+    case KV_RENAME:
+        return saves_rows || op->flags & FS_RENAME_WHITEOUT || op->name2.n > op->name.n;
+    case KV_SETATTR:
+        return saves_rows && !(op->flags & FS_SET_SIZE && op->len == 0);
+    case KV_SETFLAGS: /* Deleting a file can require clearing a flag. */
+        return saves_rows && op->flags & op->mode;
+    case KV_LEASE_ACQUIRE:
+        return kv__holder_load(st->map, session, &holder) && holder.leases > FEW_LEASES;
+    default:
+        return false;
+    }
+}
+
+/* These changes have been promised: writes that a mount has acknowledged, and writes to a range of fallocate. */
+static bool is_promised(const struct fs *fs, const struct kv_op *op)
+{
+    return op->code == KV_LEASE_RESUME || (fs_reserved(fs) && kv__writes_allocated_range(fs, op));
+}
+
+/* Readers need locks too, so only masses of them are refused. A mount before 0.7.0 repeats a refused unlock until it
+ * succeeds, so an unlock may split a range up to the ceiling. */
+static bool refuses_lock(const struct kv__store *st, bool at_ceiling, uint64_t session, const struct kv_op *op)
+{
+    const struct kv__lock_growth growth = kv__locks_growth(st, session, op);
+    if (growth.after <= growth.before || (growth.unlocks && !at_ceiling)) return false;
+    return growth.after > FEW_LOCKS || (at_ceiling && kv__locks_on_more_files(st, session, FEW_LOCKED_FILES));
+}
+
+bool memory_exceeds_lock_share(const struct kv__store *st, uint64_t budget, uint64_t lock_bytes, uint64_t session,
+                               const struct kv_op *op)
+{
+    uint64_t share = memory_share(budget);
+    check(budget > 0);
+    if (op->code != KV_LOCK || lock_bytes < share) return false;
+    return refuses_lock(st, lock_bytes >= memory_ceiling(share), session, op);
+}
+
+int memory_refusal(const struct kv__store *st, uint64_t budget, uint64_t session, const struct kv_op *op)
+{
+    uint64_t used = omap_bytes(st->map);
+    check(budget > 0);
+    if (used < budget) return 0;
+    bool at_ceiling = used >= memory_ceiling(budget);
+    if (op->code == KV_LOCK) return refuses_lock(st, at_ceiling, session, op) ? -ENOLCK : 0;
+    if (op->code == KV_SESSION_OPEN) return at_ceiling && st->sessions >= FEW_SESSIONS ? QE_BUSY : 0;
+    if (kv__full_disk_error(st, op)) return at_ceiling || !is_promised(&st->fs, op) ? -ENOSPC : 0;
+    return at_ceiling && enlarges_map(st, session, op) ? -ENOSPC : 0;
+}
