@@ -7,6 +7,7 @@
 #define DATA_IDLE_NS   (30 * NS_PER_S)  /* File data is dropped when no file has been used for this long. */
 #define ENTRY_IDLE_NS  (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
 #define IDLE_CHECK_NS  (5 * NS_PER_S)
+#define RETURN_NS      (20 * NS_PER_S)
 #define STEP_ENTRIES   4096u /* bounds the pause for returning idle or surplus leases */
 #define STEP_NS        (20 * NS_PER_MS)
 #define PATTERN_SHARE  16u /* Access patterns take at most 1/16 of the limit. */
@@ -99,6 +100,15 @@ void cache_charge(struct cache *c, uint64_t bytes)
     c->charged = min_u64(bytes, c->config.bytes / CACHE_CHARGE_SHARE);
 }
 
+/* The hook walks the whole heap, and during a long job a few entries become idle at every tick. */
+static void return_memory(struct cache *c)
+{
+    if (c->now < c->entries.shrink_at) return cache__tick_by(c, c->entries.shrink_at);
+    c->entries.shrunk = false;
+    c->entries.shrink_at = c->now + RETURN_NS;
+    c->config.hooks.shrunk(c->config.hooks.arg);
+}
+
 static void shrink_if_idle(struct cache *c)
 {
     bool shrunk = c->data_used && c->now - c->data_used >= DATA_IDLE_NS;
@@ -115,7 +125,8 @@ static void shrink_if_idle(struct cache *c)
         }
         shrunk |= evict(c, oldest(c));
     }
-    if (shrunk) c->config.hooks.shrunk(c->config.hooks.arg);
+    c->entries.shrunk |= shrunk;
+    if (c->entries.shrunk) return_memory(c);
 }
 
 void cache__tick_by(struct cache *c, uint64_t at)
@@ -190,8 +201,10 @@ void cache_free(struct cache *c)
     cache__ranges_free(&c->data);
     cache__patterns_free(&c->patterns);
     cache__entries_free(&c->entries);
+    buf_free(&c->leases.tight);
     omap_free(c->current_names);
     loans_free(c->kernel.names);
+    free(c->kernel.searches);
     cache__snapshots_free(c->snapshots);
     kv_replica_free(c->replica);
     free(c);

@@ -6,6 +6,7 @@
  * There is one recovery for every doubt, such as a lost reply or a revocation: the cache stops
  * answering, commits what it still can, forgets everything and opens a new epoch. */
 #include "cache/state.h"
+#include "kv/proto/tight.h"
 
 #define REOPEN_NS (1 * NS_PER_S) /* after the store has refused to open an epoch */
 /* The time between a writer's immediate polls, which bound the leader's clock tightly. */
@@ -26,6 +27,10 @@ bool cache__renew(struct cache *c, struct reader *in, uint64_t sent)
 {
     struct epoch *epoch = &c->epoch;
     struct kv_lease_renewal renewal = kv_lease_renewal_decode(in);
+    if (renewal.tight.n) {
+        buf_clear(&c->leases.tight);
+        put_bytes(&c->leases.tight, renewal.tight);
+    }
     if (renewal.epoch != epoch->id) {
         epoch->refused = true;
         cache__epoch_close(c);
@@ -60,7 +65,7 @@ static void send_poll(struct cache *c)
     epoch->polling = true;
     epoch->polled = c->now;
     epoch->poll = (struct kv_call){.op = {.code = KV_LEASE_POLL, .off = epoch->id}, .done = on_polled, .arg = c};
-    epoch->poll.op.flags = urgent ? KV_LEASE_NO_WAIT : 0;
+    epoch->poll.op.flags = kv_tight_tag(buf_slice(&c->leases.tight)) | (urgent ? KV_LEASE_NO_WAIT : 0);
     kv_call(c->client, &epoch->poll);
 }
 

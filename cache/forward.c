@@ -73,6 +73,13 @@ static void send_op(struct request *r, const struct kv_op *op, void (*done)(stru
     kv_call(r->cache->client, &r->call);
 }
 
+void cache__request_end_turn(struct request *r, bool committed)
+{
+    struct cache *c = r->cache;
+    if (committed) cache__turns_committed(c->requests.turns, r->op.data.n, r->sent.time, c->now);
+    if (cache__turn_end(c->requests.turns, &r->turn, committed, c->now)) cache__wake(c);
+}
+
 static void on_recalled(struct kv_call *call, const struct kv_reply *reply)
 {
     struct request *r = call->arg;
@@ -142,6 +149,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     struct request *r = call->arg;
     struct cache *c = cache__enter(r->cache);
     r->in_flight = false;
+    cache__request_end_turn(r, reply->status >= 0 && kv_is_change(r->op.code));
     if (reply->status == QE_LEASED && !r->abandoned) {
         await_recall(r);
         return;
@@ -160,11 +168,22 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     if (r->pinned.n) take_outcome(r, reply);
     if (reply->update.n && !kv_is_change(r->op.code))
         cache__wall_observe(&c->wall, kv_lease_update_time(reply->update), r->sent.time, c->now);
+    if (reply->status >= 0 && r->op.code == KV_GETATTR) cache__note_calm(c, &reply->attr);
     if (reply->status >= 0 && (r->op.code == KV_LOOKUP || kv_created(&r->op, reply)))
         cache__seen_at(c, cache__entry(c, reply->attr.ino), r->op.ino, r->op.name);
     r->user->session = call->session;
     r->user->seq = call->seq;
     cache__epoch_step(c);
+    cache__request_finish(r, reply);
+}
+
+static void on_uncached_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    cache__enter(r->cache);
+    cache__request_end_turn(r, reply->status >= 0);
+    r->user->session = call->session;
+    r->user->seq = call->seq;
     cache__request_finish(r, reply);
 }
 
@@ -260,7 +279,23 @@ static void send_request(struct request *r)
     check(r->chunk <= c->stream.committed);
     if (r->op.code == KV_RELEASE) release_orphans(c, r->op.data);
     if (r->op.code == KV_WRITE && c->config.writeback && cache__stream_too_slow(c, r->op.data.n)) give_up_exclusive(c);
-    send_op(r, &r->op, on_reply);
+    send_op(r, &r->op, c->config.bytes ? on_reply : on_uncached_reply);
+}
+
+static void send_in_turn(struct request *r)
+{
+    struct cache *c = r->cache;
+    if (r->op.code != KV_WRITE ||
+        cache__turn_begin(c->requests.turns, &r->turn, r->op.caller.uid, r->op.data.n, c->now))
+        send_request(r);
+    else
+        cache__request_wait(r, &c->requests.sent);
+}
+
+void cache__send_queued(struct cache *c)
+{
+    for (struct cache_turn *turn; (turn = cache__turns_next(c->requests.turns, c->now));)
+        send_request(container_of(turn, struct request, turn));
 }
 
 void cache__request_proceed(struct request *r)
@@ -278,7 +313,7 @@ void cache__request_proceed(struct request *r)
         refuse_damaged(r, r->op.ino);
         cache__request_end(r, r->failure);
     } else if (!vet_rename(r)) {
-        send_request(r);
+        send_in_turn(r);
     }
 }
 

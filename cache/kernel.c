@@ -33,7 +33,11 @@ void cache__kernel_tick(struct cache *c)
     if (loans_bytes(c->kernel.names)) cache__tick_by(c, c->now + LOANS_TICK_NS);
 }
 
-void cache__recall_names(struct cache *c, uint64_t dir) { loans_recall(names_now(c), dir); }
+void cache__recall_names(struct cache *c, uint64_t ino)
+{
+    loans_recall(names_now(c), ino);
+    loans_recall_inode(c->kernel.names, ino);
+}
 
 void cache__disturb(const struct cache *c, struct entry *e)
 {
@@ -68,6 +72,9 @@ uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_
     struct loans_offer offer = {
         .at = at, .thread = thread, .subdirectory = attr && S_ISDIR(attr->mode) ? attr->ino : 0};
     if (!dir || (!offer.subdirectory && c->now < dir->loan.quiet_at)) return 0;
+    if (attr && !leased(c, attr->ino)) return 0;
+    if (!attr && !cache__searches_note(c->kernel.searches, at, c->now)) return 0;
+    offer.ino = attr ? attr->ino : 0;
     offer.absent = !attr;
     offer.is_long = offer.absent && is_settled(c, dir) && is_searched(c, dir);
     cache__tick_by(c, c->now + LOANS_TICK_NS);
@@ -99,6 +106,7 @@ void cache__kernel_init(struct cache *c)
     struct loans_hooks hooks = {
         .arg = c, .is_leased = is_leased, .invalidate = close_gate, .probe = probe, .expire = expire};
     c->kernel.names = loans_new(hooks, c->config.loans_summary, c->config.bytes / NAMES_SHARE);
+    c->kernel.searches = cache__searches_new();
     list_init(&c->kernel.lent);
 }
 

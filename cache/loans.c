@@ -7,11 +7,15 @@
 
 #define RECORD_OVERHEAD 96u /* rows of the maps, and the allocator's header */
 #define MOVED_SLOTS     256u
+#define INODE_BUCKETS   1024u
 #define CRASH_MARGIN_NS (150 * NS_PER_MS) /* for replies with short timeouts, which include all attributes */
 
 struct name_loan {
-    struct list aging;   /* in loans.aging unless it is awaited or changing */
+    struct list aging;    /* in loans.aging unless it is awaited or changing */
+    struct list by_inode; /* in loans.by_inode unless `ino` is 0 */
+    uint64_t ino;
     uint64_t until;      /* when the replies with a receipt have timed out */
+    uint64_t lent_at;    /* the time of the latest reply */
     uint64_t stalled_at; /* when all threads that owe a receipt count as stalled */
     uint64_t ticket;     /* of the expiry in flight, or 0 */
     uint32_t awaited;    /* replies without a receipt */
@@ -30,6 +34,9 @@ struct borrower {
     uint64_t subdirectory;
     uint64_t since;
     bool absent; /* The kernel installs an absent name without sleeping. */
+    bool has_pages;
+    bool slept; /* It has installed the reply, or holds the lock of `dir`. */
+    uint64_t dir, ticket;
     bool probed;
     uint64_t first_run_ns, last_run_ns;
 };
@@ -38,6 +45,7 @@ struct loans {
     struct loans_hooks hooks;
     struct omap *all, *suspects; /* (directory, name) to a pointer */
     struct list aging[2];        /* short and long loans, roughly in the order of their ends */
+    struct list by_inode[INODE_BUCKETS];
     struct borrower borrowers[LOANS_THREADS_MAX];
     unsigned slots; /* No borrower has this index or a higher one. */
     struct loans_summary *summary, own_summary;
@@ -61,6 +69,12 @@ static bool is_live(const struct loans *l, const struct name_loan *n) { return n
 static bool is_usable(const struct loans *l, const struct name_loan *n)
 {
     return l->now < n->until || (n->awaited && l->now < n->stalled_at);
+}
+
+static bool holds_call(const struct loans *l, const struct name_loan *n, uint64_t since)
+{
+    uint64_t limit = max_u64(n->lent_at + LOANS_PAUSE_NS, since) + timeout_of(n->is_long) + LOANS_ROUNDING_NS;
+    return l->now < limit ? is_usable(l, n) : !n->is_long && l->now < n->until;
 }
 
 static struct slice pointer_to(struct name_loan *const *n) { return slice_of(n, sizeof(void *)); }
@@ -117,11 +131,19 @@ static struct name_loan *record_for(struct loans *l, struct loans_name at)
         *n = (struct name_loan){.key_size = (uint16_t)key.n};
         memcpy(n->key, key.p, key.n);
         list_init(&n->aging);
+        list_init(&n->by_inode);
         omap_put(l->all, key, pointer_to(&n));
         l->bytes += bytes_of(n);
     }
     classify(l, n);
     return n;
+}
+
+static void set_inode(struct loans *l, struct name_loan *n, uint64_t ino)
+{
+    n->ino = ino;
+    list_remove(&n->by_inode);
+    if (ino) list_push_back(&l->by_inode[ino % INODE_BUCKETS], &n->by_inode);
 }
 
 static void free_record(struct loans *l, struct name_loan *n)
@@ -130,6 +152,7 @@ static void free_record(struct loans *l, struct name_loan *n)
     if (n->suspect) omap_del(l->suspects, key_of(n));
     omap_del(l->all, key_of(n));
     list_remove(&n->aging);
+    list_remove(&n->by_inode);
     l->summary->long_loans -= n->is_long;
     l->bytes -= bytes_of(n);
     free(n);
@@ -165,6 +188,7 @@ static void await_receipt(const struct loans *l, struct borrower *b, struct name
 {
     put_bytes(&b->loans, pointer_to(&n));
     n->awaited++;
+    n->lent_at = l->now;
     n->stalled_at = l->now + LOANS_STALL_NS;
     n->ticket = 0;
 }
@@ -186,7 +210,8 @@ static struct borrower *borrower_for(struct loans *l, int32_t thread)
     if (slot == l->slots) l->slots++;
     l->summary->threads[slot] = thread;
     l->borrowers[slot].since = l->now;
-    l->borrowers[slot].probed = false;
+    l->borrowers[slot].probed = l->borrowers[slot].slept = false;
+    l->borrowers[slot].ticket = 0;
     return &l->borrowers[slot];
 }
 
@@ -234,6 +259,7 @@ static void probe(struct loans *l, unsigned slot)
         take_receipt(l, slot);
         return;
     }
+    b->slept |= seen.blocked && seen.run_ns && !b->has_pages && !b->change.kind;
     if (b->probed && seen.run_ns == b->last_run_ns) return;
     b->probed = true;
     b->last_run_ns = seen.run_ns;
@@ -252,11 +278,20 @@ uint64_t loans_lend(struct loans *l, const struct loans_offer *offer)
     if (!b) return 0;
     l->summary->long_loans += offer->is_long && !n->is_long;
     n->is_long |= offer->is_long;
+    b->dir = offer->at.dir;
+    set_inode(l, n, offer->ino);
     b->absent = offer->absent;
     b->subdirectory = offer->subdirectory;
     await_receipt(l, b, n);
     classify(l, n);
     return timeout_of(offer->is_long);
+}
+
+void loans_note_pages(struct loans *l, int32_t thread)
+{
+    unsigned slot = slot_of(l, thread);
+    check(thread && slot < l->slots);
+    l->borrowers[slot].has_pages = true;
 }
 
 /* A late reply for the old name would give its timeout to the moved entry. */
@@ -285,6 +320,17 @@ void loans_recall(struct loans *l, uint64_t dir)
     struct omap_iter it;
     for (struct name_loan *n = first_in(&it, l->all, dir); n; n = next_in(&it, dir)) {
         if (n->stale) continue;
+        n->stale = true;
+        classify(l, n);
+    }
+}
+
+void loans_recall_inode(struct loans *l, uint64_t ino)
+{
+    list_for_each(link, &l->by_inode[ino % INODE_BUCKETS])
+    {
+        struct name_loan *n = container_of(link, struct name_loan, by_inode);
+        if (n->ino != ino || n->stale) continue;
         n->stale = true;
         classify(l, n);
     }
@@ -336,15 +382,18 @@ struct loans_change loans_begin_change(struct loans *l, enum loans_change_kind k
 
 /* If another client has replaced the source, the kernel moves an entry for the wrong inode, and a walk that has passed
  * the gate already could find it. The caller holds the directory's lock, so the entry has to time out. */
-bool loans_admit_change(struct loans *l, struct loans_change change)
+bool loans_admit_change(struct loans *l, struct loans_change change, uint64_t since)
 {
     for (unsigned i = 0; i < moved_names(change.kind); i++) {
         const struct name_loan *source = change.names[i];
         examine(l, dir_of(source));
         if (!source->stale) continue;
-        if (is_usable(l, source)) return false;
+        if (holds_call(l, source, since)) return false;
         change.names[1 - i]->stale = true;
     }
+    uint64_t source = change.names[0]->ino;
+    set_inode(l, change.names[0], change.kind == LOANS_EXCHANGE ? change.names[1]->ino : 0);
+    if (change.kind >= LOANS_RENAME) set_inode(l, change.names[1], source);
     return true;
 }
 
@@ -373,7 +422,10 @@ bool loans_are_sound(const struct loans *l, uint64_t dir)
 /* Revalidation takes no lock, so a reply without a receipt could undo the expiry. */
 static bool can_expire(const struct loans *l, const struct name_loan *n)
 {
-    return !n->awaited && !n->changing && !n->ticket && l->now < n->until;
+    if (n->changing || n->ticket) return false;
+    for (const struct borrower *b = l->borrowers; n->awaited && b < l->borrowers + l->slots; b++)
+        if (!(b->slept && b->dir == dir_of(n)) && has_loan(b, n)) return false;
+    return is_live(l, n);
 }
 
 static void start_expiry(struct loans *l, uint64_t dir)
@@ -388,23 +440,29 @@ static void start_expiry(struct loans *l, uint64_t dir)
     bool started = names.n && l->hooks.expire(l->hooks.arg, dir, buf_slice(&names), ++l->tickets);
     buf_free(&names);
     if (!started) return;
+    for (struct borrower *b = l->borrowers; b < l->borrowers + l->slots; b++)
+        if (b->slept && b->dir == dir && !b->ticket) b->ticket = l->tickets;
     for (struct name_loan *n = first_in(&it, l->suspects, dir); n; n = next_in(&it, dir))
         if (can_expire(l, n)) n->ticket = l->tickets;
 }
 
-bool loans_admit(struct loans *l, uint64_t dir)
+bool loans_admit(struct loans *l, uint64_t dir, uint64_t since)
 {
     struct omap_iter it;
     examine(l, dir);
     start_expiry(l, dir);
     for (const struct name_loan *n = first_in(&it, l->suspects, dir); n; n = next_in(&it, dir))
-        if (is_usable(l, n)) return false;
+        if (holds_call(l, n, since)) return false;
     return true;
 }
 
 void loans_expired(struct loans *l, uint64_t dir, uint64_t ticket)
 {
     struct omap_iter it;
+    for (unsigned slot = 0; slot < l->slots; slot++) {
+        const struct borrower *b = &l->borrowers[slot];
+        if (b->dir == dir && b->ticket && b->ticket <= ticket) take_receipt(l, slot);
+    }
     for (struct name_loan *n = first_in(&it, l->all, dir); n; n = next_in(&it, dir)) {
         if (n->ticket != ticket) continue;
         n->ticket = n->until = 0;
@@ -421,6 +479,8 @@ void loans_advance(struct loans *l, uint64_t clock)
     l->now += min_u64(clock - l->clock, LOANS_STEP_MAX_NS);
     l->clock = clock;
 }
+
+uint64_t loans_now(const struct loans *l) { return l->now; }
 
 void loans_tick(struct loans *l)
 {
@@ -469,6 +529,7 @@ struct loans *loans_new(struct loans_hooks hooks, struct loans_summary *summary,
     l->bytes_max = bytes_max;
     list_init(&l->aging[false]);
     list_init(&l->aging[true]);
+    for (unsigned i = 0; i < INODE_BUCKETS; i++) list_init(&l->by_inode[i]);
     return l;
 }
 

@@ -4,7 +4,7 @@
  * walk checks a directory's permissions before it uses a name there, and invalidating attributes never blocks. The
  * attributes of a directory are therefore a gate for its names:
  *
- *  1. A loan becomes suspect when the lease of its directory ends, or while this mount changes the name.
+ *  1. A loan becomes suspect when the lease of its directory or inode ends, or while this mount changes the name.
  *  2. The directory's attributes are then invalidated, and are not lent again while it has a suspect loan.
  *  3. Its GETATTR is held until those names have been expired, corrected by the kernel, or have timed out.
  *
@@ -12,16 +12,21 @@
  * that this has happened: the thread sends its next request, sleeps, ends, or uses CPU time. Time alone is no receipt.
  *
  * A thread can be blocked behind a held GETATTR. If it has not run for LOANS_STALL_NS, whatever it had installed has
- * timed out, so a GETATTR may pass. Its loans stay suspect, and close the gate again as soon as it runs. */
+ * timed out, so a GETATTR may pass. Its loans stay suspect, and close the gate again as soon as it runs.
+ *
+ * A thread that waits for another disk gives no receipt either. However, an installation sleeps only under the
+ * directory's lock, or for the pages of a file. So once the thread has slept, an expiry is a receipt, because it takes
+ * that lock. Failing that, a call waits only for names that were installed before it, or within LOANS_PAUSE_NS. */
 #ifndef QFS_CACHE_LOANS_H
 #define QFS_CACHE_LOANS_H
 
 #include "base/base.h"
 
 #define LOANS_SHORT_NS    (100 * NS_PER_MS)
-#define LOANS_LONG_NS     (1000 * NS_PER_MS)
-#define LOANS_ROUNDING_NS (20 * NS_PER_MS) /* The kernel adds up to two ticks to a timeout. */
-#define LOANS_STALL_NS    (LOANS_LONG_NS + LOANS_ROUNDING_NS)
+#define LOANS_LONG_NS     (400 * NS_PER_MS)
+#define LOANS_PAUSE_NS    (1000 * NS_PER_MS) /* A thread that takes so long to install a reply counts as paused. */
+#define LOANS_ROUNDING_NS (20 * NS_PER_MS)   /* The kernel adds up to two ticks to a timeout. */
+#define LOANS_STALL_NS    (LOANS_PAUSE_NS + LOANS_ROUNDING_NS)
 #define LOANS_INSTALL_NS  (5 * NS_PER_MS) /* of CPU time; far more than installing a reply takes */
 #define LOANS_TICK_NS     (20 * NS_PER_MS)
 #define LOANS_STEP_MAX_NS (2 * LOANS_TICK_NS)
@@ -61,12 +66,14 @@ struct loans *loans_new(struct loans_hooks hooks, struct loans_summary *summary,
 void loans_free(struct loans *l);
 /* Sets the time for the calls that follow. */
 void loans_advance(struct loans *l, uint64_t clock);
+uint64_t loans_now(const struct loans *l);
 
 /* ---- lending ---- */
 
 struct loans_offer {
     struct loans_name at;
     int32_t thread;        /* that gets the reply; 0 if it cannot be observed */
+    uint64_t ino;          /* that has the name, or 0; it must be leased */
     uint64_t subdirectory; /* the inode that has the name, if that is a directory */
     bool absent;
     bool is_long; /* only for an absent name */
@@ -74,6 +81,8 @@ struct loans_offer {
 
 /* Returns the timeout for a current name of a leased directory, or 0. The reply must follow at once. */
 uint64_t loans_lend(struct loans *l, const struct loans_offer *offer);
+/* The name that the thread has just borrowed is that of a file with cached pages. */
+void loans_note_pages(struct loans *l, int32_t thread);
 /* Takes every lookup that finds a directory, because the kernel then moves its entry to that name. */
 void loans_found_directory(struct loans *l, struct loans_name at, uint64_t ino);
 /* The kernel moves the entry of a directory. A revalidation of the old name may be on its way, and if the directory
@@ -87,6 +96,9 @@ void loans_receipt(struct loans *l, int32_t thread);
 
 /* The names of the directory may now change without the kernel's knowledge. */
 void loans_recall(struct loans *l, uint64_t dir);
+/* The owner of the inode may now change. Its names become suspect, because chmod(2), utimes(2) and sticky directories
+ * use the owner that the last lookup brought. */
+void loans_recall_inode(struct loans *l, uint64_t ino);
 
 enum loans_change_kind { LOANS_NO_CHANGE, LOANS_ONE_NAME, LOANS_RENAME, LOANS_EXCHANGE };
 
@@ -102,8 +114,9 @@ static inline unsigned loans_names_of(enum loans_change_kind kind)
 
 /* Precedes a change that the kernel has requested. */
 struct loans_change loans_begin_change(struct loans *l, enum loans_change_kind kind, const struct loans_name *names);
-/* Whether the kernel may be told now that the change has succeeded. If not, the caller asks again soon. */
-bool loans_admit_change(struct loans *l, struct loans_change change);
+/* Whether the kernel may be told now that the change has succeeded. If not, the caller asks again soon. `since` is
+ * the value of loans_now() at its first attempt. */
+bool loans_admit_change(struct loans *l, struct loans_change change, uint64_t since);
 /* Follows its reply. `thread` will correct the kernel's names; pass 0 if that is not certain. */
 void loans_end_change(struct loans *l, struct loans_change change, int32_t thread);
 
@@ -112,7 +125,7 @@ void loans_end_change(struct loans *l, struct loans_change change, int32_t threa
 /* Whether the attributes of the directory may be lent. */
 bool loans_are_sound(const struct loans *l, uint64_t dir);
 /* Whether a GETATTR of the directory may be answered now. If not, the caller asks again soon. */
-bool loans_admit(struct loans *l, uint64_t dir);
+bool loans_admit(struct loans *l, uint64_t dir, uint64_t since);
 void loans_expired(struct loans *l, uint64_t dir, uint64_t ticket);
 
 /* ---- upkeep ---- */

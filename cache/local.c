@@ -1,5 +1,5 @@
 /* local.c - answers queries, and with write-back executes changes, on the replica. */
-#include "cache/state.h"
+#include "cache/quota.h"
 
 #include <sys/stat.h>
 
@@ -151,6 +151,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
     if (created) cache__stream_base(c, &(struct base){.attr = reply->attr, .created = true});
     uint64_t chunk = cache__stream_merge(c, op, reply->attr.ctime);
     if (!chunk) chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
+    c->stream.write.file_size = reply->attr.size;
     c->stats.local_changes++;
     /* Other processes can see the change now, but the kernel updates its attributes only when the caller resumes. */
     if (op->code == KV_WRITE || op->code == KV_SETATTR) cache__invalidate(c, f->entry[0]);
@@ -190,8 +191,9 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
         return may_ask || c->leases.asking_inos ? VERDICT_STALL : VERDICT_FORWARD;
     }
     if (verdict == VERDICT_STALL || !cache__stream_admits(c, op)) return VERDICT_STALL;
-    execute(&f, op, reply);
-    return VERDICT_DONE;
+    verdict = cache__quota_admit(c, op);
+    if (verdict == VERDICT_DONE) execute(&f, op, reply);
+    return verdict;
 }
 
 /* cp(1) uses copy_file_range for every file. A small copy becomes a read and a write, and a copy at the end of the

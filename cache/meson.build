@@ -13,6 +13,7 @@ cache_sources = files(
   'loss.c',
   'pace.c',
   'pattern.c',
+  'quota.c',
   'ranges.c',
   'readahead.c',
   'recovery.c',
@@ -21,9 +22,11 @@ cache_sources = files(
   'rescue.c',
   'rescue_plan.c',
   'scan.c',
+  'searches.c',
   'snapshots.c',
   'stream.c',
   'tour.c',
+  'turns.c',
   'wall.c',
 )
 cache_lib = static_library('qfs_cache', cache_sources, include_directories: root, dependencies: [kv_dep])

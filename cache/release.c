@@ -1,6 +1,8 @@
 /* release.c - keeps track of the leases that the mount holds, and returns them. */
 #include "cache/state.h"
 
+#include <sys/stat.h>
+
 #define EXCLUSIVE_IDLE_NS (1 * NS_PER_S)
 #define SIBLING_IDLE_NS   (50 * NS_PER_MS)
 #define CHECK_NS          (50 * NS_PER_MS)
@@ -8,6 +10,7 @@
 #define SWEEP_RECALLS     3u    /* So many recalls in a directory within SWEEP_NS suggest that more will follow. */
 #define SWEEP_ENTRIES     1024u /* A few changes must not cost a reader all leases in a large directory. */
 #define SWEEP_NS          (1 * NS_PER_S)
+#define CALM_REPLIES      256u /* They cost far more than a lease and its recall. */
 
 static const struct backoff_rule CONTENDED = {1 * NS_PER_S, 30 * NS_PER_S, BACKOFF_MEMORY_NS};
 
@@ -35,7 +38,7 @@ void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
 static void stop_relying(struct cache *c, struct entry *e)
 {
     e->level = KV_LEASE_NONE;
-    e->demand.misses = e->demand.served = 0;
+    e->demand.misses = e->demand.served = e->demand.calm_left = 0;
     cache__data_truncate(c, e->ino, 0);
     cache__invalidate(c, e);
     cache__recall_names(c, e->ino);
@@ -118,7 +121,20 @@ void cache__recall(struct cache *c, const struct kv_lease_request *recall)
         return;
     }
     backoff_fail(&e->demand.shared, &CONTENDED, c->now);
+    e->demand.calm_left = CALM_REPLIES;
     release_siblings(c, e->parent);
+}
+
+/* One change every few seconds would otherwise keep the pause at its maximum, while each path through the directory
+ * costs two round trips. */
+void cache__note_calm(struct cache *c, const struct fs_attr *attr)
+{
+    struct entry *dir = S_ISDIR(attr->mode) ? cache__find(c, attr->ino) : NULL;
+    if (!dir || !dir->demand.calm_left) return;
+    struct demand *d = &dir->demand;
+    if (d->calm_ctime != (uint32_t)attr->ctime) d->calm_left = CALM_REPLIES;
+    d->calm_ctime = (uint32_t)attr->ctime;
+    if (--d->calm_left == 0) d->shared.until = min_u64(d->shared.until, c->now);
 }
 
 void cache__release_idle(struct cache *c)

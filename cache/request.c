@@ -12,6 +12,7 @@ static struct kv_call *request_free(struct request *r)
 {
     struct kv_call *user = r->user;
     cache__request_unpin(r);
+    cache__request_end_turn(r, false);
     list_remove(&r->link);
     clock_disarm(r->cache->clock, &r->deadline);
     buf_free(&r->bytes);
@@ -87,6 +88,7 @@ static void retry(struct request *r)
     struct kv_reply reply = {.status = r->failure};
     enum verdict verdict = r->failure ? VERDICT_DONE : cache__try_local(c, &r->op, ++r->attempts < ASKS_MAX, &reply);
     if (verdict == VERDICT_DONE) {
+        if (r->op.code == KV_WRITE) c->requests.last_writer = r->op.caller.uid;
         cache__deliver(c, request_free(r), &reply);
     } else {
         stall_or_forward(r, verdict);
@@ -104,10 +106,30 @@ static void step_all(struct cache *c, struct list *list, void (*step)(struct req
     }
 }
 
+/* Users take turns at the write-back stream too: the one that was served last goes to the end. A user who still waits
+ * for long shortens the queues of the others, as a small change does. */
+static void rotate_writers(struct cache *c)
+{
+    struct list served;
+    list_init(&served);
+    list_for_each_safe(link, next, &c->requests.stalled)
+    {
+        struct request *r = request_of(link);
+        if (r->op.code != KV_WRITE) continue;
+        if (r->op.caller.uid == c->requests.last_writer)
+            request_move(r, &served);
+        else if (r->attempts >= ASKS_MAX)
+            cache__turns_note(c->requests.turns, r->op.caller.uid, 0, c->now);
+    }
+    while (!list_empty(&served)) request_move(request_of(served.next), &c->requests.stalled);
+}
+
 static void on_wake(struct timer *timer)
 {
     struct cache *c = timer->arg;
+    cache__send_queued(cache__enter(c));
     step_all(c, &c->requests.draining, cache__request_proceed);
+    rotate_writers(c);
     step_all(c, &c->requests.stalled, retry);
     cache__trim(cache__enter(c));
 }
@@ -131,14 +153,26 @@ void cache__fail_dependents(struct cache *c)
 
 /* ---- the interface ---- */
 
+/* Without a cache, only writes become requests, so that they take turns, and creations, which time a bare commit. */
+static bool bypasses(const struct cache *c, const struct kv_call *call)
+{
+    return c->config.bytes == 0 && call->op.code != KV_WRITE && call->op.code != KV_CREATE;
+}
+
 void cache_call(struct cache *c, struct kv_call *call)
 {
     struct kv_reply reply;
-    if (c->config.bytes == 0) {
+    cache__enter(c);
+    if (call->op.caller.known) cache__turns_note(c->requests.turns, call->op.caller.uid, call->op.data.n, c->now);
+    if (bypasses(c, call)) {
         kv_call(c->client, call);
         return;
     }
-    cache__trim(cache__enter(c));
+    if (c->config.bytes == 0) {
+        cache__request_proceed(request_new(c, call, &call->op));
+        return;
+    }
+    cache__trim(c);
     if (!kv_reads_snapshot(&call->op)) cache__epoch_step(c);
     enum verdict verdict = cache__try_local(c, &call->op, true, &reply);
     if (kv_kind_of(call->op.code) == KV_KIND_FILE_QUERY)
@@ -192,7 +226,7 @@ static void abandon(struct request *r)
 void cache_cancel(struct cache *c, struct kv_call *call)
 {
     struct request *r = call->priv;
-    if (c->config.bytes == 0) {
+    if (bypasses(c, call)) {
         kv_cancel(c->client, call);
     } else if (r && r->in_flight && r->pinned.n && !c->freeing) {
         if (!cache_withdraw(c, call)) abandon(r);
@@ -206,7 +240,7 @@ void cache_cancel(struct cache *c, struct kv_call *call)
 bool cache_withdraw(struct cache *c, struct kv_call *call)
 {
     struct request *r = call->priv;
-    if (c->config.bytes == 0) return kv_withdraw(c->client, call);
+    if (bypasses(c, call)) return kv_withdraw(c->client, call);
     if (!r) return false;
     if (!r->in_flight) {
         cache__request_end(r, -EINTR);
@@ -223,6 +257,7 @@ void cache__requests_init(struct cache *c)
     list_init(&c->requests.stalled);
     list_init(&c->requests.draining);
     list_init(&c->requests.sent);
+    c->requests.turns = cache__turns_new();
     c->requests.wake = (struct timer){.fire = on_wake, .arg = c};
 }
 
@@ -234,4 +269,5 @@ void cache__requests_free(struct cache *c)
     step_all(c, &c->requests.draining, cancel);
     step_all(c, &c->requests.sent, cancel);
     clock_disarm(c->clock, &c->requests.wake);
+    cache__turns_free(c->requests.turns);
 }

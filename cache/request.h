@@ -3,6 +3,7 @@
 #define QFS_CACHE_REQUEST_H
 
 #include "cache/state.h"
+#include "cache/turns.h"
 
 struct request {
     struct list link; /* in one of the lists of struct requests */
@@ -23,6 +24,7 @@ struct request {
     uint64_t vetting; /* the inode of the last of them, which may be a directory that holds some */
     bool overtakes;   /* It is a LOOKUP that does not wait for changes of the child. */
     struct pace_mark sent;
+    struct cache_turn turn; /* of a WRITE */
     struct footprint pinned;
     struct timer deadline;
 };
@@ -46,5 +48,8 @@ void cache__request_forward(struct request *r);
 /* Sends or completes the request if its chunk has settled, and otherwise lets it wait. */
 void cache__request_proceed(struct request *r);
 void cache__request_unpin(struct request *r);
+void cache__request_end_turn(struct request *r, bool committed);
+/* Sends the writes whose turn has come. */
+void cache__send_queued(struct cache *c);
 
 #endif

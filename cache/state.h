@@ -10,7 +10,7 @@
  *   rescue*.c   saves them in lost+found       pace.c      limits the uncommitted bytes
  *   wall.c      estimates the leader's clock   forward.c   sends calls to the cluster
  *   listing.c   pages of large directories     scan.c      asks for leases ahead of a program
- *   loans.c     names that the kernel has
+ *   loans.c     names that the kernel has      turns.c     shares the link between users
  *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
@@ -53,6 +53,7 @@
 #include "cache/pattern.h"
 #include "cache/ranges.h"
 #include "cache/scan.h"
+#include "cache/searches.h"
 #include "cache/snapshots.h"
 #include "cache/stream.h"
 #include "cache/wall.h"
@@ -78,7 +79,9 @@ struct loan {
 /* What decides when to ask for a lease. */
 struct demand {
     bool asking;
-    bool withdrawn; /* A return follows the request, so its grant must be ignored. */
+    bool withdrawn;      /* A return follows the request, so its grant must be ignored. */
+    uint16_t calm_left;  /* So many more replies with the same ctime end the pause after a recall. */
+    uint32_t calm_ctime; /* its low bits */
     uint32_t misses;
     uint32_t served; /* weighs the queries that the current lease has served */
     uint64_t listed; /* when the directory was last read */
@@ -108,6 +111,8 @@ struct entry {
 };
 
 struct entries {
+    bool shrunk;        /* Memory has been freed since the last call of that hook. */
+    uint64_t shrink_at; /* the earliest time for the next call */
     struct entry **buckets;
     size_t nbuckets, count;
     uint64_t bytes;
@@ -145,7 +150,10 @@ struct epoch {
 struct leases {
     struct buf wanted; /* requests that have not been sent */
     bool want_inos, asking_inos;
-    uint64_t limit; /* how many the store allows */
+    uint64_t limit;          /* how many the store allows */
+    struct buf tight;        /* the accounts whose growth is synchronous (kv/proto/tight.h); empty without quotas */
+    struct fs_amount growth; /* of all accounts since the chunk `grown_after`, without writes (quota.c) */
+    uint64_t grown_after;
     struct list acquisitions;
     struct list exclusive; /* entries, least recently changed first */
     struct list deferred;  /* entries whose return waits for a kernel timeout */
@@ -154,9 +162,11 @@ struct leases {
 struct requests {
     struct list stalled;  /* will try the cache again */
     struct list draining; /* wait for a chunk to commit */
-    struct list sent;
-    uint32_t blind; /* changes in flight that may use inodes that the replica cannot name */
-    bool timed;     /* A stalled request waits for the next tick. */
+    struct list sent;     /* in flight, or queued in `turns` */
+    struct cache_turns *turns;
+    uint32_t last_writer; /* the user whose stalled write has completed last */
+    uint32_t blind;       /* changes in flight that may use inodes that the replica cannot name */
+    bool timed;           /* A stalled request waits for the next tick. */
     struct timer wake;
 };
 
@@ -164,6 +174,7 @@ struct kernel {
     struct list lent;  /* entries, oldest loan first */
     uint64_t clear_at; /* when every loan that cannot be invalidated has run out */
     struct loans *names;
+    struct searches *searches;
     bool names_paused;
     uint64_t lendable;     /* the inode in the local reply that is being delivered */
     uint64_t lendable_dir; /* the directory, if that is the reply to a LOOKUP */
@@ -287,6 +298,8 @@ void cache__release(struct cache *c, struct entry *e, enum kv_lease keep);
 void cache__recall(struct cache *c, const struct kv_lease_request *recall);
 /* Makes the exclusive leases shared whose inodes have not been changed for `idle`. */
 void cache__share_unchanged(struct cache *c, uint64_t idle);
+/* Takes the leader's reply to a GETATTR, which may show that a directory is no longer contended. */
+void cache__note_calm(struct cache *c, const struct fs_attr *attr);
 void cache__release_idle(struct cache *c);
 /* Forgets all leases without returning them. */
 void cache__release_epoch(struct cache *c);
@@ -330,7 +343,7 @@ void cache__kernel_tick(struct cache *c);
 /* The entry is about to change, on this mount or elsewhere. */
 void cache__disturb(const struct cache *c, struct entry *e);
 /* The names of the directory may change without the kernel's knowledge. */
-void cache__recall_names(struct cache *c, uint64_t dir);
+void cache__recall_names(struct cache *c, uint64_t ino);
 /* Repeats an invalidation that has failed, too. */
 void cache__invalidate(struct cache *c, struct entry *e);
 void cache__invalidate_all(struct cache *c);

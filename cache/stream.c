@@ -3,6 +3,8 @@
  * A return follows the changes that were made under the lease, so it never has to wait for them. If a chunk fails, the
  * store rejects all later ones. */
 #include "cache/state.h"
+#include "cache/turns.h"
+#include "fs/padding.h"
 
 #include <stdlib.h>
 
@@ -135,11 +137,21 @@ static bool same_caller(const struct fs_caller *a, const struct fs_caller *b)
     return a->known == b->known && a->keeps_setid == b->keeps_setid && a->uid == b->uid && a->gid == b->gid;
 }
 
+/* Returns the length of a tiny hole that `op` leaves after the open write. Only the bytes beyond the end of the file
+ * are known to be zeros. */
+static size_t padding_before(const struct open_write *w, const struct kv_op *op)
+{
+    uint64_t end = w->op.off + w->op.len;
+    bool extends = !(op->flags & KV_AT_END) && op->data.n && end == w->file_size;
+    return extends && fs_hole_is_tiny(end, op->off) ? op->off - end : 0;
+}
+
 static bool continues(const struct open_write *w, const struct kv_op *op)
 {
-    if (op->code != KV_WRITE || op->ino != w->op.ino || op->flags != w->op.flags || !can_grow(w, op->data.n))
-        return false;
-    return (op->flags & KV_AT_END || op->off == w->op.off + w->op.len) && same_caller(&op->caller, &w->op.caller);
+    if (op->code != KV_WRITE || op->ino != w->op.ino || op->flags != w->op.flags) return false;
+    size_t padding = padding_before(w, op);
+    if (!can_grow(w, padding + op->data.n) || !same_caller(&op->caller, &w->op.caller)) return false;
+    return op->flags & KV_AT_END || op->off == w->op.off + w->op.len + padding;
 }
 
 /* A full chunk stays open if another write of `bytes` could join its last one. */
@@ -178,8 +190,15 @@ uint64_t cache__stream_merge(struct cache *c, const struct kv_op *op, int64_t ct
     if (!continues(&s->write, op)) return 0;
     check(s->state == STREAM_FLOWING && s->last_change == s->sent + 1);
     if (op->data.n >= BULK_BYTES) s->bulk_ino = op->ino;
-    kv_lease_write_extend(&s->records, s->write.at, op->data, ctime);
-    s->write.op.len += op->data.n;
+    size_t padding = padding_before(&s->write, op);
+    struct buf padded = {0};
+    if (padding) {
+        memset(buf_extend(&padded, padding), 0, padding);
+        put_bytes(&padded, op->data);
+    }
+    kv_lease_write_extend(&s->records, s->write.at, padding ? buf_slice(&padded) : op->data, ctime);
+    buf_free(&padded);
+    s->write.op.len += padding + op->data.n;
     s->write.merged++;
     s->write.written_at = c->now;
     added(c, 0, op->data.n);
@@ -209,6 +228,15 @@ void cache__stream_syncing(struct cache *c, uint64_t ino)
     if (ino != s->bulk_ino && s->last_change > s->committed) s->short_until = c->now + SHORT_QUEUE_NS;
 }
 
+/* Another user's next sync will wait for the whole queue. */
+static bool yields_to_other_user(const struct cache *c, const struct kv_op *op)
+{
+    const struct stream *s = &c->stream;
+    if (op->code != KV_WRITE || kv_client_is_local(c->client)) return false;
+    uint64_t enough = max_u64(2 * s->pace.in_transit, op->data.n >= BULK_BYTES ? BULK_BYTES : CHUNK_BYTES);
+    return s->bytes >= enough && cache__turns_contended(c->requests.turns, op->caller.uid, c->now);
+}
+
 bool cache__stream_admits(struct cache *c, const struct kv_op *op)
 {
     struct stream *s = &c->stream;
@@ -221,6 +249,7 @@ bool cache__stream_admits(struct cache *c, const struct kv_op *op)
     if (list_empty(&s->chunks)) return true;
     const struct chunk *oldest = chunk_of(s->chunks.next);
     uint64_t age = c->now - oldest->sent.time + max_u64(oldest->delay, CHANGE_DELAY_NS);
+    if (yields_to_other_user(c, op)) return false;
     if (bytes >= BULK_BYTES && !kv_client_is_local(c->client)) {
         if (s->bytes >= s->pace.pipeline) return false;
         if (c->now < s->short_until && s->bytes >= max_u64(s->pace.in_transit, BULK_BYTES)) return false;

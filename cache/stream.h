@@ -48,6 +48,7 @@ struct open_write {
     struct kv_op op; /* without its data; `len` counts the bytes, and is 0 if there is no such record */
     size_t at;       /* in stream.records */
     uint32_t merged;
+    uint64_t file_size; /* after this write */
     uint64_t written_at;
 };
 

@@ -3,6 +3,7 @@
 #include "admin/verify/verify.h"
 
 #include <jansson.h>
+#include <unistd.h>
 
 #define DEFAULT_TIME_MS    10000U
 #define DEFAULT_TIMEOUT_MS 120000U
@@ -22,7 +23,7 @@ struct arguments {
 
 /* ---- the command line ---- */
 
-#define WORKLOADS "overwrite, append, rename, create, flock, posix-lock, ofd-lock, quiet"
+#define WORKLOADS "overwrite, append, rename, create, flock, posix-lock, ofd-lock, quiet, modes"
 
 static const char *take_workloads(void *selected, const char *list)
 {
@@ -72,7 +73,10 @@ static int parse_arguments(int argc, char **argv, struct arguments *a)
     if (code) return code;
     o->dirs = parsed.operands;
     o->ndirs = (unsigned)parsed.count;
-    if (!o->workloads) o->workloads = (1U << VERIFY_WORKLOADS) - 1;
+    unsigned forbidden = geteuid() == 0 ? 0 : VERIFY_ROOT_WORKLOADS;
+    if (o->workloads & forbidden)
+        return usage_error("verify", "the workload modes acts as a second user; run it as root");
+    if (!o->workloads) o->workloads = ((1U << VERIFY_WORKLOADS) - 1) & ~forbidden;
     if (!o->ndirs) return usage_error("verify", "give the directories to check, one for each mount");
     if (o->ndirs * o->processes > VERIFY_PROCESSES_MAX)
         return usage_error("verify", "at most %u processes can run in total; lower --processes", VERIFY_PROCESSES_MAX);
@@ -91,6 +95,7 @@ static void print_result(const struct verify_options *o, const char *name, const
 {
     const struct verify_failure *failure = &result->failure;
     printf("%-10s  %-7s %9llu operations\n", name, verdict_of(result), (unsigned long long)result->operations);
+    if (result->unsupported) puts("  note: root cannot give a private file to a second user here");
     if (result->torn_reads)
         printf("  note: %llu reads saw part of a running write; --atomic-reads treats this as a failure\n",
                (unsigned long long)result->torn_reads);

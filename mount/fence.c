@@ -96,8 +96,31 @@ static bool stays_forbidden(const struct kv_op *op)
 
 static bool modifies_files(const struct kv_op *op) { return kv_is_change(op->code) && op->code != KV_RELEASE; }
 
+static bool has_unfenced_writer(const struct mount *m, const struct node *node)
+{
+    list_for_each(link, &m->handles)
+    {
+        const struct handle *h = container_of(link, struct handle, link);
+        const struct slot *slot = mount__slot(&m->ledger, h->id);
+        if (h->node == node && slot->writable && !slot->fenced) return true;
+    }
+    return false;
+}
+
+/* The kernel would report a refused page to the next program that uses the file. A page that only fenced programs can
+ * have changed is therefore discarded without an error. Their msync and fsync fail anyway. */
+static bool may_discard(const struct mount *m, const struct fuse_file_info *fi, const struct node *node)
+{
+    return fi->writepage && !has_unfenced_writer(m, node);
+}
+
 static bool fail(struct request *r)
 {
+    if (may_discard(r->m, &r->fi, r->node)) {
+        r->node->pages.version = 0; /* The pages hold the discarded bytes. */
+        mount__reply_count(r, r->size);
+        return true;
+    }
     warn_caller(r->req, false);
     r->finish(r, &(struct kv_reply){.status = -EIO});
     return true;
@@ -111,18 +134,29 @@ bool mount__fence_handle(fuse_req_t req, const struct fuse_file_info *fi)
     return true;
 }
 
+bool mount__fence_write(fuse_req_t req, const struct fuse_file_info *fi, size_t size)
+{
+    if (!mount__slot_of(req, fi)->fenced) return false;
+    const struct node *node = mount__handle_of(req, fi)->node;
+    if (!may_discard(fuse_req_userdata(req), fi, node)) return mount__fence_handle(req, fi);
+    mount__reply_count(mount__request_new(req, KV_WRITE, node->ino), size);
+    return true;
+}
+
 bool mount__fence_send(struct request *r)
 {
     const struct kv_op *op = &r->call.op;
     return modifies_files(op) && (r->fenced || warn_caller(r->req, stays_forbidden(op))) && fail(r);
 }
 
-/* Reads do not need a session. One that completes while the locks are in doubt is repeated once that is settled. */
+/* Reads do not need a session. One that completes while the locks are in doubt is repeated once that is settled.
+ * A page write that has failed with the session waits too, because its handle may be about to be fenced. */
 bool mount__fence_reply(struct request *r, const struct kv_reply *reply)
 {
-    if (r->call.op.code != KV_READ) return r->fenced && reply->status == -EINTR && fail(r);
+    bool lost_page = r->fi.writepage && reply->status == QE_SESSION;
+    if (r->call.op.code != KV_READ && !lost_page) return r->fenced && reply->status == -EINTR && fail(r);
     if (r->fenced) return fail(r);
-    if (reply->status < 0 || !kv_locks_in_doubt(r->m->locks.client)) return false;
+    if ((reply->status < 0 && !lost_page) || !kv_locks_in_doubt(r->m->locks.client)) return false;
     mount__park(r, &r->m->locks.reads);
     return true;
 }
@@ -130,8 +164,13 @@ bool mount__fence_reply(struct request *r, const struct kv_reply *reply)
 void mount__fence_resume_reads(void *mount)
 {
     struct mount *m = mount;
-    for (struct list *l; !kv_locks_in_doubt(m->locks.client) && (l = list_pop_front(&m->locks.reads));)
-        mount__send(container_of(l, struct request, parked));
+    for (struct list *l; !kv_locks_in_doubt(m->locks.client) && (l = list_pop_front(&m->locks.reads));) {
+        struct request *r = container_of(l, struct request, parked);
+        if (r->fi.writepage)
+            fail(r);
+        else
+            mount__send(r);
+    }
 }
 
 /* Cancelling one request can end others, so the search starts over each time. */

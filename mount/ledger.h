@@ -38,6 +38,10 @@ struct slot {
     union {
         uint32_t pid;         /* of a holder */
         uint32_t owner_index; /* of a range: its SLOT_LOCK_OWNER */
+        struct {
+            uint8_t named;     /* a bit for the kv_lock_database of each name, or 0 while no name is known */
+            uint8_t attempted; /* for kv_lock_call.follows_attempt */
+        } database;            /* of a file; zero before release 0.7.0 */
     };
     uint8_t kind;
     uint8_t synchronous;  /* O_SYNC or O_DSYNC; a COPY_FILE_RANGE request carries no open flags */

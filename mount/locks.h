@@ -7,6 +7,8 @@
 /* ops_lock.c */
 void mount__locks_start(struct mount *m);
 void mount__locks_free(struct mount *m);
+/* Records whether a new handle belongs to the index file of a database, because a crash loses the names. */
+void mount__locks_open(struct mount *m, const struct handle *h);
 /* Releases the flock and OFD locks of a handle that is about to be freed. */
 void mount__locks_close(struct mount *m, const struct handle *h);
 void mount__op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *range);
@@ -29,6 +31,8 @@ void mount__fence_session_lost(struct mount *m);
 void mount__fence_lose_locks(struct mount *m, const char *cause);
 /* Replies EIO and returns true if the handle is fenced. `fi` is NULL or belongs to a regular file. */
 bool mount__fence_handle(fuse_req_t req, const struct fuse_file_info *fi);
+/* Like mount__fence_handle(), for a WRITE of `size` bytes. */
+bool mount__fence_write(fuse_req_t req, const struct fuse_file_info *fi, size_t size);
 /* Called before a request's operation is sent and when its reply arrives. They return true if they have taken the
  * request over, by failing it or by delaying it. */
 bool mount__fence_send(struct request *r);

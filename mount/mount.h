@@ -28,7 +28,8 @@ struct mount_options {
     uint64_t cache_bytes;              /* 0: no cache and no leases */
     struct cache_allocator cache_blocks;
     bool shared_locks_only;           /* the identity is read-only, so the nodes refuse its exclusive locks */
-    bool readonly, noexec, suid, dev, nosymfollow, sync, dirsync, noatime;
+    bool no_database_guard;            /* a WAL or LMDB database may be opened while another mount has it open */
+    bool readonly, noexec, suid, dev, nosymfollow, sync, dirsync;
     bool debug;                        /* trace every FUSE request */
     uint64_t soft_timeout_ms;          /* 0: hard, wait for ever (killable); else operations fail with ETIMEDOUT */
     const char *fsname;                /* what /proc/mounts shows as source, with type fuse.quorumfs */

@@ -14,7 +14,6 @@
  *
  * The leader also starts a round when it needs the space. A CREATE may itself be waiting for that round, so the round
  * overtakes it, and the CREATE is repeated if it finds an existing file. */
-#include "mount/locks.h"
 #include "mount/state.h"
 
 #define GIVE_MAX 4096u      /* inos of one RELEASE */
@@ -179,12 +178,9 @@ void mount_space_needed(void *mount)
 }
 
 /* The new session owes nothing: what had no name is gone, and its handles give ESTALE. */
-void mount_session_lost(void *mount)
+void mount__owed_forget(struct mount *m)
 {
-    struct mount *m = mount;
     uint64_t gone = 0;
-    m->unsure++;
-    mount__fence_session_lost(m);
     for (size_t i = 0; i < m->nodes.nbuckets; i++) {
         for (struct node *n = m->nodes.buckets[i], *next; n; n = next) {
             next = n->next;

@@ -6,7 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
+
+#include "base/base.h"
 
 enum { PROC_PATH_MAX = 48, SCHEDSTAT_MAX = 80, DECIMAL = 10, HEX = 16, FS_UID_COLUMN = 3 };
 
@@ -87,6 +90,19 @@ uint64_t proc_run_time(pid_t thread)
     char text[SCHEDSTAT_MAX] = "";
     const char *slices = proc_read(thread, "schedstat", text, sizeof text - 1) > 0 ? strrchr(text, ' ') : NULL;
     return slices ? strtoull(text, NULL, DECIMAL) + strtoull(slices, NULL, DECIMAL) : 0;
+}
+
+bool proc_is_runnable(pid_t thread)
+{
+    struct proc_status status;
+    return proc_status(thread, &status) && status.state == 'R';
+}
+
+uint64_t proc_clock(void)
+{
+    struct timespec time;
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    return (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_nsec;
 }
 
 bool proc_shows_threads(void)

@@ -26,6 +26,10 @@ bool proc_status(pid_t pid, struct proc_status *out);
 ssize_t proc_read(pid_t tid, const char *name, void *out, size_t size);
 /* Returns the thread's CPU time in ns, which differs whenever it has run, or 0 if the kernel does not report it. */
 uint64_t proc_run_time(pid_t thread);
+/* Whether the thread is running or waiting for a CPU. */
+bool proc_is_runnable(pid_t thread);
+/* Returns ns of a clock that stops while the machine is suspended, like threads and the kernel's timeouts. */
+uint64_t proc_clock(void);
 /* Whether /proc belongs to the PID namespace of this process and reports run times. */
 bool proc_shows_threads(void);
 

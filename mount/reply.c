@@ -2,9 +2,8 @@
  * line), so does what the kernel would misread: ENOSYS switches an operation off for good, codes from 512 on are its
  * own.
  *
- * caching.c chooses the timeouts. A reply can fail only
+ * kernel/order.c decides when attributes are sent, and with which timeouts. A reply can fail only
  * because nobody waits any more; for OPEN and CREATE that matters, as no RELEASE will come. */
-#include "mount/kernel/caching.h"
 #include "mount/locks.h"
 #include "mount/state.h"
 #include "mount/statx.h"
@@ -52,15 +51,6 @@ struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a)
                          .st_ctim = time_of(a->ctime)};
 }
 
-struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs_attr *a)
-{
-    struct node *n = mount__node_report(r->m, a);
-    if (n->lookups++ == 0) mount__introduce(r->m, n);
-    mount__dentry_bind(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), n);
-    struct timeouts t = mount__timeouts(r, a);
-    return (struct fuse_entry_param){.ino = a->ino, .attr = mount__stat_of(r->m, a), .attr_timeout = t.attr, .entry_timeout = t.entry};
-}
-
 /* ---- of requests ---- */
 
 void mount__reply_err(struct request *r, int status)
@@ -72,25 +62,15 @@ void mount__reply_err(struct request *r, int status)
 
 void mount__reply_stale(struct request *r, int status) { mount__reply_err(r, status == -ENOENT ? -ESTALE : status); }
 
-void mount__reply_entry(struct request *r, const struct fs_attr *attr)
+void mount__reply_entry(struct request *r, const struct fuse_entry_param *e)
 {
-    struct fuse_entry_param e = mount__entry_of(r, attr);
-    fuse_reply_entry(r->req, &e);
+    fuse_reply_entry(r->req, e);
     mount__end(r);
 }
 
-void mount__reply_absent(struct request *r)
-{
-    const struct fuse_entry_param absent = {.entry_timeout = mount__names_lend(r, NULL)};
-    if (absent.entry_timeout == 0) return mount__reply_err(r, -ENOENT);
-    fuse_reply_entry(r->req, &absent);
-    mount__end(r);
-}
-
-void mount__reply_attr(struct request *r, const struct fs_attr *attr)
+void mount__reply_attr(struct request *r, const struct fs_attr *attr, double timeout)
 {
     struct stat st = mount__stat_of(r->m, attr);
-    double timeout = mount__timeouts(r, attr).attr;
     if (r->statx) {
         struct statx_reply out = statx_reply_of(&st, time_of(attr->btime), timeout);
         fuse_reply_buf(r->req, (const char *)&out, sizeof out);
@@ -117,10 +97,9 @@ bool mount__reply_open(struct request *r)
     return wanted;
 }
 
-bool mount__reply_create(struct request *r, const struct fs_attr *attr)
+bool mount__reply_create(struct request *r, const struct fuse_entry_param *e)
 {
-    struct fuse_entry_param e = mount__entry_of(r, attr);
-    bool wanted = fuse_reply_create(r->req, &e, &r->fi) == 0;
+    bool wanted = fuse_reply_create(r->req, e, &r->fi) == 0;
     mount__end(r);
     return wanted;
 }

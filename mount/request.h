@@ -1,7 +1,9 @@
 /* request.h - a FUSE request from its arrival to its reply.
  *
  * Life of a request: mount__begin() -> mount__send() -> finish() -> one mount__reply_*(), which ends it. finish() may
- * send a second operation instead of replying. It gets errors, too; an interrupted one has status -EINTR. */
+ * send a second operation instead of replying. It gets errors, too; an interrupted one has status -EINTR.
+ *
+ * Calls lead one way: from the handlers through dispatch.c and kernel/order.c to reply.c and request.c. */
 #ifndef QFS_MOUNT_REQUEST_H
 #define QFS_MOUNT_REQUEST_H
 
@@ -9,6 +11,8 @@
 #include "mount/libfuse.h"
 #include "mount/mount.h"
 #include "mount/stats.h"
+
+#define OPEN_FOR_EXEC 0x20 /* in the flags of an OPEN: the kernel's __FMODE_EXEC, which open(2) cannot set */
 
 struct dir;
 struct node;
@@ -52,9 +56,17 @@ struct request {
     struct {
         struct loans_change change;
         void (*reply)(struct request *r);
+        uint64_t since;
         pid_t thread;
         bool in_doubt; /* The change has failed for the kernel, but it may have been applied. */
     } naming;          /* names.c */
+    struct {
+        void (*resume)(struct request *r);
+        void (*found)(struct request *r);
+        void (*finish)(struct request *r, const struct kv_reply *reply);
+        bool needs_check, checked;
+        unsigned attempts;
+    } ordering; /* order.c, checks.c and short_reads.c */
     /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
     void (*interrupted)(struct request *r);
     struct kv_lock_call *lock; /* of a lock request */
@@ -74,45 +86,53 @@ struct request {
     bool direct;           /* a READ or WRITE that bypasses the page cache */
     struct notice *notice; /* in REQUEST_NOTICE */
     struct buf dentry[2];  /* the names involved, as keys of dentry.c */
-    struct buf data;       /* a copy of the data of a WRITE that cannot be sent at once */
+    struct buf data;       /* a copy of the data of a WRITE or READ that cannot be sent at once */
 };
 
-/* request.c. mount__begin() returns NULL where the caller is gone already (it has replied then). */
+/* dispatch.c. mount__begin() returns NULL where the caller is gone already (it has replied then). */
 struct request *mount__begin(fuse_req_t req, enum kv_code code, uint64_t ino,
                              void (*finish)(struct request *r, const struct kv_reply *reply));
 /* Every cluster operation goes through mount__send() or, without a request, mount__call(). Both may run the completion
  * callback before they return, so the caller must not use the request afterwards. */
 void mount__send(struct request *r);
+void mount__cancel(struct request *r);   /* replies EINTR */
+void mount__withdraw(struct request *r); /* the same, but only if it can never take effect */
+
+/* call.c */
 void mount__call(struct mount *m, struct kv_call *call);
 void mount__call_cancel(struct mount *m, struct kv_call *call);
 uint64_t mount__deadline(const struct mount *m); /* of a call that begins now; 0: none */
-void mount__park(struct request *r, struct list *where);
-void mount__end(struct request *r);      /* after the reply */
-void mount__cancel(struct request *r);   /* replies EINTR */
-void mount__withdraw(struct request *r); /* the same, but only if it can never take effect */
+
+/* request.c */
+struct request *mount__request_new(fuse_req_t req, enum kv_code code, uint64_t ino);
+void mount__end(struct request *r); /* after the reply */
 void mount__requests_init(struct mount *m);
 void mount__requests_free(struct mount *m);
+
+static inline void mount__park(struct request *r, struct list *where)
+{
+    r->phase = REQUEST_PARKED;
+    list_push_back(where, &r->parked);
+}
 
 /* reply.c, the only caller of fuse_reply_*. Those that take a request end it. */
 void mount__reply_err(struct request *r, int status);   /* 0 or a negative error */
 void mount__reply_stale(struct request *r, int status); /* of an operation on an inode: ENOENT is ESTALE */
-void mount__reply_entry(struct request *r, const struct fs_attr *attr);
-void mount__reply_absent(struct request *r); /* to a LOOKUP */
-void mount__reply_attr(struct request *r, const struct fs_attr *attr);
 void mount__reply_readlink(struct request *r, struct slice target);
 bool mount__reply_open(struct request *r); /* false: nobody wants the handle any more */
-bool mount__reply_create(struct request *r, const struct fs_attr *attr);
 void mount__reply_data(struct request *r, struct slice data);
 void mount__reply_count(struct request *r, size_t n);           /* of WRITE, COPY_FILE_RANGE */
 void mount__reply_xattr(struct request *r, struct slice value); /* r->size: the caller's room, 0: a question */
 void mount__reply_ioctl(struct request *r, struct slice out);
 void mount__reply_lseek(struct request *r, uint64_t off);
 void mount__reply_statfs(struct request *r, const struct kv_statfs *s);
-/* Also records the reference and the name r->dentry[0] that the kernel gains from the entry. */
-struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs_attr *a);
 struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a);
 void mount__answer_err(fuse_req_t req, int status);
 void mount__answer_none(fuse_req_t req);
 bool mount__answer_open(fuse_req_t req, const struct fuse_file_info *fi);
+/* Only kernel/order.c calls these. */
+void mount__reply_entry(struct request *r, const struct fuse_entry_param *e);
+bool mount__reply_create(struct request *r, const struct fuse_entry_param *e);
+void mount__reply_attr(struct request *r, const struct fs_attr *attr, double timeout);
 
 #endif

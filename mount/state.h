@@ -6,6 +6,7 @@
 #include "mount/inotify.h"
 #include "mount/kernel/kernel.h"
 #include "mount/kernel/names.h"
+#include "mount/kernel/order.h"
 #include "mount/ledger.h"
 #include "mount/ops/listers.h"
 #include "mount/ops/offsets.h"
@@ -66,9 +67,9 @@ struct mount {
     struct nodes nodes;
     struct {
         struct kv_locks *client;
-        struct list reads;            /* parked while the locks are in doubt */
+        struct list reads;            /* and failed page writes, parked while the locks are in doubt */
         struct list former_holders;
-        bool shared_only;
+        bool shared_only, no_database_guard;
         bool fencing;                 /* the handles have been fenced for the loss that is being reported */
     } locks;                          /* locks.h */
     struct owed owed;
@@ -117,6 +118,7 @@ bool mount__removed_answer(struct mount *m, const struct kv_op *op, struct kv_re
 /* owed.c */
 void mount__owed_init(struct mount *m);
 void mount__owed_free(struct mount *m);
+void mount__owed_forget(struct mount *m);                                /* the session has been lost */
 void mount__owed_soon(struct mount *m, uint64_t delay);                  /* ns */
 void mount__owed_after_removal(struct mount *m, const struct node *n);   /* n may have become releasable; may be NULL */
 void mount__owed_hold(struct request *r);                                /* r may reply with an existing file */

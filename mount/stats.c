@@ -92,6 +92,7 @@ static json_t *describe(const struct mount *m)
     json_t *root = json_pack("{s:b}", "writeback", m->cache_config.writeback);
     const char *snapshot = m->root.route.snapshot;
     if (snapshot) json_object_set_new(root, "snapshot", json_string(snapshot));
+    if (snapshot) json_set_number(root, "snapshot_tag", m->root.ino >> FS_TAG_SHIFT);
     json_set_number(root, "uptime_ms", uptime_ms);
     json_set_number(root, "restarts", m->ledger.head->restarts);
     json_set_number(root, "upgrades", m->ledger.head->upgrades);
@@ -113,6 +114,8 @@ static json_t *describe(const struct mount *m)
     json_set_number(root, "exclusive_leases", cache.exclusive_leases);
     json_set_number(root, "lent_names", m->names.lent);
     json_set_number(root, "name_waits", m->names.holds);
+    json_set_number(root, "attribute_checks", m->stats.checks);
+    json_set_number(root, "failed_attribute_checks", m->stats.failed_checks);
     json_set_number(root, "recalls", cache.recalls);
     json_set_number(root, "conflicts", cache.conflicts);
     json_set_number(root, "local_changes", cache.local_changes);

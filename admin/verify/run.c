@@ -15,8 +15,8 @@
 #define SCRATCH_DEPTH       4
 
 static const struct workload *const workloads[VERIFY_WORKLOADS] = {
-    &verify__overwrite, &verify__append,     &verify__rename,   &verify__create,
-    &verify__flock,     &verify__posix_lock, &verify__ofd_lock, &verify__quiet};
+    &verify__overwrite,  &verify__append,   &verify__rename, &verify__create, &verify__flock,
+    &verify__posix_lock, &verify__ofd_lock, &verify__quiet,  &verify__modes};
 
 /* Frequent writes expose races. Rare writes and pauses let caches fill, which exposes missed invalidations. */
 static const struct {
@@ -104,6 +104,7 @@ static int run_round(struct run *run)
     const struct verify_options *o = run->options;
     struct round *round = run->round;
     int err = verify__run_children(1, verify__round_prepare, round, ROUND_MAX_MS + o->timeout_ms);
+    if (round->result->unsupported) return err;
     if (!err && !round->failed)
         err = verify__run_children(o->ndirs * o->processes, verify__round_work, round, ROUND_MAX_MS + o->timeout_ms);
     if (!err && !round->failed) err = verify__run_children(1, verify__round_check, round, o->timeout_ms);
@@ -120,7 +121,8 @@ static int run_rounds(struct run *run)
     int err = 0;
     for (unsigned left = run->options->workloads, i = 0; left && !err; i = (i + 1) % VERIFY_WORKLOADS) {
         const struct verify_result *result = &run->report->results[i];
-        if (result->failure.reason[0] || (result->rounds && verify__clock() >= end)) left &= ~(1U << i);
+        if (result->failure.reason[0] || result->unsupported || (result->rounds && verify__clock() >= end))
+            left &= ~(1U << i);
         if (!(left & 1U << i)) continue;
         plan_round(run, i);
         err = run_round(run);

@@ -7,9 +7,10 @@
 
 #include <limits.h>
 
-#define VERIFY_WORKLOADS     8U
-#define VERIFY_PROCESSES_MAX 256U /* over all directories */
-#define VERIFY_EXAMPLE_MAX   6U
+#define VERIFY_WORKLOADS      9U
+#define VERIFY_ROOT_WORKLOADS (1U << 8) /* the bits of those that need root */
+#define VERIFY_PROCESSES_MAX  256U      /* over all directories */
+#define VERIFY_EXAMPLE_MAX    6U
 
 /* One operation of a history. Its meaning for the checks is in check.h. */
 struct verify_event {
@@ -30,6 +31,7 @@ struct verify_failure {
 struct verify_result {
     uint64_t rounds, operations;
     uint64_t torn_reads; /* those that were tolerated */
+    bool unsupported;    /* The workload found no second user, and has not run. */
     struct verify_failure failure;
 };
 

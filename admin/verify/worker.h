@@ -39,7 +39,7 @@ struct workload {
 };
 
 extern const struct workload verify__overwrite, verify__append, verify__rename, verify__create, verify__flock,
-    verify__posix_lock, verify__ofd_lock, verify__quiet;
+    verify__posix_lock, verify__ofd_lock, verify__quiet, verify__modes;
 
 /* The three phases of a round, for verify__run_children(). */
 void verify__round_prepare(void *round, unsigned process);

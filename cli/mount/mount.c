@@ -141,7 +141,7 @@ static int find_cluster(struct mount_args *a, struct cluster *cluster)
 
 static int ask_location(const struct mount_args *a, const struct cluster *cluster, const char *path, char *located)
 {
-    struct scope scope = {.cluster = *cluster};
+    struct scope scope = {.cluster = *cluster, .for_mounting = true};
     struct cli_client client;
     cli_client_open(&client, cluster, "mount");
     int code = scope_open(&scope, &client, a->config.wait_ms);

@@ -37,8 +37,6 @@ static const struct option_row options[] = {
     {"sync", OPTION_ON, FIELD(mount.sync), NULL},
     {"async", OPTION_OFF, FIELD(mount.sync), NULL},
     {"dirsync", OPTION_ON, FIELD(mount.dirsync), NULL},
-    {"noatime", OPTION_ON, FIELD(mount.noatime), NULL},
-    {"atime", OPTION_OFF, FIELD(mount.noatime), NULL},
     {"remount", OPTION_ON, FIELD(remount), "change the flags above on an existing mount (root only)"},
     {"subdir=PATH", OPTION_PATH, FIELD(subdir), "show only this directory of the cluster, like CLUSTER:/PATH"},
     {"snapshot=NAME", OPTION_PATH, FIELD(mount.snapshot),
@@ -50,6 +48,9 @@ static const struct option_row options[] = {
     {"pagecache", OPTION_ON, FIELD(mount.pagecache), "speed up small reads; one that overlaps a write can be torn"},
     {"writeback", OPTION_ON, FIELD(mount.writeback), "let changes return before they are committed; fsync waits"},
     {"inotify", OPTION_ON, FIELD(mount.inotify), "report the changes of other machines to inotify (root only)"},
+    {"nodbguard", OPTION_ON, FIELD(mount.no_database_guard),
+     "open WAL and LMDB databases that are open on another mount; a write can corrupt them"},
+    {"dbguard", OPTION_OFF, FIELD(mount.no_database_guard), NULL},
     {"cache=SIZE", OPTION_SIZE, FIELD(mount.cache_bytes),
      "cache memory (default: 1/8 of RAM or of the cgroup's limit, at most 2G); 0: no cache"},
     {"readfrom=NODE", OPTION_CHOICE, FIELD(read_from), "the source of file data: nearest (default) or leader",
@@ -78,7 +79,7 @@ static bool needs_no_action(const char *option)
         /* These are addressed to mount(8) or systemd. */
         "@(defaults|auto|noauto|nofail|_netdev|user|user=*|users|nouser|owner|group|comment=*|[xX]-*|silent|loud)",
         /* These generic flags have no meaning for FUSE. */
-        "?(no)@(relatime|strictatime|diratime|lazytime|iversion|mand)",
+        "?(no)@(atime|relatime|strictatime|diratime|lazytime|iversion|mand)",
         /* This is always on. */
         "default_permissions",
     };
@@ -212,19 +213,10 @@ int mount_config_finish(struct mount_config *config)
 /* A remount changes the kernel's flags, and it has no use for the options that only control the start. */
 static bool is_fixed(const struct option_row *row)
 {
-    static const size_t others[] = {OFFSET(mount.readonly),
-                                    OFFSET(mount.noexec),
-                                    OFFSET(mount.suid),
-                                    OFFSET(mount.dev),
-                                    OFFSET(mount.nosymfollow),
-                                    OFFSET(mount.sync),
-                                    OFFSET(mount.noatime),
-                                    OFFSET(remount),
-                                    OFFSET(wait_ms),
-                                    OFFSET(retry_in_background),
-                                    OFFSET(allowed.suid),
-                                    OFFSET(allowed.dev),
-                                    OFFSET(nowait)};
+    static const size_t others[] = {OFFSET(mount.readonly), OFFSET(mount.noexec),      OFFSET(mount.suid),
+                                    OFFSET(mount.dev),      OFFSET(mount.nosymfollow), OFFSET(mount.sync),
+                                    OFFSET(remount),        OFFSET(wait_ms),           OFFSET(retry_in_background),
+                                    OFFSET(allowed.suid),   OFFSET(allowed.dev),       OFFSET(nowait)};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (row->field.offset == others[i]) return false;
     return true;

@@ -15,7 +15,7 @@
 
 #include "mount/proc_status.h"
 
-enum { PROC_PATH_MAX = 48 };
+enum { PROC_PATH_MAX = 48, ID_MAP_MAX = 4096, DECIMAL = 10 };
 
 bool mount__caller_in_group(fuse_req_t req, uint32_t gid)
 {
@@ -40,13 +40,38 @@ static bool shares_user_namespace(pid_t tid)
     return stat(path, &theirs) == 0 && ours.st_ino == theirs.st_ino;
 }
 
-bool mount__caller_capable(fuse_req_t req, unsigned capability)
+static bool maps_user(pid_t tid, uint32_t uid)
+{
+    char map[ID_MAP_MAX] = "";
+    if (proc_read(tid, "uid_map", map, sizeof map - 1) <= 0) return false;
+    for (char *at = map;;) {
+        (void)strtoull(at, &at, DECIMAL); /* the first id inside the namespace */
+        uint64_t first = strtoull(at, &at, DECIMAL);
+        uint64_t count = strtoull(at, &at, DECIMAL);
+        if (count == 0) return false;
+        if (uid >= first && uid - first < count) return true;
+    }
+}
+
+static bool capable_in_own_namespace(fuse_req_t req, unsigned capability)
 {
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
     struct proc_status status;
     /* /proc may not show the credentials of the request; overlayfs, for example, substitutes its own. */
     if (!proc_status(ctx->pid, &status) || status.fs_uid != ctx->uid) return ctx->uid == 0;
-    return (status.capabilities >> capability & 1) && (ctx->uid == 0 || shares_user_namespace(ctx->pid));
+    return status.capabilities >> capability & 1;
+}
+
+bool mount__caller_capable(fuse_req_t req, unsigned capability)
+{
+    const struct fuse_ctx *ctx = fuse_req_ctx(req);
+    return capable_in_own_namespace(req, capability) && (ctx->uid == 0 || shares_user_namespace(ctx->pid));
+}
+
+bool mount__caller_capable_over(fuse_req_t req, unsigned capability, uint32_t owner)
+{
+    if (!capable_in_own_namespace(req, capability)) return false;
+    return mount__caller_capable(req, capability) || maps_user(fuse_req_ctx(req)->pid, owner);
 }
 
 static bool creates(enum kv_code code) { return code == KV_CREATE || code == KV_MKNOD || code == KV_TMPFILE; }

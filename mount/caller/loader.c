@@ -14,7 +14,6 @@
 #include "mount/proc_status.h"
 #include "mount/state.h"
 
-#define OPEN_FOR_EXEC     040 /* the kernel's __FMODE_EXEC, which open(2) removes from its flags */
 #define LOADER_CODE_BYTES ((uint64_t)256 * KIB)
 #define POLL_NS           (100 * NS_PER_US)
 #define WAIT_MAX_NS       (200 * NS_PER_MS)

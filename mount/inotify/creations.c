@@ -51,7 +51,7 @@ static void count_poll(struct creations *c, bool stalled) { c->polls += !stalled
 /* A sleeping thread may have queued its CREATE, so the device is examined after the thread. */
 static bool has_finished(const struct creations *c, enum thread_state state)
 {
-    struct pollfd device = {.fd = mount_fd(c->m), .events = POLLIN};
+    struct pollfd device = {.fd = fuse_session_fd(c->m->se), .events = POLLIN};
     return state == THREAD_IDLE && poll(&device, 1, 0) == 0;
 }
 

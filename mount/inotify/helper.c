@@ -10,23 +10,11 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define HANDLE_TYPE_FUSE 0x81 /* a node id and a generation */
-
-/* The working directory selects the filesystem. The kernel finds an inode that it holds without a request. */
-static int open_node(uint64_t node, int flags)
-{
-    const uint32_t words[] = {(uint32_t)(node >> 32), (uint32_t)node, 0};
-    union {
-        struct file_handle handle;
-        char bytes[sizeof(struct file_handle) + sizeof words];
-    } u = {.handle = {.handle_bytes = sizeof words, .handle_type = HANDLE_TYPE_FUSE}};
-    memcpy(u.bytes + offsetof(struct file_handle, f_handle), words, sizeof words);
-    return open_by_handle_at(AT_FDCWD, &u.handle, flags | O_CLOEXEC);
-}
+#include "mount/kernel/inspector.h"
 
 static int move(int dir, const struct helper_order *order)
 {
-    int to = open_node(order->destination.node, O_PATH);
+    int to = inspector__open_node(order->destination.node, O_PATH);
     int result = to < 0 ? -1 : renameat(dir, order->target.path, to, order->destination.path), err = errno;
     if (to >= 0) close(to);
     errno = err;
@@ -36,7 +24,7 @@ static int move(int dir, const struct helper_order *order)
 static int open_and_close(int dir, const struct helper_place *place)
 {
     const int flags = O_WRONLY | O_NONBLOCK | O_CLOEXEC;
-    int fd = place->path[0] ? openat(dir, place->path, flags | O_NOFOLLOW) : open_node(place->node, flags);
+    int fd = place->path[0] ? openat(dir, place->path, flags | O_NOFOLLOW) : inspector__open_node(place->node, flags);
     return fd < 0 ? -1 : close(fd);
 }
 
@@ -65,7 +53,7 @@ static int call(int dir, const struct helper_order *order)
 /* Returns an errno. */
 static int carry_out(const struct helper_order *order)
 {
-    int dir = open_node(order->target.node, O_PATH);
+    int dir = inspector__open_node(order->target.node, O_PATH);
     int err = dir >= 0 && call(dir, order) == 0 ? 0 : errno;
     if (dir >= 0) close(dir);
     return err;
@@ -110,12 +98,11 @@ int helper__run(const void *arg)
     return err;
 }
 
-/* Both calls check the privilege before they reject these arguments. */
+/* The call checks the privilege before it rejects these arguments. */
 bool helper__permitted(void)
 {
     if (mount_setattr(-1, "", AT_EMPTY_PATH, &(struct mount_attr){0}, sizeof(struct mount_attr)) != 0 &&
         (errno == EPERM || errno == ENOSYS))
         return false;
-    int fd = open_node(0, O_PATH);
-    return fd >= 0 ? close(fd) == 0 : errno != EPERM && errno != ENOSYS;
+    return inspector__may_open_nodes();
 }

@@ -43,6 +43,7 @@ struct replay {
         uint32_t opcode, type;
         struct buf name; /* of a lookup, as a key of dentry.c */
         struct kv_call call;
+        struct fs_attr attr; /* of the reply */
     } fetch;                 /* of the attributes for one request */
     struct buf parked_opens; /* requests to execute the file that the step opens for writing */
     struct buf dead_helpers; /* u64 ids of the SLOT_HELPER */

@@ -9,10 +9,11 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define IDLE_NS       (50 * NS_PER_MS)
-#define RUN_NS        NS_PER_S /* The helper's copy of the mount delays the end of the process after an unmount. */
-#define FETCH_NS      (3 * NS_PER_S) /* The helper may hold a kernel lock, for which programs wait without a timeout. */
-#define OPEN_FOR_EXEC 0x20           /* in the flags of an OPEN */
+#include "mount/kernel/checks.h"
+
+#define IDLE_NS  (50 * NS_PER_MS)
+#define RUN_NS   NS_PER_S       /* The helper's copy of the mount delays the end of the process after an unmount. */
+#define FETCH_NS (3 * NS_PER_S) /* The helper may hold a kernel lock, for which programs wait without a timeout. */
 /* The kernel keeps an entry if its revalidation fails with this error. */
 #define REFUSED ENOMEM
 
@@ -93,6 +94,12 @@ static bool lookup_is_outdated(const struct replay *r)
     return !locks_directory(r->step) && recorded != r->fetch.recorded && recorded != r->fetch.id;
 }
 
+static void send_fetched(void *replay)
+{
+    const struct replay *r = replay;
+    reply_inode(r, r->fetch.unique, r->fetch.opcode, &r->fetch.attr);
+}
+
 /* A removed inode keeps the attributes that the kernel got last. */
 static void on_fetched(struct kv_call *call, const struct kv_reply *result)
 {
@@ -113,17 +120,19 @@ static void on_fetched(struct kv_call *call, const struct kv_reply *result)
         if (result->status != -ENOENT || !attr.mode || in_use) return reply_status(r, r->fetch.unique, REFUSED);
     }
     attr.ino = r->fetch.id;
-    struct node *n = mount__node_report(m, &attr);
-    if (r->fetch.opcode == FUSE_SETATTR) n->pages.oversize = false;
+    r->fetch.attr = attr;
     if (r->fetch.opcode == FUSE_SETATTR && S_ISREG(attr.mode) && r->step) {
         r->unapplied.ino = attr.ino;
         r->unapplied.size = attr.size;
     }
+    pid_t helper = __atomic_load_n(r->config.thread, __ATOMIC_SEQ_CST);
+    if (r->fetch.opcode == FUSE_SETATTR) return mount__order_forced(m, &attr, helper, send_fetched, r);
+    struct node *n = mount__order_report(m, &attr, helper);
     if (r->fetch.opcode == FUSE_LOOKUP) {
         n->lookups++;
         mount__dentry_bind(&m->nodes.dentries, buf_slice(&r->fetch.name), n);
     }
-    reply_inode(r, r->fetch.unique, r->fetch.opcode, &attr);
+    send_fetched(r);
 }
 
 /* Reading a directory would recall the lease of a write-back mount that fills it. The helper therefore gets the
@@ -141,7 +150,7 @@ static void fetch(struct replay *r, const struct fuse_in_header *request, uint64
     r->fetch.call =
         (struct kv_call){.op = {.code = KV_GETATTR, .ino = mount__inode_of(id)}, .done = on_fetched, .arg = r};
     const struct node *n = mount__node_find(r->m, id);
-    if (n && S_ISDIR(n->attr.mode) && request->opcode != FUSE_SETATTR)
+    if (n && S_ISDIR(n->attr.mode) && !n->check && request->opcode != FUSE_SETATTR)
         return on_fetched(&r->fetch.call, &(struct kv_reply){.attr = n->attr});
     r->fetch.call.deadline = clock_now(r->m->clock) + FETCH_NS;
     mount__call(r->m, &r->fetch.call);
@@ -213,7 +222,7 @@ static void on_parent(struct kv_call *call, const struct kv_reply *result)
     r->fetch.active = false;
     bool outside = attr.ino == FS_ROOT_INO && r->m->root.ino != FS_ROOT_INO;
     if (result->status < 0 || outside) return reply_status(r, r->fetch.unique, ENOENT);
-    mount__node_report(r->m, &attr)->lookups++;
+    mount__order_report(r->m, &attr, 0)->lookups++;
     reply_inode(r, r->fetch.unique, FUSE_LOOKUP, &attr);
 }
 
@@ -521,7 +530,7 @@ bool replay__intercept(struct replay *r, const struct fuse_in_header *request)
     if (opcode == FUSE_FORGET || opcode == FUSE_BATCH_FORGET || opcode == FUSE_INTERRUPT) return false;
     if ((opcode == FUSE_FLUSH || opcode == FUSE_RELEASE) && load_u64((const uint8_t *)(request + 1)) == 0)
         reply_status(r, request->unique, 0); /* of the helper's handle */
-    else if (serves_handle(opcode))
+    else if (serves_handle(opcode) || mount__check_of_thread(r->m, (pid_t)request->pid))
         return false;
     else if (helper && request->pid == helper)
         return serve_helper(r, request);

@@ -28,7 +28,7 @@ static bool kernel_holds(struct mount *m, uint64_t id)
     const struct node *n = mount__node_find(m, id);
     if (!id || id == m->root.ino || (n && n->lookups)) return id != 0;
     if (!m->nodes.incomplete || id == FUSE_ROOT_ID || replay__is_stand_in(id)) return false;
-    if (fuse_lowlevel_notify_inval_inode(m->se, id, -1, 0) != 0) return false;
+    if (!mount__order_invalidate(m, id)) return false;
     mount__node_get(m, id)->lookups = 1;
     return true;
 }

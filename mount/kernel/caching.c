@@ -1,6 +1,5 @@
 /* caching.c - see caching.h. */
 #include "mount/kernel/caching.h"
-#include "mount/ops/ops.h"
 
 #include <malloc.h>
 #include <sys/stat.h>
@@ -11,11 +10,10 @@
 
 /* ---- hooks of the cache ---- */
 
-/* A negative offset leaves the pages alone, so this notification never blocks. */
 static bool invalidate_attributes(void *mount, uint64_t ino)
 {
     struct mount *m = mount;
-    if (m->dead || fuse_lowlevel_notify_inval_inode(m->se, mount__kernel_id(&m->root, ino), -1, 0) == 0) return true;
+    if (mount__order_invalidate(m, ino)) return true;
     return !m->nodes.incomplete && !mount__node_find(m, ino); /* The kernel has forgotten the inode. */
 }
 
@@ -116,14 +114,6 @@ static bool acl_may_be_stale(const struct node *node, const struct fs_attr *attr
     return attr->ctime != node->checked_ctime && (node->checked_ctime == 0 || node->acl_read || attr->has_xattr);
 }
 
-/* A new inode has no cached ACL. If the kernel may know the inode after all, the notification drops its ACL. */
-void mount__introduce(struct mount *m, struct node *node)
-{
-    if (m->strict || !m->cache_config.bytes || fs_tag_of(node->ino)) return;
-    if (m->nodes.incomplete) invalidate_attributes(m, node->ino);
-    node->checked_ctime = node->attr.ctime;
-}
-
 bool mount__lends_freely(const struct mount *m, uint64_t ino)
 {
     return fs_tag_of(ino) && fs_tag_of(ino) != FS_TAG_LIST && !m->strict && m->cache_config.bytes;
@@ -149,7 +139,7 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
     const double seconds = (double)CACHE_KERNEL_NS / (double)NS_PER_S;
     struct mount *m = r->m;
     struct timeouts timeouts = {0};
-    const struct node *node = mount__node_find(m, attr->ino);
+    struct node *node = mount__node_find(m, attr->ino);
     bool lookup = r->call.op.code == KV_LOOKUP || r->plus;
     /* The name of a snapshot itself is not lent, because another snapshot can take it. */
     if (mount__lends_freely(m, attr->ino))
@@ -157,9 +147,10 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
                                  snapshot_attr_seconds(m, node)};
     if (m->strict || !node) return timeouts;
     if (lookup) timeouts.entry = mount__names_lend(r, attr);
+    if (node->check || !permissions__are_certain(mount__node_permissions(m, node))) return (struct timeouts){0};
     /* A change through one of the kernel's inodes for a directory leaves the other one as it is. */
     if (mount__alias_possible(m, r->call.op.ino) || mount__alias_possible(m, attr->ino)) return timeouts;
-    if (lookup && acl_may_be_stale(node, attr)) return timeouts;
+    if (mount__node_permissions(m, node)->old_acl || acl_may_be_stale(node, attr)) return timeouts;
     if (!needs_refresh(m, node, attr) && cache_lend_attr(m->cache, attr)) timeouts.attr = seconds;
     return timeouts;
 }
@@ -198,62 +189,4 @@ void mount__note_change(const struct request *r, const struct kv_reply *reply)
         mount__ledger_changed(ledger, SLOT_CLOSED, op->ino, ledger->head->changed);
     else if (ledger->head->changed > ledger->head->committed)
         note_names(r, reply);
-}
-
-/* The cache does not know what a crash may have lost. */
-static void on_committed(struct kv_call *call, const struct kv_reply *reply)
-{
-    static const struct kv_reply lost = {.status = -EIO};
-    struct request *r = call->arg;
-    struct mount_ledger *ledger = r->m->ledger.head;
-    if (reply->status >= 0 && ledger->loss_unreported) reply = &lost;
-    if (reply->status == -EIO) ledger->loss_unreported = false;
-    r->finish(r, reply);
-}
-
-void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply))
-{
-    r->phase = REQUEST_CALL;
-    r->must_complete = true;
-    r->finish = finish;
-    r->call = (struct kv_call){.op.ino = ino, .deadline = mount__deadline(r->m), .done = on_committed, .arg = r};
-    cache_sync(r->m->cache, &r->call);
-}
-
-/* Each handle reports a loss once, so one program's fsync cannot hide it from another. */
-static void finish_fsync(struct request *r, const struct kv_reply *reply)
-{
-    struct slot *handle = mount__slot(&r->m->ledger, r->fi.fh);
-    bool lost = handle->fenced || handle->loss_unreported;
-    handle->loss_unreported = false;
-    mount__reply_err(r, lost ? -EIO : reply->status);
-}
-
-void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
-{
-    struct request *r = mount__begin(req, KV_LEASE_STREAM, ino, finish_fsync);
-    if (!r) return;
-    r->fi.fh = fi->fh;
-    mount__commit(r, mount__inode_of(ino), finish_fsync);
-}
-
-void mount_flush(struct mount *m, struct kv_call *call)
-{
-    call->op = (struct kv_op){.flags = CACHE_SYNC_PEEK};
-    cache_sync(m->cache, call);
-}
-
-void mount_drain(struct mount *m, struct kv_call *call)
-{
-    unsigned long long bytes = cache_stats(m->cache).uncommitted_bytes;
-    if (bytes) trace_info(m->trace, "write-back: waiting for the cluster to commit %llu bytes", bytes);
-    mount__inotify_stop(m);
-    mount__hints_stop(m);
-    cache_retire(m->cache);
-    cache_sync(m->cache, call);
-}
-
-uint64_t mount_log_uncommitted(const struct mount *m, const char *prefix)
-{
-    return cache_log_uncommitted(m->cache, prefix);
 }

@@ -1,4 +1,4 @@
-/* caching.h - connects the FUSE adapter to cache/: kernel timeouts, fsync, and the reporting of lost changes. */
+/* caching.h - connects the FUSE adapter to cache/: kernel timeouts and the reporting of lost changes. */
 #ifndef QFS_MOUNT_CACHING_H
 #define QFS_MOUNT_CACHING_H
 
@@ -12,15 +12,10 @@ struct timeouts {
 void mount__caching_init(struct mount *m, const struct mount_options *options);
 /* Whether the kernel may keep the attributes and the entries of the inode without a lease: it is in a snapshot. */
 bool mount__lends_freely(const struct mount *m, uint64_t ino);
-/* An entry is about to give the kernel its first recorded reference to the node. */
-void mount__introduce(struct mount *m, struct node *node);
 /* The node has got a new handle. */
 void mount__note_open(struct mount *m, const struct node *node);
 /* Call it after the attributes have been recorded in their node, immediately before replying. */
 struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *attr);
-/* Calls `finish` when all completed changes of the mount are committed. */
-void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply));
-void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi);
 
 /* Records in the ledger that the request has made a change, which write-back may not have committed yet. */
 void mount__note_change(const struct request *r, const struct kv_reply *reply);

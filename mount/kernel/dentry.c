@@ -81,6 +81,19 @@ uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[
     return load_u64(dentry.p);
 }
 
+unsigned mount__dentry_classify(const struct dentries *d, uint64_t ino, unsigned (*classify)(struct slice name))
+{
+    struct inode_key first;
+    struct omap_iter it;
+    unsigned bits = 0;
+    for (omap_seek(&it, d->by_inode, inode_key(&first, ino, (struct slice){0})); it.valid; omap_next(&it)) {
+        struct slice key = omap_iter_key(&it);
+        if (load_u64(key.p) != ino) break;
+        bits |= classify(slice_sub(key, 2 * INO_SIZE, key.n - 2 * INO_SIZE));
+    }
+    return bits;
+}
+
 void mount__dentry_forget(struct dentries *d, uint64_t ino)
 {
     struct inode_key storage;

@@ -9,6 +9,8 @@
 #include "mount/kernel/moves.h"
 #include "mount/kernel/overwritten.h"
 #include "mount/kernel/pages.h"
+#include "mount/kernel/permissions.h"
+#include "mount/kernel/readers.h"
 #include "mount/mount.h"
 
 struct request;
@@ -29,13 +31,16 @@ struct node {
     uint64_t pins;     /* directory streams and notifications in flight */
     uint64_t opens;    /* handles, and OPENs under way */
     uint64_t handles;
-    bool owed;             /* has no name; the store keeps it until this mount releases it */
-    struct fs_attr attr;   /* as last reported to the kernel */
-    int64_t checked_ctime; /* in the last GETATTR reply */
-    bool acl_read;         /* the kernel has been given an ACL or a capability */
-    bool executed;         /* one of the `opens` is for execve(2); only with -o inotify */
-    uint8_t prunes;        /* attempts to drop its unused names (dentry.c) */
-    struct pages pages;    /* of a regular file */
+    bool owed;                      /* has no name; the store keeps it until this mount releases it */
+    struct fs_attr attr;            /* as last reported to the kernel */
+    int64_t checked_ctime;          /* in the last GETATTR reply */
+    bool acl_read;                  /* the kernel has been given an ACL or a capability */
+    bool executed;                  /* one of the `opens` is for execve(2); only with -o inotify */
+    uint8_t prunes;                 /* attempts to drop its unused names (dentry.c) */
+    struct pages pages;             /* of a regular file */
+    struct permissions permissions; /* Use mount__node_permissions(). */
+    struct mount_check *check;      /* in progress, or NULL */
+    unsigned refreshes;             /* notifications in flight that a check has to wait for */
     struct overwritten overwritten;
     unsigned overwrites;        /* changes in flight that bypass the pages (mapped.c) */
     struct placement placement; /* of a directory */
@@ -58,11 +63,14 @@ struct nodes {
     bool incomplete;    /* the kernel may hold inodes and names that these tables lack */
     uint64_t evictions; /* nodes that were dropped before their FORGET */
     struct dentries dentries;
+    struct permissions root; /* The kernel holds the root even while it has no node. */
+    uint64_t *dropped;       /* digests of the permissions of dropped nodes, by their ids */
 };
 
 /* ---- the notifier threads (notify.c) ---- */
 
-#define NOTIFIERS_MAX 32u
+#define NOTIFIERS_MAX        32u
+#define URGENT_NOTIFIERS_MAX 64u /* further threads, for the notices that all others may be waiting for */
 /* These notices can wait for a request that needs a thread itself. With MOVED_NOTICES_MAX, they leave some free. */
 #define RELOAD_NOTICES_MAX 16u
 
@@ -74,6 +82,8 @@ struct notice {
     struct slice expire;        /* NUL-terminated entries of the directory ino that must be looked up again */
     bool prune;                 /* drop the entries of ino that nothing uses */
     bool drop;                  /* drop the pages of off and len; len 0 means all */
+    bool extends;               /* the reply that follows may raise the size */
+    bool urgent;                /* it does not queue behind ordinary notices */
     uint64_t off, len;
     uint64_t size, shrinks; /* if size is not 0: raise the size, unless node->pages.shrinks has changed */
     struct node *node;
@@ -84,6 +94,7 @@ struct notice {
     void (*resume)(struct request *r);
     int (*run)(const void *arg); /* if not NULL: other work that can wait for this mount; returns the status */
     const void *arg;
+    void (*then)(void *arg); /* of mount__order_forced() */
     void (*done)(struct mount *m, const struct notice *notice);
     int status;
 };
@@ -97,13 +108,19 @@ struct guard {
 struct notifier {
     struct guard guard;
     int event; /* eventfd: readable while the done list is not empty */
-    pthread_t threads[NOTIFIERS_MAX];
+    pthread_t threads[NOTIFIERS_MAX + URGENT_NOTIFIERS_MAX];
     unsigned n, under; /* threads; notifications under way */
+    unsigned ordinary; /* threads that are delivering a notice that is not urgent */
     bool stop;
-    pthread_mutex_t lock; /* guards stop, todo, done */
+    pthread_mutex_t lock; /* guards ordinary, stop, todo, done */
     pthread_cond_t wake;
     struct list todo, done;
     atomic_bool any_done;
+    struct page_readers readers;
+    struct list checks; /* checks.h */
+    struct list probes; /* short_reads.h */
+    unsigned nprobes;
+    bool opens_nodes; /* This process may open inodes by file handle. */
 };
 
 /* node.c */
@@ -118,7 +135,11 @@ void mount__node_settle(struct mount *m, struct node *n);
 void mount__node_pin(struct mount *m, struct node *n);
 void mount__node_unpin(struct mount *m, struct node *n);
 void mount__node_forget(struct mount *m, uint64_t ino, uint64_t lookups);
-struct node *mount__node_report(struct mount *m, const struct fs_attr *attr); /* the kernel gets these attributes */
+struct permissions *mount__node_permissions(struct mount *m, struct node *n);
+/* Returns the permissions if they are in doubt and their last check has failed, and otherwise NULL. */
+const struct permissions *mount__node_unconfirmed(struct mount *m, uint64_t id);
+/* Whether the kernel was known to have these permissions when their node was dropped. */
+bool mount__node_had_permissions(const struct nodes *t, const struct fs_attr *attr);
 
 /* dentry.c. The key of a name that is too long stays empty, and an empty key is ignored. */
 void mount__dentries_init(struct dentries *d);
@@ -129,6 +150,8 @@ uint64_t mount__dentry_set(struct dentries *d, struct slice dentry,
                            uint64_t ino); /* 0 removes; returns the old inode */
 /* Stores one name of the inode and returns the node id of its directory, or returns 0. */
 uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[FS_NAME_MAX + 1]);
+/* Returns the union of the bits that classify() returns for the names of the inode. */
+unsigned mount__dentry_classify(const struct dentries *d, uint64_t ino, unsigned (*classify)(struct slice name));
 void mount__dentry_forget(struct dentries *d, uint64_t ino);
 void mount__dentry_evict(struct mount *m, uint64_t ino); /* makes the kernel drop all names of ino */
 /* Completes and sends a notice that drops one name of ino. Returns false if no name is recorded. */
@@ -152,12 +175,9 @@ const struct kv_reply *mount__alias_restore(struct request *r, const struct kv_r
 
 /* size.c. It sends requests to this mount, so only a notifier thread may call it. */
 void mount__size_reload(pid_t caller, dev_t device, uint64_t ino);
-
-/* refresh.c. Both work on r->node and call resume() afterwards, at once if there is nothing to do. mount__refresh()
- * needs the current attributes in r->attr, and in r->serial the value that pages.shrinks had before they were fetched.
- */
-void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r));
-void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r));
+/* Calls use() for the caller's descriptors of the inode, as names in /proc, until it returns true. */
+typedef bool descriptor_fn(int dir, const char *name, void *arg);
+bool mount__with_descriptor(pid_t caller, dev_t device, uint64_t ino, descriptor_fn *use, void *arg);
 
 /* guard.c. If mount__guard_start() fails, g->device still works, but without the protection. */
 int mount__guard_start(struct mount *m, int session_fd);
@@ -170,7 +190,8 @@ void mount__guard_stop(struct guard *g);
 void mount__notify_init(struct mount *m, int session_fd);
 void mount__notify_free(struct mount *m);
 void mount__notify(struct mount *m, const struct notice *notice); /* copies it; done() runs later, on the loop */
-void mount__notify_abandon(struct request *r);                    /* replies EINTR; the notice continues */
+/* For notifier threads. Waits until a larger size that is on its way has reached the kernel. Returns pages->raiser. */
+pid_t mount__outwait_raiser(const struct pages *pages);
 void mount__notify_collect(struct mount *m);
 bool mount__notify_can_prune(const struct mount *m);
 

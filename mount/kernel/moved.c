@@ -39,7 +39,7 @@ static void reply(struct request *r, enum move_action action, uint64_t now)
     uint64_t id = r->attr.ino;
     if (r->dentry[0].n && mount__dentry_get(&m->nodes.dentries, buf_slice(&r->dentry[0])) != id)
         mount__names_note_move(m, id);
-    mount__reply_entry(r, &r->attr);
+    mount__order_entry(r, &r->attr);
     moves__replied(placement_of(m, id), action, now);
 }
 

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include "mount/proc_status.h"
 #include "mount/state.h"
@@ -94,7 +93,10 @@ double mount__names_lend(const struct request *r, const struct fs_attr *attr)
     struct loans_name at = name_in(&r->dentry[0]);
     if (directory) loans_found_directory(cache_loans(m->cache), at, attr->ino);
     if (has_alias(m, parent_in(&r->dentry[0])) || (directory && has_alias(m, attr->ino))) return 0;
+    if (mount__node_unconfirmed(m, parent_in(&r->dentry[0]))) return 0; /* The mount judges each lookup. */
     uint64_t timeout = cache_lend_name(m->cache, at, attr, thread_of(r));
+    const struct node *n = timeout && attr && !r->plus ? mount__node_find(m, attr->ino) : NULL;
+    if (n && n->pages.fills) loans_note_pages(cache_loans(m->cache), thread_of(r));
     m->names.lent += timeout > 0;
     return (double)timeout / (double)NS_PER_S;
 }
@@ -135,8 +137,8 @@ void mount__names_end_change(struct request *r)
 
 static bool is_admitted(const struct request *r)
 {
-    if (r->naming.change.kind) return loans_admit_change(cache_loans(r->m->cache), r->naming.change);
-    return !S_ISDIR(r->attr.mode) || loans_admit(cache_loans(r->m->cache), mount__inode_of(r->attr.ino));
+    if (r->naming.change.kind) return loans_admit_change(cache_loans(r->m->cache), r->naming.change, r->naming.since);
+    return loans_admit(cache_loans(r->m->cache), mount__inode_of(r->attr.ino), r->naming.since);
 }
 
 static void poll_soon(struct mount *m) { clock_arm(m->clock, &m->names.poll, clock_now(m->clock) + POLL_NS); }
@@ -158,7 +160,9 @@ static void on_poll(struct timer *timer) { release_held(timer->arg); }
 void mount__names_admit(struct request *r, void (*reply)(struct request *r))
 {
     struct lent_names *names = &r->m->names;
-    if (!names->enabled || is_admitted(r)) return reply(r);
+    if (!names->enabled || (!r->naming.change.kind && !S_ISDIR(r->attr.mode))) return reply(r);
+    r->naming.since = loans_now(cache_loans(r->m->cache));
+    if (is_admitted(r)) return reply(r);
     r->naming.reply = reply;
     if (list_empty(&names->held)) poll_soon(r->m);
     names->holds++;
@@ -198,13 +202,9 @@ static bool start_expiry(void *mount, uint64_t dir, struct slice names, uint64_t
 
 /* ---- lifetime ---- */
 
-/* Like the kernel's timeouts, this clock stops while the machine is suspended. */
 bool mount__names_outwait(const struct mount *m, struct loans_aftermath *wait)
 {
-    struct timespec time;
-    clock_gettime(CLOCK_MONOTONIC, &time);
-    uint64_t now = (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_nsec;
-    return loans_outwait(m->names.summary, wait, (struct loans_hooks){.probe = probe_thread}, now);
+    return loans_outwait(m->names.summary, wait, (struct loans_hooks){.probe = probe_thread}, proc_clock());
 }
 
 /* The helper of -o inotify needs the kernel to look every name up. */

@@ -6,9 +6,9 @@
 #include "mount/state.h"
 
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #define IDLE_MAX_FLOOR 16384u
+#define DROPPED_SHARE  8u /* slots of nodes.dropped for each idle node */
 
 void mount__nodes_init(struct nodes *t, uint64_t cache_bytes)
 {
@@ -30,6 +30,7 @@ void mount__nodes_free(struct nodes *t)
         }
     }
     mount__dentries_free(&t->dentries);
+    free(t->dropped);
     free(t->buckets);
 }
 
@@ -57,8 +58,18 @@ static void grow(struct nodes *t)
 
 static bool is_held(const struct node *n) { return n->opens || n->pins || n->owed; }
 
+static uint64_t *dropped_slot(const struct nodes *t, uint64_t id) { return &t->dropped[id % (t->idle_max * DROPPED_SHARE)]; }
+
+/* Without this, each pass over a large tree would need a check for every inode. */
+static void remember_permissions(struct nodes *t, const struct node *n)
+{
+    if (!t->dropped) t->dropped = xcalloc(t->idle_max * DROPPED_SHARE, sizeof *t->dropped);
+    *dropped_slot(t, n->ino) = n->permissions.doubted ? 0 : n->permissions.digest;
+}
+
 static void drop(struct nodes *t, struct node *n)
 {
+    if (t->incomplete && n->permissions.digest) remember_permissions(t, n);
     struct node **at = bucket_of(t, n->ino);
     while (*at != n) at = &(*at)->next;
     *at = n->next;
@@ -144,10 +155,23 @@ void mount__node_forget(struct mount *m, uint64_t ino, uint64_t lookups)
     mount__node_settle(m, n);
 }
 
-struct node *mount__node_report(struct mount *m, const struct fs_attr *attr)
+struct permissions *mount__node_permissions(struct mount *m, struct node *n)
 {
-    struct node *n = mount__node_get(m, attr->ino);
-    n->attr = *attr;
-    if (S_ISREG(attr->mode)) pages__reported(&n->pages, attr);
-    return n;
+    return n->ino == m->root.ino ? &m->nodes.root : &n->permissions;
+}
+
+const struct permissions *mount__node_unconfirmed(struct mount *m, uint64_t id)
+{
+    const struct permissions *p = &m->nodes.root;
+    if (id != m->root.ino) {
+        const struct node *n = mount__node_find(m, id);
+        if (!n) return NULL;
+        p = &n->permissions;
+    }
+    return p->doubted && p->check_failed ? p : NULL;
+}
+
+bool mount__node_had_permissions(const struct nodes *t, const struct fs_attr *attr)
+{
+    return t->dropped && *dropped_slot(t, attr->ino) == permissions__digest(attr);
 }

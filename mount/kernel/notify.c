@@ -3,6 +3,7 @@
  * The kernel takes page or directory locks for these notifications. A request that waits for the cluster may hold those
  * locks, so each notification in flight gets a thread, up to NOTIFIERS_MAX. The threads write directly to the device
  * (see guard.c for why they bypass libfuse). Completion callbacks run on the loop. */
+#include "mount/proc_status.h"
 #include "mount/state.h"
 #include "util/fatal.h"
 
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 enum { NOTIFY_PRUNE = 9, PRUNE_PROTOCOL_MINOR = 45 }; /* Linux 6.18 */
+enum { LOWERING_POLLS = 5000, LOWERING_POLL_US = 200 };
 enum { ENTRY_EXPIRE_ONLY = 1 };
 
 /* ENOENT is a success: the kernel has nothing cached for an inode or name that it does not know. */
@@ -67,23 +69,47 @@ static int drop_pages(int device, const struct notice *n)
     return send_message(device, FUSE_NOTIFY_INVAL_INODE, (struct iovec){&body, sizeof body}, (struct iovec){0});
 }
 
+/* A raiser that sleeps has set the size, and waits for a locked page. */
+pid_t mount__outwait_raiser(const struct pages *pages)
+{
+    pid_t raiser;
+    while ((raiser = pages->raiser) && proc_is_runnable(raiser)) usleep(LOWERING_POLL_US);
+    return raiser;
+}
+
 /* STORE is the only notification that changes the kernel's file size, and it does so before it copies the payload. The
  * payload here is unreadable on purpose: the copy fails with EFAULT, so it cannot overwrite a byte of a mapping. */
 static void raise_size(int device, const struct notice *n)
 {
     struct fuse_notify_store_out body = {.nodeid = n->id, .offset = n->size - 1, .size = 1};
-    if (n->node->pages.shrinks != n->shrinks) return;
-    send_message(device, FUSE_NOTIFY_STORE, (struct iovec){&body, sizeof body}, (struct iovec){NULL, 1});
+    struct pages *pages = &n->node->pages;
+    pid_t self = gettid(), previous;
+    do previous = mount__outwait_raiser(pages);
+    while (!atomic_compare_exchange_strong(&pages->raiser, &previous, self));
+    if (pages->shrinks == n->shrinks)
+        send_message(device, FUSE_NOTIFY_STORE, (struct iovec){&body, sizeof body}, (struct iovec){NULL, 1});
+    atomic_compare_exchange_strong(&pages->raiser, &self, 0);
+}
+
+/* A thread that has lowered the size goes on to clear the rest of the last page, whatever the size is by then. */
+static void outwait_lowering(const struct pages *pages)
+{
+    for (int i = 0; i < LOWERING_POLLS && pages->lowering; i++) usleep(LOWERING_POLL_US);
 }
 
 /* Pages are dropped first. A larger size would expose the zeros that pad the old last page. */
-static void deliver(int device, struct notice *n)
+static void deliver(struct notifier *t, struct notice *n)
 {
-    if (n->run) n->status = n->run(n->arg);
+    int device = t->guard.device;
     if (n->name[0]) n->status = invalidate_name(device, n->id, n->name, 0);
     if (n->expire.n) n->status = expire_names(device, n);
     if (n->prune) n->status = prune(device, n);
     if (n->drop) n->status = drop_pages(device, n);
+    if (n->run) n->status = n->run(n->arg);
+    if (n->size || n->extends) {
+        outwait_lowering(&n->node->pages);
+        readers__outwait(&t->readers, n->ino);
+    }
     if (n->size) raise_size(device, n);
     if (n->reload) mount__size_reload(n->caller, n->reload, n->ino);
 }
@@ -94,15 +120,18 @@ static void *run(void *arg)
     mount__guard_enter_thread(&t->guard, t->event);
     pthread_mutex_lock(&t->lock);
     while (!t->stop) {
-        struct list *l = list_pop_front(&t->todo);
-        if (!l) {
+        struct notice *n = list_empty(&t->todo) ? NULL : container_of(t->todo.next, struct notice, link);
+        if (!n || (!n->urgent && t->ordinary == NOTIFIERS_MAX)) {
             pthread_cond_wait(&t->wake, &t->lock);
             continue;
         }
+        list_remove(&n->link);
+        t->ordinary += !n->urgent;
         pthread_mutex_unlock(&t->lock);
-        deliver(t->guard.device, container_of(l, struct notice, link));
+        deliver(t, n);
         pthread_mutex_lock(&t->lock);
-        list_push_back(&t->done, l);
+        t->ordinary -= !n->urgent;
+        list_push_back(&t->done, &n->link);
         atomic_store(&t->any_done, true);
         eventfd_write(t->event, 1);
     }
@@ -132,10 +161,10 @@ void mount__notify(struct mount *m, const struct notice *notice)
         n->request->phase = REQUEST_NOTICE;
         n->request->notice = n;
     }
-    int err = t->under >= t->n && t->n < NOTIFIERS_MAX ? start(t) : 0;
+    int err = t->under >= t->n && t->n < NOTIFIERS_MAX + t->nprobes ? start(t) : 0;
     t->under++;
     pthread_mutex_lock(&t->lock);
-    list_push_back(t->n ? &t->todo : &t->done, &n->link);
+    (n->urgent ? list_push_front : list_push_back)(t->n ? &t->todo : &t->done, &n->link);
     if (t->n == 0) {
         n->status = err;
         atomic_store(&t->any_done, true);
@@ -143,12 +172,6 @@ void mount__notify(struct mount *m, const struct notice *notice)
     }
     pthread_cond_signal(&t->wake);
     pthread_mutex_unlock(&t->lock);
-}
-
-void mount__notify_abandon(struct request *r)
-{
-    r->notice->request = NULL;
-    mount__reply_err(r, -EINTR);
 }
 
 static struct notice *take_done(struct notifier *t)
@@ -184,6 +207,7 @@ void mount__notify_init(struct mount *m, int session_fd)
     pthread_cond_init(&t->wake, NULL);
     list_init(&t->todo);
     list_init(&t->done);
+    list_init(&t->probes);
     t->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     fatal_unless(t->event >= 0, "create an event descriptor");
     int err = mount__guard_start(m, session_fd);

@@ -10,6 +10,14 @@ struct refresh pages__plan(const struct pages *p, const struct fs_attr *attr, bo
         .drop = drop, .raise = (drop || needs_size) && attr->size > p->size_min, .reload = needs_size && p->oversize};
 }
 
+struct refresh pages__plan_for_readers(const struct pages *p, const struct fs_attr *attr, bool needs_size)
+{
+    struct refresh plan = pages__plan(p, attr, needs_size);
+    if (attr->size >= p->size) plan.raise |= pages__would_grow(p, attr);
+    plan.drop |= plan.raise; /* A page can be newer than the attributes, and from a shorter file. */
+    return plan;
+}
+
 void pages__reported(struct pages *p, const struct fs_attr *attr)
 {
     if (!p->known) p->size_min = attr->size;

@@ -21,7 +21,7 @@ static bool refers_to(int dir, const char *name, dev_t device, uint64_t ino)
 }
 
 /* Returns false if the descriptor has been closed or the mount fails the call. */
-static bool reload(int dir, const char *name)
+static bool reload(int dir, const char *name, void *unused)
 {
     for (int i = 0; i < ATTEMPTS_MAX; i++) {
         struct statx current, cached;
@@ -32,14 +32,21 @@ static bool reload(int dir, const char *name)
     return true;
 }
 
-void mount__size_reload(pid_t caller, dev_t device, uint64_t ino)
+bool mount__with_descriptor(pid_t caller, dev_t device, uint64_t ino, descriptor_fn *use, void *arg)
 {
     char path[PROC_PATH_MAX];
     snprintf(path, sizeof path, "/proc/%d/fd", (int)caller);
     DIR *descriptors = opendir(path);
-    if (!descriptors) return;
+    if (!descriptors) return false;
+    bool used = false;
     int dir = dirfd(descriptors);
-    for (const struct dirent *entry; (entry = readdir(descriptors));)
-        if (refers_to(dir, entry->d_name, device, ino) && reload(dir, entry->d_name)) break;
+    for (const struct dirent *entry; !used && (entry = readdir(descriptors));)
+        used = refers_to(dir, entry->d_name, device, ino) && use(dir, entry->d_name, arg);
     closedir(descriptors);
+    return used;
+}
+
+void mount__size_reload(pid_t caller, dev_t device, uint64_t ino)
+{
+    mount__with_descriptor(caller, device, ino, reload, NULL);
 }

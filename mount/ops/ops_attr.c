@@ -1,23 +1,16 @@
 /* ops_attr.c - attributes: getattr, setattr, statfs. */
+#include "mount/caller/owner.h"
 #include "mount/locks.h"
+#include "mount/ops/access.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
 
 #include <sys/stat.h>
 
-static void reply_admitted(struct request *r) { mount__reply_attr(r, &r->attr); }
-
-static void reply_refreshed(struct request *r) { mount__names_admit(r, reply_admitted); }
-
 static void finish_getattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    r->attr = reply->attr;
-    r->node = mount__node_get(r->m, r->attr.ino);
-    r->node->checked_ctime = r->attr.ctime;
-    struct refresh plan = pages__plan(&r->node->pages, &r->attr, r->flag && S_ISREG(r->attr.mode));
-    mount__node_report(r->m, &r->attr);
-    mount__refresh(r, plan, reply_refreshed);
+    mount__order_getattr(r, &reply->attr);
 }
 
 /* The kernel passes a handle only when it needs the size itself: for lseek(SEEK_END) and for cached reads. */
@@ -36,8 +29,7 @@ void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 static void finish_setattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    mount__node_report(r->m, &reply->attr)->pages.oversize = false; /* the kernel never ignores this reply */
-    mount__reply_attr(r, &reply->attr);
+    mount__order_setattr(r, &reply->attr);
 }
 
 /* Times beyond what 64 bits of ns hold (the year 2262) are cut to that. */
@@ -75,6 +67,7 @@ static uint32_t mask_of(int to_set)
 void mount__op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
     if (to_set & FUSE_SET_ATTR_SIZE && mount__fence_handle(req, fi)) return;
+    if (to_set & FUSE_SET_ATTR_SIZE && !fi && mount__refuse_access(req, ino, W_OK)) return;
     struct request *r = mount__begin(req, KV_SETATTR, ino, finish_setattr);
     if (!r) return;
     struct kv_op *op = &r->call.op;
@@ -87,6 +80,7 @@ void mount__op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
     if (op->flags & FS_SET_SIZE) op->len = (uint64_t)st->st_size;
     if (op->flags & FS_SET_ATIME) op->atime = ns_of(st->st_atim);
     if (op->flags & FS_SET_MTIME) op->mtime = ns_of(st->st_mtim);
+    if (op->flags != FS_SET_CTIME && !(op->flags & FS_SET_SIZE)) return mount__send_as_owner(r);
     mount__send(r);
 }
 

@@ -25,8 +25,8 @@ static void finish_read(struct request *r, const struct kv_reply *reply)
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
     if (reply->data.n > r->size) return mount__reply_err(r, QE_FRAME);
     if (!r->direct && !mount__mapped_accept_read(r, send_read)) return;
-    if (reply->data.n < r->size && !r->direct) pages__short_read(&r->node->pages, r->off + reply->data.n);
     if (r->off == 0) mount__loader_note_header(r->node, reply->data);
+    if (!r->direct) return mount__order_pages(r, reply->data, send_read);
     mount__reply_data(r, reply->data);
 }
 
@@ -38,13 +38,18 @@ static void send_read(struct request *r)
     mount__send(r);
 }
 
+static void refresh_pages(struct request *r)
+{
+    struct refresh plan = pages__plan(&r->node->pages, &r->attr, false);
+    plan.drop = pages__stale(&r->node->pages, &r->attr);
+    mount__refresh(r, plan, send_read);
+}
+
 static void refresh_then_read(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
     r->attr = reply->attr;
-    struct refresh plan = pages__plan(&r->node->pages, &r->attr, false);
-    plan.drop = pages__stale(&r->node->pages, &r->attr);
-    mount__refresh(r, plan, send_read);
+    mount__order_after_check(r, refresh_pages);
 }
 
 void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
@@ -60,7 +65,8 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
     r->direct = is_direct(fi);
     r->must_complete = !r->direct; /* a failed page fault is SIGBUS */
     if (!r->direct) r->node->pages.fills++;
-    if (!r->direct || !pages__cached(&r->node->pages)) return send_read(r);
+    if (!r->direct) return send_read(r);
+    if (!pages__cached(&r->node->pages)) return mount__order_after_check(r, send_read);
     r->serial = r->node->pages.shrinks;
     r->call.op.code = KV_GETATTR;
     mount__send(r);
@@ -106,6 +112,8 @@ static void end_change(struct request *r, const struct kv_reply *reply, uint64_t
     mount__mapped_changed(r, (struct byte_range){off, reply->status < 0 ? off : off + len});
 }
 
+static void drop_written_pages(struct request *r) { mount__refresh_range(r, r->off, r->size, account_write); }
+
 /* Linux 6.1 drops no pages for a direct write. Linux 6.12 drops them only beforehand, so a concurrent page fault can
  * load the old data again. */
 static void finish_write(struct request *r, const struct kv_reply *reply)
@@ -118,14 +126,14 @@ static void finish_write(struct request *r, const struct kv_reply *reply)
     r->attr = reply->attr;
     r->off = reply->off;
     if (!r->direct) return account_write(r);
-    mount__refresh_range(r, r->off, r->size, account_write);
+    mount__order_after_check(r, drop_written_pages);
 }
 
 /* Each request carries the current flags, so O_APPEND set by fcntl(2) counts. A page of a mapping never appends. */
 void mount__op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct node *node = mount__handle_of(req, fi)->node;
-    if (mount__fence_handle(req, fi)) {
+    if (mount__fence_write(req, fi, size)) {
         node->pages.version = 0; /* the pages may hold the refused write */
         return;
     }

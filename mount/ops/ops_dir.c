@@ -8,6 +8,7 @@
  * (listers.h). The other entries have the node id 0, which makes them plain entries. */
 #include "kv/path.h"
 #include "mount/kernel/caching.h"
+#include "mount/ops/access.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
 
@@ -285,6 +286,7 @@ struct dir *mount__dir_restore(struct mount *m, uint64_t id)
 /* The LOOKUP before it has confirmed the directory; there is nothing to ask. */
 void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
+    if (mount__refuse_access(req, ino, R_OK)) return;
     struct mount *m = fuse_req_userdata(req);
     struct dir *d = dir_new(m, ino);
     struct fuse_file_info out = *fi;

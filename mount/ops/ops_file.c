@@ -9,6 +9,7 @@
 #include "mount/caller/caller.h"
 #include "mount/caller/loader.h"
 #include "mount/locks.h"
+#include "mount/ops/access.h"
 #include "mount/ops/ops.h"
 
 #include <fcntl.h>
@@ -112,6 +113,7 @@ static void finish_open(struct request *r, const struct kv_reply *reply)
     }
     struct handle *h = hand_out(r, &reply->attr);
     if (r->fi.flags & O_TRUNC) pages__cut(&n->pages, 0);
+    mount__locks_open(m, h);
     if (!mount__reply_open(r)) handle_close(m, h);
 }
 
@@ -142,6 +144,7 @@ static void send_open(struct request *r)
 
 void mount__op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
+    if (mount__refuse_open(req, ino, fi->flags)) return;
     struct mount *m = fuse_req_userdata(req);
     struct node *n = mount__node_get(m, ino);
     struct request *r = mount__begin(req, KV_GETATTR, ino, finish_open);
@@ -183,7 +186,8 @@ static void finish_created(struct request *r, const struct kv_reply *reply)
         return mount__reply_stale(r, reply->status);
     }
     struct handle *h = hand_out(r, &reply->attr);
-    if (!mount__reply_create(r, &reply->attr)) handle_close(m, h);
+    if (!mount__order_create(r, &reply->attr)) return handle_close(m, h);
+    mount__locks_open(m, h);
 }
 
 /* The file that a CREATE has found may have been deleted and released since: see owed.c. */
@@ -220,6 +224,7 @@ static void finish_create(struct request *r, const struct kv_reply *reply)
 
 void mount__op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)
 {
+    if (mount__refuse_access(req, parent, W_OK | X_OK)) return;
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
     bool unnamed = (fi->flags & O_TMPFILE) == O_TMPFILE;
     struct request *r = mount__begin(req, unnamed ? KV_TMPFILE : KV_CREATE, parent, finish_create);

@@ -2,6 +2,7 @@
  *
  * The kernel checks who may set a flag, but it does not enforce the flags of a FUSE inode. The store does that. */
 #include "mount/caller/caller.h"
+#include "mount/caller/owner.h"
 #include "mount/lock_lease.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
@@ -56,7 +57,7 @@ static void set_flags(fuse_req_t req, fuse_ino_t ino, uint32_t flags, enum encod
     /* Another mount may have protected the file since the kernel made its own check. */
     r->call.op.mode =
         mount__caller_capable(req, CAP_LINUX_IMMUTABLE) ? FS_FLAGS_ALL : FS_FLAGS_ALL & ~FS_FLAGS_PROTECTING;
-    mount__send(r);
+    mount__send_as_owner(r);
 }
 
 static void set_xflags(fuse_req_t req, fuse_ino_t ino, const void *in)

@@ -6,14 +6,46 @@
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 
+#include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 
 /* During an outage, close(2) and exit wait this long for an unlock. The unlock then continues in the background. */
-#define FLUSH_TIMEOUT_NS (5 * NS_PER_S)
+#define LINKS_AT_OPEN_MAX 16U /* Reading more names would slow down every open. */
+#define FLUSH_TIMEOUT_NS  (5 * NS_PER_S)
+/* Well below the kernel's limit on background requests, which is 128 if an earlier release made the mount. */
+#define BACKLOG_MIN 96U
 
 static void send_change(void *mount, struct kv_call *call) { mount__call(mount, call); }
 static void cancel_change(void *mount, struct kv_call *call) { mount__call_cancel(mount, call); }
+
+static void log_refused_database(void *mount, uint64_t ino, struct slice holder)
+{
+    const struct mount *m = mount;
+    char name[FS_NAME_MAX + 1] = "?", text[3 * FS_NAME_MAX];
+    mount__dentry_locate(&m->nodes.dentries, ino, name);
+    snprintf(text, sizeof text, "%s (inode %llu), because its database is open on %.*s", name, (unsigned long long)ino,
+             (int)holder.n, (const char *)holder.p);
+    for (char *p = text; *p; p++)
+        if (iscntrl((unsigned char)*p)) *p = '?';
+    trace_warn(m->trace,
+               "mount: refused a lock on %s; two mounts would corrupt it, so close it there first "
+               "(`quorumfs locks` lists the processes)",
+               text);
+}
+
+static uint64_t count_backlog(void *mount, uint64_t time)
+{
+    const struct mount *m = mount;
+    uint64_t count = 0;
+    list_for_each(l, &m->active)
+    {
+        const struct request *r = container_of(l, struct request, link);
+        count += (r->call.op.code == KV_READ || r->call.op.code == KV_WRITE) && r->timing.started <= time;
+    }
+    return count < BACKLOG_MIN ? 0 : count;
+}
 
 void mount__locks_start(struct mount *m)
 {
@@ -25,6 +57,8 @@ void mount__locks_start(struct mount *m)
                                                              .cancel = cancel_change,
                                                              .confirmed = mount__fence_resume_reads,
                                                              .lost = mount__fence_add_holder,
+                                                             .backlog = count_backlog,
+                                                             .database_refused = log_refused_database,
                                                              .track = mount__held_track,
                                                              .untrack = mount__held_untrack,
                                                              .arg = m});
@@ -35,6 +69,18 @@ void mount__locks_free(struct mount *m)
     kv_locks_free(m->locks.client);
     m->locks.client = NULL;
     list_for_each(l, &m->handles) mount__fence_remove_holders(m, container_of(l, struct handle, link)->id);
+}
+
+static unsigned database_bit(struct slice name) { return 1U << kv_lock_database_named(name); }
+
+static void note_names(const struct mount *m, struct slot *file)
+{
+    file->database.named |= (uint8_t)mount__dentry_classify(&m->nodes.dentries, file->target, database_bit);
+}
+
+void mount__locks_open(struct mount *m, const struct handle *h)
+{
+    if (h->node->attr.nlink <= LINKS_AT_OPEN_MAX) note_names(m, mount__slot(&m->ledger, h->id));
 }
 
 void mount__locks_close(struct mount *m, const struct handle *h)
@@ -98,6 +144,24 @@ static void on_done(struct kv_lock_call *call, int status)
 static void on_signal(struct request *r) { kv_locks_interrupt(r->lock); }
 static void on_cancel(struct request *r, const struct kv_reply *reply) { kv_locks_abandon(r->lock, reply->status); }
 
+/* Nothing changes a database in a snapshot, so any number of mounts may open it. A file whose names are unknown may
+ * belong to any database. */
+static enum kv_lock_database database_of(const struct mount *m, struct slot *file, const struct kv_lock *lock)
+{
+    enum kv_lock_database database = kv_lock_database_of(lock);
+    if (database == KV_DATABASE_NONE || m->locks.no_database_guard || fs_tag_of(file->target)) return KV_DATABASE_NONE;
+    note_names(m, file);
+    return !file->database.named || file->database.named >> database & 1 ? database : KV_DATABASE_NONE;
+}
+
+static void recognize_database(const struct mount *m, struct kv_lock_call *call)
+{
+    struct slot *file = mount__slot(&m->ledger, call->handle);
+    call->database = database_of(m, file, &call->lock);
+    call->follows_attempt = file->database.attempted;
+    file->database.attempted = call->database && call->lock.type == KV_LOCK_EXCLUSIVE && !call->wait && !call->test;
+}
+
 static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lock_call call)
 {
     if (mount__fence_handle(req, fi)) return;
@@ -107,6 +171,7 @@ static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lo
     if (r->m->locks.shared_only && call.lock.type == KV_LOCK_EXCLUSIVE && !call.test)
         return mount__reply_err(r, -EROFS);
     call.handle = fi->fh;
+    recognize_database(r->m, &call);
     call.timeout = r->m->soft_timeout_ms * NS_PER_MS;
     call.done = on_done;
     call.arg = r;
@@ -170,5 +235,6 @@ void mount__op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
                                   .timeout = FLUSH_TIMEOUT_NS,
                                   .done = mount__slot_of(req, fi)->lost_changes ? on_flushed_after_loss : on_flushed,
                                   .arg = req};
+    kv_locks_may_close(m->locks.client, ino, fi->fh);
     kv_locks_submit(m->locks.client, call);
 }

@@ -1,4 +1,6 @@
 /* ops_name.c - operations on names: lookup, forget, mknod and its kin, link, unlink, rmdir, rename, readlink. */
+#include "mount/kernel/checks.h"
+#include "mount/ops/access.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
 
@@ -7,7 +9,7 @@
 static void finish_entry(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_err(r, reply->status);
-    mount__reply_entry(r, &reply->attr);
+    mount__order_entry(r, &reply->attr);
 }
 
 static void finish_lookup(struct request *r, const struct kv_reply *reply);
@@ -25,7 +27,7 @@ static void finish_target(struct request *r, const struct kv_reply *reply)
     if (reply->status < 0) return mount__reply_err(r, reply->status);
     struct buf *target = &mount__node_get(r->m, r->attr.ino)->target;
     if (target->n == 0) buf_append(target, reply->data.p, reply->data.n);
-    mount__reply_entry(r, &r->attr);
+    mount__order_entry(r, &r->attr);
 }
 
 static void finish_snapshots(struct request *r, const struct kv_reply *reply)
@@ -49,33 +51,43 @@ static bool look_up_snapshots(struct request *r)
 
 /* The target of a symbolic link is fetched before the kernel learns of the link. By the time of READLINK, a rename may
  * have replaced the link, and the store would no longer have it. */
+static void reply_found(struct request *r)
+{
+    if (S_ISDIR(r->attr.mode) && r->dentry[0].n) return mount__moved_reply(r, &r->attr);
+    if (!S_ISLNK(r->attr.mode) || mount__node_get(r->m, r->attr.ino)->target.n) return mount__order_entry(r, &r->attr);
+    r->call.op = (struct kv_op){.code = KV_READLINK, .ino = r->attr.ino};
+    r->finish = finish_target;
+    mount__send(r);
+}
+
 static void finish_lookup(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status == -ENOENT && look_up_snapshots(r)) return;
     if (reply->status == -ENOENT) {
         mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), 0);
-        return mount__reply_absent(r);
+        return mount__order_absent(r);
     }
     if (reply->status < 0) return mount__reply_err(r, reply->status);
     if (reply->attr.nlink == 0) return mount__reply_err(r, -ENOENT);
     mount__export_note_lookup(r);
     if (S_ISREG(reply->attr.mode))
         listers__found_file(&r->m->listers, fuse_req_ctx(r->req)->pid, r->call.op.ino, clock_now(r->m->clock));
-    if (S_ISDIR(reply->attr.mode) && r->dentry[0].n) return mount__moved_reply(r, &reply->attr);
-    if (!S_ISLNK(reply->attr.mode) || mount__node_get(r->m, reply->attr.ino)->target.n) return finish_entry(r, reply);
     r->attr = reply->attr;
-    r->call.op = (struct kv_op){.code = KV_READLINK, .ino = r->attr.ino};
-    r->finish = finish_target;
-    mount__send(r);
+    mount__order_lookup(r, reply_found);
 }
 
 /* "." is asked for an inode of any type, when somebody comes with a file handle (NFS, open_by_handle_at). */
 void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
+    const struct mount_check *own = mount__check_of_thread(fuse_req_userdata(req), fuse_req_ctx(req)->pid);
+    /* The kernel has forgotten the inspector's inode. Restoring its entry would take directory locks. */
+    if (own && own->inspection.by_handle) return mount__answer_err(req, -ESTALE);
     bool itself = strcmp(name, ".") == 0;
+    bool named = !itself && strcmp(name, "..") != 0;
+    if (named && mount__refuse_access(req, parent, X_OK)) return;
     struct request *r = mount__begin(req, itself ? KV_GETATTR : KV_LOOKUP, parent, finish_lookup);
     if (!r) return;
-    if (!itself && strcmp(name, "..") != 0) mount__dentry_key(&r->dentry[0], parent, name);
+    if (named) mount__dentry_key(&r->dentry[0], parent, name);
     mount__owed_hold(r);
     r->call.op.name = slice_str(name);
     mount__send(r);
@@ -110,6 +122,7 @@ void mount__op_readlink(fuse_req_t req, fuse_ino_t ino)
 
 static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev, const char *target)
 {
+    if (mount__refuse_access(req, parent, W_OK | X_OK)) return;
     const struct fuse_ctx *ctx = fuse_req_ctx(req);
     struct request *r = mount__begin(req, KV_MKNOD, parent, finish_entry);
     if (!r) return;
@@ -138,9 +151,16 @@ void mount__op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
     make(req, parent, name, S_IFLNK | 0777, 0, target);
 }
 
+static void finish_link(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_err(r, reply->status);
+    mount__order_link(r, &reply->attr);
+}
+
 void mount__op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
 {
-    struct request *r = mount__begin(req, KV_LINK, ino, finish_entry);
+    if (mount__refuse_access(req, parent, W_OK | X_OK)) return;
+    struct request *r = mount__begin(req, KV_LINK, ino, finish_link);
     if (!r) return;
     mount__dentry_key(&r->dentry[0], parent, name);
     r->call.op.ino2 = parent;
@@ -181,6 +201,7 @@ static void finish_removal(struct request *r, const struct kv_reply *reply)
 
 void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
+    if (mount__refuse_access(req, parent, W_OK | X_OK)) return;
     struct request *r = mount__begin(req, KV_UNLINK, parent, finish_removal);
     if (!r) return;
     r->call.op.name = slice_str(name);
@@ -192,6 +213,7 @@ void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 void mount__op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t to_parent, const char *to_name,
                       unsigned flags)
 {
+    if (mount__refuse_access(req, parent, W_OK | X_OK) || mount__refuse_access(req, to_parent, W_OK | X_OK)) return;
     struct request *r = mount__begin(req, KV_RENAME, parent, finish_removal);
     if (!r) return;
     r->call.op.name = slice_str(name);
@@ -211,6 +233,7 @@ static void finish_plain(struct request *r, const struct kv_reply *reply)
 
 void mount__op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
+    if (mount__refuse_access(req, parent, W_OK | X_OK)) return;
     struct request *r = mount__begin(req, KV_RMDIR, parent, finish_plain);
     if (!r) return;
     mount__dentry_key(&r->dentry[0], parent, name);

@@ -4,7 +4,10 @@
  * attributes, so a change on another mount takes effect at once. ACLs and capabilities need an upgraded cluster,
  * because older nodes neither inherit nor clear them. */
 #include "mount/activity.h"
+#include "mount/caller/owner.h"
+#include "mount/ops/access.h"
 #include "mount/ops/ops.h"
+#include "mount/ops/ops_quota.h"
 #include "mount/proc_status.h"
 #include "mount/state.h"
 
@@ -13,18 +16,25 @@
 
 static bool has_prefix(const char *name, const char *prefix) { return strncmp(name, prefix, strlen(prefix)) == 0; }
 
-/* The kernel reads these attributes on its own, and fails the system call on any error except ENODATA. */
-static bool is_interpreted(const char *name)
+static bool is_acl(const char *name)
 {
-    return strcmp(name, FS_XATTR_ACL_ACCESS) == 0 || strcmp(name, FS_XATTR_ACL_DEFAULT) == 0 ||
-           strcmp(name, FS_XATTR_CAPABILITY) == 0;
+    return strcmp(name, FS_XATTR_ACL_ACCESS) == 0 || strcmp(name, FS_XATTR_ACL_DEFAULT) == 0;
 }
+
+/* The kernel reads these attributes on its own, and fails the system call on any error except ENODATA. */
+static bool is_interpreted(const char *name) { return is_acl(name) || strcmp(name, FS_XATTR_CAPABILITY) == 0; }
 
 static bool is_stored(fuse_req_t req, const char *name)
 {
     const struct mount *m = fuse_req_userdata(req);
     if (is_interpreted(name)) return kv_client_extended(m->client);
     return has_prefix(name, "user.") || has_prefix(name, "trusted.") || has_prefix(name, "security.");
+}
+
+/* The mode governs only this namespace. */
+static bool refuse_access(fuse_req_t req, fuse_ino_t ino, const char *name, unsigned rights)
+{
+    return has_prefix(name, "user.") && mount__refuse_access(req, ino, rights);
 }
 
 static void finish_changed(struct request *r, const struct kv_reply *reply)
@@ -36,11 +46,13 @@ static void finish_changed(struct request *r, const struct kv_reply *reply)
 void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
     if (!is_stored(req, name)) return mount__answer_err(req, -EOPNOTSUPP);
+    if (refuse_access(req, ino, name, W_OK)) return;
     struct request *r = mount__begin(req, KV_SETXATTR, ino, finish_changed);
     if (!r) return;
     r->call.op.name = slice_str(name);
     r->call.op.data = slice_of(value, size);
     r->call.op.flags = (uint32_t)flags;
+    if (is_acl(name)) return mount__send_as_owner(r);
     mount__send(r);
 }
 
@@ -48,9 +60,11 @@ void mount__op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
     if (!is_stored(req, name))
         return mount__answer_err(req, strcmp(name, FS_XATTR_CAPABILITY) ? -EOPNOTSUPP : -ENODATA);
+    if (refuse_access(req, ino, name, W_OK)) return;
     struct request *r = mount__begin(req, KV_REMOVEXATTR, ino, finish_changed);
     if (!r) return;
     r->call.op.name = slice_str(name);
+    if (is_acl(name)) return mount__send_as_owner(r);
     mount__send(r);
 }
 
@@ -103,15 +117,21 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 {
     if (strcmp(name, MOUNT_STATS_XATTR) == 0) return get_virtual(req, ino, size, mount__stats_reply);
     if (strcmp(name, MOUNT_ACTIVITY_XATTR) == 0) return get_virtual(req, ino, size, mount__activity_reply);
+    if (strcmp(name, MOUNT_QUOTA_XATTR) == 0) return get_virtual(req, ino, size, mount__quota_request);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);
     if (!is_stored(req, name)) return mount__answer_err(req, is_interpreted(name) ? -ENODATA : -EOPNOTSUPP);
+    if (refuse_access(req, ino, name, R_OK)) return;
     struct request *r =
         mount__begin(req, KV_GETXATTR, ino, is_interpreted(name) ? finish_get_interpreted : finish_getxattr);
     if (!r) return;
     if (strcmp(name, XATTR_LABEL) == 0) r->finish = finish_get_label;
     r->call.op.name = slice_str(name);
     r->size = size;
-    mount__send(r);
+    if (strcmp(name, FS_XATTR_CAPABILITY) != 0) return mount__send(r);
+    /* This request precedes each truncation and allocation, during which the kernel discards all attributes. */
+    r->call.op.name = slice_str(FS_XATTR_CAPABILITY);
+    r->node = mount__node_find(r->m, ino);
+    mount__order_after_check(r, mount__send);
 }
 
 /* trusted.* is not shown to ordinary users. r->flag: the caller is root. */

@@ -83,6 +83,8 @@ static void load_node(struct mount *m, struct node *n, struct reader *in)
     put_bytes(&n->target, get_slice32(in));
     load_attr(&n->attr, in);
     load_pages(n, in);
+    if (n->attr.ino) permissions__seen(&n->permissions, &n->attr);
+    permissions__doubt(&n->permissions); /* The predecessor does not say whether the kernel has them. */
     if (n->owed) mount__node_settle(m, n);
 }
 

@@ -10,7 +10,7 @@
 
 static unsigned long kernel_flags(const struct mount_options *o)
 {
-    unsigned long flags = 0;
+    unsigned long flags = MS_NOATIME; /* Reading never updates the access time. */
     if (o->readonly) flags |= MS_RDONLY;
     if (o->noexec) flags |= MS_NOEXEC;
     if (!o->suid) flags |= MS_NOSUID;
@@ -18,7 +18,6 @@ static unsigned long kernel_flags(const struct mount_options *o)
     if (o->nosymfollow) flags |= MS_NOSYMFOLLOW;
     if (o->sync) flags |= MS_SYNCHRONOUS;
     if (o->dirsync) flags |= MS_DIRSYNC;
-    if (o->noatime) flags |= MS_NOATIME;
     return flags;
 }
 
@@ -30,8 +29,7 @@ int mount__attach_options(const struct mount_options *o, char **list)
     if (o->dev) bad |= fuse_opt_add_opt(list, "dev");
     if (o->sync) bad |= fuse_opt_add_opt(list, "sync");
     if (o->dirsync) bad |= fuse_opt_add_opt(list, "dirsync");
-    if (o->noatime) bad |= fuse_opt_add_opt(list, "noatime");
-    return bad;
+    return bad | fuse_opt_add_opt(list, "noatime");
 }
 
 int mount__adopt(struct fuse_session *se, int fd)
@@ -104,6 +102,6 @@ void mount_abort(const char *point, dev_t device) { mount__place_unmount(point, 
 
 int mount_change_flags(const struct mount_options *o)
 {
-    unsigned long flags = MS_REMOUNT | kernel_flags(o) | (o->noatime ? 0 : MS_RELATIME);
+    unsigned long flags = MS_REMOUNT | kernel_flags(o);
     return mount(NULL, o->mountpoint, NULL, flags, NULL) == 0 ? 0 : -errno;
 }

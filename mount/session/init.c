@@ -15,8 +15,8 @@
 #define INIT_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36) /* Linux 6.6 */
 #define REQUEST_WAIT_MS           10000
 #define READAHEAD_KIB             1024u
-#define BACKGROUND_MAX            128u
-#define BACKGROUND_CONGESTED      96u
+#define BACKGROUND_MAX            512u /* A RELEASE waits in the kernel while so much asynchronous I/O is in progress. */
+#define BACKGROUND_CONGESTED      384u
 
 #ifndef FUSE_CAP_DIRECT_IO_ALLOW_MMAP
 #define FUSE_CAP_DIRECT_IO_ALLOW_MMAP 0

@@ -4,6 +4,7 @@
  * one comes. One without a quorum does not answer at all: where something is mounted a child asks. The texts are for the
  * user and say what to do. Blocking, short, at a mount's start and end only. */
 #include "mount/state.h"
+#include "util/text.h"
 
 #include <fcntl.h>
 #include <jansson.h>
@@ -139,20 +140,20 @@ static int repair(const char *point, char *type, size_t n, struct buf *why)
         int err = type[0] ? ask(point, ASK_MS, strcmp(type, MOUNT_TYPE) == 0) : 0;
         if (err == -ETIMEDOUT) {
             mount__say(why, "the filesystem mounted there does not answer; to remove it, run: %s %s",
-                       geteuid() ? "fusermount3 -u -z" : "umount -f -l", point);
+                       geteuid() ? "fusermount3 -u -z" : "umount -f -l", text_word(point).text);
             return -EBUSY;
         }
         if (!is_dead(-err)) return 0;
         if (strcmp(type, MOUNT_TYPE) != 0) {
             mount__say(why, "a dead mount of type '%s' is in the way; to remove it, run: umount -l %s", type,
-                       point);
+                       text_word(point).text);
             return -EBUSY;
         }
         if (umount2(point, MNT_DETACH | UMOUNT_NOFOLLOW) == 0 || run_helper(point)) continue;
         break;
     }
     mount__say(why, "a dead mount could not be removed; as its owner or root, run: fusermount3 -u -z %s",
-               point);
+               text_word(point).text);
     return -EBUSY;
 }
 
@@ -173,7 +174,7 @@ static int check_point(const char *point, struct buf *why)
     }
     if (strcmp(type, MOUNT_TYPE) == 0) {
         mount__say(why, "a quorumfs is already mounted there; unmount it first: %s %s",
-                   geteuid() ? "fusermount3 -u" : "umount", point);
+                   geteuid() ? "fusermount3 -u" : "umount", text_word(point).text);
         return -EBUSY;
     }
     return 0;

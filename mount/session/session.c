@@ -5,6 +5,8 @@
  * unmounting, which can need answers from this very mount, runs on a thread of its own. */
 #include "mount/activity.h"
 #include "mount/kernel/caching.h"
+#include "mount/kernel/checks.h"
+#include "mount/kernel/short_reads.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
@@ -108,6 +110,7 @@ static void take_options(struct mount *m, struct clock *clock, const struct moun
     m->pagecache = o->pagecache;
     m->replays_changes = o->inotify;
     m->locks.shared_only = o->shared_locks_only;
+    m->locks.no_database_guard = o->no_database_guard;
     m->debug = o->debug;
     m->soft_timeout_ms = o->soft_timeout_ms;
     m->unsure = 1;
@@ -130,6 +133,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     mount__requests_init(m);
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
+    mount__checks_init(m);
     mount__notify_init(m, mount_fd(m));
 out:
     if (err) {
@@ -179,6 +183,15 @@ bool mount_ready(struct mount *m)
     return !m->dead;
 }
 
+void mount_session_lost(void *mount)
+{
+    struct mount *m = mount;
+    m->unsure++;
+    mount__fence_session_lost(m);
+    mount__owed_forget(m);
+    mount__root_keep_snapshot(m);
+}
+
 /* ---- the end ---- */
 
 static void *unmount(void *arg)
@@ -218,6 +231,8 @@ void mount_free(struct mount *m)
     if (!m->dead) mount__place_unmount(m->point, m->device, true);
     if (m->unmounting) pthread_join(m->unmounter, NULL);
     mount__notify_free(m);
+    mount__checks_free(m);
+    mount__short_reads_free(m);
     mount__inotify_free(m);
     mount__dirs_free(m);
     mount__handles_free(m);

@@ -3,5 +3,7 @@ test('explore', executable('test_explore', 'test_explore.c', 'search.c', 'node.c
   suite: ['sim', 'slow'], timeout: 600)
 test('explore-thin', executable('test_thin_model', 'test_thin_model.c', dependencies: [base_dep, cmocka]),
   suite: ['sim', 'slow'], timeout: 600)
-test('explore-loans', executable('test_loans_model', 'test_loans_model.c', dependencies: [cache_dep, cmocka]),
+test('explore-log', executable('test_log_policy', 'test_log_policy.c', dependencies: [raft_dep, cmocka]),
+  suite: 'sim', timeout: 600)
+test('explore-loans', executable('test_loans_model', 'test_loans_model.c', 'attributes_model.c', dependencies: [mount_dep, cmocka]),
   suite: 'unit', timeout: 600)

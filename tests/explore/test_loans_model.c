@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "cache/loans.h"
+#include "tests/explore/attributes_model.h"
 
 enum { DIRS = 2, NAMES_PER_DIR = 2, NAMES = DIRS * NAMES_PER_DIR, THREADS = 3, INODES = 6 };
 enum { STEPS = 1500, SEEDS = 100000, SAMPLED_SEEDS = 10000, FINAL_TICKS = 400 };
@@ -53,6 +54,7 @@ struct thread {
     unsigned name, target; /* They differ only for RENAME and EXCHANGE. */
     unsigned true_inodes;  /* bits: what the name has been during the call */
     uint64_t run_ns;
+    uint64_t held_since; /* by the clock of the loans; 0 if the mount has not seen the request */
     bool starved;
     bool excused; /* A thread has resumed from a long pause in the middle of this walk. */
     struct dentry *dentry, *target_dentry;
@@ -68,7 +70,7 @@ struct thread {
 static struct model {
     uint64_t seed;
     struct prng rng;
-    bool can_expire, inodes_are_directories, traces;
+    bool can_expire, inodes_are_directories, files_have_pages, slow_disks, traces;
     unsigned truth[NAMES];
     uint64_t kernel_time, clock;
     struct directory dirs[DIRS];
@@ -117,6 +119,11 @@ static void invalidate(void *arg, uint64_t dir)
 static struct loans_probe probe(void *arg, int32_t thread)
 {
     const struct thread *t = &m.threads[thread - 1];
+    /* A starved thread sleeps wherever it can: for another disk, for memory under the lock, or for pages. A
+     * successor cannot wait for an installation that sleeps, so none does during a restart (docs/LIMITS.md). */
+    bool installs = m.loans && t->phase == LOOKUP_REPLIED && t->reply.ino && (!t->dentry || m.files_have_pages);
+    if (m.slow_disks && t->starved && (t->phase == IDLE || installs))
+        return (struct loans_probe){.blocked = true, .run_ns = t->run_ns + (installs ? 0 : m.kernel_time / NS_PER_MS)};
     bool sleeps = t->phase == IDLE || t->phase == GETATTR_SENT || t->phase == LOOKUP_SENT;
     return (struct loans_probe){.idle = sleeps, .blocked = t->phase == LOCKS, .run_ns = t->run_ns};
 }
@@ -201,11 +208,17 @@ static void change_elsewhere(void)
 
 /* ---- the mount ---- */
 
+static uint64_t held_since(struct thread *t)
+{
+    if (!t->held_since) t->held_since = loans_now(m.loans);
+    return t->held_since;
+}
+
 static void answer_getattr(struct thread *t)
 {
     uint64_t dir = place_of(t->name).dir;
     loans_receipt(m.loans, id_of(t));
-    if (!loans_admit(m.loans, dir)) {
+    if (!loans_admit(m.loans, dir, held_since(t))) {
         seen.holds++;
         seen.holds_under_lock += m.dirs[dir].locker == t;
         return;
@@ -229,7 +242,7 @@ static void note_move(const struct dentry *entry, unsigned from)
     if (m.inodes_are_directories)
         loans_moved_directory(m.loans, entry->ino);
     else
-        dir_of(from)->quiet_at = m.kernel_time + LOANS_LONG_NS;
+        dir_of(from)->quiet_at = m.kernel_time + LOANS_PAUSE_NS;
 }
 
 static void answer_lookup(struct thread *t)
@@ -237,6 +250,7 @@ static void answer_lookup(struct thread *t)
     unsigned ino = m.truth[t->name];
     const struct loans_offer offer = {.at = place_of(t->name),
                                       .thread = id_of(t),
+                                      .ino = ino,
                                       .subdirectory = m.inodes_are_directories ? ino : 0,
                                       .absent = !ino,
                                       .is_long = !ino && draw(2)};
@@ -247,6 +261,7 @@ static void answer_lookup(struct thread *t)
     bool lends = dir_of(t->name)->leased && m.kernel_time >= dir_of(t->name)->quiet_at;
     t->reply.ino = ino;
     t->reply.timeout = lends ? loans_lend(m.loans, &offer) : 0;
+    if (t->reply.timeout && ino && m.files_have_pages) loans_note_pages(m.loans, id_of(t));
     t->reply.sent_at = m.kernel_time;
     t->phase = LOOKUP_REPLIED;
 }
@@ -262,7 +277,7 @@ static void send_change(struct thread *t)
 
 static void answer_change(struct thread *t)
 {
-    if (t->reply.succeeded && !loans_admit_change(m.loans, t->change)) return;
+    if (t->reply.succeeded && !loans_admit_change(m.loans, t->change, held_since(t))) return;
     bool lost = t->reply.succeeded && prng_chance(&m.rng, 10);
     seen.lost_outcomes += lost;
     t->reply.succeeded &= !lost;
@@ -294,6 +309,7 @@ static void run_notifier(void)
 static void start_mount(void)
 {
     m.summary = (struct loans_summary){0};
+    for (struct thread *t = m.threads; t < m.threads + THREADS; t++) t->held_since = 0;
     m.loans = loans_new(hooks, &m.summary, MIB);
     loans_advance(m.loans, m.clock);
 }
@@ -392,7 +408,7 @@ static void install_name(struct thread *t)
     else if (m.cached[t->name] == t->dentry)
         m.cached[t->name] = NULL;
     seen.late_replies += t->reply.timeout && t->reply.ino != m.truth[t->name];
-    bool long_pause = m.kernel_time - t->reply.sent_at >= LOANS_LONG_NS;
+    bool long_pause = m.kernel_time - t->reply.sent_at >= LOANS_PAUSE_NS;
     for (struct thread *other = m.threads; long_pause && other < m.threads + THREADS; other++)
         other->excused |= other->phase == GETATTR_REPLIED || other->phase == USES_NAME;
     end_call(t);
@@ -438,6 +454,7 @@ static void step_thread(struct thread *t)
         run_caller(t);
     }
     if (t->phase == before) return;
+    t->held_since = 0;
     say("thread %d, call %d of names %u and %u: phase %d; the last reply had inode %u for %llu ms", id_of(t), t->call,
         t->name, t->target, t->phase, t->reply.ino, (unsigned long long)(t->reply.timeout / NS_PER_MS));
 }
@@ -517,6 +534,8 @@ static void start(uint64_t seed, bool traces)
     prng_seed(&m.rng, seed);
     m.can_expire = prng_chance(&m.rng, 80);
     m.inodes_are_directories = draw(2);
+    m.files_have_pages = !m.inodes_are_directories && draw(2);
+    m.slow_disks = draw(2);
     start_mount();
 }
 
@@ -604,15 +623,58 @@ static void a_late_reply_follows_a_directory_that_a_lookup_has_moved(void **stat
     assert_true(apply(UNLINK, TARGET, TARGET));
     step_thread(starved);
     assert_true(m.cached[TARGET]->until > m.kernel_time);
-    assert_false(loans_admit(m.loans, place_of(TARGET).dir));
+    assert_false(loans_admit(m.loans, place_of(TARGET).dir, loans_now(m.loans)));
+    loans_free(m.loans);
+}
+
+static void a_sleeper_elsewhere_holds_no_call_for_long(void **state)
+{
+    struct thread *sleeper = &m.threads[0];
+    struct thread *walker = &m.threads[1];
+    for (unsigned variant = 0; variant < 4; variant++) {
+        start(1, false);
+        m.slow_disks = m.dirs[0].leased = true;
+        m.files_have_pages = variant & 1;
+        m.can_expire = variant < 2;
+        call_until(sleeper, WALK, 0, 0, IDLE);
+        sleeper->starved = true;
+        end_lease(0);
+        assert_true(apply(UNLINK, 0, 0));
+        for (call_until(walker, WALK, 0, 0, GETATTR_SENT); walker->phase != IDLE; tick()) {
+            assert_in_range(m.kernel_time / NS_PER_MS, 0, variant ? 1500 : 500);
+            step_thread(walker);
+            run_notifier();
+        }
+        assert_null(m.cached[0]);
+        loans_free(m.loans);
+    }
+}
+
+static void the_recall_of_an_inode_follows_its_renamed_entry(void **state)
+{
+    enum { SOURCE = 0, TARGET = 3 };
+    struct thread *t = &m.threads[0];
+    start(1, false);
+    m.dirs[0].leased = m.dirs[1].leased = true;
+    call_until(t, WALK, SOURCE, SOURCE, IDLE);
+    call_until(t, RENAME, SOURCE, TARGET, IDLE);
+    loans_receipt(m.loans, id_of(t));
+    assert_true(loans_are_sound(m.loans, place_of(TARGET).dir));
+    loans_recall_inode(m.loans, m.truth[TARGET]);
+    assert_false(loans_are_sound(m.loans, place_of(TARGET).dir));
     loans_free(m.loans);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(cached_names_are_true_and_calls_end),
+                                       cmocka_unit_test(calls_use_current_attributes),
+                                       cmocka_unit_test(each_rule_for_attributes_is_needed),
+                                       cmocka_unit_test(a_sleeper_elsewhere_holds_no_call_for_long),
+                                       cmocka_unit_test(the_recall_of_an_inode_follows_its_renamed_entry),
                                        cmocka_unit_test(a_walk_past_the_gate_finds_no_replaced_source),
                                        cmocka_unit_test(a_revalidation_that_spans_a_rename_lends_nothing),
                                        cmocka_unit_test(a_late_reply_follows_a_directory_that_a_lookup_has_moved)};
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 """The kernel answers for the names of quiet directories, and never with a stale one."""
 import contextlib
 import errno
+import functools
 import json
 import os
 import signal
@@ -58,7 +59,7 @@ class Quiet(Case):
         """Waits until the kernel of mount B answers for each name, and then renews the loans."""
         fd = self.open(self.b / directory, os.O_RDONLY)
         for name in names:
-            self.wait_until(lambda: self.requests(lambda: [os.access(name, 0, dir_fd=fd) for _ in range(12)]) < 12)
+            self.wait_until(lambda: self.requests(lambda: [os.access(name, 0, dir_fd=fd) for _ in range(30)]) < 30)
         for name in names:
             look(self.b / directory / name)
 
@@ -132,6 +133,14 @@ class Visibility(Quiet):
             for child in children:
                 self.join(child)
             self.assertEqual(len(os.listdir(self.b / name)), 15)
+
+    def test_a_check_for_outputs_borrows_nothing(self):
+        directory = self.open(self.b, os.O_RDONLY)
+        self.borrow(".", ["absent"])
+        lent = stats(directory)["lent_names"]
+        for number in range(100):
+            self.assertFalse(os.access(f"output{number}", 0, dir_fd=directory))
+        self.assertEqual(stats(directory)["lent_names"], lent)
 
     def test_open_files_keep_their_paths(self):
         self.make("d")
@@ -220,6 +229,75 @@ class Pages(Quiet):
                     os.ftruncate(writer, size)
                 os.utime(writer, (1, 1))
                 self.assertEqual(os.pread(reader, 10000, 0), b"b" * size)
+
+    def test_followers_of_a_log_read_no_padding(self):
+        def follow(fd):
+            self.assertNotIn(0, os.read(fd, 65536))
+            time.sleep(0.0002)
+
+        def every(seconds, action):
+            return lambda: (action(self.b / "log"), time.sleep(seconds))
+
+        self.use_own_mount("pagecache")
+        line, lines = b"one more line of the log\n", 0
+        writers = [self.open(top / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND) for top in (self.a, self.b)]
+        readers = [self.open(self.b / "log", os.O_RDONLY) for _ in range(4)]
+        followers = [functools.partial(follow, fd) for fd in readers[1:]]
+        with self.meanwhile(*followers, *[every(0.0002, os.stat)] * 3, every(0.05, os.utime)):
+            end = time.monotonic() + 6
+            while time.monotonic() < end:
+                lines += 1
+                os.write(writers[lines % 16 == 0], line)
+                if lines % 10 == 0:
+                    os.fchmod(writers[0], 0o600 + lines % 8)
+                    self.assertEqual(os.read(readers[0], 65536), line * 10)
+
+    def read_during_truncations(self, read, others=1):
+        """The file is cut between pages, because any filesystem clears the rest of a page under its readers."""
+
+        def rotate():
+            for size in 0, os.sysconf("SC_PAGESIZE"):
+                os.write(writer, b"x" * (size + 5000))
+                os.write(writer, b"x" * 500)
+                os.ftruncate(writer, size)
+
+        def read_too():
+            self.assertEqual(os.pread(reader, 32768, 0).count(0), 0)
+
+        writer = self.open(self.a / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        reader = self.open(self.b / "log", os.O_RDONLY)
+        with self.meanwhile(rotate, *[read_too] * others):
+            shrinks, previous = 0, b""
+            while shrinks < max(40, 300 // others):
+                data = read(reader)
+                self.assertEqual(data.count(0), 0)
+                shrinks, previous = shrinks + (len(data) < len(previous)), data
+
+    def test_a_truncation_shows_no_padding_to_read(self):
+        self.use_own_mount("pagecache")
+        for others in 1, 45:  # Many readers occupy all ordinary notifier threads.
+            self.read_during_truncations(lambda fd: os.pread(fd, 32768, 0), others)
+
+    def test_a_truncation_shows_no_padding_to_sendfile(self):
+        def send(fd):
+            os.fstat(fd)
+            size = os.sendfile(pipe[1], fd, 0, 32768)
+            time.sleep(0.002)  # The pipe refers to the cached pages.
+            return os.read(pipe[0], size)
+
+        for end in (pipe := os.pipe()):
+            self.addCleanup(os.close, end)
+        self.read_during_truncations(send)
+
+    def test_a_shorter_rewrite_leaves_the_pages_in_a_pipe_alone(self):
+        for end in (pipe := os.pipe()):
+            self.addCleanup(os.close, end)
+        (self.a / "file").write_bytes(b"a" * 9500)
+        fd = self.open(self.b / "file", os.O_RDONLY)
+        self.assertEqual(os.sendfile(pipe[1], fd, 0, 32768), 9500)
+        (self.a / "file").write_bytes(b"b" * 9000)
+        self.assertEqual(os.fstat(fd).st_size, 9000)
+        self.assertEqual(os.read(pipe[0], 32768).count(b"a"), 9500)
 
     def test_snapshots_need_no_option(self):
         for text in b"first", b"again":

@@ -16,7 +16,7 @@ q verify --atomic-reads --time 5s --only overwrite,append "$M"
 say "three mounts under faults"
 # Each group of workloads repeats until the faults are over, so every fault hits all three groups.
 jobs=()
-for group in overwrite,rename append,create,quiet flock,posix-lock,ofd-lock; do
+for group in overwrite,rename append,create,quiet,modes flock,posix-lock,ofd-lock; do
     (until [ -e "$WORK/stop" ]; do verify --time 4s --only $group; done) &
     jobs+=($!)
 done

@@ -17,6 +17,9 @@ mkdir local other m2
 echo kept >local/file
 
 exits 0 linearizable --time 1s local "$WORK/local"
+grep '^modes *passed' out
+expect 0 '^modes *not run' unshare --map-root-user "$QFS" verify --only modes local
+expect 2 'run it as root' unshare --user "$QFS" verify --only modes local
 exits 2 'same shared directory' local other
 exits 2 'cannot enter' local absent
 exits 2 'cannot create' local/file

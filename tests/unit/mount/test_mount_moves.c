@@ -150,7 +150,7 @@ static void step(struct call *c)
     if (next.action == MOVE_WAIT) return;
     bool aliased = next.action == MOVE_ALIAS || next.action == MOVE_REPLACED;
     uint64_t id = aliased ? mount__alias_unused(&w.m, lookup->id) : lookup->id;
-    struct node *n = mount__node_report(&w.m, &(struct fs_attr){.ino = id, .mode = S_IFDIR});
+    struct node *n = mount__order_report(&w.m, &(struct fs_attr){.ino = id, .mode = S_IFDIR}, 0);
     n->lookups++;
     if (next.action != MOVE_REPLACED) mount__dentry_bind(&w.m.nodes.dentries, name, n);
     moves__replied(&n->placement, next.action, w.now);

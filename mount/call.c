@@ -1,0 +1,15 @@
+/* call.c - passes operations to the cache, with or without a request. */
+#include "mount/state.h"
+
+uint64_t mount__deadline(const struct mount *m)
+{
+    return m->soft_timeout_ms ? clock_now(m->clock) + m->soft_timeout_ms * NS_PER_MS : 0;
+}
+
+void mount__call(struct mount *m, struct kv_call *call)
+{
+    cache_charge(m->cache, m->nodes.count * NODE_BYTES + m->offsets.claim_bytes);
+    cache_call(m->cache, call);
+}
+
+void mount__call_cancel(struct mount *m, struct kv_call *call) { cache_cancel(m->cache, call); }

@@ -1,0 +1,156 @@
+/* inspector.c - see inspector.h. */
+#include "mount/kernel/inspector.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include "cache/loans.h"
+#include "mount/kernel/entrances.h"
+#include "mount/proc_status.h"
+
+#define HANDLE_TYPE_FUSE 0x81 /* a node id and a generation */
+
+enum { INSTALLER_WAIT_MS = 1000, QUICK_ATTEMPTS = 8, ATTEMPTS_MAX = 60000 };
+
+int inspector__open_node(uint64_t node, int flags)
+{
+    const uint32_t words[] = {(uint32_t)(node >> 32), (uint32_t)node, 0};
+    union {
+        struct file_handle handle;
+        char bytes[sizeof(struct file_handle) + sizeof words];
+    } u = {.handle = {.handle_bytes = sizeof words, .handle_type = HANDLE_TYPE_FUSE}};
+    memcpy(u.bytes + offsetof(struct file_handle, f_handle), words, sizeof words);
+    return open_by_handle_at(AT_FDCWD, &u.handle, flags | O_CLOEXEC);
+}
+
+/* The kernel checks the privilege before it rejects this handle. */
+bool inspector__may_open_nodes(void)
+{
+    int fd = inspector__open_node(0, O_PATH);
+    return fd >= 0 ? close(fd) == 0 : errno != EPERM && errno != ENOSYS;
+}
+
+static void await_installer(pid_t thread)
+{
+    uint64_t installed_at = proc_run_time(thread) + LOANS_INSTALL_NS;
+    for (int ms = 0; ms < INSTALLER_WAIT_MS && proc_is_runnable(thread) && proc_run_time(thread) < installed_at; ms++)
+        poll(NULL, 0, 1);
+}
+
+static int describe(int fd, int how, struct statx *out)
+{
+    return statx(fd, "", AT_EMPTY_PATH | how, STATX_BASIC_STATS, out) == 0 ? 0 : -errno;
+}
+
+/* The functions that open return a descriptor or a negative errno. Those that take `start` close it or return it. */
+static int open_name(int dir, const char *name, int flags, dev_t device)
+{
+    struct statx st;
+    int fd = openat(dir, name, flags | O_PATH | O_CLOEXEC);
+    if (fd < 0) return -errno;
+    if (describe(fd, AT_STATX_DONT_SYNC, &st) == 0 && makedev(st.stx_dev_major, st.stx_dev_minor) == device) return fd;
+    close(fd);
+    return -EXDEV;
+}
+
+static bool is_target(const struct inspection *job, int fd)
+{
+    struct statx st;
+    return describe(fd, AT_STATX_DONT_SYNC, &st) == 0 && st.stx_ino == job->ino;
+}
+
+/* Follows the names in the first `length` bytes of job->path. */
+static int open_path(const struct inspection *job, int start, size_t length)
+{
+    const char *names = (const char *)job->path.p;
+    int fd = start;
+    for (size_t at = length; at && fd >= 0;) {
+        for (at--; at && names[at - 1];) at--;
+        int dir = fd;
+        fd = open_name(dir, names + at, O_NOFOLLOW, job->device);
+        close(dir);
+    }
+    if (fd < 0 || is_target(job, fd)) return fd;
+    close(fd);
+    return -ESTALE;
+}
+
+/* `start` may be any directory on the path. */
+static int open_below(const struct inspection *job, int start)
+{
+    int fd = -ENOENT;
+    for (size_t at = 0; at < job->path.n && fd < 0; at++)
+        if (!job->path.p[at]) fd = open_path(job, fcntl(start, F_DUPFD_CLOEXEC, 0), at + 1);
+    close(start);
+    return fd;
+}
+
+static int open_handle(const struct inspection *job, int start)
+{
+    bool entered = unshare(CLONE_FS) == 0 && fchdir(start) == 0;
+    int fd = entered ? inspector__open_node(job->node, O_PATH) : -1;
+    if (fd < 0) fd = -errno;
+    close(start);
+    if (!entered || chdir("/") == 0) return fd;
+    if (fd >= 0) close(fd);
+    return -EACCES;
+}
+
+static int open_from_entrance(const char *path, const void *inspection)
+{
+    const struct inspection *job = inspection;
+    int fd = open_name(AT_FDCWD, path, 0, job->device);
+    if (fd < 0 || is_target(job, fd)) return fd;
+    return job->path.n ? open_below(job, fd) : open_handle(job, fd);
+}
+
+static int open_inode(struct inspection *job)
+{
+    int root = open_name(AT_FDCWD, job->point, O_NOFOLLOW, job->device);
+    if (root >= 0 && job->by_handle) return open_handle(job, root);
+    int fd = open_path(job, root, job->path.n);
+    if (fd >= 0 || fd == -EINTR || fd == -ETIMEDOUT) return fd;
+    job->searching = true;
+    fd = entrances__try(job->caller, open_from_entrance, job);
+    job->searching = false;
+    return fd;
+}
+
+static bool agree(const struct statx *a, const struct statx *b)
+{
+    return a->stx_mode == b->stx_mode && a->stx_uid == b->stx_uid && a->stx_gid == b->stx_gid &&
+           a->stx_size == b->stx_size;
+}
+
+/* The kernel discards every reply while a truncation or an allocation is in flight, so many attempts can be needed. */
+static int reload(struct inspection *job, int fd)
+{
+    struct statx cached;
+    struct statx current;
+    for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        if (attempt >= QUICK_ATTEMPTS) poll(NULL, 0, 1);
+        int err = describe(fd, AT_STATX_DONT_SYNC, &cached);
+        if (err) return err;
+        job->kernel_size = cached.stx_size;
+        err = describe(fd, AT_STATX_FORCE_SYNC, &current);
+        if (!err) err = describe(fd, AT_STATX_DONT_SYNC, &cached);
+        if (err || agree(&cached, &current)) return err;
+    }
+    return -ETIMEDOUT;
+}
+
+int inspector__run(const void *inspection)
+{
+    struct inspection *job = (struct inspection *)inspection;
+    if (job->installer) await_installer(job->installer);
+    job->thread = gettid();
+    int fd = open_inode(job);
+    int err = fd < 0 ? fd : reload(job, fd);
+    if (fd >= 0) close(fd);
+    job->thread = 0;
+    return err;
+}

@@ -1,0 +1,35 @@
+/* inspector.h - makes the kernel adopt the current attributes of an inode, and confirms that it has.
+ *
+ * No notification carries attributes. A notifier thread, the inspector, therefore calls statx(2) on the inode until the
+ * kernel's copy equals the reply. It opens the inode by file handle, which takes no directory lock. Without the
+ * privilege for that, it follows the names that the kernel has cached. */
+#ifndef QFS_MOUNT_KERNEL_INSPECTOR_H
+#define QFS_MOUNT_KERNEL_INSPECTOR_H
+
+#include <stdatomic.h>
+#include <sys/types.h>
+
+#include "base/base.h"
+
+struct inspection {
+    const char *point;
+    dev_t device;
+    uint64_t node;   /* the kernel's node id */
+    uint64_t ino;    /* as stat(2) shows it */
+    bool by_handle;  /* Otherwise the inspector follows `path`. */
+    pid_t caller;    /* a waiting thread, whose entrances (entrances.h) replace a mount point that is gone */
+    struct buf path; /* NUL-terminated names, from the inode up to the root */
+    pid_t installer; /* a thread that has to install its reply first, or 0 */
+    /* The inspector sets these before it sends a request. */
+    _Atomic pid_t thread;
+    _Atomic uint64_t kernel_size;
+    _Atomic bool searching; /* It is following the caller's paths. */
+};
+
+/* Takes a struct inspection, and returns 0 or a negative errno. Only a notifier thread may call it. */
+int inspector__run(const void *inspection);
+/* Opens an inode of the filesystem of the working directory. The kernel finds one that it holds without a request. */
+int inspector__open_node(uint64_t node, int flags);
+bool inspector__may_open_nodes(void);
+
+#endif

@@ -1,0 +1,364 @@
+/* order.c - see order.h. */
+#include "mount/kernel/order.h"
+
+#include <sys/stat.h>
+
+#include "mount/kernel/caching.h"
+#include "mount/kernel/checks.h"
+#include "mount/kernel/short_reads.h"
+#include "mount/proc_status.h"
+#include "mount/state.h"
+
+static pid_t caller_of(const struct request *r) { return fuse_req_ctx(r->req)->pid; }
+
+/* Whether programs may be reading the file through the kernel's pages. */
+static bool has_readers(const struct mount *m, const struct node *n)
+{
+    return n->handles && (n->pages.fills || m->pagecache || !m->kernel.direct_mmap);
+}
+
+static bool shows_padding(const struct mount *m, const struct node *n, const struct fs_attr *attr)
+{
+    return has_readers(m, n) && pages__would_grow(&n->pages, attr);
+}
+
+/* ---- notifications ---- */
+
+/* A negative offset leaves the pages alone. */
+bool mount__order_invalidate(struct mount *m, uint64_t id)
+{
+    return m->dead || fuse_lowlevel_notify_inval_inode(m->se, mount__kernel_id(&m->root, id), -1, 0) == 0;
+}
+
+/* A reload sends requests that may wait for a check themselves. */
+static bool delays_checks(const struct notice *notice) { return !notice->reload && !notice->len; }
+
+static void on_refreshed(struct mount *m, const struct notice *notice)
+{
+    struct pages *pages = &notice->node->pages;
+    if (notice->status < 0) {
+        trace_warn(m->trace, "mount: cannot drop the kernel's pages of inode %llu: %s", (unsigned long long)notice->ino,
+                   err_text(notice->status));
+    } else if (notice->drop && notice->len == 0) {
+        pages__dropped(pages, notice->fills, notice->version);
+    }
+    if (notice->size && notice->shrinks == pages->shrinks) pages__grown(pages, notice->size);
+    if (notice->reload && notice->shrinks == pages->shrinks) pages->oversize = false;
+    notice->node->refreshes -= delays_checks(notice);
+    if (notice->request) notice->resume(notice->request);
+    if (notice->then) notice->then((void *)notice->arg);
+    mount__check_continue(notice->node);
+    mount__node_unpin(m, notice->node);
+}
+
+static void notify_pages(struct mount *m, struct node *n, struct notice *notice)
+{
+    notice->node = n;
+    notice->ino = n->ino;
+    notice->fills = n->pages.fills;
+    notice->done = on_refreshed;
+    n->pages.size = max_u64(n->pages.size, notice->size); /* From now on, a shorter read cancels the notice. */
+    n->refreshes += delays_checks(notice);
+    mount__node_pin(m, n);
+    mount__notify(m, notice);
+}
+
+static void submit(struct request *r, struct notice *notice)
+{
+    notice->request = r;
+    notify_pages(r->m, r->node, notice);
+}
+
+void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r))
+{
+    bool reload = plan.reload && r->m->notifier.under < RELOAD_NOTICES_MAX;
+    if (!plan.drop && !plan.raise && !reload) return resume(r);
+    submit(r, &(struct notice){.drop = plan.drop,
+                               .size = plan.raise ? r->attr.size : 0,
+                               .reload = reload ? r->m->device : 0,
+                               .caller = fuse_req_ctx(r->req)->pid,
+                               .version = r->attr.version,
+                               .shrinks = r->serial,
+                               .resume = resume});
+}
+
+void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r))
+{
+    if (len == 0 || !pages__cached(&r->node->pages)) return resume(r);
+    uint64_t start = min_u64(off, r->node->pages.size_min); /* The change may extend the file past a padded page. */
+    bool extends = off + len > r->node->pages.size_min;
+    submit(r, &(struct notice){
+                  .drop = true, .extends = extends, .off = start, .len = off + len - start, .resume = resume});
+}
+
+/* ---- permissions ---- */
+
+/* The kernel may hold an inode that the mount has no record of. The notification finds out, and drops its ACLs. */
+static void introduce(struct mount *m, struct node *n, const struct fs_attr *attr)
+{
+    bool is_root = n->ino == m->root.ino;
+    bool held = is_root ? m->taken_over : m->nodes.incomplete && mount__order_invalidate(m, n->ino);
+    if (held && !mount__node_had_permissions(&m->nodes, attr)) permissions__doubt(mount__node_permissions(m, n));
+    if (!is_root) n->checked_ctime = attr->ctime;
+}
+
+static bool never_changes(uint64_t id) { return fs_tag_of(id) && fs_tag_of(id) != FS_TAG_LIST; }
+
+/* Returns whether the kernel is known to have the permissions in `attr`. A thread does not sleep between getting a
+ * reply and installing it, but during a refresh it may not have got the reply yet. */
+static bool observe(struct mount *m, struct node *n, const struct fs_attr *attr, pid_t caller)
+{
+    struct permissions *p = mount__node_permissions(m, n);
+    if (never_changes(n->ino)) return true;
+    if (!p->digest) introduce(m, n, attr);
+    permissions__seen(p, attr);
+    if (has_readers(m, n) && attr->size < n->pages.size) permissions__doubt(p); /* No notification reduces the size. */
+    permissions__receipt(p, caller);
+    if (p->installer && !n->refreshes && !proc_is_runnable(p->installer)) permissions__receipt(p, p->installer);
+    return permissions__are_certain(p);
+}
+
+static void review_acl(struct mount *m, struct node *n, const struct fs_attr *attr)
+{
+    bool changed = attr->ctime != n->checked_ctime && !never_changes(n->ino);
+    n->checked_ctime = attr->ctime;
+    if (permissions__review_acl(mount__node_permissions(m, n), changed, n->acl_read || attr->has_xattr))
+        mount__order_invalidate(m, n->ino);
+}
+
+/* Returns true if the request has to wait, in which case retry() is called later. */
+static bool awaits_check(struct request *r, void (*retry)(struct request *r))
+{
+    if (r->ordering.checked || (observe(r->m, r->node, &r->attr, caller_of(r)) && !r->node->check)) return false;
+    r->ordering.needs_check = true;
+    mount__check_await(r, retry);
+    return true;
+}
+
+void mount__order_after_check(struct request *r, void (*resume)(struct request *r))
+{
+    if (!r->node || !r->node->check) return resume(r);
+    mount__check_await(r, resume);
+}
+
+/* ---- replies that are sent at once ---- */
+
+static void record(struct node *n, const struct fs_attr *attr)
+{
+    n->attr = *attr;
+    if (S_ISREG(attr->mode)) pages__reported(&n->pages, attr);
+}
+
+static void record_forced(struct mount *m, struct node *n, const struct fs_attr *attr, bool is_setattr, pid_t thread)
+{
+    observe(m, n, attr, thread);
+    if (!never_changes(n->ino)) permissions__forced(mount__node_permissions(m, n), thread, is_setattr);
+    record(n, attr);
+    if (is_setattr) n->pages.oversize = false;
+}
+
+/* A reply that would show padding is voided. The kernel then sends a GETATTR, which can wait. */
+struct node *mount__order_report(struct mount *m, const struct fs_attr *attr, pid_t thread)
+{
+    struct node *n = mount__node_get(m, attr->ino);
+    observe(m, n, attr, thread);
+    if (shows_padding(m, n, attr))
+        mount__order_invalidate(m, n->ino);
+    else
+        record(n, attr);
+    return n;
+}
+
+struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs_attr *a)
+{
+    struct node *n = mount__node_get(r->m, a->ino);
+    if (kv_is_change(r->call.op.code) && n->lookups)
+        record_forced(r->m, n, a, false, caller_of(r));
+    else
+        mount__order_report(r->m, a, caller_of(r));
+    n->lookups++;
+    mount__dentry_bind(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), n);
+    struct timeouts t = mount__timeouts(r, a);
+    return (struct fuse_entry_param){
+        .ino = a->ino, .attr = mount__stat_of(r->m, a), .attr_timeout = t.attr, .entry_timeout = t.entry};
+}
+
+void mount__order_entry(struct request *r, const struct fs_attr *attr)
+{
+    const struct fuse_entry_param entry = mount__entry_of(r, attr);
+    mount__reply_entry(r, &entry);
+}
+
+bool mount__order_create(struct request *r, const struct fs_attr *attr)
+{
+    const struct fuse_entry_param entry = mount__entry_of(r, attr);
+    return mount__reply_create(r, &entry);
+}
+
+void mount__order_absent(struct request *r)
+{
+    const struct fuse_entry_param absent = {.entry_timeout = mount__names_lend(r, NULL)};
+    if (absent.entry_timeout == 0) return mount__reply_err(r, -ENOENT);
+    mount__reply_entry(r, &absent);
+}
+
+static void send_last_pages(struct request *r, struct slice data)
+{
+    struct page_readers *readers = &r->m->notifier.readers;
+    pid_t thread = caller_of(r);
+    readers__begin_reply(readers, thread, r->node->ino);
+    mount__reply_data(r, data);
+    readers__end_reply(readers, thread);
+}
+
+/* ---- replies that can wait ---- */
+
+static void send_held_pages(struct request *r) { send_last_pages(r, buf_slice(&r->data)); }
+
+void mount__order_pages(struct request *r, struct slice data, void (*resend)(struct request *r))
+{
+    struct pages *pages = &r->node->pages;
+    bool is_short = data.n < r->size;
+    if (!is_short && !r->ordering.attempts) return mount__reply_data(r, data);
+    if (is_short) pages__short_read(pages, r->off + data.n);
+    if (pages->shrinks == pages->shrinks_adopted && !pages->lowering) return send_last_pages(r, data);
+    r->data.n = 0;
+    buf_append(&r->data, data.p, data.n);
+    mount__short_read_hold(r, send_held_pages, resend);
+}
+
+static void send_attributes(struct request *r) { mount__reply_attr(r, &r->attr, mount__timeouts(r, &r->attr).attr); }
+
+static void catch_up(struct request *r)
+{
+    const struct node *n = mount__node_find(r->m, r->attr.ino);
+    if (n && n->attr.ctime > r->attr.ctime) r->attr = n->attr;
+}
+
+/* Of the replies that leave the gate together, the kernel accepts only one, so all carry the latest permissions. */
+static void leave_gate(struct request *r)
+{
+    if (S_ISDIR(r->attr.mode) && r->phase == REQUEST_PARKED) catch_up(r);
+    send_attributes(r);
+}
+
+static void enter_gate(struct request *r) { mount__names_admit(r, leave_gate); }
+
+static void send_to_reader(struct request *r)
+{
+    struct page_readers *readers = &r->m->notifier.readers;
+    pid_t thread = caller_of(r);
+    readers__begin_reply(readers, thread, r->attr.ino);
+    send_attributes(r);
+    readers__end_reply(readers, thread);
+}
+
+static void continue_getattr(struct request *r)
+{
+    struct node *n = r->node;
+    if (awaits_check(r, continue_getattr)) return;
+    bool needs_size = r->flag && S_ISREG(r->attr.mode);
+    struct refresh plan =
+        (has_readers(r->m, n) ? pages__plan_for_readers : pages__plan)(&n->pages, &r->attr, needs_size);
+    /* After a failed check, only this reply can bring the new permissions. An OPEN drops stale pages by itself. */
+    if (r->ordering.checked && !r->flag && permissions__digest(&n->attr) != permissions__digest(&r->attr))
+        plan = (struct refresh){0};
+    review_acl(r->m, n, &r->attr);
+    record(n, &r->attr);
+    mount__refresh(r, plan, needs_size && has_readers(r->m, n) ? send_to_reader : enter_gate);
+}
+
+/* The inspector never waits. It also asks for the directories on its way. */
+static void answer_inspector(struct request *r, struct mount_check *c)
+{
+    struct node *n = r->node;
+    if (n != c->node) {
+        mount__order_report(r->m, &r->attr, caller_of(r));
+        return send_attributes(r);
+    }
+    c->attr = n->attr = r->attr;
+    permissions__seen(mount__node_permissions(r->m, n), &r->attr);
+    if (has_readers(r->m, n)) r->attr.size = pages__safe_size(&n->pages, &r->attr, c->inspection.kernel_size);
+    if (S_ISREG(r->attr.mode)) pages__reported(&n->pages, &r->attr);
+    c->shrinks = n->pages.shrinks;
+    send_attributes(r);
+}
+
+static void lower_size(struct request *r)
+{
+    observe(r->m, r->node, &r->attr, caller_of(r));
+    record(r->node, &r->attr);
+    mount__reply_attr(r, &r->attr, 0);
+}
+
+void mount__order_getattr(struct request *r, const struct fs_attr *attr)
+{
+    struct mount_check *own = mount__check_of_thread(r->m, caller_of(r));
+    r->attr = *attr;
+    r->node = mount__node_get(r->m, attr->ino);
+    if (own) return answer_inspector(r, own);
+    enum lowering lowering = mount__short_read_claim(r->m, caller_of(r), attr->size);
+    if (lowering == LOWERING_CANCELLED) return mount__reply_err(r, -EAGAIN);
+    if (lowering == LOWERING_WANTED) return lower_size(r);
+    continue_getattr(r);
+}
+
+static void send_entry(struct request *r) { mount__order_entry(r, &r->attr); }
+
+/* The kernel installs this size whenever the caller runs, so no check may let another request raise it before. */
+static void grow_then_force(struct request *r)
+{
+    bool is_setattr = r->call.op.code == KV_SETATTR;
+    if (r->phase == REQUEST_PARKED) catch_up(r);
+    struct refresh plan = {0};
+    if (shows_padding(r->m, r->node, &r->attr)) plan = pages__plan_for_readers(&r->node->pages, &r->attr, false);
+    record_forced(r->m, r->node, &r->attr, is_setattr, caller_of(r));
+    r->serial = r->node->pages.shrinks;
+    mount__refresh(r, plan, is_setattr ? send_attributes : send_entry);
+}
+
+/* During a truncation the kernel writes no page back, so dropping a dirty one would never end. */
+void mount__order_setattr(struct request *r, const struct fs_attr *attr)
+{
+    r->attr = *attr;
+    r->node = mount__node_get(r->m, attr->ino);
+    if (!(r->call.op.flags & FS_SET_SIZE) && has_readers(r->m, r->node))
+        return mount__order_after_check(r, grow_then_force);
+    record_forced(r->m, r->node, attr, true, caller_of(r));
+    send_attributes(r);
+}
+
+void mount__order_link(struct request *r, const struct fs_attr *attr)
+{
+    r->attr = *attr;
+    r->node = mount__node_get(r->m, attr->ino);
+    if (has_readers(r->m, r->node)) return mount__order_after_check(r, grow_then_force);
+    send_entry(r);
+}
+
+void mount__order_forced(struct mount *m, const struct fs_attr *attr, pid_t thread, void (*send)(void *arg), void *arg)
+{
+    struct node *n = mount__node_get(m, attr->ino);
+    bool grows = shows_padding(m, n, attr);
+    struct notice notice = {.drop = true, .size = attr->size, .version = attr->version, .then = send, .arg = arg};
+    record_forced(m, n, attr, true, thread);
+    if (!grows) return send(arg);
+    notice.shrinks = n->pages.shrinks;
+    notify_pages(m, n, &notice);
+}
+
+static void continue_lookup(struct request *r)
+{
+    if (!awaits_check(r, continue_lookup)) r->ordering.found(r);
+}
+
+/* chmod(2) and a sticky directory use the owner without a GETATTR. An inspector that follows a path could be blocked
+ * by the very lookup that waits for it. */
+void mount__order_lookup(struct request *r, void (*resume)(struct request *r))
+{
+    if (!r->m->notifier.opens_nodes) return resume(r);
+    if (S_ISDIR(r->attr.mode) && r->dentry[0].n) r->attr.ino = mount__alias_under(r->m, r->attr.ino, r->call.op.ino);
+    r->node = mount__node_get(r->m, r->attr.ino);
+    r->ordering.found = resume;
+    continue_lookup(r);
+}

@@ -1,0 +1,61 @@
+/* ops_sync.c - fsync, and the other ways to wait until changes are committed. */
+#include "mount/ops/ops.h"
+#include "mount/state.h"
+
+/* The cache does not know what a crash may have lost. */
+static void on_committed(struct kv_call *call, const struct kv_reply *reply)
+{
+    static const struct kv_reply lost = {.status = -EIO};
+    struct request *r = call->arg;
+    struct mount_ledger *ledger = r->m->ledger.head;
+    if (reply->status >= 0 && ledger->loss_unreported) reply = &lost;
+    if (reply->status == -EIO) ledger->loss_unreported = false;
+    r->finish(r, reply);
+}
+
+void mount__commit(struct request *r, uint64_t ino, void (*finish)(struct request *r, const struct kv_reply *reply))
+{
+    r->phase = REQUEST_CALL;
+    r->must_complete = true;
+    r->finish = finish;
+    r->call = (struct kv_call){.op.ino = ino, .deadline = mount__deadline(r->m), .done = on_committed, .arg = r};
+    cache_sync(r->m->cache, &r->call);
+}
+
+/* Each handle reports a loss once, so one program's fsync cannot hide it from another. */
+static void finish_fsync(struct request *r, const struct kv_reply *reply)
+{
+    struct slot *handle = mount__slot(&r->m->ledger, r->fi.fh);
+    bool lost = handle->fenced || handle->loss_unreported;
+    handle->loss_unreported = false;
+    mount__reply_err(r, lost ? -EIO : reply->status);
+}
+
+void mount__op_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *fi)
+{
+    struct request *r = mount__begin(req, KV_LEASE_STREAM, ino, finish_fsync);
+    if (!r) return;
+    r->fi.fh = fi->fh;
+    mount__commit(r, mount__inode_of(ino), finish_fsync);
+}
+
+void mount_flush(struct mount *m, struct kv_call *call)
+{
+    call->op = (struct kv_op){.flags = CACHE_SYNC_PEEK};
+    cache_sync(m->cache, call);
+}
+
+void mount_drain(struct mount *m, struct kv_call *call)
+{
+    unsigned long long bytes = cache_stats(m->cache).uncommitted_bytes;
+    if (bytes) trace_info(m->trace, "write-back: waiting for the cluster to commit %llu bytes", bytes);
+    mount__inotify_stop(m);
+    mount__hints_stop(m);
+    cache_retire(m->cache);
+    cache_sync(m->cache, call);
+}
+
+uint64_t mount_log_uncommitted(const struct mount *m, const char *prefix)
+{
+    return cache_log_uncommitted(m->cache, prefix);
+}
