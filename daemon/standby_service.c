@@ -17,6 +17,7 @@ struct standby_service {
     struct io_loop *loop;
     const struct trace *trace;
     struct machine_path home;
+    char node[sizeof "18446744073709551615"];
     struct timer timer;
     struct io_child *child;
     struct timespec settings_time; /* as the child found them */
@@ -35,7 +36,7 @@ static void on_exit_of_child(void *arg, int64_t status, int signum)
 
 static void spawn(struct standby_service *s)
 {
-    char *argv[] = {"/proc/self/exe", "standby", "run", "--dir", s->home.text, NULL};
+    char *argv[] = {"/proc/self/exe", "standby", "run", "--dir", s->home.text, "--node", s->node, NULL};
     const struct io_child_options options = {.argv = argv,
                                              .stdin_fd = -1,
                                              .stdout_fd = STDERR_FILENO,
@@ -63,12 +64,14 @@ static void on_timer(struct timer *timer)
     clock_arm(clock, timer, clock_now(clock) + CHECK_NS);
 }
 
-struct standby_service *standby_service_start(struct io_loop *loop, const char *ca, const struct trace *trace)
+struct standby_service *standby_service_start(struct io_loop *loop, const char *ca, uint64_t node,
+                                              const struct trace *trace)
 {
     struct machine_path home;
     if (!ca || !realpath(machine_path(ca, "..").text, home.text)) return NULL;
     struct standby_service *s = xmalloc(sizeof *s);
     *s = (struct standby_service){loop, trace, home, .timer = {.fire = on_timer, .arg = s}};
+    snprintf(s->node, sizeof s->node, "%llu", (unsigned long long)node);
     on_timer(&s->timer);
     return s;
 }

@@ -8,7 +8,8 @@
 struct standby_service;
 
 /* `ca` is the node's --ca. Returns NULL if that is NULL. */
-struct standby_service *standby_service_start(struct io_loop *loop, const char *ca, const struct trace *trace);
+struct standby_service *standby_service_start(struct io_loop *loop, const char *ca, uint64_t node,
+                                              const struct trace *trace);
 /* Accepts NULL. */
 void standby_service_stop(struct standby_service *service);
 

@@ -76,9 +76,27 @@ int standby__fail(struct standby_link *link, int err, const char *format, ...)
     return err;
 }
 
+static const char *new_token_advice(const struct standby_link *link)
+{
+    if (link->pushes)
+        return "run `quorumfs standby demote` on the standby, and `quorumfs standby push TOKEN` on the source";
+    return "run `quorumfs token create --standby` on the source, and `quorumfs standby follow TOKEN` on the standby";
+}
+
+static bool needs_new_token(const struct standby_link *link, const struct standby_site *site, int err)
+{
+    if (site != (link->pushes ? link->standby : link->source)) return false;
+    return err == QE_IDENTITY || err == QE_CERT_EXPIRED || err == QE_CERT_REVOKED || err == QE_CERT_FOREIGN ||
+           err == QE_PEER_FOREIGN;
+}
+
 int standby__site_failed(struct standby_link *link, const struct standby_site *site, int err)
 {
     char why[KV_EXPLANATION_MAX];
+    if (needs_new_token(link, site, err))
+        return standby__fail(link, err, "the connection to %s needs a new token (%s); %s", site->title,
+                             err == QE_IDENTITY ? "the certificate has expired or cannot be read" : err_text(err),
+                             new_token_advice(link));
     switch (err) {
     case 0:
         return 0;
@@ -87,13 +105,24 @@ int standby__site_failed(struct standby_link *link, const struct standby_site *s
         return standby__fail(link, err, "%s cannot be reached (%s)", site->title, why[0] ? why : "no reply");
     case -ENOSPC:
         return standby__fail(link, err,
-                             "%s is full; add a disk to it with `quorumfs disk add`, or delete some of its snapshots",
+                             "%s is full; it lacks disk space or memory. Add a disk with `quorumfs disk add`, add "
+                             "memory, or delete some of its snapshots",
                              site->title);
     case -EOPNOTSUPP:
         return standby__fail(link, err, "upgrade and start every member of %s first", site->title);
     default:
         return standby__fail(link, err, "a request to %s failed: %s", site->title, err_text(err));
     }
+}
+
+int standby__load_source(struct standby_link *link)
+{
+    return standby__site_failed(link, link->source, standby_site_status(link->source, &link->of_source, NULL));
+}
+
+int standby__load_standby(struct standby_link *link)
+{
+    return standby__site_failed(link, link->standby, standby_site_status(link->standby, &link->of_standby, NULL));
 }
 
 void standby__path(struct standby_link *link, uint64_t ino, struct buf *out)
@@ -116,7 +145,8 @@ int standby__pace(struct standby_link *link, uint64_t bytes)
 int standby__report(struct standby_link *link, uint64_t *has)
 {
     struct buf progress = {0};
-    kv_standby_progress_encode(&link->of_standby.state.progress, &progress);
+    const struct kv_standby_progress shown = kv_site_progress(&link->of_standby.state);
+    kv_standby_progress_encode(&shown, &progress);
     const struct kv_op op = {.code = KV_STANDBY_REPORT,
                              .name = slice_of(link->settings.machine, IDENTITY_ID_BYTES),
                              .data = buf_slice(&progress)};
@@ -124,9 +154,7 @@ int standby__report(struct standby_link *link, uint64_t *has)
     buf_free(&progress);
     link->reported_at = clock_now(link->source->clock);
     if (err != -ENOENT) return standby__site_failed(link, link->source, err);
-    return standby__fail(link, err,
-                         "the source does not know this standby; run `quorumfs token create --standby` there, "
-                         "and `quorumfs standby follow TOKEN` here");
+    return standby__fail(link, err, "the source does not know this standby; %s", new_token_advice(link));
 }
 
 /* ---- pages ---- */
@@ -136,6 +164,7 @@ static void request_page(struct standby_pages *pages)
     struct buf bounds = {0};
     fs_position_encode(&pages->at, &bounds);
     fs_position_encode(&pages->until, &bounds);
+    put_bytes(&bounds, pages->others);
     const struct kv_op op = {
         .code = KV_DELTA, .off = pages->from, .off2 = pages->to, .mode = pages->mode, .data = buf_slice(&bounds)};
     standby__start(&pages->next, pages->site, &op);

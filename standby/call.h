@@ -23,6 +23,9 @@ void standby__call_free(struct standby_call *call);
 __attribute__((format(printf, 3, 4))) int standby__fail(struct standby_link *link, int err, const char *format, ...);
 /* Accepts 0. */
 int standby__site_failed(struct standby_link *link, const struct standby_site *site, int err);
+/* These two refresh link->of_source and link->of_standby. */
+int standby__load_source(struct standby_link *link);
+int standby__load_standby(struct standby_link *link);
 /* Appends the current path of an inode, or else its number. */
 void standby__path(struct standby_link *link, uint64_t ino, struct buf *out);
 /* Waits as long as the rate limit requires before so many bytes are transferred. */
@@ -37,6 +40,7 @@ struct standby_pages {
     struct standby_site *site;
     uint64_t from, to;
     enum kv_delta_mode mode;
+    struct slice others;          /* as in struct fs_delta */
     struct fs_position at, until; /* `at` is the end of the current page */
     struct reader contents;
     uint64_t data_bytes;

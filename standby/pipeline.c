@@ -23,6 +23,8 @@ struct batch {
 struct standby_pipeline {
     struct standby_link *link;
     struct kv_site_state *state;
+    int (*review)(void *ctx);
+    void *ctx;
     uint64_t batch_bytes;
     /* Batches are numbered. Those from `importing` on are with the standby, and those from `reading` on with the
      * source. */
@@ -41,10 +43,12 @@ static void clear(struct batch *batch)
     *batch = (struct batch){0};
 }
 
-struct standby_pipeline *standby__pipeline_new(struct standby_link *link)
+struct standby_pipeline *standby__pipeline_new(struct standby_link *link, int (*review)(void *ctx), void *ctx)
 {
     struct standby_pipeline *p = xcalloc(1, sizeof *p);
     p->link = link;
+    p->review = review;
+    p->ctx = ctx;
     p->state = &link->of_standby.state;
     p->batch_bytes = FS_DELTA_DATA_MAX;
     while (link->settings.rate && p->batch_bytes > max_u64(link->settings.rate / PACED_BATCHES_PER_S, PACED_BYTES_MIN))
@@ -77,25 +81,39 @@ int standby__read_range(struct standby_link *link, uint32_t snapshot, const stru
     return err;
 }
 
-static int skip_or_fail(struct standby_link *link, const struct kv_file_range *range)
+struct short_path {
+    char text[KV_STANDBY_ERROR_MAX / 2];
+};
+
+static struct short_path short_path(struct standby_link *link, uint64_t ino)
 {
+    struct short_path result = {""};
     struct buf path = {0};
-    standby__path(link, range->ino, &path);
-    int length = (int)min_u64(path.n, KV_STANDBY_ERROR_MAX / 2);
-    for (int i = 0; i < length; i++)
-        if (path.p[i] < ' ') path.p[i] = '?';
-    if (link->settings.skip_damaged) {
-        trace_warn(link->trace, "standby: the source cannot read a part of %.*s; the copy has a hole there", length,
-                   (char *)path.p);
-    } else {
-        link->unreadable = *range;
-        standby__fail(link, -EIO,
-                      "the source cannot read a file; replace or delete %.*s there, or run `quorumfs standby set "
-                      "--skip-damaged`",
-                      length, (char *)path.p);
-    }
+    standby__path(link, ino, &path);
+    for (size_t i = 0; i < min_u64(path.n, sizeof result.text - 1); i++)
+        result.text[i] = (char)(path.p[i] < ' ' ? '?' : path.p[i]);
     buf_free(&path);
-    return link->settings.skip_damaged ? 0 : -EIO;
+    return result;
+}
+
+int standby__unreadable(struct standby_link *link, uint64_t ino)
+{
+    return standby__fail(
+        link, -EIO,
+        "the source cannot read a file; replace or delete %s there, or run `quorumfs standby set --skip-damaged`",
+        short_path(link, ino).text);
+}
+
+/* A standby below LEVEL_0_7 cannot withhold a file. */
+static int leave_out(struct standby_link *link, const struct kv_file_range *range)
+{
+    bool skips = link->settings.skip_damaged, is_logged = link->unreadable.ino == range->ino;
+    link->unreadable = *range;
+    if (!skips && !link->of_standby.extended) return standby__unreadable(link, range->ino);
+    if (skips || !is_logged)
+        trace_warn(link->trace, "standby: the source cannot read a part of %s; %s", short_path(link, range->ino).text,
+                   skips ? "the copy has a hole there" : "the copy has its earlier version, if there is one");
+    return 0;
 }
 
 /* Finds the unreadable ranges of a batch. */
@@ -109,10 +127,10 @@ static int read_one_by_one(struct standby_pipeline *p, struct batch *batch)
         if (record.kind == FS_RECORD_DATA)
             err = standby__read_range(p->link, p->state->progress.target.id, &range, &batch->read.data);
         if (err == -EIO) {
-            err = skip_or_fail(p->link, &range);
-            record.kind = FS_RECORD_HOLE;
+            err = leave_out(p->link, &range);
+            record.kind = p->link->settings.skip_damaged ? FS_RECORD_HOLE : FS_RECORD_MISSING;
             batch->data_bytes -= range.len;
-            batch->skipped++;
+            batch->skipped += p->link->settings.skip_damaged;
         }
         fs_record_encode(&record, &records);
     }
@@ -150,7 +168,13 @@ static int finish_import(struct standby_pipeline *p)
 {
     struct batch *batch = batch_at(p, p->importing);
     struct kv_standby_progress *progress = &p->state->progress;
+    check(p->importing < p->reading);
     int err = standby__finish(&batch->import);
+    if (err == -ENOTEMPTY)
+        return standby__fail(p->link, err,
+                             "the standby has files of its own in a volume that has snapshots only on the source; "
+                             "`quorumfs volume list` shows the settings. On the standby, run `quorumfs standby promote "
+                             "--force`, move the files out of that volume, and pair the clusters again");
     if (err) return standby__site_failed(p->link, p->link->standby, err);
     progress->left -= min_u64(progress->left, batch->data_bytes);
     progress->error[0] = '\0';
@@ -187,21 +211,30 @@ static int advance(struct standby_pipeline *p)
     return err;
 }
 
+/* No import may be in flight when another transfer begins. */
+static int run_review(struct standby_pipeline *p)
+{
+    int verdict = p->review(p->ctx), err = 0;
+    while (verdict && !err && p->importing < p->reading) err = finish_import(p);
+    return err ? err : verdict;
+}
+
 static int send_batch(struct standby_pipeline *p)
 {
     struct standby_link *link = p->link;
     struct batch *batch = batch_at(p, p->filling);
-    if (link->lacks_memory && link->lacks_memory())
-        return standby__fail(link, -ENOSPC,
-                             "the standby is short of memory; add some, or delete some of its snapshots");
     int err = standby__pace(link, batch->data_bytes + batch->records.n);
-    if (!err && clock_now(link->source->clock) - link->reported_at >= REPORT_NS) err = standby__report(link, NULL);
+    if (!err && clock_now(link->source->clock) - link->reported_at >= REPORT_NS) {
+        err = standby__report(link, NULL);
+        if (!err) err = run_review(p);
+    }
     if (err) return err;
     const struct kv_op op = read_op(p->state->progress.target.id, &batch->ranges, batch->data_bytes);
     if (batch->data_bytes) standby__start(&batch->read, link->source, &op);
     link->fetched_bytes += batch->data_bytes;
     batch->cursor = p->state->cursor;
     p->filling++;
+    check(p->filling - p->importing < BATCHES);
     return advance(p);
 }
 

@@ -9,8 +9,9 @@
 
 struct standby_pipeline;
 
-/* Continues the transfer that link->of_standby describes. */
-struct standby_pipeline *standby__pipeline_new(struct standby_link *link);
+/* Continues the transfer that link->of_standby describes. `review` follows each periodic report, and its error ends
+ * the transfer. */
+struct standby_pipeline *standby__pipeline_new(struct standby_link *link, int (*review)(void *ctx), void *ctx);
 void standby__pipeline_free(struct standby_pipeline *p);
 int standby__pipeline_add(struct standby_pipeline *p, const struct fs_record *record);
 /* Declares that all records before this position have been added. */
@@ -23,5 +24,7 @@ int standby__pipeline_drain(struct standby_pipeline *p);
 /* Appends one range of a snapshot of the source to `out`, which may be NULL. */
 int standby__read_range(struct standby_link *link, uint32_t snapshot, const struct kv_file_range *range,
                         struct buf *out);
+/* Fails with -EIO, and a message about a file that the source cannot read. */
+int standby__unreadable(struct standby_link *link, uint64_t ino);
 
 #endif

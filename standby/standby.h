@@ -29,18 +29,23 @@ struct standby_settings {
 struct standby_link {
     struct standby_site *source, *standby;
     struct standby_settings settings;
+    bool pushes;                       /* The link runs on a machine of the source. */
+    uint64_t node;                     /* of that machine */
+    uint8_t random[KV_SITE_KEY_BYTES]; /* becomes the site key of a standby that has none */
     const struct trace *trace;
-    bool (*lacks_memory)(void);       /* whether the standby's machine can take no more metadata; may be NULL */
-    char error[KV_STANDBY_ERROR_MAX]; /* why the last function failed, and what to do */
-    uint64_t fetched_bytes;           /* of file data */
+    char error[KV_STANDBY_ERROR_MAX];            /* why the last function failed, and what to do */
+    uint64_t fetched_bytes;                      /* of file data */
     struct kv_site_status of_source, of_standby; /* as last seen */
     /* The remaining fields are private, and start as zero. */
     uint64_t reported_at, paced_until;
     struct kv_file_range unreadable;
+    unsigned paired;               /* how many of the two clusters were at LEVEL_0_7 when the link was last recorded */
+    uint64_t losses, refetched_at; /* the standby's lost data at the last search for it */
 };
 
 /* Publishes the source's newest snapshot on the standby, unless it is there. An interrupted transfer is completed
- * instead. Returns 1 if it has published a copy, 0 if there was nothing to do, or an error. */
+ * instead. Returns 1 if it has published a copy, 0 if there was nothing to do, or an error. It also fetches the data
+ * that the standby has lost. */
 int standby_update(struct standby_link *link);
 /* Whether the source, as last seen, has only snapshots that are older than the latest copy. The standby then waits. */
 bool standby_is_ahead(const struct standby_link *link);
@@ -48,12 +53,19 @@ bool standby_is_ahead(const struct standby_link *link);
 void standby_record_error(struct standby_link *link, struct standby_site *site);
 /* Fails unless the standby's cluster may follow the source. It need not be a standby yet. */
 int standby_check(struct standby_link *link);
-/* Records the settings of a new link in both clusters, which report its lag from then on. */
+/* Records the settings of a new link in both clusters, which report its lag from then on. It replaces any earlier link
+ * of the standby. */
 int standby_announce(struct standby_link *link);
+/* Returns whether another link has replaced that of the machine. */
+bool standby_is_displaced(const struct kv_site_state *state, const uint8_t machine[IDENTITY_ID_BYTES]);
+/* Reports to the source that the standby has been promoted. */
+int standby_resign(struct standby_link *link);
+/* Fails with -EIO and names a file if the latest copy withholds any. */
+int standby_check_withheld(struct standby_link *link);
 
 /* Compares the latest copy with its origin, and reports the path of each object that differs. Fails with -ESTALE if
- * the source no longer has the origin. */
-typedef void standby_difference_fn(void *ctx, struct slice path);
+ * the source no longer has the origin. `unreadable` means that the source cannot read the file. */
+typedef void standby_difference_fn(void *ctx, struct slice path, bool unreadable);
 int standby_verify(struct standby_link *link, standby_difference_fn *report, void *ctx);
 
 /* ---- one cluster ---- */

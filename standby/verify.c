@@ -1,5 +1,6 @@
 /* verify.c - compares the latest copy with its origin. See standby.h. */
 #include "standby/compare.h"
+#include "standby/pipeline.h"
 
 enum { REMEMBERED_MAX = 65536 }; /* The records of one inode are close together, but not always adjacent. */
 
@@ -22,8 +23,10 @@ static int report_once(void *ctx, const struct fs_record *record, bool unreadabl
     }
     omap_put(v->reported, key, none);
     standby__path(v->link, record->ino, &path);
-    if (unreadable) put_bytes(&path, slice_str(" (the source cannot read it)"));
-    v->report(v->ctx, buf_slice(&path));
+    const struct kv_file_range range = {record->ino, record->off, record->len};
+    if (!unreadable && record->kind == FS_RECORD_DATA)
+        unreadable = standby__read_range(v->link, v->link->of_standby.state.progress.origin.id, &range, NULL) == -EIO;
+    v->report(v->ctx, buf_slice(&path), unreadable);
     buf_free(&path);
     return 0;
 }
@@ -49,7 +52,7 @@ int standby_verify(struct standby_link *link, standby_difference_fn *report, voi
     struct verifier v = {link, report, ctx, omap_new()};
     struct standby_comparison c = {.link = link,
                                    .of_source = state->progress.origin.id,
-                                   .of_standby = state->base.id,
+                                   .of_standby = state->partial ? state->partial : state->base.id,
                                    .differs = report_once,
                                    .ctx = &v};
     while (!err && !standby__compared_all(&c)) err = standby__compare_page(&c);

@@ -2,7 +2,8 @@
  *
  * The machine joins that cluster as a read-only client, in a directory of the usual layout (admin/client/machine.h)
  * with one further file of settings. A pairing is prepared beside the machine's own files, and then moved to
- * MACHINE_PAIRING, where the node finds it and starts the service. */
+ * MACHINE_PAIRING, where the node finds it and starts the service. The machine's own cluster keeps a copy of the
+ * settings, which a new token inherits, also on another machine or after a promotion. */
 #ifndef QFS_ADMIN_STANDBY_PAIRING_H
 #define QFS_ADMIN_STANDBY_PAIRING_H
 
@@ -42,17 +43,30 @@ bool pairing_exists(const char *home);
 int pairing_load(const char *home, struct pairing *out);
 /* Saving also restarts the service. */
 int pairing_save(struct pairing *pairing, const struct pairing_options *changes);
+/* Returns whether its directory now holds other settings, or none. */
+bool pairing_has_changed(const struct pairing *pairing);
 int pairing_remove(const char *home);
+
+/* Returns false if the pairing has been replaced or removed. The other arguments describe the machine's own cluster. */
+bool pairing_is_current(const struct pairing *pairing, const struct kv_site_state *state, const struct buf *standbys);
+/* Stores the settings in the machine's own cluster, if the pairing is current. Returns 0 or a negative error. */
+int pairing_store(const struct pairing *pairing, struct standby_site *own);
 
 /* Returns whether this token has been used for the machine's pairing, which may not be installed yet. */
 bool pairing_has_token(const char *home, const struct token *token);
-/* Spends the token, unless that has been done. Nothing uses the result until it is installed. */
-int pairing_prepare(const char *home, const struct pairing_request *request, struct pairing *out);
+/* Spends the token, unless that has been done. Nothing uses the result until it is installed. `own` is NULL while the
+ * machine's cluster does not run. */
+int pairing_prepare(const char *home, struct standby_site *own, const struct pairing_request *request,
+                    struct pairing *out);
 int pairing_install(const char *home, const struct pairing *pairing);
 
 /* Finds the addresses of the other cluster. */
 int pairing_addresses(const struct pairing *pairing, struct cluster *out);
 /* Opens the site of the other cluster. Unless `local` is NULL, it also sets up *link between the two. */
 int pairing_connect(const struct pairing *pairing, struct site *remote, struct site *local, struct standby_link *link);
+/* Revokes this machine's identity in the other cluster. Returns whether that cluster has confirmed it. */
+bool pairing_withdraw(const struct pairing *pairing);
+/* Returns the command of the other cluster that prints a token for this request. */
+const char *pairing_token_command(const struct pairing_request *request);
 
 #endif

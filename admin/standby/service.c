@@ -6,12 +6,9 @@
 
 #include "admin/client/renewal.h"
 #include "admin/standby/commands.h"
-#include "util/memory.h"
 #include "util/pidfile.h"
 
-#define POLL_NS            (2 * NS_PER_S)
-#define SPARE_MEMORY       ((uint64_t)256 * MIB)
-#define SPARE_MEMORY_SHARE 8 /* of a smaller machine */
+#define POLL_NS (2 * NS_PER_S)
 enum {
     PAUSE_FIRST_MS = 500,
     PAUSE_MAX_MS = 10000,
@@ -22,8 +19,10 @@ enum {
 
 struct service {
     const char *home;
+    uint64_t node;
     struct pairing pairing;
     struct trace trace;
+    bool stored;       /* The cluster has the settings. */
     unsigned failures; /* in a row */
     char logged[KV_STANDBY_ERROR_MAX];
 };
@@ -47,16 +46,10 @@ static void store_members(void *arg, const struct raft_member *members, uint32_t
     if (err) trace_warn(&s->trace, "standby: cannot store the members of the other cluster: %s", err_text(err));
 }
 
-/* A node keeps all metadata in memory, so a source with too many files could otherwise keep it from running. */
-static bool lacks_memory(void)
-{
-    const struct memory_bound bound = memory_tightest();
-    return bound.available < min_u64(SPARE_MEMORY, bound.limit / SPARE_MEMORY_SHARE);
-}
-
 static int keep_updating(struct service *s, struct standby_link *link)
 {
     for (;;) {
+        if (!s->stored) s->stored = pairing_store(&s->pairing, s->pairing.pushes ? link->source : link->standby) == 0;
         int result = standby_update(link);
         if (result < 0) return result;
         if (s->logged[0]) trace_info(&s->trace, "standby: transfers work again");
@@ -77,9 +70,21 @@ static void record_failure(struct service *s, struct standby_link *link, struct 
 {
     if (strcmp(s->logged, link->error) != 0) trace_warn(&s->trace, "standby: %s", link->error);
     memcpy(s->logged, link->error, sizeof s->logged);
+    if (pairing_has_changed(&s->pairing)) return; /* The service is about to restart, and may then succeed. */
     local->patience_ms = remote->patience_ms = RECORD_PATIENCE_MS;
     standby_record_error(link, &local->handle);
     standby_record_error(link, &remote->handle);
+}
+
+/* `standby remove` on another machine cannot revoke the identity with which this one pushes. */
+static void withdraw_if_removed(const struct service *s, struct site *local)
+{
+    struct kv_site_status status;
+    struct buf standbys = {0};
+    if (standby_site_status(&local->handle, &status, &standbys) == 0 &&
+        !standby_of_machine(&standbys, s->pairing.settings.machine) && !pairing_has_changed(&s->pairing))
+        pairing_withdraw(&s->pairing);
+    buf_free(&standbys);
 }
 
 /* Returns the error that has ended the connections. */
@@ -99,12 +104,13 @@ static int connect_and_update(struct service *s)
     err = pairing_connect(&s->pairing, &remote, &local, &link) ? -EINVAL : 0;
     if (!err) {
         link.trace = &s->trace;
-        link.lacks_memory = s->pairing.pushes ? NULL : lacks_memory;
+        link.node = s->node;
         kv_client_on_members(remote.handle.client, store_members, s);
         err = keep_updating(s, &link);
         if (err != -ETIME && (!is_transient(err) || s->failures >= QUIET_FAILURES))
             record_failure(s, &link, &local, &remote);
         site_close(&remote);
+        if (err == -ENOENT && s->pairing.pushes) withdraw_if_removed(s, &local);
     }
     site_close(&local);
     return err;
@@ -117,9 +123,9 @@ static unsigned pause_after(const struct service *s, int err)
     return ms < longest ? ms : longest;
 }
 
-int standby_run_service(const char *home)
+int standby_run_service(const char *home, uint64_t node)
 {
-    struct service s = {.home = home};
+    struct service s = {.home = home, .node = node};
     int code = pairing_load(home, &s.pairing);
     if (code) return code;
     reuse_data_buffers();

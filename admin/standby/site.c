@@ -92,3 +92,23 @@ int site_failed(const struct site *site, int err, const char *action)
         return fail(EXIT_FAILED, "cannot %s: %s", action, err_text(err));
     }
 }
+
+const struct kv_standby *standby_at(const struct buf *standbys, size_t position)
+{
+    const struct kv_standby *all = (const void *)standbys->p;
+    return position < standbys->n / sizeof *all ? &all[position] : NULL;
+}
+
+const struct kv_standby *standby_of_machine(const struct buf *standbys, const uint8_t machine[IDENTITY_ID_BYTES])
+{
+    const struct kv_standby *standby;
+    for (size_t i = 0; (standby = standby_at(standbys, i)); i++)
+        if (memcmp(standby->machine, machine, IDENTITY_ID_BYTES) == 0) break;
+    return standby;
+}
+
+uint64_t site_age_s(int64_t time_ns)
+{
+    int64_t age = time(NULL) - time_ns / (int64_t)NS_PER_S;
+    return age > 0 ? (uint64_t)age : 0;
+}

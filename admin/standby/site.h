@@ -22,4 +22,10 @@ void site_close(struct site *site);
  * accepts 0. */
 int site_failed(const struct site *site, int err, const char *action);
 
+/* These two search the list of standby_site_status(), and return NULL if it has no such entry. */
+const struct kv_standby *standby_at(const struct buf *standbys, size_t position);
+const struct kv_standby *standby_of_machine(const struct buf *standbys, const uint8_t machine[IDENTITY_ID_BYTES]);
+/* Returns the seconds since a time of a cluster. */
+uint64_t site_age_s(int64_t time_ns);
+
 #endif

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "admin/client/revocation.h"
+#include "admin/client/words.h"
 #include "admin/standby/commands.h"
 #include "util/text.h"
 
@@ -29,10 +30,10 @@ void own_site_close(struct own_site *own)
     buf_free(&own->standbys);
 }
 
-const struct kv_standby *standby_at(const struct buf *standbys, size_t position)
+bool own_site_pairing(const struct own_site *own, struct pairing *out)
 {
-    const struct kv_standby *all = (const void *)standbys->p;
-    return position < standbys->n / sizeof *all ? &all[position] : NULL;
+    return pairing_exists(own->cluster.dir) && pairing_load(own->cluster.dir, out) == EXIT_OK &&
+           pairing_is_current(out, &own->status.state, &own->standbys);
 }
 
 /* ---- adding ---- */
@@ -117,9 +118,29 @@ static const struct kv_standby *find_standby(const struct own_site *own, const c
          matches ? "several standbys are" : "this cluster has no standby", text_show(slice_str(name)).text);
     for (size_t i = 0; (standby = standby_at(&own->standbys, i)); i++)
         if (standby->progress.name[0])
-            fprintf(stderr, "  %.12s  %s\n", identity_id_format(standby->machine, id),
-                    text_show(slice_str(standby->progress.name)).text);
+            fprintf(stderr, "  %.12s  %s  %s behind\n", identity_id_format(standby->machine, id),
+                    text_show(slice_str(standby->progress.name)).text, timed(site_age_s(standby->progress.as_of)).text);
+    if (!matches)
+        fputs(
+            "Release 0.6.0 forgot its standbys in a switch; `quorumfs cert list --machines` shows their identities.\n",
+            stderr);
     return NULL;
+}
+
+/* The standby has issued the pusher's identity, and only the machine that pushes can reach it. */
+static int end_push(const struct own_site *own, const struct kv_standby *standby)
+{
+    const char *home = own->cluster.dir;
+    struct pairing pairing;
+    char id[IDENTITY_ID_TEXT];
+    bool is_here = pairing_exists(home) && pairing_load(home, &pairing) == EXIT_OK &&
+                   memcmp(pairing.settings.machine, standby->machine, IDENTITY_ID_BYTES) == 0;
+    if (!is_here || !pairing_withdraw(&pairing))
+        fail(EXIT_OK,
+             "warning: the standby may still accept the machine that pushed to it; run `quorumfs cert revoke --machine "
+             "%.12s` on the standby",
+             identity_id_format(standby->machine, id));
+    return is_here ? pairing_remove(home) : EXIT_OK;
 }
 
 /* A standby to which this cluster pushes has no identity here. */
@@ -130,19 +151,18 @@ static int revoke_identity(const struct own_site *own, const struct kv_standby *
     memcpy(request.id, standby->machine, sizeof request.id);
     int err = enroll_call(&own->cluster, &request, ENROLL_TIMEOUT_MS, &result);
     buf_free(&result.bytes);
-    return err && err != -ENOENT ? enroll_failed("revoke the standby's identity", err, &result) : EXIT_OK;
+    if (err == -ENOENT) return end_push(own, standby);
+    return err ? enroll_failed("revoke the standby's identity", err, &result) : EXIT_OK;
 }
 
 int standby_run_remove(struct own_site *own, const char *name)
 {
     const struct kv_standby *standby = find_standby(own, name);
-    struct token token = {0};
     if (!standby) return EXIT_FAILED;
     const struct kv_op op = {.code = KV_STANDBY_REMOVE, .name = slice_of(standby->machine, IDENTITY_ID_BYTES)};
-    memcpy(token.grant.id, standby->machine, sizeof token.grant.id);
-    int code = revoke_identity(own, standby);
-    if (!code && pairing_exists(own->cluster.dir) && pairing_has_token(own->cluster.dir, &token))
-        code = pairing_remove(own->cluster.dir);
+    /* A standby may revoke itself, but must not do so in a command that is then denied. */
+    bool is_denied = standby_ask(&own->site.handle, &(struct kv_op){.code = KV_STANDBY_GET}, NULL, NULL) == -EACCES;
+    int code = is_denied ? EXIT_OK : revoke_identity(own, standby);
     if (!code) code = site_failed(&own->site, standby_ask(&own->site.handle, &op, NULL, NULL), "remove the standby");
     if (!code)
         printf("removed the standby %s; it keeps the snapshots that it has\n",

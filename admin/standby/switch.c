@@ -1,13 +1,17 @@
-/* switch.c - the commands that change the role of a cluster. Each can be repeated. See commands.h. */
+/* switch.c - the commands that make a cluster stop accepting changes. Each can be repeated. See commands.h. */
+#include <fcntl.h>
 #include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
 
 #include "admin/client/enroll.h"
 #include "admin/client/volumes.h"
+#include "admin/client/words.h"
 #include "admin/standby/commands.h"
 #include "util/text.h"
 
-#define PUSH_TOKEN_MS  ((uint64_t)24 * TOKEN_LIFE_MS) /* The last transfer may be slow. */
-#define DEAD_SOURCE_MS 5000U
+#define PUSH_TOKEN_MS ((uint64_t)24 * TOKEN_LIFE_MS) /* The last transfer may be slow. */
+#define WITHDRAWAL_MS 1000U                          /* It revokes the identity, so no reply may come. */
 
 /* ---- the end of writing ---- */
 
@@ -72,8 +76,12 @@ int standby_run_demote(struct own_site *own, bool force)
         code = stop_writes(
             own, &(struct kv_op){.code = KV_STANDBY_DEMOTE, .name = slice_of(token.grant.id, TOKEN_ID_BYTES)});
     if (!code) {
-        fputs("At the other site, run `quorumfs standby promote`. To make this cluster its standby, then run\n"
-              "`quorumfs standby push TOKEN` there, within a day, with this token:\n",
+        if (own->status.state.role == KV_SITE_DEMOTED) standby_review_successors(own, !force);
+        fputs(own->status.state.role == KV_SITE_STANDBY
+                  ? "This cluster is already a standby; for a switch, demote its source. Any earlier push has ended.\n"
+                    "To let the source push, run `quorumfs standby push TOKEN` there, within a day, with this token:\n"
+                  : "At the other site, run `quorumfs standby promote`. To make this cluster its standby, then run\n"
+                    "`quorumfs standby push TOKEN` there, within a day, with this token:\n",
               stderr);
         puts(text);
     }
@@ -85,10 +93,7 @@ int standby_run_demote(struct own_site *own, bool force)
 
 static bool lists(const struct buf *standbys, const struct token *token)
 {
-    const struct kv_standby *standby;
-    for (size_t i = 0; (standby = standby_at(standbys, i)); i++)
-        if (memcmp(standby->machine, token->grant.id, TOKEN_ID_BYTES) == 0) return true;
-    return false;
+    return standby_of_machine(standbys, token->grant.id) != NULL;
 }
 
 static bool names_pusher(const struct kv_site_status *status, const struct token *token)
@@ -98,8 +103,8 @@ static bool names_pusher(const struct kv_site_status *status, const struct token
 
 static int refuse_token(const struct pairing_request *request)
 {
-    return fail(EXIT_FAILED, "this command needs the token that `quorumfs %s` prints on the other cluster",
-                request->pushes ? "standby demote" : "token create --standby");
+    return fail(EXIT_FAILED, "this command needs the token that `%s` prints on the other cluster",
+                pairing_token_command(request));
 }
 
 static bool has_wrong_role(const struct token *token)
@@ -108,12 +113,13 @@ static bool has_wrong_role(const struct token *token)
 }
 
 /* Prepares the pairing, and checks that the other cluster has made the token for this purpose. */
-static int prepare(const char *home, const struct pairing_request *request, struct pairing *pairing)
+static int prepare(const char *home, struct standby_site *own, const struct pairing_request *request,
+                   struct pairing *pairing)
 {
     struct site remote;
     struct kv_site_status status;
     struct buf standbys = {0};
-    int code = pairing_prepare(home, request, pairing);
+    int code = pairing_prepare(home, own, request, pairing);
     if (!code) code = pairing_connect(pairing, &remote, NULL, NULL);
     if (code) return code;
     code = site_failed(&remote, standby_site_status(&remote.handle, &status, &standbys), "check the token");
@@ -133,6 +139,64 @@ static int start_pushing(struct own_site *own, struct site *remote, const struct
                : site_failed(remote, standby_ask(&remote->handle, &op, NULL, NULL), "make the other cluster a standby");
 }
 
+static bool ask_space(struct standby_site *site, struct kv_statfs *out)
+{
+    struct buf reply = {0};
+    bool known = standby_ask(site, &(struct kv_op){.code = KV_STATFS}, NULL, &reply) == 0 &&
+                 kv_statfs_decode(buf_slice(&reply), out) == 0;
+    buf_free(&reply);
+    return known;
+}
+
+/* Only a warning, because files that share their data count several times. */
+static void warn_if_too_small(struct standby_link *link)
+{
+    struct kv_statfs source, standby;
+    if (!ask_space(link->source, &source) || !ask_space(link->standby, &standby)) return;
+    uint64_t space = standby.avail + standby.used.bytes;
+    if (space < source.used.bytes)
+        fail(EXIT_OK,
+             "warning: the standby is too small: it has space for %s, and the source has %s of files; add a disk to it "
+             "with `quorumfs disk add`",
+             sized(space).text, sized(source.used.bytes).text);
+}
+
+/* A standby of 0.6.0 has no site key. Its earlier rows are those by which this node has pushed to the same host. */
+static int remove_earlier_pushes(struct own_site *own, const struct standby_link *link)
+{
+    const struct kv_standby *row;
+    int code = own_site_refresh(own);
+    for (size_t i = 0; !code && (row = standby_at(&own->standbys, i)); i++) {
+        const struct kv_op op = {.code = KV_STANDBY_REMOVE, .name = slice_of(row->machine, IDENTITY_ID_BYTES)};
+        if (row == standby_of_machine(&own->standbys, link->settings.machine)) continue;
+        if (row->dialer == link->node && strcmp(row->progress.name, link->settings.name) == 0)
+            code = site_failed(&own->site, standby_ask(&own->site.handle, &op, NULL, NULL), "end the earlier pairing");
+    }
+    return code;
+}
+
+/* A machine runs one service. The new pairing has replaced the old row if both are for the same standby. */
+static void warn_of_ended_push(struct own_site *own, const struct token *token)
+{
+    struct pairing earlier;
+    if (own_site_refresh(own) || !own_site_pairing(own, &earlier) || !earlier.pushes) return;
+    if (memcmp(earlier.settings.machine, token->grant.id, TOKEN_ID_BYTES) != 0)
+        fail(EXIT_OK, "warning: this machine no longer pushes to %s; push to it from another machine, or let it follow",
+             text_show(slice_str(earlier.settings.name)).text);
+}
+
+/* This machine has had access to the other cluster since it used the token. An unrelated cluster gives that up. */
+static int check_clusters(const struct pairing *pairing, struct standby_link *link, struct site *remote)
+{
+    int err = standby_check(link);
+    if (err == QE_CLUSTER && link->pushes) pairing_withdraw(pairing);
+    if (err == QE_CLUSTER && !link->pushes && link->of_source.extended) {
+        remote->patience_ms = WITHDRAWAL_MS;
+        standby_resign(link);
+    }
+    return standby_link_failed(link, err);
+}
+
 static int pair(struct own_site *own, const struct pairing_request *request)
 {
     const char *home = own->cluster.dir;
@@ -145,30 +209,50 @@ static int pair(struct own_site *own, const struct pairing_request *request)
     bool is_own =
         request->pushes ? names_pusher(&own->status, &request->token) : lists(&own->standbys, &request->token);
     if (is_own || has_wrong_role(&request->token)) return refuse_token(request);
-    int code = prepare(home, request, &pairing);
+    int code = prepare(home, &own->site.handle, request, &pairing);
     if (!code) code = pairing_connect(&pairing, &remote, &own->site, &link);
     if (code) return code;
-    code = standby_link_failed(&link, standby_check(&link));
+    link.node = m.node.id;
+    code = check_clusters(&pairing, &link, &remote);
     if (!code)
         code = request->pushes ? start_pushing(own, &remote, &pairing)
                                : stop_writes(own, &(struct kv_op){.code = KV_STANDBY_FOLLOW});
     if (!code) code = standby_link_failed(&link, standby_announce(&link));
+    if (!code && link.pushes && !link.of_standby.extended) code = remove_earlier_pushes(own, &link);
+    if (!code) warn_if_too_small(&link);
     site_close(&remote);
+    if (!code) warn_of_ended_push(own, &request->token);
+    if (!code) pairing_store(&pairing, &own->site.handle); /* After a failure, the service does that. */
     if (!code) code = pairing_install(home, &pairing);
     if (!code)
         printf("standby: copying in the background; `quorumfs standby sync%s` waits for it\n", machine_option(&m).text);
     return code;
 }
 
+/* Two commands would prepare their identities in the same directory. pair() explains a missing one. */
+static int pair_exclusively(struct own_site *own, const struct pairing_request *request)
+{
+    int lock = open(machine_path(own->cluster.dir, MACHINE_TLS).text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (lock < 0) return pair(own, request);
+    if (flock(lock, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK) {
+        fail(EXIT_OK, "waiting for another `standby follow` or `standby push` on this machine");
+        flock(lock, LOCK_EX);
+    }
+    int code = own_site_refresh(own);
+    if (!code) code = pair(own, request);
+    close(lock);
+    return code;
+}
+
 int standby_run_follow(struct own_site *own, const struct pairing_request *request, bool force)
 {
     int code = own->status.state.role == KV_SITE_PRIMARY && !force ? refuse_excluded_files(own) : EXIT_OK;
-    return code ? code : pair(own, request);
+    return code ? code : pair_exclusively(own, request);
 }
 
 int standby_run_push(struct own_site *own, const struct pairing_request *request)
 {
-    if (own->status.state.role != KV_SITE_STANDBY) return pair(own, request);
+    if (own->status.state.role != KV_SITE_STANDBY) return pair_exclusively(own, request);
     return fail(EXIT_FAILED, "this cluster is still a standby; run `quorumfs standby promote` first");
 }
 
@@ -177,7 +261,7 @@ int standby_run_push(struct own_site *own, const struct pairing_request *request
 static int prepare_machine(const struct machine *m, const void *request)
 {
     struct pairing pairing;
-    return prepare(m->dir, request, &pairing);
+    return prepare(m->dir, NULL, request, &pairing);
 }
 
 static int follow_with_new_cluster(const struct cluster *cluster, const void *request)
@@ -203,69 +287,7 @@ int standby_run_init(struct setup_request *setup, const struct pairing_request *
                     "%s already belongs to a cluster, and was left unchanged; to make that cluster a standby, run "
                     "`quorumfs standby follow TOKEN%s`",
                     machine_subject(&m), machine_option(&m).text);
-    if (in_use) code = pairing_prepare(m.dir, request, &pairing);
+    if (in_use) code = pairing_prepare(m.dir, NULL, request, &pairing);
     setup->standby = (struct setup_standby){prepare_machine, follow_with_new_cluster, request};
     return code ? code : setup_run(setup);
-}
-
-/* ---- promotion ---- */
-
-/* A source that cannot be reached may have been switched off after its last snapshot arrived. */
-static int fetch_last_snapshot(struct own_site *own, struct pairing *pairing)
-{
-    struct site remote;
-    struct standby_link link;
-    struct kv_site_status source;
-    int code = pairing_connect(pairing, &remote, &own->site, &link);
-    if (code) return code;
-    remote.patience_ms = DEAD_SOURCE_MS;
-    bool reached = standby_site_status(&remote.handle, &source, NULL) == 0;
-    if (reached && source.state.role != KV_SITE_DEMOTED)
-        code =
-            fail(EXIT_FAILED,
-                 "the source has not been demoted; run `quorumfs standby demote` there first, or add --force to go on "
-                 "without its newer changes");
-    else if (reached)
-        code = standby_await(pairing, &link);
-    site_close(&remote);
-    return code;
-}
-
-static int promotion_failed(struct own_site *own, int err, const char *as_of)
-{
-    if (err == -ENODATA)
-        return fail(EXIT_FAILED,
-                    "the first copy is not complete, so there is nothing to promote; see `quorumfs status`");
-    if (err != -EPERM) return site_failed(&own->site, err, "promote the cluster");
-    if (own->status.state.role == KV_SITE_DEMOTED)
-        return fail(EXIT_FAILED,
-                    "this cluster was demoted; if its standby has not been promoted, add --force to undo that");
-    return fail(EXIT_FAILED,
-                "the source may have changes from after %s; run `quorumfs standby demote` and `quorumfs standby sync` "
-                "there, or add --force if it is lost",
-                as_of);
-}
-
-int standby_run_promote(struct own_site *own, bool force)
-{
-    const struct kv_site_state *state = &own->status.state;
-    const char *home = own->cluster.dir;
-    struct pairing pairing;
-    char as_of[IO_DATE_MAX];
-    bool pulls = pairing_exists(home) && pairing_load(home, &pairing) == EXIT_OK && !pairing.pushes;
-    int code = pulls && !force && state->role == KV_SITE_STANDBY ? fetch_last_snapshot(own, &pairing) : EXIT_OK;
-    if (!code) code = own_site_refresh(own);
-    if (code) return code;
-    io_date((state->progress.origin.id ? state->progress.as_of : state->base.time) / (int64_t)NS_PER_S, as_of);
-    int err = standby_promote(&own->site.handle, force);
-    if (err && err != -EALREADY) return promotion_failed(own, err, as_of);
-    if (state->progress.skipped)
-        fail(EXIT_OK, "warning: the source could not read parts of some files; the node's log names them");
-    if (err)
-        puts("this cluster already accepts changes");
-    else
-        printf("promoted: this cluster accepts changes, and has the files of %s\n"
-               "Add machines and clients with `quorumfs token create` and `quorumfs join`.\n",
-               as_of);
-    return pulls ? pairing_remove(home) : EXIT_OK;
 }

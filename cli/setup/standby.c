@@ -5,12 +5,12 @@
 #include "base/address.h"
 #include "cli/cli.h"
 
-enum verb { SYNC, VERIFY, SET, DEMOTE, PROMOTE, FOLLOW, PUSH, REMOVE, RUN };
+enum verb { SYNC, VERIFY, SET, DEMOTE, PROMOTE, FOLLOW, PUSH, REMOVE, RELEASE, RUN };
 
 struct standby_args {
     const char *spec, *operand;
     struct pairing_request pairing;
-    uint64_t timeout_ms;
+    uint64_t timeout_ms, node;
     bool force, repair;
 };
 
@@ -41,7 +41,8 @@ static const struct option_row options[] = {
     {"--no-skip-damaged", OPTION_OFF, FIELD(pairing.options.skip_damaged), "undo --skip-damaged", .verbs = "set"},
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms),
      "give up after this time (default: only if a cluster is out of reach)", .min = 1,
-     .verbs = "sync verify demote promote follow push remove"},
+     .verbs = "sync verify demote promote follow push remove release"},
+    {"--node ID", OPTION_NUMBER, FIELD(node), "the node that has started the service", .verbs = "run"},
     OPTION_CLIENT(FIELD(spec)),
     {0},
 };
@@ -56,6 +57,7 @@ static const struct command_line command_line = {
              "       quorumfs standby follow TOKEN [OPTIONS]\n"
              "       quorumfs standby push TOKEN [OPTIONS]\n"
              "       quorumfs standby remove NAME\n"
+             "       quorumfs standby release\n"
              "       quorumfs standby run\n"
              "\n"
              "  sync     wait until the standby has the source's newest snapshot\n"
@@ -66,11 +68,12 @@ static const struct command_line command_line = {
              "  follow   make this cluster a standby of the one that made the token\n"
              "  push     make the demoted cluster a standby, and send to it from here\n"
              "  remove   make the source forget a standby, and revoke its identity\n"
+             "  release  let the schedule delete the snapshots that a promotion has kept\n"
              "  run      the service that transfers the snapshots; the node starts it\n",
     .notes = "To set up a standby, run `quorumfs token create --standby` on the source, and\n"
              "`quorumfs init --standby TOKEN` on a machine at the other site.\n",
     .options = options,
-    .verbs = "sync verify set demote promote follow push remove run",
+    .verbs = "sync verify set demote promote follow push remove release run",
     .operands = 1,
 };
 
@@ -102,6 +105,8 @@ static int run_on_site(enum verb verb, const struct standby_args *a, struct own_
         return standby_run_follow(own, &a->pairing, a->force);
     case PUSH:
         return standby_run_push(own, &a->pairing);
+    case RELEASE:
+        return standby_run_release(own);
     default:
         return standby_run_remove(own, a->operand);
     }
@@ -129,7 +134,7 @@ int cmd_standby(int argc, char **argv)
     if (!code) code = take_operand(&parsed, &a);
     if (!code) code = cluster_parse("standby", a.spec, &cluster);
     if (code) return code;
-    if (parsed.verb == RUN) return standby_run_service(cluster.dir);
+    if (parsed.verb == RUN) return standby_run_service(cluster.dir, a.node);
     if (parsed.verb == SET) return run_set(cluster.dir, &a.pairing.options);
     code = own_site_open(&own, &cluster, a.timeout_ms);
     if (!code) code = run_on_site(parsed.verb, &a, &own);

@@ -100,7 +100,7 @@ say "a removed standby is cut off, and keeps its copies"
 expect 1 "no standby called 'nobody'" q standby remove -C "$C" nobody
 vault standby set --max-lag 1s
 advises standby-behind "standby remove"
-follow "standby remove"
+QUORUMFS_CLUSTER=$C follow "standby remove" # The remedy says "on the source".
 resolved standby-behind
 until_ok 120 shows "revoked" vault status
 refute shows "standby vault" q status -C "$C"

@@ -39,7 +39,9 @@ for n in 1 2 3; do halt "m$n"; done
 rm -rf m1 m2 m3
 diff before <(full_listing "$V/mnt/latest")
 expect 1 "add --force if it is lost" vault standby promote
-expect 0 "the.$expected\$" at_standby 4
+expect 0 "txt: OK" at_standby 4
+(cd "$V/mnt" && afar "$QFS" mr run --app wc --input books --output counts)
+expect 0 "the.$expected\$" grep -hw ^the "$V"/mnt/counts/part-*
 refute test -e "$V/mnt/large"
 
 say "the promoted machine grows"

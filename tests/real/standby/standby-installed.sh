@@ -20,5 +20,9 @@ has_service --uid "$(on 2 "id -u quorumfs")"
 on 2 "umount -c /mnt/quorumfs; systemctl stop quorumfs.service"
 on 2 "test -e /etc/quorumfs.enabled; systemctl start quorumfs.service; mount -a"
 arrives second
+on 2 "quorumfs leave --force; rm /etc/quorumfs/machine; chown -R 4242 /var/lib/quorumfs/."
+on 2 "quorumfs init --adopt --standby $(on 1 "quorumfs token create --standby")"
+arrives adopted
+on 2 "grep -qx first /mnt/quorumfs/copy-*/file"
 on 2 "quorumfs standby verify; quorumfs leave --force; test ! -e /etc/quorumfs/tls"
 refute has_service

@@ -2,9 +2,11 @@
 #include "tests/sim/standby/pair.h"
 
 #include "kv/server/server.h"
+#include "raft/log/log_priv.h"
+#include "raft/node/node_priv.h"
 #include "tests/sim/standby/tree.h"
 
-#define STEP_NS     NS_PER_MS
+#define TICK_NS     NS_PER_MS
 #define WAIT_MAX_NS (1800 * NS_PER_S)
 enum { ATTEMPTS_MAX = 200 };
 
@@ -15,14 +17,14 @@ static void step(struct pair *p)
     for (unsigned i = 0; i < 2; i++) {
         struct sim_cluster *cluster = p->places[i].cluster;
         sim_report_cluster(cluster);
-        sim_run_until(cluster->world, sim_now(cluster->world) + STEP_NS);
+        sim_run_until(cluster->world, sim_now(cluster->world) + TICK_NS);
     }
 }
 
 static int user_waits(struct standby_site *site, const bool *done)
 {
     struct pair *p = site->arg;
-    for (uint64_t waited = 0; !*done; waited += STEP_NS) {
+    for (uint64_t waited = 0; !*done; waited += TICK_NS) {
         if (waited > WAIT_MAX_NS) sim_fail(p->source->cluster, "%s does not reply", site->title);
         step(p);
     }
@@ -99,6 +101,43 @@ void place_delete_snapshot(struct place *place, uint32_t id)
     buf_free(&name);
 }
 
+void place_destroy_snapshot(struct place *place, uint32_t id)
+{
+    place_delete_snapshot(place, id);
+    place_delete_snapshot(place, id);
+}
+
+static void note_address(void *loc, const struct fs_piece *piece) { *(struct fs_loc *)loc = piece->loc; }
+
+void place_flip(struct place *place, uint64_t ino, uint64_t off)
+{
+    struct fs_loc loc = {0};
+    char name[DISK_NAME_MAX];
+    struct fs_view view;
+    check(fs_delta_view_open(&view, place_fs(place), fs_tag_of(ino) ? ino >> FS_TAG_SHIFT : FS_DELTA_LIVE, false));
+    check(fs_read(&(struct fs){.map = view.map}, fs_untagged(ino), off, 1, note_address, &loc) == 1);
+    fs_view_close(&view);
+    check(place_ask(place, (struct kv_op){.code = KV_SNAPSHOT_HOLD, .flags = KV_HOLD_END}) ==
+          0); /* not the last write */
+    const struct sim_server *server = &place->cluster->servers[0];
+    const struct log *log = server->node->log;
+    const struct piece *piece = raft__place_find(&log->places, loc.index, loc.off);
+    const struct seg *segment = raft__seg_at(log, piece->seg);
+    uint64_t page = (piece->pos + loc.off - piece->off) / PAGE_DATA;
+    raft__seg_name(name, segment->kind, segment->no);
+    check(sim_disk_flip(server->disk, name, page * DISK_BLOCK + DISK_BLOCK / 2, 1));
+    place_restart(place);
+}
+
+void place_restart(struct place *place)
+{
+    sim_report_cluster(place->cluster);
+    sim_server_stop(place->cluster, 0);
+    while (place->cluster->servers[0].node) step(place->user.arg);
+    sim_server_start(place->cluster, 0);
+    place_status(place);
+}
+
 void place_mutate(struct place *place, struct prng *rng, uint64_t changes)
 {
     while (changes--) place_ask(place, tree_draw_change(place_fs(place), rng));
@@ -129,6 +168,7 @@ static void connect_places(struct pair *p, struct place *source, struct place *s
     p->standby = standby;
     p->link = (struct standby_link){.source = &source->service,
                                     .standby = &standby->service,
+                                    .random = {1 + (standby == p->places)},
                                     .settings = {.machine = {1}, .name = "vault", .max_lag_s = KV_STANDBY_MAX_LAG_S}};
     check(place_ask(source, (struct kv_op){.code = KV_STANDBY_ADD,
                                            .name = slice_of(p->link.settings.machine, IDENTITY_ID_BYTES)}) == 0);
@@ -150,6 +190,8 @@ void pair_start(struct pair *p, const struct sim_options *source, const struct s
     connect_places(p, &p->places[0], &p->places[1]);
 }
 
+void pair_again(struct pair *p) { connect_places(p, p->source, p->standby); }
+
 void pair_reverse(struct pair *p) { connect_places(p, p->standby, p->source); }
 
 void pair_stop(struct pair *p)
@@ -165,7 +207,7 @@ static void check_copy(struct pair *p)
 {
     const struct kv_site_state state = place_status(p->standby).state;
     struct kv_snapshot_ref origin = state.progress.origin;
-    if (!origin.id || kv_same_snapshot(origin, p->checked)) return;
+    if (!origin.id || state.partial || state.progress.skipped || kv_same_snapshot(origin, p->checked)) return;
     p->checked = origin;
     if (place_ask(p->source, (struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO | fs_snapshot_tag(origin.id)}) ==
         -ESTALE)

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "fs/delta_walk.h"
+#include "fs/hidden.h"
 #include "kv/store/named.h"
 #include "kv/store/query.h"
 #include "kv/store/store.h"
@@ -20,6 +21,7 @@ struct site {
     struct kv__store *store;
     struct fs *fs;
     struct buf log, starts; /* the bytes of all entries, and the u64 offset of each */
+    uint32_t older;         /* an earlier snapshot that the other site has too, or 0 */
 };
 
 static uint64_t records_seen[FS_RECORD_KINDS];
@@ -118,6 +120,7 @@ static size_t transfer(struct site *to, uint32_t base, struct site *from, struct
         assert_true(err == 0 || err == -EAGAIN);
         for (struct reader in = reader_of(buf_slice(&page)); limit && fs_record_next(&in, &record); limit--) {
             if (rng) pretend_load(to, rng);
+            record.snapshot = to->older;
             import(to, base, from, delta.to, &record);
             if (!rng || !prng_chance(rng, 5)) continue;
             delta.at = fs_record_position(&record);
@@ -162,10 +165,33 @@ static void remember(struct trial *t, struct site *s)
     t->history[t->remembered++] = (struct remembered){s, id, digest(s, id)};
 }
 
+static bool note_extent(void *op, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+{
+    *(struct kv_op *)op = (struct kv_op){.code = KV_COPY_RANGE, .ino = ino, .off = off, .len = len};
+    return true;
+}
+
+/* Gives a file the last extent of the older snapshot. */
+static void undelete_some(struct site *s)
+{
+    struct kv_op op = {0};
+    struct fs_attr target;
+    assert_int_equal(fs_delta_extents(s->fs, s->older, &(struct fs_extent_at){0}, note_extent, &op), 0);
+    change(s, (struct kv_op){.code = KV_PUT, .name = slice_str("undeleted"), .data = slice_str("")});
+    if (!op.ino || fs_walk(s->fs, slice_str("undeleted"), &target)) return;
+    op.ino |= fs_snapshot_tag(s->older);
+    op.ino2 = target.ino;
+    change(s, op);
+}
+
 static void copy_or_abandon(struct trial *t)
 {
     mutate(t->source, &t->rng, prng_below(&t->rng, 200));
-    const struct fs_delta delta = {.from = t->origin, .to = take(t->source), .donors = t->source->store->donors};
+    undelete_some(t->source);
+    const struct fs_delta delta = {.from = t->origin,
+                                   .to = take(t->source),
+                                   .donors = t->source->store->donors,
+                                   .others = slice_of(&t->source->older, sizeof t->source->older)};
     mutate(t->source, &t->rng, prng_below(&t->rng, 60));
     fs__donors_start(&delta);
     bool abandons = t->base && prng_chance(&t->rng, 30);
@@ -174,7 +200,12 @@ static void copy_or_abandon(struct trial *t)
         rewind_to(t->standby, t->base, &t->rng);
         return;
     }
-    kv__named_delete(t->source->store, t->origin);
+    if (prng_chance(&t->rng, 50)) {
+        t->source->older = t->origin;
+        t->standby->older = t->base;
+    } else {
+        kv__named_delete(t->source->store, t->origin);
+    }
     t->origin = (uint32_t)delta.to;
     t->base = publish(t->standby, t->source->fs->newest.next_ino, digest(t->source, t->origin));
     remember(t, t->standby);
@@ -210,7 +241,8 @@ static void every_copy_equals_its_origin(void **state)
         site_free(&a);
         site_free(&b);
     }
-    for (unsigned kind = FS_RECORD_INODE; kind < FS_RECORD_KINDS; kind++) assert_true(records_seen[kind] > 0);
+    /* Only the service makes a FS_RECORD_MISSING. */
+    for (unsigned kind = FS_RECORD_INODE; kind < FS_RECORD_MISSING; kind++) assert_true(records_seen[kind] > 0);
 }
 
 static size_t copy(struct trial *t)
@@ -269,10 +301,53 @@ static void no_record_hides_an_old_volume(void **state)
     site_free(&s);
 }
 
+static uint64_t fill_volume(struct site *s, uint32_t flags)
+{
+    const struct kv_op op = {.code = KV_VOLUME_CREATE_WITH, .ino = FS_ROOT_INO, .name = slice_str("v"), .flags = flags};
+    uint64_t root = change(s, op).attr.ino;
+    take(s);
+    change(s, (struct kv_op){.code = KV_PUT, .name = slice_str("v/f"), .data = slice_str("text")});
+    assert_int_equal(fs__volume_excluded(s->fs->map, root), flags != 0);
+    return root;
+}
+
+/* A former source has deleted the volume after its last copy. */
+static void a_returning_volume_stays_without_snapshots(void **state)
+{
+    struct site a = site_new(), b = site_new();
+    struct trial out = {.source = &a, .standby = &b};
+    uint64_t root = fill_volume(&a, KV_VOLUME_NO_SNAPSHOTS);
+    copy(&out);
+    change(&a, (struct kv_op){.code = KV_UNLINK, .ino = root, .name = slice_str("f")});
+    change(&a, (struct kv_op){.code = KV_VOLUME_DELETE, .ino = FS_ROOT_INO, .name = slice_str("v")});
+    assert_false(fs__volume_excluded(a.fs->map, root));
+    rewind_to(&a, out.origin, NULL);
+    copy(&(struct trial){.source = &b, .standby = &a, .origin = out.base, .base = out.origin});
+    assert_true(fs__volume_excluded(a.fs->map, root));
+    site_free(&a);
+    site_free(&b);
+}
+
+static void a_volume_gets_snapshots_if_the_source_has_them(void **state)
+{
+    struct site a = site_new(), b = site_new();
+    uint64_t root = fill_volume(&a, 0);
+    assert_int_equal(fill_volume(&b, KV_VOLUME_NO_SNAPSHOTS), root);
+    uint32_t old = take(&b);
+    uint64_t before = digest(&b, old);
+    import(&b, old, &b, old, &(struct fs_record){.kind = FS_RECORD_NO_ENTRY, .ino = root, .name = slice_str("f")});
+    assert_int_equal(change(&b, (struct kv_op){.code = KV_UNLINK, .ino = root, .name = slice_str("f")}).status, 0);
+    copy(&(struct trial){.source = &a, .standby = &b, .origin = a.fs->newest.id, .base = old});
+    assert_int_equal(digest(&b, old), before);
+    site_free(&a);
+    site_free(&b);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(every_copy_equals_its_origin),
-                                       cmocka_unit_test(large_objects_span_pages),
-                                       cmocka_unit_test(no_record_hides_an_old_volume)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_copy_equals_its_origin), cmocka_unit_test(large_objects_span_pages),
+        cmocka_unit_test(no_record_hides_an_old_volume), cmocka_unit_test(a_returning_volume_stays_without_snapshots),
+        cmocka_unit_test(a_volume_gets_snapshots_if_the_source_has_them)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

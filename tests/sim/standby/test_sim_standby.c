@@ -3,12 +3,16 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
 
+#include "fs/quota.h"
+#include "kv/server/defrag.h"
+#include "kv/server/server.h"
 #include "kv/store/eras.h"
-#include "kv/store/store.h"
+#include "kv/store/site.h"
 #include "sim/scene.h"
 #include "tests/sim/standby/pair.h"
 #include "tests/sim/standby/tree.h"
@@ -22,7 +26,7 @@ enum { SEEDS = 20, ROUNDS = 12 };
 #define CLIENT_FAULTS (SIM_FAULT(CLIENT) | SIM_FAULT(CLIENT_CUT) | SIM_FAULT(STOP))
 
 static struct {
-    uint64_t copies, service_crashes, server_crashes, comparisons, switches, rewinds;
+    uint64_t copies, service_crashes, server_crashes, comparisons, switches, rewinds, older_starts, drills;
 } seen;
 
 static void promote(struct pair *p, bool force)
@@ -44,9 +48,25 @@ static uint64_t digest_now(struct place *place)
     return place_digest(place, place_status(place).newest.id);
 }
 
+/* Defragmentation fills small holes, which changes the blocks of a file. Returns the previous setting. */
+static enum kv_defrag set_defrag(struct place *place, enum kv_defrag defrag)
+{
+    struct sim_cluster *c = place->cluster;
+    enum kv_defrag before = c->opt.defrag;
+    c->opt.defrag = defrag;
+    for (unsigned i = 0; i < c->opt.n; i++)
+        if (c->servers[i].kv) c->servers[i].kv->config.defrag = defrag;
+    for (unsigned i = 0; defrag == KV_DEFRAG_OFF && i < c->opt.n; i++)
+        while (c->servers[i].kv && kv__defrag_is_rewriting(c->servers[i].kv))
+            standby_sleep(&place->user, 10 * NS_PER_MS);
+    return before;
+}
+
 /* The old source keeps everything in a snapshot, and after a planned switch the new one has it too. */
 static void switch_sites(struct pair *p, bool planned)
 {
+    enum kv_defrag defrag[2];
+    for (unsigned i = 0; i < 2; i++) defrag[i] = set_defrag(&p->places[i], KV_DEFRAG_OFF);
     uint64_t last_state = digest_now(p->source);
     if (planned) {
         demote(p);
@@ -60,7 +80,18 @@ static void switch_sites(struct pair *p, bool planned)
     uint32_t saved = place_status(p->standby).state.base.id;
     pair_sync(p);
     assert_int_equal(place_digest(p->standby, saved), last_state);
+    for (unsigned i = 0; i < 2; i++) set_defrag(&p->places[i], defrag[i]);
     seen.switches++;
+}
+
+static void drill(struct pair *p)
+{
+    promote(p, true);
+    place_mutate(p->standby, &p->rng, prng_below(&p->rng, 40));
+    pair_again(p);
+    place_snapshot(p->source);
+    pair_sync(p);
+    seen.drills++;
 }
 
 static void run_round(struct pair *p)
@@ -75,11 +106,17 @@ static void run_round(struct pair *p)
     seen.comparisons += state.phase == KV_STANDBY_COMPARING;
     if (prng_chance(&p->rng, 15)) place_delete_snapshot(p->source, state.progress.origin.id);
     if (prng_chance(&p->rng, 15)) place_delete_snapshot(p->source, state.progress.target.id);
+    seen.older_starts += state.start != 0;
+    if (prng_chance(&p->rng, 20)) place_destroy_snapshot(p->source, state.progress.origin.id);
+    if (prng_chance(&p->rng, 15)) place_destroy_snapshot(p->source, state.progress.target.id);
+    for (uint32_t id = prng_chance(&p->rng, 15) ? state.progress.origin.id : 0; id; id--)
+        place_destroy_snapshot(p->source, id);
+    if (state.base.id && prng_chance(&p->rng, 8)) drill(p);
     if (state.base.id && prng_chance(&p->rng, 15)) switch_sites(p, prng_chance(&p->rng, 30));
     standby_sleep(&p->source->user, prng_below(&p->rng, NS_PER_S));
 }
 
-static void count_difference(void *count, struct slice path) { ++*(unsigned *)count; }
+static void count_difference(void *count, struct slice path, bool unreadable) { ++*(unsigned *)count; }
 
 static unsigned differences(struct pair *p)
 {
@@ -94,8 +131,12 @@ static void run_with_faults(uint64_t seed)
     struct sim_nemesis *nemeses[2];
     struct pair p;
     for (unsigned i = 0; i < 2; i++)
-        sim_swarm_draw(4 * seed + i, NULL, 0, &swarms[i]); /* These seeds need no assigner. */
+        sim_swarm_draw(4 * seed + i, NULL, 0, &swarms[i]); /* With these seeds, only the policy assigns bands. */
     pair_start(&p, &swarms[0].cluster, &swarms[1].cluster);
+    for (unsigned i = 0; i < 2; i++) {
+        const struct kv_copies *drawn = &swarms[i].cluster.placement;
+        if (drawn->copies) assert_int_equal(place_ask(&p.places[i], kv_op_copies_set(drawn, KV_COPIES_SET_ALL)), 0);
+    }
     for (unsigned i = 0; i < 2; i++)
         nemeses[i] = sim_nemesis_new(p.places[i].cluster, NULL, swarms[i].faults & ~CLIENT_FAULTS,
                                      max_u64(swarms[i].pause_ms, 1000));
@@ -119,7 +160,7 @@ static void test_faults(void **state)
     sim_seeds(1, SEEDS, run_with_faults);
     if (sim_seed_count(SEEDS) < SEEDS) return;
     assert_true(seen.copies && seen.service_crashes && seen.server_crashes);
-    assert_true(seen.comparisons && seen.switches && seen.rewinds);
+    assert_true(seen.comparisons && seen.switches && seen.rewinds && seen.older_starts && seen.drills);
 }
 
 /* ---- stories ---- */
@@ -214,7 +255,7 @@ static void test_a_lost_base_costs_no_full_copy(void **state)
     write_file(&p, "large", 12);
     put(p.source, "deleted/file", "x");
     copy_now(&p);
-    place_delete_snapshot(p.source, p.checked.id);
+    place_destroy_snapshot(p.source, p.checked.id);
     assert_int_equal(standby_verify(&p.link, count_difference, NULL), -ESTALE);
     place_ask(p.source, (struct kv_op){.code = KV_DELETE, .name = slice_str("deleted/file")});
     place_ask(p.source,
@@ -274,14 +315,12 @@ static void test_a_standby_does_not_go_back(void **state)
     copy_now(&p);
     put(p.source, "recent", "x");
     copy_now(&p);
-    place_delete_snapshot(p.source, p.checked.id);
+    place_destroy_snapshot(p.source, p.checked.id);
     assert_int_equal(pair_attempt(&p, UINT64_MAX), 0);
     place_snapshot(p.source);
     assert_int_equal(pair_attempt(&p, UINT64_MAX), 1);
     pair_stop(&p);
 }
-
-static bool always(void) { return true; }
 
 static void test_a_full_standby_keeps_its_history(void **state)
 {
@@ -295,10 +334,6 @@ static void test_a_full_standby_keeps_its_history(void **state)
     copy_now(&p);
     write_file(&p, "flood", 80);
     place_snapshot(p.source);
-    p.link.lacks_memory = always;
-    assert_int_equal(pair_attempt(&p, UINT64_MAX), -ENOSPC);
-    assert_int_equal(place_status(p.standby).state.imported, 0);
-    p.link.lacks_memory = NULL;
     for (unsigned i = 0; i < 5; i++) {
         assert_int_equal(pair_attempt(&p, UINT64_MAX), -ENOSPC);
         standby_record_error(&p.link, p.link.standby);
@@ -306,6 +341,31 @@ static void test_a_full_standby_keeps_its_history(void **state)
     }
     assert_non_null(strstr(p.link.error, "is full"));
     put(p.source, "flood", "small again");
+    copy_now(&p);
+    assert_int_equal(place_digest(p.standby, 1), good);
+    pair_stop(&p);
+}
+
+/* The standby's leader refuses the import, so it does not matter which side runs the service. */
+static void test_imports_obey_the_memory_budget(void **state)
+{
+    struct pair p;
+    char key[FS_NAME_MAX];
+    start_lone_nodes(&p, 0, 0);
+    struct sim_server *server = &p.standby->cluster->servers[0];
+    server->memory_limit = 2 * MIB64;
+    put(p.source, "file", "good");
+    copy_now(&p);
+    uint64_t good = place_digest(p.standby, 1);
+    for (unsigned i = 0; i < 5000; i++) {
+        snprintf(key, sizeof key, "flood/%0240u", i);
+        put(p.source, key, "x");
+    }
+    place_snapshot(p.source);
+    assert_int_equal(pair_attempt(&p, UINT64_MAX), -ENOSPC);
+    assert_in_range(omap_bytes(kv_server_map(server->kv)), MIB64 / 2, server->memory_limit);
+    server->memory_limit = 64 * MIB64;
+    standby_sleep(&p.standby->user, 2 * NS_PER_S);
     copy_now(&p);
     assert_int_equal(place_digest(p.standby, 1), good);
     pair_stop(&p);
@@ -393,19 +453,330 @@ static void test_failback_fetches_only_the_difference(void **state)
     pair_stop(&p);
 }
 
-static void test_failback_without_a_common_snapshot_stops_old_mounts(void **state)
+static const struct kv__store *store_of(struct place *place)
+{
+    return container_of(place_fs(place), struct kv__store, fs);
+}
+
+static bool has_stopped_mounts(struct place *place) { return kv__era_current(store_of(place)).oldest != 0; }
+
+static void remove_file(struct place *place, const char *key)
+{
+    assert_int_equal(place_ask(place, (struct kv_op){.code = KV_DELETE, .name = slice_str(key)}), 0);
+}
+
+static void overwrite(struct pair *p, const char *key, uint64_t off)
+{
+    const struct kv_op op = {.code = KV_WRITE, .ino = inode_of(p->source, key), .off = off, .data = slice_str("xy")};
+    assert_int_equal(place_ask(p->source, op), 0);
+}
+
+static void test_failback_without_a_common_snapshot_stops_no_mounts(void **state)
+{
+    for (unsigned removed = 0; removed < 2; removed++) {
+        struct pair p;
+        start_lone_nodes(&p, 0, 0);
+        const struct kv_op removal = {.code = KV_STANDBY_REMOVE,
+                                      .name = slice_of(p.link.settings.machine, IDENTITY_ID_BYTES)};
+        write_file(&p, "large", 4);
+        put(p.source, "empty", "");
+        copy_now(&p);
+        place_destroy_snapshot(p.source, p.checked.id);
+        remove_file(p.source, "empty");
+        if (removed) assert_int_equal(place_ask(p.source, removal), 0);
+        promote(&p, true);
+        int64_t promoted_at = store_of(p.standby)->wall;
+        standby_sleep(&p.source->user, 10 * NS_PER_S);
+        pair_reverse(&p);
+        assert_int_equal(standby_announce(&p.link), 0);
+        assert_true(place_status(p.standby).state.progress.as_of <= promoted_at);
+        assert_int_equal(copy_now(&p), 0);
+        assert_false(has_stopped_mounts(p.standby));
+        pair_stop(&p);
+    }
+}
+
+/* A comparison would fetch a whole mebibyte for the two bytes of overwrite(). */
+static void test_drills_cost_only_the_change(void **state)
 {
     struct pair p;
     start_lone_nodes(&p, 0, 0);
-    write_file(&p, "large", 4);
+    write_file(&p, "large", 2);
     copy_now(&p);
-    place_delete_snapshot(p.source, p.checked.id);
-    const struct kv__store *old = container_of(place_fs(p.source), struct kv__store, fs);
-    uint64_t era = kv__era_current(old).latest.era;
+    for (unsigned i = 0; i < 4; i++) {
+        promote(&p, true);
+        put(p.standby, "large", "trial");
+        put(p.standby, "trial", "trial");
+        assert_in_range(inode_of(p.standby, "trial"), UINT64_C(1) << 32, UINT64_C(1) << 33);
+        place_delete_snapshot(p.source, p.checked.id);
+        pair_again(&p);
+        assert_int_equal(standby_announce(&p.link), 0);
+        overwrite(&p, "large", (uint64_t)i * KIB);
+        put(p.source, (char[]){(char)('a' + i), 0}, "");
+        assert_int_equal(copy_now(&p), 2);
+    }
+    assert_false(has_stopped_mounts(p.standby));
+    pair_stop(&p);
+}
+
+static void test_a_copy_replaces_no_file_of_a_volume_without_snapshots(void **state)
+{
+    struct pair p;
+    struct fs_volume volume;
+    start_lone_nodes(&p, 0, 0);
+    const struct kv_op create = {.code = KV_VOLUME_CREATE, .ino = FS_ROOT_INO, .name = slice_str("v")};
+    assert_int_equal(place_ask(p.source, create), 0);
+    copy_now(&p);
+    /* A failback under 0.6.0 could leave the sites with different settings. */
+    assert_true(fs_volume_get(place_fs(p.standby), inode_of(p.standby, "v"), &volume));
+    volume.no_snapshots = true;
+    fs__volume_put(place_fs(p.standby)->map, &volume);
     promote(&p, true);
-    pair_reverse(&p);
+    assert_int_equal(put(p.standby, "v/own", "the only copy"), 0);
+    pair_again(&p);
+    assert_int_equal(put(p.source, "v/new", "text"), 0);
+    place_snapshot(p.source);
+    assert_int_equal(pair_attempt(&p, UINT64_MAX), QE_SESSION); /* The promotion has ended the service's session. */
+    assert_int_equal(pair_attempt(&p, UINT64_MAX), -ENOTEMPTY);
+    assert_non_null(strstr(p.link.error, "standby promote --force"));
+    promote(&p, true);
+    remove_file(p.standby, "v/own");
+    pair_again(&p);
+    assert_int_equal(copy_now(&p), strlen("text"));
+    pair_stop(&p);
+}
+
+static void test_a_deleted_base_is_hidden_until_it_is_replaced_or_space_is_short(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 128 * MIB64, 0);
+    when_full(p.source, KV_WHEN_FULL_KEEP);
+    write_file(&p, "file", 64);
+    copy_now(&p);
+    place_delete_snapshot(p.source, 1);
+    assert_int_equal(place_ask(p.source, (struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO | fs_snapshot_tag(1)}),
+                     -ESTALE);
+    overwrite(&p, "file", 0);
+    assert_int_equal(copy_now(&p), 2);
+    assert_false(has_snapshot(p.source, 1));
+    place_delete_snapshot(p.source, 2);
+    assert_true(has_snapshot(p.source, 2));
+    write_file(&p, "file", 64);
+    assert_false(has_snapshot(p.source, 2));
+    pair_stop(&p);
+}
+
+static void test_an_older_common_snapshot_does_not_take_the_standby_back(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "large", 2);
+    copy_now(&p);
+    put(p.source, "recent", "x");
+    copy_now(&p);
+    place_destroy_snapshot(p.source, p.checked.id);
+    overwrite(&p, "large", 0);
+    assert_int_equal(copy_now(&p), 3);
+    uint64_t latest = place_digest(p.source, p.checked.id);
+    place_destroy_snapshot(p.source, p.checked.id);
+    place_snapshot(p.source);
+    for (uint64_t nth = 1; !place_status(p.standby).state.start; nth++) assert_int_equal(pair_attempt(&p, nth), -EINTR);
+    promote(&p, true);
+    assert_int_equal(digest_now(p.standby), latest);
+    pair_stop(&p);
+}
+
+static void share_data(struct pair *p, uint64_t from, const char *key, uint64_t bytes)
+{
+    put(p->source, key, "");
+    assert_int_equal(
+        place_ask(p->source,
+                  (struct kv_op){.code = KV_COPY_RANGE, .ino = from, .ino2 = inode_of(p->source, key), .len = bytes}),
+        0);
+}
+
+/* The snapshot that the standby has copied is gone, but the schedule has taken another one with it. */
+static void test_undeleted_data_is_neither_sent_nor_stored_again(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "photos", 4);
+    uint64_t ino = inode_of(p.source, "photos");
+    schedule(p.source, (struct kv_schedule){.keep = {[KV_SNAPSHOT_DAILY] = 9, [KV_SNAPSHOT_WEEKLY] = 9}});
+    pair_sync(&p);
+    assert_int_equal(p.checked.id, 2);
+    remove_file(p.source, "photos");
+    copy_now(&p);
+    place_destroy_snapshot(p.source, 2);
+    share_data(&p, ino | fs_snapshot_tag(1), "photos", 4 * MIB64);
     assert_int_equal(copy_now(&p), 0);
-    assert_true(kv__era_current(old).oldest > era);
+    assert_int_equal(fs_snapshot_totals(place_fs(p.standby)).retained, 0);
+    pair_stop(&p);
+}
+
+static void test_a_slow_transfer_switches_only_to_a_cheaper_target(void **state)
+{
+    for (unsigned cheaper = 0; cheaper < 2; cheaper++) {
+        struct pair p;
+        start_lone_nodes(&p, 0, 0);
+        copy_now(&p);
+        p.link.settings.rate = 128 * KIB;
+        write_file(&p, "temporary", 8);
+        place_snapshot(p.source);
+        assert_int_equal(pair_attempt(&p, 40), -EINTR);
+        write_file(&p, "temporary", cheaper ? 1 : 8);
+        place_snapshot(p.source);
+        assert_int_equal(pair_attempt(&p, UINT64_MAX), 1);
+        assert_int_equal(p.checked.id, 2 + cheaper);
+        assert_true(!cheaper || p.link.fetched_bytes < 4 * MIB64);
+        pair_stop(&p);
+    }
+}
+
+static void test_a_promotion_keeps_the_history_until_a_day_after_the_drill(void **state)
+{
+    const int64_t day = 86400 * (int64_t)NS_PER_S;
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    schedule(p.standby, (struct kv_schedule){.keep[KV_SNAPSHOT_HOURLY] = 1});
+    copy_now(&p);
+    copy_now(&p);
+    sim_wall_offset(p.standby->cluster->world, 0, day);
+    promote(&p, true);
+    standby_sleep(&p.source->user, 3 * NS_PER_S);
+    assert_int_equal(fs_snapshot_totals(place_fs(p.standby)).count, 4);
+    pair_again(&p);
+    copy_now(&p);
+    assert_true(has_snapshot(p.standby, 1) && has_snapshot(p.standby, 2));
+    sim_wall_offset(p.standby->cluster->world, 0, 3 * day);
+    copy_now(&p);
+    sim_wall_offset(p.standby->cluster->world, 0, 4 * day);
+    copy_now(&p);
+    assert_false(has_snapshot(p.standby, 1) || has_snapshot(p.standby, 2));
+    pair_stop(&p);
+}
+
+static unsigned rows_after_pairing(struct pair *p, const uint8_t *machine, const uint8_t *key)
+{
+    struct kv_op op = {.code = KV_STANDBY_ADD,
+                       .name = slice_of(machine, IDENTITY_ID_BYTES),
+                       .name2 = slice_of(key, KV_SITE_KEY_BYTES)};
+    unsigned rows = 0;
+    assert_int_equal(place_ask(p->source, op), 0);
+    op.code = KV_STANDBY_PAIR;
+    assert_int_equal(place_ask(p->source, op), 0);
+    for (struct kv_standby row = {0}; kv__standby_next(store_of(p->source), &row);) rows++;
+    return rows;
+}
+
+static void test_only_a_new_token_with_the_site_key_replaces_a_row(void **state)
+{
+    const uint8_t second[IDENTITY_ID_BYTES] = {2}, third[IDENTITY_ID_BYTES] = {3}, other_key[KV_SITE_KEY_BYTES] = {9};
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    copy_now(&p);
+    assert_int_equal(rows_after_pairing(&p, second, other_key), 2);
+    assert_int_equal(rows_after_pairing(&p, second, p.link.random), 2);
+    copy_now(&p);
+    place_ask(p.source, (struct kv_op){.code = KV_STANDBY_REMOVE, .name = slice_of(second, sizeof second)});
+    assert_int_equal(rows_after_pairing(&p, third, p.link.random), 1);
+    assert_true(kv__standby_holds(store_of(p.source), p.checked.id));
+    place_snapshot(p.source);
+    assert_int_equal(pair_attempt(&p, UINT64_MAX), -ENOENT);
+    pair_stop(&p);
+}
+
+static int read_snapshot(struct place *place, uint32_t id, uint64_t ino)
+{
+    return place_ask(place, (struct kv_op){.code = KV_READ, .ino = ino | fs_snapshot_tag(id), .len = MIB64});
+}
+
+static void test_a_standby_fetches_its_damaged_history_again(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "kept", 1);
+    write_file(&p, "deleted", 1);
+    const uint64_t files[] = {inode_of(p.source, "kept"), inode_of(p.source, "deleted")};
+    copy_now(&p);
+    remove_file(p.source, "deleted");
+    copy_now(&p);
+    for (unsigned i = 0; i < 2; i++) place_flip(p.standby, files[i] | fs_snapshot_tag(1), MIB64 / 2);
+    for (unsigned i = 0; i < 2; i++) assert_int_equal(read_snapshot(p.standby, 1, files[i]), -EIO);
+    p.link.fetched_bytes = 0;
+    for (unsigned i = 0; i < 3; i++) {
+        pair_sync(&p);
+        standby_sleep(&p.source->user, 2 * NS_PER_S);
+    }
+    assert_in_range(p.link.fetched_bytes, 1, 64 * KIB);
+    place_restart(p.standby);
+    assert_int_equal(place_digest(p.standby, 1), place_digest(p.source, 1));
+    for (uint64_t index = 1, last = store_of(p.standby)->applied; index < last; index++)
+        assert_int_equal(
+            place_ask(
+                p.standby,
+                (struct kv_op){.code = KV_STANDBY_SUPPLY, .off = index, .off2 = KIB, .data = slice_str("not lost")}),
+            0);
+    place_restart(p.standby);
+    assert_int_equal(place_digest(p.standby, 1), place_digest(p.source, 1));
+    pair_stop(&p);
+}
+
+/* Returns -1 for a file that does not exist. */
+static int64_t size_of(struct place *place, const char *key)
+{
+    struct fs_attr attr;
+    return fs_walk(place_fs(place), slice_str(key), &attr) ? -1 : (int64_t)attr.size;
+}
+
+static void test_damage_on_the_source_withholds_only_those_files(void **state)
+{
+    static const char *const damaged[] = {"changed", "replaced", "new"};
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    for (unsigned i = 0; i < 2; i++) put(p.source, damaged[i], "good");
+    copy_now(&p);
+    int64_t complete_at = p.checked.time;
+    remove_file(p.source, "replaced");
+    for (unsigned i = 0; i < 3; i++) write_file(&p, damaged[i], 4);
+    share_data(&p, inode_of(p.source, "new"), "shared", 4 * MIB64);
+    for (unsigned i = 0; i < 3; i++) place_flip(p.source, inode_of(p.source, damaged[i]), MIB64 / 2);
+    for (unsigned round = 0; round < 3; round++) {
+        put(p.source, "other", &"123"[round]);
+        if (round == 2) place_ask(p.standby, (struct kv_op){.code = KV_STANDBY_NOTE, .flags = KV_STANDBY_REPAIR});
+        assert_true(copy_now(&p) < 5 * MIB64 || round != 1);
+        assert_int_equal(size_of(p.standby, "other"), 3 - round);
+        assert_true(size_of(p.standby, "changed") == 4 && size_of(p.standby, "replaced") == 4);
+        assert_true(size_of(p.standby, "new") == -1 && size_of(p.standby, "shared") == -1);
+        assert_true(place_status(p.standby).state.progress.as_of <= complete_at);
+        assert_int_equal(standby_check_withheld(&p.link), -EIO);
+        tree_check(place_fs(p.standby));
+    }
+    uint32_t partial = place_status(p.standby).state.partial;
+    for (unsigned i = 0; i < 2; i++) write_file(&p, damaged[i], 1);
+    remove_file(p.source, "new");
+    remove_file(p.source, "shared");
+    copy_now(&p);
+    assert_int_equal(p.copies, 2);
+    assert_false(has_snapshot(p.standby, partial));
+    pair_stop(&p);
+}
+
+static void test_a_repair_keeps_what_the_source_cannot_read(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    write_file(&p, "unchanged", 1);
+    write_file(&p, "changed", 2);
+    copy_now(&p);
+    overwrite(&p, "changed", MIB64);
+    uint64_t intact = digest_now(p.source);
+    place_flip(p.source, inode_of(p.source, "unchanged"), MIB64 / 2);
+    place_flip(p.source, inode_of(p.source, "changed"), MIB64 / 2);
+    place_ask(p.standby, (struct kv_op){.code = KV_STANDBY_NOTE, .flags = KV_STANDBY_REPAIR});
+    assert_int_equal(standby_update(&p.link), 1);
+    assert_true(p.link.of_standby.state.unverified);
+    assert_int_equal(place_digest(p.standby, p.link.of_standby.state.base.id), intact);
     pair_stop(&p);
 }
 
@@ -435,11 +806,23 @@ int main(void)
         cmocka_unit_test(test_repair_fixes_wrong_contents),
         cmocka_unit_test(test_a_standby_does_not_go_back),
         cmocka_unit_test(test_a_full_standby_keeps_its_history),
+        cmocka_unit_test(test_imports_obey_the_memory_budget),
         cmocka_unit_test(test_a_flood_of_snapshots_displaces_no_history),
         cmocka_unit_test(test_any_cluster_can_keep_its_snapshots),
         cmocka_unit_test(test_an_absent_standby_cannot_fill_the_source),
         cmocka_unit_test(test_failback_fetches_only_the_difference),
-        cmocka_unit_test(test_failback_without_a_common_snapshot_stops_old_mounts),
+        cmocka_unit_test(test_failback_without_a_common_snapshot_stops_no_mounts),
+        cmocka_unit_test(test_drills_cost_only_the_change),
+        cmocka_unit_test(test_a_copy_replaces_no_file_of_a_volume_without_snapshots),
+        cmocka_unit_test(test_a_deleted_base_is_hidden_until_it_is_replaced_or_space_is_short),
+        cmocka_unit_test(test_an_older_common_snapshot_does_not_take_the_standby_back),
+        cmocka_unit_test(test_undeleted_data_is_neither_sent_nor_stored_again),
+        cmocka_unit_test(test_a_slow_transfer_switches_only_to_a_cheaper_target),
+        cmocka_unit_test(test_a_promotion_keeps_the_history_until_a_day_after_the_drill),
+        cmocka_unit_test(test_only_a_new_token_with_the_site_key_replaces_a_row),
+        cmocka_unit_test(test_a_standby_fetches_its_damaged_history_again),
+        cmocka_unit_test(test_damage_on_the_source_withholds_only_those_files),
+        cmocka_unit_test(test_a_repair_keeps_what_the_source_cannot_read),
         cmocka_unit_test(test_a_distant_link_is_kept_busy),
         cmocka_unit_test(test_faults),
     };

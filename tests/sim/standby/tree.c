@@ -116,16 +116,21 @@ struct walk {
     struct fs tree;
     tree_read_fn *read;
     void *ctx;
-    uint64_t tag, file;
+    uint64_t tag, file, contents;
     struct buf text;
 };
 
+/* Zeros count like a hole, because defragmentation may fill a small one. The number of blocks shows larger ones. */
 static void describe_piece(void *ctx, const struct fs_piece *piece)
 {
     struct walk *w = ctx;
-    if (piece->kind == FS_PIECE_HOLE) put_u32(&w->text, piece->len);
-    if (piece->kind == FS_PIECE_INLINE) put_bytes(&w->text, piece->bytes);
-    if (piece->kind == FS_PIECE_LOG) w->read(w->ctx, w->file | w->tag, piece, &w->text);
+    struct buf bytes = {0};
+    if (piece->kind == FS_PIECE_INLINE) put_bytes(&bytes, piece->bytes);
+    if (piece->kind == FS_PIECE_LOG) w->read(w->ctx, w->file | w->tag, piece, &bytes);
+    check(bytes.n == piece->len || piece->kind == FS_PIECE_HOLE);
+    for (size_t i = 0; i < bytes.n; i++)
+        if (bytes.p[i]) w->contents = hash_mix(w->contents ^ ((piece->file_off + i) << 8 | bytes.p[i]));
+    buf_free(&bytes);
 }
 
 /* The root of a volume without snapshots counts entries that a snapshot lacks. */
@@ -148,6 +153,7 @@ static bool describe(void *ctx, struct slice name, const struct fs_attr *a)
     w->file = a->ino;
     if (fs_readlink(&w->tree, a->ino, &value) == 0) put_bytes(&w->text, value);
     if (S_ISREG(a->mode)) check(fs_read(&w->tree, a->ino, 0, UINT32_MAX, describe_piece, w) == (int64_t)a->size);
+    put_u64(&w->text, w->contents);
     if (S_ISDIR(a->mode)) check(fs_readdir(&w->tree, a->ino, (struct slice){0}, describe, w) == 1);
     put_u8(&w->text, '/');
     return true;
