@@ -25,12 +25,22 @@ struct mr_ports {
 /* Parses FIRST-LAST. Returns false if the text is not such a range. */
 bool mr_ports_parse(const char *text, struct mr_ports *out);
 
+/* Chooses among the input files. A zeroed one takes them all. */
+struct mr_selection {
+    const char *const *includes, *const *excludes;
+    size_t includes_n, excludes_n;
+    const char *files_from; /* "-" is stdin */
+};
+
+static inline bool mr_selects(const struct mr_selection *s) { return s->includes_n || s->excludes_n || s->files_from; }
+
 /* Zero and NULL select the default. The strings are borrowed. */
 struct mr_settings {
     struct mr_extras extras;
     const char *columns;       /* names or numbers, separated by commas */
     const char *output_header; /* the first line of each part; empty: the header of the input */
     uint32_t record_lines, task_records;
+    uint32_t grace_ms; /* for the processes that outlive a command */
     char csv_escape;
     bool stateful;            /* the mapper may need any earlier record to accept a later one */
     bool pipefail;            /* a command fails if any stage of a pipeline does */
@@ -38,6 +48,8 @@ struct mr_settings {
     const char *const *files; /* for the directory of each task */
     size_t files_n;
     char *const *command; /* of `mr each`, ending in NULL; it has no words with --resume */
+    bool update, deletes; /* --update and --delete */
+    struct mr_selection selection;
 
     /* Where workers are started. A chain uses those of its first job. */
     struct mr_host *hosts;

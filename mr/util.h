@@ -28,6 +28,12 @@ static inline bool mr__starts_with(struct slice s, struct slice prefix)
 {
     return s.n >= prefix.n && slice_eq(slice_of(s.p, prefix.n), prefix);
 }
+/* Returns the path up to and including its last slash. */
+static inline struct slice mr__parent(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slice_of(path, slash ? (size_t)(slash + 1 - path) : 0);
+}
 void mr__json_str(struct buf *b, struct slice s);     /* with the quotes; bytes that are no UTF-8 become "?" */
 bool mr__number(struct slice s, int64_t *out);                   /* the whole of s is a decimal number that fits */
 #define MR_DECIMAL_MAX 20u                                       /* "-9223372036854775808" */

@@ -71,12 +71,15 @@ static int check_job(struct mr_args *a, const char *name, unsigned of)
     const struct mr_options *o = &a->o;
     if (o->resume) return check_resume(a, name, of);
     if (o->standby) return usage_error("mr", "--standby requires --resume JOB");
-    if (o->inputs_n == 0) return usage_error("mr", "%s needs --input FILES", name);
+    if (o->inputs_n == 0 && !a->s.selection.files_from) return usage_error("mr", "%s needs --input FILES", name);
     if (!o->output && of != OF_TASK) return usage_error("mr", "%s needs --output DIR", name);
     if (!o->map) return usage_error("mr", "%s needs --map PROGRAM (or --app)", name);
     if (settle_map_only(a) != 0) return EXIT_USAGE;
     if (!o->reduce) return usage_error("mr", "%s needs --reduce PROGRAM, or --reducers 0 for a map-only job", name);
-    if (a->s.extras.force && !o->replace) return usage_error("mr", "--force applies only with --replace or --resume");
+    if (a->s.update && o->replace) return usage_error("mr", "--update keeps the output, so it takes no --replace");
+    if (a->s.deletes && !a->s.update) return usage_error("mr", "--delete applies only with --update");
+    if (a->s.extras.force && !o->replace && !a->s.update)
+        return usage_error("mr", "--force applies only with --replace or --resume, or with mr each --update");
     int code = check_ways(a, of);
     if (code) return code;
     if (of == OF_TASK && !o->only) return usage_error("mr", "task needs --only map:N or --only reduce:N");
@@ -177,6 +180,7 @@ static struct mr_args next_stage(const struct mr_args *first)
                                   .json = o->json},
                             .s.extras.force = first->s.extras.force,
                             .s.launcher = first->s.launcher,
+                            .s.grace_ms = first->s.grace_ms,
                             .s.ports = first->s.ports,
                             .hosts = first->hosts,
                             .has_workers = first->has_workers};
@@ -186,6 +190,8 @@ static int check_stage(struct mr_args *a, size_t i)
 {
     if (i && a->o.inputs_n)
         return usage_error("mr", "a job after --then reads the previous job's output, so it takes no --input");
+    if (i && mr_selects(&a->s.selection))
+        return usage_error("mr", "--include, --exclude and --files-from belong before the first --then");
     if (i) a->o.inputs_n = 1; /* only for the check */
     int code = check_job(a, "run", OF_RUN);
     if (i) a->o.inputs_n = 0;
@@ -211,6 +217,7 @@ static void share_ways(struct mr_args *v, size_t n)
         if (!o->task_timeout_s) o->task_timeout_s = last->task_timeout_s;
         if (!o->worker_timeout_s) o->worker_timeout_s = last->worker_timeout_s;
         v[i].has_workers = v[n - 1].has_workers;
+        v[i].s.grace_ms = v[n - 1].s.grace_ms;
         v[i].hosts = v[n - 1].hosts;
         v[i].s.launcher = v[n - 1].s.launcher;
         v[i].s.ports = v[n - 1].s.ports;

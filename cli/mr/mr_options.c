@@ -42,6 +42,14 @@ static const char *take_seconds(void *field, const char *value)
     return NULL;
 }
 
+static const char *take_grace(void *field, const char *value)
+{
+    uint64_t ms = 0;
+    if (!parse_ms(value, &ms) || ms / 1000 > TIMEOUT_MAX_S) return "a time from 0 to 30d";
+    *(uint32_t *)field = (uint32_t)max_u64(ms, 1); /* A field of 0 selects the default. */
+    return NULL;
+}
+
 static const char *take_output_header(void *field, const char *value)
 {
     if (value && (!*value || strchr(value, '\n'))) return "one line of text";
@@ -100,6 +108,13 @@ static const struct option_row options[] = {
     OPTION_HEADING("Input:"),
     {"--input FILES...", OPTION_LIST, FIELD(inputs), "read these files, patterns and directories", .verbs = TASKS EACH,
      .tag = DEFINES},
+    {"--include PATTERN", OPTION_LIST, FIELD(includes), "read only files that match, as in '*.jpg'; may be repeated",
+     .verbs = TASKS EACH, .tag = DEFINES},
+    {"--exclude PATTERN", OPTION_LIST, FIELD(excludes), "leave out files and directories that match; may be repeated",
+     .verbs = TASKS EACH, .tag = DEFINES},
+    {"--files-from FILE", OPTION_PATH, FIELD(s.selection.files_from),
+     "read only the files in this list (- is stdin), separated by newlines or NULs", .verbs = TASKS EACH,
+     .tag = DEFINES},
     {"--input-format FORMAT", OPTION_CALL, FIELD(o.input_format),
      "lines (default), csv, files (one record each) or pairs; compressed text is decompressed",
      .call = mr_take_input_format, .verbs = TASKS, .tag = DEFINES},
@@ -155,8 +170,13 @@ static const struct option_row options[] = {
      .min = MR_COMPRESS_GZIP, .choices = "gzip zstd", .verbs = JOBS, .tag = DEFINES},
     {"--replace", OPTION_ON, FIELD(o.replace), "atomically replace an earlier job's output or an empty directory",
      .verbs = JOBS EACH},
+    {"--update", OPTION_ON, FIELD(s.update), "each: keep the output, and run only new, changed and failed files",
+     .verbs = "each", .tag = DEFINES},
+    {"--delete", OPTION_ON, FIELD(s.deletes), "with --update, remove the results of deleted inputs", .verbs = "each",
+     .tag = DEFINES},
     {"--force", OPTION_ON, FIELD(s.extras.force),
-     "let --replace delete any directory; let --resume keep the finished jobs of a chain whose programs have changed",
+     "let --replace and --update destroy files that no job made; let --resume keep the finished jobs of a chain whose "
+     "programs have changed",
      .verbs = JOBS EACH},
 
     OPTION_HEADING("Execution:"),
@@ -176,6 +196,9 @@ static const struct option_row options[] = {
      "memory that a task uses before it spills to disk (default: 256M)", .min = 1, .verbs = TASKS},
     {"--task-timeout TIME", OPTION_CALL, FIELD(o.task_timeout_s),
      "restart a task that makes no progress for this long (default: 300s)", .call = take_seconds, .verbs = TASKS EACH},
+    {"--grace TIME", OPTION_CALL, FIELD(s.grace_ms),
+     "wait this long for the processes that a command leaves behind (default: 30s)", .call = take_grace,
+     .verbs = TASKS EACH},
     {"--worker-timeout TIME", OPTION_CALL, FIELD(o.worker_timeout_s),
      "drop a worker that does not respond for this long (default: 10s)", .call = take_seconds, .verbs = JOBS EACH},
     {"--workdir DIR", OPTION_TEXT, FIELD(o.workdir),
@@ -340,6 +363,10 @@ static bool takes_no_arguments(const char *app)
 static int take_operand(struct mr_args *a, const char *word)
 {
     if (a->program) return usage_error("mr", "unexpected argument '%s'; %s", word, advise_quotes(a->program, word));
+    if (a->follows_pattern)
+        return usage_error(
+            "mr", "unexpected argument '%s'; quote the pattern, as in '*.jpg', and repeat the option for another",
+            word);
     option_list_add(&a->inputs, word);
     a->operands_seen++;
     return 0;
@@ -360,6 +387,7 @@ static int observe(void *args, const struct option_row *row, const char *word)
     if ((row->tag & DEFINES) && !(a->s.command && is_among(row, "--skip-bad"))) a->defining = row;
     if (defines_tasks(row)) mr_rerun_add(&a->definition, row, word);
     a->program = (row->tag & PROGRAM) && !(row->call == take_app && takes_no_arguments(word)) ? word : NULL;
+    a->follows_pattern = is_among(row, "--include --exclude");
     if (!a->o.record_bytes) return 0;
     if (row->call == mr_take_input_format || (a->o.input_format && a->o.input_format != MR_IN_RECORDS))
         return usage_error("mr", "--record-size and --input-format cannot be combined");
@@ -393,6 +421,10 @@ int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
     a->s.extras.sort_keys_n = a->sort_keys.count;
     a->s.files = a->files.items;
     a->s.files_n = a->files.count;
+    a->s.selection.includes = a->includes.items;
+    a->s.selection.includes_n = a->includes.count;
+    a->s.selection.excludes = a->excludes.items;
+    a->s.selection.excludes_n = a->excludes.count;
     a->w.workdir = a->o.workdir;
     a->w.listen = a->o.listen;
     a->worker.ports = a->s.ports;
@@ -406,6 +438,8 @@ void mr_args_free(struct mr_args *a)
     free(a->inputs.items);
     free(a->params.items);
     free(a->files.items);
+    free(a->includes.items);
+    free(a->excludes.items);
     free(a->sort_keys.items);
     buf_free(&a->definition);
 }

@@ -71,6 +71,7 @@ static int run_stage(struct chain *c, uint32_t i)
     o.standby = o.replace = false;
     o.inputs = in ? (const char *const *)&in : (const char *const *)s->inputs;
     o.inputs_n = in ? 1 : s->inputs_n;
+    if (!in && !c->how->resume && s->job.selects) o.inputs = c->how->inputs; /* Patterns match them as written. */
     o.output = out;
     o.rerun = (const char *)rerun.p;
     o.split_bytes = s->split_bytes;
@@ -126,6 +127,7 @@ static int publish(struct chain *c)
     if (rc == -ESTALE) buf_printf(&c->why, "another coordinator has taken this job over, or it was cancelled");
     if (rc < 0) return failed(c);
     mr__output_clean(c->place.path);
+    mr__jobdir_discard_dead(c->place.path, c->how->workdir);
     say_published(c, skipped);
     return MR_EXIT_OK;
 }
@@ -182,7 +184,7 @@ static int make_stage(struct mr_options o, struct mr_settings x, struct job *ear
 {
     struct buf rerun = {0};
     bool asked_for_raw = x.extras.raw_input;
-    if (!earlier && o.inputs_n == 0) {
+    if (!earlier && o.inputs_n == 0 && !x.selection.files_from) {
         buf_printf(why, "a job needs --input");
         return -EINVAL;
     }

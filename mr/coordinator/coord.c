@@ -23,6 +23,7 @@
 #include "mr/job/warning.h"
 #include "mr/loop.h"
 #include "mr/util.h"
+#include "util/interrupt.h"
 #include "mr/worker/workdir.h"
 
 #define GOODBYE_NS (2 * NS_PER_S)
@@ -148,6 +149,10 @@ static void on_beat(struct timer *t)
     struct coord *c = t->arg;
     mr__scribe_beat(c->scribe);
     if (c->state == WORKING) show_face(c);
+    if (c->state == PUBLISHING && c->run->o->json) {
+        struct sched_facts f = sched_facts(c->sched);
+        mr__progress_show(&c->run->progress, &f);
+    }
     arm(c, t, now(c) + c->run->job.beat_ns);
 }
 
@@ -158,7 +163,7 @@ static void publish(void *arg)
 }
 
 /* Nobody waits for it but our own end: io_loop_free(). */
-static void clean(void *arg) { mr__output_clean(((struct coord *)arg)->run->place.path); }
+static void clean(void *arg) { mr__run_clean(((struct coord *)arg)->run); }
 static void on_cleaned(void *arg) {}
 
 static void on_published(void *arg)
@@ -188,6 +193,7 @@ static void on_journalled(void *arg)
 {
     struct coord *c = arg;
     c->publish_runs = true;
+    mr__progress_clear(&c->run->progress);
     io_work(c->loop, publish, on_published, c);
 }
 
@@ -301,6 +307,7 @@ static void commit(struct coord *c, const struct sched_effect *e)
     mr__scribe_journal(c->scribe, buf_slice(&b));
     free(holder);
     buf_free(&b);
+    if (c->run->update) c->run->digests[e->task] = c->result->digest;
     mr__run_commit(c->run, e->phase, e->task, e->attempt, &c->result->counters);
 }
 
@@ -376,6 +383,7 @@ static void on_tick(struct timer *t) { mr__coord_step(t->arg, (struct sched_even
 static void on_signal(void *arg, int signum)
 {
     struct coord *c = arg;
+    interrupt_note(signum);
     if (c->state != WORKING) {
         arm(c, &c->goodbye, now(c) + (c->run->asked ? 0 : GOODBYE_NS));
         c->run->asked = signum;

@@ -51,6 +51,8 @@ struct run {
     struct counters so_far;            /* mr__run_so_far() */
     bool recount;                      /* it has what counts no more */
     uint32_t *final_attempts;          /* by part, or by file of `mr each`: the attempt that counts */
+    uint64_t *digests;                 /* by file of an update, of that attempt */
+    struct mr_update *update;          /* NULL without --update */
     struct buf why;                    /* why it failed */
 };
 
@@ -76,8 +78,9 @@ const struct counters *mr__run_so_far(struct run *r);
 bool mr__run_has_part(const struct run *r, uint32_t no, uint32_t attempt, uint64_t bytes);
 /* Returns true, and says so in r->why, if `mr each` has already skipped more files than it may. */
 bool mr__run_skips_too_many(struct run *r);
-/* The output appears; after it, mr__output_clean(). */
+/* The output appears; after it, mr__run_clean(). */
 int mr__run_publish(struct run *r, struct buf *why);
+void mr__run_clean(struct run *r);
 /* The journal's words for mr__run_commit(); `holder` has a map output. */
 void mr__run_journal(struct buf *b, enum sched_phase phase, uint32_t task, uint32_t attempt, const char *holder,
                      const struct task_result *result);

@@ -3,7 +3,9 @@
 #define QFS_MR_COORDINATOR_EACH_JOB_H
 
 #include "mr/coordinator/coord.h"
+#include "mr/coordinator/ticker.h"
 #include "mr/job/journal.h"
+#include "mr/job/results.h"
 
 /* Appends the commands that the job would run. */
 void mr__each_dry_run(const struct run *r, struct buf *out);
@@ -14,7 +16,24 @@ void mr__each_refresh_input(struct plan *plan, size_t task);
 /* Returns true if a finished task still counts: it skipped nothing, its input is unchanged and its files are there. */
 bool mr__each_is_kept(const struct run *r, const struct journal_entry *entry, const struct counters *reported);
 
+/* Returns the directory of the task's attempt that counts. The caller frees it. */
+char *mr__each_directory(const struct run *r, uint32_t task);
+
+/* The fields after `arg` start as zero, and cover all tasks that were walked. */
+struct mr_each_walk {
+    mr_result_fn *visit;
+    void *arg;
+    struct stat attempts; /* of that directory, which has the job's owner and group */
+    uint64_t checksum;
+    bool has_other_owners;
+};
+
+/* Gives the results of a task to the job's user, visits them, and checks that they are complete. */
+int mr__each_walk(const struct run *r, uint32_t task, struct mr_each_walk *w, struct buf *why);
+
+void mr__each_warn_if_empty(const struct run *r, const struct counters *all);
+
 /* Links the files of the attempts that count into one tree, and publishes it like mr__output_publish(). */
-int mr__each_publish(struct run *r, struct counters *all, struct buf *why);
+int mr__each_publish(struct run *r, struct counters *all, struct mr_ticker *ticker, struct buf *why);
 
 #endif

@@ -2,8 +2,8 @@
  * come out.
  *
  * What the programs write to stderr goes straight to ours. SIGINT and SIGTERM wait until the next sign of progress, or
- * until we wait for a command, so that nothing is left behind; a program of the user's in the foreground gets them
- * itself, at once. Commands that hang are killed; an application that does hangs us, too: the second signal ends us as
+ * until we wait for a command, so that nothing is left behind.
+ * Commands that hang are killed; an application that does hangs us, too: the second signal ends us as
  * it would have without us. */
 #include <fcntl.h>
 #include <signal.h>
@@ -14,6 +14,8 @@
 #include "mr/coordinator/output.h"
 #include "mr/job/address.h"
 #include "mr/util.h"
+#include "util/interrupt.h"
+#include "util/supervisor.h"
 
 struct local {
     struct run *run;
@@ -34,6 +36,7 @@ static volatile sig_atomic_t asked; /* to stop, by this signal */
 static void on_stop(int signum)
 {
     asked = signum;
+    interrupt_note(signum);
     signal(SIGINT, SIG_DFL);
     signal(SIGTERM, SIG_DFL);
 }
@@ -78,12 +81,13 @@ static void finish(struct local *l)
     struct sched_facts f = sched_facts(l->sched);
 
     l->over = true;
+    mr__progress_clear(&l->run->progress);
     int rc = mr__run_publish(l->run, &l->run->why);
     if (rc == -ESTALE) mr__run_lost(l->run, rc);
     if (rc < 0) return;
     l->code = MR_EXIT_OK;
     mr__progress_done(&l->run->progress, mr__run_so_far(l->run), &f);
-    mr__output_clean(l->run->place.path);
+    mr__run_clean(l->run);
 }
 
 static void give_up(struct local *l, const struct sched_effect *e)
@@ -109,6 +113,7 @@ static void commit(struct local *l, const struct sched_effect *e)
         rc = mr__jobdir_append(&l->run->place, buf_slice(&l->journal));
         buf_clear(&l->journal);
     }
+    if (l->run->update) l->run->digests[e->task] = l->result->digest;
     mr__run_commit(l->run, e->phase, e->task, e->attempt, &l->result->counters);
     if (rc == 0) return;
     mr__run_lost(l->run, rc);
@@ -224,10 +229,12 @@ int mr__run_local(struct run *r)
         free(host);
         l.sched = mr__run_sched(r, mr__now());
         step(&l, (struct sched_event){.kind = SCHED_JOINED, .worker = 1});
+        supervisor_reuse(true);
         while (!l.over && !mr__run_skips_too_many(r)) {
             check(l.assigned);
             run_assigned(&l);
         }
+        supervisor_reuse(false);
         sigaction(SIGINT, &old_int, NULL);
         sigaction(SIGTERM, &old_term, NULL);
         r->asked = asked;

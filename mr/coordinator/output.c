@@ -33,6 +33,7 @@
 #include "mr/boundary.h"
 #include "mr/job/access.h"
 #include "mr/job/journal.h"
+#include "mr/job/omitted.h"
 #include "mr/job/owner.h"
 #include "mr/job/results.h"
 #include "mr/task/task.h"
@@ -88,6 +89,7 @@ static char *foreign_entry(DIR *d)
     for (struct dirent *e; errno = 0, (e = readdir(d));) {
         if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
         if (strncmp(e->d_name, MR_PROBE_PREFIX, strlen(MR_PROBE_PREFIX)) == 0) continue;
+        if (strcmp(e->d_name, MR_UPDATE_DIRECTORY) == 0) continue;
         if (!marked || fnmatch(written, e->d_name, FNM_EXTMATCH) != 0 || !is_file_in(d, e->d_name))
             return str_printf("%s", e->d_name);
     }
@@ -262,12 +264,12 @@ static int sync_output(const struct jobdir *d, const char *parts, const char *to
 }
 
 /* `rc`: of making parts-E. */
-static int show_parts(struct jobdir *d, int rc, bool replace, struct buf *why)
+static int show_parts(struct jobdir *d, int rc, bool replace, bool has_parts, struct buf *why)
 {
     char *dir = parts_path(d), *token = str_printf("%s/out-%u", d->path, d->epoch);
     uint64_t inode = 0;
 
-    if (rc == 0 && replace) rc = mr__access_carry_over(d->output, dir, why);
+    if (rc == 0 && replace) rc = mr__access_carry_over(d->output, dir, has_parts, why);
     if (rc < 0 && mr__jobdir_mine(d) == -ESTALE) buf_clear(why);
     if (rc == 0) rc = say_inode(d, dir, &inode);
     if (rc == 0) rc = into_token(d, dir, token, inode);
@@ -300,7 +302,7 @@ int mr__output_finish(struct jobdir *d, int rc, bool replace, const struct count
     char *dir = parts_path(d);
     rc = add_records(dir, rc, counters);
     free(dir);
-    return show_parts(d, rc, replace, why);
+    return show_parts(d, rc, replace, false, why);
 }
 
 int mr__output_publish(struct jobdir *d, bool replace, const uint32_t *attempts, uint32_t parts,
@@ -309,8 +311,9 @@ int mr__output_publish(struct jobdir *d, bool replace, const uint32_t *attempts,
     char *dir;
     int rc = mr__output_begin(d, &dir);
     if (rc == 0) rc = collect_parts(d, dir, attempts, parts);
+    rc = add_records(dir, rc, counters);
     free(dir);
-    return mr__output_finish(d, rc, replace, counters, why);
+    return show_parts(d, rc, replace, true, why);
 }
 
 static int copy(const char *from, const char *to)
@@ -350,7 +353,7 @@ int mr__output_publish_all(struct jobdir *d, bool replace, const char *from, str
     mr__step_point("coordinator");
     if (rc == 0) rc = file_sync_directory(dir);
     free(dir);
-    return show_parts(d, rc, replace, why);
+    return show_parts(d, rc, replace, true, why);
 }
 
 /* ---- after it ---- */

@@ -132,6 +132,9 @@ void mr__progress_begin(struct progress *p, const struct run *r)
                            .stages = r->chain ? r->chain->of : 0,
                            .maps = (uint32_t)plan->splits_n,
                            .reduces = r->job.reducers,
+                           .plan = plan,
+                           .updates = r->update != NULL,
+                           .deletes = r->job.update.deletes,
                            .total = plan->bytes,
                            .notices = {.warnings = &plan->warnings, .holds_failures = !r->o->json},
                            .excerpts = &r->excerpts,
@@ -302,7 +305,7 @@ void mr__progress_show(struct progress *p, const struct sched_facts *f)
     p->printed = mr__now();
     mr__notices_due(&p->notices, p->printed, &b);
     print_warnings(p, &b);
-    if (!p->terminal && done == p->last_done && p->shown) return;
+    if (!p->terminal && done == p->last_done && p->shown && !f->over) return;
     p->shown = true;
     p->last_done = done;
     look_at_phase(p, f);
@@ -353,6 +356,32 @@ static void print_excerpts(struct progress *p)
     buf_free(&text);
 }
 
+static void put_update(struct buf *b, const struct progress *p)
+{
+    unsigned long long unchanged = p->plan->unchanged_n, deleted = 0;
+    for (size_t at = 0; at < p->plan->deleted.n; at++) deleted += p->plan->deleted.p[at] == 0;
+    if (p->json) {
+        buf_printf(b, ", \"unchanged_files\": %llu, \"deleted_inputs\": %llu", unchanged, deleted);
+        return;
+    }
+    buf_printf(b, "; %llu unchanged", unchanged);
+    if (deleted)
+        buf_printf(b, "; the results of %llu deleted input%s %s", deleted, s_of(deleted),
+                   p->deletes ? "were removed" : "stay without --delete");
+}
+
+/* Describes the files that needed no task. */
+static void put_other_files(struct buf *b, const struct progress *p)
+{
+    const struct plan *plan = p->plan;
+    unsigned long long excluded = plan->excluded_n;
+    if (p->updates) put_update(b, p);
+    if (p->json)
+        buf_printf(b, ", \"excluded_files\": %llu", excluded);
+    else if (excluded)
+        buf_printf(b, "; %llu file%s excluded (%.*s)", excluded, s_of(excluded), (int)plan->excluded.n, plan->excluded.p);
+}
+
 void mr__progress_done(struct progress *p, const struct counters *c, const struct sched_facts *f)
 {
     struct buf b = {0};
@@ -369,6 +398,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
         buf_printf(&b, ", \"output\": ");
         mr__json_str(&b, slice_str(p->output));
         if (p->each) buf_printf(&b, ", \"files\": %llu", (unsigned long long)n[MR_OUTPUT_LINES]);
+        put_other_files(&b, p);
         buf_printf(&b,
                    ", \"parts\": %u, \"lines\": %llu, \"bytes\": %llu, \"skipped_records\": %llu, \"failed_attempts\": "
                    "%u, \"lost_attempts\": %u}\n",
@@ -381,6 +411,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
         buf_printf(&b, "%llu %s%s, %s; %s read in %.2f s (%s/s)", (unsigned long long)n[MR_OUTPUT_LINES],
                    p->each ? "file" : "line", s_of(n[MR_OUTPUT_LINES]), mr__size_text((double)n[MR_OUTPUT_BYTES]).text,
                    mr__size_text((double)n[MR_INPUT_BYTES]).text, seconds(p), mr__size_text(rate(p)).text);
+        put_other_files(&b, p);
         if (n[MR_SKIPPED])
             buf_printf(&b, "; %llu bad %s%s left out%s", (unsigned long long)n[MR_SKIPPED], p->each ? "file" : "record",
                        s_of(n[MR_SKIPPED]), p->stages ? "" : ", see _skipped");
@@ -527,4 +558,20 @@ void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, 
     put_way(b, j->cwd);
     text_shell_quote(b, program_invocation_name);
     buf_printf(b, " mr task --only %s:%u %s", map ? "map" : "reduce", r->no, o->rerun);
+}
+
+void mr__advise_resume(struct buf *b, const char *path, const char *workdir)
+{
+    buf_printf(b, "\n  to resume: ");
+    text_shell_quote(b, program_invocation_name);
+    buf_printf(b, " mr run --resume ");
+    text_shell_quote(b, path);
+    buf_printf(b, "\n  to cancel: ");
+    text_shell_quote(b, program_invocation_name);
+    buf_printf(b, " mr cancel ");
+    text_shell_quote(b, path);
+    if (workdir) {
+        buf_printf(b, " --workdir ");
+        text_shell_quote(b, workdir);
+    }
 }

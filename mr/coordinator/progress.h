@@ -26,6 +26,8 @@ struct progress {
     const char *phase;
     uint64_t phase_began, phase_bytes;
     uint32_t phase_done;
+    const struct plan *plan;
+    bool updates, deletes;
     struct notices notices;
     struct mr_excerpts *const *excerpts; /* of the run */
     bool has_unchecked_pipeline;
@@ -67,5 +69,8 @@ void mr__progress_refused(bool json, struct slice why);
  * run it again alone. `plan` is for the input; NULL: a reduce task. `host` may be NULL. */
 void mr__report(struct buf *b, const struct mr_options *o, const struct job *j, const struct plan *plan,
                 const struct task_result *r, uint32_t attempts, const char *host);
+
+/* Appends the commands that resume and cancel the job in `path`. `workdir` may be NULL. */
+void mr__advise_resume(struct buf *b, const char *path, const char *workdir);
 
 #endif

@@ -24,8 +24,6 @@
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
 
-#define JOBFILE_MAX (1024u * MIB)
-
 /* ---- the description ---- */
 
 static int read_description(struct run *r, const char *path, struct jobfile *f)
@@ -34,7 +32,7 @@ static int read_description(struct run *r, const char *path, struct jobfile *f)
     struct chainfile chain = {0};
     struct job_look look;
     struct buf b = {0};
-    int rc = file_read(name, JOBFILE_MAX, &b);
+    int rc = file_read(name, MR_JOBFILE_MAX, &b);
 
     if (rc == 0 && mr__chainfile_is(buf_slice(&b)))
         rc = mr__chainfile_decode(buf_slice(&b), &chain); /* it was none that could be read */
@@ -214,8 +212,9 @@ static void replay(void *arg, const struct journal_entry *e)
     if (e->phase == SCHED_MAP) {
         bool gone = is_gone(e->holder);
         t->done = r->job.format.each || (!r->o->local && (!gone || p->lies_here[e->task]));
-        r->waits = r->waits || (t->done && !gone);
+        r->waits = r->waits || (t->done && !gone && e->holder.n); /* A file from an earlier job has no holder. */
     }
+    if (r->update) r->digests[e->task] = e->digest;
     mr__run_commit(r, e->phase, e->task, e->attempt, &c);
 }
 
@@ -240,7 +239,7 @@ static void prepare_each(struct replay *p)
     struct run *r = p->run;
     if (mr__fingerprint_compare(&r->job, r->place.path, r->place.epoch).map)
         mr__warn(&r->plan.warnings, "a file that the command names has changed, but finished files are kept; to make "
-                                    "them again, start the job without --resume");
+                                    "them again, cancel the job and start it anew");
     for (size_t i = 0; i < r->plan.files_n; i++) {
         mr__each_refresh_input(&r->plan, i);
         beat(p);
@@ -275,6 +274,10 @@ int mr__resume_replay(struct run *r)
         reduces += t->done;
     }
     for (size_t i = 0; i < r->plan.splits_n; i++) maps += r->restored[SCHED_MAP][i].done;
+    if (r->job.format.each && !r->o->resume) {
+        mr__say("%u of %zu files are kept from an earlier run of this command", maps, r->plan.files_n);
+        return 0;
+    }
     if (r->job.format.each) {
         mr__say("resuming the job %s: %u of %zu files are done; any that were added since its start are not read",
                 r->job.id, maps, r->plan.files_n);

@@ -10,6 +10,9 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/each_job.h"
+#include "mr/coordinator/leftovers.h"
+#include "mr/coordinator/losses.h"
+#include "mr/coordinator/update.h"
 #include "mr/job/chain.h"
 #include "mr/job/cut.h"
 #include "mr/job/document.h"
@@ -27,7 +30,9 @@
 #include "mr/shuffle/order.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/task/compress.h"
+#include "mr/task/unkey.h"
 #include "mr/util.h"
+#include "util/interrupt.h"
 #include "mr/worker/workdir.h"
 
 #define SPLIT_DEFAULT (16ull * MIB)
@@ -48,6 +53,8 @@ static void run_free(struct run *r)
     free(r->of_maps);
     free(r->of_reduces);
     free(r->final_attempts);
+    free(r->digests);
+    mr__update_close(r->update);
     free(r->restored[SCHED_MAP]);
     free(r->restored[SCHED_REDUCE]);
     free(r->rerun);
@@ -66,9 +73,11 @@ static int equip(struct run *r)
     int rc = mr__workdir_make(r->o->workdir, &r->dir, &r->lock, &r->why);
     if (rc < 0) return rc;
     if (r->job.format.extended && strcmp(r->job.map, "ii") == 0) mr__name_documents(r->plan.files, r->plan.files_n);
+    r->recount = r->plan.unreadable_n > 0;
     r->of_maps = xcalloc(r->plan.splits_n + 1, sizeof *r->of_maps);
     r->of_reduces = xcalloc(r->job.reducers, sizeof *r->of_reduces);
     r->final_attempts = xcalloc(r->job.format.each ? r->plan.splits_n : r->job.reducers, sizeof *r->final_attempts);
+    if (r->job.update.recipe) r->digests = xcalloc(r->plan.splits_n + 1, sizeof *r->digests);
     return 0;
 }
 
@@ -78,6 +87,11 @@ static int make_plan(struct run *r)
     const char *output = r->chain && r->chain->place->output ? r->chain->place->output : o->output;
     struct plan_options how = {.output = output, .progress = mr__progress_planned, .arg = &r->progress};
 
+    if (r->job.selects) how.selection = r->settings->selection;
+    if (r->job.selects && !mr_selects(&how.selection)) {
+        buf_printf(&r->why, "the chain stopped before it had selected its input; start it again");
+        return -ENOENT;
+    }
     mr__progress_planning(&r->progress, o->json);
     int rc = mr__plan_with(o->inputs, o->inputs_n, o->split_bytes ? o->split_bytes : SPLIT_DEFAULT, &r->job.format, &how,
                            &r->plan, &r->why);
@@ -87,20 +101,36 @@ static int make_plan(struct run *r)
     if (r->job.format.order.map_only) r->job.reducers = (uint32_t)max_u64(1, min_u64(r->job.maps, MAP_ONLY_PARTS));
     if (r->job.format.each) r->job.reducers = 0;
     if (rc == 0 && r->job.format.each) rc = mr__each_check(&r->job, &r->plan, &r->why);
+    if (rc == 0 && r->job.format.each && r->settings->update) rc = mr__update_plan(r);
     mr__job_warn(&r->job, &r->plan.warnings);
     return rc;
 }
 
-static int check_replace(const struct run *r, const char *output, struct buf *why)
+/* In a chain, the first job knows the input, and so it checks the output of the whole chain. */
+static int check_losses(const struct run *r, const char *output, bool finished, struct buf *why)
 {
-    return r->o->replace ? mr__output_replaceable(output, r->job.force, why) : 0;
+    if (r->chain ? r->chain->no > 1 : !r->o->replace) return 0;
+    if (r->chain && r->chain->place->output) output = r->chain->place->output;
+    if (r->plan.files_n == 0) return mr__losses_check_results(r, output, NULL, why);
+    return mr__losses_check_originals(r, output, finished, why);
+}
+
+static int check_replace(const struct run *r, const char *output, bool finished, struct buf *why)
+{
+    struct buf refusal = {0};
+    int rc = r->o->replace ? mr__output_replaceable(output, r->job.force, &refusal) : 0;
+    int loss = rc == 0 || rc == -ENOTEMPTY ? check_losses(r, output, finished, why) : 0;
+    if (loss == 0) put_bytes(why, buf_slice(&refusal)); /* Otherwise its advice to add --force would not help. */
+    buf_free(&refusal);
+    return loss ? loss : rc;
 }
 
 static int check_output(struct run *r, const char *output)
 {
-    int rc = mr__output_check(output, r->o->replace, &r->why);
+    int rc = r->update ? 0 : mr__output_check(output, r->o->replace, &r->why);
+    if (rc == -EEXIST && r->job.format.each) buf_printf(&r->why, ", or --update to run only new and changed files");
     if (rc == 0) rc = mr__shipped_check_output(&r->job, output, &r->why);
-    return rc < 0 ? rc : check_replace(r, output, &r->why);
+    return rc < 0 ? rc : check_replace(r, output, false, &r->why);
 }
 
 /* Job and plan. */
@@ -116,7 +146,7 @@ static int prepare(struct run *r, const struct mr_options *o, const struct mr_se
     } else {
         rc = mr__job_make(o, s, &r->job, &r->why);
     }
-    if (rc == 0 && o->inputs_n == 0) {
+    if (rc == 0 && o->inputs_n == 0 && !r->job.selects) {
         buf_printf(&r->why, "a job needs --input");
         rc = -EINVAL;
     }
@@ -230,6 +260,8 @@ void mr__run_anew(struct run *r, uint32_t map)
 /* With the records that were left out, in the order of the tasks. */
 static void sum(const struct run *r, struct counters *all)
 {
+    all->built_in[MR_SKIPPED] = r->plan.unreadable_n;
+    put_bytes(&all->skipped, buf_slice(&r->plan.unreadable));
     for (size_t i = 0; i < r->plan.splits_n; i++) mr__counters_merge(all, &r->of_maps[i]);
     for (uint32_t i = 0; i < r->job.reducers; i++) mr__counters_merge(all, &r->of_reduces[i]);
 }
@@ -238,6 +270,7 @@ const struct counters *mr__run_so_far(struct run *r)
 {
     if (!r->recount) return &r->so_far;
     mr__counters_free(&r->so_far);
+    r->so_far.built_in[MR_SKIPPED] = r->plan.unreadable_n;
     for (size_t i = 0; i < r->plan.splits_n; i++) count(r, &r->of_maps[i]);
     for (uint32_t i = 0; i < r->job.reducers; i++) count(r, &r->of_reduces[i]);
     r->recount = false;
@@ -273,7 +306,8 @@ bool mr__run_has_part(const struct run *r, uint32_t no, uint32_t attempt, uint64
 static int check_skipped(const struct run *r, const struct counters *all, struct buf *why)
 {
     uint64_t n = all->built_in[MR_SKIPPED];
-    if (r->job.format.input == MR_IN_FILES && n > 1 && n == r->plan.files_n && n <= r->job.format.skip_bad) {
+    if (r->job.format.input == MR_IN_FILES && n > 1 && n == r->plan.files_n + r->plan.unchanged_n + r->plan.unreadable_n &&
+        n <= r->job.format.skip_bad) {
         buf_printf(why, "the program fails on every file, so check the program; the errors are:\n%.*s",
                    (int)min_u64(all->skipped.n, 2000), all->skipped.p);
         return -ECANCELED;
@@ -322,18 +356,33 @@ static void add_earlier(const struct run *r, struct counters *all)
 int mr__run_publish(struct run *r, struct buf *why)
 {
     struct counters all = {0};
+    bool each = r->job.format.each;
+    struct mr_ticker *ticker = mr__ticker_start("publishing", each ? r->plan.files_n : 0, each && r->o->local ? &r->place : NULL);
     mr__step_point("publisher");
     sum(r, &all);
     int rc = check_skipped(r, &all, why);
     add_earlier(r, &all);
     r->place.suffix = mr__compress_suffix(r->job.format.compression);
-    if (rc == 0) rc = check_replace(r, r->place.output, why);
-    if (rc == 0 && r->job.format.each)
-        rc = mr__each_publish(r, &all, why);
+    if (rc == 0 && !r->update) rc = check_replace(r, r->place.output, true, why);
+    if (rc == 0 && r->update)
+        rc = mr__update_publish(r, &all, ticker, why);
+    else if (rc == 0 && each)
+        rc = mr__each_publish(r, &all, ticker, why);
     else if (rc == 0)
         rc = mr__output_publish(&r->place, r->o->replace, r->final_attempts, r->job.reducers, &all, why);
+    mr__ticker_stop(ticker);
     mr__counters_free(&all);
     return rc;
+}
+
+void mr__run_clean(struct run *r)
+{
+    struct mr_ticker *ticker = mr__ticker_start("removing temporary files", 0, NULL);
+    mr__output_clean(r->place.path);
+    mr__leftovers_discard(r);
+    if (r->plan.files_n) mr__jobdir_discard_dead(r->place.path, r->o->workdir);
+    if (r->update) mr__excerpts_prune_logs(r->excerpts, r->place.path); /* The next update would pay for each. */
+    mr__ticker_stop(ticker);
 }
 
 bool mr__run_lost(struct run *r, int err)
@@ -379,6 +428,7 @@ static int begin(struct run *r, const struct mr_options *o)
     int rc = path ? 0 : -EINVAL;
 
     if (rc == 0) rc = check_output(r, output);
+    if (rc == 0) rc = mr__leftovers_check(r, output);
     if (rc == 0) rc = equip(r);
     if (rc == 0) rc = mr__sample_cuts(&r->job, &r->plan, r->dir, &r->why);
     if (rc == 0) {
@@ -419,6 +469,7 @@ static int dry_run(const struct run *r)
     struct buf b = {0};
     const struct plan *p = &r->plan;
     mr__warnings_print(buf_slice(&p->warnings));
+    if (p->excluded_n) mr__say("not selected: %.*s", (int)p->excluded.n, p->excluded.p);
     if (r->o->json) {
         mr__progress_plan(&r->job, r->chain, p, r->o->output);
         return MR_EXIT_OK;
@@ -440,18 +491,8 @@ void mr__stopped_by(struct buf *why, int signum)
 void mr__say_how_to_go_on(const char *path, const char *workdir)
 {
     struct buf b = {0};
-    buf_printf(&b, "the finished work is kept in %s\n  to resume: ", path);
-    text_shell_quote(&b, program_invocation_name);
-    buf_printf(&b, " mr run --resume ");
-    text_shell_quote(&b, path);
-    buf_printf(&b, "\n  to cancel: ");
-    text_shell_quote(&b, program_invocation_name);
-    buf_printf(&b, " mr cancel ");
-    text_shell_quote(&b, path);
-    if (workdir) {
-        buf_printf(&b, " --workdir ");
-        text_shell_quote(&b, workdir);
-    }
+    buf_printf(&b, "the finished work is kept in %s", path);
+    mr__advise_resume(&b, path, workdir);
     mr__say("%.*s", (int)b.n, b.p);
     buf_free(&b);
 }
@@ -478,6 +519,7 @@ void mr__run_leave(struct run *r)
     say_how_to_go_on(r);
     if (r->cancelled) mr__rmtree(r->cancelled);
     mr__workdir_remove(r->dir);
+    interrupt_finish();
     _Exit(MR_EXIT_FAILED);
 }
 
@@ -486,6 +528,21 @@ static void take_umask(struct job *j)
     j->has_umask = true;
     j->umask = (uint16_t)umask(S_IRWXG | S_IRWXO);
     umask(j->umask);
+}
+
+static int reuse_leftovers(struct run *r)
+{
+    bool any;
+    int rc = mr__leftovers_take(r, &any);
+    return rc == 0 && any ? mr__resume_replay(r) : rc;
+}
+
+static void note_predecessor(struct run *r)
+{
+    const char *path = r->chain && r->chain->no == 1 ? r->chain->place->predecessor : r->place.predecessor;
+    if (!path) return;
+    mr__progress_note(&r->progress,
+                      "this job starts anew; until it succeeds, an earlier run is kept for --resume or mr cancel: %s", path);
 }
 
 static int refused(struct run *r)
@@ -517,6 +574,7 @@ int mr__run(const struct mr_options *o, const struct mr_settings *s, const struc
         rc = mr__resume_take(&r);
         if (rc == 0) rc = equip(&r);
         if (rc == 0) rc = mr__shipped_store(&r.job, r.place.epoch, &r.why);
+        if (rc == 0 && r.job.update.recipe) rc = mr__update_resume(&r);
         if (rc == 0) rc = mr__resume_replay(&r);
     }
     if (rc == MR_RESUME_DONE) {
@@ -525,10 +583,13 @@ int mr__run(const struct mr_options *o, const struct mr_settings *s, const struc
     }
     if (rc == 0) rc = read_earlier(&r);
     if (rc == 0) rc = mr__fingerprint_record(&r.job, &r.place, &r.why);
+    if (rc == 0 && !o->resume && r.job.format.each) rc = reuse_leftovers(&r);
     if (rc < 0) return refused(&r);
     take_umask(&r.job);
+    if (s && s->grace_ms) r.job.format.grace_ms = s->grace_ms;
     mr__progress_begin(&r.progress, &r);
     mr__progress_warnings(&r.progress);
+    note_predecessor(&r);
     if (r.plan.uncut_n)
         mr__progress_note(
             &r.progress,
@@ -630,8 +691,11 @@ static int print_pairs(struct run *r, uint32_t no)
         if ((rc = mr__merge_open(&s, 1, &o, &m, &failed)) < 0) break;
         struct order_reader reader;
         struct sorted *in = mr__order_unwrap(&r->job.format, mr__merge_sorted(m), &reader);
+        struct mr_unkey unkey = {0};
+        if (mr__has_internal_keys(&r->job)) in = mr__unkey_begin(&unkey, &r->job.format, in);
         while (in->next(in, &key, &value)) write_pair(&b, key, value);
         rc = in->err;
+        mr__unkey_end(&unkey);
         mr__merge_close(m);
     }
     if (rc == 0)

@@ -10,12 +10,14 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "mr/job/omitted.h"
 #include "mr/util.h"
 
 #define ACL_PREFIX  "system.posix_acl_"
 #define ACCESS_ACL  ACL_PREFIX "access"
 #define DEFAULT_ACL ACL_PREFIX "default"
 #define GROUP_SHIFT 3 /* from the bits of the group to those of the others */
+#define READ_SHIFT  2 /* from the bits for reading to those for executing */
 
 /* Removes the attribute from `to` if `from` lacks it. */
 static int copy_attribute(const char *from, const char *source_name, const char *to, const char *name)
@@ -85,7 +87,8 @@ static bool is_file(const char *path, struct stat *st) { return lstat(path, st) 
 static int inherit(const char *directory, const char *to)
 {
     struct stat st;
-    if (lstat(directory, &st) < 0) return -errno;
+    if (lstat(directory, &st) < 0) return errno == ENOENT || errno == ENOTDIR ? 0 : -errno;
+    if (!S_ISDIR(st.st_mode)) return 0;
     if (st.st_mode & S_ISGID) (void)!lchown(to, (uid_t)-1, st.st_gid); /* The directory's turn reports a failure. */
     if (lgetxattr(directory, DEFAULT_ACL, NULL, 0) <= 0) return 0;
     int rc = copy_attribute(directory, DEFAULT_ACL, to, ACCESS_ACL);
@@ -93,51 +96,50 @@ static int inherit(const char *directory, const char *to)
     return lstat(to, &st) < 0 || chmod(to, st.st_mode & DEFFILEMODE) < 0 ? -errno : 0;
 }
 
-static int copy_file_access(const char *output, const char *fresh, const char *name, struct buf *why)
+/* A file follows its namesake, or else the first old part. Returns NULL if there is neither. The caller frees it. */
+static char *find_model(const char *directory, const char *name, struct stat *st)
 {
     const char *models[] = {name, "part-00000", "part-00000.gz", "part-00000.zst"};
-    char *to = str_printf("%s/%s", fresh, name);
-    bool found = false;
-    int rc = 0;
-    for (size_t i = 0; i < sizeof models / sizeof *models && !found; i++) {
-        struct stat wanted;
-        char *from = str_printf("%s/%s", output, models[i]);
-        found = is_file(from, &wanted);
-        if (found) rc = copy_access(from, &wanted, to, why);
-        free(from);
+    for (size_t i = 0; i < sizeof models / sizeof *models; i++) {
+        char *path = str_printf("%s/%s", directory, models[i]);
+        if (is_file(path, st)) return path;
+        free(path);
     }
-    if (!found) rc = inherit(output, to);
-    free(to);
-    return rc;
+    return NULL;
 }
 
-/* The output of `mr each` may also have directories and symbolic links. */
-static int copy_entry_access(const char *output, const char *fresh, const char *name, struct buf *why)
-{
-    char *from = str_printf("%s/%s", output, name), *to = str_printf("%s/%s", fresh, name);
-    struct stat st;
-    int rc = lstat(to, &st) < 0 ? -errno : 0;
-    if (rc == 0 && S_ISDIR(st.st_mode)) rc = mr__access_carry_over(from, to, why);
-    if (rc == 0 && S_ISREG(st.st_mode)) rc = copy_file_access(output, fresh, name, why);
-    free(from);
-    free(to);
-    return rc;
-}
-
-int mr__access_carry_over(const char *output, const char *fresh, struct buf *why)
+int mr__access_succeed(const char *fresh, const char *output, const char *name, struct buf *why)
 {
     struct stat wanted;
+    char *model = find_model(output, name, &wanted);
+    int rc = model ? copy_access(model, &wanted, fresh, why) : inherit(output, fresh);
+    free(model);
+    return rc;
+}
+
+static int copy_directory_access(const char *from, const struct stat *wanted, const char *to, struct buf *why)
+{
+    int rc = copy_attribute(from, DEFAULT_ACL, to, DEFAULT_ACL);
+    if (rc < 0) return rc;
+    copy_other_attributes(from, to);
+    return copy_access(from, wanted, to, why);
+}
+
+int mr__access_carry_over(const char *output, const char *fresh, bool has_parts, struct buf *why)
+{
+    struct stat wanted, st;
     if (lstat(output, &wanted) < 0 || !S_ISDIR(wanted.st_mode)) return 0;
     DIR *dir = opendir(fresh);
     if (!dir) return -errno;
     int rc = 0;
-    for (const struct dirent *e; rc == 0 && (e = readdir(dir));)
-        if (e->d_name[0] != '.') rc = copy_entry_access(output, fresh, e->d_name, why);
+    for (const struct dirent *e; rc == 0 && (e = readdir(dir));) {
+        if (!has_parts && !mr__is_output_record(e->d_name)) continue;
+        char *path = str_printf("%s/%s", fresh, e->d_name);
+        if (is_file(path, &st)) rc = mr__access_succeed(path, output, e->d_name, why);
+        free(path);
+    }
     closedir(dir);
-    if (rc == 0) rc = copy_attribute(output, DEFAULT_ACL, fresh, DEFAULT_ACL);
-    if (rc < 0) return rc;
-    copy_other_attributes(output, fresh);
-    return copy_access(output, &wanted, fresh, why);
+    return rc < 0 ? rc : copy_directory_access(output, &wanted, fresh, why);
 }
 
 int mr__access_copy_directory(const char *from, const char *to)
@@ -152,6 +154,79 @@ int mr__access_copy_directory(const char *from, const char *to)
     if (st.st_mode != wanted.st_mode && chmod(to, wanted.st_mode & ALLPERMS) < 0) return -errno;
     const struct timespec times[] = {wanted.st_atim, wanted.st_mtim};
     return utimensat(AT_FDCWD, to, times, 0) < 0 && errno != EPERM ? -errno : 0;
+}
+
+/* The attempt's directory shows the usual mode, so any difference from it is the command's choice. */
+static mode_t apply_choice(mode_t mode, const struct mr_result *result)
+{
+    mode_t chosen = result->st->st_mode;
+    mode_t usual = result->directory->st_mode & (S_ISDIR(chosen) ? ACCESSPERMS : DEFFILEMODE);
+    if (usual & ~chosen) mode &= chosen | ~(mode_t)ACCESSPERMS;
+    if (S_ISREG(chosen)) mode |= chosen & (mode & (S_IRUSR | S_IRGRP | S_IROTH)) >> READ_SHIFT;
+    return mode;
+}
+
+static int impose_choice(const struct mr_result *result, const char *path)
+{
+    struct stat st;
+    if (lstat(path, &st) < 0) return -errno;
+    mode_t mode = apply_choice(st.st_mode, result);
+    return mode != st.st_mode && chmod(path, mode & ALLPERMS) < 0 ? -errno : 0;
+}
+
+/* Returns 0 if the filesystem does not record it. */
+static uint64_t birth_ns(const char *path)
+{
+    struct statx st;
+    if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_BTIME, &st) < 0 || !(st.stx_mask & STATX_BTIME)) return 0;
+    return (uint64_t)st.stx_btime.tv_sec * NS_PER_S + st.stx_btime.tv_nsec;
+}
+
+/* A hard link to a file that is older than the attempt, such as an input, must not change that file. */
+static bool is_borrowed(const struct mr_result *result)
+{
+    if (result->st->st_nlink == 1) return false;
+    char *attempt = mr__str(slice_of(result->path, strlen(result->path) - strlen(result->name)));
+    uint64_t began = birth_ns(attempt);
+    free(attempt);
+    return !began || birth_ns(result->path) < began;
+}
+
+int mr__access_replace_file(const struct mr_result *result, const char *output, struct buf *why)
+{
+    struct stat wanted;
+    if (!S_ISREG(result->st->st_mode) || is_borrowed(result)) return 0;
+    char *target = str_printf("%s/%s", output, result->name), *parent = mr__str(mr__parent(target));
+    char *model = find_model(parent, basename(target), &wanted);
+    if (model) wanted.st_mode = apply_choice(wanted.st_mode, result);
+    int rc = model ? copy_access(model, &wanted, result->path, why) : inherit(parent, result->path);
+    if (rc == 0 && !model) rc = impose_choice(result, result->path);
+    free(model);
+    free(parent);
+    free(target);
+    return rc;
+}
+
+int mr__access_replace_directory(const struct mr_result *result, const char *output, const char *fresh, struct buf *why)
+{
+    struct stat wanted;
+    char *old = str_printf("%s/%s", output, result->name);
+    int rc = 0;
+    if (lstat(old, &wanted) == 0 && S_ISDIR(wanted.st_mode)) {
+        wanted.st_mode = apply_choice(wanted.st_mode, result);
+        rc = copy_directory_access(old, &wanted, fresh, why);
+    }
+    free(old);
+    return rc;
+}
+
+int mr__access_update_directory(const struct mr_result *result, const char *target)
+{
+    struct stat st;
+    if (lstat(target, &st) == 0) return S_ISDIR(st.st_mode) ? impose_choice(result, target) : -ENOTDIR;
+    if (mkdir(target, ACCESSPERMS) < 0 || lstat(target, &st) < 0) return -errno;
+    if ((st.st_mode & S_ISGID) || lgetxattr(target, DEFAULT_ACL, NULL, 0) > 0) return impose_choice(result, target);
+    return mr__access_copy_directory(result->path, target);
 }
 
 bool mr__access_adopt(const char *path, const struct stat *file, const struct stat *worker, const struct stat *job)

@@ -1,11 +1,14 @@
 /* each.c - see each.h. */
 #include "mr/job/each.h"
 
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "mr/job/document.h"
 #include "mr/job/environment.h"
+#include "mr/job/name_map.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 
@@ -13,21 +16,64 @@
 #define OUTPUT "{out}"
 #define STEM   "{out.}"
 
+#define HASHED_BYTES_MAX ((uint64_t)256 * MIB)
+
 const char *mr__each_name(const struct input_file *file)
 {
     return mr__document_name(mr__input_name(file), file->name_depth);
 }
 
-uint64_t mr__each_version(const struct input_file *file)
+static uint64_t mix(uint64_t hash, uint64_t number)
 {
-    uint8_t time[sizeof(uint64_t)];
-    store_u64(time, (uint64_t)file->mtime_ns);
-    return hash64(file->size, time, sizeof time);
+    uint8_t bytes[sizeof number];
+    store_u64(bytes, number);
+    return hash64(hash, bytes, sizeof bytes);
+}
+
+uint64_t mr__each_version(const struct input_file *file) { return mix(file->size, (uint64_t)file->mtime_ns); }
+
+uint64_t mr__each_stamp(const struct stat *st)
+{
+    uint64_t version = mix((uint64_t)st->st_size, (uint64_t)mr__mtime(st));
+    return mix(mix(version, st->st_ino), (uint64_t)st->st_ctim.tv_sec * NS_PER_S + (uint64_t)st->st_ctim.tv_nsec);
+}
+
+uint64_t mr__each_digest(const struct job *j, const struct input_file *file)
+{
+    uint64_t digest = mr__each_version(file);
+    if (!j->update.recipe || file->size > HASHED_BYTES_MAX) return digest;
+    if (file->size == 0) return mix(digest, 0); /* It may be a special file, which is not opened. */
+    int fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) return digest;
+    uint8_t *chunk = xmalloc(min_u64(file->size, MIB));
+    int64_t n = 1;
+    for (uint64_t at = 0; at < file->size && n > 0; at += MIB) {
+        n = file_read_at(fd, chunk, min_u64(file->size - at, MIB), at);
+        digest = n > 0 ? hash64(digest, chunk, (size_t)n) : mr__each_version(file);
+    }
+    free(chunk);
+    close(fd);
+    return digest;
+}
+
+/* A chmod, a new hard link or a restored backup changes only the stamp, so the contents decide if they are known. */
+bool mr__each_is_current(const struct job *j, const struct input_file *file, uint64_t stamp, uint64_t digest)
+{
+    if (digest == mr__each_version(file)) return !stamp || stamp == file->stamp;
+    return j->update.recipe && (stamp == file->stamp || digest == mr__each_digest(j, file));
+}
+
+uint64_t mr__each_command_hash(const struct job *j)
+{
+    uint64_t hash = hash64(0, j->command.p, j->command.n);
+    for (size_t i = 0; i < j->format.params_n; i++)
+        hash = hash64(hash, j->format.params[i], strlen(j->format.params[i]));
+    return hash;
 }
 
 static const char *find_in_command(const struct job *j, const char *text)
 {
-    return memmem(j->command.p, j->command.n, text, strlen(text));
+    return j->command.n ? memmem(j->command.p, j->command.n, text, strlen(text)) : NULL;
 }
 
 bool mr__each_names_output(const struct job *j) { return find_in_command(j, OUTPUT) || find_in_command(j, STEM); }
@@ -129,7 +175,9 @@ static int report_clash(const struct job *j, struct plan *plan, const char *clas
         mr__warn(&plan->warnings, "%s; the job will fail unless one of them is skipped", clash);
         return 0;
     }
-    buf_printf(why, "%s; rename one, write {out} instead of {out.}, or give --input a directory above both", clash);
+    buf_printf(why,
+               "%s; rename or --exclude one, write {out} instead of {out.}, or give --input a directory above both",
+               clash);
     return -EEXIST;
 }
 
@@ -137,21 +185,19 @@ static int report_clash(const struct job *j, struct plan *plan, const char *clas
 static int check_clashes(const struct job *j, struct plan *plan, struct buf *why)
 {
     const char *stem = find_in_command(j, STEM), *suffix = stem ? stem + strlen(STEM) : "";
-    struct omap *seen = omap_new(); /* the position of the first file, by a hash of the name */
+    struct omap *seen = omap_new(); /* the position of the first file, by name */
     int rc = 0;
     for (size_t i = 0; i < plan->files_n && rc == 0; i++) {
         const char *whole = mr__each_name(&plan->files[i]);
-        struct slice name = *suffix ? without_extension(whole) : slice_str(whole), first;
-        uint64_t hash[] = {hash64(1, name.p, name.n), hash64(2, name.p, name.n)};
-        uint8_t position[sizeof(uint64_t)];
-        if (omap_get(seen, slice_of(hash, sizeof hash), &first)) {
-            char *clash = str_printf("%s and %s would both produce %.*s%s", plan->files[load_u64(first.p)].path,
+        struct slice name = *suffix ? without_extension(whole) : slice_str(whole);
+        uint64_t first;
+        if (mr__name_get(seen, name, &first)) {
+            char *clash = str_printf("%s and %s would both produce %.*s%s", plan->files[first].path,
                                      plan->files[i].path, (int)name.n, name.p, suffix);
             rc = report_clash(j, plan, clash, why);
             free(clash);
         } else {
-            store_u64(position, i);
-            omap_put(seen, slice_of(hash, sizeof hash), slice_of(position, sizeof position));
+            mr__name_put(seen, name, i);
         }
     }
     omap_free(seen);
@@ -163,7 +209,8 @@ int mr__each_check(const struct job *j, struct plan *plan, struct buf *why)
     warn_of_command(j, &plan->warnings);
     for (size_t i = 0; i < plan->files_n; i++) {
         if (fnmatch("?(*/)../*", mr__each_name(&plan->files[i]), FNM_EXTMATCH) != 0) continue;
-        buf_printf(why, "%s has no name inside the output; write the pattern without ..", plan->files[i].path);
+        buf_printf(why, "%s has no name inside the output; write its path without .., or give its directory to --input",
+                   plan->files[i].path);
         return -EINVAL;
     }
     return check_clashes(j, plan, why);

@@ -2,6 +2,7 @@
 #include "mr/job/excerpts.h"
 
 #include <ctype.h>
+#include <dirent.h>
 #include <stdlib.h>
 
 #include "mr/job/warning.h"
@@ -9,7 +10,7 @@
 
 #define WARNING_KIND "stderr"
 
-enum { LINES_MAX = 3, LINE_BYTES = 160, GROUPS_MAX = 256, GROUPS_SHOWN = 3 };
+enum { LINES_MAX = 3, LINE_BYTES = 160, GROUPS_MAX = 256, GROUPS_SHOWN = 3, LOGS_KEPT = 10 };
 
 /* Excerpts that differ only in their digits form a group, which keeps the first of them. */
 struct group {
@@ -84,6 +85,25 @@ void mr__excerpts_report(struct mr_excerpts *all, const char *job_directory, str
         for (struct slice line; mr__warnings_next(&rest, &line);) buf_printf(out, "\n    | %.*s", (int)line.n, line.p);
     }
     if (all->groups_n > GROUPS_SHOWN) buf_printf(out, "\n  further logs in that directory have other messages");
+}
+
+static bool shows_rare_message(const struct mr_excerpts *all, const char *log)
+{
+    for (uint32_t i = 0; all && i < min_u64(all->groups_n, LOGS_KEPT); i++)
+        if (strcmp(all->groups[i].log, log) == 0) return true;
+    return false;
+}
+
+void mr__excerpts_prune_logs(const struct mr_excerpts *all, const char *job_directory)
+{
+    char *path = str_printf("%s/stderr", job_directory);
+    DIR *logs = opendir(path);
+    unsigned others = 0;
+    for (const struct dirent *e; logs && (e = readdir(logs));)
+        if (*e->d_name != '.' && !shows_rare_message(all, e->d_name) && ++others > LOGS_KEPT)
+            mr__remove_in(path, e->d_name);
+    if (logs) closedir(logs);
+    free(path);
 }
 
 void mr__excerpts_free(struct mr_excerpts *all)

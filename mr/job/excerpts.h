@@ -24,4 +24,7 @@ void mr__excerpts_report(struct mr_excerpts *all, const char *job_directory, str
 
 void mr__excerpts_free(struct mr_excerpts *all);
 
+/* After the report, removes all logs but a few, among them one for each of the rarest messages. `all` may be NULL. */
+void mr__excerpts_prune_logs(const struct mr_excerpts *all, const char *job_directory);
+
 #endif

@@ -6,6 +6,7 @@
 #include "mr/apps/apps.h"
 #include "mr/input/decode.h"
 #include "mr/job/shipped.h"
+#include "mr/job/validate.h"
 #include "mr/util.h"
 
 /* Whole files may be images or archives, so they count as text only if the mapper or the user says so. */
@@ -56,6 +57,7 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     struct format *f = &j->format;
     f->sums = sums_values(j);
     f->stateful = s->stateful;
+    f->grace_ms = s->grace_ms;
     f->pipefail = s->pipefail;
     f->backup_attempts = s->backup_attempts;
     f->each = s->command != NULL;
@@ -74,6 +76,8 @@ int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct pr
     struct format *f = &j->format;
     struct decoder decoder;
     j->force = x->force;
+    j->update.deletes = s->deletes;
+    j->selects = mr_selects(&s->selection);
     f->extended = f->tagged = true;
     f->compression = (enum mr_compression)x->compression;
     f->text = (struct text_format){
@@ -90,7 +94,10 @@ int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct pr
     apply_input(j, s);
     int rc = mr__decoder_open(&decoder, (struct slice){0}, x->encoding, why);
     mr__decoder_close(&decoder);
-    return rc < 0 ? rc : parse_keys(f, x, p->map.app, why);
+    if (rc == 0) rc = parse_keys(f, x, p->map.app, why);
+    bool copies = p->reduce.app == &mr__app_identity || (p->reduce.app == &mr__app_sort && !f->order.by_mapper);
+    f->order.removes_keys = mr__has_internal_keys(j) && (p->reduce.command || copies);
+    return rc;
 }
 
 /* Settings that came after release 0.2.0 are tagged fields: u8 tag and bytes32 value, in ascending order of the tags.
@@ -107,6 +114,10 @@ enum tag {
     TAG_STREAMS_FILES = 9,
     TAG_UMASK = 10,
     TAG_EACH = 11,
+    TAG_REMOVES_KEYS = 12,
+    TAG_SELECTS = 13,
+    TAG_UPDATE = 14,
+    TAG_GRACE = 15,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -147,6 +158,14 @@ static void encode_chain(struct buf *b, const struct chain_format *chain)
     put_u8(b, chain->exact_lines);
 }
 
+static void encode_update(struct buf *b, const struct job *j)
+{
+    if (!j->update.recipe) return;
+    put_u64(b, j->update.recipe);
+    put_u64(b, j->update.scripts);
+    put_u8(b, j->update.deletes);
+}
+
 static void encode_fields(struct buf *b, const struct job *j)
 {
     struct buf value = {0};
@@ -171,6 +190,14 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_UMASK, &value);
     put_bytes(&value, buf_slice(&j->command));
     put_field(b, TAG_EACH, &value);
+    if (j->format.order.removes_keys) put_u8(&value, 1);
+    put_field(b, TAG_REMOVES_KEYS, &value);
+    if (j->selects) put_u8(&value, 1);
+    put_field(b, TAG_SELECTS, &value);
+    encode_update(&value, j);
+    put_field(b, TAG_UPDATE, &value);
+    if (j->format.grace_ms) put_u32(&value, j->format.grace_ms);
+    put_field(b, TAG_GRACE, &value);
     buf_free(&value);
 }
 
@@ -218,6 +245,14 @@ static void decode_table(struct reader *r, struct format *f)
     for (uint32_t i = 0; i < f->order.keys_n; i++) t->key_texts[i] = mr__get_text(r);
 }
 
+static void decode_update(struct reader *r, struct job *j)
+{
+    j->update.recipe = get_u64(r);
+    j->update.scripts = get_u64(r);
+    j->update.deletes = get_at_most(r, 1);
+    if (!j->update.recipe || !j->format.each) r->bad = true;
+}
+
 static void decode_field(uint8_t tag, struct reader *value, struct job *j)
 {
     switch (tag) {
@@ -250,6 +285,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
     case TAG_STREAMS_FILES:
         j->format.streams_files = get_at_most(value, 1);
         break;
+    case TAG_GRACE:
+        j->format.grace_ms = get_u32(value);
+        break;
     case TAG_UMASK:
         j->has_umask = true;
         j->umask = get_u16(value);
@@ -258,6 +296,15 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         j->format.each = true;
         put_bytes(&j->command, get_bytes(value, reader_left(value)));
         if (j->command.n == 0 || j->command.p[j->command.n - 1] != 0) value->bad = true;
+        break;
+    case TAG_REMOVES_KEYS:
+        j->format.order.removes_keys = get_at_most(value, 1);
+        break;
+    case TAG_SELECTS:
+        j->selects = get_at_most(value, 1);
+        break;
+    case TAG_UPDATE:
+        decode_update(value, j);
         break;
     default:
         value->bad = true;

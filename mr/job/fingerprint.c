@@ -2,8 +2,11 @@
  * reducer. Paths are not hashed, because they depend on the mount point. */
 #include "mr/job/fingerprint.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
+#include <unistd.h>
 
+#include "mr/job/each.h"
 #include "mr/job/script.h"
 #include "mr/job/shipped.h"
 #include "mr/job/split.h"
@@ -117,4 +120,38 @@ int mr__fingerprint_record(const struct job *j, const struct jobdir *d, struct b
     int rc = mr__write_new(d->own, "programs", slice_of(record, sizeof record));
     if (rc < 0) buf_printf(why, "cannot write to the job's directory %s: %s", d->path, err_text(rc));
     return rc;
+}
+
+uint64_t mr__fingerprint_recipe(const struct job *j)
+{
+    struct fingerprint f = {.hash = mr__each_command_hash(j)};
+    for (uint32_t i = 0; i < j->files.count; i++) {
+        char *path = mr__shipped_path(j, i);
+        f.hash = hash64(f.hash, basename(path), strlen(basename(path)));
+        mr__tree_walk(path, add_entry, &f, NULL);
+        free(path);
+    }
+    return f.hash | 1;
+}
+
+struct scripts {
+    struct fingerprint found;
+    const char *first_argument; /* It is the script of an interpreter. */
+};
+
+static void add_script(void *arg, const char *word, const char *path)
+{
+    struct scripts *s = arg;
+    if (access(path, X_OK) == 0 || strcmp(word, s->first_argument) == 0 ||
+        fnmatch("*.@(sh|py|pl|rb|js|lua|awk|sed|jq|R)", word, FNM_EXTMATCH) == 0)
+        add_file(&s->found, word, path);
+}
+
+uint64_t mr__fingerprint_scripts(const struct job *j)
+{
+    char **words = mr__string_vector(buf_slice(&j->command));
+    struct scripts s = {.first_argument = words[1] ? words[1] : ""};
+    mr__script_files(j->map, mr__shipped_search_root(j), add_script, &s);
+    free(words);
+    return s.found.hash;
 }

@@ -19,4 +19,10 @@ struct valid_epochs mr__fingerprint_compare(const struct job *j, const char *pat
 /* Records the programs durably for the epoch that `d` holds. Returns 0, or a negative error and `why`. */
 int mr__fingerprint_record(const struct job *j, const struct jobdir *d, struct buf *why);
 
+/* Returns a hash of what makes an update run all files again: the command, --set and --file. It is never 0. */
+uint64_t mr__fingerprint_recipe(const struct job *j);
+
+/* Returns a hash of the scripts that the command of `mr each` names. Other named files may be its own logs. */
+uint64_t mr__fingerprint_scripts(const struct job *j);
+
 #endif

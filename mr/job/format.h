@@ -23,6 +23,7 @@ struct order_format {
     uint32_t keys_n;
     bool by_mapper;                    /* the mapper is the sort application, which applies the keys itself */
     bool map_only;                     /* pairs are not sorted at all */
+    bool removes_keys;                 /* the reducer gets lines without the mapper's internal keys (task/unkey.h) */
 };
 
 /* header.h fills in what depends on the header of the input. */
@@ -73,6 +74,7 @@ struct format {
     bool tagged;
     bool sums;                         /* the mapper's values go to the application sum */
     bool stateful;                     /* --stateful */
+    uint32_t grace_ms;                 /* --grace; 0: the default */
     bool pipefail;                     /* --pipefail */
     bool each;                         /* the job is one of `mr each` (each.h) */
     bool backup_attempts;              /* --backup-attempts */

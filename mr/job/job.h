@@ -19,11 +19,16 @@ struct job {
     char *id;                          /* of lower-case letters and digits */
     char *map, *combine, *reduce;      /* programs; combine may be NULL */
     struct buf command;                /* of `mr each`: its words, each with its NUL */
+    struct {
+        uint64_t recipe, scripts;      /* see fingerprint.h; the recipe is 0 without --update */
+        bool deletes;
+    } update;
     char *cwd;                         /* where commands run */
     char *attempts;                    /* directory for the outputs of reduce attempts, shared by all */
     uint32_t reducers;                 /* of a map-only job: the tasks that copy the map outputs into parts */
     uint32_t maps;                     /* map tasks, once the job is planned */
     bool force;                        /* see struct mr_extras */
+    bool selects;                      /* Its plan depends on a struct mr_selection, which is not stored. */
     bool has_umask;                    /* It is the current coordinator's, and is not stored. */
     uint16_t umask;
     uint64_t memory;

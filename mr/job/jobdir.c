@@ -23,6 +23,8 @@
 #include "mr/job/access.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
+#include "mr/job/results.h"
+#include "mr/job/split.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
 
@@ -262,11 +264,11 @@ static void consider(void *arg, const char *path)
     if (stat(path, &st) < 0 || mr__jobdir_look(path, &look) < 0) return;
     bool lives = look.state == JOB_LIVE;
     mr__look_free(&look);
-    if (s->best && (s->lives > lives || (s->lives == lives && s->mtime > st.st_mtim.tv_sec))) return;
+    if (s->best && (s->lives > lives || (s->lives == lives && s->mtime > mr__mtime(&st)))) return;
     free(s->best);
     s->best = str_printf("%s", path);
     s->lives = lives;
-    s->mtime = st.st_mtim.tv_sec;
+    s->mtime = mr__mtime(&st);
 }
 
 char *mr__jobdir_find(const char *job, struct buf *why)
@@ -358,21 +360,63 @@ void mr__jobdir_drop_outputs(const char *path, const char *workdir)
 
 struct sweep {
     const char *prefix, *workdir;
+    char *kept; /* the dead job that has finished the most tasks */
+    size_t kept_tasks;
 };
 
-/* What a new job of the same output removes: records of jobs that are over, and jobs whose coordinator is known to be
- * dead. Others are named. */
+static bool is_sibling(const struct sweep *s, const char *path)
+{
+    return strncmp(base_name(path), s->prefix, strlen(s->prefix)) == 0 &&
+           strcmp(base_name(path) + strlen(s->prefix), mr__jobdir_id(path)) == 0;
+}
+
+static void count_entry(void *tasks, const struct journal_entry *e) { *(size_t *)tasks += e->kind == JOURNAL_DONE; }
+
+static void count_tasks(void *tasks, const char *path)
+{
+    uint32_t epochs;
+    mr__journal_read(path, count_entry, tasks, &epochs);
+}
+
+static void discard(const char *path, const char *workdir)
+{
+    struct job_look look;
+    if (mr__jobdir_look(path, &look) < 0) return;
+    if (look.state == JOB_LIVE && mr__owner_dead(look.owner) && !mr__results_exist(path)) {
+        mr__jobdir_drop_outputs(path, workdir);
+        mr__jobdir_abolish(path, look.epoch);
+    }
+    mr__look_free(&look);
+}
+
+/* Only one is kept, so that a job which fails every night does not fill the disk. */
+static void keep_or_discard(struct sweep *s, const char *path)
+{
+    size_t tasks = 0;
+    count_tasks(&tasks, path);
+    mr__jobdir_each(path, count_tasks, &tasks); /* the jobs of a chain */
+    if (tasks <= s->kept_tasks) {
+        discard(path, s->workdir);
+        return;
+    }
+    if (s->kept) discard(s->kept, s->workdir);
+    free(s->kept);
+    s->kept = str_printf("%s", path);
+    s->kept_tasks = tasks;
+}
+
+/* A new job removes the records of its output's finished jobs, and all but one of those whose coordinator is known to be
+ * dead. It names the others. */
 static void sweep_one(void *arg, const char *path)
 {
     struct job_look look;
-    const struct sweep *s = arg;
+    struct sweep *s = arg;
 
-    if (strncmp(base_name(path), s->prefix, strlen(s->prefix)) != 0) return;
-    if (strcmp(base_name(path) + strlen(s->prefix), mr__jobdir_id(path)) != 0) return;
-    if (mr__jobdir_look(path, &look) < 0) return;
-    if (look.state == JOB_LIVE && mr__owner_dead(look.owner)) {
-        mr__jobdir_drop_outputs(path, s->workdir);
-        mr__jobdir_abolish(path, look.epoch);
+    if (!is_sibling(s, path) || mr__jobdir_look(path, &look) < 0) return;
+    if (look.state == JOB_LIVE && mr__results_exist(path)) {
+        /* coordinator/leftovers.h decides about it. */
+    } else if (look.state == JOB_LIVE && mr__owner_dead(look.owner)) {
+        keep_or_discard(s, path);
     } else if (look.state == JOB_LIVE) {
         mr__say("another job makes the same output, and only the first to finish will succeed: %s (mr status, mr cancel)", path);
     } else if (look.state != JOB_UNBORN || mr__jobdir_stillborn(path, &look)) {
@@ -381,15 +425,26 @@ static void sweep_one(void *arg, const char *path)
     mr__look_free(&look);
 }
 
-static void sweep(const char *path, const char *workdir)
+/* Returns the job that it has kept, or NULL. The caller frees it. */
+static char *sweep(const char *path, const char *workdir, void (*visit)(void *arg, const char *path))
 {
     char *parent = parent_of(path);
     const char *name = base_name(path);
     char *prefix = mr__str(slice_of(name, strlen(name) - strlen(mr__jobdir_id(path))));
-    mr__jobdir_each(parent, sweep_one, &(struct sweep){prefix, workdir});
+    struct sweep s = {.prefix = prefix, .workdir = workdir};
+    mr__jobdir_each(parent, visit, &s);
     free(prefix);
     free(parent);
+    return s.kept;
 }
+
+static void discard_sibling(void *arg, const char *path)
+{
+    const struct sweep *s = arg;
+    if (is_sibling(s, path)) discard(path, s->workdir);
+}
+
+void mr__jobdir_discard_dead(const char *path, const char *workdir) { free(sweep(path, workdir, discard_sibling)); }
 
 /* ---- making and taking ---- */
 
@@ -444,6 +499,7 @@ void mr__jobdir_close(struct jobdir *d)
     free(d->output);
     free(d->attempts);
     free(d->own);
+    free(d->predecessor);
     *d = (struct jobdir){.journal = -1, .beat = -1};
 }
 
@@ -453,8 +509,8 @@ int mr__jobdir_create(const char *path, const char *output, struct slice descrip
     static const char *const parts[] = {"attempts", "stderr", "unborn"};
     int rc;
 
-    sweep(path, workdir);
     *out = jobdir_of(path, output, 0);
+    out->predecessor = sweep(path, workdir, sweep_one);
     rc = mkdir(path, 0777) < 0 ? -errno : 0;
     bool made = rc == 0;
     size_t said = why->n;

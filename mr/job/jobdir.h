@@ -27,6 +27,7 @@ struct jobdir {
     struct job_site site;
     char *output, *attempts;           /* absolute; "<path>/attempts": outputs of reduce attempts, made by workers */
     char *own;                         /* "<path>/epoch-<epoch>": written by this coordinator alone */
+    char *predecessor;                 /* the dead job that mr__jobdir_create() has kept; may be NULL */
     uint32_t epoch;
     int journal, beat;                 /* descriptors; -1: not open */
     uint64_t beats;
@@ -37,9 +38,11 @@ struct jobdir {
 /* The path that a job with this output and id has; NULL and `why` if `output` is no name to make. free() it. */
 char *mr__jobdir_path(const char *output, const char *id, struct buf *why);
 /* Makes it, with the job's description (jobfile.h), in epoch 0, and removes what is left of dead jobs of this
- * output, also in `workdir` (NULL: the default). 0, or a negative error and `why`. */
+ * output but the most advanced, also in `workdir` (NULL: the default). 0, or a negative error and `why`. */
 int mr__jobdir_create(const char *path, const char *output, struct slice description, const char *workdir,
                       struct jobdir *out, struct buf *why);
+/* Removes the remaining dead jobs of the output, once the job in `path` has published it. */
+void mr__jobdir_discard_dead(const char *path, const char *workdir);
 /* What dead workers of the job, or of the chain's jobs, have left in `workdir`: before the job's directory goes. */
 void mr__jobdir_drop_outputs(const char *path, const char *workdir);
 /* Takes the job over from `epoch`. -ESTALE: somebody was faster, or the job is over; -EALREADY: its output has been

@@ -30,6 +30,32 @@ static void put_plan(struct buf *b, const struct plan *p, bool grouped)
     put_u64(b, p->bytes);
 }
 
+/* Jobs of release 0.6.0 and earlier end before these fields. */
+static void put_survey(struct buf *b, const struct plan *p)
+{
+    put_u64(b, p->excluded_n);
+    put_slice32(b, buf_slice(&p->excluded));
+    mr__put_text(b, p->empty_input);
+    for (size_t i = 0; i < p->files_n; i++) put_u64(b, p->files[i].stamp);
+    put_u64(b, p->unchanged_n);
+    put_slice32(b, buf_slice(&p->deleted));
+    put_u64(b, p->unreadable_n);
+    put_slice32(b, buf_slice(&p->unreadable));
+}
+
+static void get_survey(struct reader *r, struct plan *p)
+{
+    p->excluded_n = get_u64(r);
+    put_bytes(&p->excluded, get_slice32(r));
+    p->empty_input = mr__get_text(r);
+    for (size_t i = 0; i < p->files_n; i++) p->files[i].stamp = get_u64(r);
+    p->unchanged_n = get_u64(r);
+    put_bytes(&p->deleted, get_slice32(r));
+    p->unreadable_n = get_u64(r);
+    put_bytes(&p->unreadable, get_slice32(r));
+    if (p->deleted.n && p->deleted.p[p->deleted.n - 1] != 0) r->bad = true;
+}
+
 void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
 {
     struct buf job = {0};
@@ -44,6 +70,7 @@ void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
     put_u32(b, f->attempts);
     put_u8(b, f->replace);
     for (size_t i = 0; f->job.format.each && i < f->plan.files_n; i++) put_u32(b, f->plan.files[i].name_depth);
+    if (f->job.format.each || f->job.selects || f->plan.unreadable_n) put_survey(b, &f->plan);
     store_u32(b->p + at, crc32c(0, b->p + at + 4, b->n - at - 4));
     buf_free(&job);
 }
@@ -109,6 +136,7 @@ int mr__jobfile_decode(struct slice in, struct jobfile *out)
     out->attempts = get_u32(&r);
     out->replace = get_u8(&r) != 0;
     if (out->job.format.each) get_name_depths(&r, &out->plan);
+    if (reader_left(&r)) get_survey(&r, &out->plan);
     if (reader_done(&r) && out->attempts > 0) return 0;
     mr__jobfile_free(out);
     return QE_CORRUPT;
@@ -120,11 +148,6 @@ void mr__jobfile_free(struct jobfile *f)
     mr__plan_free(&f->plan);
     free(f->rerun);
     *f = (struct jobfile){0};
-}
-
-char *mr__job_home(const struct job *j)
-{
-    return str_printf("%.*s", (int)(strlen(j->attempts) - strlen("/attempts")), j->attempts);
 }
 
 /* Bytes of `path` that name its mount point, if that is known. */

@@ -2,8 +2,11 @@
 #ifndef QFS_MR_JOBFILE_H
 #define QFS_MR_JOBFILE_H
 
+#include "base/format.h"
 #include "mr/job/job.h"
 #include "mr/job/split.h"
+
+#define MR_JOBFILE_MAX ((size_t)1024 * MIB)
 
 struct jobfile {
     struct job job;
@@ -19,7 +22,10 @@ int mr__jobfile_decode(struct slice in, struct jobfile *out);
 void mr__jobfile_free(struct jobfile *f);
 
 /* The job's directory, as it was called where the job began. free() it. */
-char *mr__job_home(const struct job *j);
+static inline char *mr__job_home(const struct job *j)
+{
+    return str_printf("%.*s", (int)(strlen(j->attempts) - strlen("/attempts")), j->attempts);
+}
 
 /* One directory under two mount points. */
 struct moved {

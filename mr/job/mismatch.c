@@ -17,13 +17,15 @@ static const char *check_internal_keys(const struct job *j)
     const struct format *f = &j->format;
     if (f->order.map_only && is_one_of(j->map, "wc"))
         return "the built-in wc counts nothing without its reducer; use --app wc, or --map 'wc -lwc' for wc(1)";
-    if (f->order.map_only || (strcmp(j->map, j->reduce) == 0 && !mr__is_command(j->combine))) return NULL;
-    if (is_one_of(j->map, "grep"))
-        return "the mapper grep puts a binary key before each line, which only its own reducer removes; use --app "
-               "grep --then, or a command such as --map \"awk '/PATTERN/'\"";
-    if (f->order.by_mapper && (f->order.keys_n || mr__has_order_params(f)))
-        return "the mapper sort puts an encoded key before each line, which only its own reducer removes; use --map "
-               "identity with --sort-key, or --app sort --then";
+    if (!mr__has_internal_keys(j)) return NULL;
+    if (mr__is_command(j->combine))
+        return "a command cannot combine the lines of the mapper sort or grep, so --combine does not run; omit it";
+    if (mr__program_is_shared_object(j->reduce))
+        return "the mappers sort and grep give a shared object an encoded key, and the line as its value; to get the "
+               "line's own key, use --app sort --then, or --app grep --then";
+    if (f->order.removes_keys && !f->order.by_mapper)
+        return "the mapper grep puts FILE:OFFSET: before each line; for the lines alone, use a command such as --map "
+               "\"awk '/PATTERN/'\"";
     return NULL;
 }
 

@@ -18,7 +18,11 @@ struct entry {
     char *path;
 };
 
-bool mr__is_output_record(const char *name) { return text_word_position("_SUCCESS _counters _skipped", name) >= 0; }
+bool mr__is_output_record(const char *name)
+{
+    return text_word_position("_SUCCESS _counters _skipped", name) >= 0 ||
+           slice_eq(slice_of(name, strcspn(name, "/")), slice_str(MR_UPDATE_DIRECTORY));
+}
 
 bool mr__belongs_to_a_job(const char *name)
 {

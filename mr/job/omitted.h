@@ -17,7 +17,9 @@ struct omitted {
     struct buf entries;
 };
 
-/* Returns true for _SUCCESS, _counters and _skipped. */
+#define MR_UPDATE_DIRECTORY ".mr-update" /* in the output of `mr each --update` */
+
+/* Returns true for _SUCCESS, _counters and _skipped, and for that directory and the paths below it. */
 bool mr__is_output_record(const char *name);
 /* Also returns true for a job's directory, and for what Hadoop and Spark keep beside their parts. */
 bool mr__belongs_to_a_job(const char *name);

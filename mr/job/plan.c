@@ -11,7 +11,11 @@
 #include <unistd.h>
 
 #include "mr/job/cut.h"
+#include "mr/job/each.h"
+#include "mr/job/file_list.h"
+#include "mr/job/name_map.h"
 #include "mr/job/repeats.h"
+#include "mr/job/select.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 
@@ -26,6 +30,12 @@ struct planner {
     size_t cap;
     struct buf identities; /* repeats.h */
     struct omitted omitted;
+    size_t unreadable, passed; /* entries that --skip-bad will skip, and calls of leave_out() */
+    size_t root_bytes;       /* of the current paths, before their relative names */
+    bool only_counts;        /* no file of the current directory is selected */
+    struct omap *roots;      /* name_map.h */
+    struct omap *seen;       /* the same: the files that were listed or left out */
+    struct omap *extensions; /* select.h */
     struct buf *why;
 };
 
@@ -58,21 +68,107 @@ static bool is_in_output(const struct planner *pl, const char *path)
     return inside;
 }
 
+static const char *relative_name(const struct planner *pl, const char *path)
+{
+    path += min_u64(pl->root_bytes, strlen(path));
+    return path + strspn(path, "/");
+}
+
+static bool is_selected(const struct planner *pl, const char *path)
+{
+    return !pl->only_counts && mr__select_takes(&pl->options->selection, path, relative_name(pl, path));
+}
+
+static bool is_excluded_directory(const struct planner *pl, const char *path)
+{
+    const char *name = relative_name(pl, path);
+    return *name && mr__select_excludes_directory(&pl->options->selection, path, name);
+}
+
+static int leave_out(struct planner *pl, const char *path)
+{
+    char *tidy = mr__path_tidy(path);
+    pl->passed++;
+    if (!mr__name_get(pl->seen, slice_str(tidy), NULL)) {
+        mr__name_put(pl->seen, slice_str(tidy), 0);
+        mr__select_count(pl->extensions, path);
+        pl->plan->excluded_n++;
+    }
+    free(tidy);
+    return 0;
+}
+
+static void pass_over_hidden(struct planner *pl, const char *path, bool is_directory)
+{
+    if (is_directory ? !pl->only_counts && !pl->format->flat && !is_excluded_directory(pl, path) : is_selected(pl, path))
+        mr__omitted_add(&pl->omitted, OMITTED_HIDDEN, path);
+}
+
+/* Counts the directories in a relative name. */
+static uint32_t name_depth(const char *name)
+{
+    uint32_t depth = 0;
+    for (const char *slash; (slash = strchr(name, '/')); name = slash + 1)
+        depth += slash > name && !(slash == name + 1 && *name == '.');
+    return depth;
+}
+
+static void add_file(struct planner *pl, const char *path, const struct stat *st)
+{
+    bool each = pl->format->each;
+    if (pl->options->progress) pl->options->progress(pl->options->arg, pl->plan->files_n + 1, 0);
+    if (pl->plan->files_n == pl->cap) {
+        pl->cap = pl->cap ? 2 * pl->cap : 64;
+        pl->plan->files = xrealloc(pl->plan->files, pl->cap * sizeof *pl->plan->files);
+    }
+    mr__identities_add(&pl->identities, st);
+    pl->plan->files[pl->plan->files_n++] = (struct input_file){.path = each ? mr__path_tidy(path) : file_absolute(path),
+                                                               .size = (uint64_t)st->st_size,
+                                                               .mtime_ns = mr__mtime(st),
+                                                               .stamp = mr__each_stamp(st),
+                                                               .name_depth = each ? name_depth(relative_name(pl, path)) : 0};
+}
+
+/* With --skip-bad, `mr each` gives the entry a task, which skips it. `what` is NULL for a special file. */
+static int add_unreadable(struct planner *pl, int err, const char *what, const char *path)
+{
+    bool skippable = *relative_name(pl, path) && mr__is_fault_of_input(err);
+    if (err == -EACCES && !pl->format->each) skippable = false; /* It may hold any number of good records. */
+    if (skippable && pl->format->each && pl->format->skip_bad) {
+        add_file(pl, path, &(struct stat){.st_ino = pl->plan->files_n}); /* It repeats no other entry. */
+        pl->unreadable++;
+        return 0;
+    }
+    if (skippable && pl->plan->unreadable_n < pl->format->skip_bad) {
+        pl->plan->unreadable_n++;
+        text_escape(&pl->plan->unreadable, slice_str(path), "");
+        buf_printf(&pl->plan->unreadable, "\t0\t0\t%s\n", what ? err_text(err) : "it is not a regular file");
+        mr__warn(&pl->plan->warnings, "%s was skipped as a whole, because it is not a readable file", path);
+        return 0;
+    }
+    if (what)
+        fail(pl->why, err, what, path);
+    else
+        buf_printf(pl->why, "the input %s is neither a file nor a directory", path);
+    if (skippable) buf_printf(pl->why, "; leave it out with --exclude or --skip-bad");
+    return err;
+}
+
 static int add_directory(struct planner *pl, const char *path)
 {
     struct dirent **names;
     bool explicit = is_in_output(pl, path);
     int n = scandir(path, &names, may_hold_data, by_name), rc = 0;
 
-    if (n < 0) return fail(pl->why, -errno, "cannot list the input directory", path);
+    if (n < 0) return pl->only_counts ? 0 : add_unreadable(pl, -errno, "cannot list the input directory", path);
     for (int i = 0; i < n; i++) {
         if (rc == 0) {
             char *p = str_printf("%s/%s", path, names[i]->d_name);
             bool wanted = explicit || names[i]->d_type == DT_REG || !is_in_output(pl, p);
             if (wanted && !skips_name(pl, names[i]->d_name))
                 rc = add_path(pl, p, true);
-            else if (wanted && !(pl->format->flat && names[i]->d_type == DT_DIR))
-                mr__omitted_add(&pl->omitted, OMITTED_HIDDEN, p);
+            else if (wanted)
+                pass_over_hidden(pl, p, names[i]->d_type == DT_DIR);
             free(p);
         }
         free(names[i]);
@@ -81,37 +177,36 @@ static int add_directory(struct planner *pl, const char *path)
     return rc;
 }
 
+static int add_subdirectory(struct planner *pl, const char *path, const struct stat *st, bool below)
+{
+    struct stat link;
+    bool counted = pl->only_counts, excluded = counted || is_excluded_directory(pl, path);
+    if (below && pl->format->flat) return 0;
+    /* Symbolic links below an input directory may lead in circles. */
+    if (below && lstat(path, &link) == 0 && S_ISLNK(link.st_mode)) {
+        if (!excluded) mr__omitted_add(&pl->omitted, OMITTED_LINK, path);
+        return 0;
+    }
+    mr__omitted_note_read(&pl->omitted, st);
+    pl->only_counts = excluded;
+    int rc = add_directory(pl, path);
+    pl->only_counts = counted;
+    return rc;
+}
+
 static int add_path(struct planner *pl, const char *path, bool below)
 {
     struct stat st;
+    int rc = stat(path, &st) < 0 ? -errno : 0;
 
-    if (stat(path, &st) < 0) return fail(pl->why, -errno, "cannot read the input", path);
-    if (S_ISDIR(st.st_mode)) {
-        struct stat link;
-        if (below && pl->format->flat) return 0;
-        /* Symbolic links below an input directory may lead in circles. */
-        if (below && lstat(path, &link) == 0 && S_ISLNK(link.st_mode)) {
-            mr__omitted_add(&pl->omitted, OMITTED_LINK, path);
-            return 0;
-        }
-        mr__omitted_note_read(&pl->omitted, &st);
-        return add_directory(pl, path);
-    }
-    if (!S_ISREG(st.st_mode)) {
-        buf_printf(pl->why, "the input %s is neither a file nor a directory", path);
-        return -EINVAL;
-    }
-    if (pl->options->progress) pl->options->progress(pl->options->arg, pl->plan->files_n + 1, 0);
+    if (rc == 0 && S_ISDIR(st.st_mode)) return add_subdirectory(pl, path, &st, below);
+    if (!is_selected(pl, path)) return leave_out(pl, path);
+    if (rc < 0) return add_unreadable(pl, rc, "cannot read the input", path);
+    if (!S_ISREG(st.st_mode)) return add_unreadable(pl, -EINVAL, NULL, path);
     bool readable = st.st_uid == pl->user && (st.st_mode & S_IRUSR);
-    if (!readable && access(path, R_OK) < 0) return fail(pl->why, -errno, "cannot read the input", path);
-    if (pl->plan->files_n == pl->cap) {
-        pl->cap = pl->cap ? 2 * pl->cap : 64;
-        pl->plan->files = xrealloc(pl->plan->files, pl->cap * sizeof *pl->plan->files);
-    }
+    if (!readable && access(path, R_OK) < 0) return add_unreadable(pl, -errno, "cannot read the input", path);
     if (!below) mr__omitted_note_read(&pl->omitted, &st);
-    mr__identities_add(&pl->identities, &st);
-    pl->plan->files[pl->plan->files_n++] =
-        (struct input_file){.path = file_absolute(path), .size = (uint64_t)st.st_size, .mtime_ns = mr__mtime(&st)};
+    add_file(pl, path, &st);
     return 0;
 }
 
@@ -229,43 +324,85 @@ static int add_input(struct planner *pl, const char *const *inputs, size_t n, si
     if (stat(inputs[i], &st) < 0) return add_pattern(pl, inputs[i]);
     if (n > 1 && is_in_output(pl, inputs[i]))
         mr__warn(&pl->plan->warnings, "the previous output %s is also named as an input, so this job reads it", pl->output);
-    size_t before = pl->plan->files_n;
+    size_t before = pl->plan->files_n + pl->plan->excluded_n;
     int rc = is_named_by_chance(inputs, n, i) ? 0 : add_path(pl, inputs[i], false);
-    if (S_ISDIR(st.st_mode) && pl->plan->files_n == before && pl->format->tagged)
+    if (S_ISDIR(st.st_mode) && pl->plan->files_n + pl->plan->excluded_n == before && !pl->only_counts && pl->format->tagged)
         mr__warn(&pl->plan->warnings, "the input directory %s is empty, or has only %snames that begin with . or _",
                  inputs[i], pl->format->flat ? "subdirectories and " : "");
     return rc;
 }
 
-/* Removes the empty and "." names from an absolute path, in place. */
-static char *tidy(char *path)
+static void add_root(struct planner *pl, const char *path)
 {
-    if (*path != '/') return path;
-    const char *rest = path;
-    char *end = path;
-    for (struct slice name; (name = next_name(&rest)).n;) {
-        if (slice_eq(name, slice_str("."))) continue;
-        *end++ = '/';
-        memmove(end, name.p, name.n);
-        end += name.n;
-    }
-    *end = 0;
-    return path;
+    char *root = mr__path_tidy(path);
+    if (!mr__name_get(pl->roots, slice_str(root), NULL)) buf_append(&pl->plan->roots, root, strlen(root) + 1);
+    mr__name_put(pl->roots, slice_str(root), 0);
+    free(root);
 }
 
-/* Names the files from `first` on relative to their input: to a directory itself, to a file's parent, or to the last
- * directory before a wildcard. */
-static void name_relatively(struct plan *p, size_t first, const char *input)
+/* Names are relative to a directory itself, to a file's parent, or to the last directory before a wildcard. */
+static void enter_root(struct planner *pl, const char *input)
 {
     struct stat st;
-    bool exists = stat(input, &st) == 0;
-    char *fixed = str_printf("%.*s", (int)strcspn(input, exists ? "" : "*?[{"), input), *root = file_absolute(fixed);
-    if (!exists || !S_ISDIR(st.st_mode)) root[base_of(root) - root] = 0;
-    size_t above = depth_of(tidy(root)) + 1;
-    for (size_t i = first; i < p->files_n; i++)
-        p->files[i].name_depth = (uint32_t)(depth_of(tidy(p->files[i].path)) - above);
-    free(root);
+    char *fixed = mr__str(slice_of(input, strcspn(input, lstat(input, &st) == 0 ? "" : "*?[{")));
+    if (stat(input, &st) < 0 || !S_ISDIR(st.st_mode)) fixed[base_of(fixed) - fixed] = 0;
+    pl->root_bytes = strlen(fixed);
+    add_root(pl, *fixed ? fixed : ".");
     free(fixed);
+}
+
+/* find(1) lists a directory beside its files, so reading it would add the files that the list leaves out. */
+static int add_listed(void *arg, const char *path, size_t root_bytes)
+{
+    struct planner *pl = arg;
+    struct stat st;
+    if (mr__name_get(pl->seen, slice_str(path), NULL)) return 0;
+    if (stat(path, &st) == 0 && S_ISDIR(st.st_mode)) {
+        mr__warn(&pl->plan->warnings, "%s is a directory and was not read; --files-from takes only files", path);
+        return 0;
+    }
+    pl->root_bytes = root_bytes;
+    int rc = add_path(pl, path, false);
+    mr__name_put(pl->seen, slice_str(path), 0);
+    return rc;
+}
+
+/* Afterwards, the input directories are searched only to count the files that the list leaves out. */
+static int add_list(struct planner *pl, const char *const *inputs, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct stat st;
+        int rc = stat(inputs[i], &st) < 0 ? -errno : S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
+        if (rc < 0) return fail(pl->why, rc, "--files-from chooses among the files of a directory; cannot use", inputs[i]);
+        add_root(pl, inputs[i]);
+    }
+    if (n == 0) {
+        add_root(pl, ".");
+        add_root(pl, "/");
+    }
+    char **roots = mr__string_vector(buf_slice(&pl->plan->roots));
+    int rc = mr__file_list_read(pl->options->selection.files_from, roots, add_listed, pl, pl->why);
+    free(roots);
+    pl->only_counts = true;
+    return rc;
+}
+
+static size_t found_so_far(const struct planner *pl)
+{
+    return pl->options->selection.files_from ? pl->passed : pl->plan->files_n - pl->unreadable;
+}
+
+static void note_empty_input(struct plan *p, const char *input)
+{
+    struct stat st;
+    if (!p->empty_input && (stat(input, &st) < 0 || S_ISDIR(st.st_mode))) p->empty_input = str_printf("%s", input);
+}
+
+void mr__plan_explain_lack(const struct plan *p, const char *output, struct buf *why)
+{
+    buf_printf(why, "will not delete results in %s: the input %s%sis empty or has no %s file; if it is mounted and that is intended, ",
+               output, p->empty_input ? p->empty_input : "", p->empty_input ? " " : "", p->excluded_n ? "selected" : "usable");
+    buf_printf(why, p->files_n && p->empty_input ? "omit it from --input" : "remove the output first");
 }
 
 /* A small file may hold only a header, a byte order mark or an empty compressed stream. */
@@ -286,6 +423,8 @@ static bool may_have_records(const struct input_file *file, const struct format 
 
 static void warn_if_empty(struct plan *p, const struct format *f)
 {
+    if (p->files_n == 0 && p->excluded_n)
+        mr__warn(&p->warnings, "no file was selected; check --include, --exclude and --files-from");
     if (!f->tagged || (p->files_n == 0 && p->warnings.n)) return;
     for (size_t i = 0; i < p->files_n; i++)
         if (may_have_records(&p->files[i], f)) return;
@@ -307,11 +446,20 @@ int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, con
     check(split_bytes > 0);
     *out = (struct plan){0};
     if (o->output) pl.output = realpath(o->output, NULL);
+    pl.roots = omap_new();
+    pl.seen = omap_new();
+    pl.extensions = omap_new();
+    if (o->selection.files_from) rc = add_list(&pl, inputs, n);
     for (size_t i = 0; i < n && rc == 0; i++) {
-        size_t first = out->files_n;
+        size_t before = found_so_far(&pl);
+        enter_root(&pl, inputs[i]);
         rc = add_input(&pl, inputs, n, i);
-        if (f->each) name_relatively(out, first, inputs[i]);
+        if (found_so_far(&pl) == before) note_empty_input(out, inputs[i]);
     }
+    mr__select_describe(pl.extensions, &out->excluded);
+    omap_free(pl.roots);
+    omap_free(pl.seen);
+    omap_free(pl.extensions);
     mr__omitted_finish(&pl.omitted, &out->warnings);
     if (rc == 0) {
         mr__drop_repeats(out, &pl.identities, f->each);
@@ -333,5 +481,10 @@ void mr__plan_free(struct plan *p)
     free(p->files);
     free(p->splits);
     buf_free(&p->warnings);
+    buf_free(&p->excluded);
+    buf_free(&p->roots);
+    buf_free(&p->unreadable);
+    buf_free(&p->deleted);
+    free(p->empty_input);
     *p = (struct plan){0};
 }

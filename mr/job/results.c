@@ -9,13 +9,13 @@
 #include "mr/job/omitted.h"
 #include "mr/util.h"
 
-#define TASK_PREFIX  "map-%u-"
+#define TASK_PREFIX  "map-"
 #define SEAL_COUNTER "output_checksum"
 #define SEAL_MASK    ((1ULL << 53) - 1) /* Every reader of JSON can hold such a number. */
 
 char *mr__results_directory(const char *attempts, uint32_t task, uint32_t attempt)
 {
-    return str_printf("%s/" TASK_PREFIX "%u", attempts, task, attempt);
+    return str_printf("%s/" TASK_PREFIX "%u-%u", attempts, task, attempt);
 }
 
 static void count(struct mr_tally *tally, const struct mr_result *result)
@@ -24,7 +24,7 @@ static void count(struct mr_tally *tally, const struct mr_result *result)
     if (S_ISDIR(result->st->st_mode)) return;
     tally->files++;
     tally->bytes += size;
-    if (!mr__is_output_record(result->name)) tally->checksum += hash64(size, result->name, strlen(result->name));
+    if (!mr__is_output_record(result->name)) tally->checksum += mr__results_hash(result->name, size);
 }
 
 int mr__results_walk(const char *directory, mr_result_fn *visit, void *arg, struct mr_tally *tally)
@@ -62,19 +62,38 @@ static void move_if_it_has_files(const char *attempts, const char *name, const c
     free(from);
 }
 
-char *mr__results_set_aside(const char *attempts, const char *job_id, uint32_t task)
+/* Returns the name of the next attempt in the listing, which may be NULL, or NULL at its end. */
+static const char *next_attempt(DIR *listing, uint32_t *task)
 {
-    char *prefix = str_printf(TASK_PREFIX, task);
-    char *destination = str_printf("%s/../../unfinished-%s-%u", attempts, job_id, task);
-    DIR *listing = opendir(attempts);
     for (const struct dirent *e; listing && (e = readdir(listing));) {
-        if (mr__starts_with(slice_str(e->d_name), slice_str(prefix)))
-            move_if_it_has_files(attempts, e->d_name, destination);
+        if (!mr__starts_with(slice_str(e->d_name), slice_str(TASK_PREFIX))) continue;
+        *task = (uint32_t)strtoul(e->d_name + strlen(TASK_PREFIX), NULL, 0);
+        return e->d_name;
     }
+    return NULL;
+}
+
+bool mr__results_exist(const char *job)
+{
+    char *attempts = str_printf("%s/attempts", job);
+    DIR *listing = opendir(attempts);
+    uint32_t task;
+    bool exist = next_attempt(listing, &task) != NULL;
+    if (listing) closedir(listing);
+    free(attempts);
+    return exist;
+}
+
+char *mr__results_set_aside(const char *attempts, const char *label, mr_task_filter_fn *wanted, const void *arg)
+{
+    char *destination = str_printf("%s/../../unfinished-%s", attempts, label);
+    DIR *listing = opendir(attempts);
+    uint32_t task;
+    for (const char *name; (name = next_attempt(listing, &task));)
+        if (wanted(arg, task)) move_if_it_has_files(attempts, name, destination);
     if (listing) closedir(listing);
     char *made = realpath(destination, NULL);
     free(destination);
-    free(prefix);
     return made;
 }
 
@@ -83,17 +102,29 @@ void mr__results_seal(struct counters *counters, uint64_t checksum)
     mr__counters_add(counters, slice_str(SEAL_COUNTER), (int64_t)(checksum & SEAL_MASK));
 }
 
-enum mr_seal mr__results_check_seal(const char *output)
+bool mr__results_counter(const char *output, const char *name, uint64_t *value)
 {
     char *path = str_printf("%s/_counters", output);
     json_t *counters = json_load_file(path, 0, NULL);
-    const json_t *seal = json_object_get(counters, SEAL_COUNTER);
-    enum mr_seal state = seal ? MR_SEAL_BROKEN : MR_SEAL_NONE;
-    struct mr_tally tally;
-    if (seal && mr__results_walk(output, NULL, NULL, &tally) == 0 &&
-        (tally.checksum & SEAL_MASK) == (uint64_t)json_integer_value(seal))
-        state = MR_SEAL_INTACT;
+    const json_t *counter = json_object_get(counters, name);
+    bool found = counter != NULL;
+    *value = (uint64_t)json_integer_value(counter);
     json_decref(counters);
     free(path);
-    return state;
+    return found;
+}
+
+bool mr__results_have_seal(const char *output, uint64_t checksum)
+{
+    uint64_t seal;
+    return mr__results_counter(output, SEAL_COUNTER, &seal) && seal == (checksum & SEAL_MASK);
+}
+
+enum mr_seal mr__results_check_seal(const char *output)
+{
+    struct mr_tally tally;
+    uint64_t seal;
+    if (!mr__results_counter(output, SEAL_COUNTER, &seal)) return MR_SEAL_NONE;
+    bool intact = mr__results_walk(output, NULL, NULL, &tally) == 0 && (tally.checksum & SEAL_MASK) == seal;
+    return intact ? MR_SEAL_INTACT : MR_SEAL_BROKEN;
 }

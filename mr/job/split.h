@@ -6,6 +6,7 @@
 
 #include "base/base.h"
 #include "mr/job/format.h"
+#include "mr/settings.h"
 
 #define MR_RECORD_MAX (256u * MIB)     /* the longest line, and the largest file where files are taken whole */
 
@@ -15,6 +16,7 @@ struct input_file {
     int64_t mtime_ns;
     uint32_t name_depth;               /* directories that belong to its document name; see mr__name_documents() */
     char *name;                        /* its path where the job began; NULL: the same as `path` */
+    uint64_t stamp;                    /* mr__each_stamp() when the job was planned; 0: not known */
 };
 
 static inline const char *mr__input_name(const struct input_file *f) { return f->name ? f->name : f->path; }
@@ -37,6 +39,14 @@ struct plan {
     uint64_t bytes;
     size_t uncut_n;                    /* files that are larger than a split should be, but cannot be cut */
     struct buf warnings;               /* warning.h */
+    uint64_t excluded_n;               /* files that the selection left out */
+    struct buf excluded;               /* their extensions, as text */
+    uint64_t unreadable_n;             /* files that `mr run --skip-bad` left out, each as one bad record */
+    struct buf unreadable;             /* their lines of _skipped */
+    uint64_t unchanged_n;              /* files for which an update needs no task */
+    struct buf deleted;                /* the names of its deleted inputs, each with a NUL */
+    char *empty_input;                 /* an input that gave no file, as if its disk were not mounted; may be NULL */
+    struct buf roots;                  /* the directories to which names are relative, each with a NUL; not stored */
 };
 
 /* Files as they are, globs in byte order, directories with all below them in byte order (both without names that begin
@@ -49,9 +59,12 @@ struct plan_options {
     const char *output;                /* directories and patterns leave out this directory; may be NULL */
     void (*progress)(void *arg, size_t files, uint64_t scanned_bytes);     /* called often; may be NULL */
     void *arg;
+    struct mr_selection selection;
 };
 int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f,
                   const struct plan_options *o, struct plan *out, struct buf *why);
+/* Explains that the results in `output` stay, because the job lacks input. */
+void mr__plan_explain_lack(const struct plan *p, const char *output, struct buf *why);
 void mr__plan_free(struct plan *p);
 int64_t mr__mtime(const struct stat *st);      /* nanoseconds */
 

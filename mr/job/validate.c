@@ -87,6 +87,33 @@ bool mr__has_order_params(const struct format *f)
            mr__format_param(f, "reverse");
 }
 
+bool mr__has_internal_keys(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (f->order.map_only) return false;
+    return f->order.by_mapper ? f->order.keys_n || mr__has_order_params(f) : strcmp(j->map, "grep") == 0;
+}
+
+bool mr__flag_is_set(const struct format *f, const char *name)
+{
+    const char *value = mr__format_param(f, name);
+    return value && text_word_position("1 yes true", value) >= 0;
+}
+
+bool mr__has_binary_keys(const struct format *f)
+{
+    return !f->order.by_mapper || f->order.keys_n || mr__flag_is_set(f, "numeric") || mr__flag_is_set(f, "reverse");
+}
+
+/* The remaining built-in reducers print the key of each group. */
+static const char *check_internal_keys(const struct job *j)
+{
+    if (!mr__has_internal_keys(j) || j->format.order.removes_keys || !mr__has_binary_keys(&j->format)) return NULL;
+    if (strcmp(j->map, j->reduce) == 0 || !mr__program_is_built_in(j->reduce)) return NULL;
+    return "this reducer cannot group the lines of the mapper sort or grep; reduce them in a second job, as in --app "
+           "sort --then --map identity --reduce sum";
+}
+
 static const char *check_order(const struct format *f, const struct programs *p)
 {
     const struct mr_app *reduce = p->reduce.app;
@@ -112,6 +139,7 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
     if (!problem) problem = check_records(f, o);
     if (!problem) problem = check_table(j, p);
     if (!problem) problem = f->order.map_only ? check_map_only(j, o) : check_order(f, p);
+    if (!problem) problem = check_internal_keys(j);
     if (!problem) problem = check_fields(f, o, p);
     if (!problem && f->backup_attempts && o->attempts == 1) problem = "--backup-attempts needs --attempts 2 or more";
     if (!problem) return 0;

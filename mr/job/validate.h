@@ -13,4 +13,11 @@ void mr__job_warn(const struct job *j, struct buf *warnings);
 /* Returns true if --set gives the application sort another order than that of whole lines. */
 bool mr__has_order_params(const struct format *f);
 
+/* Returns true if the mapper is sort or grep, and its keys serve only to order the lines. */
+bool mr__has_internal_keys(const struct job *j);
+/* For such a job, returns false if each key is a piece of its line. */
+bool mr__has_binary_keys(const struct format *f);
+
+bool mr__flag_is_set(const struct format *f, const char *name);
+
 #endif

@@ -15,7 +15,7 @@
 
 #include <stdlib.h>
 
-#include "mr/sched/witness.h"
+#include "mr/sched/blame.h"
 
 #define TICK_NS  (1 * NS_PER_S) /* while a backup may become due */
 #define NOBODY   UINT32_MAX
@@ -43,7 +43,7 @@ struct task {
     uint64_t digest;                /* of a map task's last output, which reduce tasks may have read; 0: none */
     struct attempt run[2];
     uint64_t weight;
-    struct witnesses witnesses; /* of a map task that has skipped records and is not done */
+    struct skip_reports reports; /* of a map task that has skipped records and is not done */
 };
 
 struct worker {
@@ -105,7 +105,7 @@ void sched_free(struct sched *s)
     for (enum sched_phase p = SCHED_MAP; p <= SCHED_REDUCE; p++) {
         for (uint32_t i = 0; i < phase_size(s, p); i++) {
             free(s->tasks[p][i].failed_at);
-            free(s->tasks[p][i].witnesses.v);
+            free(s->tasks[p][i].reports.v);
         }
         free(s->tasks[p]);
     }
@@ -389,15 +389,15 @@ static int has_failed_at(const struct task *t, const struct worker *w)
 
 /* ---- skipped records ---- */
 
-static bool is_new_witness(const struct sched *s, const struct task *t, const struct worker *w)
+static bool is_new_reporter(const struct sched *s, const struct task *t, const struct worker *w)
 {
-    return !mr__witness_heard(&t->witnesses, w->machine) && !mr__machine_is_broken(&s->machines, w->machine) &&
+    return !mr__blame_heard(&t->reports, w->machine) && !mr__machine_is_broken(&s->machines, w->machine) &&
            !has_failed_at(t, w);
 }
 
 static bool is_credible(const struct sched *s, const struct task *t, const struct worker *w)
 {
-    return mr__witness_is_credible(&t->witnesses, &s->machines, w->machine);
+    return mr__blame_is_credible(&t->reports, &s->machines, w->machine);
 }
 
 static bool any_worker(const struct sched *s, const struct task *t,
@@ -408,10 +408,10 @@ static bool any_worker(const struct sched *s, const struct task *t,
     return false;
 }
 
-static bool needs_witness(const struct sched *s, const struct task *t)
+static bool needs_report(const struct sched *s, const struct task *t)
 {
-    if (mr__witnesses_suffice(&t->witnesses, &s->machines)) return false;
-    return s->now < s->company_end || any_worker(s, t, is_new_witness);
+    if (mr__blame_is_settled(&t->reports, &s->machines)) return false;
+    return s->now < s->company_end || any_worker(s, t, is_new_reporter);
 }
 
 static void distrust(struct sched *s, const struct task *t, uint32_t machine)
@@ -438,12 +438,12 @@ static void finished(struct sched *s, struct task *t, struct attempt *a, const s
 {
     const struct worker *w = find_worker(s, e->worker);
     if (e->has_pairs) mr__machine_produced(&s->machines, w->machine);
-    if (e->skipped || t->witnesses.n) mr__witness_add(&t->witnesses, w->machine, e->skipped);
-    for (uint32_t machine; mr__witness_convict(&t->witnesses, &s->machines, &machine);) distrust(s, t, machine);
-    if (e->skipped && needs_witness(s, t)) {
+    if (e->skipped || t->reports.n) mr__blame_add(&t->reports, w->machine, e->skipped);
+    for (uint32_t machine; mr__blame_convict(&t->reports, &s->machines, &machine);) distrust(s, t, machine);
+    if (e->skipped && needs_report(s, t)) {
         end_attempt(s, t, a);
     } else if (!e->skipped || is_credible(s, t, w)) {
-        t->witnesses.n = 0;
+        t->reports.n = 0;
         done(s, t, a, e->digest);
     } else if (any_worker(s, t, is_credible)) {
         end_attempt(s, t, a);
@@ -625,8 +625,8 @@ static void assign(struct sched *s, struct worker *w, struct task *t)
 /* It may be the worker that is sick, or its machine: what failed there goes to all others first. */
 static bool may_take(const struct sched *s, const struct worker *w, const struct task *t)
 {
-    if (t->witnesses.n && needs_witness(s, t)) return is_new_witness(s, t, w);
-    if (t->witnesses.n && any_worker(s, t, is_credible)) return is_credible(s, t, w);
+    if (t->reports.n && needs_report(s, t)) return is_new_reporter(s, t, w);
+    if (t->reports.n && any_worker(s, t, is_credible)) return is_credible(s, t, w);
     int near = has_failed_at(t, w);
     bool other = false;
     for (size_t i = 0; i < s->workers_n && near && !other; i++)

@@ -52,7 +52,7 @@ struct sched_event {
     uint32_t map, output;          /* a map task, and its attempt */
     uint32_t machine;              /* of a new worker: any number, the same for all that may be sick together */
     uint64_t digest;               /* of a map output (DONE, HELD): the same for the same pairs */
-    uint64_t skipped;              /* the same: records on which a user's mapper failed (witness.h) */
+    uint64_t skipped;              /* the same: records on which a user's mapper failed (blame.h) */
     bool has_pairs;                /* the same: it is not empty */
 };
 

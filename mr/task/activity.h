@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Returns a number that changes while the process or a descendant computes, reads or writes. It reads all of /proc. */
+/* Returns a number that changes while a descendant of the process computes, reads or writes. */
 uint64_t mr__activity(pid_t root);
 
 #endif

@@ -12,12 +12,15 @@
 #include "mr/job/results.h"
 #include "mr/job/warning.h"
 #include "mr/task/environ.h"
+#include "mr/task/own_path.h"
 #include "mr/task/reporter.h"
+#include "mr/task/space.h"
 #include "mr/task/stream.h"
 #include "mr/util.h"
 
 #define SAMPLES_PER_TIMEOUT 4U
 #define REASON_BYTES        300U
+#define ONE_WRITE_BYTES     ((uint64_t)64 * MIB) /* the most that a command is assumed to write at once */
 #define EXIT_NOT_EXECUTABLE 126
 #define EXIT_NOT_FOUND      127
 
@@ -32,8 +35,9 @@ struct attempt {
     int stdout_fd, write_error;
     struct reporter reporter;
     struct buf last_error; /* the last line of stderr */
-    bool lacks_space;      /* according to stderr */
+    bool lacks_space;      /* according to the command's messages */
     bool bad_input;        /* the failure may be the input's fault */
+    bool traced;
     struct buf *why;
 };
 
@@ -47,7 +51,9 @@ static int input_state(const struct input_file *input)
 {
     struct stat st;
     if (stat(input->path, &st) < 0) return -errno;
-    return (uint64_t)st.st_size == input->size && mr__mtime(&st) == input->mtime_ns ? 0 : -ESTALE;
+    if (S_ISREG(st.st_mode) && (uint64_t)st.st_size == input->size && mr__mtime(&st) == input->mtime_ns) return 0;
+    if (access(input->path, R_OK) < 0) return -errno;
+    return S_ISREG(st.st_mode) ? -ESTALE : -EINVAL;
 }
 
 /* Root gives the directory away at once, so that the job's user can remove it if the attempt is killed. */
@@ -73,16 +79,19 @@ static int prepare_output(struct attempt *a)
     return a->stdout_fd < 0 ? -errno : 0;
 }
 
-static void take_stdout(void *arg, struct slice bytes)
-{
-    struct attempt *a = arg;
-    if (a->write_error == 0) a->write_error = file_write_all(a->stdout_fd, bytes.p, bytes.n);
-}
-
 static bool mentions(struct slice line, int error)
 {
     const char *text = strerror(error);
     return memmem(line.p, line.n, text, strlen(text)) != NULL;
+}
+
+static bool reports_no_space(struct slice text) { return mentions(text, ENOSPC) || mentions(text, EDQUOT); }
+
+static void take_stdout(void *arg, struct slice bytes)
+{
+    struct attempt *a = arg;
+    a->lacks_space |= mr__each_names_output(a->job) && reports_no_space(bytes);
+    if (a->write_error == 0) a->write_error = file_write_all(a->stdout_fd, bytes.p, bytes.n);
 }
 
 static bool take_stderr(void *arg, struct slice line)
@@ -91,7 +100,7 @@ static bool take_stderr(void *arg, struct slice line)
     if (mr__reporter_line(&a->reporter, line)) return true;
     line = text_trim(line);
     if (line.n == 0) return false;
-    a->lacks_space |= mentions(line, ENOSPC) || mentions(line, EDQUOT);
+    a->lacks_space |= reports_no_space(line);
     buf_clear(&a->last_error);
     put_bytes(&a->last_error, slice_of(line.p, min_u64(line.n, REASON_BYTES)));
     return false;
@@ -100,8 +109,23 @@ static bool take_stderr(void *arg, struct slice line)
 static bool failed_by_itself(int status)
 {
     if (WIFSIGNALED(status))
-        return WTERMSIG(status) != SIGKILL && WTERMSIG(status) != SIGTERM && WTERMSIG(status) != SIGINT;
+        return WTERMSIG(status) != SIGKILL && WTERMSIG(status) != SIGTERM && WTERMSIG(status) != SIGINT &&
+               WTERMSIG(status) != SIGXFSZ;
     return WEXITSTATUS(status) != EXIT_NOT_EXECUTABLE && WEXITSTATUS(status) != EXIT_NOT_FOUND;
+}
+
+static void show_life(void *arg)
+{
+    const struct attempt *a = arg;
+    a->context->touch(a->context->arg, 0);
+}
+
+/* The worker would end the whole task at the timeout. To skip the file, the task has to end the command itself. */
+static void take_over_timeout(struct attempt *a, struct stream_options *options)
+{
+    options->limit_ns = a->job->task_timeout_ns;
+    options->idle = show_life;
+    options->idle_arg = a;
 }
 
 static int run_command(struct attempt *a)
@@ -117,15 +141,18 @@ static int run_command(struct attempt *a)
     struct stream_options options = mr__command_options(c, argv[0], &environment, &a->reporter);
     options.argv = argv;
     options.status = &status;
+    options.traced = a->traced;
+    options.results = mr__each_names_output(a->job) ? a->directory : NULL;
     options.bytes = take_stdout;
     options.err_line = take_stderr;
     options.arg = options.err_arg = a;
     options.activity_ns = a->job->task_timeout_ns / SAMPLES_PER_TIMEOUT;
+    if (a->job->format.skip_bad) take_over_timeout(a, &options);
     int rc = mr__stream_open(&options, &stream, a->why);
     if (rc == 0) rc = mr__stream_close(stream, a->why);
     rc = mr__reporter_end(&a->reporter, rc, a->why);
     if (close(a->stdout_fd) < 0 && a->write_error == 0) a->write_error = -errno;
-    a->bad_input = rc == -ECHILD && failed_by_itself(status) && !a->lacks_space;
+    a->bad_input = (rc == -ETIME || (rc == -ECHILD && failed_by_itself(status))) && !a->lacks_space;
     mr__environment_free(&environment);
     free(argv);
     return rc < 0 ? rc : write_failure(a, a->write_error);
@@ -135,13 +162,16 @@ static int run_command(struct attempt *a)
 static int keep_result(void *arg, const struct mr_result *result)
 {
     const struct attempt *a = arg;
+    struct buf *warnings = &a->context->counters->warnings;
     mode_t mode = result->st->st_mode;
     a->context->touch(a->context->arg, 0);
     if (S_ISDIR(mode) && (mode & S_IRWXU) != S_IRWXU && chmod(result->path, mode | S_IRWXU) < 0) return -errno;
     mr__access_adopt(result->path, result->st, &a->created, &a->attempts);
+    if (S_ISLNK(mode)) mr__own_path_check_link(result, a->job->id, warnings);
     if (!S_ISREG(mode)) return 0;
     int fd = open(result->path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return -errno;
+    if (mr__each_names_output(a->job)) mr__own_path_check_file(result, fd, a->job->id, warnings);
     int rc = file_sync(fd);
     close(fd);
     return rc;
@@ -161,15 +191,19 @@ static int keep_results(struct attempt *a)
     return 0;
 }
 
-static int input_failure(const struct attempt *a, int rc)
+static int input_failure(struct attempt *a, int rc)
 {
-    mr__input_error(a->why, rc, a->input.path);
+    a->bad_input = rc == -ESTALE || mr__is_fault_of_input(rc);
+    if (rc == -EINVAL)
+        buf_printf(a->why, "the input %s is not a regular file", a->input.path);
+    else
+        mr__input_error(a->why, rc, a->input.path);
     if (rc == -ESTALE)
         buf_printf(a->why, "; a command that edits {} in place would do so again, so make it write {out}");
     return rc;
 }
 
-static int check_input_afterwards(const struct attempt *a)
+static int check_input_afterwards(struct attempt *a)
 {
     int state = input_state(&a->input);
     if (state == -ENOENT)
@@ -180,22 +214,41 @@ static int check_input_afterwards(const struct attempt *a)
     return state == -ESTALE ? input_failure(a, state) : 0;
 }
 
+static bool is_own_task(const void *arg, uint32_t task) { return task == ((const struct attempt *)arg)->task; }
+
 /* A command may have moved or deleted its input before it failed or was killed. Its files are then the only copy. */
 static void keep_last_copy(const struct attempt *a)
 {
     if (input_state(&a->input) != -ENOENT) return;
-    char *kept = mr__results_set_aside(a->job->attempts, a->job->id, a->task);
+    char *label = str_printf("%s-%u", a->job->id, a->task);
+    char *kept = mr__results_set_aside(a->job->attempts, label, is_own_task, a);
     if (kept) buf_printf(a->why, "; the files that its command left are in %s", kept);
     free(kept);
+    free(label);
 }
 
-static int run_once(struct attempt *a)
+/* A command may delete its partial file before it fails, and other tasks free theirs meanwhile. Its input is therefore
+ * to blame only if all that it wrote would fit twice more. */
+static int run_and_judge(struct attempt *a)
+{
+    uint64_t before = mr__space_written();
+    int rc = run_command(a);
+    if (rc == 0 || !(a->bad_input || a->lacks_space)) return rc;
+    uint64_t needed = 2 * (max_u64(mr__space_written(), before) - before) + min_u64(a->input.size, ONE_WRITE_BYTES);
+    const char *temporary = getenv("TMPDIR");
+    a->bad_input &= mr__space_check(a->job->attempts, needed, a->why) == 0 &&
+                    (!temporary || mr__space_check(temporary, needed, a->why) == 0);
+    return rc;
+}
+
+static int run_once(struct attempt *a, bool may_skip)
 {
     int rc = input_state(&a->input);
     buf_clear(a->why);
-    a->bad_input = rc == -ENOENT;
+    buf_clear(&a->last_error);
+    a->bad_input = false;
     rc = rc < 0 ? input_failure(a, rc) : write_failure(a, prepare_output(a));
-    if (rc == 0) rc = run_command(a);
+    if (rc == 0) rc = may_skip ? run_and_judge(a) : run_command(a);
     if (rc == 0) rc = check_input_afterwards(a);
     if (rc == 0) rc = keep_results(a);
     if (rc == 0) return 0;
@@ -203,6 +256,21 @@ static int run_once(struct attempt *a)
     file_remove_tree(a->directory);
     mr__counters_free(a->context->counters);
     return rc;
+}
+
+static uint64_t hash_failure(const struct attempt *a)
+{
+    return hash64(hash64(0, a->why->p, a->why->n), a->last_error.p, a->last_error.n);
+}
+
+/* A failure by chance costs no file. Nor does one that tracing causes, as it does in sudo. */
+static int confirm_failure(struct attempt *a)
+{
+    uint64_t first = hash_failure(a);
+    a->traced = true;
+    int rc = run_once(a, true);
+    a->traced = false;
+    return a->bad_input && hash_failure(a) != first ? run_once(a, true) : rc;
 }
 
 static void skip_input(struct attempt *a)
@@ -214,7 +282,10 @@ static void skip_input(struct attempt *a)
     text_escape(&counters->skipped, buf_slice(a->why), "");
     put_u8(&counters->skipped, '\n');
     counters->built_in[MR_SKIPPED] = 1;
-    mr__warn(&counters->warnings, "%s was skipped because the command fails on it", a->context->path);
+    if (input_state(&a->input) == 0)
+        mr__warn(&counters->warnings, "%s was skipped because the command fails on it", a->context->path);
+    else
+        mr__warn(&counters->warnings, "%s was skipped because it has changed or cannot be read", a->context->path);
     buf_clear(a->why);
 }
 
@@ -223,13 +294,13 @@ int mr__each_run(const struct job *j, const struct task *t, const struct program
     struct attempt a = {.job = j, .context = c, .task = t->no, .input = mr__task_file(t, 0), .why = &result->why};
     a.directory = mr__results_directory(j->attempts, t->no, t->attempt);
     a.output = str_printf("%s/%s", a.directory, mr__each_name(&a.input));
-    int rc = run_once(&a);
-    if (a.bad_input && j->format.skip_bad && !t->once) rc = run_once(&a); /* A failure by chance costs no file. */
+    result->digest = mr__each_digest(j, &a.input); /* The next update then notices an edit during the command. */
+    int rc = run_once(&a, j->format.skip_bad && t->once);
+    if (a.bad_input && j->format.skip_bad && !t->once) rc = confirm_failure(&a);
     if (a.bad_input && j->format.skip_bad) {
         skip_input(&a);
         rc = 0;
     }
-    result->digest = mr__each_version(&a.input);
     result->counters.built_in[MR_INPUT_BYTES] = t->size;
     buf_free(&a.last_error);
     free(a.output);

@@ -144,6 +144,13 @@ static void pair_to_sink(void *arg, struct slice key, struct slice value)
 
 static int append_pair(const struct format *f, struct buf *b, struct slice key, struct slice value, struct buf *why)
 {
+    if (f->pipe == MR_PIPE_LINES && f->order.removes_keys) {
+        put_bytes(b, key);
+        if (value.n) put_u8(b, '\t');
+        put_bytes(b, value);
+        put_u8(b, '\n');
+        return 0;
+    }
     if (f->pipe == MR_PIPE_LINES) return mr__format_put_line(f, b, key, value, "a command's input line", why);
     mr__format_put_pair(b, key, value);
     return 0;
@@ -157,7 +164,7 @@ static int feed_all(struct stream *s, const struct program_context *c, struct so
     int rc = 0;
 
     while (rc == 0 && in->next(in, &key, &value)) {
-        out->fed_empty_value |= value.n == 0;
+        out->fed_empty_value |= value.n == 0 && !c->format->order.removes_keys;
         rc = append_pair(c->format, &lines, key, value, why);
         if (rc < 0 || lines.n < FEED_BYTES) continue;
         rc = mr__stream_feed(s, buf_slice(&lines), why);

@@ -2,7 +2,9 @@
 #include "mr/task/reporter.h"
 
 #include "mr/job/warning.h"
+#include "mr/task/trace.h"
 #include "mr/util.h"
+#include "util/supervisor.h"
 
 #define COUNTER "reporter:counter:"
 #define STATUS  "reporter:status:"
@@ -78,6 +80,7 @@ bool mr__reporter_line(void *reporter, struct slice line)
         put_bytes(&r->status, slice_sub(line, 0, min_u64(line.n, 200)));
     } else {
         look_for_input(r, line);
+        r->lacks_space |= contains(line, MR_TRACE_REPORT);
         return false;
     }
     r->c->touch(r->c->arg, 0);
@@ -103,6 +106,8 @@ struct stream_options mr__command_options(const struct program_context *c, const
 {
     return (struct stream_options){.command = command,
                                    .pipefail = c->format->pipefail,
+                                   .grace_ms = c->format->grace_ms ? c->format->grace_ms : SUPERVISOR_GRACE_MS,
+                                   .overdue_warnings = &c->counters->warnings,
                                    .cwd = c->cwd,
                                    .env = env->v,
                                    .err_line = mr__reporter_line,

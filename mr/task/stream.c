@@ -1,7 +1,6 @@
-/* stream.c - running a user's command (stream.h): vfork, pipes, poll.
+/* stream.c - running a user's command (stream.h): a supervisor, pipes, poll.
  *
- * Its stdin, stdout and stderr are served together, so that none can block another for ever. It dies with us
- * (PR_SET_PDEATHSIG) and gets default signal handling.
+ * Its stdin, stdout and stderr are served together, so that none can block another for ever.
  *
  * Failure modes: it does not exist (status 127 of the shell), exits with another status than 0, is killed, prints a
  * line that is too long, or what is no pair; all are errors with the command's name. */
@@ -9,18 +8,19 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <sys/pidfd.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "mr/job/format.h"
+#include "mr/job/results.h"
 #include "mr/job/split.h"
 #include "mr/job/warning.h"
 #include "mr/task/activity.h"
+#include "mr/task/trace.h"
 #include "mr/util.h"
+#include "util/supervisor.h"
 
 #define READ_BYTES   (256u * 1024)
 #define READS_MAX    64
@@ -31,22 +31,14 @@
 struct stream {
     struct stream_options o;
     char *command;
-    pid_t pid;
+    struct supervisor supervisor;
+    bool ended;         /* the supervisor has finished */
     int in, out, err;   /* -1: closed */
     struct buf partial; /* a line or pair that has not ended yet */
     struct buf err_partial;
     uint8_t *space;
     uint64_t active, looked; /* when it did something; when look() did */
     uint64_t activity, sampled;
-};
-
-/* What a new process begins with; all of it is made before, as the process shares our memory until it is the command.
- */
-struct launch {
-    const struct stream_options *o;
-    int in, out, err;
-    pid_t parent;
-    char *words, **argv, **env;
 };
 
 /* A command of nothing but plain words needs no shell: one process less, and its signals are its own. What cannot be
@@ -90,41 +82,68 @@ static char **merged_env(char *const *added)
 static const char with_pipefail[] = "(set -o pipefail) 2>/dev/null && exec /bin/sh -o pipefail -c \"$1\" sh; "
                                     "exec bash --norc -O xpg_echo +B -o pipefail -c \"$1\" sh";
 
-static __attribute__((noreturn)) void run(const struct launch *l)
+static void put_words(struct buf *b, char *const *words)
 {
-    sigset_t none;
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-    signal(SIGPIPE, SIG_DFL);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != l->parent) _exit(125);
-    if (dup2(l->in, 0) < 0 || dup2(l->out, 1) < 0 || (l->err >= 0 && dup2(l->err, 2) < 0)) _exit(125);
-    if (l->o->cwd && chdir(l->o->cwd) < 0) {
-        mr__say("cannot change to the directory %s: %s", l->o->cwd, err_text(-errno));
-        _exit(125);
-    }
-    if (l->o->argv) {
-        execvp(l->o->argv[0], l->o->argv);
-        _exit(errno == ENOENT ? 127 : 126);
-    }
-    if (l->argv) execvp(l->argv[0], l->argv);
-    if (l->o->pipefail)
-        execl("/bin/sh", "sh", "-c", with_pipefail, "sh", l->o->command, (char *)NULL);
-    else
-        execl("/bin/sh", "sh", "-c", l->o->command, (char *)NULL);
-    mr__say("cannot run /bin/sh: %s", err_text(-errno));
-    _exit(125);
+    uint32_t n = 0;
+    while (words && words[n]) n++;
+    put_u32(b, n);
+    for (uint32_t i = 0; i < n; i++) put_slice32(b, slice_of(words[i], strlen(words[i]) + 1));
 }
 
-/* vfork: a short task's command should not cost a copy of our memory's map. */
-static pid_t start(const struct launch *l)
+static char **get_words(struct reader *r)
 {
-    char **ours = environ;
-    environ = l->env;
-    pid_t pid = vfork();
-    if (pid == 0) run(l);
-    environ = ours;
-    return pid;
+    uint32_t n = get_u32(r);
+    char **words = xcalloc(n + 1, sizeof *words);
+    for (uint32_t i = 0; i < n; i++) words[i] = (char *)get_slice32(r).p;
+    return words;
+}
+
+/* The request has lists of words: the environment, the directory, a command line, and one for the shell. */
+static void execute(struct slice request)
+{
+    struct reader r = reader_of(request);
+    environ = get_words(&r);
+    const char *cwd = get_words(&r)[0];
+    if (cwd && chdir(cwd) < 0) {
+        mr__say("cannot change to the directory %s: %s", cwd, err_text(-errno));
+        _exit(125);
+    }
+    char **argv = get_words(&r);
+    if (argv[0]) execvp(argv[0], argv);
+    if (reader_left(&r)) execv("/bin/sh", get_words(&r));
+}
+
+static void execute_traced(struct slice request)
+{
+    mr__trace_command();
+    execute(request);
+}
+
+static int start(struct supervisor *supervisor, const struct stream_options *o, int in, int out, int err)
+{
+    struct buf request = {0};
+    char *words = NULL, **plain = plain_words(o->command, &words), **env = merged_env(o->env);
+    char *command = (char *)o->command;
+    put_words(&request, env);
+    put_words(&request, (char *[]){(char *)o->cwd, NULL});
+    put_words(&request, o->argv ? o->argv : plain);
+    if (!o->argv && o->pipefail)
+        put_words(&request, (char *[]){"sh", "-c", (char *)with_pipefail, "sh", command, NULL});
+    else if (!o->argv)
+        put_words(&request, (char *[]){"sh", "-c", command, NULL});
+    struct supervisor_options options = {.kind = SUPERVISE_TASK,
+                                         .execute = o->traced ? execute_traced : execute,
+                                         .request = buf_slice(&request),
+                                         .streams = {in, out, err < 0 ? STDERR_FILENO : err},
+                                         .grace_ms = o->grace_ms,
+                                         .awaits_output = !o->results};
+    if (o->results) snprintf(options.results, sizeof options.results, "/%s/", basename(o->results));
+    int rc = supervisor_start(supervisor, &options);
+    buf_free(&request);
+    free(words);
+    free(plain);
+    free(env);
+    return rc;
 }
 
 static void close_fd(int *fd)
@@ -136,17 +155,11 @@ static void close_fd(int *fd)
 int mr__stream_open(const struct stream_options *o, struct stream **out, struct buf *why)
 {
     int in[2] = {-1, -1}, back[2] = {-1, -1}, err[2] = {-1, -1}, rc = 0;
-    pid_t pid = -1;
+    struct supervisor supervisor = {0};
 
     if (pipe2(in, O_CLOEXEC) < 0 || pipe2(back, O_CLOEXEC) < 0 || (o->err_line && pipe2(err, O_CLOEXEC) < 0))
         rc = -errno;
-    struct launch l = {.o = o, .in = in[0], .out = back[1], .err = err[1], .parent = getpid()};
-    l.argv = plain_words(o->command, &l.words);
-    l.env = merged_env(o->env);
-    if (rc == 0 && (pid = start(&l)) < 0) rc = -errno;
-    free(l.words);
-    free(l.argv);
-    free(l.env);
+    if (rc == 0) rc = start(&supervisor, o, in[0], back[1], err[1]);
     close_fd(&in[0]);
     close_fd(&back[1]);
     close_fd(&err[1]);
@@ -159,7 +172,8 @@ int mr__stream_open(const struct stream_options *o, struct stream **out, struct 
     }
     struct stream *s = xcalloc(1, sizeof *s);
     *s = (struct stream){
-        .o = *o, .command = str_printf("%s", o->command), .pid = pid, .in = in[1], .out = back[0], .err = err[0]};
+        .o = *o, .command = str_printf("%s", o->command), .supervisor = supervisor,
+        .in = in[1], .out = back[0], .err = err[0]};
     fcntl(s->in, F_SETFL, O_NONBLOCK);
     fcntl(s->out, F_SETFL, O_NONBLOCK);
     if (s->err >= 0) fcntl(s->err, F_SETFL, O_NONBLOCK);
@@ -221,6 +235,7 @@ static int take_pairs(struct stream *s, const uint8_t *p, size_t n, struct buf *
 static int end_output(struct stream *s, struct buf *why)
 {
     close_fd(&s->out);
+    supervisor_output_ended(&s->supervisor);
     if (s->partial.n && s->o.pair) {
         buf_printf(why, "'%s' ended within a key/value pair", s->command);
         return -EBADMSG;
@@ -253,27 +268,23 @@ static int take_output(struct stream *s, struct buf *why)
 
 /* ---- one that hangs ---- */
 
-static bool watches(const struct stream *s) { return s->o.limit_ns || s->o.idle || s->o.activity_ns; }
-
 static void sample_activity(struct stream *s, uint64_t now)
 {
     if (!s->o.activity_ns || now < max_u64(s->active, s->sampled) + s->o.activity_ns) return;
-    uint64_t activity = mr__activity(s->pid);
+    uint64_t activity = mr__activity(s->supervisor.pid);
     if (activity != s->activity) moved(s);
     s->activity = activity;
     s->sampled = now;
 }
 
-/* How long poll() may wait. */
-static int patience(const struct stream *s) { return watches(s) ? (int)(LOOK_NS / NS_PER_MS) : -1; }
-
 /* Now and then. -ETIME: it hangs. */
 static int look(struct stream *s, struct buf *why)
 {
-    uint64_t now = watches(s) ? mr__now() : 0;
+    uint64_t now = mr__now();
     if (now < s->looked + LOOK_NS) return 0;
     if (now >= s->looked + AWAY_NS) s->active = now;
     s->looked = now;
+    if (!s->ended && supervisor_in_grace(&s->supervisor)) moved(s);
     sample_activity(s, now);
     if (s->o.idle) s->o.idle(s->o.idle_arg);
     if (!s->o.limit_ns || now < s->active + s->o.limit_ns) return 0;
@@ -323,11 +334,12 @@ static bool take_err(struct stream *s)
 /* One round: waits until something can be done and does it. */
 static int turn(struct stream *s, struct slice *in, struct buf *why)
 {
-    struct pollfd fds[3] = {{.fd = s->out, .events = POLLIN},
+    struct pollfd fds[4] = {{.fd = s->out, .events = POLLIN},
                             {.fd = in->n ? s->in : -1, .events = POLLOUT},
-                            {.fd = s->err, .events = POLLIN}};
+                            {.fd = s->err, .events = POLLIN},
+                            {.fd = s->ended ? -1 : s->supervisor.fd, .events = POLLIN}};
 
-    int ready = poll(fds, 3, patience(s)), rc = look(s, why);
+    int ready = poll(fds, 4, (int)(LOOK_NS / NS_PER_MS)), rc = look(s, why);
     if (ready < 0) return errno == EINTR ? rc : -errno;
     if (ready == 0 || rc < 0) return rc;
     if (fds[1].fd >= 0 && fds[1].revents) {
@@ -337,6 +349,10 @@ static int turn(struct stream *s, struct slice *in, struct buf *why)
             *in = slice_sub(*in, (size_t)w, in->n - (size_t)w);
         else if (errno != EAGAIN && errno != EINTR)
             close_fd(&s->in); /* EPIPE: it wants no more */
+    }
+    if (fds[3].revents) {
+        s->ended = true;
+        close_fd(&s->in);
     }
     if (fds[2].fd >= 0 && fds[2].revents) take_err(s);
     if (fds[0].fd >= 0 && fds[0].revents) return take_output(s, why);
@@ -350,35 +366,43 @@ int mr__stream_feed(struct stream *s, struct slice bytes, struct buf *why)
     return rc;
 }
 
-/* Its stderr is served until it has ended; what processes that it left behind write later is nobody's. */
-static int serve_err(struct stream *s, struct buf *why)
+/* Kills the processes that remain, and takes the rest of stderr. */
+static struct supervisor_outcome finish(struct stream *s)
 {
-    int pidfd = s->err < 0 && !watches(s) ? -1 : pidfd_open(s->pid, 0), rc = 0;
-
-    while (pidfd >= 0 && (s->err >= 0 || watches(s))) {
-        struct pollfd fds[2] = {{.fd = pidfd, .events = POLLIN}, {.fd = s->err, .events = POLLIN}};
-        int ready = poll(fds, 2, patience(s));
-        if (rc == 0 && (rc = look(s, why)) < 0) kill(s->pid, SIGKILL);
-        if (ready < 0) continue;
-        bool ended = fds[0].revents != 0;
-        /* Within reason: who writes without end is to be looked at, too. */
-        for (int i = 0; i < READS_MAX && take_err(s); i++) continue;
-        if (ended) break;
-    }
-    if (pidfd >= 0) close(pidfd);
-    close_fd(&s->err);
+    struct supervisor_outcome outcome = supervisor_finish(&s->supervisor);
+    for (int i = 0; i < READS_MAX && take_err(s); i++) continue;
     if (s->o.err_line) take_err_lines(s, true);
-    return rc;
+    return outcome;
 }
 
-/* 0, or -ETIME: it had to be killed. */
-static int wait_for(struct stream *s, int *status, struct buf *why)
+static int find_later(void *since, const struct mr_result *result)
 {
-    int rc = serve_err(s, why);
-    *status = 0;
-    while (waitpid(s->pid, status, 0) < 0 && errno == EINTR) {
-    }
-    return rc;
+    return !S_ISDIR(result->st->st_mode) && mr__mtime(result->st) > *(int64_t *)since ? -EINPROGRESS : 0;
+}
+
+/* The filesystem has its own clock, which a touch of the directory reveals. */
+static bool is_empty_or_changed_within(const char *results, uint64_t ns)
+{
+    struct stat now;
+    struct mr_tally tally;
+    if (utimensat(AT_FDCWD, results, NULL, 0) < 0 || stat(results, &now) < 0) return true;
+    int64_t since = mr__mtime(&now) - (int64_t)ns;
+    return mr__results_walk(results, find_later, &since, &tally) < 0 || tally.files == 0;
+}
+
+/* A process that opens a result for each write may have had none open, and another may not have begun to write. */
+static int report_overdue(const struct stream *s, const struct supervisor_outcome *outcome, struct buf *why)
+{
+    char *text = supervisor_overdue_text(outcome);
+    if (!text) return 0;
+    bool unfinished = outcome->writes_result ||
+                      (s->o.results && is_empty_or_changed_within(s->o.results, s->o.grace_ms / 2 * NS_PER_MS));
+    if (unfinished)
+        buf_printf(why, "a result was still being written: %s", text);
+    else if (s->o.overdue_warnings)
+        mr__warn(s->o.overdue_warnings, "%s", text);
+    free(text);
+    return unfinished ? -EINPROGRESS : 0;
 }
 
 static void stream_free(struct stream *s)
@@ -415,30 +439,22 @@ int mr__stream_close(struct stream *s, struct buf *why)
     int rc = 0;
 
     close_fd(&s->in);
-    while (rc == 0 && s->out >= 0) rc = turn(s, &nothing, why);
+    while (rc == 0 && (s->out >= 0 || !s->ended)) rc = turn(s, &nothing, why);
     if (rc < 0) {
         mr__stream_kill(s);
         return rc;
     }
-    int status;
-    rc = wait_for(s, &status, why);
-    if (s->o.status) *s->o.status = status;
-    if (rc == 0 && (!WIFEXITED(status) || WEXITSTATUS(status) != 0)) {
-        mr__wait_text(why, s->command, status);
-        rc = -ECHILD;
-    }
+    struct supervisor_outcome outcome = finish(s);
+    if (s->o.status) *s->o.status = outcome.status;
+    if (outcome.status) mr__wait_text(why, s->command, outcome.status);
+    rc = outcome.status ? -ECHILD : report_overdue(s, &outcome, why);
     stream_free(s);
     return rc;
 }
 
 void mr__stream_kill(struct stream *s)
 {
-    struct buf nothing = {0};
-    int status;
     if (!s) return;
-    s->o.limit_ns = 0;
-    s->o.idle = NULL;
-    kill(s->pid, SIGKILL);
-    wait_for(s, &status, &nothing);
+    finish(s);
     stream_free(s);
 }

@@ -12,6 +12,7 @@ struct stream_options {
     char *const *argv;                 /* if set, it runs without a shell, and `command` only names it */
     int *status;                       /* if set, it gets the wait status */
     bool pipefail;                     /* the shell runs with that option */
+    bool traced;                       /* a lack of space is reported on its stderr (trace.h) */
     const char *cwd;                   /* NULL: as it is */
     char *const *env;                  /* added to the environment: "NAME=value", NULL at the end; may be NULL */
     void (*line)(void *arg, struct slice line);    /* without LF */
@@ -30,6 +31,9 @@ struct stream_options {
     uint64_t activity_ns;              /* after this much silence, any work (activity.h) is progress; 0: never */
     void (*idle)(void *arg);           /* while we wait for it, several times a second; may be NULL */
     void *idle_arg;
+    uint64_t grace_ms;                 /* for the processes that outlive it (util/supervisor.h) */
+    struct buf *overdue_warnings;      /* if set, it gets one if such a process had to be ended */
+    const char *results;               /* if set, the directory of its results; its stdout is then only a log */
 };
 
 struct stream;
@@ -38,9 +42,10 @@ int mr__stream_open(const struct stream_options *o, struct stream **out, struct 
  * rest thrown away: 0. Errors are the system's. */
 int mr__stream_feed(struct stream *s, struct slice bytes, struct buf *why);
 /* Ends its input, hands out the rest of its output, waits for its end, frees. 0 if it exited with 0, else -ECHILD and
- * `why` names the command and how it ended; -EBADMSG: its last pair is cut off. */
+ * `why` names the command and how it ended; -EBADMSG: its last pair is cut off; -EINPROGRESS: a process
+ * had to be ended while it wrote a result. */
 int mr__stream_close(struct stream *s, struct buf *why);
-void mr__stream_kill(struct stream *s);            /* SIGKILL, wait, free; NULL is allowed */
+void mr__stream_kill(struct stream *s);            /* SIGKILL for all its processes, wait, free; NULL is allowed */
 /* "exited with status 1", "was killed by signal 9 (Killed)"; 127 and 126 are explained. */
 void mr__wait_text(struct buf *b, const char *command, int wait_status);
 

@@ -15,6 +15,8 @@
 #include <unistd.h>
 
 #include "mr/job/access.h"
+#include "mr/job/each.h"
+#include "mr/job/validate.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/task/each_task.h"
@@ -24,6 +26,8 @@
 #include "mr/task/part.h"
 #include "mr/task/private.h"
 #include "mr/task/skip.h"
+#include "mr/task/space.h"
+#include "mr/task/unkey.h"
 #include "mr/job/split.h"
 #include "mr/util.h"
 #include "util/fatal.h"
@@ -61,6 +65,7 @@ struct running {
     const struct task_place *at;
     struct task_result *result;
     bool *opens_input;
+    bool traced;
 };
 
 static void touch(void *arg)
@@ -123,6 +128,7 @@ static int map_split(struct running *r, struct collect *out, struct skip *skip)
     struct program_context c = context_of(r);
 
     c.skip = skip;
+    c.traced = skip ? skip->traced : r->traced;
     uint32_t start = skip ? skip->start.file : 0;
     if (skip) skip->file = 0;
     struct input_file first = mr__task_file(t, 0);
@@ -156,6 +162,7 @@ static int map_once(struct running *r, struct skip *skip, bool keep)
 
     if (skip) skip->trial = !keep;
     if (r->programs->combines && (comb->command || (comb->app && comb->app->combine))) o.combine = combine;
+    if (comb->command && mr__has_internal_keys(r->job)) o.combine = NULL;
     struct collect *out = mr__collect_new(&o);
     int rc = map_split(r, out, skip);
     if (rc == 0 && keep) {
@@ -215,17 +222,42 @@ static int run_each(struct running *r)
     return mr__each_run(r->job, r->task, &c, r->result);
 }
 
-static bool is_failure_of_command(int rc) { return rc == -ECHILD || rc == -ECANCELED; }
+static bool is_fault_of_file(const struct task *t, int rc)
+{
+    if (mr__is_fault_of_input(rc)) return access(t->path, R_OK) < 0;
+    return rc == -ECHILD || rc == -ECANCELED || rc == -ETIME || rc == -ESTALE;
+}
+
+static void pass_progress(void *arg, uint64_t bytes)
+{
+    const struct running *r = arg;
+    r->at->touch(r->at->arg, bytes);
+}
+
+/* The worker would end the whole task at the timeout. To skip the file, the task has to end the command itself. */
+static int map_with_timeout(struct running *r)
+{
+    struct task_place at = *r->at;
+    struct running timed = *r;
+    at.touch = pass_progress;
+    at.idle = touch;
+    at.arg = r;
+    timed.at = &at;
+    return map_once(r->at->idle ? r : &timed, NULL, true);
+}
 
 /* A whole file is one record, so it needs no search. It is bad if the command fails on it twice, and the task's output
- * is then that of a run which starts after the file. */
+ * is then that of a run which starts after the file. If the traced run fails differently, a third one decides. */
 static int map_or_skip_file(struct running *r, const struct skip_options *o)
 {
     struct task_result *result = r->result;
-    for (int tries = 0; tries < 2; tries++) {
+    uint32_t failures[3] = {0};
+    for (int tries = 0; tries < (failures[0] == failures[1] ? 2 : 3); tries++) {
+        r->traced = tries == 1;
         buf_clear(&result->why);
-        int rc = map_once(r, NULL, true);
-        if (!is_failure_of_command(rc)) return rc;
+        int rc = map_with_timeout(r);
+        if (!is_fault_of_file(r->task, rc)) return rc;
+        failures[tries] = crc32c(0, result->why.p, result->why.n);
         mr__counters_free(&result->counters);
     }
     result->counters.built_in[MR_SKIPPED] = 1;
@@ -275,6 +307,18 @@ static int copy_pairs(struct running *r, struct sorted *in, struct sink *out)
     return out->err ? out->err : in->err;
 }
 
+static int reduce_lines(struct running *r, struct sorted *keyed, struct sink *out)
+{
+    struct program_context c = context_of(r);
+    struct mr_unkey unkey;
+    struct sorted *in = mr__unkey_begin(&unkey, c.format, keyed);
+    const struct program *reduce = &r->programs->reduce;
+    int rc = reduce->command ? mr__program_reduce(reduce, PROGRAM_REDUCE, &c, in, out, &r->result->why)
+                             : copy_pairs(r, in, out);
+    mr__unkey_end(&unkey);
+    return rc;
+}
+
 static int reduce_pairs(struct running *r, struct sorted *stored, struct sink *out)
 {
     struct program_context c = context_of(r);
@@ -283,6 +327,7 @@ static int reduce_pairs(struct running *r, struct sorted *stored, struct sink *o
     struct heavy_watch watch;
 
     if (c.format->order.map_only) return copy_pairs(r, in, out);
+    if (c.format->order.removes_keys) return reduce_lines(r, in, out);
     r->result->counters.heavy = xcalloc(1, sizeof *r->result->counters.heavy);
     mr__heavy_begin(&watch, in, r->result->counters.heavy);
     int rc = mr__program_reduce(&r->programs->reduce, PROGRAM_REDUCE, &c, &watch.sorted, out, &r->result->why);
@@ -354,6 +399,8 @@ static int run_task(struct running r)
     int rc = mr__private_enter(&dirs, r.job, r.at->dir, name, &r.result->why);
     r.job = &dirs.job;
     if (rc == 0) rc = t->phase == SCHED_MAP ? run_map(&r) : run_reduce(&r);
+    if (rc == 0 && dirs.tmp && !r.job->format.each && r.result->counters.built_in[MR_SKIPPED])
+        rc = mr__space_check(dirs.tmp, min_u64(t->len, r.job->memory), &r.result->why);
     mr__private_leave(&dirs);
     free(name);
     return rc;
@@ -390,7 +437,7 @@ static int run_naming_input(struct running r)
 void mr__task_run(const struct job *j, const struct programs *p, const struct task *t, const struct task_place *at,
                   struct task_result *out)
 {
-    int rc = run_naming_input((struct running){j, p, t, at, out, NULL});
+    int rc = run_naming_input((struct running){j, p, t, at, out, NULL, false});
     if (rc == 0) return;
     if (out->outcome == TASK_DONE) out->outcome = TASK_FAILED;
     if (out->why.n == 0) buf_printf(&out->why, "%s", err_text(rc));

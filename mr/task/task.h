@@ -28,7 +28,7 @@ struct task {
 /* Returns a file of a map task, from 0. It borrows the task's strings. */
 static inline struct input_file mr__task_file(const struct task *t, uint32_t index)
 {
-    return index ? t->more[index - 1] : (struct input_file){t->path, t->size, t->mtime_ns, t->name_depth, t->name};
+    return index ? t->more[index - 1] : (struct input_file){t->path, t->size, t->mtime_ns, t->name_depth, t->name, 0};
 }
 
 static inline uint64_t mr__output_tag(uint32_t map, uint32_t attempt) { return (uint64_t)map << 32 | attempt; }

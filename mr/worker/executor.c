@@ -16,6 +16,7 @@
 #include "mr/job/msg.h"
 #include "mr/task/task.h"
 #include "mr/util.h"
+#include "util/supervisor.h"
 
 #define TOUCH_NS (100 * NS_PER_MS)
 #define HEAP_BLOCK_MAX (32 * MIB) /* the largest mmap threshold that the C library accepts */
@@ -145,7 +146,9 @@ int mr_executor(void)
     x.out = fcntl(1, F_DUPFD_CLOEXEC, 3);
     if (null < 0 || x.in < 0 || x.out < 0 || dup2(null, 0) < 0 || dup2(2, 1) < 0) return MR_EXIT_FAILED;
     close(null);
+    supervisor_reuse(true);
     while (rc == 0) rc = take_one(&x, &payload);
+    supervisor_reuse(false);
     buf_free(&payload);
     buf_free(&x.broken);
     mr__split_forget(&x.input);

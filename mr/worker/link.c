@@ -128,6 +128,7 @@ static int take_welcome(struct worker *w, struct slice payload)
     if (w->known) {
         w->job.memory = j.memory; /* --resume may set other limits, and the programs may have changed. */
         w->job.task_timeout_ns = j.task_timeout_ns;
+        w->job.format.grace_ms = j.format.grace_ms;
         w->job.beat_ns = j.beat_ns;
         w->job.format.skip_bad = j.format.skip_bad;
         w->job.umask = j.umask;
@@ -251,7 +252,8 @@ static void on_closed(struct conn *c, int err)
         mr__worker_stop(w, MR_EXIT_FAILED);
         return;
     }
-    mr__worker_end_task(w, false); /* a map task goes on: its output is as good for the next coordinator */
+    /* The next coordinator can use the output of a map task, but it runs the command of `mr each` again. */
+    mr__worker_end_task(w, w->job.format.each);
     if (w->seek_until == 0) w->seek_until = worker_now(w) + ORPHAN * silence_ns(w);
     worker_arm(w, &w->seek, worker_now(w) + SEEK_NS);
 }

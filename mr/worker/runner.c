@@ -121,6 +121,13 @@ static void kill_group(const struct process *p)
     kill(-p->pid, SIGKILL);
 }
 
+/* The executor and the supervisors of its commands share this pipe, so its end shows that all their processes are gone.
+ * A process that takes longer hangs in a filesystem, and cannot run again once it has been killed. */
+static void await_end(const struct process *p)
+{
+    while (poll(&(struct pollfd){.fd = p->err}, 1, REAP_MS) < 0 && errno == EINTR) continue;
+}
+
 static void let_go(struct runner *x)
 {
     struct process *p = x->process;
@@ -131,6 +138,7 @@ static void let_go(struct runner *x)
         io_child_kill(p->child, SIGKILL);
         io_child_release(p->child);
     }
+    await_end(p);
     process_free(p);
 }
 
@@ -385,6 +393,11 @@ void mr__runner_free(struct runner *x)
     if (!x) return;
     clock_disarm(clock_of(x), &x->timer);
     pid_t executor = x->process ? x->process->pid : 0;
+    if (executor && !x->busy) { /* At the end of its input, it waits for its supervisors. */
+        close(x->process->in);
+        x->process->in = -1;
+        await_end(x->process);
+    }
     let_go(x);
     if (executor) reap(executor);
     free(x->environment);

@@ -21,7 +21,7 @@ chmod +x map reduce
 python3 - "$QFS" <<'P'
 import json, os, signal, subprocess, sys, time
 TIMEOUT = 2                                     # --worker-timeout
-WHO = 'WORKER=$(cut -d" " -f4 "/proc/$PPID/stat") '      # the parent of the task's process
+WHO = 'WORKER=$(($(ps -o ppid= $(ps -o ppid= $PPID)))) '      # above the supervisor and the executor
 def ran():
     lines = [l.split() for l in open("ran").read().splitlines()]
     return [l for l in lines if len(l) == 4]    # a killed one may not know its worker any more

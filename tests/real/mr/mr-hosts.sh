@@ -135,7 +135,7 @@ on 1 "timeout 100 '$QFS' mr run --resume out --hosts host2:1 --workdir $WORK/wor
 
 say "with --attempts 1, a command whose worker dies does not start again"
 expect 1 "lets its command start only once" on 1 "$run --workers 1 --attempts 1 --reducers 0 \
-    --map 'echo >>starts; kill -9 \$(ps -o ppid= \$PPID); exec sleep 654'"
+    --map 'echo >>starts; kill -9 \$(ps -o ppid= \$(ps -o ppid= \$PPID)); exec sleep 654'"
 [ "$(wc -l <starts)" = 1 ] || die "the command started again"
 
 say "a firewall is named with host and port, and the job finishes"

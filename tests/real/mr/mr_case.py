@@ -17,6 +17,13 @@ def write(name, data, mode=0o644):
     path.chmod(mode)
 
 
+def edit_in_secret(name: str | Path, text: str) -> None:
+    """Keeps the file's inode and mtime."""
+    before = os.stat(name)
+    Path(name).write_text(text)
+    os.utime(name, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
 def script(name, body):
     write(name, f"#!/bin/sh\n{body}\n", 0o755)
 

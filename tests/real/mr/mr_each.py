@@ -11,7 +11,7 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from mr_case import JobCase, script, tool, write
+from mr_case import JobCase, edit_in_secret, script, tool, write
 
 COPY = ("--", "cp", "{}", "{out}")
 CONVERT = ("--", "./convert", "{}", "{out}")
@@ -110,6 +110,51 @@ class Names(EachCase):
         self.assertIn("is empty", self.said)
 
 
+class Selection(EachCase):
+    def setUp(self):
+        super().setUp()
+        for name in "a.jpg", "a.xmp", "B.JPG", "raw/c (1).jpg", "x.jpg/raw/d.png":
+            write(f"in/{name}", Path(name).name + "\n")
+
+    def test_patterns(self):
+        cases = {"--include=*.jpg": "ac", "--include=*.{JPG,png}": "Bd", "--include=*.png --include=B*": "Bd",
+                 "--exclude=raw": "Baa", "--exclude=/raw": "Baad", "--exclude=in/raw/": "Baad", "--include=raw/": "cd",
+                 "--include=**/*.jpg --exclude=x.jpg": "ac", "--include=*(1).jpg": "c", "--exclude=*/raw/*": "Baac"}
+        for options, initials in cases.items():
+            found = self.each(*options.split(), *COPY, how="--local").values()
+            self.assertEqual(bytes(sorted(data[0] for data in found)).decode(), initials, options)
+        self.each("--include", "a.jpg", "b.jpg", *COPY, status=2)
+
+    def test_the_summary_counts_the_rest_after_a_resume(self):
+        os.symlink("nowhere", "in/lost.xmp")
+        script("convert", "exit 1")
+        self.each("--include=*.jpg", *CONVERT, status=1)
+        script("convert", 'cp "$1" "$2"')
+        self.assertIn("4 files excluded (2 .xmp, 1 .JPG, 1 .png)", self.mr("each", "--resume=out"))
+
+    def test_lists(self):
+        lists = ["in/a.jpg\n\n./in/raw/c (1).jpg\nin/a.jpg\nin", "a.jpg\0raw/c (1).jpg\0",
+                 f'{os.getcwd()}/in/a.jpg \r\n"raw/c (1).jpg"\r\n'.encode("utf-16")]
+        for text in lists:
+            write("list", text)
+            self.assertEqual(set(self.each("--files-from=list", *COPY)), {"a.jpg", "raw/c (1).jpg"})
+            self.assertIn("3 files excluded", self.said)
+        for name in "missing", os.path.abspath("list"):
+            write("list", f"a.jpg\n{name}\n")
+            self.each("--files-from=list", *COPY, status=1)
+            self.assertIn("line 2 of --files-from list", self.said)
+        write("in/two\nlines", "x")
+        tool(os.environ["QFS"], "mr", "each", "--files-from=-", "--output=out", "--replace", *COPY,
+             data=b"in/two\nlines\0")
+        self.assertEqual(results(), {"in/two\nlines": b"x"})
+
+    def test_a_chain_selects_only_its_first_input(self):
+        write("list", "a.jpg\na.xmp\n")
+        self.assertEqual(self.job("--files-from=list", "--include=*.jpg", "--app=sort", "--then", "--app=sort"),
+                         b"a.jpg\n")
+        self.refused("before the first", "--app=sort", "--then", "--app=sort", "--exclude=a", status=2)
+
+
 class Commands(EachCase):
     def setUp(self):
         super().setUp()
@@ -135,7 +180,7 @@ class Commands(EachCase):
         self.assertIn("edits {} in place", self.said)
 
     def test_a_moved_input_outlives_its_attempt(self):
-        for ending, skips in itertools.product(["exit 1", "kill -9 $PPID"], [False, True]):
+        for ending, skips in itertools.product(["exit 1", "kill -9 $(ps -o ppid= $PPID)"], [False, True]):
             write("in/a", "only copy")
             script("convert", f'mv "$1" "$2"; {ending}')
             self.each(*["--skip-bad=1"] * skips, *CONVERT, status=0 if skips else 1)
@@ -156,14 +201,31 @@ class Commands(EachCase):
         self.each("--task-timeout=1", "--attempts=1", "--", "sleep", "100", status=1)
         self.assertRegex(self.said, "in/a: .*no progress")
 
+    def test_results_that_refer_to_their_own_path(self):
+        for body in 'head -c 2M /dev/zero > "$2"; echo "$2" >> "$2"', 'ln -sr "$1" "$2"', 'ln -s "$2.png" "$2"':
+            script("convert", body)
+            self.each(*CONVERT)
+            self.assertRegex(self.said, "warning: the (result|link) a .* temporary path")
+        script("convert", 'cd "${2%/*}"; mkdir d; ln -s "$1" source; ln -s ../source d/link')
+        self.assertEqual(self.each(*CONVERT), {"source": b"a", "d/link": b"a"})
+        self.assertNotIn("warning", self.said)
+
     def test_progress(self):
         write("in/b", "b")
         script("convert", 'grep a "$1" || until grep -s "1/2 files.* s left" .out.mr-*/now/progress; do sleep .1; done')
         self.assertIn(b"1/2 files", self.each("--json", "--", "./convert", "{}")["b"])
         self.assertEqual(json.loads(self.said.splitlines()[-1])["files"], 2)
 
+    def test_progress_of_publishing(self):
+        with subprocess.Popen(["timeout", "60", os.environ["FAILPOINTS"], "mr", "each", "--input=in", "--output=out",
+                               *COPY], stderr=subprocess.PIPE,
+                              env=dict(os.environ, QFS_MR_STOP="publisher:1:held:hang")) as job:
+            self.assertTrue(any(b"publishing: 0/1 files" in line and os.path.exists("held") for line in job.stderr))
+            os.remove("held")
+        self.assertEqual(results(), {"a": b"a"})
+
     def test_a_failed_attempt_leaves_nothing(self):
-        script("convert", 'cp "$1" "$2.$MR_ATTEMPT"; [ "$MR_ATTEMPT" = 2 ] || kill -9 "$PPID"')
+        script("convert", 'cp "$1" "$2.$MR_ATTEMPT"; [ "$MR_ATTEMPT" = 2 ] || kill -9 $(ps -o ppid= $PPID)')
         self.assertEqual(self.each(*CONVERT), {"a.2": b"a"})
 
 
@@ -234,9 +296,160 @@ class Failures(EachCase):
         self.assertEqual(published, {False, True})
 
     def test_a_fault_of_the_machine_skips_nothing(self):
-        for fault in "missing-program", "kill -9 $$", 'LC_ALL=C cat "$1" > /dev/full':
+        full = 'LC_ALL=C cat "$1" > /dev/full'
+        for fault in "missing-program", "kill -9 $$", full, f"({full}) 2>&1":
             script("convert", f'grep -qv bad "$1" || {fault}')
             self.each("--skip-bad=1", *CONVERT, status=1)
+            self.assertRegex(self.said, "failed on .*in/c: ")
+            self.mr("cancel", "out")
+
+    def test_a_hidden_lack_of_space_skips_nothing(self):
+        write("thread.py", "import threading\n"
+              "threading.Thread(target=open('/dev/full', 'wb', 0).write, args=[b'x']).start()")
+        for writer in "timeout 60 cp convert /dev/full", "python3 thread.py":
+            script("convert", f'grep -qv bad "$1" || {{ {writer} 2> /dev/null; exit 1; }}')
+            self.each("--skip-bad=1", *CONVERT, status=1)
+            self.assertIn("No space left", self.said)
+            self.mr("cancel", "out")
+
+    def test_mr_run_blames_no_record_for_a_lack_of_space(self):
+        script("map", "if grep -q bad; then cp map /dev/full 2> /dev/null; fi")
+        for kind in "lines", "files":
+            self.refused("No space left", "--map=./map", "--reducers=0", f"--input-format={kind}", "--skip-bad=1")
+        write("in/c", "a bad line of a log: No space left on device")
+        self.mr("run", "--local", "--input=in", "--output=out", "--map=! grep bad >&2", "--reducers=0", "--skip-bad=1")
+        self.assertIn("in/c\t", Path("out/_skipped").read_text())
+
+    def test_tracing_changes_no_verdict(self):
+        script("convert", """case $1 in
+            */a) mkdir a 2> /dev/null && exit 1; grep -q 'TracerPid:.0' /proc/$$/status || exit 2 ;;
+            */b) mkdir b 2> /dev/null && exit 1; trap '' TERM; kill 0; (sleep 1; cp "$1" "$2") & exit ;;
+            */c) ulimit -c 0; echo >> crashes; kill -SEGV $$ ;;
+            esac; cp "$1" "$2" """)
+        self.assertEqual(self.each("--skip-bad=3", *CONVERT), {"a": b"a", "b": b"b", "d": b"d"})
+        self.assertIn("signal 11", Path("out/_skipped").read_text())
+        self.assertEqual(Path("crashes").read_text(), "\n\n")
+
+    def test_an_odd_entry_costs_only_itself(self):
+        os.symlink("nowhere", "in/dangling")
+        os.symlink("loop", "in/loop")
+        os.mkfifo("in/pipe")
+        script("convert", 'case $1 in */a) echo >> in/d ;; */c) sleep 100 ;; esac; cp "$1" "$2"')
+        self.each(*CONVERT, status=1)
+        self.assertRegex(self.said, "in/dangling: .*--skip-bad")
+        self.assertEqual(set(self.each("--skip-bad=5", "--attempts=1", "--task-timeout=3", *CONVERT)), set("ab"))
+        self.assertRegex(Path("out/_skipped").read_text(), "in/c\t.*no progress.*\n.*in/d\t.*changed.*\n"
+                         ".*in/dangling\t.*\n.*in/loop\t.*\n.*in/pipe\t.*not a regular file\n")
+
+    def test_mr_run_skips_a_dangling_link(self):
+        os.symlink("nowhere", "in/dangling")
+        self.refused("in/dangling: .*--skip-bad", "--app=sort")
+        self.refused("reduce task 0 failed", "--map=cat", "--reduce=test -e ready && cut -f1", "--skip-bad=1")
+        write("ready", "")
+        self.assertIn("1 bad record left out", self.mr("run", "--resume=out", "--local"))
+        self.assertEqual(results(), {"part-00000": b"a\nb\nbad\nd\n"})
+        self.assertIn("in/dangling\t", Path("out/_skipped").read_text())
+
+    def test_converting_in_place_deletes_no_original(self):
+        os.rename("in", "out")
+        os.symlink("out", "in")
+        in_place = "--force", "--skip-bad=1", "--", "./convert", "{}", "{out}.new"
+        write("out/.raw/a", "raw")
+        self.assertIn(".raw/a", self.each(*in_place, status=1))
+        self.refused(".raw/a, which the job does not read", "--app=sort", "--then", "--app=sort", "--force")
+        shutil.rmtree("out/.raw")
+        self.assertEqual(set(self.each("--exclude=c", *in_place, status=1)), set("abcd"))
+        for command in ["true", "{}"], ["true", "{}", "{out}"], ["sh", "-c", "echo | tee out/late"]:
+            self.assertEqual(self.each("--force", "--", *command, status=1)["a"], b"a")
+        os.remove("out/late")
+        self.assertEqual(set(self.each(*in_place, status=1)), set("abcd"))
+        self.assertIn("out/c, which the job skips", self.said)
+        os.rename("out/c", "c")
+        self.mr("each", "--resume=out")
+        self.assertEqual(set(results()), {"a.new", "b.new", "d.new"})
+
+    def test_an_empty_input_deletes_no_result(self):
+        write("disk/e", "e")
+        before = self.each("--input=disk", *COPY)
+        os.remove("disk/e")
+        self.assertEqual(self.each("--force", *COPY, source="disk", status=1), before)
+        self.refused("no selected file", "--include=none", "--force", "--app=wc")
+        self.assertEqual(self.each("--input=disk", *COPY, status=1), before)
+        self.assertRegex(self.said, "disk is empty.*omit it")
+        self.assertEqual(set(self.each(*COPY)), set("abcd"))
+        self.each("--input=disk", *COPY)
+
+    def test_repeating_the_command_keeps_finished_files(self):
+        self.fail_on_c()
+        self.each("--", "false", "{}", status=1)
+        self.fail_on_c("--local")
+        write("in/c", "c")
+        write("in/0", "0")
+        edit_in_secret("in/a", "A")
+        self.assertEqual(self.each(*CONVERT), {"0": b"0", "a": b"A", "b": b"b", "c": b"c", "d": b"d"})
+        self.assertEqual(Path("ran").read_text(), "0acd")
+        self.assertEqual(len(glob.glob(".out.mr-*")), 1)
+
+    def test_a_changed_script_leaves_the_choice_to_the_user(self):
+        self.fail_on_c()
+        script("convert", 'echo new > "$2"')
+        self.each(*CONVERT, status=1)
+        tool(*shlex.split(re.search("to cancel: (.*)", self.said)[1]))
+        self.assertEqual(set(self.each(*CONVERT).values()), {b"new\n"})
+
+    def test_the_work_of_mr_run_outlives_later_failures(self):
+        script("reduce", 'echo >> ran; [ "$(wc -l < ran)" != 3 ] && cut -f1')
+        for first in [], ["--app=sort", "--then"]:
+            write("ran", "")
+            job = "--map=cat", "--reduce=./reduce", "--reducers=3", "--attempts=1"
+            self.refused("reduce task . failed", *first, *job)
+            for _ in range(2):
+                self.refused("an earlier run is kept", "--map=cat", "--reduce=false")
+            self.assertEqual(len(glob.glob(".out.mr-*")), 2)
+            self.mr("run", "--local", "--resume", re.search("or mr cancel: (.*)", self.said)[1])
+            self.assertEqual(Path("ran").read_text().count("\n"), 4)
+            self.assertEqual(sorted(b"".join(results().values()).split()), [b"a", b"b", b"bad", b"d"])
+            self.assertEqual(len(glob.glob(".out.mr-*")), 1)
+
+    def test_a_result_outlives_its_damaged_input(self):
+        write("in/trip/photo.raw", "good")
+        nightly = "--skip-bad=2", "--", "./convert", "{}", "{out.}-small.jpg"
+        self.each(*nightly)
+        write("in/trip/photo.raw", "bad")
+        os.remove("in/d")
+        for _ in range(2):
+            self.assertEqual(set(self.each(*nightly)), {"a-small.jpg", "b-small.jpg"})
+            self.assertEqual([file.read_text() for file in Path().glob("replaced-*/**/*.jpg")], ["good"])
+
+    def test_mr_run_skips_whole_files_that_change_or_hang(self):
+        script("map", 'case $MR_INPUT_FILE in */a) echo >> in/d; rm in/e ;; */c) sleep 100 ;; esac; cat; echo')
+        write("in/a", "a" * 9)
+        write("in/e", "e")
+        output = self.job("--map=./map", "--reducers=0", "--input-format=files", "--skip-bad=3", "--task-timeout=3",
+                          how="--workers=1")
+        self.assertEqual(output.split(), [b"a" * 9, b"b"])
+        self.assertRegex(Path("out/_skipped").read_text(), "in/c\t.*no progress.*\n.*in/d\t.*changed.*\n.*in/e\t")
+
+    def test_timeout_makes_an_endless_loop_a_bad_file(self):
+        script("convert", 'until grep -v bad "$1"; do sleep 0.1; done')
+        limited = "--", "timeout", "3", "./convert", "{}"
+        self.assertEqual(set(self.each("--skip-bad=1", "--attempts=1", *limited)), set("abd"))
+
+    def test_a_process_that_is_ended_before_it_writes_fails_its_file(self):
+        before = self.each(*COPY)
+        script("convert", '(sleep 100; cp "$1" "$2") &')
+        self.assertEqual(self.each("--grace=0", "--attempts=1", *CONVERT, status=1), before)
+        self.assertIn("--grace", self.said)
+
+    def test_finished_files_outlive_their_inputs(self):
+        self.fail_on_c()
+        shutil.rmtree("in")
+        os.mkdir("in")
+        self.each(*CONVERT, status=1)
+        write("in/e", "e")
+        self.assertEqual(set(self.each(*CONVERT)), {"e"})
+        kept = Path(re.search(r"results are kept in (\S+)", self.said)[1])
+        self.assertEqual({file.read_text() for file in kept.glob("*/*")}, set("ab"))
 
 
 unittest.main()

@@ -142,13 +142,14 @@ check_end(s, "resized", "a window that changes")
 print("a window that changes ... ok")
 
 # What is said meanwhile has a line of its own.
-s, code = on_terminal(slow("noted", mapper="sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || { kill -9 $(ps -o ppid= $PPID); exit 9; }; cat"), 80)
+s, code = on_terminal(slow("noted", mapper="sleep 0.3; test $MR_TASK != 3 || test $MR_ATTEMPT != 0 || { kill -9 $(ps -o ppid= $(ps -o ppid= $PPID)); exit 9; }; cat"), 80)
 assert code == 0 and any(re.match(r"warning: a worker on .* was killed by signal 9 .Killed.$", l) for l in s.lines), s.lines
 assert any(f == "" for _, f in s.frames)
 assert re.match(r"noted: .*; 0 attempts failed, 1 was lost with workers$", s.lines[-1]) and s.line == [], s.lines
 assert not [l for l in s.lines if re.search(" workers?  ", l)], s.lines
 print("a note while the bar is shown ... ok")
 
+signal.signal(signal.SIGINT, signal.SIG_DFL)
 for local in (False, True):
     def interrupt(screen, p, resize):
         if len(screen.frames) == 4:
@@ -158,7 +159,7 @@ for local in (False, True):
         at = args.index("--workers")
         args[at:at + 2] = ["--local"]
     s, code = on_terminal(args, 80, interrupt)
-    assert code == 1 and s.line == [], (code, s.line)
+    assert code == -signal.SIGINT and s.line == [], (code, s.line)
     assert "quorumfs mr: stopped by Ctrl-C" in s.lines, s.lines
     assert not [l for l in s.lines if re.search(" workers?  ", l)] and s.frames[-1][1] == "", (s.lines, s.frames[-1])
     assert not os.path.exists(f"stopped{local}")

@@ -23,6 +23,29 @@ class Combinations(JobCase):
         self.assertRegex(done.stderr, "quorumfs mr: .*--" if done.returncode else "warning: .*--", options)
         return False
 
+    def test_internal_keys_stay_internal(self):
+        write("in", "ant\t5\nbee\t70\ncat\t9\ncow\t9\n")
+        top = "--map=sort", "--sort-key=2,2nr"
+        self.assertEqual(self.job(*top, "--reduce=head -1", how="--workers=1"), b"bee\t70\n")
+        self.assertEqual(self.job(*top, "--reduce=head -1", "--combine=head -1", warning="not run"), b"bee\t70\n")
+        self.assertEqual(self.job(*top, "--reduce=identity", "--set=unique=1"), b"bee\t70\ncat\t9\nant\t5\n")
+        self.refused("second job", *top, "--reduce=sum")
+        self.assertRegex(self.job("--map=grep", "--set=pattern=bee", "--reduce=cat", warning="FILE:OFFSET"),
+                         b"^/[ -~]*/in:6:bee\t70\n$")
+        write("in", "10\n2\t\n3\n")
+        for setting in "numeric=1", "reverse=1", "reverse=0", "key=1", "key-bytes=1":
+            for reducer in "cat", "identity":
+                self.assertEqual(self.job("--map=sort", "--reduce", reducer, "--set", setting),
+                                 self.job("--app=sort", "--set", setting))
+
+    def test_built_in_reducers_after_sort_and_grep(self):
+        write("in", "aa1\nbb2\naa3\n")
+        self.assertEqual(self.job("--map=sort", "--set=key-bytes=2", "--reduce=sum"), b"aa\t4\nbb\t2\n")
+        self.assertEqual(self.job("--map=grep", "--set=pattern=a", "--reduce=sort", warning="FILE:OFFSET"),
+                         self.job("--app=grep", "--set=pattern=a"))
+        write("in", "x\t1\nx\t3\n")
+        self.assertEqual(self.job("--map=sort", "--set=key=1", "--reduce=ii"), b"x\t2 x\t1,x\t3\n")
+
     def test_programs_orders_and_formats(self):
         mappers = ["--map=cat"], ["--map=identity"], ["--map=sort"], ["--map=grep", "--set=pattern=."]
         reducers = {"cat": "cat", "identity": "cat", "sort": "cat", "gzip -n": "gzip -n"}
@@ -32,7 +55,7 @@ class Combinations(JobCase):
         for mapper, reducer, order, form in itertools.product(mappers, reducers, orders, ("lines", "raw")):
             agreed += self.agrees(f"{order} | {reducers[reducer]}", *mapper, f"--reduce={reducer}", *orders[order],
                                   f"--output-format={form}")
-        self.assertEqual(agreed, 33)
+        self.assertEqual(agreed, 41)
 
     def test_the_advice_gives_the_result_of_the_pipeline(self):
         cases = [  # input, pipeline, common options, options that differ from it, advised options

@@ -117,6 +117,12 @@ class Resume(JobCase):
         self.mr("run", "--resume=whole", "--workers=1", "--worker-timeout=10")
         self.assertEqual(parts("whole"), b"31\n13\n")
 
+    def test_jobs_of_release_0_6_0(self):
+        self.resume_jobs_of("0.6.0")
+        self.resume_job_with_files()
+        self.mr("each", "--resume=each", "--workers=1", "--worker-timeout=10")
+        self.assertEqual(tool("cat", "each/a", "each/album/b", "each/c", "converted"), b"A\nALBUM/B\nC\nc\n")
+
     def resume_job_with_files(self):
         tool("env", "REPAIRED=new", os.environ["QFS"], "mr", "run", "--resume=files", "--workers=1",
              "--worker-timeout=10")

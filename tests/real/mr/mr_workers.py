@@ -147,7 +147,8 @@ class Advice(WorkerCase):
         self.assertEqual(lines(), self.ALL)
 
     def test_resume_after_a_lost_worker(self):
-        self.job("--map=if mkdir once; then kill -9 $(ps -o ppid= $PPID); sleep 60; fi; cat", "--reducers=0",
+        self.job("--map=if mkdir once; then kill -9 $(ps -o ppid= $(ps -o ppid= $PPID)); sleep 60; fi; cat",
+                 "--reducers=0",
                  how="--workers=1", status=1)
         self.assertIn("--resume starts it again", self.said)
         self.mr("run", "--resume=out")
@@ -252,7 +253,7 @@ class Joining(WorkerCase):
 
     def test_a_killed_slot_is_replaced(self):
         workers = self.start("worker", "--wait", "--slots=2", self.unix)
-        kill = "if mkdir killed; then kill -9 $(ps -o ppid= $PPID); exit; fi; "
+        kill = "if mkdir killed; then kill -9 $(ps -o ppid= $(ps -o ppid= $PPID)); exit; fi; "
         self.finish(self.start_job("--listen", self.unix, "--map", kill + meeting(2), "--reducers=0",
                                    verb="coordinator"))
         self.assertIn("was replaced", self.finish(workers))

@@ -155,6 +155,8 @@ void fake_io_exit(struct io_child *c, int64_t status, int signum)
     c->ending = true;
     c->status = status;
     c->signum = signum;
+    if (c->err >= 0) close(c->err); /* The worker waits for the end of this pipe in real time. */
+    c->err = -1;
     fake_later(&c->loop->f, SOON, on_ended, c);
 }
 

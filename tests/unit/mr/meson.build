@@ -1,5 +1,5 @@
 mr_slow = ['sched', 'stream', 'job', 'resume', 'chain', 'syscalls']
-foreach name : ['format', 'lab', 'sched', 'split', 'table', 'sort', 'shuffle', 'collect', 'stream', 'program', 'taskmsg', 'output', 'words', 'text', 'pattern', 'job', 'journal', 'resume', 'chain', 'syscalls']
+foreach name : ['format', 'lab', 'sched', 'split', 'table', 'sort', 'shuffle', 'collect', 'stream', 'program', 'taskmsg', 'output', 'words', 'text', 'pattern', 'job', 'journal', 'manifest', 'resume', 'chain', 'syscalls']
   test('mr-' + name, executable('test_mr_' + name, 'test_mr_' + name + '.c', dependencies: [mr_dep, cmocka]),
     suite: [name == 'sched' ? 'optimized' : 'unit'] + (name in mr_slow ? ['slow'] : []), timeout: 300,
     env: ['QFS_SOURCE=' + meson.project_source_root()])

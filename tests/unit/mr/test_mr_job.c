@@ -337,7 +337,8 @@ static void one_task_alone(void **state)
 /* ---- deaths ---- */
 
 /* Commands that do harm the first time they run: to their worker (the parent of their executor), or by themselves. */
-#define WORKER "$(ps -o ppid= $PPID)"
+#define EXECUTOR "$(ps -o ppid= $PPID)"
+#define WORKER   "$(ps -o ppid= " EXECUTOR ")"
 #define ONCE   "test $MR_ATTEMPT != 0 || "
 
 static void harm(const char *map, const char *reduce, uint32_t workers)
@@ -369,7 +370,7 @@ static void killed_workers(void **state)
 
 static void killed_executors(void **state)
 {
-    harm("test $((MR_TASK % 3)) != 1 || " ONCE "kill -9 $PPID;", ONCE "kill -9 $PPID;", 2);
+    harm("test $((MR_TASK % 3)) != 1 || " ONCE "kill -9 " EXECUTOR ";", ONCE "kill -9 $PPID;", 2);
 }
 
 static void failing_attempts(void **state)
@@ -391,7 +392,7 @@ static void all_stood_still(void **state)
 {
     const char *inputs[] = {in_glob()};
     struct mr_options o = options(inputs, "out");
-    o.map = "test $MR_TASK != 0 || { w=" WORKER "; kill -STOP $w $PPID; sleep 3; kill -CONT $w $PPID; }; sleep 0.5; echo x";
+    o.map = "test $MR_TASK != 0 || { w=\"" WORKER " " EXECUTOR "\"; kill -STOP $w $PPID; sleep 3; kill -CONT $w $PPID; }; sleep 0.5; echo x";
     o.reduce = "cat";
     o.workers = 1;
     o.task_timeout_s = 2;

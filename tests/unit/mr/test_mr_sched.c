@@ -1432,5 +1432,6 @@ int main(void)
         cmocka_unit_test(random_jobs),
         cmocka_unit_test(many_tasks_are_a_short_text),
     };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
-/* witness.c - see witness.h. */
-#include "mr/sched/witness.h"
+/* blame.c - see blame.h. */
+#include "mr/sched/blame.h"
 
-#define WITNESSES_NEEDED 2U
+#define REPORTS_NEEDED 2U
 
 static struct machine_record *find(const struct machines *all, uint32_t id)
 {
@@ -27,28 +27,28 @@ bool mr__machine_is_broken(const struct machines *all, uint32_t machine)
     return m && m->broken;
 }
 
-static size_t position_of(const struct witnesses *task, uint32_t machine)
+static size_t position_of(const struct skip_reports *task, uint32_t machine)
 {
     size_t i = 0;
     while (i < task->n && task->v[i].machine != machine) i++;
     return i;
 }
 
-void mr__witness_add(struct witnesses *task, uint32_t machine, uint64_t skipped)
+void mr__blame_add(struct skip_reports *task, uint32_t machine, uint64_t skipped)
 {
     size_t at = position_of(task, machine);
     if (at == task->n) task->v = xrealloc(task->v, ++task->n * sizeof *task->v);
-    task->v[at] = (struct witness){machine, skipped};
+    task->v[at] = (struct skip_report){machine, skipped};
 }
 
-static uint64_t fewest_skipped(const struct witnesses *task)
+static uint64_t fewest_skipped(const struct skip_reports *task)
 {
     uint64_t fewest = UINT64_MAX;
     for (size_t i = 0; i < task->n; i++) fewest = min_u64(fewest, task->v[i].skipped);
     return fewest;
 }
 
-bool mr__witness_convict(const struct witnesses *task, struct machines *all, uint32_t *machine)
+bool mr__blame_convict(const struct skip_reports *task, struct machines *all, uint32_t *machine)
 {
     uint64_t fewest = fewest_skipped(task);
     for (size_t i = 0; i < task->n; i++) {
@@ -60,19 +60,19 @@ bool mr__witness_convict(const struct witnesses *task, struct machines *all, uin
     return false;
 }
 
-bool mr__witness_heard(const struct witnesses *task, uint32_t machine) { return position_of(task, machine) < task->n; }
+bool mr__blame_heard(const struct skip_reports *task, uint32_t machine) { return position_of(task, machine) < task->n; }
 
-bool mr__witnesses_suffice(const struct witnesses *task, const struct machines *all)
+bool mr__blame_is_settled(const struct skip_reports *task, const struct machines *all)
 {
     unsigned reliable = 0;
     for (size_t i = 0; i < task->n; i++) {
         const struct machine_record *m = find(all, task->v[i].machine);
         reliable += m && m->productive && !m->broken;
     }
-    return reliable >= WITNESSES_NEEDED;
+    return reliable >= REPORTS_NEEDED;
 }
 
-bool mr__witness_is_credible(const struct witnesses *task, const struct machines *all, uint32_t machine)
+bool mr__blame_is_credible(const struct skip_reports *task, const struct machines *all, uint32_t machine)
 {
     size_t at = position_of(task, machine);
     if (at == task->n || mr__machine_is_broken(all, machine)) return false;

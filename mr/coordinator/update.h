@@ -1,0 +1,35 @@
+/* update.h - `mr each --update`: an ordinary job over the files that need it, which publishes into an existing output.
+ *
+ * update_state.c keeps the lock and the manifest, update_plan.c chooses the files, and update_publish.c changes the
+ * output. Functions that return an int return 0, or a negative error and `why`, by default that of the run. */
+#ifndef QFS_MR_COORDINATOR_UPDATE_H
+#define QFS_MR_COORDINATOR_UPDATE_H
+
+#include "mr/coordinator/coord.h"
+#include "mr/coordinator/ticker.h"
+#include "mr/job/manifest.h"
+
+struct mr_update {
+    char *output, *directory; /* absolute; the second holds the lock and the manifest */
+    int lock, log;            /* -1 in a dry run */
+    struct mr_manifest *manifest;
+};
+
+/* Creates and locks the output, unless this is a dry run, and reads its manifest into r->update. */
+int mr__update_open(struct run *r, const char *output);
+void mr__update_close(struct mr_update *u);
+
+/* Stores the records durably, applies them to the manifest and empties the buffer. */
+int mr__update_append(struct mr_update *u, struct buf *records, struct buf *why);
+/* Writes the manifest without its outdated records. Returns 0 or a negative error. */
+int mr__update_compact(struct mr_update *u);
+
+/* Opens the output, removes the unchanged files from the plan, and lists the deleted inputs in it. */
+int mr__update_plan(struct run *r);
+/* Opens the output of a resumed job. */
+int mr__update_resume(struct run *r);
+
+/* Like mr__each_publish(). If some results conflict with other files, it publishes the rest and then fails. */
+int mr__update_publish(struct run *r, struct counters *all, struct mr_ticker *ticker, struct buf *why);
+
+#endif

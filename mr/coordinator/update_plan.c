@@ -1,0 +1,201 @@
+/* update_plan.c - compares the input and the output with the manifest (update.h). */
+#include "mr/coordinator/update.h"
+
+#include <stdlib.h>
+
+#include "mr/coordinator/losses.h"
+#include "mr/job/each.h"
+#include "mr/job/name_map.h"
+#include "mr/job/omitted.h"
+#include "mr/job/results.h"
+#include "mr/job/warning.h"
+#include "mr/util.h"
+
+struct comparison {
+    struct run *run;
+    struct omap *present; /* the files of the output, as struct mr_made encodes them */
+    struct omap *inputs;  /* the selected names */
+    struct buf listing;   /* the files of the output, apart from the job's records */
+    struct buf records;   /* for the manifest */
+    size_t of_old_scripts;
+};
+
+static int note_present(void *arg, const struct mr_result *file)
+{
+    struct comparison *c = arg;
+    size_t at = c->listing.n;
+    if (mr__is_output_record(file->name)) return 0;
+    mr__made_put(&c->listing, file->name, file->st);
+    mr__name_put(c->present, slice_after(buf_slice(&c->listing), at), 0);
+    return 0;
+}
+
+/* The checksum of an output without a manifest shows that a job made its files. Hidden ones may have been added. */
+static bool inherit(struct comparison *c, bool with_hidden)
+{
+    struct slice rest = buf_slice(&c->listing);
+    struct buf results = {0};
+    uint64_t checksum = 0;
+    for (struct mr_made made; mr__made_next(&rest, &made);) {
+        if (!with_hidden && (*made.name == '.' || strstr(made.name, "/."))) continue;
+        put_bytes(&results, made.encoded);
+        if (!made.is_directory) checksum += mr__results_hash(made.name, made.size);
+    }
+    bool sealed = mr__results_have_seal(c->run->update->output, checksum);
+    if (sealed) mr__manifest_put(&c->records, &(struct mr_manifest_entry){.input = "", .results = buf_slice(&results)});
+    buf_free(&results);
+    return sealed;
+}
+
+/* The listing may have ended early, at a directory of another user. */
+static bool has_result(struct comparison *c, const struct mr_made *made)
+{
+    if (mr__name_get(c->present, made->encoded, NULL)) return true;
+    char *path = str_printf("%s/%s", c->run->update->output, made->name);
+    struct buf now = {0}, restored = {0};
+    struct stat st;
+    bool exists = lstat(path, &st) == 0 && S_ISDIR(st.st_mode) == made->is_directory;
+    if (exists) mr__made_put(&now, made->name, &st);
+    mr__made_put_restored(&restored, made);
+    if (exists && !slice_eq(buf_slice(&now), made->encoded) && !slice_eq(buf_slice(&now), buf_slice(&restored))) {
+        exists = !c->run->job.force;
+        if (exists)
+            mr__warn(&c->run->plan.warnings,
+                     "%s has changed since the job made it, and is kept; delete it or add --force to make it again",
+                     path);
+    }
+    buf_free(&now);
+    buf_free(&restored);
+    free(path);
+    return exists;
+}
+
+static bool is_unchanged(struct comparison *c, const struct input_file *file)
+{
+    const struct job *j = &c->run->job;
+    struct mr_manifest_entry e;
+    if (!mr__manifest_find(c->run->update->manifest, mr__each_name(file), &e)) return false;
+    if (e.recipe != j->update.recipe || e.version != mr__each_version(file)) return false;
+    if (!mr__each_is_current(j, file, e.stamp, e.digest)) return false;
+    struct slice rest = e.results;
+    for (struct mr_made made; mr__made_next(&rest, &made);)
+        if (!has_result(c, &made)) return false;
+    c->of_old_scripts += e.scripts != j->update.scripts;
+    if (e.stamp == file->stamp) return true;
+    e.stamp = file->stamp; /* The next run need not read the file again. */
+    mr__manifest_put(&c->records, &e);
+    return true;
+}
+
+/* The manifest knows an input only by its name, so --skip-bad cannot choose between two. */
+static int collect_names(struct comparison *c)
+{
+    const struct plan *p = &c->run->plan;
+    for (uint64_t i = 0, first; i < p->files_n; i++) {
+        struct slice name = slice_str(mr__each_name(&p->files[i]));
+        if (mr__name_get(c->inputs, name, &first)) {
+            buf_printf(&c->run->why, "%s and %s have the same name; give --input a directory above both",
+                       p->files[first].path, p->files[i].path);
+            return -EEXIST;
+        }
+        mr__name_put(c->inputs, name, i);
+    }
+    return 0;
+}
+
+static void drop_unchanged(struct comparison *c, struct mr_ticker *ticker)
+{
+    struct plan *p = &c->run->plan;
+    uint32_t kept = 0;
+    check(p->splits_n == p->files_n);
+    for (size_t i = 0; i < p->files_n; i++) {
+        struct input_file file = p->files[i];
+        if (is_unchanged(c, &file)) {
+            p->bytes -= file.size;
+            free(file.path);
+        } else {
+            p->splits[kept] = (struct split){.file = kept, .len = file.size};
+            p->files[kept++] = file;
+        }
+        mr__ticker_count(ticker);
+    }
+    p->unchanged_n = p->files_n - kept;
+    p->files_n = p->splits_n = c->run->job.maps = kept;
+    if (c->of_old_scripts)
+        mr__warn(&p->warnings,
+                 "the command's script has changed, but the earlier results of %zu file%s are kept; name the script "
+                 "with --file to make them again whenever it changes",
+                 c->of_old_scripts, c->of_old_scripts == 1 ? "" : "s");
+}
+
+/* A file that is merely not selected or cannot be reached, as below a dangling link, has not been deleted. */
+static bool is_missing(const char *root, const char *name)
+{
+    char *path = str_printf("%s/%s", root, name);
+    struct stat st;
+    bool is_parent = false;
+    int rc;
+    while ((rc = lstat(path, &st)) < 0 && (errno == ENOENT || errno == ENOTDIR) && strlen(path) > strlen(root)) {
+        *strrchr(path, '/') = 0;
+        is_parent = true;
+    }
+    bool missing = !*path || (rc == 0 && (is_parent ? stat(path, &st) == 0 : S_ISDIR(st.st_mode)));
+    free(path);
+    return missing;
+}
+
+static int find_deleted(struct comparison *c)
+{
+    struct run *r = c->run;
+    char **roots = mr__string_vector(buf_slice(&r->plan.roots));
+    struct mr_manifest_entry e;
+    for (size_t cursor = 0; mr__manifest_next(r->update->manifest, &cursor, &e);) {
+        bool deleted = *e.input && !mr__name_get(c->inputs, slice_str(e.input), NULL);
+        for (size_t i = 0; deleted && roots[i]; i++) deleted = is_missing(roots[i], e.input);
+        if (deleted) buf_append(&r->plan.deleted, e.input, strlen(e.input) + 1);
+    }
+    free(roots);
+    if (!r->job.update.deletes || !r->plan.deleted.n || (r->plan.files_n && !r->plan.empty_input)) return 0;
+    mr__plan_explain_lack(&r->plan, r->update->output, &r->why);
+    return -ENOENT;
+}
+
+static int compare(struct comparison *c, struct mr_ticker *ticker)
+{
+    struct run *r = c->run;
+    struct mr_manifest_entry first;
+    struct mr_tally tally;
+    int rc = collect_names(c);
+    if (rc == 0) rc = find_deleted(c);
+    if (rc < 0) return rc;
+    bool listed = mr__results_walk(r->update->output, note_present, c, &tally) == 0;
+    if (listed && !mr__manifest_next(r->update->manifest, &(size_t){0}, &first) && !inherit(c, true)) inherit(c, false);
+    drop_unchanged(c, ticker);
+    return mr__update_append(r->update, &c->records, &r->why);
+}
+
+int mr__update_plan(struct run *r)
+{
+    struct comparison c = {.run = r, .present = omap_new(), .inputs = omap_new()};
+    struct mr_ticker *ticker = mr__ticker_start("comparing", r->plan.files_n, NULL);
+    char *valid = mr__jobdir_path(r->o->output, r->job.id, &r->why);
+    r->job.update.recipe = mr__fingerprint_recipe(&r->job);
+    r->job.update.scripts = mr__fingerprint_scripts(&r->job);
+    int rc = valid ? mr__losses_check_apart(&r->plan, r->o->output, &r->why) : -EINVAL;
+    if (rc == 0) rc = mr__update_open(r, r->o->output);
+    if (rc == 0) rc = compare(&c, ticker);
+    mr__ticker_stop(ticker);
+    omap_free(c.present);
+    omap_free(c.inputs);
+    buf_free(&c.listing);
+    buf_free(&c.records);
+    free(valid);
+    return rc;
+}
+
+int mr__update_resume(struct run *r)
+{
+    if (r->job.update.recipe == mr__fingerprint_recipe(&r->job)) return mr__update_open(r, r->place.output);
+    buf_printf(&r->why, "a --file has changed since this update began; repeat its command instead of resuming it");
+    return -ESTALE;
+}

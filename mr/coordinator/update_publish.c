@@ -1,0 +1,369 @@
+/* update_publish.c - brings the results of an update into its output (update.h).
+ *
+ * 1. Each finished input is accepted, unless one of its results would destroy a file that the job cannot make again.
+ * 2. The manifest records both the old and the new results of those inputs, without a recipe.
+ * 3. Obsolete results are removed, and the new ones are linked into the output.
+ * 4. The manifest records the new results with their recipe.
+ *
+ * After a crash, the next run therefore knows every file that the job may have made, and repeats these inputs. Their
+ * attempts are still whole, so it need not run the command again (leftovers.h). */
+#include "mr/coordinator/update.h"
+
+#include <stdlib.h>
+
+#include "mr/coordinator/each_job.h"
+#include "mr/coordinator/update_files.h"
+#include "mr/job/access.h"
+#include "mr/job/each.h"
+#include "mr/job/name_map.h"
+#include "mr/job/omitted.h"
+#include "mr/job/results.h"
+#include "mr/util.h"
+
+#define CONFLICTS_SHOWN 10U
+
+/* What becomes of the results of one input. */
+struct change {
+    struct mr_manifest_entry old;
+    enum { STAYS, ORPHANED, DELETED, REMADE, INHERITED } fate;
+    uint32_t task;    /* if it is remade */
+    struct buf fresh; /* its results afterwards, unless they stay */
+};
+
+struct publication {
+    struct run *run;
+    struct mr_editor *editor;
+    struct change *changes;
+    size_t changes_n;
+    struct omap *by_input;
+    struct omap *files, *directories; /* the names that the output will have, and the change that owns each */
+    struct omap *disposable;          /* encoded results that may be replaced */
+    size_t conflicts_n;
+    struct buf conflicts;
+    struct buf *why;
+};
+
+static bool stays(const struct change *c) { return c->fate == STAYS || c->fate == ORPHANED; }
+
+/* ---- deciding ---- */
+
+static struct change *change_of(struct publication *p, const char *input)
+{
+    uint64_t at = p->changes_n;
+    if (mr__name_get(p->by_input, slice_str(input), &at)) return &p->changes[at];
+    if ((at & (at + 1)) == 0) p->changes = xrealloc(p->changes, 2 * (at + 1) * sizeof *p->changes);
+    p->changes[p->changes_n++] = (struct change){.fate = *input ? STAYS : INHERITED};
+    mr__manifest_find(p->run->update->manifest, input, &p->changes[at].old);
+    mr__name_put(p->by_input, slice_str(input), at);
+    return &p->changes[at];
+}
+
+static int list_result(void *list, const struct mr_result *result)
+{
+    mr__made_put(list, result->name, result->st);
+    return 0;
+}
+
+static int collect(struct publication *p)
+{
+    const struct run *r = p->run;
+    struct mr_manifest_entry e;
+    struct mr_each_walk walk = {.visit = list_result};
+    int rc = 0;
+    for (size_t cursor = 0; mr__manifest_next(r->update->manifest, &cursor, &e);) change_of(p, e.input);
+    for (size_t at = 0; at < r->plan.deleted.n; at += strlen((char *)r->plan.deleted.p + at) + 1)
+        change_of(p, (char *)r->plan.deleted.p + at)->fate = r->job.update.deletes ? DELETED : ORPHANED;
+    for (uint32_t task = 0; task < r->plan.files_n && rc == 0; task++) {
+        if (r->of_maps[task].built_in[MR_SKIPPED]) continue;
+        struct change *c = change_of(p, mr__each_name(&r->plan.files[task]));
+        c->fate = REMADE;
+        c->task = task;
+        walk.arg = &c->fresh;
+        rc = mr__each_walk(r, task, &walk, p->why);
+    }
+    if (walk.has_other_owners) mr__access_warn_of_owners(r->place.output);
+    return rc;
+}
+
+static struct omap *names_like(const struct publication *p, const struct mr_made *made)
+{
+    return made->is_directory ? p->directories : p->files;
+}
+
+static bool is_claimed(const struct publication *p, const struct mr_made *made)
+{
+    return mr__name_get(names_like(p, made), slice_str(made->name), NULL);
+}
+
+static void claim(struct publication *p, const struct change *c, struct slice results)
+{
+    for (struct mr_made made; mr__made_next(&results, &made);)
+        mr__name_put(names_like(p, &made), slice_str(made.name), (uint64_t)(c - p->changes));
+}
+
+static void mark_disposable(struct publication *p, struct slice results)
+{
+    struct buf restored = {0};
+    for (struct mr_made made; mr__made_next(&results, &made); buf_clear(&restored)) {
+        mr__made_put_restored(&restored, &made);
+        mr__name_put(p->disposable, made.encoded, 0);
+        mr__name_put(p->disposable, buf_slice(&restored), 0);
+    }
+    buf_free(&restored);
+}
+
+static bool is_disposable(const struct publication *p, const char *name, const struct stat *st)
+{
+    struct buf encoded = {0};
+    mr__made_put(&encoded, name, st);
+    bool found = mr__name_get(p->disposable, buf_slice(&encoded), NULL);
+    buf_free(&encoded);
+    return found;
+}
+
+static int check_disposable(void *arg, const struct mr_result *file)
+{
+    const struct publication *p = arg;
+    return is_disposable(p, file->path + strlen(p->run->place.output) + 1, file->st) ? 0 : -ENOTEMPTY;
+}
+
+static bool has_only_disposable(struct publication *p, const char *name)
+{
+    struct mr_tally tally;
+    char *path = str_printf("%s/%s", p->run->place.output, name);
+    int rc = mr__results_walk(path, check_disposable, p, &tally);
+    free(path);
+    return rc == 0;
+}
+
+/* Returns why the result cannot be published, or NULL. The caller frees it. */
+static char *find_conflict(struct publication *p, const char *attempt, const struct mr_made *made)
+{
+    struct slice name = slice_str(made->name);
+    struct stat st;
+    uint64_t at;
+    if (mr__is_output_record(made->name)) return str_printf("is a file of the job itself; --exclude the input");
+    bool claimed =
+        mr__name_get(p->files, name, &at) || (!made->is_directory && mr__name_get(p->directories, name, &at));
+    const struct change *owner = claimed ? &p->changes[at] : NULL;
+    if (owner && owner->fate != ORPHANED)
+        return str_printf("is also a result of %s; rename one of them", owner->old.input);
+    int rc = mr__editor_look(p->editor, made->name, &st);
+    if (rc < 0) return rc == -ENOENT ? NULL : str_printf("cannot be examined: %s", err_text(rc));
+    if (S_ISDIR(st.st_mode) && made->is_directory) return NULL;
+    if (is_disposable(p, made->name, &st) && (!S_ISDIR(st.st_mode) || has_only_disposable(p, made->name))) return NULL;
+    bool both_files = !S_ISDIR(st.st_mode) && !made->is_directory;
+    if (both_files && (p->run->job.force || mr__editor_has_same(p->editor, attempt, made->name))) return NULL;
+    if (owner) return str_printf("is a result of the deleted input %s; remove it, or add --delete", owner->old.input);
+    return str_printf("was made or changed by something else; move it away%s",
+                      both_files ? ", or add --force to replace it" : "");
+}
+
+static void accept_or_refuse(struct publication *p, struct change *c)
+{
+    char *attempt = mr__each_directory(p->run, c->task), *conflict = NULL;
+    struct slice rest = buf_slice(&c->fresh);
+    struct mr_made made;
+    while (!conflict && mr__made_next(&rest, &made)) conflict = find_conflict(p, attempt, &made);
+    if (conflict && p->conflicts_n++ < CONFLICTS_SHOWN)
+        buf_printf(&p->conflicts, "\n  %s: %s/%s %s", c->old.input, p->run->place.output, made.name, conflict);
+    if (conflict) c->fate = STAYS;
+    claim(p, c, conflict ? c->old.results : buf_slice(&c->fresh));
+    free(conflict);
+    free(attempt);
+}
+
+/* The inputs of inherited results are not known, so --delete needs a run in which every input has succeeded. */
+static void settle_inherited(struct publication *p, struct change *c, bool skipped)
+{
+    const struct run *r = p->run;
+    bool complete = !skipped && !p->conflicts_n && !r->job.selects && !r->job.format.flat && !r->plan.empty_input;
+    struct slice rest = c->old.results;
+    if (r->job.update.deletes && complete && rest.n) return;
+    for (struct mr_made made; mr__made_next(&rest, &made);) {
+        struct slice name = slice_str(made.name);
+        if (!mr__name_get(p->files, name, NULL) && !mr__name_get(p->directories, name, NULL))
+            put_bytes(&c->fresh, made.encoded);
+    }
+    if (c->fresh.n == c->old.results.n) c->fate = STAYS;
+    claim(p, c, buf_slice(&c->fresh));
+}
+
+static void decide(struct publication *p, bool skipped)
+{
+    for (size_t i = 0; i < p->changes_n; i++) {
+        const struct change *c = &p->changes[i];
+        struct slice rest = c->old.results;
+        if (c->fate == ORPHANED) claim(p, c, rest);
+        if (!stays(c)) mark_disposable(p, rest);
+    }
+    for (size_t i = 0; i < p->changes_n; i++)
+        if (p->changes[i].fate == STAYS) claim(p, &p->changes[i], p->changes[i].old.results);
+    for (size_t i = 0; i < p->changes_n; i++)
+        if (p->changes[i].fate == REMADE) accept_or_refuse(p, &p->changes[i]);
+    settle_inherited(p, change_of(p, ""), skipped);
+}
+
+/* ---- changing the output ---- */
+
+static int record(struct publication *p, bool final)
+{
+    const struct run *r = p->run;
+    struct buf records = {0}, results = {0};
+    int rc = mr__jobdir_mine(&r->place);
+    if (rc < 0) return rc;
+    for (size_t i = 0; i < p->changes_n; i++) {
+        const struct change *c = &p->changes[i];
+        if (stays(c)) continue;
+        buf_clear(&results);
+        if (!final) put_bytes(&results, c->old.results);
+        if (final || c->fate == REMADE) put_bytes(&results, buf_slice(&c->fresh));
+        struct mr_manifest_entry e = {.input = c->old.input, .results = buf_slice(&results)};
+        if (final && c->fate == REMADE) {
+            e.stamp = r->plan.files[c->task].stamp;
+            e.version = mr__each_version(&r->plan.files[c->task]);
+            e.digest = r->digests[c->task];
+            e.recipe = r->job.update.recipe;
+            e.scripts = r->job.update.scripts;
+        }
+        mr__manifest_put(&records, &e);
+    }
+    buf_free(&results);
+    return mr__update_append(r->update, &records, p->why);
+}
+
+static int remove_obsolete(struct publication *p, const struct mr_made *made)
+{
+    struct stat st;
+    int rc = is_claimed(p, made) ? -ENOENT : mr__editor_look(p->editor, made->name, &st);
+    if (rc == -ENOENT || (rc == 0 && S_ISDIR(st.st_mode) != made->is_directory)) return 0;
+    if (rc == 0 && is_disposable(p, made->name, &st))
+        rc = mr__editor_remove(p->editor, made);
+    else if (rc == 0)
+        mr__say("warning: %s/%s is obsolete, but is kept because it has changed since the job made it",
+                p->run->place.output, made->name);
+    if (rc < 0) buf_printf(p->why, "cannot remove %s/%s: %s", p->run->place.output, made->name, err_text(rc));
+    return rc;
+}
+
+/* The reverse order empties a directory before its turn. */
+static int remove_old(struct publication *p, const struct change *c)
+{
+    struct slice rest = c->old.results;
+    struct buf stack = {0};
+    struct mr_made made;
+    int rc = 0;
+    while (mr__made_next(&rest, &made)) buf_append(&stack, &made, sizeof made);
+    for (; rc == 0 && stack.n; stack.n -= sizeof made) {
+        memcpy(&made, stack.p + stack.n - sizeof made, sizeof made);
+        rc = remove_obsolete(p, &made);
+    }
+    buf_free(&stack);
+    return rc;
+}
+
+static int install_fresh(struct publication *p, const struct change *c, struct mr_ticker *ticker)
+{
+    char *attempt = mr__each_directory(p->run, c->task);
+    struct slice rest = buf_slice(&c->fresh);
+    int rc = 0;
+    for (struct mr_made made; rc == 0 && mr__made_next(&rest, &made);) {
+        check(is_claimed(p, &made));
+        rc = mr__editor_install(p->editor, attempt, &made, p->why);
+    }
+    mr__ticker_count(ticker);
+    free(attempt);
+    return rc;
+}
+
+/* Makes the counters of the output describe all of it. Returns false if this run changes no result. */
+static bool count_output(const struct publication *p, struct counters *all)
+{
+    struct mr_tally tally = {0};
+    bool changed = false;
+    for (uint64_t i = 0, owner; i < p->changes_n; i++) {
+        const struct change *c = &p->changes[i];
+        struct slice rest = stays(c) ? c->old.results : buf_slice(&c->fresh);
+        changed |= !stays(c);
+        for (struct mr_made made; mr__made_next(&rest, &made);) {
+            if (!mr__name_get(p->files, slice_str(made.name), &owner) || owner != i) continue;
+            tally.files++;
+            tally.bytes += made.size;
+            tally.checksum += mr__results_hash(made.name, made.size);
+        }
+    }
+    all->built_in[MR_OUTPUT_LINES] = tally.files;
+    all->built_in[MR_OUTPUT_BYTES] = tally.bytes;
+    mr__results_seal(all, tally.checksum);
+    return changed;
+}
+
+static int write_summary(struct publication *p, struct counters *all)
+{
+    struct buf text = {0};
+    uint64_t skipped;
+    bool changed = count_output(p, all) || !mr__results_counter(p->run->place.output, "skipped_records", &skipped) ||
+                   skipped != all->built_in[MR_SKIPPED];
+    mr__counters_json(&text, all);
+    int rc = changed ? mr__editor_write(p->editor, "_counters", buf_slice(&text), p->why) : 0;
+    buf_free(&text);
+    if (rc == 0)
+        rc = all->skipped.n ? mr__editor_write(p->editor, "_skipped", buf_slice(&all->skipped), p->why)
+                            : mr__editor_remove(p->editor, &(struct mr_made){.name = "_skipped"});
+    return rc < 0 || p->conflicts_n ? rc : mr__editor_write(p->editor, "_SUCCESS", slice_str(""), p->why);
+}
+
+static int apply(struct publication *p, struct counters *all, struct mr_ticker *ticker)
+{
+    int rc = record(p, false);
+    for (size_t i = 0; i < p->changes_n && rc == 0; i++)
+        if (!stays(&p->changes[i])) rc = remove_old(p, &p->changes[i]);
+    for (size_t i = 0; i < p->changes_n && rc == 0; i++)
+        if (p->changes[i].fate == REMADE) rc = install_fresh(p, &p->changes[i], ticker);
+    if (rc == 0) rc = write_summary(p, all);
+    if (rc == 0) rc = mr__editor_sync(p->editor);
+    if (rc == 0) rc = record(p, true);
+    if (rc == 0 && mr__manifest_is_bloated(p->run->update->manifest))
+        (void)!mr__update_compact(p->run->update); /* The longer log serves as well. */
+    return rc;
+}
+
+static int explain(const struct publication *p, int rc)
+{
+    if (rc < 0 && mr__jobdir_mine(&p->run->place) == -ESTALE) {
+        buf_clear(p->why);
+        return -ESTALE;
+    }
+    if (rc < 0 && p->why->n == 0) buf_printf(p->why, "cannot update %s: %s", p->run->place.output, err_text(rc));
+    if (rc < 0 || p->conflicts_n == 0) return rc;
+    buf_printf(p->why, "the output was updated, except for %zu input%s:%.*s", p->conflicts_n,
+               p->conflicts_n == 1 ? "" : "s", (int)p->conflicts.n, p->conflicts.p);
+    return -EEXIST;
+}
+
+int mr__update_publish(struct run *r, struct counters *all, struct mr_ticker *ticker, struct buf *why)
+{
+    struct publication p = {.run = r,
+                            .editor = mr__editor_new(&r->place),
+                            .by_input = omap_new(),
+                            .files = omap_new(),
+                            .directories = omap_new(),
+                            .disposable = omap_new(),
+                            .why = why};
+    int rc = collect(&p);
+    if (rc == 0) {
+        mr__each_warn_if_empty(r, all);
+        decide(&p, all->built_in[MR_SKIPPED] > 0);
+        rc = apply(&p, all, ticker);
+    }
+    rc = explain(&p, rc);
+    for (size_t i = 0; i < p.changes_n; i++) buf_free(&p.changes[i].fresh);
+    free(p.changes);
+    omap_free(p.by_input);
+    omap_free(p.files);
+    omap_free(p.directories);
+    omap_free(p.disposable);
+    buf_free(&p.conflicts);
+    mr__editor_free(p.editor);
+    return rc;
+}

@@ -1,0 +1,117 @@
+/* select.c - see select.h. */
+#include "mr/job/select.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+
+#include "mr/util.h"
+
+#define EXTENSION_BYTES  12U
+#define EXTENSIONS_SHOWN 8U
+
+static const char *skip_prefix(const char *text, const char *prefix)
+{
+    return mr__starts_with(slice_str(text), slice_str(prefix)) ? text + strlen(prefix) : text;
+}
+
+/* Rewrites the shell's {a,b} and ** as extended patterns of fnmatch(3). A final slash stands for all below it. */
+static char *extend(const char *pattern)
+{
+    struct buf out = {0};
+    unsigned depth = 0;
+    for (const char *p = pattern; *p; p++) {
+        if (*p == '\\' && p[1]) {
+            buf_append(&out, p++, 2);
+        } else if (*p == '{' && strchr(p, '}') && p[strcspn(p, ",}")] == ',') {
+            buf_printf(&out, "@(");
+            depth++;
+        } else if (depth && (*p == ',' || *p == '}')) {
+            put_u8(&out, *p == ',' ? '|' : ')');
+            depth -= *p == '}';
+        } else if (skip_prefix(p, "**/") != p) {
+            buf_printf(&out, "?(*/)");
+            p += 2;
+        } else {
+            if (*p == '(') put_u8(&out, '\\');
+            put_u8(&out, (uint8_t)*p);
+        }
+    }
+    if (out.n && out.p[out.n - 1] == '/') put_u8(&out, '*');
+    put_u8(&out, 0);
+    return (char *)out.p;
+}
+
+/* Tries the pattern on `text` and on each directory that leads to it. */
+static bool matches_start(const char *pattern, const char *text, int flags)
+{
+    char *copy = str_printf("%s", text);
+    bool found = fnmatch(pattern, copy, flags) == 0;
+    for (char *slash; !found && (slash = strrchr(copy, '/'));) {
+        *slash = 0;
+        found = fnmatch(pattern, copy, flags) == 0;
+    }
+    free(copy);
+    return found;
+}
+
+static bool matches(const char *given, const char *path, const char *name)
+{
+    int flags = FNM_EXTMATCH | (strstr(given, "**") ? 0 : FNM_PATHNAME);
+    bool anchored = *skip_prefix(given, ".") == '/';
+    char *pattern = extend(skip_prefix(given, "./"));
+    bool names_path = strchr(given, '/') && *given != '*';
+    bool found = names_path && matches_start(pattern, skip_prefix(path, "./"), flags);
+    while (!found && name) {
+        found = matches_start(skip_prefix(pattern, "/"), name, flags);
+        const char *slash = strchr(name, '/');
+        name = slash && !anchored ? slash + 1 : NULL;
+    }
+    free(pattern);
+    return found;
+}
+
+static bool is_excluded(const struct mr_selection *s, const char *path, const char *name)
+{
+    for (size_t i = 0; i < s->excludes_n; i++)
+        if (matches(s->excludes[i], path, name)) return true;
+    return false;
+}
+
+bool mr__select_takes(const struct mr_selection *s, const char *path, const char *name)
+{
+    bool included = s->includes_n == 0;
+    for (size_t i = 0; i < s->includes_n && !included; i++)
+        included = matches(s->includes[i], path, strchr(s->includes[i], '/') ? name : basename(name));
+    return included && !is_excluded(s, path, name);
+}
+
+bool mr__select_excludes_directory(const struct mr_selection *s, const char *path, const char *name)
+{
+    char *inside = str_printf("%s/", path);
+    bool excluded = is_excluded(s, inside, inside + strlen(path) - strlen(name));
+    free(inside);
+    return excluded;
+}
+
+void mr__select_count(struct omap *extensions, const char *path)
+{
+    const char *dot = strrchr(basename(path), '.');
+    struct slice key = slice_str(dot && strlen(dot) <= EXTENSION_BYTES ? dot : "without an extension"), before;
+    uint8_t count[sizeof(uint64_t)];
+    store_u64(count, omap_get(extensions, key, &before) ? load_u64(before.p) + 1 : 1);
+    omap_put(extensions, key, slice_of(count, sizeof count));
+}
+
+void mr__select_describe(struct omap *extensions, struct buf *out)
+{
+    struct omap_iter it;
+    for (unsigned shown = 0; shown < EXTENSIONS_SHOWN && omap_seek(&it, extensions, slice_str(".")); shown++) {
+        struct omap_iter most = it;
+        while (omap_next(&it))
+            if (load_u64(omap_iter_value(&it).p) > load_u64(omap_iter_value(&most).p)) most = it;
+        buf_printf(out, "%s%llu ", shown ? ", " : "", (unsigned long long)load_u64(omap_iter_value(&most).p));
+        text_escape(out, omap_iter_key(&most), "");
+        omap_del(extensions, omap_iter_key(&most));
+    }
+    if (omap_count(extensions)) buf_printf(out, " and others");
+}

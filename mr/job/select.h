@@ -1,0 +1,20 @@
+/* select.h - the patterns of --include and --exclude, and the account of the files that were not selected. */
+#ifndef QFS_MR_JOB_SELECT_H
+#define QFS_MR_JOB_SELECT_H
+
+#include "base/base.h"
+#include "mr/settings.h"
+
+/* `path` is the file as the user would write it, and `name` is its part below the input directory. */
+bool mr__select_takes(const struct mr_selection *s, const char *path, const char *name);
+
+/* Returns true if --exclude covers everything in this directory. */
+bool mr__select_excludes_directory(const struct mr_selection *s, const char *path, const char *name);
+
+/* Counts a file under its extension. */
+void mr__select_count(struct omap *extensions, const char *path);
+
+/* Appends the most frequent extensions, as in "12 .xmp, 3 .JPG", and removes them from the map. */
+void mr__select_describe(struct omap *extensions, struct buf *out);
+
+#endif

@@ -1,0 +1,72 @@
+/* The manifest of `mr each --update`: later records win, and damage or a hostile name ends the log. */
+#include "mr/job/manifest.h"
+#include "tests/unit/mr/test_mr.h"
+
+static void put(struct buf *log, const char *input, uint64_t recipe, const char *result)
+{
+    struct buf list = {0};
+    if (result) mr__made_put(&list, result, &(struct stat){.st_mode = S_IFREG, .st_size = 3});
+    mr__manifest_put(log, &(struct mr_manifest_entry){.input = input, .recipe = recipe, .results = buf_slice(&list)});
+    buf_free(&list);
+}
+
+/* Applies the log, which must leave only the input "a" with this result. */
+static void expect(struct buf *log, bool intact, const char *result)
+{
+    struct mr_manifest *m = mr__manifest_new();
+    struct mr_manifest_entry e;
+    struct mr_made made;
+    size_t cursor = 0;
+    assert_int_equal(mr__manifest_apply(m, log), intact);
+    assert_true(mr__manifest_next(m, &cursor, &e));
+    assert_false(mr__manifest_next(m, &cursor, &e));
+    assert_true(mr__manifest_find(m, "a", &e));
+    assert_true(mr__made_next(&e.results, &made));
+    assert_string_equal(made.name, result);
+    assert_int_equal(made.size, 3);
+    mr__manifest_free(m);
+}
+
+static void later_records_win(void **state)
+{
+    struct buf log = {0};
+    put(&log, "b", 1, "b");
+    put(&log, "a", 1, "old");
+    put(&log, "a", 0, ".../..new");
+    put(&log, "b", 0, NULL);
+    expect(&log, true, ".../..new");
+}
+
+static void damage_ends_the_log(void **state)
+{
+    struct buf record = {0}, log = {0};
+    put(&record, "a", 1, "new");
+    for (size_t at = 1; at < record.n; at++) {
+        put(&log, "a", 1, "old");
+        buf_append(&log, record.p, at);
+        expect(&log, false, "old");
+        put(&log, "a", 1, "old");
+        put_bytes(&log, buf_slice(&record));
+        log.p[log.n - at] ^= 1;
+        expect(&log, false, "old");
+    }
+    buf_free(&record);
+}
+
+static void names_stay_inside_the_output(void **state)
+{
+    const char *const names[] = {"..", "../x", "x/../../y", "/x", "x//y", "."};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        struct buf log = {0};
+        put(&log, "a", 1, "old");
+        put(&log, "a", 1, names[i]);
+        expect(&log, false, "old");
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(later_records_win), cmocka_unit_test(damage_ends_the_log),
+                                       cmocka_unit_test(names_stay_inside_the_output)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
