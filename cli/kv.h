@@ -6,7 +6,7 @@
 
 struct kv_args {
     const char *spec, *from, *to, *encoding;
-    uint64_t timeout_ms, limit;
+    uint64_t timeout_ms, limit, grace_ms;
     bool absent, sizes, json, zero, exact, replace, values;
     int plain_operands; /* those before "--", including the verb */
     struct scope *scope;
@@ -17,6 +17,8 @@ struct kv_args {
 int kv_full_key(const struct kv_args *a, struct slice given, struct buf *out);
 /* The same for a key that may be created. It refuses one that would hide the snapshots. */
 int kv_new_key(const struct kv_args *a, struct slice given, struct buf *out);
+/* Warns if the user probably means a path in the current directory, where keys do not start. */
+void kv_warn_of_relative_key(const struct kv_args *a, const char *given);
 /* Returns a key of the cluster as the user knows it. */
 static inline struct slice kv_shown_key(const struct kv_args *a, struct slice key)
 {

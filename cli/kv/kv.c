@@ -125,10 +125,12 @@ int kv_explain(struct slice key, int status, bool changed)
     case -EFBIG:
         return fail(EXIT_FAILED, "%.*s is larger than 4 MiB: read it through a mount", n, k);
     case -EDQUOT:
-        return fail(EXIT_FAILED, "%.*s: %s: delete something, or raise the limit with `quorumfs volume set`", n, k, err_text(status));
+        return fail(EXIT_FAILED, "%.*s: %s: delete something, or raise the limit with `quorumfs volume set` or `quorumfs quota set`", n, k, err_text(status));
     case -ENOSPC:
         return fail(EXIT_FAILED, "%.*s: the nodes' disks are nearly full: delete files or snapshots (see `quorumfs snapshot list`), "
-                                 "or give them more space", n, k);
+                                 "or give them more space; `quorumfs status` says if it is their memory instead", n, k);
+    case QE_STANDBY:
+        return fail(EXIT_FAILED, "%s; give a full path in its mount, such as /mnt/quorumfs/latest/%.*s", err_text(status), n, k);
     case QE_SESSION:
         return fail(EXIT_UNREACHABLE, "%.*s: %s", n, k, err_text(status));
     case -ETIMEDOUT:
@@ -272,6 +274,8 @@ static const struct option_row options[] = {
     {"-l", OPTION_ON, FIELD(sizes), "list: add sizes", .verbs = "list"},
     {"-0, --null", OPTION_ON, FIELD(zero), "list, watch: end each key with a NUL", .verbs = "list watch"},
     {"--exact", OPTION_ON, FIELD(exact), "watch: follow a single key", .verbs = "watch"},
+    {"--grace TIME", OPTION_TIME, FIELD(grace_ms),
+     "watch: wait this long for the processes that COMMAND leaves behind (default: 30s)", .verbs = "watch"},
     {"--encoding NAME", OPTION_TEXT, FIELD(encoding), "txn: the script's encoding (default: UTF-8, or as a byte order mark says)",
      .verbs = "txn"},
     {0},
@@ -302,7 +306,7 @@ static int (*const verbs[])(struct cli_client *c, const struct kv_args *a, int a
 
 int cmd_kv(int argc, char **argv)
 {
-    struct kv_args a = {.timeout_ms = 30000, .limit = UINT64_MAX};
+    struct kv_args a = {.timeout_ms = 30000, .limit = UINT64_MAX, .grace_ms = UINT64_MAX};
     struct parsed_line parsed;
     int result = options_parse(&command_line, argc, argv, &a, &parsed);
     if (result) return result;

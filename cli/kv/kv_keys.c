@@ -1,6 +1,11 @@
 /* kv_keys.c - converts the keys that a user gives to the keys of the cluster. */
 #include "cli/kv.h"
 #include "admin/client/scope.h"
+#include "base/format.h"
+#include "util/file.h"
+#include "util/text.h"
+
+#include <stdlib.h>
 
 static int locate_key(struct scope *scope, struct slice given, struct buf *out)
 {
@@ -29,6 +34,26 @@ int kv_full_key(const struct kv_args *a, struct slice given, struct buf *out)
     }
     put_bytes(out, given);
     return 0;
+}
+
+void kv_warn_of_relative_key(const struct kv_args *a, const char *given)
+{
+    char here[PATH_MAX];
+    uint64_t ino;
+    if (!given[0] || given[0] == '/') return;
+    char *first = str_printf("%.*s", (int)strcspn(given, "/"), given);
+    char *top = str_printf("%s/%s", a->scope->root, first), *absolute = file_absolute(given);
+    if (scope_locate(a->scope, first, here) == 0 && strcmp(here, top) != 0 &&
+        (scope_look_up(a->scope, here, &ino) == 0 || scope_look_up(a->scope, top, &ino) == -ENOENT)) {
+        struct buf quoted = {0};
+        text_shell_quote(&quoted, absolute);
+        fail(EXIT_OK, "warning: '%s' starts at the top of the mount; for the current directory, write %.*s",
+             text_show(slice_str(given)).text, (int)quoted.n, (const char *)quoted.p);
+        buf_free(&quoted);
+    }
+    free(absolute);
+    free(top);
+    free(first);
 }
 
 int kv_new_key(const struct kv_args *a, struct slice given, struct buf *out)

@@ -1,24 +1,49 @@
 /* kv_trigger.c - `quorumfs kv watch PREFIX -- COMMAND`: runs a command at the start and after changes.
  *
- * A run starts only when the watch has begun, so each change is either visible to that run or causes another. */
-#include "cli/kv.h"
-
+ * The watch reports the contents of keys. The change feed adds links, directories and attributes, once the cluster has
+ * the formats of 0.4.0. A run starts only when both have begun, so each change is either visible to that run or causes
+ * another. */
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "admin/client/identity.h"
+#include "admin/client/scope.h"
+#include "cli/kv/kv_reach.h"
+#include "util/supervisor.h"
+
+#define POLL_NS     (20 * NS_PER_MS) /* between polls, so that a busy cluster sends its changes in batches */
+#define RETRY_NS    NS_PER_S
+#define TOUCHED_MAX 1000000U
+
 struct trigger {
-    struct io_loop *loop;
-    char *const *command;
-    bool begun, due, running;
-    uint64_t runs;
-    int ended;    /* why the watch has ended, or 0 */
-    int run_code; /* of the last run */
+    struct cli_client *client;
+    struct kv_watch watch;
+    bool begun;
+    int ended; /* why the watch has ended, or 0 */
+
+    struct kv_reach reach;
+    struct kv_call call;
+    struct timer timer;
+    struct kv_feed_cursor cursor; /* zero without a subscription */
+    uint64_t feed_root;
+    bool calling, feed_tried;
+    bool stale;              /* The reach must be scanned again. */
+    struct buf touched;      /* u64 inodes whose attributes were set */
+    struct omap *attributes; /* such an inode to a hash of its attributes */
+
+    uint64_t seen; /* The last run saw all changes up to this revision. */
+    bool due;
 };
+
+/* ---- the watch ---- */
 
 static void on_event(struct kv_watch *watch, const struct kv_event *event)
 {
     struct trigger *t = watch->arg;
-    t->due = true;
-    io_loop_stop(t->loop);
+    t->due |= event->revision > t->seen;
+    io_loop_stop(t->client->loop);
 }
 
 static void on_moved(struct kv_watch *watch)
@@ -26,7 +51,7 @@ static void on_moved(struct kv_watch *watch)
     struct trigger *t = watch->arg;
     if (t->begun) return;
     t->begun = t->due = true;
-    io_loop_stop(t->loop);
+    io_loop_stop(t->client->loop);
 }
 
 static void on_ended(struct kv_watch *watch, int err, uint64_t from, struct slice why)
@@ -34,59 +59,207 @@ static void on_ended(struct kv_watch *watch, int err, uint64_t from, struct slic
     struct trigger *t = watch->arg;
     if (err != QE_GONE) fail(EXIT_FAILED, "the watch ended: %.*s", (int)why.n, (const char *)why.p);
     t->ended = err;
-    t->begun = t->due = false;
-    io_loop_stop(t->loop);
+    t->begun = false;
+    io_loop_stop(t->client->loop);
 }
 
-static void on_exited(void *arg, int64_t status, int signum)
+static void start_watch(struct trigger *t)
 {
-    struct trigger *t = arg;
-    t->running = false;
-    t->run_code = status || signum ? EXIT_FAILED : EXIT_OK;
-    if (signum) fail(EXIT_OK, "warning: %s was ended by signal %d", t->command[0], signum);
-    if (status) fail(EXIT_OK, "warning: %s exited with code %d", t->command[0], (int)status);
-    io_loop_stop(t->loop);
+    t->ended = 0;
+    t->watch = (struct kv_watch){.key = t->reach.key,
+                                 .prefix = !t->reach.args->exact,
+                                 .event = on_event,
+                                 .moved = on_moved,
+                                 .ended = on_ended,
+                                 .arg = t};
+    kv_watch(t->client->kv, &t->watch);
 }
 
-static int start_run(struct trigger *t)
+/* ---- the change feed ---- */
+
+static void take_changes(struct trigger *t, struct slice page)
 {
-    struct io_child *child;
-    const struct io_child_options options = {.argv = t->command,
-                                             .stdin_fd = -1,
-                                             .stdout_fd = STDOUT_FILENO,
-                                             .stderr_fd = STDERR_FILENO,
-                                             .die_with_parent = true,
-                                             .exited = on_exited,
-                                             .arg = t};
-    int err = io_spawn(t->loop, &options, &child);
-    if (err) return fail(EXIT_FAILED, "cannot run %s: %s", t->command[0], err_text(err));
-    t->running = true;
+    struct reader in = reader_of(page);
+    t->cursor.revision = get_u64(&in);
+    t->cursor.position = get_u64(&in);
+    for (struct kv_change change; !t->stale && kv_change_next(&in, &change);) {
+        if (!kv_reach_includes(&t->reach, &change)) continue;
+        if (kv_reach_is_altered_by(&change))
+            t->stale = t->due = true;
+        else if (change.kind == KV_CHANGE_ATTRIBUTES && t->touched.n < TOUCHED_MAX * sizeof change.ino)
+            put_u64(&t->touched, change.ino);
+        else
+            t->due |= change.next.revision > t->seen;
+    }
+}
+
+static void poll_after(struct trigger *t, uint64_t ns)
+{
+    struct clock *clock = io_clock(t->client->loop);
+    clock_arm(clock, &t->timer, clock_now(clock) + ns);
+}
+
+static void on_feed_reply(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct trigger *t = call->arg;
+    t->calling = false;
+    if (reply->status == -EINTR) return;
+    if (reply->status < 0) {
+        t->cursor.revision = 0;
+    } else if (call->op.code == KV_FEED_POLL) {
+        take_changes(t, reply->data);
+    } else {
+        t->cursor = (struct kv_feed_cursor){reply->index + 1, 0};
+        t->stale = t->due = true;
+    }
+    t->feed_tried = true;
+    poll_after(t, reply->status < 0 && reply->status != QE_GONE ? RETRY_NS : POLL_NS);
+    io_loop_stop(t->client->loop);
+}
+
+static void poll_feed(struct timer *timer)
+{
+    struct trigger *t = timer->arg;
+    t->call = (struct kv_call){.op.code = KV_FEED_SUBSCRIBE, .done = on_feed_reply, .arg = t};
+    if (t->cursor.revision) t->call.op = kv_op_feed_poll(kv_client_session(t->client->kv), t->feed_root, t->cursor);
+    t->calling = kv_client_level(t->client->kv) >= LEVEL_0_4;
+    if (t->calling)
+        kv_call(t->client->kv, &t->call);
+    else
+        on_feed_reply(&t->call, &(struct kv_reply){.status = -EOPNOTSUPP});
+}
+
+static void pause_feed(struct trigger *t)
+{
+    if (t->calling) kv_cancel(t->client->kv, &t->call);
+    clock_disarm(io_clock(t->client->loop), &t->timer);
+}
+
+static uint64_t hash_attributes(struct cli_client *c, uint64_t ino)
+{
+    struct kv_reply reply;
+    struct buf names = {0}, value = {0};
+    if (cli_call(c, &(struct kv_op){.code = KV_GETATTR, .ino = ino}, 0, &reply, NULL) < 0) return 0;
+    const struct fs_attr *attr = &reply.attr;
+    const uint64_t fields[] = {attr->mode, attr->uid, attr->gid, attr->flags, (uint64_t)attr->mtime};
+    uint64_t hash = hash64(0, fields, sizeof fields);
+    if (attr->has_xattr) cli_call(c, &(struct kv_op){.code = KV_LISTXATTR, .ino = ino}, 0, NULL, &names);
+    for (size_t at = 0; at < names.n; buf_clear(&value)) {
+        struct slice name = slice_of(names.p + at, strnlen((const char *)names.p + at, names.n - at));
+        cli_call(c, &(struct kv_op){.code = KV_GETXATTR, .ino = ino, .name = name}, 0, NULL, &value);
+        put_bytes(&value, name);
+        hash = hash64(hash, value.p, value.n);
+        at += name.n + 1;
+    }
+    buf_free(&names);
+    buf_free(&value);
+    return hash;
+}
+
+/* Setting the same attributes again is no change. Otherwise a command such as `chmod -R` would cause its next run. */
+static void compare_attributes(struct trigger *t)
+{
+    struct buf inodes = t->touched;
+    t->touched = (struct buf){0};
+    if (omap_count(t->attributes) > TOUCHED_MAX) {
+        omap_free(t->attributes);
+        t->attributes = omap_new();
+    }
+    for (struct reader in = reader_of(buf_slice(&inodes)); reader_left(&in);) {
+        struct slice ino = get_bytes(&in, sizeof(uint64_t)), known;
+        uint64_t hash = hash_attributes(t->client, load_u64(ino.p));
+        t->due |= !omap_get(t->attributes, ino, &known) || !slice_eq(known, slice_of(&hash, sizeof hash));
+        omap_put(t->attributes, ino, slice_of(&hash, sizeof hash));
+    }
+    buf_free(&inodes);
+}
+
+/* ---- a run ---- */
+
+/* The changes during a scan are judged after it, by the new reach. */
+static void prepare_run(struct trigger *t)
+{
+    struct kv_reply now;
+    bool known = cli_call(t->client, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, 0, &now, NULL) >= 0;
+    t->seen = known ? now.index : 0;
     t->due = false;
-    t->runs++;
+    if (!t->stale) return;
+    pause_feed(t);
+    kv_reach_scan(&t->reach);
+    t->stale = false;
+    if (t->cursor.revision && t->cursor.revision <= t->seen) t->cursor = (struct kv_feed_cursor){t->seen + 1, 0};
+    poll_after(t, 0);
+}
+
+static void stop_loop(void *loop) { io_loop_stop(loop); }
+
+static struct supervisor_outcome run(struct io_loop *loop, uint64_t grace_ms, char *const *command)
+{
+    struct supervisor supervisor;
+    int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    const struct supervisor_options options = {.kind = SUPERVISE_TRIGGER,
+                                               .execute = supervisor_execvp,
+                                               .request = slice_of(command, sizeof *command),
+                                               .streams = {nothing, STDOUT_FILENO, STDERR_FILENO},
+                                               .grace_ms = grace_ms == UINT64_MAX ? SUPERVISOR_GRACE_MS : grace_ms};
+    int err = supervisor_start(&supervisor, &options);
+    close(nothing);
+    if (err) return (struct supervisor_outcome){.exec_error = err};
+    struct io_watch *ending = io_watch_readable(loop, supervisor.fd, stop_loop, loop);
+    while (!supervisor_ends_within(&supervisor, 0)) io_loop_run(loop);
+    io_watch_stop(ending);
+    return supervisor_finish(&supervisor);
+}
+
+/* Returns an exit code if the watch cannot continue. A signal that came during the run ends the process. */
+static int conclude_run(const struct supervisor_outcome *outcome, const char *program)
+{
+    char *overdue = supervisor_overdue_text(outcome);
+    if (overdue) fail(EXIT_OK, "warning: %s", overdue);
+    free(overdue);
+    if (outcome->signal) raise(outcome->signal);
+    if (outcome->exec_error) return fail(EXIT_FAILED, "cannot run %s: %s", program, err_text(outcome->exec_error));
+    if (WIFSIGNALED(outcome->status))
+        fail(EXIT_OK, "warning: %s was ended by signal %d", program, WTERMSIG(outcome->status));
+    else if (outcome->status)
+        fail(EXIT_OK, "warning: %s exited with code %d", program, WEXITSTATUS(outcome->status));
     return 0;
+}
+
+static int await_change(struct trigger *t)
+{
+    for (;;) {
+        compare_attributes(t);
+        if (t->ended == QE_GONE) start_watch(t);
+        if (t->ended) return EXIT_FAILED;
+        if (t->due && t->begun && t->feed_tried) return 0;
+        if (!t->touched.n) io_loop_run(t->client->loop);
+    }
 }
 
 int kv_trigger(struct cli_client *c, const struct kv_args *a, struct slice key, char *const *command)
 {
-    struct trigger t = {.loop = c->loop, .command = command};
-    const struct kv_watch from_now = {
-        .key = key, .prefix = !a->exact, .event = on_event, .moved = on_moved, .ended = on_ended, .arg = &t};
-    struct kv_watch watch = from_now;
+    struct trigger t = {.client = c, .reach = {.client = c, .args = a, .key = key}, .feed_root = FS_ROOT_INO};
+    struct supervisor_outcome last = {0};
     if (a->from || a->json || a->zero) return usage_error("kv", "--from, --json and -0 do not apply with a COMMAND");
     int code = kv_connect(c, a);
     if (code) return code;
-    kv_watch(c->kv, &watch);
-    while (t.running || (!code && t.runs < a->limit)) {
-        if (t.running || !(t.ended || t.due)) {
-            io_loop_run(t.loop);
-        } else if (t.ended == QE_GONE) {
-            t.ended = 0;
-            watch = from_now;
-            kv_watch(c->kv, &watch);
-        } else {
-            code = t.ended ? EXIT_FAILED : start_run(&t);
-        }
+    if (cli_identity_volume()[0]) scope_look_up(a->scope, a->scope->root, &t.feed_root);
+    t.attributes = omap_new();
+    t.timer = (struct timer){.fire = poll_feed, .arg = &t};
+    start_watch(&t);
+    poll_after(&t, 0);
+    for (uint64_t runs = 0; !code && runs < a->limit; runs++) {
+        code = await_change(&t);
+        if (code) break;
+        prepare_run(&t);
+        last = run(c->loop, a->grace_ms, command);
+        code = conclude_run(&last, command[0]);
     }
-    kv_watch_cancel(c->kv, &watch);
-    return code ? code : t.run_code;
+    pause_feed(&t);
+    kv_watch_cancel(c->kv, &t.watch);
+    kv_reach_free(&t.reach);
+    omap_free(t.attributes);
+    buf_free(&t.touched);
+    return code ? code : last.status ? EXIT_FAILED : EXIT_OK;
 }

@@ -20,18 +20,25 @@ def map_file(fd):
     return mappings[0][:]
 
 
-def store_and_sync():
+def store():
     mappings[0][:] = b"bad"
+
+
+def store_and_sync():
+    store()
     mappings[0].flush()
 
 
 names = {frozen: "frozen", idle: "idle", killed: "killed"}
-for name in "data", "journal", "mapped":
+for name in "data", "journal", "mapped", "index", "flushed":
     Path(healthy, name).write_text("old")
 holders = {mount: Process(f"{mount}/{name}") for mount, name in names.items()}
 rivals = {mount: Process(f"{healthy}/{name}") for mount, name in names.items()}
 writer, reader, mapper = Process(f"{frozen}/data"), Process(f"{frozen}/data"), Process(f"{frozen}/mapped")
 expect(mapper.call(map_file, mapper.fd), b"old")
+indexers = {name: Process(f"{frozen}/{name}") for name in ("index", "flushed")}
+for indexer in indexers.values():
+    expect(indexer.call(map_file, indexer.fd), b"old")
 cached = reader.call(os.open, f"{frozen}/journal", os.O_RDONLY)
 expect(reader.call(os.pread, cached, 3, 0), b"old")
 
@@ -48,8 +55,12 @@ expect(holders[idle].lock("posix", UNLOCK), "ok")
 holders[idle].fd, rivals[idle].fd = holders[idle].open(f"{idle}/fresh"), rivals[idle].open(f"{healthy}/fresh")
 expect(holders[idle].lock("posix", WRITE), "ok")
 expect(holders[idle].lock("posix", UNLOCK), "ok")
+for indexer in indexers.values():
+    indexer.call(store)
 for mount, number in (frozen, signal.SIGSTOP), (idle, signal.SIGSTOP), (killed, signal.SIGKILL):
     signal_mount(mount, number)
+flusher = indexers["flushed"]  # The kernel writes its page back before the mount knows of the loss.
+flusher.start(os.posix_fadvise, flusher.fd, 0, 0, os.POSIX_FADV_DONTNEED)
 writer.start(os.pwrite, writer.fd, b"bad", 0)
 reader.start(os.pread, reader.fd, 3, 0)
 expect([entry["state"] for entry in listing() if entry["path"] == "fresh"], ["unknown"])
@@ -57,7 +68,8 @@ for mount in frozen, idle:
     rivals[mount].start(lock, rivals[mount].fd, "posix", WRITE, True)
 for rival in rivals.values():
     expect(rival.result(), "ok")
-Path(healthy, "data").write_text("new")
+for name in "data", *indexers:
+    Path(healthy, name).write_text("new")
 for mount in frozen, idle:
     signal_mount(mount, signal.SIGCONT)
 
@@ -84,6 +96,14 @@ for _ in range(50):
     expect(reader.call(os.pread, cached, 3, 0), "EIO")
 
 print("--- new descriptors work, and a mount that held no lock is not fenced", flush=True)
+flusher.result()
+for name, indexer in indexers.items():
+    with open(f"{frozen}/{name}", "r+b", buffering=0) as index:
+        expect(index.read(), b"new")
+        index.write(b"er")
+        os.fsync(index)
+    expect(indexer.call(os.fsync, indexer.fd), "EIO")
+    expect(Path(healthy, name).read_text(), "newer")
 expect(former.call(os.close, former.fd), None)
 former.fd = former.open(f"{frozen}/frozen")
 for mount in frozen, idle:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
-# `quorumfs lock` runs a command on one mount at a time. However the lock is lost, the command's process group is gone
+# `quorumfs lock` runs a command on one mount at a time. However the lock is lost, the command's processes are gone
 # before another mount gets the lock.
 # shellcheck source=tests/real/lib/lib.sh disable=SC2016
 . "$TOP/tests/real/lib/lib.sh"
@@ -11,10 +11,11 @@ new_mount() {
     mkdir "$1"
     q mount -o "allow_other,${2:-rw}" --pidfile "$WORK/$1.pid" --log "$D/log/$1" "$D" "$1"
 }
-# hold NAME starts a command that ignores SIGTERM and has a child, under the lock NAME on the mount NAME.
+# hold NAME starts a command that ignores SIGTERM and has children in two groups, under the lock NAME on the mount NAME.
 declare -A holder successor
 hold() {
-    "$QFS" lock "$1/$1" -- sh -c 'trap "" TERM; sleep 300 & echo $$ >$0.group; wait' "$1" 2>"$1.err" &
+    "$QFS" lock --grace 1s "$1/$1" -- \
+        sh -c 'trap "" TERM; sleep 300 & setsid sleep 300 & sleep 1; echo $$,$! >$0.group; wait' "$1" 2>"$1.err" &
     holder[$1]=$!
     until_ok 30 test -s "$1.group"
     # The successor uses flock(1), which adds no delay of its own.
@@ -42,7 +43,7 @@ refute test -e ran
 refute test -e local
 expect 1 "not a regular file in a quorumfs mount" q lock "$QFS" -- true
 expect 1 '' q lock "$M/file" -- flock --nonblock "$M/file" true
-refute kill -0 "$(q lock "$M/file" -- sh -c 'sleep 300 >/dev/null & echo $!')"
+refute kill -0 "$(q lock --grace 0 "$M/file" -- sh -c 'sleep 300 >/dev/null & echo $!')"
 expect 0 "got typed" script -qec "'$QFS' lock '$M/file' -- sh -c 'read -r line; echo got \$line'" /dev/null <<<typed
 
 say "the fencing number rises, also for an ordinary user and a new file"
