@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/client/address.h"
+#include "admin/client/quotas.h"
 #include "cli/kv.h"
 #include "cli/options.h"
 #include "admin/client/scope.h"
@@ -12,25 +13,26 @@
 #define TIMEOUT_MS 30000u /* longer than the revocation of a silent mount's leases */
 #define COLUMNS    "%10s  %10s  %10s  %10s  "
 
-static const char usage[] = "usage: quorumfs volume create PATH [--size SIZE] [--files N] [--no-snapshots]\n"
-                            "       quorumfs volume set PATH [--size SIZE] [--files N]\n"
-                            "       quorumfs volume list [PATH] [--json]\n"
-                            "       quorumfs volume delete PATH\n"
-                            "\n"
-                            "A volume is a directory with its own accounting and limits.\n"
-                            "\n"
-                            "  create   make a new or empty directory a volume\n"
-                            "  set      change the limits of a volume\n"
-                            "  list     show the use and the limits of the volumes at or below PATH\n"
-                            "  delete   remove an empty volume\n";
+static const char usage[] =
+    "usage: quorumfs volume create PATH [--size SIZE] [--files N] [--retained SIZE] [--no-snapshots]\n"
+    "       quorumfs volume set PATH [--size SIZE] [--files N] [--retained SIZE]\n"
+    "       quorumfs volume list [PATH] [--json]\n"
+    "       quorumfs volume delete PATH\n"
+    "\n"
+    "A volume is a directory with its own accounting and limits; `quorumfs quota` limits users.\n"
+    "\n"
+    "  create   make a new or empty directory a volume\n"
+    "  set      change the limits of a volume\n"
+    "  list     show the use and the limits of the volumes at or below PATH\n"
+    "  delete   remove an empty volume\n";
 
 enum verb { CREATE, SET, LIST, DELETE };
 
 struct args {
     const char *spec;
     struct fs_amount limit;
-    uint64_t timeout_ms;
-    bool json, no_snapshots;
+    uint64_t retained, timeout_ms;
+    bool json, no_snapshots, exempt;
 };
 
 #define FIELD(member) OPTION_FIELD(struct args, member)
@@ -40,6 +42,12 @@ static const struct option_row options[] = {
      .max = FS_SIZE_MAX, .verbs = "create set"},
     {"--files N", OPTION_NUMBER, FIELD(limit.files), "the limit on files and directories; 0 means none",
      .max = FS_SIZE_MAX, .verbs = "create set"},
+    {"--retained SIZE", OPTION_SIZE, FIELD(retained),
+     "the limit on old data in snapshots while the cluster is 80% full; 0 means none", .max = FS_SIZE_MAX,
+     .verbs = "create set"},
+    {"--no-user-quotas", OPTION_ON, FIELD(exempt), "charge the volume's files to no user or group",
+     .verbs = "create set"},
+    {"--user-quotas", OPTION_OFF, FIELD(exempt), "charge them to their owners again", .verbs = "set"},
     {"--no-snapshots", OPTION_ON, FIELD(no_snapshots), "keep the volume's contents out of snapshots",
      .verbs = "create"},
     {"--json", OPTION_ON, FIELD(json), "print the list as JSON", .verbs = "list"},
@@ -132,6 +140,29 @@ static uint32_t limits_given(const struct parsed_line *parsed)
            (options_given(parsed, "--files") ? KV_VOLUME_FILES : 0);
 }
 
+static uint32_t settings_given(const struct parsed_line *parsed)
+{
+    bool exemption = options_given(parsed, "--no-user-quotas") || options_given(parsed, "--user-quotas");
+    return (options_given(parsed, "--retained") ? FS_LIMIT_RETAINED : 0) | (exemption ? FS_LIMIT_EXEMPT : 0);
+}
+
+/* A cluster that lacks the settings must refuse before anything has changed. */
+static int create_or_set(struct volumes *v, const struct args *a, const struct parsed_line *parsed, const char *path)
+{
+    const struct fs_limits settings = {
+        .given = (a->retained ? FS_LIMIT_RETAINED : 0) | (a->exempt ? FS_LIMIT_EXEMPT : 0), .retained = a->retained};
+    const struct kv_op probe = {.code = KV_QUOTA_GET, .ino = FS_ROOT_INO, .flags = KV_QUOTA_SETTINGS};
+    struct kv_op op = kv_op_quota_set(0, settings_given(parsed), settings);
+    int err = settings_given(parsed) ? cli_call(&v->client, &probe, v->timeout_ms, NULL, NULL) : 0;
+    if (!err && parsed->verb == CREATE)
+        err = volumes_create(v, path, &(struct fs_volume){.limit = a->limit, .no_snapshots = a->no_snapshots});
+    else if (!err && limits_given(parsed))
+        err = volumes_set(v, path, a->limit, limits_given(parsed));
+    if (err || !settings_given(parsed)) return err;
+    err = volumes_walk(v, slice_str(path), false, &op.ino);
+    return err ? err : quotas_set(&v->client, &op, v->timeout_ms);
+}
+
 static int run(struct volumes *v, const struct args *a, const struct parsed_line *parsed, const char *path)
 {
     int err;
@@ -139,15 +170,13 @@ static int run(struct volumes *v, const struct args *a, const struct parsed_line
         err = list(v, path, a->json);
     else if (!path[0])
         return fail(EXIT_FAILED, "the root of the cluster cannot be a volume; name a directory in it");
-    else if (parsed->verb == CREATE)
-        err = volumes_create(v, path, &(struct fs_volume){.limit = a->limit, .no_snapshots = a->no_snapshots});
-    else if (parsed->verb == SET)
-        err = volumes_set(v, path, a->limit, limits_given(parsed));
+    else if (parsed->verb != DELETE)
+        err = create_or_set(v, a, parsed, path);
     else
         err = volumes_call_at(v, path, (struct kv_op){.code = KV_VOLUME_DELETE});
     if (!err) return kv_flush();
     return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s %s: %s", parsed->verb_name,
-                path[0] ? path : "the volumes", volumes_explain(err));
+                path[0] ? path : "the volumes", (settings_given(parsed) ? quotas_explain : volumes_explain)(err));
 }
 
 int cmd_volume(int argc, char **argv)
@@ -160,7 +189,8 @@ int cmd_volume(int argc, char **argv)
     if (code) return code;
     const char *given = parsed.count ? parsed.operands[0] : NULL;
     if (given ? !given[0] : parsed.verb != LIST) return usage_error("volume", "%s needs a PATH", parsed.verb_name);
-    if (parsed.verb == SET && !limits_given(&parsed)) return usage_error("volume", "set needs --size or --files");
+    if (parsed.verb == SET && !limits_given(&parsed) && !settings_given(&parsed))
+        return usage_error("volume", "set needs --size or --files, or another setting");
     code = scope_parse(&scope, "volume", a.spec, given);
     if (code) return code;
     struct volumes v = {.timeout_ms = a.timeout_ms};

@@ -6,17 +6,23 @@
 
 #include "base/base.h"
 #include "base/format.h"
+#include "daemon/volume/driver.h"
 #include "daemon/volume/quantity.h"
 
 #define PENDING   "pending"
 #define REQUESTED "spec resources requests storage"
 #define BAD_SIZE  "the size must be between 1 byte and 4Ei"
 #define FOREIGN   "the provisioner did not create this volume, and leaves it alone"
+#define PREFIX    "pvc-"
+#define NOT_EXCLUSIVE                                                                                                  \
+    "ReadWriteOnce does not keep this volume on one node, so a rolling update can run two pods on it; "                \
+    "for a database, use the strategy Recreate or the access mode ReadWriteOncePod"
 
 struct plan {
     const struct claims_state *state;
     json_t *classes, *persistent; /* by name */
     json_t *claims;               /* by the name that their volume would get */
+    json_t *paths;                /* an array, from the PersistentVolumes that are not managed or lack their volume */
     struct claims_step step;
     void (*take)(void *arg, const struct claims_step *step);
     void *arg;
@@ -95,9 +101,16 @@ static json_t *creation_request(const char *name, const json_t *claim, const jso
     return json_pack("{ss ss so}", "Name", name, "Label", PENDING, "Opts", options);
 }
 
+/* As in Kubernetes, the old annotation takes precedence. */
+static const char *class_name(const json_t *claim)
+{
+    const char *annotation = "metadata annotations volume.beta.kubernetes.io/storage-class";
+    return object_text(claim, object_get(claim, annotation) ? annotation : "spec storageClassName");
+}
+
 static void provision(struct plan *p, const char *name, const json_t *claim)
 {
-    const json_t *class = json_object_get(p->classes, object_text(claim, "spec storageClassName")), *volume;
+    const json_t *class = json_object_get(p->classes, class_name(claim)), *volume;
     const char *objection = objection_to(claim, class);
     consider(p, claim, "ProvisioningFailed");
     if (objection) refuse(p, objection);
@@ -134,11 +147,21 @@ static void maintain(struct plan *p, const json_t *claim, const json_t *persiste
         emit(p, CLAIMS_PATCH_CLAIM, object_new_capacity(claim, "status", size));
 }
 
+static bool expects_one_node(const json_t *claim)
+{
+    return object_lists(claim, "spec accessModes", "ReadWriteOnce") &&
+           !object_lists(claim, "spec accessModes", "ReadWriteMany");
+}
+
 static void plan_claim(struct plan *p, const char *name, const json_t *claim)
 {
     const json_t *persistent = json_object_get(p->persistent, object_text(claim, "spec volumeName"));
     if (awaits_volume(claim) && !json_object_get(p->persistent, name)) provision(p, name, claim);
-    if (object_has(claim, "status phase", "Bound") && is_managed(p, persistent)) maintain(p, claim, persistent);
+    if (!object_has(claim, "status phase", "Bound") || !is_managed(p, persistent)) return;
+    maintain(p, claim, persistent);
+    if (!expects_one_node(claim) || object_get(claim, "metadata deletionTimestamp")) return;
+    consider(p, claim, "SharedBetweenNodes");
+    emit(p, CLAIMS_ADVISE, json_string(NOT_EXCLUSIVE));
 }
 
 /* ---- deleted claims ---- */
@@ -149,50 +172,112 @@ static bool is_within(const char *path, const char *directory)
     return strncmp(path, directory, length) == 0 && (path[length] == '\0' || path[length] == '/');
 }
 
-static bool has_other_user(const struct plan *p, const json_t *persistent)
+/* A PersistentVolume that was restored from a backup waits for an administrator to move its volume back. */
+static bool lacks_volume(const struct plan *p, const char *name, const json_t *persistent)
 {
-    const char *name, *path = object_text(persistent, "spec local path");
-    json_t *other;
-    json_object_foreach(p->persistent, name, other)
+    bool is_finished = object_has(persistent, "status phase", "Released") &&
+                       object_has(persistent, "spec persistentVolumeReclaimPolicy", "Delete");
+    return !is_finished && !json_object_get(p->state->volumes, name);
+}
+
+/* A managed PersistentVolume refers only to the volume of its own name. The source of another may be local, hostPath or
+ * nfs. */
+static void collect_paths(struct plan *p, const char *name, const json_t *persistent)
+{
+    const char *kind;
+    json_t *source;
+    if (is_managed(p, persistent) && !lacks_volume(p, name, persistent)) return;
+    json_object_foreach(object_get(persistent, "spec"), kind, source)
     {
-        if (other == persistent) continue;
-        if (is_within(object_text(other, "spec local path"), path)) return true;
-        if (is_within(object_text(other, "spec hostPath path"), path)) return true;
+        if (json_is_string(object_get(source, "path"))) json_array_append(p->paths, object_get(source, "path"));
     }
+}
+
+static bool has_other_user(const struct plan *p, const char *volume)
+{
+    for (size_t i = 0; i < json_array_size(p->paths); i++)
+        if (driver_path_names(json_string_value(json_array_get(p->paths, i)), volume)) return true;
     return false;
+}
+
+/* The finalizer keeps a deleted PersistentVolume until its volume is retired. Kubernetes allows no new one after the
+ * deletion. */
+static void set_finalizer(struct plan *p, const json_t *persistent, bool wanted)
+{
+    if (wanted == object_lists(persistent, "metadata finalizers", PROVISIONER_NAME)) return;
+    if (wanted && object_get(persistent, "metadata deletionTimestamp")) return;
+    emit(p, CLAIMS_PATCH_FINALIZERS, object_new_finalizers(persistent, wanted));
+}
+
+static void reclaim(struct plan *p, const char *name, const json_t *persistent)
+{
+    const json_t *volume = json_object_get(p->state->volumes, name);
+    bool is_foreign = object_has(volume, "Label", ""), is_shared = has_other_user(p, name);
+    if (!p->state->volumes)
+        refuse(p, p->state->outage);
+    else if (volume && !is_foreign && !is_shared)
+        emit(p, CLAIMS_RETIRE_VOLUME, json_pack("{ss sO}", "Name", name, "Paths", p->paths));
+    else if (object_get(persistent, "metadata deletionTimestamp"))
+        set_finalizer(p, persistent, false);
+    else if (volume)
+        refuse_volume(p, name, is_foreign ? FOREIGN : "another PersistentVolume uses it; delete one of the two");
+    else
+        emit(p, CLAIMS_DELETE_OBJECT, NULL);
 }
 
 static void plan_persistent(struct plan *p, const char *name, const json_t *persistent)
 {
     const json_t *volume = json_object_get(p->state->volumes, name);
     if (!is_managed(p, persistent)) return;
-    if (object_has(volume, "Label", PENDING)) {
+    if (object_has(volume, "Label", PENDING) || object_has(volume, "Label", DRIVER_EXPIRED)) {
         json_t *label = json_sprintf("bound %s/%s", object_text(persistent, "spec claimRef namespace"),
                                      object_text(persistent, "spec claimRef name"));
         consider(p, persistent, "ProvisioningFailed");
         emit(p, CLAIMS_LABEL_VOLUME, json_pack("{ss so}", "Name", name, "Label", label));
         return;
     }
-    if (!object_has(persistent, "status phase", "Released") || object_has(persistent, "spec claimRef uid", "")) return;
-    if (!object_has(persistent, "spec persistentVolumeReclaimPolicy", "Delete")) return;
+    bool deletes = object_has(persistent, "spec persistentVolumeReclaimPolicy", "Delete") &&
+                   !object_has(persistent, "spec claimRef uid", "") &&
+                   !object_has(persistent, "status phase", "Failed");
     consider(p, persistent, "VolumeFailedDelete");
-    if (!find_volume(p, name, &volume)) return;
-    if (volume && has_other_user(p, persistent))
-        refuse_volume(p, name, "another PersistentVolume uses it; delete one of the two");
-    else if (volume)
-        emit(p, CLAIMS_RETIRE_VOLUME, json_pack("{ss}", "Name", name));
-    else if (!object_get(persistent, "metadata deletionTimestamp"))
-        emit(p, CLAIMS_DELETE_OBJECT, NULL);
+    if (deletes && object_has(persistent, "status phase", "Released"))
+        reclaim(p, name, persistent);
+    else
+        set_finalizer(p, persistent, deletes);
+}
+
+static bool is_empty(const json_t *volume) { return json_is_true(object_get(volume, "Empty")); }
+
+/* The driver also records the start and the end of a reuse. */
+static bool needs_expiry(const struct claims_state *state, const json_t *volume, bool reused)
+{
+    int64_t age = state->now_ms - json_integer_value(object_get(volume, "Changed"));
+    bool recorded = driver_label_is_reused(slice_str(object_text(volume, "Label")));
+    if (state->keep_ms < 0) return false;
+    return reused ? !recorded : recorded || age >= state->keep_ms || object_has(volume, "Label", DRIVER_EXPIRED);
+}
+
+/* A volume must be empty in two surveys, because an administrator may be about to fill or delete it. */
+static void plan_retired(struct plan *p, const char *name, const json_t *volume)
+{
+    bool reused = has_other_user(p, name);
+    bool due = is_empty(volume) ? !reused && is_empty(json_object_get(p->state->earlier_volumes, name))
+                                : needs_expiry(p->state, volume, reused);
+    if (!due || object_has(volume, "Label", "")) return;
+    emit(p, is_empty(volume) ? CLAIMS_DELETE_VOLUME : CLAIMS_EXPIRE_VOLUME,
+         json_pack("{ss sI sO}", "Name", name, "Age", (json_int_t)p->state->keep_ms, "Paths", p->paths));
 }
 
 /* A volume that is newer than the list of objects may belong to a claim that the list lacks. */
 static void plan_volume(struct plan *p, const char *name, const json_t *volume)
 {
-    if (!object_has(volume, "Label", PENDING) || !json_is_true(object_get(volume, "Empty"))) return;
     if (!json_object_get(p->state->earlier_volumes, name)) return;
     if (json_object_get(p->claims, name) || json_object_get(p->persistent, name)) return;
     consider(p, NULL, NULL);
-    emit(p, CLAIMS_DELETE_VOLUME, json_pack("{ss}", "Name", name));
+    if (is_within(name, DRIVER_REMOVED))
+        plan_retired(p, name, volume);
+    else if (object_has(volume, "Label", PENDING) && is_empty(volume))
+        emit(p, CLAIMS_DELETE_VOLUME, json_pack("{ss}", "Name", name));
 }
 
 /* ---- the plan ---- */
@@ -217,15 +302,30 @@ static void plan_each(struct plan *p, const json_t *index, void (*plan)(struct p
     json_object_foreach((json_t *)index, name, item) plan(p, name, item);
 }
 
+/* A volume that is being restored gets its label late. */
+json_t *claims_new_survey(const json_t *volumes)
+{
+    const char *name;
+    json_t *volume, *stable = json_object();
+    json_object_foreach((json_t *)volumes, name, volume)
+    {
+        bool awaits_label = object_has(volume, "Label", "") && strstr(name, PREFIX);
+        if (!awaits_label && !object_has(volume, "Label", PENDING)) json_object_set(stable, name, volume);
+    }
+    return json_pack("{so}", "Volumes", stable);
+}
+
 void claims_plan(const struct claims_state *state, void (*take)(void *arg, const struct claims_step *step), void *arg)
 {
     check(json_is_array(state->objects) && (state->volumes || state->outage));
     struct plan p = {.state = state,
                      .classes = index_by(state->objects, "StorageClass", "", "metadata name"),
                      .persistent = index_by(state->objects, "PersistentVolume", "", "metadata name"),
-                     .claims = index_by(state->objects, "PersistentVolumeClaim", "pvc-", "metadata uid"),
+                     .claims = index_by(state->objects, "PersistentVolumeClaim", PREFIX, "metadata uid"),
+                     .paths = json_array(),
                      .take = take,
                      .arg = arg};
+    plan_each(&p, p.persistent, collect_paths);
     if (!json_object_get(p.classes, PROVISIONER_CLASS)) emit(&p, CLAIMS_CREATE_OBJECT, object_new_class());
     plan_each(&p, p.claims, plan_claim);
     plan_each(&p, p.persistent, plan_persistent);
@@ -233,4 +333,5 @@ void claims_plan(const struct claims_state *state, void (*take)(void *arg, const
     json_decref(p.classes);
     json_decref(p.persistent);
     json_decref(p.claims);
+    json_decref(p.paths);
 }

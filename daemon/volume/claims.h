@@ -5,11 +5,14 @@
  *
  *   A new claim      CREATE_VOLUME with the label "pending", CREATE_OBJECT, and LABEL_VOLUME as "bound"
  *   A larger claim   GROW_VOLUME, PATCH_VOLUME_OBJECT and PATCH_CLAIM
- *   A deleted claim  RETIRE_VOLUME and DELETE_OBJECT, or DELETE_VOLUME if it is still pending and empty
+ *   A deleted claim  RETIRE_VOLUME, DELETE_OBJECT and PATCH_FINALIZERS, or DELETE_VOLUME if it is pending and empty
+ *   A retired volume EXPIRE_VOLUME if it is old enough, and DELETE_VOLUME once it is empty
  *
  * A volume without a label is never changed. */
 #ifndef QFS_DAEMON_VOLUME_CLAIMS_H
 #define QFS_DAEMON_VOLUME_CLAIMS_H
+
+#include <stdint.h>
 
 #include "daemon/volume/objects.h"
 
@@ -20,6 +23,8 @@ struct claims_state {
     const json_t *volumes;         /* the result of DRIVER_SURVEY, or NULL */
     const char *outage;            /* why `volumes` is NULL */
     const char *directory;
+    int64_t now_ms;  /* since 1970 */
+    int64_t keep_ms; /* how long a retired volume keeps its files; negative: for ever */
 };
 
 enum claims_action {
@@ -29,10 +34,13 @@ enum claims_action {
     CLAIMS_GROW_VOLUME,
     CLAIMS_RETIRE_VOLUME,
     CLAIMS_DELETE_VOLUME,
+    CLAIMS_EXPIRE_VOLUME,
     CLAIMS_CREATE_OBJECT,       /* The argument is the object. */
     CLAIMS_PATCH_VOLUME_OBJECT, /* The argument is a patch for the PersistentVolume of the subject. */
     CLAIMS_PATCH_CLAIM,         /* The argument is a patch for the subject's status. */
+    CLAIMS_PATCH_FINALIZERS,    /* The argument is a patch for the subject, which is a PersistentVolume. */
     CLAIMS_DELETE_OBJECT,       /* There is no argument. */
+    CLAIMS_ADVISE,              /* The argument is a message for an event. Nothing has failed. */
     CLAIMS_REFUSE,              /* The argument is a message. */
 };
 
@@ -44,5 +52,7 @@ struct claims_step {
 };
 
 void claims_plan(const struct claims_state *state, void (*take)(void *arg, const struct claims_step *step), void *arg);
+/* Returns a request for DRIVER_SURVEY with those of the volumes whose labels are not expected to change. */
+json_t *claims_new_survey(const json_t *volumes);
 
 #endif

@@ -13,9 +13,9 @@
 
 #include "admin/client/scope.h"
 #include "admin/client/volumes.h"
+#include "daemon/volume/purge.h"
 #include "util/text.h"
 
-#define REMOVED     ".removed"
 #define LABEL_XATTR "trusted.quorumfs.claim" /* Unprivileged containers can neither see nor change it. */
 
 struct call {
@@ -24,9 +24,11 @@ struct call {
     const char *name, *label;
     struct scope scope;
     struct volumes volumes;
-    char directory[PATH_MAX];                  /* in the cluster */
-    char path[PATH_MAX + DRIVER_NAME_MAX + 1]; /* of the volume, in the cluster */
+    char directory[PATH_MAX];                                      /* in the cluster */
+    char path[PATH_MAX + sizeof DRIVER_REMOVED + FS_NAME_MAX + 1]; /* of the volume, in the cluster */
     struct buf entries;
+    enum driver_verb verb;
+    struct buf stored_label;
     enum driver_outcome failure; /* what an error reply means */
 };
 
@@ -42,6 +44,7 @@ json_t *driver_error(const char *format, ...)
 static json_t *failure(struct call *c, int err)
 {
     if (err == -ETIMEDOUT) c->failure = DRIVER_SILENT;
+    if (err == -ENODATA) return driver_error("volume %s has lost its label, so it is left alone", c->name);
     return driver_error("volume %s: %s", c->name ? c->name : "list", volumes_explain(err));
 }
 
@@ -56,6 +59,24 @@ bool driver_name_is_valid(const char *name)
     for (const char *p = name; *p; p++)
         if (!isalnum((unsigned char)*p) && !strchr("_.-", *p)) return false;
     return true;
+}
+
+bool driver_path_names(const char *path, const char *volume)
+{
+    struct slice rest = slice_str(volume), name = kv_path_last(&rest), former = name;
+    const char *suffix = strrchr((const char *)name.p, '.');
+    if (suffix && strchr(volume, '/')) former.n -= strlen(suffix);
+    for (const char *end; *path; path = end + (*end == '/')) {
+        end = strchrnul(path, '/');
+        struct slice component = slice_of(path, (size_t)(end - path));
+        if (slice_eq(component, name) || slice_eq(component, former)) return true;
+    }
+    return false;
+}
+
+bool driver_label_is_reused(struct slice label)
+{
+    return label.n >= strlen(DRIVER_REUSED) && memcmp(label.p, DRIVER_REUSED, strlen(DRIVER_REUSED)) == 0;
 }
 
 static int find(struct call *c, struct fs_volume *out)
@@ -145,6 +166,21 @@ static int write_label(struct call *c, uint64_t ino)
     return cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, NULL, NULL);
 }
 
+static int read_label(struct call *c, uint64_t ino)
+{
+    const struct kv_op op = {.code = KV_GETXATTR, .ino = ino, .name = slice_str(LABEL_XATTR)};
+    struct kv_reply reply;
+    buf_clear(&c->stored_label);
+    return cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, &reply, &c->stored_label);
+}
+
+/* The label in a survey can be old, so each change reads it again. */
+static int find_labeled(struct call *c, struct fs_volume *out)
+{
+    int err = find(c, out);
+    return err ? err : read_label(c, out->id);
+}
+
 static int make_private_directory(struct call *c)
 {
     struct slice above = slice_str(c->directory);
@@ -204,13 +240,28 @@ static json_t *create(struct call *c)
     return json_object();
 }
 
+static bool is_referred_to(const struct call *c)
+{
+    const json_t *paths = json_object_get(c->request, "Paths");
+    char real[PATH_MAX];
+    for (size_t i = 0; i < json_array_size(paths); i++) {
+        const char *path = json_string_value(json_array_get(paths, i));
+        if (driver_path_names(path, c->name) || (realpath(path, real) && driver_path_names(real, c->name))) return true;
+    }
+    return false;
+}
+
 static json_t *retire(struct call *c)
 {
     struct fs_volume volume;
-    char removed[PATH_MAX + sizeof REMOVED], name[FS_NAME_MAX + 1];
+    char removed[PATH_MAX + sizeof DRIVER_REMOVED], name[FS_NAME_MAX + 1];
     struct kv_op rename = {.code = KV_RENAME, .flags = FS_RENAME_NOREPLACE};
-    snprintf(removed, sizeof removed, "%s/" REMOVED, c->directory);
-    int err = find(c, &volume);
+    if (c->verb == DRIVER_RETIRE && is_referred_to(c))
+        return driver_error("another PersistentVolume uses volume %s through a symbolic link; delete that one, or give "
+                            "this one the policy Retain",
+                            c->name);
+    snprintf(removed, sizeof removed, "%s/" DRIVER_REMOVED, c->directory);
+    int err = c->verb == DRIVER_RETIRE ? find_labeled(c, &volume) : find(c, &volume);
     if (err == -ENOENT) return json_object();
     if (!err) err = volumes_walk(&c->volumes, slice_str(removed), true, &rename.ino2);
     snprintf(name, sizeof name, "%s.%" PRIu64, c->name, volume.id);
@@ -257,15 +308,78 @@ static json_t *grow(struct call *c)
 {
     struct fs_volume volume;
     struct fs_amount limit = {.bytes = (uint64_t)json_integer_value(json_object_get(c->request, "Size"))};
-    int err = find(c, &volume);
+    int err = find_labeled(c, &volume);
     if (!err && volume.limit.bytes < limit.bytes) err = volumes_set(&c->volumes, c->path, limit, KV_VOLUME_BYTES);
     return err ? failure(c, err) : json_object();
 }
 
 static json_t *delete_empty(struct call *c)
 {
-    int err = volumes_call_at(&c->volumes, c->path, (struct kv_op){.code = KV_VOLUME_DELETE});
+    struct fs_volume volume;
+    if (is_referred_to(c))
+        return driver_error("volume %s is kept, because a PersistentVolume uses it through a symbolic link", c->name);
+    int err = find_labeled(c, &volume);
+    if (!err) err = volumes_call_at(&c->volumes, c->path, (struct kv_op){.code = KV_VOLUME_DELETE});
     return err && err != -ENOENT ? failure(c, err) : json_object();
+}
+
+/* ---- expiry ---- */
+
+static int ctime_ms_after(struct call *c, struct kv_op op, json_int_t *ms)
+{
+    struct kv_reply reply;
+    int err = cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, &reply, NULL);
+    if (!err) *ms = reply.attr.ctime / (int64_t)NS_PER_MS;
+    return err;
+}
+
+/* This host's clock may be wrong, so the present time comes from touching the directory above the volume. */
+static int measure_age(struct call *c, uint64_t ino, json_int_t *age)
+{
+    json_int_t now = 0, changed = 0;
+    struct kv_op touch = {.code = KV_SETATTR, .flags = FS_SET_MTIME_NOW};
+    struct slice above = slice_str(c->path);
+    kv_path_last(&above);
+    int err = volumes_walk(&c->volumes, above, false, &touch.ino);
+    if (!err) err = ctime_ms_after(c, touch, &now);
+    if (!err) err = ctime_ms_after(c, (struct kv_op){.code = KV_GETATTR, .ino = ino}, &changed);
+    *age = now - changed;
+    return err;
+}
+
+/* Each change of the label restarts the volume's age. A reuse also cancels an expiry that has begun. */
+static int record_reuse(struct call *c, uint64_t ino, bool reused)
+{
+    struct slice old = buf_slice(&c->stored_label);
+    if (slice_eq(old, slice_str(DRIVER_EXPIRED))) old = slice_str("partly " DRIVER_EXPIRED);
+    char *text = str_printf("%s%.*s", reused ? DRIVER_REUSED : "", (int)old.n, (const char *)old.p);
+    c->label = reused ? text : text + strlen(DRIVER_REUSED);
+    int err = write_label(c, ino);
+    c->label = NULL;
+    free(text);
+    return err;
+}
+
+/* Deleting a file makes the volume young again, so the label records the decision first. */
+static json_t *expire(struct call *c)
+{
+    struct fs_volume volume;
+    json_int_t age;
+    int err = find_labeled(c, &volume);
+    bool reused = is_referred_to(c), recorded = driver_label_is_reused(buf_slice(&c->stored_label));
+    if (!err && reused != recorded) err = record_reuse(c, volume.id, reused);
+    if (!err && (reused || recorded)) return json_pack("{sb}", "Early", true);
+    if (!err && !slice_eq(buf_slice(&c->stored_label), slice_str(DRIVER_EXPIRED))) {
+        err = measure_age(c, volume.id, &age);
+        if (!err && age < json_integer_value(json_object_get(c->request, "Age")))
+            return json_pack("{sb}", "Early", true);
+        c->label = DRIVER_EXPIRED;
+        if (!err) err = write_label(c, volume.id);
+    }
+    uint64_t limit_ms = min_u64(DRIVER_EXPIRE_MS, c->volumes.timeout_ms ? c->volumes.timeout_ms / 2 : UINT64_MAX);
+    if (!err) err = purge_directory(&c->volumes, volume.id, limit_ms);
+    if (err == -EPERM) return driver_error("volume %s has protected files; `chattr -R -i -a` lets it expire", c->name);
+    return err && err != -ENOENT && err != -EAGAIN ? failure(c, err) : json_object();
 }
 
 /* ---- lists ---- */
@@ -282,7 +396,9 @@ static json_t *collect(struct call *c, json_t *volumes,
         snprintf(path, sizeof path, "/%.*s", (int)entry.key.n, (const char *)entry.key.p);
         if (strncmp(path, c->directory, length) != 0 || path[length] != '/') continue;
         const char *name = path + length + 1;
-        if (driver_name_is_valid(name)) err = add(c, name, &entry.volume, volumes);
+        bool removed = c->verb == DRIVER_SURVEY && strncmp(name, DRIVER_REMOVED "/", sizeof DRIVER_REMOVED) == 0;
+        if (driver_name_is_valid(removed ? name + sizeof DRIVER_REMOVED : name))
+            err = add(c, name, &entry.volume, volumes);
     }
     if (!err) return json_pack("{so}", "Volumes", volumes);
     json_decref(volumes);
@@ -295,18 +411,28 @@ static int add_mountpoint(struct call *c, const char *name, const struct fs_volu
     return 0;
 }
 
+static int read_description(struct call *c, const char *name, uint64_t id, json_t **out)
+{
+    json_int_t changed = 0;
+    int err = strchr(name, '/') ? ctime_ms_after(c, (struct kv_op){.code = KV_GETATTR, .ino = id}, &changed) : 0;
+    if (!err) err = read_label(c, id);
+    if (err && err != -ENODATA) return err;
+    *out = json_pack("{sI ss sI}", "Id", (json_int_t)id, "Label", text_show(buf_slice(&c->stored_label)).text,
+                     "Changed", changed);
+    return 0;
+}
+
 static int add_description(struct call *c, const char *name, const struct fs_volume *v, json_t *volumes)
 {
-    const struct kv_op op = {.code = KV_GETXATTR, .ino = v->id, .name = slice_str(LABEL_XATTR)};
-    struct kv_reply reply;
-    struct buf value = {0};
-    int err = cli_call(&c->volumes.client, &op, c->volumes.timeout_ms, &reply, &value);
-    if (!err || err == -ENODATA)
-        json_object_set_new(volumes, name,
-                            json_pack("{ss sI sb}", "Label", text_show(buf_slice(&value)).text, "Size",
-                                      (json_int_t)v->limit.bytes, "Empty", v->used.files == 0));
-    buf_free(&value);
-    return err == -ENODATA || err == -ENOENT ? 0 : err;
+    json_t *known = json_object_get(json_object_get(c->request, "Volumes"), name);
+    json_t *description =
+        json_integer_value(json_object_get(known, "Id")) == (json_int_t)v->id ? json_copy(known) : NULL;
+    int err = description ? 0 : read_description(c, name, v->id, &description);
+    if (err) return err == -ENOENT ? 0 : err;
+    json_object_set_new(description, "Size", json_integer((json_int_t)v->limit.bytes));
+    json_object_set_new(description, "Empty", json_boolean(v->used.files == 0));
+    json_object_set_new(volumes, name, description);
+    return 0;
 }
 
 static json_t *list(struct call *c) { return collect(c, json_array(), add_mountpoint); }
@@ -337,17 +463,18 @@ static json_t *with_cluster(struct call *c, json_t *(*answer)(struct call *c))
         code ? driver_error("the mount at %s does not answer; see the service's log", directory) : answer(c);
     cli_client_close(&c->volumes.client);
     buf_free(&c->entries);
+    buf_free(&c->stored_label);
     return reply;
 }
 
 json_t *driver_call(const struct driver *d, enum driver_verb verb, const json_t *request, enum driver_outcome *outcome)
 {
     static json_t *(*const answers[])(struct call * c) = {
-        [DRIVER_CREATE] = create,      [DRIVER_REMOVE] = retire, [DRIVER_MOUNT] = mountpoint,
-        [DRIVER_PATH] = mountpoint,    [DRIVER_GET] = get,       [DRIVER_LIST] = list,
-        [DRIVER_SURVEY] = survey,      [DRIVER_LABEL] = label,   [DRIVER_GROW] = grow,
-        [DRIVER_DELETE] = delete_empty};
-    struct call c = {.driver = d, .request = request, .failure = DRIVER_REFUSED};
+        [DRIVER_CREATE] = create,       [DRIVER_REMOVE] = retire, [DRIVER_MOUNT] = mountpoint,
+        [DRIVER_PATH] = mountpoint,     [DRIVER_GET] = get,       [DRIVER_LIST] = list,
+        [DRIVER_SURVEY] = survey,       [DRIVER_LABEL] = label,   [DRIVER_GROW] = grow,
+        [DRIVER_DELETE] = delete_empty, [DRIVER_RETIRE] = retire, [DRIVER_EXPIRE] = expire};
+    struct call c = {.driver = d, .request = request, .verb = verb, .failure = DRIVER_REFUSED};
     if (verb != DRIVER_LIST) c.name = json_string_value(json_object_get(request, "Name"));
     c.label = json_string_value(json_object_get(request, "Label"));
     json_t *reply = with_cluster(&c, answers[verb]);

@@ -7,7 +7,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DRIVER_NAME_MAX 200 /* leaves space for the suffix of a removed volume */
+#include "base/base.h"
+
+#define DRIVER_NAME_MAX  200        /* leaves space for the suffix of a removed volume */
+#define DRIVER_REMOVED   ".removed" /* The name of a removed volume starts with this directory. */
+#define DRIVER_EXPIRED   "expired"  /* the label of a volume whose files are being deleted */
+#define DRIVER_REUSED    "reused "  /* precedes the label of a removed volume while a PersistentVolume refers to it */
+#define DRIVER_EXPIRE_MS 2000U      /* One call deletes files for this long. */
 
 struct driver {
     const char *directory; /* absolute, and inside a mount of the cluster; each volume is an entry of it */
@@ -22,10 +28,17 @@ enum driver_verb {
     DRIVER_GET,
     DRIVER_LIST,
     /* The remaining verbs are the provisioner's. A label is a text that is stored with a volume. */
-    DRIVER_SURVEY, /* The reply's Volumes maps each name to its Label, Size and Empty. */
-    DRIVER_LABEL,  /* sets the Label */
+    /* The reply's Volumes maps each name to its Id, Label, Size, Empty and, if it is removed, its ctime Changed.
+     * Reading the Label and Changed recalls a lease, so they are copied from those Volumes that the request has. */
+    DRIVER_SURVEY,
+    DRIVER_LABEL, /* sets the Label */
+    /* The remaining verbs refuse a volume without a label. */
+    DRIVER_RETIRE, /* as DRIVER_REMOVE, unless one of the Paths leads into the volume */
     DRIVER_GROW,   /* sets the limit to Size bytes if it is lower or missing */
     DRIVER_DELETE, /* deletes an empty volume */
+    /* Deletes files of a removed volume. The reply has Early if Changed is less than Age ago. Times are in ms.
+     * It also has Early if one of the Paths leads into the volume, and the age restarts once none does. */
+    DRIVER_EXPIRE,
 };
 
 enum driver_outcome {
@@ -38,6 +51,10 @@ enum driver_outcome {
 
 /* Returns whether Docker and Podman accept the name, and it is not too long. */
 bool driver_name_is_valid(const char *name);
+/* Returns whether a component of the path is the directory of a claim's volume. That name is unique, whereas the
+ * directories above it have many spellings and mount points. A removed volume also matches its former name. */
+bool driver_path_names(const char *path, const char *volume);
+bool driver_label_is_reused(struct slice label);
 /* Returns a reply with the member "Err". */
 __attribute__((format(printf, 1, 2))) json_t *driver_error(const char *format, ...);
 /* Returns the reply, which is an error unless the outcome is DRIVER_DONE. Except for the two lists, the request has a

@@ -27,6 +27,22 @@ bool object_has(const json_t *object, const char *path, const char *text)
     return strcmp(object_text(object, path), text) == 0;
 }
 
+/* Returns the size of the array if it lacks the text. */
+static size_t position_of(const json_t *array, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        const char *item = json_string_value(json_array_get(array, i));
+        if (item && strcmp(item, text) == 0) return i;
+    }
+    return json_array_size(array);
+}
+
+bool object_lists(const json_t *object, const char *path, const char *text)
+{
+    const json_t *array = object_get(object, path);
+    return position_of(array, text) < json_array_size(array);
+}
+
 static json_t *reference_to(const json_t *object)
 {
     return json_pack("{ss ss ss sO* ss}", "apiVersion", "v1", "kind", object_text(object, "kind"), "name",
@@ -74,14 +90,26 @@ json_t *object_new_volume(const char *directory, const char *name, const json_t 
     json_object_set_new(spec, "claimRef", reference_to(claim));
     json_object_set_new(spec, "local", json_pack("{ss++}", "path", directory, "/", name));
     json_object_set_new(spec, "nodeAffinity", node_affinity(class));
-    return json_pack("{ss ss s{ss s{ss}} so}", "apiVersion", "v1", "kind", "PersistentVolume", "metadata", "name", name,
-                     "annotations", "pv.kubernetes.io/provisioned-by", PROVISIONER_NAME, "spec", spec);
+    json_t *finalizers = object_has(class, "reclaimPolicy", "Delete") ? json_pack("[s]", PROVISIONER_NAME) : NULL;
+    return json_pack("{ss ss s{ss s{ss} so*} so}", "apiVersion", "v1", "kind", "PersistentVolume", "metadata", "name",
+                     name, "annotations", "pv.kubernetes.io/provisioned-by", PROVISIONER_NAME, "finalizers", finalizers,
+                     "spec", spec);
 }
 
 json_t *object_new_capacity(const json_t *object, const char *section, const char *size)
 {
     return json_pack("{s{ss} s{s{ss}}}", "metadata", "resourceVersion", object_text(object, "metadata resourceVersion"),
                      section, "capacity", "storage", size);
+}
+
+json_t *object_new_finalizers(const json_t *object, bool present)
+{
+    json_t *finalizers = json_array();
+    json_array_extend(finalizers, object_get(object, "metadata finalizers"));
+    json_array_remove(finalizers, position_of(finalizers, PROVISIONER_NAME));
+    if (present) json_array_append_new(finalizers, json_string(PROVISIONER_NAME));
+    return json_pack("{s{ss so}}", "metadata", "resourceVersion", object_text(object, "metadata resourceVersion"),
+                     "finalizers", finalizers);
 }
 
 json_t *object_new_event(const json_t *subject, const char *reason, const char *message, const char *time)

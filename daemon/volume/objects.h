@@ -12,6 +12,8 @@
 json_t *object_get(const json_t *object, const char *path);
 const char *object_text(const json_t *object, const char *path);
 bool object_has(const json_t *object, const char *path, const char *text);
+/* Returns whether the array at the path contains the text. */
+bool object_lists(const json_t *object, const char *path, const char *text);
 
 /* The caller owns the results of the remaining functions. */
 json_t *object_new_class(void);
@@ -19,6 +21,8 @@ json_t *object_new_class(void);
 json_t *object_new_volume(const char *directory, const char *name, const json_t *claim, const json_t *class);
 /* A merge patch of the capacity in "spec" or "status". It fails if the object has changed since it was read. */
 json_t *object_new_capacity(const json_t *object, const char *section, const char *size);
+/* A patch of the same kind that adds or removes the finalizer PROVISIONER_NAME. */
+json_t *object_new_finalizers(const json_t *object, bool present);
 /* A warning. Its name depends only on the subject and the message, so repeating it creates no second event. */
 json_t *object_new_event(const json_t *subject, const char *reason, const char *message, const char *time);
 

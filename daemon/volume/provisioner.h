@@ -8,6 +8,7 @@ struct provisioner_config {
     struct driver driver;
     const char *kubeconfig; /* may be NULL */
     uint64_t interval_ms;
+    uint64_t keep_deleted_ms; /* UINT64_MAX: for ever */
     bool once;
 };
 

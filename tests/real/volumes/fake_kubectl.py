@@ -11,12 +11,14 @@ KINDS = {"StorageClass": "sc", "PersistentVolume": "pv", "PersistentVolumeClaim"
 
 
 def bind(state):
-    for name, volume in state["pv"].items():
+    for name, volume in list(state["pv"].items()):
         claim = state["pvc"].get(volume["spec"]["claimRef"]["name"])
         volume["status"] = {"phase": "Bound" if claim else "Released"}
         if claim and "volumeName" not in claim["spec"]:
             claim["spec"]["volumeName"] = name
             claim["status"] = {"phase": "Bound", "capacity": volume["spec"]["capacity"]}
+        if not claim and "deletionTimestamp" in volume["metadata"] and not volume["metadata"].get("finalizers"):
+            del state["pv"][name]
 
 
 @contextlib.contextmanager
@@ -42,8 +44,13 @@ def execute(state, verb, kind, name, *rest):
     elif verb == "get":
         print(json.dumps(state[kind][name]) if name in state[kind] else "")
     elif verb == "patch":
-        section = "status" if "--subresource=status" in rest else "spec"
-        state[kind][name][section].update(json.loads(rest[rest.index("-p") + 1])[section])
+        if name not in state[kind]:
+            sys.exit("Error from server (NotFound)")
+        patch = json.loads(rest[rest.index("-p") + 1])
+        for section in ["status"] if "--subresource=status" in rest else ["spec", "metadata"]:
+            state[kind][name][section].update(patch.get(section, {}))
+    elif (verb, kind) == ("delete", "pv") and name in state[kind]:
+        state[kind][name]["metadata"]["deletionTimestamp"] = "2000-01-01T00:00:00Z"
     else:
         assert verb == "delete"
         state[kind].pop(name, None)

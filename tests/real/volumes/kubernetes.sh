@@ -85,17 +85,42 @@ await phase Succeeded pod/writer1001 pod/writer1002
 for user in 1001 1002; do seq "$(grep -c $user "$data/both")" | cmp - "$data/$user"; done
 
 say "a deleted claim's data can be recovered with the static manifest"
+k delete --wait=false "pv/$name"
 k delete pod/writer1001 pod/writer1002 pvc/data
 k wait --timeout 200s --for delete "pv/$name"
 follow k3s-volume
+echo earlier >"$M/k3s/shared/both"
 follow 'cp -a' "$name"
-chown root: "$M/k3s/shared"
-chmod 0755 "$M/k3s/shared"
+expect 0 earlier cat "$M/k3s/shared/both.~1~"
+expect 0 '^700 755 $' stat --printf '%a ' "$M/k3s" "$M/k3s/shared"
 pod reader shared 1003 'cp both copy'
 await phase Succeeded pod/reader
 cmp "$M/k3s/shared/copy" "$M/kubernetes/.removed/$name".*/both
-follow 'volume delete' "$name"
-expect 0 '^$' ls "$M/kubernetes/.removed"
+follow '1 -delete' "$name"
+is_gone() { sleep 1 && ! q volume list -C "$D" | grep "$1"; }
+until_ok 100 is_gone "$name"
+
+say "an old chart's claim is bound and gets advice, and its empty volume disappears with it"
+claim old '/storageClassName/d; s/Many/Once/; s|name: old|&, annotations: {volume.beta.kubernetes.io/storage-class: quorumfs}|'
+await phase Bound pvc/old
+until_ok 100 has_event old 'SharedBetweenNodes.*Recreate'
+name=$(volume_of old)
+k delete --timeout 200s pvc/old "pv/$name"
+until_ok 100 is_gone "$name"
+
+say "ReadWriteOncePod admits one pod at a time, and the second pod leaves the files unchanged"
+manual 'kind: Deployment' | k create --dry-run=server -f -
+claim single s/Many/OncePod/
+await phase Bound pvc/single
+data=$M/kubernetes/$(volume_of single)
+pod first single 1001 'echo rows >file; until [ -e stop ]; do sleep 0.2; done'
+until_ok 300 test -s "$data/file"
+changed=$(stat -c %z "$data/file")
+pod second single 1001 'cat file'
+until_ok 100 has_event second 'FailedScheduling.*ReadWriteOncePod'
+touch "$data/stop"
+await phase Succeeded pod/first pod/second
+test "$(stat -c %z "$data/file")" = "$changed"
 refute grep -i forbidden "$D/log/provisioner"
 
 say "a second provisioner finds the configuration of k3s, and both honor Retain"

@@ -1,10 +1,14 @@
 """The scenarios of provisioner.sh. usage: provisioner.py MOUNT NODE_PID"""
+import contextlib
 import copy
 import errno
+import json
 import os
 import signal
 import subprocess
 import sys
+import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from fake_kubectl import kubernetes
@@ -48,6 +52,10 @@ def resize(name, size):
 def delete_claims():
     with kubernetes() as state:
         state["pvc"].clear()
+
+
+def delete_persistent(name: str) -> None:
+    subprocess.check_call(["kubectl", "-", "delete", "pv", f"pvc-{name}"])
 
 
 def quota(path):
@@ -162,6 +170,10 @@ def volumes_of_others(top):
     assert (os.listdir(top), current("pv")) == before
     assert events("taken", "did not create") and events("pvc-replaced", "did not create")
     assert events("pvc-aliased", "another PersistentVolume")
+    for name in ("aliased", "replaced"):
+        delete_persistent(name)
+    serve(top, code=1)
+    assert os.listdir(top) == before[0] and sorted(current("pv")) == ["pvc-elsewhere", "pvc-unannotated"]
 
 
 def restored_as_advised(top):
@@ -250,8 +262,197 @@ def configuration(top):
     assert current("kubeconfig") == os.devnull
 
 
+def fill_claims(top: Path, *names: str) -> None:
+    for name in names:
+        add_claim(name)
+    serve(top)
+    for name in names:
+        (top / f"pvc-{name}/file").write_text(name)
+
+
+def retired(top: Path) -> dict[str, Path]:
+    return {path.stem.removeprefix("pvc-"): path for path in sorted(top.glob(".removed/*"))}
+
+
+def persistent_volume_deleted_first(top: Path) -> None:
+    fill_claims(top, "full", "empty", "kept")
+    (top / "pvc-empty/file").unlink()
+    with kubernetes() as state:
+        state["pv"]["pvc-kept"]["spec"]["persistentVolumeReclaimPolicy"] = "Retain"
+        state["pv"]["pvc-full"]["metadata"]["finalizers"].append("other")
+    for name in ("full", "empty", "kept"):
+        delete_persistent(name)
+    serve(top)
+    assert len(list(top.glob("pvc-*"))) == 3
+    delete_claims()
+    serve(top)
+    assert list(retired(top)) == ["full"] and sorted(os.listdir(top)) == [".removed", "pvc-kept"]
+    assert [volume["metadata"]["finalizers"] for volume in current("pv").values()] == [["other"]]
+
+
+def add_static(name: str, source: str, path: object) -> None:
+    with kubernetes() as state:
+        state["pv"][name] = {"kind": "PersistentVolume", "metadata": {"name": name},
+                             "spec": {"claimRef": {"name": ""}, source: {"path": str(path)}}}
+
+
+def reuse_of_deleted_claims(top: Path) -> None:
+    names = ["exported", "linked", "slashes"]
+    fill_claims(top, *names, "unused")
+    delete_claims()
+    serve(top)
+    volumes = retired(top)
+    (top / "link").symlink_to(volumes["linked"])
+    add_static("exported", "nfs", f"/export/{volumes['exported'].name}/part")
+    add_static("linked", "local", top / "link")
+    add_static("slashes", "hostPath", f"{top}//.removed/./{volumes['slashes'].name}/")
+    add_static("similar", "local", f"{volumes['unused']}0")
+    serve(top, "--keep-deleted", "1ms")
+    assert list(retired(top)) == names
+    used_at = max(volumes[name].stat().st_ctime_ns for name in names)
+    with kubernetes() as state:
+        state["pv"].clear()
+    serve(top, "--keep-deleted", "1h")
+    for name in names:
+        assert (volumes[name] / "file").read_text() == name and volumes[name].stat().st_ctime_ns > used_at
+        assert os.getxattr(volumes[name], "trusted.quorumfs.claim").decode() == f"bound shop/{name}"
+    serve(top, "--keep-deleted", "1ms")
+    assert not retired(top)
+
+
+def claim_shared_through_a_link(top: Path) -> None:
+    names = ["kept", "unshared"]
+    fill_claims(top, *names)
+    for name in names:
+        (top / name).symlink_to(f"pvc-{name}")
+        add_static(name, "local", top / name)
+    delete_claims()
+    serve(top, "--keep-deleted", "1ms", code=1)
+    assert [(top / name / "file").read_text() for name in names] == names and events("pvc-kept", "Retain")
+    with kubernetes() as state:
+        state["pv"]["pvc-kept"]["spec"]["persistentVolumeReclaimPolicy"] = "Retain"
+        del state["pv"]["unshared"]
+    serve(top)
+    assert list(retired(top)) == ["unshared"] and (top / "kept/file").read_text() == "kept"
+
+
+def manifests_restored(top: Path) -> None:
+    fill_claims(top, "restored")
+    saved = {kind: current(kind) for kind in ("pv", "pvc")}
+    fill_claims(top, "static", "unused")
+    delete_claims()
+    serve(top)
+    with kubernetes() as state:
+        state.update(saved)
+    add_static("manual", "local", top / "pvc-static")
+    serve(top, "--keep-deleted", "1ms", code=1)
+    assert list(retired(top)) == ["restored", "static"] and events("restored", "move it back")
+    retired(top)["restored"].rename(top / "pvc-restored")
+    serve(top, "--keep-deleted", "1ms")
+    assert (top / "pvc-restored/file").read_text() == "restored"
+    delete_claims()
+    for _ in range(2):     # The first run restarts the volume's age.
+        serve(top, "--keep-deleted", "1ms")
+    assert list(retired(top)) == ["static"]
+
+
+def expiry_of_a_deep_tree(top: Path) -> None:
+    def commits() -> int:
+        return int(json.loads(subprocess.check_output([QFS, "status", "--json"], cwd=MOUNT))["members"][0]["commit"])
+
+    depth = 100
+    fill_claims(top, "deep")
+    # The tree does not come through the mount, which would return a lease for each directory.
+    Path("d/" * depth).mkdir(parents=True)
+    subprocess.run([QFS, "restore", "--to", f"/{top.name}/pvc-deep/tree", "-"], cwd=MOUNT, check=True,
+                   input=subprocess.check_output(["tar", "-c", "d"]))
+    delete_claims()
+    serve(top)
+    before = commits()
+    serve(top, "--keep-deleted", "1ms")
+    assert not retired(top) and commits() - before < 2 * depth
+
+
+def expiry(top: Path) -> None:
+    fill_claims(top, "old", "protected", "reused", "unlabeled")
+    (top / "pvc-old/a/b").mkdir(parents=True)
+    (top / "pvc-old/a/b/link").symlink_to(top / "pvc-live")
+    subprocess.check_call(["chattr", "+i", top / "pvc-protected/file"])
+    deleted_at = (top / "pvc-protected/file").stat().st_ctime_ns
+    delete_claims()
+    fill_claims(top, "live")
+    serve(top, "--keep-deleted", "1h")
+    assert [path.stat().st_ctime_ns > deleted_at for path in retired(top).values()] == [True] * 4
+    os.removexattr(retired(top)["unlabeled"], "trusted.quorumfs.claim")
+    add_static("manual", "local", retired(top)["reused"])
+    serve(top, "--keep-deleted", "1ms", code=1)
+    assert list(retired(top)) == ["protected", "reused", "unlabeled"]
+    subprocess.check_call(["chattr", "-R", "-i", "-a", retired(top)["protected"]])
+    serve(top, "--keep-deleted", "1h")     # An expiry that has begun is finished.
+    assert [(path / "file").read_text() for path in retired(top).values()] == ["reused", "unlabeled"]
+    assert (top / "pvc-live/file").read_text() == "live"
+
+
+def ordinary_charts(top: Path) -> None:
+    add_claim("annotated", storageClassName=None)
+    with kubernetes() as state:
+        state["pvc"]["annotated"]["metadata"]["annotations"]["volume.beta.kubernetes.io/storage-class"] = "quorumfs"
+    add_claim("once", accessModes=["ReadWriteOnce"])
+    add_claim("pod", accessModes=["ReadWriteOncePod"])
+    for _ in range(2):
+        serve(top)
+    assert len(current("pv")) == 3 and events("once", "Recreate") == len(current("event")) == 1
+
+
+def wait_for(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 90
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
+def wait_for_passes() -> None:
+    calls = current("calls_until_kill")
+    wait_for(lambda: current("calls_until_kill") <= calls - 3)
+
+
+@contextlib.contextmanager
+def service(top: Path) -> Iterator[None]:
+    with subprocess.Popen([QFS, "provisioner", top, "--interval", "100ms"]) as process:
+        try:
+            wait_for_passes()
+            yield
+        finally:
+            with kubernetes():
+                process.kill()
+
+
+def idle_service(top: Path) -> None:
+    def count(name: str) -> int:
+        return int(json.loads(subprocess.check_output([QFS, "stats", "--json", "writeback"]))[name])
+
+    def changes_locally() -> bool:
+        before = count("local_changes")
+        Path("writeback", top.name, "pvc-busy", str(time.monotonic_ns())).mkdir()
+        return count("local_changes") > before
+
+    add_claim("busy", size="1Gi")
+    serve(top)
+    with service(top):
+        recalls = count("recalls")
+        wait_for(changes_locally)
+        wait_for_passes()
+        assert count("recalls") == recalls
+        os.removexattr(top / "pvc-busy", "trusted.quorumfs.claim")
+        delete_claims()
+        wait_for(lambda: events("pvc-busy", "did not create"))
+    assert os.listdir(top) == ["pvc-busy"]
+
+
 for scenario in (killed_at_each_step, several_at_once, claim_deleted_halfway, retained, volumes_of_others, refusals,
-                 restored_as_advised, directory_in_snapshot, directory_in_volume, with_tls, outages, configuration):
+                 restored_as_advised, directory_in_snapshot, directory_in_volume, with_tls, outages, configuration,
+                 persistent_volume_deleted_first, expiry, reuse_of_deleted_claims, expiry_of_a_deep_tree,
+                 claim_shared_through_a_link, manifests_restored, ordinary_charts, idle_service):
     print("---", scenario.__name__, flush=True)
     Path("kubernetes.json").write_text("")
     serve(MOUNT / scenario.__name__)

@@ -38,6 +38,10 @@ expect 1 'read-only' as long kv put --replace key value
 expect 1 'confined to the volume' q kv put --replace secret x -C "$C:/teams/db" --identity web.pem
 expect 0 '^key value$' as web kv list --values
 expect 1 'permission denied' as web volume set / --size 0
+expect 1 'role admin' as writer quota set --default --size 1G
+as admin quota set --default --size 1G
+expect 0 'user root' as writer quota list
+expect 1 'confined to a volume' as web quota list
 expect 0 '/teams/web$' as web volume list
 as web backup web.tar
 tar -tf web.tar >names
@@ -65,6 +69,8 @@ say "a mount shows the volume"
 mkdir "$M" other
 expect 1 'confined to the volume' mount_at -o identity="$WORK/web.pem" "$C:/teams/db" other
 mount_at -o identity="$WORK/web.pem" "$C" "$M"
+expect 0 'volume /teams/web$' q quota "$M"
+refute grep 'user root' <<<"$said"
 expect 0 '^key$' ls "$M"
 expect 0 '^key$' ls "$M/.snapshots/before"
 mkdir "$M/dir"

@@ -1,0 +1,220 @@
+/* quota.c - `quorumfs quota`: sets and shows the limits of users and groups. */
+#include <grp.h>
+#include <linux/limits.h>
+#include <mntent.h>
+#include <poll.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "admin/client/scope.h"
+#include "cli/kv.h"
+#include "cli/options.h"
+#include "cli/volume/quota_print.h"
+#include "mount/ops/ops_quota.h"
+#include "util/text.h"
+
+#define VERBS "show set unset list"
+
+enum { TIMEOUT_MS = 30000, SURVEY_POLL_MS = 100, SURVEY_POLLS = 100 };
+enum verb { SHOW, SET, UNSET, LIST };
+
+static const char usage[] =
+    "usage: quorumfs quota [PATH] [--json]\n"
+    "       quorumfs quota set USER|--group GROUP|--default [--size SIZE] [--files N] [--retained SIZE]\n"
+    "       quorumfs quota unset USER|--group GROUP|--default\n"
+    "       quorumfs quota list [--json]\n"
+    "\n"
+    "A quota limits what a user or group owns in the whole cluster; `quorumfs volume` limits a\n"
+    "directory. Without a subcommand, this shows your own use and limits through the mount that\n"
+    "holds PATH, which needs no privileges.\n"
+    "\n"
+    "  set     change the limits that are given\n"
+    "  unset   remove the limits that were set; a user returns to the default\n"
+    "  list    show the use and the limits of all volumes, users and groups\n";
+
+struct args {
+    const char *spec, *group, *operand;
+    struct fs_limits limit;
+    uint64_t timeout_ms;
+    bool is_default, json;
+    struct cli_client client;
+};
+
+#define FIELD(member) OPTION_FIELD(struct args, member)
+
+static const struct option_row options[] = {
+    {"--group GROUP", OPTION_TEXT, FIELD(group), "change a group, given by name or number", .verbs = "set unset",
+     .once = true},
+    {"--default", OPTION_ON, FIELD(is_default), "change the default for all users but root", .verbs = "set unset"},
+    {"--size SIZE", OPTION_SIZE, FIELD(limit.bytes), "the limit on data and attributes, such as 200G; 0 means none",
+     .max = FS_SIZE_MAX, .verbs = "set"},
+    {"--files N", OPTION_NUMBER, FIELD(limit.files), "the limit on files, directories and hard links; 0 means none",
+     .max = FS_SIZE_MAX, .verbs = "set"},
+    {"--retained SIZE", OPTION_SIZE, FIELD(limit.retained),
+     "the limit on old data in snapshots while the cluster is 80% full (default: the size); 0 means none",
+     .max = FS_SIZE_MAX, .verbs = "set"},
+    {"--json", OPTION_ON, FIELD(json), "print one JSON object", .verbs = "show list"},
+    OPTION_CLUSTER_ROWS(FIELD(spec), .verbs = "set unset list"),
+    OPTION_IDENTITY,
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each reply of the cluster (default 30s)",
+     .verbs = "set unset list"},
+    {0},
+};
+
+static const struct command_line command_line = {.name = "quota", .usage = usage, .options = options, .operands = 2};
+
+static int failed(int err, const char *action)
+{
+    return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s: %s", action, quotas_explain(err));
+}
+
+/* ---- showing ---- */
+
+/* Appends entries, and returns 0 or an exit code. */
+typedef int fetch_fn(struct args *a, struct buf *entries, uint64_t *state);
+
+static int fetch_all(struct args *a, struct buf *entries, uint64_t *state)
+{
+    int err = quotas_fetch(&a->client, a->timeout_ms, entries, state);
+    if (err == -EACCES)
+        return fail(EXIT_FAILED, "an identity that is confined to a volume cannot list the quotas; `quorumfs quota "
+                                 "MOUNTPOINT` shows that volume");
+    return err ? failed(err, "list the quotas") : 0;
+}
+
+/* A group without limits is left out. */
+static int fetch_own(struct args *a, struct buf *entries, uint64_t *state)
+{
+    uint8_t reply[XATTR_SIZE_MAX];
+    const struct text_shown path = text_show(slice_str(a->operand));
+    ssize_t length = getxattr(a->operand, MOUNT_QUOTA_XATTR, reply, sizeof reply);
+    if (length < 0 && (errno == EOPNOTSUPP || errno == ENODATA))
+        return fail(EXIT_FAILED, "%s is not in a quorumfs mount, or its mount or a node is older than release 0.7.0",
+                    path.text);
+    if (length < 0 && errno == ENOENT && !strchr(a->operand, '/'))
+        return usage_error("quota", "%s is neither a path nor one of the subcommands set, unset and list", path.text);
+    if (length < 0) return fail(EXIT_FAILED, "cannot get the quotas of %s: %s", path.text, strerror(errno));
+    struct reader in = reader_of(slice_of(reply, (size_t)length));
+    *state = get_u64(&in);
+    for (struct kv_quota entry; kv_quota_next(&in, &entry);)
+        if (fs_account_kind(entry.account.id) != FS_ACCOUNT_GROUP || entry.account.limit.given)
+            kv_quota_encode(&entry, entries);
+    return in.bad ? fail(EXIT_FAILED, "the reply of the mount cannot be decoded") : 0;
+}
+
+static int print(struct args *a, fetch_fn *fetch)
+{
+    struct buf entries = {0};
+    uint64_t state = 0;
+    int code = fetch(a, &entries, &state);
+    for (unsigned polls = 0; !code && state & KV_QUOTA_SURVEYING && polls < SURVEY_POLLS; polls++) {
+        poll(NULL, 0, SURVEY_POLL_MS);
+        buf_clear(&entries);
+        code = fetch(a, &entries, &state);
+    }
+    if (!code) (a->json ? quota_print_json : quota_print_table)(buf_slice(&entries), state);
+    buf_free(&entries);
+    return code ? code : kv_flush();
+}
+
+/* Returns false unless this machine has mounts, and they all have the same source. */
+static bool find_only_mount(struct mount_entry *out)
+{
+    FILE *table = setmntent("/proc/self/mounts", "re");
+    unsigned sources = 0;
+    for (const struct mntent *entry; table && (entry = getmntent(table));) {
+        if (strcmp(entry->mnt_type, "fuse.quorumfs") != 0) continue;
+        if (sources && strcmp(entry->mnt_fsname, out->source) == 0) continue;
+        snprintf(out->source, sizeof out->source, "%s", entry->mnt_fsname);
+        snprintf(out->point, sizeof out->point, "%s", entry->mnt_dir);
+        sources++;
+    }
+    if (table) endmntent(table);
+    return sources == 1;
+}
+
+static int show_own(struct args a)
+{
+    struct mount_entry mount;
+    char rest[PATH_MAX];
+    const char *home = getenv("HOME");
+    if (!a.operand && mount_table_locate(".", &mount, rest)) a.operand = ".";
+    if (!a.operand && home && mount_table_locate(home, &mount, rest)) a.operand = home;
+    if (!a.operand && find_only_mount(&mount)) a.operand = mount.point;
+    if (a.operand) return print(&a, fetch_own);
+    return fail(EXIT_FAILED, "the current directory is not in a quorumfs mount; name one with `quorumfs quota PATH`");
+}
+
+/* ---- changing ---- */
+
+/* As for chown(1), a name takes precedence over a number. */
+static int find_account(const struct args *a, const char *verb, uint64_t *id)
+{
+    if ((a->operand != NULL) + (a->group != NULL) + a->is_default != 1)
+        return usage_error("quota", "%s needs exactly one of USER, --group GROUP and --default", verb);
+    *id = FS_DEFAULT_ACCOUNT;
+    if (a->is_default) return 0;
+    const char *name = a->group ? a->group : a->operand;
+    const struct passwd *user = a->group ? NULL : getpwnam(name);
+    const struct group *group = a->group ? getgrnam(name) : NULL;
+    uint64_t number = name[0] && !name[strspn(name, "0123456789")] ? strtoull(name, NULL, 10) : UINT32_MAX;
+    if (user) number = user->pw_uid;
+    if (group) number = group->gr_gid;
+    if (number >= UINT32_MAX)
+        return fail(EXIT_FAILED, "this machine has no %s %s; %s", a->group ? "group" : "user",
+                    text_show(slice_str(name)).text,
+                    name[0] == '/' ? "`quorumfs volume` limits a directory" : "check the name, or give the numeric id");
+    *id = a->group ? fs_group((uint32_t)number) : fs_user((uint32_t)number);
+    return 0;
+}
+
+static int change(struct args *a, enum verb verb, uint64_t id)
+{
+    const struct kv_op op = kv_op_quota_set(id, verb == UNSET ? FS_LIMITS_OF_OWNERS : 0, a->limit);
+    int err = quotas_set(&a->client, &op, a->timeout_ms);
+    return err ? failed(err, "change the quota") : 0;
+}
+
+/* ---- the command ---- */
+
+static int run_on_cluster(struct args *a, enum verb verb, const char *verb_name)
+{
+    struct scope scope;
+    uint64_t id = 0;
+    if (verb == SET && !a->limit.given) return usage_error("quota", "set needs --size, --files or --retained");
+    int code = verb == LIST ? 0 : find_account(a, verb_name, &id);
+    if (!code) code = scope_parse(&scope, "quota", a->spec, NULL);
+    if (code) return code;
+    cli_client_open(&a->client, &scope.cluster, "quota");
+    code = verb == LIST ? print(a, fetch_all) : change(a, verb, id);
+    cli_client_close(&a->client);
+    return code;
+}
+
+int cmd_quota(int argc, char **argv)
+{
+    struct args a = {.timeout_ms = TIMEOUT_MS};
+    struct parsed_line parsed;
+    /* The parser takes the subcommand for --help from argv[0]. */
+    if (argc > 1 && text_word_position(VERBS, argv[1]) > SHOW) argv[0] = argv[1];
+    int code = options_parse(&command_line, argc, argv, &a, &parsed);
+    if (code) return code;
+    int position = parsed.count ? text_word_position(VERBS, parsed.operands[0]) : -1, first = position >= 0;
+    enum verb verb = first ? position : SHOW;
+    const char *verb_name = first ? parsed.operands[0] : "show";
+    if (parsed.count > first + (verb != LIST) && !first)
+        return usage_error("quota", "unknown subcommand '%s'; use set, unset or list", parsed.operands[0]);
+    if (parsed.count > first && verb == LIST)
+        return usage_error("quota", "unexpected argument '%s'", parsed.operands[1]);
+    if (verb == SHOW && a.spec)
+        return usage_error("quota", "give the PATH of a mount to see your own quota, or use `quorumfs quota list -C`");
+    code = options_check_verb(&parsed, verb_name);
+    if (code) return code;
+    a.operand = parsed.count > first ? parsed.operands[first] : NULL;
+    a.limit.given = (options_given(&parsed, "--size") ? FS_LIMIT_BYTES : 0) |
+                    (options_given(&parsed, "--files") ? FS_LIMIT_FILES : 0) |
+                    (options_given(&parsed, "--retained") ? FS_LIMIT_RETAINED : 0);
+    return verb == SHOW ? show_own(a) : run_on_cluster(&a, verb, verb_name);
+}
