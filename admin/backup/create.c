@@ -1,6 +1,7 @@
 /* create.c - archives a snapshot, one page of its scan at a time. */
 #include "admin/backup/fetch.h"
 #include "admin/backup/increment.h"
+#include "admin/backup/quotas.h"
 #include "admin/backup/writer.h"
 
 struct creation {
@@ -245,6 +246,7 @@ static void write_tree(struct creation *c, int fd, bool compress)
         if (c->job->snapshot && backup__member_is_excluded(&scan.member))
             backup__warn(c->job, "the volume " PATH_FORMAT " is empty in this backup, because snapshots leave it out",
                          scan.member.path.n ? backup__text(&scan.member.path) : ".");
+        backup__quotas_describe(c->job, &scan.member);
         take_member(c, &scan.member);
     }
     write_members(c);

@@ -44,14 +44,19 @@ bool backup__member_has_xattr(const struct backup__member *member, const char *n
     return backup__member_get_xattr(member, name, &(struct slice){0});
 }
 
+bool backup__xattr_has_prefix(struct slice name, const char *prefix)
+{
+    return name.n > strlen(prefix) && memcmp(name.p, prefix, strlen(prefix)) == 0;
+}
+
 bool backup__member_is_mark(const struct backup__member *member, struct slice name)
 {
     static const char *const marks[] = {KV_SNAPSHOT_IMPLICIT, KV_SNAPSHOT_VOLUME_XATTR, KV_SNAPSHOT_EXCLUDED_XATTR,
                                         UNFINISHED_XATTR};
     for (size_t i = 0; S_ISDIR(member->attr.mode) && i < sizeof marks / sizeof *marks; i++)
         if (slice_eq(name, slice_str(marks[i]))) return true;
-    struct slice undo = slice_str(UNDO_XATTR_PREFIX);
-    return S_ISDIR(member->attr.mode) && name.n > undo.n && memcmp(name.p, undo.p, undo.n) == 0;
+    return S_ISDIR(member->attr.mode) &&
+           (backup__xattr_has_prefix(name, UNDO_XATTR_PREFIX) || backup__xattr_has_prefix(name, QUOTA_XATTR_PREFIX));
 }
 
 bool backup__member_is_excluded(const struct backup__member *member)

@@ -5,13 +5,16 @@
 #include <sys/stat.h>
 
 #include "admin/backup/job.h"
+#include "fs/marks.h"
 #include "admin/backup/libarchive.h"
 #include "admin/backup/pax.h"
 
 /* A directory has this attribute while undelete works on it. See copier.h. */
-#define UNFINISHED_XATTR "trusted.quorumfs.unfinished"
+#define UNFINISHED_XATTR FS_TRUSTED_MARK
 /* See undo_point.c. */
 #define UNDO_XATTR_PREFIX "trusted.quorumfs.undo."
+/* See quotas.h. The name continues with the id of an account, or with 0 for the member's volume. */
+#define QUOTA_XATTR_PREFIX "trusted.quorumfs.quota."
 
 struct backup__member {
     struct buf path; /* normalized; empty for the top directory */
@@ -31,6 +34,7 @@ bool backup__member_is_volume(const struct backup__member *member);
 bool backup__member_is_excluded(const struct backup__member *member);
 /* Returns whether an attribute of this name describes the member to quorumfs itself. Such attributes are not copied. */
 bool backup__member_is_mark(const struct backup__member *member, struct slice name);
+bool backup__xattr_has_prefix(struct slice name, const char *prefix);
 /* Fills a cleared entry, except for holes. It takes as many attributes from `xattrs` as fit into one header. */
 void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry);
 /* Replaces the member. Returns NULL, or the reason why the entry cannot be restored. `own` is true in a backup. */

@@ -13,6 +13,7 @@ backup_sources = files(
   'pax.c',
   'pipeline.c',
   'plan.c',
+  'quotas.c',
   'reader.c',
   'replace.c',
   'restore.c',

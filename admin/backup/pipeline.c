@@ -59,8 +59,10 @@ int backup__restore_failed(struct backup_job *job, int err, const char *path)
     if (err == -ENOTDIR) cause = "its path goes through a file or through a symlink, which could leave the target";
     if (err == -EROFS)
         cause = "this identity is read-only, or the cluster is a standby or demoted; use an identity with the role "
-                "read-write, or see `quorumfs status`";
-    if (err == -EDQUOT) cause = "Disk quota exceeded; free space in the volume, or see `quorumfs volume set`";
+                "read-write, or see `quorumfs status`. Copy files out of a standby with `cp` or `quorumfs backup`";
+    if (err == -EDQUOT)
+        cause = "Disk quota exceeded; free space, or raise the limit that `quorumfs quota list` shows, with "
+                "`quorumfs quota set` or `quorumfs volume set`";
     if ((err == -EEXIST || err == -ENOTEMPTY) && job->snapshot) cause = "another program has created files there";
     if (err == -ESTALE && job->snapshot) cause = "the snapshot has been deleted";
     return backup_fail(job, err, "cannot restore " PATH_FORMAT ": %s", path[0] ? path : ".", cause);

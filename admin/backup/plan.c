@@ -5,6 +5,7 @@
 
 #include "admin/backup/contents.h"
 #include "admin/backup/scan.h"
+#include "fs/account.h"
 
 #define BLOCK_BYTES 512u
 
@@ -120,6 +121,8 @@ static void add_step(struct planner *p, enum backup__action action, const struct
                                 .parent = parent ? parent->ino : 0,
                                 .ino = present ? present->attr.ino : 0,
                                 .version = present ? present->attr.version : 0,
+                                .uid = present ? present->attr.uid : 0,
+                                .gid = present ? present->attr.gid : 0,
                                 .is_directory = present && S_ISDIR(present->attr.mode),
                                 .surplus_xattrs = surplus};
     put_bytes(&step.path, buf_slice(path));
@@ -130,6 +133,25 @@ static void add_step(struct planner *p, enum backup__action action, const struct
     if (present && present->attr.flags & FS_FLAGS_PROTECTING) note_obstacle(p, buf_slice(path), protected);
     if (action != ACTION_ATTRIBUTES && parent && parent->flags & FS_FLAGS_PROTECTING)
         note_obstacle(p, buf_slice(&p->path), protected);
+}
+
+/* Each name of a file stands for an equal share of its bytes. */
+static void count_turnover(struct omap *owners, const struct backup__member *member, bool added)
+{
+    const struct fs_attr *attr = &member->attr;
+    const uint64_t accounts[] = {fs_user(attr->uid), fs_group(attr->gid)};
+    uint64_t bytes = attr->blocks * BLOCK_BYTES;
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) bytes += get_slice32(&in).n;
+    for (size_t i = 0; i < sizeof accounts / sizeof *accounts; i++) {
+        struct backup__turnover sum = {0};
+        struct fs_amount *side = added ? &sum.added : &sum.freed;
+        struct slice key = slice_of(&accounts[i], sizeof *accounts), stored;
+        if (omap_get(owners, key, &stored)) memcpy(&sum, stored.p, sizeof sum);
+        uint64_t names = S_ISDIR(attr->mode) ? 1 : max_u64(attr->nlink, 1);
+        side->bytes += (added ? bytes : bytes + names - 1) / names;
+        side->files++;
+        omap_put(owners, key, slice_of(&sum, sizeof sum));
+    }
 }
 
 /* Returns whether the path needs a change. */
@@ -144,7 +166,9 @@ static bool plan_path(struct planner *p, const struct backup__member *wanted, co
     bool replaces = wanted && present && S_ISREG(wanted->attr.mode) && S_ISREG(present->attr.mode);
     if (present) add_step(p, replaces ? ACTION_REPLACE : ACTION_REMOVE, &present->path, present, surplus);
     if (wanted && !replaces) add_step(p, ACTION_ADD, &wanted->path, NULL, surplus);
+    if (present) count_turnover(p->plan->owners, present, false);
     if (wanted) {
+        count_turnover(p->plan->owners, wanted, true);
         p->plan->needed.bytes += wanted->attr.blocks * BLOCK_BYTES;
         p->plan->needed.files++;
     }
@@ -192,7 +216,7 @@ int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const s
 {
     struct backup__tree trees[2];
     struct planner p = {.job = job, .plan = plan, .top = path, .report = report, .ctx = ctx, .kept = omap_new()};
-    *plan = (struct backup__plan){.links = omap_new()};
+    *plan = (struct backup__plan){.owners = omap_new(), .links = omap_new()};
     p.tags[0] = fs_snapshot_tag(job->snapshot->id);
     p.tags[1] = present ? fs_snapshot_tag(present->id) : 0;
     backup__tree_open(job, job->snapshot, &trees[0]);
@@ -222,5 +246,6 @@ void backup__plan_free(struct backup__plan *plan)
     }
     free(plan->steps);
     buf_free(&plan->files);
+    if (plan->owners) omap_free(plan->owners);
     if (plan->links) omap_free(plan->links);
 }

@@ -17,9 +17,15 @@ struct backup__step {
     enum backup__action action;
     uint64_t parent, ino; /* in the current tree; `parent` is 0 for the top of the plan */
     uint64_t version;     /* of `ino` */
+    uint32_t uid, gid;    /* likewise */
     bool is_directory;    /* in the current tree */
     struct buf path;
     struct buf surplus_xattrs; /* ACTION_ATTRIBUTES: slice32 names */
+};
+
+/* What a plan creates and removes of one user or group. */
+struct backup__turnover {
+    struct fs_amount added, freed;
 };
 
 struct backup__plan {
@@ -27,6 +33,7 @@ struct backup__plan {
     size_t count;
     uint64_t changes;        /* the number of paths that differ */
     struct fs_amount needed; /* by the objects to create */
+    struct omap *owners;     /* from the u64 id of an account to its struct backup__turnover */
     struct buf files;        /* the u64 numbers of the current regular files, changed or not */
     struct omap *links;      /* from an inode of the snapshot that has hard links to the current inode that is kept */
 };

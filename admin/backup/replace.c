@@ -4,6 +4,7 @@
  * mounts and open files stay valid. Repeating an interrupted run makes a new plan for what is left. */
 #include "admin/backup/copier.h"
 #include "admin/backup/plan.h"
+#include "admin/backup/quotas.h"
 #include "admin/backup/volumes.h"
 
 struct replacement {
@@ -25,6 +26,43 @@ static bool has_space_for_both(struct replacement *r, uint64_t dir)
     buf_free(&request.data);
     return known && (!space.limit.bytes || space.used.bytes + needed->bytes <= space.limit.bytes) &&
            (!space.limit.files || space.used.files + needed->files <= space.limit.files);
+}
+
+static bool fits_quota(const struct fs_account *a, struct fs_amount added, struct fs_amount freed)
+{
+    return (!a->limit.bytes || !added.bytes || a->used.bytes + added.bytes <= a->limit.bytes + freed.bytes) &&
+           (!a->limit.files || !added.files || a->used.files + added.files <= a->limit.files + freed.files);
+}
+
+/* Returns the ids of the users and groups whose quota holds the result, but not both versions. If any quota is too
+ * small for the result, there are none, because files that are removed first could not all be restored. */
+static struct omap *find_cramped_owners(struct replacement *r)
+{
+    struct omap *cramped = omap_new();
+    struct buf entries = {0};
+    struct kv_quota entry;
+    bool fits = true;
+    backup__quotas_list(r->copier.job, &entries);
+    for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);) {
+        struct backup__turnover sum;
+        struct slice id = slice_of(&entry.account.id, sizeof entry.account.id), stored;
+        if (!omap_get(r->plan.owners, id, &stored)) continue;
+        memcpy(&sum, stored.p, sizeof sum);
+        fits &= fits_quota(&entry.account, sum.added, sum.freed);
+        if (!fits_quota(&entry.account, sum.added, (struct fs_amount){0})) omap_put(cramped, id, slice_str(""));
+    }
+    buf_free(&entries);
+    if (fits) return cramped;
+    omap_free(cramped);
+    return omap_new();
+}
+
+static bool has_owner_in(const struct omap *accounts, const struct backup__step *step)
+{
+    struct slice unused;
+    uint64_t user = fs_user(step->uid), group = fs_group(step->gid);
+    return omap_get(accounts, slice_of(&user, sizeof user), &unused) ||
+           omap_get(accounts, slice_of(&group, sizeof group), &unused);
 }
 
 /* A directory needs no check of its version, because it can be removed only when it is empty. */
@@ -51,15 +89,21 @@ static void remove_path(struct replacement *r, const struct backup__step *step, 
 static void remove_surplus(struct replacement *r, uint64_t top_parent)
 {
     uint64_t checked = 0;
-    bool has_space = false;
+    bool has_space = false, has_quotas = false;
+    struct omap *cramped = find_cramped_owners(r);
     for (size_t i = r->plan.count; i-- > 0 && !r->copier.job->err;) {
         struct backup__step *step = &r->plan.steps[i];
         uint64_t parent = step->parent ? step->parent : top_parent;
-        if (step->action == ACTION_REPLACE && parent != checked) has_space = has_space_for_both(r, checked = parent);
-        if (step->action != ACTION_REMOVE && (step->action != ACTION_REPLACE || has_space)) continue;
+        if (step->action == ACTION_REPLACE && parent != checked) {
+            has_space = has_space_for_both(r, checked = parent);
+            has_quotas = omap_count(cramped) && backup__quotas_apply(r->copier.job, parent);
+        }
+        bool holds_both = has_space && !(has_quotas && has_owner_in(cramped, step));
+        if (step->action != ACTION_REMOVE && (step->action != ACTION_REPLACE || holds_both)) continue;
         remove_path(r, step, parent);
         if (step->action == ACTION_REPLACE) step->action = ACTION_ADD;
     }
+    omap_free(cramped);
     backup__pipeline_drain(&r->copier.pipeline);
 }
 

@@ -5,6 +5,7 @@
 #include "admin/backup/increment.h"
 #include "admin/backup/kept.h"
 #include "admin/backup/pipeline.h"
+#include "admin/backup/quotas.h"
 #include "admin/backup/reader.h"
 #include "admin/backup/volumes.h"
 
@@ -31,6 +32,7 @@ struct restore {
     struct buf path;   /* of the current directory */
     struct buf data;   /* of the next write */
     struct buf kept;   /* the struct backup__kept of the current increment */
+    struct buf quotas; /* those of the latest archive; see backup__quotas_collect() */
     struct omap *seen; /* the hashes of the paths in an ordinary archive, which may repeat them */
 };
 
@@ -313,6 +315,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
         backup__warn(r->job, "the archive's own '%s' hides the cluster's snapshots in mounts until you rename it",
                      KV_SNAPSHOTS_NAME);
     }
+    if (path.n == 0 && r->job->index) backup__quotas_collect(member, &r->quotas);
     if (!r->reader.repeated && seen_before(r, path)) remove_earlier(r, member);
     if (!r->reader.repeated && backup__volumes_outdated(&r->volumes, member)) delete_volume(r, path);
     if (r->reader.repeated) {
@@ -332,6 +335,7 @@ static void restore_member(struct restore *r, struct backup__member *member)
 
 static void extract(struct restore *r)
 {
+    buf_clear(&r->quotas);
     open_target(r);
     if (r->job->base_id && backup__reader_next(&r->reader)) apply_removals(r);
     while (backup__reader_next(&r->reader)) restore_member(r, &r->reader.member);
@@ -398,6 +402,8 @@ int backup_restore(struct backup_job *job, const struct backup_input *inputs, si
     }
     backup__volumes_set_limits(&r.volumes);
     backup__pipeline_finish(&r.pipeline);
+    backup__quotas_restore(job, buf_slice(&r.quotas), target.n == 0);
+    buf_free(&r.quotas);
     omap_free(r.volumes.found);
     omap_free(r.seen);
     buf_free(&target);

@@ -2,10 +2,12 @@
 #include "admin/backup/volumes.h"
 
 #include "admin/backup/pipeline.h"
+#include "admin/backup/quotas.h"
 
 struct volume {
     uint64_t id; /* 0: the restore has not created it */
     struct fs_amount limit;
+    struct fs_limits settings; /* those of FS_LIMITS_OF_VOLUMES */
     bool no_snapshots;
 };
 
@@ -97,6 +99,22 @@ static bool create(struct backup_job *job, struct buf *path, uint64_t ino, struc
     return !err;
 }
 
+/* An exemption must precede the files, or the quotas of their owners could refuse them. */
+static void take_settings(struct backup_job *job, struct volume *volume, struct fs_limits settings, const char *path)
+{
+    struct kv_reply reply;
+    const struct kv_op op =
+        kv_op_quota_set(volume->id, FS_LIMIT_EXEMPT, (struct fs_limits){.given = settings.given & FS_LIMIT_EXEMPT});
+    int err = settings.given || volume->settings.given ? backup__call(job, &op, &reply) : 0;
+    if (err == -EOPNOTSUPP)
+        backup__warn(job, PATH_FORMAT " is restored without --retained and --no-user-quotas, which need release 0.7.0",
+                     path);
+    else if (err)
+        backup__restore_failed(job, err, path);
+    else
+        volume->settings = settings;
+}
+
 void backup__volumes_restore(struct backup__volumes *volumes, const struct backup__member *member, uint64_t ino)
 {
     uint64_t hash;
@@ -117,6 +135,7 @@ void backup__volumes_restore(struct backup__volumes *volumes, const struct backu
     if (is_new && volume.id && !has_limits)
         backup__warn(volumes->job, PATH_FORMAT " is restored as a volume without limits, because the backup lacks them",
                      backup__text(&path));
+    if (volume.id) take_settings(volumes->job, &volume, backup__quotas_of_volume(member), backup__text(&path));
     omap_put(volumes->found, key, slice_of(&volume, sizeof volume));
     buf_free(&path);
 }
@@ -170,7 +189,9 @@ void backup__volumes_set_limits(struct backup__volumes *volumes)
                                  .len = volume.limit.bytes,
                                  .off = volume.limit.files,
                                  .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES};
+        const struct kv_op settings = kv_op_quota_set(volume.id, 0, volume.settings);
         int err = volume.id ? backup__call(volumes->job, &op, &reply) : 0;
+        if (!err && volume.settings.given) err = backup__call(volumes->job, &settings, &reply);
         if (err) backup_fail(volumes->job, err, "cannot set the limits of the restored volumes: %s", err_text(err));
     }
 }

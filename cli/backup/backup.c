@@ -102,7 +102,7 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
     if (code) return code;
     if (!c->parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
     c->file = c->parsed.operands[0];
-    if (c->since && !c->snapshot && !(c->dir && strstr(c->dir, KV_SNAPSHOTS_NAME))) return since_needs_snapshot(c);
+    if (c->since && !c->snapshot && !c->dir) return since_needs_snapshot(c);
     if (!c->verify) return scope_parse(&c->scope, c->name, c->spec, c->dir);
     return c->has_online_option ? usage_error(c->name, "--verify works offline and takes no option but --quiet") : 0;
 }
@@ -126,11 +126,11 @@ static int locate_source(struct command *c, const char *path)
 {
     int code = scope_split_snapshot(&c->scope, path, c->snapshot_in_path, c->path);
     if (code) return code;
-    if (c->snapshot_in_path[0] && c->snapshot && strcmp(c->snapshot, c->snapshot_in_path) != 0)
-        return usage_error(c->name, "--path is in another snapshot than --snapshot names");
-    if (c->snapshot_in_path[0]) c->snapshot = c->snapshot_in_path;
+    if (c->snapshot_in_path[0] && !c->snapshot) c->snapshot = c->snapshot_in_path;
     if (!c->snapshot) return c->since ? since_needs_snapshot(c) : 0;
-    return find_snapshots(c);
+    code = find_snapshots(c);
+    if (code || !c->snapshot_in_path[0] || slice_eq(c->job.snapshot->name, slice_str(c->snapshot_in_path))) return code;
+    return usage_error(c->name, "--path is in another snapshot than --snapshot names");
 }
 
 static int connect_and_locate(struct command *c, bool restores)

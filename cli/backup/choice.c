@@ -2,13 +2,12 @@
 #include "cli/backup/choice.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 #include <sys/stat.h>
 
+#include "cli/backup/undelete_text.h"
 #include "util/text.h"
 
 #define COMPARED_MAX 1000000u /* No further snapshot is compared after this many entries. */
-#define NOTES_MAX    3u
 
 int choice_not_found(const struct resolver *r, const struct choice *choice)
 {
@@ -66,9 +65,10 @@ int choice_make(const struct resolver *r, struct choice *choice, bool replaces)
         return take(r, choice, s) ? 0 : choice_not_found(r, choice);
     }
     s = interrupted(r, choice);
-    if (s && take(r, choice, s))
-        return fail(0, "note: continuing an interrupted undelete of %s from the snapshot '%.*s'", choice->target,
-                    (int)s->name.n, (const char *)s->name.p);
+    if (s && take(r, choice, s)) {
+        undelete_note_resumed(choice->target, s->name);
+        return 0;
+    }
     for (size_t i = r->catalog->count; i-- > 0 && !r->job->err;) {
         s = &r->catalog->snapshots[i];
         if ((replaces && is_saved_state(s)) || !take(r, choice, s)) continue;
@@ -91,7 +91,7 @@ void choice_mention_older(const struct resolver *r, const struct choice *choice,
     size_t i = (size_t)(choice->snapshot - r->catalog->snapshots);
     if (!S_ISDIR(choice->attr.mode)) return;
     job->snapshot = choice->snapshot;
-    for (; i > 0 && compared < COMPARED_MAX && notes < NOTES_MAX && !job->err; i--) {
+    for (; i > 0 && compared < COMPARED_MAX && notes < UNDELETE_NOTES_MAX && !job->err; i--) {
         struct fs_attr attr;
         struct backup_count count;
         const struct fs_snapshot *s = job->since = &r->catalog->snapshots[i - 1];
@@ -104,12 +104,8 @@ void choice_mention_older(const struct resolver *r, const struct choice *choice,
         if (job->err || count.missing <= most) continue;
         most = count.missing;
         notes++;
-        fail(0, "note: the older snapshot '%.*s' has %" PRIu64 " more %s in %s; to add %s, repeat %swith --from %s",
-             (int)s->name.n, (const char *)s->name.p, most, most == 1 ? "entry" : "entries", choice->path,
-             most == 1 ? "it" : "them", replaces ? "without --replace and " : "", quoted_name(s).text);
+        undelete_note_older(choice->path, s->name, most, replaces);
     }
-    if (i > 0 || job->err)
-        fail(0, "note: not all older snapshots have been compared, and they may have more of %s; see --list",
-             choice->path);
+    if (i > 0 || job->err) undelete_note_uncompared(choice->path);
     if (job->err != -EINTR) job->err = 0;
 }

@@ -12,6 +12,7 @@
 
 struct walk {
     const struct resolver *r;
+    resolve_link_fn *read_link; /* takes the place of `r` */
     const char *given;
     bool local; /* `done` is a path of this machine, not of the cluster */
     unsigned links;
@@ -40,6 +41,10 @@ static int read_link(struct walk *w, struct buf *target)
 {
     char text[PATH_MAX];
     struct mount_entry mount;
+    if (!w->r) {
+        w->read_link(w->done, target);
+        return 0;
+    }
     if (!w->local) return read_cluster_link(w->r, w->done, target);
     int code = mount_table_find(w->done, &mount) ? scope_locate(w->r->scope, w->done, text) : SCOPE_ELSEWHERE;
     if (code != SCOPE_ELSEWHERE) return code ? code : read_cluster_link(w->r, text, target);
@@ -79,6 +84,16 @@ static int follow(struct walk *w, struct slice path, bool is_last)
     return code;
 }
 
+int resolve_local(const char *given, resolve_link_fn *reader, char out[PATH_MAX])
+{
+    struct walk w = {.read_link = reader, .given = given, .local = true};
+    char *absolute = resolve_absolute(given);
+    int code = follow(&w, slice_str(absolute), true);
+    free(absolute);
+    snprintf(out, PATH_MAX, "%s", w.done[0] ? w.done : "/");
+    return code;
+}
+
 int resolve_path(const struct resolver *r, const char *given, char out[PATH_MAX])
 {
     struct walk w = {.r = r, .given = given, .local = true};
@@ -96,6 +111,7 @@ int resolve_path(const struct resolver *r, const char *given, char out[PATH_MAX]
         if (!code && !kv_path_contains(slice_str(r->scope->root), slice_str(w.done)))
             code = fail(EXIT_FAILED, "'%s' leads out of %s, where this command's paths start", given, r->scope->root);
         memcpy(out, w.done, PATH_MAX);
+        if (!code) code = scope_follow_standby(r->scope, out);
     }
     if (!code && !out[0]) memcpy(out, "/", sizeof "/");
     return code;

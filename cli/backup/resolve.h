@@ -22,4 +22,9 @@ char *resolve_absolute(const char *given);
  */
 int resolve_path(const struct resolver *r, const char *given, char out[PATH_MAX]);
 
+/* Leaves `target` empty if the path is not a symbolic link. */
+typedef void resolve_link_fn(const char *path, struct buf *target);
+/* As resolve_path(), but it needs no cluster and stores a path of this machine. */
+int resolve_local(const char *given, resolve_link_fn *reader, char out[PATH_MAX]);
+
 #endif

@@ -4,13 +4,16 @@
 
 #include <inttypes.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/backup/catalog.h"
 #include "cli/kv.h"
+#include "cli/names.h"
 #include "admin/client/scan.h"
 #include "admin/client/scope.h"
 #include "admin/client/words.h"
 #include "cli/backup/renames.h"
+#include "kv/proto/standby.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, MS_PER_S = 1000 };
 enum verb { CREATE, LIST, DELETE, SCHEDULE, DIFF };
@@ -140,16 +143,52 @@ static int dry_run(struct command *c)
     return code;
 }
 
+/* Fills `out` with the standbys of the cluster, and returns their number. */
+static size_t list_standbys(struct command *c, struct kv_site_status *status, struct kv_standby out[KV_STANDBYS_MAX])
+{
+    const struct kv_op op = {.code = KV_STANDBY_STATUS, .flags = KV_STANDBY_WITH_LIST};
+    struct buf reply = {0};
+    size_t count = 0;
+    if (kv_client_level(c->client.kv) < LEVEL_0_6 || cli_call(&c->client, &op, c->timeout_ms, NULL, &reply)) return 0;
+    struct reader in = reader_of(buf_slice(&reply));
+    kv_site_status_decode(&in, status);
+    while (count < KV_STANDBYS_MAX && kv_standby_next(&in, &out[count])) count++;
+    buf_free(&reply);
+    return count;
+}
+
+static void mention_hidden(struct command *c)
+{
+    struct kv_site_status status;
+    struct kv_standby standbys[KV_STANDBYS_MAX];
+    size_t count = kv_client_level(c->client.kv) >= LEVEL_0_7 ? list_standbys(c, &status, standbys) : 0;
+    for (size_t i = 0; i < 2 * count && status.state.role != KV_SITE_STANDBY; i++) {
+        const struct kv_standby_progress *progress = &standbys[i / 2].progress;
+        const struct fs_snapshot *held = catalog_by_id(&c->catalog, i % 2 ? progress->target.id : progress->origin.id);
+        if (held && is_named(c, held))
+            fail(0,
+                 "note: the data of '%s' stays until the standby %s has a newer snapshot; to free it sooner, then "
+                 "delete " KV_HIDDEN_PREFIX "%" PRIu32,
+                 text_show(held->name).text, text_show(slice_str(progress->name)).text, held->id);
+    }
+}
+
+static bool is_hidden(const char *name) { return strncmp(name, KV_HIDDEN_PREFIX, strlen(KV_HIDDEN_PREFIX)) == 0; }
+
 /* A mistyped name deletes nothing. */
 static int delete_named(struct command *c)
 {
     const struct fs_snapshot *snapshot;
     int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, 0);
     for (int i = 0; !code && i < c->parsed.count; i++)
-        code = catalog_find(&c->catalog, c->parsed.operands[i], &snapshot);
+        if (c->dry_run || !is_hidden(c->parsed.operands[i]))
+            code = catalog_find(&c->catalog, c->parsed.operands[i], &snapshot);
+    if (!code && (c->dry_run || isatty(STDERR_FILENO))) mention_hidden(c); /* cron would mail it every night. */
     if (!code && c->dry_run) return dry_run(c);
     for (int i = 0; !code && i < c->parsed.count; i++) {
         int err = call(c, (struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = slice_str(c->parsed.operands[i])}, NULL);
+        if (err == -ENOENT && is_hidden(c->parsed.operands[i]))
+            code = catalog_find(&c->catalog, c->parsed.operands[i], &snapshot);
         if (err && err != -ENOENT) code = catalog_failed(err, "delete a snapshot");
     }
     return code;
@@ -178,11 +217,14 @@ static void print_table(const struct command *c)
     char date[IO_DATE_MAX], size[SIZE_TEXT_MAX];
     const struct fs_snapshot_totals *totals = &catalog->summary.totals;
     int width = (int)strlen("NAME");
-    for (size_t i = 0; i < catalog->count; i++) width = (int)max_u64((uint64_t)width, catalog->snapshots[i].name.n);
+    for (size_t i = 0; i < catalog->count; i++)
+        width = (int)max_u64((uint64_t)width, (uint64_t)name_width(catalog->snapshots[i].name));
     printf("%-*s  %-23s  %10s  %8s\n", width, "NAME", "CREATED", "FILES", "SIZE");
-    for (const struct fs_snapshot *s = catalog->snapshots; s < catalog->snapshots + catalog->count; s++)
-        printf("%-*.*s  %-23s  %10" PRIu64 "  %8s\n", width, (int)s->name.n, (const char *)s->name.p,
-               io_date(s->time / (int64_t)NS_PER_S, date), s->files, size_text(s->bytes, size));
+    for (const struct fs_snapshot *s = catalog->snapshots; s < catalog->snapshots + catalog->count; s++) {
+        name_print(s->name, width);
+        printf("  %-23s  %10" PRIu64 "  %8s\n", io_date(s->time / (int64_t)NS_PER_S, date), s->files,
+               size_text(s->bytes, size));
+    }
     printf("\nretained: %s of data that only snapshots hold%s\n", size_text(totals->retained, size),
            totals->sweeping ? "; deleted snapshots are still being freed" : "");
     print_schedule(c);
@@ -242,13 +284,48 @@ static int list(struct command *c)
     return code;
 }
 
+static uint32_t shortest_period_s(const struct kv_schedule *schedule)
+{
+    enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S, WEEK_S = 7 * DAY_S };
+    const uint32_t periods[KV_SNAPSHOT_KINDS] = {0, HOUR_S, DAY_S, WEEK_S, schedule->every_s};
+    uint32_t shortest = UINT32_MAX;
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
+        if (schedule->keep[kind] && periods[kind] < shortest) shortest = periods[kind];
+    return shortest;
+}
+
+/* A standby gets only what is in a snapshot, so a change of the retention leaves the short period as it is. */
+static int provide_for_standbys(struct command *c)
+{
+    struct kv_site_status status;
+    struct kv_standby standbys[KV_STANDBYS_MAX];
+    struct catalog catalog;
+    int code = catalog_load(&catalog, &c->client, c->timeout_ms, UINT32_MAX);
+    const struct kv_schedule before = catalog.summary.schedule;
+    catalog_free(&catalog);
+    size_t count = code ? 0 : list_standbys(c, &status, standbys);
+    if (count && !c->off && !c->every_ms && before.every_s) {
+        c->schedule.every_s = before.every_s;
+        c->schedule.keep[KV_SNAPSHOT_EVERY] = before.keep[KV_SNAPSHOT_EVERY];
+        fail(0, "note: --every stays, because a standby copies those snapshots; give --every and --keep to change it");
+    }
+    for (size_t i = 0; i < count && status.state.role != KV_SITE_STANDBY; i++)
+        if (standbys[i].progress.name[0] && shortest_period_s(&c->schedule) >= standbys[i].progress.max_lag_s)
+            fail(0,
+                 "warning: the standby %s copies only snapshots, and will fall more than %s behind; schedule more with "
+                 "--every and --keep",
+                 text_show(slice_str(standbys[i].progress.name)).text, timed(standbys[i].progress.max_lag_s).text);
+    return code;
+}
+
 static int schedule(struct command *c)
 {
     struct buf encoded = {0};
     int code = options_given(&c->parsed, "--when-full") ? store_when_full(c) : EXIT_OK;
+    bool changes = c->sets_schedule || c->off;
+    if (!code && changes) code = provide_for_standbys(c);
     if (code) return code;
     kv_schedule_encode(&c->schedule, &encoded);
-    bool changes = c->sets_schedule || c->off;
     int err = changes ? call(c, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&encoded)}, NULL) : 0;
     buf_free(&encoded);
     code = err ? catalog_failed(err, "change the schedule")
@@ -301,14 +378,15 @@ static void print_rename(void *command, struct slice from, struct slice to, cons
 
 static int diff(struct command *c)
 {
-    char path[PATH_MAX];
+    char given[PATH_MAX], snapshot[FS_NAME_MAX + 1], path[PATH_MAX];
     struct backup_job job = {.loop = c->client.loop, .kv = c->client.kv, .timeout_ms = c->timeout_ms};
     int code = catalog_load(&c->catalog, &c->client, c->timeout_ms, 0);
     if (!code) code = catalog_resolve(&c->catalog, &c->client, c->timeout_ms, c->parsed.operands[0], &job.since);
     if (!code && c->parsed.count > 1)
         code = catalog_resolve(&c->catalog, &c->client, c->timeout_ms, c->parsed.operands[1], &job.snapshot);
     if (!code) code = scope_open(&c->scope, &c->client, c->timeout_ms);
-    if (!code) code = scope_directory(&c->scope, c->dir, false, path);
+    if (!code) code = scope_directory(&c->scope, c->dir, false, given);
+    if (!code) code = scope_split_snapshot(&c->scope, given, snapshot, path);
     if (code) return code;
     struct buf all = {0};
     int err =

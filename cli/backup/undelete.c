@@ -9,8 +9,11 @@
 #include "base/format.h"
 #include "cli/backup/advice.h"
 #include "cli/backup/in_use.h"
+#include "cli/backup/undelete_text.h"
+#include "cli/backup/undelete_user.h"
 #include "cli/kv.h"
 #include "admin/client/identity.h"
+#include "kv/proto/standby.h"
 #include "kv/path.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, SAME_SECOND_MAX = 100 };
@@ -22,7 +25,8 @@ static const char usage[] = "usage: quorumfs undelete [--from NAME] [--to PATH] 
                             "Restores a file or tree from the newest snapshot that has it. A directory that\n"
                             "still exists gets only the entries that it lacks, and nothing is overwritten\n"
                             "without --replace. Repeating the command completes an interrupted one. PATH is\n"
-                            "in a mount or in the cluster.\n";
+                            "in a mount or in the cluster. An ordinary user needs no sudo for a PATH in a\n"
+                            "mount, except with --replace.\n";
 
 struct command {
     const char *spec, *identity, *from, *to;
@@ -57,8 +61,6 @@ static const struct option_row options[] = {
 static const struct command_line command_line = {
     .name = "undelete", .usage = usage, .options = options, .operands = OPERANDS_ANY};
 
-static const char *entries(uint64_t count) { return count == 1 ? "entry" : "entries"; }
-
 /* A path in .snapshots names the snapshot as well as the file. */
 static int locate(struct command *c, const char *given, struct choice *choice)
 {
@@ -86,19 +88,12 @@ static bool is_same_version(const struct fs_attr *a, const struct fs_attr *b)
 
 static int list_versions(struct command *c, struct choice *choice)
 {
-    char taken[IO_DATE_MAX], modified[IO_DATE_MAX];
     struct fs_attr attr, shown = {0};
     for (size_t i = c->catalog.count; i-- > 0 && !c->job.err;) {
         const struct fs_snapshot *s = &c->catalog.snapshots[i];
         if (backup_find(&c->job, s, choice->path, &attr, NULL) || is_same_version(&attr, &shown)) continue;
-        if (!shown.ino && c->count > 1) {
-            kv_print_word(slice_str(choice->path), false);
-            puts(":");
-        }
-        if (!shown.ino)
-            printf("%-23s  %-23s  %12s  SNAPSHOT\n", "TAKEN", "MODIFIED", S_ISDIR(attr.mode) ? "ENTRIES" : "BYTES");
-        printf("%-23s  %-23s  %12" PRIu64 "  %.*s\n", io_date(s->time / (int64_t)NS_PER_S, taken),
-               io_date(attr.mtime / (int64_t)NS_PER_S, modified), attr.size, (int)s->name.n, (const char *)s->name.p);
+        if (!shown.ino) undelete_print_heading(c->count > 1 ? choice->path : NULL, S_ISDIR(attr.mode));
+        undelete_print_version(s->name, s->time / (int64_t)NS_PER_S, attr.mtime / (int64_t)NS_PER_S, attr.size);
         shown = attr;
     }
     return shown.ino && !c->job.err ? 0 : choice_not_found(&c->resolver, choice);
@@ -132,19 +127,9 @@ static int restore(struct command *c, struct choice *choice, bool *restored)
         code = catalog_job_failed(job, &c->client);
         return job->changed ? fail(code, "%s is incomplete; repeat the command to complete it", choice->target) : code;
     }
-    struct slice name = job->snapshot->name;
-    if (job->progress.entries == 0) {
-        fail(0, "%s exists and lacks nothing that the snapshot '%.*s' has%s; use --list, --from or --to",
-             choice->target, (int)name.n, (const char *)name.p,
-             S_ISDIR(choice->attr.mode) ? "" : ", and undelete never overwrites");
-    } else {
-        *restored = true;
-        printf("restored %s from the snapshot '%.*s': %" PRIu64 " %s", choice->target, (int)name.n,
-               (const char *)name.p, job->progress.entries, entries(job->progress.entries));
-        if (job->kept) printf("; left %" PRIu64 " existing %s alone", job->kept, entries(job->kept));
-        putchar('\n');
-        fflush(stdout);
-    }
+    *restored |= job->progress.entries > 0;
+    undelete_print_result(choice->target, job->snapshot->name, S_ISDIR(choice->attr.mode), job->progress.entries,
+                          job->kept);
     if (!choice->from[0]) choice_mention_older(&c->resolver, choice, false);
     return 0;
 }
@@ -253,12 +238,10 @@ static int save_present(struct command *c, struct catalog *saved)
 
 static int replace(struct command *c, const struct choice *choice)
 {
-    struct slice name = choice->snapshot->name;
     start(c, choice);
     if (backup_replace(&c->job, choice->path))
         return fail(catalog_job_failed(&c->job, &c->client), "%s is incomplete", choice->target);
-    printf("made %s equal to the snapshot '%.*s': changed %" PRIu64 " %s\n", choice->target, (int)name.n,
-           (const char *)name.p, c->job.progress.entries, entries(c->job.progress.entries));
+    undelete_print_replaced(choice->target, choice->snapshot->name, c->job.progress.entries);
     return 0;
 }
 
@@ -347,13 +330,38 @@ static int select_cluster(struct command *c, const char *given)
     return code;
 }
 
+/* On a standby, `latest` stands for the name of a copy. */
+static int resolve_latest(struct command *c, char name[FS_NAME_MAX + 1])
+{
+    const struct fs_snapshot *s;
+    if (!c->from || strcmp(c->from, KV_STANDBY_LATEST) != 0) return 0;
+    int code = catalog_resolve(&c->catalog, &c->client, c->job.timeout_ms, c->from, &s);
+    if (code) return code;
+    snprintf(name, FS_NAME_MAX + 1, "%.*s", (int)s->name.n, (const char *)s->name.p);
+    c->from = name;
+    return 0;
+}
+
+static int run_as_user(const struct command *c, const struct parsed_line *parsed)
+{
+    if (c->replace)
+        return fail(EXIT_FAILED,
+                    "--replace takes a snapshot, which needs sudo or --identity FILE; without them, restore "
+                    "the old version under another name with --to");
+    if (c->job.timeout_ms != DEFAULT_TIMEOUT_MS)
+        fail(0, "warning: --timeout has no effect, because this command waits as long as your mount does");
+    return undelete_through_mount(&(struct undelete_request){c->from, c->to, c->list, parsed->operands, parsed->count});
+}
+
 int cmd_undelete(int argc, char **argv)
 {
     struct command c = {.identity = io_identity_path(),
                         .job = {.timeout_ms = DEFAULT_TIMEOUT_MS, .warn = print_warning}};
     struct parsed_line parsed;
+    char latest[FS_NAME_MAX + 1];
     int code = options_parse(&command_line, argc, argv, &c, &parsed);
     if (!code) code = check_arguments(&c, &parsed);
+    if (!code && undelete_needs_mount(c.spec, parsed.operands[0], c.replace)) return run_as_user(&c, &parsed);
     if (!code) code = select_cluster(&c, parsed.operands[0]);
     if (code) return code;
     cli_client_open(&c.client, &c.scope.cluster, "undelete");
@@ -364,6 +372,7 @@ int cmd_undelete(int argc, char **argv)
     c.choices = xcalloc(c.replace ? c.count : 1, sizeof *c.choices);
     code = scope_open(&c.scope, &c.client, c.job.timeout_ms);
     if (!code) code = catalog_load(&c.catalog, &c.client, c.job.timeout_ms, 0);
+    if (!code) code = resolve_latest(&c, latest);
     if (!code) catalog_job_interruptible(&c.job);
     if (!code) code = c.replace ? replace_all(&c, parsed.operands) : restore_or_list_all(&c, parsed.operands);
     cli_client_close(&c.client);

@@ -69,5 +69,23 @@ q backup -q --snapshot "$(newest)" - | { read -rn 1 -d '' && rotates_twice && ro
 expect 0 '^new$' cat "$B/dir/a"
 umount "$B"
 until_ok 30 test ! -e "$M/.snapshots/$held"
+
+say "and after the mount has lost its session"
+q snapshot schedule --every 1s --keep 1000 >/dev/null
+show_newest
+flock --no-fork "$B/dir/a" sh -c 'touch locked && exec sleep 200' &
+holder=$!
+until_ok 30 test -e locked
+kill -STOP "$(cat b.pid)"
+flock "$M/.snapshots/$held/dir/a" true
+kill -CONT "$(cat b.pid)"
+kill $holder
+exits_with 143 $holder
+until_ok 30 grep -q 'session .* is lost' b.log
+expect 0 '^new$' cat "$B/dir/a"
+q snapshot schedule --every 1s --keep 2 >/dev/null
+rotates_twice
+expect 0 '^new$' cat "$B/dir/a"
+umount "$B"
 cd /
 down >/dev/null

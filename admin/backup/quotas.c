@@ -1,0 +1,173 @@
+/* quotas.c - see quotas.h. */
+#include "admin/backup/quotas.h"
+
+#include <inttypes.h>
+
+#include "base/format.h"
+
+static int ask(void *job, const struct kv_op *op, struct buf *data)
+{
+    struct backup__request request = {0};
+    backup__start(job, &request, op);
+    int err = backup__finish(job, &request);
+    if (!err) put_bytes(data, request.reply.data);
+    buf_free(&request.data);
+    return err;
+}
+
+void backup__quotas_list(struct backup_job *job, struct buf *entries)
+{
+    int err = kv_client_level(job->kv) < LEVEL_0_7 ? 0 : kv_quota_list(ask, job, 0, entries);
+    if (err) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));
+}
+
+bool backup__quotas_apply(struct backup_job *job, uint64_t dir)
+{
+    struct buf entries = {0};
+    struct kv_quota volume;
+    ask(job, &(struct kv_op){.code = KV_QUOTA_GET, .ino = dir, .flags = KV_QUOTA_SETTINGS}, &entries);
+    struct reader in = reader_of(buf_slice(&entries));
+    bool exempt = kv_quota_next(&in, &volume) && volume.account.limit.given & FS_LIMIT_EXEMPT;
+    buf_free(&entries);
+    return !exempt;
+}
+
+/* ---- attributes ---- */
+
+static bool is_setting(struct slice name) { return backup__xattr_has_prefix(name, QUOTA_XATTR_PREFIX); }
+
+static void add_setting(struct backup__member *member, uint64_t id, const struct fs_limits *limit)
+{
+    struct buf name = {0}, value = {0};
+    buf_printf(&name, QUOTA_XATTR_PREFIX "%" PRIu64, id);
+    buf_printf(&value, "%u %" PRIu64 " %" PRIu64 " %" PRIu64, limit->given, limit->bytes, limit->files,
+               limit->retained);
+    backup__member_add_xattr(member, buf_slice(&name), buf_slice(&value));
+    buf_free(&name);
+    buf_free(&value);
+}
+
+/* tar or an older release restores the settings as real attributes, which must not pass for current ones. */
+static void remove_settings(struct backup__member *member)
+{
+    struct buf all = member->xattrs;
+    member->xattrs = (struct buf){0};
+    for (struct reader in = reader_of(buf_slice(&all)); reader_left(&in);) {
+        struct slice name = get_slice32(&in), value = get_slice32(&in);
+        if (!is_setting(name)) backup__member_add_xattr(member, name, value);
+    }
+    buf_free(&all);
+}
+
+void backup__quotas_describe(struct backup_job *job, struct backup__member *member)
+{
+    const struct kv_op get = {.code = KV_QUOTA_GET, .ino = member->attr.ino, .flags = KV_QUOTA_SETTINGS};
+    bool is_root = member->attr.ino == FS_ROOT_INO, is_volume = backup__member_is_volume(member);
+    struct buf entries = {0};
+    struct kv_quota entry;
+    if (member->path.n == 0 || is_volume) remove_settings(member);
+    if ((!is_root && !is_volume) || kv_client_level(job->kv) < LEVEL_0_7) return;
+    int err = is_root ? kv_quota_list(ask, job, KV_QUOTA_SETTINGS, &entries) : ask(job, &get, &entries);
+    if (err && err != -ENOENT) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));
+    for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);)
+        if (!is_root || entry.account.id >= FS_DEFAULT_ACCOUNT)
+            add_setting(member, is_root ? entry.account.id : 0, &entry.account.limit);
+    buf_free(&entries);
+}
+
+static uint64_t take_number(struct reader *in, uint64_t max)
+{
+    uint64_t value = 0;
+    size_t digits = backup__decimal(slice_of(in->p, reader_left(in)), &value);
+    get_bytes(in, digits);
+    if (digits == 0 || value > max || (reader_left(in) && get_u8(in) != ' ')) in->bad = true;
+    return value;
+}
+
+static bool parse_setting(struct reader name, struct reader value, struct fs_account *out)
+{
+    get_bytes(&name, strlen(QUOTA_XATTR_PREFIX));
+    out->id = take_number(&name, fs_group(UINT32_MAX));
+    out->limit.given = (uint32_t)take_number(&value, FS_LIMITS_OF_OWNERS | FS_LIMITS_OF_VOLUMES);
+    out->limit.bytes = take_number(&value, FS_SIZE_MAX);
+    out->limit.files = take_number(&value, FS_SIZE_MAX);
+    out->limit.retained = take_number(&value, FS_SIZE_MAX);
+    return reader_done(&name) && reader_done(&value);
+}
+
+void backup__quotas_collect(const struct backup__member *member, struct buf *entries)
+{
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
+        struct slice name = get_slice32(&in), value = get_slice32(&in);
+        struct kv_quota entry = {0};
+        if (is_setting(name) && parse_setting(reader_of(name), reader_of(value), &entry.account))
+            kv_quota_encode(&entry, entries);
+    }
+}
+
+struct fs_limits backup__quotas_of_volume(const struct backup__member *member)
+{
+    static const char name[] = QUOTA_XATTR_PREFIX "0";
+    struct fs_account account;
+    struct slice value;
+    bool found = backup__member_get_xattr(member, name, &value) &&
+                 parse_setting(reader_of(slice_str(name)), reader_of(value), &account);
+    return found ? account.limit : (struct fs_limits){0};
+}
+
+/* ---- users and groups ---- */
+
+/* Fails with -EEXIST if the account has other settings, and with -EXDEV if it would need `to_root`. */
+static int restore_account(struct backup_job *job, const struct fs_account *wanted, bool to_root)
+{
+    uint8_t id[sizeof wanted->id];
+    struct buf found = {0};
+    struct kv_quota present;
+    struct kv_reply reply;
+    store_u64(id, wanted->id);
+    const struct kv_op get = {.code = KV_QUOTA_GET, .flags = KV_QUOTA_SETTINGS, .data = slice_of(id, sizeof id)};
+    const struct kv_op set = kv_op_quota_set(wanted->id, 0, wanted->limit);
+    int err = ask(job, &get, &found);
+    struct reader in = reader_of(buf_slice(&found));
+    if (!err && kv_quota_next(&in, &present))
+        err = kv_same_settings(&present.account.limit, &wanted->limit) ? 0 : -EEXIST;
+    else if (!to_root)
+        err = -EXDEV;
+    else if (!err)
+        err = backup__call(job, &set, &reply);
+    buf_free(&found);
+    return err;
+}
+
+/* Returns NULL for an error that makes the restore fail. */
+static const char *explain(int err)
+{
+    switch (err) {
+    case -EXDEV:
+        return "they apply to the whole cluster, and this restore has --to";
+    case -EACCES:
+        return "that needs an identity with the role admin";
+    case -EOPNOTSUPP:
+        return "they need release 0.7.0 on every node";
+    default:
+        return NULL;
+    }
+}
+
+void backup__quotas_restore(struct backup_job *job, struct slice entries, bool to_root)
+{
+    struct kv_quota entry;
+    bool differs = false;
+    int err = 0;
+    for (struct reader in = reader_of(entries); !err && !job->err && kv_quota_next(&in, &entry);) {
+        if (entry.account.id >= FS_DEFAULT_ACCOUNT) err = restore_account(job, &entry.account, to_root);
+        differs |= err == -EEXIST;
+        if (err == -EEXIST) err = 0;
+    }
+    if (differs) backup__warn(job, "users and groups that have quotas keep them; the backup has others");
+    if (explain(err))
+        backup__warn(job, "the quotas of users and groups are not restored: %s; see `quorumfs quota set`",
+                     explain(err));
+    else if (err)
+        backup_fail(job, err, "cannot restore the quotas of users and groups: %s", err_text(err));
+}

@@ -1,0 +1,26 @@
+/* quotas.h - stores the settings of accounts (fs/account.h) in a backup, and restores them.
+ *
+ * Each is an attribute whose value is "GIVEN BYTES FILES RETAINED", as in struct fs_limits. A volume has its own on its
+ * directory. Those of users and groups apply to the whole cluster, so only its root has them. */
+#ifndef QFS_BACKUP_QUOTAS_H
+#define QFS_BACKUP_QUOTAS_H
+
+#include "admin/backup/member.h"
+#include "kv/proto/quota.h"
+
+/* Appends all accounts with their use, in the format of kv_quota_next(). */
+void backup__quotas_list(struct backup_job *job, struct buf *entries);
+/* Returns whether the files in this directory are charged to users and groups. */
+bool backup__quotas_apply(struct backup_job *job, uint64_t dir);
+
+/* Adds the current settings to a member of a scan, if it is the cluster's root or a volume. */
+void backup__quotas_describe(struct backup_job *job, struct backup__member *member);
+/* Appends the settings that a member has, in the format of kv_quota_next(). */
+void backup__quotas_collect(const struct backup__member *member, struct buf *entries);
+/* Returns the settings of the member's volume. */
+struct fs_limits backup__quotas_of_volume(const struct backup__member *member);
+/* Gives the collected users and groups their limits, unless they have some. If the restore was not `to_root`, or lacks
+ * the right, it only warns. */
+void backup__quotas_restore(struct backup_job *job, struct slice entries, bool to_root);
+
+#endif

@@ -1,0 +1,113 @@
+#!/usr/bin/env bash
+# limit: 300
+# writeback: yes
+# Users without an identity restore their files through a mount, and learn nothing about those of others.
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
+make_cluster node
+install "$QFS" quorumfs
+chmod a+rx "$WORK" "$WORK/.."
+ann() { setpriv --reuid 2001 --regid 2001 --groups 3000 "$@"; }
+bob() { setpriv --reuid 2002 --regid 2002 --clear-groups "$@"; }
+undelete() { "$1" "$WORK/quorumfs" undelete "${@:2}"; }
+snapshot() { q snapshot create -C "$C" "$1"; }
+describe() (
+    cd "$1"
+    find . -printf '%p %y %m %U %G %n %s %b %T@ %l\n' | sort
+    find . -print0 | sort -z | xargs -0 getfattr -h -d -m -
+    find . -type f -size -2M -print0 | sort -z | xargs -0 cksum
+)
+q snapshot schedule -C "$C" --off
+q volume create /ann -C "$C"
+install -d -m 700 -o 2001 -g 2001 "$M/ann"
+install -d -m 700 -o 2002 -g 2002 "$M/bob"
+install -d -m 1777 "$M/shared"
+P=$M/ann/paper
+
+say "a tree returns from the newest snapshot with all its attributes"
+ann mkdir -p "$P/deep/er" "$P/sealed"
+(cd "$P" && ann sh -ec 'echo old >draft; echo gone >early')
+snapshot z-first
+(cd "$P" && ann sh -ec 'echo newer >draft; rm early; seq 100000 >deep/er/data; ln draft sealed/twin; ln -s deep link
+    mkfifo pipe; truncate -s 3G sparse; echo end >>sparse; chgrp 3000 draft deep; chmod 2750 deep; chmod 500 sealed
+    setfattr -n user.note -v x deep/er/data; setfacl -m u:2002:r deep/er/data; chmod u-w deep/er/data
+    setfacl -d -m u:2002:rx deep ..')
+describe "$P" >wanted
+snapshot a-second
+snapshot b-third
+rm -r "$P"
+expect 0 "'z-first' has 1 more entry" undelete ann "$P"
+describe "$P" | diff wanted -
+expect 1 "lacks nothing" undelete ann "$P"
+undelete ann --list "$P/draft" >versions
+[ "$(awk '/^20/ { printf "%s:%s ", $NF, $(NF - 1) }' versions)" = "b-third:6 z-first:4 " ] || die "$(cat versions)"
+undelete env --list "$P/draft" | diff versions -
+
+say "the hints work, and nothing is overwritten"
+undelete ann --from z-first "$P"
+[ "$(cat "$P/early" "$P/draft")" = $'gone\nnewer' ]
+expect 1 "never overwrites.*--to" undelete ann --from z-first "$P/draft"
+undelete ann "$M/.snapshots/z-first/ann/paper/draft" --to "$M/shared/new/draft"
+[ "$(cat "$M/shared/new/draft")" = old ]
+install -d -o 2001 outside
+undelete ann "$P/sparse" --to outside/sparse
+[ "$(tail -c 4 outside/sparse)" = end ]
+(($(stat -c %b outside/sparse) < 10000))
+expect 4 "no snapshot has" undelete ann "$P/never"
+expect 4 "no snapshot named" undelete ann --from ../ann "$P"
+expect 1 "sudo.*--to" undelete ann --replace "$P"
+expect 1 "quorumfs undelete" ann ./quorumfs snapshot list -C "$C"
+
+say "deleted parents and symbolic links, in a bind mount and in a sub-directory mount"
+mkdir bound sub
+mount --bind "$M/ann" bound
+mount_at "$C:/ann" sub
+for home in bound sub; do
+    rm -r "$P"
+    (cd $home && undelete ann paper/link/er/data)
+    [ "$(ls "$P") $(stat -c %a "$P/deep") $(wc -l <"$P/deep/er/data")" = "deep 2750 100000" ]
+    umount $home
+done
+
+say "a run that a quota has stopped continues from the same snapshot"
+rm -r "$P"
+q volume set /ann --files 6 -C "$C"
+expect 1 "repeat the command" undelete ann --from a-second "$P"
+snapshot partial
+q volume set /ann --files 0 -C "$C"
+expect 0 "continuing.*a-second" undelete ann "$P"
+describe "$P" | diff wanted -
+rm -r "$P"
+expect 0 "from the snapshot 'b-third'" undelete ann "$P"
+
+say "renamed parents are followed, and the umask has no effect"
+describe "$P/deep/er" >wanted
+snapshot unrenamed
+mv "$P/deep" "$P/d"
+mv "$P" "$P-final"
+rm -r "$P-final/d/er"
+expect 0 unrenamed undelete ann --list "$P-final/d/er/data"
+undelete ann "$P-final/d/er/data"
+describe "$P-final/d/er" | diff wanted -
+mv "$P-final" "$P"
+(umask 377 && undelete ann "$P/d/er" --to "$M/shared/masked/er")
+describe "$M/shared/masked/er" | diff wanted -
+
+say "another user cannot tell a private file from a missing one"
+for option in --list "--to=$M/bob/loot"; do
+    expect 1 "permission denied" undelete bob "$option" "$P/draft"
+    first=$said
+    expect 1 "permission denied" undelete bob "$option" "$P/never"
+    [ "${said/never/draft}" = "$first" ] || die "the messages differ"
+done
+refute test -e "$M/bob/loot"
+
+say "of a shared tree, that user gets only the readable part, and lends no rights"
+(cd "$M/shared" && ann sh -ec 'mkdir -p tree/closed; cd tree; touch closed/hidden secret tool; chmod 700 closed secret
+    chmod 6775 tool')
+snapshot shared
+rm -r "$M/shared/tree"
+expect 1 "may not read or create 2 entries" undelete bob "$M/shared/tree"
+[[ $said != *hidden* ]]
+[ "$(ls "$M/shared/tree") $(stat -c '%a %u' "$M/shared/tree/tool")" = "tool 755 2002" ]
+expect 1 "permission denied" undelete bob --list "$M/shared/tree/secret"
