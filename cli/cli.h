@@ -37,6 +37,7 @@ int cmd_lock(int argc, char **argv);
 int cmd_locks(int argc, char **argv);
 int cmd_notify(int argc, char **argv);
 int cmd_verify(int argc, char **argv);
+int cmd_quota(int argc, char **argv);
 int cmd_volume(int argc, char **argv);
 int cmd_volume_plugin(int argc, char **argv);
 int cmd_provisioner(int argc, char **argv);

@@ -3,6 +3,7 @@
 #include "base/format.h"
 #include "cli/help_text.h"
 #include "cli/options.h"
+#include "util/interrupt.h"
 #include "admin/client/identity.h"
 
 #include <fcntl.h>
@@ -23,15 +24,14 @@ static const struct command commands[] = {
     {"leave", cmd_leave, "take this machine out of its cluster, and keep the data"},
     {"up", cmd_up, "start a local cluster and its mount: up --dir DIR [--nodes 3]"},
     {"down", cmd_down, "stop what `up` started: down --dir DIR"},
-    {"node", cmd_node, "run one member of a cluster"},
     {"cert", cmd_cert, "create, inspect, renew and revoke TLS identities"},
     {.name = "Use the data"},
     {"mount", cmd_mount, "mount a cluster at a directory"},
     {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch"},
     {"lock", cmd_lock, "run a command on one machine at a time: lock FILE -- COMMAND"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},
+    {"quota", cmd_quota, "set and show the limits of users and groups"},
     {"volume", cmd_volume, "create, change, list and delete directories with limits"},
-    {"volume-plugin", cmd_volume_plugin, "provide volumes to Docker, Swarm and Podman"},
     {"provisioner", cmd_provisioner, "provide volumes to Kubernetes"},
     {.name = "Monitor"},
     {"status", cmd_status, "show members, log positions, mounts and disk space"},
@@ -52,11 +52,13 @@ static const struct command commands[] = {
     {.name = "Change the members"},
     {"member", cmd_member, "add, promote, remove, replace, list members"},
     {"address", cmd_address, "change this machine's address: address HOST[:PORT]"},
+    {"recover", cmd_recover, "rebuild a cluster after the permanent loss of a majority"},
+    {.name = "Advanced"},
+    {"verify", cmd_verify, "check that several mounts behave like one filesystem"},
+    {"node", cmd_node, "run one member of a cluster"},
     {"service", cmd_service, "suspend or resume this machine's node and mount"},
     {"transfer", cmd_transfer, "transfer leadership to another member: transfer [ID]"},
-    {"recover", cmd_recover, "rebuild a cluster after the permanent loss of a majority"},
-    {.name = "Test"},
-    {"verify", cmd_verify, "check that several mounts behave like one filesystem"},
+    {"volume-plugin", cmd_volume_plugin, "provide volumes to Docker, Swarm and Podman"},
     {"sim", cmd_sim, "simulate clusters with injected faults"},
 };
 
@@ -133,6 +135,7 @@ int main(int argc, char **argv)
 {
     keep_standard_descriptors();
     signal(SIGPIPE, SIG_IGN);
+    interrupt_init();
     const char *base = strrchr(argv[0], '/');
     base = base ? base + 1 : argv[0];
     if (strcmp(base, "mount.quorumfs") == 0 || strcmp(base, "mount.fuse.quorumfs") == 0)
@@ -150,7 +153,11 @@ int main(int argc, char **argv)
         return EXIT_OK;
     }
     const struct command *command = find_command(argv[1]);
-    if (command) return command->run(argc - 1, argv + 1);
+    if (command) {
+        code = command->run(argc - 1, argv + 1);
+        interrupt_finish();
+        return code;
+    }
     /* Without an installed helper, mount.fuse3 runs "quorumfs CLUSTER MOUNTPOINT -o OPTIONS". */
     if (argc == 5 && strpbrk(argv[1], ":/") && !strcmp(argv[3], "-o")) return cmd_mount_helper(argc, argv);
     return refuse_command(argv[1]);

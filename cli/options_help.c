@@ -59,6 +59,35 @@ void options_help_rows(const struct option_row *rows)
     print_and_free(&text);
 }
 
+/* The commands of a group are easily confused. */
+static const struct {
+    const char *name, *group, *purpose;
+} similar[] = {
+    {"lock", "locks", "runs a command under a lock"},
+    {"locks", "locks", "lists the locks that are held"},
+    {"status", "reports", "shows the health of the cluster"},
+    {"stats", "reports", "shows the counters of one mount"},
+    {"top", "reports", "shows who causes the load"},
+    {"undelete", "rescue", "brings files back from a snapshot"},
+    {"restore", "rescue", "loads a backup archive"},
+    {"recover", "rescue", "rebuilds a cluster that has lost most of its members"},
+    {"quota", "space", "limits a user or group"},
+    {"volume", "space", "limits a directory"},
+    {"du", "space", "shows what takes the space"},
+};
+#define SIMILAR_COUNT (sizeof similar / sizeof *similar)
+
+static void print_similar(const char *name)
+{
+    size_t own = 0;
+    while (own < SIMILAR_COUNT && strcmp(similar[own].name, name) != 0) own++;
+    if (own == SIMILAR_COUNT) return;
+    puts("\nSee also:");
+    for (size_t i = 0; i < SIMILAR_COUNT; i++)
+        if (i != own && strcmp(similar[i].group, similar[own].group) == 0)
+            printf("  `quorumfs %s` %s.\n", similar[i].name, similar[i].purpose);
+}
+
 void options_help_verb(const struct command_line *line, const char *verb)
 {
     struct buf text = {0}, selected = {0};
@@ -75,6 +104,7 @@ void options_help_verb(const struct command_line *line, const char *verb)
     buf_free(&selected);
     print_and_free(&text);
     if (line->more_help) line->more_help();
+    print_similar(line->name);
     const char *example = options_example(line->name, verb);
     if (example) printf("\nExample:\n  $ quorumfs %s\n", example);
 }

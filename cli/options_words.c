@@ -120,6 +120,21 @@ static const struct {
            "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
            "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
            "backup-attempts"},
+    /* 0.7.0 */
+    {"init", "address mount writeback dir data store remove-store http mount-options no-mount standby via rate max-lag "
+             "skip-damaged adopt"},
+    {"standby", "repair force via rate max-lag skip-damaged no-skip-damaged timeout cluster dir node"},
+    {"quota", "cluster default dir files group json retained size timeout"},
+    {"volume", "size files json cluster timeout no-snapshots dir no-user-quotas retained user-quotas"},
+    {"provisioner", "kubeconfig interval once timeout keep-deleted"},
+    {"lock", "wait grace once-per"},
+    {"kv", "dir cluster timeout from to limit absent json exact null encoding replace values grace"},
+    {"mr", "input output app map combine reduce reducers workers local replace force attempts split-size memory "
+           "task-timeout worker-timeout workdir listen json resume standby dry-run all only coordinator host "
+           "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
+           "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
+           "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
+           "backup-attempts delete exclude files-from grace include update"},
 };
 
 const char *options_released(const char *command, unsigned nth)

@@ -1,5 +1,6 @@
 /* stats.c - `quorumfs stats`: the operation rates, latencies and cache state of one mount. */
 #include "cli/options.h"
+#include "cli/screen.h"
 
 #include <jansson.h>
 #include <linux/limits.h>
@@ -8,14 +9,12 @@
 
 #include "mount/mount.h"
 
-#define CLEAR_SCREEN "\033[H\033[J"
-
 static const char usage[] = "usage: quorumfs stats MOUNTPOINT [--json] [--once]\n"
                             "\n"
                             "Shows the operation rates and latencies of a mount, its cache hit rate, its leases and\n"
                             "recalls, and how many bytes are not committed yet. It also works during an outage.\n"
                             "\n"
-                            "On a terminal the display is updated every second until you press Ctrl-C, and the\n"
+                            "On a terminal the display is updated every second until you press q, and the\n"
                             "rates cover the last second. Otherwise they cover the time since mounting.\n";
 
 struct stats_args {
@@ -60,18 +59,26 @@ static double growth(const json_t *now, const json_t *before, const char *key)
 
 static double ratio(double amount, double per) { return per > 0 ? amount / per : 0; }
 
-static void print_operations(json_t *now, const json_t *before, double seconds)
+static void print_rows(json_t *now, const json_t *before, double seconds, bool active)
 {
     const char *name;
     json_t *operation;
-    printf("\n%-16s %12s %12s %10s %10s\n", "OPERATION", "TOTAL", "PER SECOND", "MEAN ms", "MAX ms");
     json_object_foreach(now, name, operation)
     {
         const json_t *earlier = json_object_get(before, name);
         double count = growth(operation, earlier, "count");
+        if ((count > 0) != active) continue;
         printf("%-16s %12.0f %12.1f %10.3f %10.3f\n", name, number(operation, "count"), ratio(count, seconds),
                ratio(growth(operation, earlier, "total_us"), count) / 1e3, number(operation, "max_us") / 1e3);
     }
+}
+
+/* Idle operations come last, because a terminal may not fit all rows. */
+static void print_operations(json_t *now, const json_t *before, double seconds)
+{
+    printf("\n%-16s %12s %12s %10s %10s\n", "OPERATION", "TOTAL", "PER SECOND", "MEAN ms", "MAX ms");
+    print_rows(now, before, seconds, true);
+    print_rows(now, before, seconds, false);
 }
 
 static void print_table(const json_t *now, const json_t *before)
@@ -114,12 +121,16 @@ static int watch(const char *path)
 {
     json_t *before = NULL;
     for (json_t *now = fetch(path); now; now = fetch(path)) {
-        fputs(CLEAR_SCREEN, stdout);
+        struct screen_frame frame;
+        screen_begin(&frame);
         print_table(now, growth(now, before, "uptime_ms") > 0 ? before : NULL);
+        screen_end(&frame);
         fflush(stdout);
         json_decref(before);
         before = now;
-        sleep(1);
+        if (screen_pause()) continue;
+        json_decref(now);
+        return EXIT_OK;
     }
     json_decref(before);
     return EXIT_FAILED;

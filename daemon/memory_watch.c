@@ -3,6 +3,7 @@
 
 #include <malloc.h>
 #include <pthread.h>
+#include <sys/resource.h>
 
 #include "admin/client/words.h"
 #include "util/fatal.h"
@@ -23,6 +24,18 @@ static uint64_t warning_level(const struct memory_bound *m)
     return min_u64(m->limit / 4, max_u64(BUFFER_BYTES, m->own / 4));
 }
 
+/* A heap seldom shrinks, but the node reuses its free parts. Counting them takes time, so it is done only near the
+ * limit. Those that malloc_trim() has returned are no longer resident. */
+static struct memory_bound without_free_heap(struct memory_bound m)
+{
+    if (m.own < m.limit / 2) return m;
+    const struct mallinfo2 heap = mallinfo2();
+    uint64_t reusable = min_u64(heap.fordblks, m.own - min_u64(m.own, heap.uordblks + heap.hblkhd));
+    m.own -= reusable;
+    m.available += reusable;
+    return m;
+}
+
 /* If other programs have taken the memory, the kernel ends one of them. A job that runs on every machine must not stop
  * every node. */
 static bool is_exhausted(const struct memory_bound *m)
@@ -35,6 +48,7 @@ static void exit_unless_trimming_helps(void)
     char reason[512];
     malloc_trim(0);
     struct memory_bound m = memory_tightest();
+    if (m.is_virtual) m = without_free_heap(m);
     if (!is_exhausted(&m)) return;
     snprintf(reason, sizeof reason, "out of memory: " SHORTAGE, m.name, sized(m.limit).text, sized(m.own).text,
              sized(m.available).text);
@@ -62,6 +76,9 @@ void memory_watch_start(const struct trace *trace)
     pthread_attr_t attributes;
     pthread_t thread;
     copy = *trace;
+    struct rlimit space;
+    /* The arena of each thread would reserve 64 MiB. */
+    if (getrlimit(RLIMIT_AS, &space) == 0 && space.rlim_cur != RLIM_INFINITY) mallopt(M_ARENA_MAX, 1);
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
@@ -71,8 +88,16 @@ void memory_watch_start(const struct trace *trace)
 
 void memory_watch_status(struct buf *out)
 {
-    struct memory_bound m = memory_tightest();
+    struct memory_bound m = without_free_heap(memory_tightest());
     STATUS_PUT(out, memory_limit, m.limit);
     STATUS_PUT(out, memory_available, m.available);
     STATUS_PUT(out, memory_low, m.available < warning_level(&m));
+}
+
+struct kv_memory memory_watch_measure(void *unused, unsigned local)
+{
+    struct memory_bound tightest, share = memory_of_node(local, &tightest);
+    uint64_t used = share.own < share.limit / 4 * 3 ? share.own : without_free_heap(share).own;
+    uint64_t available = tightest.available + (share.own - used);
+    return (struct kv_memory){share.limit, used, tightest.may_swap ? max_u64(available, BUFFER_BYTES) : available};
 }

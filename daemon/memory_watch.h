@@ -3,11 +3,13 @@
 #ifndef QFS_DAEMON_MEMORY_WATCH_H
 #define QFS_DAEMON_MEMORY_WATCH_H
 
-#include "base/base.h"
+#include "kv/status.h"
 
 /* The watch lasts until the process exits. */
 void memory_watch_start(const struct trace *trace);
 /* Appends the fields about memory to a node's status. */
 void memory_watch_status(struct buf *out);
+/* Implements kv_server_config.memory. */
+struct kv_memory memory_watch_measure(void *unused, unsigned local);
 
 #endif

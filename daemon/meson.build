@@ -17,6 +17,7 @@ daemon_sources = files(
   'volume/plugin.c',
   'volume/protocol.c',
   'volume/provisioner.c',
+  'volume/purge.c',
   'volume/quantity.c',
 )
 daemon_deps = [monitor_dep, mount_dep]

@@ -12,6 +12,7 @@
 #include "admin/client/stores.h"
 #include "admin/client/renewal.h"
 #include "io/authority.h"
+#include "io/store.h"
 #include "kv/enroll.h"
 #include "kv/status.h"
 #include "raft/log/store_change.h"
@@ -39,6 +40,10 @@ struct process {
     int code;
     bool stopping;
 };
+
+/* process_status() reports these. */
+static char machine_dir[PATH_MAX]; /* the directory that `init` or `join` has set up, or "" */
+static struct monitor *monitor;
 
 static void stopped(void *arg)
 {
@@ -152,11 +157,33 @@ static void probe_cluster(struct process *p)
     }
 }
 
+static void stop_monitor(void)
+{
+    monitor_stop(monitor);
+    monitor = NULL;
+}
+
+/* A new node refuses a wrong address, but the cluster needs the vote and the data of a member more than its page. */
+static int start_monitor(struct process *p)
+{
+    struct node_status status;
+    if (!p->args->http) return EXIT_OK;
+    monitor = monitor_start(
+        p->loop, &(struct monitor_config){p->args->http, p->server, p->config.listen, machine_dir, p->config.node.id});
+    if (!monitor_fault(monitor)) return EXIT_OK;
+    node_status(kv_server_node(p->server), &status);
+    if (status.raft.persisted) {
+        trace_warn(&p->trace, "cannot serve HTTP on %s; the node runs without its status page", monitor_fault(monitor));
+        return EXIT_OK;
+    }
+    fail(EXIT_FAILED, "cannot serve HTTP on %s; give --http another address", monitor_fault(monitor));
+    stop_monitor();
+    return EXIT_FAILED;
+}
+
 static void serve(struct process *p)
 {
-    const char *http = p->args->http;
-    struct monitor *monitor = http ? monitor_start(p->loop, http, p->server, p->config.listen) : NULL;
-    if (http && !monitor) {
+    if (start_monitor(p) != EXIT_OK) {
         p->code = EXIT_FAILED;
         return;
     }
@@ -172,7 +199,7 @@ static void serve(struct process *p)
     const char *list = p->args->member_file;
     struct member_file *member_file =
         list ? member_file_start(list, kv_server_node(p->server), io_clock(p->loop), &p->trace) : NULL;
-    struct standby_service *standby = standby_service_start(p->loop, p->args->ca, &p->trace);
+    struct standby_service *standby = standby_service_start(p->loop, p->args->ca, p->args->config.node.id, &p->trace);
     store_receiver_start(&p->stores, p->args->data, node_log(kv_server_node(p->server)));
     io_loop_run(p->loop);
     store_receiver_stop(&p->stores);
@@ -181,7 +208,7 @@ static void serve(struct process *p)
     clock_disarm(io_clock(p->loop), &p->address_check);
     renewal_stop(p->renewal);
     p->renewal = NULL;
-    monitor_stop(monitor);
+    stop_monitor();
 }
 
 static void open_and_serve(struct process *p, struct buf *why)
@@ -192,6 +219,7 @@ static void open_and_serve(struct process *p, struct buf *why)
         p->code = fail(EXIT_FAILED, "data directory %s: %.*s", data, (int)why->n, why->p);
         return;
     }
+    p->config.node.log.zero_ahead_bytes = io_disk_copies_on_write(disk) ? 0 : LOG_ZERO_AHEAD_BYTES;
     stores_open(p->loop, disk, &p->config.node.log.stores);
     p->stores = (struct store_receiver){.loop = p->loop, .disk = disk, .config = &p->config.node.log.stores};
     if (kv_server_new(disk, io_net(p->loop), io_clock(p->loop), &p->config, &p->server, why))
@@ -206,21 +234,32 @@ static void open_and_serve(struct process *p, struct buf *why)
     kv_server_free(p->server);
 }
 
-/* The --dir that `init` or `join` was given, or "". Advice about this node's disks needs it. */
-static char machine_dir[PATH_MAX];
-
 static void find_machine_dir(const char *ca)
 {
     const char *slash = ca ? strrchr(ca, '/') : NULL;
     if (!slash || ca[0] != '/' || strchr(ca, '\n')) return;
     snprintf(machine_dir, sizeof machine_dir, "%.*s", (int)(slash - ca), ca);
-    if (strcmp(machine_dir, MACHINE_SYSTEM_DIR) == 0 || !machine_exists(machine_dir)) machine_dir[0] = '\0';
+    if (!machine_exists(machine_dir)) machine_dir[0] = '\0';
 }
 
-static void process_status(struct buf *out)
+/* Commands on this machine use another identity, so they would not notice. */
+static void report_revoked_mount(const struct kv_server *server, struct buf *out)
 {
+    struct identity id;
+    struct buf why = {0};
+    if (!io_cert_read(machine_identity(machine_dir, ROLE_READ_WRITE).text, &id, &why) &&
+        kv_server_has_revoked(server, &id))
+        STATUS_PRINT(out, mount_revoked, "%s", machine_path(machine_dir, MACHINE_TLS).text);
+    buf_free(&why);
+}
+
+static void process_status(struct kv_server *server, struct buf *out)
+{
+    if (machine_dir[0]) report_revoked_mount(server, out);
     memory_watch_status(out);
-    if (machine_dir[0]) STATUS_PRINT(out, machine_dir, "%s", machine_dir);
+    if (monitor_fault(monitor)) STATUS_PRINT(out, http_error, "%s", monitor_fault(monitor));
+    if (machine_dir[0] && strcmp(machine_dir, MACHINE_SYSTEM_DIR) != 0)
+        STATUS_PRINT(out, machine_dir, "%s", machine_dir);
 }
 
 int node_process_run(const struct node_args *args)
@@ -237,6 +276,7 @@ int node_process_run(const struct node_args *args)
     p.config.fatal = on_fatal;
     p.config.fatal_arg = &p;
     p.config.process_status = process_status;
+    p.config.memory = memory_watch_measure;
     p.config.hash = io_sha256;
     find_machine_dir(args->ca);
     memory_watch_start(&p.trace);

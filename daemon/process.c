@@ -14,6 +14,7 @@
 #include "daemon/upkeep.h"
 #include "admin/client/machine.h"
 #include "util/fatal.h"
+#include "util/text.h"
 
 #define CLOSE_SESSION_MS    2000
 #define OVERDUE_MS          2000 /* after which a stopping process logs what it has not committed */
@@ -326,7 +327,7 @@ static void probe_failed(struct process *p, int err)
         probe(p, BACKGROUND_RETRY_MS);
     } else {
         report(p, EXIT_UNREACHABLE, "no answer from the cluster %s (%s); check it with: quorumfs status -C %s", spec,
-               reason, spec);
+               reason, text_word(spec).text);
     }
 }
 

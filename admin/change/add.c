@@ -250,10 +250,22 @@ static bool would_block_commits(const struct cluster_facts *facts, const struct 
     return able > facts->voters / 2 && able <= (facts->voters + 1) / 2;
 }
 
+/* A witness that died before its first report to the leader would count as a storage member. */
+static bool may_be_unreported_witness(const struct change *c, const struct node_facts *learner)
+{
+    const struct kv_copies_status *copies = change__leader(c)->status.copies;
+    if (!copies || !learner) return false;
+    if (learner->answered ? !status_nonzero(learner->status.witness) : learner->listed.silent) return false;
+    const struct kv_member_copies *known = kv_copies_member(copies, learner->member.id);
+    return !known || !(known->witness || known->reachable);
+}
+
 enum step_result change__promote(struct change *c)
 {
     if (!c->newcomer || c->intent.learner) return STEP_DONE;
-    if (would_block_commits(c->in->facts, change__member(c, c->newcomer))) {
+    const struct node_facts *learner = change__member(c, c->newcomer);
+    if (may_be_unreported_witness(c, learner) && change__waited(c) < CHANGE_REPORTS_MS) return STEP_PENDING;
+    if (would_block_commits(c->in->facts, learner)) {
         if (change__waited(c) < RECLAIM_MS) return STEP_PENDING;
         return change__fail(c, EXIT_FAILED,
                             "node %" PRIu64 " has a full disk, and would stop all writes as a voter; free some space "

@@ -94,13 +94,15 @@ static uint64_t find_earlier_drain(const struct change *c, const struct view *v,
     return 0;
 }
 
+static bool is_heard(const struct node_facts *n) { return n->answered || !n->listed.silent; }
+
 static bool majority_remains(const struct change *c, uint64_t id)
 {
     unsigned voters = 0, heard = 0;
     change__each_node(n, c)
     {
         voters += n->listed.votes && n->member.id != id;
-        heard += n->listed.votes && n->member.id != id && (n->answered || !n->listed.silent);
+        heard += n->listed.votes && n->member.id != id && is_heard(n);
     }
     return heard > voters / 2;
 }
@@ -135,10 +137,11 @@ static enum step_result refuse_stranded(struct change *c, uint64_t id)
                      " had other stores, name all of them with --store, and repeat the command",
                      id);
     else if (facts_joined(c->in->facts))
-        change__warn(c,
-                     "note: if its stores have survived, run `quorumfs token create --replace %" PRIu64
-                     " --with-stores`, and give them to `quorumfs join` with --store",
-                     id);
+        change__warn(
+            c,
+            "note: if its stores have survived, give them to `quorumfs join` with --store, and use a token from "
+            "`quorumfs token create --replace %" PRIu64 "`",
+            id);
     return change__fail(c, EXIT_FAILED,
                         "node %" PRIu64
                         " does not answer, and stays a member. Start it and repeat the command. If it is "
@@ -175,6 +178,17 @@ static enum step_result refuse_unknown(struct change *c)
     return change__fail(c, EXIT_FAILED, "there is no node %" PRIu64 " in the cluster", c->intent.leaves);
 }
 
+static enum step_result refuse_minority(struct change *c, uint64_t id)
+{
+    change__each_node(n, c)
+    {
+        if (n->listed.votes && n->member.id != id && !is_heard(n))
+            change__warn(c, "note: node %" PRIu64 " is unreachable; restore or remove it first", n->member.id);
+    }
+    return change__fail(c, EXIT_FAILED,
+                        "the cluster would have no majority without node %" PRIu64 "; start or add voters first", id);
+}
+
 enum step_result change__check_removal(struct change *c, const struct forecast_change *proposal)
 {
     if (c->intent.force && !c->intent.dry_run) return STEP_DONE;
@@ -190,6 +204,12 @@ enum step_result change__check_removal(struct change *c, const struct forecast_c
         if (!c->intent.force || is_last_storage) return refuse(c, &v);
         list_last_copies(c, proposal->leave);
     }
+    if (c->intent.kind == CHANGE_CHECK_REPLACEABLE && is_inherited(c, &v) && !c->intent.with_stores)
+        change__warn(c,
+                     "warning: node %" PRIu64
+                     " does not answer, and has the only copy of %s. `quorumfs join` replaces it "
+                     "only if it is given that node's stores with --store",
+                     v.member.id, sized(v.member.last_copy_bytes).text);
     return c->intent.dry_run ? STEP_LAST : STEP_DONE;
 }
 
@@ -202,8 +222,7 @@ enum step_result change__plan_removal(struct change *c)
     }
     if (!change__member(c, id)) return refuse_unknown(c);
     if (majority_remains(c, id)) return change__check_removal(c, &(struct forecast_change){.leave = id});
-    return change__fail(c, EXIT_FAILED,
-                        "the cluster would have no majority without node %" PRIu64 "; start or add voters first", id);
+    return refuse_minority(c, id);
 }
 
 /* ---- starting and stopping a drain ---- */
@@ -422,13 +441,20 @@ static enum step_result was_removed(struct change *c, int err, const char *text)
     return STEP_DONE;
 }
 
+/* The leader cannot be relied on to refuse a removal whose drain was skipped, because the majority may return. */
+static enum step_result check_drained(struct change *c)
+{
+    if (c->removal.abandons || needs_drain(c)) return change__await_drain(c);
+    return look_at_drain(c).step == DRAIN_DONE ? STEP_DONE : refuse_minority(c, c->removal.id);
+}
+
 /* Each request rests on a new verdict, until the removal is in the log. */
 enum step_result change__remove(struct change *c)
 {
     struct change_removal *r = &c->removal;
     if (!r->id) return STEP_DONE;
     const struct node_facts *member = change__member(c, r->id);
-    enum step_result drained = member && !status_is(member->seat, "leaving") ? change__await_drain(c) : STEP_DONE;
+    enum step_result drained = member && !status_is(member->seat, "leaving") ? check_drained(c) : STEP_DONE;
     if (drained != STEP_DONE) return drained;
     /* With no time left to wait for the outcome, the command could not say whether the member has gone. */
     if (member && r->started_drain && !r->was_member && change__is_late(c))

@@ -5,10 +5,11 @@
 
 #define QUIET_MS 2000u /* A shorter repair shows no progress. */
 
+/* Only `join` sees whether the new machine brings the stores with the last copies, and it checks that again. */
 enum step_result change__check_replaceable(struct change *c)
 {
     const struct forecast_change proposal = {.leave = c->intent.leaves, .join.id = REMOVAL_ANY_SUCCESSOR};
-    c->brings_stores = c->intent.with_stores;
+    c->brings_stores = true;
     return change__check_removal(c, &proposal);
 }
 

@@ -2,9 +2,11 @@
 #include "admin/client/diagnose.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "admin/client/identity.h"
 #include "admin/client/words.h"
+#include "base/format.h"
 
 void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
 {
@@ -42,23 +44,27 @@ static bool sees_majority(const struct cluster_facts *f, const struct node_facts
     return n->answered && !n->stranger && status_at_least(n->status.peers_connected, f->voters / 2);
 }
 
-bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f)
+char *diagnose_describe_view(const struct cluster_facts *f)
 {
     for (const struct node_facts *n = f->nodes; f->leader < 0 && n < f->nodes + f->n; n++) {
         uint64_t leader = status_or(n->status.leader, 0);
         if (!leader || !sees_majority(f, n)) continue;
         if (!answered(f, leader))
-            fprintf(to, "%sonly followers are reachable from here; their leader is node %" PRIu64 " at %s", prefix,
-                    leader, status_shown(n->status.leader_addr));
-        else if (leader == n->member.id)
-            fprintf(to, "%snode %" PRIu64 " is the leader, but most voters are not reachable from here", prefix,
-                    leader);
-        else
-            continue;
-        fputs(". Check this machine's name resolution, routes and firewall.\n", to);
-        return true;
+            return str_printf("only followers are reachable from here; their leader is node %" PRIu64 " at %s", leader,
+                              status_shown(n->status.leader_addr));
+        if (leader == n->member.id)
+            return str_printf("node %" PRIu64 " is the leader, but most voters are not reachable from here", leader);
     }
-    return false;
+    return NULL;
+}
+
+bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f)
+{
+    char *view = diagnose_describe_view(f);
+    if (!view) return false;
+    fprintf(to, "%s%s. Check this machine's name resolution, routes and firewall.\n", prefix, view);
+    free(view);
+    return true;
 }
 
 const char *diagnose_level(const struct status *s)

@@ -10,8 +10,10 @@ void diagnose_unreachable(FILE *to, const struct cluster_facts *f);
 bool diagnose_is_revoked(const struct cluster_facts *f);
 /* In that case, prints what to do and returns true. The cluster may well be healthy. */
 bool diagnose_revocation(FILE *to, const char *prefix, const struct cluster_facts *f);
-/* If the nodes that answered follow a leader, but this machine reaches too little of the cluster, prints that and
- * returns true. */
+/* If the nodes that answered follow a leader, but this machine reaches too little of the cluster, returns a sentence
+ * that says so, for the caller to free. Otherwise it returns NULL. */
+char *diagnose_describe_view(const struct cluster_facts *f);
+/* Prints that sentence with its remedy, and returns true if there is one. */
 bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_facts *f);
 /* Warns about nodes without TLS, the caller's own certificate, and an unfinished upgrade. */
 void diagnose_warnings(FILE *to, const struct cluster_facts *f);

@@ -49,6 +49,13 @@ int token_print_new(const struct cluster *cluster, const struct token_wish *wish
 
 /* ---- token_text.c ---- */
 
+/* Returns the command that creates a token with the same rights, for messages. The default role would be wider. */
+struct token_command {
+    char text[128 + 24 * IDENTITY_VOLUME_MAX];
+};
+struct token_command token_command_for(const struct token_grant *grant);
+/* `volume` is as in struct identity. */
+struct token_grant token_grant_of(enum role role, const char *volume);
 /* The caller frees the text. */
 char *token_format(const struct token *token, const struct raft_member *members, uint32_t n);
 /* Returns NULL, or what is wrong with the text. */

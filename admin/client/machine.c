@@ -2,11 +2,13 @@
 #include "admin/client/machine.h"
 
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "admin/client/identity.h"
 #include "admin/client/files.h"
+#include "base/address.h"
 #include "base/format.h"
 #include "util/file.h"
 #include "util/text.h"
@@ -36,7 +38,7 @@ struct machine_path machine_option(const struct machine *m)
 {
     struct machine_path option = {""};
     struct buf quoted = {0};
-    text_shell_quote(&quoted, m->dir);
+    text_shell_inline(&quoted, m->dir);
     if (!m->system) snprintf(option.text, sizeof option.text, " --dir %.*s", (int)quoted.n, (char *)quoted.p);
     buf_free(&quoted);
     return option;
@@ -97,7 +99,7 @@ int machine_save(struct machine *m, enum machine_stage stage)
             identity_role_name(m->role), m->has_left, m->founder, m->node.id);
     fprintf(to, "address %s\nlisten %s\ndata %s\nmount %s\nwriteback %d\n", m->node.addr, m->listen, m->data, m->mount,
             m->writeback);
-    fprintf(to, "owns_tls %d\n", m->owns_tls);
+    fprintf(to, "owns_tls %d\nadopts %d\n", m->owns_tls, m->adopts);
     fprintf(to, "http %s\nfirst_dir %s\ndata_given %d\nhttp_given %d\nhas_moved %d\nis_copy %d\n", m->http,
             m->first_dir, m->data_given, m->http_given, m->has_moved, m->is_copy);
     fprintf(to, "mount_options %s\nno_mount %d\n", m->mount_options, m->no_mount);
@@ -140,6 +142,7 @@ static bool parse(struct slice text, struct machine *m)
     parse_flag(text, "data_given", &m->data_given);
     parse_flag(text, "http_given", &m->http_given);
     parse_flag(text, "has_moved", &m->has_moved);
+    parse_flag(text, "adopts", &m->adopts);
     parse_flag(text, "is_copy", &m->is_copy);
     parse_flag(text, "no_mount", &m->no_mount);
     parse_flag(text, "witness", &m->witness);
@@ -208,15 +211,46 @@ int machine_write_members(const char *dir, const struct raft_member *members, ui
 
 /* ---- the default identity ---- */
 
-int machine_select_identity(const struct cluster *cluster, bool mount)
+int machine_default_identity(const struct cluster *cluster, bool mount, struct machine_path *out)
 {
     struct cluster own;
     const char *dir = cluster->dir;
     if (!dir[0] && cluster_load(MACHINE_SYSTEM_DIR, &own) == 0 && machine_shares_address(cluster, &own)) dir = own.dir;
-    if (io_identity_path() || !dir[0] || !machine_exists(dir)) return EXIT_OK;
-    struct machine_path path = machine_identity(dir, ROLE_ADMIN);
-    if (mount || access(path.text, F_OK) != 0) path = machine_identity(dir, ROLE_READ_WRITE);
-    if (access(path.text, R_OK) == 0 || errno != EACCES) return cli_identity_select(path.text);
-    return fail(EXIT_FAILED, "you may not read the identities in %s/" MACHINE_TLS "; use sudo, or give --identity FILE",
-                dir);
+    if (!dir[0] || !machine_exists(dir)) return -ENOENT;
+    *out = machine_identity(dir, ROLE_ADMIN);
+    if (mount || access(out->text, F_OK) != 0) *out = machine_identity(dir, ROLE_READ_WRITE);
+    return access(out->text, R_OK) != 0 && errno == EACCES ? -EACCES : 0;
+}
+
+static void print_alternatives(void)
+{
+    fputs("Without an identity, you can use these with a PATH in a mount:\n"
+          "  quorumfs undelete [--list] PATH  restores your files, or lists their versions\n"
+          "  quorumfs quota PATH              shows your use and your limits\n"
+          "  ls MOUNTPOINT/.snapshots         lists the snapshots\n"
+          "  df, du, flock, cat and tar       work as on a local disk; each key is a file\n",
+          stderr);
+}
+
+/* On unix sockets, the permissions take the place of an identity. */
+static void explain_closed_sockets(const struct cluster *cluster)
+{
+    for (unsigned i = 0; i < cluster->n; i++) {
+        const char *socket = address_unix_path(cluster->members[i].addr);
+        if (!socket || eaccess(socket, W_OK) == 0 || errno != EACCES) return;
+    }
+    if (cluster->n == 0) return;
+    fail(0, "you may not connect to the sockets of this cluster; use sudo");
+    print_alternatives();
+}
+
+int machine_select_identity(const struct cluster *cluster, bool mount)
+{
+    struct machine_path path;
+    int err = io_identity_path() ? -ENOENT : machine_default_identity(cluster, mount, &path);
+    if (err == -ENOENT) explain_closed_sockets(cluster);
+    if (err != -EACCES) return err ? EXIT_OK : cli_identity_select(path.text);
+    fail(0, "you may not read the identities in %s; use sudo, or give --identity FILE", dirname(path.text));
+    print_alternatives();
+    return EXIT_FAILED;
 }

@@ -56,6 +56,7 @@ struct machine {
     enum role role;
     bool has_left; /* the data of an earlier membership may be here */
     bool founder;  /* `init` made it */
+    bool adopts;   /* `init --adopt` made it, with the data of an earlier installation */
     bool owns_tls; /* tls/ and `cluster` are ours to delete; until then they can only be the administrator's */
     uint8_t token[TOKEN_ID_BYTES], nonce[KV_ENROLL_NONCE_BYTES];
     struct raft_member node;                                /* id 0: none, or none yet */
@@ -98,5 +99,7 @@ bool machine_shares_address(const struct cluster *a, const struct cluster *b);
 /* Selects this machine's identity for `cluster`, if it has one and the process has none. A mount gets the mount's
  * identity, and any other command the strongest one. */
 int machine_select_identity(const struct cluster *cluster, bool mount);
+/* Finds that identity. Returns -ENOENT if there is none, and -EACCES if the caller may not read it. */
+int machine_default_identity(const struct cluster *cluster, bool mount, struct machine_path *out);
 
 #endif

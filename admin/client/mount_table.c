@@ -3,6 +3,7 @@
 
 #include <libmount.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -36,7 +37,11 @@ static bool describe(struct libmnt_fs *fs, struct mount_entry *out)
     snprintf(out->source, PATH_MAX, "%s", mnt_fs_get_source(fs));
     snprintf(out->point, PATH_MAX, "%s", mnt_fs_get_target(fs));
     snprintf(out->bound, PATH_MAX, "%s", root && strcmp(root, "/") != 0 ? root : "");
+    out->device = mnt_fs_get_devno(fs);
     out->read_only = mnt_fs_get_option(fs, "ro", NULL, NULL) == 0;
+    char *owner = NULL;
+    mnt_fs_get_option(fs, "user_id", &owner, &(size_t){0});
+    out->owner = owner ? (uid_t)strtoul(owner, NULL, 10) : 0;
     return true;
 }
 
@@ -79,6 +84,58 @@ bool mount_table_locate(const char *path, struct mount_entry *out, char rest[PAT
     bool found = table && resolve(table, path, full, &links) && describe(innermost(table, full, true), out);
     mnt_unref_table(table);
     if (found) snprintf(rest, PATH_MAX, "%s", full + (out->point[1] ? strlen(out->point) : 0));
+    return found;
+}
+
+void mount_table_each(void (*visit)(void *arg, const struct mount_entry *mount), void *arg)
+{
+    struct libmnt_table *table = mnt_new_table_from_file(OWN_TABLE);
+    struct libmnt_iter *entries = mnt_new_iter(MNT_ITER_FORWARD);
+    struct mount_entry mount;
+    for (struct libmnt_fs *fs; table && entries && mnt_table_next_fs(table, entries, &fs) == 0;)
+        if (describe(fs, &mount) && innermost(table, mount.point, true) == fs) visit(arg, &mount);
+    mnt_free_iter(entries);
+    mnt_unref_table(table);
+}
+
+bool mount_table_in_fstab(const char *point)
+{
+    struct libmnt_table *table = mnt_new_table_from_file(mnt_get_fstab_path());
+    bool found = table && mnt_table_find_target(table, point, MNT_ITER_FORWARD);
+    mnt_unref_table(table);
+    return found;
+}
+
+static bool starts_at_boot(struct libmnt_fs *fs)
+{
+    return mnt_fs_get_option(fs, "noauto", NULL, NULL) != 0 &&
+           mnt_fs_get_option(fs, "x-systemd.automount", NULL, NULL) != 0;
+}
+
+void mount_table_each_missing(void (*visit)(void *arg, const char *source, const char *point), void *arg)
+{
+    struct libmnt_table *table = mnt_new_table_from_file(mnt_get_fstab_path());
+    struct libmnt_iter *entries = mnt_new_iter(MNT_ITER_FORWARD);
+    struct mount_entry mount;
+    char rest[PATH_MAX];
+    for (struct libmnt_fs *fs; table && entries && mnt_table_next_fs(table, entries, &fs) == 0;) {
+        if (!mnt_fs_match_fstype(fs, "quorumfs,fuse.quorumfs") || !starts_at_boot(fs)) continue;
+        const char *source = mnt_fs_get_source(fs), *point = mnt_fs_get_target(fs);
+        if (source && !mount_table_locate(point, &mount, rest)) visit(arg, source, point);
+    }
+    mnt_free_iter(entries);
+    mnt_unref_table(table);
+}
+
+bool mount_table_original(const struct mount_entry *bind, struct mount_entry *out)
+{
+    struct libmnt_table *table = mnt_new_table_from_file(OWN_TABLE);
+    struct libmnt_iter *entries = mnt_new_iter(MNT_ITER_FORWARD);
+    bool found = false;
+    for (struct libmnt_fs *fs; !found && table && entries && mnt_table_next_fs(table, entries, &fs) == 0;)
+        found = describe(fs, out) && out->device == bind->device && !out->bound[0];
+    mnt_free_iter(entries);
+    mnt_unref_table(table);
     return found;
 }
 

@@ -15,6 +15,7 @@
 #include "admin/client/address.h"
 #include "admin/client/cluster_spec.h"
 #include "admin/client/identity.h"
+#include "kv/proto/standby.h"
 #include "mount/mount.h"
 
 #define PAGE_BYTES (256 * 1024)
@@ -39,7 +40,7 @@ static int call_for_walk(void *scope, const struct kv_op *op, struct kv_reply *r
     return call(scope, *op, reply, NULL);
 }
 
-static int look_up(struct scope *s, const char *path, uint64_t *ino)
+int scope_look_up(struct scope *s, const char *path, uint64_t *ino)
 {
     struct fs_attr at = {.ino = FS_ROOT_INO};
     int err = kv_path_walk(call_for_walk, s, slice_str(path), KV_PATH_FIND, &at);
@@ -76,7 +77,7 @@ static int path_of(struct scope *s, uint64_t ino, char out[PATH_MAX])
     const char *volume = cli_identity_volume(); /* A confined identity cannot list the directories above this. */
     char below[PATH_MAX];
     uint64_t top;
-    int err = look_up(s, volume, &top);
+    int err = scope_look_up(s, volume, &top);
     out[0] = '\0';
     for (struct kv_reply parent; !err && ino != top; ino = parent.attr.ino) {
         err = call(s, (struct kv_op){.code = KV_LOOKUP, .ino = ino, .name = slice_str("..")}, &parent, NULL);
@@ -152,6 +153,27 @@ static uint64_t cached_inode(const char *point)
     return statx(AT_FDCWD, point, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0 ? st.stx_ino : 0;
 }
 
+/* A mount of a standby's `latest` stays with its copy when a newer one arrives. */
+static void note_tagged_snapshot(struct scope *s, uint64_t tag)
+{
+    struct kv_snapshot_summary summary;
+    struct fs_snapshot snapshot;
+    struct kv_reply reply;
+    struct kv_op op = {.code = KV_SNAPSHOT_LIST};
+    struct buf page = {0};
+    for (bool more = true; more && call(s, op, &reply, &page) == 0; buf_clear(&page)) {
+        struct reader in = reader_of(buf_slice(&page));
+        kv_snapshot_summary_decode(&in, &summary);
+        for (more = false; kv_snapshot_next(&in, &snapshot); more = true) {
+            op.off = snapshot.id;
+            if (fs_snapshot_tag(snapshot.id) != tag) continue;
+            snprintf(s->last.snapshot, sizeof s->last.snapshot, "/" KV_SNAPSHOTS_NAME "/%.*s", (int)snapshot.name.n,
+                     (const char *)snapshot.name.p);
+        }
+    }
+    buf_free(&page);
+}
+
 /* The mount of a snapshot has the inode numbers of the live tree, so only its process can tell the difference. */
 static bool note_snapshot(struct scope *s, const struct mount_entry *mount)
 {
@@ -161,8 +183,21 @@ static bool note_snapshot(struct scope *s, const struct mount_entry *mount)
     const char *name = json_string_value(json_object_get(stats, "snapshot"));
     s->last.snapshot[0] = '\0';
     if (name) snprintf(s->last.snapshot, sizeof s->last.snapshot, "/" KV_SNAPSHOTS_NAME "/%s", name);
+    if (name && strcmp(name, KV_STANDBY_LATEST) == 0)
+        note_tagged_snapshot(s, (uint64_t)json_integer_value(json_object_get(stats, "snapshot_tag")) << FS_TAG_SHIFT);
     json_decref(stats);
     return s->last.snapshot[0];
+}
+
+/* A standby has no live directories, so the path leads through the root of the snapshot. */
+static int locate_in_copy(struct scope *s, const char *directory, const char *bound, uint64_t wanted)
+{
+    uint64_t ino;
+    if (snprintf(s->last.path, PATH_MAX, "%s%s%s", s->last.snapshot, directory, bound) >= PATH_MAX)
+        return -ENAMETOOLONG;
+    s->last.snapshot[0] = '\0';
+    int err = scope_look_up(s, s->last.path + strlen("/" KV_SNAPSHOTS_NAME), &ino);
+    return !err && fs_untagged(ino) != wanted ? -ESTALE : err;
 }
 
 /* Finds the path in the cluster that a mount point shows. */
@@ -180,8 +215,9 @@ static int locate_point(struct scope *s, const struct mount_entry *mount, bool e
     uint64_t wanted = cached_inode(mount->point);
     if (suffix) cluster_path_normalize(suffix + 1, hint);
     if (join(path, hint, mount->bound)) return EXIT_FAILED;
-    if (!err) err = look_up(s, path, &ino);
+    if (!err) err = scope_look_up(s, path, &ino);
     if ((!err || err == -ENOENT || err == -ENOTDIR) && wanted && (err || ino != wanted)) err = path_of(s, wanted, path);
+    if (err == -ESTALE && s->last.snapshot[0]) err = locate_in_copy(s, hint, mount->bound, wanted);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
     if (err)
         return fail(EXIT_FAILED, "cannot find the directory of the cluster that is mounted at %s: %s", mount->point,
@@ -229,6 +265,30 @@ int scope_open(struct scope *s, struct cli_client *client, uint64_t timeout_ms)
     return 0;
 }
 
+/* Only on a standby does a name in the root lead to an inode with a snapshot's tag. */
+int scope_follow_standby(struct scope *s, char path[PATH_MAX])
+{
+    struct slice rest = slice_str(path + (path[0] == '/'));
+    const struct slice name = kv_path_next(&rest);
+    struct kv_reply found;
+    struct buf moved = {0};
+    if (!name.n || name.n > FS_NAME_MAX || name.p[0] == '.' || cli_identity_volume()[0]) return 0;
+    int err = call(s, (struct kv_op){.code = KV_LOOKUP, .ino = FS_ROOT_INO, .name = name}, &found, NULL);
+    if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
+    if (err || !fs_tag_of(found.attr.ino)) return 0;
+    put_bytes(&moved, slice_str(s->for_mounting ? "/" : "/" KV_SNAPSHOTS_NAME "/"));
+    if (S_ISLNK(found.attr.mode))
+        err = call(s, (struct kv_op){.code = KV_READLINK, .ino = found.attr.ino}, NULL, &moved);
+    else
+        put_bytes(&moved, name);
+    put_bytes(&moved, slice_str((const char *)name.p + name.n));
+    put_u8(&moved, 0);
+    int code = err ? fail(EXIT_FAILED, "cannot find the latest copy: %s", err_text(err))
+                   : join(path, (const char *)moved.p, "");
+    buf_free(&moved);
+    return code;
+}
+
 int scope_locate(struct scope *s, const char *local, char out[PATH_MAX])
 {
     struct mount_entry mount;
@@ -237,7 +297,8 @@ int scope_locate(struct scope *s, const char *local, char out[PATH_MAX])
     if (strcmp(s->last.point, mount.point) != 0 && !is_of_cluster(s, &mount)) return SCOPE_ELSEWHERE;
     int code = locate_point(s, &mount, false);
     if (!code) code = join(top, s->last.path, s->last.snapshot);
-    return code ? code : join(out, top, rest);
+    if (!code) code = join(out, top, rest);
+    return code ? code : scope_follow_standby(s, out);
 }
 
 /* Inside a mount, a plain relative name starts at the scope's root, like a key. */
@@ -257,9 +318,12 @@ int scope_directory(struct scope *s, const char *given, bool exists, char out[PA
     int code = join(out, s->root, given ? given : s->root[0] ? "" : "/");
     if (code || !given || strcmp(given, "/") == 0) return code;
     code = scope_locate(s, given, local);
+    int followed =
+        exists && (code == SCOPE_ELSEWHERE || (!code && is_plain_name(given))) ? scope_follow_standby(s, out) : 0;
+    if (followed) return followed;
     if (code) return code == SCOPE_ELSEWHERE ? 0 : code;
     if (is_plain_name(given) && cluster_path_normalize(out, normal) && strcmp(normal, local) != 0 &&
-        (!exists || look_up(s, normal, &ino) != -ENOENT))
+        (!exists || scope_look_up(s, normal, &ino) != -ENOENT))
         return fail(0, "note: '%s' means %s in the cluster; write ./%s for %s", given, normal, given, local);
     return join(out, local, local[0] ? "" : "/");
 }
@@ -276,7 +340,7 @@ static int find_snapshots(struct scope *s, const char *path, size_t *root_length
         uint64_t ino;
         int length = snprintf(dir, sizeof dir, "%s/" KV_SNAPSHOTS_NAME, roots[i]);
         if (*rest || !kv_path_contains(slice_str(dir), slice_str(path))) continue;
-        int err = look_up(s, dir, &ino);
+        int err = scope_look_up(s, dir, &ino);
         if (err == -ENOENT && kv_client_level(s->client->kv) >= LEVEL_0_3) {
             *root_length = strlen(roots[i]);
             *rest = path + length;

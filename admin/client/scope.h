@@ -16,6 +16,7 @@
 struct scope {
     struct cluster cluster;
     char root[PATH_MAX]; /* "/a/b", or "" for the whole cluster */
+    bool for_mounting; /* A standby's snapshot is /NAME, because the path of a mount cannot lead through .snapshots. */
     /* The rest is private. */
     struct cli_client *client;
     uint64_t timeout_ms;
@@ -42,6 +43,10 @@ int scope_directory(struct scope *s, const char *given, bool exists, char out[PA
 /* The remaining functions take paths in the cluster. The root of the cluster, of the scope and of the mount that was
  * located last has a directory .snapshots, unless a real entry has that name. */
 
+/* Returns 0 or a negative error, and prints nothing. It follows no symbolic link. */
+int scope_look_up(struct scope *s, const char *path, uint64_t *ino);
+/* On a standby, turns /NAME/REST and /latest/REST into /.snapshots/NAME/REST. scope_locate() does that itself. */
+int scope_follow_standby(struct scope *s, char path[PATH_MAX]);
 /* Splits DIR/.snapshots/NAME/REST into NAME and DIR/REST. For any other path, `name` gets "" and `out` the path. */
 int scope_split_snapshot(struct scope *s, const char *path, char name[FS_NAME_MAX + 1], char out[PATH_MAX]);
 /* Fails if creating the path would hide that directory. */

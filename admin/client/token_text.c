@@ -1,6 +1,9 @@
 /* token_text.c - the text of a join token: a prefix, and then in base 32 the token, the addresses of the members and a
  * checksum. The alphabet needs no quoting in a shell, and a double click selects the whole word. */
 #include "admin/client/enroll.h"
+
+#include <inttypes.h>
+#include "base/format.h"
 #include "util/text.h"
 
 #define PREFIX     "qfs1"
@@ -80,4 +83,26 @@ const char *token_parse(const char *text, struct token *token, struct cluster *c
         fault = "this release cannot read the token; install the release that the cluster runs";
     buf_free(&bytes);
     return fault;
+}
+
+struct token_grant token_grant_of(enum role role, const char *volume)
+{
+    struct token_grant grant = {.role = role};
+    snprintf(grant.volume, sizeof grant.volume, "%s", volume);
+    return grant;
+}
+
+struct token_command token_command_for(const struct token_grant *grant)
+{
+    struct token_command command;
+    struct buf text = {0};
+    char path[sizeof grant->volume + 1];
+    snprintf(path, sizeof path, "/%s", grant->volume);
+    buf_printf(&text, "quorumfs token create");
+    if (grant->role != ROLE_NODE) buf_printf(&text, " --role %s", identity_role_name(grant->role));
+    if (grant->replaces) buf_printf(&text, " --replace %" PRIu64, grant->replaces);
+    if (grant->volume[0]) text_shell_option(&text, "--volume", path);
+    snprintf(command.text, sizeof command.text, "%s", (const char *)text.p);
+    buf_free(&text);
+    return command;
 }

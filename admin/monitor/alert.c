@@ -3,10 +3,12 @@
 
 #include <stdlib.h>
 
+#include "base/format.h"
 #include "util/json.h"
 #include "util/text.h"
 
-#define VERDICTS "ok degraded unavailable" /* from best to worst */
+#define SUMMARY_TEXT_MAX 200u
+#define VERDICTS         "ok degraded unavailable" /* from best to worst */
 
 /* The phases of a problem. */
 #define PRESENT  "present"
@@ -67,7 +69,7 @@ static bool note_presence(json_t *record, const struct problem *p, int64_t now)
     if (begins) json_set_number(record, "starts", (uint64_t)number(record, "starts") + 1);
     if (is_news) json_set_number(record, "grade", p->grade);
     json_set_number(record, "seen", (uint64_t)now);
-    set_text(record, "text", p->text);
+    json_object_set_new(record, "text", json_sprintf("%s%s", p->text, p->hosts));
     set_text(record, "phase", PRESENT);
     return is_news;
 }
@@ -86,6 +88,7 @@ static bool is_hidden(const json_t *record, const struct problems *current)
 {
     uint64_t node = (uint64_t)number(record, "node");
     return problems_find(current, PROBLEM_NO_QUORUM, 0) || problems_find(current, PROBLEM_CHECK_FAILED, 0) ||
+           problems_find(current, PROBLEM_REPORTS_PENDING, 0) ||
            (node && problems_find(current, PROBLEM_NODE_DOWN, node));
 }
 
@@ -131,14 +134,29 @@ bool alert_update(json_t *state, const struct problems *current, int64_t now)
     return due;
 }
 
+char *alert_summary(const struct problems *current)
+{
+    const struct problem *worst = problems_worst(current);
+    struct buf line = {0};
+    if (!worst) return str_printf("ok");
+    size_t length = text_valid_prefix(slice_of(worst->text, strnlen(worst->text, SUMMARY_TEXT_MAX)));
+    buf_printf(&line, "%s: %.*s%s%s", worst->severity == SEVERITY_WARNING ? "warning" : problems_verdict(current),
+               (int)length, worst->text, worst->text[length] ? "..." : "", worst->hosts);
+    if (current->n > 1) buf_printf(&line, ", and %zu more", current->n - 1);
+    return (char *)line.p;
+}
+
 void alert_print(FILE *to, json_t *state, const struct problems *current)
 {
     fprintf(to, "%s\n", problems_verdict(current));
     problems_each(p, current)
     {
-        if (p->severity != SEVERITY_WARNING) fprintf(to, "%s\n", p->text);
+        if (p->severity != SEVERITY_WARNING) fprintf(to, "%s%s\n", p->text, p->hosts);
     }
-    problems_print_warnings(to, current);
+    problems_each(p, current)
+    {
+        if (p->severity == SEVERITY_WARNING) fprintf(to, "warning: %s%s\n", p->text, p->hosts);
+    }
     for (size_t i = 0; i < json_array_size(records_of(state)); i++) {
         const json_t *record = json_array_get(records_of(state), i);
         if (in_phase(record, ENDED))

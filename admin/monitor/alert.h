@@ -16,6 +16,8 @@ enum {
 json_t *alert_load(const char *saved);
 /* Records the result of a check at the time `now`, in seconds. Returns true if a message is due. */
 bool alert_update(json_t *state, const struct problems *current, int64_t now);
+/* Returns the subject of the message, for the caller to free: one line with the worst problem or warning, or "ok". */
+char *alert_summary(const struct problems *current);
 /* Prints the message: the verdict, a line for each problem, the problems that have ended, and the remedies. */
 void alert_print(FILE *to, json_t *state, const struct problems *current);
 /* Records that the message has been delivered. Until then it stays due, and no problem is forgotten. */

@@ -19,19 +19,39 @@ const struct status_disk *disks_of_log(const struct node_facts *n)
     return n->status.disks.n > 1 && n->status.disks.v[0].number == 0 ? &n->status.disks.v[0] : NULL;
 }
 
-/* A command is either in backquotes, or ends the note. */
+/* A command that ends a note has the disk's path, which the node can quote only if it has no unusual characters. */
+static void put_final_command(struct buf *out, const char *command, const struct node_facts *n, const char *path)
+{
+    if (strncmp(command, "touch ", strlen("touch ")) == 0) {
+        text_shell_option(out, "touch", path);
+        buf_printf(out, "/" STORE_CONSENT);
+        return;
+    }
+    bool adds = strncmp(command, "quorumfs disk add ", strlen("quorumfs disk add ")) == 0;
+    text_shell_option(out, adds ? "quorumfs disk add" : "quorumfs disk replace", path);
+    if (n->status.machine_dir) text_shell_option(out, "--dir", n->status.machine_dir);
+}
+
+/* A command is either in backquotes, or follows "run: " and ends the note. */
 struct disk_note disks_note(const struct node_facts *n, const struct status_disk *disk)
 {
     struct disk_note note;
     struct buf text = {0};
-    const char *rest = disk->note;
-    for (const char *command; n->status.machine_dir && (command = strstr(rest, "quorumfs disk "));) {
-        const char *end = command + strcspn(command, command > rest && command[-1] == '`' ? "`" : "");
-        buf_printf(&text, "%.*s --dir ", (int)(end - rest), rest);
-        text_shell_quote(&text, n->status.machine_dir);
+    const char *rest = disk->note, *final = strstr(rest, "run: quorumfs disk ");
+    if (!final && strstr(rest, STORE_CONSENT)) final = strstr(rest, "run: touch ");
+    for (const char *command; !final && n->status.machine_dir && (command = strstr(rest, "`quorumfs disk "));) {
+        const char *end = strchrnul(command + 1, '`');
+        buf_printf(&text, "%.*s", (int)(end - rest), rest);
+        text_shell_option(&text, "--dir", n->status.machine_dir);
         rest = end;
     }
-    snprintf(note.text, sizeof note.text, "%.*s%s", (int)text.n, text.n ? (const char *)text.p : "", rest);
+    if (final) {
+        buf_printf(&text, "%.*srun:", (int)(final - rest), rest);
+        put_final_command(&text, final + strlen("run: "), n, disk->exact_path);
+    } else {
+        buf_printf(&text, "%s", rest);
+    }
+    snprintf(note.text, sizeof note.text, "%s", (const char *)text.p);
     buf_free(&text);
     return note;
 }
@@ -114,7 +134,7 @@ static void add_problem(void *list, const struct node_facts *n, const struct sta
 {
     if (!disk->faulty) return;
     struct disk_note note = disk->note ? disks_note(n, disk) : (struct disk_note){""};
-    PROBLEM_ADD(list, DISK_FAULTY, .node = n, .kind = "disk", .name = disk->path, .detail = disk->state,
+    PROBLEM_ADD(list, DISK_FAULTY, .node = n, .kind = "disk", .name = disk->exact_path, .detail = disk->state,
                 .remedy = remedy_of(n, disk), .advice = note.text, .grade = status_is(disk->state, "failed"));
 }
 

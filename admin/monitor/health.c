@@ -6,6 +6,7 @@
 #include "admin/client/copies.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/disks.h"
+#include "admin/monitor/memory.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/remedy.h"
 #include "admin/monitor/slow.h"
@@ -70,11 +71,12 @@ const char *health_node_fault(const struct node_facts *n)
 }
 
 /* Returns the problem that a node's own fault amounts to, and selects its remedy. */
-static enum problem_code classify(const struct cluster_facts *f, enum safety_fault fault, struct problem_case *c)
+static enum problem_code classify(const struct cluster_facts *f, const struct problem_reader *reader,
+                                  enum safety_fault fault, struct problem_case *c)
 {
     switch (fault) {
     case SAFETY_DOWN:
-        remedy_for_silence(f, c);
+        remedy_for_silence(f, reader, c);
         return PROBLEM_NODE_DOWN;
     case SAFETY_FORKED:
         return PROBLEM_NODE_FORKED;
@@ -109,7 +111,7 @@ static void check_replication(struct problems *list, const struct cluster_facts 
     if (n->stranger) {
         PROBLEM_ADD(list, OTHER_CLUSTER, .node = n);
     } else if (fault != SAFETY_SOUND) {
-        enum problem_code code = classify(f, fault, &found);
+        enum problem_code code = classify(f, &list->reader, fault, &found);
         problems_add(list, code, &found);
     } else if (f->leader >= 0 && n->listed.silent) {
         PROBLEM_ADD(list, NODE_CUT_OFF, .node = n, .detail = "is not reachable from the leader");
@@ -254,7 +256,8 @@ static void check_member(struct problems *list, const struct cluster_facts *f, c
     check_disk_space(list, f, n);
     if (has_stalled(f, n)) PROBLEM_ADD(list, FETCH_STALLED, .node = n);
     if (status_nonzero(n->status.lost_parts))
-        PROBLEM_ADD(list, DATA_LOST, .node = n, .remedy = remedy_for_loss(f), .grade = n->status.lost_parts.value);
+        PROBLEM_ADD(list, DATA_LOST, .node = n, .remedy = remedy_for_loss(f), .advice = standby_with_copy(f),
+                    .grade = n->status.lost_parts.value);
     if (status_nonzero(n->status.scrub_last_unrepaired))
         PROBLEM_ADD(list, SCRUB_UNREPAIRED, .node = n, .grade = n->status.scrub_last_unrepaired.value);
     if (certificate_expires(n)) PROBLEM_ADD(list, CERTIFICATE_EXPIRING, .node = n, .remedy = remedy_for_certificate(f));
@@ -274,37 +277,52 @@ static void check_quorum(struct problems *list, const struct cluster_facts *f)
     }
 }
 
+/* The holders of the data can have space, but each write also passes through the logs of a majority. */
+static bool majority_needs_full_voter(const struct cluster_facts *f)
+{
+    unsigned heard = 0, full = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->listed.votes || (!n->answered && n->listed.silent)) continue;
+        heard++;
+        full += status_nonzero(n->status.disk_full);
+    }
+    return full && heard - full <= f->voters / 2;
+}
+
 static void check_copies_and_space(struct problems *list, const struct cluster_facts *f)
 {
     struct kv_copies_status copies;
     bool has_copies = copies_of_cluster(f, &copies);
+    if (has_copies && copies.reports_pending && (copies.placing || !copies.avail_bytes)) {
+        PROBLEM_ADD(list, REPORTS_PENDING, .remedy = REMEDY_USUAL);
+        return;
+    }
     if (has_copies) placement_problems(list, f, &copies);
     if (has_copies && placement_limits_space(&copies)) {
-        if (health_has_quorum(f) && !copies.avail_bytes) placement_shortage(list, f, &copies);
+        if (!health_has_quorum(f)) return;
+        if (!copies.avail_bytes)
+            placement_shortage(list, f, &copies);
+        else if (majority_needs_full_voter(f))
+            PROBLEM_ADD(list, CLUSTER_FULL, .detail = "too few voters have disk space", .remedy = REMEDY_FREE_VOTERS);
     } else if (refuses_writes(f)) {
         PROBLEM_ADD(list, CLUSTER_FULL, .detail = "too few voters have disk space", .remedy = remedy_for_space(f));
     }
 }
 
-struct problems health_check(const struct cluster_facts *f)
+struct problems health_check(const struct cluster_facts *f) { return health_check_for(f, (struct problem_reader){0}); }
+
+struct problems health_check_for(const struct cluster_facts *f, struct problem_reader reader)
 {
-    struct problems list = {.by_hand = !facts_joined(f)};
+    struct problems list = {.facts = f, .reader = reader, .by_hand = !facts_joined(f)};
     check_quorum(&list, f);
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
         if (n->is_member) check_member(&list, f, n);
     check_copies_and_space(&list, f);
+    memory_problems(&list, f);
     slow_problems(&list, f);
     check_clocks(&list, f);
     standby_problems(&list, f);
     warnings_find(&list, f);
     warnings_drop_cleared(&list, f);
     return list;
-}
-
-json_t *health_problems(const struct cluster_facts *f)
-{
-    struct problems list = health_check(f);
-    json_t *sentences = problems_sentences(&list, 0);
-    problems_free(&list);
-    return sentences;
 }

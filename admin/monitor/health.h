@@ -20,8 +20,8 @@ struct words health_summary(const struct cluster_facts *f);
 uint64_t health_lag(const struct cluster_facts *f, const struct node_facts *n);
 /* Returns all problems and the warnings that have not been cleared. The caller frees the list. */
 struct problems health_check(const struct cluster_facts *f);
-/* Returns a new array with the sentence of each problem that is not a warning. */
-json_t *health_problems(const struct cluster_facts *f);
+/* The same, with remedies that can be pasted on the machine of `reader`. */
+struct problems health_check_for(const struct cluster_facts *f, struct problem_reader reader);
 /* Why a node cannot take part in its cluster, judged from its own status alone, or NULL if it can. */
 const char *health_node_fault(const struct node_facts *n);
 

@@ -255,18 +255,16 @@ void report_metrics(FILE *to, const struct cluster_facts *f)
     }
 }
 
-void report_problem_metric(FILE *to, const struct cluster_facts *f)
+void report_problem_metric(FILE *to, const struct problems *list)
 {
-    struct problems list = f ? health_check(f) : (struct problems){0};
     fputs("# HELP quorumfs_problem 1 for each problem or warning that quorumfs status reports.\n"
           "# TYPE quorumfs_problem gauge\n",
           to);
-    problems_each(p, &list)
+    problems_each(p, list)
     {
         fprintf(to, "quorumfs_problem{node=\"%" PRIu64 "\",code=\"%s\",severity=\"%s\",subject=\"", p->node,
                 problem_code_name(p->code), problem_severity_name(p->severity));
         put_label(to, p->subject);
         fputs("\"} 1\n", to);
     }
-    problems_free(&list);
 }

@@ -6,10 +6,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "admin/client/address.h"
 #include "admin/client/survey.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/http.h"
 #include "admin/monitor/libmicrohttpd.h"
+#include "admin/monitor/local.h"
 #include "admin/monitor/report.h"
 
 #define REPLY_MS 1000
@@ -18,6 +20,7 @@
 /* A silent peer must not make a node's scrape time out. After a short wait, it gets the previous survey's problems. */
 #define SCRAPE_WAIT_MS  250
 #define SURVEY_STALE_MS 300000
+#define LISTEN_RETRY_NS (2 * NS_PER_S)
 #define LISTEN_ERROR    "cannot serve HTTP on %s: %s; give --http another address"
 
 /* embed.py generates these from the files of the same names. */
@@ -25,14 +28,17 @@ extern const char page_html[], page_css[], page_js[];
 
 struct monitor {
     struct io_loop *loop;
-    struct http *http;
+    struct http *http; /* NULL while it cannot listen */
+    struct monitor_config config;
+    char fault[2 * ADDR_MAX];
+    struct timer retry;
     struct cluster cluster;
-    struct kv_server *node; /* NULL in the process of monitor_spawn() */
-    struct survey *survey;  /* in progress, or NULL */
+    struct survey *survey; /* in progress, or NULL */
     uint64_t survey_started_ms;
     struct timer scrape_wait;
     struct {
         struct cluster_facts facts;
+        struct problems problems;
         uint64_t started_ms, expires_ms;
     } last;
 };
@@ -44,10 +50,25 @@ static void survey_done(void *arg, const struct cluster_facts *facts)
     struct monitor *m = arg;
     facts_free(&m->last.facts);
     m->last.facts = *facts;
+    problems_free(&m->last.problems);
+    m->last.problems = local_check(facts, &m->cluster, m->config.id);
     m->last.started_ms = m->survey_started_ms;
     m->last.expires_ms = now_ms(m) + SURVEY_REUSE_MS;
     m->survey = NULL;
     http_resume(m->http);
+}
+
+/* A node normally supplies its own status. If its machine lacks its address, only a request to that address shows
+ * whether it is forwarded or lost. */
+static struct survey *start_survey(struct monitor *m)
+{
+    struct raft_member own;
+    struct node *node = m->config.node && m->cluster.dir[0] ? kv_server_node(m->config.node) : NULL;
+    if (!node || !node_member(node, m->config.id, &own) || !address_is_missing(own.addr))
+        return survey_start(m->loop, &m->cluster, m->config.node, REPLY_MS, survey_done, m);
+    struct cluster members = {0};
+    members.n = node_members(node, members.members);
+    return survey_start(m->loop, &members, NULL, REPLY_MS, survey_done, m);
 }
 
 /* Starts a survey and returns false if the last one is too old for this request. */
@@ -56,7 +77,7 @@ static bool survey_ready(struct monitor *m, const struct http_request *request)
     if ((request->resumed && !m->survey) || now_ms(m) < m->last.expires_ms) return true;
     if (!m->survey) {
         m->survey_started_ms = now_ms(m);
-        m->survey = survey_start(m->loop, &m->cluster, m->node, REPLY_MS, survey_done, m);
+        m->survey = start_survey(m);
     }
     return false;
 }
@@ -65,7 +86,7 @@ static void read_own_status(const struct monitor *m, struct cluster_facts *f)
 {
     *f = (struct cluster_facts){.n = 1, .leader = -1, .nodes[0].answered = true};
     struct buf text = {0};
-    kv_server_status(m->node, &text);
+    kv_server_status(m->config.node, &text);
     status_parse(buf_slice(&text), &f->nodes[0].status);
     buf_free(&text);
     f->nodes[0].member.id = status_or(f->nodes[0].status.id, 0);
@@ -88,23 +109,23 @@ static enum http_status serve_node_metrics(struct monitor *m, struct http_reques
     report_metrics(request->body, &own);
     facts_free(&own);
     bool is_recent = m->last.facts.n && now_ms(m) < m->last.started_ms + SURVEY_STALE_MS;
-    report_problem_metric(request->body, is_recent ? &m->last.facts : NULL);
+    report_problem_metric(request->body, is_recent ? &m->last.problems : &(struct problems){0});
     return HTTP_OK;
 }
 
 static enum http_status serve_metrics(struct monitor *m, struct http_request *request)
 {
-    if (m->node) return serve_node_metrics(m, request);
+    if (m->config.node) return serve_node_metrics(m, request);
     if (!survey_ready(m, request)) return HTTP_LATER;
     report_metrics(request->body, &m->last.facts);
-    report_problem_metric(request->body, &m->last.facts);
+    report_problem_metric(request->body, &m->last.problems);
     return HTTP_OK;
 }
 
 static enum http_status serve_health(struct monitor *m, struct http_request *request)
 {
     const char *fault = NULL;
-    if (m->node) {
+    if (m->config.node) {
         struct cluster_facts own;
         read_own_status(m, &own);
         fault = health_node_fault(&own.nodes[0]);
@@ -115,7 +136,7 @@ static enum http_status serve_health(struct monitor *m, struct http_request *req
         fault = health_outage(&m->last.facts) ? "cannot commit changes" : "has no leader with a quorum";
     }
     if (fault)
-        fprintf(request->body, "the %s %s\n", m->node ? "node" : "cluster", fault);
+        fprintf(request->body, "the %s %s\n", m->config.node ? "node" : "cluster", fault);
     else
         fputs("ok\n", request->body);
     return fault ? HTTP_UNAVAILABLE : HTTP_OK;
@@ -124,7 +145,7 @@ static enum http_status serve_health(struct monitor *m, struct http_request *req
 static enum http_status serve_overview(struct monitor *m, struct http_request *request)
 {
     if (!survey_ready(m, request)) return HTTP_LATER;
-    report_overview(request->body, &m->last.facts, m->last.started_ms);
+    report_overview(request->body, &m->last.facts, &m->last.problems, m->last.started_ms);
     return HTTP_OK;
 }
 
@@ -166,27 +187,45 @@ static int load_library(void)
     return error ? fail(EXIT_FAILED, "cannot serve HTTP: %s, or omit --http", error) : EXIT_OK;
 }
 
-struct monitor *monitor_start(struct io_loop *loop, const char *addr, struct kv_server *node, const char *listen)
+static void try_listening(struct monitor *m)
 {
-    if (load_library()) return NULL;
-    const char *why = NULL;
-    struct monitor *m = xmalloc(sizeof *m);
-    *m = (struct monitor){.loop = loop, .node = node, .cluster = {.n = 1, .guessed = true}};
-    m->scrape_wait = (struct timer){.fire = end_scrape_wait, .arg = m};
-    snprintf(m->cluster.members[0].addr, ADDR_MAX, "%s", listen);
-    m->http = http_start(loop, addr, on_request, m, &why);
-    if (m->http) return m;
-    fail(EXIT_FAILED, LISTEN_ERROR, addr, why);
-    free(m);
-    return NULL;
+    const char *why = microhttpd_load();
+    if (!why) m->http = http_start(m->loop, m->config.addr, on_request, m, &why);
+    if (!m->http) snprintf(m->fault, sizeof m->fault, "%s: %s", m->config.addr, why);
 }
+
+/* A host name is not tried again, because resolving it would block the node. */
+static void retry_listening(struct timer *timer)
+{
+    struct monitor *m = timer->arg;
+    struct clock *clock = io_clock(m->loop);
+    if (address_try_listen(m->config.addr) == 0) try_listening(m);
+    if (!m->http) clock_arm(clock, timer, clock_now(clock) + LISTEN_RETRY_NS);
+}
+
+struct monitor *monitor_start(struct io_loop *loop, const struct monitor_config *config)
+{
+    struct monitor *m = xmalloc(sizeof *m);
+    *m = (struct monitor){.loop = loop, .config = *config, .cluster = {.n = 1, .guessed = true}};
+    m->scrape_wait = (struct timer){.fire = end_scrape_wait, .arg = m};
+    m->retry = (struct timer){.fire = retry_listening, .arg = m};
+    snprintf(m->cluster.members[0].addr, ADDR_MAX, "%s", config->listen);
+    snprintf(m->cluster.dir, sizeof m->cluster.dir, "%s", config->dir);
+    try_listening(m);
+    if (!m->http) clock_arm(io_clock(loop), &m->retry, 0);
+    return m;
+}
+
+const char *monitor_fault(const struct monitor *m) { return m && !m->http ? m->fault : NULL; }
 
 void monitor_stop(struct monitor *m)
 {
     if (!m) return;
     if (m->survey) survey_cancel(m->survey);
     clock_disarm(io_clock(m->loop), &m->scrape_wait);
-    http_stop(m->http);
+    clock_disarm(io_clock(m->loop), &m->retry);
+    if (m->http) http_stop(m->http);
+    problems_free(&m->last.problems);
     facts_free(&m->last.facts);
     free(m);
 }

@@ -69,13 +69,12 @@ static void add_volume(json_t *list, const struct fs_volume *volume, const char 
     json_array_append_new(list, entry);
 }
 
-void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms)
+void report_overview(FILE *to, const struct cluster_facts *f, const struct problems *problems, uint64_t sampled_ms)
 {
     struct kv_copies_status copies;
-    struct problems problems = health_check(f);
     json_t *members = json_array();
     json_t *root = json_pack("{s:n, s:o, s:[], s:[]}", "leader", "members", members, "mounts", "mount_details");
-    problems_set_json(&problems, root);
+    problems_set_json(problems, root);
     json_object_set_new(root, "volumes", json_array());
     json_object_set_new(root, "slow", slow_notes(f));
     json_object_set_new(root, "summary", json_string(health_summary(f).text));
@@ -83,8 +82,7 @@ void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_m
     json_object_set_new(root, "copies", copies_of_cluster(f, &copies) ? placement_json(&copies) : json_null());
     json_object_set_new(root, "mount_activity", clients_json(f, true));
     json_set_number(root, "sampled_ms", sampled_ms);
-    for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i], &problems));
-    problems_free(&problems);
+    for (unsigned i = 0; i < f->n; i++) json_array_append_new(members, describe_member(f, &f->nodes[i], problems));
     if (f->leader >= 0) {
         json_set_number(root, "leader", f->nodes[f->leader].member.id);
         const struct status *s = &f->nodes[f->leader].status;

@@ -24,6 +24,10 @@ void placement_print(FILE *to, const struct kv_copies_status *status)
     const struct kv_copies *settings = &status->settings;
     fprintf(to, "copies: %s", copies_setting(settings).text);
     if (settings->copies != status->effective) fprintf(to, " (now %" PRIu32 ")", status->effective);
+    if (status->reports_pending) {
+        fputs("; the members have just started, and have yet to report theirs\n", to);
+        return;
+    }
     if (status->survives)
         fprintf(to, "; the data survives the loss of %s\n", counted(status->survives, "member", "members").text);
     else
@@ -78,6 +82,7 @@ json_t *placement_json(const struct kv_copies_status *status)
     json_set_number(object, "min", status->settings.min);
     json_set_number(object, "repair_after_seconds", status->settings.out_after_s);
     json_set_number(object, "survives", status->survives);
+    json_object_set_new(object, "reports_pending", json_boolean(status->reports_pending));
     json_set_number(object, "size_bytes", status->size_bytes);
     json_set_number(object, "available_bytes", status->avail_bytes);
     json_set_number(object, "short_bytes", status->short_bytes);

@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
+#include "admin/client/member_name.h"
 #include "base/format.h"
+#include "kv/path.h"
 #include "util/text.h"
 
 static const struct problem_row {
@@ -43,9 +45,7 @@ static void put_subject(struct buf *out, const struct problem_case *c)
 
 static void put_dir_option(struct buf *out, const struct node_facts *n)
 {
-    if (!n || !n->status.machine_dir) return;
-    buf_printf(out, " --dir ");
-    text_shell_quote(out, n->status.machine_dir);
+    if (n && n->status.machine_dir) text_shell_option(out, "--dir", n->status.machine_dir);
 }
 
 static void put_add_disk(struct buf *out, const struct node_facts *n, bool by_hand)
@@ -70,7 +70,17 @@ static const char *plain_value(struct slice placeholder, const struct problem_ca
     return c->advice;
 }
 
-static void put_value(struct buf *out, struct slice placeholder, const struct problem_case *c, bool by_hand)
+/* Commands take a path that leads into a mount for a local one, so such a volume must be named through that mount. */
+static void put_quoted_name(struct buf *out, const struct problem_case *c, const char *mount_point)
+{
+    check(c->name);
+    if (mount_point && status_is(c->kind, "volume") && kv_path_contains(slice_str(mount_point), slice_str(c->name)))
+        text_shell_inline(out, mount_point);
+    text_shell_inline(out, c->name);
+}
+
+static void put_value(struct buf *out, struct slice placeholder, const struct problem_case *c,
+                      const struct problems *list)
 {
     if (is(placeholder, "subject")) {
         put_subject(out, c);
@@ -78,33 +88,70 @@ static void put_value(struct buf *out, struct slice placeholder, const struct pr
         check(c->node);
         buf_printf(out, "%" PRIu64, c->node->member.id);
     } else if (is(placeholder, "quoted")) {
-        check(c->name);
-        text_shell_quote(out, c->name);
+        put_quoted_name(out, c, list->reader.mount_point);
     } else if (is(placeholder, "dir")) {
         put_dir_option(out, c->node);
     } else if (is(placeholder, "add_disk")) {
-        put_add_disk(out, c->node, by_hand);
+        put_add_disk(out, c->node, list->by_hand);
     } else {
         const char *value = plain_value(placeholder, c);
         if (value) put_bytes(out, slice_str(value));
     }
 }
 
+/* Takes the text after an opening backquote. The other commands act on a machine, and take {dir}. */
+static bool acts_on_cluster(const char *command)
+{
+    char word[16] = "", verb[16] = "";
+    if (sscanf(command, "quorumfs %15[a-z] %15[a-z]", word, verb) < 1) return false;
+    if (strcmp(word, "disk") == 0) return strcmp(verb, "list") == 0;
+    return text_word_position("copies du member quota scrub snapshot standby status token volume", word) >= 0;
+}
+
 static char *expand(const struct problems *list, const char *template, const struct problem_case *c)
 {
     struct buf raw = {0}, escaped = {0};
-    for (const char *open; (open = strchr(template, '{'));) {
-        const char *close = strchr(open, '}');
-        check(close);
-        buf_append(&raw, template, (size_t)(open - template));
-        put_value(&raw, slice_of(open + 1, (size_t)(close - open - 1)), c, list->by_hand);
-        template = close + 1;
+    const char *command = NULL; /* after an open backquote */
+    const char *option =
+        status_is(c->kind, "standby") ? NULL : list->reader.cluster_option; /* That concerns two clusters. */
+    for (const char *at = template; *at; at++) {
+        if (*at == '{') {
+            const char *close = strchr(at, '}');
+            check(close);
+            put_value(&raw, slice_of(at + 1, (size_t)(close - at - 1)), c, list);
+            at = close;
+            continue;
+        }
+        if (*at == '`' && command && option && acts_on_cluster(command)) put_bytes(&raw, slice_str(option));
+        if (*at == '`') command = command ? NULL : at + 1;
+        put_u8(&raw, (uint8_t)*at);
     }
-    put_bytes(&raw, slice_str(template));
     text_escape(&escaped, buf_slice(&raw), "\\\"'");
     put_u8(&escaped, 0);
     buf_free(&raw);
     return (char *)escaped.p;
+}
+
+/* ---- hosts ---- */
+
+static void put_host(struct buf *out, const struct cluster_facts *f, const struct node_facts *n)
+{
+    char name[IDENTITY_NAME_MAX + 1];
+    struct address address;
+    if (!f || !n) return;
+    const char *host = facts_host(f, n->member.id, name);
+    if (!host && address_parse(n->member.addr, &address)) host = address.host;
+    if (host && host[0]) buf_printf(out, "%s%s", out->n ? ", " : "", host);
+}
+
+static char *name_hosts(const struct problems *list, const struct problem_case *c)
+{
+    struct buf hosts = {0};
+    put_host(&hosts, list->facts, c->node);
+    put_host(&hosts, list->facts, c->peer);
+    char *text = expand(list, hosts.n ? " ({detail})" : "", &(struct problem_case){.detail = (const char *)hosts.p});
+    buf_free(&hosts);
+    return text;
 }
 
 /* ---- the list ---- */
@@ -122,9 +169,19 @@ void problems_add(struct problems *list, enum problem_code code, const struct pr
         .grade = found->grade,
         .event = found->event,
         .subject = expand(list, "{subject}", found),
+        .hosts = name_hosts(list, found),
         .text = expand(list, row->sentence, found),
         .remedy = expand(list, found->remedy == REMEDY_USUAL ? row->remedy : remedies[found->remedy], found),
     };
+}
+
+void problems_refer(struct problems *list, size_t index, enum problem_code cause)
+{
+    check(index < list->n && problems_find(list, cause, 0));
+    struct problem *p = &list->v[index];
+    free(p->remedy);
+    p->remedy = expand(list, remedies[REMEDY_SOLVE_CAUSE], &(struct problem_case){.advice = rows[cause].code});
+    p->is_symptom = true;
 }
 
 void problems_remove(struct problems *list, size_t index)
@@ -133,6 +190,7 @@ void problems_remove(struct problems *list, size_t index)
     struct problem *p = &list->v[index];
     free(p->subject);
     free(p->text);
+    free(p->hosts);
     free(p->remedy);
     list->n--;
     memmove(p, p + 1, (list->n - index) * sizeof *p);
@@ -158,6 +216,29 @@ const struct problem *problems_find(const struct problems *list, enum problem_co
         if (p->code == code && (!node || p->node == node)) return p;
     }
     return NULL;
+}
+
+/* Within a severity, harm to data or writes comes before a loss of redundancy. A symptom yields to its cause. */
+static size_t urgency_of(const struct problem *p)
+{
+    static const enum problem_code rising[] = {
+        PROBLEM_DISK_ERRORS,     PROBLEM_SNAPSHOTS_DELETED, PROBLEM_WRITES_RESCUED, PROBLEM_DISK_FAULTY,
+        PROBLEM_NODE_DOWN,       PROBLEM_ADDRESS_LOST,      PROBLEM_MOUNT_DEAD,     PROBLEM_CLUSTER_FULL,
+        PROBLEM_TOO_FEW_MEMBERS, PROBLEM_DATA_UNREACHABLE,  PROBLEM_NODE_FORKED,    PROBLEM_DATA_LOST,
+    };
+    size_t rank = sizeof rising / sizeof *rising;
+    while (rank && rising[rank - 1] != p->code) rank--;
+    return p->is_symptom ? 0 : (size_t)p->severity * PROBLEM_CODES + rank;
+}
+
+const struct problem *problems_worst(const struct problems *list)
+{
+    const struct problem *worst = NULL;
+    problems_each(p, list)
+    {
+        if (!worst || urgency_of(p) > urgency_of(worst)) worst = p;
+    }
+    return worst;
 }
 
 const char *problems_verdict(const struct problems *list)

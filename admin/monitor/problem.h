@@ -41,14 +41,26 @@ struct problem {
     enum problem_severity severity;
     uint64_t node; /* the only member that it concerns, or 0 */
     uint64_t grade, event;
+    bool is_symptom; /* see problems_refer() */
     char *subject, *text, *remedy;
+    char *hosts; /* the machines that it concerns, as " (host1, host2)", or "" */
+};
+
+/* The machine on which the remedies are read. */
+struct problem_reader {
+    const char *cluster_option; /* such as " -C DIR", if its commands need that to find the cluster; may be NULL */
+    const char *start_command;  /* for its own nodes; may be NULL */
+    uint64_t node;              /* its own node, or 0 if it runs all of them */
+    const char *mount_point;    /* where it has mounted the whole tree; may be NULL */
 };
 
 /* A zeroed struct is an empty list. */
 struct problems {
     struct problem *v;
     size_t n;
-    bool by_hand; /* The cluster was not made by `init`, so `quorumfs disk` cannot change it. */
+    const struct cluster_facts *facts; /* If it is set, problems_add() finds the hosts there. */
+    struct problem_reader reader;      /* borrowed while problems are added */
+    bool by_hand;                      /* The cluster was not made by `init`, so `quorumfs disk` cannot change it. */
 };
 
 #define problems_each(p, list) for (const struct problem *(p) = (list)->v; (p) && (p) < (list)->v + (list)->n; (p)++)
@@ -56,6 +68,8 @@ struct problems {
 /* Copies the texts. */
 void problems_add(struct problems *list, enum problem_code code, const struct problem_case *found);
 #define PROBLEM_ADD(list, name, ...) problems_add(list, PROBLEM_##name, &(struct problem_case){__VA_ARGS__})
+/* Replaces a problem's remedy by a reference to the problem that explains it. */
+void problems_refer(struct problems *list, size_t index, enum problem_code cause);
 void problems_remove(struct problems *list, size_t index);
 void problems_free(struct problems *list);
 
@@ -66,6 +80,8 @@ uint64_t problem_id(const struct problem *p);
 
 /* Returns the first problem with this code, or NULL. A `node` of 0 matches any. */
 const struct problem *problems_find(const struct problems *list, enum problem_code code, uint64_t node);
+/* Returns the problem or warning that most needs attention, or NULL. */
+const struct problem *problems_worst(const struct problems *list);
 /* Returns "ok", "degraded" or "unavailable". */
 const char *problems_verdict(const struct problems *list);
 

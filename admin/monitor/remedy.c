@@ -1,9 +1,10 @@
 /* remedy.c - see remedy.h. */
 #include "admin/monitor/remedy.h"
 
-#include <ctype.h>
+#include <stdlib.h>
 
 #include "admin/client/member_name.h"
+#include "admin/monitor/standby.h"
 
 #define MINOR_PART 10u /* Deleting less than 1/10 of the size cannot end the warnings of a full cluster. */
 
@@ -19,11 +20,17 @@ bool remedy_lacks_member(const struct cluster_facts *f)
     return false;
 }
 
+static bool lists_faulty_disk(const struct status *s)
+{
+    for (size_t i = 0; i < s->disks.n; i++)
+        if (s->disks.v[i].faulty) return true;
+    return false;
+}
+
 static bool has_faulty_disk(const struct cluster_facts *f)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        for (size_t i = 0; n->is_member && i < n->status.disks.n; i++)
-            if (n->status.disks.v[i].faulty) return true;
+        if (n->is_member && lists_faulty_disk(&n->status)) return true;
     return false;
 }
 
@@ -72,10 +79,11 @@ static bool leader_hears(const struct cluster_facts *f, const struct node_facts 
     return status_at_least(f->nodes[f->leader].status.peers_connected, answering);
 }
 
-void remedy_for_silence(const struct cluster_facts *f, struct problem_case *c)
+void remedy_for_silence(const struct cluster_facts *f, const struct problem_reader *reader, struct problem_case *c)
 {
     if (explain_refusal(c->node, c)) return;
-    c->advice = start_command(f);
+    bool is_own = reader->start_command && (!reader->node || reader->node == c->node->member.id);
+    c->advice = is_own ? reader->start_command : start_command(f);
     if (leader_hears(f, c->node))
         c->remedy = REMEDY_REACH_NODE;
     else if (c->node->err == -ETIMEDOUT)
@@ -84,18 +92,34 @@ void remedy_for_silence(const struct cluster_facts *f, struct problem_case *c)
         c->remedy = REMEDY_START_OR_REPLACE;
 }
 
+/* `ids` is a list such as "2,3", or "none". Returns whether it names members, and none of them answers. */
+static bool are_all_down(const struct cluster_facts *f, const char *ids)
+{
+    bool any = false;
+    uint64_t id;
+    for (char *end; ids && (id = strtoull(ids, &end, 10)); ids = end + (*end == ',')) {
+        for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+            if (n->member.id == id && n->answered) return false;
+        any = true;
+    }
+    return any;
+}
+
+/* A running member can be awaited too, because it does not deny data that one of its absent disks may hold. */
 void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *c)
 {
     const struct status *s = &c->node->status;
-    if (s->snapshot_waits_for && isdigit((unsigned char)s->snapshot_waits_for[0])) {
+    if (are_all_down(f, s->snapshot_waits_for)) {
         c->remedy = REMEDY_START_SOURCE;
         c->advice = s->snapshot_waits_for;
     } else if (status_nonzero(s->snapshot_lacks_bytes)) {
-        c->remedy = REMEDY_ADD_SPACE;
+        c->remedy = lists_faulty_disk(s) ? REMEDY_REPAIR_DISKS : REMEDY_ADD_SPACE;
     } else if (remedy_needs_recovery(f)) {
         advise_recovery(f, c);
     } else if (remedy_lacks_member(f)) {
         c->remedy = REMEDY_START_OTHERS;
+    } else if (has_faulty_disk(f) && status_nonzero(s->snapshot_waits_bytes)) {
+        c->remedy = REMEDY_REPAIR_DISKS;
     } else if (status_is(s->file_data, "incomplete") || (s->members.n == 1 && status_nonzero(s->missing_bytes))) {
         c->remedy = remedy_for_loss(f);
     }
@@ -104,7 +128,9 @@ void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *
 enum problem_remedy remedy_for_loss(const struct cluster_facts *f)
 {
     if (remedy_lacks_member(f)) return REMEDY_USUAL;
-    return has_faulty_disk(f) ? REMEDY_REPAIR_DISKS : REMEDY_LIST_DAMAGED;
+    if (has_faulty_disk(f)) return REMEDY_REPAIR_DISKS;
+    if (standby_is_site(f)) return REMEDY_AWAIT_REFETCH;
+    return standby_with_copy(f) ? REMEDY_COPY_FROM_STANDBY : REMEDY_LIST_DAMAGED;
 }
 
 enum problem_remedy remedy_for_copies(const struct cluster_facts *f, enum kv_stuck stuck)

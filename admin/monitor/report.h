@@ -5,14 +5,14 @@
 
 #include <jansson.h>
 
-#include "admin/client/cluster.h"
+#include "admin/monitor/problem.h"
 
 /* Writes the Prometheus text format, version 0.0.4. */
 void report_metrics(FILE *to, const struct cluster_facts *f);
-/* Appends the metric quorumfs_problem. `f` is the result of a survey, or NULL if there is none. */
-void report_problem_metric(FILE *to, const struct cluster_facts *f);
+/* Appends the metric quorumfs_problem. */
+void report_problem_metric(FILE *to, const struct problems *list);
 /* Writes the JSON document that the status page shows. `sampled_ms` is the monotonic time of the survey. */
-void report_overview(FILE *to, const struct cluster_facts *f, uint64_t sampled_ms);
+void report_overview(FILE *to, const struct cluster_facts *f, const struct problems *problems, uint64_t sampled_ms);
 /* Returns a new JSON string for any text. Unless the text is UTF-8, each byte outside ASCII becomes a question mark. */
 json_t *report_string(const char *text);
 

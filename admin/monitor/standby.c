@@ -6,14 +6,53 @@
 #include "admin/client/words.h"
 #include "util/text.h"
 
+bool standby_is_site(const struct cluster_facts *f)
+{
+    return f->leader >= 0 && status_is(f->nodes[f->leader].status.site, "standby");
+}
+
+const char *standby_with_copy(const struct cluster_facts *f)
+{
+    const struct status_standby *best = NULL;
+    if (f->leader < 0 || standby_is_site(f)) return NULL;
+    const struct status *leader = &f->nodes[f->leader].status;
+    for (size_t i = 0; i < leader->standbys.n; i++)
+        if (!best || leader->standbys.v[i].lag_seconds < best->lag_seconds) best = &leader->standbys.v[i];
+    return best ? best->name : NULL;
+}
+
+static void check_dialer(struct problems *list, const struct cluster_facts *f, const struct status_standby *standby,
+                         const char *advice)
+{
+    char detail[sizeof "node 18446744073709551615 runs its transfers, and is no longer a member"];
+    const struct node_facts *dialer = NULL;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->member.id == standby->dialer && n->is_member) dialer = n;
+    if (!standby->dialer || (dialer && dialer->answered)) return;
+    snprintf(detail, sizeof detail, "node %" PRIu64 " runs its transfers, and %s", standby->dialer,
+             dialer ? "does not answer" : "is no longer a member");
+    PROBLEM_ADD(list, STANDBY_STOPPED, .kind = "standby", .name = standby->name, .detail = detail, .advice = advice,
+                .remedy = REMEDY_MOVE_DIALER);
+}
+
 /* Only the part of an error before its semicolon is free of file names. */
-static void check_standby(struct problems *list, const struct status_standby *standby)
+static void check_standby(struct problems *list, const struct cluster_facts *f, const struct status_standby *standby)
 {
     if (standby->lag_seconds > standby->max_lag_seconds)
         PROBLEM_ADD(list, STANDBY_BEHIND, .kind = "standby", .name = standby->name,
                     .amount = timed(standby->lag_seconds).text);
     if (standby->skipped) PROBLEM_ADD(list, STANDBY_INCOMPLETE, .kind = "standby", .name = standby->name);
-    if (!standby->error) return;
+    size_t before = list->n;
+    if (standby->promoted)
+        PROBLEM_ADD(list, STANDBY_STOPPED, .kind = "standby", .name = standby->name, .detail = "it has been promoted",
+                    .remedy = REMEDY_FOLLOW_AGAIN);
+    else
+        check_dialer(list, f, standby,
+                     standby_is_site(f) ? "`quorumfs standby follow TOKEN` on another machine here, with a token from "
+                                          "`quorumfs token create --standby` on the source"
+                                        : "`quorumfs standby push TOKEN` on another machine here, with the token from "
+                                          "`quorumfs standby demote` on the standby");
+    if (!standby->error || list->n > before) return;
     const struct slice cause = text_trim(slice_of(standby->error, strcspn(standby->error, ";(")));
     PROBLEM_ADD(list, STANDBY_STOPPED, .kind = "standby", .name = standby->name, .detail = text_show(cause).text);
 }
@@ -22,7 +61,7 @@ void standby_problems(struct problems *list, const struct cluster_facts *f)
 {
     if (f->leader < 0) return;
     const struct status *leader = &f->nodes[f->leader].status;
-    for (size_t i = 0; i < leader->standbys.n; i++) check_standby(list, &leader->standbys.v[i]);
+    for (size_t i = 0; i < leader->standbys.n; i++) check_standby(list, f, &leader->standbys.v[i]);
     if (status_is(leader->site, "demoted")) PROBLEM_ADD(list, DEMOTED, .remedy = REMEDY_USUAL);
 }
 
@@ -51,6 +90,12 @@ void standby_print(FILE *to, const struct status *leader)
     if (status_is(leader->site, "standby"))
         fputs("this cluster is a standby; the newest files are under `latest` in its mount\n", to);
     for (size_t i = 0; i < leader->standbys.n; i++) print_standby(to, &leader->standbys.v[i]);
+    for (size_t i = 0; i < leader->former_standbys.n; i++)
+        fprintf(to, "former standby %s: remembered for a switch back; `quorumfs standby remove` ends its access\n",
+                text_show(slice_str(leader->former_standbys.v[i].name)).text);
+    if (status_nonzero(leader->promotion_keeps))
+        fprintf(to, "kept from before the promotion: %s; `quorumfs standby release` returns them to the schedule\n",
+                shown_count(leader->promotion_keeps, "snapshot", "snapshots").text);
     for (size_t i = 0; i < leader->volumes.n; i++)
         if (leader->volumes.v[i].volume.no_snapshots)
             fprintf(to, "  the volume %s is not copied, because it has no snapshots\n",
@@ -71,9 +116,12 @@ static json_t *standby_json(const struct status_standby *standby)
 void standby_set_json(const struct cluster_facts *f, json_t *object)
 {
     const struct status *leader = f->leader < 0 ? NULL : &f->nodes[f->leader].status;
-    json_t *list = json_array();
+    json_t *list = json_array(), *former = json_array();
+    for (size_t i = 0; leader && i < leader->former_standbys.n; i++)
+        json_array_append_new(former, json_string(text_show(slice_str(leader->former_standbys.v[i].name)).text));
     for (size_t i = 0; leader && i < leader->standbys.n; i++)
         json_array_append_new(list, standby_json(&leader->standbys.v[i]));
     json_object_set_new(object, "site", leader ? json_string(leader->site ? leader->site : "primary") : json_null());
     json_object_set_new(object, "standbys", list);
+    json_object_set_new(object, "former_standbys", former);
 }

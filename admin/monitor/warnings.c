@@ -6,7 +6,12 @@
 #include "admin/client/copies.h"
 #include "admin/client/identity.h"
 #include "admin/monitor/disks.h"
+#include "admin/monitor/memory.h"
+#include "admin/monitor/placement.h"
+#include "admin/monitor/quotas.h"
 #include "admin/monitor/remedy.h"
+#include "kv/proto/limits.h"
+#include "kv/proto/standby.h"
 
 #define DAY_S              (UINT64_C(24) * 3600)
 #define SNAPSHOT_WARNING_S (7 * DAY_S)
@@ -29,14 +34,34 @@ static struct fullness fullness_of(uint64_t available, uint64_t size)
     return full;
 }
 
+/* With full copies, the size is that of the leader's disks, but the free space is what a majority can take. A large
+ * leader must not make the cluster seem full. */
+static uint64_t size_of_majority(const struct cluster_facts *f)
+{
+    uint64_t largest = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        uint64_t size = status_or(n->status.disk_total, 0);
+        unsigned as_large = 0;
+        for (const struct node_facts *other = f->nodes; other < f->nodes + f->n; other++)
+            as_large += other->listed.votes && status_at_least(other->status.disk_total, size);
+        if (as_large > f->voters / 2) largest = max_u64(largest, size);
+    }
+    return largest ? largest : UINT64_MAX;
+}
+
 static void check_cluster_space(struct problems *list, const struct cluster_facts *f)
 {
     const struct kv_copies_status *copies = f->nodes[f->leader].status.copies;
     if (!copies || problems_find(list, PROBLEM_TOO_FEW_MEMBERS, 0)) return;
-    struct fullness full = fullness_of(copies->avail_bytes, copies->size_bytes);
-    if (full.grade)
-        PROBLEM_ADD(list, CLUSTER_FILLING, .detail = full.text, .amount = sized(copies->avail_bytes).text,
-                    .grade = full.grade, .remedy = remedy_for_space(f));
+    uint64_t size = min_u64(copies->size_bytes, placement_limits_space(copies) ? UINT64_MAX : size_of_majority(f));
+    struct fullness full = fullness_of(copies->avail_bytes, size);
+    if (!full.grade) return;
+    char *retainers = quotas_name_retainers(&f->nodes[f->leader].status, copies->size_bytes / 100);
+    enum problem_remedy remedy = remedy_for_space(f);
+    if (retainers && remedy == REMEDY_DELETE_SNAPSHOTS) remedy = REMEDY_LIMIT_RETAINED;
+    PROBLEM_ADD(list, CLUSTER_FILLING, .detail = full.text, .amount = sized(copies->avail_bytes).text,
+                .advice = retainers, .grade = full.grade, .remedy = remedy);
+    free(retainers);
 }
 
 static void check_node_space(struct problems *list, const struct node_facts *n)
@@ -55,14 +80,14 @@ static void check_log_disk_space(struct problems *list, const struct node_facts 
     if (!disk) return;
     struct fullness full = fullness_of(disk->free, disk->size);
     if (full.grade)
-        PROBLEM_ADD(list, DISK_FILLING, .node = n, .kind = "disk", .name = disk->path, .detail = full.text,
+        PROBLEM_ADD(list, DISK_FILLING, .node = n, .kind = "disk", .name = disk->exact_path, .detail = full.text,
                     .amount = sized(disk->free).text, .remedy = REMEDY_FREE_DATA_DIRECTORY, .grade = full.grade);
 }
 
-/* Reports the tighter of the two limits, and suggests twice the present use as a new one. */
-static void check_volume(struct problems *list, const struct status_volume *row)
+/* Reports the tighter of the two limits, and puts options for twice the present use before the advice. */
+static void check_limits(struct problems *list, enum problem_code code, struct problem_case found,
+                         const struct fs_amount *used, const struct fs_amount *limit)
 {
-    const struct fs_amount *used = &row->volume.used, *limit = &row->volume.limit;
     uint64_t bytes_left = limit->bytes - min_u64(limit->bytes, used->bytes);
     uint64_t files_left = limit->files - min_u64(limit->files, used->files);
     struct fullness bytes = fullness_of(bytes_left, limit->bytes), files = fullness_of(files_left, limit->files);
@@ -72,9 +97,77 @@ static void check_volume(struct problems *list, const struct status_volume *row)
     struct buf options = {0};
     if (bytes.grade) buf_printf(&options, " --size %s", size_text(2 * used->bytes, (char[SIZE_TEXT_MAX]){0}));
     if (files.grade) buf_printf(&options, " --files %" PRIu64, 2 * used->files);
-    PROBLEM_ADD(list, VOLUME_FILLING, .kind = "volume", .name = row->path, .detail = full->text, .amount = left.text,
-                .advice = (const char *)options.p, .grade = full->grade);
+    buf_printf(&options, "%s", found.advice);
+    found.detail = full->text;
+    found.amount = left.text;
+    found.advice = (const char *)options.p;
+    found.grade = full->grade;
+    problems_add(list, code, &found);
     buf_free(&options);
+}
+
+static void check_volume(struct problems *list, const struct status_volume *row)
+{
+    const struct problem_case found = {.kind = "volume", .name = row->exact_path, .advice = ""};
+    check_limits(list, PROBLEM_VOLUME_FILLING, found, &row->volume.used, &row->volume.limit);
+}
+
+static void check_account(struct problems *list, const struct status *leader, const struct kv_quota *row)
+{
+    const struct fs_account *a = &row->account;
+    char *name = quotas_local_name(leader, a->id);
+    const char *selector = fs_account_kind(a->id) == FS_ACCOUNT_GROUP ? " --group" : "";
+    bool is_volume = fs_account_kind(a->id) == FS_ACCOUNT_VOLUME;
+    /* No limit but 0 lets an account retain more than its share of the memory. */
+    uint64_t enough = memory_is_filling(leader) ? 0 : 2 * row->retained;
+    char *raise = str_printf(" --retained %s%s", size_text(enough, (char[SIZE_TEXT_MAX]){0}), selector);
+    const struct problem_case found = {.kind = fs_account_kind_name(a->id), .name = name, .advice = selector};
+    if (!is_volume)
+        check_limits(list, PROBLEM_QUOTA_FILLING, found, &a->used, &(struct fs_amount){a->limit.bytes, a->limit.files});
+    if (row->refused)
+        PROBLEM_ADD(list, RETAINED_EXCEEDED, .kind = found.kind, .name = name, .amount = sized(row->retained).text,
+                    .detail = sized(a->limit.retained).text, .advice = raise,
+                    .remedy = is_volume ? REMEDY_RETAIN_MORE_OF_VOLUME : REMEDY_USUAL);
+    free(name);
+    free(raise);
+}
+
+/* ---- counted limits ---- */
+
+/* `node` is NULL for a limit of the whole cluster. Only a number of machines or disks can be intended. Other counts
+ * rise unattended and stop at the limit, where a cleared warning would never return. */
+static void check_count(struct problems *list, const struct node_facts *node, const char *things, uint64_t count,
+                        uint64_t limit, enum problem_remedy remedy)
+{
+    struct fullness full = fullness_of(limit - min_u64(limit, count), limit);
+    if (!full.grade) return;
+    bool clearable = remedy == REMEDY_FEWER_MEMBERS || remedy == REMEDY_FEWER_STORES || remedy == REMEDY_FEWER_STANDBYS;
+    char *amount = str_printf("%" PRIu64, count), *detail = str_printf("%" PRIu64, limit);
+    PROBLEM_ADD(list, LIMIT_NEAR, .node = node, .kind = "number of", .name = things, .amount = amount, .detail = detail,
+                .grade = full.grade, .event = clearable ? count : 0, .remedy = remedy);
+    free(amount);
+    free(detail);
+}
+
+static void check_cluster_counts(struct problems *list, const struct status *leader)
+{
+    check_count(list, NULL, "volumes", leader->volumes.n, FS_VOLUMES_MAX, REMEDY_FEWER_VOLUMES);
+    check_count(list, NULL, "manual snapshots", status_or(leader->snapshots_manual, 0), KV_SNAPSHOTS_PER_KIND,
+                REMEDY_FEWER_SNAPSHOTS);
+    check_count(list, NULL, "snapshots", status_or(leader->snapshots, 0), FS_SNAPSHOTS_MAX, REMEDY_FEWER_SNAPSHOTS);
+    check_count(list, NULL, "members", leader->members.n, RAFT_PEERS_MAX, REMEDY_FEWER_MEMBERS);
+    check_count(list, NULL, "standbys", leader->standbys.n, KV_STANDBYS_MAX, REMEDY_FEWER_STANDBYS);
+    check_count(list, NULL, "running backups", status_or(leader->backups, 0), FS_PINS_MAX, REMEDY_USUAL);
+    check_count(list, NULL, "sessions", status_or(leader->sessions, 0), KV_SESSIONS_MAX, REMEDY_USUAL);
+}
+
+static void check_node_counts(struct problems *list, const struct node_facts *n)
+{
+    uint64_t clients_limit = status_or(n->status.clients_limit, KV_CLIENTS_MAX);
+    check_count(list, n, "clients", status_or(n->status.clients, 0), clients_limit,
+                clients_limit < KV_CLIENTS_MAX ? REMEDY_MORE_DESCRIPTORS : REMEDY_USUAL);
+    check_count(list, n, "watches", status_or(n->status.watches, 0), KV_WATCHES_MAX, REMEDY_USUAL);
+    if (n->status.disks.n) check_count(list, n, "stores", n->status.disks.n - 1, LOG_STORES_MAX, REMEDY_FEWER_STORES);
 }
 
 /* ---- past events ---- */
@@ -86,17 +179,18 @@ static unsigned doublings(uint64_t count)
     return n;
 }
 
-/* The counters restart with the node, so the same number of errors in another process is another event. */
+/* The same number of errors on another disk is another event. Before release 0.7.0, each process counted anew. */
 static void check_disk_errors(void *list, const struct node_facts *n, const struct status_disk *disk)
 {
     uint64_t read = status_or(disk->read_errors, 0), write = status_or(disk->write_errors, 0);
     uint64_t checksum = status_or(disk->checksum_errors, 0), total = read + write + checksum;
     if (!total) return;
+    uint64_t series = disk->errors_since ? disk->errors_since : status_or(n->status.process, 0);
     char *detail =
         str_printf("%" PRIu64 " read, %" PRIu64 " write and %" PRIu64 " checksum errors", read, write, checksum);
-    PROBLEM_ADD(list, DISK_ERRORS, .node = n, .kind = "disk", .name = disk->path, .detail = detail,
+    PROBLEM_ADD(list, DISK_ERRORS, .node = n, .kind = "disk", .name = disk->exact_path, .detail = detail,
                 .remedy = disk->number && status_nonzero(n->status.tls_ca) ? REMEDY_USUAL : REMEDY_MOVE_DATA,
-                .grade = doublings(total), .event = (status_or(n->status.process, 0) << 32) + total);
+                .grade = doublings(total), .event = (series << 32) + total);
     free(detail);
 }
 
@@ -122,7 +216,7 @@ static void check_deleted_snapshots(struct problems *list, const struct status *
 static void check_disk_removal(void *list, const struct node_facts *n, const struct status_disk *disk)
 {
     if (status_is(disk->state, "retiring") || status_is(disk->state, "retired"))
-        PROBLEM_ADD(list, DISK_REMOVAL_UNFINISHED, .node = n, .kind = "disk", .name = disk->path,
+        PROBLEM_ADD(list, DISK_REMOVAL_UNFINISHED, .node = n, .kind = "disk", .name = disk->exact_path,
                     .remedy = status_nonzero(n->status.tls_ca) ? REMEDY_USUAL : REMEDY_DROP_STORE_OPTION);
 }
 
@@ -168,6 +262,8 @@ static void check_cluster(struct problems *list, const struct cluster_facts *f)
     const struct status *leader = &f->nodes[f->leader].status;
     check_cluster_space(list, f);
     for (size_t i = 0; i < leader->volumes.n; i++) check_volume(list, &leader->volumes.v[i]);
+    for (size_t i = 0; i < leader->accounts.n; i++) check_account(list, leader, &leader->accounts.v[i]);
+    check_cluster_counts(list, leader);
     check_rescued_writes(list, leader);
     check_deleted_snapshots(list, leader);
     for (size_t i = 0; i < leader->connected_mounts.n; i++) {
@@ -187,7 +283,10 @@ void warnings_find(struct problems *list, const struct cluster_facts *f)
         disks_each(n, check_disk_errors, list);
         disks_each(n, check_disk_removal, list);
         check_certificate(list, f, (struct problem_case){.node = n}, (int64_t)status_or(n->status.tls_expires, 0));
+        check_node_counts(list, n);
         check_scrub(list, n);
+        if (n->status.mount_revoked) PROBLEM_ADD(list, MOUNT_REVOKED, .node = n, .name = n->status.mount_revoked);
+        if (n->status.http_error) PROBLEM_ADD(list, PAGE_DOWN, .node = n, .detail = n->status.http_error);
     }
 }
 

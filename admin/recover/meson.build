@@ -1,6 +1,7 @@
 recover_sources = files(
-  'recover.c',
+  'adopt.c', 'recover.c',
   'recover_data.c',
+  'recover_host.c',
   'recover_point.c',
   'recover_return.c',
   'recover_survivor.c',

@@ -11,6 +11,7 @@
 #include "base/format.h"
 #include "admin/client/address.h"
 #include "admin/recover/recover_data.h"
+#include "admin/recover/recover_host.h"
 #include "admin/recover/recover_return.h"
 #include "admin/recover/recover.h"
 #include "admin/client/words.h"
@@ -31,7 +32,7 @@ static bool better(const struct survivor *a, const struct survivor *b)
 }
 
 /* One without a cluster's name was emptied, and has nothing yet. NULL: they all are. */
-static struct survivor *best_of(struct survivors *all)
+struct survivor *recover_best(struct survivors *all)
 {
     struct survivor *best = NULL;
     for (struct survivor *c = all->v; c < all->v + all->n; c++)
@@ -193,23 +194,23 @@ static uint64_t last_committed(const struct survivor *c)
 static int write_new(struct recovery *r, struct survivor *c)
 {
     struct buf bytes = {0};
-    uint64_t cluster = io_random() | 1, term = c->last_term;
+    uint64_t cluster = r->cluster, term = c->last_term;
     for (unsigned i = 0; i < r->all.n; i++) term = max_u64(term, r->all.v[i].rec.raft.hard.term);
     c->fork.next_term = term += RECOVER_TERM_GAP;
     if (survivor_move_to(c, cluster, last_committed(c), &(struct raft_hard){.term = term, .vote = survivor_id(c), .standing = RAFT_VOTER}))
         return EXIT_FAILED;
     survivor_void_omitted(c, term);
     if (kv_offline_level(c->state) >= LEVEL_0_4)
-        survivor_append(c, term, RAFT_COMMAND, kv_fork_entry(&c->fork, clock_wall(io_clock(r->all.loop))));
+        survivor_append(c, term, RAFT_COMMAND, kv_fork_entry(&c->fork, clock_wall(c->clock)));
     raft_members_encode(&r->members, cluster, &bytes);
     struct blob *config = blob_new(bytes.n);
     memcpy(config->p, bytes.p, bytes.n);
     buf_free(&bytes);
     survivor_append(c, term, RAFT_CONFIG, config);
-    return survivor_sync(c) ? EXIT_FAILED : show_steps(r, c, cluster);
+    return survivor_sync(c);
 }
 
-static int recover(struct recovery *r)
+int recover_continue(struct recovery *r)
 {
     const struct survivor *first = NULL;
     bool broken = false;
@@ -224,7 +225,7 @@ static int recover(struct recovery *r)
                         "the others to --survivor",
                         first->dir, c->dir);
     }
-    struct survivor *best = best_of(&r->all);
+    struct survivor *best = r->chosen = recover_best(&r->all);
     if (!best && broken) return fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
     if (!best) return fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
     if (survivor_check_writable(best)) return EXIT_FAILED;
@@ -252,15 +253,16 @@ static int run(struct recovery *r, const struct cluster *rejoin)
     if ((r->rejoin || r->copy_to) && survivor_check_writable(r->all.v)) return EXIT_FAILED;
     if (r->rejoin) return recover_rejoin(&r->all.v[0], rejoin, r->address, r->yes);
     if (r->copy_to) return recover_copy_to_first(&r->all, r->yes);
-    return recover(r);
+    r->cluster = io_random() | 1;
+    return recover_continue(r) ? EXIT_FAILED : show_steps(r, r->chosen, r->cluster);
 }
 
 int recover_run(struct recovery *r, const struct cluster *rejoin)
 {
-    survivors_init(&r->all);
+    recover_host_open(&r->all);
     r->all.dry_run = !r->yes;
     int code = run(r, rejoin);
     fflush(stdout);
-    survivors_close(&r->all);
+    recover_host_close(&r->all);
     return code;
 }

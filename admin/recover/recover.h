@@ -15,8 +15,13 @@ struct recovery {
     bool yes;
     struct survivors all;
     struct raft_members members; /* of the new cluster; the voter is first */
+    uint64_t cluster;            /* its id */
+    struct survivor *chosen;     /* the directory that it continues */
 };
 
+struct survivor *recover_best(struct survivors *all);
+/* Makes the best of the opened directories a new cluster with the id r->cluster. Returns an exit code. */
+int recover_continue(struct recovery *r);
 /* `rejoin` is the parsed form of r->rejoin, if that is set. Returns an exit code. */
 int recover_run(struct recovery *r, const struct cluster *rejoin);
 

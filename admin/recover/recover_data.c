@@ -24,7 +24,7 @@ static void was_read(struct log_read *read, int err)
     struct transfer *t = read->arg;
     t->reading = false;
     t->read_err = err;
-    io_loop_stop(t->all->loop);
+    survivors_wake(t->all);
 }
 
 static void was_stored(struct log_store *store, int err)
@@ -34,12 +34,12 @@ static void was_stored(struct log_store *store, int err)
     if (err) t->err = err;
     blob_unref(store->data);
     free(store);
-    io_loop_stop(t->all->loop);
+    survivors_wake(t->all);
 }
 
 static void await_stores(struct transfer *t, uint64_t limit)
 {
-    while (t->storing > limit && !t->all->err) io_loop_run(t->all->loop);
+    while (t->storing > limit && !t->all->err) survivors_wait(t->all);
 }
 
 /* Takes the reference to `data`. */
@@ -82,7 +82,7 @@ static struct blob *read_prefix(struct transfer *t, struct log *log, struct node
             .index = range->index, .off = range->off, .n = range->n, .p = data->p, .done = was_read, .arg = t};
         t->reading = true;
         log_read(log, &read);
-        while (t->reading && !t->all->err) io_loop_run(t->all->loop);
+        while (t->reading && !t->all->err) survivors_wait(t->all);
         if (t->reading) break; /* The log still refers to the buffer. */
         if (!t->read_err) return data;
         blob_unref(data);

@@ -43,9 +43,8 @@ static int ask_fork(const struct admin *j, const struct survivor *s, struct kv_f
     return EXIT_OK;
 }
 
-static int check_rejoin(struct admin *j, const struct survivor *s, const struct kv_fork *fork)
+int recover_check_rejoin(const struct survivor *s, const struct kv_fork *fork, const struct node_facts *member)
 {
-    const struct node_facts *member = facts_find(&j->f, survivor_id(s));
     if (!kv_fork_includes(fork, s->sure, s->sure_term) || s->rec.raft.hard.term >= fork->next_term)
         return fail(EXIT_FAILED,
                     "%s has committed entries that the recovered cluster lacks, so it cannot rejoin. To get those "
@@ -54,6 +53,13 @@ static int check_rejoin(struct admin *j, const struct survivor *s, const struct 
     if (member && member->is_member && (member->listed.votes || (member->answered && !member->stranger)))
         return fail(EXIT_FAILED, "the cluster already has another node %" PRIu64 ". " COPY_INSTEAD, survivor_id(s));
     return EXIT_OK;
+}
+
+int recover_enter(struct survivor *s, const struct kv_fork *fork, uint64_t cluster)
+{
+    struct raft_hard hard = s->rec.raft.hard;
+    hard.standing = RAFT_FENCED;
+    return survivor_move_to(s, cluster, fork->committed, &hard);
 }
 
 static int show_steps(struct admin *j, const struct survivor *s, const char *address)
@@ -74,20 +80,18 @@ static int rejoin(struct admin *j, struct survivor *s, const char *address, bool
 {
     uint64_t cluster = status_cluster_id(&j->f.nodes[j->f.leader].status);
     if (cluster == s->rec.cluster_id) return yes ? show_steps(j, s, address) : unchanged();
+    const struct node_facts *member = facts_find(&j->f, survivor_id(s));
     struct kv_fork fork = {0};
     int code = ask_fork(j, s, &fork);
-    if (!code) code = check_rejoin(j, s, &fork);
+    if (!code) code = recover_check_rejoin(s, &fork, member);
     if (code) return code;
     printf("node %" PRIu64 " can rejoin at %s. It keeps its file data, and discards the log entries after %" PRIu64
            " that the cluster lacks.\n",
            survivor_id(s), address, s->sure);
     if (!yes) return unchanged();
-    const struct node_facts *member = facts_find(&j->f, survivor_id(s));
     if (member && member->is_member && strcmp(member->member.addr, address) != 0)
         code = admin_move(j, survivor_id(s), address);
-    struct raft_hard hard = s->rec.raft.hard;
-    hard.standing = RAFT_FENCED;
-    if (!code) code = survivor_move_to(s, cluster, fork.committed, &hard);
+    if (!code) code = recover_enter(s, &fork, cluster);
     return code ? code : show_steps(j, s, address);
 }
 

@@ -2,13 +2,8 @@
 #include "admin/recover/recover_survivor.h"
 
 #include <inttypes.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/format.h"
-#include "admin/client/stores.h"
-#include "admin/setup/recovered.h"
-#include "io/store.h"
 #include "util/text.h"
 
 /* ---- what the log reports ---- */
@@ -17,14 +12,14 @@ static void persisted(void *survivor, uint64_t index, uint64_t term)
 {
     struct survivor *s = survivor;
     s->durable = index;
-    io_loop_stop(s->all->loop);
+    survivors_wake(s->all);
 }
 
 static void hard_persisted(void *survivor, const struct raft_hard *hard)
 {
     struct survivor *s = survivor;
     s->hard_durable = true;
-    io_loop_stop(s->all->loop);
+    survivors_wake(s->all);
 }
 
 static void failed(void *survivor, int err, const char *what)
@@ -32,7 +27,7 @@ static void failed(void *survivor, int err, const char *what)
     struct survivors *all = ((struct survivor *)survivor)->all;
     all->err = err;
     all->err_what = what;
-    io_loop_stop(all->loop);
+    survivors_wake(all);
 }
 
 static void trimmed(void *arg, uint64_t first) {}
@@ -103,15 +98,6 @@ static void show(const struct survivor *s)
         printf("  unusable, no node can start from it: its checkpoint cannot be read: %s\n", err_text(s->ckpt_err));
 }
 
-static int open_disk(struct survivor *s, struct buf *why)
-{
-    int err = s->read_only ? -EROFS : io_disk_open(s->all->loop, s->dir, &s->disk, why);
-    if (err != -EROFS && err != -EIO && err != -ENOSPC) return err;
-    s->read_only = true;
-    buf_clear(why);
-    return io_disk_inspect(s->all->loop, s->dir, &s->disk, why);
-}
-
 int survivor_check_writable(const struct survivor *s)
 {
     if (!s->read_only || s->all->dry_run) return EXIT_OK;
@@ -121,7 +107,6 @@ int survivor_check_writable(const struct survivor *s)
 
 static int open_log(struct survivor *s, struct buf *why)
 {
-    struct io_loop *loop = s->all->loop;
     s->config = (struct log_config){.cb = {.arg = s,
                                            .persisted = persisted,
                                            .hard_persisted = hard_persisted,
@@ -129,10 +114,10 @@ static int open_log(struct survivor *s, struct buf *why)
                                            .trimmed = trimmed,
                                            .live_ranges = live_ranges},
                                     .trace = &s->all->trace};
-    int err = open_disk(s, why);
+    int err = s->all->host->open_disk(s, why);
     if (!err) err = log_owner(s->disk, &s->config.node_id);
-    if (!err) stores_open_recorded(loop, s->disk, &s->config.stores);
-    if (!err) err = log_open(s->disk, io_clock(loop), &s->config, &s->log, &s->rec, why);
+    if (!err) s->all->host->open_stores(s);
+    if (!err) err = log_open(s->disk, s->clock, &s->config, &s->log, &s->rec, why);
     if (err && why->n == 0) put_bytes(why, slice_str(err_text(err)));
     return err;
 }
@@ -140,14 +125,14 @@ static int open_log(struct survivor *s, struct buf *why)
 int survivors_add(struct survivors *all, const char *dir, bool is_source)
 {
     struct buf why = {0};
-    struct stat st;
     check(all->n <= RAFT_PEERS_MAX);
-    bool is_store = stat(machine_path(dir, "meta").text, &st) != 0;
+    int meta_err = all->host->find_meta(dir);
+    bool is_store = meta_err != 0;
     if (is_store && !is_source)
-        return fail(EXIT_FAILED, "%s is not a node's data directory: %s", dir, err_text(-errno));
+        return fail(EXIT_FAILED, "%s is not a node's data directory: %s", dir, err_text(meta_err));
     struct survivor *s = &all->v[all->n++];
     *s = (struct survivor){.all = all, .dir = dir, .read_only = is_source || all->dry_run};
-    int err = is_store ? open_disk(s, &why) : open_log(s, &why);
+    int err = is_store ? s->all->host->open_disk(s, &why) : open_log(s, &why);
     if (s->disk && (err == -EIO || (is_source && err == -ENOENT))) err = QE_CORRUPT;
     if (err == QE_CORRUPT) {
         printf("%s: unusable, no node can start from it: %.*s\n", dir, (int)why.n, (const char *)why.p);
@@ -161,26 +146,13 @@ int survivors_add(struct survivors *all, const char *dir, bool is_source)
     return err && err != QE_CORRUPT ? EXIT_FAILED : EXIT_OK;
 }
 
-void survivors_init(struct survivors *all)
-{
-    *all = (struct survivors){.loop = io_loop_new()};
-    io_trace_fd(&all->trace, STDERR_FILENO, TRACE_ERROR);
-}
-
-/* A disk's thread may still write from the log's buffers, so the disk is closed first. */
 void survivors_close(struct survivors *all)
 {
     for (struct survivor *s = all->v; s < all->v + all->n; s++) {
         kv_offline_free(s->state);
-        if (s->disk) io_disk_close(s->disk);
-        stores_close(&s->config.stores, EXIT_FAILED);
-        if (s->log) log_close(s->log);
-        for (uint32_t i = 0; i < s->config.stores.n && !s->read_only; i++)
-            recovered_restore_owner(s->config.stores.dirs[i].path);
-        stores_free(&s->config.stores);
-        if (s->disk && !s->read_only) recovered_restore_owner(s->dir);
+        all->host->close(s);
     }
-    io_loop_free(all->loop);
+    all->n = 0;
 }
 
 uint64_t survivor_last_shared(const struct survivor *s, const struct kv_fork *other)
@@ -230,7 +202,7 @@ static void fetched(struct log_fetch *fetch, int err)
     struct replay *r = fetch->arg;
     r->err = err ? err : kv_offline_apply_cached(r->state, r->survivor->log, fetch->first);
     r->done = true;
-    io_loop_stop(r->survivor->all->loop);
+    survivors_wake(r->survivor->all);
 }
 
 int survivor_apply(void *survivor, struct kv_offline *state, uint64_t index)
@@ -240,7 +212,7 @@ int survivor_apply(void *survivor, struct kv_offline *state, uint64_t index)
     if (r.err != -EAGAIN) return r.err;
     r.fetch = (struct log_fetch){.first = index, .last = index, .done = fetched, .arg = &r};
     log_fetch(s->log, &r.fetch);
-    while (!r.done) io_loop_run(s->all->loop);
+    while (!r.done) survivors_wait(s->all);
     return r.err;
 }
 
@@ -277,17 +249,31 @@ void survivor_void_omitted(struct survivor *s, uint64_t term)
     while (s->last < last) survivor_append(s, term, RAFT_NOOP, NULL);
 }
 
+/* The log would wait for free space for ever. */
+static void check_space(struct timer *timer)
+{
+    struct survivor *s = timer->arg;
+    if (log_blocked(s->log)) failed(s, -ENOSPC, "writing the log");
+    clock_arm(s->clock, timer, clock_now(s->clock) + NS_PER_S);
+}
+
+int survivor_sync(struct survivor *s)
+{
+    struct timer timer = {.fire = check_space, .arg = s};
+    clock_arm(s->clock, &timer, clock_now(s->clock) + NS_PER_S);
+    while (!s->all->err && (!s->hard_durable || s->durable < s->last)) survivors_wait(s->all);
+    clock_disarm(s->clock, &timer);
+    if (s->all->err != -ENOSPC) return log_result(s);
+    return fail(EXIT_FAILED,
+                "the filesystem of %s is full. Free 64 MiB there, without deleting anything in that directory, and "
+                "repeat the command",
+                s->dir);
+}
+
 int survivor_move_to(struct survivor *s, uint64_t cluster, uint64_t shared, const struct raft_hard *hard)
 {
     s->hard_durable = false;
     log_move_to_cluster(s->log, cluster, shared);
     log_set_hard(s->log, hard);
-    while (!s->all->err && !s->hard_durable) io_loop_run(s->all->loop);
-    return log_result(s);
-}
-
-int survivor_sync(struct survivor *s)
-{
-    while (!s->all->err && s->durable < s->last) io_loop_run(s->all->loop);
-    return log_result(s);
+    return survivor_sync(s);
 }

@@ -12,6 +12,7 @@ struct survivor {
     struct survivors *all;
     const char *dir;
     struct disk *disk;
+    struct clock *clock;
     bool read_only;
     struct log_config config;
     struct log *log; /* NULL if the directory is too damaged to open */
@@ -26,8 +27,19 @@ struct survivor {
     bool hard_durable;
 };
 
+/* The machine on which the command runs, which is real (recover_host.h) or simulated. */
+struct survivor_host {
+    int (*find_meta)(const char *dir);                     /* Returns 0 for a data directory, and otherwise an error. */
+    int (*open_disk)(struct survivor *s, struct buf *why); /* Sets `disk` and `clock`, and may set `read_only`. */
+    void (*open_stores)(struct survivor *s);               /* those that the directory records */
+    void (*close)(struct survivor *s);                     /* Closes the disks and the log, as far as they are open. */
+    void (*wait)(void *loop); /* Runs callbacks, and returns at the latest when one has called wake(). */
+    void (*wake)(void *loop);
+};
+
 struct survivors {
-    struct io_loop *loop;
+    const struct survivor_host *host;
+    void *loop;
     struct trace trace;
     struct survivor v[RAFT_PEERS_MAX + 1];
     unsigned n;
@@ -36,7 +48,8 @@ struct survivors {
     const char *err_what;
 };
 
-void survivors_init(struct survivors *all);
+static inline void survivors_wait(struct survivors *all) { all->host->wait(all->loop); }
+static inline void survivors_wake(struct survivors *all) { all->host->wake(all->loop); }
 void survivors_close(struct survivors *all);
 /* Opens the next directory, and prints what it holds. A damaged one is not an error. A mere source of file data
  * is only read, and may be any directory with segments, such as a store on its own. */
@@ -67,7 +80,7 @@ int survivor_replay(struct survivor *s, uint64_t last);
 void survivor_append(struct survivor *s, uint64_t term, enum raft_kind kind, struct blob *data);
 /* Makes the directory one of another cluster, and waits until that is durable. See log_move_to_cluster(). */
 int survivor_move_to(struct survivor *s, uint64_t cluster, uint64_t shared, const struct raft_hard *hard);
-/* Waits until the appended entries are durable. */
+/* Waits until the entries that were appended after that are durable. */
 int survivor_sync(struct survivor *s);
 
 #endif

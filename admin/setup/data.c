@@ -117,8 +117,20 @@ int data_check_new(const struct machine *m)
     if (!data_exists(dir.text))
         return !m->data_given || data_is_empty(dir.text) ? EXIT_OK : refuse_other_files(m->data);
     if (m->has_left && !pidfile_holder(machine_path(dir.text, "lock").text)) return EXIT_OK;
-    return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first",
-                m->data);
+    return fail(EXIT_FAILED, "%s already holds the data of a cluster, which was left unchanged; move it away first%s",
+                m->data, m->founder ? ", or continue that cluster with --adopt" : "");
+}
+
+int data_check_adopted(struct machine *m)
+{
+    if (!m->data[0]) return usage_error("init", "--adopt needs --data with --dir");
+    data_descend(m->data);
+    if (!data_exists(m->data))
+        return fail(EXIT_FAILED, "%s holds no data of a cluster; mount its disk, and give the data directory to --data",
+                    m->data);
+    if (pidfile_holder(machine_path(m->data, "lock").text))
+        return fail(EXIT_FAILED, "a node is running on %s; stop it first", m->data);
+    return check_location(m, m->data);
 }
 
 int data_check_store(const char *path, bool reusable)

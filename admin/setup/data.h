@@ -16,6 +16,8 @@ int data_resolve(const char *command, const char *given, char out[PATH_MAX]);
 
 /* Refuses m->data for a node that is to start empty. */
 int data_check_new(const struct machine *m);
+/* Refuses m->data unless it holds the data of a stopped node. Applies data_descend() to it. */
+int data_check_adopted(struct machine *m);
 /* Refuses a new store that holds other files, or the data of a store unless that is `reusable`. */
 int data_check_store(const char *path, bool reusable);
 /* Refuses to switch a member from m->data to `path` unless its data was moved there, or is lost and can be rebuilt. */

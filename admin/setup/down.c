@@ -15,6 +15,7 @@
 #include "admin/setup/up.h"
 #include "mount/mount.h"
 #include "admin/client/words.h"
+#include "util/text.h"
 
 #define OPEN_FILES_MS 3000
 #define MOUNT_EXIT_MS 3000
@@ -149,7 +150,7 @@ static int remove_dead_mount(const char *dir)
     char path[UP_PATH_MAX];
     snprintf(path, sizeof path, "%s/mnt", dir);
     if (!mount_is_at(path) || umount2(path, MNT_DETACH) == 0 || geteuid() == 0) return 0;
-    return fail(EXIT_FAILED, "a dead mount remains; remove it with: fusermount3 -u %s", path);
+    return fail(EXIT_FAILED, "a dead mount remains; remove it with: fusermount3 -u %s", text_word(path).text);
 }
 
 static int stop_nodes(const struct cluster *cluster)

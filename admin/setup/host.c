@@ -139,6 +139,19 @@ int host_await_node(const struct machine *m, const struct node_wait *wait)
     return code;
 }
 
+int host_check_page(const struct machine *m)
+{
+    struct status node = {0};
+    struct io_loop *loop = io_loop_new();
+    facts_ask_node(loop, m->node.addr, ASK_MS, &node);
+    io_loop_free(loop);
+    int code = node.http_error
+                   ? fail(EXIT_FAILED, "cannot serve HTTP on %s; give --http another address", node.http_error)
+                   : EXIT_OK;
+    status_free(&node);
+    return code;
+}
+
 /* ---- changing the settings ---- */
 
 static int restart_with(struct machine *m, bool other_data)
@@ -156,6 +169,9 @@ int host_reconfigure(struct machine *m, const struct machine *changed)
     int code = host_of(m)->stop_node(m);
     if (code) return code;
     code = restart_with(&next, other_data);
+    /* The old address may be gone, so a page that fails does not undo a move of the node. */
+    bool has_moved = strcmp(m->node.addr, next.node.addr) != 0;
+    if (!code && strcmp(m->http, next.http) != 0 && host_check_page(&next) && !has_moved) code = EXIT_FAILED;
     if (!code) *m = next;
     if (code && host_of(m)->stop_node(&next) == EXIT_OK) {
         fail(code, "restoring the previous settings");

@@ -73,6 +73,8 @@ struct node_wait {
 };
 /* Waits until the machine's node replies at its address. */
 int host_await_node(const struct machine *m, const struct node_wait *wait);
+/* Fails if the running node cannot serve its status page. */
+int host_check_page(const struct machine *m);
 /* Restarts the node with the settings of `changed`, and copies them to `m`. If the node does not start with them, the
  * settings of `m` are restored. */
 int host_reconfigure(struct machine *m, const struct machine *changed);

@@ -64,7 +64,8 @@ static int place_data(struct machine *m)
     if (inside && snprintf(m->data, sizeof m->data, "%s", own.text) >= PATH_MAX)
         return fail(EXIT_FAILED, "the path is too long");
     struct stat st;
-    bool in_place = inside && m->stage > STAGE_STARTED && lstat(own.text, &st) == 0 && S_ISDIR(st.st_mode);
+    bool in_place =
+        inside && (m->stage > STAGE_STARTED || m->adopts) && lstat(own.text, &st) == 0 && S_ISDIR(st.st_mode);
     int err = in_place ? 0 : vacate(own.text);
     if (!err && !inside) err = file_make_directories(m->data, 0755, 0700);
     if (!err && !inside) err = symlink(m->data, own.text) == 0 ? file_sync_directory(m->dir) : -errno;
@@ -171,7 +172,7 @@ int setup_up(const char *dir, const struct setup_up *options)
     if (options->writeback && m.no_mount)
         return fail(EXIT_USAGE, "--writeback needs a mount, and %s was set up with --no-mount", m.dir);
     bool no_mount = options->no_mount || m.no_mount;
-    if (host_is_refused(&m, no_mount ? ROLE_NODE : ROLE_READ_WRITE))
+    if (host_is_refused(&m, no_mount || m.node.id ? ROLE_NODE : ROLE_READ_WRITE))
         return fail(EXIT_FAILED,
                     "the cluster has revoked the identity of %s, so nothing was started; run `quorumfs leave%s`, and "
                     "join with a new token",
@@ -183,7 +184,12 @@ int setup_up(const char *dir, const struct setup_up *options)
     if (m.node.id) code = run_node(&m, options->http ? options->http : m.http, options->wait_ms);
     if (code && address_is_missing(m.node.addr)) fail(code, "%s", machine_lost_address(&m).text);
     if (!code && m.node.id) printf("node %" PRIu64 " is running at %s\n", m.node.id, m.node.addr);
+    if (!code && options->http) code = host_check_page(&m);
     if (code || no_mount) return code;
+    if (m.node.id && host_is_refused(&m, ROLE_READ_WRITE))
+        return fail(EXIT_FAILED,
+                    "the cluster has revoked the identity for %s, so it was not mounted; see `quorumfs status%s`",
+                    host_mount_point(&m).text, machine_option(&m).text);
     code = run_mount(&m, m.writeback || options->writeback, options->wait_ms);
     if (!code) printf("mounted at %s\n", host_mount_point(&m).text);
     return code;

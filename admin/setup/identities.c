@@ -131,26 +131,29 @@ int identities_create(struct machine *m)
 
 /* ---- presenting a token ---- */
 
-static int explain(int err, const struct kv_enroll_request *request, const struct token *token,
+static int explain(int err, const struct kv_enroll_request *request, const struct token *token, const char *again,
                    const struct enroll_result *result)
 {
     char ours[IO_DATE_MAX], theirs[IO_DATE_MAX];
     const struct kv_enroll_reply *reply = &result->reply;
     switch (err) {
     case -EALREADY:
-        return fail(EXIT_FAILED,
-                    "the token has already been used; get a new one with `quorumfs token create` on a member");
+        return fail(EXIT_FAILED, "the token has already been used; get a new one with `%s` on a member", again);
     case -EKEYEXPIRED:
-        return fail(EXIT_FAILED, "the token expired on %s; get a new one with `quorumfs token create` on a member",
-                    io_date(token->grant.expires, theirs));
+        return fail(EXIT_FAILED, "the token expired on %s; get a new one with `%s` on a member",
+                    io_date(token->grant.expires, theirs), again);
     case -ECANCELED:
-        return fail(EXIT_FAILED, "the token has been revoked; get a new one with `quorumfs token create` on a member");
+        return fail(EXIT_FAILED, "the token has been revoked; get a new one with `%s` on a member", again);
     case -EKEYREVOKED:
-        return fail(EXIT_FAILED, "the machine that created or used the token has left or was revoked; get a new token "
-                                 "with `quorumfs token create` on a member");
+        return fail(EXIT_FAILED,
+                    "the machine that created or used the token has left or was revoked; get a new token "
+                    "with `%s` on a member",
+                    again);
     case -ESTALE:
-        return fail(EXIT_FAILED, "the cluster has no record of who created the token, and an identity that could have "
-                                 "was revoked; get a new one with `quorumfs token create` on a member");
+        return fail(EXIT_FAILED,
+                    "the cluster has no record of who created the token, and an identity that could have "
+                    "was revoked; get a new one with `%s` on a member",
+                    again);
     case -EEXIST:
         return fail(EXIT_FAILED,
                     "node %" PRIu64 " has already replaced node %" PRIu64 "; to add a further machine, get a token "
@@ -160,8 +163,8 @@ static int explain(int err, const struct kv_enroll_request *request, const struc
     case QE_PEER_MISSING:
         return fail(EXIT_FAILED,
                     "the token belongs to another cluster than the one at its addresses (%s); get one with "
-                    "`quorumfs token create` on a member",
-                    result->explanation);
+                    "`%s` on a member",
+                    result->explanation, again);
     case -ETIME:
         return fail(EXIT_FAILED,
                     "this machine's clock says %s, but the leader's says %s; correct the wrong clock and "
@@ -181,7 +184,7 @@ static int explain(int err, const struct kv_enroll_request *request, const struc
     }
 }
 
-static int present(const struct machine *m, const struct token *token, const struct cluster *cluster,
+static int present(const struct machine *m, const struct token *token, const char *again, const struct cluster *cluster,
                    const struct keys *k, struct enroll_result *result)
 {
     struct kv_enroll_request request = {.kind = KV_ENROLL_JOIN, .member = m->node};
@@ -192,7 +195,9 @@ static int present(const struct machine *m, const struct token *token, const str
     io_tls_use_token(loop, token);
     int err = enroll_ask(loop, cluster, &request, ENROLL_TIMEOUT_MS, result);
     io_loop_free(loop);
-    return err ? explain(err, &request, token, result) : EXIT_OK;
+    /* An adopted cluster may have counted the new identities as those of the earlier machine with this name. */
+    if (err == -ESTALE && m->adopts) return EXIT_OK;
+    return err ? explain(err, &request, token, again, result) : EXIT_OK;
 }
 
 int identities_register(const struct machine *m)
@@ -203,7 +208,7 @@ int identities_register(const struct machine *m)
     struct buf why = {0};
     memcpy(token.grant.id, m->token, sizeof m->token);
     if (io_authority_seal(machine_path(m->dir, MACHINE_TLS).text, &token, &why)) return failed(&why);
-    int code = present(m, &token, &cluster, &(struct keys){0}, &result);
+    int code = present(m, &token, token_command_for(&token.grant).text, &cluster, &(struct keys){0}, &result);
     buf_free(&result.bytes);
     return code;
 }
@@ -222,12 +227,12 @@ static int store(struct machine *m, const struct keys *k, const struct kv_enroll
     return code;
 }
 
-int identities_request(struct machine *m, const struct token *token, const struct cluster *cluster)
+int identities_request(struct machine *m, const struct token *token, const char *again, const struct cluster *cluster)
 {
     struct enroll_result result;
     struct keys k;
     keys_create(&k, m->role);
-    int code = present(m, token, cluster, &k, &result);
+    int code = present(m, token, again, cluster, &k, &result);
     if (!code) code = store(m, &k, &result.reply);
     buf_free(&result.bytes);
     keys_free(&k);

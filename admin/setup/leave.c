@@ -7,6 +7,7 @@
 #include "admin/client/files.h"
 #include "admin/client/revocation.h"
 #include "admin/setup/membership.h"
+#include "admin/setup/rejoin.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/clone.h"
 #include "mount/mount.h"
@@ -141,6 +142,8 @@ int setup_leave(const char *dir, bool force, bool dry_run)
         return fail(EXIT_FAILED,
                     "%s was not set up by `quorumfs init` or `join`; to remove a node, use `quorumfs member remove`",
                     machine_subject(&m));
+    struct token_grant grant;
+    bool knows_grant = rejoin_find_grant(&m, &grant);
     if (dry_run)
         code = preview(&m, force);
     else if (m.stage != STAGE_LEFT)
@@ -149,5 +152,6 @@ int setup_leave(const char *dir, bool force, bool dry_run)
     if (dry_run) return code;
     if (!code) printf("left the cluster%s%s\n", m.node.id ? "; the data stays in " : "", m.node.id ? m.data : "");
     for (unsigned i = 0; !code && i < m.stores.n; i++) printf("the store %s is kept too\n", m.stores.path[i]);
+    if (!code && knows_grant) rejoin_print_steps(&m, &grant);
     return code;
 }

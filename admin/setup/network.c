@@ -107,18 +107,29 @@ const char *network_parse(const char *given, const char *port, char out[ADDR_MAX
     return strpbrk(out, "'\"\\$`, \t\n") ? "it contains a quote, a comma or a space" : NULL;
 }
 
+/* The page has no authentication, so one that is bound to loopback never moves to a network. */
+static void move_http(struct machine *m, const char *old_host, const char *new_host)
+{
+    struct address page;
+    char moved[ADDR_MAX];
+    if (!old_host[0] || !address_parse(m->http, &page) || strcasecmp(page.host, old_host) != 0) return;
+    if (address_is_loopback(m->http) && !address_is_loopback(m->node.addr)) return;
+    if (address_format(new_host, page.port, moved, sizeof moved)) memcpy(m->http, moved, sizeof moved);
+}
+
 /* The node listens only on an address that was given and that this machine has. A name or a forwarded address may stand
  * for any interface. */
 int network_choose(const char *command, const char *given, struct machine *m)
 {
-    struct address a;
-    if (!address_parse(m->node.addr, &a)) a = (struct address){.port = NETWORK_PORT};
-    const char *fault = given ? network_parse(given, a.port, m->node.addr) : NULL;
+    struct address a, old;
+    if (!address_parse(m->node.addr, &old)) old = (struct address){.port = NETWORK_PORT};
+    const char *fault = given ? network_parse(given, old.port, m->node.addr) : NULL;
     if (fault) return usage_error(command, "the address must be HOST or HOST:PORT, not '%s': %s", given, fault);
     if (!given) snprintf(m->node.addr, ADDR_MAX, ":" NETWORK_PORT);
     int code = !given && m->founder ? guess_address(command, m) : EXIT_OK;
     if (code) return code;
     check(address_parse(m->node.addr, &a));
+    if (given) move_http(m, old.host, a.host);
     int err = given ? address_try_listen(m->node.addr) : -EINVAL;
     bool exact = (err != -EINVAL && err != -EADDRNOTAVAIL) || strncmp(a.host, "localhost", strlen("localhost")) == 0;
     if (exact)

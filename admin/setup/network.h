@@ -10,7 +10,7 @@
 /* Completes HOST or HOST:PORT with `port`. Returns NULL, or why other machines cannot use the address. */
 const char *network_parse(const char *given, const char *port, char out[ADDR_MAX]);
 /* Sets m->node.addr and m->listen from an address, which may be NULL. The port defaults to the one that `m` has. The
- * host of a joining node may stay empty, for the leader to fill in. */
+ * host of a joining node may stay empty, for the leader to fill in. A status page on the old host moves along. */
 int network_choose(const char *command, const char *given, struct machine *m);
 /* If the machine has other addresses than m->node.addr, says which one was chosen and how to change it. */
 void network_name_choice(const struct machine *m);

@@ -171,11 +171,13 @@ static int record(const struct machine *m, const struct cluster *members)
     return code;
 }
 
-static int move_node(struct machine *m, const char *address, struct cluster *members)
+static int move_node(struct machine *m, const struct address_request *request, struct cluster *members)
 {
     struct machine changed = *m;
     struct cluster before;
-    int code = address ? network_choose("address", address, &changed) : EXIT_OK;
+    int code = request->address ? network_choose("address", request->address, &changed) : EXIT_OK;
+    if (request->http) snprintf(changed.http, sizeof changed.http, "%s", request->http);
+    bool moves_page = changed.http[0] && strcmp(changed.http, m->http) != 0;
     if (!code) code = check_change(m, &changed, members);
     if (code) return code;
     changed.has_moved = true;
@@ -187,6 +189,7 @@ static int move_node(struct machine *m, const char *address, struct cluster *mem
     if (!code) code = host_reconfigure(m, &changed);
     if (code && restorable) store_members(m, &before);
     if (code) return code;
+    if (moves_page && !request->http) printf("status page: http://%s/\n", m->http);
     code = store_members(m, members); /* The mount may have stored the old list during the restart. */
     notify_mounts(m);
     return code ? code : record(m, members);
@@ -201,7 +204,7 @@ int readdress(struct machine *m, const struct address_request *request)
                     machine_subject(m));
     int code = host_select_identity(m);
     if (!code) code = find_members(m, request, &members);
-    if (code || m->node.id) return code ? code : move_node(m, request->address, &members);
+    if (code || m->node.id) return code ? code : move_node(m, request, &members);
     code = store_members(m, &members);
     if (code) return code;
     notify_mounts(m);

@@ -67,24 +67,27 @@ static int write_members(const struct machine *m, const struct raft_member *memb
 
 int recovered_continue(const struct machine *m, const char *address, bool rejoin)
 {
-    struct buf start = {0};
+    struct buf start = {0}, option = {0};
     struct raft_member own = {.id = m->node.id};
     const char *elsewhere = m->system ? "" : " --dir DIR";
     snprintf(own.addr, sizeof own.addr, "%s", address);
     put_start(&start, m, address);
     printf("1. Replace the old mount, start the node, and check your files:\n%s2. ", (char *)start.p);
+    text_shell_option(&option, "--rejoin", address);
     if (rejoin)
         printf("On each other machine that has a node, stop the node and bring it back with its data:\n"
-               "     quorumfs recover --from-survivor DATA-DIRECTORY --rejoin %s --yes\n   ",
-               address);
+               "     quorumfs recover --from-survivor DATA-DIRECTORY%s --yes\n   ",
+               (char *)option.p);
+    buf_free(&option);
     printf("On each %s, run the following. It keeps any\n"
-           "   old data in a renamed directory. Get each TOKEN here, with `quorumfs token create%s`.\n"
+           "   old data in a renamed directory.\n"
            "     quorumfs leave --force%s\n"
-           "     quorumfs join TOKEN%s\n"
+           "   Then run the two commands that it prints, which keep that machine's --role and settings: the\n"
+           "   first one here%s%s, and `quorumfs join TOKEN` there.\n"
            "3. Revoke each lost machine here, with `quorumfs cert revoke --name HOST%s`.\n"
            "The cluster survives a failure again once it has three voters.\n",
            rejoin ? "machine that only mounts, or that cannot rejoin" : "other machine, even if it only mounts",
-           machine_option(m).text, elsewhere, elsewhere, machine_option(m).text);
+           elsewhere, m->system ? "" : " with", machine_option(m).text, machine_option(m).text);
     buf_free(&start);
     return write_members(m, &own, 1);
 }

@@ -96,8 +96,9 @@ static int take_node_options(const struct setup_request *r, struct machine *m)
     return code || !path[0] ? code : data_resolve(r->command, path, m->data);
 }
 
-static int prepare_new_data(struct setup *s, const struct machine *m)
+static int prepare_new_data(struct setup *s, struct machine *m)
 {
+    if (m->adopts) return data_check_adopted(m);
     if (!m->data[0]) return EXIT_OK;
     int code = data_check_new(m);
     return code ? code : settings_make_directory(s, m->data, 0700);
@@ -151,6 +152,8 @@ static bool is_same_data(const struct machine *m, const char *wanted)
 static int correct_new_node(struct setup *s, struct machine *changed, bool other_data)
 {
     struct machine *m = &s->machine;
+    if (other_data && m->adopts)
+        return fail(EXIT_FAILED, "%s has adopted %s; repeat the command with that --data", machine_subject(m), m->data);
     int code = other_data ? prepare_new_data(s, changed) : EXIT_OK;
     if (!code) code = host_of(m)->stop_node(m);
     if (!code && other_data && data_exists(m->data)) printf("%s is no longer used, and can be deleted\n", m->data);
@@ -162,7 +165,8 @@ static int correct_new_node(struct setup *s, struct machine *changed, bool other
     return machine_save(m, m->stage);
 }
 
-/* A member keeps its old address until the other settings work, because the cluster must agree to a new one. */
+/* A member keeps its old address until its data directory works, because the cluster must agree to a new one. The
+ * status page moves in the same restart as the node, since both old addresses may be gone. */
 static int correct_member(struct setup *s, struct machine *changed, bool other_data, bool other_address)
 {
     struct machine *m = &s->machine;
@@ -172,8 +176,11 @@ static int correct_member(struct setup *s, struct machine *changed, bool other_d
     s->restart = new_disk;
     changed->node = m->node;
     memcpy(changed->listen, m->listen, sizeof m->listen);
-    if (!code && (other_data || strcmp(changed->http, m->http) != 0)) code = host_reconfigure(m, changed);
-    return code || !other_address ? code : readdress(m, &(struct address_request){.address = s->request.address});
+    bool only_other_http = !other_address && strcmp(changed->http, m->http) != 0;
+    if (!code && (other_data || only_other_http)) code = host_reconfigure(m, changed);
+    if (code || !other_address) return code;
+    m->http_given = changed->http_given;
+    return readdress(m, &(struct address_request){.address = s->request.address, .http = changed->http});
 }
 
 /* The earlier stage makes the command configure the mount again, also after an interruption. */
@@ -236,7 +243,8 @@ static int correct_locations(struct setup *s)
     /* The node itself may hold the port. */
     bool same_http_port =
         strcmp(m->http + address_host_part(m->http).n, changed.http + address_host_part(changed.http).n) == 0;
-    if (!same_http_port) code = network_check_http(changed.http);
+    if (!same_http_port || (s->request.http && address_is_missing(changed.http)))
+        code = network_check_http(changed.http);
     if (code) return code;
     if (m->stage >= STAGE_MEMBER) return correct_member(s, &changed, other_data, other_address);
     if (other_address || other_http || other_data) return correct_new_node(s, &changed, other_data);

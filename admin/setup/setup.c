@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "admin/client/admin.h"
 #include "admin/client/copies.h"
 #include "admin/client/enroll.h"
 #include "admin/client/files.h"
@@ -64,6 +65,7 @@ static int begin(struct setup *s)
     m->writeback = s->request.writeback;
     m->no_mount = s->request.no_mount;
     m->witness = s->request.witness;
+    m->adopts = s->request.adopt != NULL;
     m->owns_tls = repeated && earlier.owns_tls;
     memcpy(m->token, s->request.token.grant.id, sizeof m->token);
     for (size_t at = 0; at < sizeof m->nonce; at += sizeof(uint64_t))
@@ -75,6 +77,7 @@ static int begin(struct setup *s)
                     tls.text);
     if (!code) code = host_of(m)->check_unused(m);
     if (!code) code = settings_choose(s);
+    if (!code && s->request.adopt) code = s->request.adopt(m);
     if (!code && !m->founder && !m->has_left) code = reuse_check_stores(m, &s->request.token, &s->request.members);
     if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
     return code ? code : machine_save(m, STAGE_STARTED);
@@ -99,7 +102,7 @@ static int resume(struct setup *s)
         return fail(EXIT_FAILED, "%s was set up by `%s`, and was left unchanged; run `quorumfs disk %s DIR%s`",
                     machine_subject(m), m->founder ? "init" : "join", s->request.store_count ? "add" : "remove",
                     machine_option(m).text);
-    if (!is_repetition(s))
+    if (!is_repetition(s) || (s->request.adopt && !m->adopts))
         return fail(EXIT_FAILED,
                     "%s already belongs to a cluster, and was left unchanged; run `quorumfs leave%s` first",
                     machine_subject(m), machine_option(m).text);
@@ -117,10 +120,14 @@ static int enroll(struct setup *s)
     struct machine *m = &s->machine;
     const struct setup_standby *standby = &s->request.standby;
     int code = standby->arg ? standby->enroll(m, standby->arg) : EXIT_OK;
-    if (!code) code = m->founder ? identities_create(m) : identities_request(m, &s->request.token, &s->request.members);
-    if (m->founder) m->node.id = 1;
-    if (!code && m->data[0]) code = data_make_empty(m->data);
+    const struct token_command again = token_command_for(&s->request.token.grant);
+    if (!code)
+        code = m->founder ? identities_create(m)
+                          : identities_request(m, &s->request.token, again.text, &s->request.members);
+    if (m->founder && !m->adopts) m->node.id = 1;
+    if (!code && m->data[0] && !m->adopts) code = data_make_empty(m->data);
     if (!code && m->role == ROLE_NODE) code = host_of(m)->place_data(m);
+    if (!code && m->adopts) code = host_of(m)->give(m, m->data);
     if (!code) code = stores_prepare(m, NULL);
     if (!code) code = clone_bind(m);
     return code ? code : machine_save(m, STAGE_ENROLLED);
@@ -160,16 +167,34 @@ static int configure_new_cluster(const struct machine *m, const struct setup_sta
     struct cluster cluster;
     int code = cluster_parse("init", m->dir, &cluster);
     if (!code && standby->arg) code = standby->follow(&cluster, standby->arg);
+    if (m->adopts) return code;
     if (!code && !standby->arg && geteuid() != 0) up_own_root(&cluster);
     if (!code) code = choose_copies(&cluster);
     return code ? code : schedule_snapshots(&cluster);
+}
+
+/* The machine may have had another address before it was reinstalled. */
+static int record_address(const struct machine *m)
+{
+    const struct cluster cluster = {.members = {m->node}, .n = 1};
+    struct admin a;
+    admin_open(&a, &cluster, ADMIN_TIMEOUT_MS);
+    int code = admin_move(&a, m->node.id, m->node.addr);
+    admin_close(&a);
+    if (!code) code = choose_copies(&cluster); /* With this first change, the leader records the new identity. */
+    if (!code)
+        puts("adopted: the cluster has its files and snapshots, but a new CA. Its clients must join again, and a "
+             "standby\n"
+             "needs `quorumfs standby follow` with a new token.");
+    return code;
 }
 
 static int form_cluster(const struct machine *m, const struct setup_standby *standby)
 {
     int err = machine_write_members(m->dir, &m->node, 1);
     if (err) return fail(EXIT_FAILED, "cannot write %s/cluster: %s", m->dir, err_text(err));
-    int code = identities_register(m);
+    int code = m->adopts ? record_address(m) : EXIT_OK;
+    if (!code) code = identities_register(m);
     return code ? code : configure_new_cluster(m, standby);
 }
 
@@ -258,7 +283,7 @@ static int run_stages(struct setup *s)
     code = host_select_identity(m);
     if (!code && m->role == ROLE_NODE) code = run_node(s);
     if (!code) code = m->no_mount ? finish_unmounted(m) : run_mount(m);
-    return code || !m->founder || s->request.standby.arg ? code : invite(m);
+    return code || !m->founder || m->adopts || s->request.standby.arg ? code : invite(m);
 }
 
 static int run_locked(struct setup *s)
@@ -281,7 +306,8 @@ static int check_tokenless(const struct setup_request *r)
     bool exists = machine_exists(r->dir ? r->dir : MACHINE_SYSTEM_DIR);
     int code = exists ? machine_load(r->dir, &m) : EXIT_OK;
     if (code || (exists && !is_new(&m))) return code;
-    return usage_error("join", "TOKEN is required; get one with `quorumfs token create` on a member");
+    return usage_error("join", "TOKEN is required; get one with `quorumfs token create` on a member, and add "
+                               "--role for a machine that only mounts");
 }
 
 int setup_run(const struct setup_request *request)

@@ -28,6 +28,7 @@ struct setup_request {
     struct token token;     /* of `join` */
     struct cluster members; /* in the token */
     struct setup_standby standby;
+    int (*adopt)(struct machine *m); /* adopt_examine() with --adopt, and otherwise NULL */
 };
 /* These functions print their errors and return an exit code. */
 int setup_run(const struct setup_request *request);
@@ -39,6 +40,7 @@ int setup_resume(void);
 
 struct address_request {
     const char *dir, *address; /* each may be NULL */
+    const char *http;          /* The status page gets this address in the same restart, unless it is NULL. */
     const char *const *peers;
     size_t peer_count;
 };

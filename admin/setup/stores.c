@@ -30,7 +30,7 @@ static int refuse_overlap(const char *path, const char *what, const char *other)
 /* A machine that joins without having left may have been reinstalled; see reuse.h. */
 static bool keeps_contents(const struct machine *m)
 {
-    return m->stage >= STAGE_MEMBER || (!m->founder && !m->has_left);
+    return m->stage >= STAGE_MEMBER || m->adopts || (!m->founder && !m->has_left);
 }
 
 static int refuse_unmounted(const struct machine *m, const char *path)
@@ -60,7 +60,7 @@ int stores_check_new(const char *command, const struct machine *m, const char *p
     if (!code) code = refuse_overlap(path, "the mount point", host_mount_point(m).text);
     for (unsigned i = 0; !code && i < m->stores.n; i++) code = refuse_overlap(path, "the store", m->stores.path[i]);
     if (!code) code = host_of(m)->check_data(path);
-    if (!code) code = data_check_store(path, m->has_left || !m->founder || m->stage >= STAGE_MEMBER);
+    if (!code) code = data_check_store(path, m->has_left || keeps_contents(m));
     return code ? code : refuse_unmounted(m, path);
 }
 
@@ -102,7 +102,7 @@ int stores_prepare(struct machine *m, const struct machine *before)
             data_descend(path);
         else
             code = make_empty(path);
-        if (!code && (m->stage >= STAGE_MEMBER || !data_is_store(path))) code = host_of(m)->give(m, path);
+        if (!code && (m->stage >= STAGE_MEMBER || m->adopts || !data_is_store(path))) code = host_of(m)->give(m, path);
         memcpy(m->stores.path[i], path, sizeof *m->stores.path);
     }
     return code;

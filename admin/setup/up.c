@@ -19,6 +19,7 @@
 #include "admin/setup/starter.h"
 #include "util/file.h"
 #include "admin/client/words.h"
+#include "util/text.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -192,7 +193,7 @@ static int tell_unserved(const char *dir, const struct cluster *cluster, uint64_
     if (all_unformed(&f))
         fail(EXIT_UNREACHABLE,
              "no node has any data. If the cluster never held any, run: quorumfs down --dir %s, touch %s/new, and run this again",
-             dir, dir);
+             text_word(dir).text, text_word(dir).text);
     facts_free(&f);
     return EXIT_UNREACHABLE;
 }

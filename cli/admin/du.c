@@ -7,6 +7,7 @@
 #include "cli/kv.h"
 #include "cli/names.h"
 #include "cli/options.h"
+#include "fs/account.h"
 #include "util/file.h"
 #include "util/text.h"
 
@@ -119,6 +120,17 @@ static void print_items(struct du *du, enum fs_du_kind kind)
     }
 }
 
+/* Groups are left out, because most of them would repeat a user. */
+static void print_retained(struct du *du)
+{
+    for (size_t i = 0; i < count_of(du, FS_DU_RETAINED); i++) {
+        const struct fs_du_item item = item_at(du, FS_DU_RETAINED, i);
+        const char *label = fs_account_kind(item.id) == FS_ACCOUNT_USER ? "  of the user " : "  in the volume ";
+        if (fs_account_kind(item.id) != FS_ACCOUNT_GROUP)
+            print_row(item.amount, label, name_of_account(item.id, item.name, &du->path));
+    }
+}
+
 static void print_text(struct du *du)
 {
     const struct slice none = slice_str("");
@@ -133,6 +145,7 @@ static void print_text(struct du *du)
     if (count_of(du, FS_DU_FREEING)) print_row(total_of(du, FS_DU_FREEING), "deleted files that are being freed", none);
     print_row(used_in_df(du), "in total, which df shows as used", none);
     print_row(total_of(du, FS_DU_SNAPSHOTS), "kept only by snapshots; df's size is that much smaller", none);
+    print_retained(du);
     print_row(total_of(du, FS_DU_BACKUPS), "kept only by running backups; likewise", none);
 }
 
@@ -151,11 +164,15 @@ static void print_json_items(struct du *du, enum fs_du_kind kind, const char *na
         } else if (kind == FS_DU_USER) {
             kv_json_text("user", name_of_user((uid_t)item.id).text);
             kv_json_u64("uid", item.id);
+        } else if (kind == FS_DU_RETAINED) {
+            kv_json_text("kind", fs_account_kind_name(item.id));
+            kv_json_bytes("name", name_of_account(item.id, item.name, &du->path));
+            kv_json_u64("id", fs_account_number(item.id));
         } else {
             kv_json_bytes("mount", item.name);
         }
         kv_json_u64("bytes", item.amount.bytes);
-        kv_json_u64("inodes", item.amount.files);
+        if (kind != FS_DU_RETAINED) kv_json_u64("inodes", item.amount.files);
         kv_json_end("");
     }
     kv_json_array_end("");
@@ -175,6 +192,7 @@ static void print_json(struct du *du)
         kv_json_u64("freeing_bytes", total_of(du, FS_DU_FREEING).bytes);
         kv_json_u64("used_bytes", used_in_df(du).bytes);
         kv_json_u64("snapshot_bytes", total_of(du, FS_DU_SNAPSHOTS).bytes);
+        print_json_items(du, FS_DU_RETAINED, "retained");
         kv_json_u64("backup_bytes", total_of(du, FS_DU_BACKUPS).bytes);
     }
     kv_json_end("\n");

@@ -10,7 +10,7 @@
 #include "admin/client/identity.h"
 #include "admin/client/machine.h"
 #include "admin/monitor/alert.h"
-#include "admin/monitor/health.h"
+#include "admin/monitor/local.h"
 #include "admin/setup/node_conf.h"
 #include "base/format.h"
 #include "util/file.h"
@@ -72,15 +72,18 @@ static struct problems check_health(const struct notify_args *a, const struct no
     struct io_loop *loop = io_loop_new();
     facts_ask_within(loop, &cluster, a->timeout_ms, &facts);
     io_loop_free(loop);
-    problems = health_check(&facts);
+    problems = local_check(&facts, &cluster, 0);
     facts_free(&facts);
     return problems;
 }
 
-/* The problems reach the command only on its stdin, so no shell interprets them. */
+/* The problems reach the command only on its stdin and in its environment, so no shell interprets them. */
 static int run_command(const char *command, json_t *state, const struct problems *problems)
 {
     struct buf script = {0};
+    char *summary = alert_summary(problems);
+    check(setenv("QUORUMFS_SUMMARY", summary, 1) == 0);
+    free(summary);
     buf_printf(&script, "export QUORUMFS_HEALTH=%s; exec timeout -v -k 5 %d /bin/sh -c ", problems_verdict(problems),
                COMMAND_TIMEOUT_S);
     text_shell_quote(&script, command);

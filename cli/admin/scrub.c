@@ -162,7 +162,7 @@ static void print_json(const struct run *r)
     put_json(object, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 }
 
-static void print_summary(const struct run *r)
+static void print_summary(const struct run *r, const struct cluster_facts *f)
 {
     for (const struct target *t = r->targets; t < r->targets + r->count; t++) {
         printf("node %" PRIu64 ": ", t->node->member.id);
@@ -172,7 +172,7 @@ static void print_summary(const struct run *r)
             scrub_print_result(t->node);
         putchar('\n');
     }
-    if (r->damaged.records.n) scrub_damage_print(&r->damaged);
+    if (r->damaged.records.n) scrub_damage_print(&r->damaged, f);
 }
 
 static int verdict(const struct run *r)
@@ -235,7 +235,7 @@ static int scrub_members(struct run *r, struct cluster_facts *f)
     if (r->json)
         print_json(r);
     else
-        print_summary(r);
+        print_summary(r, f);
     return verdict(r);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "admin/monitor/report.h"
+#include "admin/monitor/standby.h"
 #include "util/json.h"
 #include "util/text.h"
 
@@ -59,12 +60,24 @@ static void find_unlinked(void *found, const struct kv_at_risk *record)
     *(bool *)found |= !record->is_snapshot && slice_eq(record->name, slice_str(name));
 }
 
-void scrub_damage_print(const struct at_risk *list)
+void scrub_damage_print(const struct at_risk *list, const struct cluster_facts *f)
 {
     bool unlinked = false;
     at_risk_each(list, find_unlinked, &unlinked);
     printf("\nNo member can read some data of:\n");
     at_risk_print(stdout, list);
+    if (standby_is_site(f)) {
+        printf("\nDelete no snapshots: their other files are intact. This standby fetches the data again from any "
+               "snapshot\n"
+               "that its source has too. If the source no longer has the data, the damage ends with the last of these\n"
+               "snapshots. If `latest` stays damaged, run `quorumfs standby verify --repair`.\n");
+        return;
+    }
+    if (standby_with_copy(f))
+        printf("\nThe standby %s may have good copies. First copy the files back from `latest`, or from an older "
+               "snapshot,\n"
+               "in its mount.\n",
+               text_show(slice_str(standby_with_copy(f))).text);
     if (unlinked)
         printf("\nAn inode without a name is a deleted file. It is freed when all programs have closed it, and every\n"
                "disconnected mount has returned or expired.\n");

@@ -4,14 +4,13 @@
 #include "admin/client/preview.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"
+#include "admin/monitor/local.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/slow.h"
 #include "admin/monitor/table.h"
 #include "admin/client/diagnose.h"
 #include "cli/admin/scrub.h"
 #include "cli/admin/status_clear.h"
-#include "admin/client/address.h"
-#include "admin/client/machine.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/standby.h"
 #include "util/json.h"
@@ -19,7 +18,6 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 struct status_args {
     const char *spec, *clear;
@@ -187,19 +185,15 @@ static void print_json(const struct cluster_facts *f, const struct problems *pro
     put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 }
 
-/* Returns false if only this machine has the fault, so that its view of the cluster's problems is wrong. */
-static bool print_missing(const struct cluster_facts *f)
+static void print_missing(const struct cluster_facts *f)
 {
-    if (diagnose_revocation(stdout, "\n", f)) return false;
     if (f->voters == 0) {
         printf("\nno member of a cluster answered at the given addresses\n");
-        return true;
+        return;
     }
-    if (diagnose_partial_view(stdout, "\n", f)) return false;
     char *missing = facts_missing(f);
     printf("\n%s: %s\n", f->leader < 0 ? "no leader with a majority" : "nothing can be written", missing);
     free(missing);
-    return true;
 }
 
 static void print_verdict(const struct problems *problems)
@@ -212,18 +206,6 @@ static void print_verdict(const struct problems *problems)
         separator = ";";
     }
     putchar('\n');
-}
-
-/* Only this machine can tell why its node does not reply. */
-static bool add_lost_address(struct problems *problems, const struct cluster *cluster, struct cluster_facts *f)
-{
-    struct machine m;
-    if (!cluster->dir[0] || access(machine_path(cluster->dir, "machine").text, R_OK) != 0) return false;
-    if (machine_load(cluster->dir, &m) != EXIT_OK || m.stage != STAGE_DONE || !m.node.id) return false;
-    const struct node_facts *own = facts_find(f, m.node.id);
-    bool lost = own && !own->answered && address_is_missing(m.node.addr);
-    if (lost) PROBLEM_ADD(problems, ADDRESS_LOST, .node = own, .detail = machine_lost_address(&m).text, .advice = machine_option(&m).text);
-    return lost;
 }
 
 int cmd_status(int argc, char **argv)
@@ -240,8 +222,7 @@ int cmd_status(int argc, char **argv)
     facts_ask_within(loop, &cluster, a.timeout_ms, &f);
     io_loop_free(loop);
     bool healthy = health_has_quorum(&f);
-    struct problems problems = health_check(&f);
-    bool lost_address = add_lost_address(&problems, &cluster, &f);
+    struct problems problems = local_check(&f, &cluster, 0);
     bool degraded = strcmp(problems_verdict(&problems), "ok") != 0;
     if (a.json) {
         print_json(&f, &problems);
@@ -257,12 +238,15 @@ int cmd_status(int argc, char **argv)
         if (f.leader >= 0) print_rest(&f.nodes[f.leader]);
         scrub_print_status(&f);
         bool leaderless = !healthy && !health_outage(&f);
-        bool sees_cluster = !leaderless || print_missing(&f) || lost_address;
-        if (sees_cluster && degraded) print_verdict(&problems);
+        const struct problem *own_fault = problems_find(&problems, PROBLEM_IDENTITY_REVOKED, 0);
+        if (!own_fault) own_fault = problems_find(&problems, PROBLEM_MACHINE_CUT_OFF, 0);
+        if (leaderless && !own_fault) print_missing(&f);
+        if (own_fault) printf("\n%s\n", own_fault->text); /* The cluster itself may be healthy. */
+        else if (degraded) print_verdict(&problems);
         print_needs(&f);
         problems_print_warnings(stdout, &problems);
         diagnose_warnings(stdout, &f);
-        if (sees_cluster) problems_print_remedies(stdout, &problems);
+        problems_print_remedies(stdout, &problems);
     }
     facts_free(&f);
     problems_free(&problems);

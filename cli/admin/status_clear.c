@@ -10,8 +10,6 @@
 static int clear_one(const struct cluster *cluster, const struct problem *p)
 {
     struct cli_client client;
-    if (!p->event)
-        return fail(EXIT_FAILED, "this is not a past event, so it cannot be cleared: %s. %s", p->text, p->remedy);
     const struct kv_op op = {.code = KV_WARNING_CLEAR, .off = problem_id(p), .off2 = p->event};
     cli_client_open(&client, cluster, "status");
     int err = cli_call(&client, &op, CLEAR_TIMEOUT_MS, NULL, NULL);
@@ -34,7 +32,12 @@ static int clear_all(const struct cluster *cluster, const struct cluster_facts *
     if (!problems_find(&list, code, 0)) printf("there is no warning %s\n", problem_code_name(code));
     problems_each(p, &list)
     {
-        if (p->code == code && exit_code == EXIT_OK) exit_code = clear_one(cluster, p);
+        if (p->code == code && p->event && exit_code == EXIT_OK) exit_code = clear_one(cluster, p);
+    }
+    problems_each(p, &list)
+    {
+        if (p->code != code || p->event || exit_code != EXIT_OK) continue;
+        exit_code = fail(EXIT_FAILED, "this is not a past event, so it cannot be cleared: %s. %s", p->text, p->remedy);
     }
     problems_free(&list);
     return exit_code;

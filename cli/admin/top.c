@@ -1,7 +1,6 @@
 /* top.c - `quorumfs top`: the busiest clients of a cluster, or the busiest processes and files of one mount. */
 #include <linux/limits.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -12,14 +11,11 @@
 #include "cli/admin/top_text.h"
 #include "cli/kv.h"
 #include "cli/options.h"
+#include "cli/screen.h"
 #include "mount/activity.h"
 #include "mount/mount.h"
 
-#define CLEAR_SCREEN "\033[H\033[J"
-#define WRAP_OFF     "\033[?7l" /* Wrapped lines would push the busiest rows off the screen. */
-#define WRAP_ON      "\033[?7h"
-
-enum { MOUNT_POLL_US = 100 * 1000, JSON_DIGITS = 10, FRAME_BYTES = 256 * KIB };
+enum { MOUNT_POLL_US = 100 * 1000, JSON_DIGITS = 10 };
 
 static const char usage[] =
     "usage: quorumfs top [-C CLUSTER] [--timeout TIME] [--once] [--json]\n"
@@ -28,7 +24,7 @@ static const char usage[] =
     "Shows what each mount and client asks of the cluster, busiest first. With a MOUNTPOINT, it shows\n"
     "the busiest processes and files of that mount. An ordinary user then sees only their own.\n"
     "\n"
-    "The rates cover one second. On a terminal the display is updated until you press Ctrl-C.\n";
+    "The rates cover one second. On a terminal the display is updated until you press q.\n";
 
 struct top {
     const char *spec;
@@ -57,17 +53,14 @@ static const struct command_line command_line = {.name = "top", .usage = usage, 
 /* Consumes the report. */
 static int show(const struct top *t, json_t *report, void (*print)(const json_t *report, size_t lines))
 {
-    struct winsize window = {0};
+    struct screen_frame frame = {.lines = SIZE_MAX};
     if (t->json) {
         put_json(report, JSON_INDENT(2) | JSON_ENSURE_ASCII | JSON_REAL_PRECISION(JSON_DIGITS));
         return kv_flush();
     }
-    if (!t->once) {
-        ioctl(STDOUT_FILENO, TIOCGWINSZ, &window);
-        fputs(CLEAR_SCREEN WRAP_OFF, stdout);
-    }
-    print(report, window.ws_row ? window.ws_row : SIZE_MAX);
-    if (!t->once) fputs(WRAP_ON, stdout);
+    if (!t->once) screen_begin(&frame);
+    print(report, frame.lines);
+    if (!t->once) screen_end(&frame);
     json_decref(report);
     return kv_flush();
 }
@@ -106,7 +99,7 @@ static int watch_mount(struct top *t, const char *path)
                     "%s is not in a mount of quorumfs; name a cluster with -C, or see: findmnt -t " MOUNT_TYPE, path);
     if (t->mount.bound[0])
         return fail(EXIT_FAILED, "%s is a bind mount of one directory; give the original mount point", t->mount.point);
-    while (!(code = show_mount(t)) && !t->once) sleep(1);
+    while (!(code = show_mount(t)) && !t->once && screen_pause()) continue;
     return code;
 }
 
@@ -179,7 +172,6 @@ static int show_cluster(struct top *t)
 {
     struct cluster_facts *before = t->facts;
     uint64_t since = t->surveyed_at;
-    sleep(1);
     survey(t);
     uint64_t interval = t->surveyed_at - since;
     json_t *clients = clients_rates_json(t->facts, before, (double)interval / NS_PER_S);
@@ -199,8 +191,11 @@ static int watch_cluster(struct top *t)
     t->loop = io_loop_new();
     survey(t);
     code = require_an_answer(t->facts);
-    if (!code) code = show_cluster(t);
-    while (!code && !t->once) code = show_cluster(t);
+    if (!code && t->once) {
+        sleep(1);
+        code = show_cluster(t);
+    }
+    while (!code && !t->once && screen_pause()) code = show_cluster(t);
     free_survey(t->facts);
     io_loop_free(t->loop);
     return code;
@@ -213,7 +208,5 @@ int cmd_top(int argc, char **argv)
     int code = options_parse(&command_line, argc, argv, &t, &parsed);
     if (code) return code;
     t.once |= t.json;
-    static char frame[FRAME_BYTES]; /* A frame is written at once, so that Ctrl-C does not leave wrapping off. */
-    setvbuf(stdout, frame, _IOFBF, sizeof frame);
     return parsed.count ? watch_mount(&t, parsed.operands[0]) : watch_cluster(&t);
 }

@@ -4,6 +4,7 @@
 #include "cli/options.h"
 #include "admin/client/enroll.h"
 #include "admin/client/machine.h"
+#include "admin/recover/adopt.h"
 #include "admin/setup/setup.h"
 #include "cli/setup/standby.h"
 
@@ -11,6 +12,7 @@ struct setup_args {
     struct setup_request request;
     struct option_list stores;
     const char *standby;
+    bool adopt;
     struct pairing_request pairing;
 };
 
@@ -39,6 +41,8 @@ struct setup_args {
 
 static const struct option_row init_options[] = {
     MACHINE_OPTIONS,
+    {"--adopt", OPTION_ON, OPTION_FIELD(struct setup_args, adopt),
+     "continue the cluster of one machine whose data directory has survived a reinstallation"},
     {"--standby TOKEN", OPTION_PATH, OPTION_FIELD(struct setup_args, standby),
      "make the new cluster a standby of the one where `token create --standby` made TOKEN; - reads it from stdin"},
     OPTION_PAIRING(struct setup_args, NULL),
@@ -74,6 +78,7 @@ static const struct command_line join_line = {
 static int run(struct setup_args *a)
 {
     struct setup_request *r = &a->request;
+    r->adopt = a->adopt ? adopt_examine : NULL;
     r->stores = a->stores.items;
     r->store_count = a->stores.count;
     for (size_t i = 0; i < r->store_count; i++)

@@ -222,7 +222,7 @@ static const struct option_row options[] = {
     {"--replace MEMBER", OPTION_PATH, FIELD(replace),
      "the new machine takes the place of this member, whose machine is then revoked", .verbs = "create", .once = true},
     {"--with-stores", OPTION_ON, FIELD(with_stores),
-     "the new machine brings the stores of that member, which may hold last copies", .verbs = "create"},
+     "the new machine brings the stores of that member, so do not warn of its last copies", .verbs = "create"},
     {"--volume PATH", OPTION_PATH, FIELD(volume), "confine the machine to this volume; the default role is read-write",
      .verbs = "create"},
     {"--standby", OPTION_ON, FIELD(standby),

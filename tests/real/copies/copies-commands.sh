@@ -55,6 +55,12 @@ expect 2 "does not apply to a witness" q join --dir m4 --store disk
 say "a dead member with last copies stays, and the files are listed"
 expect 0 "will survive no failure" q copies -C m1 1
 until_ok 60 has_single_copies
+# The other members would restore the file from their logs. The witness gets no data of a new version, and later writes
+# push it out of the other logs.
+dd if=data of=m1/mnt/big bs=1M conv=fsync status=none
+dd if=/dev/zero of=m1/mnt/filler bs=1M count=200 conv=fsync status=none
+rm m1/mnt/filler
+until_ok 60 has_single_copies
 via="m4"
 largest() { figure "max(m, key=lambda i: m[i]['last_copy_bytes'])"; }
 holder=$(largest)
@@ -62,7 +68,7 @@ halt "m$holder"
 until_ok 30 holds "not m[$holder]['reachable']"
 expect 1 "does not answer, and stays a member" q member remove -C m4 "$holder"
 grep -q big <<<"$said" || die "the file is not listed: $said"
-expect 1 "does not answer, and stays a member" q token create -C m4 --replace "$holder"
+expect 0 "does not answer, and has the only copy" q token create -C m4 --replace "$holder"
 expect 1 "of file data has no reachable copy" q status -C m4 --check
 holds "m[$holder]['state'] == 'in'"
 q up --dir "m$holder" >/dev/null

@@ -31,7 +31,7 @@ say "df tells what can be written, not what is free on a disk that all share"
 m2=$WORK/m2; mkdir "$m2"; mount_at --pidfile "$WORK/m2.pid" "$C" "$m2"
 free() { df -B1M --output=avail "$m2" | tail -1; }
 q kv -C "$C" delete after
-has_room() { [ "$(free)" -gt 20 ]; }
+has_room() { [ "$(free)" -gt 44 ]; }  # The deleted values are freed gradually.
 until_ok 60 has_room
 told=$(free) n=0
 while head -c 1000000 /dev/urandom 2> /dev/null > "$m2/f$n"; do n=$((n + 1)); done 2> /dev/null

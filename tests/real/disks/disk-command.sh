@@ -61,7 +61,7 @@ expect 1 "may have the only copy" eval "q disk $advice"
 expect 1 "may have the only copy" manage remove "b c"
 expect 0 "not in use" manage remove "b c" --force
 refute is "b c" '[a-z]+'
-umount "b c"
+until_ok 30 umount "b c"
 
 say "a disk that was given up brings its data back"
 manage add medium

@@ -17,7 +17,7 @@ placed 1
 reinstall() {
     local join
     halt "$1"
-    expect 1 "token create --replace $2 --with-stores" q token create -C "$C" --replace "$2"
+    expect 0 "has the only copy of .* with --store" q token create -C "$C" --replace "$2"
     join=(as_host host2 join "$(q token create -C "$C" --replace "$2" --with-stores)" --dir "after$2" --address "$3")
     expect 1 "If node $2 had other stores" "${join[@]}" --store "$D/store2.1"
     holds "any(m['id'] == $2 for m in members)"

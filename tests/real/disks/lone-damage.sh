@@ -27,3 +27,20 @@ expect 1 'damaged \([34]\.[0-9]K\)' one scrub --list-damaged
 store damaged 100K
 one scrub
 end 1
+
+say "runs of 64 KiB over many small commits, and over the hard state"
+start
+for n in $(seq 20); do one kv put "small-$n-" "text $n"; done
+end 1
+IFS=: read -r file offset _ < <(grep -aHbo small-1- "$D"/n1/seg-*)
+dd if=/dev/urandom of="$file" bs=4096 count=16 seek=$((offset / 4096)) conv=notrunc status=none
+dd if=/dev/urandom of="$D/n1/meta" bs=4096 count=4 conv=notrunc status=none
+start
+for n in $(seq 20); do expect 0 "^text $n$" one kv get "small-$n-" --timeout 60s; done
+end 1
+
+say "segments that are too small for that cause a warning"
+refute grep -r "needs a --segment" "$D/log"
+node 1 --cluster "1=$(addr 1)" --segment 1M
+until_ok 30 grep -r "needs a --segment of at least 4M" "$D/log"
+end 1

@@ -64,7 +64,7 @@ run_node 4 --cluster "4=$(addr 4)" --new
 q kv -C "$(addr 4)" --timeout 60s put key value
 end 4
 mv "$D/n4" foreign
-shred -n 0 -z -x foreign/meta
+shred -n 0 -z -x foreign/meta foreign/meta-twin
 recover_witness --from-survivor foreign
 grep -q "foreign: its file data is not used: it is of another cluster" <<<"$said" || die "it is not named: $said"
 

@@ -9,7 +9,7 @@ mkdir bin
 cat >bin/mail <<'END'
 #!/bin/sh
 [ ! -e "$WORK/mail-is-down" ] || exit 75
-{ echo "Subject: $2" && cat; } | tee -a "$WORK/mailbox" >"$WORK/last"
+{ printf 'Subject: %s\n' "$2" && cat; } | tee -a "$WORK/mailbox" >"$WORK/last"
 END
 chmod +x bin/mail
 touch mailbox node.conf
@@ -22,7 +22,16 @@ expect 2 "NOTIFY is not set" tick
 grep -o "NOTIFY='mail.*" "$TOP/docs/MONITORING.md" >node.conf
 is_silent || die "a healthy cluster was reported: $(cat last)"
 tick --test
-expect 0 "^Subject: quorumfs is ok" cat last
+expect 0 "^Subject: quorumfs on .*: ok$" cat last
+
+say "the subject names a warning, and stays one line of text"
+name=$'$(touch ran)\nBcc: x'
+q volume create "$name" --size 1M -C "$C"
+head -c 1000K /dev/urandom >"$M/$name/file"
+until_ok 30 reports "^Subject: .*: warning: the volume /..touch ran.*Bcc: x is 9.% full"
+refute test -e ran
+rm "$M/$name/file"
+until_ok 30 reports "^Subject: .*: ok$"
 
 say "a fault that ends while mail is down is reported later"
 touch mail-is-down
@@ -32,7 +41,7 @@ expect 1 "failed with status 75" tick
 q up --dir m2 >/dev/null
 healthy
 rm mail-is-down
-reports "node 2 does not answer"
+reports "^ended: node 2 does not answer (host2)"
 until_ok 30 is_silent
 
 say "a dead disk is reported once"
@@ -44,7 +53,7 @@ until_ok 30 is_silent
 
 say "a second fault is reported during the first"
 halt m2
-reports "node 2 does not answer"
+reports "^Subject: .*: degraded: node 2 does not answer (host2), and . more"
 expect 0 "cannot use the disk" cat last
 
 say "the members of node.conf are used without -C, and a check that cannot run is reported"

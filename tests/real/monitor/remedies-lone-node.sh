@@ -80,8 +80,12 @@ umount "$D/n1"
 node 1 --cluster "$C" --new
 for i in {1..9}; do q kv -C "$C" put "key$i" "value $i"; done
 end 1
-IFS=: read -r file offset _ < <(grep -aHbo "value 5" "$D"/n1/seg-*)
-dd if=/dev/urandom of="$file" bs=4K seek=$((offset / 4096)) count=3 conv=notrunc status=none
+# The entry and its skeleton are both destroyed.
+mapfile -t copies < <(grep -aHbo "value 5" "$D"/n1/seg-*)
+for copy in "${copies[@]}"; do
+    IFS=: read -r file offset _ <<<"$copy"
+    dd if=/dev/urandom of="$file" bs=4K seek=$((offset / 4096)) count=1 conv=notrunc status=none
+done
 node 1
 advises node-stranded "quorumfs recover"
 expect 3 "no quorum remains" q status -C "$C"

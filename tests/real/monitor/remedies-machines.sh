@@ -34,8 +34,19 @@ advises disk-removal-unfinished store3.1
 follow "disk remove"
 resolved disk-removal-unfinished
 
+say "a disk with an awkward name"
+store=$D/$'a `disk`\xc2\xa0$x'
+filesystem "$store" 300M
+q disk add "$store" --dir m3
+umount -l "$store"
+advises disk-faulty "mount a new one"
+filesystem "$store" 300M
+eval "q $(q disk list -C "$C" | grep -oP 'run: quorumfs \K.*')"
+resolved disk-faulty
+
 say "a volume with an awkward name"
-name="it's \$HOME {node}"
+name=$(printf '%0250d/%0200d' 1 2)$'it\'s $HOME {node} `id`\t\n\xc3\xa9\xff\xc2\xa0\\\n'
+q kv -C "$C" put "${name%/*}/sibling" value
 q volume create "$name" --size 1M -C "$C"
 head -c 900K /dev/urandom >value
 q kv -C "$C" put "$name/file" @value

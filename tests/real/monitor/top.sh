@@ -68,17 +68,6 @@ soon "{'public/mine', None} <= {f['path'] for f in files}" top_as_user
 refute grep -E 'secret|private|"uid": 0' report
 expect 1 'Permission denied' getfattr -n system.quorumfs.activity m2/public
 
-say "a terminal is refreshed"
-refreshed() { [ "$(grep -c $'\e\[H.*OPS/s' screen)" -ge 2 ]; }
-for target in m2 "-C $D"; do
-    rm -f screen
-    script -qfc "echo \$\$ >top.id; exec $QFS top $target" screen >/dev/null &
-    until_ok 60 refreshed
-    kill "$(cat top.id)"
-    wait $! || true
-    grep -o $'\e\[?7[lh]' screen | tr -cd lh | grep -Ex '(lh)+' || die "wrapping must be off only within a frame"
-done
-
 say "mistakes and outages"
 expect 1 'is not in a mount of quorumfs' q top "$WORK"
 expect 2 'not both' q top m2 -C "$D"

@@ -18,7 +18,7 @@
 /* Lines that override the healthy status of the leader (node 1) and of node 2. */
 struct scenario {
     const char *leader, *follower;
-    const char *problem; /* the only expected one, or NULL */
+    const char *problem; /* the code of the only expected one, or NULL */
 };
 
 static int fake_status(void *arg, const char *addr, struct buf *out)
@@ -40,47 +40,106 @@ static void collect(struct scenario s, struct cluster_facts *f)
     facts_collect(&(struct facts_source){.status = fake_status, .arg = &s}, &cluster, f);
 }
 
-static const char *verdict_of(const struct cluster_facts *f)
-{
-    struct problems list = health_check(f);
-    const char *verdict = problems_verdict(&list);
-    problems_free(&list);
-    return verdict;
-}
-
 static void test_health_rules(void **state)
 {
     static const struct scenario scenarios[] = {
         {"", "", NULL},
         {"peer.2 replicate 10000 recent", "", NULL},
-        {"peer.2 replicate 9999 recent", "", "node 2 lags far behind the leader"},
-        {"peer.2 probe 20000 silent", "", "node 2 is not reachable from the leader"},
-        {"", "standing fenced", "node 2 has lost data and is being rebuilt"},
-        {"", "cluster cd", "node 2 belongs to another cluster"},
-        {"disk late", "", "node 1 has a stalled disk"},
+        {"peer.2 replicate 9999 recent", "", "node-lagging"},
+        {"peer.2 probe 20000 silent", "", "node-cut-off"},
+        {"", "standing fenced", "node-rebuilding"},
+        {"", "cluster cd", "other-cluster"},
+        {"disk late", "", "disk-stalled"},
         {"", "disk_total 1000", NULL},
         {"", "disk_total 1000\ndisk_avail 50", NULL},
-        {"", "disk_total 1000\ndisk_avail 49", "node 2 is low on disk space"},
+        {"", "disk_total 1000\ndisk_avail 49", "disk-full"},
         {"", "disk_total 1000000000000\ndisk_avail 2000000000", NULL},
         {"", "disk_total 1000\ndisk_avail 700\ndisk_full 1", NULL},
-        {"", "disk.0 ok 1000 49 1 /data\ndisk.1 ok 9000 9000 0 /store",
-         "node 2 is low on disk space for its data directory"},
-        {"disk_full 1", "", "writes fail, because too few voters have disk space"},
-        {"duplicate_id 2", "", "node 2 is cloned: two processes use its id; stop the copy"},
-        {"", "lost_parts 1", "node 2 reports lost file data"},
+        {"", "disk.0 ok 1000 49 1 /data\ndisk.1 ok 9000 9000 0 /store", "disk-full"},
+        {"disk_full 1", "", "cluster-full"},
+        {"duplicate_id 2", "", "node-cloned"},
+        {"", "lost_parts 1", "data-lost"},
         {"", "tls_expires 99999999999", NULL},
-        {"", "tls_expires 1", "node 2 has a certificate that is valid for less than a week"},
+        {"", "tls_expires 1", "certificate-expiring"},
     };
     for (const struct scenario *s = scenarios; s < scenarios + sizeof scenarios / sizeof *s; s++) {
         struct cluster_facts f;
         collect(*s, &f);
-        json_t *problems = health_problems(&f);
-        assert_int_equal(json_array_size(problems), s->problem != NULL);
-        assert_string_equal(verdict_of(&f), s->problem ? "degraded" : "ok");
-        if (s->problem) assert_string_equal(json_string_value(json_array_get(problems, 0)), s->problem);
-        json_decref(problems);
+        struct problems list = health_check(&f);
+        size_t count = 0;
+        problems_each(p, &list) count += p->severity != SEVERITY_WARNING;
+        assert_int_equal(count, s->problem != NULL);
+        assert_string_equal(problems_verdict(&list), s->problem ? "degraded" : "ok");
+        if (s->problem) assert_string_equal(problem_code_name(list.v[0].code), s->problem);
+        problems_free(&list);
         facts_free(&f);
     }
+}
+
+static void test_a_faulty_disk_explains_a_lack_of_space(void **state)
+{
+    static const char *const status_and_remedy[][2] = {
+        {"missing_bytes 9\nsnapshot_lacks_bytes 5\ndisk.0 ok 1000 500 1 /data\ndisk.1 ok 9 0 9 /a", "Delete files"},
+        {"missing_bytes 9\nsnapshot_lacks_bytes 5\ndisk.0 ok 1000 500 1 /data\ndisk.1 missing 0 0 0 /a", "Bring back"},
+    };
+    for (size_t i = 0; i < sizeof status_and_remedy / sizeof *status_and_remedy; i++) {
+        struct cluster_facts f;
+        collect((struct scenario){"", status_and_remedy[i][0], NULL}, &f);
+        struct problems list = health_check(&f);
+        const struct problem *p = problems_find(&list, PROBLEM_NODE_CATCHING_UP, 2);
+        assert_non_null(p);
+        assert_non_null(strstr(p->remedy, status_and_remedy[i][1]));
+        problems_free(&list);
+        facts_free(&f);
+    }
+}
+
+static void test_counted_limits_warn_at_nine_tenths(void **state)
+{
+    static const char *const below_and_at[][2] = {
+        {"snapshots 5000\nsnapshots_manual 1799", "snapshots_manual 1800"},
+        {"snapshots 8999", "snapshots 9000"},
+        {"backups 14", "backups 15"},
+        {"sessions 58982", "sessions 58983"},
+        {"watches 14745", "watches 14746"},
+        {"clients 900", "clients 900\nclients_limit 1000"},
+    };
+    for (size_t i = 0; i < sizeof below_and_at / sizeof *below_and_at; i++) {
+        for (unsigned expected = 0; expected < 2; expected++) {
+            struct cluster_facts f;
+            unsigned count = 0;
+            collect((struct scenario){.leader = below_and_at[i][expected], .follower = ""}, &f);
+            struct problems list = health_check(&f);
+            problems_each(p, &list) count += p->code == PROBLEM_LIMIT_NEAR;
+            assert_int_equal(count, expected);
+            problems_free(&list);
+            facts_free(&f);
+        }
+    }
+}
+
+/* Returns the event of the warning about a leader with further numbered lines, or 0. */
+static uint64_t event_near_limit(const char *key, const char *value, unsigned first, unsigned last)
+{
+    struct buf lines = {0};
+    struct cluster_facts f;
+    uint64_t event = 0;
+    for (unsigned i = first; i <= last; i++) buf_printf(&lines, "%s.%u %s%u\n", key, i, value, i);
+    collect((struct scenario){.leader = (const char *)lines.p, .follower = ""}, &f);
+    struct problems list = health_check(&f);
+    problems_each(p, &list) event += p->code == PROBLEM_LIMIT_NEAR ? p->event : 0;
+    problems_free(&list);
+    facts_free(&f);
+    buf_free(&lines);
+    return event;
+}
+
+static void test_many_members_and_stores_give_a_clearable_warning(void **state)
+{
+    assert_int_equal(event_near_limit("member", "learner sound c:", 3, 8), 0);
+    assert_int_equal(event_near_limit("member", "learner sound c:", 3, 9), 9);
+    assert_int_equal(event_near_limit("disk", "ok 9000 9000 0 /disk", 0, 21), 0);
+    assert_int_equal(event_near_limit("disk", "ok 9000 9000 0 /disk", 0, 22), 22);
 }
 
 /* `lines` holds further status lines for each of three voters, or NULL for one that is down. Node 1 leads. */
@@ -106,10 +165,10 @@ static void expect_verdict(const char *first, const char *second, const char *th
     struct cluster_facts f;
     facts_collect(&(struct facts_source){.status = voter_status, .arg = lines}, &cluster, &f);
     for (unsigned i = 0; i < f.n; i++) f.nodes[i].asked_at = 1000;
-    json_t *problems = health_problems(&f);
-    assert_string_equal(verdict_of(&f), verdict);
-    if (problem) assert_non_null(strstr(json_string_value(json_array_get(problems, 0)), problem));
-    json_decref(problems);
+    struct problems list = health_check(&f);
+    assert_string_equal(problems_verdict(&list), verdict);
+    if (problem) assert_non_null(strstr(list.v[0].text, problem));
+    problems_free(&list);
     facts_free(&f);
 }
 
@@ -177,7 +236,9 @@ static char *documents(const char *leader_lines)
     FILE *to = open_memstream(&text, &size);
     collect((struct scenario){leader_lines, "", NULL}, &f);
     report_metrics(to, &f);
-    report_overview(to, &f, 0);
+    struct problems list = health_check(&f);
+    report_overview(to, &f, &list, 0);
+    problems_free(&list);
     fclose(to);
     facts_free(&f);
     return text;
@@ -407,6 +468,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_health_rules),
+        cmocka_unit_test(test_a_faulty_disk_explains_a_lack_of_space),
+        cmocka_unit_test(test_counted_limits_warn_at_nine_tenths),
+        cmocka_unit_test(test_many_members_and_stores_give_a_clearable_warning),
         cmocka_unit_test(test_only_complete_voters_count_for_surviving),
         cmocka_unit_test(test_a_cluster_that_hangs_is_unavailable),
         cmocka_unit_test(test_a_member_that_lacks_data_degrades_the_cluster),

@@ -1,0 +1,55 @@
+/* recover_host.c - see recover_host.h. */
+#include "admin/recover/recover_host.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "admin/client/stores.h"
+#include "admin/setup/recovered.h"
+#include "io/store.h"
+
+static int find_meta(const char *dir)
+{
+    struct stat st;
+    return stat(machine_path(dir, "meta").text, &st) ? -errno : 0;
+}
+
+static int open_disk(struct survivor *s, struct buf *why)
+{
+    s->clock = io_clock(s->all->loop);
+    int err = s->read_only ? -EROFS : io_disk_open(s->all->loop, s->dir, &s->disk, why);
+    if (err != -EROFS && err != -EIO && err != -ENOSPC) return err;
+    s->read_only = true;
+    buf_clear(why);
+    return io_disk_inspect(s->all->loop, s->dir, &s->disk, why);
+}
+
+static void open_stores(struct survivor *s) { stores_open_recorded(s->all->loop, s->disk, &s->config.stores); }
+
+/* A disk's thread may still write from the log's buffers, so the disk is closed first. */
+static void close_survivor(struct survivor *s)
+{
+    if (s->disk) io_disk_close(s->disk);
+    stores_close(&s->config.stores, EXIT_FAILED);
+    if (s->log) log_close(s->log);
+    for (uint32_t i = 0; i < s->config.stores.n && !s->read_only; i++)
+        recovered_restore_owner(s->config.stores.dirs[i].path);
+    stores_free(&s->config.stores);
+    if (s->disk && !s->read_only) recovered_restore_owner(s->dir);
+}
+
+static void run_loop(void *loop) { io_loop_run(loop); }
+static void stop_loop(void *loop) { io_loop_stop(loop); }
+
+void recover_host_open(struct survivors *all)
+{
+    static const struct survivor_host host = {find_meta, open_disk, open_stores, close_survivor, run_loop, stop_loop};
+    *all = (struct survivors){.host = &host, .loop = io_loop_new()};
+    io_trace_fd(&all->trace, STDERR_FILENO, TRACE_ERROR);
+}
+
+void recover_host_close(struct survivors *all)
+{
+    survivors_close(all);
+    io_loop_free(all->loop);
+}
