@@ -1,0 +1,129 @@
+/* exception_stories.c - the cases of exceptions.h, and what still holds in them. */
+#include "tests/sim/laws/story.h"
+
+static struct change_intent removal_of(unsigned id) { return (struct change_intent){CHANGE_REMOVE, .leaves = id}; }
+
+/* The witness has kept copies of member 2's data, whose damage nobody knows of. A scrub repairs that later. */
+static void removal_cannot_know_of_unscrubbed_damage(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00www", 2, 0);
+    story_elect(w, 1);
+    sim_disk_capacity(story_machine(w, 5)->server->disk, 3 * LAWS_WRITTEN_MAX);
+    laws_switch_off(w, story_machine(w, 4));
+    story_cut_link(w, 2, 5);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_write(w, 2 * MIB);
+    laws_switch_on(w, story_machine(w, 4));
+    laws_sleep(w, 20000);
+    story_strike(w, 2, "has corrupt blocks");
+    story_strike(w, 2, "is switched off");
+    laws_require_success(w, removal_of(5));
+    REQUIRE(w, w->excused[EXCEPT_UNNOTICED_DAMAGE]);
+    laws_end_faults(w, UINT64_MAX);
+    laws_scrub(w);
+    story_end(w);
+}
+
+/* Member 4 loses its disk, and is removed while it is still fetching. Member 2 lacks the same data. */
+static void removal_does_not_wait_for_a_rebuild(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00000", KV_COPIES_ALL, 0);
+    struct laws_machine *m = story_machine(w, 4);
+    story_elect(w, 1);
+    story_strike(w, 2, "is switched off");
+    story_write(w, 3 * MIB);
+    sim_limit_machine(w->cluster->net, m->server->at, 256 * KIB, 256 * KIB);
+    REQUIRE(w, laws_inject_named(w, m, "gets an empty disk"));
+    while (laws_copy_on(w->files, m)->state != COPY_INTACT) {
+        REQUIRE(w, m->server->lost);
+        laws_sleep(w, LAWS_TICK_MS);
+    }
+    laws_require_success(w, removal_of(4));
+    REQUIRE(w, w->excused[EXCEPT_REBUILT_COPY]);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+/* A store of member 3 is away during a recovery, and the data directory that would recognize it is lost afterwards. */
+static struct laws *begin_with_a_former_store(uint64_t seed, const char *layout)
+{
+    struct laws *w = story_begin(seed, layout, 3, 2 * MIB);
+    story_elect(w, 1);
+    story_strike(w, 3, "has a store unmounted");
+    laws_recover_from(w, (struct band_members){.n = 3, .ids = {1, 2, 3}});
+    story_strike(w, 3, "gets an empty disk");
+    laws_end_faults(w, UINT64_MAX);
+    laws_check_repair(w);
+    laws_require_problem(w, LAW_REPAIR, PROBLEM_DISK_FAULTY, story_machine(w, 3));
+    return w;
+}
+
+static void only_store_of_a_former_cluster_is_reported(uint64_t seed)
+{
+    struct laws *w = begin_with_a_former_store(seed, "001");
+    REQUIRE(w, w->excused[EXCEPT_FORMER_CLUSTER]);
+    story_end(w);
+}
+
+static void second_store_replaces_one_of_a_former_cluster(uint64_t seed)
+{
+    struct laws *w = begin_with_a_former_store(seed, "002");
+    REQUIRE(w, !w->excused[EXCEPT_FORMER_CLUSTER]);
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 3);
+    story_end(w);
+}
+
+/* The second of two members has no vote, so the first keeps its quorum without the link. */
+static void copy_without_a_route_returns_with_its_link(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0", 1, 0);
+    laws_provision(w, story_machine(w, 2), false);
+    laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = 2});
+    story_write(w, 3 * MIB);
+    laws_sleep(w, 20000);
+    while (!laws_inject_named(w, story_machine(w, 2), "is cut from one member")) continue;
+    laws_try_reads(w);
+    REQUIRE(w, w->excused[EXCEPT_NO_ROUTE]);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+/* While the full member runs, writes fail, but the files can be read. */
+static void witnesses_cannot_replace_the_only_storage_member(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0ww", 1, MIB);
+    story_strike(w, 1, "has its system disk filled by another program");
+    laws_try_without_faulty(w, FILE_BYTES);
+    REQUIRE(w, w->excused[EXCEPT_ONLY_WITNESSES]);
+    laws_try_reads(w);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+/* With a minimum of two copies, the witness fills up in place of member 2. The last snapshot of the deleted files
+ * expires 40 seconds after the trial has begun, when that member is off. */
+static void expiring_snapshot_ends_a_shortage(uint64_t seed)
+{
+    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 600};
+    struct laws *w = story_begin(seed, "00w", 2, 0);
+    story_elect(w, 1);
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_write(w, MIB);
+    story_strike(w, 2, "has its system disk filled by another program");
+    for (unsigned refused = 0; refused < 60; laws_sleep(w, 1000)) refused = laws_write(w, FILE_BYTES) ? refused + 1 : 0;
+    laws_schedule_snapshots(w);
+    laws_sleep(w, 22000 - laws_now(w) % 10000);
+    while (w->nfiles) laws_delete(w, w->files);
+    laws_sleep(w, 160000);
+    laws_try_without_faulty(w, FILE_BYTES);
+    REQUIRE(w, w->excused[EXCEPT_SPACE_FREED] && laws_write(w, FILE_BYTES) == 0);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+const struct story exception_stories[] = {
+    {STORY(removal_cannot_know_of_unscrubbed_damage)},   {STORY(removal_does_not_wait_for_a_rebuild)},
+    {STORY(only_store_of_a_former_cluster_is_reported)}, {STORY(second_store_replaces_one_of_a_former_cluster)},
+    {STORY(copy_without_a_route_returns_with_its_link)}, {STORY(witnesses_cannot_replace_the_only_storage_member)},
+    {STORY(expiring_snapshot_ends_a_shortage)},          {0},
+};
