@@ -41,6 +41,13 @@ void sim_bands_destroyed(const struct sim_server *s)
 
 /* ---- the committed state ---- */
 
+void sim_bands_forked(struct sim_cluster *c)
+{
+    kv__store_free(c->bands->store);
+    c->bands->store = NULL;
+    c->bands->applied = 0;
+}
+
 static const struct kv__store *newest(struct sim_cluster *c)
 {
     struct sim_bands *k = c->bands;
@@ -63,8 +70,7 @@ static void collect(void *ctx, uint32_t off, uint32_t len)
     data_ranges_push(&x->ranges, x->index, off, len);
 }
 
-/* The caller frees `v`. */
-static struct ranges live_ranges(struct sim_cluster *c, uint64_t first, uint64_t last)
+struct ranges sim_bands_live(struct sim_cluster *c, uint64_t first, uint64_t last)
 {
     const struct kv__store *st = newest(c);
     struct collecting x = {0};
@@ -79,13 +85,13 @@ struct ranges sim_bands_unsettled(struct sim_cluster *c, uint64_t index)
 {
     struct band b;
     bool kept = kv__band_from(newest(c)->map, index, &b) && b.first <= index && b.keepers.n;
-    return kept ? (struct ranges){0} : live_ranges(c, index, index);
+    return kept ? (struct ranges){0} : sim_bands_live(c, index, index);
 }
 
 /* Returns how many of the ranges in these entries a running server has, and how many there are. */
 static size_t count_stored(const struct sim_server *s, uint64_t first, uint64_t last, size_t *all)
 {
-    struct ranges live = live_ranges(s->cluster, first, last);
+    struct ranges live = sim_bands_live(s->cluster, first, last);
     size_t stored = 0;
     for (size_t i = 0; i < live.n; i++) stored += log_has(s->node->log, live.v[i].index, live.v[i].off, live.v[i].n);
     *all = live.n;
@@ -135,7 +141,7 @@ void sim_check_claim(const struct sim_server *s, const struct band_claim *claim)
     if (b.last != claim->last || b.generation != claim->generation) return;
     if (claim->holding == BAND_EXCUSED && c->opt.loses_bands) return;
     snprintf(event, sizeof event, "server %u confirms band %" PRIu64, s->at + 1, b.last);
-    struct ranges live = live_ranges(c, b.first, b.last);
+    struct ranges live = sim_bands_live(c, b.first, b.last);
     check_durable(s, b.generation, &live, event);
     c->bands->counts.confirmations += live.n > 0;
     free(live.v);
@@ -162,7 +168,7 @@ void sim_check_drop(const struct sim_server *s, uint64_t first, uint64_t last)
     struct band b;
     size_t all;
     if (s->gate.shut || !count_stored(s, first, last, &all)) return;
-    struct ranges live = live_ranges(c, first, last);
+    struct ranges live = sim_bands_live(c, first, last);
     if (!kv__band_from(newest(c)->map, live.v[0].index, &b) || b.first > live.v[0].index ||
         b.last < live.v[live.n - 1].index)
         sim_fail(c, "server %u drops entries %" PRIu64 " to %" PRIu64 ", which are in no band", s->at + 1, first, last);
@@ -186,6 +192,8 @@ bool sim_bands_can_spare(const struct sim_server *s)
     const struct sim_cluster *c = s->cluster;
     unsigned damaged = 1;
     if (!c->opt.copies) return true;
+    if (c->opt.placement.copies && kv__copies_load(newest(s->cluster)->map).min < c->opt.copies)
+        sim_fail(s->cluster, "the faults assume a minimum of %u copies, which the run has not set", c->opt.copies);
     for (const struct sim_server *other = c->servers; other < c->servers + c->opt.n; other++)
         damaged += other != s && is_damaged(other);
     return damaged < c->opt.copies;
@@ -210,6 +218,8 @@ static const char *fault_of(const struct sim_server *s, const struct band *b)
         if (band_holding_of(b, s->at + 1) != BAND_COMPLETE) return "has not confirmed";
         return s->suspect || has_all(s, b) ? NULL : "lacks data of";
     }
+    if (kv__member_flags(newest(s->cluster)->map, s->at + 1) & MEMBER_DRAINING)
+        return NULL; /* Its successor may die. */
     if (drain_lowers_copies(s->cluster, b)) return NULL;
     return count_stored(s, b->first, min_u64(b->last, log_first(s->node->log) - 1), &all) ? "has a surplus copy of"
                                                                                           : NULL;

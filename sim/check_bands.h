@@ -16,6 +16,7 @@ struct sim_band_counts {
 
 struct sim_bands *sim_bands_new(struct sim_cluster *c);
 void sim_bands_free(struct sim_bands *k);
+void sim_bands_forked(struct sim_cluster *c); /* Committed entries have been lost. */
 struct sim_band_counts sim_bands_counts(const struct sim_cluster *c);
 
 /* A confirming server has the assignment and the band's data durably. */
@@ -25,6 +26,8 @@ void sim_check_drop(const struct sim_server *s, uint64_t first, uint64_t last);
 
 /* Returns the live ranges of an applied entry, or none if its band has keepers. The caller frees `v`. */
 struct ranges sim_bands_unsettled(struct sim_cluster *c, uint64_t index);
+/* Returns all live ranges of these committed entries. The caller frees `v`. */
+struct ranges sim_bands_live(struct sim_cluster *c, uint64_t first, uint64_t last);
 
 void sim_bands_destroyed(const struct sim_server *s); /* It has lost a disk. */
 /* Returns whether every band keeps a good copy if this server is damaged too. */

@@ -40,7 +40,8 @@ struct seen {
 struct sim_checks {
     struct sim_cluster *cluster;
     struct seen seen[SIM_SERVERS_MAX];
-    uint8_t *leader_of;         /* by term: id, 0: none yet */
+    uint8_t *leader_of;         /* by term, from first_term: id, 0: none yet */
+    uint64_t first_term;
     uint64_t leaders, top_term; /* the highest that had one */
     struct slot *slots;         /* by index */
     uint64_t last, committed, cap;
@@ -74,9 +75,32 @@ static struct version *version_of(struct slot *at, uint64_t term)
 
 static uint64_t hash_of(const struct log_entry *e) { return e->data ? hash64(e->kind, e->data->p, e->data->n) : e->kind; }
 
-void sim_checks_appended_offline(struct sim_checks *k, const struct log_entry *e)
+/* Returns the last entry up to which the log has not replaced a committed one. */
+static uint64_t last_unchanged(struct sim_checks *k, const struct log *log)
 {
-    *version_of(slot(k, e->index), e->term) = (struct version){.term = e->term, .hash = hash_of(e)};
+    uint64_t index = log_first(log);
+    while (index <= k->committed && log_term_of(log, index) == slot(k, index)->committed) index++;
+    return index - 1;
+}
+
+uint64_t sim_checks_forked(struct sim_checks *k, struct log *log, const struct kv_fork *fork)
+{
+    uint64_t kept = last_unchanged(k, log);
+    struct log_entry e;
+    for (uint64_t index = kept + 1; index < k->cap; index++) {
+        blob_unref(k->slots[index].applied.data);
+        k->slots[index] = (struct slot){.first = k->slots[index].first};
+    }
+    for (uint64_t index = fork->last + 1; index <= log_last(log); index++) {
+        check(log_cached(log, index, &e) && e.term == fork->next_term);
+        *version_of(slot(k, index), e.term) = (struct version){.term = e.term, .hash = hash_of(&e)};
+    }
+    k->last = min_u64(k->last, kept);
+    k->committed = min_u64(k->committed, log_last(log));
+    k->first_term = fork->next_term;
+    memset(k->leader_of, 0, TERMS_MAX);
+    sim_bands_forked(k->cluster);
+    return kept;
 }
 
 static struct slice proposed(struct sim_checks *k, uint64_t index, uint64_t term)
@@ -185,8 +209,8 @@ static void check_leader(struct sim_checks *k, const struct raft *r)
 {
     struct sim_cluster *c = k->cluster;
     uint64_t term = r->hard.term, id = r->config.id;
-    if (term >= TERMS_MAX) sim_fail(c, "term %llu: too many elections", ULL(term));
-    uint8_t *who = &k->leader_of[term];
+    if (term - k->first_term >= TERMS_MAX) sim_fail(c, "term %llu: too many elections", ULL(term));
+    uint8_t *who = &k->leader_of[term - k->first_term];
     if (*who == id) return;
     if (*who) sim_fail(c, "two leaders of term %llu: %u and %llu", ULL(term), *who, ULL(id));
     *who = (uint8_t)id;

@@ -26,7 +26,9 @@ void sim_checks_free(struct sim_checks *k);
 const struct node_watch *sim_checks_watch(struct sim_checks *k, struct sim_server *s);
 /* A server has just recovered: its log matches all others, too; what it holds for certain is what was committed. */
 void sim_checks_recovered(struct sim_checks *k, const struct sim_server *s);
-void sim_checks_appended_offline(struct sim_checks *k, const struct log_entry *e); /* in a new term, as `recover` does */
+/* `recover` has continued this log, and no server is running. Forgets the committed entries that the log lacks, and
+ * returns the last one that remains. */
+uint64_t sim_checks_forked(struct sim_checks *k, struct log *log, const struct kv_fork *fork);
 void sim_checks_ended(struct sim_checks *k, struct sim_server *s);
 void sim_checks_wiped(struct sim_checks *k, struct sim_server *s);
 

@@ -272,6 +272,7 @@ static void vary(const struct sim_server *s, struct node_config *nc)
     nc->log.trail_bytes = one_of(&r, 4, 32, 256) * KIB;
     nc->log.compact_live_percent = (uint32_t)one_of(&r, 10, 50, 90);
     nc->log.compact_slack_bytes = one_of(&r, 1, 64 * KIB, MIB);
+    nc->log.zero_ahead_bytes = (uint32_t)one_of(&r, 0, 16 * KIB, LOG_ZERO_AHEAD_BYTES);
 }
 
 static struct node_config config_of(struct sim_server *s)
@@ -297,6 +298,13 @@ static struct node_config config_of(struct sim_server *s)
     return nc;
 }
 
+static struct kv_memory measure_memory(void *server, unsigned local)
+{
+    const struct sim_server *s = server;
+    uint64_t used = s->memory_overhead + (s->kv ? omap_bytes(kv_server_map(s->kv)) : 0);
+    return (struct kv_memory){s->memory_limit, used, s->memory_limit - min_u64(s->memory_limit, used)};
+}
+
 static int bring_up(struct sim_server *s, struct buf *why)
 {
     struct sim_cluster *c = s->cluster;
@@ -309,6 +317,8 @@ static int bring_up(struct sim_server *s, struct buf *why)
     }
     struct kv_server_config kc = {.listen = s->addr, .node = nc, .trace = &s->trace, .fatal = on_fatal, .fatal_arg = s};
     kc.defrag = c->opt.defrag;
+    kc.memory = measure_memory;
+    kc.memory_arg = s;
     kc.hash = weak_hash;
     kc.manual_bands = c->opt.copies && !c->opt.placement.copies;
     kc.band_bytes = c->opt.placement.copies ? BAND_BYTES : 0;

@@ -80,6 +80,8 @@ struct sim_server {
     bool stopping; /* cleanly */
     uint64_t crash_in; /* calls of the doors until it dies; 0: it does not */
     enum sim_death crash_how;
+    uint64_t memory_limit;    /* 0: none */
+    uint64_t memory_overhead; /* what it uses besides its map */
     uint64_t apply_ns; /* that each command takes to be applied */
     uint64_t last_received; /* requests of peers that it got in this incarnation */
 };

@@ -40,13 +40,15 @@ struct image {
     size_t at;
 };
 
-static void *sm_snap_begin(void *arg)
+static struct image *image_of(const struct numbers *l)
 {
-    struct integers *m = arg;
     struct image *im = xcalloc(1, sizeof *im);
-    for (size_t i = 0; i < m->now.n; i++) add(&im->l, m->now.v[i]);
+    for (size_t i = 0; i < l->n; i++) add(&im->l, l->v[i]);
     return im;
 }
+
+static void *sm_snap_begin(void *arg) { return image_of(&((struct integers *)arg)->now); }
+static void *sm_snap_copy(const void *snap) { return image_of(&((const struct image *)snap)->l); }
 
 static int sm_snap_next(void *snap, struct buf *block)
 {
@@ -115,6 +117,7 @@ struct node_sm integers_sm(struct integers *m)
                             .applied = sm_applied,
                             .snap_begin = sm_snap_begin,
                             .snap_next = sm_snap_next,
+                            .snap_copy = sm_snap_copy,
                             .snap_end = sm_snap_end,
                             .restore_begin = sm_restore_begin,
                             .restore_block = sm_restore_block,

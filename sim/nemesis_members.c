@@ -95,13 +95,21 @@ static unsigned others_that_take_data(const struct kv_copies_status *status, uin
     return count;
 }
 
+/* node_change() bypasses the server's check for last copies, as --force does. */
+static bool leader_permits_removal(struct sim_server *leader, uint64_t id)
+{
+    struct buf why = {0};
+    bool allowed = !leader->gate.shut && leader->kv->leading && kv__place_may_remove(leader->kv->place, id, false, &why) == 0;
+    buf_free(&why);
+    return allowed;
+}
+
 /* Starts the member's drain, and returns true once it may be removed. With a minimum of one copy no disk is destroyed,
  * so the leader's check for last copies must be enough without a drain. */
 static bool has_drained(struct sim_nemesis *m, struct sim_server *leader, uint64_t id)
 {
     struct kv_server *kv = leader->kv;
     struct kv_copies_status status;
-    struct buf why = {0};
     if (leader->gate.shut || !kv->leading || kv->store->level < LEVEL_0_4) return false;
     kv__place_status(kv->place, &status);
     const struct kv_member_copies *member = kv_copies_member(&status, id);
@@ -113,9 +121,7 @@ static bool has_drained(struct sim_nemesis *m, struct sim_server *leader, uint64
         kv__propose_own(kv, &op);
         return false;
     }
-    bool allowed = (skips_drain || !member->held_bytes) && kv__place_may_remove(kv->place, id, false, &why) == 0;
-    buf_free(&why);
-    return allowed;
+    return skips_drain || !member->held_bytes;
 }
 
 /* Returns a member that is draining, or else `otherwise`. */
@@ -138,6 +144,7 @@ static bool ask(struct sim_nemesis *m, unsigned l, unsigned i, unsigned keep)
     if (change.what == NODE_CHANGE_REMOVE && voters_of(ms) <= keep) return false;
     if (!affordable(m, ms, &change)) return false;
     if (change.what == NODE_CHANGE_REMOVE && m->drains && !has_drained(m, &c->servers[l], i + 1)) return false;
+    if (change.what == NODE_CHANGE_REMOVE && c->opt.placement.copies && !leader_permits_removal(&c->servers[l], i + 1)) return false;
     memcpy(change.addr, c->servers[i].addr, sizeof c->servers[i].addr);
     static const char *const verbs[] = {"", "added", "promoted", "removed"};
     bool taken = node_change(c->servers[l].node, &change, &why) > 0;

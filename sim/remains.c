@@ -18,15 +18,20 @@ static struct sim_disk *after_power_cut(const struct sim_disk *disk, struct cloc
 
 static void ignore_failure(void *arg, int err, const char *what) {}
 
+void sim_remains_copy(struct sim_remains *r, const struct sim_server *s)
+{
+    *r = (struct sim_remains){.world = sim_world_new(0)};
+    r->disk = after_power_cut(s->disk, sim_clock(r->world, 0));
+    r->stores = sim_stores_copy(s->stores, sim_clock(r->world, 0), after_power_cut);
+}
+
 void sim_remains_open(struct sim_remains *r, const struct sim_server *s)
 {
     struct log_config config = s->cluster->opt.node.log;
     struct log_recovered recovered;
     struct buf why = {0};
-    r->world = sim_world_new(0);
+    sim_remains_copy(r, s);
     struct clock *clock = sim_clock(r->world, 0);
-    r->disk = after_power_cut(s->disk, clock);
-    r->stores = sim_stores_copy(s->stores, clock, after_power_cut);
     sim_stores_configure(r->stores, &config.stores);
     config.stores.inspect = true;
     config.node_id = s->at + 1;
@@ -51,10 +56,10 @@ int sim_remains_read(struct sim_remains *r, struct node_range range, uint8_t *ou
 
 void sim_remains_close(struct sim_remains *r)
 {
-    sim_kill(r->world, 0);
+    if (sim_alive(r->world, 0)) sim_kill(r->world, 0);
     sim_disk_kill(r->disk);
     sim_stores_end(r->stores, false);
-    log_close(r->log);
+    if (r->log) log_close(r->log);
     sim_stores_free(r->stores);
     sim_disk_free(r->disk);
     sim_world_free(r->world);

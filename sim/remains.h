@@ -12,6 +12,7 @@ struct sim_remains {
     struct log *log;
 };
 
+void sim_remains_copy(struct sim_remains *r, const struct sim_server *s); /* without opening the log */
 void sim_remains_open(struct sim_remains *r, const struct sim_server *s);
 int sim_remains_read(struct sim_remains *r, struct node_range range, uint8_t *out);
 void sim_remains_close(struct sim_remains *r);

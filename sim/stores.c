@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "raft/log/store_change.h"
 #include "sim/nemesis_priv.h"
 
 #define PAUSE_MS 1500u
@@ -88,6 +89,14 @@ static void repair(struct sim_stores *stores, unsigned i)
     sim_store_touch(&stores->places[i], LOG_STORE_NEW);
 }
 
+/* A node may write a segment to a store that has just been emptied. If it then loses its data directory, it refuses
+ * that store until the files are moved aside. */
+static void repair_or_replace(struct sim_stores *stores, unsigned i)
+{
+    if (!sim_disk_size(stores->disks[i], LOG_STORE_MARKER)) sim_disk_empty(stores->disks[i]);
+    repair(stores, i);
+}
+
 static const char *damage(struct sim_store_faults *f, struct sim_stores *stores, unsigned i)
 {
     struct sim_disk *disk = stores->disks[i];
@@ -149,7 +158,7 @@ void sim_store_faults_stop(struct sim_store_faults *f)
     struct sim_cluster *c = f->nemesis->cluster;
     sim_cancel(c->world, &f->next);
     for (struct sim_server *s = c->servers; s < c->servers + c->opt.n && s->stores; s++)
-        for (unsigned i = 0; i < s->stores->n; i++) repair(s->stores, i);
+        for (unsigned i = 0; i < s->stores->n; i++) repair_or_replace(s->stores, i);
 }
 
 void sim_stores_check(struct sim_cluster *c)

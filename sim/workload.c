@@ -17,6 +17,7 @@
 #define INOS        48u
 #define KEYS        12u
 #define LOGS        3u
+#define UNHEARD_NS  (6 * NS_PER_S) /* A leader goes by the last report of a silent member for so long. */
 
 struct call {
     struct kv_call call;
@@ -55,6 +56,7 @@ struct sim_load {
     uint64_t dirs[8];
     uint32_t snapshots[4]; /* ids of snapshots created lately */
     uint64_t answered;
+    uint64_t unheard_at[SIM_SERVERS_MAX]; /* when the leader last lacked the report that ends a shortage */
     struct trace trace;
 };
 
@@ -477,12 +479,27 @@ static void learn(struct sim_load *l, const struct sim_record *r, const struct k
         learn_file(l, ino, reply->attr.size);
 }
 
+/* Returns until when the server was short of space, as far as the leader can know. */
+static uint64_t seems_short_until(struct sim_load *l, unsigned i)
+{
+    const struct sim_cluster *c = l->cluster;
+    uint64_t until = c->servers[i].short_until, now = sim_now(c->world);
+    bool is_recent = until && until <= now && now - until <= UNHEARD_NS;
+    for (const struct sim_server *s = c->servers; is_recent && s < c->servers + c->opt.n; s++) {
+        struct node_status status;
+        if (!s->node || node_member_report(s->node, i + 1)) continue;
+        node_status(s->node, &status);
+        if (status.raft.role == RAFT_LEADER) l->unheard_at[i] = now;
+    }
+    return max_u64(until, l->unheard_at[i]);
+}
+
 /* Lack of space is the one refusal that the log does not explain (check_reasons.c). */
-static void check_space(const struct sim_load *l, const struct sim_record *r)
+static void check_space(struct sim_load *l, const struct sim_record *r)
 {
     if (l->cluster->opt.placement.min > 1) return; /* Too few members may have been reachable. */
     for (unsigned i = 0; i < l->cluster->opt.n; i++) {
-        uint64_t until = l->cluster->servers[i].short_until;
+        uint64_t until = seems_short_until(l, i);
         if (until && until + min_u64(SIM_OLD_WORD_NS, UINT64_MAX - until) >= r->invoked) return;
     }
     sim_fail(l->cluster, "client %u: %s is refused for lack of space, but no disk was full", r->client,

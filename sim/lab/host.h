@@ -93,7 +93,6 @@ void host_clerk_end(struct host *h, unsigned k);
 
 struct host_figures {
     bool leads;
-    uint64_t term;
     uint64_t log_bytes;      /* of the live log, behind the newest checkpoint */
     uint64_t snapshot_bytes; /* of that checkpoint's blocks; 0: there is none */
     uint64_t installed;      /* snapshots it got from others, in its present life */

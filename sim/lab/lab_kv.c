@@ -260,7 +260,6 @@ static struct host_figures sizes(struct kvlab *l, unsigned servers)
     struct host_figures f, most = {0};
     for (unsigned i = 0; i < servers; i++) {
         host_figures(l->h, i, &f);
-        most.term = max_u64(most.term, f.term);
         most.log_bytes = max_u64(most.log_bytes, f.log_bytes);
         most.snapshot_bytes = max_u64(most.snapshot_bytes, f.snapshot_bytes);
     }
@@ -451,8 +450,6 @@ static void snapshot_small(const struct lab_test *t, uint64_t seed)
     struct kvlab l;
     begin(&l, t, seed, 3);
     struct clerk *c = clerk_new(&l);
-    expect(c, "x", "");
-    uint64_t first_term = sizes(&l, l.n).term;
     for (unsigned i = 0; i < 200; i++) {
         put(c, "x", "0");
         expect(c, "x", "0");
@@ -461,9 +458,7 @@ static void snapshot_small(const struct lab_test *t, uint64_t seed)
     }
     check_log_size(&l, l.n);
     struct host_figures f = sizes(&l, l.n);
-    /* A busy machine can cause an election, which the scenario does not have. The checkpoint records its term and era. */
-    enum { ELECTION_BYTES = 40 };
-    if (f.snapshot_bytes > 500 + (f.term - first_term) * ELECTION_BYTES)
+    if (f.snapshot_bytes > 500)
         host_fail(l.h, "the snapshot is too large: %llu bytes", (unsigned long long)f.snapshot_bytes);
     end(&l);
 }

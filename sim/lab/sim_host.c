@@ -262,7 +262,6 @@ void host_figures(struct host *h, unsigned i, struct host_figures *out)
     if (!host_up(h, i)) return;
     sim_status(h->c, i, &st);
     *out = (struct host_figures){.leads = st.raft.role == RAFT_LEADER,
-                                 .term = st.raft.term,
                                  .log_bytes = st.log.log_bytes,
                                  .snapshot_bytes = st.log.checkpoint_bytes,
                                  .installed = st.snapshots_installed};

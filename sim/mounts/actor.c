@@ -93,7 +93,7 @@ static bool kernel_answers(struct actor *a, const struct kv_op *op, struct event
     if (op->code != KV_LOOKUP) return false;
     const struct kernel_name *name = slot_for(a, (struct loans_name){op->ino, op->name});
     if (now >= name->until || name->at.dir != op->ino || !slice_eq(name->at.name, op->name)) return false;
-    if (!has_attr && !loans_admit(cache_loans(a->cache), op->ino)) return false;
+    if (!has_attr && !loans_admit(cache_loans(a->cache), op->ino, loans_now(cache_loans(a->cache)))) return false;
     event->name_only = true;
     event->status = name->ino ? 0 : -ENOENT;
     event->digest = name->ino;

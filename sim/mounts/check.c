@@ -156,6 +156,11 @@ static struct slice split_write(struct checker *k, struct kv_op *merged, const s
 {
     struct kv_op op = sim__decoded(buf_slice(&e->op));
     bool copies = op.code == KV_COPY_RANGE;
+    uint64_t start = copies ? op.off2 : e->off;
+    for (; !(merged->flags & KV_AT_END) && merged->off < start && merged->data.n; merged->off++) {
+        if (merged->data.p[0]) sim__reject(k->world, e, "a merged write has data in a hole");
+        merged->data = slice_sub(merged->data, 1, merged->data.n - 1);
+    }
     struct slice part = slice_of(merged->data.p, min_u64(copies ? e->off : op.data.n, merged->data.n));
     bool in_place = merged->flags & KV_AT_END ? op.flags & KV_AT_END : merged->off == e->off;
     if (!copies && (op.code != KV_WRITE || op.ino != merged->ino || !in_place || !slice_eq(part, op.data)))

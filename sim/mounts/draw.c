@@ -187,9 +187,10 @@ void sim__learn(struct actor *a, const struct kv_op *op, const struct kv_reply *
     if (op->code == KV_VOLUME_CREATE && (reply->status == 0 || reply->status == -EEXIST))
         a->world->volume_exists = true;
     if (reply->status < 0) return;
+    uint64_t skipped = op->data.n % 4 == 3 ? 5 : 0; /* leaves a tiny hole, or old data */
     if (op->code == KV_WRITE)
         a->next_write =
-            (struct kv_op){.code = KV_WRITE, .ino = op->ino, .off = op->off + op->data.n, .flags = op->flags};
+            (struct kv_op){.code = KV_WRITE, .ino = op->ino, .off = op->off + op->data.n + skipped, .flags = op->flags};
     if (op->code == KV_READDIR && (op->ino == FS_ROOT_INO || op->ino == a->foreign)) learn_foreign(a, reply->data);
     if (op->code != KV_LOOKUP && op->code != KV_CREATE && op->code != KV_MKNOD) return;
     if (op->ino == FS_ROOT_INO) a->top = reply->attr.ino;

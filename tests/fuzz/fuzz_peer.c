@@ -83,6 +83,8 @@ static int sm_snap_next(void *snap, struct buf *block)
     return 1;
 }
 
+static void *sm_snap_copy(const void *snap) { return memcpy(xmalloc(sizeof(struct image)), snap, sizeof(struct image)); }
+
 static void sm_snap_end(void *snap) { free(snap); }
 static void sm_restore_begin(void *arg) { ((struct play *)arg)->restoring = 1; }
 static void sm_restore_cancel(void *arg) { ((struct play *)arg)->restoring = 0; }
@@ -210,6 +212,7 @@ static int start(struct play *y)
                          .applied = sm_applied,
                          .snap_begin = sm_snap_begin,
                          .snap_next = sm_snap_next,
+                         .snap_copy = sm_snap_copy,
                          .snap_end = sm_snap_end,
                          .restore_begin = sm_restore_begin,
                          .restore_block = sm_restore_block,

@@ -259,7 +259,6 @@ void host_figures(struct host *h, unsigned i, struct host_figures *out)
     put_u8(&text, 0);
     const char *t = (const char *)text.p, *role = field(t, "role");
     *out = (struct host_figures){.leads = role && strncmp(role, "leader\n", 7) == 0,
-                                 .term = number(h, t, "term"),
                                  .log_bytes = number(h, t, "log_replay_bytes"),
                                  .snapshot_bytes = number(h, t, "checkpoint_bytes"),
                                  .installed = number(h, t, "snapshots_installed")};

@@ -24,7 +24,8 @@ COPIED = [n for n in sorted(os.listdir(TOP)) if not n.startswith((".", "build"))
           not any(os.path.exists(os.path.join(TOP, n, sign)) for sign in ("build.ninja", "mnt"))]
 
 # What says that a check, an assertion or a checker spoke, and what it said.
-SPOKE = [r"^--- FAILED at .*", r"check failed.*", r"^VIOLATION.*", r"^seed \d+ at \d+ us: .*", r"^\[  ERROR   \] --- .*"]
+SPOKE = [r"^--- FAILED at .*", r"check failed.*", r"^VIOLATION.*", r"^seed \d+ at \d+ us: .*", r"^\[  ERROR   \] --- .*",
+         r"^Could not run test: .*"]
 
 
 def sync_file(source, target):

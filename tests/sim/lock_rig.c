@@ -2,6 +2,7 @@
 #include "tests/sim/lock_rig.h"
 
 #include "kv/lock/rows.h"
+#include "kv/store/dormant.h"
 
 static void send_change(void *arg, struct kv_call *call)
 {
@@ -11,8 +12,15 @@ static void send_change(void *arg, struct kv_call *call)
 }
 
 static void cancel_change(void *arg, struct kv_call *call) { kv_cancel(((struct rig_mount *)arg)->client, call); }
+static uint64_t backlog(void *arg, uint64_t time) { return ((struct rig_mount *)arg)->backlog; }
 static void on_confirmed(void *arg) {}
 static void on_lock_lost(void *arg, uint32_t pid, uint64_t handle) { ((struct rig_mount *)arg)->holders_fenced++; }
+
+static void on_database_refused(void *arg, uint64_t ino, struct slice holder)
+{
+    check(slice_eq(holder, slice_str("mount")));
+    ((struct rig_mount *)arg)->databases_refused++;
+}
 
 static uint64_t track(void *arg, const struct kv_held_lock *held)
 {
@@ -61,6 +69,8 @@ static void start_mount(struct sim_cluster *c, struct rig_mount *mount, bool suc
                                                           .cancel = cancel_change,
                                                           .confirmed = on_confirmed,
                                                           .lost = on_lock_lost,
+                                                          .backlog = backlog,
+                                                          .database_refused = on_database_refused,
                                                           .track = track,
                                                           .untrack = untrack,
                                                           .arg = mount});
@@ -156,6 +166,13 @@ void rig_cut_off(struct rig *rig, unsigned mount, bool on)
         sim_cut(rig->cluster->net, server, rig->mounts[mount].process, on);
         sim_cut(rig->cluster->net, rig->mounts[mount].process, server, on);
     }
+}
+
+bool rig_is_dormant(const struct rig *rig, unsigned mount)
+{
+    int leader = sim_leader(rig->cluster);
+    check(leader >= 0);
+    return kv__is_dormant(kv_server_map(rig->cluster->servers[leader].kv), rig->mounts[mount].published.session);
 }
 
 bool rig_has_lock_rows(const struct rig *rig)

@@ -18,6 +18,8 @@ struct rig_mount {
     unsigned sessions_lost;
     unsigned fences; /* times that the mount lost locks or crashed */
     unsigned holders_fenced;
+    unsigned databases_refused;
+    uint64_t backlog; /* reads and writes that delay the report of a close */
     /* The ledger, which a dying process no longer changes. An entry of `tracked` is free if its inode is 0. */
     struct kv_published published;
     struct kv_held_lock tracked[RIG_TRACKED];
@@ -43,5 +45,6 @@ void rig_pause(struct rig *rig, unsigned mount, bool on);
 void rig_cut_off(struct rig *rig, unsigned mount, bool on);
 /* Returns whether the leader's map has a lock table or an index row for one. */
 bool rig_has_lock_rows(const struct rig *rig);
+bool rig_is_dormant(const struct rig *rig, unsigned mount);
 
 #endif

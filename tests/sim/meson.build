@@ -44,7 +44,7 @@ test('sim-reserve', executable('test_sim_reserve', 'test_sim_reserve.c', 'cache_
   suite: 'unit', timeout: 600)
 test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['optimized', 'slow'], timeout: 600)
-foreach name : ['scans', 'writeback', 'writeback_timing']
+foreach name : ['scans', 'turns', 'writeback', 'writeback_timing']
   test('sim-' + name.replace('_', '-'),
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
     suite: 'unit', timeout: 600)
@@ -53,6 +53,10 @@ test('sim-snapshots',
   executable('test_sim_snapshots', 'test_sim_snapshots.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-volumes', executable('test_sim_volumes', 'test_sim_volumes.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
+test('sim-quotas', executable('test_sim_quotas', 'test_sim_quotas.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
+test('sim-memory', executable('test_sim_memory', 'test_sim_memory.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-orphans', executable('test_sim_orphans', 'test_sim_orphans.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)

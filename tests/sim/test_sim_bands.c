@@ -384,7 +384,7 @@ static void restart_keeps_a_confirmed_copy(uint64_t seed)
 {
     start(seed, "a restart keeps a confirmed copy", 3);
     uint64_t band = new_band('v', "2");
-    server(3)->node->ckpt_retry_at = UINT64_MAX;
+    server(3)->node->ckpt.retry_at = UINT64_MAX;
     put_values('w', 2); /* The replay has to read these from disk. */
     reassign(band, "3");
     AWAIT(is_settled(band) && stored_bytes(2, band) == 0);
@@ -424,13 +424,13 @@ static void lost_confirmation_settles_nothing(uint64_t seed)
     reassign(band, "34");
     AWAIT(has_confirmed(band, 3));
     scene_wipe(cluster, 2);
-    server(3)->node->in_pause_until = UINT64_MAX; /* It gets no snapshot yet. */
+    server(3)->node->offers.pause_until = UINT64_MAX; /* It gets no snapshot yet. */
     sim_sleep(cluster, 1000);
     restart(4);
     AWAIT(stored_bytes(4, band) == BAND_BYTES);
     sim_sleep(cluster, 2000);
     assert_int_equal(stored_bytes(2, band), BAND_BYTES);
-    server(3)->node->in_pause_until = 0;
+    server(3)->node->offers.pause_until = 0;
     finish();
 }
 

@@ -1,5 +1,6 @@
 /* The promises of docs/CACHING.md, one scenario each, in virtual time. A call that takes no time was answered locally.
  */
+#include "cache/searches.h"
 #include "tests/sim/cache_rig.h"
 
 #include <stdio.h>
@@ -135,7 +136,7 @@ static uint64_t borrow(struct party *p, const char *name)
     return p->name_lent_ns;
 }
 
-static bool root_is_open(struct party *p) { return loans_admit(cache_loans(p->cache), FS_ROOT_INO); }
+static bool root_is_open(struct party *p) { return loans_admit(cache_loans(p->cache), FS_ROOT_INO, 0); }
 
 static void a_rename_closes_the_gate_instead_of_waiting(void **state)
 {
@@ -168,17 +169,35 @@ static void only_a_quiet_directory_lends_files_and_absent_names(void **state)
     rig_make(&r.a, FS_ROOT_INO, "g", S_IFREG);
     assert_int_equal(borrow(&r.a, "d"), LOANS_SHORT_NS);
     assert_int_equal(borrow(&r.a, "f"), 0);
-    assert_int_equal(borrow(&r.a, "absent"), 0);
+    for (unsigned i = 0; i < SEARCH_REPEATS; i++) assert_int_equal(borrow(&r.a, "absent"), 0);
     sim_sleep(r.cluster, 1100);
     assert_int_equal(borrow(&r.a, "f"), LOANS_SHORT_NS);
+    for (unsigned i = 1; i < SEARCH_REPEATS; i++) assert_int_equal(borrow(&r.a, "absent"), 0);
     for (unsigned i = 1; i <= 20; i++) assert_int_equal(borrow(&r.a, "absent"), LOANS_SHORT_NS);
     sim_sleep(r.cluster, 30000);
     rig_warm(&r.a, FS_ROOT_INO, "d");
+    for (unsigned i = 1; i < SEARCH_REPEATS; i++) assert_int_equal(borrow(&r.a, "absent"), 0);
     for (unsigned i = 1; i <= 8; i++) assert_int_equal(borrow(&r.a, "absent"), i < 8 ? LOANS_SHORT_NS : LOANS_LONG_NS);
     assert_false(cache_prepare_pause(r.a.cache, 0));
     assert_int_equal(borrow(&r.a, "d"), 0);
     sim_sleep(r.cluster, 1100);
     assert_true(cache_prepare_pause(r.a.cache, 0));
+    rig_stop(&r);
+}
+
+static void a_search_path_is_lent_but_a_check_for_outputs_is_not(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, ROOMY);
+    uint64_t dir = rig_make(&r.b, FS_ROOT_INO, "d", S_IFDIR);
+    rig_make(&r.b, dir, "f", S_IFREG);
+    rig_warm(&r.a, rig_warm(&r.a, FS_ROOT_INO, "d"), "f");
+    for (unsigned i = 0; i < 4000; i++) assert_int_equal(borrow(&r.a, numbered(i % 1000)), 0);
+    assert_int_equal(borrow(&r.a, "header"), 0);
+    assert_int_equal(rig_call(&r.a, named(KV_LOOKUP, dir, "header")), -ENOENT);
+    assert_int_equal(r.a.name_lent_ns, LOANS_SHORT_NS);
+    sim_sleep(r.cluster, 500);
+    assert_int_equal(borrow(&r.a, "header"), LOANS_SHORT_NS);
     rig_stop(&r);
 }
 
@@ -258,6 +277,30 @@ static void a_contended_file_becomes_synchronous(void **state)
     rig_stop(&r);
 }
 
+/* Mount B changes the root, and mount A then walks through it as the kernel does. */
+static void change_and_walk(struct rig *r, unsigned round, unsigned walks)
+{
+    rig_make(&r->b, FS_ROOT_INO, numbered(round), S_IFREG);
+    for (unsigned i = 0; i < walks; i++) {
+        assert_int_equal(rig_call(&r->a, named(KV_GETATTR, FS_ROOT_INO, "")), 0);
+        assert_int_equal(rig_call(&r->a, named(KV_LOOKUP, FS_ROOT_INO, numbered(0))), 0);
+    }
+}
+
+static void a_directory_is_cached_between_rare_changes(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, ROOMY);
+    for (unsigned round = 0; round < 200; round++) change_and_walk(&r, round, 50);
+    assert_in_range(cache_stats(r.a.cache).recalls, 1, 10);
+    for (unsigned round = 200; round < 210; round++) {
+        uint64_t misses = cache_stats(r.a.cache).misses;
+        change_and_walk(&r, round, 2000);
+        assert_in_range(cache_stats(r.a.cache).misses - misses, 1, 600);
+    }
+    rig_stop(&r);
+}
+
 /* The files need more than one range of inode numbers, and more memory than the cache has. */
 static void many_files_take_few_commits_and_bounded_memory(void **state)
 {
@@ -322,6 +365,18 @@ static void sequential_reads_are_read_ahead(void **state)
     rig_stop(&r);
 }
 
+static void a_long_job_returns_memory_rarely(void **state)
+{
+    struct rig r;
+    rig_start(&r, true, ROOMY);
+    for (unsigned i = 0; i < 720; i++) { /* six minutes, of which the last sees idle entries */
+        rig_make(&r.a, FS_ROOT_INO, numbered(i), S_IFREG);
+        sim_sleep(r.cluster, 500);
+    }
+    assert_in_range(r.a.shrinks, 2, 5);
+    rig_stop(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -330,13 +385,16 @@ int main(void)
         cmocka_unit_test(a_frozen_reader_delays_only_conflicts_for_three_seconds),
         cmocka_unit_test(a_new_leader_honours_old_leases),
         cmocka_unit_test(blocked_changes_of_a_client_keep_their_order),
+        cmocka_unit_test(a_long_job_returns_memory_rarely),
         cmocka_unit_test(a_rename_closes_the_gate_instead_of_waiting),
         cmocka_unit_test(only_a_quiet_directory_lends_files_and_absent_names),
+        cmocka_unit_test(a_search_path_is_lent_but_a_check_for_outputs_is_not),
         cmocka_unit_test(a_reader_recalls_uncommitted_changes),
         cmocka_unit_test(a_frozen_writer_delays_only_conflicts_for_ten_seconds),
         cmocka_unit_test(losing_read_leases_keeps_the_stream),
         cmocka_unit_test(an_outage_stalls_changes_and_loses_none),
         cmocka_unit_test(an_idle_writer_blocks_no_reader),
+        cmocka_unit_test(a_directory_is_cached_between_rare_changes),
         cmocka_unit_test(a_contended_file_becomes_synchronous),
         cmocka_unit_test(many_files_take_few_commits_and_bounded_memory),
         cmocka_unit_test(scans_are_prefetched),

@@ -2,9 +2,11 @@
 #include "kv/server/defrag.h"
 #include "tests/sim/cache_rig.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "fs/padding.h"
 #include "kv/server/server.h"
 #include "raft/log/log_priv.h"
 #include "raft/data/data_priv.h"
@@ -361,6 +363,109 @@ static void pinned_data_survives_a_rewrite_a_restart_and_corruption(void **state
     assert_int_equal(kv__store_digest(leader()->kv->store), kv__store_digest(restarted->kv->store));
 }
 
+/* ---- tiny holes ---- */
+
+enum { STRIDE = 1000, PIECES = SIZE / STRIDE };
+
+/* Writes the last `length` bytes of each stride. */
+static void write_pieces(struct party *p, uint64_t ino, size_t length)
+{
+    for (size_t off = STRIDE - length; off < SIZE; off += STRIDE) {
+        memset(contents + off, (int)(1 + off / STRIDE), length);
+        struct kv_op op = {.code = KV_WRITE, .ino = ino, .off = off, .data = slice_of(contents + off, length)};
+        assert_int_equal(rig_call(p, op), 0);
+    }
+    if (p->cache) assert_int_equal(rig_call(p, (struct kv_op){0}), 0);
+}
+
+static uint64_t make_sparse(struct party *p, uint64_t dir, size_t length)
+{
+    uint64_t ino = rig_make(p, dir, "sparse", S_IFREG);
+    memset(contents, 0, SIZE);
+    write_pieces(p, ino, length);
+    return ino;
+}
+
+static void expect_settled(uint64_t ino, uint32_t count)
+{
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(ino), count);
+    assert_int_equal(kv__defrag_pending(leader()->kv), 0);
+    expect_contents(&rig.kv, ino);
+}
+
+static void write_back_pads_tiny_holes(void **state)
+{
+    uint64_t ino = make_sparse(&rig.a, FS_ROOT_INO, STRIDE - 3);
+    assert_in_range(extents(ino), 1, PIECES / 10);
+    expect_contents(&rig.kv, ino);
+}
+
+static void write_back_keeps_the_data_between_writes(void **state)
+{
+    write_pieces(&rig.a, file, STRIDE - 3);
+    expect_contents(&rig.kv, file);
+}
+
+static void an_empty_block_stays_a_hole(void **state)
+{
+    uint64_t ino = rig_make(&rig.a, FS_ROOT_INO, "blocks", S_IFREG);
+    struct kv_op op = {.code = KV_WRITE, .ino = ino, .data = slice_of(contents, FS_HOLE_BLOCK)};
+    for (unsigned i = 0; i < 16; i++, op.off += 2ULL * FS_HOLE_BLOCK) assert_int_equal(rig_call(&rig.a, op), 0);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(extents(ino), 16);
+}
+
+static void tiny_reservations_are_padded(void **state)
+{
+    uint64_t ino = rig_make(&rig.kv, FS_ROOT_INO, "preallocated", S_IFREG);
+    const struct kv_op reserve = {.code = KV_FALLOCATE, .ino = ino, .len = 2ULL * SIZE, .flags = FALLOC_FL_KEEP_SIZE};
+    assert_int_equal(rig_call(&rig.kv, reserve), 0);
+    memset(contents, 0, SIZE);
+    write_pieces(&rig.kv, ino, STRIDE - 3);
+    expect_settled(ino, 3); /* The reservations before and after the data remain. */
+    assert_int_equal(fs_reserved(leader_fs()), 3 + SIZE);
+}
+
+static void padding_waits_for_a_larger_quota(void **state)
+{
+    struct fs_volume volume = {.limit.bytes = SIZE + SIZE / 10};
+    assert_int_equal(rig_call(&rig.kv, kv_op_volume_create(FS_ROOT_INO, slice_str("volume"), &volume, 0, 0)), 0);
+    uint64_t id = rig.kv.reply.attr.ino, ino = make_sparse(&rig.kv, id, STRIDE / 2);
+    expect_settled(ino, PIECES);
+    struct kv_op raise = {.code = KV_VOLUME_SET, .ino = id, .len = 2ULL * SIZE, .flags = KV_VOLUME_BYTES};
+    assert_int_equal(rig_call(&rig.kv, raise), 0);
+    expect_settled(ino, 1);
+    assert_true(fs_volume_get(leader_fs(), id, &volume));
+    assert_in_range(volume.used.bytes, SIZE - STRIDE / 2, SIZE);
+}
+
+static void padding_leaves_scarce_space_to_clients(void **state)
+{
+    age_the_log();
+    copy_to("clones", rig.kv.reply.attr.ino, rig.kv.reply.attr.size, 2000);
+    leave_free(200ULL * MIB);
+    uint64_t ino = make_sparse(&rig.kv, FS_ROOT_INO, STRIDE / 2);
+    expect_settled(ino, PIECES);
+    leave_free(4096ULL * MIB);
+    expect_settled(ino, 1);
+}
+
+static void data_in_snapshots_is_padded_only_with_a_schedule(void **state)
+{
+    struct buf schedule = {0};
+    uint64_t ino = make_sparse(&rig.kv, FS_ROOT_INO, STRIDE - 3);
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_PREPARE}), 0);
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_CREATE}), 0);
+    uint64_t tag = fs_snapshot_tag(leader_fs()->newest.id);
+    expect_settled(ino, PIECES);
+    kv_schedule_encode(&(struct kv_schedule){.keep[KV_SNAPSHOT_HOURLY] = 2}, &schedule);
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&schedule)}), 0);
+    expect_settled(ino, 1);
+    expect_contents(&rig.kv, tag | ino);
+    buf_free(&schedule);
+}
+
 #define SCENARIO(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -378,6 +483,13 @@ int main(void)
         SCENARIO(copies_are_rewritten_only_if_everything_would_fit),
         SCENARIO(rewriting_waits_for_a_backup),
         SCENARIO(pinned_data_survives_a_rewrite_a_restart_and_corruption),
+        SCENARIO(write_back_pads_tiny_holes),
+        SCENARIO(write_back_keeps_the_data_between_writes),
+        SCENARIO(an_empty_block_stays_a_hole),
+        SCENARIO(tiny_reservations_are_padded),
+        SCENARIO(padding_waits_for_a_larger_quota),
+        SCENARIO(padding_leaves_scarce_space_to_clients),
+        SCENARIO(data_in_snapshots_is_padded_only_with_a_schedule),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

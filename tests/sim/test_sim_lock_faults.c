@@ -25,7 +25,7 @@ struct process {
 static struct rig rig;
 static struct process processes[PROCESSES];
 static struct {
-    uint64_t granted, local, refused, interrupted, deadlocks, fenced, survived;
+    uint64_t granted, local, refused, interrupted, deadlocks, fenced, survived, dormant;
 } totals;
 
 static unsigned below(unsigned n) { return (unsigned)prng_below(&rig.cluster->rng, n); }
@@ -136,6 +136,13 @@ static void work_with_restarts(unsigned sharing_percent)
         if (rig.mounts[i].sessions_lost) sim_fail(rig.cluster, "mount %u has lost its session in a restart", i);
 }
 
+/* A mount that is paused or cut off outlasts its session's time to live. */
+static void stay_silent(void)
+{
+    sim_sleep(rig.cluster, 65000);
+    for (unsigned i = 0; i < RIG_MOUNTS; i++) totals.dormant += rig_is_dormant(&rig, i);
+}
+
 static void work_under_fault(unsigned sharing_percent)
 {
     struct sim_cluster *c = rig.cluster;
@@ -155,6 +162,8 @@ static void work_under_fault(unsigned sharing_percent)
         break;
     }
     work(below(14000), sharing_percent);
+    if (!below(4)) stay_silent();
+    work(below(1000), sharing_percent);
     if (!below(3)) restart(below(RIG_MOUNTS));
     switch (below(4)) {
     case 0:
@@ -177,6 +186,24 @@ static void work_under_fault(unsigned sharing_percent)
     work(below(3000), sharing_percent);
 }
 
+/* No lock of a crashed mount is in the way any more. */
+static void lock_everything(struct process *p)
+{
+    for (unsigned i = 0; i < 2 * FILES; i++) {
+        open_file(p, 0);
+        p->call.ino = i / 2 + 1;
+        p->call.lock.kind = i % 2 ? KV_LOCK_RANGE : KV_LOCK_FLOCK;
+        p->call.lock.type = KV_LOCK_EXCLUSIVE;
+        p->call.lock.last = BYTES - 1;
+        p->busy = p->call.wait = true;
+        kv_locks_submit(p->mount->locks, &p->call);
+        sim_sleep(rig.cluster, 500);
+        if (!p->held[0]) sim_fail(rig.cluster, "a lock that nobody holds was not granted at once");
+        close_file(p);
+    }
+    sim_sleep(rig.cluster, 11000); /* The delegations are returned. */
+}
+
 /* The sessions of crashed mounts expire within this time. */
 static void check_progress(void)
 {
@@ -187,6 +214,7 @@ static void check_progress(void)
     }
     for (unsigned i = 0; i < PROCESSES; i++)
         if (processes[i].busy) sim_fail(rig.cluster, "the request of process %u never ended", i);
+    lock_everything(&processes[0]);
     if (rig_has_lock_rows(&rig)) sim_fail(rig.cluster, "lock rows are left after all files were closed");
 }
 
@@ -205,6 +233,7 @@ static void test_locks_under_faults(void **state)
 {
     sim_seeds(1, SEEDS, run);
     if (sim_seed_count(SEEDS) < SEEDS / 10) return; /* a replay of a few seeds need not reach every outcome */
+    assert_true(totals.dormant);
     assert_true(totals.granted > 1000 && totals.local > 1000);
     assert_true(totals.refused && totals.interrupted && totals.deadlocks && totals.fenced && totals.survived);
 }

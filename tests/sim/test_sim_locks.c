@@ -11,6 +11,7 @@
 enum { A, B, C };
 enum { SETTLE_MS = 300, CALLS_MAX = 512 };
 enum { UNLOCK = 0, SHARED = 1, EXCLUSIVE = 2, TYPE_MASK = 3, WAIT = 4, TEST = 8, FLOCK = 16, SOFT = 32 };
+enum { SQLITE = 64, LMDB = 128 };
 
 struct call {
     struct kv_lock_call call;
@@ -41,6 +42,7 @@ static struct call *request(unsigned mount, uint32_t owner, uint64_t ino, unsign
         (struct kv_lock_call){.ino = ino, .handle = owner, .wait = how & WAIT, .test = how & TEST, .done = on_done};
     c->call.lock = (struct kv_lock){.owner = owner, .pid = owner, .last = KV_LOCK_EOF, .type = how & TYPE_MASK};
     if (how & FLOCK) c->call.lock.kind = KV_LOCK_FLOCK;
+    if (how & (SQLITE | LMDB)) c->call.database = how & SQLITE ? KV_DATABASE_SQLITE : KV_DATABASE_LMDB;
     if (how & SOFT) c->call.timeout = NS_PER_S;
     kv_locks_submit(rig.mounts[mount].locks, &c->call);
     status_within(c, SETTLE_MS);
@@ -230,7 +232,7 @@ static enum kv_lock_type conflict_seen_by(unsigned mount, uint64_t ino)
 
 static void test_queries_cost_no_commit(void **state)
 {
-    expect(0, B, 1, 8, SHARED);
+    expect(0, B, 1, 8, EXCLUSIVE);
     expect(0, A, 1, 9, SHARED);
     assert_int_equal(conflict_seen_by(B, 9), KV_LOCK_SHARED); /* This recalls the delegation. */
     uint64_t changes = rig.mounts[A].changes + rig.mounts[B].changes;
@@ -338,6 +340,22 @@ static void test_late_close_keeps_a_newer_lock(void **state)
     expect(-EAGAIN, B, 1, 9, EXCLUSIVE);
 }
 
+static void test_a_refusal_waits_for_a_close_that_the_kernel_may_hold_back(void **state)
+{
+    struct rig_mount *a = &rig.mounts[A];
+    a->backlog = 500;
+    expect(0, A, 1, 9, EXCLUSIVE | FLOCK);
+    expect(-EAGAIN, A, 2, 9, EXCLUSIVE | FLOCK);
+    kv_locks_may_close(a->locks, 9, 1);
+    struct call *refused = request(A, 2, 9, EXCLUSIVE | FLOCK);
+    assert_int_equal(refused->status, RIG_PENDING);
+    a->backlog -= 10;
+    assert_int_equal(status_within(refused, SETTLE_MS), -EAGAIN);
+    struct call *granted = request(A, 2, 9, EXCLUSIVE | FLOCK);
+    kv_locks_close(a->locks, 9, 1);
+    assert_int_equal(status_within(granted, SETTLE_MS), 0);
+}
+
 static void test_soft_timeout_counts_only_outages(void **state)
 {
     expect(0, A, 1, 9, EXCLUSIVE);
@@ -408,6 +426,126 @@ static void test_cluster_outage_loses_no_lock(void **state)
     assert_int_equal(status_within(waiter, SETTLE_MS), 0);
 }
 
+static void test_a_wal_database_is_open_on_one_mount(void **state)
+{
+    expect(0, A, 1, 9, SHARED | SQLITE);
+    expect(-EAGAIN, B, 1, 9, SHARED | SQLITE);
+    assert_int_equal(request(B, 1, 9, EXCLUSIVE | TEST | SQLITE)->call.lock.type, KV_LOCK_EXCLUSIVE);
+    assert_int_equal(request(A, 2, 9, EXCLUSIVE | TEST | SQLITE)->call.lock.type, KV_LOCK_SHARED);
+    expect(0, C, 1, 9, SHARED); /* A mount without the guard does not lock the first one out. */
+    expect(0, A, 2, 9, SHARED | SQLITE);
+    expect(0, C, 1, 9, UNLOCK);
+    rig_restart(&rig, A);
+    expect(-EAGAIN, B, 1, 9, SHARED | SQLITE);
+    assert_int_equal(rig.mounts[B].databases_refused, 1);
+    rig_crash(&rig, A);
+    unsigned seconds = 0;
+    for (; request(B, 1, 9, SHARED | SQLITE)->status == -EAGAIN; seconds++) sleep_ms(1000);
+    assert_in_range(seconds, KV_LOCK_SILENCE_S - 1, KV_LOCK_SILENCE_S + 3);
+}
+
+/* The holder closes between the two requests with which LMDB opens a database. */
+static void test_lmdb_never_trusts_the_index_of_another_mount(void **state)
+{
+    expect(0, A, 1, 9, SHARED | LMDB);
+    expect(-EAGAIN, A, 2, 9, EXCLUSIVE | LMDB);
+    expect(-EAGAIN, A, 3, 9, EXCLUSIVE | LMDB);
+    expect(-EAGAIN, B, 1, 9, EXCLUSIVE | LMDB);
+    expect(0, A, 1, 9, UNLOCK);
+    sleep_ms(30000);
+    expect(-EAGAIN, B, 1, 9, SHARED | WAIT | LMDB);
+    expect(0, A, 2, 9, SHARED | WAIT | LMDB);
+    expect(0, A, 2, 9, UNLOCK);
+    expect(0, B, 1, 9, EXCLUSIVE | LMDB);
+    expect(0, B, 1, 9, SHARED | LMDB);
+    expect(-EAGAIN, A, 3, 9, SHARED | WAIT | LMDB);
+}
+
+static void fall_silent(unsigned mount)
+{
+    rig_cut_off(&rig, mount, true);
+    sleep_ms(70000);
+    assert_true(rig_is_dormant(&rig, mount) && kv_locks_in_doubt(rig.mounts[mount].locks));
+}
+
+static void come_back(unsigned mount)
+{
+    rig_cut_off(&rig, mount, false);
+    sleep_ms(10000);
+    assert_false(rig_is_dormant(&rig, mount) || kv_locks_in_doubt(rig.mounts[mount].locks));
+}
+
+static void test_uncontested_locks_survive_a_silence(void **state)
+{
+    expect(0, B, 1, 7, EXCLUSIVE);
+    struct call *waiter = request(A, 2, 7, EXCLUSIVE | WAIT);
+    expect(0, C, 1, 8, SHARED);
+    expect(0, A, 1, 8, SHARED);
+    expect(0, A, 1, 9, EXCLUSIVE); /* under a delegation */
+    for (unsigned round = 0; round < 3; round++) {
+        fall_silent(A);
+        expect(0, B, 1, 7, UNLOCK);
+        expect(0, B, 1, 8, SHARED);
+        expect(0, B, 1, 8, EXCLUSIVE | FLOCK);
+        if (round == 1) sim_end_all(rig.cluster, SIM_POWER_CUT);
+        if (round == 2) rig_restart(&rig, A);
+        sim_start_all(rig.cluster);
+        come_back(A);
+        assert_int_equal(waiter->status, 0);
+        assert_int_equal(rig.mounts[A].sessions_lost, 0);
+        expect(-EAGAIN, B, 1, 9, SHARED);
+    }
+}
+
+static void test_a_dormant_mount_delays_nobody_and_is_fenced(void **state)
+{
+    const unsigned rivals[] = {EXCLUSIVE, EXCLUSIVE | WAIT, EXCLUSIVE | TEST, SHARED | SQLITE};
+    for (unsigned i = 0; i < 8; i++) {
+        expect(0, A, 1, 10 + i, SHARED);
+        if (i % 2) sleep_ms(11000); /* The table returns to the store. */
+        fall_silent(A);
+        const struct call *rival = request(B, 1, 10 + i, rivals[i / 2]);
+        assert_int_equal(rival->status, 0);
+        if (rival->call.test) assert_int_equal(rival->call.lock.type, KV_LOCK_NONE);
+        expect(0, B, 1, 10 + i, UNLOCK);
+        come_back(A);
+        assert_int_equal(rig.mounts[A].fences, i + 1);
+    }
+}
+
+static void test_nobody_queues_after_a_dead_waiter(void **state)
+{
+    for (unsigned late = 0; late < 2; late++) {
+        expect(0, C, 1, 8 + late, EXCLUSIVE);
+        expect(RIG_PENDING, A, 1, 8 + late, EXCLUSIVE | WAIT);
+        rig_crash(&rig, A);
+        if (late) sleep_ms(70000);
+        struct call *waiter = request(B, 1, 8 + late, EXCLUSIVE | WAIT);
+        if (!late) sleep_ms(70000);
+        expect(0, C, 1, 8 + late, UNLOCK);
+        assert_int_equal(status_within(waiter, SETTLE_MS), 0);
+    }
+}
+
+static void test_recent_use_of_a_file_does_not_cost_a_sleeper_its_locks(void **state)
+{
+    for (uint64_t round = 0; round < 2; round++) {
+        uint64_t released = 10 + round, shared = 20 + round, kept = 30 + round;
+        expect(0, A, 1, released, EXCLUSIVE);
+        expect(0, A, 1, released, UNLOCK);
+        expect(0, A, 1, shared, SHARED);
+        expect(0, A, 1, kept, EXCLUSIVE);
+        sleep_ms(1200);
+        rig_cut_off(&rig, A, true);
+        sleep_ms(round ? 70000 : 20000);
+        expect(0, B, 1, released, EXCLUSIVE);
+        expect(0, B, 1, shared, SHARED);
+        come_back(A);
+        assert_int_equal(rig.mounts[A].sessions_lost, 0);
+        expect(-EAGAIN, B, 1, kept, SHARED);
+    }
+}
+
 static int setup(void **state)
 {
     ncalls = 0;
@@ -445,11 +583,18 @@ int main(void)
         SCENARIO(test_deadlock_across_delegated_files),
         SCENARIO(test_interrupted_waiter_undoes_a_late_grant),
         SCENARIO(test_late_close_keeps_a_newer_lock),
+        SCENARIO(test_a_refusal_waits_for_a_close_that_the_kernel_may_hold_back),
         SCENARIO(test_soft_timeout_counts_only_outages),
         SCENARIO(test_idle_delegation_of_a_silent_mount),
         SCENARIO(test_frozen_holder_is_fenced_only_if_it_blocks),
         SCENARIO(test_pause_of_the_nodes_restarts_the_silence),
         SCENARIO(test_cluster_outage_loses_no_lock),
+        SCENARIO(test_uncontested_locks_survive_a_silence),
+        SCENARIO(test_a_dormant_mount_delays_nobody_and_is_fenced),
+        SCENARIO(test_nobody_queues_after_a_dead_waiter),
+        SCENARIO(test_a_wal_database_is_open_on_one_mount),
+        SCENARIO(test_lmdb_never_trusts_the_index_of_another_mount),
+        SCENARIO(test_recent_use_of_a_file_does_not_cost_a_sleeper_its_locks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

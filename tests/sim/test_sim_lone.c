@@ -1,4 +1,4 @@
-/* A cluster of one machine loses at most the file data in a bad block, wherever that block is. */
+/* A cluster of one machine loses at most the file data in a run of bad blocks, wherever that run is. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,15 +32,16 @@ static void write_checkpoint(void)
     uint64_t applied = server->node->applied;
     node__ckpt_request(server->node, 0);
     sim_sleep(cluster, 200);
-    assert_true(server->node->ckpt_index >= applied);
+    assert_true(server->node->ckpt.index >= applied);
 }
 
-static void begin(uint64_t seed, unsigned members, bool with_checkpoint)
+static void begin_with(uint64_t seed, unsigned members, bool with_checkpoint, uint32_t segment_bytes)
 {
     struct sim_options o = scene_options(seed, "a lone node");
     o.members = members;
     o.defrag = KV_DEFRAG_OFF;
-    o.node = (struct node_config){.log = {.segment_bytes = SEGMENT_BYTES, .cache_bytes = seed % 2 ? 1 : MIB}};
+    o.node = (struct node_config){.log = {.segment_bytes = segment_bytes, .cache_bytes = seed % 2 ? 1 : MIB}};
+    o.node.log.zero_ahead_bytes = LOG_ZERO_AHEAD_BYTES;
     cluster = sim_cluster_new(&o);
     server = cluster->servers;
     for (size_t i = 0; i < sizeof contents; i++) contents[i] = (uint8_t)(prng_u64(&cluster->rng) | 1);
@@ -50,6 +51,11 @@ static void begin(uint64_t seed, unsigned members, bool with_checkpoint)
         if (i == 1 && with_checkpoint) write_checkpoint();
     }
     sim_sleep(cluster, 200);
+}
+
+static void begin(uint64_t seed, unsigned members, bool with_checkpoint)
+{
+    begin_with(seed, members, with_checkpoint, SEGMENT_BYTES);
 }
 
 static void stop(void)
@@ -177,6 +183,127 @@ static void any_block_costs_only_its_data(uint64_t seed)
     assert_true(losses > VALUE_MAX / DISK_BLOCK);
 }
 
+/* ---- runs of bad blocks ---- */
+
+enum { LARGE_SEGMENT = 4 * MIB, RUN_BLOCKS = 17 /* 64 KiB that are not aligned */ };
+
+/* Returns how many of the blocks exist. */
+static unsigned damage_run(const char *file, uint64_t first)
+{
+    unsigned count = 0;
+    for (uint64_t b = first; b < first + RUN_BLOCKS && b < sim_disk_size(server->disk, file) / DISK_BLOCK; b++, count++)
+        assert_true(first % 2 ? sim_disk_unreadable(server->disk, file, b)
+                              : sim_disk_flip(server->disk, file, b * DISK_BLOCK + 20, 1));
+    return count;
+}
+
+/* Returns what unreadable_bytes() may be if a run begins at this page: the data on it, and the reads that overlap it.
+ */
+static uint64_t bytes_in_run(const struct seg *s, uint32_t first)
+{
+    const struct places *places = &server->node->log->places;
+    struct place_at it;
+    uint64_t bytes = 0;
+    raft__place_seek(places, 0, 0, &it);
+    for (const struct piece *p; (p = raft__place_get(places, &it)); raft__place_next(places, &it)) {
+        uint64_t from = max_u64(p->pos, (uint64_t)first * PAGE_DATA),
+                 to = min_u64(p->pos + p->len, (uint64_t)(first + RUN_BLOCKS) * PAGE_DATA);
+        if (p->seg == s->slot && p->live && from < to) bytes += min_u64(to - from + 2000, p->len);
+    }
+    return bytes;
+}
+
+static uint64_t survive_run(const struct seg *s, uint32_t first)
+{
+    char name[DISK_NAME_MAX];
+    uint64_t allowed = bytes_in_run(s, first);
+    raft__seg_name(name, s->kind, s->no);
+    stop();
+    assert_true(damage_run(name, first) > 0);
+    start();
+    uint64_t lost = unreadable_bytes();
+    assert_in_range(lost, 0, allowed);
+    sim_sleep(cluster, SETTLE_MS);
+    stop();
+    start();
+    assert_int_equal(unreadable_bytes(), lost);
+    sim_cluster_free(cluster);
+    return lost;
+}
+
+static void a_run_in_the_log_costs_only_its_data(uint64_t seed)
+{
+    enum { STRIDE = 5, LAST_RUN = LARGE_SEGMENT / DISK_BLOCK - RUN_BLOCKS };
+    uint64_t lost = 0;
+    for (uint32_t first = 0; first <= LAST_RUN; first += first ? STRIDE : 1 + (uint32_t)(seed % STRIDE)) {
+        begin_with(seed, 1, seed % 4 > 2, LARGE_SEGMENT);
+        const struct log *log = server->node->log;
+        if (first >= log->w.page) first = LAST_RUN;
+        lost += survive_run(raft__seg_at(log, log->w.seg), first);
+    }
+    assert_true(lost > VALUE_MAX);
+}
+
+/* The batches and the skeletons of a full segment are closest to each other at its last batch. */
+static void a_run_at_the_end_of_the_batches_is_survived(uint64_t seed)
+{
+    begin_with(seed, 1, false, LARGE_SEGMENT);
+    const struct log *log = server->node->log;
+    const struct seg *s = raft__seg_at(log, log->w.seg);
+    while (log->w.seg == s->slot) scene_put(cluster, "filler", contents, s->used < s->pages / 2 ? VALUE_MAX : 1);
+    assert_int_equal(server->node->ckpt.index, 0);
+    assert_int_equal(survive_run(s, s->used - 1), 0);
+}
+
+/* No checkpoint knows yet where compaction has put the data, so only the records' headers do. */
+static void a_run_in_moved_data_costs_only_its_data(uint64_t seed)
+{
+    begin_with(seed, 1, false, LARGE_SEGMENT);
+    struct log *log = server->node->log;
+    log->cfg.trail_bytes = log->cfg.compact_slack_bytes = 1;
+    for (uint32_t slot = log->w.seg; log->w.seg == slot;) scene_put(cluster, "filler", contents, VALUE_MAX);
+    for (unsigned i = 0; i < 3; i++) scene_put(cluster, "filler", contents, 1);
+    write_checkpoint();
+    sim_sleep(cluster, SETTLE_MS);
+    assert_true(log->compactions > 0);
+    assert_true(log_uncovered(log) > VALUE_MAX);
+    assert_true(survive_run(raft__seg_at(log, log->pay.seg), seed % 2) > 0);
+}
+
+static void a_run_over_meta_costs_nothing(uint64_t seed)
+{
+    begin_with(seed, 1, true, LARGE_SEGMENT);
+    assert_true(raft__image_newest(server->node->log)->pages >= RUN_BLOCKS);
+    for (unsigned first = 0; first < META_PAGES; first++) {
+        uint64_t term = server->node->term;
+        stop();
+        assert_int_equal(damage_run(META_NAME, first), META_PAGES - first);
+        assert_int_equal(damage_run(META_TWIN_NAME, first % 2), RUN_BLOCKS);
+        start();
+        assert_true(server->node->term > term);
+        assert_int_equal(unreadable_bytes(), 0);
+    }
+    sim_cluster_free(cluster);
+}
+
+/* Its later votes would be missing there. */
+static void a_node_with_a_peer_has_no_twin_of_meta(uint64_t seed)
+{
+    struct node_change add = {.what = NODE_CHANGE_ADD, .id = 2};
+    uint64_t owner;
+    begin_with(seed, 1, false, LARGE_SEGMENT);
+    sim_server_start(cluster, 1);
+    memcpy(add.addr, cluster->servers[1].addr, sizeof server->addr);
+    change_members(add);
+    change_members((struct node_change){.what = NODE_CHANGE_PROMOTE, .id = 2});
+    stop();
+    assert_int_equal(damage_run(META_NAME, 0), META_PAGES);
+    assert_int_equal(log_owner(sim_disk_door(server->disk), &owner), QE_CORRUPT);
+    sim_cluster_free(cluster);
+}
+
+/* ---- reports and repairs ---- */
+
 static void a_loss_is_reported_without_a_read(uint64_t seed)
 {
     begin(seed, 1, false);
@@ -186,6 +313,23 @@ static void a_loss_is_reported_without_a_read(uint64_t seed)
     sim_sleep(cluster, SETTLE_MS);
     assert_in_range(server->node->report.lost_bytes, 11000, 3 * DISK_BLOCK);
     assert_in_range(unreadable_bytes(), 12000, 13000);
+    sim_cluster_free(cluster);
+}
+
+static void a_loss_that_a_read_has_found_survives_a_restart(uint64_t seed)
+{
+    begin(seed, 1, false);
+    write_checkpoint();
+    damage_value(2);
+    stop();
+    start();
+    assert_true(unreadable_bytes() > 0);
+    sim_sleep(cluster, SETTLE_MS);
+    assert_true(server->node->report.lost_bytes > 0 && !log_scrub_record(server->node->log)->passes);
+    stop();
+    start();
+    sim_sleep(cluster, SETTLE_MS);
+    assert_true(server->node->report.lost_bytes > 0);
     sim_cluster_free(cluster);
 }
 
@@ -210,7 +354,7 @@ static void a_lost_copy_of_the_checkpoint_is_replaced(uint64_t seed)
     char name[DISK_NAME_MAX];
     begin(seed, 1, true);
     for (unsigned round = 0; round < 4; round++) {
-        uint64_t index = server->node->ckpt_index;
+        uint64_t index = server->node->ckpt.index;
         if (round % 2)
             raft__twin_name(name, index);
         else
@@ -219,7 +363,7 @@ static void a_lost_copy_of_the_checkpoint_is_replaced(uint64_t seed)
         assert_true(sim_disk_delete(server->disk, name));
         start();
         sim_sleep(cluster, SETTLE_MS);
-        assert_true(server->node->ckpt_index > index);
+        assert_true(server->node->ckpt.index > index);
         assert_int_equal(unreadable_bytes(), 0);
     }
     sim_cluster_free(cluster);
@@ -229,7 +373,7 @@ static void a_scrub_checks_the_twin(uint64_t seed)
 {
     char name[DISK_NAME_MAX];
     begin(seed, 1, true);
-    raft__twin_name(name, server->node->ckpt_index);
+    raft__twin_name(name, server->node->ckpt.index);
     assert_true(sim_disk_flip(server->disk, name, DISK_BLOCK, 1));
     node_scrub(server->node, 0);
     sim_sleep(cluster, SETTLE_MS);
@@ -258,13 +402,58 @@ static void a_scrub_does_not_count_data_deleted_meanwhile(uint64_t seed)
     sim_cluster_free(cluster);
 }
 
-static void the_last_member_covers_its_earlier_log(uint64_t seed)
+static void begin_as_last_member(uint64_t seed, uint32_t segment_bytes)
 {
-    begin(seed, 2, false);
+    begin_with(seed, 2, false, segment_bytes);
     node_transfer(cluster->servers[sim_leader(cluster)].node, 1);
     sim_sleep(cluster, SETTLE_MS);
     change_members((struct node_change){.what = NODE_CHANGE_REMOVE, .id = 2});
     sim_server_end(cluster, 1, SIM_KILLED);
+}
+
+/* The segment's first batch has no far skeleton, which is also the case after an upgrade from 0.6.0. */
+static void a_run_at_the_start_of_an_earlier_log_is_survived(uint64_t seed)
+{
+    begin_as_last_member(seed, LARGE_SEGMENT);
+    scene_put(cluster, "after the checkpoint", contents, 1);
+    const struct log *log = server->node->log;
+    assert_true(survive_run(raft__seg_at(log, log->w.seg), 0) > 0);
+}
+
+static void earlier_errors_do_not_hide_new_damage(uint64_t seed)
+{
+    enum { EARLIER = 5 };
+    begin(seed, 1, false);
+    server->node->log->damage.errors.checksum = EARLIER;
+    sim_sleep(cluster, SETTLE_MS);
+    damage_value(1);
+    for (unsigned round = 0; round < 3; round++) {
+        stop();
+        start();
+        sim_sleep(cluster, SETTLE_MS);
+        assert_int_equal(server->node->log->meta.wear.errors.checksum, EARLIER + 1);
+    }
+    sim_cluster_free(cluster);
+}
+
+static void damage_that_fences_a_member_counts_once(uint64_t seed)
+{
+    begin(seed, 2, false);
+    damage_value(1);
+    sim_server_end(cluster, 1, SIM_KILLED);
+    for (unsigned round = 0; round < 3; round++) {
+        stop();
+        sim_server_start(cluster, 0);
+        sim_sleep(cluster, SETTLE_MS);
+        assert_int_equal(server->node->log->meta.hard.standing, RAFT_FENCED);
+        assert_int_equal(server->node->log->meta.wear.errors.checksum, 1);
+    }
+    sim_cluster_free(cluster);
+}
+
+static void the_last_member_covers_its_earlier_log(uint64_t seed)
+{
+    begin_as_last_member(seed, SEGMENT_BYTES);
     damage_value(1);
     stop();
     start();
@@ -276,7 +465,7 @@ static void the_last_member_covers_its_earlier_log(uint64_t seed)
 static void a_torn_write_is_not_restored(uint64_t seed)
 {
     struct series series;
-    begin(seed, 1, false);
+    begin_with(seed, 1, false, seed % 2 ? LARGE_SEGMENT : SEGMENT_BYTES);
     series_begin(cluster, &series);
     for (unsigned round = 0; round < 20; round++) {
         int status = PENDING;
@@ -297,12 +486,21 @@ static void a_torn_write_is_not_restored(uint64_t seed)
 
 #define SCENARIOS(X)                                                                                                   \
     X(any_block_costs_only_its_data)                                                                                   \
+    X(a_run_in_the_log_costs_only_its_data)                                                                            \
+    X(a_run_at_the_end_of_the_batches_is_survived)                                                                     \
+    X(a_run_in_moved_data_costs_only_its_data)                                                                         \
+    X(a_run_over_meta_costs_nothing)                                                                                   \
+    X(a_node_with_a_peer_has_no_twin_of_meta)                                                                          \
     X(a_loss_is_reported_without_a_read)                                                                               \
+    X(a_loss_that_a_read_has_found_survives_a_restart)                                                                 \
     X(a_new_member_gets_no_zeros)                                                                                      \
     X(a_lost_copy_of_the_checkpoint_is_replaced)                                                                       \
     X(a_scrub_checks_the_twin)                                                                                         \
     X(a_scrub_does_not_count_data_deleted_meanwhile)                                                                   \
     X(the_last_member_covers_its_earlier_log)                                                                          \
+    X(a_run_at_the_start_of_an_earlier_log_is_survived)                                                                \
+    X(earlier_errors_do_not_hide_new_damage)                                                                           \
+    X(damage_that_fences_a_member_counts_once)                                                                         \
     X(a_torn_write_is_not_restored)
 
 #define DEFINE(name)                                                                                                   \

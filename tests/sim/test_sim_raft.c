@@ -523,7 +523,7 @@ static bool ckpt_under_way(void *arg)
 {
     const struct sim_cluster *c = arg;
     for (unsigned i = 0; i < c->opt.n; i++)
-        if (!c->servers[i].node->ckpt) return false;
+        if (!c->servers[i].node->ckpt.writing) return false;
     return true;
 }
 

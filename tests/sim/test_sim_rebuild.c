@@ -238,7 +238,7 @@ static void keeps_what_it_acknowledged(uint64_t seed)
 static bool has_checkpointed_all(void *arg)
 {
     const struct node *n = ((struct sim_server *)arg)->node;
-    return !n->ckpt && n->ckpt_index == log_last(n->log);
+    return !n->ckpt.writing && n->ckpt.index == log_last(n->log);
 }
 
 static bool is_filled(void *arg) { return scene_has_installed(arg) && status_of(arg).filled; }
@@ -625,7 +625,7 @@ static void restart_fetches_no_deleted_data(uint64_t seed)
     struct sim_cluster *c = start(&o);
     struct sim_server *s = follower(c, 1);
     put_values(c, 'v', VALUES / 2);
-    s->node->ckpt_retry_at = UINT64_MAX;
+    s->node->ckpt.retry_at = UINT64_MAX;
     put_values(c, 'w', 2); /* The replay has to read these from disk. */
     for (unsigned i = 0; i < VALUES / 2; i++) {
         snprintf(key, sizeof key, "v%u", i);

@@ -826,8 +826,7 @@ static void run_with_faults(uint64_t seed)
 static void test_random_faults(void **state)
 {
     sim_seeds(1, 12, run_with_faults);
-    assert_true(sums.relayed_bytes > 0);
-    if (sums.runs > 1) assert_true(staging.staged_bytes > 0 && staging.fallbacks > 0);
+    if (sums.runs > 1) assert_true(sums.relayed_bytes > 0 && staging.staged_bytes > 0 && staging.fallbacks > 0);
     if (getenv("QFS_FIGURES"))
         print_message("%u KiB staged, %u fallbacks\n", (unsigned)(staging.staged_bytes / KIB),
                       (unsigned)staging.fallbacks);

@@ -153,11 +153,11 @@ static void checkpoints_of_a_large_map_add_little_to_writes(void **state)
     struct sim_cluster *c = start(state, 1);
     struct node *node = c->servers[0].node;
     put_concurrently(c, 1500, 200, 64);
-    uint64_t before = stats(c->servers).bytes_written, checkpoints = 0, index = node->ckpt_index;
+    uint64_t before = stats(c->servers).bytes_written, checkpoints = 0, index = node->ckpt.index;
     for (unsigned i = 0; i < WRITES; i++) {
         assert_int_equal(change(c, KV_PUT, 'a', i, sizeof value), 0);
-        if (node->ckpt_index != index) checkpoints += log_ckpt_file_bytes(node->log);
-        index = node->ckpt_index;
+        if (node->ckpt.index != index) checkpoints += log_ckpt_file_bytes(node->log);
+        index = node->ckpt.index;
     }
     assert_true(checkpoints > MIB);
     assert_in_range(stats(c->servers).bytes_written - before + checkpoints, 0, WRITES * sizeof value / 4 * 5);

@@ -167,7 +167,7 @@ static void test_checkpoint_and_meta_in_an_idle_cluster(void **state)
     for (unsigned place = 0; place < 2; place++) {
         struct sim_server *s = after_leader(*state, place);
         char name[DISK_NAME_MAX];
-        snprintf(name, sizeof name, "ckpt-%016llx", (unsigned long long)s->node->ckpt_index);
+        snprintf(name, sizeof name, "ckpt-%016llx", (unsigned long long)s->node->ckpt.index);
         corrupt(s, name, 1);
         for (unsigned block = 0; block < 4; block++) corrupt(s, "meta", block);
         expect_scrub(s, 2, 0);

@@ -405,8 +405,7 @@ static void test_too_small_for_many(void **state) { sim_seeds(1, 2, too_small_fo
 
 static void checkpoint_soon(struct node *n)
 {
-    n->ckpt_wanted = true;
-    node__wake(n);
+    node__ckpt_want(n);
 }
 
 /* While a server is away most values are deleted and others written. Its old ones and the new ones do not fit on its disk
@@ -474,7 +473,7 @@ static void away_slow(uint64_t seed)
     struct sim_server *w = &c->servers[((unsigned)sim_leader(c) + 1) % 3];
     checkpoint_soon(w->node);
     sim_sleep(c, 5000);
-    while (log_logged(w->node->log) - w->node->ckpt_logged < 17 * MIB / 2)
+    while (log_logged(w->node->log) - w->node->ckpt.covered.logged < 17 * MIB / 2)
         series_run(c, &s, KV_PUT, slice_of(bytes, 251), 500, 16);
     sim_server_end(c, w->at, SIM_KILLED);
     for (unsigned i = 0, refused = 0; refused < 4; i++) {
@@ -545,14 +544,14 @@ static void room_for_checkpoint(uint64_t seed)
     checkpoint_soon(n);
     sim_sleep(c, 20000);
     sim_disk_capacity(c->servers[0].disk, sim_disk_used(c->servers[0].disk) + log_ckpt_file_bytes(n->log) * 26 / 10 + 3 * MIB);
-    uint64_t last = n->ckpt_index;
+    uint64_t last = n->ckpt.index;
     unsigned made = 0;
     for (unsigned i = 0; i < 300; i++) {
         series_run(c, &s, KV_PUT, slice_of(bytes, sizeof bytes), 64, 1);
         if (s.refused) sim_fail(c, "%u of 64 are refused", s.refused);
         sim_sleep(c, 100);
-        made += n->ckpt_index != last;
-        last = n->ckpt_index;
+        made += n->ckpt.index != last;
+        last = n->ckpt.index;
     }
     if (made > 30) sim_fail(c, "%u checkpoints", made);
     series_end(c, &s);
@@ -663,11 +662,11 @@ static void thinner_line(uint64_t seed)
     series_run(c, &s, KV_PUT, slice_of(bytes, sizeof bytes), 10000, 64);
     sim_sleep(c, 2000);
     unsigned l = (unsigned)sim_leader(c);
-    uint64_t rate = (16 + 16 * (seed % 4)) * KIB, size = c->servers[l].node->ckpt_size;
+    uint64_t rate = (16 + 16 * (seed % 4)) * KIB, size = c->servers[l].node->ckpt.size;
     sim_net_config(c->net)->bytes_per_s = rate;
     struct sim_server *w = scene_wipe(c, (l + 1) % 3);
     if (!sim_wait(c, scene_has_installed, w, 15000 + size * 1200 / rate)) sim_fail(c, "no snapshot");
-    if (w->node->ckpt_size != size) sim_fail(c, "it is taken for %llu bytes long", (unsigned long long)w->node->ckpt_size);
+    if (w->node->ckpt.size != size) sim_fail(c, "it is taken for %llu bytes long", (unsigned long long)w->node->ckpt.size);
     series_end(c, &s);
     sim_cluster_free(c);
 }

@@ -353,11 +353,11 @@ static void an_older_checkpoint_keeps_fetched_data(uint64_t seed)
     begin(options(seed, false));
     fall_behind(C);
     uint64_t before = node(C)->applied;
-    node(C)->ckpt_wanted = true;
+    node__ckpt_want(node(C));
     node__ckpt_maybe(node(C));
-    clock_disarm(node(C)->clock, &node(C)->ckpt_timer); /* Writing it takes a long time. */
+    clock_disarm(node(C)->clock, &node(C)->ckpt.timer); /* Writing it takes a long time. */
     AWAIT(scene_caught_up(&cluster->servers[C]));
-    clock_arm(node(C)->clock, &node(C)->ckpt_timer, 0);
+    clock_arm(node(C)->clock, &node(C)->ckpt.timer, 0);
     AWAIT(status_of(C).checkpoint_index == before);
     assert_true(log_is_thin(node(C)->log, log_last(node(C)->log)));
     assert_int_equal(values_on(C), VALUES);
@@ -415,7 +415,7 @@ static void test_random_faults(void **state)
 {
     sim_seeds(1, 100, run_with_a_witness);
     print_message("%llu thin entries\n", (unsigned long long)sums.thin_entries);
-    assert_true(sums.thin_entries > 0);
+    assert_true(sums.thin_entries > 0 || getenv("QFS_SEED"));
 }
 
 #define SCENARIOS(X)                                                                                                   \

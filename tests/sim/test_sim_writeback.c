@@ -188,7 +188,7 @@ static void a_change_of_attributes_is_a_conflict(void **state)
     rig_stop(&s.r);
 }
 
-static void lose_a_lock(bool revoked_first)
+static void sleep_with_a_lock(bool revoked_first, bool contested)
 {
     struct scene s;
     struct buf lock = {0};
@@ -200,18 +200,29 @@ static void lose_a_lock(bool revoked_first)
     rig_pause(&s.r.a, true);
     if (revoked_first) assert_string_equal(rig_get(&s.r.kv, "d/f"), "synced");
     lose_session(&s);
+    if (contested) assert_int_equal(rig_call(&s.r.b, take), 0);
     rig_pause(&s.r.a, false);
-    assert_int_equal(rig_call(&s.r.a, SYNC), -EIO);
-    assert_int_equal(rig_call(&s.r.kv, named(KV_GET, 0, "d/guarded")), -ENOENT);
-    assert_rescued(&s.r, "d/guarded", "mine");
+    assert_int_equal(rig_call(&s.r.a, SYNC), contested ? -EIO : 0);
+    if (contested) {
+        assert_int_equal(rig_call(&s.r.kv, named(KV_GET, 0, "d/guarded")), -ENOENT);
+        assert_rescued(&s.r, "d/guarded", "mine");
+    } else {
+        assert_string_equal(rig_get(&s.r.kv, "d/guarded"), "mine");
+    }
     buf_free(&lock);
     rig_stop(&s.r);
 }
 
 static void a_mount_that_lost_a_lock_applies_nothing(void **state)
 {
-    lose_a_lock(false);
-    lose_a_lock(true);
+    sleep_with_a_lock(false, true);
+    sleep_with_a_lock(true, true);
+}
+
+static void a_mount_that_kept_its_lock_applies_its_changes(void **state)
+{
+    sleep_with_a_lock(false, false);
+    sleep_with_a_lock(true, false);
 }
 
 static void a_damaged_file_keeps_its_name_until_it_is_rewritten(void **state)
@@ -466,6 +477,7 @@ int main(void)
         cmocka_unit_test(a_conflict_applies_nothing_and_saves_every_file),
         cmocka_unit_test(a_change_of_attributes_is_a_conflict),
         cmocka_unit_test(a_mount_that_lost_a_lock_applies_nothing),
+        cmocka_unit_test(a_mount_that_kept_its_lock_applies_its_changes),
         cmocka_unit_test(a_damaged_file_keeps_its_name_until_it_is_rewritten),
         cmocka_unit_test(a_new_header_does_not_repair_a_damaged_file),
         cmocka_unit_test(a_lost_rename_or_chmod_can_be_repeated),

@@ -59,12 +59,28 @@ static uint64_t location_of(const struct laws_machine *m, const struct laws_file
     return hash;
 }
 
+static bool load_page(const struct laws_block *b, const struct seg *s, uint8_t page[PAGE_BYTES])
+{
+    struct page_tag tag;
+    return disk_load(sim_disk_door(b->disk), b->name, b->number * PAGE_BYTES, page, PAGE_BYTES) == PAGE_BYTES &&
+           raft__page_check(page, s->kind, s->no, (uint32_t)b->number, &tag);
+}
+
+bool laws_has_bad_page(const struct laws_machine *m, const struct laws_file *f, const struct sim_disk *disk)
+{
+    uint8_t page[PAGE_BYTES];
+    struct laws_block b;
+    for (uint32_t off = 0; off < f->range.n; off += PAGE_DATA)
+        if (laws_locate(m, f, off, &b) && b.disk == disk && !load_page(&b, segment_of(m, piece_at(m, f, off)), page))
+            return true;
+    return false;
+}
+
 /* Compares the next piece of a copy, and advances `off`. */
 static enum copy_state read_piece(struct laws *w, const struct laws_machine *m, const struct laws_file *f,
                                   uint32_t *off)
 {
     uint8_t page[PAGE_BYTES], bytes[PAGE_DATA];
-    struct page_tag tag;
     struct laws_block b;
     if (!laws_locate(m, f, *off, &b)) return COPY_ABSENT;
     if (!is_accessible(m->server, b.disk)) return COPY_HIDDEN;
@@ -73,9 +89,7 @@ static enum copy_state read_piece(struct laws *w, const struct laws_machine *m, 
     uint32_t end = (uint32_t)min_u64(f->range.n, p->off + p->len - f->range.off);
     for (uint32_t in_page = (p->pos + f->range.off + *off - p->off) % PAGE_DATA; *off < end; in_page = 0, b.number++) {
         uint32_t n = (uint32_t)min_u64(end - *off, PAGE_DATA - in_page);
-        if (disk_load(sim_disk_door(b.disk), b.name, b.number * PAGE_BYTES, page, PAGE_BYTES) != PAGE_BYTES ||
-            !raft__page_check(page, s->kind, s->no, (uint32_t)b.number, &tag))
-            return COPY_DAMAGED;
+        if (!load_page(&b, s, page)) return COPY_DAMAGED;
         raft__stream_get(page, in_page, bytes, n);
         if (memcmp(bytes, laws_contents(w, f).p + *off, n) != 0) return COPY_DAMAGED;
         *off += n;
@@ -113,7 +127,8 @@ static void note_space(struct laws *w, struct laws_machine *m)
 {
     const struct sim_server *s = m->server;
     uint64_t bytes = spare_bytes(s->disk, s->stores ? 50 : 0);
-    for (unsigned i = 0; s->stores && !m->half_broken && i < s->stores->n; i++)
+    bool uses_stores = !m->half_broken && sim_disk_size(s->disk, "stores"); /* A full disk cannot record the first. */
+    for (unsigned i = 0; s->stores && uses_stores && i < s->stores->n; i++)
         if (!s->stores->unlisted[i] && !laws_store_retires(m, i)) bytes += spare_bytes(s->stores->disks[i], 0);
     if (bytes < FULL_BYTES) m->full_until = laws_now(w) + LAWS_NOTICE_MS;
 }

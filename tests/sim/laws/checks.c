@@ -6,17 +6,14 @@
 
 #include "admin/monitor/health.h"
 #include "kv/store/bands.h"
-#include "raft/log/store_change.h"
 
 #define FALSE_SURVEYS 3u /* The members' replies are up to a second old. */
-#define REPAIR_MS     150000u
 
 static void say_health(struct laws *w)
 {
-    json_t *problems = health_problems(&w->facts);
-    for (size_t i = 0; i < json_array_size(problems); i++)
-        sim_say(w->cluster, "laws: health: %s", json_string_value(json_array_get(problems, i)));
-    json_decref(problems);
+    struct problems problems = health_check(&w->facts);
+    problems_each(p, &problems) sim_say(w->cluster, "laws: health: %s: %s", problem_code_name(p->code), p->text);
+    problems_free(&problems);
 }
 
 void laws_say_budget(struct laws *w)
@@ -170,8 +167,7 @@ void laws_check_clean_scrub(struct laws *w, const struct laws_machine *m)
 
 /* ---- law 2 ---- */
 
-/* Returns the lowest number of copies that the operator has recently been shown as the target. */
-static unsigned recent_target(const struct laws *w)
+unsigned laws_recent_target(const struct laws *w)
 {
     unsigned last = 1;
     for (unsigned copies = 1; copies <= RAFT_PEERS_MAX; copies++) {
@@ -184,9 +180,9 @@ static unsigned recent_target(const struct laws *w)
 void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_machine *m)
 {
     unsigned left = laws_excused_copies(w, f);
-    if (left >= recent_target(w)) return;
+    if (left >= laws_recent_target(w)) return;
     laws_survey(w);
-    unsigned needed = recent_target(w);
+    unsigned needed = laws_recent_target(w);
     if (laws_now(w) < m->full_until)
         needed = (unsigned)min_u64(
             needed, laws_copies(w) && laws_now(w) >= w->min_one_until ? laws_copies(w)->settings.min : 1);
@@ -195,16 +191,17 @@ void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_mach
                     m->server->witness ? "witness" : "server", laws_id(m), left, needed, laws_describe(w, f).text);
 }
 
-/* Returns the copies on members that have been down for a while, unless a scrub has met their damage. */
-static unsigned resting_copies(struct laws *w, struct laws_file *f)
+/* Returns the copies on members that have been down for a while. `damaged` selects those whose damage no scrub has met.
+ */
+static unsigned resting_copies(struct laws *w, struct laws_file *f, bool damaged)
 {
     unsigned count = 0;
     laws_each_machine(m, w)
     {
         const struct laws_copy *copy = laws_copy_on(f, m);
-        bool seems_intact =
-            copy->state >= COPY_HIDDEN || (copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at);
-        count += m->member && seems_intact && laws_now(w) >= copy->excused_until;
+        bool matches =
+            damaged ? copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at : copy->state >= COPY_HIDDEN;
+        count += m->member && matches && laws_now(w) >= copy->excused_until;
     }
     return count;
 }
@@ -226,104 +223,18 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
     if (removed->absent_in_removal || was_overtaken) return;
     laws_survey(w);
     laws_each_machine(m, w) storage += m->member && !m->server->witness && !m->draining;
-    unsigned needed = (unsigned)min_u64(recent_target(w), storage);
-    if (removed->server->lost) needed = 1; /* Its rebuild may never end, and what it has fetched was never counted. */
+    unsigned needed = (unsigned)min_u64(laws_recent_target(w), storage);
     laws_each_file(f, w)
     {
         if (laws_copy_on(f, removed)->state != COPY_INTACT || f->written_at >= removed->removal_begun_at) continue;
         unsigned left = laws_excused_copies(w, f);
         bool becomes_last = left == 1 && !laws_copy_on(f, removed)->surplus;
         if (becomes_last && !laws_intact_copies(w, f) && was_damaged_before(w, f, removed->removal_begun_at)) left = 0;
-        if (left) left += resting_copies(w, f);
-        if (left < needed)
+        if (left) left += resting_copies(w, f, false);
+        if (left >= needed || laws_excuse(w, EXCEPT_REBUILT_COPY, left && laws_copy_on(f, removed)->rebuilt)) continue;
+        if (!laws_excuse(w, EXCEPT_UNNOTICED_DAMAGE, left && left + resting_copies(w, f, true) >= needed))
             laws_broken(w, LAW_NO_HARM, "the removal of %s %u leaves %u of %u copies: %s",
                         removed->server->witness ? "witness" : "server", laws_id(removed), left, needed,
                         laws_describe(w, f).text);
     }
-}
-
-/* ---- law 3 ---- */
-
-/* A store that misses a recovery is recognized only through the data directory, which may have been lost since. */
-bool laws_has_store_of_former_cluster(const struct sim_server *s)
-{
-    for (unsigned i = 0; s->stores && i < s->stores->n; i++) {
-        uint8_t marker[LOG_STORE_MARKER_BYTES];
-        uint64_t cluster, node;
-        if (s->stores->unlisted[i]) continue;
-        if (disk_load(sim_disk_door(s->stores->disks[i]), LOG_STORE_MARKER, 0, marker, sizeof marker) < 0) continue;
-        if (log_marker_owner(slice_of(marker, sizeof marker), &cluster, &node)) continue;
-        if (cluster && cluster != node_cluster(s->node)) return true;
-    }
-    return false;
-}
-
-static unsigned count_healthy_storage(struct laws *w)
-{
-    enum { FAILING_SECTORS = 16 }; /* A store with so many counts as failed. */
-    unsigned count = 0;
-    laws_each_machine(m, w) count += laws_serves(m) && !m->server->witness && !m->small && !m->half_broken &&
-                                     m->bad_sectors < FAILING_SECTORS && !m->draining &&
-                                     !laws_has_store_of_former_cluster(m->server);
-    return count;
-}
-
-/* The simulator misses a removal if the leader fails before the next tick. */
-static bool has_left(const struct laws *w, const struct laws_machine *m)
-{
-    struct node_seat seats[RAFT_PEERS_MAX];
-    if (!m->removal_begun_at || !m->server->node) return false;
-    for (uint32_t i = node_seats(m->server->node, seats); i-- > 0;)
-        if (seats[i].id == laws_id(m)) return seats[i].leaving;
-    return true;
-}
-
-static bool has_healthy_majority(struct laws *w)
-{
-    unsigned voters = 0, healthy = 0;
-    laws_each_machine(m, w)
-    {
-        voters += m->voter;
-        healthy += m->voter && laws_serves(m) && !m->small && !m->half_broken && !m->server->lost && !has_left(w, m);
-    }
-    return healthy > voters / 2;
-}
-
-/* Returns a file that has an intact copy, but fewer copies than `wanted`. */
-static struct laws_file *find_short(struct laws *w, unsigned wanted)
-{
-    laws_each_file(f, w)
-    {
-        if (laws_excused_copies(w, f) < wanted && laws_intact_copies(w, f)) return f;
-    }
-    return NULL;
-}
-
-/* The simulated clocks differ from this machine's, which is always reported. */
-static bool names_obstacle(struct laws *w)
-{
-    struct problems problems = health_check(&w->facts);
-    bool named = problems_find(&problems, PROBLEM_REMOVAL_UNFINISHED, 0);
-    problems_each(p, &problems) named |= p->severity != SEVERITY_WARNING && p->code != PROBLEM_CLOCK_WRONG;
-    problems_free(&problems);
-    return named;
-}
-
-void laws_check_repair(struct laws *w)
-{
-    laws_sleep(w, LAWS_NOTICE_MS + 1000);
-    for (uint64_t end = laws_now(w) + REPAIR_MS; has_healthy_majority(w); laws_sleep(w, 1000)) {
-        unsigned possible = (unsigned)min_u64(recent_target(w), count_healthy_storage(w));
-        struct laws_file *f = find_short(w, possible);
-        if (!f && laws_copies(w)) break;
-        if (laws_now(w) < end) continue;
-        laws_broken(w, LAW_REPAIR, "healthy members have space for %u copies, but %s is not repaired", possible,
-                    f ? laws_describe(w, f).text : "the quorum");
-        break;
-    }
-    laws_census(w);
-    laws_survey(w);
-    struct laws_file *f = find_short(w, recent_target(w));
-    if (f && !names_obstacle(w))
-        laws_broken(w, LAW_REPAIR, "health names no obstacle, but %s lacks a copy", laws_describe(w, f).text);
 }

@@ -105,7 +105,23 @@ static void leader_without_its_store_doubts_its_copies(uint64_t seed)
     end_with_admitted_loss(w);
 }
 
-/* Member 3 is full, so it never applies the entry in which the only holder retracts its copy. */
+/* The same holds for a follower, although it has applied all that is committed. */
+static void follower_without_its_store_doubts_its_copies(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00w1", 1, 3 * MIB);
+    struct laws_machine *follower = story_machine(w, 4);
+    story_elect(w, 1);
+    story_strike(w, 3, "is switched off");
+    sim_disk_hang(story_machine(w, 2)->server->disk, true);
+    REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")}) == -ETIMEDOUT);
+    REQUIRE(w, laws_inject_named(w, follower, "has a store unmounted"));
+    laws_switch_off(w, follower);
+    laws_switch_on(w, follower);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    end_with_admitted_loss(w);
+}
+
+/* Member 3 has a full disk that hangs, so it never applies the entry in which the only holder retracts. */
 static void outdated_row_costs_no_surplus_copy(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "010", 3, 3 * MIB);
@@ -115,14 +131,18 @@ static void outdated_row_costs_no_surplus_copy(uint64_t seed)
     laws_sleep(w, LAWS_NOTICE_MS);
     story_set_copies(w, 1);
     laws_sleep(w, 20000);
-    sim_disk_exhaust(disk, true);
+    story_leave_free(w, 3, 0);
+    sim_disk_hang(disk, true);
     laws_sleep(w, 2000);
+    bool was_kept[LAWS_FILES_MAX] = {false}; /* Other files may be moving from member 1 to the store. */
+    laws_each_file(f, w) was_kept[f - w->files] = laws_copy_on(f, story_machine(w, 3))->state == COPY_INTACT;
     story_strike(w, 2, "has a store unmounted");
     REQUIRE(w, count_copies(w, 2, COPY_HIDDEN));
     sim_heal(w->cluster->net);
     laws_sleep(w, 20000);
-    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f));
-    sim_disk_exhaust(disk, false);
+    laws_each_file(f, w) REQUIRE(w, !was_kept[f - w->files] || laws_intact_copies(w, f));
+    sim_disk_hang(disk, false);
+    sim_disk_occupy(disk, 0);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
 }
@@ -192,10 +212,50 @@ static void failed_installation_admits_discarded_state(uint64_t seed)
     laws_sleep(w, 70000);
     REQUIRE(w, laws_try_recovery(story_machine(w, 3)->server).unreadable_bytes);
     REQUIRE(w, admits_incomplete_state(w, 3));
+    laws_try_full_member(w);
+    REQUIRE(w, w->excused[EXCEPT_STATE_GIVEN_UP]);
     laws_end_faults(w, UINT64_MAX);
     laws_sleep(w, 90000);
     REQUIRE(w, !admits_incomplete_state(w, 3));
     story_end(w);
+}
+
+/* Member 2 installs a checkpoint and then gets thin entries. It counts their data only after the band that it is
+ * fetching over its slow link. Returns whether it lacked data in between, which depends on the timing. */
+static bool catch_up_during_writes(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00w", KV_COPIES_ALL, MIB / 4);
+    struct laws_machine *m = story_machine(w, 2);
+    bool was_uncounted = false;
+    story_elect(w, 1);
+    sim_disk_capacity(story_machine(w, 3)->server->disk, 3 * LAWS_WRITTEN_MAX);
+    story_strike(w, 2, "is switched off");
+    story_write(w, MIB);
+    laws_sleep(w, 20000);
+    sim_limit_machine(w->cluster->net, m->server->at, 256 * KIB, 256 * KIB);
+    laws_end_faults(w, UINT64_MAX);
+    for (unsigned i = 0; i < 200; i++) {
+        struct node_status status;
+        if (i % 10 == 0 && i < 80) story_write(w, 10 * FILE_BYTES);
+        laws_sleep(w, 100);
+        node_status(m->server->node, &status);
+        if (status.filled || status.missing_bytes || status.omitted_index) continue;
+        struct laws_recovery r = laws_try_recovery(m->server);
+        if (!r.assigned_all || !r.unreadable_bytes) continue;
+        was_uncounted = true;
+        REQUIRE(w, status.no_complete_state);
+    }
+    sim_limit_machine(w->cluster->net, m->server->at, 0, 0);
+    laws_sleep(w, 30000);
+    REQUIRE(w, !admits_incomplete_state(w, 2));
+    story_end(w);
+    return was_uncounted;
+}
+
+static void uncounted_data_is_no_complete_state(uint64_t seed)
+{
+    for (unsigned i = 0; !catch_up_during_writes(seed + i); i++)
+        if (i == 30) sim_fail(NULL, "the member never lacks uncounted data");
 }
 
 /* Member 3 had everything before its first thin entry, but has since given some of that to the others. */
@@ -243,6 +303,47 @@ static void lost_store_is_admitted_during_an_installation(uint64_t seed)
     story_end(w);
 }
 
+static bool votes_again(void *server) { return !((struct sim_server *)server)->lost; }
+
+/* In the checkpoint that rebuilds member 4, its bands are moving away. The entries after it cancel that move. */
+static void rebuilt_member_fetches_the_bands_that_return(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0000w", KV_COPIES_ALL, MIB);
+    struct laws_machine *m = story_machine(w, 4);
+    story_elect(w, 1);
+    sim_disk_hang(story_machine(w, 3)->server->disk, true); /* Nothing settles. */
+    REQUIRE(w, laws_call(w, kv_op_member_drain(4, true)) == 0);
+    laws_sleep(w, 1000);
+    node__ckpt_want(story_machine(w, 1)->server->node);
+    laws_sleep(w, 100);
+    REQUIRE(w, laws_call(w, kv_op_member_drain(4, false)) == 0);
+    laws_sleep(w, 1000);
+    sim_limit_machine(w->cluster->net, m->server->at, 512 * KIB, 512 * KIB);
+    REQUIRE(w, laws_inject_named(w, m, "gets an empty disk"));
+    REQUIRE(w, sim_wait(w->cluster, votes_again, m->server, 30000));
+    laws_census(w);
+    REQUIRE(w, count_copies(w, 4, COPY_INTACT) == w->nfiles);
+    sim_disk_hang(story_machine(w, 3)->server->disk, false);
+    sim_heal(w->cluster->net);
+    story_end(w);
+}
+
+/* Member 2 finds its only copies missing. Their bands go to other members, which fetch them when the disk returns. */
+static void loss_ends_when_the_disk_returns(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "010", 1, LAWS_WRITTEN_MAX);
+    story_elect(w, 1);
+    story_leave_free(w, 2, 12 * LAWS_SEGMENT);
+    story_strike(w, 2, "has a store unmounted");
+    laws_require_problem(w, LAW_CLAIMS, PROBLEM_DATA_LOST, story_machine(w, 2));
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, LAWS_NOTICE_MS + 4000);
+    struct problems problems = health_check(&w->facts);
+    REQUIRE(w, !problems_find(&problems, PROBLEM_DATA_LOST, 0));
+    problems_free(&problems);
+    story_end(w);
+}
+
 const struct story claim_stories[] = {
     {STORY(damage_outlasts_an_installation)},
     {STORY(emptied_member_retracts_before_its_refill)},
@@ -251,8 +352,12 @@ const struct story claim_stories[] = {
     {STORY(outdated_row_costs_no_surplus_copy)},
     {STORY(member_that_gets_no_entries_is_no_copy)},
     {STORY(failed_installation_admits_discarded_state)},
+    {STORY(uncounted_data_is_no_complete_state)},
     {STORY(recovery_skips_a_state_that_was_given_away)},
     {STORY(lost_store_is_admitted_during_an_installation)},
     {STORY(snapshot_brings_its_own_minimum)},
+    {STORY(rebuilt_member_fetches_the_bands_that_return)},
+    {STORY(loss_ends_when_the_disk_returns)},
+    {STORY(follower_without_its_store_doubts_its_copies)},
     {0},
 };

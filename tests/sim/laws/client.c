@@ -6,10 +6,10 @@
 #define CALL_NS (15 * NS_PER_S)
 
 struct outcome {
-    bool done, matches;
+    bool done;
     int err;
     uint64_t index;
-    struct slice expected;
+    struct buf *data; /* or NULL */
 };
 
 struct key {
@@ -48,21 +48,24 @@ static void replied(struct kv_call *call, const struct kv_reply *reply)
     out->done = true;
     out->err = reply->status < 0 ? reply->status : 0;
     out->index = reply->index;
-    out->matches = slice_eq(reply->data, out->expected);
+    if (out->data) put_bytes(out->data, reply->data);
 }
 
-static struct outcome run_call(struct laws *w, struct kv_op op, struct slice expected)
+static struct outcome run_call(struct laws *w, struct kv_op op, struct buf *data)
 {
-    struct outcome out = {.expected = expected};
+    struct outcome out = {.data = data};
     struct kv_call call = {.op = op, .deadline = clock_now(client_clock(w)) + CALL_NS, .done = replied, .arg = &out};
     kv_call(w->client, &call);
     laws_await(w, &out.done);
     w->has_unknown_data |= out.err == -ETIMEDOUT;
-    if (out.err) sim_say(w->cluster, "laws: %s fails: %s", kv_code_name(op.code), err_text(out.err));
+    if (out.err && out.err != -ENOENT)
+        sim_say(w->cluster, "laws: %s fails: %s", kv_code_name(op.code), err_text(out.err));
     return out;
 }
 
-int laws_call(struct laws *w, struct kv_op op) { return run_call(w, op, (struct slice){0}).err; }
+int laws_call(struct laws *w, struct kv_op op) { return run_call(w, op, NULL).err; }
+
+int laws_ask(struct laws *w, struct kv_op op, struct buf *reply) { return run_call(w, op, reply).err; }
 
 struct slice laws_contents(const struct laws *w, const struct laws_file *f)
 {
@@ -88,7 +91,7 @@ int laws_write(struct laws *w, uint32_t bytes)
     struct key key = key_of(number);
     while (data.n < bytes) put_u64(&data, hash_mix((uint64_t)(number + 1) << 32 | data.n));
     const struct kv_op put = {.code = KV_PUT, .name = slice_str(key.text), .data = buf_slice(&data)};
-    struct outcome out = run_call(w, put, (struct slice){0});
+    struct outcome out = run_call(w, put, NULL);
     laws_note_space(w);
     if (!out.err) add_file(w, number, out.index, put.data);
     buf_free(&data);
@@ -98,9 +101,12 @@ int laws_write(struct laws *w, uint32_t bytes)
 int laws_read(struct laws *w, const struct laws_file *f)
 {
     struct key key = key_of(f->number);
-    struct outcome out = run_call(w, (struct kv_op){.code = KV_GET, .name = slice_str(key.text)}, laws_contents(w, f));
-    if (!out.err && !out.matches) laws_broken(w, LAW_DAMAGE, "file %u is read with wrong contents", f->number);
-    return out.err;
+    struct buf data = {0};
+    int err = laws_ask(w, (struct kv_op){.code = KV_GET, .name = slice_str(key.text)}, &data);
+    if (!err && !slice_eq(buf_slice(&data), laws_contents(w, f)))
+        laws_broken(w, LAW_DAMAGE, "file %u is read with wrong contents", f->number);
+    buf_free(&data);
+    return err;
 }
 
 void laws_delete(struct laws *w, struct laws_file *f)
@@ -108,4 +114,15 @@ void laws_delete(struct laws *w, struct laws_file *f)
     struct key key = key_of(f->number);
     *f = w->files[--w->nfiles];
     laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str(key.text)});
+}
+
+void laws_delete_unknown_files(struct laws *w)
+{
+    for (unsigned number = 0; number < w->next_number && w->has_unknown_data; number++) {
+        struct key key = key_of(number);
+        bool is_known = false;
+        laws_each_file(f, w) is_known |= f->number == number;
+        if (!is_known && laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str(key.text)}) == -ETIMEDOUT)
+            return;
+    }
 }

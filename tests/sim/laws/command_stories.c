@@ -45,11 +45,18 @@ static void full_system_disk_of_the_leader(uint64_t seed) { write_beside_a_runaw
 
 static void full_system_disk_without_stores(uint64_t seed) { write_beside_a_runaway_log(seed, "000", 3); }
 
-/* No node remembers that the space was there, but the cluster's own data still does not explain the shortage. */
+/* The other files came with the disk, so they count as usual, but the cluster's own data still does not explain the
+ * shortage. */
 static void full_system_disk_after_a_restart_of_all(uint64_t seed)
 {
     struct laws *w = begin_with_snapshot_of_deleted_files(seed, "000");
+    struct sim_disk *disk = story_machine(w, 3)->server->disk;
+    sim_disk_occupy(disk, 0);
+    sim_disk_capacity(disk, sim_disk_used(disk) + 3 * LAWS_SEGMENT);
+    laws_sleep(w, 2000);
+    sim_disk_capacity(disk, 4 * LAWS_WRITTEN_MAX);
     story_leave_free(w, 3, 3 * LAWS_SEGMENT);
+    laws_sleep(w, 2000);
     for (unsigned id = 1; id <= 3; id++) laws_switch_off(w, story_machine(w, id));
     for (unsigned id = 1; id <= 3; id++) laws_switch_on(w, story_machine(w, id));
     laws_sleep(w, LAWS_NOTICE_MS);
@@ -62,8 +69,7 @@ static void full_system_disk_after_a_restart_of_all(uint64_t seed)
     story_end(w);
 }
 
-/* The deletions make member 3 seem to have space. It cannot store the entries that assign it more data, so it never
- * reports that data as missing. */
+/* After the deletions, member 3 has little data, but it still cannot store the entries that would assign it more. */
 static void repair_avoids_a_member_with_a_blocked_log(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
@@ -209,7 +215,24 @@ static void abandoned_replacement_keeps_both_copies(uint64_t seed)
     story_end(w);
 }
 
-/* Member 2 has given its data to the successor, and has to fetch it again. */
+/* The successor dies early, halfway or after it has received everything, and nobody intervenes. */
+static void dead_successor_costs_no_copy(uint64_t seed)
+{
+    static const unsigned lifetimes_ms[] = {1000, 6000, 60000};
+    for (size_t i = 0; i < sizeof lifetimes_ms / sizeof *lifetimes_ms; i++) {
+        struct laws *w = begin_with_abandoned_replacement(seed);
+        laws_sleep(w, lifetimes_ms[i]);
+        story_strike(w, SUCCESSOR, "is switched off");
+        REQUIRE(w, story_machine(w, 2)->draining);
+        require_copies(w, 2);
+        laws_sleep(w, 100000);
+        require_copies(w, 2);
+        REQUIRE(w, !laws_copies(w)->short_bytes);
+        story_end(w);
+    }
+}
+
+/* Member 2 has given its data to the successor, and has to confirm it again. */
 static void late_death_of_a_successor_is_repaired(uint64_t seed)
 {
     struct laws *w = begin_with_abandoned_replacement(seed);
@@ -222,7 +245,9 @@ static void abandoned_removal_is_reported_and_cancelled(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "01w", KV_COPIES_AUTO, 3 * MIB);
     REQUIRE(w, laws_call(w, kv_op_member_drain(2, true)) == 0);
-    laws_sleep(w, 30000);
+    laws_sleep(w, 3000);
+    story_write(w, MIB); /* The member keeps these too, because the others have only one copy. */
+    laws_sleep(w, 25000);
     REQUIRE(w, story_machine(w, 2)->draining);
     laws_check_unfinished(w);
     require_copies(w, 2);
@@ -272,10 +297,12 @@ static void released_store_is_reported_after_a_restart(uint64_t seed)
     }
     laws_kill_command(w);
     REQUIRE(w, !m->server->stores->unlisted[0]);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_check_unfinished(w);
+    REQUIRE(w, w->excused[EXCEPT_RELEASED_STORE]);
     require_copies(w, 2);
-    laws_switch_off(w, m);
-    laws_switch_on(w, m);
-    laws_sleep(w, LAWS_NOTICE_MS + 1000);
+    REQUIRE(w, laws_try_restarts(w));
+    laws_sleep(w, LAWS_NOTICE_MS); /* The trial ends with a write. */
     REQUIRE(w, change_find_store(safety_member(&w->view, 1)->status, sim_store_path(0)));
     laws_check_unfinished(w);
     require_copies(w, 2);
@@ -298,7 +325,8 @@ static void reinstalled_machine_brings_the_last_copies(uint64_t seed)
     struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
     laws_delete_doomed_files(w, story_machine(w, 2));
     unsigned fresh = laws_id(laws_reinstall(w, story_machine(w, 2)));
-    REQUIRE(w, laws_run_command(w, (struct change_intent){CHANGE_CHECK_REPLACEABLE, .leaves = 2}) == EXIT_FAILED);
+    laws_require_success(w, (struct change_intent){CHANGE_CHECK_REPLACEABLE, .leaves = 2});
+    REQUIRE(w, strstr(w->command.problem.text, "has the only copy"));
     REQUIRE(w,
             laws_run_command(w, (struct change_intent){CHANGE_JOIN, provision(w, false), .leaves = 2}) == EXIT_FAILED);
     laws_require_success(w, (struct change_intent){CHANGE_CHECK_REPLACEABLE, .leaves = 2, .with_stores = true});
@@ -411,6 +439,110 @@ static void failed_join_is_undone(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 fetched nothing while its data disk hung, and its bands went to others. It is now the only possible taker.
+ */
+static void recovered_member_takes_data_at_once(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0100", 2, 2 * MIB);
+    struct laws_machine *m = story_machine(w, 2);
+    struct forecast_input in = {0};
+    story_elect(w, 1);
+    story_leave_free(w, 2, 16 * LAWS_SEGMENT);
+    REQUIRE(w, laws_inject_named(w, m, "has a hanging store"));
+    story_set_copies(w, 3);
+    for (unsigned seconds = 0; !in.census.budget.stalled; seconds++) {
+        REQUIRE(w, seconds < 60);
+        laws_sleep(w, 1000);
+        safety_input(&w->view, &in);
+    }
+    laws_sleep(w, 15000);
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 4});
+    story_end(w);
+}
+
+/* Member 3 is the only holder of some bands when it stops. The repair would begin only after a minute. */
+static void uncounted_copies_replace_an_absent_holder(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 3, 2 * MIB);
+    story_elect(w, 1);
+    story_cut_link(w, 2, 3); /* Member 2 keeps the copies whose holder it cannot reach. */
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_set_copies(w, 1);
+    laws_sleep(w, 20000);
+    REQUIRE(w, kv_copies_member(laws_copies(w), 3)->last_copy_bytes);
+    story_strike(w, 3, "is switched off");
+    sim_heal(w->cluster->net);
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 3});
+    laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
+    story_end(w);
+}
+
+/* No data moves while the others are no majority. The leader would keep a request waiting for the report of member 3,
+ * and grant it when the absent members return. */
+static void returning_majority_lets_no_undrained_member_go(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00000", 3, 2 * MIB);
+    story_elect(w, 1);
+    story_strike(w, 3, "has its system disk filled by another program");
+    story_write(w, 2 * MIB);
+    laws_sleep(w, 2 * (uint64_t)LAWS_NOTICE_MS);
+    for (unsigned id = 4; id <= 5; id++) laws_switch_off(w, story_machine(w, id));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, kv_copies_member(w->view.leader->copies, 2)->last_copy_bytes);
+    laws_begin_command(w, (struct change_intent){CHANGE_REMOVE, .leaves = 2});
+    laws_sleep(w, 500);
+    for (unsigned id = 4; id <= 5; id++) laws_switch_on(w, story_machine(w, id));
+    laws_sleep(w, 3000);
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, 2 * (uint64_t)LAWS_NOTICE_MS);
+    REQUIRE(w, story_machine(w, 2)->member);
+    REQUIRE(w, w->command.code == EXIT_FAILED && strstr(w->command.problem.text, "start or add voters"));
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 2});
+    require_copies(w, 3);
+    story_end(w);
+}
+
+/* Members report once a second, so the witness joins at each quarter of that period. */
+static void witness_that_dies_after_its_promotion_stays_a_witness(uint64_t seed)
+{
+    for (uint64_t delay = 0; delay < 1000; delay += LAWS_TICK_MS) {
+        struct laws *w = story_begin(seed, "00w", 3, MIB / 4);
+        struct laws_machine *m = story_machine(w, provision(w, true));
+        laws_sleep(w, delay);
+        laws_begin_command(w, (struct change_intent){CHANGE_ADD, .node = laws_id(m)});
+        while (w->command.change) laws_sleep(w, 10);
+        REQUIRE(w, w->command.code == EXIT_OK);
+        story_strike(w, laws_id(m), "is switched off");
+        REQUIRE(w, kv_copies_member(laws_copies(w), laws_id(m))->witness && !laws_copies(w)->short_bytes);
+        laws_require_success(w, (struct change_intent){CHANGE_JOIN, provision(w, false), .leaves = 1});
+        story_end(w);
+    }
+}
+
+/* For a moment after its death, the leader still takes the learner for one that has caught up. */
+static void witness_that_dies_unreported_gets_no_vote(uint64_t seed)
+{
+    unsigned unreported = 0;
+    for (uint64_t delay = 0; delay < 1000; delay += LAWS_TICK_MS) {
+        struct laws *w = story_begin(seed, "00w", 3, MIB / 4);
+        struct laws_machine *m = story_machine(w, provision(w, true));
+        laws_sleep(w, delay);
+        laws_begin_command(w, (struct change_intent){CHANGE_ADD, .node = laws_id(m)});
+        while (!node_known_commit(m->server->node)) laws_sleep(w, 10);
+        laws_sleep(w, 200);
+        laws_switch_off(w, m);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        const struct kv_member_copies *known = kv_copies_member(laws_copies(w), laws_id(m));
+        unreported += !known || !known->witness;
+        REQUIRE(w, !m->voter || (known && known->witness));
+        laws_kill_command(w);
+        laws_free(w);
+    }
+    check(unreported);
+}
+
 const struct story command_stories[] = {
     {STORY(full_system_disk_beside_empty_stores)},
     {STORY(full_system_disk_of_the_leader)},
@@ -437,5 +569,11 @@ const struct story command_stories[] = {
     {STORY(released_store_is_reported_after_a_restart)},
     {STORY(log_leaves_space_for_the_first_checkpoint)},
     {STORY(log_leaves_space_for_the_leaders_checkpoint)},
+    {STORY(recovered_member_takes_data_at_once)},
+    {STORY(uncounted_copies_replace_an_absent_holder)},
+    {STORY(dead_successor_costs_no_copy)},
+    {STORY(returning_majority_lets_no_undrained_member_go)},
+    {STORY(witness_that_dies_after_its_promotion_stays_a_witness)},
+    {STORY(witness_that_dies_unreported_gets_no_vote)},
     {0},
 };

@@ -92,6 +92,14 @@ static bool cut_one_link(struct laws *w, struct laws_fault *f)
     return true;
 }
 
+bool laws_has_link_fault(const struct laws *w, const struct laws_machine *m)
+{
+    for (const struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++)
+        if (f->kind && f->kind->end == repair_network)
+            return f->machine == m || (f->kind->begin == cut_one_link && f->part == m->server->at);
+    return false;
+}
+
 bool laws_is_split_pair(struct laws *w)
 {
     unsigned serving = 0;
@@ -278,6 +286,8 @@ static const struct laws_fault_kind kinds[] = {
 #define KINDS (sizeof kinds / sizeof *kinds)
 
 static bool was_injected[KINDS];
+
+const char *laws_fault_name(unsigned number) { return number < KINDS ? kinds[number].name : NULL; }
 
 const char *laws_unused_fault(bool failing_disk)
 {

@@ -5,10 +5,10 @@
 
 /* ---- what the machines and their disks allow ---- */
 
-static bool is_sound(const struct laws_machine *m)
+static bool is_sound(struct laws *w, const struct laws_machine *m)
 {
     return laws_serves(m) && !m->half_broken && !m->small && !m->bad_sectors && !m->server->lost &&
-           !laws_has_store_of_former_cluster(m->server);
+           !laws_has_only_former_stores(w, m);
 }
 
 /* The law makes no demand beside a half-broken member, or while another change is unfinished. */
@@ -16,7 +16,7 @@ static bool is_calm(struct laws *w)
 {
     laws_each_machine(m, w)
     {
-        if (m->member && (!m->voter || m->draining || !(m->off || is_sound(m)))) return false;
+        if (m->member && (!m->voter || m->draining || !(m->off || is_sound(w, m)))) return false;
     }
     return laws_copies(w);
 }
@@ -32,6 +32,16 @@ static bool all_files_are_whole(struct laws *w)
         }
     }
     return true;
+}
+
+/* The census follows only live files. For other data, the node gives the location and the disk shows the damage. */
+static bool has_damaged_remains(const struct laws_machine *m, const char *path)
+{
+    const struct sim_stores *stores = m->server->stores;
+    for (struct laws_file lost = {0}; stores && node_next_lost(m->server->node, &lost.range, UINT64_MAX);)
+        for (unsigned i = 0; i < stores->n; i++)
+            if (strcmp(sim_store_path(i), path) == 0 && laws_has_bad_page(m, &lost, stores->disks[i])) return true;
+    return false;
 }
 
 struct headcount {
@@ -56,7 +66,12 @@ static struct headcount count_after(struct laws *w, const struct change_intent *
 bool laws_is_safe(struct laws *w, const struct change_intent *intent)
 {
     if (!is_calm(w) || !all_files_are_whole(w)) return false;
-    if (intent->kind == CHANGE_DISKS) return !w->machines[intent->node - 1].off;
+    if (intent->kind == CHANGE_DISKS) {
+        const struct laws_machine *m = &w->machines[intent->node - 1];
+        if (m->off) return false;
+        return !laws_excuse(w, EXCEPT_DAMAGED_SNAPSHOT,
+                            w->has_unknown_data && has_damaged_remains(m, intent->disks.removed));
+    }
     const struct headcount h = count_after(w, intent);
     const struct kv_copies *settings = &laws_copies(w)->settings;
     if (h.running <= h.voters / 2) return false;
@@ -130,16 +145,17 @@ static bool has_retiring_store(struct laws *w, const struct laws_machine *m)
     const struct status *status = &facts_find(&w->facts, laws_id(m))->status;
     const struct sim_stores *stores = m->server->stores;
     for (unsigned i = 0; stores && i < stores->n; i++)
-        if (!stores->unlisted[i] && laws_store_retires(m, i) && change_find_store(status, sim_store_path(i)))
+        if (!stores->unlisted[i] && laws_store_retires(m, i) &&
+            !laws_excuse(w, EXCEPT_RELEASED_STORE, !change_find_store(status, sim_store_path(i))))
             return true;
     return false;
 }
 
-static void require_problem(struct laws *w, enum problem_code code, const struct laws_machine *m)
+void laws_require_problem(struct laws *w, enum law law, enum problem_code code, const struct laws_machine *m)
 {
     struct problems problems = health_check(&w->facts);
     if (!problems_find(&problems, code, laws_id(m)))
-        laws_broken(w, LAW_FINISH, "health does not report %s for server %u", problem_code_name(code), laws_id(m));
+        laws_broken(w, law, "health does not report %s for server %u", problem_code_name(code), laws_id(m));
     problems_free(&problems);
 }
 
@@ -149,9 +165,10 @@ void laws_check_unfinished(struct laws *w)
     if (w->command.change || !laws_copies(w) || laws_now(w) < w->disturbed_at + LAWS_NOTICE_MS) return;
     laws_each_machine(m, w)
     {
-        if (!is_sound(m)) continue;
-        if (m->draining) require_problem(w, PROBLEM_REMOVAL_UNFINISHED, m);
-        if (!m->voter && !m->draining && w->facts.voters > 1) require_problem(w, PROBLEM_JOIN_UNFINISHED, m);
-        if (has_retiring_store(w, m)) require_problem(w, PROBLEM_DISK_REMOVAL_UNFINISHED, m);
+        if (!is_sound(w, m)) continue;
+        if (m->draining) laws_require_problem(w, LAW_FINISH, PROBLEM_REMOVAL_UNFINISHED, m);
+        if (!m->voter && !m->draining && w->facts.voters > 1)
+            laws_require_problem(w, LAW_FINISH, PROBLEM_JOIN_UNFINISHED, m);
+        if (has_retiring_store(w, m)) laws_require_problem(w, LAW_FINISH, PROBLEM_DISK_REMOVAL_UNFINISHED, m);
     }
 }

@@ -11,7 +11,7 @@ struct laws_recovery {
     bool assigned_all;
 };
 
-/* Runs the choice of `recover` on what a power cut would leave of the server's disks, and compares all file data of
+/* Runs `recover` on what a power cut would leave of the server's disks, and compares all file data of
  * that state with what the clients wrote. The server keeps running. */
 struct laws_recovery laws_try_recovery(const struct sim_server *s);
 

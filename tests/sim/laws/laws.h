@@ -3,6 +3,7 @@
  *   1. Claims are true.                       4. Half broken is no worse than off.
  *   2. The cluster makes nothing worse.       5. Damage does not spread.
  *   3. Redundancy returns.                    6. Safe commands finish.
+ *   7. A full member suffices.                8. A restart changes no decision.
  *
  * The evidence is what the simulated disks hold (census.c) and what a client gets (client.c). The claims come from the
  * code behind `quorumfs status`. All sizes are 1/256 of the shipped ones, and all rules and times are the shipped ones.
@@ -13,7 +14,9 @@
 #include <limits.h>
 
 #include "admin/change/change.h"
+#include "admin/monitor/health.h"
 #include "sim/stores.h"
+#include "tests/sim/laws/exceptions.h"
 
 #define LAWS_SEGMENT      (UINT64_C(64) * KIB)
 #define LAWS_WRITTEN_MAX  (UINT64_C(4) * MIB) /* in a whole run; a normal storage member has three times that space */
@@ -25,7 +28,16 @@
 #define LAWS_SYSTEM_BYTES (24 * LAWS_SEGMENT) /* of the smallest system disk */
 #define LAWS_KILLED       137                 /* the exit code of a killed command */
 
-enum law { LAW_CLAIMS = 1, LAW_NO_HARM, LAW_REPAIR, LAW_HALF_BROKEN, LAW_DAMAGE, LAW_FINISH, LAW_FULL_MEMBER };
+enum law {
+    LAW_CLAIMS = 1,
+    LAW_NO_HARM,
+    LAW_REPAIR,
+    LAW_HALF_BROKEN,
+    LAW_DAMAGE,
+    LAW_FINISH,
+    LAW_FULL_MEMBER,
+    LAW_RESTART
+};
 
 enum copy_state {
     COPY_ABSENT,
@@ -42,6 +54,7 @@ struct laws_copy {
     uint64_t damaged_at;
     bool committed; /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
     bool counted;   /* by the leader, when the last scrub began */
+    bool rebuilt;   /* Its machine was rebuilding when it last had a seat, and no band counted this copy. */
     bool surplus;   /* Its band had settled on other members when the removal of its machine began. */
 };
 
@@ -49,6 +62,7 @@ struct laws_file {
     struct node_range range; /* Each file is one write. */
     unsigned number;
     uint64_t written_at;
+    bool survives; /* A survivor had an intact copy before the last recovery. */
     struct laws_copy copies[SIM_SERVERS_MAX];
 };
 
@@ -66,6 +80,7 @@ struct laws_machine {
     uint64_t hang_noticed_at; /* Until then, it may take a hanging store for a slow one. */
     uint64_t scrubbed_at;     /* the start of its last complete scrub */
     uint64_t scrub_begun_at, scrub_pass;
+    uint64_t judged_at; /* Law 7 need not judge this applied index again. */
     uint64_t removal_begun_at;
     uint64_t seated_at;     /* when a leader last had it as a member that was not leaving */
     bool absent_in_removal; /* so the command could not wait for its data */
@@ -124,6 +139,8 @@ struct laws {
     uint64_t disturbed_at; /* the time of the last fault or command */
     uint64_t fault_at;     /* when the last fault began */
     bool failing_disks;
+    bool recovered_all; /* Law 7 has read back all files of a full member. */
+    bool excused[LAWS_EXCEPTION_COUNT];
     bool has_unknown_data; /* in snapshots, or from a call with an unknown outcome */
     bool in_trial;         /* Faults neither begin nor end, and the operator waits. */
     bool may_be_full;      /* Some storage member has been small. */
@@ -173,9 +190,11 @@ const struct kv_copies_status *laws_copies(const struct laws *w); /* NULL withou
 void laws_connect(struct laws *w);
 void laws_disconnect(struct laws *w);
 int laws_call(struct laws *w, struct kv_op op);
+int laws_ask(struct laws *w, struct kv_op op, struct buf *reply);
 int laws_write(struct laws *w, uint32_t bytes);
 int laws_read(struct laws *w, const struct laws_file *f);
 void laws_delete(struct laws *w, struct laws_file *f);
+void laws_delete_unknown_files(struct laws *w); /* those that are not in `files` */
 struct slice laws_contents(const struct laws *w, const struct laws_file *f);
 
 /* ---- census.c ---- */
@@ -192,6 +211,7 @@ void laws_note_space(struct laws *w);
 void laws_census_after_fault(struct laws *w, struct laws_machine *m);
 /* Finds the block that holds byte `off` of a running machine's copy. */
 bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out);
+bool laws_has_bad_page(const struct laws_machine *m, const struct laws_file *f, const struct sim_disk *disk);
 unsigned laws_intact_copies(struct laws *w, struct laws_file *f);  /* on members that serve */
 unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those whose loss may be unnoticed */
 
@@ -201,9 +221,11 @@ void laws_inject(struct laws *w);
 bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name); /* a lasting fault */
 /* Returns whether only two members serve, and the link between them is cut. */
 bool laws_is_split_pair(struct laws *w);
+bool laws_has_link_fault(const struct laws *w, const struct laws_machine *m); /* at either end */
 void laws_continue_faults(struct laws *w);
 void laws_end_faults(struct laws *w, uint64_t due);
 bool laws_end_link_fault(struct laws *w, const struct laws_machine *m); /* returns false if it has none */
+const char *laws_fault_name(unsigned number);                           /* NULL after the last one */
 const char *laws_unused_fault(bool failing_disk);                       /* one that no run has injected, or NULL */
 
 /* ---- operator.c ---- */
@@ -229,6 +251,7 @@ bool laws_is_safe(struct laws *w, const struct change_intent *intent);
 void laws_require_success(struct laws *w, struct change_intent intent);
 void laws_try_command(struct laws *w);
 unsigned laws_safe_commands(void); /* that laws_try_command() has run, in all runs */
+void laws_require_problem(struct laws *w, enum law law, enum problem_code code, const struct laws_machine *m);
 void laws_check_unfinished(struct laws *w);
 
 /* ---- reinstall.c ---- */
@@ -240,8 +263,19 @@ void laws_try_reinstall(struct laws *w);
 
 /* ---- recover.c ---- */
 
-void laws_recover(struct laws *w);
-void laws_check_full_members(struct laws *w);
+/* Runs only the first command, on stopped machines. Returns the one that it has chosen, or NULL if it fails. */
+struct laws_machine *laws_run_recover(struct laws *w, const struct band_members *here,
+                                      const struct band_members *elsewhere);
+void laws_recover_from(struct laws *w, struct band_members survivors); /* All other machines are lost. */
+void laws_recover(struct laws *w);                                     /* draws the survivors */
+void laws_check_full_members(struct laws *w);                          /* those that are catching up */
+void laws_try_full_member(struct laws *w);                             /* the one that has stored the fewest entries */
+
+/* ---- restarts.c ---- */
+
+void laws_restart_together(struct laws *w);
+/* Checks law 8 under the present faults. Returns false if the cluster has no quorum, or does not come to rest. */
+bool laws_try_restarts(struct laws *w);
 
 /* ---- checks.c ---- */
 
@@ -254,7 +288,11 @@ void laws_check_clean_scrub(struct laws *w, const struct laws_machine *m);
 void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_machine *m);
 void laws_note_surplus(struct laws *w, const struct laws_machine *leaver);
 void laws_check_removal(struct laws *w, const struct laws_machine *m);
-bool laws_has_store_of_former_cluster(const struct sim_server *s);
+unsigned laws_recent_target(const struct laws *w); /* the lowest that the operator has recently been shown */
+
+/* ---- repair.c ---- */
+
+bool laws_has_only_former_stores(struct laws *w, const struct laws_machine *m);
 void laws_check_repair(struct laws *w);
 
 /* ---- trials.c ---- */

@@ -1,162 +1,222 @@
-/* recover.c - the loss of machines, followed by `quorumfs recover` on one survivor and --rejoin on the others.
- *
- * The command needs real directories, so this writes the same records through the log's interface. The leader survives,
- * because the other checkers do not allow the loss of a committed entry. */
+/* recover.c - the loss of machines, after which the operator runs `quorumfs recover` and follows its steps. */
 #include "tests/sim/laws/laws.h"
 
+#include "admin/recover/recover_return.h"
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
 #include "tests/sim/laws/full_member.h"
+#include "tests/sim/laws/survivors.h"
 
-#define TERM_GAP   1000u
-#define WRITE_MS   200u
-#define PROMOTE_MS 30000u
+#define ADD_MS 30000u
 
-static void ignore_persisted(void *arg, uint64_t index, uint64_t term) {}
-static void ignore_hard_state(void *arg, const struct raft_hard *hard) {}
-static void fail_run(void *cluster, int err, const char *what) { sim_fail(cluster, "recover: %s failed", what); }
+static bool is_among(const struct band_members *set, const struct laws_machine *m) { return band_has(set, laws_id(m)); }
 
-static struct log *open_log(struct sim_server *s, struct log_recovered *recovered)
+static struct survivor *open_machine(struct laws_survivors *run, const struct laws_machine *m)
 {
-    struct log_config config = s->cluster->opt.node.log;
-    struct log *log;
-    struct buf why = {0};
-    config.node_id = s->at + 1;
-    config.cb = (struct log_callbacks){s->cluster, ignore_persisted, ignore_hard_state, .failed = fail_run};
-    config.stores.inspect = true;
-    sim_stores_configure(s->stores, &config.stores);
-    sim_start(s->cluster->world, s->at);
-    check(log_open(sim_disk_door(s->disk), sim_clock(s->cluster->world, s->at), &config, &log, recovered, &why) == 0);
-    return log;
+    struct sim_server *s = m->server;
+    s->gate.shut = false; /* A process runs on the machine again. */
+    return laws_survivors_add(run, (struct laws_directory){s, s->disk, s->stores, s->at});
 }
 
-static void close_log(struct sim_server *s, struct log *log)
+/* The files that were written after the fork are gone, and those that were deleted after it have returned. */
+static void follow_fork(struct laws *w, const struct recovery *r)
 {
-    sim_sleep(s->cluster, WRITE_MS);
-    check(log_durable(log) == log_last(log));
-    sim_kill(s->cluster->world, s->at);
-    sim_disk_kill(s->disk);
-    sim_stores_end(s->stores, false);
-    log_close(log);
-}
-
-static void append(struct laws *w, struct log *log, uint64_t term, enum raft_kind kind, struct blob *data)
-{
-    const struct log_entry e = {.index = log_last(log) + 1, .term = term, .kind = (uint8_t)kind, .data = data};
-    log_append(log, &e);
-    sim_checks_appended_offline(w->cluster->checks, &e);
-    blob_unref(data);
-}
-
-static struct blob *new_configuration(struct laws *w, uint64_t cluster)
-{
-    struct raft_members members = {0};
-    struct buf bytes = {0};
+    uint64_t applied = sim_applied_last(w->cluster->checks);
+    uint64_t kept = sim_checks_forked(w->cluster->checks, r->chosen->log, &r->chosen->fork);
+    for (unsigned i = w->nfiles; i-- > 0;)
+        if (w->files[i].range.index > kept) w->files[i] = w->files[--w->nfiles];
+    w->has_unknown_data |= kept < applied;
+    w->members_index = r->chosen->last;
     laws_each_machine(m, w)
     {
-        if (m->member) raft_members_add(&members, laws_id(m), m->server->addr, m->voter ? RAFT_VOTING : RAFT_LEARNER);
+        m->member = raft_members_find(&r->members, laws_id(m)) >= 0;
+        m->voter = laws_id(m) == survivor_id(r->chosen);
+        m->draining = false;
+        m->removal_begun_at = 0;
     }
-    raft_members_encode(&members, cluster, &bytes);
-    struct blob *entry = blob_new(bytes.n);
-    memcpy(entry->p, bytes.p, bytes.n);
-    buf_free(&bytes);
-    return entry;
 }
 
-static void move_to_cluster(struct laws *w, struct laws_machine *m, uint64_t cluster, uint64_t shared)
+struct laws_machine *laws_run_recover(struct laws *w, const struct band_members *here,
+                                      const struct band_members *elsewhere)
 {
-    struct log_recovered old;
-    struct log *log = open_log(m->server, &old);
-    struct raft_hard hard = old.raft.hard;
-    hard.standing = RAFT_FENCED;
-    if (m->voter) hard = (struct raft_hard){.term = hard.term + TERM_GAP, .vote = laws_id(m), .standing = RAFT_VOTER};
-    log_move_to_cluster(log, cluster, shared);
-    log_set_hard(log, &hard);
-    sim_sleep(w->cluster, WRITE_MS);
-    if (m->voter) {
-        const struct kv_fork fork = {old.cluster_id, log_sure(log), log_last(log), .next_term = hard.term};
-        append(w, log, hard.term, RAFT_COMMAND, kv_fork_entry(&fork, clock_wall(sim_clock(w->cluster->world, 0))));
-        append(w, log, hard.term, RAFT_CONFIG, new_configuration(w, cluster));
-        w->members_index = log_last(log);
+    struct laws_survivors *run = laws_survivors_begin(w->cluster->world);
+    struct recovery *r = &run->command;
+    laws_each_machine(m, w)
+    {
+        if (is_among(here, m)) open_machine(run, m);
     }
-    close_log(m->server, log);
+    struct laws_machine *best = &w->machines[survivor_id(recover_best(&r->all)) - 1];
+    r->address = best->server->addr;
+    r->cluster = prng_u64(&w->rng) | 1;
+    r->elsewhere = *elsewhere;
+    int code = recover_continue(r);
+    if (!code) follow_fork(w, r);
+    laws_survivors_end(run, true);
+    return code ? NULL : best;
 }
 
-static bool can_continue_from(struct laws *w, const struct laws_machine *best)
+static bool rejoin(struct laws *w, struct laws_machine *m, uint64_t former, uint64_t cluster)
 {
-    const struct node *n = best->server->node;
-    if (w->command.change || best->small || best->half_broken || best->server->witness) return false;
-    return laws_serves(best) && n->report.complete && log_durable(n->log) == log_last(n->log);
+    struct kv_fork fork;
+    struct buf reply = {0};
+    if (laws_ask(w, kv_op_fork_get(former), &reply) || !kv_fork_decode(buf_slice(&reply), &fork))
+        sim_fail(w->cluster, "the recovered cluster does not report its fork");
+    buf_free(&reply);
+    laws_survey(w);
+    struct laws_survivors *run = laws_survivors_begin(w->cluster->world);
+    struct survivor *s = open_machine(run, m);
+    int code = recover_check_rejoin(s, &fork, facts_find(&w->facts, laws_id(m)));
+    if (!code) code = recover_enter(s, &fork, cluster);
+    laws_survivors_end(run, true);
+    if (code && m->member) laws_broken(w, LAW_FINISH, "server %u has stayed a member, but cannot rejoin", laws_id(m));
+    return code == EXIT_OK;
 }
 
-static void promote_survivors(struct laws *w)
+static void add_survivors(struct laws *w, const struct band_members *survivors, uint64_t former, uint64_t cluster)
 {
     laws_each_machine(m, w)
     {
-        if (m->member && !m->voter)
-            laws_run_command(w, (struct change_intent){CHANGE_PROMOTE, laws_id(m), .timeout_ms = PROMOTE_MS});
+        if (is_among(survivors, m) && !m->voter && rejoin(w, m, former, cluster)) laws_switch_on(w, m);
+    }
+    laws_each_machine(m, w)
+    {
+        if (!m->off && is_among(survivors, m) && !m->voter)
+            laws_run_command(w, (struct change_intent){CHANGE_ADD, laws_id(m), .timeout_ms = ADD_MS});
     }
 }
 
-/* The operator gives up the files that have lost their last copy. */
+/* The operator gives up the files that had no copy on a survivor. */
 static void delete_lost_files(struct laws *w)
 {
-    for (unsigned i = w->nfiles; i-- > 0;)
-        if (!laws_intact_copies(w, &w->files[i])) laws_delete(w, &w->files[i]);
+    laws_census(w);
+    for (unsigned i = w->nfiles; i-- > 0;) {
+        struct laws_file *f = &w->files[i];
+        if (laws_intact_copies(w, f)) continue;
+        if (f->survives) laws_broken(w, LAW_NO_HARM, "the recovery has cost %s", laws_describe(w, f).text);
+        laws_delete(w, f);
+    }
+    laws_delete_unknown_files(w);
 }
 
-void laws_recover(struct laws *w)
+static void stop_all(struct laws *w, const struct band_members *survivors)
 {
-    int leader = sim_leader(w->cluster);
-    if (leader < 0 || !can_continue_from(w, &w->machines[leader])) return;
-    uint64_t cluster = prng_u64(&w->rng) | 1, shared = log_sure(w->machines[leader].server->node->log);
-    sim_say(w->cluster, "laws: recovering from server %d", leader + 1);
     laws_census(w);
+    laws_each_file(f, w)
+    {
+        f->survives = false;
+        laws_each_machine(m, w) f->survives |=
+            is_among(survivors, m) && laws_copy_on(f, m)->state == COPY_INTACT && laws_copy_on(f, m)->committed;
+    }
     laws_disconnect(w);
     laws_each_machine(m, w)
     {
-        if (!m->member) continue;
-        m->voter = m == &w->machines[leader];
-        m->member = m->voter || (laws_serves(m) && !m->server->lost && prng_chance(&w->rng, 60));
-        laws_switch_off(w, m);
+        if (m->used) laws_switch_off(w, m);
     }
-    laws_each_machine(m, w)
-    {
-        if (m->member) move_to_cluster(w, m, cluster, shared);
+}
+
+/* If the leader survives, the others may stay on their machines, and are then named with --survivor. */
+void laws_recover_from(struct laws *w, struct band_members survivors)
+{
+    struct band_members here = survivors, elsewhere = {0};
+    uint64_t former = node_cluster(w->machines[survivors.ids[0] - 1].server->node);
+    int leader = sim_leader(w->cluster);
+    if (leader >= 0 && is_among(&survivors, &w->machines[leader]) && prng_chance(&w->rng, 50) &&
+        log_durable(w->machines[leader].server->node->log) >= sim_applied_last(w->cluster->checks)) {
+        here = (struct band_members){.n = 1, .ids = {(uint64_t)leader + 1}};
+        elsewhere = survivors;
+        band_remove(&elsewhere, here.ids[0]);
     }
-    laws_each_machine(m, w)
-    {
-        if (m->member) laws_switch_on(w, m);
+    sim_say(w->cluster, "laws: quorumfs recover, with %u survivors here and %u elsewhere", here.n, elsewhere.n);
+    stop_all(w, &survivors);
+    struct laws_machine *best = laws_run_recover(w, &here, &elsewhere);
+    if (!best) { /* It asks for the missing disks. */
+        laws_end_faults(w, UINT64_MAX);
+        best = laws_run_recover(w, &here, &elsewhere);
     }
+    if (!best) sim_fail(w->cluster, "`recover` fails although all faults have ended");
+    laws_switch_on(w, best);
     sim_start(w->cluster->world, SIM_CLIENT_PROC);
     laws_connect(w);
-    promote_survivors(w);
+    w->in_trial = true;
+    add_survivors(w, &survivors, former, node_cluster(best->server->node));
     delete_lost_files(w);
+    w->in_trial = false;
+}
+
+/* The survivors may lag, lack a data disk or be witnesses, but one of them can store all data. */
+void laws_recover(struct laws *w)
+{
+    struct band_members survivors = {0};
+    bool has_storage = false;
+    laws_each_machine(m, w)
+    {
+        if (!laws_serves(m) || !m->voter || m->server->lost || m->small || !prng_chance(&w->rng, 60)) continue;
+        band_add(&survivors, laws_id(m));
+        has_storage |= !m->server->witness && (!m->half_broken || !m->server->stores);
+    }
+    if (has_storage && !w->command.change) laws_recover_from(w, survivors);
 }
 
 /* ---- law 7 ---- */
 
-/* A trial copies the disks, so it is made only while the member lacks data and does not warn of it. */
-static bool is_worth_a_trial(const struct laws_machine *m)
+static bool is_candidate(const struct laws_machine *m)
 {
     struct node *n = m->server->node;
-    struct node_status status;
-    if (!n || !m->voter || m->server->witness || m->had_disk_fault || n->data->refill.replaying) return false;
-    if (!(n->report.omitted_index || n->report.missing_bytes) || n->report.lost_bytes || n->in.active) return false;
-    node_status(n, &status);
-    return status.raft.standing == RAFT_VOTER && !status.no_complete_state;
+    if (!n || !m->voter || m->server->witness || m->had_disk_fault) return false;
+    bool knows_of_loss = n->report.lost_bytes || damage_set_bytes(&n->data->damage.set, DAMAGE_LOST);
+    return !n->data->surplus.fenced && !n->data->refill.replaying && !knows_of_loss && !n->in.active;
 }
 
+static bool admits_incomplete_state(const struct laws_machine *m)
+{
+    struct node_status status;
+    node_status(m->server->node, &status);
+    return status.no_complete_state;
+}
+
+static void judge(struct laws *w, const struct laws_machine *m)
+{
+    const struct laws_recovery r = laws_try_recovery(m->server);
+    if (!r.assigned_all) return;
+    w->recovered_all |= r.intact_bytes && !r.unreadable_bytes;
+    if (r.unreadable_bytes && !laws_excuse(w, EXCEPT_STATE_GIVEN_UP, admits_incomplete_state(m)))
+        laws_broken(w, LAW_FULL_MEMBER,
+                    "recovery from server %u at entry %" PRIu64 " leaves %" PRIu64 " bytes unreadable", laws_id(m),
+                    r.index, r.unreadable_bytes);
+}
+
+/* A trial copies the disks, so it is repeated only while a member lacks data or entries and does not warn of it. */
 void laws_check_full_members(struct laws *w)
 {
     laws_each_machine(m, w)
     {
-        if (!is_worth_a_trial(m)) continue;
-        struct laws_recovery r = laws_try_recovery(m->server);
-        if (r.assigned_all && r.unreadable_bytes)
-            laws_broken(w, LAW_FULL_MEMBER,
-                        "recovery from server %u at entry %" PRIu64 " leaves %" PRIu64 " bytes unreadable", laws_id(m),
-                        r.index, r.unreadable_bytes);
+        const struct node *n = m->server->node;
+        if (!is_candidate(m) || n->applied == m->judged_at) continue;
+        bool lacks = n->report.omitted_index || n->report.missing_bytes || n->applied > log_durable(n->log);
+        if (!lacks || (w->excused[EXCEPT_STATE_GIVEN_UP] && admits_incomplete_state(m))) continue;
+        judge(w, m);
+        m->judged_at = n->report.omitted_index || n->report.missing_bytes ? 0 : n->applied;
     }
+}
+
+static bool owes_all_files(struct laws *w, const struct laws_machine *m)
+{
+    struct band b;
+    laws_each_file(f, w)
+    {
+        if (data__band_at(m->server->node->data, f->range.index, &b) && !band_owed_by(&b, laws_id(m))) return false;
+    }
+    return true;
+}
+
+void laws_try_full_member(struct laws *w)
+{
+    const struct laws_machine *last = NULL;
+    laws_each_machine(m, w)
+    {
+        if (!is_candidate(m) || !owes_all_files(w, m)) continue;
+        if (!last || log_durable(m->server->node->log) <= log_durable(last->server->node->log)) last = m;
+    }
+    if (last) judge(w, last);
 }

@@ -208,7 +208,7 @@ static void blocked_member_applies_the_entries_that_free_it(uint64_t seed)
     story_leave_free(w, 3, LAWS_SEGMENT);
     laws_sleep(w, 60000);
     struct node *node = story_machine(w, 3)->server->node;
-    if (node->ckpt_index < node->applied) node__ckpt_request(node, node->ckpt_index);
+    if (node->ckpt.index < node->applied) node__ckpt_request(node, node->ckpt.index);
     laws_sleep(w, 1000);
     sim_disk_exhaust(disk, true);
     story_set_copies(w, 1);
@@ -237,6 +237,26 @@ static void full_member_that_lacks_data_is_no_outage(uint64_t seed)
     story_end(w);
 }
 
+/* Two members are drained but never removed, and their disks fill up. Returns the copies that remain of a file. */
+static unsigned copies_after_full_drains(uint64_t seed, uint32_t min)
+{
+    const struct kv_copies settings = {.copies = KV_COPIES_ALL, .min = min, .out_after_s = 60};
+    struct laws *w = story_begin(seed, "000w", KV_COPIES_ALL, 2 * MIB);
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    for (unsigned id = 2; id <= 3; id++) REQUIRE(w, laws_call(w, kv_op_member_drain(id, true)) == 0);
+    laws_sleep(w, 20000);
+    REQUIRE(w, laws_intact_copies(w, w->files) == 3);
+    for (unsigned id = 2; id <= 3; id++) story_strike(w, id, "has its system disk filled by another program");
+    unsigned copies = laws_intact_copies(w, w->files);
+    laws_free(w);
+    return copies;
+}
+
+static void full_draining_members_keep_the_minimum(uint64_t seed)
+{
+    for (uint32_t min = 1; min <= 2; min++) check(copies_after_full_drains(seed, min) == min);
+}
+
 const struct story placement_stories[] = {
     {STORY(returning_member_keeps_the_last_copy)},
     {STORY(smaller_disk_is_not_counted)},
@@ -255,5 +275,6 @@ const struct story placement_stories[] = {
     {STORY(full_witness_takes_over_across_a_cut_link)},
     {STORY(blocked_member_applies_the_entries_that_free_it)},
     {STORY(full_member_that_lacks_data_is_no_outage)},
+    {STORY(full_draining_members_keep_the_minimum)},
     {0},
 };

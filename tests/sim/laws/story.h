@@ -18,7 +18,11 @@ struct story {
 
 /* Each table ends with a zeroed row. test_sim_laws.c lists them. */
 extern const struct story remedy_stories[];
+extern const struct story restart_stories[];
 extern const struct story placement_stories[];
+extern const struct story log_stories[];
+extern const struct story recover_stories[];
+extern const struct story exception_stories[];
 extern const struct story claim_stories[];
 extern const struct story command_stories[];
 

@@ -87,6 +87,8 @@ static void finish(void)
     sim_sleep(cluster, 40000);
     assert_int_equal(check_law().omitted_entries, 0);
     assert_false(status_warns());
+    for (unsigned i = 0; i < 3; i++) replace_file(i); /* Data of the recent log stays until a checkpoint is due. */
+    sim_sleep(cluster, 3000);
     assert_in_range(slow_status().log.disk_bytes, ALL_BYTES, 3 * ALL_BYTES);
     sim_cluster_free(cluster);
 }

@@ -9,7 +9,7 @@
 
 #include "tests/sim/laws/story.h"
 
-enum { STEPS = 16, SEEDS = 600, DISK_SEEDS = 60, COVERING_SEEDS = 50, STORY_SEEDS = 10 };
+enum { STEPS = 16, RESTART_EVERY = 4, SEEDS = 600, DISK_SEEDS = 60, COVERING_SEEDS = 50, STORY_SEEDS = 10 };
 
 static void write_files(struct laws *w)
 {
@@ -34,12 +34,16 @@ static void take_step(struct laws *w)
     static void (*const steps[])(struct laws *) = {
         laws_inject, laws_inject, laws_inject, laws_inject,  laws_operate,   laws_operate,    laws_operate,
         write_files, write_files, write_files, delete_files, laws_try_claim, laws_try_command};
+    unsigned nfiles = w->nfiles;
     steps[prng_below(&w->rng, sizeof steps / sizeof *steps)](w);
+    if (w->nfiles != nfiles && (!w->recovered_all || w->nfiles < nfiles)) laws_try_full_member(w);
     if (prng_chance(&w->rng, 20)) laws_scrub(w);
     if (prng_chance(&w->rng, 2)) laws_recover(w);
     uint64_t longest_pause = prng_chance(&w->rng, 50) ? 1000 : 10000;
     laws_sleep(w, prng_below(&w->rng, longest_pause));
 }
+
+static unsigned recovered_runs;
 
 static void run_with(uint64_t seed, bool failing_disks)
 {
@@ -55,6 +59,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     laws_end_faults(w, UINT64_MAX - 1);
     laws_check_repair(w);
     laws_try_reads(w);
+    if (seed % RESTART_EVERY == 0) laws_try_restarts(w);
 
     sim_say(w->cluster, "laws: all faults end");
     laws_end_faults(w, UINT64_MAX);
@@ -64,6 +69,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     laws_check_unfinished(w);
     laws_try_command(w);
     laws_try_claim(w);
+    recovered_runs += w->recovered_all;
     laws_free(w);
 }
 
@@ -89,7 +95,11 @@ static void tell_stories(const struct story *stories)
 static void test_stories(void **state)
 {
     tell_stories(remedy_stories);
+    tell_stories(restart_stories);
     tell_stories(placement_stories);
+    tell_stories(log_stories);
+    tell_stories(recover_stories);
+    tell_stories(exception_stories);
     tell_stories(claim_stories);
     tell_stories(command_stories);
 }
@@ -97,15 +107,24 @@ static void test_stories(void **state)
 static void test_laws(void **state)
 {
     sim_seeds(1, SEEDS, run);
+    print_message("law 7 has judged %u of %u runs\n", recovered_runs, sim_seed_count(SEEDS));
+    if (sim_seed_count(SEEDS) >= COVERING_SEEDS) assert_true(3 * recovered_runs >= sim_seed_count(SEEDS));
     if (sim_seed_count(SEEDS) >= COVERING_SEEDS) assert_true(laws_safe_commands() >= sim_seed_count(SEEDS) / 4);
     if (sim_seed_count(SEEDS) >= COVERING_SEEDS && laws_unused_fault(false))
         sim_fail(NULL, "no server %s", laws_unused_fault(false));
 }
 
+static int print_exceptions(void **state)
+{
+    laws_print_exceptions();
+    return 0;
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_stories), cmocka_unit_test(test_laws),
-                                       cmocka_unit_test(test_failing_disks)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test_teardown(test_stories, print_exceptions),
+                                       cmocka_unit_test_teardown(test_laws, print_exceptions),
+                                       cmocka_unit_test_teardown(test_failing_disks, print_exceptions)};
     const char *only = getenv("QFS_ONLY");
     bool names_story = only && strncmp(only, "test_", strlen("test_")) != 0;
     cmocka_set_test_filter(names_story ? "test_stories" : only);

@@ -171,17 +171,35 @@ static void collect(struct cluster_facts *f)
     facts_collect(&(struct facts_source){.status = status_of}, &named, f);
 }
 
-static void expect_status(json_t *(*list)(const struct cluster_facts *f), const char *text, bool present)
+static void expect_note(const char *text)
 {
     struct cluster_facts f;
     collect(&f);
-    json_t *findings = list(&f);
-    char *all = json_dumps(findings, 0);
-    if ((strstr(all, text) != NULL) != present) print_error("\"%s\" is %s %s\n", text, present ? "not in" : "in", all);
-    assert_int_equal(strstr(all, text) != NULL, present);
+    json_t *notes = slow_notes(&f);
+    char *all = json_dumps(notes, 0);
+    if (!strstr(all, text)) print_error("\"%s\" is not in %s\n", text, all);
+    assert_non_null(strstr(all, text));
     free(all);
-    json_decref(findings);
+    json_decref(notes);
     facts_free(&f);
+}
+
+/* A `subject` of NULL matches any. */
+static bool reports(enum problem_code code, const char *subject)
+{
+    struct cluster_facts f;
+    bool found = false;
+    collect(&f);
+    struct problems list = health_check(&f);
+    problems_each(p, &list) found |= p->code == code && (!subject || strcmp(p->subject, subject) == 0);
+    problems_free(&list);
+    facts_free(&f);
+    return found;
+}
+
+static bool reports_bad_link(void)
+{
+    return reports(PROBLEM_LINK_DOWN, NULL) || reports(PROBLEM_LINK_LOSSY, NULL) || reports(PROBLEM_LINK_SLOW, NULL);
 }
 
 static void advises(enum problem_code code, const char *words)
@@ -208,7 +226,7 @@ static void expect_calm(unsigned seconds)
 {
     while (seconds--) {
         sim_sleep(cluster, 1000);
-        expect_status(health_problems, "link", false);
+        assert_false(reports_bad_link());
         assert_int_equal(term(), first_term);
     }
 }
@@ -233,12 +251,12 @@ static void a_slow_leader_hands_over(void **state)
         sim_sleep(cluster, 23000);
         assert_in_range(sim_leader(cluster), 1, cases[i].witness_id ? 1 : 4);
         assert_in_range(speed(c, 4), healthy * 85 / 100, 110);
-        expect_status(health_problems, "the link of node 1 is much slower", true);
+        assert_true(reports(PROBLEM_LINK_SLOW, "node 1"));
         advises(PROBLEM_LINK_SLOW, "replace the cable");
         clients[0].stopped = true;
         sim_heal(cluster->net);
         sim_sleep(cluster, 40000);
-        expect_status(health_problems, "link", false);
+        assert_false(reports_bad_link());
         end(state);
     }
 }
@@ -257,7 +275,7 @@ static void a_lossy_leader_hands_over_even_when_idle(void **state)
     begin(3, 0);
     sim_lose_packets(cluster->net, 0, 5);
     sim_sleep(cluster, 25000);
-    expect_status(health_problems, "the link of node 1 loses packets", true);
+    assert_true(reports(PROBLEM_LINK_LOSSY, "node 1"));
     assert_in_range(sim_leader(cluster), 1, 2);
     assert_in_range(speed(writer(1, WIDTH), 4), 85, 110);
 }
@@ -308,14 +326,14 @@ static void a_slow_follower_is_named_and_not_counted(void **state)
     sim_sleep(cluster, 18000);
     assert_in_range(speed(c, 3), 85, 110);
     assert_int_equal(term(), first_term);
-    expect_status(health_problems, "the link of node 3 is much slower", true);
+    assert_true(reports(PROBLEM_LINK_SLOW, "node 3"));
     if (!survives()) {
         /* Thin entries shorten the backlog at times. The missing data is then the reason that status gives. */
         for (unsigned second = 0; second < 20 && !has_slow_notes(); second++) {
-            expect_status(health_problems, "node 3 lacks", true);
+            assert_true(reports(PROBLEM_NODE_CATCHING_UP, "node 3"));
             sim_sleep(cluster, 1000);
         }
-        expect_status(slow_notes, "node 3 needs about", true);
+        expect_note("node 3 needs about");
         return;
     }
     sim_server_end(cluster, 1, SIM_POWER_CUT);
@@ -333,7 +351,7 @@ static void a_black_hole_for_large_packets_is_a_failure(void **state)
     sim_sleep(cluster, 30000);
     assert_int_equal(term(), first_term);
     assert_int_equal(survives(), 0);
-    expect_status(health_problems, "between node 1 and node 2 is down", true);
+    assert_true(reports(PROBLEM_LINK_DOWN, "node 1 and node 2"));
 }
 
 static void an_idle_cluster_finds_a_black_hole(void **state)
@@ -360,7 +378,7 @@ static void the_member_that_reaches_all_leads(void **state)
         c->stopped = true;
         sim_sleep(cluster, 30000);
         assert_int_equal(term(), first_term);
-        expect_status(health_problems, "between node 1 and node 3 is down", true);
+        assert_true(reports(PROBLEM_LINK_DOWN, "node 1 and node 3"));
         assert_int_equal(survives(), 0);
         end(state);
     }
@@ -509,7 +527,7 @@ static void reads_avoid_a_slow_disk(void **state)
         sim_disk_slow_reads(cluster->servers[host].disk, 200 * NS_PER_MS);
         struct client *c = start(host, read, 2);
         assert_in_range(speed(c, 5), 80, 110);
-        expect_status(slow_notes, host ? "node 2 reads slowly" : "node 1 reads slowly", true);
+        expect_note(host ? "node 2 reads slowly" : "node 1 reads slowly");
         sim_disk_slow_reads(cluster->servers[host].disk, 10 * NS_PER_MS);
         sim_sleep(cluster, 3000);
         assert_true(speed(c, 1) > 150);

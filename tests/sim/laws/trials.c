@@ -3,6 +3,9 @@
 
 #include "admin/client/preview.h"
 #include "admin/monitor/health.h"
+#include "raft/log/store_change.h"
+#include "sim/check_bands.h"
+#include "sim/check_log.h"
 
 #define SMALL_WRITE 8192u
 #define FAILOVER_MS 10000u
@@ -118,26 +121,86 @@ static bool writes_resume(struct laws *w, uint32_t bytes)
 {
     if (write_within(w, bytes, ADAPT_MS / 2)) return false;
     laws_sleep(w, LAWS_NOTICE_MS);
-    return laws_write(w, SMALL_WRITE) != -ENOSPC;
+    return !laws_excuse(w, EXCEPT_SINGLE_WRITE, laws_write(w, SMALL_WRITE) == -ENOSPC);
+}
+
+/* Witnesses accept a few writes, but clients cannot work without any of their files. */
+static bool is_last_storage(struct laws *w, const struct laws_machine *faulty)
+{
+    laws_each_machine(m, w)
+    {
+        if (m != faulty && laws_serves(m) && !m->server->witness) return false;
+    }
+    return !faulty->server->witness;
+}
+
+/* Returns the live file data of the entries up to the index, including that of snapshots. */
+static uint64_t live_bytes(struct laws *w, uint64_t last)
+{
+    struct ranges live = sim_bands_live(w->cluster, 1, last);
+    uint64_t bytes = data_ranges_bytes(&live);
+    free(live.v);
+    return bytes;
+}
+
+struct log_extent {
+    uint64_t first, disk_used;
+};
+
+static struct log_extent log_extent_of(const struct laws_machine *m)
+{
+    if (!laws_serves(m)) return (struct log_extent){0};
+    return (struct log_extent){log_first(node_log(m->server->node)), sim_disk_used(m->server->disk)};
+}
+
+/* Without bands, the space that a follower gains from a checkpoint does not depend on the machine that is off. */
+static bool has_released_log(struct laws *w, const struct log_extent before[SIM_SERVERS_MAX])
+{
+    if (!laws_copies(w) || laws_copies(w)->placing) return false;
+    laws_each_machine(m, w)
+    {
+        const struct log_extent then = before[m->server->at], now = log_extent_of(m);
+        if (!is_faulty(m) || status_equals(w->view.leader->id, laws_id(m))) continue;
+        if (now.first > then.first && now.disk_used + LAWS_SEGMENT <= then.disk_used) return true;
+    }
+    return false;
+}
+
+/* Returns false if the trial has to be repeated, because something else may have ended the shortage. */
+static bool try_without(struct laws *w, struct laws_machine *m, uint32_t bytes, int err)
+{
+    uint64_t index = sim_applied_last(w->cluster->checks), live = live_bytes(w, index);
+    struct log_extent logs[SIM_SERVERS_MAX];
+    laws_each_machine(other, w) logs[other->server->at] = log_extent_of(other);
+    laws_say_budget(w);
+    sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
+    laws_switch_off(w, m);
+    bool helps = writes_resume(w, bytes), released = has_released_log(w, logs);
+    laws_switch_on(w, m);
+    if (!helps || laws_excuse(w, EXCEPT_ONLY_WITNESSES, err == -ENOSPC && is_last_storage(w, m))) return true;
+    if (laws_excuse(w, EXCEPT_SPACE_FREED, err == -ENOSPC && live_bytes(w, index) < live)) return false;
+    if (laws_excuse(w, EXCEPT_LOG_RELEASED, err == -ENOSPC && released)) return false;
+    laws_broken(w, LAW_HALF_BROKEN, "writes fail (%s) until server %u is switched off", err_text(err), laws_id(m));
+    return true;
+}
+
+/* Returns whether writes still fail. */
+static bool judge_faulty(struct laws *w, struct laws_machine *m, uint32_t bytes)
+{
+    for (;;) {
+        laws_begin_trial(w);
+        int err = write_within(w, bytes, ADAPT_MS);
+        if (!err) return false;
+        if (!is_faulty(m) || (err == -ENOSPC && is_merely_full(w, m, bytes)) || try_without(w, m, bytes, err))
+            return true;
+    }
 }
 
 void laws_try_without_faulty(struct laws *w, uint32_t bytes)
 {
     laws_each_machine(m, w)
     {
-        if (!is_faulty(m)) continue;
-        laws_begin_trial(w);
-        int err = write_within(w, bytes, ADAPT_MS);
-        if (!err) break;
-        if (!is_faulty(m) || (err == -ENOSPC && is_merely_full(w, m, bytes))) continue;
-        laws_say_budget(w);
-        sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
-        laws_switch_off(w, m);
-        bool helps = writes_resume(w, bytes);
-        laws_switch_on(w, m);
-        if (helps)
-            laws_broken(w, LAW_HALF_BROKEN, "writes fail (%s) until server %u is switched off", err_text(err),
-                        laws_id(m));
+        if (is_faulty(m) && !judge_faulty(w, m, bytes)) break;
     }
     w->in_trial = false;
 }
@@ -147,8 +210,8 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
 /* A copy that no route connects to the leader is like one on a machine that is off. */
 static bool has_reachable_copy(struct laws *w, struct laws_file *f)
 {
-    if (!laws_is_split_pair(w)) return laws_intact_copies(w, f);
-    return f->copies[w->view.leader->id.value - 1].state == COPY_INTACT;
+    bool is_remote = f->copies[w->view.leader->id.value - 1].state != COPY_INTACT;
+    return laws_intact_copies(w, f) && !laws_excuse(w, EXCEPT_NO_ROUTE, is_remote && laws_is_split_pair(w));
 }
 
 void laws_try_reads(struct laws *w)

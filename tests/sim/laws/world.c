@@ -130,8 +130,13 @@ static void note_seats(struct laws *w)
     struct node_seat seats[RAFT_PEERS_MAX];
     int leader = sim_leader(w->cluster);
     uint32_t count = leader < 0 ? 0 : node_seats(w->cluster->servers[leader].node, seats);
-    for (uint32_t i = 0; i < count; i++)
-        if (!seats[i].leaving) w->machines[seats[i].id - 1].seated_at = laws_now(w);
+    for (uint32_t i = 0; i < count; i++) {
+        struct laws_machine *m = &w->machines[seats[i].id - 1];
+        if (seats[i].leaving) continue;
+        m->seated_at = laws_now(w);
+        if (!m->removal_begun_at) continue;
+        laws_each_file(f, w) laws_copy_on(f, m)->rebuilt = m->server->lost && !laws_is_counted(w, f, m);
+    }
 }
 
 /* Follows the committed configuration. A removed machine is switched off for good. */

@@ -1,0 +1,227 @@
+/* restart_stories.c - stories about what the members must remember across restarts. */
+#include "tests/sim/laws/story.h"
+
+#include "admin/monitor/health.h"
+
+/* Returns the event of a reported problem, with its lowest bit set, or 0. */
+static uint64_t reported(struct laws *w, enum problem_code code)
+{
+    laws_survey(w);
+    struct problems list = health_check(&w->facts);
+    const struct problem *p = problems_find(&list, code, 0);
+    uint64_t event = p ? p->event << 1 | 1 : 0;
+    problems_free(&list);
+    return event;
+}
+
+static bool advises(struct laws *w, enum problem_code code, const char *words)
+{
+    struct problems list = health_check(&w->facts);
+    const struct problem *p = problems_find(&list, code, 0);
+    bool found = p && strstr(p->remedy, words);
+    problems_free(&list);
+    return found;
+}
+
+/* Some faults need a store and some need none, and some draw a victim that does not apply. */
+static void inject_somewhere(struct laws *w, const char *fault, uint64_t seed)
+{
+    for (unsigned i = 0; !laws_inject_named(w, &w->machines[(seed + i) % 2], fault); i++) REQUIRE(w, i < 40);
+}
+
+static void every_fault_outlasts_restarts(uint64_t seed)
+{
+    static const char *const layouts[] = {"10w", "101", "1001"};
+    for (unsigned i = 0; laws_fault_name(i); i++) {
+        struct laws *w = story_begin(seed, layouts[(seed + i) % 3], KV_COPIES_AUTO, 3 * MIB / 2);
+        inject_somewhere(w, laws_fault_name(i), seed);
+        laws_scrub(w);
+        laws_sleep(w, 70000); /* A silent member is out by then. */
+        REQUIRE(w, laws_try_restarts(w));
+        laws_free(w);
+    }
+}
+
+/* The other program takes less than half of the disk, so only the past shows that it has caused the shortage. */
+static void filled_disk_deletes_no_snapshot_after_restarts(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00w", 2, 0);
+    struct sim_disk *disk = story_machine(w, 2)->server->disk;
+    const uint64_t size = 10 * MIB;
+    sim_disk_occupy(disk, 0);
+    sim_disk_capacity(disk, size);
+    story_write(w, 3 * MIB);
+    laws_schedule_snapshots(w);
+    laws_sleep(w, 12000);
+    while (w->nfiles > 1) laws_delete(w, w->files);
+    sim_disk_occupy(disk, size * 2 / 5);
+    story_machine(w, 2)->small = true;
+    laws_restart_together(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, status_at_least(w->view.leader->snapshot_bytes, 2 * MIB));
+    for (unsigned i = 0; i < 2 * MIB / FILE_BYTES; i++) {
+        story_write(w, FILE_BYTES);
+        laws_sleep(w, 500);
+    }
+    REQUIRE(w, laws_copy_on(&w->files[w->nfiles - 1], story_machine(w, 2))->state != COPY_INTACT);
+    REQUIRE(w, !status_nonzero(w->view.leader->snapshots_expired));
+    story_end(w);
+}
+
+/* A warning stays cleared as long as its event is the same. */
+static void disk_errors_stay_the_same_event(uint64_t seed)
+{
+    for (unsigned victim = 0; victim < 2; victim++) {
+        struct laws *w = story_begin(seed, "10w", 2, 2 * MIB);
+        inject_somewhere(w, "has corrupt blocks", victim);
+        node_scrub(w->machines[victim].server->node, 0);
+        laws_sleep(w, 20000);
+        uint64_t event = reported(w, PROBLEM_DISK_ERRORS);
+        laws_restart_together(w);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        REQUIRE(w, event && reported(w, PROBLEM_DISK_ERRORS) == event);
+        story_end(w);
+    }
+}
+
+static void worn_store_stays_failed_until_it_is_accepted(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "20w", 2, LAWS_WRITTEN_MAX - MIB);
+    struct laws_machine *m = story_machine(w, 1);
+    for (unsigned i = 0; m->bad_sectors < 36 && i < 100; i++) laws_inject_named(w, m, "has bad sectors");
+    node_scrub(m->server->node, 0);
+    laws_sleep(w, 30000);
+    REQUIRE(w, reported(w, PROBLEM_DISK_FAULTY));
+    for (unsigned i = 0; i < 2; i++) {
+        laws_restart_together(w);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        REQUIRE(w, reported(w, PROBLEM_DISK_FAULTY));
+    }
+    for (unsigned i = 0; i < 2; i++) sim_store_touch(&m->server->stores->places[i], LOG_STORE_NEW);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_restart_together(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, !reported(w, PROBLEM_DISK_FAULTY));
+    story_end(w);
+}
+
+/* No process lives for the minute after which a silent member is out. */
+static void restarts_do_not_postpone_a_repair(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 2, MIB);
+    story_strike(w, 3, "is switched off");
+    REQUIRE(w, laws_copies(w)->short_bytes);
+    for (unsigned i = 0; i < 4; i++) {
+        laws_restart_together(w);
+        laws_sleep(w, 30000);
+    }
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 2);
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_strike(w, 3, "is switched off");
+    laws_restart_together(w);
+    laws_sleep(w, 20000);
+    REQUIRE(w, kv_copies_member(laws_copies(w), 3)->state == KV_MEMBER_IN);
+    story_end(w);
+}
+
+static void start_raises_no_false_alarm(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, seed % 2 ? "00w" : "0000", 2, MIB);
+    bool was_pending = false;
+    laws_restart_together(w);
+    for (unsigned i = 0; i < 200; i++) {
+        laws_sleep(w, 50);
+        REQUIRE(w, !reported(w, PROBLEM_DATA_UNREACHABLE) && !reported(w, PROBLEM_COPIES_MISSING));
+        REQUIRE(w, !reported(w, PROBLEM_TOO_FEW_MEMBERS) && !reported(w, PROBLEM_CLUSTER_FULL));
+        was_pending |= advises(w, PROBLEM_REPORTS_PENDING, "Wait");
+    }
+    REQUIRE(w, was_pending && !reported(w, PROBLEM_REPORTS_PENDING));
+    story_end(w);
+}
+
+static void members_boot_before_their_disks(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "11w", 2, 2 * MIB);
+    for (unsigned id = 1; id <= 2; id++)
+        REQUIRE(w, laws_inject_named(w, story_machine(w, id), "has a store unmounted"));
+    laws_restart_together(w);
+    laws_sleep(w, 25000);
+    REQUIRE(w, advises(w, PROBLEM_NODE_CATCHING_UP, "Bring back or replace the faulty disks"));
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, 20000);
+    REQUIRE(w, !reported(w, PROBLEM_NODE_CATCHING_UP));
+    story_end(w);
+}
+
+static void large_leader_does_not_make_the_cluster_full(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
+    sim_disk_capacity(story_machine(w, 1)->server->disk, 200 * LAWS_WRITTEN_MAX);
+    story_elect(w, 1);
+    REQUIRE(w, laws_copies(w)->avail_bytes < laws_copies(w)->size_bytes / 10 && !reported(w, PROBLEM_CLUSTER_FILLING));
+    story_end(w);
+}
+
+/* Member 3 frees deleted files, but has no space to record their deletion. After a restart it misses their data, and
+ * retracts bands of which it has the only copy. */
+static void full_member_passes_on_the_bands_that_it_doubts(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 1, 2 * MIB);
+    bool was_doubted = false;
+    story_elect(w, 1);
+    for (unsigned id = 1; id <= 2; id++) story_cut_link(w, id, 3); /* so that its bands stay */
+    story_strike(w, 3, "has its system disk filled by another program");
+    story_write(w, MIB);
+    for (unsigned i = w->nfiles; i-- > 0;)
+        if (i % 8) laws_delete(w, &w->files[i]);
+    story_write(w, MIB);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    sim_heal(w->cluster->net);
+    laws_sleep(w, 30000);
+    REQUIRE(w, !reported(w, PROBLEM_DATA_UNREACHABLE));
+    laws_restart_together(w);
+    for (unsigned seconds = 0; seconds < 40; seconds++) {
+        laws_sleep(w, 1000);
+        was_doubted |= reported(w, PROBLEM_DATA_UNREACHABLE) != 0;
+    }
+    REQUIRE(w, was_doubted);
+    REQUIRE(w, !reported(w, PROBLEM_DATA_UNREACHABLE));
+    laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
+    story_end(w);
+}
+
+/* Member 1 has space for the data, but a commit also needs the log of the witness. */
+static void full_voter_that_stops_writes_is_reported(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00w", 2, MIB);
+    REQUIRE(w, laws_inject_named(w, story_machine(w, 3), "has its system disk filled by another program"));
+    w->faults[w->nfaults - 1].ends_at = UINT64_MAX - 1;
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, !reported(w, PROBLEM_CLUSTER_FULL));
+    story_strike(w, 2, "is switched off");
+    for (unsigned i = 0; i < 2; i++) {
+        REQUIRE(w, laws_write(w, FILE_BYTES) != 0);
+        REQUIRE(w, reported(w, PROBLEM_CLUSTER_FULL) && advises(w, PROBLEM_CLUSTER_FULL, "Free space"));
+        laws_restart_together(w);
+        laws_sleep(w, LAWS_NOTICE_MS);
+    }
+    laws_end_faults(w, UINT64_MAX - 1); /* Member 2 stays off. */
+    laws_sleep(w, 2 * (uint64_t)LAWS_NOTICE_MS);
+    REQUIRE(w, !reported(w, PROBLEM_CLUSTER_FULL) && laws_write(w, FILE_BYTES) == 0);
+    story_end(w);
+}
+
+const struct story restart_stories[] = {
+    {STORY(every_fault_outlasts_restarts)},
+    {STORY(filled_disk_deletes_no_snapshot_after_restarts)},
+    {STORY(disk_errors_stay_the_same_event)},
+    {STORY(worn_store_stays_failed_until_it_is_accepted)},
+    {STORY(restarts_do_not_postpone_a_repair)},
+    {STORY(start_raises_no_false_alarm)},
+    {STORY(members_boot_before_their_disks)},
+    {STORY(large_leader_does_not_make_the_cluster_full)},
+    {STORY(full_member_passes_on_the_bands_that_it_doubts)},
+    {STORY(full_voter_that_stops_writes_is_reported)},
+    {0},
+};
