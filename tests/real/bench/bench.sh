@@ -3,6 +3,7 @@
 # bench/run works from the checkout alone, with bench/fsops, bench/delay and bench/kvload. No speed is required.
 . "$TOP/tests/real/lib/lib.sh"
 tar cf tree.tar -C "$TOP" base
+mkdir $'caf\xe9' && mount -t tmpfs none $'caf\xe9' # The mount table need not be UTF-8.
 bench() {
     "$TOP/bench/run" fs "$WORK/out" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" --tree tree.tar \
         --keep-caches --scale 0.01 --rounds 1 "$@"

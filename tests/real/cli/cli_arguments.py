@@ -37,6 +37,8 @@ USAGE_ERRORS = {
     "disk list -C {c}": "stray, --force, --dry-run, --timeout=soon",
     "disk add s --dir d": "stray, --force, -C {c}",
     "disk replace s t --dir d": "stray, --timeout=1s",
+    "quota set 1 --size 1G -C {c}": "stray, --json, --size=big, --files=-1, --retained=x",
+    "quota list -C {c}": "stray, --size=1G",
     "volume list -C {c}": "--size=1G",
     "provisioner /d": "stray, --kubeconfig=, --size=1G",
     "volume-plugin /d": "stray, --socket=, --size=1G",

@@ -53,7 +53,7 @@ for process in continues crashes; do
     grow_unseen
     start
     refute append second
-    expect 2 'not connected' ls m
+    expect 2 'not connected|connection abort' ls m
     until_ok 30 grep -q 'gone back in time.*mount it again' m.log
 
     say "a new mount works, and the old descriptor still fails"

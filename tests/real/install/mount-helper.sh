@@ -72,10 +72,10 @@ done
 expect 0 '^2$' grep -c " mounted $D" "$WORK/log"
 
 say "suid and dev apply only on request, with the helper and through mount.fuse3"
-# mounts_with FLAGS ARGUMENT... runs mount(8) and checks the flags between rw and relatime.
+# mounts_with FLAGS ARGUMENT... runs mount(8) and checks the flags between rw and noatime.
 mounts_with() {
     mount -T /run/fstab "${@:2}"
-    expect 0 "^r[ow],${1:+$1,}relatime" flags
+    expect 0 "^r[ow],${1:+$1,}noatime" flags
 }
 once_with() { mounts_with "$@"; umount "$P"; }
 entry() { echo "$D/ /run/link/ $type $1 0 0"; }
@@ -105,12 +105,12 @@ mount.quorumfs "$D" "$P" -o rw,user=nobody,exec,suid,dev     # libmount makes th
 expect 0 '^rw,nosuid,nodev' flags
 umount "$P"
 mount.quorumfs "$D" "$P" -o rw,dev
-expect 0 '^rw,nosuid,relatime' flags
+expect 0 '^rw,nosuid,noatime' flags
 umount "$P"
 
 say "the last option wins; -f, -s and exit codes"
-q mount -o ro,rw,noexec -o exec "$D" "$P"
-expect 0 '^rw,nosuid,nodev,relatime' flags
+q mount -o ro,rw,noexec -o exec,atime,relatime "$D" "$P"
+expect 0 '^rw,nosuid,nodev,noatime' flags
 umount "$P"
 mount -f -t quorumfs "$D" "$P"
 refute flags

@@ -119,7 +119,7 @@ spec:
   hostNetwork: true
   automountServiceAccountToken: false
   restartPolicy: Never
-  securityContext: {runAsUser: $3, runAsGroup: $3, fsGroup: 2000}
+  securityContext: {runAsUser: $3, runAsGroup: $3, fsGroup: 2000, fsGroupChangePolicy: OnRootMismatch}
   tolerations: [{operator: Exists}]
   volumes: [{name: data, persistentVolumeClaim: {claimName: $2}}]
   containers:

@@ -54,6 +54,6 @@ interrupt() {
     until_ok 90 test -e "$WORK/running-$(($2 - 1))"
     refute no_job_processes
     kill "-$1" "$(cat coordinator)"
-    exits_with "$([ "$1" = KILL ] && echo 137 || echo 1)" $!
+    exits_with "$([ "$1" = KILL ] && echo 137 || echo 130)" $!
     until_ok 30 no_job_processes
 }

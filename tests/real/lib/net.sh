@@ -37,14 +37,16 @@ issue() { q cert issue --ca "$WORK/ca" --name "$1" --role "$2" --out "$WORK/$1.p
 
 # slow_node N limits the large packets to a node to 1 Mbit/s, until `tc qdisc del dev lo root`.
 slow_node() {
-    local port pid
+    local port peer pid
     pid=$(ss -Htlnp "sport = :$((7100 + $1))" | grep -Po 'pid=\K[0-9]+')
     ip link set lo mtu 1500
     tc qdisc add dev lo root handle 1: htb || skip "this kernel cannot slow a link down"
     tc class add dev lo parent 1: classid 1:3 htb rate 1mbit
     tc filter add dev lo parent 1: protocol ip prio 1 u32 match u16 0 0xfc00 at 2 flowid 1:0
-    # Fetched data arrives on the connections that the node has opened.
-    for port in $(ss -Htanp | awk -v pid="pid=$pid," 'index($0, pid) { sub(/.*:/, "", $4); print $4 }' | sort -u); do
-        tc filter add dev lo parent 1: protocol ip prio 2 u32 match ip dport "$port" 0xffff flowid 1:3
-    done
+    tc filter add dev lo parent 1: protocol ip prio 2 u32 match ip dport $((7100 + $1)) 0xffff flowid 1:3
+    # Fetched data arrives on the connections that the node has opened. A client of another node can have the same port.
+    while read -r port peer; do
+        tc filter add dev lo parent 1: protocol ip prio 2 u32 match ip dport "${port##*:}" 0xffff \
+            match ip sport "${peer##*:}" 0xffff flowid 1:3
+    done < <(ss -Htnp | awk -v pid="pid=$pid," 'index($0, pid) { print $4, $5 }')
 }

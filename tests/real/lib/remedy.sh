@@ -18,7 +18,7 @@ follow() {
     local command
     command=$(grep -o "\`quorumfs $1[^\`]*" <<<"$remedy" | head -1)
     [ -n "$command" ] || die "the remedy lacks the command '$1': $remedy"
-    QUORUMFS_CLUSTER=$C eval "q ${command#* }"
+    eval "q ${command#* }"
 }
 
 # resolved CODE... waits until the cluster is ok and these problems or warnings have ended.

@@ -39,6 +39,9 @@ for command in status "member list --timeout 1s" "kv get key --timeout 1s"; do
     expect 3 "only followers are reachable .* node 1 at name1:7101" with_hosts partial "$QFS" "${words[@]}" -C "$(addr 2)"
     refute grep -E "recover|no leader" <<<"$said"
 done
+status_advises() { expect 3 "^  $1 .*$2" with_hosts partial "$QFS" status -C "$(addr 2)"; }
+status_advises machine-cut-off "name resolution"
+q status -C "$(addr 2)" >/dev/null
 with_hosts partial "$QFS" kv put forwarded value -C "$(addr 2)" # With more time, it goes through a follower.
 
 say "a resolver that takes two seconds works"

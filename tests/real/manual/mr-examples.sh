@@ -26,5 +26,5 @@ run() {
 up
 for n in {1..12}; do run $n "$M/$n"; echo "example $n ... ok"; done
 agree; down
-sed -i 's/^\(quorumfs mr [a-z]*\) /\1 --local /' "$WORK"/[1-9]*.sh
+sed -i 's/^ *\(quorumfs mr [a-z]*\) /\1 --local /' "$WORK"/[1-9]*.sh
 for n in {1..12}; do grep -q 'mr [a-z]* --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done

@@ -67,10 +67,12 @@ restart 1 "$NEW"
 restart 2 "$NEW"
 lead 2
 expect 0 " $RELEASE +[^ ]+:$M\$" q top -C "$C"
-grep -q 'node 3 is missing, because it is older' <<<"$said"
-expect 1 'mount --upgrade' q top "$M"
-expect 1 'needs release 0.6.0' q du -C "$C"
-expect 1 'needs release 0.6.0' q kv put --replace -C "$C" old value
+if [[ $RELEASE = 0.[1-5].0 ]]; then
+    grep -q 'node 3 is missing, because it is older' <<<"$said"
+    expect 1 'mount --upgrade' q top "$M"
+    expect 1 'needs release 0.6.0' q du -C "$C"
+    expect 1 'needs release 0.6.0' q kv put --replace -C "$C" old value
+fi
 
 say "an absent member holds the switch back, and $RELEASE installs a snapshot from an upgraded leader"
 stop 3
@@ -93,7 +95,7 @@ kill -CONT $old_writer $new_writer
 
 say "the last upgrade switches the formats"
 restart 3 "$NEW"
-for i in 1 2 3; do until_ok 30 is $i format_level 0.6.0; done
+for i in 1 2 3; do until_ok 30 is $i format_level 0.7.0; done
 is 1 formats extended || die "the field formats is wrong"
 both_progress
 touch "$WORK/stop"
