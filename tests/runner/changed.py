@@ -35,7 +35,7 @@ COVERAGE = {
     "daemon/volume": (r"daemon-", "volumes"),
     "debian": (None, "install"),
     "docs": (None, "manual"),
-    "fs": (r"fs-|kv-|fuzz-(store|import)|sim-(cluster|snapshots|standby|volumes)", "backup fs volumes"),
+    "fs": (r"fs-|kv-|fuzz-(store|import)|sim-(cluster|quotas|snapshots|standby|volumes)", "backup fs volumes"),
     "io": (r"io-", "disks links tls"),
     "kv": (rf"kv-|fuzz-(wire|store|server|client)|{SIMULATIONS}", "kv upgrade"),
     "kv/client": (None, "consensus links"),

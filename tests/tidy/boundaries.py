@@ -1,12 +1,15 @@
-"""Checks that the features of the server stay separate: few shared fields, private state and no large call cycle."""
+"""Checks that features stay separate: few shared fields, private state, no large call cycle, and pure steps."""
 
+import json
 import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-FIELDS_MAX = 45
-CYCLE_MAX = 12
+LIMITS = "tests/tidy/limits.txt"
+# Any folder may have a call cycle and a struct of these sizes without a row in that file.
+FREE_CYCLE = 3
+FREE_FIELDS = 25
 # The headers that define a feature's state, and the files that may include them.
 STATE_HEADERS = {
     "batches.h": "batches bulk propose stage",
@@ -33,15 +36,71 @@ def exposed_state(folder: Path) -> Iterator[str]:
                 yield f"kv/server/{path.name}: {header} is private to {users}"
 
 
-def call_graph(archive: Path) -> dict[str, set[str]]:
-    """Maps each file of the server to the files whose symbols it uses."""
-    listing = subprocess.check_output(["nm", "-A", "-g", str(archive)], text=True)
-    symbols = re.findall(r"\bserver_(\w+\.c)\.o:.* (\w) (\w+)$", listing, flags=re.MULTILINE)
-    homes = {symbol: file for file, kind, symbol in symbols if kind != "U"}
-    graph: dict[str, set[str]] = {file: set() for file, _, _ in symbols}
-    for file, _, symbol in symbols:
+def symbols(top: str, build: str) -> Iterator[tuple[str, bool, str]]:
+    """Yields each source file of the product with its global symbols, and whether it defines them."""
+    sources = {}
+    for unit in json.loads(Path(build, "compile_commands.json").read_text()):
+        path = Path(build, unit["file"]).resolve()
+        if re.search(r"^quorumfs\.p/|/libqfs_\w+\.a\.p/", unit["output"]) and Path(build, unit["output"]).exists():
+            if not unit["output"].startswith(("tests/", "bench/")) and not path.is_relative_to(Path(build).resolve()):
+                sources[unit["output"]] = str(path.relative_to(Path(top).resolve()))
+    listing = subprocess.check_output(["nm", "-A", "-g", *sources], text=True, cwd=build)
+    for output, kind, symbol in re.findall(r"^(\S+\.o):.* (\w) (\w+)$", listing, flags=re.MULTILINE):
+        yield sources[output], kind != "U", symbol
+
+
+def call_graph(folder: str, table: list[tuple[str, bool, str]]) -> dict[str, set[str]]:
+    """Maps each file below the folder to the files there whose symbols it uses."""
+    table = [row for row in table if row[0].startswith(folder + "/")]
+    homes = {symbol: file for file, defines, symbol in table if defines}
+    graph: dict[str, set[str]] = {file: set() for file, _, _ in table}
+    for file, _, symbol in table:
         graph[file].add(homes.get(symbol, file))
     return graph
+
+
+def structs(folder: Path) -> Iterator[tuple[int, str]]:
+    """Yields the number of fields and the name of each struct. The fields of nested definitions count too."""
+    for path in sorted(folder.glob("*.[ch]")):
+        text = re.sub(r"/\*.*?\*/", "", path.read_text(), flags=re.DOTALL)
+        for name, body in re.findall(r"^struct (\w+) {\n(.*?)^}", text, flags=re.DOTALL | re.MULTILINE):
+            body = re.sub(r"\([^;]*\)|enum \w* ?{[^}]*}|^#.*", "", body, flags=re.MULTILINE)
+            yield len(re.findall("[,;]", body)) - body.count("}"), name
+
+
+def growth(top: str, table: list[tuple[str, bool, str]]) -> Iterator[str]:
+    """Reports each call cycle and struct that exceeds its record."""
+    rows = (line.split() for line in Path(top, LIMITS).read_text().splitlines() if line and line[0] != "#")
+    limits = {(folder, what): int(size) for folder, what, size in rows}
+    for folder in sorted({str(parent) for file, _, _ in table for parent in Path(file).parents} - {"."}):
+        cycle = largest_cycle(call_graph(folder, table))
+        allowed = limits.pop((folder, "(cycle)"), FREE_CYCLE)
+        if len(cycle) > allowed:
+            yield f"{folder}: {len(cycle)} files call each other in a cycle, and {allowed} may: {' '.join(cycle)}"
+        sizes = {name: fields for fields, name in sorted(structs(Path(top, folder)))}
+        largest = max([FREE_FIELDS, *(size for (where, _), size in limits.items() if where == folder)])
+        for name, fields in sizes.items():
+            allowed = limits.pop((folder, name), largest)
+            if fields > allowed:
+                yield f"{folder}: struct {name} has {fields} fields, and may have {allowed}"
+    for folder, what in limits:
+        yield f"{LIMITS}: {folder} has no {what}"
+
+
+def impure_steps(table: list[tuple[str, bool, str]], allowed: set[str]) -> Iterator[str]:
+    """Reports each step of admin/change/ that calls the system, the event loop, or what only its driver may use."""
+    homes = {symbol: file for file, defines, symbol in table if defines}
+    steps = [row for row in table if row[0].startswith("admin/change/") and row[0] != "admin/change/run.c"]
+    driver = {symbol for file, _, symbol in table if file == "admin/change/run.c"}
+    assert steps and driver
+    for file, _, symbol in steps:
+        if symbol in homes:
+            pure = not homes[symbol].startswith(("io/", "kv/client/", "util/file", "admin/change/run.c"))
+            pure &= not symbol.startswith("cli_") and not (symbol in driver and homes[symbol].startswith("admin/cl"))
+        else:
+            pure = symbol in allowed | {"strcspn", "strverscmp"} or symbol.startswith(("__asan", "__ubsan"))
+        if not pure:
+            yield f"{file}: calls {symbol}, but a step must leave input and output to run.c"
 
 
 def largest_cycle(graph: dict[str, set[str]]) -> list[str]:
@@ -54,13 +113,9 @@ def largest_cycle(graph: dict[str, set[str]]) -> list[str]:
     return max((sorted(other for other in reach[file] if file in reach[other]) for file in graph), key=len)
 
 
-def violations(top: str, build: str) -> Iterator[str]:
+def violations(top: str, build: str, pure_calls: set[str]) -> Iterator[str]:
     """Yields one message for each broken rule."""
-    folder = Path(top, "kv/server")
-    fields = len(re.findall("[,;]", server_fields(folder)))
-    if fields > FIELDS_MAX:
-        yield f"kv/server/server.h: struct kv_server has {fields} fields, and may have {FIELDS_MAX}"
-    cycle = largest_cycle(call_graph(Path(build, "kv/libqfs_kv.a")))
-    if len(cycle) > CYCLE_MAX:
-        yield f"kv/server: {len(cycle)} files call each other in a cycle, and {CYCLE_MAX} may: {' '.join(cycle)}"
-    yield from exposed_state(folder)
+    table = list(symbols(top, build))
+    yield from growth(top, table)
+    yield from impure_steps(table, pure_calls)
+    yield from exposed_state(Path(top, "kv/server"))

@@ -44,7 +44,8 @@ PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/f
           "fs/delta.h io/authority.h io/library.h io/sha256.h io/store.h kv/proto/standby.h "
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
           "kv/promise.h kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
-          "fs/dry_run.h fs/du.h kv/proto/scan.h mount/activity.h "
+          "fs/account.h fs/padding.h kv/proto/limits.h kv/proto/quota.h kv/proto/tight.h mount/ops/ops_quota.h "
+          "fs/dry_run.h fs/du.h fs/marks.h fs/owners.h fs/varint.h kv/proto/scan.h mount/activity.h "
           "mount/lock_lease.h mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
           "raft/log/grouping.h raft/log/store_change.h admin/change/run.h")
 
@@ -64,7 +65,7 @@ SUBFOLDERS = {
     "kv/server": ". lock proto space store",
     "mount/caller": ".",
     "mount/inotify": ". kernel",
-    "mount/kernel": ". caller ops/ops.h",
+    "mount/kernel": ". caller",
     "mount/ops": ". caller kernel",
     "mount/restart": ". kernel ops",
     "mount/session": ". caller kernel ops",

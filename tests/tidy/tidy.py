@@ -128,7 +128,7 @@ for top, path in sources():
 assert n > 40, "hardly any source was found: this check does not work"
 check_pure()
 check_product()
-slips.extend(boundaries.violations(TOP, BUILD))
+slips.extend(boundaries.violations(TOP, BUILD, ALLOWED - ONLY_IN_CHECK))
 print("\n".join(slips))
 print(f"{n} files, {len(slips)} slips")
 sys.exit(1 if slips else 0)
