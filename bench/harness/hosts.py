@@ -25,6 +25,7 @@ from .workloads import untar
 FILE_MIB = 128
 MIB = 1 << 20
 IDLE_SECONDS = 1
+SURVEY_WRITES = 32
 PROBE_PAUSE_SECONDS = 0.01
 
 SYSTEMS: dict[str, tuple[str, type[System]]] = {
@@ -81,6 +82,13 @@ class Trial:
         self.finish(start())
         seconds, size = time.monotonic() - started, files * self.source.stat().st_size
         return [size / MIB / seconds, (self.network.sent_bytes() - sent) / size]
+
+    def await_survey(self) -> None:
+        """A new cluster measures its links after three seconds of use, which must not count for a row."""
+        for _ in range(SURVEY_WRITES):
+            run("dd", "if=/dev/urandom", f"of={self.point(1)}/survey", "bs=512K", "count=1", "conv=fsync")
+            time.sleep(0.25)
+        (self.point(1) / "survey").unlink()
 
     def start_write(self, host: int, name: str) -> Process:
         return self.system.spawn("dd", f"if={self.source}", f"of={self.point(host) / name}", "bs=1M", "conv=fsync",
@@ -199,6 +207,8 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
                 if isinstance(system, TcpQuorumfs):
                     system.wait_for("the leader on host 1", system.lead_from_first_node)
                 trial = Trial(system, network, source)
+                if isinstance(system, TcpQuorumfs):
+                    trial.await_survey()
                 for row in rows:
                     try:
                         values = ROWS[row][0](trial)

@@ -29,7 +29,11 @@ def proc_number(process: Process, file: str, field: str) -> int:
 
 
 def cpu_seconds(process: Process) -> float:
-    return time.clock_gettime(~process.pid << 3 | 2)       # Linux's clock_getcpuclockid()
+    return cpu_seconds_of(process.pid)
+
+
+def cpu_seconds_of(pid: int) -> float:
+    return time.clock_gettime(~pid << 3 | 2)       # Linux's clock_getcpuclockid()
 
 
 class Observed(Quorumfs):

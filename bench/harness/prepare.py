@@ -10,7 +10,7 @@ from pathlib import Path
 
 from .system import TOP, Failure, run
 
-BASELINE_COMMIT = "77b66474"    # release 0.5.0
+BASELINE_COMMIT = "62a66a09"    # release 0.6.0
 RELEASE = ("-Dbuildtype=release", "-Dtests=false")
 CLONE_NEWNET = 0x40000000
 

@@ -29,8 +29,7 @@ RETURNING = 3
 class Rebuilding(TcpQuorumfs):
     def start_node(self, node: int) -> Process:
         return self.spawn(*self.command(node), "node", "--id", node, "--data", self.root / f"n{node}", "--listen",
-                          self.addresses[node], "--cluster", self.members, "--new", "--election", "2s",
-                          "--checkpoint", "4M", "--trail", "2M", "--eager")
+                          self.addresses[node], "--cluster", self.members, "--new", "--election", "2s")
 
     def kill_returning(self) -> None:
         self.nodes[RETURNING].kill()
@@ -113,12 +112,12 @@ def return_under_writes(cluster: Rebuilding, mib: int) -> list[list[str]]:
 
 
 def rows(root: Path, settings: Settings) -> list[list[str]]:
-    mib = max(64, int(DATA_MIB * settings.scale))
+    mib = int(DATA_MIB * max(1, settings.scale))    # With less, the log could suffice to catch up.
     with contextlib.ExitStack() as stack:
         network = Network(3, f"{LINK_BYTES_PER_SECOND * 8}bit", stack)
         cluster = Rebuilding("default", root, dataclasses.replace(settings, machine=network))
         with cluster.running():
             cluster.wait_for("the leader on host 1", cluster.lead_from_first_node)
             cluster.mount(cluster.point)
-            results = interrupted_rebuild(cluster, network, mib) + return_under_writes(cluster, mib // 4)
+            results = interrupted_rebuild(cluster, network, mib) + return_under_writes(cluster, mib)
     return results

@@ -65,8 +65,8 @@ def load_result(output: str) -> dict[str, float]:
 
 def is_mounted(point: Path) -> bool:
     """Reads the mount table, because stat() hangs or fails on a broken mount."""
-    escaped = str(point).replace(" ", r"\040")
-    return f" {escaped} " in Path("/proc/mounts").read_text()
+    escaped = re.sub(rb"[ \t\n\\]", lambda match: b"\\%03o" % match[0][0], bytes(point))
+    return b" %s " % escaped in Path("/proc/mounts").read_bytes()
 
 
 def stop(process: Process) -> None:
