@@ -18,8 +18,8 @@ _CLUSTER_ is a comma-separated list of _HOST_:_PORT_ addresses, or a directory m
 up*, *init* or *join*. The command returns when the mount is ready, and a background process serves it. The types
 quorumfs and fuse.quorumfs are equivalent.
 
-Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. If the cluster does not
-answer, use *umount -f -l* or *fusermount3 -u -z*.
+Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During an outage, use *umount -f -l* or
+*fusermount3 -u -z*.
 
 # OPTIONS
 
@@ -43,7 +43,7 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 *--upgrade*
 	Replace the process of a running mount with the program that is now installed at the path from
-	which it was started. No call fails. If that program cannot take over, the old process continues.
+	which it was started. See *CRASHES AND UPGRADES*.
 
 *--trace*
 	Log every request.
@@ -51,18 +51,16 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 # MOUNT OPTIONS
 
 *ro*, *rw*, *exec*, *noexec*, *sync*, *async*, *dirsync*, *noatime*
-	See *mount*(8). The other access time options are accepted and have no effect.
+	See *mount*(8). Every mount has *noatime*. The other access time options are accepted and have no effect.
 
 *subdir*=_PATH_
-	Show only this existing directory of the cluster, like _CLUSTER_:/_PATH_. The mount follows the
-	directory if it is renamed. Inside the mount, keys and the paths of *backup* and *restore* start there.
-	The option does not restrict what the identity may do. File handles are valid only while the kernel
+	Show only this existing directory of the cluster, like _CLUSTER_:/_PATH_. The mount follows the directory if it
+	is renamed. The option does not restrict what the identity may do. File handles are valid only while the kernel
 	caches the file, so such a mount cannot be exported over NFS.
 
 *snapshot*=_NAME_
 	Show this snapshot, or with *subdir* a directory of it. The mount is read-only, and files have the inode
-	numbers of the live tree, so backup programs recognize the unchanged ones. The schedule does not delete
-	the snapshot while it is mounted. Such a mount cannot be exported over NFS.
+	numbers of the live tree. Such a mount cannot be exported over NFS.
 
 *suid*, *nosuid*, *dev*, *nodev*
 	Allow or ignore set-user-id bits and device files. Only root can allow them. The default is
@@ -119,27 +117,29 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 	Bypass the kernel's caches on every kernel. Before Linux 6.6, this disables shared mappings.
 
 *pagecache*
-	Serve read-only descriptors from the kernel's page cache, which makes small reads much faster.
-	A write that has returned stays visible, but a read that overlaps a write can see a part of it,
-	as on ext4. This excludes *strict* and *cache*=0.
+	Serve read-only descriptors from the kernel's page cache, which makes small reads much faster. A write that
+	has returned stays visible, but a read that overlaps a write can see a part of it, as on ext4. Files in
+	snapshots need no option. This excludes *strict* and *cache*=0.
 
 *writeback*
-	Complete changes locally and send them to the cluster in order. They are durable only after
-	*fsync*(2). After a long pause or disconnection they are applied late, or saved in lost+found
-	if they conflict. This excludes *sync*, *dirsync* and *cache*=0.
+	Complete changes locally and send them to the cluster in order. They are durable only after *fsync*(2). See
+	*WRITE-BACK* and *RESCUED CHANGES*. This excludes *sync*, *dirsync* and *cache*=0.
 
 *inotify*
-	Report the changes of other mounts and of *quorumfs kv* to programs that use *inotify*(7). This needs
-	root and release 0.4.0 on all nodes, and it excludes *ro*.
+	Report the changes of other mounts and of *quorumfs kv* to programs that use *inotify*(7). This needs root and
+	excludes *ro*.
+
+*dbguard*, *nodbguard*
+	By default, a SQLite database in WAL mode or an LMDB database cannot be opened while another mount has it
+	open. *nodbguard* allows that on this mount. A write on either mount can then corrupt the database.
 
 *cache*=_SIZE_
 	The memory limit of the mount's cache. The default is an eighth of the machine's memory or of
 	the cgroup's memory limit, at most 2G. The value 0 disables the cache.
 
 *readfrom*=_NODE_
-	The source of file data. With *nearest*, the default, it is a node on this machine or else a follower.
-	With *leader*, it is always the leader. Reads return current data either way. With *leader*, large
-	writes also go directly to the leader instead of through the node on this machine.
+	The source of file data. With *nearest*, the default, it is a node on this machine or else a random follower.
+	With *leader*, reads and large writes go directly to the leader. Reads return current data either way.
 
 *log*=_FILE_
 	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in
@@ -147,12 +147,13 @@ answer, use *umount -f -l* or *fusermount3 -u -z*.
 
 # CACHE
 
-The limit of *cache* includes the mount's table of inodes, but not a few MiB of code and buffers. File
-data is freed after 30 s without reads or writes, and an inode's metadata after 5 minutes without use.
+The limit of *cache* includes the mount's table of inodes, but not a few MiB of code and buffers. Metadata may
+take half, at about 500 bytes per file. File data is freed after 30 s without reads or writes, and an inode's
+metadata after 5 minutes without use.
 
 Data that was read only once is evicted first. The first sequential pass over a file of more than 32 MiB
 takes only memory that is free or holds an earlier such pass, and at most three quarters of the cache.
-If the file does not fit, its start stays.
+If a file or tree does not fit, its start stays for the next pass.
 
 When a program such as *ls -l*, *du*, *rsync* or *git status* works through a directory or a tree, the
 mount leases up to 4,096 entries ahead of it. With write-back it does the same for *rm -r*. These
@@ -161,9 +162,8 @@ requests skip what another mount is writing, and recall nothing.
 A directory of more than 1,024 entries is fetched in pages as they are needed. After another client has
 changed it, only the pages that differ are sent again.
 
-A mount reads from the node on its own machine, or else from a random follower. It repeats a read at the
-leader if that node lags, has had no leader for 3 s, or sends nothing for 1 s. A node that hangs is then
-avoided for 1 to 32 s. Large writes also go through a follower on the mount's machine.
+A mount repeats a read at the leader if the node of *readfrom* lags, has had no leader for 3 s, or sends
+nothing for 1 s. A node that hangs is then avoided for 1 to 32 s.
 
 For a leased file, the mount reads ahead of up to 64 forward or backward readers, or half as many
 strided ones. Without a lease, as for a log that another mount appends to, each read asks the leader
@@ -171,16 +171,17 @@ first. The leader then sends up to 4 KiB itself, or 64 KiB if the machine has no
 
 # WRITE-BACK
 
-New changes wait while the oldest uncommitted one is 100 ms old, or while the uncommitted data reaches a
-limit. That limit is what the mount has recently committed in half a second, and at most 16 MiB.
+New changes wait while the oldest uncommitted one is 100 ms old, or while the uncommitted data reaches a limit.
+That limit is what the mount has recently committed in half a second, and at most 16 MiB, so a recall takes
+about a second even on a slow link.
 
 A write that exceeds the limit is synchronous. Readers on other mounts do not wait for it, and
 conflicting changes wait up to 3 s. Over TCP, the mount holds only enough writes of 64 KiB or more to
 keep the links busy, and allows them a commit's usual duration on top of the 100 ms.
 
-Consecutive writes to adjacent bytes of one file are merged into writes of up to 1 MiB, which saves
-memory on the nodes. Any other change on the mount ends a merge. The mount collects changes for 10 ms,
-or for about 50 ms while a large write grows.
+Consecutive writes to adjacent bytes of one file are merged into writes of up to 1 MiB, which saves memory on
+the nodes. At the end of a file, a merge also spans holes without a whole block of 4 KiB. Any other change on
+the mount ends a merge. The mount collects changes for 10 ms, or for about 50 ms while a large write grows.
 
 # RESCUED CHANGES
 
@@ -204,12 +205,10 @@ After a rescue:
 
 # CHANGE EVENTS
 
-With *inotify*, the event for a new name is postponed while the name is open, is a working directory, or
-has a mount on or below it. The kernel reports a new name only after dropping its entry for that name,
-which would show the open file as deleted and detach the mounts. The two
-events of a rename wait together. If one of the names changes again first, the rename is reported as
-DELETE and CREATE, with CLOSE\_WRITE for a file. *quorumfs stats* counts a change as weakened if one of
-its events is postponed, replaced or absent.
+With *inotify*, the event for a new name is postponed while the name is in use. The kernel reports a new name
+only after dropping its entry, which would show an open file or working directory as deleted and detach mounts.
+The two events of a rename wait together. If one of the names changes again first, the rename is reported as
+DELETE and CREATE, with CLOSE\_WRITE for a file.
 
 FUSE does not report working directories, mounts or O\_PATH descriptors, so the mount looks for them in
 /proc. It finds such
@@ -222,13 +221,12 @@ synchronous.
 # CRASHES AND UPGRADES
 
 Each mount has an idle child process, *qfs-guard*, which starts a new mount process a quarter of a
-second after a crash, or after 1.2 s if the kernel has cached the absent names of a search path. New
+second after a crash, or after 0.6 s if the kernel has cached the absent names of a search path. New
 calls wait until that process has reached the cluster. After ten restarts within a minute, the next
 crash is logged and leaves a dead mount, on which calls fail with ENOTCONN.
 
-Calls that were in flight, including waits for a lock, fail with ECONNABORTED, and a page fault raises
-SIGBUS. An interrupted change takes effect at most once, and before any later call. A directory listing
-starts over if the name at which it stopped has been deleted.
+Calls that were in flight, including waits for a lock, fail with ECONNABORTED, and a page fault raises SIGBUS.
+An interrupted change takes effect at most once, and before any later call.
 
 The new process updates the pid file and continues the old session, so a database that had no call in
 flight carries on. It keeps unlinked files that are open, except with O\_PATH. It also keeps the locks,
@@ -270,9 +268,9 @@ file keeps its old count after defragmentation, until the file changes or leaves
 *st\_blksize* is 1 MiB for an empty regular file, so that programs fill it with large writes, 4 KiB for
 a directory of up to 128 entries, and 128 KiB otherwise.
 
-Each entry of a listing has its own offset. It stays valid after reopening and after deletions, as NFS
-and Samba servers need. On another mount, or after the mount has evicted it, the offset costs one search
-of the directory. If its name has been deleted by then, the listing starts over.
+Each entry of a listing has its own offset. It stays valid after reopening and after deletions, as NFS and Samba
+servers need. On another mount, or after a crash or eviction, the offset costs one search of the directory. If
+its name has been deleted by then, the listing starts over.
 
 Before Linux 6.18, a mount can drop the kernel's entry for a removed file only by its name. A file that
 a program opens under that name at the same moment works, but /proc shows it as deleted. Later kernels
@@ -291,9 +289,9 @@ the page cache.
 
 # SIGNALS
 
-SIGTERM and SIGINT detach the mount, and the process exits when the last file is closed. A second
-signal stops it from waiting for open files. SIGHUP reopens the log file, reloads the identity and
-keeps the mount. *quorumfs down* sends SIGUSR1 to make a write-back mount commit its changes.
+SIGTERM and SIGINT detach the mount, and the process exits when the last file is closed. A second signal stops
+it from waiting for open files. SIGHUP reopens the log file, reloads the identity and keeps the mount. SIGUSR1
+makes a write-back mount commit its changes.
 
 A write-back mount can still be sending changes after *umount*(8) returns. If that takes more than
 2 seconds, it logs their paths. SIGUSR2 makes it stop waiting: it logs every path that it could not

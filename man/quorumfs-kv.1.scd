@@ -13,9 +13,6 @@ quorumfs-kv - use a quorumfs cluster as a key/value store
 A key is a path in the filesystem, and its value is the file's contents. A key has at most 4095
 bytes, and 255 in each component. A value has at most 4 MiB; write larger files through a mount.
 
-Inside a sub-directory mount, or with *-C* _CLUSTER_:/_PATH_, keys start at that directory. The
-absolute path of a file in a mount of the cluster can stand for its key.
-
 A _VALUE_ of "-" is read from standard input, and @_FILE_ is read from a file. Write @@ for a
 literal leading @. Put "--" before a value that starts with a hyphen.
 
@@ -46,10 +43,12 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 *kv watch* [_PREFIX_] [*--exact*] [*-0*] [*--from* _REVISION_] [*--limit* _N_]
 	Print changes as they happen, or starting at _REVISION_. *--exact* watches one key.
 
-*kv watch* _PREFIX_ [*--exact*] [*--limit* _N_] -- _COMMAND_ [_ARGUMENT_...]
+*kv watch* _PREFIX_ [*--exact*] [*--limit* _N_] [*--grace* _TIME_] -- _COMMAND_ [_ARGUMENT_...]
 	Run _COMMAND_ at the start and after changes, without a shell and with empty input. A failed run is
 	reported, and the watch continues. *--limit* ends it after _N_ runs, with code 1 if the last one failed.
-	Give '' as _PREFIX_ to watch all keys.
+	Give '' as _PREFIX_ to watch all keys. A run includes its background processes for up to *--grace*
+	(30s), and then leaves them running; it does not wait for a daemon. A signal is passed to all processes of
+	the current run, which are ended after the same time.
 
 *kv txn* [_FILE_] [*--replace*] [*--encoding* _NAME_]
 	Run a transaction from _FILE_ or standard input. The script is UTF-8 unless a byte order mark or
@@ -84,7 +83,8 @@ A watcher that reads nothing for 30 s is disconnected, and then resumes where it
 
 # OPTIONS
 
-The common options of *quorumfs*(1) select the cluster and the identity.
+The common options of *quorumfs*(1) select the cluster, the identity and the directory where keys start. The
+absolute path of a file in a mount can stand for its key.
 
 *--timeout* _TIME_
 	How long to wait for a reply while no data moves. The default is 30s, and 0 means no limit.

@@ -31,7 +31,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	the previous one.
 
 *mr each*
-	Run a command once for each file. See *ONE COMMAND FOR EACH FILE*.
+	See *ONE COMMAND FOR EACH FILE*.
 
 *mr coordinator --listen* _ADDR_
 	Run a job without starting workers.
@@ -57,6 +57,9 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--input* _FILES_...
 	Files, patterns or directories.
 
+*--include* _PATTERN_, *--exclude* _PATTERN_, *--files-from* _FILE_
+	See *Selecting files*.
+
 *--output* _DIR_
 	The output directory, which appears when the job is complete.
 
@@ -74,12 +77,15 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	The number of output parts. The default is 1, and 0 runs a map-only job that keeps the input order.
 
 *--replace*
-	Atomically replace an earlier job's output or an empty directory, and keep who may access it. A volume
-	or mount point is refused.
+	Atomically replace an earlier job's output or an empty directory. A volume or mount point, or a directory above
+	one, is refused.
+
+*--update*, *--delete*
+	See *Updates*.
 
 *--force*
-	With *--replace*, replace any directory. With *--resume*, also keep the finished jobs of a chain
-	whose programs have changed.
+	With *--replace*, replace a directory that no job wrote. With *--update*, replace results that something
+	else wrote. With *--resume*, also keep the finished jobs of a chain whose programs have changed.
 
 *--set* _NAME_=_VALUE_
 	Pass a parameter. Commands receive it in their environment.
@@ -149,15 +155,20 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--task-timeout* _SECONDS_
 	Restart a task that makes no progress for this long. The default is 300.
 
+*--grace* _TIME_
+	Wait this long for the processes that outlive a command, and then end them with a warning. The task
+	fails if one was writing a result. The default is 30s. Where stdout is the result, the time starts when
+	it is closed. A daemon that has its own session and uses no output of the task keeps running.
+
 *--worker-timeout* _SECONDS_
 	Drop a worker that is silent for this long. The default is 10.
 
 *--skip-bad* _N_
-	Skip up to _N_ records on which the mapper fails, or whose value sum cannot read.
+	Skip up to _N_ records on which the mapper fails, or whose value sum cannot read. A dangling link or a
+	special file counts as one.
 
 *--stateful*
-	The mapper may need any earlier record. *--skip-bad* then checks every bad
-	record with a run from the start of its split, which takes quadratic time.
+	The mapper may need any earlier record. See *The search for bad records*.
 
 In addition to *--memory*, a task needs a few copies of its largest record, keys above 64 KiB, a
 decompression window and the application's own state. With *--sort-values* a reducer holds one value
@@ -240,25 +251,57 @@ Everything in the directory of one successful attempt becomes part of the output
 output also has \_SUCCESS and \_counters, where output\_lines counts its files. *--replace* needs
 *--force* if a name or size in it has changed since.
 
-Directories keep their attributes, but their owner always gets full access. The command must not change,
-move or delete its input, because an attempt may be discarded and repeated. If an attempt fails and its input is gone, its
-files are kept beside the output, in a directory named *unfinished-*_JOB_*-*_TASK_.
+Directories keep their attributes, but their owner always gets full access. The command must not change, move or
+delete its input, because an attempt may be discarded and repeated. If an attempt fails and its input is gone,
+its files are kept beside the output in *unfinished-*_JOB_*-*_TASK_.
 
-A command makes progress while it or a descendant uses the processor, reads or writes. Raise
-*--task-timeout* for one that waits in silence for a server.
+A command makes progress while it or a descendant uses the processor, reads or writes. Raise *--task-timeout*
+for one that waits silently. Run one that may loop forever under *timeout*(1), whose failure *--skip-bad*
+covers.
 
-*--skip-bad* leaves out a file that is gone, or on which the command fails twice (once with *--attempts
-1*), and lists it in \_skipped. It does not apply if the command hangs, is killed from outside, exits
-with 126 or 127, reports a full disk in English, or fails on all of several files.
+The path of {out} ends with the job, which warns if a link depends on it, or if it appears uncompressed in the
+first or last 32 MiB of a result.
+
+*--skip-bad* leaves out a file that cannot be read or changes during the job, or on which the command
+fails or makes no progress twice (once with *--attempts 1*), and lists it in \_skipped. It does not apply if
+the command is killed from outside, exits with 126 or 127, or fails on all of several files. Nor does it
+apply if the output or TMPDIR lacks space for twice what the command wrote, plus its input, 1 MiB and 16 files,
+or if a system call lacks space in the second run, which is under *ptrace*(2) where that is permitted.
+If that run fails differently, a third one decides.
+With *--replace*, old results that are named after a skipped file move to *replaced-*_JOB_ beside the output.
 
 *--resume* runs the command for the files that were unfinished or skipped, or have changed. It does not
 look for new files. A changed script causes a warning, and the finished files are kept.
 
+Repeating the command also keeps the finished files, and finds new ones. Without *--update*, it is refused
+if a file that the command names has changed; resume or cancel the job then. The files of another
+command stay until the new job succeeds. Those whose inputs are gone then move to *unfinished-*_JOB_.
+
+## Updates
+
+*--update* runs the files that are new, have failed or lack a result, and those whose size, mtime or
+contents have changed. Above 256 MiB, a new ctime or inode counts as new contents. All files run if the
+command, a *--set* or a *--file* has changed. A changed script that is not a *--file* causes a warning.
+
+When all commands have ended, each result replaces its predecessor atomically and keeps its access, unless
+the command has made it more private or executable. A skipped input keeps its earlier results. The
+directory .mr-update in the output records what the job made, and holds the lock that refuses a second
+update.
+
+*--delete* removes the results of names that no longer exist below any *--input*, but not of files that are
+merely excluded. It is refused if an input directory has no selected file.
+
+A file that the job did not make, or that was edited since, is never removed. If a different result needs
+its name, the update publishes the other inputs and exits with 1, unless it has *--force*.
+
+The first update of an output that a plain *mr each* wrote runs all files. *--delete* removes the remaining
+old results only in a run that selects and converts every input.
+
 # HOSTS
 
-For each member, *--hosts cluster* tries an alias with that *HostName* in your ssh configuration, the
-member's address, and then its host name. *--launcher* appends a command line to any program that runs
-it elsewhere. Both serve a whole chain, and Ctrl-C ends the workers everywhere.
+For each member, *--hosts cluster* tries an alias with that *HostName* in your ssh configuration, the member's
+address, and then its host name. *--launcher* appends a worker's command line. Both serve a whole chain, and
+Ctrl-C ends the workers everywhere.
 
 A host that lacks one of the following is named in a warning, and the job fails only if no host remains:
 
@@ -276,23 +319,22 @@ that it could not. The job also warns while a launcher such as *sbatch* has left
 Workers may join and leave at any time. One that is given an address instead of a job needs all files at
 the coordinator's paths. One that loses its coordinator waits six times *--worker-timeout* for another.
 
-If a connection is blocked, a warning names the host and the port within ten seconds, and the job
-continues without that host.
+A warning names a blocked port within ten seconds.
 
 # PROGRAMS
 
 With *--pipe pairs*, commands exchange binary pairs, which unlike lines may contain TABs and newlines. A
 mapper's records then have an empty key, unless the input is pairs.
 
-A command need not read all its input. The task ends when the command has exited and its stdout is
-closed, so redirect the stdout of any background process.
+A command need not read all its input. The task waits until its stdout is closed, so redirect the stdout of any
+background process.
 
-On stderr, the line *reporter:counter:GROUP,NAME,N* adds N to the counter *GROUP:NAME*. The last
-*reporter:status:TEXT* is shown if the task fails.
+On stderr, the line *reporter:counter:GROUP,NAME,N* adds N to the counter *GROUP:NAME*. Names may be any UTF-8
+and are trimmed; a colon or backslash in GROUP is escaped with a backslash. The last *reporter:status:TEXT* is
+shown if the task fails.
 
-Each task has a private TMPDIR. *--file PATH* also gives it a private current directory, first in PATH,
-that holds an executable copy of each such file. A directory is copied whole under its last name, and
-symbolic links are followed.
+Each task has a private TMPDIR. The directory of *--file* is first in PATH, and its copies are executable. A
+directory is copied whole under its last name, and symbolic links are followed.
 
 ## Differences from a shell pipeline
 
@@ -308,8 +350,9 @@ A job warns about an option that a later one overrides, and in these cases:
   Raise *--key-fields*.
 - A built-in program writes lines as *raw*, or binary records as *lines*. Use the
   other *--output-format*.
-- The mapper grep, or sort with a key, passes its internal keys to another reducer. Use *--app*
-  and *--then*.
+- The mapper grep puts FILE:OFFSET: before each line. Use *awk*(1) as the mapper.
+- After the mapper grep, or sort with a key, a command does not run as the combiner, and a shared object
+  gets encoded keys. Use *--app* and *--then*.
 - A built-in reducer does not finish the work of the combiner sum or distinct. Use *--reduce sum*, or
   sort with *unique=1*.
 
@@ -335,6 +378,21 @@ In a job with more than 48 files, up to 1,024 consecutive small files share a ma
 starts once for each file and sees that file's name. Each file counts as at least 4 KiB of the split
 size, so a smaller *--split-size* gives more tasks.
 
+## Selecting files
+
+A file is read if it matches any *--include*, or there is none, and no *--exclude*. The summary counts the
+others by their extensions. Patterns are those of the shell, including {a,b}, and are case-sensitive.
+
+A pattern without a slash matches a file's own name, and in *--exclude* also that of any directory
+below the input. One with a slash, such as raw/ or 2024/\*.jpg, matches at any depth, or with a leading
+slash only at the top. It may also begin with the input as you wrote it. In a pattern with \*\*,
+wildcards also match slashes.
+
+*--files-from* reads one name from each line, or names separated by NULs if the list has any. The list *-* is
+stdin. Blank lines and directories add nothing. With *--input* _DIR_, the files must lie below _DIR_, and
+may be named relative to it. Without it, *mr each* names a result by the file's path below the current
+directory, or else by its whole path.
+
 ## Text
 
 - LF, CRLF and CR all end a line. A missing final newline is added.
@@ -343,7 +401,7 @@ size, so a smaller *--split-size* gives more tasks.
 - *--encoding* converts files without a byte order mark from any encoding in *iconv --list*. A byte
   sequence that cannot be converted fails the job.
 - Invalid UTF-8 passes through with a warning that names the file.
-- *--raw-input* turns all of this off. Only LF ends a line, and a CR is data.
+- *--raw-input* turns all of this off, so only LF ends a line.
 
 Pairs and fixed-size records are never converted. Whole files are converted only for wc, ii and grep, or
 with *--encoding*. Offsets refer to the file itself, or to the decoded text if it was compressed or in
@@ -377,8 +435,8 @@ more fields than the header is bad, and one with fewer causes a warning with its
 
 ## The search for bad records
 
-Values that sum cannot read, and records that a shared object without state refuses, are usually found
-directly. Other bad records need a search. *--stateful* makes commands and shared objects always use it.
+Values that sum cannot read, and records that a shared object without state refuses, are usually found directly.
+Other bad records need a search. *--stateful* forces it for commands and shared objects.
 
 The search of *--skip-bad* continues after each bad record, so its cost is linear. A mapper may need
 earlier records to accept later ones, so a task's first 16 finds, each new kind of error and a sample of
@@ -389,31 +447,13 @@ Records that a command or shared object fails on are skipped when two hosts agre
 pairs in this job. Without two such hosts, every host tries the task. With several *--hosts* or a
 *--launcher*, such a task waits for further hosts during the first ten seconds of the job.
 
-The counter *skipped\_records* counts the skipped records, and \_skipped in the output lists the file, offset, length
-and reason, up to 1 MiB for each task.
+*skipped\_records* counts the skipped records, and \_skipped in the output lists the file, offset, length and
+reason, up to 1 MiB for each task.
 
-The number of passes over the input depends on the mapper:
-
-*identity*
-	One
-
-A command that reads whole files
-	Two for each bad file
-
-*cut* or *cat*, also followed by a plain *sort*
-	One, and a short check
-
-Another command that leaves bad values to *sum*
-	Usually two
-
-A shared object that changes no variables and has no *end* function
-	Two
-
-A command that prints one pair for each record, and exits on a bad one
-	About three starts for each bad record
-
-Most others
-	About ten runs for each bad record
+Most mappers run about ten times for each bad record, or three times if they print one pair for each record and
+exit on a bad one. A command that reads whole files runs twice for each bad file. *identity* needs one pass over
+the input, as do *cut* and *cat* after a short check, even with a plain *sort*. Two usually suffice for other
+commands that leave bad values to *sum*, and for shared objects without state or an *end* function.
 
 A program may remember what it has read, so its output comes from a run without the bad records.
 
@@ -445,15 +485,19 @@ reports show this as reduce tasks.
 
 With *--replace*, the new output keeps the old one's owner, group, mode and ACLs. Only root can keep
 another user as the owner, so other users get a warning. A job that cannot keep a group with rights of
-its own is refused.
+its own is refused. A result that the command of *mr each* has made more private or executable stays so.
+
+Even with *--force*, a job does not delete results because its input is empty. Nor does it replace a directory that
+holds its input, if a file there was not read, was skipped, gave no result or has changed.
 
 In a chain, a later job reads the lines or pairs exactly as the earlier one wrote them, unless it has
 *--encoding*. It sees an *--output-header* only if it has *--header*. The final \_skipped,
 skipped\_records and your own counters cover all jobs; the other counters describe the last one.
 
-*--json* prints the events start, progress, note (which includes warnings), done and failed as JSON
-lines. In a chain, events carry a stage and each job ends with stage\_done. *--dry-run* prints the plan,
-or a plan event for each job. A coordinator that another takes over exits with 1.
+The events of *--json* are start, progress, note (which includes warnings), done and failed. In a chain, events
+carry a stage and each job ends with stage\_done. *--dry-run* gives a plan event for each job. The event done
+counts excluded\_files, and for an update unchanged\_files and deleted\_inputs. A coordinator that another takes
+over exits with 1.
 
 Warnings of one kind share a line, which appears after five seconds; later ones follow when the job
 ends. Errors that retries overcome appear only with *--json*; the last line names their hosts.
@@ -464,11 +508,10 @@ A resumed job keeps its finished reduce tasks. Finished map outputs stay in *--w
 minutes, after which the next job there removes them.
 If two running jobs have the same output, only the first to finish succeeds.
 
-*mr run --resume* compares the shared objects, each *--file* and the files that the commands name. A changed
-mapper or combiner reruns all tasks, and a changed reducer the reduce tasks.
+With *mr run --resume*, a changed mapper or combiner reruns all tasks, and a changed reducer the reduce tasks.
 
-A dead worker is replaced, and only its unfinished task is repeated. One that is silent
-for *--worker-timeout* is dropped. Lost or corrupt map output is produced again.
+A dead worker is replaced, and only its unfinished task is repeated. Lost or corrupt map output is produced
+again.
 
 A task is stuck after *--task-timeout* without reading, writing (also to stderr) or counting. Suspended
 time does not count. A task is slow if it takes three times as long as its peers for its size, and at
@@ -566,9 +609,6 @@ TCP without TLS. There, a worker started by hand uses its own. It is refused if 
 variable that the programs or their scripts name differs from the job's; any other difference causes a
 warning.
 
-In reporter:counter:GROUP,NAME,N, names may be any UTF-8 and are trimmed. A colon or backslash in GROUP
-is escaped with a backslash.
-
 # FILES
 
 A job keeps its state in .NAME.mr-ID beside the output NAME. A *--local* job writes none of these files there:
@@ -587,12 +627,12 @@ now/heaviest
 
 stderr/PHASE-TASK-ATTEMPT
 	The last 64 KiB of an attempt's stderr. A job that succeeds shows the end of up to three of these,
-	the rarest messages first.
+	the rarest messages first. An update then keeps at most 20.
 
-Shared objects and the files that commands name are compared between hosts, and by *--resume*. A name
-may begin with ~ or an environment variable, or follow cd DIR or Python's -m. Imported modules, names
-that the command computes and binaries found through PATH are not compared. Programs in /usr/bin and the
-other system directories may differ between hosts.
+Shared objects, each *--file* and the files that commands name are compared between hosts, and by *--resume*. A
+name may begin with ~ or an environment variable, or follow cd DIR or Python's -m. Imported modules, names that
+the command computes and binaries found through PATH are not compared. Programs in /usr/bin and the other system
+directories may differ between hosts.
 
 # TLS
 
@@ -611,8 +651,9 @@ only if you set the variable or start it inside the mount.
 
 # EXIT STATUS
 
-The exit code is 0 on success, 1 if the job failed and left no output, and 2 for an invalid command
-line.
+The exit code is 0 on success, 1 if the job failed, and 2 for an invalid command line. Only a failed
+*--update* may have published a part of its results. After Ctrl-C, a job dies of SIGINT, which a shell
+reports as 130.
 
 # SEE ALSO
 

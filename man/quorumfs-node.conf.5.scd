@@ -32,9 +32,8 @@ quotes, or commas in *STORES*. Lines may end with CRLF, and the file may start w
 	Instead of *CLUSTER*, addresses of a running cluster to which this node will be added.
 
 *IDENTITY*
-	The node's TLS identity, which the user quorumfs must be able to read. Without it, anyone who can
-	connect has full access. Reload the service after replacing the file; the reload fails if the node
-	cannot use it.
+	The node's TLS identity, which the user quorumfs must be able to read. Without it, anyone who can connect has
+	full access. Reload the service after replacing the file.
 
 *CA*
 	The directory of a CA with which the node admits machines and renews certificates. The service may
@@ -54,7 +53,7 @@ quotes, or commas in *STORES*. Lines may end with CRLF, and the file may start w
 	the option nofail in /etc/fstab, so that the machine boots without it.
 
 *WITNESS*
-	With yes, the node votes, but keeps file data only until the other members have it.
+	With yes, the node is a witness.
 
 *HTTP*
 	The address for /metrics, /health and the status page. They are off by default.
@@ -63,11 +62,8 @@ quotes, or commas in *STORES*. Lines may end with CRLF, and the file may start w
 	Further options for *quorumfs node*, separated by spaces.
 
 *NOTIFY*
-	A shell command, in quotes, that quorumfs-notify.timer runs as root when the cluster's health
-	changes. It is expanded only then, whichever quotes it has. See *notify* in *quorumfs*(1).
-	A change needs no restart. For example:
-
-	NOTIFY='mail -s "quorumfs is $QUORUMFS\_HEALTH" root'
+	A shell command, in quotes, that quorumfs-notify.timer runs as root when the cluster's health changes. It is
+	expanded only then, whichever quotes it has. See *notify* in *quorumfs*(1). A change needs no restart.
 
 # SEE ALSO
 

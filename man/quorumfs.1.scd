@@ -10,9 +10,8 @@ quorumfs - replicated filesystem for small clusters
 
 # DESCRIPTION
 
-quorumfs keeps one filesystem on several machines and replicates it with Raft. The filesystem is
-available while a majority of the voting nodes runs. Clients mount it or use it as a key/value
-store.
+quorumfs replicates one filesystem to several machines with Raft. It is available while a majority of the voting
+nodes runs. Clients mount it or use it as a key/value store.
 
 An _ADDR_ is _HOST_:_PORT_, [_IPV6_]:_PORT_ or unix:_PATH_. To listen on all IPv4 and IPv6 addresses,
 use \*:_PORT_. A _TIME_ is a whole number of seconds, or has the unit
@@ -35,6 +34,13 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 	The TLS identity for TCP connections, as written by *cert issue*. The default is
 	*QUORUMFS_IDENTITY*, and then the identity that *init* or *join* gave this machine.
 
+*--json*
+	Print one JSON object. Most commands that report something have this option.
+
+*--timeout* _TIME_
+	How long *token*, *copies*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the cluster. The
+	default is 30s.
+
 *-h*, *--help*
 	Print the usage of a command.
 
@@ -45,23 +51,22 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 
 ## init
 
-Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It
-sets *copies auto*, and prints a *join* command for each of the next two machines. Without *--dir*, it needs root, systemd
-and the services that the Debian package or *meson install* provides. It never overwrites a cluster.
-It can be repeated after an interruption, or to correct *--address*, *--data* or *--http*.
+Creates a cluster that uses TLS, starts its first node, mounts it, and makes both start at boot. It sets
+*copies auto*, and prints a *join* command for each of the next two machines. Without *--dir*, it needs root and
+the installed systemd services. It never overwrites a cluster. Repeat it after an interruption, or to correct
+*--address*, *--data* or *--http*.
 
 *--address* _HOST_[:_PORT_]
-	Where the other machines reach this one. The default is its IP address and port 7100.
+	Where the other machines reach this one. The default is the address of the default route, with port 7100.
 
 *--data* _DIR_
 	The node's data directory, which must be empty. The default is /var/lib/quorumfs. With *--dir*,
 	it is inside that directory.
 
 *--store* _DIR_
-	Also keep file data in this empty directory, on another disk. Give the option once for each disk.
-	*join* also accepts a store of a replaced or removed member, and reuses its data. Repeating the command
-	adds stores, but unlike *disk add* it restarts the node. The command refuses a directory whose disk
-	seems not to be mounted; see *--store* of *node*.
+	Also keep file data in this empty directory, on another disk. Repeat the option for each disk. *join* also
+	accepts a store of a replaced or removed member, and reuses its data. Repeating the command adds stores, but
+	unlike *disk add* it restarts the node. Its disk must be mounted; see *--store* of *node*.
 
 *--remove-store* _DIR_
 	In a repeated command, stop using a store that *status* shows as retired.
@@ -84,7 +89,13 @@ It can be repeated after an interruption, or to correct *--address*, *--data* or
 	Mount in write-back mode; see *mount.quorumfs*(8). The printed *join* commands then have this option too.
 
 *--dir* _DIR_
-	Keep everything in _DIR_ and do without systemd. _DIR_ then works with *-C*, *up* and *down*.
+	Keep everything in _DIR_ and do without systemd. Give the same option to later commands, including *leave*,
+	*address* and *disk*.
+
+*--adopt*
+	Continue the cluster of one machine whose data directory, given with *--data*, has survived a reinstallation. Its
+	stores must be mounted. The files, snapshots and role stay, and the address may differ. The CA is new, so clients
+	must join again, and a standby needs a new token, which *--standby* accepts.
 
 *--standby* _TOKEN_
 	Make the new cluster a standby of the one where *token create --standby* made the token. With -, the token is read
@@ -93,22 +104,18 @@ It can be repeated after an interruption, or to correct *--address*, *--data* or
 ## join
 
 *join* [_TOKEN_]
-	Add this machine to a cluster, like *init* and with its options *--address*, *--data*, *--http*,
-	*--store*, *--remove-store*, *--mount*, *--no-mount*, *--mount-options*, *--writeback* and *--dir*.
-	If _TOKEN_ is -, it is read from standard input. A repeated
-	command needs no token. The second node stays a learner until the third has joined.
+	Add this machine to a cluster, with *init*'s options *--address*, *--data*, *--http*, *--store*,
+	*--remove-store*, *--mount*, *--no-mount*, *--mount-options*, *--writeback* and *--dir*. If _TOKEN_ is -, it is
+	read from standard input. Once it has been accepted, a repeated command does not need it.
 
 *--witness*
 	Vote, but keep file data only until the other members have it. A machine without stores that replaces
 	a witness becomes one too.
 
-If a removal has lowered the number of copies from three to two, the next storage machine restores the
-third. However, three copies on three machines must fit on the smallest. If all of the following hold,
-*join* therefore warns, and the cluster keeps two copies until you run *copies auto*:
-
-- The setting is *auto*, and three voters have remained.
-- The machine replaces no other.
-- A third copy would lower the free space by more than 1 % of the size.
+After a removal has lowered the number of copies to two, the next storage machine restores the third. If that
+would cost over 1 % of the size, as with a small machine, *join* warns, and the cluster keeps two copies until
+you run *copies auto*. This applies if the setting is *auto*, three voters have remained, and the machine
+replaces no other.
 
 ## token
 
@@ -119,9 +126,9 @@ third. However, three copies on three machines must fit on the smallest. If all 
 	machine mounts only that volume, and its default role is read-write.
 
 *token create --replace* _MEMBER_ [*--with-stores*]
-	Print a token whose node takes the place of a member. *join* then removes that member and revokes
-	its machine. A dead member that has the only copy of some data is refused, unless *--with-stores*
-	says that the new machine joins with that member's stores.
+	Print a token whose node takes the place of a member. *join* then removes that member and revokes its machine.
+	If a dead member has the only copy of some data, *join* needs its stores. *--with-stores* suppresses the
+	warning about that.
 
 *token create --standby*
 	Print a token for *init --standby* or *standby follow* at another site. Unless the cluster has snapshots with a
@@ -131,12 +138,9 @@ third. However, three copies on three machines must fit on the smallest. If all 
 	List the tokens that can still be used, with their ids and who created them.
 
 *token revoke* _ID_ | _TOKEN_
-	Cancel a token that has not been used. A token also ends when its creator is revoked.
+	Cancel a token that has not been used. A token also ends when its creator is revoked or leaves.
 
-*--timeout* _TIME_
-	How long to wait for the cluster. The default is 30s.
-
-If a machine with a token from *--with-stores* omits a store, *join* fails and the old member stays;
+If a replacement omits a store with last copies, *join* fails and the old member stays;
 repeat it with all of them. At the old address, *join* can only compare the size of the stores with that
 of the last copies before it removes the member, and it warns afterwards if data is missing. If no store
 is missing, give up the writes that only the lost data directory had, with
@@ -147,8 +151,8 @@ is missing, give up the writes that only the lost data directory had, with
 Undoes *init* or *join*: it moves the node's data to the other members, unmounts, removes the node,
 revokes the machine, and deletes its identities and settings. The data directory and the stores are kept.
 
-It changes nothing if the cluster would lose its majority, or if the data cannot move. On a clone of a member, it leaves the
-membership of the original alone.
+It changes nothing if the cluster would lose its majority, or if the data cannot move. On a clone, it leaves the
+original's membership alone.
 
 *--force*
 	Leave even if the mount is in use, the cluster cannot be reached, this is its last node, or its data
@@ -158,9 +162,6 @@ membership of the original alone.
 	Print the space and the failures survived, before and after, and change nothing.
 	The exit code is 1 if the change would be refused.
 
-*--dir* _DIR_
-	The directory that was given to *init* or *join*.
-
 A clone is recognized by its /etc/machine-id, by its address, and by which process replies under the
 node's id. A machine that only mounts is recognized by its machine id, or while its original is
 connected to the leader from another address.
@@ -169,14 +170,12 @@ connected to the leader from another address.
 
 *address* [_HOST_[:_PORT_]]
 	Change the address of this machine's node, and restart the node. The port stays the same unless
-	one is given. Without an argument, print the address, and fail if the machine has lost it.
+	one is given. A status page on the old host moves too, unless it would leave loopback.
+	Without an argument, print the address, and fail if the machine has lost it.
 
 *--peer* _HOST_[:_PORT_]
 	The new address of another member. It is needed if no address that this machine knows is still
 	valid, also on a machine that only mounts.
-
-*--dir* _DIR_
-	The directory that was given to *init* or *join*.
 
 ## service
 
@@ -207,13 +206,12 @@ the machine.
 	Mount in write-back mode; see *mount.quorumfs*(8).
 
 *--http* _HOST_:_PORT_
-	Serve /metrics, /health and a status page, without authentication.
+	Serve the pages of *node --http* from a separate process that survives the loss of any node. It has the metrics
+	of all nodes, and its /health fails only if the cluster is unavailable. The option also works for a running
+	cluster.
 
 *--wait* _TIME_
 	How long to wait for a leader. The default is 60s.
-
-*up --http* starts a separate process, also for a running cluster, which survives the loss of any node.
-It serves the metrics of all nodes, and its /health fails only if the cluster is unavailable.
 
 ## down
 
@@ -255,13 +253,11 @@ reloads its identity.
 	The data directory, which is created if it is missing. Required.
 
 *--store* _DIR_
-	Keep file data on this further disk, and only the log and metadata in *--data*. Repeat the option for
-	up to 24 disks, in any order. Existing data moves there. The node also starts if a store is missing or
-	has failed, fetches its data from the other members, and writes nothing to an unmounted mount point.
-	Create the file _DIR_/new to use a replaced or emptied disk. Create _DIR_/retire to move the data off a
-	disk, and remove the option when *status* shows it as retired. That file also gives up a lost disk.
-	Neither file needs a restart, or applies to a disk that is mounted at _DIR_ later. Releases
-	before 0.4.0 refuse a data directory that has used a store.
+	Keep file data on this further disk, and only the log and metadata in *--data*. Repeat the option for up to 24
+	disks, in any order. Existing data moves there. The node writes nothing to an unmounted mount point. Create the
+	file _DIR_/new to use a replaced or emptied disk. Create _DIR_/retire to move the data off a disk, and remove
+	the option when *status* shows it as retired. That file also gives up a lost disk. Neither file needs a
+	restart, or applies to a disk that is mounted at _DIR_ later.
 
 	A new store waits for its disk to be mounted if it is on the filesystem of *--data*, of /, or of a system
 	directory such as /var or /home, or below an unmounted entry of /etc/fstab. Create
@@ -304,21 +300,21 @@ reloads its identity.
 	The heartbeat interval and election timeout. The defaults are 100ms and 300ms.
 
 *--no-lease-reads*
-	Confirm each read with a majority. Use it if clocks drift by more than 0.1% or virtual machines are
-	paused or migrated.
+	Confirm each read with a majority. See "Clocks" in SEMANTICS.md.
 
 *--no-defrag*
 	Do not rewrite fragmented files while this node is the leader.
 
 *--scrub-interval* _TIME_
-	Verify all data on disk this often, or never with *off*. The default is 7d, seven days.
+	Verify all data on disk this often, or never with *off*. The default is 7d.
 
 *--scrub-rate* _SIZE_
 	The bytes that a scrub reads per second, at least 1M. The default is 32M.
 
 *--checkpoint* _SIZE_
 	Take a checkpoint after this much new log, or later if the checkpoint is
-	large. The default is 64M.
+	large. The default is 64M. With a much smaller value, a returning voter may
+	not catch up while clients write heavily.
 
 *--eager*
 	Do not postpone a large checkpoint.
@@ -327,35 +323,30 @@ reloads its identity.
 	The amount of log retained from before a checkpoint, for slow followers. The default is 32M.
 
 *--segment* _SIZE_
-	The size of a log segment. The default is 16M.
+	The size of a log segment. The default is 16M. A sole voter needs 4M to survive adjacent bad blocks.
 
 *--trace*
 	Log every step.
 
 ## status
 
-Shows how many failures the cluster survives, and its members, copies, disks and mounts. It ends
-with the problems and warnings, and the code and remedy of each. The exit code
-is 3 if the cluster cannot complete operations, as without a leader or a quorum.
-
-A node's copies count only after it has checked and reported them, which takes a second or more after
-it starts. Right after *up*, readable data can therefore be listed under "no reachable copy".
+Shows how many failures the cluster survives, and its members, copies, disks and mounts. It ends with the
+problems and their remedies. The exit code is 3 if the cluster cannot complete operations, as without a leader
+or a quorum.
 
 *--check*
 	Print a one-line verdict, and exit with 1 if the cluster is degraded. Warnings do not count.
 
 *--clear* _CODE_
-	Clear the present warnings with this code for the whole cluster, until the event happens again. It
-	applies to disk-errors, writes-rescued, snapshots-deleted and join-unfinished, and needs the role admin.
+	Clear these warnings for the whole cluster until the event recurs. It
+	applies to disk-errors, writes-rescued, snapshots-deleted, join-unfinished and limit-near (members, stores, standbys),
+	and needs the role admin.
 
 *--timeout* _TIME_
 	How long to wait for each member's reply. The default is 1500ms.
 
-*--json*
-	Print a JSON object.
-
-In JSON, *slow* lists the slow links and disks that do not change the verdict. Each member has *links*,
-with the *peer*, *state*, *bytes\_per\_second* and *backlog\_seconds* of each.
+In JSON, *slow* lists slow links and disks that do not change the verdict. Each member has *links*, with the
+*peer*, *state*, *bytes\_per\_second* and *backlog\_seconds* of each.
 
 Each member has the values of its scrub metrics in *scrub\_\** fields, and also *missing\_bytes*,
 *refill\_seconds*, *behind\_seconds* and *file\_data*. The last is *complete*, *checking*, *refilling*,
@@ -364,11 +355,10 @@ or *incomplete* if no member has the rest.
 ## disk
 
 The changes apply to the running node of a machine that *init* or *join* has set up. They print the space before
-and after, report their progress on standard error, and can be interrupted and repeated.
+and after, and report their progress on standard error.
 
 *disk list* [*--timeout* _TIME_]
-	Show the disks of all members, with their read, write and checksum errors since each node started.
-	Wait up to _TIME_ for the reply of each member.
+	Show the disks of all members, with their read, write and checksum errors. Wait up to _TIME_ for each member.
 
 *disk add* _DIR_
 	Keep file data on the disk that is mounted at _DIR_, and make the node's user its owner. It must be empty,
@@ -381,26 +371,18 @@ and after, report their progress on standard error, and can be interrupted and r
 *disk remove* _DIR_
 	Move the data to the machine's other disks, and stop using _DIR_. This is refused if the data would not fit.
 
-*--dir* _DIR_
-	The directory that was given to *init* or *join*.
-
 *--dry-run*
 	Print the space before and after, and change nothing.
 
 *--force*
 	Give up a faulty disk that may have the only copy of some data, or start to empty one whose data may not fit.
 
-*--json*
-	Print a JSON object.
-
 ## copies
 
-*copies* [_N_ | *auto* | *all*]
-	Show or set how many members keep each byte of file data. *auto* is three, or a majority of the voters
-	if that is more. Once the cluster has three voters, new members do not raise that number until
-	*copies auto* is run again. A higher number is refused if the data would not fit.
-	*all* is every member that is not a witness, and applies until something else is set.
-	A change needs the role admin, and lowering the number prints what the data will then survive.
+*copies* [_N_ | *auto* | *all*] [*--json*]
+	Show or set how many members keep each byte of file data. COPIES.md explains *auto*. A higher number is refused
+	if the data would not fit. *all* is every member that is not a witness, and applies until something else is
+	set. A change needs the role admin, and lowering the number prints what the data will then survive.
 
 *--min* _N_
 	Refuse new data with ENOSPC rather than keep fewer than _N_ copies of it. At first it is 1.
@@ -409,14 +391,7 @@ and after, report their progress on standard error, and can be interrupted and r
 	Copy a member's data again once it has been silent for this long. At first it is 30m.
 
 *--dry-run*
-	Print the space and the failures survived, before and after, and change nothing.
-	The exit code is 1 if the change would be refused.
-
-*--timeout* _TIME_
-	How long to wait for the cluster. The default is 30s.
-
-*--json*
-	Print a JSON object.
+	Only preview the change, as for *leave*.
 
 With *--dry-run --json*, *copies* and *member* print the objects *before* and *after*, each with
 *size\_bytes*, *available\_bytes*, *copies*, *voters* and *survives*.
@@ -470,15 +445,14 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 	Move a member's data to the others and remove it. It may be the leader, or be down if its data has
 	other copies. With *--force*, remove it even if its data cannot move, and list the files that this
 	damages. With *--revoke*, also revoke its machine, even if
-	the member was removed earlier. This is refused while too few of the remaining voters
-	have their file data.
+	the member was removed earlier.
 
 *member remove* _ID_ *--cancel*
-	Stop moving the data of a member whose removal was interrupted, and keep the member.
+	Keep a member whose removal was interrupted.
 
 *member replace* _OLD_ _NEW_=_ADDR_ [*--force*]
-	Add _NEW_, wait until it has caught up and votes, and remove _OLD_ as above. If _OLD_ is dead, wait until
-	the missing copies have been restored. Repeat the command after an interruption.
+	Add _NEW_, wait until it votes, and remove _OLD_ as above. If _OLD_ is dead, wait until the missing copies have
+	been restored. Repeat the command after an interruption.
 
 *member ok-to-stop* _MEMBER_... [*--wait* _TIME_] [*--json*]
 	Exit with 0 if every file stays readable and writes continue while these members are stopped.
@@ -486,8 +460,7 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 	this long. The command reserves nothing, so name all members that are to be down together.
 
 *--dry-run*
-	With *remove* or *replace*, print the space and the failures survived, before and after, and change nothing.
-	The exit code is 1 if the change would be refused.
+	Only preview *remove* or *replace*, as for *leave*.
 
 *--timeout* _TIME_
 	How long to wait. A change that has started continues. By default, the command shows the progress of a
@@ -497,11 +470,10 @@ If only one copy will remain after a removal, its holder first reads all of it, 
 from the member that is leaving. The command also waits for a slow member to store what was written
 before the command began; with *--force*, it waits only a few seconds for that.
 
-An abandoned removal costs no copy. If fewer copies are to remain, the member keeps its own until it is
-removed. If that has not happened two minutes after the others have confirmed theirs, the cluster
-cancels the removal. Meanwhile *status* reports *copies-missing*. Removing a dead member, such as the
-successor in a replacement, first cancels any other removal that would then cost a copy. The member that
-stays fetches the data that it had already handed over.
+An abandoned removal costs no copy, because the member keeps its own until it is removed or short of
+space. If fewer copies are to remain, *status* reports *copies-missing*, and the cluster cancels the
+removal two minutes after the others have confirmed theirs. It also cancels a removal if a repair needs
+the member, as when its successor is out or has lost a disk. Removing a dead successor does that at once.
 
 A removal is refused before anything moves in these cases:
 
@@ -516,9 +488,9 @@ have their file data.
 
 ## scrub
 
-Makes every member verify its data on disk now and repair damage from the other members. A running
-pass starts again, and the pass continues if the command is interrupted. The exit code is 1 if damage
-remains or a member refuses, and otherwise 3 if a member does not answer.
+Makes every member verify its data on disk now and repair damage from the other members. A running pass starts
+again. Interrupting the command stops no pass. The exit code is 1 if damage remains or a member refuses, and
+otherwise 3 if a member does not answer.
 
 *--node* _ID_
 	Scrub only this member.
@@ -532,9 +504,6 @@ remains or a member refuses, and otherwise 3 if a member does not answer.
 *--list-damaged*
 	After the pass, name every file and snapshot that refers to lost data, and the next steps. With *--json*, the
 	array *damaged* has the *type* and *name* of each, and the *lost_bytes* of a file.
-
-*--json*
-	Print the summary as a JSON object.
 
 The first scheduled pass is due one interval after the node's first start. After a pass that leaves
 damage, the next is due after a day or a restart. A restarted node continues its pass, unless the
@@ -552,7 +521,7 @@ applied its log, because a node that has just started may need seconds before it
 
 Turns the most complete surviving data directory into a new cluster with one voter, and lists the
 files that have lost data. Use it only when a majority is permanently lost, because it can lose
-acknowledged writes. *--rejoin* and *--copy-to* bring the data of other directories back.
+acknowledged writes.
 
 *--from-survivor* _DIR_
 	The data directory of a stopped member. Repeat the option for each survivor.
@@ -568,7 +537,8 @@ acknowledged writes. *--rejoin* and *--copy-to* bring the data of other director
 	Make the directory a member of the cluster that was recovered from another survivor.
 
 *--copy-to* _DIR_
-	Copy the file data that the stopped member in _DIR_ should have and lacks, to its stores if it has any.
+	Copy the file data that the stopped member in _DIR_ should have, but that is absent or damaged, to its
+	stores if it has any. The other members fetch it from there.
 
 *--address* _ADDR_
 	The address of the node. On a machine made by *init* or *join*, the default is the
@@ -577,41 +547,48 @@ acknowledged writes. *--rejoin* and *--copy-to* bring the data of other director
 *--yes*
 	Make the change. Without it, the command only reports what each directory holds.
 
-A member or a data disk that turns up after the recovery can still be used:
+If a lost member turns up after the recovery, use *--rejoin*, or *--copy-to* if it has newer writes than the
+recovered cluster. If a survivor's data disk turns up, mount it at its old path, or name its new path to
+*disk add*. A disk with newer writes, from use with another copy of the data directory, shows as *failed*.
+The node copies the valid data from it and keeps the newer writes, until *disk add* deletes them and makes
+it writable.
 
-A lost member
-	Bring it back with *--rejoin*.
+## quota
 
-A lost member with newer writes than the recovered cluster
-	Copy its file data with *--copy-to*.
+Limits users and groups; see VOLUMES.md.
 
-A survivor's data disk
-	Mount it at its old path, or name its new path to *quorumfs disk add*.
+*quota* [_PATH_] [*--json*]
+	Show the caller's use and limits, those of the caller's groups that have any, and the volume of _PATH_. This asks the
+	mount, and needs no identity. The default is the current directory, the home directory or the only mount. The group of a
+	setgid directory is shown too if it is nearly full.
 
-Such a disk with newer writes, from use with another copy of the data directory
-	It shows as *failed*. The node copies the valid data from it and keeps the newer writes. *quorumfs
-	disk add* deletes them and makes it writable.
+*quota set* _USER_|*--group* _GROUP_|*--default* [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_]
+	Change the given limits, which needs the role admin. 0 means no limit. Users other than root take the limits
+	that they lack from the default. *--retained* limits the old data and metadata in snapshots.
 
-With *--copy-to*, the command reads all data that the node should have, and replaces what is absent or
-damaged. The other members fetch it from there.
+*quota unset* _USER_|*--group* _GROUP_|*--default*
+	Remove the limits that *set* has stored.
+
+*quota list* [*--json*]
+	Show all volumes, users and groups. The JSON object has *enabled*, which is false before the first *set*; *complete*,
+	which is false during a count; and *accounts*. Each account has *kind*, *name*, *id*, *bytes*, *files*, *unlinked\_bytes*,
+	*retained\_bytes*, *max\_bytes*, *max\_files*, *max\_retained\_bytes*, *writes\_refused* for that last limit, and
+	*own\_limits* or, for a volume, *user\_quotas*.
 
 ## volume
 
-A volume is a directory with its own accounting. Beyond a limit, calls fail with EDQUOT. All
-subcommands but *list* need the role admin.
+See VOLUMES.md. All subcommands but *list* need the role admin.
 
-*volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_]
-	Make a new or empty directory a volume, or change its limits. 0 means no limit. With
-	*--no-snapshots*, *create* makes a volume whose contents snapshots leave out.
+*volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_] [*--no-user-quotas*|*--user-quotas*]
+	Make a new or empty directory a volume, or change its limits. 0 means no limit. With *--no-snapshots*, *create*
+	keeps the contents out of snapshots. *--retained* is as for *quota*, which shows it. With *--no-user-quotas*,
+	the volume's files are charged to no user or group.
 
 *volume list* [_PATH_] [*--json*]
 	Show the use and the limits of the volumes at or below _PATH_.
 
 *volume delete* _PATH_
 	Remove an empty volume.
-
-*--timeout* _TIME_
-	How long to wait for the cluster. The default is 30s.
 
 ## volume-plugin
 
@@ -622,7 +599,7 @@ subcommands but *list* need the role admin.
 
 ## provisioner
 
-*provisioner* _DIR_ [*--kubeconfig* _FILE_] [*--interval* _TIME_] [*--once*] [*--timeout* _TIME_]
+*provisioner* _DIR_ [*--kubeconfig* _FILE_] [*--interval* _TIME_] [*--keep-deleted* _TIME_] [*--once*] [*--timeout* _TIME_]
 	Give each Kubernetes claim of the class *quorumfs* a volume in _DIR_, which is inside a mount, and create that class if it
 	is missing. The command looks at the claims every 3s, or at the given *--interval*. With *--once* it exits when no further
 	step is possible, with code 1 if a problem remains.
@@ -631,19 +608,23 @@ subcommands but *list* need the role admin.
 	~/.kube/config, in that order.
 
 	It changes only volumes with the extended attribute *trusted.quorumfs.claim*, in which it records the claim's name. It
-	sets a quota that is missing or below the claim's size, and never lowers one. If a PersistentVolume is deleted by hand, its
-	volume stays in _DIR_. Claims with a *selector*, a *dataSource*, a *volumeAttributesClassName* or the mode *Block* are refused.
+	sets a quota that is missing or below the claim's size, and never lowers one.
+	Claims with a *selector*, a *dataSource*, a *volumeAttributesClassName* or the mode *Block* are refused.
+
+	With *--keep-deleted*, the files of a volume in _DIR/.removed_ are deleted _TIME_ after the move or the last
+	change of its top directory, unless a PersistentVolume refers to it.
 
 ## snapshot
 
 *snapshot create* [_NAME_]
-	Take a snapshot of the whole tree and print its name. Every mount shows it in _.snapshots/NAME_.
+	Take a snapshot of the whole tree and print its name.
 
 *snapshot list* [*--json*]
 	Show the snapshots, the space that they retain and the schedule.
 
 *snapshot delete* _NAME_...
-	Delete snapshots. This needs the role admin.
+	Delete snapshots. This needs the role admin. One that a standby needs is only hidden until its next transfer, or
+	until the disks are full. *--dry-run* prints the name, .standby-_ID_, under which you can then delete it at once.
 
 *snapshot delete* *--dry-run* [*--json*] _NAME_...
 	Delete nothing, and print how much file data deleting all of these snapshots would free, counting one copy. The
@@ -651,7 +632,8 @@ subcommands but *list* need the role admin.
 
 *snapshot schedule* [*--hourly* _N_] [*--daily* _N_] [*--weekly* _N_] [*--every* _TIME_ *--keep* _N_] [*--off*]
 	Replace the schedule, which keeps the newest _N_ snapshots of each kind. This needs the role admin. Without
-	options, show the schedule.
+	options, show the schedule. While the cluster has a standby, the period of *--every* stays unless you give that
+	option or *--off*.
 
 *snapshot schedule --when-full* delete|keep
 	By default, a write that finds the disks full deletes scheduled snapshots. With keep, it fails instead. A new
@@ -662,23 +644,19 @@ subcommands but *list* need the role admin.
 	With *--renames*, a removal and an addition of the same inode are one line (R), which also covers what has moved
 	with a directory. In JSON, such a change is renamed, and has the field from.
 
-*--timeout* _TIME_
-	How long to wait for each reply of the cluster. The default is 30s.
-
 The time of *snapshot diff* follows the changes that the snapshots retain, not the size of the tree. It
 reports a directory as changed only for its owner, permissions or attributes.
 
 When a write finds the disks full, it waits while the leader deletes the oldest scheduled snapshots that
-together free enough for it, and at least one log segment (16 MiB by default). *status* warns about that
-for a week. The leader deletes nothing if the write would fail anyway, or if the data also belongs to
-manual snapshots, snapshots in use or a running backup. The write then fails with ENOSPC, and *status*,
-*kv* and the leader's log point to the snapshots. After *snapshot delete*, writes wait for its space.
+together free enough for it, and at least one log segment (16 MiB by default). The leader deletes nothing if the
+write would fail anyway, or if the data also belongs to manual snapshots, snapshots in use or a running backup.
+The write then fails with ENOSPC. After *snapshot delete*, writes wait for its space.
 
 A snapshot is deleted for space only if the cluster's own data explains the shortage:
 
 - Every storage member is running with all its disks, and none is being removed. If a member or disk is
   gone for ever, remove it from the cluster.
-- No member is full because another program has just taken its space.
+- No member is full because another program has taken its space.
 - The shortage remains if a member whose disks are mostly used by other files is left out.
 
 ## undelete
@@ -690,22 +668,28 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
 	there was nothing to restore.
 
 *undelete --replace* [*--from* _NAME_] [*--dry-run*] [*--force*] _PATH_...
-	Make each file, tree or volume equal to the snapshot. The command first takes a snapshot of the present state
-	and prints its name. With *--dry-run*, it only lists the paths that it would add (A), modify (M) and delete (D).
-	If a file there is locked, it names the lock holders and changes nothing, unless *--force* is given.
+	Make each file, tree or volume equal to the snapshot. With *--dry-run*, it only lists the paths that it would
+	add (A), modify (M) and delete (D). If a file there is locked, it names the lock holders and changes nothing,
+	unless *--force* is given.
 
 *undelete --list* _PATH_...
 	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
 
+For an ordinary user without an identity, the command copies from _.snapshots_ with that user's permissions. Each
+_PATH_ must be in a mount, and *--replace* is not available. The command reports the entries that the user may not read
+or create, restores the others, and exits with 1. The copies belong to the user, and lack inode flags and privileged
+attributes. Another user's file loses its set-ID bits, and a group that cannot be kept loses its extra rights. The
+snapshot is not protected from the schedule meanwhile. On a cluster without TLS, *-C* selects the direct method instead.
+If a directory above _PATH_ has since moved to another parent, give the former path and *--to*.
+
 These rules apply to *--replace*:
 
-- Each attempt takes its own snapshot, but the printed undo command always leads to the state before the
-  first one.
+- Each attempt first takes a snapshot, but the printed undo command always leads to the state before the first
+  one.
 - The command changes nothing if the tree has a volume that the snapshot lacks, or an immutable or
   append-only file that differs.
-- It stops at a file that has been written or locked since it took its snapshot. Repeat it to save the
-  new contents and continue. From format level 0.5.0, this check and the file's replacement are one
-  atomic step.
+- It stops at a file that has been written or locked since it took its snapshot. Repeat it to save the new
+  contents and continue. This check and the replacement are atomic.
 - It creates a deleted volume again, without limits, which needs the role *admin*. A volume made
   with *--no-snapshots* stays as it is, and a path inside it is refused.
 - A hard link outside the tree keeps the present contents of a changed file.
@@ -715,9 +699,8 @@ A confined identity cannot take snapshots, so it can use *--replace* only with *
 ## backup
 
 *backup* [_OPTIONS_] _FILE_
-	Write the tree, as it is at one moment, to a pax tar archive while the cluster stays in use. A _FILE_
-	that ends in .zst is compressed, and - means standard output. An existing _FILE_ is replaced when the
-	new backup is complete.
+	Write one moment of the tree to a pax tar archive. A _FILE_ that ends in .zst is compressed, and - means
+	standard output.
 
 *--path* _DIR_
 	Archive only the contents of this directory of the cluster. A _DIR_ in _.snapshots/NAME_ selects that snapshot.
@@ -753,9 +736,8 @@ cannot delay it forever. A confined identity makes them commit only in its volum
 warns if it writes into the cluster itself.
 
 A backup continues through a leader change, unless the new leader has loaded a newer checkpoint, as
-after a restart. It fails on a lost file, and when its output accepts nothing for *--stall-timeout*. A
-failed backup releases its space at once. If the process is killed, stopped or disconnected, the nodes
-release it after 60 s.
+after a restart. A failed backup releases its space at once. If the process is killed, stopped or
+disconnected, the nodes release it after 60 s.
 
 If the destination filesystem lacks O\_TMPFILE, a killed backup leaves a file .quorumfs-\*.partial,
 which you can delete.
@@ -770,10 +752,9 @@ which you can delete.
 *--to* _DIR_
 	Restore into this directory of the cluster, which must be empty or absent.
 
-The memory of *backup* and *restore* does not depend on the amount of data. It grows only with the holes
-and attributes of a single file, with hard-linked files whose other names are still to come, and by 9
-bytes for each restored immutable or append-only file. Restoring an ordinary archive also keeps a hash
-of each path, and an increment keeps its changed paths.
+The memory of *backup* and *restore* grows only with the holes and attributes of a single file, with hard-linked
+files whose other names are still to come, and by 9 bytes for each restored immutable or append-only file.
+Restoring an ordinary archive also keeps a hash of each path, and an increment keeps its changed paths.
 
 *restore* refuses absolute paths, .. and paths through symlinks. If an archive names a file twice, the
 later member replaces the earlier, as in tar.
@@ -788,17 +769,17 @@ gets the permissions of its owning group in place of the mask.
 
 ## standby
 
-A standby is a second cluster that copies the newest snapshot of its source, and shows it under *latest* in its mount. It
-keeps each copy for an hour after the next one, but only about 32 of them, and fills its own schedule when a copy arrives.
+See STANDBY.md. A standby keeps at most about 32 recent copies, and fills its own schedule when a copy arrives.
 Each of these commands can be repeated after an interruption.
 
 *standby sync*
-	Wait until the standby has the snapshot that is the source's newest now. On the source, wait for all standbys. The
-	command takes no snapshot, and it fails if the transfer has stopped.
+	Wait until the standby has the snapshot that is now the source's newest. On the source, wait for all standbys.
+	The command takes no snapshot, and it fails if the transfer has stopped or withholds a file. Without
+	*--timeout*, it also fails if a standby is silent for 40s, or for 10m during a transfer.
 
 *standby verify* [*--repair*]
 	Compare the latest copy with its origin, and print the files that differ. With *--repair*, compare with the
-	source's newest snapshot, fetch the differences and publish a new copy. Older snapshots are not repaired.
+	source's newest snapshot, fetch the differences and publish a new copy. Data that only the standby can read stays.
 
 *standby set*
 	Print or change this machine's *--via*, *--rate*, *--max-lag* and *--skip-damaged*.
@@ -806,26 +787,31 @@ Each of these commands can be repeated after an interruption.
 *standby demote* [*--force*]
 	Wait for the changes of write-back mounts, take the snapshot demoted-_DATE_, and refuse all further changes. Print a
 	token for *standby push*, which is valid for a day. Without *--force*, the cluster must have a standby, and no files
-	in volumes without snapshots.
+	in volumes without snapshots. The command then waits up to 13s for the standbys, and warns if none responds.
 
 *standby promote* [*--force*]
-	Make a standby accept changes. Without *--force*, its source must be demoted, and the last snapshot must have
-	arrived. A forced promotion continues with inode numbers above 2^32. On a demoted cluster, it undoes the demotion.
+	Make a standby accept changes. Without *--force*, its source must be demoted, the last snapshot must have
+	arrived, and no other standby may have taken over.
+	A forced promotion continues with inode numbers above 2^32. On a demoted cluster, it undoes the demotion.
+
+*standby release*
+	Return the snapshots that a promotion has kept to their schedule, which deletes the outdated ones.
 
 *standby follow* _TOKEN_ [*--force*]
 	Make this cluster a standby of the one that made the token, or give a standby a new token. The cluster must be
 	empty, or share its past with the other. It keeps its files in the snapshot diverged-_DATE_. It needs *--force* if a
-	volume without snapshots has files; those are deleted if the new source lacks the volume.
+	volume without snapshots has files; those are deleted if the new source lacks the volume. Options that are not given
+	keep their earlier values, except for *--via* if the other cluster has new addresses.
 
 *standby push* _TOKEN_
 	Make the demoted cluster that printed the token a standby, and send this cluster's snapshots to it.
 
 *standby remove* _NAME_
-	On the source, release the snapshots that a standby needs, and revoke its identity. If several have the name, the
+	On the source, release a standby's snapshots, and revoke its or its pusher's identity. If several have the name, the
 	command lists their ids, which it also accepts.
 
-*standby run*
-	The service that transfers the snapshots. The node starts it, and its messages go to the node's log.
+*standby run* [*--node* _ID_]
+	The service that transfers the snapshots. The node _ID_ starts it, and its messages go to the node's log.
 
 *--via* _HOST_:_PORT_
 	Reach the other cluster only at this address. If it leads to a follower, that node forwards the connection. The
@@ -839,7 +825,8 @@ Each of these commands can be repeated after an interruption.
 
 *--skip-damaged*, *--no-skip-damaged*
 	Leave a hole of up to 1 MiB for each range that the source cannot read, and warn until *standby verify --repair*
-	finds none. By default the transfer stops until the file is replaced or deleted.
+	finds none. The previous copy becomes a manual snapshot. By default, the copy has the earlier version of such a
+	file, or lacks it, until the file is replaced or deleted.
 
 *--timeout* _TIME_
 	Give up after this time. By default a command gives up only if a cluster is out of reach for 30s.
@@ -865,8 +852,8 @@ Each of these commands can be repeated after an interruption.
 	role admin.
 
 *cert revoke --machine* _ID_ | [*--ca* _DIR_] *--name* _NAME_
-	Revoke a machine with all its identities and tokens. A name that several machines have had is
-	refused. *--ca* adds the certificates that the CA in _DIR_ has issued to _NAME_.
+	Revoke a machine with all its identities and tokens. A name that several machines have had is refused. *--ca*
+	adds all that this CA has issued to _NAME_.
 
 *cert list* [*--machines*]
 	Print the revoked certificates, or the machines and their ids.
@@ -890,9 +877,8 @@ Revoking a machine ends the identities that it got when it joined, and all that 
 or written to its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*.
 A later identity is valid, so *cert issue* can admit the name again.
 
-An identity that fits no single machine, as in a cluster that was set up by hand, counts as a machine of
-its own once it has connected. To revoke a name before that, add *--ca DIR*, which revokes everything
-that this CA has issued to it.
+An identity that fits no single machine, as in a cluster that was set up by hand, counts as a machine of its own
+once it has connected. To revoke it before that, add *--ca*.
 
 ## mount
 
@@ -911,11 +897,7 @@ Mounts a cluster. See *mount.quorumfs*(8).
 *--by* user
 	Also show the space of each owner. The names are those of this machine.
 
-*--timeout* _TIME_
-	Wait this long for each reply of the cluster. The default is 30s.
-
-*--json*
-	Print one JSON object with these fields. A name that is not UTF-8 is in a field with the suffix *\_base64*.
+The JSON object has these fields. A name that is not UTF-8 is in a field with the suffix *\_base64*.
 
 path, bytes, inodes
 	The totals. Each entry of *directories* has the same fields and *depth*. Each of *users* has *user* and *uid*.
@@ -928,6 +910,9 @@ deleted\_open\_bytes, deleted\_open, freeing\_bytes, used\_bytes
 snapshot\_bytes, backup\_bytes
 	Only for the root: data that only snapshots or running backups keep. It reduces the size that df(1) shows.
 
+retained
+	Only for the root: the *bytes* that snapshots keep for each volume, user and group, with its *kind*, *name* and *id*.
+
 The leader runs at most 16 such scans at once, including those of *snapshot delete --dry-run*.
 
 ## top
@@ -938,10 +923,11 @@ The leader runs at most 16 such scans at once, including those of *snapshot dele
 
 *top* _MOUNTPOINT_
 	Show up to 50 of the busiest processes and files of a mount. An operation on a name counts for its directory. The
-	mount counts only while it is being watched. Users other than root and the mount's owner see only their own requests.
+	mount counts only while it is being watched. It needs no identity. Users other than root and the mount's
+	owner see only their own requests, and an inode number in place of a path that they could not list.
 
 *--once*
-	Print one report and exit. Otherwise a terminal is updated every second.
+	Print one report and exit. Otherwise a terminal is updated every second until you press q.
 
 *--timeout* _TIME_
 	Wait this long for the reply of each member. The default is 1500ms.
@@ -968,15 +954,13 @@ processes, files, all\_users
 
 *stats* _MOUNTPOINT_
 	Show a mount's operation rates and latencies, cache hit rate, leases, recalls and uncommitted
-	bytes. On a terminal, the display is updated every second.
+	bytes. On a terminal, the display is updated every second until you press q.
 
 *--once*
 	Print one table and exit.
 
-*--json*
-	Print one JSON object and exit.
-
-The command also works during an outage. The object has these fields, counted since the mount process started:
+The command also works during an outage. With *--json* it prints these fields once, counted since the mount
+process started:
 
 writeback, uptime\_ms, waiting\_requests
 	The mode, the age of the process, and unanswered requests.
@@ -1009,6 +993,9 @@ write\_local\_bytes, write\_fallbacks
 leases, exclusive\_leases, recalls
 	Leases held now, and leases taken away.
 
+attribute\_checks, failed\_attribute\_checks
+	Attempts to confirm that the kernel has a file's new attributes.
+
 requests, lent\_names, name\_waits
 	Requests of the kernel, names that it was allowed to cache, and requests that waited until it had given up such names.
 
@@ -1027,11 +1014,11 @@ operations
 ## notify
 
 Runs the *NOTIFY* command of *quorumfs-node.conf*(5) if a problem or warning of *status* has begun, worsened or
-ended since the command last succeeded. The command gets the verdict in QUORUMFS\_HEALTH, and the verdict, the problems
-and their remedies on standard input. A problem worsens when use reaches 95% and 99%, a disk's errors double, a disk
-fails, another copy or more data is lost, more writes are rescued, or snapshots are deleted on another day. It does
-not end while its node does not answer or the cluster has no quorum.
-To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the command fails.
+ended since the command last succeeded. The command gets the verdict in QUORUMFS\_HEALTH, the worst problem or
+warning in QUORUMFS\_SUMMARY, and the verdict, the problems, their hosts and their remedies on standard input. A
+problem worsens when use reaches 95% and 99%, a disk's errors double, a disk fails, another copy or more data is
+lost, more writes are rescued, or snapshots are deleted on another day. It does not end while its node does not
+answer or the cluster has no quorum. The exit status is 1 if the command fails.
 
 *--test*
 	Run the command even if nothing has changed.
@@ -1045,17 +1032,17 @@ To check every minute, enable quorumfs-notify.timer. The exit status is 1 if the
 *--timeout* _TIME_
 	Wait this long for each member's reply. The default is 5s.
 
-A *NOTIFY* command that fails or takes more than two minutes runs again at the next check, and *journalctl -u
-quorumfs-notify* has its errors. After a reboot, a lasting problem is reported once more.
+A *NOTIFY* command that fails or takes more than two minutes runs again at the next check. After a reboot, a
+lasting problem is reported once more.
 
 ## lock
 
-*quorumfs lock* [*--wait* _DURATION_] _FILE_ -- _COMMAND_ [_ARGUMENT_...]
+*quorumfs lock* [_OPTIONS_] _FILE_ -- _COMMAND_ [_ARGUMENT_...]
 
 Runs _COMMAND_ under an exclusive *flock*(2) lock on _FILE_, a regular file in a mount that is created if necessary. The
-command has its own process group, which is stopped when the command ends or the lock is no longer confirmed.
-*QUORUMFS_FENCE* in its environment is greater than that of every earlier holder. The signals HUP, INT, QUIT, TERM, USR1
-and USR2 are passed on, and the command cannot be suspended from the terminal.
+command has its own process group, and all its descendants are stopped if the lock is no longer confirmed.
+*QUORUMFS_FENCE* in its environment is greater than that of every earlier holder. INT, QUIT and TERM are passed to all
+descendants, and HUP, USR1 and USR2 to the group. Ctrl-C also ends the calling script, and Ctrl-Z has no effect.
 
 The exit code is that of the command, 128 plus the signal that ended it, or 126 or 127 if it could not be run. It is 3 if
 the lock was lost, and 5 if *--wait* expired.
@@ -1064,12 +1051,17 @@ the lock was lost, and 5 if *--wait* expired.
 	Give up after this time, also during an outage. With 0, give up if the lock is held, or with code 3 if the
 	cluster does not reply for 30 seconds. The default is to wait forever.
 
+*--once-per* _DURATION_
+	Exit with 0 at once if a successful run was requested less than 95 % of _DURATION_ ago, by each machine's own
+	clock, or less than half of it by the cluster's. The margin allows for late starts and for daylight saving time.
+	The record is an attribute of _FILE_, so use one file for each job. The caller must be allowed to write it.
+
+*--grace* _DURATION_
+	End the processes that still run this long after the command. The default is 30s.
+
 ## locks
 
 Lists the holders of file locks on all mounts, and the waiters in queue order.
-
-*--json*
-	Print a JSON object.
 
 *--timeout* _TIME_
 	Wait this long for the cluster. The default is 10s.
@@ -1077,9 +1069,9 @@ Lists the holders of file locks on all mounts, and the waiters in queue order.
 The state is *unknown*, without further details, if the mount that manages the file's locks did not
 report them in time. The pid is that on the holder's machine; for *flock*, it names the thread.
 
-*--json* prints *{"locks": [...]}* with the table's columns in lower case, plus *session* and *inode*.
-*end* is null for EOF, and *path* for an unlinked file. A name that is not UTF-8 appears as
-*path\_base64* or *mount\_base64*.
+The JSON object is *{"locks": [...]}*, with the table's columns in lower case, plus *session* and *inode*.
+*end* is null for EOF, and *path* for an unlinked file. A name that is not UTF-8 appears as *path\_base64*
+or *mount\_base64*.
 
 ## verify
 
@@ -1096,16 +1088,13 @@ subdirectory. A violation prints a counterexample and exits with 1.
 	Run this many processes per directory. The default is 3.
 
 *--only* _LIST_
-	Run only these workloads: overwrite, append, rename, create, flock, posix-lock, ofd-lock, quiet.
+	Run only these workloads, which *--help* lists.
 
 *--atomic-reads*
 	Also fail if a read sees part of a write that is still running.
 
 *--timeout* _TIME_
 	Exit with 3 if the filesystem hangs for this long. The default is 2m.
-
-*--json*
-	Print a JSON object.
 
 The JSON object has *passed* and a list of *workloads*, each with *name*, *result*, *operations*,
 *torn\_reads*, *reason* and *counterexample*.
@@ -1148,192 +1137,6 @@ replays it.
 *--list*
 	List the scenarios and the kinds of faults.
 
-# STORAGE AND LINKS
-
-## Reserved space
-
-A member's reserve for data that only passes through it is 48 MiB plus up to 4 % of the smallest disk,
-and about 2 GiB at most. No reserve is needed if every storage member keeps everything, and one of these
-holds:
-
-- The cluster has no witness.
-- It has three or more storage members, and the setting is *auto*.
-
-The leader refuses changes that would use the space that *fallocate*(2) has reserved for anything but
-writes to allocated ranges. For the log's overhead it holds back a further twelfth of all reservations
-and three log segments (48 MiB by default).
-
-## Full disks
-
-A full member counts as faulty, because another program has taken its space, in three cases:
-
-- The filesystem of *--data* is full while the member's stores have space.
-- Other files have grown by more than 3 % of the member's disks plus 64 MiB since the leader's node
-  started. Each day, a further 3 % counts as their usual size.
-- Other files use most of a full disk, and have taken over half of the space that the member reserves
-  for data in transit.
-
-Any other full member limits the space of the cluster.
-
-If the members are too small for a repair, it stops early enough to leave a sixteenth of their space for
-writes. If a member fetches nothing for 20 seconds, its share goes to other members. If none can take
-it, *status* names the member.
-
-Deleted data shares log segments with live data, which compaction has to copy first. While less than a
-third of a disk is free, a node compacts segments that are up to 75 % live, and on a nearly full disk up
-to 93 %. *df* shows the space as it returns, and writes that need it wait for compaction.
-
-A copy-on-write filesystem needs free space even to overwrite a file. On btrfs, ZFS and bcachefs, a node
-therefore keeps up to 32 MiB in .reserve-\* files, which it deletes as writes fail and recreates later.
-Only btrfs is tested. There, new segments and *meta* also get the attribute C, so btrfs neither copies,
-compresses nor checksums them.
-
-These precautions fail if the data directory is in a filesystem snapshot, if btrfs has no metadata
-space, or if another program keeps taking all free space. The node then logs *waiting until space is
-freed* and retries. If a majority is in that state, changes, elections, new mounts and reads that need a
-new inode lease block. The current leader still serves key/value reads.
-
-## Faulty disks
-
-A bad sector costs only the 4 KiB block that contains it, and only if no other member has that data. A
-failed disk keeps serving everything else while its data moves away. If a disk completes no read for
-three seconds, the node reads from the other members.
-
-If a node's other stores cannot take the data of a faulty one, it uses *--data*, but leaves half of that
-filesystem free. Reads of data that only the faulty disk has wait, or fail with EIO if this node serves
-them, and the member cannot be removed without *--force*.
-
-An idle store gets no requests, so its disk can spin down. A disk that dies meanwhile is noticed at its
-next use or scrub.
-
-A node lists the lost ranges that it has found in its log and in *status*. It retries them once a
-minute, and drops those that are readable again or were overwritten.
-
-## Rebuilding a node
-
-An empty node first receives the metadata, and then fetches the file data from all members, more slowly
-while clients are active. After a restart or a leader change it fetches only the rest. A node that was
-down for long fetches its missing data in the same way, but it votes meanwhile.
-
-A rebuild needs a quorum without the empty node, with two exceptions. In a cluster of four, two other
-voters are enough if one of them has remained the leader since before the loss. The same holds for the
-other voter in a cluster of two, where an empty node cannot return in any other way.
-
-If the new disk is too small, *status* shows how much space is missing. The node continues within
-minutes after you add space or delete files.
-
-A lagging voter keeps voting while it waits for data that only an absent member may have. If it is still
-installing its checkpoint and the cluster cannot commit without it, it stops waiting after about 10
-seconds.
-
-## Defragmentation
-
-The leader rewrites ranges of up to 512 KiB that have at least 8 pieces of less than 32 KiB on average.
-Contents, holes, times, versions, watches and caches are not affected. This happens 5 to 10 s after the
-last write of more than 32 bytes, at up to 50 MiB/s, and for about a tenth of the time while clients are
-active. A new leader checks every file.
-
-Rewriting pauses during a backup, and while less than 8 log segments (128 MiB) are free. It skips data
-that a snapshot has, because the snapshot would retain a second copy. Files that share data through
-*copy\_file\_range* each get their own copy, but only if *df* shows more space available than used.
-
-In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
-
-## Measuring links
-
-Each member sends the state of its links to the others once a second, with a full-sized packet.
-
-A rate is measured by a probe of about a tenth of a second. Members probe when a link carries much data
-for the first time or its throughput changes, and otherwise every two minutes under load. An idle
-cluster probes only the links that it has found slow.
-
-Four slow probes mark a link. A probe does not count while other traffic fills the network interface at
-either end, and its time omits what the kernel attributes to a busy process. On a bridge, the interface
-is the port towards the peer, so the traffic of guests counts too. All rates above 150 MiB/s count as
-equal, so a link that delivers 50 MiB/s is never called slow.
-
-After a retransmission, a member sends about 30 small packets per second and counts those that TCP has
-to repeat.
-
-# RESOURCE LIMITS
-
-A node accepts 16,384 clients, and 1,024 connections that have not finished their handshake; a low
-descriptor limit reduces both. It refuses more than 65,536 sessions and 16,384 watches (256 per
-connection) with QE\_BUSY. A session stores up to 1,024 replies of 64 KiB, until its next change or for
-a third of its timeout.
-
-At the following limits, further work waits unless the entry says otherwise:
-
-Send queue of a connection
-	64 MiB; then Raft messages are dropped and resent, and a client is disconnected
-
-A client's queue
-	8 MiB unsent, 1,024 unanswered changes
-
-Calls on one connection
-	2,048 or 16 MiB; 128 while queries wait
-
-Calls on all connections
-	256 MiB, of which 128 MiB are changes
-
-Unsent output of one connection
-	4 MiB of replies, 64 KiB of events; the connection closes after 30 s without progress
-
-Unsent replies on all connections
-	256 MiB, or 512 MiB for clients that have read 16 MiB; replies of up to 64 KiB are exempt
-
-Replies being assembled
-	16 MiB per connection, 256 MiB in total and 16 MiB more for small queries
-
-Partly received client frames
-	64 KiB each, plus 128 MiB shared; a frame that then stalls for 10 s closes its connection
-
-Entries proposed but not applied
-	32 MiB or 1,024
-
-Unacknowledged entries per follower
-	8 MiB or 128 APPENDs of up to 1 MiB, and less on a slow link
-
-Relayed data
-	8 MiB in transit; a follower holds 32 MiB for 10 s, and gets the rest directly
-
-Messages waiting for a disk read
-	64 per peer; further ones are dropped and resent
-
-ReadIndex rounds
-	32
-
-Checkpoint data
-	4 MiB unwritten; 4 blocks, 64 ranges or 4 MiB in a transfer
-
-A mount's background FUSE requests
-	128
-
-A log entry takes about 1 MiB or 1,024 changes, or 16 transactions or renames, and a log batch takes
-4 MiB. A node caches 32 MiB of log and 256 open files. A mount remembers at least 16,384 directory
-offsets of listed names, and as many of paused listings.
-
-One loop iteration applies at most 8 MiB or 20 ms of entries and builds at most 2 MiB of large replies.
-It looks up 512 pieces per reply (up to 32,768 if the file is being replaced), 65,536 extents per hole
-search, and 8192 events per watch (65,536 in total). The remaining work continues in the next iteration.
-
-Memory also grows with the contents: all metadata, 32 bytes per stored range, and 16 bytes per retained
-log entry. A node's resident size can rise for a while under a constant load, as the watch history fills
-to 16 MiB and freed heap is kept.
-
-Segments that are less than half live are compacted once they hold 64 MiB of dead data, so a disk holds
-up to about twice the live data. It also holds 32 MiB of log before the checkpoint, 64 MiB (or up to
-eight times the checkpoint's size) after it, two to ten spare segments, and two checkpoints during a
-replacement.
-
-A node watches the RAM of its machine or container, the limits of its control groups (such as
-*MemoryMax=*), and *ulimit -d* and *-v*. It warns when less than a quarter of a limit is left, unless it
-can still grow by both 128 MiB and a quarter. When only 8 MiB are left, it logs "out of memory" and
-exits. It keeps running if it can swap, or if other programs use most of the memory.
-
-The HTTP server accepts 128 connections, at most 32 from one address, and closes a connection that is
-idle for 10 seconds.
-
 # EXIT STATUS
 
 *0*
@@ -1358,18 +1161,8 @@ idle for 10 seconds.
 *7*
 	*backup --skip-damaged* wrote an archive that lacks some files, or *backup --verify* or *restore* has read one.
 
-# EXAMPLE
-
-```
-quorumfs up --dir ~/qfs
-echo hello > ~/qfs/mnt/greeting
-quorumfs kv -C ~/qfs get greeting
-quorumfs down --dir ~/qfs
-```
-
 # SEE ALSO
 
-*quorumfs-kv*(1), *quorumfs-mr*(1), *quorumfs-node.conf*(5), *mount.quorumfs*(8)
+*quorumfs-kv*(1), *quorumfs-mr*(1), *quorumfs-node.conf*(5), *quorumfs-internals*(7), *mount.quorumfs*(8)
 
-The full manual is in the docs directory of the sources, which the Debian package installs in
-/usr/share/doc/quorumfs.
+The Debian package installs the full manual, with examples, in /usr/share/doc/quorumfs.
