@@ -77,6 +77,7 @@ say "recover leaves out a copy that has nothing"
 end 1; end 2
 rm -r "$D/n1"
 node 1 --join "$b"
+until_ok 30 grep -q QMET "$D/n1/meta"      # A node listens before it has written its id.
 end 1
 q recover --from-survivor "$D/n1" --from-survivor "$D/n2" --address "$b" > "$WORK/out" 2>&1 & exits_with 1 $!
 says "n1: node 1, was never part of a cluster"
