@@ -79,6 +79,7 @@ static void begin_pass(struct node_data *nd)
     s->nbatch = 0;
     s->repair.due = false;
     s->repair.only_lost = true;
+    s->repair.forgotten = false;
     s->repair.last_failed = (struct node_range){0};
     s->renewal.covers = 0;
     s->record->since = wall_seconds(nd);
@@ -108,6 +109,7 @@ static void end_pass(struct node_data *nd)
     record->last = record->current;
     record->current = (struct scrub_counts){0};
     record->end = s->rate = 0;
+    s->requested = s->repair.forgotten;
     save(nd);
     trace_line(nd->trace, record->last.repaired || record->last.unrepaired ? TRACE_WARN : TRACE_INFO,
                "scrub: checked %" PRIu64 " bytes; %" PRIu64 " ranges repaired, %" PRIu64 " not repaired",
@@ -431,6 +433,7 @@ void data__scrub_init(struct node_data *nd)
     /* The record does not say which ranges are damaged, and they count as copies until they are found again. */
     bool has_damage = s->record->last.unrepaired || log_was_restored(nd->log) || log_corrupt_byte(nd->log).index;
     s->requested = due(nd) && !s->record->end && has_damage;
+    s->repair.forgotten = s->record->current.unrepaired > 0;
     step_in(nd, START_NS);
 }
 

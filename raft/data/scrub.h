@@ -15,6 +15,7 @@ struct scrub_repair {
     const char *reason;
     struct node_range last_failed;
     bool only_lost; /* The pass has run from its start, and has left no damage but lost ranges. */
+    bool forgotten; /* The pass found damage before a restart, so another one must see whether it is still there. */
 };
 
 /* Recovery reads the log and the checkpoint, so their damage is repaired only by a newer checkpoint. */

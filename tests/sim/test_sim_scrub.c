@@ -249,6 +249,49 @@ static void test_failed_repair_survives_a_restart(void **state)
     expect_intact_after_restart(s);
 }
 
+static bool is_past_the_data(void *server)
+{
+    return ((struct sim_server *)server)->node->data->scrub.phase != SCRUB_DATA &&
+           status(server).record.current.unrepaired;
+}
+
+/* Stops a node whose running pass has saved that it could not repair the first value. */
+static struct sim_server *interrupt_failed_pass(struct sim_cluster *c)
+{
+    struct sim_server *s = after_leader(c, 1);
+    corrupt_value(s);
+    sim_isolate(c, s->at, true);
+    node_scrub(s->node, 0);
+    assert_true(sim_wait(c, is_past_the_data, s, WAIT_MS));
+    log_scrub_save(s->node->log);
+    sim_sleep(c, 1000);
+    sim_server_end(c, s->at, SIM_KILLED);
+    sim_isolate(c, s->at, false);
+    return s;
+}
+
+static void expect_no_damage_after_start(struct sim_server *s)
+{
+    sim_server_start(s->cluster, s->at);
+    assert_true(status(s).record.end && status(s).record.current.unrepaired);
+    sim_sleep(s->cluster, 40000);
+    assert_true(is_idle(s));
+    assert_int_equal(status(s).record.last.unrepaired, 0);
+    expect_intact_after_restart(s);
+}
+
+static void test_interrupted_pass_returns_to_its_damage(void **state)
+{
+    expect_no_damage_after_start(interrupt_failed_pass(*state));
+}
+
+static void test_interrupted_pass_notices_an_offline_repair(void **state)
+{
+    struct sim_server *s = interrupt_failed_pass(*state);
+    corrupt_value(s); /* The second flip restores the byte. */
+    expect_no_damage_after_start(s);
+}
+
 static void test_repair_without_space_does_not_count(void **state)
 {
     struct sim_server *s = after_leader(*state, 1);
@@ -376,6 +419,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_lost_data_is_requested_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_unreachable_peers_are_no_loss, setup, teardown),
         cmocka_unit_test_setup_teardown(test_failed_repair_survives_a_restart, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_interrupted_pass_returns_to_its_damage, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_interrupted_pass_notices_an_offline_repair, setup, teardown),
         cmocka_unit_test_setup_teardown(test_repair_without_space_does_not_count, setup, teardown),
         cmocka_unit_test_setup_teardown(test_weekly_schedule_survives_daily_restarts, setup, teardown),
         cmocka_unit_test_setup_teardown(test_wrong_clock_does_not_postpone_the_schedule, setup, teardown),
