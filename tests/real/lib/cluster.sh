@@ -88,7 +88,7 @@ mount_cluster() {
     mount_at --pidfile "$WORK/${1##*/}.pid" --log "$D/log/${1##*/}" "$C" "$1"
 }
 # healthy [CLUSTER]
-healthy() { until_ok 90 q status --check -C "${1:-$C}"; }
+healthy() { (until_ok 90 q status --check -C "${1:-$C}") || die "$(q status -C "${1:-$C}" 2>&1)"; }
 
 halt() { q down --force --dir "$1" >/dev/null; }
 seats() { q member list -C "$1" | awk '$1 + 0 { printf "%s%s:%s", n++ ? " " : "", $1, $2 }'; }
