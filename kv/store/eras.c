@@ -78,11 +78,17 @@ static bool has_ended(const struct kv__store *st, const struct kv__era *era)
     return by_cluster >= ERA_NS || max_u64(by_wall, by_cluster) - min_u64(by_wall, by_cluster) >= OUTAGE_NS;
 }
 
+/* Each term begins with an entry that is no command. */
+static bool may_have_new_leader(const struct kv__store *st, const struct kv__era *era, uint64_t index)
+{
+    return st->level >= LEVEL_0_7 && index > era->latest.index + 1;
+}
+
 void kv__eras_batch_begins(struct kv__store *st, uint64_t index)
 {
     if (st->level < LEVEL_0_6) return;
     struct kv__era era = kv__era_current(st);
-    if (!era.latest.era || has_ended(st, &era)) begin_next(st, &era);
+    if (!era.latest.era || has_ended(st, &era) || may_have_new_leader(st, &era, index)) begin_next(st, &era);
     era.latest.index = index;
     save_current(st, &era);
 }

@@ -5,8 +5,9 @@
  *   j | number   an earlier era: id, last index
  *
  * Cluster time stands still while no leader runs, and wall time does not. A new era begins when the two have moved
- * apart, as after any restart from older disks. One also begins every ten minutes, because a virtual machine that is
- * reverted with its memory may continue both clocks. The id is a hash of the era's first timestamps. */
+ * apart. From LEVEL_0_7, one begins with each leader too, because a lone node can restart from older disks faster than
+ * the clocks show. One also begins every ten minutes, because a virtual machine that is reverted with its memory may
+ * continue both clocks. The id is a hash of the era's first timestamps. */
 #ifndef QFS_KV_STORE_ERAS_H
 #define QFS_KV_STORE_ERAS_H
 

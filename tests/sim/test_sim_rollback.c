@@ -33,9 +33,10 @@ static int call(enum kv_code code, const char *key)
     return status;
 }
 
-static void begin(uint64_t seed, enum format_level level)
+static void start_mounted(uint64_t seed, enum format_level level, unsigned servers)
 {
     struct sim_options o = scene_options(seed, "a rollback");
+    o.n = servers;
     o.unwatched = true;
     o.node.level = level;
     cluster = sim_cluster_new(&o);
@@ -49,8 +50,18 @@ static void begin(uint64_t seed, enum format_level level)
     kv_client_track_history(client, &moment, on_rollback);
     assert_int_equal(call(KV_PUT, "early"), 0);
     sim_sleep(cluster, 1000);
-    for (unsigned i = 0; i < SERVERS; i++)
+}
+
+static void save_disks(uint64_t seed)
+{
+    for (unsigned i = 0; i < cluster->opt.n; i++)
         saved[i] = sim_disk_clone(cluster->servers[i].disk, sim_clock(cluster->world, i), seed);
+}
+
+static void begin(uint64_t seed, enum format_level level)
+{
+    start_mounted(seed, level, SERVERS);
+    save_disks(seed);
 }
 
 static void write_elsewhere(unsigned count)
@@ -70,7 +81,7 @@ static void roll_back(uint64_t seed)
 {
     sim_pause(cluster->world, MOUNT_PROC, true);
     sim_end_all(cluster, SIM_KILLED);
-    for (unsigned i = 0; i < SERVERS; i++) {
+    for (unsigned i = 0; i < cluster->opt.n; i++) {
         struct sim_server *s = &cluster->servers[i];
         struct sim_disk *later = s->disk;
         s->disk = saved[i];
@@ -90,7 +101,7 @@ static void finish(bool must_notice)
     assert_int_equal(scene_ask(cluster, &(struct kv_op){KV_GET, .name = slice_str("late")}), must_notice ? -ENOENT : 0);
     sim_kill(cluster->world, MOUNT_PROC);
     kv_client_free(client);
-    for (unsigned i = 0; i < SERVERS; i++) sim_disk_free(saved[i]);
+    for (unsigned i = 0; i < cluster->opt.n; i++) sim_disk_free(saved[i]);
     sim_cluster_free(cluster);
 }
 
@@ -110,6 +121,20 @@ static void a_lost_read_is_noticed(uint64_t seed)
     write_elsewhere(1);
     assert_int_equal(call(KV_GET, "other"), 0);
     roll_back(seed);
+    finish(true);
+}
+
+/* A lone node needs no election, so the clocks hardly show its outage. */
+static void a_quick_rollback_is_noticed(uint64_t seed)
+{
+    start_mounted(seed, LEVEL_NEWEST, 1);
+    write_elsewhere(1);
+    save_disks(seed);
+    write_elsewhere(1);
+    assert_int_equal(call(KV_GET, "other"), 0);
+    roll_back(1);
+    const struct kv__store *store = cluster->servers[0].kv->store;
+    assert_true(store->applied > moment.index);
     finish(true);
 }
 
@@ -138,7 +163,7 @@ static void a_session_that_went_back_is_noticed(uint64_t seed)
 static void disowned_eras_stop_the_mount(uint64_t seed)
 {
     begin(seed, LEVEL_NEWEST);
-    for (unsigned i = 0; i < SERVERS; i++) kv__eras_forget(cluster->servers[i].kv->store);
+    for (unsigned i = 0; i < cluster->opt.n; i++) kv__eras_forget(cluster->servers[i].kv->store);
     if (seed % 2) kv__link_close(client);
     sim_sleep(cluster, EXPIRY_MS / 3);
     finish(true);
@@ -182,6 +207,7 @@ static void old_eras_are_deleted(uint64_t seed)
 #define SCENARIOS(X)                                                                                                   \
     X(a_lost_change_is_noticed)                                                                                        \
     X(a_lost_read_is_noticed)                                                                                          \
+    X(a_quick_rollback_is_noticed)                                                                                     \
     X(a_reverted_upgrade_is_noticed)                                                                                   \
     X(a_session_that_went_back_is_noticed)                                                                             \
     X(disowned_eras_stop_the_mount)                                                                                    \
