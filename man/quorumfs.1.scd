@@ -313,8 +313,7 @@ reloads its identity.
 
 *--checkpoint* _SIZE_
 	Take a checkpoint after this much new log, or later if the checkpoint is
-	large. The default is 64M. With a much smaller value, a returning voter may
-	not catch up while clients write heavily.
+	large. The default is 64M.
 
 *--eager*
 	Do not postpone a large checkpoint.

@@ -147,12 +147,12 @@ static uint64_t resumes_after(struct node *n, const struct raft_peer_status *fol
 }
 
 /* The first entry that a follower needs to catch up without another snapshot; 0: none. A snapshot may be many times its
- * own size behind the log when it has arrived, so the limit grows with that size. Each entry may have cost a page of
- * padding. */
+ * own size behind the log when it has arrived, so the limit grows with that size. A voter also fetches the newest data
+ * first (bytes_before_newest()), however short the interval is. Each entry may have cost a page of padding. */
 static uint64_t first_needed(struct node *n)
 {
-    uint64_t limit =
-        n->cfg.log.trail_bytes + KEEP_INTERVALS * n->cfg.checkpoint_bytes + KEEP_SNAPSHOTS * n->ckpt.written;
+    uint64_t interval = max_u64(n->cfg.checkpoint_bytes, n->cfg.inflight_bytes);
+    uint64_t limit = n->cfg.log.trail_bytes + KEEP_INTERVALS * interval + KEEP_SNAPSHOTS * n->ckpt.written;
     uint64_t first = 0, last = log_last(n->log);
     struct raft_status st;
     if (n->role != RAFT_LEADER || n->cfg.log.trail_bytes <= 1) return 0; /* --trail 0 keeps nothing. */

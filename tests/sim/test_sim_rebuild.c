@@ -448,19 +448,20 @@ static void dead_member_is_given_up(uint64_t seed)
 
 enum { LINK_BYTES_PER_S = 2 * MIB, WRITE_GAP_MS = 1000 * VALUE_BYTES / (LINK_BYTES_PER_S * 6 / 10) };
 
-/* The writes take 60 % of the follower's link, and the snapshot is larger than the interval between two checkpoints. */
-static void catches_up_under_writes(uint64_t seed)
+/* The writes take 60 % of the follower's link. */
+static void return_under_writes(uint64_t seed, unsigned keys, unsigned missed_values, uint64_t inflight_bytes)
 {
     static struct series calls;
     struct sim_options o = scene_short_log(seed, "catches up under writes", 3, 3);
+    o.node.inflight_bytes = inflight_bytes;
     o.node.checkpoint_bytes = 256 * KIB;
     o.node.checkpoint_eager = true;
     struct sim_cluster *c = sim_cluster_new(&o);
     series_begin(c, &calls);
-    series_run(c, &calls, KV_PUT, slice_of(value, 250), 4000, 64);
+    series_run(c, &calls, KV_PUT, slice_of(value, 250), keys, 64);
     struct sim_server *s = follower(c, 1);
     sim_server_end(c, s->at, SIM_KILLED);
-    put_values(c, 'v', VALUES / 4);
+    put_values(c, 'v', missed_values);
     set_link(c, LINK_BYTES_PER_S);
     sim_server_start(c, s->at);
     calls.key = "stream";
@@ -474,6 +475,12 @@ static void catches_up_under_writes(uint64_t seed)
     series_end(c, &calls);
     sim_cluster_free(c);
 }
+
+/* The snapshot is larger than the interval between two checkpoints. */
+static void catches_up_under_writes(uint64_t seed) { return_under_writes(seed, 4000, VALUES / 4, 32 * KIB); }
+
+/* The snapshot is small, but the newest data, which a voter fetches before it installs one, spans many intervals. */
+static void catches_up_after_a_long_fetch(uint64_t seed) { return_under_writes(seed, 1, VALUES, 2 * MIB); }
 
 /* Returns how many bytes an emptied server fetches in three seconds, while a client writes values of this size. */
 static uint64_t refilled_beside(uint64_t seed, uint32_t write_bytes)
@@ -662,6 +669,7 @@ SCENARIO(incomplete_voter_serves, 4)
 SCENARIO(old_cluster_fetches_first, 2)
 SCENARIO(dead_member_is_given_up, 2)
 SCENARIO(catches_up_under_writes, 1)
+SCENARIO(catches_up_after_a_long_fetch, 1)
 SCENARIO(lag_is_reported, 2)
 SCENARIO(restart_fetches_no_deleted_data, 2)
 SCENARIO(repairs_log_a_summary, 2)
@@ -685,6 +693,7 @@ int main(void)
         cmocka_unit_test(test_old_cluster_fetches_first),
         cmocka_unit_test(test_dead_member_is_given_up),
         cmocka_unit_test(test_catches_up_under_writes),
+        cmocka_unit_test(test_catches_up_after_a_long_fetch),
         cmocka_unit_test(test_lag_is_reported),
         cmocka_unit_test(test_restart_fetches_no_deleted_data),
         cmocka_unit_test(test_repairs_log_a_summary),
