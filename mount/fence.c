@@ -161,7 +161,7 @@ bool mount__fence_reply(struct request *r, const struct kv_reply *reply)
     return true;
 }
 
-void mount__fence_resume_reads(void *mount)
+void mount__fence_resume_parked(void *mount)
 {
     struct mount *m = mount;
     for (struct list *l; !kv_locks_in_doubt(m->locks.client) && (l = list_pop_front(&m->locks.reads));) {
@@ -192,7 +192,7 @@ void mount__fence_lose_locks(struct mount *m, const char *cause)
         list_for_each(l, &m->active) container_of(l, struct request, link)->fenced = true;
         for (struct request *r; (r = next_pending_change(m));) mount__cancel(r);
     }
-    mount__fence_resume_reads(m);
+    mount__fence_resume_parked(m);
 }
 
 void mount__fence_session_lost(struct mount *m)

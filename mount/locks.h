@@ -39,7 +39,7 @@ bool mount__fence_send(struct request *r);
 bool mount__fence_reply(struct request *r, const struct kv_reply *reply);
 /* The callbacks `lost` and `confirmed` of the lock client. */
 void mount__fence_add_holder(void *mount, uint32_t pid, uint64_t handle);
-void mount__fence_resume_reads(void *mount);
+void mount__fence_resume_parked(void *mount);
 void mount__fence_restore_holder(struct mount *m, uint64_t slot); /* of an earlier process */
 /* Lifts the restrictions on the processes that lost a lock taken through this handle. */
 void mount__fence_remove_holders(struct mount *m, uint64_t handle);

@@ -55,7 +55,7 @@ void mount__locks_start(struct mount *m)
                                                              .client = m->client,
                                                              .send = send_change,
                                                              .cancel = cancel_change,
-                                                             .confirmed = mount__fence_resume_reads,
+                                                             .confirmed = mount__fence_resume_parked,
                                                              .lost = mount__fence_add_holder,
                                                              .backlog = count_backlog,
                                                              .database_refused = log_refused_database,
