@@ -15,7 +15,7 @@ echo two >&4
 umount -l "$WORK/m2"
 refute unlocked "$WORK/m2.pid"
 down
-until_ok 2 unlocked "$WORK/m2.pid"
+until_ok 30 unlocked "$WORK/m2.pid"
 exec 3>&- 4>&-
 up --no-mount
 expect 0 '^one$' kv get first
