@@ -5,7 +5,7 @@
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"
 stop_all() { for dir in tenant founder; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
-trap 'code=$?; stop_all; set +e; (exit $code); cleanup' EXIT
+teardown() { stop_all; }
 q init --dir founder --address "$(addr 1)" >/dev/null
 admin() { q "$@" -C founder; }
 top=$WORK/founder/mnt

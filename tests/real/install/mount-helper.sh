@@ -21,7 +21,7 @@ until_ok 20 test -S /dev/log
 
 P="/run/mount point"
 mkdir "$P"
-trap '{ code=$?; umount -f -l "$P" 2>/dev/null || true; set +e; (exit $code); cleanup; }' EXIT
+teardown() { umount -f -l "$P" 2>/dev/null; }
 nobody() { setpriv --reuid 65534 --regid 65534 --clear-groups env "$@"; }
 flags() { findmnt -no OPTIONS "$P"; }
 up

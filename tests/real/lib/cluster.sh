@@ -99,4 +99,4 @@ is_rejected() { q kv -C "$1" --identity "$2" --timeout 2s list 2>&1 | grep -q "h
 rejected() { until_ok 30 is_rejected "$@"; }
 
 halt_all() { for file in "$WORK"/*/machine; do halt "${file%/*}" || true; done 2>/dev/null; }
-trap 'code=$?; halt_all; set +e; (exit $code); cleanup' EXIT
+teardown() { halt_all; }

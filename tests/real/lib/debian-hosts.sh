@@ -15,8 +15,8 @@ export -f ssh scp
 # on N SCRIPT
 on() { ssh "host$1" env N="$1" HOME="$WORK/home$1" PATH="/usr/sbin:$PATH" timeout 100 bash -ec "cd; $2"; }
 
-power_off() {
-    local code=$? file namespace process
+teardown() {
+    local file namespace process
     for file in "$WORK"/host?.pid; do
         namespace=/proc/$(cat "$file")/ns/net
         if [ "$namespace" -ef /proc/self/ns/net ]; then continue; fi
@@ -24,11 +24,7 @@ power_off() {
             if [ "$process/ns/net" -ef "$namespace" ]; then echo "${process#/proc/}"; fi
         done
     done | xargs -r kill -9 || true
-    set +e
-    (exit "$code")
-    cleanup
 }
-trap power_off EXIT
 
 power_on() {
     local n

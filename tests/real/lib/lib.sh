@@ -1,5 +1,5 @@
 # lib.sh - what the cases on real processes share. run.py gives each: QFS (the program), WORK (its own directory), TOP (the
-# checkout), TIER (basic, quick, full or long). A case ends with 0, with 77 (skipped, its last line says why), or fails.
+# checkout), TIER (basic, quick, gate, full or long). A case ends with 0, with 77 (skipped, its last line says why), or fails.
 set -eu
 D=$WORK/c                       # the cluster's directory
 M=$D/mnt                        # its mount
@@ -7,8 +7,23 @@ C=$D                            # whom status asks: a case without `up` sets a l
 
 q() { "$QFS" "$@"; }
 say() { echo "--- $*"; }
-die() { echo "FAILED: $*" >&2; exit 1; }
+# callers prints the lines that have led to the function that calls it.
+callers() {
+    local i
+    for ((i = 1; i < ${#BASH_SOURCE[@]} - 1; i++)); do echo "    at ${BASH_SOURCE[i + 1]#"$TOP/"}:${BASH_LINENO[i]}"; done
+}
+die() { { echo "FAILED: $*"; callers; } >&2; failure=; exit 1; }
+# A command that ends the case through `set -e` prints nothing itself, so `explain` names it.
+note_failure() { failure="exit code $1 from: $2"$'\n'$(callers); }
+set -E
+trap 'note_failure $? "$BASH_COMMAND"' ERR
 skip() { echo "skipped: $*"; exit 77; }
+
+# deadline SECONDS prints that time multiplied by the factor that all tests share.
+deadline() { echo $(($1 * ${QFS_DEADLINE_FACTOR:-1})); }
+# within SECONDS COMMAND... ends the command at that deadline, with exit code 124.
+within() { timeout "$(deadline "$1")" "${@:2}"; }
+export PYTHONPATH=$TOP/tests/real/lib PYTHONDONTWRITEBYTECODE=1
 
 # A trial mount would turn a fault of quorumfs into a skip, so this examines only the machine.
 require_fuse() {
@@ -40,11 +55,34 @@ kill_for_good() {
     kill -9 "$1"
 }
 
+# explain prints the failed command, the status of the clusters and the newest logs, while the daemons still run.
+explain() {
+    local cluster file patient=(timeout --signal KILL 10)
+    [ -z "${failure:-}" ] || echo "FAILED: $failure"
+    if [ "$C" != "$D" ] || [ -e "$D/cluster" ]; then
+        echo "## the status of $C"
+        "${patient[@]}" "$QFS" status -C "$C" --timeout 2s
+        "${patient[@]}" "$QFS" status -C "$C" --timeout 2s --json | tr -s ' \n' ' '
+        echo
+    fi
+    unmount_all '^fuse'         # A mount without a quorum would block find.
+    for cluster in $("${patient[@]}" find "$WORK" -maxdepth 3 -type f \( -name machine -o -name cluster \) -printf '%h\n' | sort -u | head -4); do
+        [ "$cluster" -ef "$C" ] || { echo "## the status of $cluster"; "${patient[@]}" "$QFS" status -C "$cluster" --timeout 2s; }
+    done
+    "${patient[@]}" find "$WORK" "$D" -maxdepth 4 -type f -size +0 \( -path '*/log/*' -o -name '*.log' \) -printf '%T@ %p\n' 2>/dev/null |
+        sort -ru | head -10 | while read -r _ file; do echo "## the end of $file"; tail -15 "$file"; done
+}
+
+# A case redefines teardown to stop what cleanup does not know about.
+teardown() { :; }
 # Whatever happens, nothing of this case is left running.
 cleanup() {
     code=$?
-    trap - EXIT
+    trap - EXIT ERR
     set +e
+    if [ -e "${QFS_TEST_LOG:-}.late" ]; then code=124 failure="the time limit ended: $1"$'\n'$(callers); fi
+    [ $code = 0 ] || [ $code = 77 ] || explain >>"${QFS_TEST_LOG:-/dev/stderr}" 2>&1   # The failed command may have redirected the output.
+    teardown
     cd /
     unmount_all '^fuse'         # a tmpfs stays until the end, because it may hold pid files and logs
     # A write-back mount does not exit without the nodes while it has changes to commit.
@@ -53,11 +91,10 @@ cleanup() {
         [ -s "$p" ] && kill -CONT "$(cat "$p")" 2>/dev/null && kill_for_good "$(cat "$p")" 2>/dev/null
     done
     for j in $(jobs -p); do kill -9 "$j" 2>/dev/null; done
-    [ $code = 0 ] || for f in "$D"/log/*; do [ -s "$f" ] && { echo "## the end of $f"; tail -15 "$f"; }; done
     unmount_all .
     exit $code
 }
-trap cleanup EXIT
+trap 'cleanup "$BASH_COMMAND"' EXIT
 
 # MOUNT_OPTIONS=writeback or MOUNT_OPTIONS=inotify runs a case with that option. up, mount_at and second_mount apply it.
 MOUNT_OPTIONS=${MOUNT_OPTIONS:-}
@@ -113,21 +150,21 @@ pid_of() { cat "$D/n$1/lock"; }
 kv() { q kv -C "$D" "$@"; }
 # The leader's number; waits for one.
 leader() {
-    for _ in $(seq 300); do
+    for _ in $(seq "$(deadline 300)"); do
         l=$(q status -C "$C" --json 2>/dev/null | sed -n 's/^  "leader": \([0-9]*\),/\1/p')
         [ -n "$l" ] && { echo "$l"; return; }
         sleep 0.1
     done
-    die "no leader within 30 s"
+    die "no leader within $(deadline 30) s"
 }
 follower() { l=$(leader); for n in 1 2 3; do [ $n = "$l" ] || { echo $n; return; }; done; }
 # SIGKILL, and its process is gone when this returns
 kill_node() { p=$(pid_of "$1"); kill -9 "$p"; until_ok 10 sh -c "! kill -0 $p"; }
 # until_ok SECONDS COMMAND...: for what happens in other processes and gives no event to wait for
 until_ok() {
-    end=$(($(date +%s) + $1)); shift
+    local until_second=$((SECONDS + $(deadline "$1"))) until_span=$1; shift
     until "$@" >/dev/null 2>&1; do
-        [ "$(date +%s)" -lt $end ] || die "not within the time: $*"
+        [ $SECONDS -lt $until_second ] || die "not within $(deadline "$until_span") s: $*"$'\n'"$("$@" 2>&1 | tail -20)"
         sleep 0.1
     done
 }
@@ -149,7 +186,7 @@ print(m.get(sys.argv[2], ""))' "$1" "$2"
 }
 # All nodes have applied the same and have the same digest.
 agree() {
-    for _ in $(seq 300); do
+    for _ in $(seq "$(deadline 300)"); do
         x=$(q status -C "$C" --json 2>/dev/null | python3 -c 'import json, sys
 ms = json.load(sys.stdin)["members"]
 print(len(ms) == sum(m["answered"] for m in ms) and len({(m["digest_index"], m["digest"]) for m in ms}) == 1
@@ -157,8 +194,7 @@ print(len(ms) == sum(m["answered"] for m in ms) and len({(m["digest_index"], m["
         [ "$x" = True ] && return 0
         sleep 0.1
     done
-    q status -C "$C" --json >&2
-    die "the nodes do not agree within 30 s"
+    die "the nodes do not agree within $(deadline 30) s"
 }
 # A listing of a tree that two equal trees share: names, types, modes, link counts, sizes, mtimes, link targets, contents.
 listing() {

@@ -13,18 +13,11 @@ machine_processes() {
     for file in "$WORK"/host?.pid; do pgrep --ns "$(cat "$file")" --nslist net "$@" || true; done
 }
 
-remove_machines() {
-    local code=$?
-    machine_processes | xargs -r kill -9 || true
-    set +e
-    (exit "$code")
-    cleanup
-}
+teardown() { machine_processes | xargs -r kill -9; }
 
 # make_machines N: starts host1 to hostN. The name host9 has an address at which nothing answers.
 make_machines() {
     local n
-    trap remove_machines EXIT
     mkdir "$WORK/private" "$WORK/home"
     sed -i -E "s|^(root(:[^:]*){4}):[^:]*|\1:$WORK/home|" /etc/passwd
     echo "10.78.0.9 host9" >>/etc/hosts

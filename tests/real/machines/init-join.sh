@@ -15,7 +15,7 @@ interrupt() {
     refute grep -q "^stage done" "$1/machine"
 }
 stop_all() { for dir in a b c reader other; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
-trap 'code=$?; stop_all; set +e; (exit $code); cleanup' EXIT
+teardown() { stop_all; }
 
 say "init refuses mistakes, and continues after an interruption"
 mkdir -p full/data

@@ -12,7 +12,7 @@ expiry() { date +%s -d "$(q cert show "$1" | sed 's/.*expires //')"; }
 is_fresh() { [ "$(expiry "$1")" -gt $(($(date +%s) + 23 * 3600)) ]; }
 reported() { q status -C a --json | grep -E "\"$1\": $(expiry "$2")\b"; }
 stop_all() { for dir in client a; do q down --force --dir $dir || true; done; }
-trap 'code=$?; stop_all; set +e; (exit $code); cleanup' EXIT
+teardown() { stop_all; }
 
 q init --dir a --address "$(addr 1)" >/dev/null
 q join "$(q token create -C a --role admin)" --dir client

@@ -96,7 +96,7 @@ umount "$M"
 
 say "a token confines a machine, and so does its renewed certificate"
 stop_all() { for dir in joined founder; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
-trap 'code=$?; stop_all; set +e; (exit $code); cleanup' EXIT
+teardown() { stop_all; }
 unset QUORUMFS_IDENTITY
 q init --dir founder --address "$(addr 4)" >/dev/null
 expect 1 'not a volume' q token create -C founder --volume /team
