@@ -9,6 +9,8 @@ import time
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
+
 QFS = os.environ["QFS"]
 WORK = Path(os.environ["WORK"])
 MOUNT = WORK / "c/mnt"
@@ -17,11 +19,11 @@ FS_IOC_GETFLAGS = 0x80086601
 
 
 def shell(script, cwd=WORK):
-    return subprocess.check_output(["bash", "-euo", "pipefail", "-c", script], cwd=cwd, timeout=120)
+    return subprocess.check_output(["bash", "-euo", "pipefail", "-c", script], cwd=cwd, timeout=scaled(120))
 
 
 def wait_until(condition, what):
-    deadline = time.monotonic() + 40
+    deadline = time.monotonic() + scaled(40)
     while not condition():
         assert time.monotonic() < deadline, f"timed out waiting until {what}"
         time.sleep(0.05)
@@ -71,7 +73,7 @@ class Case(unittest.TestCase):
         self.archive = self.local / "b.tar"
 
     def q(self, *words, status=0, says="", **options):
-        done = subprocess.run([QFS, *words], capture_output=True, timeout=120, **options)
+        done = subprocess.run([QFS, *words], capture_output=True, timeout=scaled(120), **options)
         self.assertEqual(done.returncode, status, done.stderr)
         self.assertRegex(done.stderr.decode(errors="replace"), says or "^")
         return done.stdout

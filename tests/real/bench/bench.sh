@@ -10,7 +10,7 @@ bench() {
 }
 bench --systems default,writeback,ext4 --rows big,small,alternate,latency,kv_failover > table
 grep -E '^\| seq_write .*x ext4 ' table
-PYTHONPATH=$TOP/bench python3 - <<'P'
+PYTHONPATH=$TOP/bench:$PYTHONPATH python3 - <<'P'
 import json, tarfile
 from harness.report import ratio_cell
 results = json.load(open("out/fs.json"))

@@ -4,14 +4,14 @@
 . "$TOP/tests/real/lib/lib.sh"
 refuses() {     # EXIT TEXT COMMAND...
     want=$1; text=$2; shift 2; c=0
-    timeout 20 "$@" > "$WORK/out" 2>&1 || c=$?
+    within 20 "$@" > "$WORK/out" 2>&1 || c=$?
     [ $c = "$want" ] || { cat "$WORK/out"; die "exit $c, not $want: $*"; }
     grep -q -- "$text" "$WORK/out" || { cat "$WORK/out"; die "no '$text' in the message of: $*"; }
 }
 refuses 2 frobnicate "$QFS" frobnicate
 refuses 2 usage "$QFS"
 for s in up down status node mount kv mr; do
-    timeout 5 "$QFS" $s --help > "$WORK/out" || die "$s --help"; grep -q usage "$WORK/out" || die "$s --help says nothing"
+    within 5 "$QFS" $s --help > "$WORK/out" || die "$s --help"; grep -q usage "$WORK/out" || die "$s --help says nothing"
     refuses 2 -- "$QFS" $s --no-such-option
 done
 refuses 2 dir "$QFS" up

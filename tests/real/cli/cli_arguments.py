@@ -7,6 +7,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
+
 QFS = os.environ["QFS"]
 NOBODY = "unix:" + os.environ["WORK"] + "/nobody"
 JOB = "--input in --output out"
@@ -98,7 +100,7 @@ JOB_ERRORS = {
 
 def run(line, cwd=None):
     words = [word.format(c=NOBODY) for word in line.split()]
-    return subprocess.run([QFS, *words], cwd=cwd, input="", capture_output=True, text=True, timeout=20)
+    return subprocess.run([QFS, *words], cwd=cwd, input="", capture_output=True, text=True, timeout=scaled(20))
 
 
 @functools.cache

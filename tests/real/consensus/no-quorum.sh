@@ -17,7 +17,7 @@ say "whoever stands in the mount is told, and so is who mounts there again"
 echo >&9
 c=0; wait $inside || c=$?
 [ $c = 3 ] || die "status from within the mount: exit $c, $(cat "$WORK/inside")"
-c=0; timeout 30 "$QFS" mount -o wait=1s "$D" "$M/" 2> "$WORK/err" || c=$?
+c=0; within 30 "$QFS" mount -o wait=1s "$D" "$M/" 2> "$WORK/err" || c=$?
 [ $c = 3 ] && grep -q "no answer from the cluster" "$WORK/err" || die "mounting there again: exit $c, $(cat "$WORK/err")"
 sh -c "echo waiting > $M/w/f" & writer=$!
 sh -c "echo int > $M/i/f" & int=$!
@@ -42,7 +42,7 @@ say "up says what each node says when nobody serves"
 a=$(follower); l=$(leader)
 kill -STOP "$(pid_of "$a")" "$(pid_of "$l")"
 c=0; q up --dir "$D" --wait 3s 2> "$WORK/err" || c=$?
-umounted=0; timeout 30 umount -f -l "$M" || umounted=$?
+umounted=0; within 30 umount -f -l "$M" || umounted=$?
 kill -CONT "$(pid_of "$a")" "$(pid_of "$l")"
 [ $umounted = 0 ] || die "umount -f -l without a quorum: exit $umounted"
 [ $c = 3 ] || die "up without a quorum: exit $c"

@@ -26,7 +26,7 @@ waiting=$!
 q up --dir m2 >/dev/null
 exits_with 0 $waiting
 halt m1
-timeout 60 diff -r outage m2/mnt/outage
+within 60 diff -r outage m2/mnt/outage
 q up --dir m1 >/dev/null
 healthy
 

@@ -35,12 +35,12 @@ expect 0 "node 2: replaced" replace 2 4 1G
 destroy 1
 grep -Eq "^copies +2 +2$" <<<"$said"
 grep -Eq "^failures survived +1 +1$" <<<"$said"
-timeout 100 "$QFS" mr run --app wc --input m4/mnt/books --output m4/mnt/counts --workers 2
+within 100 "$QFS" mr run --app wc --input m4/mnt/books --output m4/mnt/counts --workers 2
 grep -hx $'the\t'$expected m4/mnt/counts/part-*
-timeout 100 cmp large m4/mnt/large
+within 100 cmp large m4/mnt/large
 
 say "the same holds when the dead machine is replaced"
 umount m4/mnt
 expect 0 "node 1: replaced" replace 1 5 1G
 destroy 4
-timeout 100 cmp large m5/mnt/large
+within 100 cmp large m5/mnt/large

@@ -44,7 +44,7 @@ until_ok 10 grep -q 'answers again' m.log
 
 say "no leader, for a mount and for a command without a time limit"
 stop
-timeout 200 cat m/file &
+timeout "$(deadline 200)" cat m/file &
 "$QFS" kv -C "$C" get --timeout 0 file 2>kv.log &
 until_ok 60 stats_show m "^WAITING .*no leader is reachable.*$C: Connection refused"
 until_ok 30 grep -q 'no leader is reachable' kv.log

@@ -17,6 +17,7 @@ import time
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
 from served import CLUSTER, OTHER, QFS, WORK, WRITEBACK, Served, frozen_nodes, is_running, wait_until
 
 NAMES = {0x2: "MODIFY", 0x4: "ATTRIB", 0x8: "CLOSE_WRITE", 0x40: "MOVED_FROM", 0x80: "MOVED_TO", 0x100: "CREATE",
@@ -413,7 +414,7 @@ class Transparency(Watched):
         writer = threading.Thread(target=replace)
         writer.start()
         try:
-            deadline, count = time.monotonic() + 60, self.stat("inotify_events")
+            deadline, count = time.monotonic() + scaled(60), self.stat("inotify_events")
             while self.stat("inotify_events") < count + 300:
                 self.assertLess(time.monotonic(), deadline)
                 self.assertEqual((os.stat(self.top / "f").st_size, len((self.top / "f").read_text())), (2, 2))

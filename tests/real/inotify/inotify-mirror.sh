@@ -5,5 +5,5 @@
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 up
-PYTHONPATH=$TOP/tests/real/restart:$TOP/tests/real/inotify /usr/bin/python3 -B -m unittest -v mirror
+PYTHONPATH=$TOP/tests/real/restart:$TOP/tests/real/inotify:$PYTHONPATH /usr/bin/python3 -B -m unittest -v mirror
 down

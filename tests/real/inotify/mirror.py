@@ -5,6 +5,7 @@ import random
 import subprocess
 import time
 
+from deadlines import scaled
 from events import Watched
 from served import WORK, wait_until
 
@@ -68,7 +69,7 @@ class Mirror(Watched):
                 path = change_at_random(rng, self.other, (turn, i))
                 if rng.randrange(2):
                     (self.top / path.relative_to(self.other)).exists()
-            source, deadline = contents(self.other), time.monotonic() + 40
+            source, deadline = contents(self.other), time.monotonic() + scaled(40)
             while contents(mirror) != source and time.monotonic() < deadline:
                 time.sleep(0.2)
             self.assertEqual(contents(mirror), source, f"seed {SEED}, turn {turn}")

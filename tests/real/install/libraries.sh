@@ -30,7 +30,7 @@ for replacement in empty incomplete.so; do
     cmp saved.tar original.tar
     expect 1 "$advice" with_replacement q backup --verify saved.tar
     expect 1 "$advice" with_replacement q restore -C "$D" --to restored saved.tar
-    expect 1 'libmicrohttpd\.so\.12.*install libmicrohttpd' with_replacement timeout 30 \
+    expect 1 'libmicrohttpd\.so\.12.*install libmicrohttpd' with_replacement timeout "$(deadline 30)" \
         "$QFS" node --id 1 --data solo --listen 127.0.0.1:7100 --cluster 1=127.0.0.1:7100 --new --http 127.0.0.1:7180
     expect 1 'libmicrohttpd\.so\.12.*install libmicrohttpd' with_replacement q up --dir "$D" --no-mount --http 127.0.0.1:7180
 done

@@ -13,7 +13,7 @@ scp() {
 }
 export -f ssh scp
 # on N SCRIPT
-on() { ssh "host$1" env N="$1" HOME="$WORK/home$1" PATH="/usr/sbin:$PATH" timeout 100 bash -ec "cd; $2"; }
+on() { ssh "host$1" env N="$1" HOME="$WORK/home$1" PATH="/usr/sbin:$PATH" timeout "$(deadline 100)" bash -ec "cd; $2"; }
 
 teardown() {
     local file namespace process

@@ -6,9 +6,9 @@ has_remedy() { remedy=$(remedies | grep -E "^  $1 \(.*$2"); }
 
 # advises CODE PATTERN waits for a problem whose remedy matches, and leaves its line in $remedy.
 advises() {
-    local deadline=$((SECONDS + 60))
+    local last=$((SECONDS + $(deadline 60)))
     until has_remedy "$@"; do
-        ((SECONDS < deadline)) || die "no remedy for $1 matches '$2': $(q status -C "$C")"
+        ((SECONDS < last)) || die "no remedy for $1 matches '$2': $(q status -C "$C")"
         sleep 0.2
     done
 }
@@ -23,9 +23,9 @@ follow() {
 
 # resolved CODE... waits until the cluster is ok and these problems or warnings have ended.
 resolved() {
-    local deadline=$((SECONDS + 60)) IFS='|'
+    local last=$((SECONDS + $(deadline 60))) IFS='|'
     until q status --check -C "$C" >/dev/null 2>&1 && ! has_remedy "($*)" ""; do
-        ((SECONDS < deadline)) || die "the remedy has not helped: $(q status -C "$C")"
+        ((SECONDS < last)) || die "the remedy has not helped: $(q status -C "$C")"
         sleep 0.2
     done
 }

@@ -12,7 +12,7 @@ mount_twice() {
 }
 
 # run_python NAME... runs modules or classes of this folder.
-run_python() { PYTHONPATH=$TOP/tests/real/sharing /usr/bin/python3 -B -m unittest -v "$@"; }
+run_python() { PYTHONPATH=$TOP/tests/real/sharing:$PYTHONPATH /usr/bin/python3 -B -m unittest -v "$@"; }
 
 unmount_both() {
     replayed "$MOUNT_A" "$MOUNT_B"

@@ -10,7 +10,7 @@ add_host 4
 head -c 2000000 /dev/urandom >data
 mount_on 2
 
-write() { timeout 90 dd if=data "of=$1" bs=1M conv=fsync status=none; }
+write() { within 90 dd if=data "of=$1" bs=1M conv=fsync status=none; }
 leads() { [ "$(leader)" = "$1" ]; }
 reports() { grep -q "$1" <<<"$(q status --check -C "$C")"; }
 rate() { on "$1" tc qdisc replace dev eth0 root tbf rate "$2" burst 64kb latency 20ms; }

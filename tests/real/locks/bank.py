@@ -5,6 +5,7 @@ import signal
 import sqlite3
 import sys
 
+from deadlines import scaled
 from process import expect
 
 ACCOUNTS, TRANSFERS = 40, 100 if os.environ.get("TIER") == "long" else 6
@@ -13,7 +14,7 @@ context = multiprocessing.get_context("fork")
 
 
 def connect(mount, mode):
-    db = sqlite3.connect(f"{mount}/{mode}.db", timeout=120, isolation_level=None)
+    db = sqlite3.connect(f"{mount}/{mode}.db", timeout=scaled(120), isolation_level=None)
     expect(db.execute(f"pragma journal_mode={mode}").fetchone(), (mode,))
     return db
 

@@ -60,8 +60,8 @@ sort --check --numeric-sort --unique fences
 say "--wait also expires during an outage, and leaves no lock behind"
 nodes=("$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)")
 kill -STOP "${nodes[@]}"
-for path in "$M/file" steady/new; do expect 5 "in time" timeout 20 "$QFS" lock --wait 300ms "$path" -- touch ran; done
-[ "$TIER" != long ] || expect 3 "does not reply" timeout 60 "$QFS" lock --wait 0 "$M/file" -- touch ran
+for path in "$M/file" steady/new; do expect 5 "in time" within 20 "$QFS" lock --wait 300ms "$path" -- touch ran; done
+[ "$TIER" != long ] || expect 3 "does not reply" within 60 "$QFS" lock --wait 0 "$M/file" -- touch ran
 kill -CONT "${nodes[@]}"
 for path in steady/file "$M/new"; do q lock --wait 60s "$path" -- test ! -e ran; done
 

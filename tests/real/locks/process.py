@@ -9,7 +9,9 @@ import struct
 import subprocess
 import time
 
-PATIENCE = 60
+from deadlines import scaled
+
+PATIENCE = scaled(60)
 KINDS = ("flock", "posix", "ofd")
 READ, WRITE, UNLOCK = fcntl.F_RDLCK, fcntl.F_WRLCK, fcntl.F_UNLCK
 FLOCK_STRUCT = "hhqqi4x"

@@ -10,6 +10,8 @@ import time
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
+
 QFS = os.environ["QFS"]
 MOUNT = os.getcwd()
 EACH = "mr each --input in --output out "
@@ -21,7 +23,7 @@ timeout 100 sh -c 'until [ -s a.pid ]; do sleep 0.05; done; echo $$ >b.pid; exec
 
 
 def wait_until(condition):
-    limit = time.monotonic() + 30
+    limit = time.monotonic() + scaled(30)
     while not condition():
         assert time.monotonic() < limit, "the condition did not come true"
         time.sleep(0.05)
@@ -52,7 +54,7 @@ def command(runner, script, *options):
 
 def run(words):
     with tempfile.TemporaryFile("w+") as log:
-        code = subprocess.call(words, stdout=log, stderr=log, timeout=60)
+        code = subprocess.call(words, stdout=log, stderr=log, timeout=scaled(60))
         log.seek(0)
         return code, log.read()
 

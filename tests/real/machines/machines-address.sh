@@ -95,7 +95,7 @@ expect 0 "node 3: is now at 10.2.0.3:7104" q address 10.2.0.3 --peer 10.2.0.2 --
 q address --peer 10.2.0.1 --dir m4
 echo second >&3
 exec 3>&-
-expect 0 "^second$" timeout 60 cat m4/mnt/file
+expect 0 "^second$" within 60 cat m4/mnt/file
 
 say "the cluster has recorded the addresses"
 for n in 4 1 2 3; do halt m$n; done

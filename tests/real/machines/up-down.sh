@@ -40,7 +40,7 @@ agree
 say "a mount whose process is frozen is told of"
 kill -STOP "$(cat "$D/mnt.pid")"
 c=0; up 2> "$WORK/err" || c=$?
-d=0; timeout 60 "$QFS" mount "$D" "$M/" 2> "$WORK/err2" || d=$?
+d=0; within 60 "$QFS" mount "$D" "$M/" 2> "$WORK/err2" || d=$?
 kill -CONT "$(cat "$D/mnt.pid")"
 [ $d = 1 ] && grep -q "umount -f -l $M" "$WORK/err2" || die "mounting over it: exit $d, $(cat "$WORK/err2")"
 [ $c = 1 ] && grep -q "does not answer" "$WORK/err" || die "up with a frozen mount: exit $c, $(cat "$WORK/err")"

@@ -10,7 +10,9 @@ import time
 import urllib.request
 from pathlib import Path
 
-WAIT_SECONDS = 60
+from deadlines import scaled
+
+WAIT_SECONDS = scaled(60)
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server"]
 
@@ -26,7 +28,8 @@ class Browser:
 
     def call(self, path, body=None, method=None):
         request = urllib.request.Request(self.url + path, body and json.dumps(body).encode(), method=method)
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120) as response:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(request, timeout=scaled(120)) as response:
             return json.load(response)["value"]
 
     def evaluate(self, expression, *args):

@@ -6,7 +6,7 @@ chmod 755 "$WORK"; cd "$WORK"; mkdir work; seq 1000 | sed 's/.*/the w/' > in
 run() { "$QFS" mr run "$@"; }
 refuses() {     # EXIT TEXT COMMAND...; and no trace of a job
     want=$1; text=$2; shift 2; c=0
-    timeout 60 "$@" > out.log 2>&1 || c=$?
+    within 60 "$@" > out.log 2>&1 || c=$?
     [ $c = "$want" ] || { cat out.log; die "exit $c, not $want: $*"; }
     grep -qF -- "$text" out.log || { cat out.log; die "no '$text' in the message of: $*"; }
     [ -z "$(ls -d .*.mr-* o 2>/dev/null)" ] || { ls -d .*.mr-* o; cat out.log; die "something is left of: $*"; }

@@ -62,7 +62,7 @@ finish 18
 refute test -e "$(echo .out.mr-*)/now/key"
 
 say "the printed worker command works on another host, and the advised identity keeps strangers out"
-invitation() { sed -n "s|.*waiting for workers: quorumfs|timeout 60 '$QFS'|p" "$D/log/job" | grep .; }
+invitation() { sed -n "s|.*waiting for workers: quorumfs|timeout $(deadline 60) '$QFS'|p" "$D/log/job" | grep .; }
 invite() {
     : >"$D/log/job"
     run=${run/mr run/mr coordinator} start "--map cat --reducers 0 $*"
@@ -189,7 +189,7 @@ expect 0 "1 part" on 1 "$keyless --identity $WORK/private/mount.pem"
 say "a worker that finds this machine's identity joins jobs with and without TLS"
 by_hand() {
     on 1 "$1 cd private/q/mnt; ${run/mr run/mr coordinator} --app wc --listen 10.78.0.1:7209" >"$D/log/job" 2>&1 &
-    expect 0 "$2" on 2 "cd private/r/mnt; timeout 60 '$QFS' mr worker --wait out --workdir $WORK/work --ports 7200-7208"
+    expect 0 "$2" on 2 "cd private/r/mnt; timeout $(deadline 60) '$QFS' mr worker --wait out --workdir $WORK/work --ports 7200-7208"
     wait $! || die "the job failed: $(cat "$D/log/job")"
 }
 on 1 "mv private/mount.pem private/q/tls; rm -r private/q/mnt/out private/q/mnt/.out.mr-*"
@@ -201,7 +201,7 @@ on 1 "rm -r private/q/mnt/out private/q/mnt/.out.mr-*"
 
 say "a coordinator needs --listen, and a worker with --identity stays out of a job without TLS"
 coordinator="cd private/q/mnt; QUORUMFS_IDENTITY= ${run/mr run/mr coordinator} --app wc"
-worker="cd private/r/mnt; timeout 60 '$QFS' mr worker --wait out --workdir $WORK/work --ports 7200-7208"
+worker="cd private/r/mnt; timeout $(deadline 60) '$QFS' mr worker --wait out --workdir $WORK/work --ports 7200-7208"
 on 1 "cd private/q/mnt; QUORUMFS_IDENTITY= $run --workers 1 --reducers 0 --map 'sleep 654'" >"$D/log/job" 2>&1 &
 expect 1 "runs without --listen" on 2 "$worker"
 on 1 "'$QFS' mr cancel private/q/mnt/out"

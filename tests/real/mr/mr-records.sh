@@ -18,7 +18,7 @@ chmod +x "$WORK/launcher"
 kill -STOP "$(cat "$WORK/m2.pid")"
 expect 137 '' timeout -s KILL 0.2 stat "$WORK/m2/absent"
 status=0
-timeout -k 1 20 "$QFS" mr run --launcher "$WORK/launcher" --listen "unix:$WORK/socket" --app wc --input "$M/moved/in" \
+timeout -k 1 "$(deadline 20)" "$QFS" mr run --launcher "$WORK/launcher" --listen "unix:$WORK/socket" --app wc --input "$M/moved/in" \
     --output "$M/moved/out" || status=$?
 kill -CONT "$(cat "$WORK/m2.pid")"
 [ $status = 0 ] || die "the job ended with status $status"

@@ -34,7 +34,7 @@ for n in 2 3; do on $n "/usr/sbin/slurmd -D >$D/log/slurmd$n 2>&1 &"; done
 idle() { [ "$(on 1 'sinfo -h -t idle -o %D')" = 2 ] && [ -z "$(on 1 'squeue -h')" ]; }
 until_ok 90 idle
 for n in $(seq 12); do echo "line$n" >"in/$n"; done
-run="timeout 100 '$QFS' mr run --workdir $WORK/work --worker-timeout 20 --input in"
+run="timeout $(deadline 100) '$QFS' mr run --workdir $WORK/work --worker-timeout 20 --input in"
 
 say "one allocation serves a whole chain, with the coordinator's environment"
 cat >report <<END

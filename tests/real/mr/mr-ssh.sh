@@ -14,7 +14,7 @@ printf '%s\n' "IdentityFile $WORK/user-key" "UserKnownHostsFile /dev/null" "Stri
 echo 'echo "a login script prints this" >&2' >home/.bashrc
 for n in 2 3 4 5; do on $n "/usr/sbin/sshd -f $WORK/sshd_config -E $D/log/sshd$n"; done
 for n in $(seq 12); do echo "line$n" >"in/$n"; done
-run="timeout 100 '$QFS' mr run --workdir $WORK/work --worker-timeout 20"
+run="timeout $(deadline 100) '$QFS' mr run --workdir $WORK/work --worker-timeout 20"
 
 say "the environment and a key for the job travel through ssh"
 cat >report <<END

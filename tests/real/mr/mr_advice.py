@@ -10,6 +10,7 @@ import time
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
 from mr_case import CAT, QFS, JobCase, counters, parts, script, tool, write
 
 SUM = "--map identity --reduce sum"
@@ -320,7 +321,7 @@ class Advice(JobCase):
         os.kill(tracer, signal.SIGKILL)
         self.await_path("began")
         self.mr("cancel", directory)
-        job.communicate(timeout=60)
+        job.communicate(timeout=scaled(60))
         self.assertFalse(Path("out").exists())
 
     def test_stop_while_publishing(self):
@@ -330,7 +331,7 @@ class Advice(JobCase):
         job.terminate()
         self.assertTrue(any("mr status shows whether" in line for line in job.stderr))
         os.kill(tracer, signal.SIGKILL)
-        job.communicate(timeout=60)
+        job.communicate(timeout=scaled(60))
         published = '"state": "done"' in self.mr("status", "out", "--json")
         self.assertEqual(parts().decode(), PAIRS if published else SORTED)
 

@@ -6,6 +6,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
+
 QFS = os.environ["QFS"]
 CAT = ("--map", "cat", "--reducers", "0")
 
@@ -47,7 +49,7 @@ class JobCase(unittest.TestCase):
 
     def mr(self, *args, status=0):
         """Runs `quorumfs mr`, checks its exit status and returns everything that it printed."""
-        done = subprocess.run([QFS, "mr", *args], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120)
+        done = subprocess.run([QFS, "mr", *args], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=scaled(120))
         self.said = done.stdout.decode()
         self.assertEqual(done.returncode, status, f"{args}\n{self.said}")
         return self.said

@@ -3,6 +3,8 @@
 they show. The terminal is a screen of WIDTH columns that knows CR, LF, BS and "erase to the end of the line"."""
 import fcntl, json, os, pty, re, select, signal, struct, subprocess, sys, termios, time
 
+from deadlines import scaled
+
 QFS = sys.argv[1]
 BAR = re.compile(r"(?:\[([#.]+)\] )?(job \d of \d  )?map (\d+)/(\d+)  reduce (\d+)/(\d+)  (\d+) workers?  [\d.]+ (?:bytes?|kB|MB)/s"
                  r"(?:, (\d+) (s|min) left of (map|reduce))?$")
@@ -57,7 +59,7 @@ def on_terminal(args, width, then=None, term="xterm"):
     p = subprocess.Popen([QFS, "mr", "run", *args], stdin=slave, stdout=slave, stderr=slave, start_new_session=True,
                          env=dict(os.environ, TERM=term))
     os.close(slave)
-    deadline = time.monotonic() + 120
+    deadline = time.monotonic() + scaled(120)
     while True:
         assert select.select([master], [], [], max(0, deadline - time.monotonic()))[0], "it does not end"
         try:

@@ -10,6 +10,7 @@ import time
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
 from mr_case import CAT, QFS, JobCase, parts, script, tool, write
 
 TCP = "127.0.0.1:7070"
@@ -44,12 +45,12 @@ class WorkerCase(JobCase):
         return self.start(verb, "--input=in", "--output=out", "--replace", *args, **variables)
 
     def finish(self, process, status=0):
-        said = process.communicate(timeout=120)[0]
+        said = process.communicate(timeout=scaled(120))[0]
         self.assertEqual(process.returncode, status, said)
         return said
 
     def until(self, condition):
-        deadline = time.monotonic() + 60
+        deadline = time.monotonic() + scaled(60)
         while not condition():
             self.assertLess(time.monotonic(), deadline)
             time.sleep(0.02)

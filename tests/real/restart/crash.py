@@ -12,6 +12,7 @@ import threading
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
 from served import CLUSTER, QFS, WRITEBACK, Served, can_lock, free_bytes, frozen_nodes, is_running, wait_until
 
 
@@ -47,7 +48,7 @@ class Restart(Served):
         self.assertTrue(self.pid() != old and is_running(self.pid()))
         os.write(fd, b" after")
         os.fsync(fd)
-        shell.communicate(b"\n", timeout=60)
+        shell.communicate(b"\n", timeout=scaled(60))
         self.assertEqual((self.other / "dir/new").read_text(), "inside\n")
         os.unlink(self.top / "file")
         self.assertEqual(os.pread(fd, 20, 0), b"BEFORE after")
@@ -288,4 +289,4 @@ class Ending(Served):
             self.mount("nowait")
             self.assertEqual(self.stat("restarts"), 0)
             self.crash()
-            self.assert_ends(lambda: subprocess.check_call(["umount", self.top], timeout=30))
+            self.assert_ends(lambda: subprocess.check_call(["umount", self.top], timeout=scaled(30)))

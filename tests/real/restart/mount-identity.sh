@@ -5,5 +5,5 @@
 . "$TOP/tests/real/lib/lib.sh"
 OLD=$("$TOP/tests/real/old/build.sh" 0.3.0)
 up
-OLD=$OLD PYTHONPATH=$TOP/tests/real/restart /usr/bin/python3 -B -m unittest -v identity
+OLD=$OLD PYTHONPATH=$TOP/tests/real/restart:$PYTHONPATH /usr/bin/python3 -B -m unittest -v identity
 down

@@ -5,5 +5,5 @@
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 up
-PYTHONPATH=$TOP/tests/real/restart /usr/bin/python3 -B -m unittest -v upgrade
+PYTHONPATH=$TOP/tests/real/restart:$PYTHONPATH /usr/bin/python3 -B -m unittest -v upgrade
 down

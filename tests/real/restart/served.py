@@ -11,13 +11,15 @@ import time
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
+
 QFS, WORK = os.environ["QFS"], Path(os.environ["WORK"])
 CLUSTER, OTHER = WORK / "c", WORK / "c/mnt"
 WRITEBACK = os.environ.get("MOUNT_OPTIONS") == "writeback"
 
 
 def wait_until(condition, seconds=60):
-    deadline = time.monotonic() + seconds
+    deadline = time.monotonic() + scaled(seconds)
     while not (result := condition()):
         assert time.monotonic() < deadline, "the condition did not become true"
         time.sleep(0.02)
@@ -63,7 +65,7 @@ def frozen_nodes(seconds=90):
         for pid in pids:
             os.kill(pid, signal.SIGCONT)
 
-    deadline = threading.Timer(seconds, thaw)
+    deadline = threading.Timer(scaled(seconds), thaw)
     try:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
@@ -147,7 +149,7 @@ class Served(unittest.TestCase):
         self.assertGreater(self.stat("restarts"), 0)
 
     def upgrade(self):
-        return subprocess.run([QFS, "mount", "--upgrade", self.top], capture_output=True, text=True, timeout=90)
+        return subprocess.run([QFS, "mount", "--upgrade", self.top], capture_output=True, text=True, timeout=scaled(90))
 
     def assert_fails(self, code, call, *arguments):
         with self.assertRaises(OSError) as failure:

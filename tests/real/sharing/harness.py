@@ -8,8 +8,10 @@ import time
 import unittest
 from pathlib import Path
 
+from deadlines import scaled
+
 PAGE = 4096
-PATIENCE = 60       # seconds to wait for something that must happen
+PATIENCE = scaled(60)       # seconds to wait for something that must happen
 ROUNDS = int(os.environ.get("ROUNDS", 300))
 KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
 DIRECT_MMAP = KERNEL >= (6, 6)

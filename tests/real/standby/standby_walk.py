@@ -20,6 +20,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from deadlines import scaled
+
 PROGRAM = sys.argv[1]
 RATE = "7.0M"
 ROUNDING_S = 2
@@ -123,7 +125,7 @@ class Walk:
         """A sync on the source would wait for an absent standby too."""
         if not site.pushed:
             site.run("standby", "sync", "--timeout", "60s")
-        deadline = time.monotonic() + 60
+        deadline = time.monotonic() + scaled(60)
         while self.oldest_missing(site):
             assert time.monotonic() < deadline, f"{site.name} does not receive the files"
             time.sleep(0.1)

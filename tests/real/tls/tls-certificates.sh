@@ -77,7 +77,7 @@ expect 2 "needs a TCP address" q node --id 2 --data x --listen unix:x.sock --joi
 expect 2 "unix sockets" q up --dir local --identity node.pem
 expect 2 "unix sockets" q status -C unix:x.sock --identity admin.pem
 for command in down recover sim; do expect 2 "does not apply" q $command --identity admin.pem; done
-connect() { timeout 20 openssl s_client -connect "$(addr 1)" -ign_eof -key "$1" -cert <(sed '1,/END/d' "$1") </dev/null; }
+connect() { timeout "$(deadline 20)" openssl s_client -connect "$(addr 1)" -ign_eof -key "$1" -cert <(sed '1,/END/d' "$1") </dev/null; }
 expect 1 "alert certificate expired" connect expired.pem
 expect 1 "alert unsupported certificate" connect roleless.pem
 
@@ -92,7 +92,7 @@ for n in 1 2 3 4; do seq 1000 >"input/$n"; done
     2>"$D/log/coordinator" &
 coordinator=$!
 logged coordinator "waiting for workers"
-worker() { timeout 100 unshare --mount "$QFS" mr worker --coordinator "$(addr 5)" "$@"; }
+worker() { timeout "$(deadline 100)" unshare --mount "$QFS" mr worker --coordinator "$(addr 5)" "$@"; }
 expect 1 "certificate is required" worker
 expect 1 "role of this identity" worker --identity reader.pem
 expect 1 "has been revoked" worker --identity former.pem

@@ -31,7 +31,7 @@ expect 0 "reissued the identity" shifted up --dir m3
 expect 2 "not yet valid" openssl verify -CAfile m3/tls/ca.crt m3/tls/node.pem
 set_clock 0
 healthy
-expect 0 "^kept$" timeout 60 cat m3/mnt/file
+expect 0 "^kept$" within 60 cat m3/mnt/file
 
 say "a clock from before the CA replaces nothing, and the node waits for the right time"
 halt m3

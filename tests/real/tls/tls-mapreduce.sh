@@ -28,13 +28,13 @@ revoke former
     --map "touch $WORK/started; until [ -e $WORK/go ]; do sleep 0.1; done; cat" 2>"$D/log/boss" &
 boss=$!
 logged boss "waiting for workers"
-expect 1 "has been revoked" timeout 20 "$QFS" mr worker "$(addr 5)" --identity former.pem
+expect 1 "has been revoked" within 20 "$QFS" mr worker "$(addr 5)" --identity former.pem
 
 say "a revocation closes the connection of a busy worker"
 "$QFS" mr worker "$(addr 5)" --identity worker.pem --listen "$(addr 6)" 2>"$D/log/worker" &
 worker=$!
 until_ok 30 test -e started
-shuffle_rejects() { timeout 5 "$QFS" mr worker "$(addr 6)" --identity "$1.pem" 2>&1 | grep -q "has been revoked"; }
+shuffle_rejects() { within 5 "$QFS" mr worker "$(addr 6)" --identity "$1.pem" 2>&1 | grep -q "has been revoked"; }
 until_ok 30 shuffle_rejects former
 revoke worker
 logged boss "from worker at .* has been revoked"
@@ -53,7 +53,7 @@ outside=(--identity boss.pem --listen "$(addr 5)" --input input --output outside
 expect 0 "set QUORUMFS_CLUSTER" q mr run --workers 1 "${outside[@]}"
 QUORUMFS_CLUSTER=$C "$QFS" mr coordinator "${outside[@]}" 2>"$D/log/outside" &
 logged outside "waiting for workers"
-expect 1 "has been revoked" timeout 20 "$QFS" mr worker "$(addr 5)" --identity former.pem
+expect 1 "has been revoked" within 20 "$QFS" mr worker "$(addr 5)" --identity former.pem
 q mr worker "$(addr 5)" --identity worker.pem
 wait $!
 cat outside/part-* | cmp - input

@@ -36,7 +36,7 @@ expect 1 "different CA" as foreign kv get key
 cat ca/ca.crt >>foreign.pem
 expect 1 "CA that the peer does not trust" as foreign kv get key
 expect 1 "alert protocol version" openssl s_client -connect "$(addr 1)" -tls1_2 -cert admin.pem </dev/null
-expect 1 "alert certificate required" timeout 20 openssl s_client -connect "$(addr 1)" -ign_eof </dev/null
+expect 1 "alert certificate required" within 20 openssl s_client -connect "$(addr 1)" -ign_eof </dev/null
 
 say "roles"
 expect 1 "role read-only" as reader kv put key changed
@@ -53,10 +53,10 @@ expect 0 "audit: writer \(read-write\) at .* was denied: member remove 3" cat "$
 expect 0 "audit: admin \(admin\) at .* requested: transfer 2" cat "$D"/log/n?
 q mount --pidfile m.pid --log "$D/log/mount" -o identity=writer.pem "$C" "$M"
 q mount --pidfile ro.pid --log "$D/log/ro" -o identity=reader.pem "$C" ro
-expect 0 "^before$" timeout 60 flock -s ro/key cat ro/key
-expect 65 "Read-only file system" timeout 60 flock -x ro/key true
+expect 0 "^before$" within 60 flock -s ro/key cat ro/key
+expect 65 "Read-only file system" within 60 flock -x ro/key true
 head -c 9000001 /dev/urandom | tee "$M/key" >random
-timeout 60 cmp random ro/key
+within 60 cmp random ro/key
 expect 1 "Read-only file system" touch ro/new
 umount ro
 

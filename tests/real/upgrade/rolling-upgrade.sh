@@ -116,7 +116,7 @@ say "$RELEASE refuses the upgraded data directory and leaves it unchanged"
 stop 3
 checksums() { find "$D/n3" -type f ! -name lock -exec cksum {} + | sort; }
 before=$(checksums)
-expect 1 "meta: .*format version" timeout 20 "$OLD" node --id 3 --data "$D/n3" --listen "$(addr 3)"
+expect 1 "meta: .*format version" within 20 "$OLD" node --id 3 --data "$D/n3" --listen "$(addr 3)"
 [ "$before" = "$(checksums)" ] || die "$RELEASE changed the data directory"
 
 say "$RELEASE can neither replace a member nor be added"

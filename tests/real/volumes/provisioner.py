@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from deadlines import scaled
 from fake_kubectl import kubernetes
 
 QFS, MOUNT, NODE = os.environ["QFS"], Path(sys.argv[1]), int(sys.argv[2])
@@ -405,7 +406,7 @@ def ordinary_charts(top: Path) -> None:
 
 
 def wait_for(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 90
+    deadline = time.monotonic() + scaled(90)
     while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.05)

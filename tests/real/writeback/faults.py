@@ -11,6 +11,8 @@ import threading
 import time
 from pathlib import Path
 
+from deadlines import scaled
+
 QFS, WORK = os.environ["QFS"], Path(os.environ["WORK"])
 CLUSTER = WORK / "c"
 OTHER = CLUSTER / "mnt"  # a mount in the default mode
@@ -22,7 +24,7 @@ def q(*words):
 
 
 def wait_for(condition):
-    deadline = time.time() + 60
+    deadline = time.time() + scaled(60)
     while not condition():
         assert time.time() < deadline, "a condition was not met within a minute"
         time.sleep(0.05)
@@ -206,7 +208,7 @@ def shutdown():
     mount = Mount("shutdown")
     write_without_quorum([mount])
     os.close(mount.fd)
-    subprocess.run([Path(os.environ["TOP"], "packaging/wait-for-mounts"), "8"], check=True, timeout=60)
+    subprocess.run([Path(os.environ["TOP"], "packaging/wait-for-mounts"), "8"], check=True, timeout=scaled(60))
     wait_for(lambda: not is_running(mount.pid))
     for message in "still waiting to commit changes to", "could not commit changes to":
         assert f"{message} /shutdown/deep/f (inode" in mount.log.read_text()

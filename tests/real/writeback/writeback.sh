@@ -126,7 +126,7 @@ start_mount
 until_ok 30 writes_locally "$M/fill"
 expect 1 'No space left' dd if=/dev/zero of="$M/fill" bs=1M count=1000
 (($(stat_of local_changes) > 20)) || die "the writes did not use write-back"
-timeout 60 sync "$M"
+within 60 sync "$M"
 second_mount
 equal "$(stat -c %s "$WORK/m2/fill")" "$(awk '/ bytes / { print $1 }' <<<"$said")"
 rm "$M/fill"

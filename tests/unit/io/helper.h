@@ -13,9 +13,10 @@
 #include <unistd.h>
 
 #include "io/io.h"
+#include "tests/unit/deadline.h"
 
 /* A test that hangs ends here rather than with the whole suite's time limit. */
-#define WATCHDOG_S 120
+#define WATCHDOG_S scaled_deadline(120)
 
 __attribute__((unused)) static void make_dir(char out[64])
 {

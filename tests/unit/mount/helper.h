@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "standin.h"
+#include "tests/unit/deadline.h"
 
 static struct standin *s;
 
@@ -51,7 +52,7 @@ static inline uint64_t now_ms(void)
 /* Polls for what other threads bring about; false after 10 s. */
 #define eventually(cond)                                                                                               \
     ({                                                                                                                 \
-        uint64_t end_ = now_ms() + 10000;                                                                              \
+        uint64_t end_ = now_ms() + scaled_deadline(10000);                                                             \
         bool is_;                                                                                                      \
         while (!(is_ = (cond)) && now_ms() < end_) usleep(1000);                                                       \
         is_;                                                                                                           \

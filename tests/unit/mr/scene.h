@@ -10,6 +10,7 @@
 
 #include "mr/mr.h"
 #include "mr/job/owner.h"
+#include "tests/unit/deadline.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define MAP  "echo $MR_TASK >> ran; tr -cs A-Za-z '\\n' | sed '/^$/d; s/$/\\t1/'"
@@ -56,7 +57,7 @@ static inline struct mr_options options(void)
                                .workers = 2,
                                .reducers = 2,
                                .split_bytes = 1500,
-                               .worker_timeout_s = 1};
+                               .worker_timeout_s = scaled_deadline(1)};
 }
 
 static inline struct mr_options again(void)
@@ -339,7 +340,7 @@ static inline void begin_scenes(int argc, char **argv, unsigned seconds)
 {
     if (argc > 2 && strcmp(argv[1], "mr") == 0) exit(subcommand(argc, argv));
     setenv("LC_ALL", "C", 1);
-    alarm(seconds); /* rather an end than a riddle */
+    alarm(scaled_deadline(seconds)); /* rather an end than a riddle */
     cmocka_set_test_filter(getenv("QFS_ONLY"));
 }
 

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 
 #include "mr/mr.h"
+#include "tests/unit/deadline.h"
 #include "tests/unit/mr/test_mr.h"
 
 /* A reducer that adds. */
@@ -725,7 +726,7 @@ int main(int argc, char **argv)
     if (argc > 2 && strcmp(argv[1], "mr") == 0) return subcommand(argc, argv);
     source = getenv("QFS_SOURCE");
     setenv("LC_ALL", "C", 1);
-    alarm(280); /* rather an end than a riddle */
+    alarm(scaled_deadline(280)); /* rather an end than a riddle */
 #define T(f) cmocka_unit_test_setup(f, clear)
     const struct CMUnitTest tests[] = {
         T(the_books),

@@ -2,6 +2,7 @@
 #include <signal.h>
 
 #include "mr/task/stream.h"
+#include "tests/unit/deadline.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct buf got;
@@ -207,7 +208,7 @@ static void noise_without_end(void **state)
     struct stream *s;
     struct buf why = {0};
     buf_clear(&got);
-    alarm(20);
+    alarm(scaled_deadline(20));
     assert_int_equal(mr__stream_open(&o, &s, &why), 0);
     assert_int_equal(mr__stream_close(s, &why), 0);
     alarm(0);
