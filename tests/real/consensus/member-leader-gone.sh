@@ -2,6 +2,7 @@
 # limit: 100
 # The leader's machine vanishes without a word while it waits for a learner to promote: the command goes on with the next leader.
 . "$TOP/tests/real/lib/lib.sh"
+ELECTION=300ms # This case tests elections, so it has the default timeout.
 if [ "${1:-}" != inside ]; then
     exec unshare -n "$0" inside
 fi

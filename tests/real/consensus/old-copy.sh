@@ -3,6 +3,7 @@
 # An older copy of a follower's data directory is put back: its leader misses what that node had acknowledged, says so, and
 # refills it. Where it happens to two of three, the third says that they lack what is committed, and has it still.
 . "$TOP/tests/real/lib/lib.sh"
+ELECTION=300ms # This case tests elections, so it has the default timeout.
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
 for i in 1 2 3; do node $i --cluster "$list" --new; done

@@ -4,7 +4,7 @@
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 C=$(addr 1),$(addr 2),$(addr 3)
-options=(--segment 256K --checkpoint 512K --trail 64K --election 2s --no-defrag --new)
+options=(--segment 256K --checkpoint 512K --trail 64K --no-defrag --new)
 start() { node "$1" "${options[@]}" --cluster "$members" "${@:2}"; }
 members=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 store_has() { [ "$(du -sk "$WORK/store" | cut -f1)" -ge "$1" ]; }

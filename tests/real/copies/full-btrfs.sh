@@ -16,7 +16,7 @@ mount -o loop "$WORK/image" "$disk"
 mkdir "$D"
 ln -s "$WORK/log" "$D/log"
 
-start() { for i in 1 2 3; do node "$i" --cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)" --segment 1M --election 1s "$@"; done; }
+start() { for i in 1 2 3; do node "$i" --cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)" --segment 1M "$@"; done; }
 stop() { for i in 1 2 3; do end "$i"; done; }
 fill() {
     touch "$disk/filler"

@@ -7,7 +7,7 @@ mkdir "$D"
 mount -t tmpfs -o size=200M none "$D"
 members=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 C=$(addr 1),$(addr 2),$(addr 3)
-for i in 1 2 3; do node $i --cluster "$members" --new --segment 1M --election 2s & done
+for i in 1 2 3; do node $i --cluster "$members" --new --segment 1M & done
 until_ok 60 "$QFS" kv -C "$C" put before x
 l=$(leader)
 head -c 4000000 /dev/zero > "$WORK/value"

@@ -3,7 +3,7 @@
 # is committed. Each form of `recover` brings that data back.
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
-tuning=(--heartbeat 1s --election 2s) # A busy test machine must not make a member look late.
+tuning=(--heartbeat 1s) # A busy test machine must not make a member look late.
 make_cluster --by-hand node node witness
 until_ok 30 q transfer -C "$C" 1
 follower=$(pid_of 2)

@@ -10,7 +10,7 @@ truncate -s 160M image
 mkfs.ext4 -q -b 4096 image
 mount -o loop image "$D/n1"
 
-start() { node "$@" --cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)" --segment 1M --checkpoint 512k --trail 4k --election 1s; }
+start() { node "$@" --cluster "1=$(addr 1),2=$(addr 2),3=$(addr 3)" --segment 1M --checkpoint 512k --trail 4k; }
 # corrupt TEXT FILE... overwrites every occurrence of TEXT in place.
 corrupt() {
     python3 - "$@" <<'END'

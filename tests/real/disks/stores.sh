@@ -4,7 +4,7 @@
 # which one has a disk that dies and is replaced.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
-options=(--segment 512K --checkpoint 1M --trail 64K --election 2s --no-defrag)
+options=(--segment 512K --checkpoint 1M --trail 64K --no-defrag)
 
 # The disks are mounted on $WORK/NAME from $WORK/media/NAME, so that unmounting keeps their contents.
 plug() { mount --bind "$WORK/media/$1" "$WORK/${2:-$1}"; }

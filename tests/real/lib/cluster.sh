@@ -81,7 +81,7 @@ filesystem() {
     mount -t tmpfs -o "size=$2" none "$1"
 }
 disk() { filesystem "$D/n$1" "$2"; }
-tuning=(--segment 256K --checkpoint 1M --trail 256K --election 1s)
+tuning=(--segment 256K --checkpoint 1M --trail 256K)
 run_node() { node "$@" "${tuning[@]}"; }
 mount_cluster() {
     mkdir -p "$1"

@@ -14,7 +14,7 @@ node_options=()
 start() {
     nsenter "--net=/run/netns/host$1" setpriv --reuid $NODE_UID --inh-caps +dac_override --ambient-caps +dac_override \
         "$QFS" node --id "$1" --data "$D/n$1" --listen "$(addr "$1")" --cluster "$C" \
-        --identity "$WORK/node.pem" --election 1s --new --http "10.77.0.$1:7180" "${node_options[@]}" 2>>"$D/log/n$1" &
+        --identity "$WORK/node.pem" --election "$ELECTION" --new --http "10.77.0.$1:7180" "${node_options[@]}" 2>>"$D/log/n$1" &
 }
 run_node() { start "$1"; }
 # cut_node add|del HOST: stops or resumes the node's traffic to other hosts.

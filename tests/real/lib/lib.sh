@@ -170,8 +170,11 @@ until_ok() {
 }
 # Nodes by hand, without `up`. node N OPTIONS...: starts node N, which listens when this returns; end N: by SIGKILL
 addr() { echo "unix:$D/n$1.sock"; }
+# The election timeout of these nodes, unless a case gives its own. It is long, so that a busy machine starts no election.
+ELECTION=2s
 node() {
     n=$1; shift
+    [[ " $* " == *" --election "* ]] || set -- --election "$ELECTION" "$@"
     mkdir -p "$D/log"
     "$QFS" node --id "$n" --data "$D/n$n" --listen "$(addr "$n")" "$@" 2>> "$D/log/n$n" &
     until_ok 20 sh -c "'$QFS' status -C '$(addr "$n")' | grep -Eq '^$n .* (unformed|fenced|voter|learner|witness|none) '"    # it listens

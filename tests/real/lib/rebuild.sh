@@ -3,7 +3,7 @@
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
 # shellcheck disable=SC2034 # the cases use it
-options=(--election 2s --checkpoint 2M --trail 64K --segment 1M)
+options=(--checkpoint 2M --trail 64K --segment 1M)
 ip link set lo mtu 1500
 
 slow_link() { tc qdisc add dev lo root tbf rate 40mbit burst 64k latency 30ms || skip "this kernel cannot slow a link down"; }

@@ -5,6 +5,7 @@
 # shellcheck source=tests/real/lib/hosts.sh
 . "$TOP/tests/real/lib/hosts.sh"
 . "$TOP/tests/real/lib/page.sh"
+ELECTION=1s # This case tests elections.
 start_hosts
 add_host 4
 head -c 2000000 /dev/urandom >data

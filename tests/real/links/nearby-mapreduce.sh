@@ -3,6 +3,7 @@
 # A word count on three hosts with limited links survives the loss of the leader's host, and reads its input locally.
 # shellcheck source=tests/real/lib/hosts.sh
 . "$TOP/tests/real/lib/hosts.sh"
+ELECTION=1s # This case tests elections.
 start_hosts
 "$TOP/tests/real/lib/corpus.py" text
 input_bytes=$(cat text/pg-*.txt | wc -c)

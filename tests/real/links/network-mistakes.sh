@@ -8,12 +8,12 @@ C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
 
 say "duplicate hosts entries work, and a node logs what it cannot reach"
 printf '127.0.0.1 name%d\n' 1 1 2 2 >>/etc/hosts
-node 1 --cluster "$C" --new --election 1s
+node 1 --cluster "$C" --new
 logged n1 "node 1: quorumfs .* started, listening on name1:7101"
 logged n1 "cannot connect to name2:7102: Connection refused"
 logged n1 "cannot connect to name3:7103: unknown host"
 echo "127.0.0.1 name3" >>/etc/hosts
-for n in 2 3; do node $n --cluster "$C" --new --election 1s; done
+for n in 2 3; do node $n --cluster "$C" --new; done
 q kv -C "$C" put key value --timeout 60s
 expect 0 "^1$" grep -c "name2:7102: Connection refused" "$D/log/n1"
 

@@ -2,7 +2,7 @@
 # A removal waits until a slow member has stored the newest writes, unless it is forced.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
-tuning=(--election 2s)
+tuning=()
 make_cluster --by-hand --no-mount node node node node node
 q copies -C "$C" all
 until_ok 30 q transfer -C "$C" 1

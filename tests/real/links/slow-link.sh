@@ -3,6 +3,7 @@
 # Three nodes and their client share a link of 50 Mbit/s: values that take longer than an election timeout are written and
 # read, and the leader stays.
 . "$TOP/tests/real/lib/lib.sh"
+ELECTION=300ms # This case tests elections, so it has the default timeout.
 if [ "${1:-}" != inside ]; then
     exec unshare -n "$0" inside
 fi

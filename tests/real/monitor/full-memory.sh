@@ -8,7 +8,7 @@
 OLD=$("$TOP/tests/real/old/build.sh" 0.6.0)
 limit=$(($(sized 160 1024) << 20)) usable=$(($(sized 44 512) << 20))
 C=1=$(addr 1),2=$(addr 2),3=$(addr 3)
-tuning=(--election 2s --checkpoint 8M --trail 0)
+tuning=(--election "$ELECTION" --checkpoint 8M --trail 0)
 
 # start N [OPTION...] runs a node. With larger stacks, 0.6.0 would leave memory that its successor can use.
 start() {

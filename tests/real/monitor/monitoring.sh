@@ -11,7 +11,7 @@ total() { for i in 1 2 3; do get "$i" /metrics; done | awk -v m="quorumfs_$1{" '
 verdict() { q status -C "$C" --check; }
 
 C=$(addr 1),$(addr 2),$(addr 3)
-start() { node "$1" --cluster "$C" --new --election 1s --http "127.0.0.1:718$1"; }
+start() { node "$1" --cluster "$C" --new --http "127.0.0.1:718$1"; }
 start 1
 expect 0 'not joined' get 1 /health
 start 2

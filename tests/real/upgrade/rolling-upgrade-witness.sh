@@ -5,7 +5,7 @@
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
 OLD=$("$TOP/tests/real/old/build.sh" 0.4.0)
-tuning=(--heartbeat 1s --election 2s) # A busy test machine must not make a member look late.
+tuning=(--heartbeat 1s) # A busy test machine must not make a member look late.
 QFS=$OLD make_cluster --by-hand node node witness
 mount_cluster "$WORK/m2"
 (until [ -e stop ]; do q verify --atomic-reads --processes 1 --time 4s "$M" "$WORK/m2"; done) &

@@ -3,6 +3,7 @@
 # Nodes are upgraded from 0.1.0 one at a time while a 0.1.0 mount and a current mount keep writing.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
+ELECTION=300ms # This case tests elections, so it has the default timeout.
 RELEASE=${RELEASE:-0.1.0}
 OLD=$("$TOP/tests/real/old/build.sh" "$RELEASE")
 NEW=$QFS
