@@ -61,9 +61,9 @@ says "node 1 at $a belongs to ANOTHER CLUSTER"
 grep -q "^1 .*no answer" "$WORK/out" || die "the stranger counts: $(cat "$WORK/out")"
 until_ok 20 grep -q "member 1 at $a belongs to cluster" "$D/log/n2"
 end 3
-sleep 1         # node 2 leads no more, and the other cluster's leader is not taken for this one's
-until_ok 20 sh -c "! '$QFS' status -C '$b' > '$WORK/out'"
-says "1 of 3 voters answer, 2 are needed; missing: node 1 .*node 3"
+# Node 2 leads no more, and the other cluster's leader is not taken for this one's.
+lacks_quorum() { ! q status -C "$b" > "$WORK/out" && grep -- "$1" "$WORK/out"; }
+until_ok 20 lacks_quorum "1 of 3 voters answer, 2 are needed; missing: node 1 .*node 3"
 
 say "emptied, and alone in its list, it forms none, but waits; and does not count as long as it is fenced"
 end 1

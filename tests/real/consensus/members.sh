@@ -75,7 +75,8 @@ others=$(echo "$now" | tr ' ' '\n' | cut -d: -f1 | grep -v "^$l\$")
 dead=$(echo "$others" | head -1) alive=$(echo "$others" | tail -1)
 end "$dead"
 until_ok 10 sh -c "'$QFS' status -C '$all' | grep -q '^$dead .*no answer'"
-sleep 1         # the leader's patience with a silent member is an election timeout
+is_silent() { field "$l" "peer.$dead" | grep ' silent$'; }
+until_ok 20 is_silent
 expect 1 "node $dead is unreachable" m remove "$alive"
 
 say "its disk is emptied: it is refilled and votes again"

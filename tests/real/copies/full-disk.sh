@@ -16,7 +16,7 @@ for i in 1 2 3; do [ $i = "$l" ] || kill -STOP "$(pid_of $i)"; done
 for i in $(seq 40); do
     "$QFS" kv -C "$C" put "k$i" "@$WORK/value" 2> "$WORK/put$i" & writers[i]=$!
 done
-sleep 1
+sleep 1     # The freeze must be shorter than the election timeout.
 for i in 1 2 3; do kill -CONT "$(pid_of $i)"; done
 "$QFS" kv -C "$C" --timeout 60s delete before || die "deleting: exit $?"
 refused=0

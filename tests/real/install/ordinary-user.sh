@@ -25,8 +25,9 @@ echo hello > "$D/secured/mnt/f"
 [ "$("$QFS" kv -C "$D/secured" get f)" = hello ]
 exec 3< "$D/secured/mnt/f"
 "$QFS" mount --upgrade "$D/secured/mnt"
-kill -9 "$(cat "$D/secured/mnt.pid")"
-sleep 0.2
+killed=$(cat "$D/secured/mnt.pid")
+kill -9 "$killed"
+while kill -0 "$killed" 2>/dev/null; do sleep 0.02; done
 [ "$(cat <&3)" = hello ]
 exec 3<&-
 S2

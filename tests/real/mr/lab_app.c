@@ -1,7 +1,7 @@
 /* lab_app.c - the map and reduce functions of the lab's tests: each word is a key without a value, each result is empty.
  *
  * If GAUGE names a file, it counts in it how many tasks run at this moment and how many at most, in all processes; while
- * that maximum is below two, a task that begins waits for up to a second for another to begin. */
+ * that maximum is below two, a task that begins waits for up to 30 s for another to begin. */
 #include "mr.h"
 
 #include <ctype.h>
@@ -34,7 +34,7 @@ static int gauge(int n)
 static int begin(struct mr_ctx *c)
 {
     (void)c;
-    for (int i = gauge(1) < 2 ? 100 : 0; i > 0 && gauge(0) < 2; i--) usleep(10000);
+    for (int i = gauge(1) < 2 ? 3000 : 0; i > 0 && gauge(0) < 2; i--) usleep(10000);
     return 0;
 }
 

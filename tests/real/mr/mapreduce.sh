@@ -17,7 +17,8 @@ correct wc wc
 say "any executable, slow enough for this: workers are killed and frozen on the way, and the leader is killed"
 cat > "$WORK/map" <<'P'
 #!/bin/sh
-sleep 0.2
+touch "$WORK/mapping"
+sleep 0.2       # The faults find tasks in progress.
 while [ -e "$WORK/hold" ] && [ "$MR_TASK" = 0 ]; do sleep 0.05; done
 tr -cs A-Za-z '\n' | sed '/^$/d; s/$/\t1/'
 P
@@ -29,7 +30,7 @@ chmod +x "$WORK/map" "$WORK/reduce"
 touch "$WORK/hold"      # the job cannot finish before the faults
 "$QFS" mr run --map "$WORK/map" --reduce "$WORK/reduce" --combine "$WORK/reduce" --input "$M/in/*.txt" --output "$M/slow" --workers 4 --reducers 3 --split-size 512k > "$WORK/mr.log" 2>&1 & job=$!
 for i in 1 2 3; do
-    until_ok 20 pgrep -P $job; sleep 0.3
+    until_ok 20 test -e "$WORK/mapping"; rm "$WORK/mapping"
     kill -0 $job || die "the job ended before its workers could be killed"
     kill_worker
     [ $i != 2 ] || kill_node "$(leader)"

@@ -29,7 +29,7 @@ freeze_with_lease() {
 has_uncommitted() { [ "$(stat_of uncommitted_bytes)" -gt 0 ]; }
 # The process must still be running while the nodes are frozen, and must succeed afterwards.
 waits_for_commit() {
-    sleep 0.5
+    sleep 0.5 # The process must not end during this time.
     kill -0 "$1" || die "$2 did not wait for the commit"
     signal_nodes CONT
     wait "$1"
@@ -69,7 +69,7 @@ for how in umount sigterm; do
     exec 3>&-
     has_uncommitted
     if [ $how = umount ]; then umount -c "$M"; else kill "$mounter"; fi
-    sleep 2.5
+    sleep 2.5 # A mount without changes would exit after two seconds.
     waits_for_commit "$mounter" $how
     start_mount
 done
