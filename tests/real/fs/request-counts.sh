@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # writeback: long
+# alone: yes
 # ls -l makes at most 1.3 FUSE requests for each file, and du 0.6.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

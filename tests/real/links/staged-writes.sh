@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# alone: yes
 # Large writes on a follower's host go through its node, and directly to the leader while that node is frozen.
 # shellcheck source=tests/real/lib/hosts.sh
 . "$TOP/tests/real/lib/hosts.sh"
@@ -20,15 +21,18 @@ stages() {
 # stays_away HOST: the data is staged, and the host does not receive it again from the others.
 stays_away() {
     local before
-    q transfer -C "$C" 1 || return # On a busy machine, an election may have made this host the leader's.
+    until_ok 60 stages "$1" # The mount first has to find the node on its host.
+    agree
     before=$(received "$1")
-    stages "$1" && agree && (($(received "$1") - before < BYTES / 10))
+    stages "$1" || die "the data did not go through node $1"
+    agree
+    (($(received "$1") - before < BYTES / 10)) || die "host $1 received $(($(received "$1") - before)) bytes"
 }
 
 say "in both modes, the data does not return to the writer's host"
 mount_on 2
 MOUNT_OPTIONS=writeback mount_on 3
-for host in 2 3; do until_ok 60 stays_away $host; done
+for host in 2 3; do stays_away $host; done
 
 say "a frozen node is bypassed"
 fallbacks=$(counter 2 write_fallbacks)

@@ -170,14 +170,15 @@ class Visibility(Quiet):
 
 
 class Requests(Quiet):
-    """A busy machine can let loans time out, so each count is repeated until it is reached."""
+    """Loans end after a fixed time, so these counts need an otherwise idle machine."""
 
     def assert_requests(self, most, *command):
         def scan():
-            time.sleep(0.15)    # The loans of the previous attempt end.
+            time.sleep(0.15)    # The loans of the previous scan end.
             subprocess.check_call(command, stdout=subprocess.DEVNULL)
 
-        self.wait_until(lambda: self.requests(scan) <= most)
+        scan()                  # The first scan fills the mount's cache.
+        self.assertLessEqual(self.requests(scan), most)
 
     def populate(self, script):
         self.use_own_mount("writeback")

@@ -47,8 +47,7 @@ has_new_round() { tail -n +$((${rounds_before[$1.$2]} + 2)) "rounds.$1.$2" | gre
 has_route() {
     local route=${routes[$2]}
     [[ $2 != 2 || ${rights[$1]} != *write* ]] || route+=" staged"
-    # On a busy machine, an election may have changed the routes.
-    has_new_round "$1" "$2" ": $route$" || { q transfer -C "$C" 1; return 1; }
+    has_new_round "$1" "$2" ": $route$"
 }
 await_route() { until_ok 90 has_route "$1" "$2"; }
 await_round() { until_ok 90 has_new_round "$1" "$2" :; }

@@ -42,14 +42,11 @@ touch stop
 wait $verifier || die "verify failed during the upgrade"
 placed 2
 
-say "the witness is spared, unless a stalled disk makes it stand in"
-for attempt in 1 2 3; do
-    put_text "upgraded$attempt"
-    agree
-    has_text 3 "upgraded$attempt" || break
-done
-refute has_text 3 "upgraded$attempt"
-for n in 1 2; do has_text $n "upgraded$attempt" || die "node $n lacks the data"; done
+say "the witness is spared"
+put_text upgraded
+agree
+refute has_text 3 upgraded
+for n in 1 2; do has_text $n upgraded || die "node $n lacks the data"; done
 
 say "recover completes the witness's log from a storage machine"
 umount "$M" "$WORK/m2"
@@ -62,4 +59,4 @@ q recover --from-survivor "$D/n3" --from-survivor "$D/n2" --address "$(addr 3)" 
 run_node 3
 C=$(addr 3)
 expect 0 '^value$' q kv -C "$C" --timeout 60s get newest
-q kv -C "$C" --timeout 60s get "texts/upgraded$attempt" | cmp - "texts/upgraded$attempt"
+q kv -C "$C" --timeout 60s get "texts/upgraded" | cmp - "texts/upgraded"

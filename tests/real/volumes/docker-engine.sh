@@ -14,15 +14,19 @@ mount --bind -o ro /proc/sys /proc/sys
 cd "$WORK"
 up --no-mount >/dev/null
 second_mount
-start_plugin --timeout 2s
+start_plugin
 launch_engine
 until_ok 60 docker version
 mkdir image
 tar -C image -c . | docker import - empty >/dev/null
 echo text >file
 create() { docker create --network none "$@" empty program; }
-# A loaded machine can exceed the short timeout, so the steps that need the cluster are repeated.
-store() { until_ok 60 docker cp file "$1:/data/"; }
+store() { docker cp file "$1:/data/"; }
+restart_plugin() {
+    kill "$plugin"
+    wait "$plugin"
+    start_plugin "$@"
+}
 # refused CONTAINER PATTERN: the client does not print the plugin's error, but the engine logs it.
 refused() {
     expect 1 . docker cp file "$1:/data/"
@@ -30,7 +34,7 @@ refused() {
 }
 
 say "options"
-until_ok 60 docker volume create --driver quorumfs --opt size=10M --opt uid=1234 --opt gid=99 --opt mode=2770 data
+docker volume create --driver quorumfs --opt size=10M --opt uid=1234 --opt gid=99 --opt mode=2770 data
 expect 0 '^1234 99 2770$' stat -c '%u %g %a' "$P/volumes/data"
 scratch=$(create --mount type=volume,source=scratch,target=/data,volume-driver=quorumfs,volume-opt=snapshots=false)
 store "$scratch"
@@ -44,12 +48,15 @@ expect 0 '^local$' driver_of ordinary
 
 say "without a quorum"
 q volume create -C "$D" /volumes/elsewhere
+restart_plugin --timeout 2s
 kill -STOP "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
 first_use=$(create --volume elsewhere:/data)
 refused "$first_use" answer
 anonymous=$(create --volume /data)
 expect 0 '^local$' docker inspect --format '{{(index .Mounts 0).Driver}}' "$anonymous"
 kill -CONT "$(pid_of 1)" "$(pid_of 2)" "$(pid_of 3)"
+until_ok 60 kv list
+restart_plugin
 store "$first_use"
 cmp file "$P/volumes/elsewhere/file"
 
