@@ -38,6 +38,8 @@ __attribute__((noreturn)) static void run_job(struct job *j)
 {
     static char raft_node[4200], quorumfs[4200];
     prctl(PR_SET_PDEATHSIG, SIGKILL);
+    /* Linux can divide the processors among sessions. In a single one, all titles would share one program's part. */
+    setsid();
     alarm(TITLE_LIMIT);
     int fd = open(j->log, O_WRONLY | O_CREAT | O_TRUNC, 0644);
     if (fd < 0 || dup2(fd, STDOUT_FILENO) < 0 || dup2(fd, STDERR_FILENO) < 0) _exit(1);
