@@ -8,10 +8,11 @@ from . import TOP
 from .changed import all_cases
 from .execute import Test
 
-TIERS = ("quick", "full", "long")
-# What a plain scripts/test runs. These tests need only the packages of `scripts/setup --basic-tests`, and no root. The
-# full suite runs them without sanitizers too, so CI does not have to repeat them.
-BASIC = {"real/lab-raft", "real/lab-kv", "real/lab-mapreduce", "real/sim", "real/leader-ends", "real/kv-cli",
+# Each tier includes those before it.
+TIERS = ("quick", "gate", "full", "long")
+# What a plain scripts/test runs. These tests need only the packages of `scripts/setup --basic-tests`, and no root.
+BASIC = {"real/lab-raft", "real/lab-kv", "real/lab-mapreduce", "real/lab-mapreduce-workers",
+         "real/lab-mapreduce-failures", "real/sim", "real/leader-ends", "real/kv-cli",
          "real/two-mounts", "real/two-mounts-writeback", "real/mount-start", "real/mapreduce", "real/mr-examples",
          "unit/lab-sim-raft", "unit/lab-sim-more", "unit/fs-model", "unit/fault-kth", "unit/mr-sched"}
 MOUNT_VARIANTS = ("writeback", "inotify")

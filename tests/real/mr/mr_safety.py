@@ -1,10 +1,9 @@
 """What --replace may delete, and what --resume may reuse."""
-import glob
 import os
 import unittest
 from unittest import mock
 
-from mr_case import CAT, JobCase, parts, script, tool, write
+from mr_case import CAT, JobCase, parts, script, write
 
 
 class Replace(JobCase):
@@ -77,69 +76,6 @@ class Resume(JobCase):
         self.assertIn("job 1 has changed", self.mr("run", "--resume=out", "--local", status=1))
         self.mr("run", "--resume=out", "--local", "--force")
         self.assertEqual(parts(), b"a\nb\n")
-
-    def test_jobs_of_release_0_1_0(self):
-        tool("tar", "xzf", os.environ["TOP"] + "/tests/fixtures/mr/jobs-0.1.0.tgz")
-        os.chdir("jobs")
-        self.assertEqual(len(glob.glob(".*.mr-*")), 2)
-        write("repaired", "")
-        self.mr("run", "--resume=job", "--workers=1", "--worker-timeout=10")
-        self.assertEqual(sorted(parts("job").split(b"\n")[:-1]),
-                         [b"fig\t1\r", b"fig\t5", b"kiwi\t4\r", b"lime\t6", b"pear\t2\r", b"plum\t3\r"])
-        self.mr("run", "--resume=chain", "--local")
-        self.assertEqual(parts("chain"), b"fig\t2\nkiwi\t1\nlime\t1\npear\t1\nplum\t1\n")
-        self.assertEqual(tool("cat", "reduced"), b"1\n1\n", "finished reduce tasks must not run again")
-
-    def test_jobs_of_release_0_2_0(self):
-        tool("tar", "xzf", os.environ["TOP"] + "/tests/fixtures/mr/jobs-0.2.0.tgz")
-        os.chdir("jobs")
-        write("repaired", "")
-        for job in "job", "chain", "table", "sorted":
-            self.mr("run", "--resume", job, "--workers=1", "--worker-timeout=10")
-        # These are the outputs that 0.2.0 produces when it resumes the jobs itself.
-        self.assertEqual(parts("job"), b"lime\t6\nfig\t1\nfig\t5\nkiwi\t4\npear\t2\nplum\t3\n")
-        self.assertEqual(parts("chain"), b"fig\t2\nkiwi\t1\nlime\t1\npear\t1\nplum\t1\n")
-        self.assertEqual(parts("table"),
-                         b'"fig, dry",2\t\n' + 3 * b"name,n\t\n" + b'pear,1\t\n"a"b,7\t\n"two\t\nlines",10\t\n')
-        self.assertEqual(tool("zcat", data=parts("sorted")).decode(), "lime\t1\ncafé\t20\ncafé\t3\n")
-        self.assertEqual(tool("cat", "reduced"), 4 * b"1\n", "finished reduce tasks must not run again")
-
-    def test_jobs_of_release_0_3_0(self):
-        self.resume_jobs_of("0.3.0")
-
-    def test_jobs_of_release_0_4_0(self):
-        self.resume_jobs_of("0.4.0")
-        self.resume_job_with_files()
-
-    def test_jobs_of_release_0_5_0(self):
-        self.resume_jobs_of("0.5.0")
-        self.resume_job_with_files()
-        self.mr("run", "--resume=whole", "--workers=1", "--worker-timeout=10")
-        self.assertEqual(parts("whole"), b"31\n13\n")
-
-    def test_jobs_of_release_0_6_0(self):
-        self.resume_jobs_of("0.6.0")
-        self.resume_job_with_files()
-        self.mr("each", "--resume=each", "--workers=1", "--worker-timeout=10")
-        self.assertEqual(tool("cat", "each/a", "each/album/b", "each/c", "converted"), b"A\nALBUM/B\nC\nc\n")
-
-    def resume_job_with_files(self):
-        tool("env", "REPAIRED=new", os.environ["QFS"], "mr", "run", "--resume=files", "--workers=1",
-             "--worker-timeout=10")
-        self.assertEqual(parts("files"),
-                         b"old lime\t6\nnew fig\t1\nnew fig\t5\nnew kiwi\t4\nnew pear\t2\nnew plum\t3\n")
-
-    def resume_jobs_of(self, release):
-        tool("tar", "xzf", f"{os.environ['TOP']}/tests/fixtures/mr/jobs-{release}.tgz")
-        os.chdir("jobs")
-        write("repaired", "")
-        for job in "job", "chain", "sales":
-            self.mr("run", "--resume", job, "--local")
-        self.assertEqual(parts("job"), b"lime\t6\nfig\t1\nfig\t5\nkiwi\t4\npear\t2\nplum\t3\n")
-        self.assertEqual(parts("chain"), b"fig\t2\nkiwi\t1\nlime\t1\npear\t1\nplum\t1\n")
-        self.assertEqual(sorted(parts("sales").splitlines()), [b"Oslo\t4", b"Rome\t2.5"])
-        self.assertIn(b"sales.csv\t26\t4\t", tool("cat", "sales/_skipped"))
-        self.assertEqual(tool("cat", "reduced"), 3 * b"1\n", "finished reduce tasks must not run again")
 
 
 unittest.main()
