@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # writeback: long
+# release: 0.1.0
 # Reads come from the cache, every kind of client recalls it, its memory is bounded, and `stats` shows all of that.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/cache.sh"

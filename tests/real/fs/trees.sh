@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# release: 0.4.0
 # Shell commands on a large directory and a tree rarely wait for the cluster, and still see each change at once.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
+# release: 0.4.0
 # A watch on a mount of 0.4.0 misses no event when the mount is upgraded, and survives a later crash.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

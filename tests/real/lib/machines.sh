@@ -10,7 +10,7 @@ on() { nsenter -t "$(cat "$WORK/host$1.pid")" --net --mount --uts bash -ec "cd '
 # Lists the processes of all machines.
 machine_processes() {
     local file
-    for file in "$WORK"/host?.pid; do pgrep --ns "$(cat "$file")" --nslist net "$@" || true; done
+    for file in "$WORK"/host?.pid; do [ ! -e "$file" ] || pgrep --ns "$(cat "$file")" --nslist net "$@" || true; done
 }
 
 teardown() { machine_processes | xargs -r kill -9; }

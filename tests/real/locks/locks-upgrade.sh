@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# release: 0.1.0
 # Locks are local to each mount on a 0.1.0 cluster. Held locks become global when it is upgraded.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

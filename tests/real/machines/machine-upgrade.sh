@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# release: 0.3.0
 # The machines, identities and tokens of a cluster that 0.3.0 has set up keep working, during and after the upgrade.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"

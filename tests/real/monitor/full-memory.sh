@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
+# release: 0.6.0
 # Law 9 under a real limit: full memory acts like a full disk. The long tier uses 1 GiB, of which half must be usable.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# usage: build.sh RELEASE [TARGET...]
-# Prints the path of the quorumfs program of release 0.1.0 to 0.6.0. The first call builds it from the git history into
-# build-RELEASE, which is in the checkout unless QFS_OLD_DIR names another parent directory. Each TARGET is an additional
-# ninja target. Exits with 77 if the history is not available.
+# usage: build.sh RELEASE
+# Prints the path of the quorumfs program of an earlier release, in build-RELEASE/ of the checkout. The program is built
+# from the git history once, and kept for other checkouts in ~/.cache/quorumfs/. Exits with 77 if the history is not
+# available.
 set -eu
 name=${1:-}
 case $name in
@@ -12,22 +12,40 @@ case $name in
 0.4.0) release=e831fb0cf2c384db728f72ce9b5bc2a799b72641 ;;
 0.5.0) release=77b664740599deaa3478d1f617a9cda7a8bc1578 ;;
 0.6.0) release=62a66a0980ee4bfbe0fbd41fd0ad5d82c3de98e6 ;;
-*) echo "build.sh: the release must be 0.1.0 to 0.6.0, not '$name'" >&2; exit 2 ;;
+0.7.0) release=6c67817b337933a00c846482406cd4af08280de0 ;;
+*) echo "build.sh: the release must be 0.1.0 to 0.7.0, not '$name'" >&2; exit 2 ;;
 esac
-shift
+# The runner builds the releases that the cases declare before it starts any of them.
+if [ "${QFS_DECLARED_RELEASE:-$name}" != "$name" ]; then
+    echo "FAILED: this case runs release $name, so it needs the header '# release: $name'" >&2
+    exit 2
+fi
 top=$(cd "$(dirname "$0")/../../.." && pwd)
-cache=${QFS_OLD_DIR:-$top}/build-$name
+program=$top/build-$name/quorumfs
 
-mkdir -p "$cache"
-exec 9>"$cache/lock"
-flock 9
-if [ ! -f "$cache/build/build.ninja" ]; then
+# build DIRECTORY stores the program there.
+build() {
     if ! git -C "$top" cat-file -e "$release" 2>/dev/null; then
-        echo "skipped: release $name is not in the git history; run 'git fetch --unshallow'" >&2
+        echo "skipped: release $name is not in the git history; run 'git fetch --unshallow'"
         exit 77
     fi
-    git -C "$top" archive "$release" | tar -x -C "$cache"
-    meson setup "$cache/build" "$cache" -Dtests=false -Ddebug=false -Doptimization=0 >&2
+    scratch=$(mktemp -d)
+    trap 'rm -rf "$scratch"' EXIT
+    git -C "$top" archive "$release" | tar -x -C "$scratch"
+    meson setup "$scratch/build" "$scratch" -Dtests=false -Ddebug=false -Doptimization=0
+    ninja --quiet -C "$scratch/build" quorumfs
+    publish "$scratch/build/quorumfs" "$1/quorumfs"
+}
+# publish SOURCE TARGET never lets another process see a partial copy.
+publish() {
+    install -D "$1" "$2.$$"
+    mv "$2.$$" "$2"
+}
+
+if [ ! -x "$program" ]; then
+    # A program depends on the libraries of its distribution, which the compiler's version identifies.
+    cache=${XDG_CACHE_HOME:-$HOME/.cache}/quorumfs/releases/$release-$(uname -m)-$(cc -dumpversion)
+    [ -x "$cache/quorumfs" ] || build "$cache" >&2
+    publish "$cache/quorumfs" "$program"
 fi
-ninja --quiet -C "$cache/build" quorumfs "$@" >&2
-echo "$cache/build/quorumfs"
+echo "$program"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# release: 0.4.0
 # Release 0.4.0 cannot reply to READDIRPLUS, so it must refuse to take over a mount. A new mount with it works.
 . "$TOP/tests/real/lib/lib.sh"
 OLD=$("$TOP/tests/real/old/build.sh" 0.4.0)

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# release: 0.3.0
 # A restarted or upgraded mount never changes clusters, also if release 0.3.0 started it.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

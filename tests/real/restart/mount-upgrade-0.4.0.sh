@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
+# release: 0.4.0
 # A mount of 0.4.0 is upgraded, and later crashes, under a libfuse that has lost its custom I/O in the meantime.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# release: 0.1.0
 # The verify command passes on a local directory, rejects bad arguments and fails on mounts of 0.1.0.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

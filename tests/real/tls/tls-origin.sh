@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
+# release: 0.4.0
 # Go can parse new certificates. While a node of 0.4.0 is a member, they keep the extension that it needs to enforce a
 # revocation, and revocations cover both forms afterwards.
 # shellcheck source=tests/real/lib/cluster.sh

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# release: 0.4.0
 # Two machines and a witness are upgraded from 0.4.0 while `verify` runs on an old and a current mount. The witness
 # stores large writes until the last upgrade, and is spared them afterwards.
 # shellcheck source=tests/real/lib/copies.sh

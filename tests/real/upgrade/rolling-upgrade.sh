@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# release: 0.1.0
 # Nodes are upgraded from 0.1.0 one at a time while a 0.1.0 mount and a current mount keep writing.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 600
 # tier: long
+# release: 0.6.0
 # A source that pushes is upgraded before its standby, which keeps one row through new tokens.
 # shellcheck source=tests/real/lib/pairs.sh
 . "$TOP/tests/real/lib/pairs.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 600
 # tier: long
+# release: 0.6.0
 # Release 0.6.0 added a row for each token of a standby. Nothing distinguishes an abandoned row from a dead standby of
 # the same name, so both warn until they are removed.
 # shellcheck source=tests/real/lib/pairs.sh

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # writeback: yes
+# release: 0.6.0
 # Quotas of users and groups on real mounts: the command, real programs at a limit, warnings, older mounts and backups.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/admin.sh"

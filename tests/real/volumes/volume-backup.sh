@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 240
+# release: 0.2.0
 # A restore recreates volumes and their limits, also from increments. Where it cannot, it restores the files and warns.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/admin.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 240
 # writeback: yes
+# release: 0.2.0
 # Volumes on real mounts: limits, df, renames across volumes, monitoring and deletion.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/admin.sh"
