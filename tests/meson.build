@@ -28,6 +28,11 @@ test('tidy', find_program('tidy/tidy.py'), args: [meson.project_build_root()], s
   depends: quorumfs)
 test('problem-table', find_program('tidy/problem_table.py'), suite: 'tidy')
 test('runner', find_program('runner/selftest.py'), suite: 'tidy')
+test('runner-execute', find_program('runner/execute_test.py'), args: [quorumfs.full_path()], suite: ['tidy', 'slow'],
+  depends: quorumfs, timeout: 120)
+test('gate-rules', find_program('tidy/gate_rules.py'), args: [meson.project_build_root()], suite: 'tidy')
+test('lint-cache', find_program('tidy/lint_cache_test.py'), suite: ['tidy', 'slow'], timeout: 120)
 
 # The bug museum: those mutants that are caught within seconds (scripts/mutants: all).
-test('mutants', find_program('mutants/run.py'), args: ['--quick'], suite: ['mutants', 'slow'], timeout: 600)
+test('mutants', find_program('mutants/run.py'), args: ['--quick'], suite: ['mutants', 'full'], timeout: 600)
+test('mutants-apply', find_program('mutants/run.py'), args: ['--check'], suite: 'mutants')

@@ -5,19 +5,25 @@ the simulator, and a few cases on real processes and mounts.
 The last line is 'N passed, N failed, N skipped'. The exit code is 0 if a test passed and none failed.
 See docs/dev/TESTING.md."""
 import argparse
-import concurrent.futures
+import contextlib
 import os
 import shutil
 import signal
 import sys
 import tempfile
+import textwrap
 import time
 
-from runner import catalog, changed, platforms, processes
-from runner.build import (OPTIMIZED, QUICKSTART, SANITIZED, WHEN_IDLE, Build, install_packages, run_quietly,
+from runner import catalog, changed, load, platforms, processes
+from runner.build import (OPTIMIZED, QUICKSTART, SANITIZED, Build, build_releases, install_packages, run_quietly,
                           share_compiler_cache)
-from runner.execute import Results, record_durations, run_alone, run_shared
+from runner.execute import deadline
+from runner.results import Results
+from runner.schedule import record_durations, run_queue
 
+# After a failure, a case runs this many times more to measure its rate. Many failures at once are not due to chance.
+FURTHER_RUNS = 5
+RATES_MEASURED = 3
 LEFT_TO_LONG = "fuzzing, full seed counts and state searches, full-size real cases, every program in both builds"
 
 
@@ -26,9 +32,12 @@ def make_parser():
     tiers = parser.add_mutually_exclusive_group()
     tiers.add_argument("--quick", dest="tier", action="store_const", const="quick", default="basic",
                        help="run the fast unit tests and a few real cases, without sanitizers")
+    tiers.add_argument("--gate", dest="tier", action="store_const", const="gate",
+                       help="run what CI runs: lint, the test programs with sanitizers, the simulations, the labs, and "
+                            "real cases from each area; this needs root, and installs no server")
     tiers.add_argument("--full", dest="tier", action="store_const", const="full",
-                       help="run lint, sanitizers, mutants and the real cases; this needs root, and installs up to "
-                            "2.5 GB of packages, among them servers, which are left disabled")
+                       help="add to --gate the other real cases, the slowest programs and the mutants; this installs "
+                            "up to 2.5 GB of packages, among them servers, which are left disabled")
     tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add to --full: " + LEFT_TO_LONG)
     tiers.add_argument("--old-kernel", action="store_true",
                        help="run the sharing and NFS cases, or the named real cases, on Debian's kernel under QEMU")
@@ -41,11 +50,14 @@ def make_parser():
     parser.add_argument("--distro", metavar="NAME",
                         help="run the quickstart and the tests of the last commit in a fresh root of Debian 12, 13 or "
                              "unstable")
-    parser.add_argument("--rest", action="store_true", help="with --full, omit the basic tests")
     parser.add_argument("--changed", action="store_true",
                         help="run only the tests of the folders that have changed, without sanitizers")
     parser.add_argument("--since", metavar="REV", help="with --changed, compare with REV instead of the last commit")
-    parser.add_argument("--record", action="store_true", help="save the durations in tests/runner/durations.txt")
+    parser.add_argument("--repeat", metavar="N", type=int, default=1,
+                        help="run each test N times; every run must pass")
+    parser.add_argument("--load", action="store_true", help="keep every core busy while the tests run")
+    parser.add_argument("--record", action="store_true",
+                        help="save the durations of the tests that pass in tests/runner/durations.txt")
     parser.add_argument("--real", action="store_true", help="run only the cases on real processes and mounts")
     parser.add_argument("--build-dir", metavar="DIR", type=os.path.realpath,
                         help="use only this existing build directory, and install no packages")
@@ -60,9 +72,11 @@ def make_parser():
 def check_platform(parser, args):
     if args.distro is not None and not platforms.suite_of(args.distro):
         parser.error(f"--distro needs 12, 13 or unstable, not '{args.distro}'")
-    selects = args.list or args.real or args.changed or args.rest or args.record
+    selects = args.list or args.real or args.changed or args.record
     if args.distro and (selects or args.build_dir or args.arm64 or args.old_kernel or args.systemd):
-        parser.error("--distro can be combined only with names, --quick, --full and --long")
+        parser.error("--distro can be combined only with names, --quick, --gate, --full and --long")
+    if (args.repeat != 1 or args.load) and (args.distro or args.arm64 or args.old_kernel or args.systemd):
+        parser.error("--repeat and --load cannot be combined with --distro, --arm64, --old-kernel or --systemd")
     if args.arm64 and selects:
         parser.error("--arm64 can be combined only with names, --build-dir and --jobs")
     if args.kubernetes and (selects or args.names or args.distro):
@@ -84,28 +98,26 @@ def parse_arguments():
     parser = make_parser()
     args = parser.parse_intermixed_args()
     check_platform(parser, args)
-    if args.rest and (args.tier != "full" or args.names or args.record):
-        parser.error("--rest needs --full, and cannot be combined with names or --record")
     if args.changed and (args.names or args.old_kernel or args.systemd):
         parser.error("--changed cannot be combined with names, --old-kernel or --systemd")
     if args.since and not args.changed:
         parser.error("--since needs --changed")
-    if args.record and (args.names or args.changed or args.real or args.build_dir or args.tier != "full"):
-        parser.error("--record needs a complete run of --full")
+    if args.record and (args.load or args.tier == "long"):
+        parser.error("--record cannot be combined with --load or --long, because they change the durations")
     if args.kubernetes:
         args.real, args.names = True, ["real/kubernetes$"]
     if args.tier == "basic":
         args.tier = implied_tier(args)
     args.one_build = args.tier in ("basic", "quick") or args.changed
-    if args.jobs < 1:
-        parser.error("--jobs must be at least 1")
+    if args.jobs < 1 or args.repeat < 1:
+        parser.error("--jobs and --repeat must be at least 1")
     if args.build_dir and not os.path.exists(os.path.join(args.build_dir, "build.ninja")):
         parser.error(f"{args.build_dir} is not a build directory; create it with scripts/build DIR")
     return args
 
 
 def select_programs(args, main, selection):
-    """Maps each build to the programs that run in it. The full tier runs each program in one build only."""
+    """Maps each build to the programs that run in it. Only --long runs a program in both builds."""
     if args.real:
         return {main: []}
     if args.build_dir or args.one_build:
@@ -120,20 +132,20 @@ def targets_of(tests):
     return [target for test in tests for target in test.targets]
 
 
-def build_all(by_build, jobs, prefix):
-    for build, tests in by_build.items():
-        build.make(targets_of(tests), jobs, prefix)
+def measure_rates(results, jobs):
+    """Runs the failed cases again to tell a constant failure from a rare one. They count as failed in any event."""
+    failed = [run for run in results.failed if run.test.scratch and not str(run.outcome).startswith("time limit")]
+    if failed and len(results.failed) <= RATES_MEASURED:
+        print(f"running each failed case {FURTHER_RUNS} more times, only to report its rate", flush=True)
+        run_queue([run.test.repetition("rate") for run in failed], jobs, results.add_to_rate, FURTHER_RUNS)
 
 
-def run_lint(lint, results, prefix):
-    for test in lint:
-        test.command = [*prefix, *test.command]
-    run_shared(lint, 1, results)
+def is_whole_tier(args):
+    return args.tier in ("gate", "full", "long") and not (args.names or args.changed or args.real or args.build_dir)
 
 
 def run_tests(args, selection, base, results):
-    usual = QUICKSTART if args.one_build and not os.environ.get("QFS_CI") else OPTIMIZED
-    main = Build(args.build_dir) if args.build_dir else Build(*usual)
+    main = Build(args.build_dir) if args.build_dir else Build(*(QUICKSTART if args.one_build else OPTIMIZED))
     by_build = select_programs(args, main, selection)
     programs = [test for tests in by_build.values() for test in tests]
     lint = [] if args.real else list(catalog.lint(main, selection))
@@ -143,22 +155,21 @@ def run_tests(args, selection, base, results):
     if args.list:
         print("\n".join(test.name for test in programs + lint + fuzzers + cases))
         sys.exit(0)
-    main.make(targets_of(by_build.pop(main)) + (targets_of(cases) if args.names or args.one_build else main.tools()),
-              args.jobs)
-    # Most cases spend their time waiting, so the second build and the linters run on the idle processors.
-    prefix = WHEN_IDLE if cases else ()
-    with concurrent.futures.ThreadPoolExecutor(1) as background:
-        built = background.submit(build_all, by_build, args.jobs, prefix)
-        linted = background.submit(run_lint, lint, results, prefix)
-        run_shared(cases, args.jobs + 2, results)
-        built.result()
-        if fuzzers:
-            run_quietly([catalog.FUZZ, *(test.targets[0] for test in fuzzers), "0"])
-        run_shared(programs + fuzzers, args.jobs + 1, results)
-        run_alone(programs + cases, results)
-        linted.result()
+    # The compilers and the linters finish before the first test starts, so that they cannot make one late.
+    for_cases = targets_of(cases) if args.names or args.one_build else main.tools()
+    for build, tests in by_build.items():
+        build.make(targets_of(tests) + (for_cases if build is main else []), args.jobs)
+    if fuzzers:
+        run_quietly([catalog.FUZZ, *(test.targets[0] for test in fuzzers), "0"])
+    build_releases(release for test in cases for release in test.releases)
+    run_queue(lint, args.jobs, results.add)
+    with load.busy_processors() if args.load else contextlib.nullcontext():
+        run_queue(programs + fuzzers + cases, args.jobs, results.add, args.repeat)
+        if is_whole_tier(args) and args.repeat == 1:
+            measure_rates(results, args.jobs)
     if args.record:
-        record_durations(results)
+        existing = {*selection.left_out, *(run.test.name for run in results.runs)}
+        record_durations(results.runs, existing if is_whole_tier(args) else None)
 
 
 def packages_for(args):
@@ -168,22 +179,31 @@ def packages_for(args):
         return ["--basic-tests", "--arm64"]
     if args.tier == "basic" or args.list:
         return ["--basic-tests"]
+    if args.tier == "gate" and not args.names:
+        return ["--gate"]
     return ["--quick-tests" if args.tier == "quick" and not (args.names or args.changed) else "--tests"]
 
 
-def summarize(selection, results, seconds):
-    print(f"\nall tests took {seconds:.0f} s")
+def print_left_out(selection):
+    for tier, more in ("full", []), ("long", [LEFT_TO_LONG]):
+        names = sorted(name for name, its_tier in selection.left_out.items() if its_tier == tier)
+        if names or (more and selection.tier != tier):
+            text = f"left to --{tier} ({len(names)} tests): " + "; also ".join(filter(None, [", ".join(names), *more]))
+            print(textwrap.fill(text, 120, subsequent_indent="    ", break_on_hyphens=False))
+
+
+def summarize(args, selection, results, seconds):
+    print()
+    if args.repeat > 1:
+        results.print_repetitions()
     if selection.changes:
         print(f"selected by {len(selection.changes.files)} changed files; --full tests everything")
     elif selection.tier in ("basic", "quick") and not selection.words:
-        print(f"left to --full and --long: sanitizers and {len(selection.left_out)} tests")
-    elif selection.tier == "full" and not selection.words:
-        print("left to --long:", ", ".join([LEFT_TO_LONG, *sorted(selection.left_out)]))
-    for name in results.skipped:
-        print("skipped:", name)
-    for name in results.failed:
-        print("FAILED:", name)
-    print(f"{len(results.passed)} passed, {len(results.failed)} failed, {len(results.skipped)} skipped")
+        print(f"left to --gate, --full and --long: sanitizers and {len(selection.left_out)} tests")
+    elif not selection.words:
+        print_left_out(selection)
+    print(f"all tests took {seconds:.0f} s")
+    results.print_verdict()
 
 
 def clean_up_on_signals(base):
@@ -208,6 +228,7 @@ def main():
     if sys.argv[1:2] == ["--clean-up"]:
         return clean_up(int(sys.argv[2]), sys.argv[3])
     args = parse_arguments()
+    deadline(0)     # This rejects a bad factor before anything is installed.
     if args.systemd:
         return platforms.run_under_systemd()
     if args.distro:
@@ -220,7 +241,7 @@ def main():
     if args.old_kernel:
         return platforms.run_on_old_kernel(args)
     changes = changed.Changes(changed.files_since(args.since or "HEAD")) if args.changed else None
-    selection = catalog.Selection(args.tier, args.names, changes, catalog.BASIC if args.rest else ())
+    selection = catalog.Selection(args.tier, args.names, changes)
     start, results = time.monotonic(), Results()
     base = tempfile.mkdtemp(prefix="quorumfs-test-", dir=os.environ.get("TMPDIR", "/var/tmp"))
     clean_up_on_signals(base)
@@ -230,9 +251,9 @@ def main():
         else:
             run_tests(args, selection, base, results)
     finally:
-        if not any(name.startswith("real/") for name in results.failed):
+        if not any(run.test.scratch for run in results.failed):
             shutil.rmtree(base, ignore_errors=True)
-    summarize(selection, results, time.monotonic() - start)
+    summarize(args, selection, results, time.monotonic() - start)
     return 1 if results.failed or not results.passed else 0
 
 

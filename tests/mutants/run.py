@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""run.py [--quick] [--seconds N] [NAME...] - the bug museum: builds mutants of the production code, each with one bug that
+"""run.py [--quick | --check] [--seconds N] [NAME...] - the bug museum: builds mutants of the production code, each with one bug that
 other systems really had, and shows which test catches it.
 
 A mutant is tests/mutants/NAME.patch: a line that tells the bug, a line 'Caught by: PROGRAM [SEEDS][, ...]' (tests as meson
@@ -11,6 +11,7 @@ All patches have to apply, also those that are not run.
 Caught is a mutant only if a program ends with the words of a check, an assertion or a checker, which are shown; it may use
 --seconds (default 600) of one core. Afterwards the tree as it is must pass what caught them, with as many seeds.
 
+--check: only checks that all patches apply to the checkout, and builds nothing.
 --quick: only mutants marked so, and not the tree as it is. NAME: only mutants whose name contains one of the words. Exit code 0: all were caught, and
 nothing else was."""
 import json, os, re, resource, shutil, signal, subprocess, sys, time
@@ -81,8 +82,8 @@ class Mutant:
         self.caught = self.seeds = self.words = None
         self.cpu = self.wall = 0.0
 
-    def patch(self, *options):
-        return subprocess.run(["patch", "-p1", "-F0", "--no-backup-if-mismatch", "-r-", *options, "-i", self.path], cwd=TREE,
+    def patch(self, *options, tree=TREE):
+        return subprocess.run(["patch", "-p1", "-F0", "--no-backup-if-mismatch", "-r-", *options, "-i", self.path], cwd=tree,
                               text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     def apply(self):
@@ -228,10 +229,13 @@ def main():
     if not mutants:
         die("no such mutant")
     start = time.monotonic()
-    sync_tree()
-    stale = [m.name for m in every if m.patch("--dry-run", "--force").returncode]
+    stale = [m.name for m in every if m.patch("--dry-run", "--force", tree=TOP).returncode]
     if stale:
         die(f"patches that do not apply any more, make them anew: {', '.join(stale)}")
+    if "--check" in args:
+        print(f"all {len(every)} patches apply")
+        return
+    sync_tree()
     known = programs()
     for m in mutants:
         for p, _ in m.programs:

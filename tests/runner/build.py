@@ -8,6 +8,7 @@ import sys
 import time
 
 from . import TOP
+from .execute import EXIT_SKIPPED
 
 # The basic tests, --quick and --changed reuse the build of the quickstart.
 QUICKSTART = ("build",)
@@ -18,9 +19,7 @@ OPTIMIZED = ("build-test", "-Dwerror=true", "-Dc_args=-g1")
 SANITIZED = ("build-asan", "-Dwerror=true", "-Ddebug=false", "-Doptimization=1", "-Db_sanitize=address,undefined",
              "-Dc_args=-g1 -Wno-format-truncation -Wno-maybe-uninitialized")
 
-# Prefixes a command that may use only the processor time that nothing else wants. With automatic scheduling groups,
-# the nice value of a process counts only within its session.
-WHEN_IDLE = ["setsid", "--wait", "sh", "-c", 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"', "idle"]
+OLD_RELEASES = os.path.join(TOP, "tests", "real", "old", "build.sh")
 
 
 def share_compiler_cache():
@@ -42,16 +41,24 @@ def builder():
             "env": {**env, "HOME": user.pw_dir}}
 
 
-def run_quietly(command, **identity):
+def run_quietly(command, accept=(0,), **identity):
     done = subprocess.run(command, cwd=TOP, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **identity)
-    if done.returncode:
+    if done.returncode not in accept:
         print("\n".join(line for line in done.stdout.splitlines() if not line.startswith("["))[-6000:])
-        sys.exit(f"test: {' '.join(command[len(WHEN_IDLE) if command[0] == WHEN_IDLE[0] else 0:][:3])} failed")
+        sys.exit(f"test: {' '.join(command[:3])} failed")
 
 
 def install_packages(*options):
     if subprocess.call([os.path.join(TOP, "scripts", "setup"), *options]):
         sys.exit(1)
+
+
+def build_releases(releases):
+    """Builds earlier releases before the cases start. If the git history lacks one, its cases report a skip."""
+    for release in sorted(set(releases)):
+        start = time.monotonic()
+        run_quietly([OLD_RELEASES, release], accept=(0, EXIT_SKIPPED), **builder())
+        print(f"built    release {release}  ({time.monotonic() - start:.1f} s)", flush=True)
 
 
 class Build:
@@ -83,8 +90,8 @@ class Build:
         programs = {os.path.relpath(test["cmd"][0], self.path) for test in self.tests}
         return [path for path in self.outputs.values() if path not in programs and not path.endswith(".a")]
 
-    def make(self, targets, jobs, prefix=()):
+    def make(self, targets, jobs):
         if targets:
             start = time.monotonic()
-            run_quietly([*prefix, "ninja", "-C", self.path, f"-j{jobs}", *sorted(set(targets))], **builder())
+            run_quietly(["ninja", "-C", self.path, f"-j{jobs}", *sorted(set(targets))], **builder())
             print(f"built    {os.path.relpath(self.path, TOP)}  ({time.monotonic() - start:.1f} s)", flush=True)

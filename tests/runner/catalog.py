@@ -16,6 +16,7 @@ BASIC = {"real/lab-raft", "real/lab-kv", "real/lab-mapreduce", "real/lab-mapredu
          "real/two-mounts", "real/two-mounts-writeback", "real/mount-start", "real/mapreduce", "real/mr-examples",
          "unit/lab-sim-raft", "unit/lab-sim-more", "unit/fs-model", "unit/fault-kth", "unit/mr-sched"}
 MOUNT_VARIANTS = ("writeback", "inotify")
+VARIANT_TIERS = {"gate": "gate", "yes": "full", "long": "long"}
 CASE_LIMIT = 600
 LINT_LIMIT = 3600
 FUZZ_SECONDS = 60
@@ -27,23 +28,21 @@ SIMULATES_CRASHES = ("sim-", "lab-", "fault-")
 class Selection:
     """A tier and, optionally, names or changed files. A test that is named runs whatever its tier is."""
 
-    def __init__(self, tier, words, changes=None, omitted=()):
-        self.tier, self.words, self.changes, self.omitted = tier, words, changes, omitted
+    def __init__(self, tier, words, changes=None):
+        self.tier, self.words, self.changes = tier, words, changes
         self.unmatched = set(words or (BASIC if tier == "basic" else ()))
-        self.left_out = set()
+        self.left_out = {}      # the tier of each test that this run omits
 
     def require_matches(self):
         if self.unmatched:
             sys.exit(f"test: no test matches {', '.join(sorted(self.unmatched))}; see scripts/test --long --list")
 
     def includes(self, name, tier):
-        if name in self.omitted:
-            return False
         if self.tier == "basic":
             included = name in (self.words or BASIC)
             self.unmatched.discard(name)
             if not included:
-                self.left_out.add(name)
+                self.left_out[name] = tier
             return included
         if self.words:
             matched = {word for word in self.words if re.search(re.escape(word).replace(r"\$", "$"), name)}
@@ -52,7 +51,7 @@ class Selection:
         if self.changes and not self.changes.concern(name, tier):
             return False
         if TIERS.index(tier) > TIERS.index(self.tier):
-            self.left_out.add(name)
+            self.left_out[name] = tier
             return False
         return True
 
@@ -62,9 +61,10 @@ def suites(test):
 
 
 def program_tier(test):
-    if "long" in suites(test):
-        return "long"
-    return "full" if "slow" in suites(test) else "quick"
+    for suite, tier in ("long", "long"), ("full", "full"), ("slow", "gate"):
+        if suite in suites(test):
+            return tier
+    return "quick"
 
 
 def program(build, test, selection):
@@ -90,19 +90,23 @@ def programs(build, selection, wanted):
             if wanted(suites(test)) and selection.includes(label(build, test), program_tier(test))]
 
 
+def headers_of(text):
+    return dict(re.findall(r"^# (limit|tier|needs|alone|show|release|writeback|inotify): (\S+)$", text, re.M))
+
+
 def case_variants(path, headers):
     """Yields (name, tier, environment) for each run of a case."""
     name = os.path.splitext(os.path.basename(path))[0]
     tier = headers.get("tier", "full")
     if tier not in TIERS:
-        sys.exit(f"test: {path}: 'tier' must be quick, full or long")
+        sys.exit(f"test: {path}: 'tier' must be quick, gate, full or long")
     yield name, tier, {}
     for option in MOUNT_VARIANTS:
         repeat = headers.get(option, "no")
-        if repeat not in ("yes", "no", "long"):
-            sys.exit(f"test: {path}: '{option}' must be yes, no or long")
+        if repeat not in (*VARIANT_TIERS, "no"):
+            sys.exit(f"test: {path}: '{option}' must be gate, yes, long or no")
         if repeat != "no":
-            yield f"{name}-{option}", "long" if "long" in (tier, repeat) else "full", {"MOUNT_OPTIONS": option}
+            yield f"{name}-{option}", max(tier, VARIANT_TIERS[repeat], key=TIERS.index), {"MOUNT_OPTIONS": option}
 
 
 def private_mounts():
@@ -122,23 +126,24 @@ def cases(build, selection, base):
     for path in map(str, all_cases()):
         with open(path, errors="replace") as f:
             text = f.read()
-        headers = dict(re.findall(r"^# (limit|tier|needs|alone|show|writeback|inotify): (\S+)$", text, re.M))
+        headers = headers_of(text)
         targets = ("quorumfs", *(tool for tool in tools if os.path.basename(tool) in text))
-        common["NEEDS"] = headers.get("needs", "root")
+        common.update(NEEDS=headers.get("needs", "root"), QFS_DECLARED_RELEASE=headers.get("release", "none"))
         for name, tier, env in case_variants(path, headers):
             if selection.includes("real/" + name, tier):
                 work = os.path.join(base, name)
                 yield Test("real/" + name, [*launcher, path], work + ".log", int(headers.get("limit", CASE_LIMIT)),
-                           {**common, **env, "WORK": work, "TMPDIR": work}, work, targets, scratch=True,
-                           alone=headers.get("alone") == "yes", show=headers.get("show") == "yes")
+                           {**common, **env}, work, targets, scratch=True,
+                           alone=headers.get("alone") == "yes", show=headers.get("show") == "yes",
+                           releases=(headers["release"],) if "release" in headers else ())
 
 
 def lint(build, selection):
     files = [name for name in selection.changes.files if os.path.isfile(os.path.join(TOP, name))] \
         if selection.changes else []
-    if (files or not selection.changes) and selection.includes("lint", "quick" if files else "full"):
+    if (files or not selection.changes) and selection.includes("lint", "quick" if files else "gate"):
         yield Test("lint", [os.path.join(TOP, "scripts", "lint"), "--build-dir", build.path, *files],
-                   os.path.join(build.path, "lint.log"), LINT_LIMIT)
+                   os.path.join(build.path, "lint.log"), LINT_LIMIT, show=True)
 
 
 def fuzzers(selection):

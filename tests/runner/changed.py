@@ -1,4 +1,5 @@
 """Selects the tests that concern a set of changed files."""
+import functools
 import re
 import subprocess
 import sys
@@ -51,14 +52,22 @@ COVERAGE = {
     "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}", f"consensus links {STORAGE}"),
     "raft/core": (None, "labs"),
     "sim": (SIMULATIONS, "labs"),
+    "scripts": (r"lint-cache", "install"),
     "standby": (r"sim-standby", "standby"),
+    "tests/fixtures": (r"mount-ledger", "backup mr upgrade volumes"),
+    "tests/lab": (r"lab-", "labs"),
+    "tests/mutants": (r"mutants", ""),
+    "tests/run.py": (r"runner", "cli"),
+    "tests/runner": (r"runner", "cli"),
+    "tests/tidy": (r"lint-cache|problem-table", ""),
+    "util": (r"io-", "kv locks mr"),
     "CONTRIBUTING.md": (None, ""),
     "README.md": (None, "manual"),
 }
-SHARED = "base", "cli", "admin/client"
+SHARED = "base", "cli", "admin/client", "util"
 HELPER_FOLDERS = "lib", "old"
 VARIANT = "(-writeback|-inotify)?$"
-ALWAYS = r"\w+/(tidy|manual)$|lint$"
+ALWAYS = r"\w+/(tidy|manual|gate-rules|mutants-apply)$|lint$"
 
 
 def git(*arguments):
@@ -91,18 +100,35 @@ def cases_pattern(wanted):
     return f"real/({'|'.join(re.escape(case.stem) for case in all_cases() if wanted(case))}){VARIANT}"
 
 
+@functools.cache
+def texts_of_real_tests():
+    return {path: path.read_text(errors="replace") for path in Path(TOP, "tests/real").glob("*/*") if path.is_file()}
+
+
+def uses(text, path):
+    """Whether a file of the real tests names another file, or imports it."""
+    imports = path.suffix == ".py" and re.search(rf"^(from|import) {path.stem}\b", text, re.M)
+    return bool(imports) or f"{path.parent.name}/{path.name}" in text
+
+
+def cases_using(paths):
+    """Returns the cases among these files, and those that use one of the files, directly or through other files."""
+    found = [Path(TOP, path) for path in paths]
+    for path in found:
+        found += [user for user, text in texts_of_real_tests().items() if user not in found and uses(text, path)]
+    return set(found).intersection(all_cases())
+
+
 def real_pattern(path):
-    """A case selects itself, and a helper selects its area. Both also select the cases that mention them."""
-    area = path.parent.name
-    if path.suffix == ".sh" and area not in HELPER_FOLDERS:
-        return cases_pattern(lambda case: case.name == path.name or str(path) in case.read_text())
-    return cases_pattern(lambda case: case.parent.name == area or str(path) in case.read_text())
+    """A case selects itself, and a helper selects its area. Both also select the cases that use them."""
+    users, is_helper = cases_using([path]), path.suffix != ".sh"
+    return cases_pattern(lambda case: case in users or (is_helper and case.parent.name == path.parent.name))
 
 
 def pattern_of(path):
     """Returns a regular expression for the names of the tests that cover a file, or None for the quick tier."""
     if path.is_relative_to("tests/real"):
-        return None if path.name == "lib.sh" else real_pattern(path)
+        return real_pattern(path)
     if path.is_relative_to("tests") and path.suffix == ".c" and re.match("test_|fuzz_", path.stem):
         return r"\w+/" + path.stem.removeprefix("test_").replace("_", "[-_]") + r"(-\w+)?$"
     rows = [row for folder, row in COVERAGE.items() if path.is_relative_to(folder)]

@@ -6,7 +6,8 @@ import sys
 
 from . import TOP, catalog
 from .build import OPTIMIZED, QUICKSTART, Build, install_packages, run_quietly
-from .execute import Test, run_alone, run_shared
+from .execute import Test
+from .schedule import run_queue
 
 SUITES = {"12": "bookworm", "13": "trixie", "sid": "unstable"}
 SYSROOT = os.path.join(TOP, "build-arm64-sysroot")
@@ -76,7 +77,7 @@ def emulated_programs(cross, selection, results):
         if "unit" not in catalog.suites(test) or not selection.includes(name, catalog.program_tier(test)):
             continue
         if test["name"] in NOT_EMULATED:
-            results.add("skipped", name, "it does not work in QEMU's user mode")
+            results.skip(name, "it does not work in QEMU's user mode")
             continue
         program = catalog.program(cross, test, selection)
         program.name, program.command = name, [*QEMU, *program.command]
@@ -101,5 +102,4 @@ def run_on_arm64(args, selection, results):
     selection.require_matches()
     native.make(["quorumfs"], args.jobs)
     cross.make(["quorumfs", *(target for test in tests for target in test.targets)], args.jobs)
-    run_shared(tests, args.jobs, results)
-    run_alone(tests, results)
+    run_queue(tests, args.jobs, results.add)

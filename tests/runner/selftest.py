@@ -5,11 +5,12 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from runner import catalog, changed, execute  # noqa: E402
+from runner import TOP, catalog, changed, execute  # noqa: E402
 
-TESTS = {"lint": "full", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "full",
+TESTS = {"lint": "gate", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "full",
          "unit/sim-lock-faults": "quick", "real/mr-ssh": "full", "real/subdir": "full",
          "real/subdir-writeback": "full", "real/mr-record-limit": "long", "real/cli-arguments": "full"}
 
@@ -42,6 +43,17 @@ class Selection(unittest.TestCase):
     def test_a_helper_selects_the_cases_that_run_it(self):
         self.assertEqual(selected("tests/real/cli/cli_arguments.py"), {"real/cli-arguments"})
 
+    def test_a_library_selects_the_cases_that_use_it_through_other_files(self):
+        self.assertEqual(selected("tests/real/lib/net.sh"), {"real/mr-ssh"})
+        self.assertTrue(changed.Changes(["tests/real/lib/cluster.sh"]).concern("real/upgrade-0.6.0", "gate"))
+        self.assertTrue(changed.Changes(["tests/real/lib/deadlines.py"]).concern("real/mr-sums", "full"))
+
+    def test_each_folder_of_the_product_has_a_row(self):
+        folders = {path.parent.relative_to(TOP) for pattern in ("*/*.c", "admin/*/*.c")
+                   for path in Path(TOP).glob(pattern)}
+        self.assertIn(Path("admin/backup"), folders)
+        self.assertEqual({str(folder) for folder in folders} - set(changed.COVERAGE), set())
+
     def test_shared_code_selects_its_tests_and_the_quick_tier(self):
         self.assertEqual(selected("cli/main.c"), {"real/cli-arguments", "unit/fs-ops", "unit/sim-lock-faults"})
 
@@ -50,12 +62,22 @@ class Selection(unittest.TestCase):
         self.assertEqual(selected(), set())
 
 
-class Basic(unittest.TestCase):
-    def test_the_basic_tests_and_the_rest_are_the_full_suite(self):
-        basic, rest = catalog.Selection("basic", []), catalog.Selection("full", [], omitted=catalog.BASIC)
-        for name, tier in {**TESTS, **dict.fromkeys(catalog.BASIC, "full")}.items():
-            self.assertEqual(basic.includes(name, tier) + rest.includes(name, tier), tier != "long", name)
-        basic.require_matches()
+class Tiers(unittest.TestCase):
+    def test_the_gate_names_each_test_that_it_leaves_out(self):
+        gate = catalog.Selection("gate", [])
+        included = {name for name, tier in TESTS.items() if gate.includes(name, tier)}
+        self.assertEqual(included, {"lint", "unit/tidy", "unit/fs-ops", "unit/sim-lock-faults"})
+        self.assertEqual(gate.left_out, {name: tier for name, tier in TESTS.items() if name not in included})
+
+    def test_the_full_suite_leaves_out_only_the_long_tests(self):
+        full = catalog.Selection("full", [])
+        self.assertEqual([name for name, tier in TESTS.items() if not full.includes(name, tier)],
+                         ["real/mr-record-limit"])
+
+    def test_a_variant_is_never_in_a_lower_tier_than_its_case(self):
+        for tier, variant, expected in ("quick", "gate", "gate"), ("gate", "yes", "full"), ("long", "gate", "long"):
+            variants = catalog.case_variants("case.sh", {"tier": tier, "writeback": variant})
+            self.assertEqual([run[:2] for run in variants], [("case", tier), ("case-writeback", expected)])
 
     def test_a_basic_test_that_has_disappeared_is_an_error(self):
         self.assertRaisesRegex(SystemExit, "real/lab-raft", catalog.Selection("basic", []).require_matches)

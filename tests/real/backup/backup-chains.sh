@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # A restored chain of increments equals its source, for random trees whose paths are reused. A backup warns about a
 # destination that is probably a mistake.
 . "$TOP/tests/real/lib/lib.sh"

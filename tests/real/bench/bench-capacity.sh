@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 900
+# tier: gate
 # The capacity benchmark and, in the long tier, the other small suites run at a small scale. No speed is required.
 . "$TOP/tests/real/lib/lib.sh"
 # The suites use bench/populate, bench/inflate, bench/kvload and bench/fsops.

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # needs: nothing
 # limit: 200
+# tier: gate
 # A leader that is stopped hands over, and one that is killed is noticed by its broken connections: with an election
 # timeout of 10 s the next one leads at once, or as soon as the dead one's word binds nobody any more (half of it). With
 # --no-lease-reads a leader answers no read by itself.

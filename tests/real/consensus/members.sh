@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: gate
 # Members change while writes run: a fourth is added and promoted, a dead one replaced, the leader removed; an emptied
 # disk is refilled and votes again; what would lose quorum or makes no sense is refused, with the reason.
 . "$TOP/tests/real/lib/lib.sh"

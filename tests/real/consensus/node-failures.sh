@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 900
 # writeback: long
+# tier: gate
 # Nodes are killed and frozen while files are copied and read. No program sees an error, and every copy is exact.
 . "$TOP/tests/real/lib/lib.sh"
 up

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# tier: gate
 # One of two storage machines loses its store, and the data so far fits on its system disk. Writes continue beyond that,
 # no snapshot is deleted, and the second copies come back with the store.
 # shellcheck source=tests/real/lib/copies.sh

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 900
 # writeback: yes
+# tier: gate
 # All processes are killed at a random moment during writes, repeatedly: what was fsynced, or answered to `kv put`, is there.
 . "$TOP/tests/real/lib/lib.sh"
 up

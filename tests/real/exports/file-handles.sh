@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # The handles of files and directories, also of those in snapshots, are valid on a mount that has never seen them.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # needs: fuse
 # limit: 300
+# tier: gate
 # A mount starts, survives a crash and upgrades without libfuse's custom I/O. One that cannot start says why, and leaves
 # nothing on the mount point.
 # shellcheck source=tests/real/lib/lib.sh

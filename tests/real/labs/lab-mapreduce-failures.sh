@@ -2,6 +2,7 @@
 # needs: nothing
 # limit: 900
 # show: yes
+# tier: gate
 # The lab's MapReduce titles in which workers fail.
 # shellcheck source=tests/real/lib/lab-mapreduce.sh
 . "$TOP/tests/real/lib/lab-mapreduce.sh"

@@ -2,6 +2,7 @@
 # needs: nothing
 # limit: 900
 # show: yes
+# tier: gate
 # The lab's MapReduce titles with a master and two workers that do not fail.
 # shellcheck source=tests/real/lib/lab-mapreduce.sh
 . "$TOP/tests/real/lib/lab-mapreduce.sh"

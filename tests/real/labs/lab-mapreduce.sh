@@ -2,6 +2,7 @@
 # needs: nothing
 # limit: 900
 # show: yes
+# tier: gate
 # The lab's sequential MapReduce titles, its file formats, and its applications wc and ii.
 # shellcheck source=tests/real/lib/lab-mapreduce.sh
 . "$TOP/tests/real/lib/lab-mapreduce.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # needs: nothing
 # limit: 300
+# tier: gate
 # `quorumfs sim` runs, tells the same story twice for one seed, prints what the labs print, and refuses nonsense.
 . "$TOP/tests/real/lib/lib.sh"
 

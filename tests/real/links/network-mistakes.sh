@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 240
+# tier: gate
 # Common network mistakes either work or produce a message that names them.
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 400
 # writeback: long
+# tier: gate
 # flock, POSIX and OFD locks on one mount and across two, and the locks command.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

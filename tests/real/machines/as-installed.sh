@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 400
 # writeback: yes
+# tier: gate
 # The sharing tests, `quorumfs verify` and a word count run on three machines as `init` and `join` make them, with TLS
 # and scheduled snapshots. The schedule is faster than that of `init`, so that snapshots come and go during the tests.
 # shellcheck source=tests/real/lib/cluster.sh

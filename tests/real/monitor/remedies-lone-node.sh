@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# tier: gate
 # The remedies for space, scrubs, lost data and certificates work as printed, and never rely on other members.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"

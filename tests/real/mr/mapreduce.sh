@@ -2,6 +2,7 @@
 # needs: fuse
 # limit: 900
 # writeback: long
+# tier: gate
 # Word count and inverted index over 16 documents, through the mount, with workers killed on the way and the leader, too.
 . "$TOP/tests/real/lib/lib.sh"
 text=$WORK/text; "$TOP/tests/real/lib/corpus.py" "$text"

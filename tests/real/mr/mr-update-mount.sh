@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # writeback: yes
+# tier: gate
 # `mr each --update` works from any mount, excludes an update on another one, and needs few log entries for a new file.
 . "$TOP/tests/real/lib/lib.sh"
 cd "$WORK"

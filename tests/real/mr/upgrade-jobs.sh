@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # --resume finishes the jobs of each earlier release, and reuses their results.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 400
 # writeback: yes
+# tier: gate
 # Programs keep running when the mount process is killed, and ending a mount stays easy.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"

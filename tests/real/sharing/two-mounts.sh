@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # needs: fuse
 # limit: 300
-# writeback: yes
+# writeback: gate
 # inotify: yes
 # tier: quick
 # Two mounts of one cluster: what a command finished on one, the next command sees on the other, with no sleep.

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
+# tier: gate
 # A planned switch to a site that nobody can dial, a switch back, and a failback after a forced promotion.
 # shellcheck source=tests/real/lib/sites.sh
 . "$TOP/tests/real/lib/sites.sh"

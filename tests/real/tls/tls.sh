@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 240
+# tier: gate
 # Turns TLS on for a cluster that holds data, then checks roles, revocation and reloading.
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: gate
 # The bands, stores, witness and machine rows that release 0.4.0 wrote are taken over, with the same number of copies.
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"

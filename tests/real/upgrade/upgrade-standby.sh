@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 400
+# tier: gate
 # A pairing that release 0.6.0 wrote finishes its transfer, and continues without a new token or a comparison. With
 # UPGRADED_FIRST, the other machine runs 0.6.0 for a while.
 # shellcheck source=tests/real/lib/pairs.sh

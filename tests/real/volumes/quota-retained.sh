@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tier: gate
 # A user who rewrites a file on a filling cluster is named and stopped, and another user's deleted file stays.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/admin.sh"

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # The provisioner takes over the claims that 0.6.0 has written, and the leader merges a file of 0.6.0 across its tiny holes.
 # shellcheck source=tests/real/lib/claims.sh
 . "$TOP/tests/real/lib/claims.sh"

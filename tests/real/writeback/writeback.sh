@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 240
+# tier: gate
 # What -o writeback promises: which calls wait for the commit, and that losses and full disks are reported.
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/cache.sh"

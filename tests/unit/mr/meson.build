@@ -1,7 +1,7 @@
-mr_slow = ['sched', 'stream', 'job', 'resume', 'chain', 'syscalls']
+mr_tiers = {'sched': 'slow', 'stream': 'slow', 'job': 'full', 'resume': 'full', 'chain': 'full', 'syscalls': 'full'}
 foreach name : ['format', 'lab', 'sched', 'split', 'table', 'sort', 'shuffle', 'collect', 'stream', 'program', 'taskmsg', 'output', 'words', 'text', 'pattern', 'job', 'journal', 'manifest', 'resume', 'chain', 'syscalls']
   test('mr-' + name, executable('test_mr_' + name, 'test_mr_' + name + '.c', dependencies: [mr_dep, cmocka]),
-    suite: [name == 'sched' ? 'optimized' : 'unit'] + (name in mr_slow ? ['slow'] : []), timeout: 300,
+    suite: [name == 'sched' ? 'optimized' : 'unit'] + mr_tiers.get(name, []), timeout: 300,
     env: ['QFS_SOURCE=' + meson.project_source_root()])
 endforeach
 fake = ['fake_io.c', meson.project_source_root() / 'tests' / 'unit' / 'kv' / 'fake.c']
