@@ -1,0 +1,40 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - name: Full suite
+            command: scripts/test --full
+          - name: New seeds
+            command: scripts/setup --basic-tests && scripts/build && scripts/seeds --minutes 20
+    runs-on: ubuntu-latest
+    timeout-minutes: 150
+    container:
+      image: debian:12
+      # The tests mount filesystems, create namespaces, and need an init process that reaps their daemons.
+      options: --privileged --init --volume /var/tmp
+    steps:
+      - name: Install Git
+        run: |
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # The upgrade tests build earlier releases.
+          persist-credentials: false
+      - name: Test
+        run: |
+          chown -R root: .
+          ${{ matrix.command }}
