@@ -66,6 +66,7 @@ COVERAGE = {
 }
 SHARED = "base", "cli", "admin/client", "util"
 HELPER_FOLDERS = "lib", "old"
+LOADS_MODULE = "(^from |^import |(-m unittest|run_python) .*)"
 VARIANT = "(-writeback|-inotify)?$"
 ALWAYS = r"\w+/(tidy|manual|gate-rules|mutants-apply)$|lint$"
 
@@ -106,8 +107,8 @@ def texts_of_real_tests():
 
 
 def uses(text, path):
-    """Whether a file of the real tests names another file, or imports it."""
-    imports = path.suffix == ".py" and re.search(rf"^(from|import) {path.stem}\b", text, re.M)
+    """Whether a file of the real tests names another file, or loads it as a Python module."""
+    imports = path.suffix == ".py" and re.search(rf"{LOADS_MODULE}\b{path.stem}\b", text, re.M)
     return bool(imports) or f"{path.parent.name}/{path.name}" in text
 
 

@@ -47,6 +47,7 @@ class Selection(unittest.TestCase):
         self.assertEqual(selected("tests/real/lib/net.sh"), {"real/mr-ssh"})
         self.assertTrue(changed.Changes(["tests/real/lib/cluster.sh"]).concern("real/upgrade-0.6.0", "gate"))
         self.assertTrue(changed.Changes(["tests/real/lib/deadlines.py"]).concern("real/mr-sums", "full"))
+        self.assertTrue(changed.Changes(["tests/real/restart/served.py"]).concern("real/inotify", "gate"))
 
     def test_each_folder_of_the_product_has_a_row(self):
         folders = {path.parent.relative_to(TOP) for pattern in ("*/*.c", "admin/*/*.c")
