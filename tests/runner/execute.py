@@ -86,7 +86,7 @@ def spawn(test):
     reader, writer = os.pipe()
     with open(test.log, "ab") as log, open(reader) as verdict:
         log.truncate(0)
-        command = [sys.executable, "-IS", MEASURE, str(writer), str(deadline(test.limit)), *test.command]
+        command = [sys.executable, "-ES", MEASURE, str(writer), str(deadline(test.limit)), *test.command]
         code = subprocess.call(command, cwd=test.cwd, env=env, stdout=log, stderr=subprocess.STDOUT,
                                stdin=subprocess.DEVNULL, pass_fds=[writer], start_new_session=True)
         os.close(writer)

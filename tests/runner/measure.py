@@ -14,14 +14,11 @@ import subprocess
 import sys
 import time
 
+from processes import kill
+
 PR_SET_CHILD_SUBREAPER = 36
 EXPLAIN_SECONDS = 60    # how long a late test may take to print its state
 ORPHAN_SECONDS = 0.3    # how long to wait for the daemons that the test killed last
-
-
-def send(pid, number):
-    with contextlib.suppress(ProcessLookupError):
-        os.kill(pid, number)
 
 
 def reap_until(deadline, pid=None):
@@ -51,9 +48,9 @@ def run(command, limit, late_file):
         outcome = f"time limit of {limit} s"
         # Only the shell of a case gets the signal, so that its trap can still ask the nodes for their status.
         open(late_file, "w").close()
-        send(child.pid, signal.SIGTERM)
+        kill(child.pid, signal.SIGTERM)
         reap_until(time.monotonic() + EXPLAIN_SECONDS, child.pid)
-        send(-child.pid, signal.SIGKILL)
+        kill(-child.pid)
         os.remove(late_file)
     reap_until(time.monotonic() + ORPHAN_SECONDS)
     return outcome
