@@ -4,8 +4,7 @@
 # On a cluster made by `init`: deleted space returns at once, and history stays within reach after renames and restores.
 # shellcheck source=tests/real/lib/net.sh
 . "$TOP/tests/real/lib/net.sh"
-stop_all() { for dir in tenant founder; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
-teardown() { stop_all; }
+teardown() { for dir in tenant founder; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
 q init --dir founder --address "$(addr 1)" >/dev/null
 admin() { q "$@" -C founder; }
 top=$WORK/founder/mnt

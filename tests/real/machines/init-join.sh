@@ -14,8 +14,7 @@ interrupt() {
     wait $! || true
     refute grep -q "^stage done" "$1/machine"
 }
-stop_all() { for dir in a b c reader other; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
-teardown() { stop_all; }
+teardown() { for dir in a b c reader other; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
 
 say "init refuses mistakes, and continues after an interruption"
 mkdir -p full/data

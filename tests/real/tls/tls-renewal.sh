@@ -11,8 +11,7 @@ aged() {
 expiry() { date +%s -d "$(q cert show "$1" | sed 's/.*expires //')"; }
 is_fresh() { [ "$(expiry "$1")" -gt $(($(date +%s) + 23 * 3600)) ]; }
 reported() { q status -C a --json | grep -E "\"$1\": $(expiry "$2")\b"; }
-stop_all() { for dir in client a; do q down --force --dir $dir || true; done; }
-teardown() { stop_all; }
+teardown() { for dir in client a; do q down --force --dir $dir || true; done; }
 
 q init --dir a --address "$(addr 1)" >/dev/null
 q join "$(q token create -C a --role admin)" --dir client

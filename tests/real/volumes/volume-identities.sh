@@ -95,8 +95,7 @@ expect 0 '^value$' cat "$M/key"
 umount "$M"
 
 say "a token confines a machine, and so does its renewed certificate"
-stop_all() { for dir in joined founder; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
-teardown() { stop_all; }
+teardown() { for dir in joined founder; do q down --force --dir $dir || true; done >/dev/null 2>&1; }
 unset QUORUMFS_IDENTITY
 q init --dir founder --address "$(addr 4)" >/dev/null
 expect 1 'not a volume' q token create -C founder --volume /team
