@@ -144,7 +144,7 @@ static bool ask(struct sim_nemesis *m, unsigned l, unsigned i, unsigned keep)
     if (change.what == NODE_CHANGE_REMOVE && voters_of(ms) <= keep) return false;
     if (!affordable(m, ms, &change)) return false;
     if (change.what == NODE_CHANGE_REMOVE && m->drains && !has_drained(m, &c->servers[l], i + 1)) return false;
-    if (change.what == NODE_CHANGE_REMOVE && c->opt.placement.copies && !leader_permits_removal(&c->servers[l], i + 1)) return false;
+    if (change.what == NODE_CHANGE_REMOVE && c->opt.copies && !leader_permits_removal(&c->servers[l], i + 1)) return false;
     memcpy(change.addr, c->servers[i].addr, sizeof c->servers[i].addr);
     static const char *const verbs[] = {"", "added", "promoted", "removed"};
     bool taken = node_change(c->servers[l].node, &change, &why) > 0;

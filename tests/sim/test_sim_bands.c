@@ -13,6 +13,7 @@
 #include "raft/node/node_priv.h"
 #include "sim/assigner.h"
 #include "sim/check_bands.h"
+#include "sim/nemesis_priv.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
 
@@ -564,6 +565,50 @@ static void churn(uint64_t seed)
     sim_swarm_run(&w, &churned);
 }
 
+/* Leaves a band's only copy on server 3, which is cut off while the band waits to move to the others. */
+static uint64_t strand_band(void)
+{
+    uint64_t band = new_band('v', "3");
+    sim_isolate(cluster, 2, true);
+    reassign(band, "123");
+    sim_sleep(cluster, 1000);
+    assert_int_equal(stored_bytes(1, band) + stored_bytes(2, band), 0);
+    assert_int_equal(stored_bytes(3, band), BAND_BYTES);
+    assert_int_equal(row(band).excused.n, 0);
+    return band;
+}
+
+/* Such a removal needs --force, which gives up the data. That is beyond the budget of faults. */
+static void nemesis_spares_a_last_copy(uint64_t seed)
+{
+    struct buf why = {0};
+    start(seed, "the nemesis spares a last copy", 3);
+    strand_band();
+    assert_int_equal(kv__place_may_remove(leader()->place, 3, false, &why), -EBUSY);
+    struct sim_nemesis *nemesis = sim_nemesis_new(cluster, NULL, 0, 0);
+    assert_false(sim__change_members(nemesis, 2));
+    sim_nemesis_free(nemesis);
+    buf_free(&why);
+    sim_cluster_free(cluster);
+}
+
+/* The holders are right to report the data as lost, and fetch it when its disk returns. */
+static void forced_removal_loses_a_last_copy_until_it_returns(uint64_t seed)
+{
+    start(seed, "a forced removal loses a last copy until it returns", 3);
+    uint64_t band = strand_band();
+    cluster->opt.loses_bands = true;
+    AWAIT(change_members(NODE_CHANGE_REMOVE, 3) > 0);
+    AWAIT(row(band).excused.n == 2);
+    assert_int_equal(stored_bytes(1, band) + stored_bytes(2, band), 0);
+    expect(get("v0"), -EIO);
+    sim_heal(cluster->net);
+    AWAIT(change_members(NODE_CHANGE_ADD, 3) > 0);
+    AWAIT(stored_bytes(1, band) == BAND_BYTES && stored_bytes(2, band) == BAND_BYTES);
+    read_values('v');
+    sim_cluster_free(cluster);
+}
+
 static void test_members_come_and_go(void **state)
 {
     sim_seeds(SIM_FEATURE_SEEDS + 3, 1, churn);
@@ -585,6 +630,8 @@ static void test_members_come_and_go(void **state)
     X(rotten_holder_retracts)                                                                                          \
     X(fewest_copies_come_first)                                                                                        \
     X(new_member_needs_no_band)                                                                                        \
+    X(nemesis_spares_a_last_copy)                                                                                      \
+    X(forced_removal_loses_a_last_copy_until_it_returns)                                                               \
     X(offered_space_is_writable)
 
 #define DEFINE(name)                                                                                                   \
