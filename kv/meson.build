@@ -25,6 +25,8 @@ kv_sources = files(
   'lock/table.c',
   'proto/copies.c',
   'proto/enroll.c',
+  'proto/entries.c',
+  'proto/entry_sessions.c',
   'proto/feed.c',
   'proto/lease.c',
   'proto/machine.c',

@@ -167,6 +167,12 @@ enum kv_events {
     /* See kv_txn_encode() and kv_txn_next(). The reply's OFF is an enum kv_txn_branch. */ \
     X(TXN, 52, CHANGE, 0_1, VARIES, CLIENT, SOMETIMES, KEYS, A_DATA, R_OFF | R_DATA) \
     \
+    /* -- Entries and their sessions (kv/proto/entries.h, entry_sessions.h). NAME is the key of a volume. -- */ \
+    X(ENTRY_READ, 54, QUERY, 0_8, READER, CLIENT, NEVER, NONE, A_NAME | A_FLAGS | A_DATA, R_OFF | R_DATA) \
+    X(ENTRY_CHANGE, 55, CHANGE, 0_8, WRITER, CLIENT, SOMETIMES, OWN, A_NAME | A_FLAGS | A_DATA, R_OFF | R_DATA) \
+    X(ENTRY_SESSION_READ, 56, QUERY, 0_8, READER, CLIENT, NEVER, NONE, A_NAME | A_MODE | A_DATA, R_OFF | R_DATA) \
+    X(ENTRY_SESSION_CHANGE, 57, CHANGE, 0_8, WRITER, CLIENT, SOMETIMES, OWN, A_NAME | A_MODE | A_DATA, R_DATA) \
+    \
     /* -- Sessions. -- */ \
     /* NAME describes the client, FLAGS is 1 for a mount, LEN is the timeout in ms, and OFF2 is a nonce. */ \
     X(SESSION_OPEN, 60, CHANGE, 0_1, READER, CLIENT, NEVER, NONE, A_NAME | A_FLAGS | A_LEN | A_OFF2, R_OFF) \

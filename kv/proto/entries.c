@@ -1,0 +1,169 @@
+/* entries.c - the wire form of entries.
+ *
+ * A step is u8 verb and text16 key, followed by those of these fields that its verb uses: u64 index, the session,
+ * text16 cursor, text16 separator, u64 flags, and bytes32 value.
+ *
+ * A reply is u64 index, u16 length of the cursor, the items, and the cursor. An entry is u8 step, text16 key and u8
+ * form. Unless the form is FORM_NAME, u64 create index, modify index, lock index and flags follow, then the session for
+ * FORM_HELD, and then bytes32 value. A failure is u8 step, u8 cause, i32 error and text16 key. */
+#include "kv/proto/entries.h"
+
+#include "kv/proto/entry_sessions.h"
+
+enum { FORM_NAME, FORM_FREE, FORM_HELD };
+enum { REPLY_HEAD = 10 };
+
+/* ---- requests ---- */
+
+static bool has_index(enum kv_verb verb)
+{
+    return verb == KV_VERB_CHECK_INDEX || verb == KV_VERB_CAS || verb == KV_VERB_DELETE_CAS;
+}
+
+static bool has_session(enum kv_verb verb)
+{
+    return verb == KV_VERB_CHECK_SESSION || verb == KV_VERB_LOCK || verb == KV_VERB_UNLOCK;
+}
+
+static bool has_cursor(enum kv_verb verb) { return verb == KV_VERB_GET_TREE || verb == KV_VERB_LIST; }
+
+static bool is_valid(const struct kv_entry_step *step)
+{
+    if (step->verb < KV_VERB_GET || step->verb > KV_VERB_DELETE_TREE) return false;
+    if (!kv_verb_takes_prefix(step->verb)) return !fs_entry_key_fault(step->key);
+    return step->key.n <= UINT16_MAX && step->separator.n <= UINT16_MAX && step->cursor.n <= UINT16_MAX;
+}
+
+static void put_step(struct buf *out, const struct kv_entry_step *step)
+{
+    put_u8(out, (uint8_t)step->verb);
+    put_slice16(out, step->key);
+    if (has_index(step->verb)) put_u64(out, step->index);
+    if (has_session(step->verb)) kv_uuid_put(out, step->session);
+    if (has_cursor(step->verb)) put_slice16(out, step->cursor);
+    if (step->verb == KV_VERB_LIST) put_slice16(out, step->separator);
+    if (!kv_verb_stores(step->verb)) return;
+    put_u64(out, step->flags);
+    put_slice32(out, step->value);
+}
+
+int kv_op_entries(struct slice volume, const struct kv_entry_step *steps, unsigned count, uint32_t flags,
+                  struct buf *data, struct kv_op *out)
+{
+    bool writes = false;
+    buf_clear(data);
+    if (count > KV_ENTRY_STEPS_MAX) return -E2BIG;
+    for (unsigned i = 0; i < count; i++) {
+        if (!is_valid(&steps[i])) return -EINVAL;
+        if (steps[i].value.n > KV_DATA_MAX) return -EFBIG;
+        put_step(data, &steps[i]);
+        if (data->n > KV_DATA_MAX) return -EFBIG;
+        writes |= kv_verb_writes(steps[i].verb);
+    }
+    *out = (struct kv_op){
+        .code = writes ? KV_ENTRY_CHANGE : KV_ENTRY_READ, .name = volume, .flags = flags, .data = buf_slice(data)};
+    return 0;
+}
+
+bool kv_entry_step_next(struct reader *in, struct kv_entry_step *out)
+{
+    if (in->bad || reader_left(in) == 0) return false;
+    *out = (struct kv_entry_step){.verb = (enum kv_verb)get_u8(in)};
+    out->key = get_slice16(in);
+    if (has_index(out->verb)) out->index = get_u64(in);
+    if (has_session(out->verb)) out->session = kv_uuid_get(in);
+    if (has_cursor(out->verb)) out->cursor = get_slice16(in);
+    if (out->verb == KV_VERB_LIST) out->separator = get_slice16(in);
+    if (kv_verb_stores(out->verb)) {
+        out->flags = get_u64(in);
+        out->value = get_slice32(in);
+    }
+    in->bad |= !is_valid(out);
+    return !in->bad;
+}
+
+/* ---- replies ---- */
+
+void kv_entries_reply_begin(struct buf *out)
+{
+    buf_clear(out);
+    memset(buf_extend(out, REPLY_HEAD), 0, REPLY_HEAD);
+}
+
+void kv_entries_reply_end(uint64_t index, struct slice cursor, struct buf *out)
+{
+    check(out->n >= REPLY_HEAD && cursor.n <= UINT16_MAX);
+    store_u64(out->p, index);
+    store_u16(out->p + 8, (uint16_t)cursor.n);
+    put_bytes(out, cursor);
+}
+
+int kv_entries_reply_decode(const struct kv_reply *reply, struct kv_entries_reply *out)
+{
+    struct reader in = reader_of(reply->data);
+    *out = (struct kv_entries_reply){.outcome = (enum kv_entries_outcome)reply->off, .index = get_u64(&in)};
+    size_t cursor = get_u16(&in);
+    if (in.bad || cursor > reader_left(&in) || reply->off < KV_ENTRIES_DONE || reply->off > KV_ENTRIES_FAILED)
+        return QE_FRAME;
+    out->items = reader_of(get_bytes(&in, reader_left(&in) - cursor));
+    out->cursor = get_bytes(&in, cursor);
+    return 0;
+}
+
+void kv_entry_encode(const struct kv_entry *entry, struct buf *out)
+{
+    bool held = kv_uuid_is_set(entry->session);
+    put_u8(out, (uint8_t)entry->step);
+    put_slice16(out, entry->key);
+    put_u8(out, !entry->create_index ? FORM_NAME : held ? FORM_HELD : FORM_FREE);
+    if (!entry->create_index) return;
+    put_u64(out, entry->create_index);
+    put_u64(out, entry->modify_index);
+    put_u64(out, entry->lock_index);
+    put_u64(out, entry->flags);
+    if (held) kv_uuid_put(out, entry->session);
+    put_u32(out, (uint32_t)entry->value.n);
+}
+
+bool kv_entry_next(struct reader *in, struct kv_entry *out)
+{
+    if (in->bad || reader_left(in) == 0) return false;
+    *out = (struct kv_entry){.step = get_u8(in)};
+    out->key = get_slice16(in);
+    unsigned form = get_u8(in);
+    in->bad |= form > FORM_HELD;
+    if (form == FORM_NAME) return !in->bad;
+    out->create_index = get_u64(in);
+    out->modify_index = get_u64(in);
+    out->lock_index = get_u64(in);
+    out->flags = get_u64(in);
+    if (form == FORM_HELD) out->session = kv_uuid_get(in);
+    out->value = get_slice32(in);
+    return !in->bad;
+}
+
+void kv_entry_failure_encode(const struct kv_entry_failure *failure, struct buf *out)
+{
+    put_u8(out, (uint8_t)failure->step);
+    put_u8(out, (uint8_t)failure->cause);
+    put_u32(out, (uint32_t)failure->err);
+    put_slice16(out, failure->key);
+}
+
+bool kv_entry_failure_next(struct reader *in, struct kv_entry_failure *out)
+{
+    if (in->bad || reader_left(in) == 0) return false;
+    out->step = get_u8(in);
+    out->cause = (enum kv_cause)get_u8(in);
+    out->err = (int32_t)get_u32(in);
+    out->key = get_slice16(in);
+    in->bad |= out->cause < KV_CAUSE_ABSENT || out->cause > KV_CAUSE_FILE_ERROR;
+    return !in->bad;
+}
+
+bool kv_entry_of_event(struct slice volume, const struct kv_event *event, struct slice *key)
+{
+    struct slice path = event->key;
+    if (path.n <= volume.n || memcmp(path.p, volume.p, volume.n) != 0 || path.p[volume.n] != '/') return false;
+    return fs_entry_key_of(slice_sub(path, volume.n + 1, path.n - volume.n - 1), key);
+}
