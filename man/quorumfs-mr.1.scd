@@ -16,7 +16,8 @@ quorumfs-mr - run MapReduce jobs on files
 
 A _PROGRAM_ is a shell command that reads and writes lines of the form "key TAB value", a shared
 object, or one of the built-in applications wc, ii, grep, sort and identity. The reducer can also be
-sum. Build a shared object against mr.h:
+sum, count, min, max or mean. For the last four, a program of that name in PATH or in a *--file* has precedence,
+unless you write the name as in *builtin:count*. Build a shared object against mr.h:
 
 ```
 cc -shared -fPIC $(pkg-config --cflags quorumfs) -o app.so app.c
@@ -70,8 +71,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	The mapper and the reducer.
 
 *--combine* _PROGRAM_
-	Reduce the output of each map task before the shuffle. The built-in combiners are sum, distinct and
-	none. With the reducer sum, the default is sum.
+	Reduce the output of each map task before the shuffle. The built-in combiners are sum, count, min, max,
+	mean, distinct and none. Each of the first five is the default with the reducer of its name.
 
 *--reducers* _N_
 	The number of output parts. The default is 1, and 0 runs a map-only job that keeps the input order.
@@ -167,7 +168,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Drop a worker that is silent for this long. The default is 10.
 
 *--skip-bad* _N_
-	Skip up to _N_ records on which the mapper fails, or whose value sum cannot read. A dangling link or a
+	Skip up to _N_ records on which the mapper fails, or whose value sum, min, max or mean cannot read. A dangling link or a
 	special file counts as one.
 
 *--stateful*

@@ -36,6 +36,33 @@ bool mr__decimal_parse(struct slice text, struct decimal *out)
     return digits > 0 && digits <= MR_DECIMAL_DIGITS_MAX;
 }
 
+/* Returns the digit at this position of the whole part followed by the fraction. Zeros follow them. */
+static int digit_at(const struct decimal *d, size_t at)
+{
+    if (at < d->whole.n) return d->whole.p[at] - '0';
+    return at - d->whole.n < d->fraction.n ? d->fraction.p[at - d->whole.n] - '0' : 0;
+}
+
+/* Returns -1, 0 or 1, and sets `first` to the position of the first digit that is not 0. */
+static int sign_of(const struct decimal *d, size_t *first)
+{
+    for (*first = 0; *first < d->whole.n + d->fraction.n; ++*first)
+        if (digit_at(d, *first)) return d->negative ? -1 : 1;
+    return 0;
+}
+
+int mr__decimal_compare(const struct decimal *a, const struct decimal *b)
+{
+    size_t a_first, b_first;
+    int sign = sign_of(a, &a_first), other_sign = sign_of(b, &b_first);
+    if (sign != other_sign || sign == 0) return sign - other_sign;
+    size_t a_digits = a->whole.n + a->fraction.n - a_first, b_digits = b->whole.n + b->fraction.n - b_first;
+    int64_t order = ((int64_t)a_digits - a->scale) - ((int64_t)b_digits - b->scale);
+    for (size_t i = 0; order == 0 && i < max_u64(a_digits, b_digits); i++)
+        order = digit_at(a, a_first + i) - digit_at(b, b_first + i);
+    return sign * ((order > 0) - (order < 0));
+}
+
 static bool append_digits(__int128 *units, struct slice digits)
 {
     for (size_t i = 0; i < digits.n; i++)
@@ -111,7 +138,12 @@ static void print_scaled(struct buf *out, struct slice units, size_t scale)
 
 void mr__decimal_complain(struct buf *why, struct slice key, struct slice value)
 {
-    buf_printf(why, "the key '%s' has a value that cannot be summed: '%s'; ", text_show(key).text,
+    mr__decimal_complain_as(why, "summed", key, value);
+}
+
+void mr__decimal_complain_as(struct buf *why, const char *verb, struct slice key, struct slice value)
+{
+    buf_printf(why, "the key '%s' has a value that cannot be %s: '%s'; ", text_show(key).text, verb,
                text_show(value).text);
     if (value.n == 0)
         buf_printf(why, "the mapper must print a key, a TAB and a number");
@@ -153,6 +185,19 @@ void mr__sum_add(struct decimal_sum *s, const struct decimal *d)
     shift_left(s, s->units, d->scale - s->scale);
     if (d->scale > s->scale) s->scale = d->scale;
     mpz_add(s->units, s->units, s->term);
+}
+
+void mr__sum_divide(struct decimal_sum *s, uint64_t divisor)
+{
+    int sign = mpz_sgn(s->units), added = MR_QUOTIENT_PLACES;
+    check(divisor > 0);
+    shift_left(s, s->units, added);
+    mpz_abs(s->units, s->units);
+    mpz_add_ui(s->units, s->units, divisor / 2);
+    mpz_tdiv_q_ui(s->units, s->units, divisor);
+    for (; added && mpz_divisible_ui_p(s->units, BASE); added--) mpz_divexact_ui(s->units, s->units, BASE);
+    if (sign < 0) mpz_neg(s->units, s->units);
+    s->scale += added;
 }
 
 void mr__sum_print(struct decimal_sum *s, struct buf *out)

@@ -18,6 +18,9 @@ struct decimal {
 /* Parses all of `text`, apart from white space around it. */
 bool mr__decimal_parse(struct slice text, struct decimal *out);
 
+/* Compares the values exactly. Returns a negative number, 0 or a positive number. */
+int mr__decimal_compare(const struct decimal *a, const struct decimal *b);
+
 #define MR_SHORT_LENGTH 9U /* Nine billion numbers of this length fit into 64 bits. */
 #define MR_SHORT_MAX    999999999
 
@@ -62,6 +65,8 @@ static inline bool mr__fixed_overflows_integer(const struct fixed_sum *sum)
 
 /* Appends the message for a value that mr__decimal_parse() refuses. */
 void mr__decimal_complain(struct buf *why, struct slice key, struct slice value);
+/* The same with another word than "summed". */
+void mr__decimal_complain_as(struct buf *why, const char *verb, struct slice key, struct slice value);
 
 /* A sum of any precision. It has as many decimal places as its most precise term. */
 struct decimal_sum {
@@ -72,6 +77,10 @@ struct decimal_sum {
 
 void mr__sum_init(struct decimal_sum *s);
 void mr__sum_add(struct decimal_sum *s, const struct decimal *d);
+/* The quotient keeps the decimal places of the sum, and gets up to MR_QUOTIENT_PLACES more where it needs them. Halves
+ * are rounded away from zero. */
+#define MR_QUOTIENT_PLACES 16
+void mr__sum_divide(struct decimal_sum *s, uint64_t divisor);
 void mr__sum_print(struct decimal_sum *s, struct buf *out);
 void mr__sum_free(struct decimal_sum *s);
 

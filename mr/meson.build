@@ -9,6 +9,7 @@ mr_sources = files(
   'apps/pattern.c',
   'apps/plain.c',
   'apps/sort.c',
+  'apps/summary.c',
   'boundary.c',
   'coordinator/chain.c',
   'coordinator/children.c',

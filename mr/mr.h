@@ -108,8 +108,9 @@ extern const struct mr_app mr_application;
 #define MR_EXIT_USAGE  2
 
 /* Zero and NULL stand for the default everywhere. Programs (`map`, `combine`, `reduce`) are: the name of a shipped
- * application (wc, ii, grep, sort; identity; combine also: sum, distinct, none; reduce also: sum), a path that ends in
- * ".so", or a command line for the shell. The strings are borrowed. */
+ * application (wc, ii, grep, sort; identity; combine also: sum, distinct, none; reduce also: sum; both also: count,
+ * min, max, mean, unless PATH has such a program), a path that ends in ".so", or a command line for the shell.
+ * The strings are borrowed. */
 struct mr_options {
     const char *const *inputs;         /* files, globs, directories */
     size_t inputs_n;

@@ -252,8 +252,8 @@ static const char usage[] =
     "@run coordinator task\n"
     "A PROGRAM is a quoted shell command\n"
     "that reads stdin and prints \"key TAB value\" lines, a shared object (LIB.so), or a built-in application:\n"
-    "wc, ii (inverted index), grep, sort or identity. --reduce also takes sum and none, and --combine takes\n"
-    "sum, distinct and none. --then starts another job on the output of the previous one.\n";
+    "wc, ii (inverted index), grep, sort or identity. --reduce and --combine also take sum, count, min, max,\n"
+    "mean and none, and --combine takes distinct. --then starts another job on the output of the previous one.\n";
 
 /* ---- advice ---- */
 

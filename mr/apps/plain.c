@@ -79,8 +79,8 @@ static bool lacks_summand(struct mr_ctx *c, struct slice key, bool has_value)
 {
     const struct format *f = mr__context_task(c)->format;
     if (has_value || !f->sums || text_trim(key).n == 0) return false;
-    c->fail(c, "%s: the record '%s' has no value to sum after its key; check --field-separator, --key-fields and --columns",
-            mr__context_task(c)->path, text_show(key).text);
+    c->fail(c, "%s: the record '%s' has no value %safter its key; check --field-separator, --key-fields and --columns",
+            mr__context_task(c)->path, text_show(key).text, f->table.summary ? "" : "to sum ");
     return true;
 }
 
@@ -127,6 +127,8 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
 
     if (r->key.p) {
         c->emit(c, r->key, r->text);
+    } else if (line.n == 0 && f->table.summary == MR_SUMMARY_COUNT && !f->table.columns) {
+        return 0; /* a blank line */
     } else if (f->order.map_only && f->output != MR_OUT_PAIRS) {
         c->emit(c, r->text, (struct mr_bytes){"", 0});
     } else if (f->input == MR_IN_CSV && f->key_fields > 1) {

@@ -52,10 +52,19 @@ static bool sums_values(const struct job *j)
     return strcmp(j->combine && strcmp(j->combine, "distinct") != 0 ? j->combine : j->reduce, "sum") == 0;
 }
 
+/* Values for count become ones, which distinct must not see. */
+static enum mr_summary summary_of(const struct job *j)
+{
+    enum mr_summary summary = mr__program_summary(j->reduce);
+    if (!j->combine || (strcmp(j->combine, "distinct") == 0 && summary != MR_SUMMARY_COUNT)) return summary;
+    return mr__program_summary(j->combine);
+}
+
 static void apply_input(struct job *j, const struct mr_settings *s)
 {
     struct format *f = &j->format;
-    f->sums = sums_values(j);
+    f->table.summary = summary_of(j);
+    f->sums = sums_values(j) || f->table.summary > MR_SUMMARY_COUNT;
     f->stateful = s->stateful;
     f->grace_ms = s->grace_ms;
     f->pipefail = s->pipefail;
@@ -327,6 +336,7 @@ void mr__extras_decode(struct reader *r, struct job *j)
     struct format *f = &j->format;
     f->extended = true;
     f->window = j->memory;
+    f->table.summary = summary_of(j);
     j->maps = get_u32(r);
     j->force = get_at_most(r, 1);
     f->text.normalize = get_at_most(r, 1);

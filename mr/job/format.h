@@ -26,12 +26,23 @@ struct order_format {
     bool removes_keys;                 /* the reducer gets lines without the mapper's internal keys (task/unkey.h) */
 };
 
+/* The built-in program other than sum that gets the mapper's values, as the combiner or else as the reducer. */
+enum mr_summary { MR_SUMMARY_NONE, MR_SUMMARY_COUNT, MR_SUMMARY_MIN, MR_SUMMARY_MAX, MR_SUMMARY_MEAN };
+
+/* Completes "the value cannot be". */
+static inline const char *mr__summary_verb(enum mr_summary summary)
+{
+    if (summary == MR_SUMMARY_MIN || summary == MR_SUMMARY_MAX) return "compared";
+    return summary == MR_SUMMARY_MEAN ? "averaged" : "summed";
+}
+
 /* header.h fills in what depends on the header of the input. */
 struct table_format {
     uint8_t escape;                    /* --csv-escape */
     char *columns;                     /* --columns; NULL: all */
     char *key_texts[MR_SORT_KEYS_MAX]; /* the sort keys that may name columns */
     bool copies_header;                /* --output-header without a text */
+    enum mr_summary summary;           /* It follows from the programs, and is not stored. */
     char *source;                      /* the first file that has a header; NULL: none */
     struct buf header;                 /* of that file, without its line end */
     struct buf output_header;          /* empty: none */
@@ -72,7 +83,7 @@ struct format {
 
     /* A job that release 0.2.0 or earlier started has none of the following, and keeps the rules of its release. */
     bool tagged;
-    bool sums;                         /* the mapper's values go to the application sum */
+    bool sums;                         /* the mapper's values go to sum, min, max or mean */
     bool stateful;                     /* --stateful */
     uint32_t grace_ms;                 /* --grace; 0: the default */
     bool pipefail;                     /* --pipefail */

@@ -139,6 +139,8 @@ static void put_pair(void *arg, struct slice key, struct slice value)
     put_bytes(arg, value);
 }
 
+static void put_count(void *arg, struct slice key, struct slice value) { put_pair(arg, key, slice_str("count")); }
+
 static void ignore_progress(void *arg, uint64_t bytes) {}
 
 /* The mapper identity divides the header as it does the records. */
@@ -153,7 +155,7 @@ static int make_output_header(struct job *j, struct slice header, struct buf *wh
         return 0;
     }
     mr__context_init(&x, &c, why);
-    x.pair = put_pair;
+    x.pair = mr__program_summary(j->reduce) == MR_SUMMARY_COUNT ? put_count : put_pair;
     x.arg = &f->table.output_header;
     int rc =
         mr__context_result(&x, mr__app_identity.map(&x.pub, &(struct mr_record){.text = mr__bytes(header)}), "map");

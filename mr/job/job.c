@@ -19,11 +19,11 @@
 #define WORKER_TIMEOUT_DEFAULT 10u
 
 /* A combiner runs by default only where the application says that it may, and reduces what it mapped. The
- * reducer sum is exact in any order, so it combines after every mapper. */
+ * reducers sum, count, min, max and mean are exact in any order, so they combine after every mapper. */
 static char *choose_combine(const struct mr_options *o, const struct program *map)
 {
     if (o->combine) return strcmp(o->combine, "none") == 0 ? NULL : mr__program_absolute(o->combine);
-    if (strcmp(o->reduce, "sum") == 0) return str_printf("sum");
+    if (strcmp(o->reduce, "sum") == 0 || mr__program_summary(o->reduce)) return str_printf("%s", o->reduce);
     if (!map->app || strcmp(o->map, o->reduce) != 0) return NULL;
     return map->app->combine || map->app->fold != MR_FOLD_NONE ? mr__program_absolute(o->map) : NULL;
 }
@@ -120,7 +120,7 @@ static int try_params(const struct job *j, const struct program *p, struct buf *
     return rc == 0 && p->app->end ? mr__context_result(&x, p->app->end(&x.pub), "end") : rc;
 }
 
-int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct job *out, struct buf *why)
+static int make_resolved(const struct mr_options *o, const struct mr_settings *s, struct job *out, struct buf *why)
 {
     struct programs p;
     struct program map = {0};
@@ -162,6 +162,16 @@ int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct
     mr__programs_close(&p);
     if (rc < 0) mr__job_free(out);
     return rc;
+}
+
+int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct job *out, struct buf *why)
+{
+    struct mr_options resolved = *o;
+    const char *const *files = s ? s->files : NULL;
+    size_t files_n = s ? s->files_n : 0;
+    resolved.combine = mr__program_resolve(o->combine, files, files_n);
+    resolved.reduce = mr__program_resolve(o->reduce, files, files_n);
+    return make_resolved(&resolved, s, out, why);
 }
 
 void mr__job_free(struct job *j)

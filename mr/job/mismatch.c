@@ -33,7 +33,8 @@ static const char *check_combiner(const struct job *j)
 {
     if (is_one_of(j->combine, "distinct") && is_one_of(j->reduce, "sort") && mr__format_param(&j->format, "unique"))
         return NULL;
-    if (is_one_of(j->combine, "distinct") && is_one_of(j->reduce, "identity sort sum wc"))
+    if (is_one_of(j->combine, "distinct") &&
+        is_one_of(j->reduce, "identity sort sum wc " MR_BUILT_IN "count " MR_BUILT_IN "mean"))
         return "--combine distinct removes repeats only within a map task, so the result depends on the splits; use "
                "--reduce sort --set unique=1";
     if (is_one_of(j->combine, "sum") && is_one_of(j->reduce, "identity sort"))
@@ -68,7 +69,7 @@ static const char *check_output_format(const struct job *j)
     if (!mr__program_is_built_in(f->order.map_only ? j->map : j->reduce)) return NULL;
     if (f->output == MR_OUT_RAW && has_lines)
         return "--output-format raw joins the lines of a built-in program without separators; omit it to keep them";
-    if (!binary || !copies || is_one_of(j->reduce, "sum")) return NULL;
+    if (!binary || !copies || is_one_of(j->reduce, "sum") || mr__program_summary(j->reduce)) return NULL;
     if (f->output == MR_OUT_LINES)
         return "a newline is added after each record; use --output-format raw to keep the bytes as they are";
     if (f->output == MR_OUT_RAW && !f->order.by_mapper && !f->order.map_only)

@@ -22,13 +22,18 @@ static const struct {
     const char *name;
     const struct mr_app *app;
     const char *params;
+    enum mr_summary summary;
 } shipped[] = {
-    {"wc", &mr__app_wc, ""},
-    {"ii", &mr__app_ii, ""},
-    {"grep", &mr__app_grep, "pattern ignore-case invert"},
-    {"sort", &mr__app_sort, "key key-bytes numeric reverse unique"},
-    {"sum", &mr__app_sum, ""},
-    {"identity", &mr__app_identity, ""},
+    {"wc", &mr__app_wc, "", MR_SUMMARY_NONE},
+    {"ii", &mr__app_ii, "", MR_SUMMARY_NONE},
+    {"grep", &mr__app_grep, "pattern ignore-case invert", MR_SUMMARY_NONE},
+    {"sort", &mr__app_sort, "key key-bytes numeric reverse unique", MR_SUMMARY_NONE},
+    {"sum", &mr__app_sum, "", MR_SUMMARY_NONE},
+    {"identity", &mr__app_identity, "", MR_SUMMARY_NONE},
+    {MR_BUILT_IN "count", &mr__app_count, "", MR_SUMMARY_COUNT},
+    {MR_BUILT_IN "min", &mr__app_min, "", MR_SUMMARY_MIN},
+    {MR_BUILT_IN "max", &mr__app_max, "", MR_SUMMARY_MAX},
+    {MR_BUILT_IN "mean", &mr__app_mean, "", MR_SUMMARY_MEAN},
 };
 
 bool mr__program_is_built_in(const char *text)
@@ -105,11 +110,29 @@ static bool in_path(const char *name)
     for (const char *p = path ? path : "/usr/bin:/bin"; !found && *p;) {
         size_t n = strcspn(p, ":");
         char *full = str_printf("%.*s/%s", (int)n, p, name);
-        found = access(full, X_OK) == 0;
+        struct stat st;
+        found = access(full, X_OK) == 0 && stat(full, &st) == 0 && !S_ISDIR(st.st_mode);
         free(full);
         p += n + (p[n] == ':');
     }
     return found;
+}
+
+const char *mr__program_resolve(const char *text, const char *const *files, size_t files_n)
+{
+    for (size_t i = 0; text && i < files_n; i++)
+        if (strcmp(basename(files[i]), text) == 0) return text;
+    for (size_t i = 0; text && i < sizeof shipped / sizeof *shipped; i++)
+        if (shipped[i].summary && strcmp(text, shipped[i].name + strlen(MR_BUILT_IN)) == 0 && !in_path(text))
+            return shipped[i].name;
+    return text;
+}
+
+enum mr_summary mr__program_summary(const char *text)
+{
+    for (size_t i = 0; text && i < sizeof shipped / sizeof *shipped; i++)
+        if (strcmp(text, shipped[i].name) == 0) return shipped[i].summary;
+    return MR_SUMMARY_NONE;
 }
 
 /* Words that the shell itself knows how to run. */

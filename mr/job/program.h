@@ -23,6 +23,16 @@ int mr__program_open(const char *text, enum program_role role, struct program *o
 void mr__program_close(struct program *p);
 bool mr__program_is_built_in(const char *text);
 bool mr__program_is_shared_object(const char *text);
+
+/* The name of a built-in program that is newer than release 0.7.0 may be that of a user's command. A job therefore
+ * stores it with this prefix, so that every worker runs the same program whatever its PATH. */
+#define MR_BUILT_IN "builtin:"
+/* Returns the prefixed name of the built-in program that `text` stands for. Returns `text` itself, which may be NULL,
+ * if it is no such name, or if PATH or the --file options `files` have a program of that name. */
+const char *mr__program_resolve(const char *text, const char *const *files, size_t files_n);
+/* `text` may be NULL. */
+enum mr_summary mr__program_summary(const char *text);
+
 /* The parameters (--set) that a shipped program knows, with blanks between them; NULL: it is none of ours, which may know
  * any. */
 const char *mr__program_params(const struct program *p);

@@ -114,6 +114,17 @@ static const char *check_internal_keys(const struct job *j)
            "sort --then --map identity --reduce sum";
 }
 
+/* A built-in reducer would take the results of another built-in combiner for the mapper's values. */
+static const char *check_summary(const struct job *j)
+{
+    enum mr_summary combine = mr__program_summary(j->combine), reduce = mr__program_summary(j->reduce);
+    if (combine == reduce || !j->combine) return NULL;
+    if (combine == MR_SUMMARY_COUNT && strcmp(j->reduce, "sum") == 0) return NULL;
+    if (!combine && strcmp(j->combine, "sum") != 0) return NULL;
+    if (combine != MR_SUMMARY_MEAN && !mr__program_is_built_in(j->reduce)) return NULL;
+    return "this combiner does not suit the reducer, so the result would depend on the splits; omit --combine";
+}
+
 static const char *check_order(const struct format *f, const struct programs *p)
 {
     const struct mr_app *reduce = p->reduce.app;
@@ -140,6 +151,7 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
     if (!problem) problem = check_table(j, p);
     if (!problem) problem = f->order.map_only ? check_map_only(j, o) : check_order(f, p);
     if (!problem) problem = check_internal_keys(j);
+    if (!problem) problem = check_summary(j);
     if (!problem) problem = check_fields(f, o, p);
     if (!problem && f->backup_attempts && o->attempts == 1) problem = "--backup-attempts needs --attempts 2 or more";
     if (!problem) return 0;

@@ -41,6 +41,11 @@ static struct slice summand(struct slice key, struct slice value)
     return text_trim(value).n || text_trim(key).n == 0 ? value : slice_str("0");
 }
 
+/* An empty cell is left out of a minimum, maximum or mean. */
+static bool is_left_out(const struct format *f, struct slice value) { return f->table.summary && text_trim(value).n == 0; }
+
+static bool counts(const struct format *f) { return f->table.summary == MR_SUMMARY_COUNT; }
+
 /* The mapper's values are checked because only a map task knows their origin, and only it can skip a record. */
 static bool is_summable(struct slice key, struct slice value)
 {
@@ -122,7 +127,7 @@ static void refuse_summand(struct mapping *m, struct slice key, struct slice val
     else
         buf_printf(&text, "%s", c->path);
     buf_printf(&text, ": ");
-    mr__decimal_complain(&text, key, value);
+    mr__decimal_complain_as(&text, mr__summary_verb(c->format->table.summary), key, value);
     bool quoted = mr__reads_lines(c->format) && mr__starts_with(value, slice_str("\""));
     const char *advice = quoted ? "; --input-format csv removes the quotes" : c->skip ? "" : SKIP_ADVICE;
     m->x.pub.fail(&m->x.pub, "%s%s", (const char *)text.p, advice);
@@ -133,7 +138,7 @@ static void emit_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes 
 {
     struct mapping *m = container_of(c, struct mapping, x.pub);
     struct slice name = slice_of(key.p, key.n), number = slice_of(value.p, value.n);
-    if (is_plain_number(number) || is_summable(name, number = summand(name, number)))
+    if (is_plain_number(number) || is_left_out(m->x.c->format, number) || is_summable(name, number = summand(name, number)))
         mr__collect_pair(m->x.arg, name, number);
     else
         refuse_summand(m, name, number);
@@ -145,19 +150,22 @@ static void emit_number(struct mr_ctx *c, struct mr_bytes key, int64_t n)
     mr__collect_number(x->arg, slice_of(key.p, key.n), n);
 }
 
+static void count_pair(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value) { emit_number(c, key, 1); }
+static void count_number(struct mr_ctx *c, struct mr_bytes key, int64_t n) { emit_number(c, key, 1); }
+
 /* These two serve a shared object that was given a path which only this machine uses. */
 static void emit_checked(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
 {
     const struct context *x = container_of(c, struct context, pub);
     mr__input_name_check(x->c, slice_of(key.p, key.n));
     mr__input_name_check(x->c, slice_of(value.p, value.n));
-    (x->c->format->sums ? emit_summand : emit)(c, key, value);
+    (counts(x->c->format) ? count_pair : x->c->format->sums ? emit_summand : emit)(c, key, value);
 }
 
 static void emit_number_checked(struct mr_ctx *c, struct mr_bytes key, int64_t n)
 {
-    mr__input_name_check(container_of(c, struct context, pub)->c, slice_of(key.p, key.n));
-    emit_number(c, key, n);
+    mr__input_name_check(mr__context_task(c), slice_of(key.p, key.n));
+    emit_number(c, key, counts(mr__context_task(c)->format) ? 1 : n);
 }
 
 /* Is this record to be handed out? Marks that it is. */
@@ -232,6 +240,7 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
     struct mapping *m = container_of(x, struct mapping, x);
     struct selection *selection = m->selection;
     struct slice text = slice_of(r->text.p, r->text.n);
+    if (selection && text.n == 0 && counts(x->c->format)) return 0; /* a blank line */
     if (!fits_header(m, r)) return 1;
     if (selection && !mr__selection_apply(selection, &text)) {
         if (text_trim(text).n == 0) return 0; /* a blank line */
@@ -345,8 +354,8 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     int rc;
 
     mr__context_init(&m.x, c, why);
-    m.x.pub.emit = f->sums ? emit_summand : emit;
-    m.x.pub.emit_number = emit_number;
+    m.x.pub.emit = counts(f) ? count_pair : f->sums ? emit_summand : emit;
+    m.x.pub.emit_number = counts(f) ? count_number : emit_number;
     if (c->given_path && c->given_path != c->path) {
         r.path = c->given_path;
         m.x.pub.emit = emit_checked;
@@ -386,11 +395,12 @@ struct command_output {
 
 static void collect_summand(struct command_output *o, struct slice key, struct slice value, bool has_value)
 {
-    if (is_plain_number(value) || is_summable(key, value = has_value ? summand(key, value) : value)) {
+    if (is_plain_number(value) || (has_value && is_left_out(o->format, value)) ||
+        is_summable(key, value = has_value ? summand(key, value) : value)) {
         if (o->survey) mr__survey_good_pair(o->survey);
         mr__collect_pair(o->out, key, value);
     } else if (o->unsummable.n == 0 && !(o->survey && mr__survey_bad_pair(o->survey, key, value))) {
-        mr__decimal_complain(&o->unsummable, key, value);
+        mr__decimal_complain_as(&o->unsummable, mr__summary_verb(o->format->table.summary), key, value);
     }
 }
 
@@ -419,7 +429,9 @@ static void line_to_collect(void *arg, struct slice line)
     o->saw_empty_value |= key.n + 1 == line.n;
     if (o->format->sums)
         collect_summand(o, key, value, key.n < line.n);
-    else
+    else if (counts(o->format) && line.n)
+        mr__collect_number(o->out, key, 1);
+    else if (!counts(o->format))
         mr__collect_pair(o->out, key, value);
 }
 
@@ -428,6 +440,8 @@ static void pair_to_collect(void *arg, struct slice key, struct slice value)
     struct command_output *o = arg;
     if (o->format->sums)
         collect_summand(o, key, value, true);
+    else if (counts(o->format))
+        mr__collect_number(o->out, key, 1);
     else
         mr__collect_pair(o->out, key, value);
 }

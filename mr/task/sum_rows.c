@@ -6,7 +6,8 @@
 
 bool mr__sum_rows_applies(const struct format *f, const struct selection *selection)
 {
-    if (!f->sums || f->text.untouched || !(mr__reads_lines(f) || mr__reads_exact_csv(f))) return false;
+    if (!f->sums || f->table.summary || f->text.untouched || !(mr__reads_lines(f) || mr__reads_exact_csv(f)))
+        return false;
     if (f->key_fields > 1 || f->order.keys_n || f->partition == MR_PARTITION_FIELD) return false;
     return !strchr("\"\r\n", f->separator) && (!selection || selection->count == 2);
 }

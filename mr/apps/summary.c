@@ -1,0 +1,188 @@
+/* summary.c - the reducers count, min, max and mean, and their combiners.
+ *
+ * A map task turns each value for count into 1, and sums these like any other numbers. The combiner of mean emits
+ * SUM/COUNT. No mapper can emit that form, because the map task refuses values that are not numbers. An empty value
+ * is left out of a minimum, maximum or mean, but its key stays. */
+#include "mr/apps/apps.h"
+#include "mr/decimal.h"
+#include "mr/job/context.h"
+#include "mr/util.h"
+
+static struct slice text_of(struct mr_bytes bytes) { return slice_of(bytes.p, bytes.n); }
+
+static enum mr_summary summary_of(struct mr_ctx *c) { return mr__context_task(c)->format->table.summary; }
+
+static int refuse(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_bytes value)
+{
+    struct buf text = {0};
+    mr__decimal_complain_as(&text, mr__summary_verb(summary), text_of(key), text_of(value));
+    c->fail(c, "%.*s", (int)text.n, text.p);
+    buf_free(&text);
+    return 1;
+}
+
+/* A pair with neither a key nor a value is a blank line. */
+static void emit_result(struct mr_ctx *c, struct mr_bytes key, struct slice result)
+{
+    if (result.n || text_trim(text_of(key)).n) c->emit(c, key, mr__bytes(result.n ? result : slice_str("")));
+}
+
+/* ---- count ---- */
+
+static int count_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
+{
+    bool are_counts = summary_of(c) == MR_SUMMARY_COUNT;
+    int64_t total = 0;
+    for (struct mr_bytes value; values->next(values, &value);) {
+        int64_t count = 1;
+        if (are_counts && !mr__number(text_of(value), &count)) return refuse(c, MR_SUMMARY_COUNT, key, value);
+        total += count;
+    }
+    c->emit_number(c, key, total);
+    return 0;
+}
+
+/* ---- min and max ---- */
+
+/* Of equal numbers the more precise one wins, so that the order of the values does not matter. */
+static bool beats(enum mr_summary summary, const struct decimal *number, const struct decimal *best)
+{
+    int order = mr__decimal_compare(number, best);
+    if (order == 0) return number->scale > best->scale;
+    return (order < 0) == (summary == MR_SUMMARY_MIN);
+}
+
+/* Copies the text of the winner to `text`, which stays empty if all values are. */
+static int find_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_values *values,
+                        struct buf *text)
+{
+    struct decimal best = {0};
+    struct decimal number;
+    for (struct mr_bytes value; values->next(values, &value);) {
+        if (text_trim(text_of(value)).n == 0) continue;
+        if (!mr__decimal_parse(text_of(value), &number)) return refuse(c, summary, key, value);
+        if (text->n && !beats(summary, &number, &best)) continue;
+        buf_clear(text);
+        put_bytes(text, text_of(value));
+        check(mr__decimal_parse(buf_slice(text), &best));
+    }
+    return 0;
+}
+
+static int combine_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_values *values)
+{
+    struct buf text = {0};
+    int result = find_extreme(c, summary, key, values, &text);
+    if (result == 0) emit_result(c, key, buf_slice(&text));
+    buf_free(&text);
+    return result;
+}
+
+/* The result is written as sum would write it: without a plus, leading zeros or an exponent. */
+static int reduce_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_values *values)
+{
+    struct buf text = {0};
+    struct decimal best;
+    int result = find_extreme(c, summary, key, values, &text);
+    if (result == 0 && mr__decimal_parse(buf_slice(&text), &best)) {
+        struct decimal_sum sum;
+        mr__sum_init(&sum);
+        mr__sum_add(&sum, &best);
+        buf_clear(&text);
+        mr__sum_print(&sum, &text);
+        mr__sum_free(&sum);
+    }
+    if (result == 0) emit_result(c, key, buf_slice(&text));
+    buf_free(&text);
+    return result;
+}
+
+static int min_combine(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
+{
+    return combine_extreme(c, MR_SUMMARY_MIN, key, values);
+}
+
+static int max_combine(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
+{
+    return combine_extreme(c, MR_SUMMARY_MAX, key, values);
+}
+
+static int min_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
+{
+    return reduce_extreme(c, MR_SUMMARY_MIN, key, values);
+}
+
+static int max_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
+{
+    return reduce_extreme(c, MR_SUMMARY_MAX, key, values);
+}
+
+/* ---- mean ---- */
+
+/* Returns how many values this one stands for, and leaves their sum in `value`. */
+static int64_t take_count(struct mr_ctx *c, struct slice *value)
+{
+    size_t slash = mr__find(*value, '/');
+    int64_t count = 0;
+    if (slash == value->n || summary_of(c) != MR_SUMMARY_MEAN) return text_trim(*value).n > 0;
+    if (!mr__number(slice_after(*value, slash + 1), &count) || count < 1) return 1; /* The caller refuses it. */
+    value->n = slash;
+    return count;
+}
+
+/* A value that does not fit into a fixed sum is passed on. */
+static int mean_combine(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
+{
+    struct fixed_sum sum = {0};
+    struct buf text = {0};
+    char space[MR_FIXED_TEXT_MAX];
+    int64_t total = 0;
+    for (struct mr_bytes value; values->next(values, &value);) {
+        struct slice term = text_of(value);
+        int64_t count = take_count(c, &term);
+        if (count == 0 || mr__fixed_add(&sum, term))
+            total += count;
+        else
+            c->emit(c, key, value);
+    }
+    if (total) {
+        put_bytes(&text, mr__fixed_print(&sum, space));
+        put_u8(&text, '/');
+        put_bytes(&text, mr__decimal(space, total));
+    }
+    emit_result(c, key, buf_slice(&text));
+    buf_free(&text);
+    return 0;
+}
+
+static int mean_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
+{
+    struct decimal_sum sum;
+    struct buf text = {0};
+    uint64_t total = 0;
+    int result = 0;
+    mr__sum_init(&sum);
+    for (struct mr_bytes value; result == 0 && values->next(values, &value);) {
+        struct slice term = text_of(value);
+        struct decimal number;
+        int64_t count = take_count(c, &term);
+        total += (uint64_t)count;
+        if (mr__decimal_parse(term, &number))
+            mr__sum_add(&sum, &number);
+        else if (count)
+            result = refuse(c, MR_SUMMARY_MEAN, key, value);
+    }
+    if (result == 0 && total) {
+        mr__sum_divide(&sum, total);
+        mr__sum_print(&sum, &text);
+    }
+    if (result == 0) emit_result(c, key, buf_slice(&text));
+    mr__sum_free(&sum);
+    buf_free(&text);
+    return result;
+}
+
+const struct mr_app mr__app_count = {.abi = MR_ABI, .fold = MR_FOLD_SUM, .reduce = count_reduce};
+const struct mr_app mr__app_min = {.abi = MR_ABI, .combine = min_combine, .reduce = min_reduce};
+const struct mr_app mr__app_max = {.abi = MR_ABI, .combine = max_combine, .reduce = max_reduce};
+const struct mr_app mr__app_mean = {.abi = MR_ABI, .combine = mean_combine, .reduce = mean_reduce};
