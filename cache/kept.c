@@ -98,6 +98,9 @@ static void on_emptied(struct kept_file *f)
     check(omap_del(k->by_inode, slice_of(&f->ino, sizeof f->ino)));
     list_remove(&f->link);
     cache__overlay_free(&f->pages);
+    cache__overlay_free(&f->below);
+    buf_free(&f->added);
+    buf_free(&f->unread);
     buf_free(&f->path);
     free(f);
     k->emptied++;
@@ -111,6 +114,7 @@ static struct kept_file *file_new(struct kept *k, uint64_t ino)
     *f = (struct kept_file){.cache = k->cache, .ino = ino, .emptied = on_emptied, .arg = k};
     if (hooks->marked) f->mark = hooks->marked(hooks->arg, &(struct cache_mark){CACHE_MARK_KEPT, ino, 0});
     cache__overlay_init(&f->pages);
+    cache__overlay_init(&f->below);
     list_init(&f->jobs);
     list_push_back(&k->files, &f->link);
     omap_put(k->by_inode, slice_of(&ino, sizeof ino), slice_of(&f, sizeof(void *)));
@@ -312,13 +316,10 @@ bool kept_is_idle(const struct kept *k)
     return true;
 }
 
-static void save_file(struct kept_file *f, struct buf *out)
+static void save_overlay(const struct overlay *o, struct buf *out)
 {
     struct overlay_piece piece;
-    const uint64_t numbers[] = {f->ino, f->owner, f->serial, f->dated, f->version, (uint64_t)-f->refusal, f->uncertain};
-    buf_append(out, numbers, sizeof numbers);
-    put_slice16(out, slice_str(cache__kept_path(f)));
-    for (uint64_t off = 0; cache__overlay_next(&f->pages, off, &piece); off = overlay_end(&piece)) {
+    for (uint64_t off = 0; cache__overlay_next(o, off, &piece); off = overlay_end(&piece)) {
         put_u64(out, piece.serial);
         put_u64(out, piece.off);
         put_slice32(out, piece.data);
@@ -326,11 +327,30 @@ static void save_file(struct kept_file *f, struct buf *out)
     put_u64(out, 0);
 }
 
+static void save_file(struct kept_file *f, struct buf *out)
+{
+    const uint64_t numbers[] = {f->ino, f->owner, f->serial, f->dated, f->version, (uint64_t)-f->refusal, f->uncertain};
+    buf_append(out, numbers, sizeof numbers);
+    put_slice16(out, slice_str(cache__kept_path(f)));
+    save_overlay(&f->pages, out);
+    save_overlay(&f->below, out);
+}
+
 void kept_save(const struct kept *k, struct buf *out)
 {
     check(kept_is_idle(k));
     list_for_each(link, &k->files) save_file(file_of(link), out);
     put_u64(out, 0);
+}
+
+static void load_overlay(struct overlay *o, uint64_t newest, struct reader *in)
+{
+    for (struct overlay_piece piece; (piece.serial = get_u64(in));) {
+        piece.off = get_u64(in);
+        piece.data = get_slice32(in);
+        in->bad |= piece.off > FS_SIZE_MAX || piece.serial > newest;
+        if (!in->bad) cache__overlay_put(o, piece);
+    }
 }
 
 static void load_file(struct kept_file *f, struct reader *in)
@@ -343,13 +363,10 @@ static void load_file(struct kept_file *f, struct reader *in)
     f->uncertain = get_u64(in);
     put_bytes(&f->path, get_slice16(in));
     put_u8(&f->path, 0);
-    for (struct overlay_piece piece; (piece.serial = get_u64(in));) {
-        piece.off = get_u64(in);
-        piece.data = get_slice32(in);
-        in->bad |= piece.off > FS_SIZE_MAX || piece.serial > f->serial;
-        if (!in->bad) cache__overlay_put(&f->pages, piece);
-    }
-    in->bad |= f->refusal == 0 || f->pages.bytes == 0;
+    load_overlay(&f->pages, f->serial, in);
+    load_overlay(&f->below, f->serial, in);
+    cache__kept_push_range(&f->added, 0, UINT64_MAX); /* The predecessor may not have read everything. */
+    in->bad |= f->dated > f->serial || f->refusal == 0 || f->pages.bytes == 0;
 }
 
 void kept_load(struct kept *k, struct reader *in)

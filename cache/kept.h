@@ -10,8 +10,10 @@
  * version has not changed. A timer does the same for files that nobody uses. It also tells the leader about them, and
  * about the rescues that the cluster refuses.
  *
- * If the cluster cannot say what has been replaced, the kept bytes are lost. Like every loss of changes, that is logged
- * and reported to the cache's hook lost(). The code is pure. */
+ * The layer also remembers the cluster's contents under the kept bytes. If the cluster cannot name the ranges, the
+ * layer reads those contents again, and each byte that differs counts as replaced.
+ *
+ * Like every loss of changes, a loss of pages is logged and reported to the cache's hook lost(). The code is pure. */
 #ifndef QFS_CACHE_KEPT_H
 #define QFS_CACHE_KEPT_H
 
@@ -68,7 +70,8 @@ void kept_sync_all(struct kept *k, struct kv_call *call, bool last);
 void kept_discard(struct kept *k, const char *reason);
 /* The file has been deleted, and no program on this mount uses it. Its pages are dropped, which is no loss. */
 void kept_forget(struct kept *k, uint64_t ino);
-/* The versions that this mount has seen of the file may never be committed. A hook of the cache may call this. */
+/* The contents that this mount has seen of the file may never be committed, so the pages that lie over them are lost. A
+ * hook of the cache may call this. */
 void kept_distrust(struct kept *k, uint64_t ino);
 /* Logs each file after `prefix`, and returns their number. */
 uint64_t kept_log(const struct kept *k, const char *prefix);

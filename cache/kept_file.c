@@ -4,8 +4,8 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#define RESEND_BYTES   ((size_t)1 * MIB)
-#define MISMATCHES_MAX 8u /* A flush must end, although another mount keeps writing to the file. */
+#define RUN_BYTES      ((size_t)1 * MIB) /* of one read or write */
+#define MISMATCHES_MAX 8u                /* A flush must end, although another mount keeps writing to the file. */
 
 struct job {
     struct list link;
@@ -35,9 +35,29 @@ const char *cache__kept_path(struct kept_file *f)
 
 /* ---- the pages ---- */
 
+/* Removes the pages in [off, end) up to this serial number, and returns their bytes. It must be at least f->dated,
+ * because the contents are read again only under newer pages. */
+static uint64_t drop(struct kept_file *f, uint64_t off, uint64_t end, uint64_t serial)
+{
+    check(serial >= f->dated);
+    cache__overlay_clear(&f->below, off, end, UINT64_MAX);
+    return cache__overlay_clear(&f->pages, off, end, serial);
+}
+
+void cache__kept_push_range(struct buf *ranges, uint64_t off, uint64_t end)
+{
+    if (ranges->n && load_u64(ranges->p + ranges->n - sizeof end) == off)
+        ranges->n -= sizeof end;
+    else
+        put_u64(ranges, off);
+    put_u64(ranges, end);
+}
+
 void cache__kept_add(struct kept_file *f, uint64_t off, struct slice data, int refusal)
 {
     check(refusal < 0);
+    drop(f, off, off + data.n, UINT64_MAX);
+    cache__kept_push_range(&f->added, off, off + data.n);
     f->uncertain |= f->serial == 0; /* Writes of other pages have bypassed the queue, and may be in flight. */
     cache__overlay_put(&f->pages, (struct overlay_piece){.off = off, .serial = ++f->serial, .data = data});
     f->refusal = refusal;
@@ -53,14 +73,14 @@ void cache__kept_log_loss(const struct cache *c, const char *path, uint64_t ino,
 static void lose(struct kept_file *f, uint64_t serial, const char *reason)
 {
     struct cache *c = f->cache;
-    uint64_t bytes = cache__overlay_clear(&f->pages, 0, UINT64_MAX, serial);
+    uint64_t bytes = drop(f, 0, UINT64_MAX, serial);
     if (bytes == 0) return;
     cache__kept_log_loss(c, cache__kept_path(f), f->ino, bytes, reason);
     cache_mark(c, (struct cache_mark){CACHE_MARK_UNSYNCED, f->ino, 0}, 0);
     c->config.hooks.lost(c->config.hooks.arg, f->ino);
 }
 
-/* Stores the range [*off, *end) that the successful call has replaced. Returns whether it has raised the version. */
+/* Stores the range [*off, *end) that the successful call has replaced. Returns false if that is empty. */
 static bool replaced_by_call(const struct kept_file *f, const struct kv_reply *reply, uint64_t *off, uint64_t *end)
 {
     const struct kv_op *op = &f->call.op;
@@ -77,9 +97,6 @@ static bool replaced_by_call(const struct kept_file *f, const struct kv_reply *r
     } else if (op->code == KV_FALLOCATE && op->flags & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) {
         *off = op->off;
         *end = *off + op->len;
-    } else if (op->code == KV_FALLOCATE && op->flags == 0) {
-        /* Another client may have just made the file this long, so the cluster is asked if it can answer. */
-        return !knows_edits(f) && reply->attr.size > f->size && reply->attr.size == op->off + op->len;
     }
     return *off < *end;
 }
@@ -89,18 +106,18 @@ static void note_change(struct kept_file *f, const struct kv_reply *reply, uint6
 {
     uint64_t off, end;
     if (!replaced_by_call(f, reply, &off, &end)) return;
-    cache__overlay_clear(&f->pages, off, end, serial);
+    drop(f, off, end, serial);
     if (reply->attr.version == f->version + 1) f->version++;
 }
 
 static void adopt(struct kept_file *f, const struct fs_attr *attr)
 {
-    cache__overlay_clear(&f->pages, attr->size, UINT64_MAX, f->asked);
+    drop(f, attr->size, UINT64_MAX, f->asked);
     f->dated = f->asked;
     f->version = attr->version;
     f->size = attr->size;
     f->owner = attr->uid;
-    f->step = KEPT_CURRENT;
+    f->step = KEPT_READING;
 }
 
 /* ---- the end of a job ---- */
@@ -154,35 +171,65 @@ static void hand_over(struct job *job)
 
 /* ---- replies ---- */
 
+/* `edits` has the ranges that the cluster can name. */
+static void take_changes(struct kept_file *f, const struct fs_attr *attr, struct slice edits, bool complete)
+{
+    for (struct reader in = reader_of(edits); reader_left(&in) >= 2 * sizeof(uint64_t);) {
+        uint64_t off = get_u64(&in);
+        drop(f, off, get_u64(&in), f->dated);
+    }
+    if (f->version == UINT64_MAX) lose(f, f->dated, "this mount has lost earlier changes of the file");
+    if (!complete) {
+        buf_clear(&f->unread);
+        cache__kept_push_range(&f->unread, 0, UINT64_MAX);
+    }
+    adopt(f, attr);
+}
+
 static void take_attributes(struct kept_file *f, const struct fs_attr *attr)
 {
     if (f->dated == 0 || attr->version == f->version) return adopt(f, attr);
+    if (!knows_edits(f)) return take_changes(f, attr, (struct slice){0}, false);
     f->step = KEPT_EDITS;
 }
 
-static void take_edits(struct kept_file *f, const struct kv_reply *reply)
+/* The start of the range that is being read. Its end follows. */
+static uint8_t *last_unread(const struct kept_file *f) { return f->unread.p + f->unread.n - 2 * sizeof(uint64_t); }
+
+/* A page that is newer than the job has to wait for the next one, because an earlier write of it may be in flight. */
+static void take_contents(struct kept_file *f, struct slice contents)
 {
-    bool known = reply->off && f->version != UINT64_MAX;
-    for (struct reader in = reader_of(reply->data); known && reader_left(&in) >= 2 * sizeof(uint64_t);) {
-        uint64_t off = get_u64(&in);
-        cache__overlay_clear(&f->pages, off, get_u64(&in), f->dated);
+    const uint64_t start = f->call.op.off, end = start + contents.n;
+    struct overlay_piece piece;
+    for (uint64_t off = start; off < end && cache__overlay_next(&f->pages, off, &piece) && piece.off < end;) {
+        uint64_t from = max_u64(off, piece.off);
+        off = min_u64(end, overlay_end(&piece));
+        if (piece.serial > f->dated) continue;
+        struct overlay_piece below = {from, piece.serial, slice_sub(contents, from - start, off - from)};
+        piece.data = slice_sub(piece.data, from - piece.off, off - from);
+        piece.off = from;
+        cache__overlay_merge(&f->pages, piece, &f->below, below.data);
+        if (cache__overlay_covers(&f->pages, from, off))
+            cache__overlay_put(&f->below, below);
+        else
+            drop(f, from, off, f->dated);
     }
-    cache__overlay_clear(&f->pages, reply->attr.size, UINT64_MAX, f->dated);
-    if (!known) lose(f, f->dated, "the file has been changed since, and the cluster cannot say which bytes");
-    adopt(f, &reply->attr);
+    store_u64(last_unread(f), start + f->call.op.len);
 }
 
 static void take_query(struct kept_file *f, const struct kv_reply *reply)
 {
     if (reply->status == -ENOENT) {
-        cache__overlay_clear(&f->pages, 0, UINT64_MAX, UINT64_MAX); /* The file has been deleted. */
+        drop(f, 0, UINT64_MAX, UINT64_MAX); /* The file has been deleted. */
         f->step = KEPT_CURRENT;
+    } else if (f->step == KEPT_READING && (reply->status >= 0 || reply->status == -EIO)) {
+        take_contents(f, reply->status < 0 ? (struct slice){0} : reply->data); /* The pages can replace damaged data. */
     } else if (reply->status < 0) {
         fail(first_job(f), reply->status);
     } else if (f->step == KEPT_ATTRIBUTES) {
         take_attributes(f, &reply->attr);
     } else {
-        take_edits(f, reply);
+        take_changes(f, &reply->attr, reply->data, reply->off);
     }
 }
 
@@ -258,15 +305,33 @@ static void start(struct kept_file *f)
     bool uncertain = f->uncertain;
     f->uncertain = false;
     f->asked = f->serial;
+    put_bytes(&f->unread, buf_slice(&f->added));
+    buf_clear(&f->added);
     if (uncertain) return send_step(f, KEPT_BARRIER, (struct kv_op){.code = KV_RELEASE});
     send_step(f, KEPT_ATTRIBUTES, (struct kv_op){.code = KV_GETATTR, .ino = f->ino});
 }
 
-/* The reply to a GETATTR reads as one that knows no edits. */
 static void ask_for_edits(struct kept_file *f)
 {
-    struct kv_op op = {.code = knows_edits(f) ? KV_EDITS : KV_GETATTR, .ino = f->ino, .off = f->version};
-    send_step(f, KEPT_EDITS, op);
+    send_step(f, KEPT_EDITS, (struct kv_op){.code = KV_EDITS, .ino = f->ino, .off = f->version});
+}
+
+/* Reads the contents under the next run of pages in f->unread. */
+static void read_below(struct kept_file *f)
+{
+    struct overlay_piece piece;
+    for (; f->unread.n; f->unread.n -= 2 * sizeof(uint64_t)) {
+        uint64_t off = load_u64(last_unread(f)), limit = load_u64(last_unread(f) + sizeof off);
+        if (off >= limit || !cache__overlay_next(&f->pages, off, &piece) || piece.off >= limit) continue;
+        off = max_u64(off, piece.off);
+        limit = min_u64(limit, off + RUN_BYTES);
+        uint64_t end = overlay_end(&piece);
+        while (end < limit && cache__overlay_next(&f->pages, end, &piece) && piece.off == end)
+            end = overlay_end(&piece);
+        struct kv_op op = {.code = KV_READ, .ino = f->ino, .off = off, .len = min_u64(end, limit) - off};
+        return send_step(f, KEPT_READING, op);
+    }
+    f->step = KEPT_CURRENT;
 }
 
 /* The first write is small, because it is usually refused. */
@@ -279,7 +344,7 @@ static void resend(struct kept_file *f, struct job *job)
     uint64_t off = piece.off;
     do put_bytes(&run, piece.data);
     while (job->accepted && cache__overlay_next(&f->pages, off + run.n, &piece) && piece.off == off + run.n &&
-           piece.serial <= f->dated && run.n + piece.data.n <= RESEND_BYTES);
+           piece.serial <= f->dated && run.n + piece.data.n <= RUN_BYTES);
     struct kv_op op = {.code = KV_WRITE, .ino = f->ino, .off = off, .data = buf_slice(&run)};
     if (knows_edits(f)) op.flags = kv_if_version(f->version);
     /* Like the kernel's own write of a page, this one leaves the set-id bits alone. */
@@ -301,6 +366,7 @@ static void take_step(struct kept_file *f, struct job *job)
     if (f->pages.bytes == 0) return hand_over(job);
     if (f->step == KEPT_START) return start(f);
     if (f->step == KEPT_EDITS) return ask_for_edits(f);
+    if (f->step == KEPT_READING) return read_below(f);
     check(f->step == KEPT_CURRENT);
     if (job->purpose == KEPT_FLUSH || job->purpose == KEPT_SYNC) return resend(f, job);
     if (!job->user) return fail(job, 0);

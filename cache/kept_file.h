@@ -2,9 +2,9 @@
  *
  * Only the first job runs, with at most one call in flight. It catches up with the file's version, and then acts:
  *
- *     START --> (BARRIER) --> ATTRIBUTES --> (EDITS) --> CURRENT --+--> FORWARDED: the caller's own operation
- *       ^                                                   ^      |
- *       +---- the version has changed ---- RESENDING -------+ <----+
+ *     START --> (BARRIER) --> ATTRIBUTES --> (EDITS) --> (READING) --> CURRENT --+--> FORWARDED: the caller's own call
+ *       ^                                                                 ^      |
+ *       +------------ the version has changed ---------- RESENDING -------+ <----+
  *
  * A page that is kept has no version at first, because a refusal does not name one. It gets the version that the next
  * job finds, and counts as written at that moment. No sync can have returned before then. */
@@ -27,6 +27,7 @@ enum kept_step {
     KEPT_BARRIER,
     KEPT_ATTRIBUTES,
     KEPT_EDITS,
+    KEPT_READING,
     KEPT_CURRENT,
     KEPT_RESENDING,
     KEPT_FORWARDED,
@@ -41,9 +42,12 @@ struct kept_file {
     uint64_t mark;   /* the id of its CACHE_MARK_KEPT, or 0 */
 
     struct overlay pages;
-    uint64_t serial;  /* of the newest page */
-    uint64_t dated;   /* The pages up to this serial number belong to `version`. */
-    uint64_t version; /* UINT64_MAX after kept_distrust() */
+    struct overlay below; /* the cluster's contents under the pages, as far as they have been read */
+    struct buf added;     /* a u64 start and end for each range that has been kept since the first job started */
+    struct buf unread;    /* the same for the ranges under which that job has to read the contents */
+    uint64_t serial;      /* of the newest page */
+    uint64_t dated;       /* The pages up to this serial number belong to `version`. */
+    uint64_t version;     /* UINT64_MAX after kept_distrust() */
     uint64_t size;
     int refusal;    /* why the last write has failed */
     bool uncertain; /* A write whose result this layer does not know may still be applied. */
@@ -66,6 +70,8 @@ bool cache__kept_cancel(struct kept_file *f, struct kv_call *user, bool withdraw
 void cache__kept_discard(struct kept_file *f, const char *reason, bool stop);
 
 void cache__kept_add(struct kept_file *f, uint64_t off, struct slice data, int refusal);
+/* For f->added and f->unread. */
+void cache__kept_push_range(struct buf *ranges, uint64_t off, uint64_t end);
 const char *cache__kept_path(struct kept_file *f);
 void cache__kept_log_loss(const struct cache *c, const char *path, uint64_t ino, uint64_t bytes, const char *reason);
 /* Passes a call to the cache as if there were no kept pages. */

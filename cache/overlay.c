@@ -83,3 +83,19 @@ void cache__overlay_apply(const struct overlay *o, uint64_t off, struct buf *con
         memcpy(contents->p + (from - off), piece.data.p + (from - piece.off), at - from);
     }
 }
+
+void cache__overlay_merge(struct overlay *o, struct overlay_piece piece, const struct overlay *before,
+                          struct slice contents)
+{
+    struct buf bytes = {0};
+    check(contents.n == piece.data.n);
+    put_bytes(&bytes, contents);
+    cache__overlay_apply(before, piece.off, &bytes);
+    if (!slice_eq(buf_slice(&bytes), contents)) {
+        for (size_t i = 0; i < bytes.n; i++) bytes.p[i] = bytes.p[i] == contents.p[i] ? piece.data.p[i] : contents.p[i];
+        piece.data = buf_slice(&bytes);
+        cache__overlay_clear(o, piece.off, overlay_end(&piece), UINT64_MAX);
+        if (!slice_eq(piece.data, contents)) cache__overlay_put(o, piece);
+    }
+    buf_free(&bytes);
+}

@@ -29,6 +29,10 @@ bool cache__overlay_next(const struct overlay *o, uint64_t off, struct overlay_p
 bool cache__overlay_covers(const struct overlay *o, uint64_t off, uint64_t end);
 /* Lays the pieces over `contents`, which begins at `off`. */
 void cache__overlay_apply(const struct overlay *o, uint64_t off, struct buf *contents);
+/* For a piece of `o` under which the file now has `contents`. Each byte that differs from the one that `before` has for
+ * it replaces the piece's own. The piece is removed if the file has changed and now equals it. */
+void cache__overlay_merge(struct overlay *o, struct overlay_piece piece, const struct overlay *before,
+                          struct slice contents);
 
 static inline uint64_t overlay_end(const struct overlay_piece *piece) { return piece->off + piece->data.n; }
 

@@ -285,17 +285,66 @@ static void overflow_edits(struct scene *s)
     assert_int_equal(rig_call(p, (struct kv_op){0}), 0);
 }
 
-static void test_unknown_edits_are_never_undone(void **state)
+/* The cluster forgets the changes, of which some lie in the kept pages and some beside them. */
+static void test_forgotten_changes_replace_only_their_bytes(void **state)
+{
+    struct scene s;
+    begin(&s, true, 64ULL * MIB);
+    assert_int_equal(change(&s, &s.rig.kv, writing(&s, 0, 3ULL * PAGE, 'o')), 0);
+    set_quota(&s, 5ULL * PAGE);
+    assert_int_equal(store(&s, PAGE, 8ULL * PAGE, 'k'), -EDQUOT);
+    assert_int_equal(store(&s, 12ULL * PAGE, 4ULL * PAGE, 'l'), -EDQUOT);
+    assert_int_equal(sync_a(&s), -EDQUOT);
+    kept_pause(s.kept, true);
+    set_quota(&s, 0);
+    assert_int_equal(change(&s, &s.rig.kv, writing(&s, PAGE - 2, 5, 'b')), 0);
+    assert_int_equal(change(&s, &s.rig.kv, writing(&s, 4ULL * PAGE + 10, 5, 'c')), 0);
+    assert_int_equal(change(&s, &s.rig.kv, writing(&s, 10ULL * PAGE, 5, 'd')), 0);
+    assert_int_equal(change(&s, &s.rig.kv, allocating(&s, FALLOC_FL_PUNCH_HOLE, 2ULL * PAGE, 7)), 0);
+    assert_int_equal(change(&s, &s.rig.kv, resizing(&s, 15ULL * PAGE + 1)), 0);
+    overflow_edits(&s);
+    assert_int_equal(change(&s, &s.rig.kv, writing(&s, 6ULL * PAGE, 5, 0)), 0); /* This one is remembered. */
+    expect_on_a(&s);
+    kept_pause(s.kept, false);
+    expect_written_later(&s);
+    end(&s);
+}
+
+static void hand_to_successor(struct scene *s)
+{
+    struct buf saved = {0};
+    kept_save(s->kept, &saved);
+    kept_free(s->kept);
+    assert_int_equal(rig_call(&s->rig.a, (struct kv_op){.ino = s->ino}), -EIO);
+    s->rig.a.lost_inodes = 0;
+    s->kept = kept_new(s->rig.a.cache);
+    struct reader in = reader_of(buf_slice(&saved));
+    kept_load(s->kept, &in);
+    assert_true(reader_done(&in));
+    buf_free(&saved);
+}
+
+/* The mount does not run until the cluster has forgotten the change, and its successor has to find it. */
+static void test_a_successor_finds_a_forgotten_change(void **state)
 {
     struct scene s;
     begin_refused(&s, true);
-    overflow_edits(&s);
-    expect_on_a(&s); /* Edits of other files do no harm. */
     kept_pause(s.kept, true);
-    resize_model(&s, 0);
-    resize_model(&s, SIZE);
     assert_int_equal(change(&s, &s.rig.kv, writing(&s, 10, 5, 'b')), 0);
     overflow_edits(&s);
+    hand_to_successor(&s);
+    set_quota(&s, 0);
+    expect_written_later(&s);
+    end(&s);
+}
+
+static void test_pages_over_lost_changes_are_lost(void **state)
+{
+    struct scene s;
+    begin_refused(&s, true);
+    kept_distrust(s.kept, s.ino);
+    resize_model(&s, 0);
+    resize_model(&s, SIZE);
     set_quota(&s, 0);
     assert_int_equal(sync_a(&s), -EIO);
     assert_int_equal(s.rig.a.lost_inodes, 1);
@@ -377,21 +426,13 @@ static void test_pages_outlast_timeouts(void **state)
 static void test_a_successor_gets_the_pages(void **state)
 {
     struct scene s;
-    struct buf saved = {0};
     begin_refused(&s, false);
-    kept_save(s.kept, &saved);
-    kept_free(s.kept);
-    assert_int_equal(rig_call(&s.rig.a, (struct kv_op){.ino = s.ino}), -EIO);
-    s.rig.a.lost_inodes = 0;
+    kept_pause(s.kept, true);
     assert_int_equal(change(&s, &s.rig.b, writing(&s, 10, 5, 'b')), 0);
-    s.kept = kept_new(s.rig.a.cache);
-    struct reader in = reader_of(buf_slice(&saved));
-    kept_load(s.kept, &in);
-    assert_true(reader_done(&in));
+    hand_to_successor(&s);
     expect_on_a(&s);
     set_quota(&s, 0);
     expect_written_later(&s);
-    buf_free(&saved);
     end(&s);
 }
 
@@ -506,7 +547,9 @@ int main(void)
         cmocka_unit_test(test_later_changes_win_although_the_cluster_looks_the_same),
         cmocka_unit_test(test_a_write_during_the_resend_wins),
         cmocka_unit_test(test_a_new_leader_knows_the_edits),
-        cmocka_unit_test(test_unknown_edits_are_never_undone),
+        cmocka_unit_test(test_forgotten_changes_replace_only_their_bytes),
+        cmocka_unit_test(test_a_successor_finds_a_forgotten_change),
+        cmocka_unit_test(test_pages_over_lost_changes_are_lost),
         cmocka_unit_test(test_the_mount_knows_its_own_changes),
         cmocka_unit_test(test_a_write_in_flight_precedes_the_first_kept_page),
         cmocka_unit_test(test_discarded_pages_are_never_written),

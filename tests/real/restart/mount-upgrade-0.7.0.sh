@@ -3,7 +3,7 @@
 # release: 0.7.0
 # writeback: yes
 # A mount of 0.7.0 is upgraded with its files and locks, and cannot go back. While the nodes still run 0.7.0, it keeps
-# refused pages through the changes that its own programs make to the file.
+# refused pages through the changes that its own programs and another mount make to the file.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
 . "$TOP/tests/real/lib/quotas.sh"
@@ -29,9 +29,9 @@ echo refused >&5
 exec 5>&-
 expect 0 '^before upgraded refused$' xargs -a "$M/file"
 
-say "the pages outlast the mount's own changes below format level 0.8.0"
+say "the pages outlast changes of other bytes below format level 0.8.0"
 quota set "$ANN" --size 32K
-python3 - "$ANN" <<'END'
+python3 - "$ANN" "$M/array" <<'END'
 import ctypes, errno, mmap, os, sys
 PAGE, SIZE = 4096, 1 << 20
 def fallocate(mode, off, length):
@@ -51,8 +51,12 @@ os.ftruncate(fd, SIZE)
 fallocate(0, SIZE, PAGE)
 fallocate(3, 0, 10)  # punches a hole
 assert os.copy_file_range(source, fd, 6, 0, 10) == 6
+other = os.open(sys.argv[2], os.O_WRONLY)
+assert os.pwrite(other, b"other", 16) == 5
+os.fchmod(other, 0o600)
+os.close(other)
 with open("expected", "wb") as file:
-    file.write((bytes(10) + b"before").ljust(SIZE - PAGE, b"k") + bytes(2 * PAGE))
+    file.write((bytes(10) + b"beforeother").ljust(SIZE - PAGE, b"k") + bytes(2 * PAGE))
 END
 cmp expected point/array
 quota set "$ANN" --size 1G
