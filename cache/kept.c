@@ -12,6 +12,7 @@
 struct kept {
     struct cache *cache;
     struct omap *by_inode; /* to the address of the file */
+    struct omap *owned;    /* see struct kept_file */
     struct list files;
     struct timer timer;
     uint64_t emptied; /* files since the last round */
@@ -95,7 +96,7 @@ static void on_emptied(struct kept_file *f)
     trace_info(config->trace, "mount: no pages of %s (inode %llu) are kept any more", cache__kept_path(f),
                (unsigned long long)f->ino);
     if (f->mark) config->hooks.unmarked(config->hooks.arg, f->mark);
-    check(omap_del(k->by_inode, slice_of(&f->ino, sizeof f->ino)));
+    check(f->counted == 0 && omap_del(k->by_inode, slice_of(&f->ino, sizeof f->ino)));
     list_remove(&f->link);
     cache__overlay_free(&f->pages);
     cache__overlay_free(&f->below);
@@ -111,7 +112,7 @@ static struct kept_file *file_new(struct kept *k, uint64_t ino)
 {
     const struct cache_hooks *hooks = &k->cache->config.hooks;
     struct kept_file *f = xmalloc(sizeof *f);
-    *f = (struct kept_file){.cache = k->cache, .ino = ino, .emptied = on_emptied, .arg = k};
+    *f = (struct kept_file){.cache = k->cache, .ino = ino, .owned = k->owned, .emptied = on_emptied, .arg = k};
     if (hooks->marked) f->mark = hooks->marked(hooks->arg, &(struct cache_mark){CACHE_MARK_KEPT, ino, 0});
     cache__overlay_init(&f->pages);
     cache__overlay_init(&f->below);
@@ -132,8 +133,8 @@ void kept_add(struct kept *k, const struct kv_op *write, uint32_t owner, int sta
     check(write->code == KV_WRITE && write->data.n && kept_is_temporary(status));
     struct kept_file *known = find(k, write->ino), *f = known ? known : file_new(k, write->ino);
     bool was_full = f->pages.bytes && kept_is_full(k, f->ino, owner);
-    f->owner = owner;
     cache__kept_add(f, write->off, write->data, status);
+    cache__kept_count(f, owner);
     if (!known)
         trace_warn(k->cache->config.trace,
                    "mount: cannot write back the mapping of %s (inode %llu): %s. This mount keeps the pages in memory "
@@ -155,9 +156,7 @@ uint64_t kept_bytes(const struct kept *k, uint64_t ino)
 
 bool kept_is_full(const struct kept *k, uint64_t ino, uint32_t owner)
 {
-    uint64_t owned = 0;
-    list_for_each(link, &k->files) if (file_of(link)->owner == owner) owned += file_of(link)->pages.bytes;
-    return owned >= KEPT_OWNER_BYTES || kept_bytes(k, ino) >= KEPT_FILE_BYTES;
+    return cache__kept_owned(k->owned, owner) >= KEPT_OWNER_BYTES || kept_bytes(k, ino) >= KEPT_FILE_BYTES;
 }
 
 bool kept_allows_fault(const struct kept *k, uint64_t ino, uint32_t owner, uint64_t off, uint64_t end)
@@ -264,6 +263,7 @@ void kept_forget(struct kept *k, uint64_t ino)
     struct kept_file *f = find(k, ino);
     if (!f) return;
     cache__overlay_clear(&f->pages, 0, UINT64_MAX, UINT64_MAX);
+    cache__kept_count(f, f->owner);
     cache__kept_discard(f, "the file has been deleted", false);
 }
 
@@ -365,6 +365,7 @@ static void load_file(struct kept_file *f, struct reader *in)
     put_u8(&f->path, 0);
     load_overlay(&f->pages, f->serial, in);
     load_overlay(&f->below, f->serial, in);
+    cache__kept_count(f, f->owner);
     cache__kept_push_range(&f->added, 0, UINT64_MAX); /* The predecessor may not have read everything. */
     in->bad |= f->dated > f->serial || f->refusal == 0 || f->pages.bytes == 0;
 }
@@ -382,7 +383,8 @@ void kept_load(struct kept *k, struct reader *in)
 struct kept *kept_new(struct cache *cache)
 {
     struct kept *k = xmalloc(sizeof *k);
-    *k = (struct kept){.cache = cache, .by_inode = omap_new(), .timer = {.fire = on_timer, .arg = k}};
+    *k = (struct kept){
+        .cache = cache, .by_inode = omap_new(), .owned = omap_new(), .timer = {.fire = on_timer, .arg = k}};
     list_init(&k->files);
     cache->losses.reporter = &k->timer;
     return k;
@@ -398,6 +400,8 @@ void kept_free(struct kept *k)
     kept_stop(k);
     k->cache->losses.reporter = NULL;
     clock_disarm(k->cache->clock, &k->timer);
+    check(omap_count(k->owned) == 0);
+    omap_free(k->owned);
     omap_free(k->by_inode);
     free(k);
 }

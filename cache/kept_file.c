@@ -35,13 +35,41 @@ const char *cache__kept_path(struct kept_file *f)
 
 /* ---- the pages ---- */
 
+uint64_t cache__kept_owned(const struct omap *owned, uint32_t owner)
+{
+    struct slice value;
+    return omap_get(owned, slice_of(&owner, sizeof owner), &value) ? load_u64(value.p) : 0;
+}
+
+static void replace_share(struct kept_file *f, uint64_t bytes)
+{
+    const struct slice key = slice_of(&f->owner, sizeof f->owner);
+    uint64_t total = cache__kept_owned(f->owned, f->owner);
+    check(total >= f->counted);
+    total = total - f->counted + bytes;
+    f->counted = bytes;
+    if (total)
+        omap_put(f->owned, key, slice_of(&total, sizeof total));
+    else
+        omap_del(f->owned, key);
+}
+
+void cache__kept_count(struct kept_file *f, uint32_t owner)
+{
+    if (owner != f->owner) replace_share(f, 0);
+    f->owner = owner;
+    if (f->counted != f->pages.bytes) replace_share(f, f->pages.bytes);
+}
+
 /* Removes the pages in [off, end) up to this serial number, and returns their bytes. It must be at least f->dated,
  * because the contents are read again only under newer pages. */
 static uint64_t drop(struct kept_file *f, uint64_t off, uint64_t end, uint64_t serial)
 {
     check(serial >= f->dated);
     cache__overlay_clear(&f->below, off, end, UINT64_MAX);
-    return cache__overlay_clear(&f->pages, off, end, serial);
+    uint64_t bytes = cache__overlay_clear(&f->pages, off, end, serial);
+    cache__kept_count(f, f->owner);
+    return bytes;
 }
 
 void cache__kept_push_range(struct buf *ranges, uint64_t off, uint64_t end)
@@ -116,7 +144,7 @@ static void adopt(struct kept_file *f, const struct fs_attr *attr)
     f->dated = f->asked;
     f->version = attr->version;
     f->size = attr->size;
-    f->owner = attr->uid;
+    cache__kept_count(f, attr->uid);
     f->step = KEPT_READING;
 }
 

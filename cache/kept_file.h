@@ -38,8 +38,10 @@ struct kept_file {
     struct cache *cache;
     uint64_t ino;
     uint32_t owner;
-    struct buf path; /* as last known; ends with a NUL */
-    uint64_t mark;   /* the id of its CACHE_MARK_KEPT, or 0 */
+    struct omap *owned; /* from each owner to the u64 kept bytes of all their files */
+    uint64_t counted;   /* this file's share of them */
+    struct buf path;    /* as last known; ends with a NUL */
+    uint64_t mark;      /* the id of its CACHE_MARK_KEPT, or 0 */
 
     struct overlay pages;
     struct overlay below; /* the cluster's contents under the pages, as far as they have been read */
@@ -70,6 +72,9 @@ bool cache__kept_cancel(struct kept_file *f, struct kv_call *user, bool withdraw
 void cache__kept_discard(struct kept_file *f, const char *reason, bool stop);
 
 void cache__kept_add(struct kept_file *f, uint64_t off, struct slice data, int refusal);
+/* Call it when the file's owner or its number of kept bytes has changed. */
+void cache__kept_count(struct kept_file *f, uint32_t owner);
+uint64_t cache__kept_owned(const struct omap *owned, uint32_t owner);
 /* For f->added and f->unread. */
 void cache__kept_push_range(struct buf *ranges, uint64_t off, uint64_t end);
 const char *cache__kept_path(struct kept_file *f);

@@ -488,6 +488,12 @@ static void test_only_kept_pages_are_loaded_at_the_bound(void **state)
     }
     assert_false(kept_allows_fault(s.kept, other, ANN, 0, PAGE));
     assert_true(kept_allows_fault(s.kept, other, ANN + 1, 0, PAGE));
+    pages.off = 0;
+    kept_add(s.kept, &pages, ANN + 1, -EDQUOT); /* The bytes count for the file's new owner. */
+    assert_true(kept_allows_fault(s.kept, other, ANN, 0, PAGE));
+    assert_false(kept_allows_fault(s.kept, other, ANN + 1, 0, PAGE));
+    kept_forget(s.kept, s.ino);
+    assert_true(kept_allows_fault(s.kept, other, ANN + 1, 0, PAGE));
     end(&s);
 }
 
