@@ -8,6 +8,21 @@
 
 #define ANCESTORS_MAX 64u
 #define PRUNE_MIN     1024u
+#define TRUSTED_NS    NS_PER_S /* The kernel does not reuse a process id this soon. */
+
+/* A process, or one of its other threads. */
+struct task {
+    uint64_t refused_at, read_at;
+    pid_t above; /* the process of a thread, or the parent of a process; 0 if there is none */
+};
+
+static bool find_task(const struct refusals *r, pid_t id, struct task *out)
+{
+    struct slice found;
+    if (!r->by_process || !omap_get(r->by_process, slice_of(&id, sizeof id), &found)) return false;
+    memcpy(out, found.p, sizeof *out);
+    return true;
+}
 
 static void prune(struct refusals *r)
 {
@@ -26,11 +41,18 @@ static void prune(struct refusals *r)
 /* Returns false if some ancestor could not be found. */
 static bool note_ancestors(struct refusals *r, pid_t pid, uint64_t now)
 {
-    struct proc_status status;
-    for (unsigned i = 0; i < ANCESTORS_MAX && proc_status(pid, &status); i++) {
-        omap_put(r->by_process, slice_of(&status.process, sizeof status.process), slice_of(&now, sizeof now));
-        if (!status.parent) return true;
-        pid = status.parent;
+    for (unsigned i = 0; i < ANCESTORS_MAX; i++) {
+        struct task task = {0};
+        struct proc_status status;
+        if (!find_task(r, pid, &task) || now - task.read_at >= TRUSTED_NS) {
+            if (!proc_status(pid, &status)) return false;
+            task.read_at = now;
+            task.above = status.process == pid ? status.parent : status.process;
+        }
+        task.refused_at = now;
+        omap_put(r->by_process, slice_of(&pid, sizeof pid), slice_of(&task, sizeof task));
+        if (!task.above) return true;
+        pid = task.above;
     }
     return false;
 }
@@ -47,12 +69,11 @@ void refusals_note(struct refusals *r, uid_t uid, pid_t thread, uint64_t now)
 uint64_t refusals_last(const struct refusals *r, uid_t uid, pid_t thread)
 {
     struct proc_status status;
-    struct slice found;
-    uint64_t below = 0, last = max_u64(r->by_user[0], r->by_user[uid % REFUSALS_USER_BUCKETS]);
-    if (r->by_process && proc_status(thread, &status) &&
-        omap_get(r->by_process, slice_of(&status.process, sizeof status.process), &found))
-        memcpy(&below, found.p, sizeof below);
-    return max_u64(max_u64(last, below), uid == 0 ? r->of_unknown : 0);
+    struct task task;
+    uint64_t last = max_u64(r->by_user[0], r->by_user[uid % REFUSALS_USER_BUCKETS]);
+    if (r->by_process && proc_status(thread, &status) && find_task(r, status.process, &task))
+        last = max_u64(last, task.refused_at);
+    return max_u64(last, uid == 0 ? r->of_unknown : 0);
 }
 
 void refusals_free(struct refusals *r)
