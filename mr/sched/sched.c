@@ -647,16 +647,37 @@ static struct task *pick(const struct sched *s, enum sched_phase p, const struct
     return NULL;
 }
 
-static void assign_all(struct sched *s)
+static uint32_t running_on(const struct sched *s, uint32_t machine)
 {
+    uint32_t n = 0;
+    for (size_t i = 0; i < s->workers_n; i++) n += s->workers[i].machine == machine && s->workers[i].task;
+    return n;
+}
+
+/* Serves the workers whose machines run at most `load` tasks. Returns the next load to serve, or 0 if there is none. */
+static uint32_t assign_up_to(struct sched *s, uint32_t load)
+{
+    uint32_t next = 0;
     for (size_t i = 0; i < s->workers_n; i++) {
         struct worker *w = &s->workers[i];
         enum sched_phase p = open_phase(s);
         if (!w->joined || w->task) continue;
         struct task *t = pick(s, p, w);
         if (!t) t = straggler(s, p, w);
-        if (t) assign(s, w, t);
+        if (!t) continue;
+        uint32_t running = running_on(s, w->machine);
+        if (running <= load)
+            assign(s, w, t);
+        else if (!next || running < next)
+            next = running;
     }
+    return next;
+}
+
+/* The least busy machines come first, so that few tasks use many links and processors. */
+static void assign_all(struct sched *s)
+{
+    for (uint32_t load = 0; (load = assign_up_to(s, load));) continue;
 }
 
 static void end_grace(struct sched *s)

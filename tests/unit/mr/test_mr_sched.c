@@ -95,6 +95,30 @@ static void reduce_waits_for_the_last_map(void **state)
     sched_free(s);
 }
 
+static void join_on(uint32_t worker, uint32_t machine)
+{
+    sched_step(s, &(struct sched_event){.kind = SCHED_JOINED, .worker = worker, .machine = machine}, now);
+}
+
+/* Each machine's workers join together, and one of them may be replaced. */
+static void reducers_spread_over_the_machines(void **state)
+{
+    for (uint32_t reduces = 1; reduces <= 12; reduces++) {
+        struct sched_config c = plain;
+        uint32_t on[3] = {0};
+        c.maps = 1;
+        c.reduces = reduces;
+        begin(&c);
+        for (uint32_t worker = 0; worker < 12; worker++) join_on(worker, worker / 4);
+        give(SCHED_LEFT, 4, 0, 0, 0);
+        join_on(12, 1);
+        assert_int_equal(give(SCHED_DONE, 0, SCHED_MAP, 0, 0), 1 + reduces);
+        for (uint32_t i = 1; i <= reduces; i++) on[sched_effects(s)[i].worker == 12 ? 1 : sched_effects(s)[i].worker / 4]++;
+        for (uint32_t machine = 0; machine < 3; machine++) assert_in_range(on[machine], reduces / 3, (reduces + 2) / 3);
+        sched_free(s);
+    }
+}
+
 static void dead_worker(void **state)
 {
     begin(&plain);
@@ -1405,6 +1429,7 @@ int main(void)
         cmocka_unit_test(happy_path),
         cmocka_unit_test(no_maps_at_all),
         cmocka_unit_test(reduce_waits_for_the_last_map),
+        cmocka_unit_test(reducers_spread_over_the_machines),
         cmocka_unit_test(dead_worker),
         cmocka_unit_test(outputs_do_not_matter_after_the_last_reduce),
         cmocka_unit_test(lost_output),
