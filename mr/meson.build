@@ -142,6 +142,7 @@ mr_sources = files(
   'worker/launched.c',
   'worker/link.c',
   'worker/locate.c',
+  'worker/packing.c',
   'worker/probe.c',
   'worker/runner.c',
   'worker/slots.c',

@@ -8,7 +8,7 @@
 
 #include "base/base.h"
 
-#define MR_PROTOCOL 8 /* without a suffix, because launched.h makes a string of it */
+#define MR_PROTOCOL 9 /* without a suffix, because launched.h makes a string of it */
 
 enum mr__msg {
     MR_HELLO = 128,      /* worker: u32 MR_PROTOCOL, u32 pid, text host, text directory, text address to fetch from
@@ -42,6 +42,7 @@ enum mr__msg {
     MR_UNFIT = 148,      /* worker: the text that says which of them differs; the coordinator dismisses it */
     MR_PROBE = 149,      /* coordinator: u32 number of another worker, text its address: try to fetch from it */
     MR_BLOCKED = 150,    /* worker: u32 that number, text the address that it dialled, text the error */
+    MR_DATA_ZSTD = 151,  /* instead of an MR_DATA of up to 256 KiB: its payload as one zstd frame */
     /* The lab's calls (lab.h): one connection a call, whoever dials asks. */
     MR_LAB_REGISTER = 160,   /* worker to master: text, its address; answer: */
     MR_LAB_REGISTERED = 161, /* nothing */

@@ -2,7 +2,7 @@
  *
  * The client asks for one output after the other and appends what comes to one run file; blocks carry their checksums,
  * so they are validated where they are used. The server reads pieces while the send queue is short and goes on when it
- * has drained; a few at a time, as others wait for its loop.
+ * has drained; a few at a time, as others wait for its loop. It compresses them while that pays (packing.h).
  *
  * Failure modes: the server's machine is gone or silent (timeout), the output is not there, the own disk is full: the
  * fetch ends with an error and the output it was at; nothing is retried here, the scheduler knows better. */
@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include <zstd.h>
 
 #include "mr/job/msg.h"
 #include "mr/task/task.h"
@@ -19,6 +20,7 @@
 #define PIECE     (256u * 1024)
 #define QUEUE_MAX (2u * MIB)
 #define PIECES    4u /* read in one turn of the loop */
+#define LEVEL     1  /* of zstd; the faster levels leave half of a table instead of a third */
 
 /* ---- server ---- */
 
@@ -27,7 +29,10 @@ struct serving {
     struct conn *conn;
     int fd; /* -1: idle */
     uint64_t at, end;
-    uint8_t *space;
+    uint8_t *space; /* for a piece, and then for its compressed form */
+    bool local;
+    ZSTD_CCtx *packer;
+    struct conn_stats counted;
     struct timer more;
 };
 
@@ -47,6 +52,31 @@ static void finish(struct conn *c, struct serving *s, int err)
     send_end(c, err, s->end);
 }
 
+static void measure_link(struct serving *s)
+{
+    struct conn_stats now = conn_stats(s->conn);
+    if (now.delivered_bytes < s->counted.delivered_bytes || now.busy_ns < s->counted.busy_ns) return;
+    mr__packing_delivered(&s->server->packing, now.delivered_bytes - s->counted.delivered_bytes,
+                          now.busy_ns - s->counted.busy_ns);
+    s->counted = now;
+}
+
+/* Compresses the piece if that is wanted and saves an eighth. Returns the type of its frame. */
+static uint8_t pack(struct serving *s, struct slice *piece)
+{
+    uint64_t began = clock_now(s->server->clock);
+    if (s->local) return MR_DATA;
+    measure_link(s);
+    if (!mr__packing_next(&s->server->packing, piece->n, began)) return MR_DATA;
+    if (!s->packer) s->packer = ZSTD_createCCtx();
+    check(s->packer);
+    size_t n = ZSTD_compressCCtx(s->packer, s->space + PIECE, piece->n - piece->n / 8, piece->p, piece->n, LEVEL);
+    mr__packing_packed(&s->server->packing, piece->n, clock_now(s->server->clock) - began);
+    if (ZSTD_isError(n)) return MR_DATA;
+    *piece = slice_of(s->space + PIECE, n);
+    return MR_DATA_ZSTD;
+}
+
 static void send_piece(struct conn *c, struct serving *s)
 {
     size_t n = min_u64(PIECE, s->end - s->at);
@@ -57,7 +87,8 @@ static void send_piece(struct conn *c, struct serving *s)
     }
     struct slice piece = slice_of(s->space, n);
     s->at += n;
-    if (conn_send(c, MR_DATA, &piece, 1) == 0) return;
+    uint8_t type = pack(s, &piece);
+    if (conn_send(c, type, &piece, 1) == 0) return;
     close(s->fd);
     s->fd = -1;
     conn_close(c);
@@ -117,6 +148,7 @@ static void on_server_closed(struct conn *c, int err)
     struct serving *s = c->arg;
     clock_disarm(s->server->clock, &s->more);
     if (s->fd >= 0) close(s->fd);
+    ZSTD_freeCCtx(s->packer);
     free(s->space);
     free(s);
 }
@@ -125,7 +157,8 @@ void mr__fetch_accept(void *server, struct conn *c)
 {
     static const struct conn_cb cb = {.frame = on_request, .drained = send_more, .closed = on_server_closed};
     struct serving *s = xcalloc(1, sizeof *s);
-    *s = (struct serving){.server = server, .conn = c, .fd = -1, .space = xmalloc(PIECE)};
+    *s = (struct serving){.server = server, .conn = c, .fd = -1, .space = xmalloc(2 * (size_t)PIECE)};
+    s->local = conn_local(c);
     s->more = (struct timer){.fire = on_more, .arg = s};
     c->cb = &cb;
     c->arg = s;
@@ -140,6 +173,8 @@ struct fetch {
     struct conn *conn;
     struct timer timer;
     struct run_writer *w;
+    ZSTD_DCtx *unpacker;
+    uint8_t *unpacked; /* one piece */
     char *job;
     uint32_t at; /* the output that is coming */
     int err;
@@ -194,12 +229,25 @@ static void on_open(struct conn *c)
     ask(f);
 }
 
+/* Returns false if the frame is damaged, or holds more than a piece. */
+static bool unpack(struct fetch *f, struct slice *piece)
+{
+    if (!f->unpacker) {
+        f->unpacker = ZSTD_createDCtx();
+        f->unpacked = xmalloc(PIECE);
+        check(f->unpacker);
+    }
+    size_t n = ZSTD_decompressDCtx(f->unpacker, f->unpacked, PIECE, piece->p, piece->n);
+    if (!ZSTD_isError(n)) *piece = slice_of(f->unpacked, n);
+    return !ZSTD_isError(n);
+}
+
 static void on_answer(struct conn *c, uint8_t type, struct slice payload)
 {
     struct fetch *f = c->arg;
     if (f->over) return;
     arm(f);
-    if (type == MR_DATA) {
+    if (type == MR_DATA || (type == MR_DATA_ZSTD && unpack(f, &payload))) {
         mr__run_add_blocks(f->w, f->at, payload);
     } else if (type == MR_DATA_END && payload.n == 12) {
         uint32_t err = load_u32(payload.p);
@@ -230,6 +278,8 @@ static void on_closed(struct conn *c, int err)
         f->fault = FETCH_OWN;
     }
     if (!f->cancelled) f->o.done(f->o.arg, f->err, f->fault, f->at);
+    ZSTD_freeDCtx(f->unpacker);
+    free(f->unpacked);
     free(f->job);
     free(f);
 }

@@ -4,12 +4,14 @@
 
 #include "io/io.h"
 #include "mr/shuffle/shuffle.h"
+#include "mr/worker/packing.h"
 
 struct fetch_server {
     struct clock *clock;
     const char *job;                   /* its id */
     char **dirs;                       /* where map outputs are, the own ones and those taken over */
     size_t dirs_n;
+    struct packing packing;
 };
 /* The accept() of a listener whose arg is the server. Connections live as long as the other side wants. */
 void mr__fetch_accept(void *server, struct conn *c);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <zstd.h>
 
 #include "mr/worker/estate.h"
 #include "mr/shuffle/shuffle.h"
@@ -102,6 +103,10 @@ static void far_frame(struct conn *c, uint8_t type, struct slice payload)
     } else if (who == HOLDER_1 || who == HOLDER_2) {
         check(type == MR_FETCH);
         check_fetch(payload);
+    } else if (type == MR_DATA_ZSTD) {
+        static uint8_t piece[256 * KIB];
+        size_t n = ZSTD_decompress(piece, sizeof piece, payload.p, payload.n);
+        check(!ZSTD_isError(n) && n > payload.n);
     } else {
         check(type == MR_DATA || (type == MR_DATA_END && payload.n == 12));
     }
@@ -203,6 +208,20 @@ static void send_cancel(void)
 
 /* ---- what other workers say ---- */
 
+/* With `how`, the frame holds more than a piece, is cut short, or has a wrong byte. */
+static void compress_data(struct buf *b, uint8_t how)
+{
+    struct buf frame = {0};
+    if (how & 4) memset(buf_extend(b, 256 * KIB), 0, 256 * KIB);
+    size_t room = ZSTD_compressBound(b->n);
+    frame.n = ZSTD_compress(buf_extend(&frame, room), room, b->p, b->n, 1);
+    check(!ZSTD_isError(frame.n));
+    if (how & 8) frame.n -= 1 + get_u8(&y.r) % (frame.n - 1);
+    if (how & 16) frame.p[get_u8(&y.r) % frame.n] ^= how;
+    buf_free(b);
+    *b = frame;
+}
+
 static void send_data(struct far *p)
 {
     struct buf b = {0}, block = {0};
@@ -220,7 +239,8 @@ static void send_data(struct far *p)
         put_bytes(&b, buf_slice(&block));
     }
     buf_free(&block);
-    far_send(p, MR_DATA, &b);
+    if (how & 2) compress_data(&b, how);
+    far_send(p, how & 2 ? MR_DATA_ZSTD : MR_DATA, &b);
 }
 
 static void send_end(struct far *p)
@@ -255,10 +275,11 @@ static void dial(struct far *p)
 /* What it says to have made is there. */
 static void make_output(const struct task_result *r)
 {
+    static const uint8_t zeros[PARTS * 100]; /* Some partitions are worth compressing. */
     char *path = mr__map_output(y.dir ? y.dir : "", r->no, r->attempt);
     struct run_writer *w;
     if (y.dir && r->phase == SCHED_MAP && mr__run_create(path, PARTS, &w) == 0) {
-        for (uint32_t part = 0; part < PARTS; part++) mr__run_add(w, part, slice_str("key"), slice_str("value"));
+        for (uint32_t part = 0; part < PARTS; part++) mr__run_add(w, part, slice_str("key"), slice_of(zeros, part * 100));
         mr__run_finish(w, NULL, NULL);
     }
     free(path);
@@ -430,13 +451,13 @@ static void put_reduce(struct buf *b, uint8_t maps)
     put_pass(b, 2);
 }
 
-/* All outputs that holders are asked for; each is one block. */
+/* All outputs that holders are asked for; each is one block, which the second holder compresses. */
 static void put_fetched(struct buf *b, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         for (uint8_t holder = 0; holder < 2; holder++) {
             put_u8(b, (uint8_t)(holder * 16 + DO_DATA));
-            put_u8(b, 0);
+            put_u8(b, holder * 2);
             put_fuzz_bytes(b, slice_str("value"));
             put_u8(b, (uint8_t)(holder * 16 + DO_END));
             put_u16(b, 0);
