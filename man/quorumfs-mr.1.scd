@@ -192,13 +192,17 @@ tasks.
 
 *--header*
 	Treat the first record of each file as a header. Commands receive it at the start of every split,
-	and applications never do.
+	and applications never do. If the job names columns, the header may stand lower; see *Named columns*.
 
 *--columns* _LIST_
 	Give a built-in mapper only these columns, by name or number.
 
 *--csv-escape* _C_
 	The character that escapes a quote inside CSV quotes.
+
+*--decimal-mark .*|*,*
+	Read numbers such as 1,234.5 (a point) or 1.234,5 (a comma). It applies to the numeric keys of the mapper
+	sort, and to the values that the mapper identity gives to sum, min, max or mean.
 
 *--output-header*[=_TEXT_]
 	Start each part with the header of the input, or with _TEXT_.
@@ -222,7 +226,7 @@ tasks.
 	The number of leading fields that form the key. The default is 1.
 
 *--field-separator* _C_
-	The character between fields.
+	The character between fields. Without it, a job that names columns finds the separator of each file.
 
 *--partition hash*|*range*|*field*:_N_
 	Assign keys to parts by hash, in sorted ranges, or by the hash of their first _N_ fields.
@@ -479,6 +483,35 @@ line is dropped if it repeats that header.
 
 If *--columns* has only names, the files may order their columns differently. With names, a row with
 more fields than the header is bad, and one with fewer causes a warning with its file and line.
+
+## Named columns
+
+With *--header* and a column name, each file is read in the way that gives it the named columns. If its first line
+has them exactly, with the default separator or that of *--field-separator*, nothing is assumed. Otherwise the job
+applies these rules, and prints a warning for each assumption:
+
+- The separator is a comma, a semicolon or a TAB, or the character that a first line such as *sep=;* declares.
+  *--field-separator* overrides both.
+- A name that no column has exactly may differ in its letter case, if it then matches only one column.
+- The header may be any of the first 1,000 lines, within 4 MiB. The lines above it are skipped. Each must start
+  with # or have fewer filled cells than the header.
+
+The job fails if the header fits with two separators, or if one of the next 20 lines fits as well. The files of a job
+may differ in all these respects. Records that reach the output whole, as those of sort do, get the separator of the
+first file. Quoted fields still need *--input-format csv*.
+
+## Numbers
+
+By default, a number has a decimal point and nothing between its thousands. With *--decimal-mark*, the other mark, a
+space or an apostrophe may separate the thousands, and a number that does not fit is a bad record.
+
+A job that names columns also reads such numbers without the option, if they have only one meaning, as 2,5 and
+1,234.5 do. It does so in a file whose first 100 values include a number with a comma, and in a file that it has
+found to have semicolons, unless those values show a decimal point. In these files 1.234 is ambiguous, and is a bad
+record. The number 1,234 always needs the option.
+
+In a file about which nothing else is assumed, *--skip-bad* skips numbers with commas instead, and sort warns about
+them.
 
 ## The search for bad records
 

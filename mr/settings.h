@@ -42,6 +42,7 @@ struct mr_settings {
     uint32_t record_lines, task_records;
     uint32_t grace_ms; /* for the processes that outlive a command */
     char csv_escape;
+    char decimal_mark;
     bool stateful;            /* the mapper may need any earlier record to accept a later one */
     bool pipefail;            /* a command fails if any stage of a pipeline does */
     bool backup_attempts;     /* also for a map-only job that runs a command */

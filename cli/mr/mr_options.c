@@ -57,6 +57,12 @@ static const char *take_output_header(void *field, const char *value)
     return NULL;
 }
 
+static const char *take_decimal_mark(void *field, const char *value)
+{
+    *(char *)field = *value;
+    return strcmp(value, ".") == 0 || strcmp(value, ",") == 0 ? NULL : "a point or a comma";
+}
+
 static const char *take_hosts(void *field, const char *value)
 {
     *(const char **)field = value;
@@ -125,8 +131,10 @@ static const struct option_row options[] = {
     {"--csv-escape C", OPTION_CALL, FIELD(s.csv_escape), "escapes a quote inside CSV quotes; Spark writes '\\'",
      .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
     {"--field-separator C", OPTION_CALL, FIELD(o.separator),
-     "separates CSV and key fields (default: comma for CSV, otherwise TAB)", .call = mr_take_separator, .verbs = TASKS,
-     .tag = DEFINES},
+     "separates CSV and key fields (default: found from column names, or comma for CSV and otherwise TAB)",
+     .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
+    {"--decimal-mark C", OPTION_CALL, FIELD(s.decimal_mark), "read numbers such as 1,234.5 (.) or 1.234,5 (,)",
+     .call = take_decimal_mark, .verbs = TASKS, .tag = DEFINES},
     {"--encoding NAME", OPTION_TEXT, FIELD(s.extras.encoding),
      "convert text from this encoding (default: UTF-8, or as a byte order mark says)", .verbs = TASKS, .tag = DEFINES},
     {"--raw-input", OPTION_ON, FIELD(s.extras.raw_input), "do not convert encodings or line ends", .verbs = TASKS,

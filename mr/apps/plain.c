@@ -66,12 +66,15 @@ static struct dialect identity_dialect(const struct format *f)
     return f->extended && (!divides_key || f->table.columns) ? mr__input_dialect(f) : MR_TABS;
 }
 
-static void check_padding(const struct program_context *task, struct slice key)
+static void check_padding(struct mr_ctx *c, struct slice key)
 {
+    struct context *x = container_of(c, struct context, pub);
+    const struct program_context *task = x->c;
     bool text = task->format->text.normalize || task->format->chain.exact_lines || task->format->chain.exact_csv;
-    if (text && task->counters->warnings.n == 0 && text_trim(key).n && text_trim(key).n < key.n)
-        mr__warn(&task->counters->warnings, "%s has keys that begin or end with spaces, which count as part of the key",
-                 task->path);
+    if (!text || x->has_padded_key || text_trim(key).n == 0 || text_trim(key).n == key.n) return;
+    x->has_padded_key = true;
+    mr__warn(&task->counters->warnings, "%s has keys that begin or end with spaces, which count as part of the key",
+             task->path);
 }
 
 /* An empty cell adds nothing to a sum, but a record without one suggests a wrong separator. */
@@ -96,7 +99,7 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
         struct slice field = mr__fields_unquote(d, slice_of(rest.p, n), &space);
         ok = mr__find(field, '\t') == field.n;
         if (!ok) c->fail(c, "the key field '%s' contains a TAB; use a mapper that replaces it", text_show(field).text);
-        check_padding(mr__context_task(c), field);
+        check_padding(c, field);
         if (i) put_u8(&key, '\t');
         put_bytes(&key, field);
         more = n < rest.n;
@@ -138,7 +141,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         struct slice value = slice_after(line, min_u64(key.n + 1, line.n));
         if (lacks_summand(c, key, key.n < line.n)) return 1;
         if (key.n + 1 == line.n && is_first_notice(c)) mr__warn_of_dropped_tab(mr__context_task(c));
-        if (value.n) check_padding(mr__context_task(c), key);
+        if (value.n) check_padding(c, key);
         key = mr__fields_unquote(d, key, &key_space);
         if (d.csv && mr__fields_count(d, value) == 1) value = mr__fields_unquote(d, value, &value_space);
         c->emit(c, mr__bytes(key), mr__bytes(value));

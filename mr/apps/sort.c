@@ -23,7 +23,8 @@ struct sorting {
     bool head;                         /* the key is the line's beginning, the value its rest */
     const struct format *format;
     struct collator collator;
-    struct buf line;
+    struct buf line, number;
+    struct context *context;
 };
 
 /* False: it is set, and no number from 1. */
@@ -49,6 +50,7 @@ static int sort_begin(struct mr_ctx *c)
     }
     c->user = s;
     const struct program_context *task = mr__context_task(c);
+    s->context = container_of(c, struct context, pub);
     s->format = task->format;
     s->collator.dialect = s->format->extended ? mr__input_dialect(s->format) : MR_TABS;
     s->collator.warnings = task->counters ? &task->counters->warnings : NULL;
@@ -62,9 +64,19 @@ static int sort_end(struct mr_ctx *c)
     struct sorting *s = c->user;
     mr__collator_free(&s->collator);
     buf_free(&s->line);
+    buf_free(&s->number);
     free(s);
     c->user = NULL;
     return 0;
+}
+
+static struct slice select_key(struct sorting *s, const struct sort_key *key, struct slice line)
+{
+    struct slice text = mr__collator_select(&s->collator, key, line);
+    struct context *x = s->context;
+    if (x->numbers && mr__sorts_numbers(key->flags, s->numeric) && !mr__context_number(x, &text, &s->number))
+        x->pub.fail(&x->pub, "%s: %s", x->c->path, (const char *)s->number.p);
+    return text;
 }
 
 /* As in sort(1), the global flags apply to each key that has none of its own. */
@@ -77,9 +89,10 @@ static struct slice key_of(struct sorting *s, struct slice line)
 
     buf_clear(&c->out);
     for (const struct sort_key *k = order->keys; k < order->keys + order->keys_n; k++)
-        mr__collator_append(c, k->flags ? k->flags : flags, mr__collator_select(c, k, line));
+        mr__collator_append(c, k->flags ? k->flags : flags, select_key(s, k, line));
     if (order->keys_n) return buf_slice(&c->out);
-    if (s->field) line = mr__collator_select(c, &field, line);
+    if (s->field) line = select_key(s, &field, line);
+    if (!s->field && s->numeric && s->context->numbers) line = select_key(s, &(struct sort_key){.from.field = 1}, line);
     if (s->bytes && line.n > s->bytes) line.n = s->bytes;
     if (!s->reverse) return mr__collator_transform(c, flags, line);
     mr__collator_append(c, flags, line);
@@ -96,6 +109,7 @@ static int sort_map(struct mr_ctx *c, const struct mr_record *r)
         return 0;
     }
     struct mr_bytes key = mr__bytes(key_of(s, slice_of(line.p, line.n)));
+    if (s->context->failed) return 1;
     c->emit(c, key, s->head ? (struct mr_bytes){line.p + key.n, line.n - key.n} : line);
     return 0;
 }

@@ -1,7 +1,9 @@
 /* columns.c - see columns.h. */
 #include "mr/input/columns.h"
 
+#include <ctype.h>
 #include <stdlib.h>
+#include <utf8proc.h>
 
 #include "mr/util.h"
 
@@ -29,17 +31,6 @@ static bool next_name(struct cursor *c, struct slice *name)
     return true;
 }
 
-int mr__column_named(struct dialect d, struct slice header, struct slice name)
-{
-    struct cursor c = {.dialect = d, .rest = header, .done = name.n == 0};
-    struct slice field;
-    int found = 0;
-    for (int position = 1; next_name(&c, &field); position++)
-        if (slice_eq(field, name)) found = found ? -1 : position;
-    buf_free(&c.space);
-    return found;
-}
-
 bool mr__headers_equal(struct dialect d, struct slice a, struct slice b)
 {
     struct cursor x = {.dialect = d, .rest = a}, y = {.dialect = d, .rest = b};
@@ -51,9 +42,8 @@ bool mr__headers_equal(struct dialect d, struct slice a, struct slice b)
 }
 
 /* The names of a header, sorted so that a long list of columns costs one search for each. */
-struct header_index {
-    struct slice header;
-    struct buf text; /* of the names; it never grows, because a name is no longer than its field */
+struct name_table {
+    struct buf text;
     struct header_name {
         struct slice name;
         int position;
@@ -61,50 +51,169 @@ struct header_index {
     size_t count;
 };
 
+struct header_index {
+    struct dialect dialect;
+    struct slice header;
+    struct name_table exact, folded; /* Each is made when it is first needed. */
+    struct buf space;
+};
+
 static int by_name(const void *a, const void *b)
 {
     return slice_cmp(((const struct header_name *)a)->name, ((const struct header_name *)b)->name);
 }
 
-static struct header_index index_header(struct dialect d, struct slice header)
+/* Appends a form of the name in which neither the letter case nor the composition of accents matters. */
+static void put_folded(struct buf *out, struct slice name)
 {
-    struct cursor c = {.dialect = d, .rest = header};
-    struct header_index index = {.header = header, .names = xcalloc(mr__fields_count(d, header), sizeof *index.names)};
-    buf_reserve(&index.text, header.n + 1);
-    for (struct slice name; next_name(&c, &name); index.count++) {
-        check(index.text.n + name.n <= header.n);
-        index.names[index.count] =
-            (struct header_name){slice_of(index.text.p + index.text.n, name.n), (int)index.count + 1};
-        put_bytes(&index.text, name);
-    }
-    qsort(index.names, index.count, sizeof *index.names, by_name);
-    buf_free(&c.space);
-    return index;
+    uint8_t *folded = NULL;
+    utf8proc_ssize_t n = -1;
+    if (text_ascii_prefix(name) < name.n)
+        n = utf8proc_map(name.p, (utf8proc_ssize_t)name.n, &folded, UTF8PROC_CASEFOLD | UTF8PROC_COMPOSE);
+    if (n >= 0) buf_append(out, folded, (size_t)n);
+    for (size_t i = 0; n < 0 && i < name.n; i++) put_u8(out, (uint8_t)tolower(name.p[i]));
+    free(folded);
 }
 
-/* Returns the same as mr__column_named(). */
-static int look_up(const struct header_index *index, struct slice name)
+static const struct name_table *table_of(struct header_index *index, bool folded)
+{
+    struct name_table *t = folded ? &index->folded : &index->exact;
+    struct cursor c = {.dialect = index->dialect, .rest = index->header};
+    if (t->names) return t;
+    t->names = xcalloc(mr__fields_count(c.dialect, c.rest), sizeof *t->names);
+    buf_reserve(&t->text, c.rest.n + 1);
+    for (struct slice name; next_name(&c, &name); t->count++) {
+        size_t start = t->text.n;
+        (folded ? put_folded : put_bytes)(&t->text, name);
+        t->names[t->count] = (struct header_name){.name.n = t->text.n - start, .position = (int)t->count + 1};
+    }
+    for (size_t i = 0, at = 0; i < t->count; at += t->names[i++].name.n) t->names[i].name.p = t->text.p + at;
+    qsort(t->names, t->count, sizeof *t->names, by_name);
+    buf_free(&c.space);
+    return t;
+}
+
+static void free_index(struct header_index *index)
+{
+    free(index->exact.names);
+    free(index->folded.names);
+    buf_free(&index->exact.text);
+    buf_free(&index->folded.text);
+    buf_free(&index->space);
+}
+
+static int search(const struct name_table *t, struct slice name)
 {
     struct header_name key = {.name = name};
-    const struct header_name *found = name.n ? bsearch(&key, index->names, index->count, sizeof key, by_name) : NULL;
+    const struct header_name *found = name.n ? bsearch(&key, t->names, t->count, sizeof key, by_name) : NULL;
     if (!found) return 0;
-    bool repeated = (found > index->names && slice_eq(found[-1].name, name)) ||
-                    (found + 1 < index->names + index->count && slice_eq(found[1].name, name));
+    bool repeated = (found > t->names && slice_eq(found[-1].name, name)) ||
+                    (found + 1 < t->names + t->count && slice_eq(found[1].name, name));
     return repeated ? -1 : found->position;
 }
 
-static int add_column(struct selection *s, struct slice name, const struct header_index *index, const char *path,
+/* Returns the position from 1 of the column with this name, 0 if there is none, or -1 if there are several. */
+static int look_up(struct header_index *index, struct slice name, bool any_case)
+{
+    int position = search(table_of(index, false), name);
+    if (position || !any_case) return position;
+    buf_clear(&index->space);
+    put_folded(&index->space, name);
+    return search(table_of(index, true), buf_slice(&index->space));
+}
+
+bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, struct slice b)
+{
+    struct header_index index = {.dialect = da, .header = a};
+    struct cursor x = {.dialect = da, .rest = a}, y = {.dialect = db, .rest = b};
+    bool alike = true;
+    int position = 1;
+    for (struct slice u, v; alike && next_name(&x, &u); position++)
+        alike = next_name(&y, &v) && (slice_eq(u, v) || look_up(&index, v, true) == position);
+    buf_free(&x.space);
+    buf_free(&y.space);
+    free_index(&index);
+    return alike && y.done;
+}
+
+/* ---- sort keys ---- */
+
+static bool are_options(struct slice text)
+{
+    for (size_t i = 0; i < text.n; i++)
+        if (!strchr(MR_SORT_OPTIONS, text.p[i])) return false;
+    return true;
+}
+
+/* Matches NAME or NAME,NAME. */
+static bool match_names(struct header_index *index, struct slice text, bool any_case, struct named_key *k)
+{
+    k->from = k->to = look_up(index, text, any_case);
+    for (size_t at = 0; !(k->from && k->to) && (at += mr__find(slice_after(text, at), ',')) < text.n; at++) {
+        k->from = look_up(index, slice_of(text.p, at), any_case);
+        k->to = look_up(index, slice_after(text, at + 1), any_case);
+    }
+    return k->from && k->to;
+}
+
+/* Options follow a colon, or else "userid" would be the column "user" with two options. Only the form of sort(1), with
+ * the same name twice, needs none. */
+static bool match_key(struct header_index *index, struct slice text, bool any_case, struct named_key *k)
+{
+    for (size_t end = text.n; end > 0 && are_options(k->options = slice_after(text, end)); end--) {
+        struct slice names = slice_of(text.p, end);
+        bool twice = end % 2 && text.p[end / 2] == ',' && memcmp(text.p, text.p + end / 2 + 1, end / 2) == 0;
+        if ((end == text.n || twice) && match_names(index, names, any_case, k)) return true;
+        if (text.p[end - 1] == ':') return match_names(index, slice_of(text.p, end - 1), any_case, k);
+    }
+    return false;
+}
+
+bool mr__key_named(struct dialect d, struct slice header, const char *text, bool any_case, struct named_key *out)
+{
+    struct header_index index = {.dialect = d, .header = header};
+    bool named = match_key(&index, slice_str(text), false, out);
+    if (!named && any_case) named = match_key(&index, slice_str(text), true, out);
+    free_index(&index);
+    return named;
+}
+
+/* ---- lists of columns ---- */
+
+static struct cursor list_cursor(const char *list)
+{
+    return (struct cursor){.dialect = {.separator = ',', .csv = true}, .rest = slice_str(list)};
+}
+
+struct name_count mr__columns_count(struct dialect d, const char *list, struct slice header)
+{
+    struct header_index index = {.dialect = d, .header = header};
+    struct cursor c = list_cursor(list);
+    struct name_count count = {0};
+    int64_t number;
+    for (struct slice name; next_name(&c, &name);) {
+        if (mr__number(name, &number)) continue;
+        count.wanted++;
+        count.exact += look_up(&index, name, false) != 0;
+        count.found += look_up(&index, name, true) != 0;
+    }
+    free_index(&index);
+    buf_free(&c.space);
+    return count;
+}
+
+static int add_column(struct selection *s, struct slice name, struct header_index *index, const char *path,
                       struct buf *why)
 {
     struct slice header = index->header;
-    int64_t column = look_up(index, name);
+    int64_t column = look_up(index, name, true);
     if (column < 0) {
         buf_printf(why, "the header of %s has several columns '%s'; give --columns a number", path,
                    text_show(name).text);
         return -EINVAL;
     }
     s->by_name &= column != 0;
-    if (column) s->width = index->count;
+    if (column) s->width = index->exact.count;
     if (column || (mr__number(name, &column) && column > 0 && column <= INT32_MAX)) {
         s->columns[s->count++] = (uint32_t)column;
         s->highest = (uint32_t)max_u64(s->highest, (uint64_t)column);
@@ -121,14 +230,13 @@ static int add_column(struct selection *s, struct slice name, const struct heade
 int mr__selection_open(struct selection *s, struct dialect d, const char *list, struct slice header, const char *path,
                        struct buf *why)
 {
-    struct cursor c = {.dialect = {.separator = ',', .csv = true}, .rest = slice_str(list)};
+    struct cursor c = list_cursor(list);
     int rc = 0;
     *s = (struct selection){.dialect = d, .by_name = true};
     s->columns = xcalloc(mr__fields_count(c.dialect, c.rest), sizeof *s->columns);
-    struct header_index index = index_header(d, header);
+    struct header_index index = {.dialect = d, .header = header};
     for (struct slice name; rc == 0 && next_name(&c, &name);) rc = add_column(s, name, &index, path, why);
-    free(index.names);
-    buf_free(&index.text);
+    free_index(&index);
     buf_free(&c.space);
     return rc;
 }

@@ -4,12 +4,29 @@
 
 #include "mr/input/fields.h"
 
-/* Returns the position from 1 of the column with this name, 0 if there is none, or -1 if there are several. Quotes and
- * surrounding spaces are not part of a name. */
-int mr__column_named(struct dialect d, struct slice header, struct slice name);
+#define MR_SORT_OPTIONS "bdfghiMnRrV"
+
+/* A sort key NAME[,NAME][:OPTS]. A position counts from 1, and is -1 if several columns have the name. */
+struct named_key {
+    int from, to;
+    struct slice options;
+};
+
+/* Returns true if the header has the names of the key. Quotes and surrounding spaces are not part of a name. With
+ * `any_case`, a name that no column has exactly may differ in its letter case. */
+bool mr__key_named(struct dialect d, struct slice header, const char *text, bool any_case, struct named_key *out);
+
+struct name_count {
+    size_t wanted, found, exact; /* `found` includes the names that differ in their letter case */
+};
+
+/* Counts the names in a list like that of --columns, and those of them that the header has. Numbers are not names. */
+struct name_count mr__columns_count(struct dialect d, const char *list, struct slice header);
 
 /* Returns true if both headers have the same names in the same order. */
 bool mr__headers_equal(struct dialect d, struct slice a, struct slice b);
+/* The same for two dialects, and for names that differ in their letter case but leave no doubt. */
+bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, struct slice b);
 
 /* A zeroed selection is inactive. */
 struct selection {
@@ -23,8 +40,9 @@ struct selection {
     struct buf fields, out, space;
 };
 
-/* Resolves a comma-separated list of names and numbers. `header` may be empty, and `path` is for messages. Returns 0,
- * or -EINVAL and `why`. Free the selection in either case. */
+/* Resolves a comma-separated list of names and numbers. A name that no column has exactly may differ in its letter
+ * case. `header` may be empty, and `path` is for messages. Returns 0, or -EINVAL and `why`. Free the selection in
+ * either case. */
 int mr__selection_open(struct selection *s, struct dialect d, const char *list, struct slice header, const char *path,
                        struct buf *why);
 /* Replaces a record with its selected fields, which are valid until the next call. Returns false if it lacks one. */

@@ -120,3 +120,39 @@ struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct bu
     }
     return buf_slice(space);
 }
+
+struct slice mr__fields_take(struct dialect d, struct slice *record, bool *more, struct buf *space)
+{
+    struct slice field = slice_of(record->p, field_end(d, *record, 0));
+    *more = field.n < record->n;
+    *record = slice_after(*record, field.n + *more);
+    return mr__fields_unquote(d, field, space);
+}
+
+void mr__put_quoted(struct dialect d, const char *prefix, struct slice text, struct buf *out)
+{
+    put_u8(out, '"');
+    put_bytes(out, slice_str(prefix));
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == '"' || (d.escape && text.p[i] == d.escape)) put_u8(out, text.p[i]);
+        put_u8(out, text.p[i]);
+    }
+    put_u8(out, '"');
+}
+
+bool mr__fields_convert(struct dialect from, struct slice record, uint8_t separator, struct buf *out)
+{
+    for (size_t start = 0, end; start <= record.n; start = end + 1) {
+        end = field_end(from, record, start);
+        struct slice field = slice_sub(record, start, end - start);
+        bool quoted = from.csv && field.n && field.p[0] == '"';
+        if (start) put_u8(out, separator);
+        if (quoted || mr__find(field, separator) == field.n)
+            put_bytes(out, field);
+        else if (from.csv)
+            mr__put_quoted(from, "", field, out);
+        else
+            return false;
+    }
+    return true;
+}

@@ -34,4 +34,13 @@ size_t mr__fields_find_cut(uint8_t separator, struct slice lines, bool multiline
 /* Returns one or more whole fields without their CSV quoting. The result is `fields` itself or lies in `space`. */
 struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct buf *space);
 
+/* Takes the first field off `record`, and returns it without its quotes. `*more` says whether a separator followed. */
+struct slice mr__fields_take(struct dialect d, struct slice *record, bool *more, struct buf *space);
+
+/* Appends a field in quotes, with the quotes inside it doubled. `prefix` becomes the start of its text. */
+void mr__put_quoted(struct dialect d, const char *prefix, struct slice text, struct buf *out);
+
+/* Appends a record with another separator. Returns false if a field has that separator and cannot be quoted. */
+bool mr__fields_convert(struct dialect from, struct slice record, uint8_t separator, struct buf *out);
+
 #endif

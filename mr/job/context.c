@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "mr/job/warning.h"
 #include "mr/util.h"
 
 #define SEEN_NS    (50 * NS_PER_MS)
@@ -86,6 +87,22 @@ void mr__context_init(struct context *x, const struct program_context *c, struct
                              .attempt = c->attempt,
                              .emit_line = emit_line,
                              .param = param};
+}
+
+bool mr__context_number(struct context *x, struct slice *text, struct buf *space)
+{
+    struct slice written = *text;
+    if (!mr__number_read(x->numbers, text, space)) {
+        buf_clear(space);
+        mr__number_complain(x->numbers, written, space);
+        return false;
+    }
+    if (x->numbers != NUMBERS_EITHER || x->has_read_comma || text->p == written.p) return true;
+    x->has_read_comma = mr__find(written, ',') < written.n;
+    if (x->has_read_comma)
+        mr__warn(&x->c->counters->warnings, "%s is assumed to have numbers with commas: '%s' is read as %s", x->c->path,
+                 text_show(written).text, text_show(*text).text);
+    return true;
 }
 
 int mr__context_result(struct context *x, int result, const char *function)

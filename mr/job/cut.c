@@ -83,10 +83,11 @@ static int cut_evenly(struct cutter *c, uint32_t file)
 }
 
 /* Ends a split before each record of `chunk` that lies a full step after *start. */
-static int cut_records(struct cutter *c, uint32_t file, struct slice chunk, uint64_t at, uint64_t *start)
+static int cut_records(struct cutter *c, uint32_t file, const struct format *f, struct slice chunk, uint64_t at,
+                       uint64_t *start)
 {
     struct format_record record;
-    for (; at + chunk.n - *start > c->step && mr__format_record(c->format, &chunk, &record); at += record.raw.n) {
+    for (; at + chunk.n - *start > c->step && mr__format_record(f, &chunk, &record); at += record.raw.n) {
         if (at - *start < c->step) continue;
         int rc = add_split(c, file, *start, at - *start);
         if (rc < 0) return rc;
@@ -99,6 +100,7 @@ static int cut_records(struct cutter *c, uint32_t file, struct slice chunk, uint
 static int cut_by_scanning(struct cutter *c, uint32_t file, struct split_reader *reader)
 {
     uint64_t size = c->plan->files[file].size;
+    const struct format *f = mr__split_format(reader);
     uint64_t start = 0;
     for (bool first = true; needs_cut(c, size - start); first = false) {
         struct format_record record = {0};
@@ -108,8 +110,8 @@ static int cut_by_scanning(struct cutter *c, uint32_t file, struct split_reader 
         if (rc < 0) return rc;
         if (rc == 0) break;
         c->scanned += chunk.n;
-        if (first) mr__format_record(c->format, &chunk, &record); /* The first split always has the first record. */
-        rc = cut_records(c, file, chunk, at + record.raw.n, &start);
+        if (first) mr__format_record(f, &chunk, &record); /* The first split always has the first record. */
+        rc = cut_records(c, file, f, chunk, at + record.raw.n, &start);
         if (rc < 0) return rc;
         if (c->options->progress) c->options->progress(c->options->arg, c->plan->files_n, c->scanned);
     }
@@ -127,12 +129,13 @@ static int refuse_count(struct cutter *c, const char *path, const struct split_r
 static int count_records(struct cutter *c, uint32_t file, struct split_reader *reader)
 {
     const struct input_file *f = &c->plan->files[file];
+    const struct format *format = mr__split_format(reader);
     uint64_t start = 0, records = 0, at;
     struct slice chunk;
     int rc;
     while ((rc = mr__split_next(reader, &chunk, &at, c->why)) > 0) {
         c->scanned += chunk.n;
-        for (struct format_record record; mr__format_record(c->format, &chunk, &record); at += record.raw.n) {
+        for (struct format_record record; mr__format_record(format, &chunk, &record); at += record.raw.n) {
             if (records++ < c->format->task_records) continue;
             if (!mr__split_seekable(reader)) return refuse_count(c, f->path, reader);
             rc = add_split(c, file, start, at - start);

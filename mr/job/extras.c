@@ -74,6 +74,8 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     f->record_lines = s->record_lines > 1 ? s->record_lines : 0;
     f->task_records = s->task_records;
     f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
+    f->table.layout.finds_header = f->text.header;
+    if (s->decimal_mark) f->table.layout.numbers = s->decimal_mark == ',' ? NUMBERS_COMMA : NUMBERS_POINT;
     f->table.columns = s->columns ? str_printf("%s", s->columns) : NULL;
     f->table.copies_header = s->output_header && !*s->output_header;
     if (s->output_header) put_bytes(&f->table.output_header, slice_str(s->output_header));
@@ -127,6 +129,7 @@ enum tag {
     TAG_SELECTS = 13,
     TAG_UPDATE = 14,
     TAG_GRACE = 15,
+    TAG_LAYOUT = 20,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -165,6 +168,14 @@ static void encode_chain(struct buf *b, const struct chain_format *chain)
     put_u8(b, chain->omits_header);
     put_u8(b, chain->exact_csv);
     put_u8(b, chain->exact_lines);
+}
+
+static void encode_layout(struct buf *b, const struct layout_format *layout)
+{
+    if (!layout->finds_header && !layout->numbers) return;
+    put_u8(b, layout->finds_header);
+    put_u8(b, layout->finds_separator);
+    put_u8(b, (uint8_t)layout->numbers);
 }
 
 static void encode_update(struct buf *b, const struct job *j)
@@ -207,6 +218,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_UPDATE, &value);
     if (j->format.grace_ms) put_u32(&value, j->format.grace_ms);
     put_field(b, TAG_GRACE, &value);
+    encode_layout(&value, &j->format.table.layout);
+    put_field(b, TAG_LAYOUT, &value);
     buf_free(&value);
 }
 
@@ -252,6 +265,13 @@ static void decode_table(struct reader *r, struct format *f)
     put_bytes(&t->header, get_slice32(r));
     put_bytes(&t->output_header, get_slice32(r));
     for (uint32_t i = 0; i < f->order.keys_n; i++) t->key_texts[i] = mr__get_text(r);
+}
+
+static void decode_layout(struct reader *r, struct layout_format *layout)
+{
+    layout->finds_header = get_at_most(r, 1);
+    layout->finds_separator = get_at_most(r, 1);
+    layout->numbers = (enum number_style)get_at_most(r, NUMBERS_COMMA);
 }
 
 static void decode_update(struct reader *r, struct job *j)
@@ -314,6 +334,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_UPDATE:
         decode_update(value, j);
+        break;
+    case TAG_LAYOUT:
+        decode_layout(value, &j->format.table.layout);
         break;
     default:
         value->bad = true;

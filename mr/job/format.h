@@ -4,6 +4,7 @@
 
 #include "base/base.h"
 #include "mr/input/fields.h"
+#include "mr/input/number.h"
 #include "mr/job/sortkey.h"
 #include "mr/mr.h"
 
@@ -36,6 +37,13 @@ static inline const char *mr__summary_verb(enum mr_summary summary)
     return summary == MR_SUMMARY_MEAN ? "averaged" : "summed";
 }
 
+/* What a job may find out for each file (input/layout.h). A job that release 0.7.0 or earlier started finds nothing. */
+struct layout_format {
+    bool finds_header;
+    bool finds_separator;              /* the user gave none; the job's separator then becomes that of its first file */
+    enum number_style numbers;         /* --decimal-mark */
+};
+
 /* header.h fills in what depends on the header of the input. */
 struct table_format {
     uint8_t escape;                    /* --csv-escape */
@@ -46,6 +54,7 @@ struct table_format {
     char *source;                      /* the first file that has a header; NULL: none */
     struct buf header;                 /* of that file, without its line end */
     struct buf output_header;          /* empty: none */
+    struct layout_format layout;
 };
 
 /* handoff.h sets these for the jobs of a chain. */

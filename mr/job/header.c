@@ -5,19 +5,19 @@
 #include <stdlib.h>
 
 #include "mr/apps/apps.h"
+#include "mr/input/layout.h"
 #include "mr/job/context.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
 #include "mr/util.h"
 
 #define HEADER_BYTES_MAX MIB /* Every worker gets the header in one message. */
-#define SORT_OPTIONS     "bdfghiMnRrV"
 
-static bool header_of(const struct format *f, const struct split_reader *in, struct slice *text)
+static bool header_of(const struct split_reader *in, struct slice *text)
 {
     struct slice raw = mr__split_header(in);
     struct format_record record;
-    bool present = mr__format_record(f, &raw, &record);
+    bool present = mr__format_record(mr__split_format(in), &raw, &record);
     *text = record.text;
     return present;
 }
@@ -30,7 +30,8 @@ static int read_first_header(struct format *f, const struct plan *plan, struct b
         if (file->size == 0) continue;
         int rc = mr__split_open(file->path, file->size, file->mtime_ns, 0, 1, f, &in, why);
         if (rc < 0) return rc;
-        if (header_of(f, in, &text)) {
+        if (header_of(in, &text)) {
+            f->separator = mr__split_format(in)->separator;
             put_bytes(&f->table.header, slice_of(text.p, min_u64(text.n, HEADER_BYTES_MAX)));
             f->table.source = str_printf("%s", file->path);
         }
@@ -40,44 +41,6 @@ static int read_first_header(struct format *f, const struct plan *plan, struct b
 }
 
 /* ---- sort keys ---- */
-
-struct named_key {
-    struct dialect dialect;
-    struct slice header;
-    int from, to;
-    struct slice options;
-};
-
-static bool are_options(struct slice text)
-{
-    for (size_t i = 0; i < text.n; i++)
-        if (!strchr(SORT_OPTIONS, text.p[i])) return false;
-    return true;
-}
-
-/* Matches NAME or NAME,NAME. */
-static bool match_names(struct named_key *k, struct slice text)
-{
-    k->from = k->to = mr__column_named(k->dialect, k->header, text);
-    for (size_t at = 0; !(k->from && k->to) && (at += mr__find(slice_after(text, at), ',')) < text.n; at++) {
-        k->from = mr__column_named(k->dialect, k->header, slice_of(text.p, at));
-        k->to = mr__column_named(k->dialect, k->header, slice_after(text, at + 1));
-    }
-    return k->from && k->to;
-}
-
-/* Options follow a colon, or else "userid" would be the column "user" with two options. Only the form of sort(1), with
- * the same name twice, needs none. */
-static bool match_key(struct named_key *k, struct slice text)
-{
-    for (size_t end = text.n; end > 0 && are_options(k->options = slice_after(text, end)); end--) {
-        struct slice names = slice_of(text.p, end);
-        bool twice = end % 2 && text.p[end / 2] == ',' && memcmp(text.p, text.p + end / 2 + 1, end / 2) == 0;
-        if ((end == text.n || twice) && match_names(k, names)) return true;
-        if (text.p[end - 1] == ':') return match_names(k, slice_of(text.p, end - 1));
-    }
-    return false;
-}
 
 /* After the mapper identity, sort keys count the fields of the pair. They reach the value only after a TAB. */
 static bool is_reachable(const struct format *f, size_t column, size_t columns)
@@ -90,11 +53,11 @@ static bool is_reachable(const struct format *f, size_t column, size_t columns)
 static int resolve_key(struct format *f, uint32_t i, struct slice header, struct buf *why)
 {
     const char *text = f->table.key_texts[i];
-    struct named_key k = {.dialect = mr__input_dialect(f), .header = header};
+    struct named_key k;
     struct buf numeric = {0};
-    size_t columns = mr__fields_count(k.dialect, header);
+    size_t columns = mr__fields_count(mr__input_dialect(f), header);
     bool numbered = mr__sort_key_parse(text, &f->order.keys[i], &numeric) == 0;
-    bool named = match_key(&k, slice_str(text));
+    bool named = mr__key_named(mr__input_dialect(f), header, text, !numbered, &k);
     int rc = -EINVAL;
     buf_clear(&numeric);
     if (numbered && (!named || f->order.keys[i].from.field <= columns)) {
@@ -103,7 +66,7 @@ static int resolve_key(struct format *f, uint32_t i, struct slice header, struct
         buf_printf(
             why,
             "invalid --sort-key '%s': expected field numbers such as 2,2nr, or NAME[,NAME][:OPTS] with names from "
-            "the header '%s' and OPTS from " SORT_OPTIONS,
+            "the header '%s' and OPTS from " MR_SORT_OPTIONS,
             text, text_show(header).text);
     } else if (k.from < 0 || k.to < 0) {
         buf_printf(why, "invalid --sort-key '%s': the header has that name several times; use a field number", text);
@@ -199,14 +162,17 @@ int mr__header_check(const struct program *map, const struct program_context *c,
 {
     const struct format *f = c->format;
     const struct table_format *t = &f->table;
-    struct dialect dialect = mr__input_dialect(f);
+    struct dialect dialect = mr__input_dialect(mr__split_format(in));
     struct slice header, first = buf_slice(&t->header);
-    if (!header_of(f, in, &header) && f->text.header) return 0;
+    if (!header_of(in, &header) && f->text.header) return 0;
     int rc = t->columns ? mr__selection_open(selection, dialect, t->columns, header, c->path, why) : 0;
     if (sorts_by_name(f)) selection->width = mr__fields_count(dialect, header);
     selection->unquote = mr__app_scans_text(map->app);
     header.n = min_u64(header.n, HEADER_BYTES_MAX);
-    if (rc < 0 || !t->source || selection->by_name || mr__headers_equal(dialect, header, first)) return rc;
+    if (rc < 0 || !t->source || selection->by_name) return rc;
+    if (mr__layout_applies(f) ? mr__headers_alike(mr__input_dialect(f), first, dialect, header)
+                              : mr__headers_equal(dialect, header, first))
+        return 0;
     /* Other programs may cope: a command gets the header of each file, and wc has no use for columns. */
     if (!t->columns && !t->copies_header && map->app != &mr__app_identity && map->app != &mr__app_sort) {
         mr__warn(&c->counters->warnings, DIFFERENT_HEADERS, c->path, text_show(header).text, t->source,
@@ -216,4 +182,20 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     buf_printf(why, DIFFERENT_HEADERS "; correct the file, or select the columns by name with --columns", c->path,
                text_show(header).text, t->source, text_show(first).text);
     return -EINVAL;
+}
+
+enum number_style mr__header_numbers(const struct mr_app *app, const struct program_context *c,
+                                     const struct split_reader *in, const struct selection *selection)
+{
+    const struct format *f = c->format;
+    uint32_t fields[MR_SORT_KEYS_MAX + 1], columns[MR_SORT_KEYS_MAX + 1];
+    size_t fields_n = 0, columns_n = 0;
+    if (app == &mr__app_identity && f->sums) fields[fields_n++] = f->key_fields + 1;
+    for (uint32_t i = 0; app == &mr__app_sort && i < f->order.keys_n; i++)
+        if (mr__sorts_numbers(f->order.keys[i].flags, mr__format_param(f, "numeric") != NULL))
+            fields[fields_n++] = f->order.keys[i].from.field;
+    for (size_t i = 0; i < fields_n; i++)
+        if (!selection->count || fields[i] <= selection->count)
+            columns[columns_n++] = selection->count ? selection->columns[fields[i] - 1] : fields[i];
+    return mr__split_numbers(in, columns, columns_n);
 }

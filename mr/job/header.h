@@ -15,4 +15,8 @@ int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why);
 int mr__header_check(const struct program *map, const struct program_context *c, const struct split_reader *in,
                      struct selection *selection, struct buf *why);
 
+/* Returns the style of the numbers that the mapper `app` sums or sorts in this file. */
+enum number_style mr__header_numbers(const struct mr_app *app, const struct program_context *c,
+                                     const struct split_reader *in, const struct selection *selection);
+
 #endif

@@ -22,6 +22,12 @@ enum sort_flag {
     SORT_RANDOM = 1 << 11,    /* R */
 };
 
+/* A key without flags takes those of the whole sort. */
+static inline bool mr__sorts_numbers(uint32_t flags, bool numeric_sort)
+{
+    return flags ? flags & (SORT_NUMERIC | SORT_GENERAL) : numeric_sort;
+}
+
 /* Fields and characters count from 1. A character of 0 means the whole field. */
 struct sort_position {
     uint32_t field, character;

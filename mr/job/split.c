@@ -15,6 +15,7 @@
 
 #include "mr/input/csv.h"
 #include "mr/input/diagnose.h"
+#include "mr/input/layout.h"
 #include "mr/input/source.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/shuffle.h"
@@ -23,6 +24,9 @@
 #define CHUNK      MIB          /* given at once, about: progress is told behind each */
 #define READ_BYTES (4 * MIB)    /* read at once: in a mount each read is a word with the leader */
 #define LINE_BYTES (64u * 1024) /* read beyond the split's end: there its last line should end */
+
+#define HEAD_BYTES     (16u * KIB) /* searched for the header at first */
+#define HEAD_BYTES_MAX (4 * MIB)
 
 #define NEAR_BYTES (64ull * MIB)   /* up to here, the line of a record is always counted */
 #define FAR_BYTES  (4096ull * MIB) /* beyond this, counting could exceed --task-timeout */
@@ -45,6 +49,12 @@ struct split_reader {
     uint64_t counted;     /* the file offset up to which `taken` has been reported */
     struct buf header, warnings;
     struct csv_scan csv;  /* of the last window */
+    struct {
+        struct format format; /* a shallow copy with this file's separator */
+        struct layout layout; /* zeroed if the job names no columns */
+        struct buf head;      /* the text from which it was found */
+        uint64_t header_at;   /* in the stream */
+    } table;
 };
 
 /* ---- the stream ---- */
@@ -135,6 +145,47 @@ static int skip_bom(struct split_reader *r, struct buf *why)
     return rc;
 }
 
+static void adopt_layout(struct split_reader *r)
+{
+    if (r->table.layout.separator == r->format->separator) return;
+    r->table.format = *r->format;
+    r->table.format.separator = r->table.layout.separator;
+    r->format = r->source.format = &r->table.format;
+}
+
+/* Copies the first `want` bytes that have not been given. Their number does not depend on how the file is read, so all
+ * splits find the same layout. Returns 1 if they are all that the file has, 0, or an error. */
+static int copy_head(struct split_reader *r, size_t want, struct buf *why)
+{
+    while (!r->source.eof && rest_of(r).n <= r->given + want) {
+        int rc = fill(r, want, why);
+        if (rc < 0) return rc;
+    }
+    struct slice text = slice_after(rest_of(r), r->given);
+    buf_clear(&r->table.head);
+    put_bytes(&r->table.head, slice_of(text.p, min_u64(text.n, want)));
+    if (r->source.text) mr__replace_lone_cr(&r->table.head, 0);
+    return text.n <= want;
+}
+
+/* The header belongs to the first split, even if that ends above it. */
+static int skip_to_header(struct split_reader *r, struct buf *why)
+{
+    int found = 0, whole = 0;
+    for (size_t want = HEAD_BYTES; !found && !whole && want <= HEAD_BYTES_MAX; want *= 4) {
+        if ((whole = copy_head(r, want, why)) < 0) return whole;
+        found = mr__layout_find(r->format, r->file.path, buf_slice(&r->table.head), whole, &r->table.layout, why);
+        if (found < 0) return found;
+        if (!whole && r->table.layout.end > want / 2) found = 0; /* The rows below the header count too. */
+    }
+    adopt_layout(r);
+    mr__layout_report(&r->table.layout, r->file.path, &r->warnings);
+    r->given += r->table.layout.start;
+    r->table.header_at = r->given;
+    r->end = max_u64(r->end, r->given + 1);
+    return 0;
+}
+
 static int take_header(struct split_reader *r, struct buf *why)
 {
     struct format_record first;
@@ -156,6 +207,12 @@ static int fetch_header(struct split_reader *r, struct buf *why)
     int rc = mr__split_open(r->file.path, r->size, r->mtime_ns, 0, 1, r->format, &first, why);
     if (rc < 0) return rc;
     put_bytes(&r->header, mr__split_header(first));
+    if (first->table.layout.line) {
+        r->table.layout = first->table.layout;
+        put_bytes(&r->table.head, buf_slice(&first->table.head));
+        adopt_layout(r);
+        r->at = max_u64(r->at, first->table.header_at + 1);
+    }
     mr__split_close(first);
     return 0;
 }
@@ -171,12 +228,14 @@ static int start_reading(struct split_reader *r, struct buf *why)
         r->end = UINT64_MAX;
     }
     if (r->at) {
-        rc = skip_to_line(r, why);
+        rc = header ? fetch_header(r, why) : 0;
+        if (rc == 0) rc = skip_to_line(r, why);
         r->counted = r->at + r->given;
         r->begun = true;
-        return rc == 0 && header ? fetch_header(r, why) : rc;
+        return rc;
     }
     if (r->source.text) rc = skip_bom(r, why);
+    if (rc == 0 && mr__layout_applies(r->format)) rc = skip_to_header(r, why);
     return rc == 0 && header ? take_header(r, why) : rc;
 }
 
@@ -354,6 +413,21 @@ static int cut_off(const struct split_reader *r, struct buf *why)
     return -EBADMSG;
 }
 
+/* The user has not said that the file has this separator, and so not that its quotes are data either. */
+static int check_quotes(const struct split_reader *r, struct slice lines, struct buf *why)
+{
+    if (!r->table.layout.other_separator || !mr__reads_lines(r->format)) return 0;
+    for (size_t at = 0; (at += mr__find(slice_after(lines, at), '"')) < lines.n; at++) {
+        if (at && lines.p[at - 1] != '\n' && lines.p[at - 1] != r->format->separator) continue;
+        buf_printf(why,
+                   "%s, line %llu: a field starts with a quote; use --input-format csv to keep quoted fields whole, "
+                   "or --field-separator if the quotes are data",
+                   r->file.path, line_at(r, at));
+        return -EINVAL;
+    }
+    return 0;
+}
+
 static void forget_given(struct split_reader *r)
 {
     r->pos += r->given;
@@ -418,6 +492,7 @@ int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, s
     if (over(r)) return finish(r, why);
     *chunk = slice_sub(rest_of(r), 0, r->given);
     *off = r->at;
+    if ((rc = check_quotes(r, *chunk, why)) < 0) return rc;
     account(r, *chunk);
     return 1;
 }
@@ -453,8 +528,16 @@ uint64_t mr__split_taken(const struct split_reader *r) { return r->taken; }
 bool mr__split_seekable(const struct split_reader *r) { return mr__source_seekable(&r->source); }
 bool mr__split_is_compressed(const struct split_reader *r) { return r->source.packed.codec != NULL; }
 bool mr__split_is_text(const struct split_reader *r) { return r->source.text; }
+const struct format *mr__split_format(const struct split_reader *r) { return r->format; }
 struct slice mr__split_header(const struct split_reader *r) { return buf_slice(&r->header); }
 struct slice mr__split_warnings(const struct split_reader *r) { return buf_slice(&r->warnings); }
+
+enum number_style mr__split_numbers(const struct split_reader *r, const uint32_t *columns, size_t count)
+{
+    const struct layout *layout = &r->table.layout;
+    if (r->format->table.layout.numbers || !layout->line || count == 0) return r->format->table.layout.numbers;
+    return mr__layout_numbers(r->format, layout, slice_after(buf_slice(&r->table.head), layout->end), columns, count);
+}
 
 void mr__split_close(struct split_reader *r)
 {
@@ -468,6 +551,7 @@ void mr__split_close(struct split_reader *r)
     mr__source_close(&r->source);
     buf_free(&r->buf);
     buf_free(&r->header);
+    buf_free(&r->table.head);
     buf_free(&r->warnings);
     free(r);
 }

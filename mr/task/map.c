@@ -81,7 +81,7 @@ static bool may_cut_quotes(const struct mr_app *app, const struct program_contex
 static bool warn_of_cut_quote(const struct program_context *c, const struct split_reader *in, struct slice lines,
                               uint64_t offset)
 {
-    const struct format *f = c->format;
+    const struct format *f = mr__split_format(in);
     struct buf place = {0};
     size_t at = mr__fields_find_cut(f->separator, lines, reads_table(f) || f->text.header);
     if (at == lines.n) return false;
@@ -100,8 +100,11 @@ struct mapping {
     struct context x;
     struct selection *selection; /* NULL: the application gets all columns */
     size_t width;                /* as in struct selection */
+    bool identity;               /* it is the mapper */
     bool sums_rows;              /* sum_rows.h applies */
     const struct split_reader *in;
+    const struct format *file; /* the job's format with the separator of this file */
+    struct buf converted, number;
     const struct mr_record *record; /* the current one; NULL if the application has no single record */
     struct {
         uint64_t offset;
@@ -117,7 +120,7 @@ static void emit(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
 }
 
 /* The search for bad records fails many times, and lists their offsets instead of lines. */
-static void refuse_summand(struct mapping *m, struct slice key, struct slice value)
+static void refuse_summand(struct mapping *m, struct slice key, struct slice value, const char *complaint)
 {
     const struct program_context *c = m->x.c;
     struct buf text = {0};
@@ -127,7 +130,12 @@ static void refuse_summand(struct mapping *m, struct slice key, struct slice val
     else
         buf_printf(&text, "%s", c->path);
     buf_printf(&text, ": ");
-    mr__decimal_complain_as(&text, mr__summary_verb(c->format->table.summary), key, value);
+    if (m->x.numbers == NUMBERS_UNCHANGED && m->identity && !mr__number_read(NUMBERS_PLAIN, &value, &m->number))
+        mr__number_complain(NUMBERS_PLAIN, value, &text);
+    else if (complaint)
+        buf_printf(&text, "%s", complaint);
+    else
+        mr__decimal_complain_as(&text, mr__summary_verb(c->format->table.summary), key, value);
     bool quoted = mr__reads_lines(c->format) && mr__starts_with(value, slice_str("\""));
     const char *advice = quoted ? "; --input-format csv removes the quotes" : c->skip ? "" : SKIP_ADVICE;
     m->x.pub.fail(&m->x.pub, "%s%s", (const char *)text.p, advice);
@@ -141,7 +149,17 @@ static void emit_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes 
     if (is_plain_number(number) || is_left_out(m->x.c->format, number) || is_summable(name, number = summand(name, number)))
         mr__collect_pair(m->x.arg, name, number);
     else
-        refuse_summand(m, name, number);
+        refuse_summand(m, name, number, NULL);
+}
+
+static void emit_styled_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
+{
+    struct mapping *m = container_of(c, struct mapping, x.pub);
+    struct slice number = slice_of(value.p, value.n);
+    if (mr__context_number(&m->x, &number, &m->number))
+        emit_summand(c, key, mr__bytes(number));
+    else
+        refuse_summand(m, slice_of(key.p, key.n), number, (const char *)m->number.p);
 }
 
 static void emit_number(struct mr_ctx *c, struct mr_bytes key, int64_t n)
@@ -205,7 +223,7 @@ static void refuse_record(struct mapping *m, const struct mr_record *r, const ch
 static bool fits_header(struct mapping *m, const struct mr_record *r)
 {
     struct slice text = slice_of(r->text.p, r->text.n);
-    size_t fields = m->width ? mr__fields_count(mr__input_dialect(m->x.c->format), text) : 0;
+    size_t fields = m->width ? mr__fields_count(mr__input_dialect(m->file), text) : 0;
     if (fields == m->width) return true;
     if (fields < m->width) {
         if (m->short_row.fields || text_trim(text).n == 0 || (m->selection && fields < m->selection->highest)) return true;
@@ -214,7 +232,7 @@ static bool fits_header(struct mapping *m, const struct mr_record *r)
         return true;
     }
     char *problem = str_printf("has %zu fields, but the header has %zu", fields, m->width);
-    const struct format *f = m->x.c->format;
+    const struct format *f = m->file;
     bool quoted = mr__reads_lines(f) && mr__fields_find_cut(f->separator, text, true) < text.n;
     refuse_record(m, r, problem, quoted ? "use --input-format csv to keep its quoted field whole"
                                         : "correct it, give column numbers instead of names, or use --skip-bad");
@@ -235,6 +253,19 @@ static void warn_of_short_row(const struct mapping *m)
     buf_free(&place);
 }
 
+/* The mapper and the output have one separator, whichever the file has. */
+static bool convert_record(struct mapping *m, const struct mr_record *r, struct slice *text)
+{
+    uint8_t separator = m->x.c->format->separator;
+    if (m->file->separator == separator || (m->selection && m->selection->unquote)) return true;
+    buf_clear(&m->converted);
+    buf_reserve(&m->converted, 1);
+    bool converted = mr__fields_convert(mr__input_dialect(m->file), *text, separator, &m->converted);
+    if (!converted) refuse_record(m, r, "has a field with the separator of the first file", "use --input-format csv");
+    *text = buf_slice(&m->converted);
+    return converted;
+}
+
 static int map_columns(const struct mr_app *app, struct context *x, struct mr_record *r)
 {
     struct mapping *m = container_of(x, struct mapping, x);
@@ -249,6 +280,7 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
         free(problem);
         return 1;
     }
+    if (!convert_record(m, r, &text)) return 1;
     r->text = mr__bytes(text);
     return app->map(&x->pub, r);
 }
@@ -276,7 +308,7 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
 
     if (!admit(s, r->offset, record->raw.n)) return 0;
     bool whole_line = x->cleaned && app->unit == MR_BLOCK && !mr__app_scans_text(app);
-    r->text = mr__bytes(whole_line ? mr__format_clean(x->c->format, record->raw, x->cleaned)
+    r->text = mr__bytes(whole_line ? mr__format_clean(container_of(x, struct mapping, x)->file, record->raw, x->cleaned)
                                    : record_text(x->c->format, record, x->cleaned));
     r->key = (struct mr_bytes){(const char *)record->key.p, record->key.n};
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
@@ -293,7 +325,8 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
 
 static int map_records(const struct mr_app *app, struct context *x, struct mr_record *r, struct slice chunk)
 {
-    const struct format *f = x->c->format;
+    const struct mapping *m = container_of(x, struct mapping, x);
+    const struct format *f = m->file;
     struct format_record record = {.text = chunk, .raw = chunk};
     uint64_t base = r->offset;
     struct slice rest = chunk;
@@ -301,8 +334,7 @@ static int map_records(const struct mr_app *app, struct context *x, struct mr_re
 
     if (f->input == MR_IN_FILES) return map_record(app, x, r, &record); /* an empty one, too */
     while (result == 0 && !x->failed) {
-        const struct mapping *m = container_of(x, struct mapping, x);
-        if (m->sums_rows) rest = mr__sum_rows(f, m->selection, rest, x->arg);
+        if (m->sums_rows) rest = mr__sum_rows(f, m->selection, x->numbers, rest, x->arg);
         if (!mr__format_record(f, &rest, &record)) break;
         r->offset = base + (uint64_t)(record.raw.p - chunk.p);
         result = map_record(app, x, r, &record);
@@ -354,7 +386,11 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     int rc;
 
     mr__context_init(&m.x, c, why);
+    m.file = mr__split_format(in);
+    m.identity = app == &mr__app_identity;
+    m.x.numbers = mr__header_numbers(app, c, in, selection);
     m.x.pub.emit = counts(f) ? count_pair : f->sums ? emit_summand : emit;
+    if (f->sums && m.identity && m.x.numbers) m.x.pub.emit = emit_styled_summand;
     m.x.pub.emit_number = counts(f) ? count_number : emit_number;
     if (c->given_path && c->given_path != c->path) {
         r.path = c->given_path;
@@ -362,7 +398,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
         m.x.pub.emit_number = emit_number_checked;
     }
     m.x.arg = out;
-    m.sums_rows = app == &mr__app_identity && (!c->skip || c->skip->in_place) && mr__sum_rows_applies(f, m.selection);
+    m.sums_rows = m.identity && (!c->skip || c->skip->in_place) && mr__sum_rows_applies(f, m.selection);
     if (mr__split_is_text(in) && (!mr__app_scans_text(app) || f->input == MR_IN_CSV || f->record_lines)) m.x.cleaned = &cleaned;
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     if (app->unit == MR_LINE) m.record = &r;
@@ -379,6 +415,8 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     if (rc == 0) warn_of_short_row(&m);
     if (rc == 0 && app->end) rc = mr__context_result(&m.x, app->end(&m.x.pub), "end");
     buf_free(&cleaned);
+    buf_free(&m.converted);
+    buf_free(&m.number);
     return rc == 0 ? collect_result(out, why) : rc;
 }
 

@@ -27,8 +27,8 @@ static inline bool make_plain(struct dialect dialect, struct slice *field)
     return mr__find(*field, '"') == field->n && (!dialect.escape || mr__find(*field, dialect.escape) == field->n);
 }
 
-struct slice mr__sum_rows(const struct format *f, const struct selection *selection, struct slice text,
-                          struct collect *out)
+struct slice mr__sum_rows(const struct format *f, const struct selection *selection, enum number_style numbers,
+                          struct slice text, struct collect *out)
 {
     struct dialect dialect = mr__input_dialect(f);
     size_t key_column = selection ? selection->columns[0] - 1 : 0;
@@ -36,7 +36,8 @@ struct slice mr__sum_rows(const struct format *f, const struct selection *select
     struct mr_row row;
     while (mr__row_scan(dialect, text, &row) && has_expected_fields(selection, row.fields)) {
         struct slice key = mr__row_field(&row, text, key_column), value = mr__row_field(&row, text, value_column);
-        if (!make_plain(dialect, &key) || !make_plain(dialect, &value) || !mr__collect_short(out, key, value)) break;
+        if (!make_plain(dialect, &key) || !make_plain(dialect, &value)) break;
+        if (!mr__number_is_certain(numbers, value) || !mr__collect_short(out, key, value)) break;
         text = slice_after(text, row.length);
     }
     return text;

@@ -10,7 +10,7 @@
 bool mr__sum_rows_applies(const struct format *f, const struct selection *selection);
 
 /* Sums the leading ordinary rows of `text`, and returns the rest. */
-struct slice mr__sum_rows(const struct format *f, const struct selection *selection, struct slice text,
-                          struct collect *out);
+struct slice mr__sum_rows(const struct format *f, const struct selection *selection, enum number_style numbers,
+                          struct slice text, struct collect *out);
 
 #endif

@@ -32,7 +32,7 @@ ROWS = [
     ("k,v\na,1,x\n", CSV + " --header --columns k,v", "give column numbers", "+--columns 1,2", "a\t1\n"),
     ("k,v,v\na,1,2\n", CSV + " --header --columns k,v", "give --columns a number", "+--columns k,3", "a\t2\n"),
     ("k,v\na,1\n", CSV + " --columns k,v", "names and --header", "+--header", "a\t1\n"),
-    ("k,v\na,1\n", SUM + " --header --columns k,v", "and --field-separator", "+--field-separator ,", "a\t1\n"),
+    ("k|v\na|1\n", SUM + " --header --columns k,v", "and --field-separator", "+--field-separator '|'", "a\t1\n"),
     ("k,v\na,1\n", SUM + " --header --columns 1,2", "check --field-separator", "+--field-separator ,", "a\t1\n"),
     ('a\t"x\t5\t"\t1\n', SUM + " --columns 1,3", r"--input-format csv --field-separator '\t'",
      r"+--input-format csv --field-separator '\t'", "a\t1\n"),

@@ -1,0 +1,273 @@
+/* layout.c - see layout.h. */
+#include "mr/input/layout.h"
+
+#include <strings.h>
+
+#include "mr/input/columns.h"
+#include "mr/job/warning.h"
+#include "mr/util.h"
+
+#define SEPARATORS_MAX 3U
+#define LINES_MAX      1000U /* The header is one of these first lines. */
+#define RIVAL_LINES    20U   /* So many lines below the header are searched for a second one. */
+#define SAMPLE_ROWS    100U
+
+/* A line, divided at one separator. */
+struct reading {
+    struct layout layout;
+    struct slice text;
+    struct name_count names;
+    size_t fields, cells;  /* A cell is a field that is not empty. */
+    uint32_t widest_above; /* the line above with the most cells */
+    size_t cells_above;
+};
+
+/* The lines of the text under one separator. They differ where quotes enclose a line end. */
+struct walk {
+    struct dialect dialect;
+    size_t at;
+    uint32_t widest;
+    size_t widest_cells;
+};
+
+struct search {
+    const struct format *format;
+    struct slice text;
+    bool whole;
+    bool reads_comments; /* a line that starts with # may be the header */
+    struct walk walks[SEPARATORS_MAX];
+    size_t walks_n;
+    struct reading best, rival; /* There is none if its line is 0. */
+};
+
+static bool is_named_key(const char *text)
+{
+    struct sort_key key;
+    struct buf unused = {0};
+    bool named = text && mr__sort_key_parse(text, &key, &unused) < 0;
+    buf_free(&unused);
+    return named;
+}
+
+static struct name_count count_names(const struct format *f, struct dialect d, struct slice header)
+{
+    struct name_count count = {0};
+    if (f->table.columns) count = mr__columns_count(d, f->table.columns, header);
+    for (uint32_t i = 0; i < f->order.keys_n; i++) {
+        struct named_key key;
+        if (!is_named_key(f->table.key_texts[i])) continue;
+        bool exact = mr__key_named(d, header, f->table.key_texts[i], false, &key);
+        count.wanted++;
+        count.exact += exact;
+        count.found += exact || mr__key_named(d, header, f->table.key_texts[i], true, &key);
+    }
+    return count;
+}
+
+bool mr__layout_applies(const struct format *f)
+{
+    return f->text.header && f->table.layout.finds_header && count_names(f, MR_TABS, slice_str("")).wanted;
+}
+
+static uint8_t usual_separator(const struct format *f)
+{
+    if (!f->table.layout.finds_separator) return f->separator;
+    return f->input == MR_IN_CSV ? ',' : '\t';
+}
+
+static struct dialect dialect_with(const struct format *f, uint8_t separator)
+{
+    struct dialect d = mr__input_dialect(f);
+    d.separator = separator;
+    return d;
+}
+
+/* Takes the record at w->at. Returns false if the text ends before the record does. */
+static bool next_record(const struct search *s, struct walk *w, bool quotes, struct slice *record)
+{
+    struct slice rest = slice_after(s->text, w->at);
+    size_t n = quotes && w->dialect.csv ? mr__csv_record_end(w->dialect, rest) : mr__find(rest, '\n');
+    w->at += n < rest.n ? n + 1 : rest.n;
+    if (n > rest.n || (n == rest.n && !s->whole)) return false;
+    *record = slice_of(rest.p, n && rest.p[n - 1] == '\r' && !s->format->text.untouched ? n - 1 : n);
+    return true;
+}
+
+static size_t count_cells(struct dialect d, struct slice record)
+{
+    size_t cells = 0;
+    while (record.n) {
+        struct slice field = slice_of(record.p, mr__fields_length(d, record, 1));
+        cells += text_trim(field).n && !(d.csv && slice_eq(field, slice_str("\"\"")));
+        record = slice_after(record, min_u64(field.n + 1, record.n));
+    }
+    return cells;
+}
+
+static bool fits(const struct reading *r) { return r->layout.line && r->names.found == r->names.wanted; }
+
+/* A row of data may hold a name in another case, as the state ID does below the column id. */
+static bool is_rival(const struct reading *best, const struct reading *r)
+{
+    if (!fits(r)) return false;
+    if (r->layout.line == best->layout.line) return r->fields > 1 || best->fields > 1;
+    return r->layout.separator != best->layout.separator || r->fields != best->fields ||
+           r->names.exact >= best->names.exact;
+}
+
+static void consider(struct search *s, struct walk *w, uint32_t line)
+{
+    struct reading r = {.layout = {.separator = w->dialect.separator, .line = line, .start = w->at},
+                        .widest_above = w->widest,
+                        .cells_above = w->widest_cells};
+    bool comment = s->text.p[w->at] == '#' && !s->reads_comments;
+    if (!next_record(s, w, !comment, &r.text) || comment) return;
+    r.layout.end = w->at;
+    r.names = count_names(s->format, w->dialect, r.text);
+    r.fields = mr__fields_count(w->dialect, r.text);
+    r.cells = count_cells(w->dialect, r.text);
+    if (r.cells > w->widest_cells && r.text.p[0] != '#') {
+        w->widest = line;
+        w->widest_cells = r.cells;
+    }
+    if (fits(&s->best)) {
+        if (!s->rival.layout.line && is_rival(&s->best, &r)) s->rival = r;
+    } else if (r.names.found > s->best.names.found) {
+        s->best = r;
+    }
+}
+
+/* Returns the character of a first line such as sep=; or 0. A spreadsheet that saves it again pads or quotes it. */
+static uint8_t declared_separator(struct slice line)
+{
+    size_t at = line.n && line.p[0] == '"', prefix = strlen("sep=");
+    if (line.n <= at + prefix || strncasecmp((const char *)line.p + at, "sep=", prefix) != 0) return 0;
+    uint8_t separator = line.p[at + prefix];
+    for (at += prefix + 1; at < line.n; at++)
+        if (line.p[at] != separator && !strchr("\",;\t\r ", line.p[at])) return 0;
+    return strchr("\"\r", separator) ? 0 : separator;
+}
+
+static void add_walk(struct search *s, uint8_t separator, size_t at)
+{
+    bool known = s->walks_n && s->walks[0].dialect.separator == separator;
+    if (known || separator == s->format->table.escape) return;
+    check(s->walks_n < SEPARATORS_MAX);
+    s->walks[s->walks_n++] = (struct walk){.dialect = dialect_with(s->format, separator), .at = at};
+}
+
+static void search_lines(struct search *s)
+{
+    struct slice first = slice_of(s->text.p, mr__find(s->text, '\n'));
+    uint8_t declared = declared_separator(first);
+    bool finds = s->format->table.layout.finds_separator;
+    s->walks_n = 0;
+    add_walk(s, finds && declared ? declared : usual_separator(s->format), declared ? first.n + 1 : 0);
+    for (const char *other = ",;\t"; finds && !declared && *other; other++) add_walk(s, (uint8_t)*other, 0);
+    size_t at = 0;
+    for (uint32_t line = 1; at < s->text.n; line++) {
+        if (line > (fits(&s->best) ? s->best.layout.line + RIVAL_LINES : LINES_MAX)) break;
+        for (size_t i = 0; i < s->walks_n; i++)
+            if (s->walks[i].at == at) consider(s, &s->walks[i], line);
+        at += mr__find(slice_after(s->text, at), '\n') + 1;
+    }
+}
+
+static int refuse_doubt(const struct search *s, const char *path, struct buf *why)
+{
+    const struct layout *best = &s->best.layout, *rival = &s->rival.layout;
+    if (rival->line == best->line)
+        buf_printf(why,
+                   "%s has two readings: its header '%s' has the named columns with the separator '%s' and with '%s'; "
+                   "choose one with --field-separator",
+                   path, text_show(s->best.text).text, text_show(slice_of(&best->separator, 1)).text,
+                   text_show(slice_of(&rival->separator, 1)).text);
+    else if (rival->line)
+        buf_printf(
+            why,
+            "%s has two readings: line %u, '%s', and line %u, '%s', both have the named columns; make the header "
+            "the first line, write the names as it does, and give --field-separator",
+            path, best->line, text_show(s->best.text).text, rival->line, text_show(s->rival.text).text);
+    else
+        buf_printf(why,
+                   "%s has two readings: line %u, '%s', has the named columns, but line %u above it has as many cells "
+                   "and may belong to the table; check the names, or remove the lines above the header",
+                   path, best->line, text_show(s->best.text).text, s->best.widest_above);
+    return -EINVAL;
+}
+
+int mr__layout_find(const struct format *f, const char *path, struct slice text, bool whole, struct layout *out,
+                    struct buf *why)
+{
+    struct search s = {.format = f, .text = text, .whole = whole};
+    struct walk first = {.dialect = dialect_with(f, usual_separator(f))};
+    struct slice record = {0};
+    bool complete = next_record(&s, &first, true, &record);
+    struct name_count names = count_names(f, first.dialect, record);
+    check(names.wanted > 0);
+    *out = (struct layout){.separator = first.dialect.separator, .line = 1, .end = first.at};
+    if (names.exact == names.wanted) return 1;
+    if (!complete && !whole && mr__find(text, '\n') == text.n) return 0;
+    search_lines(&s);
+    s.reads_comments = true;
+    if (!fits(&s.best) && mr__find(text, '#') < text.n) search_lines(&s);
+    if (!s.best.layout.line) return 0;
+    if (fits(&s.best) && (s.rival.layout.line || s.best.cells_above >= s.best.cells))
+        return refuse_doubt(&s, path, why);
+    *out = s.best.layout;
+    out->assumed = true;
+    out->other_separator = out->separator != first.dialect.separator;
+    out->other_case = s.best.names.exact < s.best.names.found;
+    return fits(&s.best);
+}
+
+void mr__layout_report(const struct layout *layout, const char *path, struct buf *warnings)
+{
+    struct buf text = {0}, kind = {0};
+    if (layout->other_separator) {
+        buf_printf(&kind, "is assumed to have the separator '%s'", text_show(slice_of(&layout->separator, 1)).text);
+        buf_printf(&text, "%s %s", path, (const char *)kind.p);
+        mr__warn_as(warnings, buf_slice(&kind), buf_slice(&text));
+    }
+    if (layout->line > 1)
+        mr__warn(warnings, "%s is assumed to have its header on line %u; the text above it is skipped", path,
+                 layout->line);
+    if (layout->other_case)
+        mr__warn(warnings, "%s is assumed to have the named columns, although their letter case differs", path);
+    buf_free(&text);
+    buf_free(&kind);
+}
+
+static struct number_evidence sample_numbers(const struct format *file, struct slice rows, const uint32_t *columns,
+                                             size_t count)
+{
+    struct dialect d = mr__input_dialect(file);
+    struct number_evidence evidence = {0};
+    struct format_record row;
+    struct buf space = {0};
+    for (unsigned n = 0; n < SAMPLE_ROWS && mr__format_record(file, &rows, &row); n++) {
+        for (size_t i = 0; i < count; i++) {
+            size_t start = columns[i] > 1 ? mr__fields_length(d, row.text, columns[i] - 1) + 1 : 0;
+            if (start >= row.text.n) continue;
+            struct slice field = slice_after(row.text, start);
+            field.n = mr__fields_length(d, field, 1);
+            mr__number_observe(&evidence, mr__fields_unquote(d, field, &space));
+        }
+    }
+    buf_free(&space);
+    return evidence;
+}
+
+/* A file that fits as it is keeps its reading unless a number with a comma would fail the job. Spreadsheets write
+ * semicolons where the comma is the decimal mark, so 1.234 may be a thousand there. */
+enum number_style mr__layout_numbers(const struct format *file, const struct layout *layout, struct slice rows,
+                                     const uint32_t *columns, size_t count)
+{
+    bool comma_fails = file->sums && !file->order.by_mapper && !file->skip_bad;
+    bool may_have_comma = mr__find(rows, file->separator == ',' ? '"' : ',') < rows.n;
+    if (!layout->assumed && !(comma_fails && may_have_comma)) return NUMBERS_UNCHANGED;
+    struct number_evidence evidence = sample_numbers(file, rows, columns, count);
+    if (evidence.comma) return NUMBERS_EITHER;
+    if (!layout->assumed) return NUMBERS_UNCHANGED;
+    return layout->separator == ';' && !evidence.decimal_point ? NUMBERS_EITHER : NUMBERS_PLAIN;
+}

@@ -1,0 +1,36 @@
+/* layout.h - finds the separator and the header of a table from the names of the columns that a job asks for.
+ *
+ * If the first line has those names exactly, divided at the default or given separator, that is the reading. Otherwise
+ * the header is the one line near the start that has them in any letter case, with one of the usual separators. Only
+ * comments and lines with fewer cells may stand above it. */
+#ifndef QFS_MR_INPUT_LAYOUT_H
+#define QFS_MR_INPUT_LAYOUT_H
+
+#include "mr/job/format.h"
+
+struct layout {
+    uint8_t separator;
+    bool assumed;         /* the first line does not fit as it is */
+    bool other_separator; /* it is neither the default nor the given one */
+    bool other_case;      /* some name differs in its letter case */
+    uint32_t line;        /* of the header, from 1 */
+    size_t start, end;    /* of the header in the text, with its line end */
+};
+
+/* Returns true if the job names columns, so that each file may have a layout of its own. */
+bool mr__layout_applies(const struct format *f);
+
+/* Examines the start of a file, which is all of it if `whole` is set. If no line has all names, the result is the line
+ * that has the most. Returns 1 if it has all, 0 if it lacks some or is cut off, or -EINVAL and `why`. */
+int mr__layout_find(const struct format *f, const char *path, struct slice text, bool whole, struct layout *out,
+                    struct buf *why);
+
+/* Adds a warning for each assumption. */
+void mr__layout_report(const struct layout *layout, const char *path, struct buf *warnings);
+
+/* Chooses how to read the numbers in some columns (from 1) of a file that starts with `rows`. `file` has that file's
+ * separator. */
+enum number_style mr__layout_numbers(const struct format *file, const struct layout *layout, struct slice rows,
+                                     const uint32_t *columns, size_t count);
+
+#endif
