@@ -237,8 +237,11 @@ tasks.
 *--sort-values*
 	Sort the values of each key in byte order.
 
-*--output-format lines*|*pairs*|*raw*
+*--output-format lines*|*csv*|*pairs*|*raw*
 	The format of the output parts.
+
+*--keep-formulas*
+	Write every cell of CSV output unchanged, even if a spreadsheet would run it.
 
 *--compress gzip*|*zstd*
 	Compress the output parts.
@@ -512,6 +515,18 @@ record. The number 1,234 always needs the option.
 
 In a file about which nothing else is assumed, *--skip-bad* skips numbers with commas instead, and sort warns about
 them.
+
+## CSV output
+
+*--output-format csv* writes rows with commas, LF line ends and no byte order mark. A cell is quoted if it has a comma,
+a semicolon, a TAB, a quote or a line end. The cells are the fields of the input if only the programs identity, sort,
+sum, count, min, max and mean run, or a join. Each part then starts with the header if the job has *--header*. The
+lines and pairs of other programs are divided at TABs. The _TEXT_ of *--output-header* is divided at TABs if it has
+one, and is otherwise a row of CSV.
+
+A cell that starts with =, +, - or @, apart from white space, gets an apostrophe in front, so that a spreadsheet
+shows it as text. Numbers are exempt, and *--keep-formulas* exempts all cells. In a chain, only the last job adds
+apostrophes, and a job after CSV output reads CSV.
 
 ## The search for bad records
 

@@ -111,6 +111,7 @@ mr_sources = files(
   'shuffle/sort.c',
   'shuffle/table.c',
   'task/activity.c',
+  'task/cells.c',
   'task/compress.c',
   'task/each_task.c',
   'task/environ.c',

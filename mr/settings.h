@@ -43,10 +43,11 @@ struct mr_settings {
     uint32_t grace_ms; /* for the processes that outlive a command */
     char csv_escape;
     char decimal_mark;
-    bool stateful;            /* the mapper may need any earlier record to accept a later one */
-    bool pipefail;            /* a command fails if any stage of a pipeline does */
-    bool backup_attempts;     /* also for a map-only job that runs a command */
-    const char *const *files; /* for the directory of each task */
+    bool csv_output, keeps_formulas; /* The options then have the output format MR_OUT_LINES. */
+    bool stateful;                   /* the mapper may need any earlier record to accept a later one */
+    bool pipefail;                   /* a command fails if any stage of a pipeline does */
+    bool backup_attempts;            /* also for a map-only job that runs a command */
+    const char *const *files;        /* for the directory of each task */
     size_t files_n;
     char *const *command; /* of `mr each`, ending in NULL; it has no words with --resume */
     bool update, deletes; /* --update and --delete */

@@ -9,6 +9,7 @@
 #include "util/text.h"
 
 #define TIMEOUT_MAX_S (30 * 86400)
+#define CHOICE_CSV    (MR_OUT_RAW + 1) /* of --output-format; mr.h has no value for it */
 
 /* The tags of a row. */
 enum {
@@ -170,8 +171,11 @@ static const struct option_row options[] = {
     OPTION_HEADING("Output:"),
     {"--output DIR", OPTION_TEXT, FIELD(o.output), "create this directory when the job is complete", .verbs = JOBS EACH,
      .tag = DEFINES},
-    {"--output-format FORMAT", OPTION_CHOICE, FIELD(o.output_format), "lines (default), pairs or raw (no separators)",
-     .choices = "lines pairs raw", .verbs = TASKS, .tag = DEFINES},
+    {"--output-format FORMAT", OPTION_CHOICE, FIELD(o.output_format),
+     "lines (default), csv (for spreadsheets), pairs or raw (no separators)", .choices = "lines pairs raw csv",
+     .verbs = TASKS, .tag = DEFINES},
+    {"--keep-formulas", OPTION_ON, FIELD(s.keeps_formulas),
+     "in CSV output, put no apostrophe before a cell such as =A1", .verbs = TASKS, .tag = DEFINES},
     {"--output-header[=TEXT]", OPTION_CALL, FIELD(s.output_header), "start each part with the input's header, or TEXT",
      .call = take_output_header, .verbs = TASKS, .tag = DEFINES},
     {"--compress METHOD", OPTION_CHOICE, FIELD(s.extras.compression), "compress the output parts with gzip or zstd",
@@ -435,6 +439,8 @@ int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
     a->s.selection.includes_n = a->includes.count;
     a->s.selection.excludes = a->excludes.items;
     a->s.selection.excludes_n = a->excludes.count;
+    a->s.csv_output = a->o.output_format == CHOICE_CSV;
+    if (a->s.csv_output) a->o.output_format = MR_OUT_LINES;
     a->w.workdir = a->o.workdir;
     a->w.listen = a->o.listen;
     a->worker.ports = a->s.ports;

@@ -59,11 +59,22 @@ static int sum_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *v
     return 0;
 }
 
-/* With --partition field:N or --sort-key, the separator divides the key, and a TAB ends it. */
-static struct dialect identity_dialect(const struct format *f)
+/* Emits a value that may have lost its quotes. `is_cell` says that it is one field of the record. */
+static void emit_cells(struct mr_ctx *c, struct slice key, struct slice value, bool is_cell)
 {
-    bool divides_key = f->partition == MR_PARTITION_FIELD || f->order.keys_n;
-    return f->extended && (!divides_key || f->table.columns) ? mr__input_dialect(f) : MR_TABS;
+    const struct format *f = mr__context_task(c)->format;
+    bool doubtful = is_cell && f->table.csv.cells == CELLS_IDENTITY &&
+                    (value.n == 0 || value.p[0] == '"' || value.p[value.n - 1] == MR_CELL_MARK ||
+                     mr__find(value, f->separator) < value.n);
+    if (!doubtful) {
+        c->emit(c, mr__bytes(key), mr__bytes(value));
+        return;
+    }
+    struct buf marked = {0};
+    put_bytes(&marked, value);
+    put_u8(&marked, MR_CELL_MARK);
+    c->emit(c, mr__bytes(key), mr__bytes(buf_slice(&marked)));
+    buf_free(&marked);
 }
 
 static void check_padding(struct mr_ctx *c, struct slice key)
@@ -105,9 +116,10 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
         more = n < rest.n;
         rest = slice_after(rest, n + more);
     }
-    if (mr__fields_count(d, rest) == 1) rest = mr__fields_unquote(d, rest, &space);
+    bool is_cell = more && mr__fields_count(d, rest) == 1;
+    if (is_cell) rest = mr__fields_unquote(d, rest, &space);
     ok = ok && !lacks_summand(c, buf_slice(&key), more);
-    if (ok) c->emit(c, mr__bytes(key.n ? buf_slice(&key) : slice_str("")), mr__bytes(rest));
+    if (ok) emit_cells(c, key.n ? buf_slice(&key) : slice_str(""), rest, is_cell);
     buf_free(&key);
     buf_free(&space);
     return !ok;
@@ -125,7 +137,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
 {
     const struct format *f = mr__context_task(c)->format;
     struct slice line = slice_of(r->text.p, r->text.n);
-    struct dialect d = identity_dialect(f);
+    struct dialect d = mr__identity_dialect(f);
     struct buf key_space = {0}, value_space = {0};
 
     if (r->key.p) {
@@ -140,11 +152,11 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));
         struct slice value = slice_after(line, min_u64(key.n + 1, line.n));
         if (lacks_summand(c, key, key.n < line.n)) return 1;
-        if (key.n + 1 == line.n && is_first_notice(c)) mr__warn_of_dropped_tab(mr__context_task(c));
+        bool is_cell = key.n < line.n && (d.csv ? mr__fields_count(d, value) == 1 : value.n == 0);
+        if (key.n + 1 == line.n && !mr__writes_csv(f) && is_first_notice(c)) mr__warn_of_dropped_tab(mr__context_task(c));
         if (value.n) check_padding(c, key);
         key = mr__fields_unquote(d, key, &key_space);
-        if (d.csv && mr__fields_count(d, value) == 1) value = mr__fields_unquote(d, value, &value_space);
-        c->emit(c, mr__bytes(key), mr__bytes(value));
+        emit_cells(c, key, is_cell ? mr__fields_unquote(d, value, &value_space) : value, is_cell);
         buf_free(&key_space);
         buf_free(&value_space);
     }
@@ -153,9 +165,10 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
 
 static int identity_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *values)
 {
+    const struct format *f = mr__context_task(c)->format;
     struct mr_bytes v;
     while (values->next(values, &v)) {
-        if (v.n == 0 && mr__context_task(c)->format->output == MR_OUT_LINES && is_first_notice(c))
+        if (v.n == 0 && f->output == MR_OUT_LINES && !mr__writes_csv(f) && is_first_notice(c))
             mr__warn_of_added_tab(mr__context_task(c));
         c->emit(c, key, v);
     }

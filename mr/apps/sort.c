@@ -121,7 +121,10 @@ static void emit_joined(struct mr_ctx *c, struct mr_bytes key, const char *betwe
     buf_append(&s->line, key.p, key.n);
     if (value.n) put_bytes(&s->line, slice_str(between));
     buf_append(&s->line, value.p, value.n);
-    c->emit_line(c, mr__bytes(buf_slice(&s->line)));
+    if (s->format->table.csv.cells == CELLS_IDENTITY || s->format->table.csv.cells == CELLS_TOTALS)
+        c->emit(c, key, value); /* The key may hold a TAB. */
+    else
+        c->emit_line(c, mr__bytes(buf_slice(&s->line)));
 }
 
 /* After another mapper, each pair is a line. The values arrive sorted, so repeated lines are adjacent. */

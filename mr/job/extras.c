@@ -81,6 +81,26 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     if (s->output_header) put_bytes(&f->table.output_header, slice_str(s->output_header));
 }
 
+static enum cell_source choose_cells(const struct job *j, const struct programs *p)
+{
+    const struct format *f = &j->format;
+    bool is_table = mr__reads_lines(f) || f->input == MR_IN_CSV;
+    bool built_in = mr__program_is_built_in(j->reduce) && (!j->combine || mr__program_is_built_in(j->combine));
+    if (!is_table || !built_in || (p->map.app != &mr__app_identity && !f->order.by_mapper)) return CELLS_TABS;
+    if (f->order.map_only) return CELLS_RECORDS;
+    if (p->reduce.app != &mr__app_identity && p->reduce.app != &mr__app_sort) return CELLS_TOTALS;
+    if (f->order.by_mapper) return CELLS_RECORDS;
+    return f->sums || f->table.summary ? CELLS_TOTALS : CELLS_IDENTITY;
+}
+
+/* The header of the input is copied whenever it also names the columns of the output. */
+static void apply_csv_output(struct job *j, const struct mr_settings *s, const struct programs *p)
+{
+    struct table_format *t = &j->format.table;
+    t->csv = (struct csv_format){s->csv_output ? choose_cells(j, p) : CELLS_NONE, s->keeps_formulas};
+    if (t->csv.cells > CELLS_TABS && j->format.text.header && !s->output_header) t->copies_header = true;
+}
+
 int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct programs *p, struct buf *why)
 {
     const struct mr_extras *x = &s->extras;
@@ -103,6 +123,7 @@ int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct pr
     if (p->reduce.app == &mr__app_sort && !f->order.by_mapper) f->sort_values = true;
     f->streams_files = f->input == MR_IN_FILES && p->map.command && f->pipe == MR_PIPE_LINES && !f->text.normalize;
     apply_input(j, s);
+    apply_csv_output(j, s, p);
     int rc = mr__decoder_open(&decoder, (struct slice){0}, x->encoding, why);
     mr__decoder_close(&decoder);
     if (rc == 0) rc = parse_keys(f, x, p->map.app, why);
@@ -130,6 +151,7 @@ enum tag {
     TAG_UPDATE = 14,
     TAG_GRACE = 15,
     TAG_LAYOUT = 20,
+    TAG_CSV_OUTPUT = 21,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -178,6 +200,13 @@ static void encode_layout(struct buf *b, const struct layout_format *layout)
     put_u8(b, (uint8_t)layout->numbers);
 }
 
+static void encode_csv_output(struct buf *b, const struct csv_format *csv)
+{
+    if (csv->cells == CELLS_NONE) return;
+    put_u8(b, (uint8_t)csv->cells);
+    put_u8(b, csv->keeps_formulas);
+}
+
 static void encode_update(struct buf *b, const struct job *j)
 {
     if (!j->update.recipe) return;
@@ -220,6 +249,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_GRACE, &value);
     encode_layout(&value, &j->format.table.layout);
     put_field(b, TAG_LAYOUT, &value);
+    encode_csv_output(&value, &j->format.table.csv);
+    put_field(b, TAG_CSV_OUTPUT, &value);
     buf_free(&value);
 }
 
@@ -272,6 +303,13 @@ static void decode_layout(struct reader *r, struct layout_format *layout)
     layout->finds_header = get_at_most(r, 1);
     layout->finds_separator = get_at_most(r, 1);
     layout->numbers = (enum number_style)get_at_most(r, NUMBERS_COMMA);
+}
+
+static void decode_csv_output(struct reader *r, struct format *f)
+{
+    f->table.csv.cells = (enum cell_source)get_at_most(r, CELLS_TOTALS);
+    f->table.csv.keeps_formulas = get_at_most(r, 1);
+    if (f->output != MR_OUT_LINES) r->bad = true;
 }
 
 static void decode_update(struct reader *r, struct job *j)
@@ -337,6 +375,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_LAYOUT:
         decode_layout(value, &j->format.table.layout);
+        break;
+    case TAG_CSV_OUTPUT:
+        decode_csv_output(value, &j->format);
         break;
     default:
         value->bad = true;

@@ -44,6 +44,25 @@ struct layout_format {
     enum number_style numbers;         /* --decimal-mark */
 };
 
+/* How the lines and pairs that reach a part divide into the cells of CSV output. The values are stored. */
+enum cell_source {
+    CELLS_NONE,                        /* the output is not CSV */
+    CELLS_TABS,                        /* at each TAB */
+    CELLS_QUOTED_TABS,                 /* at the TABs outside quotes */
+    CELLS_RECORDS,                     /* as the records of the input do */
+    CELLS_IDENTITY,                    /* likewise, but the mapper identity has cut each record into a pair */
+    CELLS_TOTALS,                      /* the keys are cut from the input, and each value is one cell */
+};
+
+/* With CELLS_IDENTITY, this byte ends a value that is one cell but might pass for none or several. No record ends so. */
+#define MR_CELL_MARK '\n'
+
+/* CSV output is a form of MR_OUT_LINES (task/cells.h). */
+struct csv_format {
+    enum cell_source cells;
+    bool keeps_formulas;
+};
+
 /* header.h fills in what depends on the header of the input. */
 struct table_format {
     uint8_t escape;                    /* --csv-escape */
@@ -55,6 +74,7 @@ struct table_format {
     struct buf header;                 /* of that file, without its line end */
     struct buf output_header;          /* empty: none */
     struct layout_format layout;
+    struct csv_format csv;
 };
 
 /* handoff.h sets these for the jobs of a chain. */
@@ -108,6 +128,16 @@ struct format {
 static inline struct dialect mr__input_dialect(const struct format *f)
 {
     return (struct dialect){f->separator, f->input == MR_IN_CSV, f->table.escape};
+}
+
+static inline bool mr__writes_csv(const struct format *f) { return f->table.csv.cells != CELLS_NONE; }
+
+/* Where the mapper identity cuts a record. With --partition field:N or --sort-key, the separator divides the key, and a
+ * TAB ends it. */
+static inline struct dialect mr__identity_dialect(const struct format *f)
+{
+    bool divides_key = f->partition == MR_PARTITION_FIELD || f->order.keys_n;
+    return f->extended && (!divides_key || f->table.columns) ? mr__input_dialect(f) : MR_TABS;
 }
 
 /* Returns true if each line is a record, so that reading can start at any offset. */

@@ -14,6 +14,9 @@ void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct
     if (earlier->format.output == MR_OUT_PAIRS) {
         o->input_format = MR_IN_PAIRS;
         buf_printf(words, " --input-format pairs");
+    } else if (mr__writes_csv(&earlier->format)) {
+        o->input_format = MR_IN_CSV;
+        buf_printf(words, " --input-format csv");
     } else {
         s->extras.raw_input = true;
         buf_printf(words, " --raw-input");
@@ -36,6 +39,7 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
                         "writes no header; give that job --output-header, or omit --header");
         return -EINVAL;
     }
+    from->table.csv.keeps_formulas = mr__writes_csv(from); /* No spreadsheet opens it. */
     from->chain.omits_header = !to->text.header && (from->table.copies_header || from->table.output_header.n);
     to->chain.exact_lines = to->text.untouched && !asked_for_raw;
     /* CSV keeps CRLF as its line end, so it cannot be raw input. */

@@ -113,7 +113,14 @@ static int make_output_header(struct job *j, struct slice header, struct buf *wh
     struct counters counters = {0};
     struct program_context c = {.format = f, .path = f->table.source, .counters = &counters, .touch = ignore_progress};
     struct context x;
-    if (strcmp(j->map, "identity") != 0) {
+    if (f->table.csv.cells == CELLS_TOTALS && mr__program_summary(j->reduce) == MR_SUMMARY_COUNT) {
+        struct dialect d = f->input == MR_IN_CSV && f->key_fields > 1 ? mr__input_dialect(f) : mr__identity_dialect(f);
+        if (!f->order.by_mapper) header.n = mr__fields_length(d, header, f->key_fields);
+        put_bytes(&f->table.output_header, header);
+        buf_printf(&f->table.output_header, "%ccount", f->separator);
+        return 0;
+    }
+    if (strcmp(j->map, "identity") != 0 || mr__writes_csv(f)) {
         put_bytes(&f->table.output_header, header);
         return 0;
     }

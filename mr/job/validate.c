@@ -47,7 +47,8 @@ static const char *check_table(const struct job *j, const struct programs *p)
         return "--decimal-mark applies only to the mapper sort, and to the values that the mapper identity gives to a "
                "reducer such as sum";
     if ((t->copies_header || t->output_header.n) && f->output != MR_OUT_LINES)
-        return "--output-header applies only to --output-format lines";
+        return "--output-header applies only to --output-format lines or csv";
+    if (t->csv.keeps_formulas && !mr__writes_csv(f)) return "--keep-formulas applies only to --output-format csv";
     if (t->copies_header && !f->text.header)
         return "--output-header copies the header of the input; add --header, or write --output-header=TEXT";
     if (t->copies_header && mr__app_scans_text(p->map.app))

@@ -11,6 +11,7 @@
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/job/context.h"
+#include "mr/task/cells.h"
 #include "mr/task/environ.h"
 #include "mr/task/input_name.h"
 #include "mr/task/reporter.h"
@@ -455,7 +456,9 @@ static bool is_header(struct command_output *o, struct slice line)
     if (!o->may_be_header) return false;
     o->may_be_header = false;
     if (line.n && line.p[line.n - 1] == '\r') line.n--;
-    return mr__headers_equal(mr__input_dialect(o->format), line, buf_slice(&o->format->table.output_header));
+    struct slice header = buf_slice(&o->format->table.output_header);
+    if (mr__writes_csv(o->format) && mr__headers_alike(mr__header_dialect(o->format), header, MR_TABS, line)) return true;
+    return mr__headers_equal(mr__input_dialect(o->format), line, header);
 }
 
 static void line_to_collect(void *arg, struct slice line)

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "mr/job/warning.h"
 #include "mr/task/compress.h"
 #include "mr/util.h"
 
@@ -66,10 +67,42 @@ static void write_bytes(struct sink *s, struct slice bytes)
     count_records(part_of(s), lines);
 }
 
+static void write_row_of_line(struct sink *s, struct slice line)
+{
+    struct part *p = part_of(s);
+    const struct format *f = p->format;
+    if (f->table.csv.cells == CELLS_TABS && f->input == MR_IN_CSV && mr__find(line, '\t') == line.n)
+        p->has_undivided_row |= mr__find(line, f->separator) < line.n;
+    mr__row_of_line(&p->rows, line);
+    count_records(p, 1);
+}
+
+static void write_row_of_pair(struct sink *s, struct slice key, struct slice value)
+{
+    mr__row_of_pair(&part_of(s)->rows, key, value);
+    count_records(part_of(s), 1);
+}
+
+static void write_header(struct part *p)
+{
+    if (p->format->chain.omits_header || p->format->table.output_header.n == 0) return;
+    if (mr__writes_csv(p->format)) {
+        mr__row_of_header(&p->rows);
+        return;
+    }
+    put_bytes(&p->pending, buf_slice(&p->format->table.output_header));
+    put_u8(&p->pending, '\n');
+}
+
 int mr__part_open(struct part *p, const char *path, const struct format *f, struct buf *why)
 {
     *p = (struct part){.sink.pair = write_pair, .format = f, .to_stdout = !path, .why = why};
     if (f->output == MR_OUT_LINES) p->sink.line = p->sink.command_line = write_line;
+    if (mr__writes_csv(f)) {
+        p->rows = (struct row_writer){.format = f, .out = &p->pending};
+        p->sink.pair = write_row_of_pair;
+        p->sink.line = p->sink.command_line = write_row_of_line;
+    }
     if (f->output == MR_OUT_RAW) p->sink.command_bytes = write_bytes;
     p->fd = path ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666) : STDOUT_FILENO;
     if (p->fd < 0) {
@@ -78,8 +111,7 @@ int mr__part_open(struct part *p, const char *path, const struct format *f, stru
         return rc;
     }
     p->compressor = mr__compressor_new(f->compression);
-    if (!f->chain.omits_header) put_bytes(&p->pending, buf_slice(&f->table.output_header));
-    if (p->pending.n) put_u8(&p->pending, '\n');
+    write_header(p);
     return 0;
 }
 
@@ -90,6 +122,10 @@ int mr__part_close(struct part *p, int rc, struct counters *counters)
     if (!p->to_stdout && close(p->fd) < 0) keep_error(p, -errno);
     mr__compressor_free(p->compressor);
     buf_free(&p->pending);
+    mr__row_writer_free(&p->rows);
+    if (p->has_undivided_row)
+        mr__warn(&counters->warnings, "--output-format csv divides a program's lines at TABs, so a line without one is "
+                                      "a single cell; print TABs, or omit the option if the program prints CSV");
     counters->built_in[MR_OUTPUT_LINES] = p->records;
     counters->built_in[MR_OUTPUT_BYTES] = p->bytes;
     return rc < 0 ? rc : p->sink.err;

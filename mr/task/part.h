@@ -5,6 +5,7 @@
 #include "mr/job/counters.h"
 #include "mr/job/format.h"
 #include "mr/shuffle/sorted.h"
+#include "mr/task/cells.h"
 
 struct part {
     struct sink sink;
@@ -13,6 +14,8 @@ struct part {
     int fd;
     bool to_stdout;
     struct buf pending;
+    struct row_writer rows; /* for CSV output */
+    bool has_undivided_row; /* a line without a TAB has the separator of the CSV input */
     struct buf *why;
     uint64_t records, bytes;
 };
