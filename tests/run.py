@@ -37,7 +37,7 @@ def make_parser():
                             "real cases from each area; this needs root, and installs no server")
     tiers.add_argument("--full", dest="tier", action="store_const", const="full",
                        help="add to --gate the other real cases, the slowest programs and the mutants; this installs "
-                            "up to 2.5 GB of packages, among them servers, which are left disabled")
+                            "up to 3.5 GB of packages, among them servers, which are left disabled")
     tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add to --full: " + LEFT_TO_LONG)
     tiers.add_argument("--old-kernel", action="store_true",
                        help="run the sharing and NFS cases, or the named real cases, on Debian's kernel under QEMU")

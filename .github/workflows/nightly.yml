@@ -34,6 +34,11 @@ jobs:
         with:
           fetch-depth: 0 # The upgrade tests build earlier releases.
           persist-credentials: false
+      # scripts/setup needs it for the test programs that Debian lacks.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
       - name: Test
         run: |
           chown -R root: .
