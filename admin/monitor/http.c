@@ -1,180 +1,325 @@
-/* http.c - a read-only HTTP server that runs on the event loop. */
+/* http.c - see http.h.
+ *
+ * A request that waits for its response is suspended. The library does not watch such a connection, so a second epoll
+ * set reports the clients that have left. */
 #include "admin/monitor/http.h"
 
-#include <netdb.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
-#include "admin/client/cluster.h"
+#include "admin/monitor/http_linger.h"
 #include "admin/monitor/libmicrohttpd.h"
+#include "base/format.h"
 
-#define CONNECTIONS_MAX          128u
-#define CONNECTIONS_PER_HOST_MAX 32u
-#define IDLE_SECONDS             10u
-#define CONTENT_POLICY           "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:"
+#define PLAIN_TEXT     "text/plain; charset=utf-8"
+#define SPARE_SECONDS  2U
+#define DEPARTURES_MAX 64
+#define STOP_RUNS      3
+#define TOO_MANY_TEXT  "This server has too many connections. Close idle ones, or use fewer clients at a time.\n"
 
 struct http {
     struct clock *clock;
-    struct MHD_Daemon *daemon;
-    struct io_watch *watch;
-    struct timer timer;
-    struct MHD_Connection *suspended[CONNECTIONS_MAX];
-    unsigned nsuspended;
-    http_handler *handler;
+    struct http_service service;
     void *arg;
+    struct MHD_Daemon *daemon;
+    struct io_watch *watch, *departure_watch;
+    int departures; /* an epoll set */
+    struct http_linger *linger;
+    struct timer timer;
+    struct list suspended;
+    unsigned admitted; /* connections that are not spare */
+    bool has_resumed;  /* since the start of the last run */
+    bool is_stopping;
 };
 
-/* ---- listening ---- */
+enum phase {
+    PHASE_IDLE,    /* The service knows no request. */
+    PHASE_READING, /* It has seen begin(). */
+    PHASE_WAITING, /* It has the whole request. */
+};
 
-static bool split_address(const char *addr, struct address *out)
+struct connection {
+    struct http_exchange exchange;
+    struct http *http;
+    struct MHD_Connection *mhd;
+    struct list link; /* in http.suspended */
+    int fd;
+    enum phase phase;
+    char *target;
+    bool is_spare, is_trusted, has_left;
+    bool has_unread_body;
+    unsigned status;               /* of the response, or 0 */
+    struct MHD_Response *response; /* until it is queued; NULL also if there was no memory for it */
+    struct slice body;
+};
+
+static struct connection *connection_of(struct MHD_Connection *mhd)
 {
-    return address_parse(addr, out) && address_host_part(addr).n && addr[1] != ']' &&
-           strspn(out->port, "0") < strlen(out->port);
+    return microhttpd.get_connection_info(mhd, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
 }
 
-bool http_address_valid(const char *addr) { return split_address(addr, &(struct address){0}); }
-
-static int listen_on(const struct addrinfo *a)
+static void suspend(struct connection *c)
 {
-    int on = 1, off = 0, fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) return -errno;
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (a->ai_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    if (bind(fd, a->ai_addr, a->ai_addrlen) == 0 && listen(fd, SOMAXCONN) == 0) return fd;
-    int err = -errno;
-    close(fd);
-    return err;
+    list_push_back(&c->http->suspended, &c->link);
+    microhttpd.suspend_connection(c->mhd);
 }
 
-/* A name with several addresses stands for its first IPv4 address, if it has one. */
-static int listen_on_host(const char *host, const char *port, const char **why)
+static void resume(struct connection *c)
 {
-    struct addrinfo *list, hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    int err = getaddrinfo(host, port, &hints, &list);
-    if (err) {
-        *why = gai_strerror(err);
-        return -1;
-    }
-    const struct addrinfo *ipv4 = list;
-    while (ipv4->ai_next && ipv4->ai_family != AF_INET) ipv4 = ipv4->ai_next;
-    int fd = listen_on(ipv4->ai_family == AF_INET ? ipv4 : list);
-    freeaddrinfo(list);
-    if (fd < 0) *why = err_text(fd);
-    return fd;
-}
-
-/* "*" means all addresses of both families, or only those of IPv4 on a machine without IPv6. */
-static int open_listener(const char *addr, const char **why)
-{
-    struct address a;
-    if (!split_address(addr, &a)) {
-        *why = gai_strerror(EAI_NONAME);
-        return -1;
-    }
-    if (a.host[0]) return listen_on_host(a.host, a.port, why);
-    int fd = listen_on_host("::", a.port, why);
-    return fd == -EAFNOSUPPORT || fd == -EADDRNOTAVAIL ? listen_on_host("0.0.0.0", a.port, why) : fd;
+    if (list_empty(&c->link)) return;
+    list_remove(&c->link);
+    microhttpd.resume_connection(c->mhd);
+    c->http->has_resumed = true;
+    clock_arm(c->http->clock, &c->http->timer, 0);
 }
 
 /* ---- requests ---- */
 
-static enum MHD_Result respond(struct MHD_Connection *c, enum http_status status, const char *type, struct slice body)
+const char *http_header(const struct http_exchange *x, const char *name)
 {
-    struct MHD_Response *response =
-        microhttpd.create_response_from_buffer(body.n, (void *)body.p, MHD_RESPMEM_MUST_COPY);
-    if (!response) return MHD_NO;
-    microhttpd.add_response_header(response, "Content-Type", type ? type : "text/plain; charset=utf-8");
-    microhttpd.add_response_header(response, "Content-Security-Policy", CONTENT_POLICY);
-    microhttpd.add_response_header(response, "X-Content-Type-Options", "nosniff");
-    microhttpd.add_response_header(response, "Cache-Control", "no-store");
-    if (status == HTTP_BAD_METHOD) microhttpd.add_response_header(response, "Allow", "GET, HEAD");
-    enum MHD_Result result = microhttpd.queue_response(c, status, response);
-    microhttpd.destroy_response(response);
+    const struct connection *c = container_of(x, struct connection, exchange);
+    const char *value = microhttpd.lookup_connection_value(c->mhd, MHD_HEADER_KIND, name);
+    return value ? value : "";
+}
+
+void http_trust(struct http_exchange *x)
+{
+    struct connection *c = container_of(x, struct connection, exchange);
+    if (!c->is_trusted)
+        microhttpd.set_connection_option(c->mhd, MHD_CONNECTION_OPTION_TIMEOUT, c->http->service.idle_seconds);
+    c->is_trusted = true;
+}
+
+void http_respond(struct http_exchange *x, const struct http_response *response)
+{
+    struct connection *c = container_of(x, struct connection, exchange);
+    check(!c->status && response->status);
+    c->status = response->status;
+    c->body = response->body;
+    c->response = microhttpd.create_response_from_buffer(c->body.n, (void *)c->body.p, MHD_RESPMEM_PERSISTENT);
+    resume(c);
+    if (!c->response) return;
+    const char *type = response->content_type;
+    microhttpd.add_response_header(c->response, "Content-Type", type ? type : PLAIN_TEXT);
+    microhttpd.add_response_header(c->response, "X-Content-Type-Options", "nosniff");
+    microhttpd.add_response_header(c->response, "Cache-Control", "no-store");
+    for (const struct http_header *header = response->headers; header && header->name; header++)
+        microhttpd.add_response_header(c->response, header->name, header->value);
+}
+
+static enum MHD_Result queue_response(struct connection *c)
+{
+    if (!c->response) return MHD_NO;
+    enum MHD_Result result = microhttpd.queue_response(c->mhd, c->status, c->response);
+    microhttpd.destroy_response(c->response);
+    c->response = NULL;
     return result;
 }
 
-static enum MHD_Result suspend(struct http *h, struct MHD_Connection *c)
+/* The library cannot respond in the middle of a body, and a chunked one need never end. */
+static enum MHD_Result interrupt_body(struct connection *c)
 {
-    if (h->nsuspended == CONNECTIONS_MAX) return MHD_NO;
-    h->suspended[h->nsuspended++] = c;
-    microhttpd.suspend_connection(c);
+    struct buf text = {0};
+    buf_printf(&text, "HTTP/1.1 %u %s\r\nConnection: close\r\nContent-Type: %s\r\nContent-Length: %zu\r\n\r\n",
+               c->status, microhttpd.get_reason_phrase_for(c->status), PLAIN_TEXT, c->body.n);
+    put_bytes(&text, c->body);
+    send(c->fd, text.p, text.n, MSG_NOSIGNAL | MSG_DONTWAIT);
+    buf_free(&text);
+    return MHD_NO;
+}
+
+static void begin(struct connection *c, const char *method, const char *path)
+{
+    struct http_exchange *x = &c->exchange;
+    *x = (struct http_exchange){.method = method, .target = c->target, .path = path};
+    bool is_chunked = http_header(x, "Transfer-Encoding")[0] != '\0';
+    x->length = is_chunked ? 0 : strtoull(http_header(x, "Content-Length"), NULL, 10);
+    c->has_unread_body = is_chunked || x->length;
+    if (c->is_spare) {
+        http_respond(x, &(struct http_response){.status = HTTP_TOO_MANY, .body = slice_str(TOO_MANY_TEXT)});
+        return;
+    }
+    c->phase = PHASE_READING;
+    c->http->service.begin(c->http->arg, x);
+    free(c->target);
+    x->target = c->target = NULL;
+}
+
+static bool is_unwanted(const struct connection *c)
+{
+    return c->http->is_stopping || (c->has_left && strcmp(c->exchange.method, "GET") == 0);
+}
+
+/* The library calls this after the headers, for each part of the body, after the body, and after each resumption. A
+ * response to the first call ends the connection. */
+static enum MHD_Result on_request(void *arg, struct MHD_Connection *mhd, const char *path, const char *method,
+                                  const char *version, const char *part, size_t *part_size, void **state)
+{
+    struct connection *c = *state;
+    const struct http_service *service = &c->http->service;
+    if (c->phase == PHASE_IDLE) {
+        begin(c, method, path);
+        if (c->status && (c->has_unread_body || c->is_spare)) return queue_response(c);
+        if (service->run) return MHD_YES;
+        c->phase = PHASE_WAITING;
+    } else if (*part_size) {
+        if (!service->data) return MHD_NO;
+        service->data(&c->exchange, slice_of(part, *part_size));
+        *part_size = 0;
+        return c->status ? interrupt_body(c) : MHD_YES;
+    } else if (c->phase == PHASE_READING) {
+        c->phase = PHASE_WAITING;
+        c->has_unread_body = false;
+        if (!c->status) service->run(&c->exchange);
+    }
+    if (c->status) return queue_response(c);
+    if (is_unwanted(c)) return MHD_NO;
+    suspend(c);
     return MHD_YES;
 }
 
-static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const char *path, const char *method,
-                                  const char *version, const char *upload, size_t *upload_size, void **state)
+static void end_request(struct connection *c)
+{
+    check(list_empty(&c->link));
+    if (c->response) microhttpd.destroy_response(c->response);
+    if (c->phase != PHASE_IDLE) c->http->service.end(&c->exchange);
+    free(c->target);
+    c->target = NULL;
+    c->response = NULL;
+    c->status = 0;
+    c->phase = PHASE_IDLE;
+}
+
+/* This is the library's only view of the target before it is decoded. The result becomes the request's state. */
+static void *on_target(void *arg, const char *target, struct MHD_Connection *mhd)
+{
+    struct connection *c = connection_of(mhd);
+    end_request(c);
+    c->target = str_printf("%s", target ? target : "");
+    return c;
+}
+
+static void on_completed(void *arg, struct MHD_Connection *mhd, void **state, enum MHD_RequestTerminationCode code)
+{
+    if (*state) end_request(*state);
+}
+
+/* ---- connections ---- */
+
+static struct connection *open_connection(struct http *h, struct MHD_Connection *mhd)
+{
+    struct connection *c = xmalloc(sizeof *c);
+    *c = (struct connection){.http = h, .mhd = mhd, .is_spare = h->admitted == h->service.connections_max};
+    c->fd = microhttpd.get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    list_init(&c->link);
+    h->admitted += !c->is_spare;
+    unsigned seconds = c->is_spare ? SPARE_SECONDS : h->service.untrusted_seconds;
+    microhttpd.set_connection_option(mhd, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
+    /* If this fails, a request ends only with its response. */
+    struct epoll_event event = {.events = EPOLLRDHUP | EPOLLONESHOT, .data.ptr = c};
+    epoll_ctl(h->departures, EPOLL_CTL_ADD, c->fd, &event);
+    return c;
+}
+
+static void close_connection(struct connection *c)
+{
+    struct http *h = c->http;
+    end_request(c);
+    epoll_ctl(h->departures, EPOLL_CTL_DEL, c->fd, NULL);
+    if (c->has_unread_body && h->service.data) http_linger_add(h->linger, c->fd);
+    h->admitted -= !c->is_spare;
+    free(c);
+}
+
+static void on_connection(void *arg, struct MHD_Connection *mhd, void **context,
+                          enum MHD_ConnectionNotificationCode code)
+{
+    if (code == MHD_CONNECTION_NOTIFY_STARTED)
+        *context = open_connection(arg, mhd);
+    else
+        close_connection(*context);
+}
+
+static void on_departures(void *arg)
 {
     struct http *h = arg;
-    if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
-        return respond(c, HTTP_BAD_METHOD, NULL, slice_str("This server is read-only.\n"));
-    if (*upload_size) return MHD_NO;
-    char *body = NULL;
-    size_t size = 0;
-    struct http_request request = {.path = path, .resumed = *state != NULL, .body = open_memstream(&body, &size)};
-    if (!request.body) return MHD_NO;
-    *state = h;
-    enum http_status status = h->handler(h->arg, &request);
-    enum MHD_Result result = MHD_NO;
-    if (fclose(request.body) == 0)
-        result = status == HTTP_LATER ? suspend(h, c) : respond(c, status, request.content_type, slice_of(body, size));
-    free(body);
-    return result;
+    struct epoll_event events[DEPARTURES_MAX];
+    int count = epoll_wait(h->departures, events, DEPARTURES_MAX, 0);
+    for (int i = 0; i < count; i++) {
+        struct connection *c = events[i].data.ptr;
+        c->has_left = true;
+        if (!list_empty(&c->link) && is_unwanted(c)) resume(c);
+    }
 }
 
 /* ---- the loop ---- */
 
-static unsigned count_connections(const struct http *h)
+static bool is_full(const struct http *h)
 {
-    return microhttpd.get_daemon_info(h->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
+    unsigned count = microhttpd.get_daemon_info(h->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
+    return count >= h->service.connections_max + h->service.connections_spare;
 }
 
 static void run(void *arg)
 {
     struct http *h = arg;
     MHD_UNSIGNED_LONG_LONG ms = 0;
-    bool was_full = count_connections(h) >= CONNECTIONS_MAX;
+    bool was_full = is_full(h);
+    h->has_resumed = false;
     microhttpd.run(h->daemon);
     /* At its limit the library stops watching the listener, and only another run makes it watch again. */
-    bool reopen = was_full && count_connections(h) < CONNECTIONS_MAX;
-    /* The delay of at least 1 ms keeps a busy HTTP client from starving the rest of the loop. */
-    if (reopen || microhttpd.get_timeout(h->daemon, &ms) == MHD_YES)
-        clock_arm(h->clock, &h->timer, clock_now(h->clock) + max_u64(ms, 1) * NS_PER_MS);
+    bool is_due = h->has_resumed || (was_full && !is_full(h));
+    if (is_due || microhttpd.get_timeout(h->daemon, &ms) == MHD_YES)
+        clock_arm(h->clock, &h->timer, clock_now(h->clock) + max_u64(ms * NS_PER_MS, h->service.pause_ns));
 }
 
 static void on_timer(struct timer *timer) { run(timer->arg); }
 
-struct http *http_start(struct io_loop *loop, const char *addr, http_handler *handler, void *arg, const char **why)
+static struct MHD_Daemon *start_daemon(struct http *h, int listener)
 {
-    int fd = open_listener(addr, why);
-    if (fd < 0) return NULL;
+    const struct http_service *s = &h->service;
+    return microhttpd.start_daemon(
+        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, on_request, h, MHD_OPTION_LISTEN_SOCKET, listener,
+        MHD_OPTION_CONNECTION_LIMIT, s->connections_max + s->connections_spare, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
+        s->per_host_max, MHD_OPTION_CONNECTION_TIMEOUT, s->idle_seconds, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        s->connection_bytes, MHD_OPTION_URI_LOG_CALLBACK, on_target, h, MHD_OPTION_NOTIFY_COMPLETED, on_completed, h,
+        MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_END);
+}
+
+struct http *http_start(struct io_loop *loop, int listener, const struct http_service *service, void *arg)
+{
+    check(listener >= 0 && !service->data == !service->run);
     struct http *h = xmalloc(sizeof *h);
-    *h = (struct http){.clock = io_clock(loop), .timer = {.fire = on_timer, .arg = h}, .handler = handler, .arg = arg};
-    h->daemon = microhttpd.start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, on_request, h,
-                                        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX,
-                                        MHD_OPTION_PER_IP_CONNECTION_LIMIT, CONNECTIONS_PER_HOST_MAX,
-                                        MHD_OPTION_CONNECTION_TIMEOUT, IDLE_SECONDS, MHD_OPTION_END);
+    *h = (struct http){.clock = io_clock(loop), .service = *service, .arg = arg, .timer = {.fire = on_timer, .arg = h}};
+    list_init(&h->suspended);
+    h->departures = epoll_create1(EPOLL_CLOEXEC);
+    h->daemon = h->departures < 0 ? NULL : start_daemon(h, listener);
     if (!h->daemon) {
-        *why = "libmicrohttpd failed to start";
+        close(h->departures < 0 ? listener : h->departures);
         free(h);
         return NULL;
     }
+    h->linger = http_linger_new(loop);
     h->watch =
         io_watch_readable(loop, microhttpd.get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, run, h);
-    check(h->watch);
+    h->departure_watch = io_watch_readable(loop, h->departures, on_departures, h);
+    check(h->watch && h->departure_watch);
     return h;
-}
-
-void http_resume(struct http *h)
-{
-    while (h->nsuspended) microhttpd.resume_connection(h->suspended[--h->nsuspended]);
-    clock_arm(h->clock, &h->timer, 0);
 }
 
 void http_stop(struct http *h)
 {
-    http_resume(h); /* The library aborts if it is stopped with suspended connections. */
-    clock_disarm(h->clock, &h->timer);
+    h->is_stopping = true;
+    /* The library aborts if it is stopped with suspended connections. */
+    while (!list_empty(&h->suspended)) resume(container_of(h->suspended.next, struct connection, link));
+    for (int i = 0; i < STOP_RUNS; i++) microhttpd.run(h->daemon);
     io_watch_stop(h->watch);
+    io_watch_stop(h->departure_watch);
     microhttpd.stop_daemon(h->daemon);
+    clock_disarm(h->clock, &h->timer);
+    http_linger_free(h->linger);
+    close(h->departures);
     free(h);
 }

@@ -8,11 +8,15 @@
     X(add_response_header)                                                                                             \
     X(create_response_from_buffer)                                                                                     \
     X(destroy_response)                                                                                                \
+    X(get_connection_info)                                                                                             \
     X(get_daemon_info)                                                                                                 \
+    X(get_reason_phrase_for)                                                                                           \
     X(get_timeout)                                                                                                     \
+    X(lookup_connection_value)                                                                                         \
     X(queue_response)                                                                                                  \
     X(resume_connection)                                                                                               \
     X(run)                                                                                                             \
+    X(set_connection_option)                                                                                           \
     X(start_daemon)                                                                                                    \
     X(stop_daemon)                                                                                                     \
     X(suspend_connection)

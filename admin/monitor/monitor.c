@@ -10,7 +10,8 @@
 #include "admin/client/address.h"
 #include "admin/client/survey.h"
 #include "admin/monitor/health.h"
-#include "admin/monitor/http.h"
+#include "admin/monitor/http_listen.h"
+#include "admin/monitor/http_pages.h"
 #include "admin/monitor/libmicrohttpd.h"
 #include "admin/monitor/local.h"
 #include "admin/monitor/report.h"
@@ -32,7 +33,7 @@ extern const char page_html[], page_css[], page_js[];
 
 struct monitor {
     struct io_loop *loop;
-    struct http *http; /* NULL while it cannot listen */
+    struct http_pages *http; /* NULL while it cannot listen */
     struct monitor_config config;
     char fault[2 * ADDR_MAX];
     struct timer retry;
@@ -60,7 +61,7 @@ static void finish_survey(struct monitor *m)
 {
     m->awaits_names = false;
     m->last.expires_ms = now_ms(m) + SURVEY_REUSE_MS;
-    http_resume(m->http);
+    http_pages_resume(m->http);
 }
 
 static void poll_names(struct timer *timer)
@@ -127,7 +128,7 @@ static void read_own_status(const struct monitor *m, struct cluster_facts *f)
 static void end_scrape_wait(struct timer *timer)
 {
     struct monitor *m = timer->arg;
-    http_resume(m->http);
+    http_pages_resume(m->http);
 }
 
 static enum http_status serve_node_metrics(struct monitor *m, struct http_request *request)
@@ -222,7 +223,7 @@ static int load_library(void)
 static void try_listening(struct monitor *m)
 {
     const char *why = microhttpd_load();
-    if (!why) m->http = http_start(m->loop, m->config.addr, on_request, m, &why);
+    if (!why) m->http = http_pages_start(m->loop, m->config.addr, on_request, m, &why);
     if (!m->http) snprintf(m->fault, sizeof m->fault, "%s: %s", m->config.addr, why);
 }
 
@@ -258,7 +259,7 @@ void monitor_stop(struct monitor *m)
     clock_disarm(io_clock(m->loop), &m->scrape_wait);
     if (m->awaits_names) clock_disarm(io_clock(m->loop), &m->names_poll);
     clock_disarm(io_clock(m->loop), &m->retry);
-    if (m->http) http_stop(m->http);
+    if (m->http) http_pages_stop(m->http);
     problems_free(&m->last.problems);
     facts_free(&m->last.facts);
     free(m);
@@ -272,7 +273,8 @@ static int run_in_background(const char *addr, const struct cluster *cluster, co
     if (err) return fail(EXIT_FAILED, "cannot start a background process: %s", err_text(err));
     struct monitor m = {.loop = io_loop_new(), .cluster = *cluster};
     const char *why = "the pid file cannot be locked";
-    if (pidfile_lock(pidfile, NULL) >= 0 && chdir("/") == 0) m.http = http_start(m.loop, addr, on_request, &m, &why);
+    if (pidfile_lock(pidfile, NULL) >= 0 && chdir("/") == 0)
+        m.http = http_pages_start(m.loop, addr, on_request, &m, &why);
     if (!m.http) {
         char text[2 * ADDR_MAX];
         snprintf(text, sizeof text, "quorumfs: " LISTEN_ERROR "\n", addr, why);
@@ -283,7 +285,7 @@ static int run_in_background(const char *addr, const struct cluster *cluster, co
     io_on_signal(m.loop, SIGTERM, stop_loop, m.loop);
     daemon_ready(EXIT_OK, NULL);
     io_loop_run(m.loop);
-    http_stop(m.http); /* This frees the port before the exit unlocks the pid file. */
+    http_pages_stop(m.http); /* This frees the port before the exit unlocks the pid file. */
     return EXIT_OK;
 }
 
