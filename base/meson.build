@@ -1,6 +1,7 @@
 base_sources = files(
   'address.c',
   'authority.c',
+  'base64.c',
   'buf.c',
   'calendar.c',
   'check.c',
@@ -17,6 +18,7 @@ base_sources = files(
   'omap_page.c',
   'prng.c',
   'trace.c',
+  'utf8.c',
 )
 base_lib = static_library('qfs_base', base_sources, include_directories: root, dependencies: [])
 base_dep = declare_dependency(link_with: base_lib, include_directories: root, dependencies: [])

@@ -1,26 +1,10 @@
 /* entry_name.c - see entry_name.h. */
 #include "fs/entry_name.h"
 
+#include "base/utf8.h"
 #include "fs/fs.h"
 
-enum { ASCII_DELETE = 0x7f, SURROGATE_FIRST = 0xd800, SURROGATE_LAST = 0xdfff, CODE_POINT_MAX = 0x10ffff };
-
-/* Returns the length of the UTF-8 sequence of two or more bytes at the start of the text, or 0 if there is none.
- * Replicas must agree on this, so it cannot come from a library. */
-static size_t sequence_length(struct slice text)
-{
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    size_t length = 0;
-    while (length < 8 && text.p[0] & 0x80U >> length) length++;
-    if (length < 2 || length > 4 || length > text.n) return 0;
-    uint32_t point = text.p[0] & 0x7fU >> length;
-    for (size_t i = 1; i < length; i++) {
-        if ((text.p[i] & 0xc0) != 0x80) return 0;
-        point = point << 6 | (text.p[i] & 0x3fU);
-    }
-    bool is_surrogate = point >= SURROGATE_FIRST && point <= SURROGATE_LAST;
-    return point < least[length] || point > CODE_POINT_MAX || is_surrogate ? 0 : length;
-}
+enum { ASCII_DELETE = 0x7f };
 
 static const char *name_fault(struct slice name)
 {
@@ -32,7 +16,7 @@ static const char *name_fault(struct slice name)
         return "the key has a component that starts with " FS_ENTRY_RESERVED;
     for (size_t at = 0, length; at < name.n; at += length) {
         if (name.p[at] < ' ' || name.p[at] == ASCII_DELETE) return "the key has a control character";
-        length = name.p[at] < 0x80 ? 1 : sequence_length(slice_sub(name, at, name.n - at));
+        length = name.p[at] < 0x80 ? 1 : utf8_length(slice_sub(name, at, name.n - at));
         if (length == 0) return "the key is not valid UTF-8";
     }
     return NULL;

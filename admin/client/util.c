@@ -1,5 +1,6 @@
 /* util.c - messages, and going into the background. */
 #include "admin/client/cluster.h"
+#include "base/base64.h"
 #include "util/text.h"
 
 #include <fcntl.h>
@@ -47,18 +48,10 @@ int usage_error(const char *command, const char *fmt, ...)
 
 char *base64_of(struct slice s)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    char *text = xmalloc((s.n + 2) / 3 * 4 + 1), *to = text;
-    for (size_t i = 0; i < s.n; i += 3) {
-        size_t left = s.n - i;
-        unsigned v = (unsigned)s.p[i] << 16 | (left > 1 ? (unsigned)s.p[i + 1] << 8 : 0) | (left > 2 ? s.p[i + 2] : 0);
-        *to++ = digits[v >> 18];
-        *to++ = digits[v >> 12 & 63];
-        *to++ = left > 1 ? digits[v >> 6 & 63] : '=';
-        *to++ = left > 2 ? digits[v & 63] : '=';
-    }
-    *to = 0;
-    return text;
+    struct buf text = {0};
+    base64_encode(s, &text);
+    put_u8(&text, 0);
+    return (char *)text.p;
 }
 
 /* ---- background ---- */
