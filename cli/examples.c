@@ -29,6 +29,7 @@ static const char *const examples[] = {
     "kv list config/",
     "kv txn script.txt",
     "kv watch config/",
+    "kv serve /services",
     "leave",
     "lock /mnt/quorumfs/nightly.lock -- ./nightly-job",
     "locks --json",

@@ -7,7 +7,8 @@
 struct kv_args {
     const char *spec, *from, *to, *encoding;
     uint64_t timeout_ms, limit, grace_ms;
-    bool absent, sizes, json, zero, exact, replace, values;
+    bool absent, sizes, json, zero, exact, replace, values, plaintext;
+    const char *listen, *token_file, *node_name;
     int plain_operands; /* those before "--", including the verb */
     struct scope *scope;
     size_t root_length; /* the bytes that the scope's root adds to each key */
@@ -42,6 +43,8 @@ int kv_flush(void);                     /* stdout: 0 or an exit code */
 int kv_list(struct cli_client *c, const struct kv_args *a, int argc, char **argv);
 int kv_txn(struct cli_client *c, const struct kv_args *a, int argc, char **argv);
 int kv_watch_keys(struct cli_client *c, const struct kv_args *a, int argc, char **argv);
+/* kv_serve.c: opens its own clients. Returns an exit code. */
+int kv_serve(const struct kv_args *a, int argc, char **argv);
 /* kv_trigger.c: runs the command after changes of the key or prefix. Returns an exit code. */
 int kv_trigger(struct cli_client *c, const struct kv_args *a, struct slice key, char *const *command);
 

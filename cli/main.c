@@ -28,7 +28,7 @@ static const struct command commands[] = {
     {"cert", cmd_cert, "create, inspect, renew and revoke TLS identities"},
     {.name = "Use the data"},
     {"mount", cmd_mount, "mount a cluster at a directory"},
-    {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch"},
+    {"kv", cmd_kv, "access keys: get, put, append, delete, cas, list, txn, watch, serve"},
     {"lock", cmd_lock, "run a command on one machine at a time: lock FILE -- COMMAND"},
     {"mr", cmd_mr, "run MapReduce jobs on files"},
     {"quota", cmd_quota, "set and show the limits of users and groups"},

@@ -36,6 +36,7 @@ cli_sources = files(
   'kv/kv_list.c',
   'kv/kv_print.c',
   'kv/kv_reach.c',
+  'kv/kv_serve.c',
   'kv/kv_trigger.c',
   'kv/kv_txn.c',
   'kv/kv_watch.c',

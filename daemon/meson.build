@@ -1,4 +1,6 @@
 daemon_sources = files(
+  'gateway_process.c',
+  'gateway_setup.c',
   'identify.c',
   'log.c',
   'member_file.c',

@@ -84,5 +84,7 @@ typedef void kv_members_fn(void *arg, const struct raft_member *members, uint32_
 void kv_client_on_members(struct kv_client *c, kv_members_fn *changed, void *arg);
 /* Adds an address to those that the client tries when it has no connection. */
 void kv_client_add_address(struct kv_client *c, const char *addr);
+/* Returns the address at which the client has last tried to reach the leader. */
+const char *kv_client_address(const struct kv_client *c);
 
 #endif

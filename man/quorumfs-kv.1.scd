@@ -55,6 +55,9 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 	Run a transaction from _FILE_ or standard input. The script is UTF-8 unless a byte order mark or
 	*--encoding* says otherwise.
 
+*kv serve* _VOLUME_ [*--listen* _ADDR_] [*--plaintext*] [*--token-file* _FILE_] [*--node-name* _NAME_]
+	Serve the keys of a volume over HTTP until SIGTERM or SIGINT. See HTTP GATEWAY.
+
 # TRANSACTIONS
 
 Each line is a condition or a step. If all conditions hold, the *then* steps run atomically;
@@ -81,6 +84,74 @@ it loaded its state. Renaming a directory with more than 4,096 keys, or as many 
 also restarts this history.
 
 A watcher that reads nothing for 30 s is disconnected, and then resumes where it stopped.
+
+# HTTP GATEWAY
+
+*kv serve* answers Consul's routes for keys, transactions and sessions, including blocking queries. The key
+_web/port_ is the file _VOLUME_/web/port. The gateway stores nothing itself, so run one on each machine that
+needs it. The unit *quorumfs-kv.service* serves /services. All nodes need release 0.8.0.
+
+A missing volume is created with mode 0700, which needs an identity with the role admin. Once the gateway
+serves, it prints *CONSUL_HTTP_ADDR* and *CONSUL_HTTP_TOKEN_FILE* as shell assignments. Every request needs the
+token, as the header X-Consul-Token, as a Bearer token or as the parameter _token_. With a read-only identity,
+the gateway answers writes with status 403 and ends no expired session. SIGHUP reloads the identity.
+
+*--listen* _ADDR_
+	Listen on _HOST_:_PORT_ or unix:_PATH_. The default is 127.0.0.1:8500, and port 0 selects a free port.
+	The umask decides who may use a unix socket.
+
+*--plaintext*
+	Allow an address beyond loopback. The token and the keys then cross the network unencrypted.
+
+*--token-file* _FILE_
+	Read the token from _FILE_, which is created with mode 0600 if it is missing. The default for /services is
+	kv-services.token in the cluster's directory. A token has 16 to 256 printable ASCII characters. To change
+	it, replace or delete the file, and restart the gateway.
+
+*--node-name* _NAME_
+	The name of this machine in sessions. The default is the host name. Gateways renew the sessions without a
+	TTL that have their name, so no two machines may share one. Those sessions end about a minute after the
+	machine's last gateway.
+
+If the cluster has not answered for 5 seconds, all requests fail with status 500 and "No cluster leader". A
+session ends no sooner than twice its TTL after its last renewal, and stopping a gateway does not end it.
+
+[[ *Limit*
+:[ *Value*
+:[ *Status beyond it*
+|  Key; component
+:  3,072 bytes; 255 bytes
+:  400
+|  Request, including its keys
+:  4 MiB
+:  413
+|  Steps of a transaction
+:  128
+:  413
+|  Results of a transaction
+:  4 MiB, or 64 KiB if it writes
+:  413
+|  Keys that a transaction deletes
+:  4,096
+:  413
+|  Listing
+:  64 MiB
+:  413
+|  TTL
+:  10s to 24h
+:  400
+|  Sessions; locks of a session
+:  4,096; 1,024
+:  429
+|  Connections
+:  4,096
+:  429
+|  All bodies above 4 KiB together
+:  128 MiB
+:  429
+
+A blocking query waits for 5 minutes by default, and for 10 at most. One on sessions returns after a second. An
+idle connection is closed after 15 minutes, or after 30 seconds if it has never sent the token.
 
 # OPTIONS
 

@@ -21,7 +21,8 @@ static const char usage[] =
     "  list [PREFIX]              list keys in byte order\n"
     "  txn [FILE]                 run a transaction script from FILE or stdin\n"
     "  watch [PREFIX]             print each change as \"REVISION put|delete KEY\"\n"
-    "  watch PREFIX -- COMMAND    run COMMAND at the start and after changes, one run at a time\n";
+    "  watch PREFIX -- COMMAND    run COMMAND at the start and after changes, one run at a time\n"
+    "  serve VOLUME               serve the keys of a volume over HTTP, with Consul's key and session API\n";
 
 static const char notes[] =
     "A key is a relative path in the mount: `kv put a/b x` creates the file a/b. A key has at most 4095 bytes, and\n"
@@ -43,6 +44,10 @@ static const char notes[] =
     "@watch\n"
     "To resume a watch, pass --from the revision after the last one that it printed completely. A node keeps\n"
     "about 250,000 events in memory and loses them when it restarts.\n"
+    "\n"
+    "@serve\n"
+    "serve creates the volume and a token file if they are missing, prints CONSUL_HTTP_ADDR and\n"
+    "CONSUL_HTTP_TOKEN_FILE, and runs until it is stopped. Every request needs the token.\n"
     "\n"
     "Exit codes: 0 success, 1 failure, 2 usage error, 3 no reply (a change may or may not have been applied),\n"
     "4 no such key, 5 a condition of cas, put --absent or txn did not hold, 6 the watched history is gone.\n";
@@ -278,6 +283,13 @@ static const struct option_row options[] = {
      "watch: wait this long for the processes that COMMAND leaves behind (default: 30s)", .verbs = "watch"},
     {"--encoding NAME", OPTION_TEXT, FIELD(encoding), "txn: the script's encoding (default: UTF-8, or as a byte order mark says)",
      .verbs = "txn"},
+    {"--listen ADDR", OPTION_TEXT, FIELD(listen), "serve: HOST:PORT or unix:PATH (default: 127.0.0.1:8500)", .verbs = "serve"},
+    {"--plaintext", OPTION_ON, FIELD(plaintext), "serve: allow an address beyond loopback, although HTTP is not encrypted",
+     .verbs = "serve"},
+    {"--token-file FILE", OPTION_PATH, FIELD(token_file), "serve: the file with the token (default: in the cluster's directory)",
+     .verbs = "serve"},
+    {"--node-name NAME", OPTION_TEXT, FIELD(node_name), "serve: this machine's unique name for sessions (default: the host name)",
+     .verbs = "serve"},
     {0},
 };
 
@@ -294,13 +306,13 @@ static const struct command_line command_line = {
     .usage = usage,
     .notes = notes,
     .options = options,
-    .verbs = "get put append delete cas list txn watch",
+    .verbs = "get put append delete cas list txn watch serve",
     .operands = OPERANDS_ANY,
     .observe = observe,
     .advise = advise,
 };
 
-/* In the order of command_line.verbs. */
+/* In the order of command_line.verbs, except for serve. */
 static int (*const verbs[])(struct cli_client *c, const struct kv_args *a, int argc, char **argv) = {
     run_get, run_put, run_append, run_delete, cas, kv_list, kv_txn, kv_watch_keys};
 
@@ -311,6 +323,7 @@ int cmd_kv(int argc, char **argv)
     int result = options_parse(&command_line, argc, argv, &a, &parsed);
     if (result) return result;
     if (a.zero && a.json) return usage_error("kv", "-0 cannot be combined with --json");
+    if (strcmp(parsed.verb_name, "serve") == 0) return kv_serve(&a, parsed.count, parsed.operands);
 
     struct scope scope;
     struct cli_client client;

@@ -1,6 +1,7 @@
 # The services. debian/rules says which of them the package enables and restarts.
 units = [
   'quorumfs.service',
+  'quorumfs-kv.service',
   'quorumfs-mounts.service',
   'quorumfs-notify.service',
   'quorumfs-notify.timer',

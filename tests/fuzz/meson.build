@@ -9,6 +9,7 @@ fuzz_targets = {
   'store': [[], kv_dep],
   'import': [['../sim/standby/tree.c'], kv_dep],
   'enroll': [[], kv_dep],
+  'gateway': [[], [kv_dep, jansson]],
   'token': [[], cluster_dep],
   'server': [[kv_unit / 'fake.c', kv_unit / 'fake_node.c'], kv_dep],
   'client': [[kv_unit / 'fake.c'], kv_dep],

@@ -1,0 +1,188 @@
+/* command_body.c - parses the JSON of a transaction and of a new session. See command.h. */
+#include "kv/gateway/command.h"
+
+#include "base/base64.h"
+#include "kv/gateway/json.h"
+#include "kv/gateway/syntax.h"
+
+#define LOCK_DELAY_DEFAULT_NS (15 * NS_PER_S)
+#define SECONDS_BELOW         1000U /* A smaller LockDelay is in seconds, and any other in nanoseconds. */
+
+/* ---- transactions ---- */
+
+struct step_texts {
+    struct slice verb, session;
+    const char *fault;
+};
+
+static enum kv_verb verb_named(struct slice name)
+{
+    static const char names[][sizeof "check-not-exists"] = {
+        [KV_VERB_GET] = "get",
+        [KV_VERB_GET_TREE] = "get-tree",
+        [KV_VERB_CHECK_INDEX] = "check-index",
+        [KV_VERB_CHECK_SESSION] = "check-session",
+        [KV_VERB_CHECK_ABSENT] = "check-not-exists",
+        [KV_VERB_SET] = "set",
+        [KV_VERB_CAS] = "cas",
+        [KV_VERB_LOCK] = "lock",
+        [KV_VERB_UNLOCK] = "unlock",
+        [KV_VERB_DELETE] = "delete",
+        [KV_VERB_DELETE_CAS] = "delete-cas",
+        [KV_VERB_DELETE_TREE] = "delete-tree",
+    };
+    for (size_t verb = 0; name.n && verb < sizeof names / sizeof *names; verb++)
+        if (slice_eq(name, slice_str(names[verb]))) return (enum kv_verb)verb;
+    return 0;
+}
+
+static void read_step_fields(struct kv__json *in, struct kv_entry_step *step, struct step_texts *texts)
+{
+    for (struct slice name; kv__json_next_member(in, &name);) {
+        if (kv__is_word(name, "Verb"))
+            texts->verb = kv__json_string(in);
+        else if (kv__is_word(name, "Key"))
+            step->key = kv__json_string(in);
+        else if (kv__is_word(name, "Value"))
+            step->value = kv__json_string(in);
+        else if (kv__is_word(name, "Flags"))
+            step->flags = kv__json_u64(in);
+        else if (kv__is_word(name, "Index"))
+            step->index = kv__json_u64(in);
+        else if (kv__is_word(name, "Session"))
+            texts->session = kv__json_string(in);
+        else
+            kv__json_skip(in);
+    }
+}
+
+/* Go's client also sends the other kinds of operation, as nulls. */
+static void read_step(struct kv__json *in, struct kv_entry_step *step, struct step_texts *texts)
+{
+    *step = (struct kv_entry_step){0};
+    *texts = (struct step_texts){0};
+    bool is_object = kv__json_object(in), has_key = false, has_other = false;
+    for (struct slice name; is_object && kv__json_next_member(in, &name);) {
+        if (!kv__is_word(name, "KV")) {
+            has_other |= kv__json_at_object(in);
+            kv__json_skip(in);
+        } else if (kv__json_object(in)) {
+            has_key = true;
+            read_step_fields(in, step, texts);
+        }
+    }
+    if (!has_key || has_other)
+        texts->fault = "each operation must be {\"KV\": {...}}; nodes, services and checks are not supported";
+    if (!base64_decode((uint8_t *)step->value.p, &step->value.n)) texts->fault = "a Value is not valid base64";
+}
+
+static struct kv__refusal refuse_step(const char *text) { return (struct kv__refusal){KV_HTTP_CONFLICT, text}; }
+
+/* It keeps only the fields that the verb uses. */
+static struct kv__refusal complete_step(struct kv_entry_step *step, const struct step_texts *texts)
+{
+    if (texts->fault) return kv__refuse_input(texts->fault);
+    step->verb = verb_named(texts->verb);
+    if (!step->verb) return refuse_step("unknown Verb");
+    if (!step->key.n && !kv_verb_takes_prefix(step->verb)) return refuse_step("the Key is missing");
+    if (!kv_verb_stores(step->verb)) step->value.n = 0;
+    bool locks = step->verb == KV_VERB_LOCK || step->verb == KV_VERB_UNLOCK;
+    if ((locks || (step->verb == KV_VERB_CHECK_SESSION && texts->session.n)) &&
+        !(kv__parse_uuid(texts->session, &step->session) && kv_uuid_is_set(step->session)))
+        return refuse_step("Session must be the ID from /v1/session/create");
+    return kv__refuse_input(kv__step_key_fault(step));
+}
+
+struct kv__refusal kv__txn_parse(struct buf *body, struct kv__txn *out)
+{
+    struct kv__json in = kv__json_of(body);
+    bool is_array = kv__json_array(&in);
+    for (out->count = 0; is_array && kv__json_next_element(&in); out->count++) {
+        if (out->count == KV_ENTRY_STEPS_MAX)
+            return (struct kv__refusal){KV_HTTP_TOO_LARGE,
+                                        "Transaction contains too many operations; the limit is 128"};
+        struct step_texts texts;
+        read_step(&in, &out->steps[out->count], &texts);
+        if (in.bad) break;
+        struct kv__refusal refusal = complete_step(&out->steps[out->count], &texts);
+        if (refusal.status) return refusal;
+    }
+    return kv__refuse_input(kv__json_done(&in) ? NULL
+                                               : "the body must be a JSON array such as [{\"KV\": {\"Verb\": \"get\", "
+                                                 "\"Key\": \"a\"}}], whose Flags and Index are unsigned numbers");
+}
+
+/* ---- sessions ---- */
+
+static const char *read_lock_delay(struct kv__json *in, uint64_t *ns)
+{
+    const char *fault = "LockDelay must be a time such as \"15s\", or a number that is not negative";
+    if (kv__json_at_string(in)) return kv__parse_duration(kv__json_string(in), ns) ? NULL : fault;
+    struct slice number = kv__json_number(in);
+    if (!number.n) return NULL;
+    const uint8_t *point = memchr(number.p, '.', number.n);
+    if (memchr(number.p, 'e', number.n) || memchr(number.p, 'E', number.n)) return fault;
+    if (point) number.n = (size_t)(point - number.p);
+    if (!kv__parse_u64(number, ns) || *ns > INT64_MAX) return fault;
+    if (*ns < SECONDS_BELOW) *ns *= NS_PER_S;
+    return NULL;
+}
+
+/* Stores whether the list has the one check that a session can have. */
+static const char *read_checks(struct kv__json *in, bool *has_check)
+{
+    if (!kv__json_array(in)) return NULL;
+    for (*has_check = false; kv__json_next_element(in); *has_check = true) {
+        bool is_known = kv__json_at_string(in) && slice_eq(kv__json_string(in), slice_str(KV_NODE_CHECK));
+        if (!is_known) return "the only check is " KV_NODE_CHECK "; give the session a TTL instead";
+    }
+    return NULL;
+}
+
+static const char *read_behavior(struct kv__json *in, bool *deletes)
+{
+    struct slice name = kv__json_string(in);
+    *deletes = slice_eq(name, slice_str("delete"));
+    return *deletes || !name.n || slice_eq(name, slice_str("release")) ? NULL : "Behavior must be release or delete";
+}
+
+static const char *read_ttl(struct kv__json *in, struct kv_entry_session *out)
+{
+    struct slice text = out->ttl_text = kv__json_string(in);
+    out->ttl_ns = 0;
+    if (!text.n) return NULL;
+    bool is_time = text.n <= KV_ENTRY_TEXT_MAX && text.p[0] != '-' && kv__parse_duration(text, &out->ttl_ns);
+    bool is_in_range = !out->ttl_ns || (out->ttl_ns >= KV_ENTRY_TTL_MIN_NS && out->ttl_ns <= KV_ENTRY_TTL_MAX_NS);
+    return is_time && is_in_range ? NULL : "Invalid Session TTL: it must be a time from 10s to 24h";
+}
+
+static const char *read_session_field(struct kv__json *in, struct slice name, struct kv_entry_session *out)
+{
+    if (kv__is_word(name, "TTL")) return read_ttl(in, out);
+    if (kv__is_word(name, "LockDelay")) return read_lock_delay(in, &out->lock_delay_ns);
+    if (kv__is_word(name, "Behavior")) return read_behavior(in, &out->deletes);
+    if (kv__is_word(name, "Checks") || kv__is_word(name, "NodeChecks")) return read_checks(in, &out->has_check);
+    if (kv__is_word(name, "ServiceChecks")) return read_checks(in, &(bool){false});
+    if (kv__is_word(name, "Name")) {
+        out->name = kv__json_string(in);
+        return out->name.n > KV_ENTRY_TEXT_MAX ? "the session's Name has more than 255 bytes" : NULL;
+    }
+    if (kv__is_word(name, "Node")) {
+        struct slice node = kv__json_string(in);
+        return !node.n || slice_eq(node, out->node) ? NULL : "Node must be the NodeName of /v1/agent/self; omit it";
+    }
+    kv__json_skip(in);
+    return NULL;
+}
+
+struct kv__refusal kv__session_parse(struct buf *body, struct slice node, struct kv_entry_session *out)
+{
+    *out = (struct kv_entry_session){.lock_delay_ns = LOCK_DELAY_DEFAULT_NS, .has_check = true, .node = node};
+    struct kv__json in = kv__json_of(body);
+    bool is_object = body->n && kv__json_object(&in);
+    for (struct slice name; is_object && kv__json_next_member(&in, &name);) {
+        const char *fault = read_session_field(&in, name, out);
+        if (fault && !in.bad) return kv__refuse_input(fault);
+    }
+    return kv__refuse_input(kv__json_done(&in) ? NULL : "the body must be a JSON object such as {\"TTL\": \"30s\"}");
+}

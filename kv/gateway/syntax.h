@@ -1,0 +1,26 @@
+/* syntax.h - the small text forms of Consul's API: numbers, durations, session ids and percent-encoding. */
+#ifndef QFS_KV_GATEWAY_SYNTAX_H
+#define QFS_KV_GATEWAY_SYNTAX_H
+
+#include "kv/proto/entries.h"
+
+#define KV_UUID_TEXT sizeof "01234567-89ab-cdef-0123-456789abcdef"
+
+/* Returns the value of a hexadecimal digit, or -1. */
+int kv__hex_value(uint8_t digit);
+/* Compares with an ASCII word, and ignores case. */
+bool kv__is_word(struct slice text, const char *word);
+/* Removes the prefix and returns true if the text starts with it. */
+bool kv__skip_prefix(struct slice *text, const char *prefix);
+
+/* The parsers return false unless the whole text is valid. */
+bool kv__parse_u64(struct slice text, uint64_t *out);
+/* Takes the durations of Go, such as "15.0s", "10m30s" and "0". A negative one counts as 0. */
+bool kv__parse_duration(struct slice text, uint64_t *ns);
+bool kv__parse_uuid(struct slice text, struct kv_uuid *out);
+/* Returns `out`. */
+const char *kv__format_uuid(struct kv_uuid id, char out[KV_UUID_TEXT]);
+/* Decodes the text in place, so it must point to writable memory. */
+bool kv__percent_decode(struct slice *text, bool plus_is_space);
+
+#endif
