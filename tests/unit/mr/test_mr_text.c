@@ -110,10 +110,100 @@ static void slow_planning_shows_progress(void **state)
     mr__plan_free(&p);
 }
 
+static struct format table_format(enum mr_input_format input)
+{
+    struct format f = mr__format_default;
+    f.input = input;
+    f.separator = input == MR_IN_CSV ? ',' : '\t';
+    f.extended = f.tagged = f.text.normalize = f.text.header = true;
+    f.table.columns = (char *)(uintptr_t) "k,v";
+    f.table.layout = (struct layout_format){.finds_header = true, .finds_separator = true};
+    return f;
+}
+
+/* Appends the header and the records, or returns false if the file is refused. */
+static bool read_table(const char *path, const struct format *f, uint64_t split, struct buf *out)
+{
+    struct buf why = {0};
+    struct plan p;
+    int rc = mr__plan(&path, 1, split, f, &p, &why);
+    for (size_t i = 0; rc == 0 && i < p.splits_n; i++) {
+        struct split_reader *r = NULL;
+        struct slice chunk;
+        uint64_t off;
+        rc = mr__split_open(path, p.files->size, p.files->mtime_ns, p.splits[i].off, p.splits[i].len, f, &r, &why);
+        if (rc == 0 && i + 1 == p.splits_n) buf_printf(&why, "[%s]", text_show(mr__split_header(r)).text);
+        while (rc >= 0 && (rc = mr__split_next(r, &chunk, &off, &why)) > 0) put_bytes(out, chunk);
+        mr__split_close(r);
+    }
+    if (rc == 0) put_bytes(out, buf_slice(&why));
+    mr__plan_free(&p);
+    buf_free(&why);
+    return rc == 0;
+}
+
+/* `expected` is NULL for a file that must be refused. */
+static void check_table(const char *text, const char *expected)
+{
+    const char *path = write_file("table", slice_str(text));
+    for (uint64_t split = 1; split <= strlen(text); split++) {
+        struct format f = table_format(split % 2 ? MR_IN_LINES : MR_IN_CSV);
+        struct buf out = {0};
+        assert_int_equal(read_table(path, &f, split, &out), expected != NULL);
+        put_u8(&out, 0);
+        if (expected) assert_string_equal((const char *)out.p, expected);
+        buf_free(&out);
+    }
+}
+
+static void every_split_finds_the_same_header(void **state)
+{
+    check_table("Title\n\n# a;b;c\nK;V\na;1\nb;2\n", "a;1\nb;2\n[K;V\\n]");
+    check_table("\xef\xbb\xbfsep=|\rk|v\ra|1", "a|1[k|v\\n]");
+    check_table("x,y\nk,v\na,1\n", NULL);
+    check_table("Title\nk;v\nk,v\n", NULL);
+    check_table("a;k;v;b|c\nz,k,v,x;k;v\n", NULL);
+}
+
+static void numbers_are_read_only_with_certainty(void **state)
+{
+    static const struct {
+        enum number_style style;
+        const char *text, *plain; /* NULL: it is refused */
+    } cases[] = {
+        {NUMBERS_EITHER, "1,234", NULL},
+        {NUMBERS_EITHER, "-1.234", NULL},
+        {NUMBERS_EITHER, "0,234", "0.234"},
+        {NUMBERS_EITHER, "1234,567", "1234.567"},
+        {NUMBERS_EITHER, "1.234,5", "1234.5"},
+        {NUMBERS_EITHER, "1,234.5", "1234.5"},
+        {NUMBERS_EITHER, "1,23,456", "1,23,456"},
+        {NUMBERS_EITHER, "1.2.2024", "1.2.2024"},
+        {NUMBERS_EITHER, "1,234E+03", "1.234E+03"},
+        {NUMBERS_EITHER, "1 234'567", "1 234'567"},
+        {NUMBERS_POINT, "1,234", "1234"},
+        {NUMBERS_POINT, "2,5", NULL},
+        {NUMBERS_COMMA, "1,234", "1.234"},
+        {NUMBERS_COMMA, "1.234", "1234"},
+        {NUMBERS_PLAIN, "1.234", "1.234"},
+        {NUMBERS_PLAIN, "2,5", NULL},
+    };
+    struct buf space = {0};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct slice text = slice_str(cases[i].text);
+        assert_int_equal(mr__number_read(cases[i].style, &text, &space), cases[i].plain != NULL);
+        if (cases[i].plain) assert_string_equal(text_show(text).text, cases[i].plain);
+    }
+    buf_free(&space);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(any_split), cmocka_unit_test(slow_planning_shows_progress),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(any_split),
+                                       cmocka_unit_test(slow_planning_shows_progress),
                                        cmocka_unit_test(line_ends_across_reads),
-                                       cmocka_unit_test(characters_across_reads)};
+                                       cmocka_unit_test(characters_across_reads),
+                                       cmocka_unit_test(every_split_finds_the_same_header),
+                                       cmocka_unit_test(numbers_are_read_only_with_certainty)};
     return cmocka_run_group_tests(tests, test_begin, test_end);
 }
