@@ -503,6 +503,9 @@ The job fails if the header fits with two separators, or if one of the next 20 l
 may differ in all these respects. Records that reach the output whole, as those of sort do, get the separator of the
 first file. Quoted fields still need *--input-format csv*.
 
+Such a job also warns if the last row of a file starts with a word such as Total. With sum, count, min, max or mean, it
+warns if two of the first 1,000 keys of a part differ only in letter case, Unicode form, outer spaces or a final period.
+
 ## Numbers
 
 By default, a number has a decimal point and nothing between its thousands. With *--decimal-mark*, the other mark, a

@@ -119,6 +119,7 @@ mr_sources = files(
   'task/input_name.c',
   'task/lab_json.c',
   'task/lab_task.c',
+  'task/lookalike.c',
   'task/map.c',
   'task/own_path.c',
   'task/part.c',

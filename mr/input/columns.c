@@ -63,13 +63,12 @@ static int by_name(const void *a, const void *b)
     return slice_cmp(((const struct header_name *)a)->name, ((const struct header_name *)b)->name);
 }
 
-/* Appends a form of the name in which neither the letter case nor the composition of accents matters. */
-static void put_folded(struct buf *out, struct slice name)
+void mr__put_folded(struct buf *out, struct slice name, bool any_width)
 {
+    utf8proc_option_t options = UTF8PROC_CASEFOLD | UTF8PROC_COMPOSE | (any_width ? UTF8PROC_COMPAT : 0);
     uint8_t *folded = NULL;
     utf8proc_ssize_t n = -1;
-    if (text_ascii_prefix(name) < name.n)
-        n = utf8proc_map(name.p, (utf8proc_ssize_t)name.n, &folded, UTF8PROC_CASEFOLD | UTF8PROC_COMPOSE);
+    if (text_ascii_prefix(name) < name.n) n = utf8proc_map(name.p, (utf8proc_ssize_t)name.n, &folded, options);
     if (n >= 0) buf_append(out, folded, (size_t)n);
     for (size_t i = 0; n < 0 && i < name.n; i++) put_u8(out, (uint8_t)tolower(name.p[i]));
     free(folded);
@@ -84,7 +83,10 @@ static const struct name_table *table_of(struct header_index *index, bool folded
     buf_reserve(&t->text, c.rest.n + 1);
     for (struct slice name; next_name(&c, &name); t->count++) {
         size_t start = t->text.n;
-        (folded ? put_folded : put_bytes)(&t->text, name);
+        if (folded)
+            mr__put_folded(&t->text, name, false);
+        else
+            put_bytes(&t->text, name);
         t->names[t->count] = (struct header_name){.name.n = t->text.n - start, .position = (int)t->count + 1};
     }
     for (size_t i = 0, at = 0; i < t->count; at += t->names[i++].name.n) t->names[i].name.p = t->text.p + at;
@@ -118,7 +120,7 @@ static int look_up(struct header_index *index, struct slice name, bool any_case)
     int position = search(table_of(index, false), name);
     if (position || !any_case) return position;
     buf_clear(&index->space);
-    put_folded(&index->space, name);
+    mr__put_folded(&index->space, name, false);
     return search(table_of(index, true), buf_slice(&index->space));
 }
 

@@ -16,6 +16,10 @@ struct named_key {
  * `any_case`, a name that no column has exactly may differ in its letter case. */
 bool mr__key_named(struct dialect d, struct slice header, const char *text, bool any_case, struct named_key *out);
 
+/* Appends a form of the name in which neither the letter case nor the composition of accents matters. With `any_width`,
+ * neither do variants such as full-width letters. */
+void mr__put_folded(struct buf *out, struct slice name, bool any_width);
+
 struct name_count {
     size_t wanted, found, exact; /* `found` includes the names that differ in their letter case */
 };

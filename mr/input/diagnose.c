@@ -93,6 +93,23 @@ void mr__diagnose_start(const struct format *f, const char *path, struct slice r
     if (f->text.header) check_header(f, path, first.text, records, warnings);
 }
 
+static bool is_filler(uint8_t byte, uint8_t separator) { return byte <= ' ' || byte == separator || byte == '"'; }
+
+void mr__diagnose_end(const struct format *f, const char *path, struct slice records, struct buf *warnings)
+{
+    static const char *const labels[] = {"total", "totals", "grand total", "sum", "summe", "gesamt"};
+    while (records.n && is_filler(records.p[records.n - 1], f->separator)) records.n--;
+    const uint8_t *lf = records.n ? memrchr(records.p, '\n', records.n) : NULL;
+    struct slice row = lf ? slice_after(records, (size_t)(lf - records.p) + 1) : records, cell = row;
+    while (cell.n && is_filler(cell.p[0], f->separator)) cell = slice_after(cell, 1);
+    cell.n = mr__find(cell, f->separator);
+    while (cell.n && (is_filler(cell.p[cell.n - 1], f->separator) || cell.p[cell.n - 1] == ':')) cell.n--;
+    for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+        if (cell.n == strlen(labels[i]) && strncasecmp((const char *)cell.p, labels[i], cell.n) == 0)
+            mr__warn(warnings, "%s ends with '%s', which is read as data; remove that row if it holds totals", path,
+                     text_show(row).text);
+}
+
 static bool has_line_with_bom(struct slice text)
 {
     for (size_t at = 0; (at += mr__find(slice_after(text, at), BOM_FIRST_BYTE)) < text.n; at++)

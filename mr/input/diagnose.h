@@ -8,6 +8,9 @@
 /* Checks the first records of a text file against the job's format. */
 void mr__diagnose_start(const struct format *f, const char *path, struct slice records, struct buf *warnings);
 
+/* Checks whether the last of these records, which end a table, is a row of totals. */
+void mr__diagnose_end(const struct format *f, const char *path, struct slice records, struct buf *warnings);
+
 /* Checks CSV records for quotes that were meant to be escaped. */
 void mr__diagnose_escapes(const struct format *f, const char *path, struct slice records, struct buf *warnings);
 

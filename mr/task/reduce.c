@@ -7,6 +7,7 @@
 
 #include "mr/job/context.h"
 #include "mr/task/environ.h"
+#include "mr/task/lookalike.h"
 #include "mr/task/reporter.h"
 #include "mr/task/stream.h"
 #include "mr/util.h"
@@ -25,6 +26,7 @@ struct group {
     bool asked;                        /* its value was handed out: read on first */
     struct context *x;
     uint64_t pairs, bytes;
+    struct lookalikes lookalikes;
 };
 
 static void read_ahead(struct group *g)
@@ -79,6 +81,7 @@ static int each_group(group_function *f, struct group *g, struct sink *out, enum
     while (rc == 0 && g->more) {
         buf_clear(&g->key);
         put_bytes(&g->key, g->next_key);
+        if (g->lookalikes.seen) mr__lookalikes_add(&g->lookalikes, g->next_key);
         int result = f(&x->pub, (struct mr_bytes){(const char *)g->key.p, g->key.n}, &g->pub);
         rc = mr__context_result(x, result, mr__role_names[role]);
         if (rc == 0) rc = out->err;
@@ -99,10 +102,12 @@ static int reduce_app(const struct mr_app *app, enum program_role role, const st
     x.pair = to_sink;
     x.line = whole ? emitted_line : NULL;
     x.arg = out;
+    if (whole && c->counters) mr__lookalikes_begin(&g.lookalikes, c->format, &c->counters->warnings);
     if (whole && app->begin) rc = mr__context_result(&x, app->begin(&x.pub), "begin");
     if (rc == 0) rc = each_group(whole ? app->reduce : app->combine, &g, out, role);
     if (rc == 0 && whole && app->end) rc = mr__context_result(&x, app->end(&x.pub), "end");
     buf_free(&g.key);
+    mr__lookalikes_end(&g.lookalikes);
     return rc == 0 ? out->err : rc;
 }
 

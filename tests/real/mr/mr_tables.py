@@ -121,6 +121,16 @@ class Layouts(JobCase):
         self.assertEqual(self.job(*SUM, *CSV, "--skip-bad=1", warning="line 3"), TOTALS)
         self.assertEqual(Path("out/_skipped").read_text().split("\t")[1], str(len("Sales\n\n" + SEMICOLONS)))
 
+    def test_keys_that_look_alike_and_a_row_of_totals_cause_warnings(self):
+        for other in "KÖLN", "Köln.", "Ko\u0308ln", "\uff2böln":
+            write("in", f"town,units\nKöln,1\nRome,1\n{other},1\n")
+            self.assertEqual(self.job(*SUM, *CSV, warning="look alike").count(b"\t1\n"), 3)
+        for row in "Total,,8.5\n,,\n", ',"SUM:",8.5':
+            write("in", PLAIN + row)
+            self.job(*SUM, *CSV, "--split-size=20", warning="ends with .* remove that row")
+        write("in", PLAIN + "wed,Total Oil,1\n")
+        self.job(*SUM, *CSV)
+
     def test_quotes_need_csv(self):
         write("in", units(";", 1))
         self.refused("line 2: a field starts with a quote; use --input-format csv", *SUM, "--header")
