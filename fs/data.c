@@ -9,6 +9,7 @@
 
 #include "fs/protect.h"
 #include "fs/session.h"
+#include "fs/stamp.h"
 
 #define FEW_BYTES 32u       /* take no more room in the map than their place in the log would */
 
@@ -177,6 +178,7 @@ bool fs__data_swap(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, str
     n->allocation = (struct allocation){0};
     fs__strip_on_write(fs, ctx, n);
     fs__touch_data(n, ctx->now);
+    fs__stamp(fs, n);
     fs__inode_put(fs->map, n);
     fs_edits_add(fs->local.edits, (struct fs_edit){n->a.ino, n->a.version - 1, n->a.version, 0, FS_SIZE_MAX});
     return true;
@@ -207,6 +209,7 @@ void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uin
     d->inode.a.version += ctx->merged;
     if (ctx->merged) d->inode.a.mtime = d->inode.a.ctime;
     fs__touch_data(&d->inode, ctx->now);
+    fs__stamp(fs, &d->inode);
     fs_edits_add(fs->local.edits, (struct fs_edit){d->inode.a.ino, before, d->inode.a.version, off, end});
 }
 

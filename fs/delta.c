@@ -4,6 +4,7 @@
  * retained history and not the size of the tree. Data is compared by its address at equal offsets. Selecting it by age
  * would miss holes and old data that has been shared into a file. */
 #include "fs/delta_walk.h"
+#include "fs/dirent.h"
 #include "fs/history.h"
 
 enum {
@@ -84,6 +85,11 @@ static struct fs_record named_record(struct slice key, bool present)
     return record;
 }
 
+static struct slice portable_value(struct slice key, struct slice value)
+{
+    return key.p[0] == ROW_ENTRY ? fs__dirent_unstamped(value) : value;
+}
+
 /* Like the other walk_*() functions, this returns false if the page has ended. */
 static bool walk_all_rows(struct walk *w, struct slice first)
 {
@@ -92,7 +98,7 @@ static bool walk_all_rows(struct walk *w, struct slice first)
     omap_seek(&it, present ? w->to.map : w->from.map, first);
     for (; it.valid; omap_next(&it)) {
         struct fs_record record = named_record(omap_iter_key(&it), present);
-        record.value = omap_iter_value(&it);
+        record.value = portable_value(omap_iter_key(&it), omap_iter_value(&it));
         if (!reach(w, &record)) return false;
         emit(w, &record);
         w->work += DELTA_ROW_WORK;
@@ -105,8 +111,8 @@ static void compare_row(struct walk *w, struct slice key)
     struct slice before, after;
     bool had = omap_get(w->from.map, key, &before), has = omap_get(w->to.map, key, &after);
     struct fs_record record = named_record(key, has);
-    if (has) record.value = after;
-    if (had != has || (has && !slice_eq(before, after))) emit(w, &record);
+    if (has) record.value = portable_value(key, after);
+    if (had != has || (has && !slice_eq(portable_value(key, before), record.value))) emit(w, &record);
     w->work += DELTA_ROW_WORK;
 }
 

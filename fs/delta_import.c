@@ -10,6 +10,7 @@
 #include "fs/history.h"
 #include "fs/quota.h"
 #include "fs/session.h"
+#include "fs/stamp.h"
 #include "fs/xattr.h"
 
 enum {
@@ -26,6 +27,7 @@ struct importer {
 static void raise_version(const struct importer *im, struct inode *n)
 {
     n->a.version = max_u64(n->a.version + 1, im->page->loc.index << VERSION_SHIFT);
+    fs__stamp(im->fs, n);
 }
 
 static bool is_hidden(const struct fs *fs, const struct inode *n)
@@ -118,11 +120,13 @@ static int import_entry(struct fs *fs, struct inode *dir, const struct fs_record
     if (!fs__is_dir(dir) || fs__name_check(name) || fs__is_dot(name) || fs__is_dotdot(name)) return -EINVAL;
     if (fs__dirent_decode(record->value, &entry) || entry.ino >= FS_DELTA_INO_END || entry.type > S_IFMT)
         return -EINVAL;
-    const struct inode child = {.a = {.ino = entry.ino, .mode = entry.type}};
+    if (entry.named != STAMP_NONE) return -EINVAL;
+    const struct inode child = {.a = {.ino = entry.ino, .mode = entry.type},
+                                .volume = dir->volume || !S_ISDIR(entry.type) ? dir->volume : fs_volume_of(fs, entry.ino)};
     int err = fs__dir_may_gain(dir, &child);
     if (!err) err = remove_entry(fs, dir, name);
     if (err) return err;
-    fs__dirent_put(fs->map, dir->a.ino, name, &child);
+    fs__dirent_put(fs->map, dir->a.ino, name, &child, fs__stamp_for(fs, &child));
     fs__name_moved(fs->map, entry.ino, 0, dir->a.ino);
     fs__names_imported(fs->map, entry.ino);
     fs__dir_gain(dir, &child);
@@ -236,6 +240,7 @@ static int import_inode(struct importer *im, struct inode *old, const struct fs_
     if (same_type) keep_local_fields(old, &n);
     n.a.version = old->a.version;
     n.a.has_xattr = old->a.has_xattr;
+    fs__stamp(fs, &n);
     if (moves) change_volume(fs, &n);
     fs__inode_put(fs->map, &n);
     if (fs__has_further_names(&n)) fs__names_imported(fs->map, n.a.ino);

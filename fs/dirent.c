@@ -5,6 +5,7 @@
  * wherever both are read. */
 #include "fs/dirent.h"
 
+#include "fs/stamp.h"
 #include "fs/varint.h"
 
 int fs__name_check(struct slice name)
@@ -19,7 +20,17 @@ int fs__dirent_decode(struct slice row, struct dirent *out)
     struct reader r = reader_of(row);
     out->type = (uint32_t)get_u8(&r) << 12;
     out->ino = varint_get(&r);
+    out->named = STAMP_NONE;
+    if (reader_left(&r) && (out->named = varint_get(&r)) <= STAMP_NONE) return -EUCLEAN;
     return reader_done(&r) && out->ino != 0 ? 0 : -EUCLEAN;
+}
+
+struct slice fs__dirent_unstamped(struct slice row)
+{
+    struct reader r = reader_of(row);
+    get_u8(&r);
+    varint_get(&r);
+    return r.bad ? row : slice_of(row.p, row.n - reader_left(&r));
 }
 
 int fs__dirent_get(const struct omap *map, uint64_t dir, struct slice name, struct dirent *out)
@@ -30,12 +41,13 @@ int fs__dirent_get(const struct omap *map, uint64_t dir, struct slice name, stru
     return fs__dirent_decode(row, out);
 }
 
-void fs__dirent_put(struct omap *map, uint64_t dir, struct slice name, const struct inode *child)
+void fs__dirent_put(struct omap *map, uint64_t dir, struct slice name, const struct inode *child, uint64_t named)
 {
     check(name.n > 0 && child->a.ino != 0);
-    uint8_t row[1 + VARINT_MAX];
+    uint8_t row[1 + 2 * VARINT_MAX];
     row[0] = (uint8_t)((child->a.mode & S_IFMT) >> 12);
     uint8_t *p = varint_put(row + 1, child->a.ino);
+    if (named > STAMP_NONE) p = varint_put(p, named);
     struct key k;
     struct dirent old;
     if (fs__dirent_get(map, dir, name, &old) == 0) omap_del(map, fs__key_link(&k, old.ino, dir, name));

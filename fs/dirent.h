@@ -12,11 +12,14 @@ static inline bool fs__is_dotdot(struct slice name) { return name.n == 2 && name
 struct dirent {
     uint64_t ino;
     uint32_t type;           /* S_IFREG and so on */
+    uint64_t named;          /* see fs/stamp.h */
 };
 int fs__dirent_decode(struct slice row, struct dirent *out);                 /* 0 or -EUCLEAN */
 /* 0, -ENOENT or -EUCLEAN; the name must have passed fs__name_check or be known to be short. */
 int fs__dirent_get(const struct omap *map, uint64_t dir, struct slice name, struct dirent *out);
-void fs__dirent_put(struct omap *map, uint64_t dir, struct slice name, const struct inode *child);
+void fs__dirent_put(struct omap *map, uint64_t dir, struct slice name, const struct inode *child, uint64_t named);
+/* Returns the part of an entry's row that precedes its stamp. */
+struct slice fs__dirent_unstamped(struct slice row);
 void fs__dirent_del(struct omap *map, uint64_t dir, struct slice name);
 
 /* The inode behind an entry; an entry and an inode that contradict each other are -EUCLEAN. */

@@ -116,6 +116,7 @@ struct fs {
     /* Extents and files freed, and extents copied, about, since the caller set it to 0, as for each entry of the log: see
      * fs_sweep. */
     uint64_t freed;
+    uint64_t stamp;                   /* of the command being applied (fs/stamp.h); 0: changes set none */
     struct fs_local local;
     enum format_level level;          /* whose rules are in force; 0 in a partial copy or a view */
     bool view;                        /* the map is that of a struct fs_view, on which each step costs more */

@@ -2,7 +2,8 @@
  *
  * Inode row: u8 flags, mode, nlink, uid, gid, size, blocks, version, u64 btime (little-endian), then as zigzag
  * differences atime - btime, mtime - btime, ctime - mtime; then rdev if FLAG_RDEV, parent if FLAG_PARENT, contents if
- * FLAG_CONTENTS, u8 FS_FLAG_* if FLAG_CHATTR, bytes and rounding if FLAG_ALLOCATION, and the volume if there is one.
+ * FLAG_CONTENTS, u8 FS_FLAG_* if FLAG_CHATTR, bytes and rounding if FLAG_ALLOCATION, the volume if there is one, and
+ * then its stamp if it has one.
  * A fresh small file takes about 30 bytes. Whatever does not decode to a sensible inode is -EUCLEAN. */
 #include "fs/inode.h"
 
@@ -12,7 +13,7 @@
 enum { FLAG_IMPLICIT = 1, FLAG_XATTR = 2, FLAG_RDEV = 4, FLAG_PARENT = 8, FLAG_CONTENTS = 16, FLAG_CHATTR = 32,
        FLAG_LINKABLE = 64, FLAG_ALLOCATION = 128 };
 
-#define INODE_ROW_MAX (2u + 8u + 16u * VARINT_MAX)
+#define INODE_ROW_MAX (2u + 8u + 17u * VARINT_MAX)
 
 static bool known_type(uint32_t mode)
 {
@@ -67,6 +68,7 @@ int fs__inode_decode(struct slice row, uint64_t ino, struct inode *n)
         n->allocation.rounding = varint_get(&r);
     }
     if (reader_left(&r) && (n->volume = varint_get(&r)) == 0) return -EUCLEAN;
+    if (reader_left(&r) && (n->changed = varint_get(&r)) == 0) return -EUCLEAN;
     n->linkable = flags & FLAG_LINKABLE;
     n->a.has_xattr = flags & FLAG_XATTR;
     n->implicit = flags & FLAG_IMPLICIT;
@@ -114,6 +116,7 @@ void fs__inode_put(struct omap *map, const struct inode *n)
     if (n->a.flags) *p++ = n->a.flags;
     if (row[0] & FLAG_ALLOCATION) p = varint_put(varint_put(p, n->allocation.bytes), n->allocation.rounding);
     if (n->volume) p = varint_put(p, n->volume);
+    if (n->volume && n->changed) p = varint_put(p, n->changed);
     fs__account_inode(map, n);
     struct key k;
     omap_put_at(map, fs__key_id(&k, ROW_INODE, n->a.ino), slice_of(row, (size_t)(p - row)), &n->spot);

@@ -17,7 +17,7 @@
  *   ` | ino | 0 or 1         see fs/account_row.c                              who is charged for further names
  *   a | ino | name           bytes                                             extended attribute
  *   b | ino | dir | name     empty                                             the entry `e`, found by inode
- *   e | dir | name           u8 type (S_IFMT >> 12), ino                       directory entry
+ *   e | dir | name           u8 type (S_IFMT >> 12), ino[, stamp]              directory entry
  *   g                        next ino, files, dirs, blocks[, reserved]         counters of the whole filesystem
  *                            or all five, u32 last snapshot id
  *   i | ino                  see fs/inode.c                                    inode

@@ -6,6 +6,8 @@
  * stack, of which the last one comes first.
  *
  * A listing may start in the middle: what is before `from` is skipped by seeking, in each directory on the way. */
+#include "fs/traverse.h"
+
 #include "fs/dirent.h"
 
 #include <stdlib.h>
@@ -13,22 +15,22 @@
 struct lister {
     const struct fs *fs;
     struct slice prefix;
-    bool (*emit)(void *ctx, struct slice key, const struct fs_attr *attr);
+    bool (*visit)(void *ctx, const struct stop *stop);
     void *ctx;
     uint8_t path[FS_KEY_MAX];        /* of the directory at hand, with a slash at the end, or empty */
     size_t n;
-    uint32_t passed;                 /* things that are no keys, since emit heard of them */
+    uint32_t passed;                 /* things that are no keys, since the last STOP_PAUSE */
     bool stop;
 };
 
 struct waiting {
-    uint64_t ino;
+    uint64_t ino, named;
     size_t n;                        /* its name: so many bytes of level.name */
 };
 
 /* A directory that is being listed. */
 struct level {
-    uint64_t dir;
+    uint64_t dir, named;
     struct slice start;              /* keys before path + start are left out */
     struct omap_iter it;
     uint8_t name[FS_NAME_MAX];
@@ -36,7 +38,7 @@ struct level {
     size_t nwait;
 };
 
-static int list_dir(struct lister *l, uint64_t dir, struct slice start);
+static int list_dir(struct lister *l, uint64_t dir, uint64_t named, struct slice start);
 
 static bool starts_with(struct slice s, struct slice prefix)
 {
@@ -62,7 +64,7 @@ static int list_file(struct lister *l, const struct level *v, struct slice name,
     int err = 0;
     if (starts_with(key, l->prefix)) {
         err = fs__dirent_inode(l->fs->map, v->dir, e, &n);
-        if (!err) l->stop = !l->emit(l->ctx, key, &n.a);
+        if (!err) l->stop = !l->visit(l->ctx, &(struct stop){STOP_FILE, key, e->ino, &n, max_u64(v->named, e->named)});
     } else if (slice_cmp(key, l->prefix) > 0) {
         l->stop = true;
     }
@@ -77,8 +79,16 @@ static void pass(struct lister *l, struct slice name)
     if (++l->passed < FS_LIST_PASSED || !path_push(l, name, false)) return;
     struct slice key = slice_of(l->path, l->n);
     bool behind = slice_cmp(key, l->prefix) > 0 && !starts_with(key, l->prefix);
-    l->stop = behind || !l->emit(l->ctx, key, NULL);
+    l->stop = behind || !l->visit(l->ctx, &(struct stop){.kind = STOP_PAUSE, .key = key});
     l->passed = 0;
+    l->n = base;
+}
+
+static void name_directory(struct lister *l, const struct level *v, struct slice name, const struct dirent *e)
+{
+    size_t base = l->n;
+    if (!path_push(l, name, false)) return;
+    l->stop = !l->visit(l->ctx, &(struct stop){STOP_NAME, slice_of(l->path, l->n), e->ino, NULL, max_u64(v->named, e->named)});
     l->n = base;
 }
 
@@ -99,7 +109,8 @@ static int list_waiting(struct lister *l, struct level *v)
         struct dirent e = {.ino = w.ino, .type = S_IFDIR};
         struct inode n;
         err = fs__dirent_inode(l->fs->map, v->dir, &e, &n);       /* and so no directory is met twice */
-        if (!err) err = list_dir(l, w.ino, start);
+        if (!err) l->stop = !l->visit(l->ctx, &(struct stop){STOP_DIRECTORY, key, w.ino, &n, w.named});
+        if (!err && !l->stop) err = list_dir(l, w.ino, w.named, start);
     } else if (slice_cmp(key, l->prefix) > 0) {
         l->stop = true;
     }
@@ -120,11 +131,11 @@ static int list_ready(struct lister *l, struct level *v, struct slice next)
     return err;
 }
 
-static void wait_for(struct level *v, struct slice name, uint64_t ino)
+static void wait_for(struct level *v, struct slice name, const struct dirent *e)
 {
     check(v->nwait < FS_NAME_MAX && name.n <= FS_NAME_MAX);
     memcpy(v->name, name.p, name.n);
-    v->wait[v->nwait++] = (struct waiting){.ino = ino, .n = name.n};
+    v->wait[v->nwait++] = (struct waiting){.ino = e->ino, .named = max_u64(v->named, e->named), .n = name.n};
 }
 
 /* To where `start` says, with the directories waiting that are before that in the map, but not all in key order. What goes on from
@@ -143,7 +154,7 @@ static int level_begin(struct lister *l, struct level *v)
         if (first.p[n] > '/') continue;
         int err = fs__dirent_get(l->fs->map, v->dir, slice_of(first.p, n), &e);
         if (err && err != -ENOENT) return err;
-        if (!err && e.type == S_IFDIR) wait_for(v, slice_of(first.p, n), e.ino);
+        if (!err && e.type == S_IFDIR) wait_for(v, slice_of(first.p, n), &e);
     }
     struct key k;
     omap_seek(&v->it, l->fs->map, fs__key_name(&k, ROW_ENTRY, v->dir, first));
@@ -162,18 +173,20 @@ static int list_level(struct lister *l, struct level *v)
         if (err || l->stop) return err;
         err = fs__dirent_decode(omap_iter_value(&v->it), &e);
         if (err) return err;
-        if (e.type == S_IFDIR) wait_for(v, name, e.ino);
+        if (e.type == S_IFDIR) wait_for(v, name, &e);
         if (e.type == S_IFREG) err = list_file(l, v, name, &e);
         else pass(l, name);
+        if (e.type == S_IFDIR && !l->stop) name_directory(l, v, name, &e);
         if (err || l->stop) return err;
     }
     return list_ready(l, v, (struct slice){0});
 }
 
-static int list_dir(struct lister *l, uint64_t dir, struct slice start)
+static int list_dir(struct lister *l, uint64_t dir, uint64_t named, struct slice start)
 {
     struct level *v = xmalloc(sizeof(*v));
     v->dir = dir;
+    v->named = named;
     v->start = start;
     v->nwait = 0;
     int err = list_level(l, v);
@@ -181,18 +194,36 @@ static int list_dir(struct lister *l, uint64_t dir, struct slice start)
     return err;
 }
 
-int fs_list(const struct fs *fs, struct slice prefix, struct slice from,
-            bool (*emit)(void *ctx, struct slice key, const struct fs_attr *attr), void *ctx)
+int fs__traverse(const struct fs *fs, struct slice prefix, struct slice from,
+                 bool (*visit)(void *ctx, const struct stop *stop), void *ctx)
 {
     struct lister *l = xmalloc(sizeof(*l));
     l->fs = fs;
     l->prefix = prefix;
-    l->emit = emit;
+    l->visit = visit;
     l->ctx = ctx;
     l->n = 0;
     l->passed = 0;
     l->stop = false;
-    int err = list_dir(l, FS_ROOT_INO, slice_cmp(from, prefix) > 0 ? from : prefix);
+    int err = list_dir(l, FS_ROOT_INO, 0, slice_cmp(from, prefix) > 0 ? from : prefix);
     free(l);
     return err;
+}
+
+struct emitter {
+    bool (*emit)(void *ctx, struct slice key, const struct fs_attr *attr);
+    void *ctx;
+};
+
+static bool emit_stop(void *ctx, const struct stop *stop)
+{
+    const struct emitter *e = ctx;
+    if (stop->kind == STOP_PAUSE) return e->emit(e->ctx, stop->key, NULL);
+    return stop->kind != STOP_FILE || e->emit(e->ctx, stop->key, &stop->inode->a);
+}
+
+int fs_list(const struct fs *fs, struct slice prefix, struct slice from,
+            bool (*emit)(void *ctx, struct slice key, const struct fs_attr *attr), void *ctx)
+{
+    return fs__traverse(fs, prefix, from, emit_stop, &(struct emitter){emit, ctx});
 }

@@ -17,6 +17,7 @@ fs_sources = files(
   'edits.c',
   'dry_run.c',
   'du.c',
+  'entry.c',
   'entry_name.c',
   'extent.c',
   'follow.c',

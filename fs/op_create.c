@@ -7,6 +7,7 @@
 #include "fs/protect.h"
 #include "fs/quota.h"
 #include "fs/session.h"
+#include "fs/stamp.h"
 
 /* A name that is to be made. "." and ".." are always there. */
 static int check_new_name(struct slice name)
@@ -30,7 +31,8 @@ void fs__creation_apply(struct creation *c, struct fs *fs, const struct fs_ctx *
 {
     fs__inode_init(&c->child, &c->counters, ctx, &c->dir, mode, rdev);
     fs__acl_inherit(fs, ctx, &c->dir, &c->child);
-    fs__dirent_put(fs->map, c->dir.a.ino, name, &c->child);
+    fs__stamp(fs, &c->child);
+    fs__dirent_put(fs->map, c->dir.a.ino, name, &c->child, fs__stamp_for(fs, &c->child));
     fs__dir_gain(&c->dir, &c->child);
     fs__touch_data(&c->dir, ctx->now);
 }
@@ -171,7 +173,7 @@ int fs_link(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t pare
     if (n.linkable && !fs__orphan_adopt(fs->map, ctx->session, ino)) return -ENOENT;
     if (n.linkable && !fs__volume_excluded(fs->map, n.volume)) fs__hidden_forget(fs, n.contents);
     n.linkable = false;
-    fs__dirent_put(fs->map, parent, name, &n);
+    fs__dirent_put(fs->map, parent, name, &n, fs__stamp_for(fs, &n));
     fs__dir_gain(&dir, &n);
     fs__touch_data(&dir, ctx->now);
     n.a.nlink++;

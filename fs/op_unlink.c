@@ -3,6 +3,7 @@
 #include "fs/protect.h"
 #include "fs/quota.h"
 #include "fs/remove.h"
+#include "fs/stamp.h"
 
 int fs__remove(struct fs *fs, const struct fs_ctx *ctx, struct inode *dir, struct slice name, struct inode *child,
                bool held)
@@ -17,6 +18,7 @@ int fs__remove(struct fs *fs, const struct fs_ctx *ctx, struct inode *dir, struc
         if (fs__has_further_names(child)) fs__name_moved(fs->map, child->a.ino, dir->a.ino, 0);
         fs__dir_lose(dir, child);
         fs__touch_data(dir, ctx->now);
+        fs__stamp(fs, dir);
         fs__unname_apply(&u, fs, ctx, held);
         fs__inode_put(fs->map, dir);
     }

@@ -1,8 +1,10 @@
 /* op_xattr.c - extended attributes. A flag in the inode says that there are some, so that objects without any pay
  * nothing. */
 #include "fs/acl.h"
+#include "fs/entry.h"
 #include "fs/protect.h"
 #include "fs/quota.h"
+#include "fs/stamp.h"
 #include "fs/xattr.h"
 
 enum { XATTR_MUST_CREATE = 1, XATTR_MUST_REPLACE = 2 };      /* as in setxattr(2) */
@@ -71,6 +73,13 @@ static int set_plain(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, s
     return err;
 }
 
+static void store_changed(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, struct slice name)
+{
+    if (fs__is_regular(n) && slice_eq(name, slice_str(FS_ENTRY_XATTR))) fs__stamp(fs, n);
+    fs__touch_attr(n, ctx->now);
+    fs__inode_put(fs->map, n);
+}
+
 int fs_setxattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, struct slice name, struct slice value,
                 uint32_t flags)
 {
@@ -83,8 +92,7 @@ int fs_setxattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, struct sl
     if (!err) err = fs__is_acl(fs, name) ? fs__acl_set(fs, ctx, &n, name, value) : set_plain(fs, ctx, &n, name, value, flags);
     if (err) return err;
     n.implicit = false;
-    fs__touch_attr(&n, ctx->now);
-    fs__inode_put(fs->map, &n);
+    store_changed(fs, ctx, &n, name);
     return 0;
 }
 
@@ -98,7 +106,6 @@ int fs_removexattr(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, struct
     if (!err) err = capability ? fs__may_append(&n) : fs__may_modify(&n);
     if (err) return err;
     if (!fs__xattr_del(fs->map, &n, name)) return fs__is_acl(fs, name) ? 0 : -ENODATA;
-    fs__touch_attr(&n, ctx->now);
-    fs__inode_put(fs->map, &n);
+    store_changed(fs, ctx, &n, name);
     return 0;
 }

@@ -3,7 +3,7 @@
  *   inode     text inode row, text symlink target, then (text name, u32 length, value) per extended attribute
  *   entries   (text name, text entry row) per entry; an empty row means that the name is absent
  *
- * A text is a u16 length followed by the bytes. */
+ * A text is a u16 length followed by the bytes. The rows have no stamps. */
 #include "fs/dirent.h"
 #include "fs/varint.h"
 
@@ -22,10 +22,13 @@ void fs_export_inode(const struct fs *fs, uint64_t ino, bool with_volume, struct
 {
     struct key k;
     struct omap_iter it;
+    struct inode n;
     uint8_t field[VARINT_MAX];
     struct slice row = row_or_empty(fs, fs__key_id(&k, ROW_INODE, ino));
-    uint64_t omitted = with_volume ? 0 : fs_volume_of(fs, ino);
-    if (omitted) row.n -= (size_t)(varint_put(field, omitted) - field);
+    if (fs__inode_decode(row, ino, &n) == 0) {
+        if (n.changed) row.n -= (size_t)(varint_put(field, n.changed) - field);
+        if (n.volume && !with_volume) row.n -= (size_t)(varint_put(field, n.volume) - field);
+    }
     put_slice16(out, row);
     put_slice16(out, row_or_empty(fs, fs__key_id(&k, ROW_TARGET, ino)));
     for (bool ok = fs__seek_rows(&it, fs->map, ROW_XATTR, ino); ok; ok = fs__next_row(&it, ROW_XATTR, ino)) {
@@ -47,7 +50,7 @@ bool fs_export_entries(const struct fs *fs, uint64_t dir, struct slice first, ui
     for (bool ok = seek_entry(&it, fs, dir, first); ok; ok = fs__next_row(&it, ROW_ENTRY, dir)) {
         if (count-- == 0) return false;
         put_slice16(out, name_at(&it));
-        put_slice16(out, omap_iter_value(&it));
+        put_slice16(out, fs__dirent_unstamped(omap_iter_value(&it)));
     }
     return true;
 }
@@ -68,7 +71,7 @@ void fs_export_entry(const struct fs *fs, uint64_t dir, struct slice name, struc
     struct key k;
     if (fs__name_check(name)) return;
     put_slice16(out, name);
-    put_slice16(out, row_or_empty(fs, fs__key_name(&k, ROW_ENTRY, dir, name)));
+    put_slice16(out, fs__dirent_unstamped(row_or_empty(fs, fs__key_name(&k, ROW_ENTRY, dir, name))));
 }
 
 bool fs_inos_exhausted(const struct fs *fs)

@@ -5,6 +5,7 @@
 #include "fs/create.h"
 #include "fs/data.h"
 #include "fs/dirent.h"
+#include "fs/entry.h"
 #include "fs/payload.h"
 #include "fs/protect.h"
 #include "fs/quota.h"
@@ -43,6 +44,7 @@ static int key_check(struct slice key)
 struct spot {
     uint64_t dir;
     struct inode child;
+    uint64_t named;
     struct slice name, rest;
     bool exists;
 };
@@ -58,6 +60,7 @@ static int locate(struct spot *s, const struct omap *map, struct slice key)
         err = fs__dirent_get(map, s->dir, s->name, &e);
         s->exists = err == 0;
         if (err == -ENOENT) return 0;
+        if (!err) s->named = e.named;
         if (!err && s->rest.n == 0) return fs__dirent_inode(map, s->dir, &e, &s->child);
         if (!err && !S_ISDIR(e.type)) err = -ENOTDIR;
         s->dir = e.ino;
@@ -228,11 +231,47 @@ int fs_replace(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct
     const struct fs before = {.map = omap_snapshot(fs->map)};
     struct fs_ctx admitted = *ctx;
     admitted.overdraws = true; /* Nothing may refuse the new file once the old one is gone. */
+    uint64_t stamp = fs->stamp;
+    fs->stamp = 0; /* The name stays, so it and its directory keep their stamps. */
     err = fs__remove(fs, ctx, &dir, s.name, &s.child, false);
+    fs->stamp = stamp;
     if (!err) err = put_new(fs, &admitted, &s, data, loc, out);
     if (!err) inherit_attributes(fs, ctx, &before, &old, out);
+    if (!err && old.volume) fs__dirent_put(fs->map, s.dir, s.name, &(struct inode){.a = *out}, s.named);
     omap_free(before.map);
     return err;
+}
+
+int fs_entry_nest(struct fs *fs, const struct fs_ctx *ctx, struct slice path)
+{
+    struct spot s;
+    struct inode dir;
+    struct creation c;
+    int err = locate(&s, fs->map, path);
+    if (!err) err = s.exists ? must_be_file(&s.child) : -ENOENT;
+    if (!err) err = dir_of(&s, fs->map, &dir);
+    if (err) return err;
+    struct fs_ctx owner = *ctx;
+    owner.caller.umask = KEY_UMASK;
+    owner.uid = dir.a.uid;
+    owner.gid = dir.a.gid;
+    err = fs__may_unlink(&dir, &s.child);
+    if (!err) err = fs__dir_may_lose(&dir, &s.child);
+    if (!err) err = fs__creation_init(&c, fs, &dir, DIR_MODE);
+    if (!err) err = fs__quota_create(fs, &owner, &dir, s.name, (struct fs_amount){.files = 1});
+    if (err) return err;
+
+    fs__dir_lose(&c.dir, &s.child);
+    fs__creation_apply(&c, fs, &owner, s.name, DIR_MODE, 0);
+    c.child.implicit = true;
+    fs__dir_gain(&c.child, &s.child);
+    fs__dirent_put(fs->map, s.dir, s.name, &c.child, s.named);
+    fs__dirent_put(fs->map, c.child.a.ino, slice_str(FS_ENTRY_VALUE), &s.child, s.named);
+    fs__creation_store(&c, fs);
+    if (fs__has_further_names(&s.child)) fs__name_moved(fs->map, s.child.a.ino, s.dir, c.child.a.ino);
+    fs__touch_attr(&s.child, ctx->now);
+    fs__inode_put(fs->map, &s.child);
+    return 0;
 }
 
 int fs_append(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct slice data, struct fs_loc loc,

@@ -61,6 +61,7 @@
     X(FEED_WRITER, 'u') /* kv/store/feed.h */ \
     X(STANDBY, 'w') /* kv/store/standby.h */ \
     X(SITE, '{') /* kv/store/site.h */ \
+    X(ENTRY_SESSIONS, '|') /* kv/store/entry_rows.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
     X(FORK, 'y') /* kv/store/forks.h */ \
     X(CLEARED, 'z') /* kv/store/cleared.h */

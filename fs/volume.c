@@ -6,6 +6,7 @@
 #include "fs/protect.h"
 #include "fs/quota.h"
 #include "fs/remove.h"
+#include "fs/stamp.h"
 
 #define ROOT_UMASK 022u
 
@@ -96,6 +97,7 @@ int fs_volume_create(struct fs *fs, const struct fs_ctx *ctx, uint64_t parent, s
     check(fs__child_get(fs->map, parent, name, &root) == 0);
     root.volume = root.a.ino;
     root.implicit = false;
+    fs__stamp(fs, &root);
     fs__touch_attr(&root, ctx->now);
     fs__inode_put(fs->map, &root);
     fs__volume_put(fs->map, &(struct fs_volume){.id = root.volume,
