@@ -115,8 +115,9 @@ int kv_txn_failure_decode(struct slice data, struct kv_txn_failure *out);
 /* ---- watching keys ---------------------------------------------------------------------------------------------------
  * An event says that at a revision (the index of the log entry) a key was put - it came to be, or its contents
  * changed - or deleted. All ways to change keys make them: kv operations and a mount's, renames also of directories
- * (a delete for each old key, then a put for each new one). Changes of attributes alone make none; contents are not
- * carried. Events of one revision are numbered by their position in it. Whoever applies all events to a listing of an
+ * (a delete for each old key, then a put for each new one). Changes of attributes alone make none, except those of an
+ * entry's flags or holder (kv/proto/entries.h); contents are not carried.
+ * Events of one revision are numbered by their position in it. Whoever applies all events to a listing of an
  * earlier revision has the set of keys of the later one. */
 enum kv_event_type { KV_EVENT_PUT = 1, KV_EVENT_DELETE = 2 };
 struct kv_event {

@@ -13,7 +13,8 @@
  *   -EDQUOT      The volume, or its owner, has reached a quota.
  *   -EINVAL      The request is malformed.
  *   -EOPNOTSUPP  The cluster is below LEVEL_0_8.
- *   QE_STANDBY   The cluster is a standby.
+ *   QE_STANDBY   The cluster is a standby, or has been demoted.
+ *   QE_GONE      The change has happened, but the values that it has read are no longer kept.
  *
  * To wait for a change, watch the prefix NAME + "/" with kv_watch(), and pass the events to kv_entry_of_event(). Every
  * change of an entry's value, flags, holder or indexes has an event. An event may also come without such a change, and
@@ -37,9 +38,14 @@ struct kv_uuid {
 static inline bool kv_uuid_eq(struct kv_uuid a, struct kv_uuid b) { return !memcmp(a.bytes, b.bytes, sizeof a.bytes); }
 static inline bool kv_uuid_is_set(struct kv_uuid id) { return !kv_uuid_eq(id, (struct kv_uuid){0}); }
 
-/* Indexes are *stamps*. This is the highest one that can exist in a reply with this kv_reply.index. */
+/* Indexes are *stamps*, which name a command by its log index and its position in that batch. */
 #define KV_STAMP_BITS 10U
-static inline uint64_t kv_stamp_limit(uint64_t log_index) { return ((log_index + 1) << KV_STAMP_BITS) - 1; }
+static inline uint64_t kv_stamp_of(uint64_t log_index, uint32_t position)
+{
+    return log_index << KV_STAMP_BITS | min_u64(position, (1U << KV_STAMP_BITS) - 1);
+}
+/* Returns the highest stamp that can exist in a reply with this kv_reply.index. */
+static inline uint64_t kv_stamp_limit(uint64_t log_index) { return kv_stamp_of(log_index, UINT32_MAX); }
 
 /* Each comment names the fields of struct kv_entry_step that the verb uses besides `key`, and then its results. */
 enum kv_verb {
@@ -131,7 +137,7 @@ enum kv_cause {
     KV_CAUSE_TOO_MANY_HOLDS,  /* LOCK: see KV_ENTRY_HOLDS_MAX. */
     KV_CAUSE_TOO_MANY_KEYS,   /* DELETE_TREE: see KV_ENTRY_DELETE_MAX. */
     KV_CAUSE_RESULTS_TOO_BIG, /* They exceed KV_ENTRY_RESULTS_MAX in a change, or KV_DATA_MAX in a read. */
-    KV_CAUSE_VALUE_TOO_BIG,   /* A mount has made the file `key` larger than KV_DATA_MAX, or too fragmented. */
+    KV_CAUSE_VALUE_TOO_BIG,   /* A mount has made the file `key` larger than KV_DATA_MAX. */
     KV_CAUSE_FILE_ERROR, /* The file `key` refuses with `err`: EPERM after chattr, ELOOP for a symbolic link, ... */
 };
 

@@ -26,7 +26,7 @@ enum kv_sessions_action {
     KV_SESSIONS_INFO = 1, /* The session `id`, or nothing. */
     KV_SESSIONS_LIST,     /* All sessions, in the order of their ids. */
     KV_SESSIONS_DUE,      /* Those that are due. The reply's OFF is 1 if KV_SESSIONS_RENEW_NODE is wanted for `node`. */
-    /* Of ENTRY_SESSION_CHANGE, only the last two wait for mounts, and only the first needs space. */
+    /* Of ENTRY_SESSION_CHANGE, only the last two wait for mounts, and only the first can lack space. */
     KV_SESSIONS_CREATE,     /* Returns the session. EEXIST: the id is in use. EMLINK: see KV_ENTRY_SESSIONS_MAX. */
     KV_SESSIONS_RENEW,      /* Returns the session `id`, or nothing if it has ended. */
     KV_SESSIONS_RENEW_NODE, /* Renews the sessions without a TTL that `node` has created. */

@@ -18,6 +18,7 @@
 #include "kv/server/server.h"
 #include "kv/server/memory.h"
 #include "kv/server/space.h"
+#include "kv/store/entries.h"
 #include "kv/store/named.h"
 #include "kv/server/standby.h"
 #include "kv/store/standby.h"
@@ -231,6 +232,13 @@ static bool seeks_on(struct kv__query *q, const struct kv__result *res)
     return cut || res->more;
 }
 
+/* The log of an idle cluster does not tell how much time has passed. */
+static void read_entry_sessions(struct kv_server *s, const struct kv_op *op, struct kv__result *res)
+{
+    kv__query_blank(s->store, res);
+    res->reply.status = kv__entry_sessions_read(s->store, op, kv__cluster_now(s), res);
+}
+
 static void execute(struct kv__query *q, bool lease)
 {
     struct kv_server *s = q->server;
@@ -245,6 +253,7 @@ static void execute(struct kv__query *q, bool lease)
     else if (q->op.code == KV_QUOTA_LIST || q->op.code == KV_QUOTA_GET) kv__quotas_query(q, kv__leases_informed(s), res);
     else if (q->op.code == KV_STANDBY_DAMAGE) kv__standby_damage(s, &q->op, res);
     else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, res);
+    else if (q->op.code == KV_ENTRY_SESSION_READ) read_entry_sessions(s, &q->op, res);
     else kv__query(s->store, &q->op, &disk, res);
     if (lease && !node_read_valid(s->node)) {
         node_read(s->node, &q->read);
@@ -299,7 +308,7 @@ static void may_read(struct node_read *r, int err, bool lease)
     else if (denies(q, lease) || kv__blocked_take_query(q)) return;
     else if (!has_turn(q)) wait_for_turn(q);
     else if (q->op.code == KV_CAS) kv__cas_compare(q, lease);
-    else if (q->op.code == KV_TXN && q->applied) kv__txn_fill(q);
+    else if (q->applied) kv__txn_fill(q);
     else if (q->op.code == KV_TXN) kv__txn_compare(q, lease);
     else execute(q, lease);
 }
@@ -372,7 +381,7 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
         kv__query_answer(q, &(struct kv_reply){.status = -EAGAIN});
         return;
     }
-    bool settled = q->op.code == KV_TXN && q->applied, died = err && kv__piece_died(q, &res->pieces[q->read_bad]);
+    bool settled = q->applied, died = err && kv__piece_died(q, &res->pieces[q->read_bad]);
     /* Rotten or missing here, and no peer to ask: the tick tries again; others go on. */
     if (err == -ENOTCONN && !died) {
         struct kv__conn *c = q->conn;
@@ -394,7 +403,7 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
         kv__cas_bytes(q, res, err);
         return;
     }
-    if (q->op.code == KV_TXN && (err || !q->applied)) {
+    if (q->applied ? err != 0 : q->op.code == KV_TXN) {
         kv__txn_bytes(q, res, err);
         return;
     }

@@ -1,5 +1,6 @@
 /* batches.c - adds changes to the batches that wait to be proposed. See batches.h. */
 #include "kv/server/batches.h"
+#include "kv/proto/entry_sessions.h"
 #include "kv/server/refusals.h"
 #include "kv/server/stage.h"
 #include "kv/space/memory.h"
@@ -51,6 +52,15 @@ static uint64_t rows_of_steps(const struct kv_server *s, struct slice request)
     return n;
 }
 
+static uint64_t rows_of_entries(const struct kv_server *s, struct slice request)
+{
+    struct kv_entry_step step;
+    uint64_t n = 0;
+    for (struct reader in = reader_of(request); kv_entry_step_next(&in, &step);)
+        n += kv_verb_takes_prefix(step.verb) ? KV_ENTRY_DELETE_MAX : KV_MORE_ROWS / 2 + rows_of(s, KV_REPLACE, step.key);
+    return n;
+}
+
 /* Estimates the cost of applying a change. Some operations can touch thousands of rows. */
 static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
 {
@@ -69,6 +79,12 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
     case KV_SESSION_CLOSE:
     case KV_SESSION_EXPIRE:
         work = KV_DEAR_CHANGE;
+        break;
+    case KV_ENTRY_CHANGE:
+        rows = rows_of_entries(s, op->data);
+        break;
+    case KV_ENTRY_SESSION_CHANGE:
+        if (op->mode != KV_SESSIONS_RENEW) work = KV_DEAR_CHANGE;
         break;
     case KV_LEASE_RESUME:
     case KV_LEASE_ACQUIRE:

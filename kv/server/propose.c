@@ -13,6 +13,7 @@
 #include "kv/server/delayed.h"
 #include "kv/server/batches.h"
 #include "kv/server/upgrade.h"
+#include "kv/store/entries.h"
 #include "raft/log/store_change.h"
 
 #include <stdlib.h>
@@ -271,7 +272,7 @@ void kv__propose_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv
         return;
     }
     if (w->cas) kv__propose_yield(w->cas);
-    if (what == KV__ANSWER && w->cas && code == KV_TXN) {
+    if (what == KV__ANSWER && w->cas && kv__is_draft(code, reply)) {
         struct kv__query *q = w->cas;
         *w = (struct kv__waiter){0};
         kv__txn_answer(q, reply);

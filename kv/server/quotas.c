@@ -212,7 +212,8 @@ static void judge_payer(void *ctx, uint64_t account, uint64_t ino)
 /* COPY_RANGE only shares data, so `undelete` keeps working. */
 static bool stores_data(const struct kv__store *st, const struct kv_op *op)
 {
-    if (op->code == KV_FALLOCATE || op->code == KV_TXN) return kv__full_disk_error(st, op) != 0;
+    if (op->code == KV_FALLOCATE || op->code == KV_TXN || op->code == KV_ENTRY_CHANGE)
+        return kv__full_disk_error(st, op) != 0;
     return op->code == KV_WRITE || kv_stores_value(kv_effect_of(op));
 }
 

@@ -27,6 +27,7 @@
 #include "kv/server/machines.h"
 #include "kv/server/any_node.h"
 #include "kv/server/watch.h"
+#include "kv/store/entries.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -160,7 +161,7 @@ static bool answered_before(struct kv__conn *c, const struct kv__call *call, enu
     if (stored.n < 1 || kv_reply_decode((enum kv_code)stored.p[0], slice_sub(stored, 1, stored.n - 1), &reply))
         return false;
     if (reply.status >= 0 && stored.p[0] != code) return false;
-    if (code == KV_TXN) kv__txn_answer(kv__query_new(c, call, bytes), &reply);
+    if (kv__is_draft(code, &reply)) kv__txn_answer(kv__query_new(c, call, bytes), &reply);
     else kv__send_change_reply(c, call->id, code, &reply);
     return true;
 }
@@ -176,10 +177,10 @@ static void on_change(struct kv__conn *c, const struct kv__call *call, const str
 {
     struct kv_server *s = c->server;
     if (op->code != KV_SESSION_KEEP && answered_before(c, call, op->code, bytes)) return; /* a KEEP is for what the log does */
-    bool compares = op->code == KV_CAS || op->code == KV_TXN;
+    bool reads_log = op->code == KV_CAS || op->code == KV_TXN || kv__entries_return_values(op);
     int refusal = kv__space_admit(s, op, bytes.n);
     if (refusal == -ENOSPC && kv__space_hand_over(s)) return kv__send_redirect(c, call->id);
-    struct kv__query *q = compares ? kv__query_new(c, call, bytes) : NULL;
+    struct kv__query *q = reads_log ? kv__query_new(c, call, bytes) : NULL;
     refusal = kv__admit(c, call->session, op, refusal);
     if (refusal && op->code == KV_SESSION_OPEN) return refuse_call(c, call, op->code, refusal);
     if (refusal == KV__ADMIT_WAIT) {

@@ -7,8 +7,10 @@
  * back undecided once more and is compared again.
  *
  * The answer is remembered as a draft (kv/txn.h). Its bytes are immutable, so reading them needs no lease; but when an
- * answer is asked for again much later, compaction may have taken them: those GETs say QE_GONE. */
+ * answer is asked for again much later, compaction may have taken them: those GETs say QE_GONE. A change
+ * of entries can have a draft too (kv/store/entries.h), and then says so as a whole. */
 #include "kv/server/server.h"
+#include "kv/store/entries.h"
 
 /* ---- comparing ---- */
 
@@ -92,7 +94,7 @@ void kv__txn_compare(struct kv__query *q, bool lease)
 static struct kv_reply draft_of(const struct kv__query *q)
 {
     struct kv_reply r;
-    check(kv_reply_decode(KV_TXN, buf_slice(&q->kept), &r) == 0);
+    check(kv_reply_decode(q->op.code, buf_slice(&q->kept), &r) == 0);
     return r;
 }
 
@@ -106,7 +108,8 @@ void kv__txn_fill(struct kv__query *q)
 {
     struct kv__result *res = kv__query_scratch(q->server);
     struct kv_reply draft = draft_of(q);
-    if (kv__txn_reply_current(&draft, q->server->store, res)) damaged(q);
+    int err = q->op.code == KV_TXN ? kv__txn_reply_current(&draft, q->server->store, res) : kv__entries_reply(&draft, res);
+    if (err) damaged(q);
     else if (res->npieces) kv__query_payload(q, res);
     else kv__query_answer(q, &res->reply);
 }
@@ -134,7 +137,7 @@ void kv__txn_answer(struct kv__query *q, const struct kv_reply *draft)
 {
     q->applied = true;
     buf_clear(&q->kept);
-    kv_reply_encode(KV_TXN, draft, &q->kept);
+    kv_reply_encode(q->op.code, draft, &q->kept);
     if (!q->conn->conn) {
         kv__query_drop(q);
     } else if (draft->status < 0) {
@@ -154,6 +157,7 @@ void kv__txn_bytes(struct kv__query *q, const struct kv__result *res, int err)
     }
     struct kv__result *gone = kv__query_scratch(q->server);
     struct kv_reply draft = draft_of(q);
-    if (kv__txn_reply_gone(&draft, gone)) damaged(q);
+    if (q->op.code != KV_TXN) kv__query_answer(q, &(struct kv_reply){.status = QE_GONE, .index = draft.index});
+    else if (kv__txn_reply_gone(&draft, gone)) damaged(q);
     else kv__query_answer(q, &gone->reply);
 }

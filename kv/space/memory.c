@@ -2,6 +2,7 @@
 #include "kv/space/memory.h"
 
 #include "kv/space/budget.h"
+#include "kv/store/entries.h"
 #include "kv/store/lease_table.h"
 #include "kv/store/locks.h"
 
@@ -78,9 +79,22 @@ static uint64_t growth_of_transaction(struct slice request)
     return bytes;
 }
 
+/* A lock adds a hold, and any entry can move a file into a new directory. */
+static uint64_t growth_of_entries(struct slice request)
+{
+    struct kv_entry_step step;
+    uint64_t bytes = 0;
+    for (struct reader in = reader_of(request); kv_entry_step_next(&in, &step);)
+        if (kv_verb_stores(step.verb)) bytes += growth_of_key(step.key) + FILE_BYTES + step.key.n;
+    return bytes;
+}
+
 uint64_t memory_growth_of(const struct kv_op *op)
 {
     switch (op->code) {
+    case KV_ENTRY_CHANGE:
+        return growth_of_entries(op->data);
+    case KV_ENTRY_SESSION_CHANGE:
     case KV_SETXATTR:
         return FILE_BYTES + op->data.n;
     case KV_COPY_RANGE:
@@ -112,6 +126,9 @@ static bool enlarges_map(const struct kv__store *st, uint64_t session, const str
         return saves_rows && !(op->flags & FS_SET_SIZE && op->len == 0);
     case KV_SETFLAGS: /* Deleting a file can require clearing a flag. */
         return saves_rows && op->flags & op->mode;
+    case KV_ENTRY_CHANGE:
+    case KV_ENTRY_SESSION_CHANGE:
+        return kv__entries_add_lock(op);
     case KV_LEASE_ACQUIRE:
         return kv__holder_load(st->map, session, &holder) && holder.leases > FEW_LEASES;
     default:

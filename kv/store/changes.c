@@ -11,6 +11,8 @@
 
 #include <sys/stat.h>
 
+#include "fs/entry.h"
+
 /* ---- by directory and name ---- */
 
 static void told(struct kv__store *st, int err)
@@ -52,6 +54,14 @@ static void file_changed(struct kv__store *st, uint64_t ino, const struct fs_att
     struct putting p = {st, attr, KV_CHANGES_MAX};
     if (st->local.history.cut) return;
     told(st, fs_keys(&st->fs, ino, put_key, &p));
+}
+
+/* The label of an entry is the only attribute that has events. */
+static void attribute_changed(struct kv__store *st, uint64_t ino, struct slice name)
+{
+    struct fs_attr attr;
+    if (st->level < LEVEL_0_8 || !slice_eq(name, slice_str(FS_ENTRY_XATTR)) || !fs_volume_of(&st->fs, ino)) return;
+    if (fs_getattr(&st->fs, ino, &attr) == 0 && S_ISREG(attr.mode)) file_changed(st, ino, &attr);
 }
 
 /* ---- by key: which may be one of several of its file ---- */
@@ -204,6 +214,8 @@ void kv__changes_after(struct kv__store *st, const struct kv_op *op, const struc
     case KV_COPY_RANGE:
         if (r->off) file_changed(st, op->ino2, attr);
         break;
+    case KV_SETXATTR:
+    case KV_REMOVEXATTR: attribute_changed(st, op->ino, op->name); break;
     case KV_PUT:
     case KV_REPLACE:
     case KV_CAS: kv__changes_key(st, KV_EVENT_PUT, op->name, attr); break;

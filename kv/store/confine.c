@@ -249,6 +249,7 @@ enum rule {
     ON_PATH,
     LOCK,
     KEYS,
+    ENTRIES, /* NAME must be the volume. */
     STREAM,
     WAIT,
     BACKUP,
@@ -278,6 +279,8 @@ static enum rule rule_of(enum kv_code code)
         [KV_GET] = KEYS, [KV_LIST] = KEYS, [KV_PUT] = KEYS, [KV_APPEND] = KEYS, [KV_DELETE] = KEYS, [KV_CAS] = KEYS,
         [KV_REPLACE] = KEYS,
         [KV_TXN] = KEYS,
+        [KV_ENTRY_READ] = ENTRIES, [KV_ENTRY_CHANGE] = ENTRIES, [KV_ENTRY_SESSION_READ] = ENTRIES,
+        [KV_ENTRY_SESSION_CHANGE] = ENTRIES,
         [KV_LEASE_POSITION] = STREAM, [KV_LEASE_RESUME] = STREAM, [KV_LEASE_RESCUED] = STREAM,
         [KV_LEASE_WAIT] = WAIT, [KV_LEASE_PAGE] = INODE, [KV_DU] = INODE,
         [KV_SNAPSHOT_SCAN] = BACKUP, [KV_SNAPSHOT_READ] = BACKUP, [KV_SNAPSHOT_READ_AT] = BACKUP,
@@ -311,6 +314,8 @@ int kv__confine(const struct kv__store *st, const struct kv__confinement *c, con
         return check_lock(&k, op->ino);
     case KEYS:
         return check_keys(&k, op);
+    case ENTRIES:
+        return fs_volume_at(k.fs, op->name) == c->volume ? 0 : -EACCES;
     case STREAM:
         return check_stream(&k, op);
     case WAIT:

@@ -8,6 +8,7 @@
 #include "kv/store/changes.h"
 #include "kv/store/cleared.h"
 #include "kv/store/copies.h"
+#include "kv/store/entries.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
 #include "kv/store/txn.h"
@@ -31,35 +32,6 @@ static struct fs_loc place(uint64_t index, const uint8_t *entry, struct slice da
 }
 
 /* ---- compare-and-set ---- */
-
-struct compare {
-    struct slice expected;
-    bool equal, in_log;
-};
-
-static void compare_piece(void *ctx, const struct fs_piece *piece)
-{
-    struct compare *c = ctx;
-    const uint8_t *want = c->expected.p + piece->file_off;
-    if (piece->kind == FS_PIECE_INLINE) {
-        if (memcmp(want, piece->bytes.p, piece->len) != 0) c->equal = false;
-    } else if (piece->kind == FS_PIECE_HOLE) {
-        for (uint32_t i = 0; i < piece->len; i++)
-            if (want[i]) c->equal = false;
-    } else {
-        c->in_log = true;
-    }
-}
-
-int kv__contents_are(const struct kv__store *st, const struct fs_attr *attr, struct slice value)
-{
-    if ((attr->mode & 0170000) == 0040000) return -EISDIR;
-    if (attr->size != value.n) return 0;
-    struct compare c = {.expected = value, .equal = true};
-    int64_t n = fs_read(&st->fs, attr->ino, 0, (uint32_t)value.n, compare_piece, &c);
-    if (n < 0) return (int)n;
-    return !c.equal ? 0 : c.in_log ? KV__IN_LOG : 1;
-}
 
 /* 0, QE_MISMATCH or an error of the path; *undecided where the leader has to compare (again). */
 static int compare(const struct kv__store *st, const struct kv_op *op, bool *undecided)
@@ -145,6 +117,20 @@ static int write_op(struct kv__store *st, struct fs_ctx *ctx, const struct kv_op
     return err;
 }
 
+/* It reports its own events, unless it is only tried out. */
+static void change_entries(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
+                           bool watched, struct kv_reply *r)
+{
+    const struct kv__entry_writer w = {st, context(st, op), index, entry, watched ? kv__feed_before : NULL,
+                                       watched ? kv__feed_after : NULL};
+    if (op->code == KV_ENTRY_SESSION_CHANGE) {
+        r->status = kv__entry_sessions_change(&w, op, r);
+        return;
+    }
+    const struct kv__undo undo = kv__undo_begin(st);
+    kv__undo_end(st, undo, kv__entries_change(&w, op, r));
+}
+
 bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
                         struct kv_reply *r)
 {
@@ -183,6 +169,8 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
         err = (kv_effect_of(op) == KV_REPLACE ? fs_replace : fs_put)(fs, &ctx, op->name, op->data, loc, &r->attr);
         break;
     case KV_TXN: return kv__txn_exec(st, op, &ctx, index, entry, r);
+    case KV_ENTRY_CHANGE:
+    case KV_ENTRY_SESSION_CHANGE: change_entries(st, op, index, entry, false, r); return true;
     case KV_LOCK:
     case KV_LOCK_RETURN:
     case KV_LOCK_RECALL: err = kv__locks_exec(st, op, r); break;
@@ -276,8 +264,9 @@ static int displace(struct kv__store *st, const struct kv_op *op, uint64_t index
 
 bool kv__exec(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry, struct kv_reply *r)
 {
-    if (op->code != KV_DISPLACE) return exec_watched(st, op, index, entry, r);
-    r->status = displace(st, op, index, entry);
+    if (kv__changes_entries(op->code)) change_entries(st, op, index, entry, true, r);
+    else if (op->code == KV_DISPLACE) r->status = displace(st, op, index, entry);
+    else return exec_watched(st, op, index, entry, r);
     return true;
 }
 
@@ -310,6 +299,8 @@ int kv__full_disk_error(const struct kv__store *st, const struct kv_op *op)
         return fs_lookup(&st->fs, op->ino, op->name, &attr) ? -ENOSPC : 0;
     case KV_DISPLACE: return op->ino2 ? -ENOSPC : 0;
     case KV_TXN: return txn_full_disk_error(op->data);
+    case KV_ENTRY_CHANGE:
+    case KV_ENTRY_SESSION_CHANGE: return kv__entries_need_space(&st->fs, op) ? -ENOSPC : 0;
     case KV_FALLOCATE:      /* punching a hole is a way to make room: FALLOC_FL_PUNCH_HOLE */
         return op->flags & 2 ? 0 : -ENOSPC;
     case KV_SETATTR:

@@ -2,6 +2,7 @@
 #include "kv/store/file_data.h"
 
 #include "fs/delta.h"
+#include "kv/proto/entries.h"
 #include "kv/proto/lease.h"
 #include "kv/proto/wire.h"
 
@@ -43,6 +44,12 @@ static void search_transaction(const struct finder *f, struct slice encoded)
             report(f, step->code, step->value);
 }
 
+static void search_entries(const struct finder *f, struct slice request)
+{
+    struct kv_entry_step step;
+    for (struct reader in = reader_of(request); kv_entry_step_next(&in, &step);) report_extent(f, step.value);
+}
+
 static void search_stream(const struct finder *f, struct slice chunk)
 {
     struct kv_lease_record record;
@@ -61,6 +68,7 @@ void kv__batch_file_data(struct slice batch, thin_omit_fn *omit, void *ctx)
     while (kv__batch_next(&in, &record) == 0) {
         if (kv_op_decode(record.op, &op)) continue;
         if (op.code == KV_TXN) search_transaction(&f, op.data);
+        if (op.code == KV_ENTRY_CHANGE) search_entries(&f, op.data);
         if (op.code == KV_LEASE_STREAM) search_stream(&f, op.data);
         if (op.code == KV_STANDBY_IMPORT) search_import(&f, &op);
         report(&f, op.code, op.data);

@@ -1,7 +1,8 @@
 /* footprint.c - which inodes an operation uses. The store finds conflicting leases with it, and a mount decides with it
  * whether its cache can answer. Every new operation on inodes must be listed here. */
-#include "kv/kv.h"
+#include "kv/store/entries.h"
 
+#include <limits.h>
 #include <sys/stat.h>
 
 struct walk {
@@ -65,6 +66,11 @@ static void use_transaction(const struct walk *w, struct slice request)
     for (unsigned branch = 0; branch < 2; branch++)
         for (unsigned i = 0; i < txn.nsteps[branch]; i++)
             use_key(w, txn.steps[branch][i].code, txn.steps[branch][i].key, txn.nsteps[branch]);
+}
+
+static void use_entry(const void *walk, enum kv_code code, struct slice path, bool alone)
+{
+    use_key(walk, code, path, alone ? 1 : UINT_MAX);
 }
 
 /* A resumed stream needs exclusive leases, which conflict with every other lease. */
@@ -141,6 +147,11 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
         break;
     case KV_TXN:
         use_transaction(w, op->data);
+        break;
+    case KV_ENTRY_READ:
+    case KV_ENTRY_CHANGE:
+    case KV_ENTRY_SESSION_CHANGE:
+        kv__entries_paths(fs, op, use_entry, w);
         break;
     default:
         break;

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include "kv/proto/entries.h"
 #include "kv/store/volumes.h"
 
 #define DIRENT_BYTES_MIN 24u   /* A READDIR entry takes at least this much of a page. */
@@ -80,15 +81,32 @@ static bool affects_prefix(const struct fs *fs, uint64_t ino, struct slice prefi
 }
 
 /* Exclusive leases are few and short-lived, so they are searched instead of the listed tree. */
-static void check_list(struct search *s, const struct kv_op *op)
+static void check_list(struct search *s, struct slice prefix)
 {
     const struct omap *map = s->st->map;
     struct kv__holder holder = {0};
     while (kv__holder_next(map, holder.session, &holder)) {
         uint64_t ino = kv__lease_next_exclusive(map, &holder, 0);
         for (; ino; ino = kv__lease_next_exclusive(map, &holder, ino))
-            if (affects_prefix(&s->st->fs, ino, op->name)) check_inode(s, ino, KV_ACCESS_READ);
+            if (affects_prefix(&s->st->fs, ino, prefix)) check_inode(s, ino, KV_ACCESS_READ);
     }
+}
+
+/* The path of an entry starts with every prefix of its key. */
+static void check_entry_lists(struct search *s, const struct kv_op *op)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_entry_step step;
+    struct buf prefix = {0};
+    for (unsigned n = 0; n < KV_ENTRY_STEPS_MAX && kv_entry_step_next(&in, &step); n++) {
+        if (!kv_verb_takes_prefix(step.verb)) continue;
+        buf_clear(&prefix);
+        put_bytes(&prefix, op->name);
+        put_u8(&prefix, '/');
+        put_bytes(&prefix, step.key);
+        check_list(s, buf_slice(&prefix));
+    }
+    buf_free(&prefix);
 }
 
 /* A snapshot reads every inode, or those of one volume. */
@@ -122,7 +140,8 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
     if (!st->leases.present || (!kv_is_change(op->code) && st->leases.writers == 0)) return false;
     kv_footprint(&st->fs, op, check_inode, &s);
     if (op->code == KV_READDIR) check_readdir(&s, op);
-    if (op->code == KV_LIST) check_list(&s, op);
+    if (op->code == KV_LIST) check_list(&s, op->name);
+    if (op->code == KV_ENTRY_READ || op->code == KV_ENTRY_CHANGE) check_entry_lists(&s, op);
     if (kv__pins_opens(op) || op->code == KV_SNAPSHOT_CREATE || op->code == KV_SNAPSHOT_TAKE)
         check_snapshot(&s, kv__pins_volume(st, session, op));
     if (op->code == KV_STANDBY_DEMOTE || op->code == KV_STANDBY_FOLLOW) check_snapshot(&s, 0);

@@ -4,6 +4,7 @@
 #include "fs/edits.h"
 #include "kv/store/locks.h"
 #include "kv/store/at_risk.h"
+#include "kv/store/entries.h"
 #include "kv/store/eras.h"
 #include "kv/store/forks.h"
 #include "kv/store/named.h"
@@ -14,87 +15,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-void kv__result_free(struct kv__result *res)
-{
-    buf_free(&res->data);
-    free(res->pieces);
-    *res = (struct kv__result){0};
-}
-
-/* ---- file bytes ---- */
-
-struct gather {
-    struct kv__result *res;
-    uint64_t begin;             /* in the file */
-    size_t at;                  /* in res->data */
-};
-
-void kv__result_piece(struct kv__result *res, const struct kv__piece *p)
-{
-    if (res->npieces == res->cap) {
-        res->cap = res->cap ? res->cap * 2 : 16;
-        res->pieces = xrealloc(res->pieces, res->cap * sizeof *res->pieces);
-    }
-    res->pieces[res->npieces++] = *p;
-}
-
-struct log_read *kv__piece_reads(const struct kv__result *res, uint32_t from, uint32_t n,
-                                 void (*done)(struct log_read *r, int err), void *arg)
-{
-    struct log_read *reads = xmalloc(max_u64(n, 1) * sizeof *reads);
-    for (uint32_t i = 0; i < n; i++) {
-        const struct kv__piece *p = &res->pieces[from + i];
-        reads[i] =
-            (struct log_read){.index = p->index, .off = p->off, .n = p->len, .p = res->data.p + p->at, .done = done, .arg = arg};
-    }
-    return reads;
-}
-
-static void add_piece(struct kv__result *res, const struct fs_piece *piece, uint32_t at)
-{
-    struct kv__piece p = {.index = piece->loc.index, .off = piece->loc.off, .len = piece->len, .at = at};
-    kv__result_piece(res, &p);
-}
-
-static void gather_piece(void *ctx, const struct fs_piece *piece)
-{
-    struct gather *g = ctx;
-    struct buf *data = &g->res->data;
-    check(piece->file_off - g->begin == data->n - g->at);
-    uint8_t *p = buf_extend(data, piece->len);
-    if (piece->len == 0) return;
-    switch (piece->kind) {
-    case FS_PIECE_HOLE: memset(p, 0, piece->len); break;
-    case FS_PIECE_INLINE: memcpy(p, piece->bytes.p, piece->len); break;
-    case FS_PIECE_LOG: add_piece(g->res, piece, (uint32_t)(p - data->p)); break;
-    }
-}
-
-int kv__query_range(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, struct kv__result *res)
-{
-    struct fs_attr attr;
-    int err = fs_getattr(fs, ino, &attr);
-    if (err) return err;
-    buf_reserve(&res->data, off < attr.size ? min_u64(len, attr.size - off) : 0);
-    struct gather g = {.res = res, .begin = off, .at = res->data.n};
-    int64_t n = fs_read(fs, ino, off, len, gather_piece, &g);
-    if (n < 0) return (int)n;
-    check((uint64_t)n == res->data.n - g.at);
-    res->reply.data = buf_slice(&res->data);
-    return 0;
-}
-
 void kv__query_blank(const struct kv__store *st, struct kv__result *res)
 {
     buf_clear(&res->data);
     res->npieces = 0;
     res->more = false;
     res->reply = (struct kv_reply){.index = st->local.as_of};
-}
-
-int kv__query_contents(const struct kv__store *st, uint64_t ino, uint32_t len, struct kv__result *res)
-{
-    return kv__query_range(&st->fs, ino, 0, len, res);
 }
 
 static int get_from_snapshot(const struct kv__store *st, struct kv__result *res)
@@ -309,6 +235,8 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_LOCK_LIST: err = kv__locks_list(st, op, res); break;
     case KV_GET: err = get(st, op, res); break;
     case KV_LIST: err = list(st, op, res); break;
+    case KV_ENTRY_READ: err = kv__entries_read(st, op, res); break;
+    case KV_ENTRY_SESSION_READ: err = kv__entry_sessions_read(st, op, st->cluster, res); break;
     case KV_SNAPSHOT_SCAN:
     case KV_SNAPSHOT_READ: err = kv__pins_query(st, op, res); break;
     case KV_LEASE_PAGE: err = kv__lease_page(st, op, res); break;

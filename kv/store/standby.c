@@ -34,6 +34,9 @@ int kv__site_refusal(const struct kv__store *st, const struct kv_op *op)
     case KV_VOLUME_PIN:
     case KV_STANDBY_ADD:
         return standby ? QE_STANDBY : 0;
+    case KV_ENTRY_CHANGE:
+    case KV_ENTRY_SESSION_CHANGE:
+        return QE_STANDBY;
     case KV_VOLUME_SET:
         return -EROFS;
     default:

@@ -16,6 +16,14 @@ int kv__txn_reply_current(const struct kv_reply *draft, const struct kv__store *
 /* The same, but those GETs say QE_GONE. */
 int kv__txn_reply_gone(const struct kv_reply *draft, struct kv__result *res);
 
+/* Unless the end keeps them, it takes back all changes and events since the beginning. These do not nest. */
+struct kv__undo {
+    struct omap *map;
+    struct kv__history_mark events, feed;
+};
+struct kv__undo kv__undo_begin(struct kv__store *st);
+void kv__undo_end(struct kv__store *st, struct kv__undo undo, bool keep);
+
 /* kv/txn_exec.c: executes or leaves undecided; r->data lives until the next one. False: undecided. */
 bool kv__txn_exec(struct kv__store *st, const struct kv_op *op, const struct fs_ctx *ctx, uint64_t index,
                   const uint8_t *entry, struct kv_reply *r);

@@ -96,6 +96,27 @@ static int change(struct kv__store *st, const struct fs_ctx *ctx, const struct k
     return 0;
 }
 
+/* ---- all or nothing ---- */
+
+struct kv__undo kv__undo_begin(struct kv__store *st)
+{
+    kv__store_hold(st);
+    return (struct kv__undo){omap_snapshot(st->map), kv__history_mark(&st->local.history),
+                             kv__history_mark(&st->local.feed.ring)};
+}
+
+void kv__undo_end(struct kv__store *st, struct kv__undo undo, bool keep)
+{
+    kv__store_release(st, keep);
+    if (keep) {
+        omap_free(undo.map);
+        return;
+    }
+    omap_rollback(st->map, undo.map);
+    kv__history_undo(&st->local.history, undo.events);
+    kv__history_undo(&st->local.feed.ring, undo.feed);
+}
+
 /* ---- all of it ---- */
 
 static void failed(struct kv__store *st, struct kv_reply *r, enum kv_txn_branch in, unsigned at, int err)
@@ -118,24 +139,15 @@ static bool may_need_undo(const struct kv_txn *t, enum kv_txn_branch b)
 static void run(struct kv__store *st, const struct kv_txn *t, enum kv_txn_branch b, const struct fs_ctx *ctx,
                 uint64_t index, const uint8_t *entry, struct kv_reply *r)
 {
-    struct omap *before = may_need_undo(t, b) ? omap_snapshot(st->map) : NULL;
-    struct kv__history_mark mark = kv__history_mark(&st->local.history);
+    const struct kv__undo undo = may_need_undo(t, b) ? kv__undo_begin(st) : (struct kv__undo){0};
     uint64_t bytes = 0;
     r->off = b;
-    if (before) kv__store_hold(st);
     for (unsigned i = 0; i < t->nsteps[b] && r->off == b; i++) {
         const struct kv_step *s = &t->steps[b][i];
         int err = s->code == KV_GET ? get(st, s, &st->draft, &bytes) : change(st, ctx, s, index, entry, &st->draft);
         if (err) failed(st, r, b, i, err);
     }
-    if (!before) return;
-    kv__store_release(st, r->off == b);
-    if (r->off == b) {
-        omap_free(before);
-    } else {
-        omap_rollback(st->map, before);
-        kv__history_undo(&st->local.history, mark);
-    }
+    if (undo.map) kv__undo_end(st, undo, r->off == b);
 }
 
 bool kv__txn_exec(struct kv__store *st, const struct kv_op *op, const struct fs_ctx *ctx, uint64_t index,

@@ -3,6 +3,7 @@
 
 #include "fs/account.h"
 #include "kv/store/alias.h"
+#include "kv/store/entry_rows.h"
 
 static int set_limits(struct fs *fs, const struct kv_op *op)
 {
@@ -37,6 +38,7 @@ static int remove_volume(struct fs *fs, const struct fs_ctx *ctx, const struct k
     uint64_t volume = fs_child(fs, op->ino, op->name, NULL);
     int err = fs_volume_delete(fs, ctx, op->ino, op->name);
     if (!err) kv__alias_remove(fs, volume);
+    if (!err) kv__entry_rows_drop(fs, volume);
     return err;
 }
 

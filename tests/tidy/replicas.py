@@ -23,7 +23,7 @@ READERS = {
     "kv/store/pins.c:kv__pins_find": "kv__confine() calls it only for queries.",
     "kv/store/changes.c:file_changed": "It only records events for watches.",
     "kv/store/feed.c:kv__feed_add_below": "It only records a change for the feed.",
-    "kv/store/txn_exec.c:run": "It only takes back the events of a failed transaction.",
+    "kv/store/txn_exec.c:kv__undo_begin": "It only notes which events a failed transaction takes back.",
     "fs/op_write.c:fs_copy_range": "An unbounded view has the same rows with any gaps.",
     "fs/delta.c:fs_delta_view_open": "Only the bounded views of queries get the gaps.",
     "fs/view.c:fs_copy_gaps_add": "It only adds gaps.",

@@ -106,6 +106,7 @@ enum aim {
     AT_STREAM,
     AT_BACKUP,
     AT_VOLUME,
+    AT_ENTRIES,
 };
 
 /* clang-format off */
@@ -145,6 +146,8 @@ static const enum aim aims[CODES] = {
     [KV_SNAPSHOT_SCAN] = AT_BACKUP, [KV_SNAPSHOT_READ] = AT_BACKUP, [KV_SNAPSHOT_READ_AT] = AT_BACKUP,
     [KV_SNAPSHOT_DIFF] = AT_BACKUP, [KV_WHEN_FULL_GET] = NO_OBJECT,
     [KV_VOLUME_LIST] = AT_VOLUME, [KV_QUOTA_GET] = AT_FILE,
+    [KV_ENTRY_READ] = AT_ENTRIES, [KV_ENTRY_CHANGE] = AT_ENTRIES, [KV_ENTRY_SESSION_READ] = AT_ENTRIES,
+    [KV_ENTRY_SESSION_CHANGE] = AT_ENTRIES,
 };
 /* clang-format on */
 
@@ -176,7 +179,7 @@ static struct kv_op aimed(enum kv_code code, const struct tenant *t, uint64_t ta
     if (aim == AT_STREAM) op.off = t->stream;
     if (aim == AT_BACKUP) op.off = KV_SNAPSHOT_NAMED | store()->fs.newest.id;
     if (code == KV_SNAPSHOT_DIFF) op.off2 = op.off;
-    if (aim == AT_BACKUP) op.name = slice_str(t->root);
+    if (aim == AT_BACKUP || aim == AT_ENTRIES) op.name = slice_str(t->root);
     if (aim == AT_VOLUME) op.ino--;
     if (aim == AT_VOLUME) op.flags = KV_VOLUME_ONLY_ONE;
     return op;

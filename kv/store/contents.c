@@ -1,0 +1,116 @@
+/* contents.c - reads and compares the contents of files, as far as the map has them. See query.h and store.h. */
+#include "kv/store/query.h"
+
+#include <stdlib.h>
+
+void kv__result_free(struct kv__result *res)
+{
+    buf_free(&res->data);
+    free(res->pieces);
+    *res = (struct kv__result){0};
+}
+
+/* ---- reading ---- */
+
+struct gather {
+    struct kv__result *res;
+    uint64_t begin; /* in the file */
+    size_t at;      /* in res->data */
+};
+
+void kv__result_piece(struct kv__result *res, const struct kv__piece *p)
+{
+    if (res->npieces == res->cap) {
+        res->cap = res->cap ? res->cap * 2 : 16;
+        res->pieces = xrealloc(res->pieces, res->cap * sizeof *res->pieces);
+    }
+    res->pieces[res->npieces++] = *p;
+}
+
+struct log_read *kv__piece_reads(const struct kv__result *res, uint32_t from, uint32_t n,
+                                 void (*done)(struct log_read *r, int err), void *arg)
+{
+    struct log_read *reads = xmalloc(max_u64(n, 1) * sizeof *reads);
+    for (uint32_t i = 0; i < n; i++) {
+        const struct kv__piece *p = &res->pieces[from + i];
+        reads[i] = (struct log_read){
+            .index = p->index, .off = p->off, .n = p->len, .p = res->data.p + p->at, .done = done, .arg = arg};
+    }
+    return reads;
+}
+
+static void add_piece(struct kv__result *res, const struct fs_piece *piece, uint32_t at)
+{
+    struct kv__piece p = {.index = piece->loc.index, .off = piece->loc.off, .len = piece->len, .at = at};
+    kv__result_piece(res, &p);
+}
+
+static void gather_piece(void *ctx, const struct fs_piece *piece)
+{
+    struct gather *g = ctx;
+    struct buf *data = &g->res->data;
+    check(piece->file_off - g->begin == data->n - g->at);
+    uint8_t *p = buf_extend(data, piece->len);
+    if (piece->len == 0) return;
+    switch (piece->kind) {
+    case FS_PIECE_HOLE:
+        memset(p, 0, piece->len);
+        break;
+    case FS_PIECE_INLINE:
+        memcpy(p, piece->bytes.p, piece->len);
+        break;
+    case FS_PIECE_LOG:
+        add_piece(g->res, piece, (uint32_t)(p - data->p));
+        break;
+    }
+}
+
+int kv__query_range(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, struct kv__result *res)
+{
+    struct fs_attr attr;
+    int err = fs_getattr(fs, ino, &attr);
+    if (err) return err;
+    buf_reserve(&res->data, off < attr.size ? min_u64(len, attr.size - off) : 0);
+    struct gather g = {.res = res, .begin = off, .at = res->data.n};
+    int64_t n = fs_read(fs, ino, off, len, gather_piece, &g);
+    if (n < 0) return (int)n;
+    check((uint64_t)n == res->data.n - g.at);
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}
+
+int kv__query_contents(const struct kv__store *st, uint64_t ino, uint32_t len, struct kv__result *res)
+{
+    return kv__query_range(&st->fs, ino, 0, len, res);
+}
+
+/* ---- comparing ---- */
+
+struct compare {
+    struct slice expected;
+    bool equal, in_log;
+};
+
+static void compare_piece(void *ctx, const struct fs_piece *piece)
+{
+    struct compare *c = ctx;
+    const uint8_t *want = c->expected.p + piece->file_off;
+    if (piece->kind == FS_PIECE_INLINE) {
+        if (memcmp(want, piece->bytes.p, piece->len) != 0) c->equal = false;
+    } else if (piece->kind == FS_PIECE_HOLE) {
+        for (uint32_t i = 0; i < piece->len; i++)
+            if (want[i]) c->equal = false;
+    } else {
+        c->in_log = true;
+    }
+}
+
+int kv__contents_are(const struct kv__store *st, const struct fs_attr *attr, struct slice value)
+{
+    if ((attr->mode & 0170000) == 0040000) return -EISDIR;
+    if (attr->size != value.n) return 0;
+    struct compare c = {.expected = value, .equal = true};
+    int64_t n = fs_read(&st->fs, attr->ino, 0, (uint32_t)value.n, compare_piece, &c);
+    if (n < 0) return (int)n;
+    return !c.equal ? 0 : c.in_log ? KV__IN_LOG : 1;
+}

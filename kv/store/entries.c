@@ -1,0 +1,428 @@
+/* entries.c - runs the steps of a request for entries, with the rules of Consul. See kv/proto/entries.h.
+ *
+ * The cursor of a listing is the key at which it continues, as a text16, and then the last name that it has returned.
+ */
+#include "kv/store/entries.h"
+
+#include "base/format.h"
+
+enum {
+    READ_LOOKS = 128 * 1024, /* the files and directories that the listings of one request may visit */
+    CHANGE_LOOKS = 16 * 1024,
+    ENTRY_BYTES = 64,                /* of a result without its key and value, at most */
+    PIECE_BYTES = 20,                /* in a draft */
+    NAMED_FAILURES_BYTES = 32 * KIB, /* Further failures name no key, so that a stored reply fits into a row. */
+};
+
+struct run {
+    const struct kv__store *st;
+    const struct kv__entry_writer *writer; /* NULL in a read */
+    struct kv__entries entries;
+    struct kv__result *res;
+    bool in_parts, more, overflowed, pruned;
+    unsigned at, results;
+    struct kv_entry_step step;
+    struct kv__found found;
+    uint32_t looks;
+    struct kv__tree_budget trees;
+    uint64_t index;
+    struct buf failures, last_name, cursor;
+    int refusal; /* of the whole request */
+};
+
+/* ---- failures ---- */
+
+static void fail_at(struct run *r, enum kv_cause cause, int err, struct slice key)
+{
+    if (r->failures.n > NAMED_FAILURES_BYTES) key.n = 0;
+    kv_entry_failure_encode(&(struct kv_entry_failure){r->at, cause, err, key}, &r->failures);
+}
+
+static void fail(struct run *r, enum kv_cause cause) { fail_at(r, cause, 0, (struct slice){0}); }
+
+/* Returns true if there is no error. */
+static bool succeeded(struct run *r, int err, struct slice key)
+{
+    if (err == -EDQUOT || err == -EUCLEAN)
+        r->refusal = err;
+    else if (err)
+        fail_at(r, KV_CAUSE_FILE_ERROR, err, key);
+    return !err;
+}
+
+static void overflow(struct run *r)
+{
+    if (!r->overflowed) fail(r, KV_CAUSE_RESULTS_TOO_BIG);
+    r->overflowed = true;
+}
+
+/* ---- results ---- */
+
+/* A read always has room for one result. */
+static bool has_room(const struct run *r, uint64_t bytes)
+{
+    if (!r->writer) return !r->results || r->res->data.n + bytes <= KV_DATA_MAX;
+    return r->res->data.n + (uint64_t)r->res->npieces * PIECE_BYTES + bytes <= KV_ENTRY_RESULTS_MAX;
+}
+
+static bool returns_values(const struct run *r)
+{
+    return r->step.verb == KV_VERB_GET || r->step.verb == KV_VERB_GET_TREE;
+}
+
+static uint64_t result_bytes(const struct run *r, struct slice key, const struct fs_entry *file)
+{
+    return ENTRY_BYTES + key.n + (returns_values(r) ? file->attr.size : 0);
+}
+
+/* Returns false if the step has failed. */
+static bool add_result(struct run *r, struct slice key, const struct fs_entry *file, struct kv_uuid holder)
+{
+    uint64_t size = returns_values(r) ? file->attr.size : 0;
+    if (size > KV_DATA_MAX) {
+        fail_at(r, KV_CAUSE_VALUE_TOO_BIG, 0, key);
+        return false;
+    }
+    bool fits = has_room(r, result_bytes(r, key, file));
+    if (fits) {
+        const struct kv_entry entry = {.step = r->at,
+                                       .key = key,
+                                       .create_index = r->step.verb == KV_VERB_LIST ? 0 : file->created,
+                                       .modify_index = file->modified,
+                                       .lock_index = file->label.lock_index,
+                                       .flags = file->label.flags,
+                                       .session = holder,
+                                       .value.n = size};
+        kv_entry_encode(&entry, &r->res->data);
+        r->results++;
+        if (size && !succeeded(r, kv__query_contents(r->st, file->attr.ino, (uint32_t)size, r->res), key)) return false;
+    }
+    if (fits && (!r->writer || has_room(r, 0))) return true;
+    overflow(r);
+    return false;
+}
+
+static void return_entry(struct run *r) { add_result(r, r->found.key, &r->found.file, r->found.holder); }
+
+/* ---- listings ---- */
+
+static bool end_page(struct run *r, struct slice next)
+{
+    if (r->in_parts) {
+        put_slice16(&r->cursor, next);
+        put_bytes(&r->cursor, buf_slice(&r->last_name));
+        r->more = true;
+    } else {
+        overflow(r);
+    }
+    return false;
+}
+
+static struct slice listed_name(const struct kv_entry_step *step, struct slice key)
+{
+    struct slice rest = slice_after(key, step->key.n), separator = step->separator;
+    const uint8_t *found = separator.n ? memmem(rest.p, rest.n, separator.p, separator.n) : NULL;
+    return found ? slice_of(key.p, (size_t)(found - key.p) + separator.n) : key;
+}
+
+static bool list_entry(void *ctx, struct slice key, struct slice path, const struct fs_entry *file)
+{
+    struct run *r = ctx;
+    if (r->looks == 0) return end_page(r, key);
+    r->looks--;
+    if (!file) return true;
+    bool needs_holder = returns_values(r) || file->label.ephemeral;
+    const struct kv_uuid holder = needs_holder ? kv__entry_holder(&r->entries, key, file) : (struct kv_uuid){0};
+    struct slice name = listed_name(&r->step, key);
+    if (!kv__entry_is_present(file, holder) || slice_eq(name, buf_slice(&r->last_name))) return true;
+    if (r->in_parts && !has_room(r, result_bytes(r, name, file))) return end_page(r, key);
+    buf_clear(&r->last_name);
+    put_bytes(&r->last_name, name);
+    return add_result(r, name, file, holder);
+}
+
+static void list(struct run *r)
+{
+    struct reader cursor = reader_of(r->step.cursor);
+    struct slice from = r->step.cursor.n ? get_slice16(&cursor) : (struct slice){0};
+    if (cursor.bad || reader_left(&cursor) > FS_KEY_MAX) {
+        r->refusal = -EINVAL;
+        return;
+    }
+    buf_clear(&r->last_name);
+    put_bytes(&r->last_name, get_bytes(&cursor, reader_left(&cursor)));
+    const struct kv__entries *v = &r->entries;
+    succeeded(r, fs_entry_list(v->fs, v->root, r->step.key, from, list_entry, r, &r->index), (struct slice){0});
+}
+
+/* ---- changes ---- */
+
+static void delete_tree(struct run *r)
+{
+    struct buf files = {0};
+    int complete = kv__entries_collect(&r->entries, r->step.key, &r->trees, &files);
+    bool proceeds = complete < 0 ? succeeded(r, complete, (struct slice){0}) : complete || (r->in_parts && files.n);
+    r->more = !complete;
+    if (!complete && !proceeds) fail(r, KV_CAUSE_TOO_MANY_KEYS);
+    for (struct reader in = reader_of(buf_slice(&files)); proceeds && reader_left(&in);) {
+        struct slice key = get_slice16(&in), path = get_slice16(&in);
+        proceeds = succeeded(r, kv__entry_delete(r->writer, &r->entries, key, path), key);
+    }
+    buf_free(&files);
+}
+
+static void delete_key(struct run *r)
+{
+    const struct kv__found *found = &r->found;
+    if (found->file.exists)
+        succeeded(r, kv__entry_delete(r->writer, &r->entries, found->key, buf_slice(&found->path)), found->key);
+}
+
+static void store(struct run *r, const struct kv__entry_writer *w, struct fs_entry_label label, struct kv_uuid holder)
+{
+    label.flags = r->step.flags;
+    const struct kv__entry_state state = {r->step.value, label, holder};
+    if (succeeded(r, kv__entry_store(w, &r->entries, &r->found, &state), r->step.key)) return_entry(r);
+}
+
+static void set(struct run *r)
+{
+    bool ephemeral = r->found.present && r->found.file.label.ephemeral;
+    store(r, r->writer, (struct fs_entry_label){.ephemeral = ephemeral}, r->found.holder);
+}
+
+/* A mount can delete held keys, whose holds must not count for ever. */
+static void drop_void_holds(struct run *r)
+{
+    struct buf keys = {0};
+    struct kv__found other = {0};
+    kv__entry_holds(&r->entries, r->step.session, &keys);
+    for (struct reader in = reader_of(buf_slice(&keys)); reader_left(&in);)
+        if (kv__entry_find(&r->entries, get_slice16(&in), &other) == 0 && !kv_uuid_is_set(other.holder))
+            kv__entry_unhold(&r->entries, other.key);
+    r->pruned = true;
+    buf_free(&other.path);
+    buf_free(&keys);
+}
+
+static bool may_hold_more(struct run *r)
+{
+    if (kv__entry_holds(&r->entries, r->step.session, NULL) < KV_ENTRY_HOLDS_MAX) return true;
+    if (!r->pruned) drop_void_holds(r);
+    return kv__entry_holds(&r->entries, r->step.session, NULL) < KV_ENTRY_HOLDS_MAX;
+}
+
+static void lock(struct run *r)
+{
+    struct kv__entry_session session;
+    const struct kv__found *found = &r->found;
+    if (!kv__entry_session_load(&r->entries, r->step.session, &session)) return fail(r, KV_CAUSE_INVALID_SESSION);
+    bool holds = kv_uuid_eq(found->holder, r->step.session);
+    if (!holds && kv_uuid_is_set(found->holder)) return fail(r, KV_CAUSE_HELD);
+    if (!holds && !may_hold_more(r)) return fail(r, KV_CAUSE_TOO_MANY_HOLDS);
+    uint64_t lock_index = (found->present ? found->file.label.lock_index : 0) + !holds;
+    store(r, r->writer, (struct fs_entry_label){.lock_index = lock_index, .ephemeral = session.is.deletes},
+          r->step.session);
+}
+
+/* No quota refuses a release that does not enlarge the value. */
+static void unlock(struct run *r)
+{
+    struct kv__entry_writer w = *r->writer;
+    w.ctx.overdraws = r->step.value.n <= r->found.file.attr.size;
+    store(r, &w, (struct fs_entry_label){.lock_index = r->found.file.label.lock_index}, (struct kv_uuid){0});
+}
+
+/* ---- steps ---- */
+
+/* Returns the cause for which a step on one key fails before it does anything, or 0. */
+static enum kv_cause unmet_condition(const struct kv_entry_step *step, const struct kv__found *found)
+{
+    enum kv_cause by_index = step->index == found->file.modified ? 0 : KV_CAUSE_STALE_INDEX;
+    bool by_holder = kv_uuid_eq(step->session, found->holder);
+    switch (step->verb) {
+    case KV_VERB_GET:
+        return found->present ? 0 : KV_CAUSE_ABSENT;
+    case KV_VERB_CHECK_ABSENT:
+        return found->present ? KV_CAUSE_PRESENT : 0;
+    case KV_VERB_CAS:
+        if (step->index == 0) return found->present ? KV_CAUSE_PRESENT : 0;
+        return found->present ? by_index : KV_CAUSE_ABSENT;
+    case KV_VERB_CHECK_INDEX:
+        return found->present ? by_index : KV_CAUSE_ABSENT;
+    case KV_VERB_DELETE_CAS:
+        return found->present ? by_index : 0;
+    case KV_VERB_UNLOCK:
+    case KV_VERB_CHECK_SESSION:
+        if (!found->present) return KV_CAUSE_ABSENT;
+        return by_holder && (step->verb != KV_VERB_UNLOCK || kv_uuid_is_set(step->session)) ? 0 : KV_CAUSE_NOT_HOLDER;
+    default:
+        return 0;
+    }
+}
+
+static void run_step(struct run *r)
+{
+    if (r->step.verb == KV_VERB_DELETE_TREE) return delete_tree(r);
+    if (kv_verb_takes_prefix(r->step.verb)) return list(r);
+    if (!succeeded(r, kv__entry_find(&r->entries, r->step.key, &r->found), r->step.key)) return;
+    r->index = r->found.file.modified;
+    enum kv_cause cause = unmet_condition(&r->step, &r->found);
+    if (cause) return fail(r, cause);
+    switch (r->step.verb) {
+    case KV_VERB_SET:
+    case KV_VERB_CAS:
+        return set(r);
+    case KV_VERB_LOCK:
+        return lock(r);
+    case KV_VERB_UNLOCK:
+        return unlock(r);
+    case KV_VERB_DELETE:
+    case KV_VERB_DELETE_CAS:
+        return delete_key(r);
+    case KV_VERB_CHECK_ABSENT:
+        return;
+    default:
+        return return_entry(r);
+    }
+}
+
+/* Returns the number of steps, or -EINVAL. */
+static int count_steps(const struct kv_op *op)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_entry_step step = {0};
+    unsigned count = 0;
+    for (; count <= KV_ENTRY_STEPS_MAX && kv_entry_step_next(&in, &step); count++)
+        if (kv_verb_writes(step.verb) && op->code == KV_ENTRY_READ) return -EINVAL;
+    if (in.bad || count > KV_ENTRY_STEPS_MAX || op->flags > KV_ENTRIES_IN_PARTS) return -EINVAL;
+    bool has_parts =
+        count == 1 && kv_verb_takes_prefix(step.verb) && kv_verb_writes(step.verb) == (op->code == KV_ENTRY_CHANGE);
+    return op->flags && !has_parts ? -EINVAL : (int)count;
+}
+
+static void check_delays(struct run *r, const struct kv_op *op)
+{
+    struct reader in = reader_of(op->data);
+    for (r->at = 0; kv_entry_step_next(&in, &r->step); r->at++)
+        if (r->step.verb == KV_VERB_LOCK && kv__entry_is_delayed(&r->entries, r->step.key, r->st->cluster))
+            fail(r, KV_CAUSE_LOCK_DELAY);
+}
+
+/* The footprint covers the trees only as far as one budget reaches before the first step. Earlier steps may then add to
+ * them. */
+static void check_trees(struct run *r, const struct kv_op *op)
+{
+    struct reader in = reader_of(op->data);
+    struct kv__tree_budget budget = KV__TREE_BUDGET;
+    for (r->at = 0; !r->failures.n && kv_entry_step_next(&in, &r->step); r->at++)
+        if (r->step.verb == KV_VERB_DELETE_TREE && kv__entries_collect(&r->entries, r->step.key, &budget, NULL) == 0)
+            fail(r, KV_CAUSE_TOO_MANY_KEYS);
+    r->trees.keys += KV_ENTRY_STEPS_MAX;
+    r->trees.looks *= 2;
+}
+
+int kv__entries_begin(const struct kv__store *st, const struct kv_op *op, struct kv__entries *out)
+{
+    if (st->level < LEVEL_0_8) return -EOPNOTSUPP;
+    return st->site == KV_SITE_PRIMARY ? kv__entries_open(&st->fs, op->name, out) : QE_STANDBY;
+}
+
+static void run_steps(struct run *r, const struct kv_op *op, int count)
+{
+    struct reader in = reader_of(op->data);
+    if (r->writer) check_delays(r, op);
+    if (r->writer && count > 1) check_trees(r, op);
+    if (r->failures.n) return;
+    for (r->at = 0; !r->refusal && kv_entry_step_next(&in, &r->step); r->at++) run_step(r);
+}
+
+/* Fills res->data, res->pieces and the reply's OFF. */
+static int run_request(const struct kv__store *st, const struct kv__entry_writer *writer, const struct kv_op *op,
+                       struct kv__result *res)
+{
+    struct run r = {.st = st,
+                    .writer = writer,
+                    .res = res,
+                    .in_parts = op->flags & KV_ENTRIES_IN_PARTS,
+                    .looks = writer ? CHANGE_LOOKS : READ_LOOKS,
+                    .trees = KV__TREE_BUDGET,
+                    .index = 1};
+    int count = count_steps(op);
+    r.refusal = count < 0 ? count : kv__entries_begin(st, op, &r.entries);
+    kv_entries_reply_begin(&res->data);
+    if (!r.refusal) run_steps(&r, op, count);
+    res->reply.off = r.failures.n ? KV_ENTRIES_FAILED : r.more ? KV_ENTRIES_MORE : KV_ENTRIES_DONE;
+    if (r.failures.n || r.refusal) {
+        res->npieces = 0;
+        kv_entries_reply_begin(&res->data);
+        put_bytes(&res->data, buf_slice(&r.failures));
+    }
+    kv_entries_reply_end(r.index, buf_slice(&r.cursor), &res->data);
+    buf_free(&r.found.path);
+    buf_free(&r.failures);
+    buf_free(&r.last_name);
+    buf_free(&r.cursor);
+    return r.refusal;
+}
+
+int kv__entries_read(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    int err = run_request(st, NULL, op, res);
+    res->reply.data = buf_slice(&res->data);
+    return err;
+}
+
+/* ---- drafts ---- */
+
+static void append_pieces(const struct kv__entry_writer *w, struct kv__result *res)
+{
+    const struct kv__store *st = w->st;
+    for (const struct kv__piece *p = res->pieces; p < res->pieces + res->npieces; p++) {
+        put_u64(&res->data, p->index);
+        put_u32(&res->data, p->off);
+        put_u32(&res->data, p->len);
+        put_u32(&res->data, p->at);
+        memset(res->data.p + p->at, 0, p->len);
+        if (w->after && st->cb.replies_with && kv__bands_count(st) && p->index < kv__bands_open_first(st))
+            st->cb.replies_with(st->cb.arg, (struct node_range){p->index, p->off, p->len});
+    }
+    put_u32(&res->data, res->npieces);
+    res->reply.off |= KV__ENTRIES_DRAFT;
+}
+
+bool kv__entries_change(const struct kv__entry_writer *w, const struct kv_op *op, struct kv_reply *reply)
+{
+    struct kv__result res = {0};
+    reply->status = run_request(w->st, w, op, &res);
+    if (res.npieces) append_pieces(w, &res);
+    buf_clear(&w->st->draft);
+    put_bytes(&w->st->draft, buf_slice(&res.data));
+    reply->off = res.reply.off;
+    reply->data = buf_slice(&w->st->draft);
+    kv__result_free(&res);
+    return reply->status == 0 && reply->off != KV_ENTRIES_FAILED;
+}
+
+int kv__entries_reply(const struct kv_reply *draft, struct kv__result *res)
+{
+    const struct slice bytes = draft->data;
+    if (bytes.n < sizeof(uint32_t)) return QE_FRAME;
+    uint64_t count = load_u32(bytes.p + bytes.n - sizeof(uint32_t)), trailer = count * PIECE_BYTES + sizeof(uint32_t);
+    if (trailer > bytes.n) return QE_FRAME;
+    struct reader in = reader_of(bytes);
+    buf_clear(&res->data);
+    put_bytes(&res->data, get_bytes(&in, bytes.n - trailer));
+    for (res->npieces = 0; res->npieces < count;) {
+        struct kv__piece piece = {.index = get_u64(&in)};
+        piece.off = get_u32(&in);
+        piece.len = get_u32(&in);
+        piece.at = get_u32(&in);
+        if ((uint64_t)piece.at + piece.len > res->data.n) return QE_FRAME;
+        kv__result_piece(res, &piece);
+    }
+    res->reply = *draft;
+    res->reply.off &= ~(uint64_t)KV__ENTRIES_DRAFT;
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}

@@ -1,0 +1,254 @@
+/* entry_rows.c - see entry_rows.h. */
+#include "kv/store/entry_rows.h"
+
+#include "base/format.h"
+
+enum table { SESSIONS = 1, HOLDS, HOLDS_BY_SESSION, DELAYS, DELAYS_BY_END };
+enum { VOLUME_BYTES = 1 + sizeof(uint64_t), HEAD_BYTES = VOLUME_BYTES + 1, PART_BYTES = 16 };
+enum { SWEPT_DELAYS = 2 * KV_ENTRY_HOLDS_MAX, FEW_ROWS = 1024 };
+
+struct hash {
+    uint8_t bytes[PART_BYTES];
+};
+
+struct row_key {
+    uint8_t bytes[HEAD_BYTES + 2 * PART_BYTES];
+    size_t n;
+};
+
+static struct hash hash_of(struct slice key)
+{
+    struct hash hash;
+    store_u64(hash.bytes, hash64(1, key.p, key.n));
+    store_u64(hash.bytes + sizeof(uint64_t), hash64(2, key.p, key.n));
+    return hash;
+}
+
+static struct slice extend(struct row_key *key, const void *bytes, size_t n)
+{
+    check(n <= sizeof key->bytes - key->n);
+    memcpy(key->bytes + key->n, bytes, n);
+    key->n += n;
+    return slice_of(key->bytes, key->n);
+}
+
+static struct slice table_key(struct row_key *key, uint64_t volume, enum table table)
+{
+    key->bytes[0] = ROW_ENTRY_SESSIONS;
+    store_be64(key->bytes + 1, volume);
+    key->bytes[VOLUME_BYTES] = (uint8_t)table;
+    key->n = HEAD_BYTES;
+    return slice_of(key->bytes, key->n);
+}
+
+/* `part` is a session or a hash. */
+static struct slice key_of(struct row_key *key, const struct kv__entries *v, enum table table, const uint8_t *part)
+{
+    table_key(key, v->volume, table);
+    return extend(key, part, PART_BYTES);
+}
+
+static bool is_within(const struct omap_iter *it, struct slice prefix)
+{
+    return it->valid && omap_iter_key(it).n > prefix.n && memcmp(omap_iter_key(it).p, prefix.p, prefix.n) == 0;
+}
+
+int kv__entries_open(const struct fs *fs, struct slice root, struct kv__entries *out)
+{
+    if (root.n > FS_ENTRY_ROOT_MAX) return -ENAMETOOLONG;
+    *out = (struct kv__entries){fs, fs_volume_at(fs, root), root};
+    return out->volume ? 0 : -ENODEV;
+}
+
+/* ---- sessions ---- */
+
+static bool decode_session(struct slice row, struct kv__entry_session *out)
+{
+    struct reader in = reader_of(row);
+    out->renewed = get_u64(&in);
+    return kv_entry_session_next(&in, &out->is);
+}
+
+bool kv__entry_session_load(const struct kv__entries *v, struct kv_uuid id, struct kv__entry_session *out)
+{
+    struct row_key key;
+    struct slice row;
+    return omap_get(v->fs->map, key_of(&key, v, SESSIONS, id.bytes), &row) && decode_session(row, out);
+}
+
+bool kv__entry_session_next(const struct kv__entries *v, struct kv__entry_session *session)
+{
+    struct row_key key;
+    struct omap_iter it;
+    key_of(&key, v, SESSIONS, session->is.id.bytes);
+    omap_seek(&it, v->fs->map, extend(&key, "", 1));
+    return is_within(&it, slice_of(key.bytes, HEAD_BYTES)) && decode_session(omap_iter_value(&it), session);
+}
+
+void kv__entry_session_save(const struct kv__entries *v, const struct kv__entry_session *session)
+{
+    struct row_key key;
+    struct buf row = {0};
+    check(kv_uuid_is_set(session->is.id));
+    put_u64(&row, session->renewed);
+    kv_entry_session_encode(&session->is, &row);
+    omap_put(v->fs->map, key_of(&key, v, SESSIONS, session->is.id.bytes), buf_slice(&row));
+    buf_free(&row);
+}
+
+void kv__entry_session_delete(const struct kv__entries *v, struct kv_uuid id)
+{
+    struct row_key key;
+    omap_del(v->fs->map, key_of(&key, v, SESSIONS, id.bytes));
+}
+
+/* ---- holds ---- */
+
+struct hold {
+    struct kv_uuid session;
+    uint64_t created;
+    struct slice key;
+};
+
+static bool load_hold(const struct kv__entries *v, const uint8_t *hash, struct hold *out)
+{
+    struct row_key key;
+    struct slice row;
+    if (!omap_get(v->fs->map, key_of(&key, v, HOLDS, hash), &row)) return false;
+    struct reader in = reader_of(row);
+    out->session = kv_uuid_get(&in);
+    out->created = get_u64(&in);
+    out->key = get_bytes(&in, reader_left(&in));
+    return !in.bad;
+}
+
+static struct slice by_session_key(struct row_key *key, const struct kv__entries *v, struct kv_uuid session,
+                                   struct hash hash)
+{
+    key_of(key, v, HOLDS_BY_SESSION, session.bytes);
+    return extend(key, hash.bytes, sizeof hash.bytes);
+}
+
+struct kv_uuid kv__entry_holder(const struct kv__entries *v, struct slice key, const struct fs_entry *entry)
+{
+    struct hold hold;
+    const struct hash hash = hash_of(key);
+    bool holds = entry->exists && load_hold(v, hash.bytes, &hold) && hold.created == entry->created;
+    return holds && slice_eq(hold.key, key) ? hold.session : (struct kv_uuid){0};
+}
+
+void kv__entry_unhold(const struct kv__entries *v, struct slice key)
+{
+    struct row_key row_key;
+    struct hold hold;
+    const struct hash hash = hash_of(key);
+    if (!load_hold(v, hash.bytes, &hold)) return;
+    omap_del(v->fs->map, by_session_key(&row_key, v, hold.session, hash));
+    omap_del(v->fs->map, key_of(&row_key, v, HOLDS, hash.bytes));
+}
+
+void kv__entry_hold(const struct kv__entries *v, struct slice key, uint64_t created, struct kv_uuid session)
+{
+    struct row_key row_key;
+    struct buf row = {0};
+    const struct hash hash = hash_of(key);
+    kv__entry_unhold(v, key);
+    kv_uuid_put(&row, session);
+    put_u64(&row, created);
+    put_bytes(&row, key);
+    omap_put(v->fs->map, key_of(&row_key, v, HOLDS, hash.bytes), buf_slice(&row));
+    omap_put(v->fs->map, by_session_key(&row_key, v, session, hash), (struct slice){0});
+    buf_free(&row);
+}
+
+unsigned kv__entry_holds(const struct kv__entries *v, struct kv_uuid session, struct buf *keys)
+{
+    struct row_key key;
+    struct omap_iter it;
+    struct hold hold;
+    unsigned count = 0;
+    struct slice prefix = key_of(&key, v, HOLDS_BY_SESSION, session.bytes);
+    for (omap_seek(&it, v->fs->map, prefix); is_within(&it, prefix); omap_next(&it), count++) {
+        struct slice hash = slice_after(omap_iter_key(&it), prefix.n);
+        if (keys && hash.n == PART_BYTES && load_hold(v, hash.p, &hold)) put_slice16(keys, hold.key);
+    }
+    return count;
+}
+
+/* ---- lock delays ---- */
+
+static uint64_t end_of_delay(const struct kv__entries *v, const uint8_t *hash)
+{
+    struct row_key key;
+    struct slice row;
+    bool found = omap_get(v->fs->map, key_of(&key, v, DELAYS, hash), &row) && row.n == sizeof(uint64_t);
+    return found ? load_u64(row.p) : 0;
+}
+
+void kv__entry_delay(const struct kv__entries *v, struct slice key, uint64_t until)
+{
+    struct row_key row_key;
+    uint8_t time[sizeof until];
+    const struct hash hash = hash_of(key);
+    store_u64(time, until);
+    omap_put(v->fs->map, key_of(&row_key, v, DELAYS, hash.bytes), slice_of(time, sizeof time));
+    store_be64(time, until);
+    table_key(&row_key, v->volume, DELAYS_BY_END);
+    extend(&row_key, time, sizeof time);
+    omap_put(v->fs->map, extend(&row_key, hash.bytes, sizeof hash.bytes), (struct slice){0});
+}
+
+bool kv__entry_is_delayed(const struct kv__entries *v, struct slice key, uint64_t now)
+{
+    const struct hash hash = hash_of(key);
+    return now < end_of_delay(v, hash.bytes);
+}
+
+void kv__entry_delays_sweep(const struct kv__entries *v, uint64_t now)
+{
+    struct row_key first, key;
+    struct omap_iter it;
+    struct hash hash;
+    struct slice prefix = table_key(&first, v->volume, DELAYS_BY_END);
+    for (unsigned n = 0; n < SWEPT_DELAYS && omap_seek(&it, v->fs->map, prefix) && is_within(&it, prefix); n++) {
+        struct slice rest = slice_after(omap_iter_key(&it), prefix.n);
+        if (rest.n != sizeof now + sizeof hash.bytes || load_be64(rest.p) > now) break;
+        memcpy(hash.bytes, rest.p + sizeof now, sizeof hash.bytes);
+        omap_del(v->fs->map, omap_iter_key(&it));
+        if (end_of_delay(v, hash.bytes) <= now) omap_del(v->fs->map, key_of(&key, v, DELAYS, hash.bytes));
+    }
+}
+
+/* ---- whole volumes ---- */
+
+static bool has_few_rows(const struct kv__entries *v, enum table table)
+{
+    struct row_key key;
+    struct omap_iter it;
+    unsigned count = 0;
+    struct slice prefix = table_key(&key, v->volume, table);
+    for (omap_seek(&it, v->fs->map, prefix); count < FEW_ROWS && is_within(&it, prefix); omap_next(&it)) count++;
+    return count < FEW_ROWS;
+}
+
+bool kv__entry_locks_are_few(const struct kv__entries *v)
+{
+    return has_few_rows(v, SESSIONS) && has_few_rows(v, HOLDS);
+}
+
+uint64_t kv__entry_rows_first(const struct fs *fs)
+{
+    struct row_key key;
+    struct omap_iter it;
+    omap_seek(&it, fs->map, table_key(&key, 1, SESSIONS));
+    bool found = is_within(&it, slice_of(key.bytes, 1)) && omap_iter_key(&it).n > VOLUME_BYTES;
+    return found ? load_be64(omap_iter_key(&it).p + 1) : 0;
+}
+
+void kv__entry_rows_drop(const struct fs *fs, uint64_t volume)
+{
+    struct row_key key;
+    struct omap_iter it;
+    struct slice prefix = slice_of(table_key(&key, volume, SESSIONS).p, VOLUME_BYTES);
+    while (omap_seek(&it, fs->map, prefix) && is_within(&it, prefix)) omap_del(fs->map, omap_iter_key(&it));
+}

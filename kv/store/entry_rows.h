@@ -1,0 +1,57 @@
+/* entry_rows.h - the rows of a volume's entry sessions. A *hold* records that a session has locked a key.
+ *
+ * Every key starts with `|` and the volume. A hash is 16 bytes of the entry's key, and numbers in keys are big-endian.
+ *
+ *   rest of the key      value
+ *   1 | session          u64 cluster time of the last renewal, the session as on the wire
+ *   2 | hash             the session, u64 the entry's create index, the entry's key
+ *   3 | session | hash   empty: the hold, found by session
+ *   4 | hash             u64 cluster time at which the lock delay ends
+ *   5 | time | hash      empty: the lock delay, found by its end */
+#ifndef QFS_KV_STORE_ENTRY_ROWS_H
+#define QFS_KV_STORE_ENTRY_ROWS_H
+
+#include "fs/entry.h"
+#include "kv/proto/entry_sessions.h"
+
+/* The entries of one volume. */
+struct kv__entries {
+    const struct fs *fs;
+    uint64_t volume;
+    struct slice root; /* its key */
+};
+
+/* Returns 0, -ENODEV or -ENAMETOOLONG. */
+int kv__entries_open(const struct fs *fs, struct slice root, struct kv__entries *out);
+
+/* What these functions load borrows from the map. */
+struct kv__entry_session {
+    struct kv_entry_session is;
+    uint64_t renewed;
+};
+bool kv__entry_session_load(const struct kv__entries *v, struct kv_uuid id, struct kv__entry_session *out);
+/* Moves on to the next session. It starts with a zeroed one. */
+bool kv__entry_session_next(const struct kv__entries *v, struct kv__entry_session *session);
+void kv__entry_session_save(const struct kv__entries *v, const struct kv__entry_session *session);
+void kv__entry_session_delete(const struct kv__entries *v, struct kv_uuid id);
+
+/* Returns the session that holds the entry, or none. A hold is void once its file has lost the name that was locked. */
+struct kv_uuid kv__entry_holder(const struct kv__entries *v, struct slice key, const struct fs_entry *entry);
+/* Both replace an earlier hold on the key. */
+void kv__entry_hold(const struct kv__entries *v, struct slice key, uint64_t created, struct kv_uuid session);
+void kv__entry_unhold(const struct kv__entries *v, struct slice key);
+/* Counts a session's holds, void ones included. Unless `keys` is NULL, it appends each key as a text16. */
+unsigned kv__entry_holds(const struct kv__entries *v, struct kv_uuid session, struct buf *keys);
+
+void kv__entry_delay(const struct kv__entries *v, struct slice key, uint64_t until);
+bool kv__entry_is_delayed(const struct kv__entries *v, struct slice key, uint64_t now);
+/* Deletes ended delays, more than the end of one session can add. */
+void kv__entry_delays_sweep(const struct kv__entries *v, uint64_t now);
+
+/* Returns whether the volume has fewer than 1,024 sessions and as few holds. */
+bool kv__entry_locks_are_few(const struct kv__entries *v);
+/* Returns the lowest volume that has rows, or 0. */
+uint64_t kv__entry_rows_first(const struct fs *fs);
+void kv__entry_rows_drop(const struct fs *fs, uint64_t volume);
+
+#endif
