@@ -432,7 +432,8 @@ static void table(void **state)
     for (unsigned i = 0; i < NCODES; i++) {
         assert_true(CODES[i] > 0 && CODES[i] < 256);
         /* Answers to changes are stored: they must be small (a transaction's has a bound of its own). */
-        if (kv_is_change(CODES[i]) && CODES[i] != KV_TXN && CODES[i] != KV_LOCK && CODES[i] != KV_LOCK_RETURN &&
+        if (kv_is_change(CODES[i]) && CODES[i] != KV_ENTRY_CHANGE && CODES[i] != KV_ENTRY_SESSION_CHANGE &&
+            CODES[i] != KV_TXN && CODES[i] != KV_LOCK && CODES[i] != KV_LOCK_RETURN &&
             CODES[i] != KV_SNAPSHOT_TAKE && CODES[i] != KV_STANDBY_DEMOTE && CODES[i] != KV_STANDBY_FOLLOW)
             assert_false(kv__op_info(CODES[i])->reply & R_DATA);
     }
