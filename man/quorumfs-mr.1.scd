@@ -15,7 +15,7 @@ quorumfs-mr - run MapReduce jobs on files
 # DESCRIPTION
 
 A _PROGRAM_ is a shell command that reads and writes lines of the form "key TAB value", a shared
-object, or one of the built-in applications wc, ii, grep, sort and identity. The reducer can also be
+object, or one of the built-in applications wc, ii, grep, sort, identity and join. The reducer can also be
 sum, count, min, max or mean. For the last four, a program of that name in PATH or in a *--file* has precedence,
 unless you write the name as in *builtin:count*. Build a shared object against mr.h:
 
@@ -245,6 +245,45 @@ tasks.
 
 *--compress gzip*|*zstd*
 	Compress the output parts.
+
+# JOINS
+
+*--app join* joins the input with another table. Both are read with the same *DATA OPTIONS*, as lines or as CSV.
+
+*--with* _FILES_...
+	The other table: files, patterns or directories. *--include*, *--exclude* and *--files-from* do not apply to it.
+
+*--on* _COLUMN_[=_COLUMN_],...
+	The key, by names or numbers. The first column of a pair belongs to the input, and a single one applies to both
+	tables. Several pairs, or several of these options, form a compound key. Put a name that contains a comma or an
+	equals sign in double quotes.
+
+*--join inner*|*left*|*anti*
+	With inner, the default, the result has a row for each pair of matching rows. With left, it also has each row of
+	the input that has no match, with empty fields appended. With anti, it has only those rows, and appends nothing.
+
+A row of the result has the input's columns and then the other table's without its key, separated by TABs.
+*--output-header* names them. If a table or the output is CSV, a field that starts with a quote or contains a TAB, CR or
+LF is quoted as in CSV; *--input-format csv --field-separator '\\t'* reads such a result. Otherwise nothing is quoted,
+and a row with a TAB inside a field is bad.
+
+Keys are compared as bytes, after their quotes are removed. A key with an empty field matches nothing.
+
+The header, or else the first row, sets the number of columns of a table, and all its files must have the same columns.
+A row that has more fields or lacks its key is bad, and *--skip-bad* applies to both tables. A shorter row gets empty
+fields and causes a warning. Blank lines are ignored.
+
+If the other table fits into three quarters of *--memory*, with 28 further bytes for each row, each worker loads it once
+and nothing is sorted. *--resume* then needs enough memory for it too. Otherwise both tables are shuffled, and rows
+spill to *--workdir*, also those of one key. A job also shuffles if the other table has a bad row or about a thousand
+files. *--dry-run* shows the method. Both give the same rows in *--reducers* parts, but not in the same order.
+
+After a join, the next job of a chain reads its quotes, and gets its header if it has *--header*. A join after *--then*
+knows the format that a join, wc, ii, a reducer such as sum, or *--output-format csv* has written, so its options
+need to describe only the other table.
+
+Without *--with*, *--app join* runs a program of that name from PATH or a *--file*, unless that is the system's
+*join*(1).
 
 # ONE COMMAND FOR EACH FILE
 

@@ -34,6 +34,15 @@ struct mr_selection {
 
 static inline bool mr_selects(const struct mr_selection *s) { return s->includes_n || s->excludes_n || s->files_from; }
 
+enum mr_join_kind { MR_JOIN_NONE, MR_JOIN_INNER, MR_JOIN_LEFT, MR_JOIN_ANTI };
+
+/* The options of --app join. */
+struct mr_join_settings {
+    const char *const *with, *const *on;
+    size_t with_n, on_n;
+    uint32_t kind; /* enum mr_join_kind; 0: inner */
+};
+
 /* Zero and NULL select the default. The strings are borrowed. */
 struct mr_settings {
     struct mr_extras extras;
@@ -54,6 +63,7 @@ struct mr_settings {
     bool limits_deletions;
     uint64_t max_delete;
     struct mr_selection selection;
+    struct mr_join_settings join;
 
     /* Where workers are started. A chain uses those of its first job. */
     struct mr_host *hosts;

@@ -23,6 +23,8 @@ static int settle_map_only(struct mr_args *a)
     bool none = o->reduce && (strcmp(o->reduce, "none") == 0 || strcmp(o->reduce, "NONE") == 0);
     bool copies = o->reduce && (strcmp(o->reduce, "identity") == 0 || (a->has_app && strcmp(o->reduce, "grep") == 0));
 
+    if (a->map_only && a->with.count)
+        return usage_error("mr", "a join needs at least one part; omit --reducers 0, as it shuffles only if it must");
     if (a->map_only && o->reduce && !none && !copies)
         return usage_error("mr", "--reducers 0 makes a map-only job, so the reducer '%s' would not run; give only --map",
                            o->reduce);

@@ -152,6 +152,16 @@ static const struct option_row options[] = {
     {"--task-records N", OPTION_NUMBER, FIELD(s.task_records), "give each map task N records instead", .min = 1,
      .verbs = TASKS, .tag = DEFINES},
 
+    OPTION_HEADING("Joins (--app join):"),
+    {"--with FILES...", OPTION_LIST, FIELD(with), "the other table: files, patterns and directories", .verbs = TASKS,
+     .tag = DEFINES},
+    {"--on COLUMNS", OPTION_LIST, FIELD(on),
+     "the key, by name or number, as in customer=id; one name if both tables use it; commas between several",
+     .verbs = TASKS, .tag = DEFINES},
+    {"--join KIND", OPTION_CHOICE, FIELD(s.join.kind),
+     "inner (default), left (also the rows without a match) or anti (only those)", .min = MR_JOIN_INNER,
+     .choices = "inner left anti", .verbs = TASKS, .tag = DEFINES},
+
     OPTION_HEADING("Sorting and partitioning:"),
     {"--reducers N", OPTION_NUMBER, FIELD(o.reducers),
      "number of output parts (default: 1); 0 runs only the mapper, in input order", .max = 65536, .verbs = TASKS,
@@ -264,8 +274,8 @@ static const char usage[] =
     "@run coordinator task\n"
     "A PROGRAM is a quoted shell command\n"
     "that reads stdin and prints \"key TAB value\" lines, a shared object (LIB.so), or a built-in application:\n"
-    "wc, ii (inverted index), grep, sort or identity. --reduce and --combine also take sum, count, min, max,\n"
-    "mean and none, and --combine takes distinct. --then starts another job on the output of the previous one.\n";
+    "wc, ii (inverted index), grep, sort, identity or join. --reduce and --combine also take sum, count, min,\n"
+    "max, mean and none, and --combine takes distinct. --then starts another job on the output of the previous one.\n";
 
 /* ---- advice ---- */
 
@@ -369,11 +379,11 @@ void mr_args_inherit_values(struct mr_args *next, const struct mr_args *previous
 
 static bool takes_no_arguments(const char *app)
 {
-    return fnmatch("@(wc|ii|grep|sort|identity|*.so)", app, FNM_EXTMATCH) == 0;
+    return fnmatch("@(wc|ii|grep|sort|identity|join|*.so)", app, FNM_EXTMATCH) == 0;
 }
 
-/* An operand is an input, as when the shell expands --input *.txt. Directly after a program it is refused: it probably
- * belongs to the command, and an interpreter without its script would execute the data. */
+/* An operand is an input, as when the shell expands --input *.txt, or it continues --with. Directly after a program it
+ * is refused: it probably belongs to the command, and an interpreter without its script would execute the data. */
 static int take_operand(struct mr_args *a, const char *word)
 {
     if (a->program) return usage_error("mr", "unexpected argument '%s'; %s", word, advise_quotes(a->program, word));
@@ -381,7 +391,8 @@ static int take_operand(struct mr_args *a, const char *word)
         return usage_error(
             "mr", "unexpected argument '%s'; quote the pattern, as in '*.jpg', and repeat the option for another",
             word);
-    option_list_add(&a->inputs, word);
+    option_list_add(a->list ? &a->with : &a->inputs, word);
+    if (a->list) mr_rerun_add(&a->definition, a->list, word);
     a->operands_seen++;
     return 0;
 }
@@ -401,6 +412,7 @@ static int observe(void *args, const struct option_row *row, const char *word)
     if ((row->tag & DEFINES) && !(a->s.command && is_among(row, "--skip-bad"))) a->defining = row;
     if (defines_tasks(row)) mr_rerun_add(&a->definition, row, word);
     a->program = (row->tag & PROGRAM) && !(row->call == take_app && takes_no_arguments(word)) ? word : NULL;
+    a->list = is_among(row, "--with") ? row : NULL;
     a->follows_pattern = is_among(row, "--include --exclude");
     if (!a->o.record_bytes) return 0;
     if (row->call == mr_take_input_format || (a->o.input_format && a->o.input_format != MR_IN_RECORDS))
@@ -441,6 +453,13 @@ int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
     a->s.selection.excludes_n = a->excludes.count;
     a->s.csv_output = a->o.output_format == CHOICE_CSV;
     if (a->s.csv_output) a->o.output_format = MR_OUT_LINES;
+    /* Before there was --on, it was an abbreviation of --only. */
+    if (strcmp(verb, "task") == 0 && !a->o.only && !a->with.count && a->on.count)
+        a->o.only = a->on.items[--a->on.count];
+    a->s.join.with = a->with.items;
+    a->s.join.with_n = a->with.count;
+    a->s.join.on = a->on.items;
+    a->s.join.on_n = a->on.count;
     a->w.workdir = a->o.workdir;
     a->w.listen = a->o.listen;
     a->worker.ports = a->s.ports;
@@ -458,5 +477,7 @@ void mr_args_free(struct mr_args *a)
     free(a->includes.items);
     free(a->excludes.items);
     free(a->sort_keys.items);
+    free(a->with.items);
+    free(a->on.items);
     buf_free(&a->definition);
 }

@@ -300,6 +300,18 @@ static int run_new(const struct mr_options *v, const struct mr_settings *setting
 
 /* ---- how it is gone on with ---- */
 
+static void repath_list(struct buf *paths, const struct moved *m)
+{
+    char **before = mr__string_vector(buf_slice(paths));
+    buf_clear(paths);
+    for (char **path = before; *path; path++) {
+        char *here = mr__repath(*path, m);
+        buf_append(paths, here, strlen(here) + 1);
+        free(here);
+    }
+    free(before);
+}
+
 /* The directory may have another name here than where the chain began. */
 static void adopt(struct chain *c, const char *path)
 {
@@ -311,6 +323,7 @@ static void adopt(struct chain *c, const char *path)
         mr__repath_in(&s->job.cwd, &m);
         for (uint32_t k = 0; k < s->job.files.count; k++) mr__repath_in(&s->job.files.paths[k], &m);
         for (uint32_t k = 0; k < s->inputs_n; k++) mr__repath_in(&s->inputs[k], &m);
+        repath_list(&s->job.format.table.join.other.paths, &m);
     }
     free(from);
 }

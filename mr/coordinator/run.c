@@ -23,6 +23,7 @@
 #include "mr/job/environment.h"
 #include "mr/job/handoff.h"
 #include "mr/job/header.h"
+#include "mr/job/join.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
 #include "mr/job/shipped.h"
@@ -99,12 +100,15 @@ static int make_plan(struct run *r)
         return -ENOENT;
     }
     mr__progress_planning(&r->progress, o->json);
-    int rc = mr__plan_with(o->inputs, o->inputs_n, o->split_bytes ? o->split_bytes : SPLIT_DEFAULT, &r->job.format, &how,
-                           &r->plan, &r->why);
+    uint64_t split_bytes = o->split_bytes ? o->split_bytes : SPLIT_DEFAULT;
+    bool joins = r->job.format.table.join.kind != MR_JOIN_NONE;
+    int rc = joins ? mr__join_plan(&r->job, o, split_bytes, &how, &r->plan, &r->why)
+                   : mr__plan_with(o->inputs, o->inputs_n, split_bytes, &r->job.format, &how, &r->plan, &r->why);
     mr__progress_clear(&r->progress);
-    if (rc == 0) rc = mr__header_plan(&r->job, &r->plan, &r->why);
+    if (rc == 0 && !joins) rc = mr__header_plan(&r->job, &r->plan, &r->why);
     r->job.maps = (uint32_t)r->plan.splits_n;
-    if (r->job.format.order.map_only) r->job.reducers = (uint32_t)max_u64(1, min_u64(r->job.maps, MAP_ONLY_PARTS));
+    if (r->job.format.order.map_only && !joins)
+        r->job.reducers = (uint32_t)max_u64(1, min_u64(r->job.maps, MAP_ONLY_PARTS));
     if (r->job.format.each) r->job.reducers = 0;
     if (rc == 0 && r->job.format.each) rc = mr__each_check(&r->job, &r->plan, &r->why);
     if (rc == 0 && how.is_update) rc = mr__update_plan(r);
@@ -211,6 +215,7 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
 {
     const struct split *s = &r->plan.splits[no];
     const struct input_file *f = &r->plan.files[s->file];
+    uint32_t more = s->more + (r->job.format.order.map_only ? r->job.format.table.join.other.files : 0);
     *out = (struct task){.phase = SCHED_MAP,
                          .no = no,
                          .attempt = attempt,
@@ -222,12 +227,13 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
                          .off = s->off,
                          .len = s->len,
                          .name_depth = f->name_depth,
-                         .more = xcalloc(s->more + 1, sizeof *out->more),
-                         .more_n = s->more};
-    for (uint32_t i = 0; i < s->more; i++) {
-        out->more[i] = f[i + 1];
-        out->more[i].path = str_printf("%s", f[i + 1].path);
-        if (f[i + 1].name) out->more[i].name = str_printf("%s", f[i + 1].name);
+                         .more = xcalloc(more + 1, sizeof *out->more),
+                         .more_n = more};
+    for (uint32_t i = 0; i < more; i++) {
+        const struct input_file *next = i < s->more ? &f[i + 1] : &r->plan.files[i - s->more];
+        out->more[i] = *next;
+        out->more[i].path = str_printf("%s", next->path);
+        if (next->name) out->more[i].name = str_printf("%s", next->name);
     }
 }
 
@@ -464,6 +470,8 @@ static void put_plan(const struct run *r, struct buf *b)
     buf_printf(b, "map:      %s\n", r->job.map);
     if (r->job.combine) buf_printf(b, "combine:  %s\n", r->job.combine);
     buf_printf(b, "reduce:   %s\ninput:    %zu files, %s\n", r->job.reduce, p->files_n, mr__size_text((double)p->bytes).text);
+    if (r->job.format.table.join.kind)
+        buf_printf(b, "join:     %s\n", r->job.format.order.map_only ? "the other table fits into memory" : "both tables are shuffled");
     for (size_t i = 0; i < p->splits_n; i++) {
         buf_printf(b, "map %zu:    ", i);
         mr__plan_describe(b, p, &p->splits[i]);

@@ -210,8 +210,8 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
     struct slice header = index->header;
     int64_t column = look_up(index, name, true);
     if (column < 0) {
-        buf_printf(why, "the header of %s has several columns '%s'; give --columns a number", path,
-                   text_show(name).text);
+        buf_printf(why, "the header of %s has several columns '%s'; give %s a number", path, text_show(name).text,
+                   s->option);
         return -EINVAL;
     }
     s->by_name &= column != 0;
@@ -222,19 +222,25 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
         return 0;
     }
     if (header.n)
-        buf_printf(why, "--columns names '%s', but the header of %s is '%s'; check the name and --field-separator",
+        buf_printf(why, "%s names '%s', but the header of %s is '%s'; check the name and --field-separator", s->option,
                    text_show(name).text, path, text_show(header).text);
     else
-        buf_printf(why, "--columns needs numbers from 1, or names and --header, not '%s'", text_show(name).text);
+        buf_printf(why, "%s needs numbers from 1, or names and --header, not '%s'", s->option, text_show(name).text);
     return -EINVAL;
 }
 
 int mr__selection_open(struct selection *s, struct dialect d, const char *list, struct slice header, const char *path,
                        struct buf *why)
 {
+    return mr__selection_open_for("--columns", s, d, list, header, path, why);
+}
+
+int mr__selection_open_for(const char *option, struct selection *s, struct dialect d, const char *list,
+                           struct slice header, const char *path, struct buf *why)
+{
     struct cursor c = list_cursor(list);
     int rc = 0;
-    *s = (struct selection){.dialect = d, .by_name = true};
+    *s = (struct selection){.option = option, .dialect = d, .by_name = true};
     s->columns = xcalloc(mr__fields_count(c.dialect, c.rest), sizeof *s->columns);
     struct header_index index = {.dialect = d, .header = header};
     for (struct slice name; rc == 0 && next_name(&c, &name);) rc = add_column(s, name, &index, path, why);

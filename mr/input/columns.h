@@ -34,6 +34,7 @@ bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, str
 
 /* A zeroed selection is inactive. */
 struct selection {
+    const char *option; /* for messages */
     struct dialect dialect;
     uint32_t *columns; /* from 1 */
     size_t count;
@@ -49,6 +50,9 @@ struct selection {
  * either case. */
 int mr__selection_open(struct selection *s, struct dialect d, const char *list, struct slice header, const char *path,
                        struct buf *why);
+/* The same for a list that another option than --columns has given. */
+int mr__selection_open_for(const char *option, struct selection *s, struct dialect d, const char *list,
+                           struct slice header, const char *path, struct buf *why);
 /* Replaces a record with its selected fields, which are valid until the next call. Returns false if it lacks one. */
 bool mr__selection_apply(struct selection *s, struct slice *record);
 void mr__selection_free(struct selection *s);

@@ -5,6 +5,7 @@
 
 #include "mr/apps/apps.h"
 #include "mr/input/decode.h"
+#include "mr/job/join.h"
 #include "mr/job/shipped.h"
 #include "mr/job/validate.h"
 #include "mr/util.h"
@@ -86,6 +87,7 @@ static enum cell_source choose_cells(const struct job *j, const struct programs 
     const struct format *f = &j->format;
     bool is_table = mr__reads_lines(f) || f->input == MR_IN_CSV;
     bool built_in = mr__program_is_built_in(j->reduce) && (!j->combine || mr__program_is_built_in(j->combine));
+    if (strcmp(j->map, MR_JOIN_PROGRAM) == 0) return CELLS_QUOTED_TABS;
     if (!is_table || !built_in || (p->map.app != &mr__app_identity && !f->order.by_mapper)) return CELLS_TABS;
     if (f->order.map_only) return CELLS_RECORDS;
     if (p->reduce.app != &mr__app_identity && p->reduce.app != &mr__app_sort) return CELLS_TOTALS;
@@ -150,6 +152,7 @@ enum tag {
     TAG_SELECTS = 13,
     TAG_UPDATE = 14,
     TAG_GRACE = 15,
+    TAG_JOIN = 17,
     TAG_LAYOUT = 20,
     TAG_CSV_OUTPUT = 21,
 };
@@ -247,6 +250,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_UPDATE, &value);
     if (j->format.grace_ms) put_u32(&value, j->format.grace_ms);
     put_field(b, TAG_GRACE, &value);
+    mr__join_encode(&value, &j->format.table.join);
+    put_field(b, TAG_JOIN, &value);
     encode_layout(&value, &j->format.table.layout);
     put_field(b, TAG_LAYOUT, &value);
     encode_csv_output(&value, &j->format.table.csv);
@@ -369,6 +374,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_SELECTS:
         j->selects = get_at_most(value, 1);
+        break;
+    case TAG_JOIN:
+        mr__join_decode(value, &j->format);
         break;
     case TAG_UPDATE:
         decode_update(value, j);

@@ -75,6 +75,12 @@ void mr__format_free(struct format *f)
     free(f->table.source);
     buf_free(&f->table.header);
     buf_free(&f->table.output_header);
+    for (int side = 0; side < MR_JOIN_SIDES; side++) {
+        free(f->table.join.tables[side].keys);
+        buf_free(&f->table.join.tables[side].header);
+    }
+    buf_free(&f->table.join.other.paths);
+    free(f->table.join.other.text.encoding);
     *f = (struct format){0};
 }
 

@@ -6,7 +6,7 @@
 #include "mr/input/fields.h"
 #include "mr/input/number.h"
 #include "mr/job/sortkey.h"
-#include "mr/mr.h"
+#include "mr/settings.h"
 
 #define MR_PARAMS_MAX 256u
 #define MR_FIELDS_MAX 1000u
@@ -63,6 +63,28 @@ struct csv_format {
     bool keeps_formulas;
 };
 
+enum mr_join_side { MR_JOIN_INPUT, MR_JOIN_OTHER, MR_JOIN_SIDES };
+
+/* See join.h. The planner fills in all numbers and the headers. */
+struct mr_join {
+    enum mr_join_kind kind;
+    bool quotes; /* the result has CSV quotes where a field needs them */
+    struct mr_join_table {
+        char *keys;              /* its part of --on, written like --columns */
+        struct buf header;       /* of its first file, in the form of join_rows.h */
+        uint32_t width, printed; /* its columns, and those of them in the result; 0 if it is empty */
+    } tables[MR_JOIN_SIDES];
+    struct mr_join_other {
+        struct buf paths; /* of --with: absolute, each with a NUL */
+        /* The user's options for reading, which a chain may change for the input: */
+        struct dialect dialect;
+        struct text_format text;
+        bool finds_separator;
+        uint32_t files, maps; /* the first ones of the plan */
+        uint64_t rows, bytes; /* for lookup.h, in a join in memory */
+    } other;
+};
+
 /* header.h fills in what depends on the header of the input. */
 struct table_format {
     uint8_t escape;                    /* --csv-escape */
@@ -70,6 +92,7 @@ struct table_format {
     char *key_texts[MR_SORT_KEYS_MAX]; /* the sort keys that may name columns */
     bool copies_header;                /* --output-header without a text */
     enum mr_summary summary;           /* It follows from the programs, and is not stored. */
+    struct mr_join join;
     char *source;                      /* the first file that has a header; NULL: none */
     struct buf header;                 /* of that file, without its line end */
     struct buf output_header;          /* empty: none */

@@ -4,12 +4,33 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "mr/job/join.h"
 #include "mr/util.h"
+
+/* A quoted field of a join's result may hold a TAB or a newline, so the next job must know about the quotes. */
+static bool needs_csv(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s)
+{
+    struct program map = {0};
+    struct buf unused = {0};
+    if (!earlier->format.table.join.quotes || mr__writes_csv(&earlier->format)) return false;
+    if (s->record_lines > 1 || (o->separator && o->separator != '\t')) return false;
+    bool reads_files = o->map && mr__program_is_shared_object(o->map) &&
+                       mr__program_open(o->map, PROGRAM_MAP, &map, &unused) == 0 && map.app->unit == MR_FILE;
+    mr__program_close(&map);
+    buf_free(&unused);
+    return !reads_files && (o->input_format == MR_IN_LINES || o->input_format == MR_IN_CSV);
+}
 
 void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words)
 {
     /* Raw output has no records, and the other two options say how the user wants the bytes to be read. */
     if (earlier->format.output == MR_OUT_RAW || s->extras.encoding || s->extras.raw_input) return;
+    if (s->join.with_n) return; /* Its options also describe the other table; see connect_join(). */
+    if (needs_csv(earlier, o, s)) {
+        o->input_format = MR_IN_CSV;
+        o->separator = '\t';
+        buf_printf(words, " --input-format csv --field-separator '\\t'");
+    }
     if (o->input_format != MR_IN_LINES) return;
     if (earlier->format.output == MR_OUT_PAIRS) {
         o->input_format = MR_IN_PAIRS;
@@ -31,9 +52,46 @@ static bool may_write_header(const struct job *j)
     return !mr__program_is_built_in(j->map) || !j->format.text.header;
 }
 
+static bool writes_tabs(const struct job *j)
+{
+    if (j->format.table.join.kind || mr__program_summary(j->reduce)) return true;
+    return mr__program_is_built_in(j->reduce) && text_word_position("sum wc ii", j->reduce) >= 0;
+}
+
+/* The user's options describe the other table. They describe the input only if the previous job does not. */
+static int connect_join(const struct job *earlier, struct format *to, struct buf *why)
+{
+    if (earlier->format.output != MR_OUT_LINES) {
+        buf_printf(why, "a join reads a table, so the job before it needs --output-format lines");
+        return -EINVAL;
+    }
+    bool is_csv = mr__writes_csv(&earlier->format);
+    bool is_known = is_csv || writes_tabs(earlier);
+    if (is_known) {
+        to->input = is_csv || earlier->format.table.join.quotes ? MR_IN_CSV : MR_IN_LINES;
+        to->separator = is_csv ? ',' : '\t';
+        to->table.escape = 0;
+        to->table.layout.finds_separator = false;
+        to->table.join.quotes |= to->input == MR_IN_CSV;
+    }
+    if (is_known || !earlier->format.text.untouched) {
+        free(to->text.encoding);
+        to->text.encoding = NULL;
+    }
+    if (!to->text.encoding) {
+        to->text.untouched = to->input == MR_IN_LINES;
+        to->text.normalize = to->input == MR_IN_CSV;
+    }
+    return mr__join_check_other(to, why);
+}
+
 int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_raw, struct buf *why)
 {
     struct format *from = &earlier->format, *to = &later->format;
+    int rc = to->table.join.kind ? connect_join(earlier, to, why) : 0;
+    if (rc < 0) return rc;
+    if (from->table.join.kind && from->text.header && to->text.header && !from->table.output_header.n)
+        from->table.copies_header = true;
     if (to->text.header && !may_write_header(earlier)) {
         buf_printf(why, "--header after --then would drop the first record of each part, because the job before it "
                         "writes no header; give that job --output-header, or omit --header");

@@ -6,9 +6,11 @@
 
 #include "io/io.h"
 #include "mr/job/extras.h"
+#include "mr/job/join.h"
 #include "mr/job/shipped.h"
 #include "mr/job/validate.h"
 #include "mr/job/context.h"
+#include "mr/shuffle/lookup.h"
 #include "mr/util.h"
 
 #define MEMORY_DEFAULT         (256ull * MIB)
@@ -54,6 +56,12 @@ int mr__job_set_limits(struct job *j, const struct mr_options *o, struct buf *wh
 {
     if (o->memory_bytes && o->memory_bytes < MEMORY_MIN) {
         buf_printf(why, "--memory must be at least %llu MiB", MEMORY_MIN / MIB);
+        return -EINVAL;
+    }
+    uint64_t least = mr__join_least_memory(mr__join_memory(&j->format));
+    if (o->memory_bytes && o->memory_bytes < least) {
+        buf_printf(why, "this join keeps its other table in memory; give it --memory %lluM or more, or start it again",
+                   (unsigned long long)(least / MIB + 1));
         return -EINVAL;
     }
     if (o->memory_bytes) j->memory = o->memory_bytes;
@@ -155,6 +163,7 @@ static int make_resolved(const struct mr_options *o, const struct mr_settings *s
     rc = mr__programs_open(out, &p, why);
     if (rc == 0) rc = mr__extras_apply(out, s ? s : &(struct mr_settings){0}, &p, why);
     out->format.table.layout.finds_separator = out->format.text.header && !o->separator;
+    if (rc == 0 && s) rc = mr__join_define(&out->format, s, why);
     if (rc == 0) rc = mr__job_set_limits(out, o, why);
     if (rc == 0) rc = check_params(out, &p, why);
     if (rc == 0) rc = mr__job_validate(out, o, &p, why);
@@ -167,12 +176,14 @@ static int make_resolved(const struct mr_options *o, const struct mr_settings *s
 
 int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct job *out, struct buf *why)
 {
+    static const struct mr_settings defaults;
+    const struct mr_settings *settings = s ? s : &defaults;
     struct mr_options resolved = *o;
-    const char *const *files = s ? s->files : NULL;
-    size_t files_n = s ? s->files_n : 0;
-    resolved.combine = mr__program_resolve(o->combine, files, files_n);
-    resolved.reduce = mr__program_resolve(o->reduce, files, files_n);
-    return make_resolved(&resolved, s, out, why);
+    *out = (struct job){0};
+    resolved.combine = mr__program_resolve(o->combine, settings->files, settings->files_n);
+    resolved.reduce = mr__program_resolve(o->reduce, settings->files, settings->files_n);
+    int rc = mr__join_resolve(&resolved, settings, why);
+    return rc < 0 ? rc : make_resolved(&resolved, s, out, why);
 }
 
 void mr__job_free(struct job *j)
@@ -215,7 +226,7 @@ static bool sane(const struct job *j)
 {
     return j->id && strlen(j->id) <= ID_MAX && strspn(j->id, "abcdefghijklmnopqrstuvwxyz0123456789") == strlen(j->id) && j->map && j->reduce &&
            j->attempts && j->attempts[0] == '/' && (j->reducers == 0) == j->format.each && j->reducers <= MR_REDUCERS_MAX &&
-           j->memory >= MEMORY_MIN && sane_time(j->task_timeout_ns) && sane_time(j->beat_ns);
+           j->memory >= MEMORY_MIN && sane_time(j->task_timeout_ns) && sane_time(j->beat_ns) && mr__join_is_sane(j);
 }
 
 int mr__job_decode(struct slice in, struct job *out)
@@ -245,6 +256,7 @@ int mr__job_decode(struct slice in, struct job *out)
 int mr__programs_open(const struct job *j, struct programs *out, struct buf *why)
 {
     *out = (struct programs){.combines = j->combine != NULL};
+    if (j->format.table.join.kind) out->lookup = xcalloc(1, sizeof *out->lookup);
     int rc = mr__shipped_open_program(j, j->map, j->format.each ? PROGRAM_EACH : PROGRAM_MAP, &out->map, why);
     if (rc == 0) rc = mr__shipped_open_program(j, j->reduce, PROGRAM_REDUCE, &out->reduce, why);
     if (rc == 0 && j->combine) rc = mr__shipped_open_program(j, j->combine, PROGRAM_COMBINE, &out->combine, why);
@@ -256,4 +268,7 @@ void mr__programs_close(struct programs *p)
     mr__program_close(&p->map);
     mr__program_close(&p->combine);
     mr__program_close(&p->reduce);
+    if (p->lookup) mr__lookup_close(p->lookup);
+    free(p->lookup);
+    p->lookup = NULL;
 }

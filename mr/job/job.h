@@ -58,6 +58,7 @@ static inline uint32_t mr__job_part_of_task(const struct job *j, uint32_t no)
 struct programs {
     struct program map, combine, reduce;
     bool combines;
+    struct mr_lookup *lookup;          /* the other table of a join, which stays from one map task to the next */
 };
 int mr__programs_open(const struct job *j, struct programs *out, struct buf *why);
 void mr__programs_close(struct programs *p);

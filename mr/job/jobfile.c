@@ -164,6 +164,7 @@ int mr__jobfile_decode(struct slice in, struct jobfile *out)
     if (out->job.format.each) get_name_depths(&r, &out->plan);
     if (reader_left(&r)) get_survey(&r, &out->plan);
     if (reader_left(&r) && out->job.update.recipe) get_update(&r, &out->plan);
+    if (out->job.format.table.join.other.files > out->plan.files_n) r.bad = true;
     if (reader_done(&r) && out->attempts > 0) return 0;
     mr__jobfile_free(out);
     return QE_CORRUPT;

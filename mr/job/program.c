@@ -40,7 +40,7 @@ bool mr__program_is_built_in(const char *text)
 {
     for (size_t i = 0; i < sizeof shipped / sizeof *shipped; i++)
         if (strcmp(text, shipped[i].name) == 0) return true;
-    return strcmp(text, "none") == 0 || strcmp(text, "distinct") == 0;
+    return strcmp(text, "none") == 0 || strcmp(text, "distinct") == 0 || strcmp(text, MR_JOIN_PROGRAM) == 0;
 }
 
 bool mr__program_is_shared_object(const char *text)
@@ -103,28 +103,35 @@ out:
     return rc;
 }
 
-static bool in_path(const char *name)
+char *mr__program_find(const char *name, const char *const *files, size_t files_n)
 {
     const char *path = getenv("PATH");
-    bool found = false;
-    for (const char *p = path ? path : "/usr/bin:/bin"; !found && *p;) {
+    for (size_t i = 0; i < files_n; i++)
+        if (strcmp(basename(files[i]), name) == 0) return str_printf("%s", files[i]);
+    for (const char *p = path ? path : "/usr/bin:/bin"; *p;) {
         size_t n = strcspn(p, ":");
         char *full = str_printf("%.*s/%s", (int)n, p, name);
         struct stat st;
-        found = access(full, X_OK) == 0 && stat(full, &st) == 0 && !S_ISDIR(st.st_mode);
+        if (access(full, X_OK) == 0 && stat(full, &st) == 0 && !S_ISDIR(st.st_mode)) return full;
         free(full);
         p += n + (p[n] == ':');
     }
+    return NULL;
+}
+
+static bool exists(const char *name, const char *const *files, size_t files_n)
+{
+    char *path = mr__program_find(name, files, files_n);
+    bool found = path != NULL;
+    free(path);
     return found;
 }
 
 const char *mr__program_resolve(const char *text, const char *const *files, size_t files_n)
 {
-    for (size_t i = 0; text && i < files_n; i++)
-        if (strcmp(basename(files[i]), text) == 0) return text;
     for (size_t i = 0; text && i < sizeof shipped / sizeof *shipped; i++)
-        if (shipped[i].summary && strcmp(text, shipped[i].name + strlen(MR_BUILT_IN)) == 0 && !in_path(text))
-            return shipped[i].name;
+        if (shipped[i].summary && strcmp(text, shipped[i].name + strlen(MR_BUILT_IN)) == 0)
+            return exists(text, files, files_n) ? text : shipped[i].name;
     return text;
 }
 
@@ -166,7 +173,7 @@ static int check_command(const char *text, enum program_role role, struct buf *w
             rc = -errno;
         else if (!S_ISREG(st.st_mode) || access(word, X_OK) < 0)
             rc = -EACCES;
-    } else if ((role == PROGRAM_EACH ? strcmp(word, "exec") != 0 : !shell_knows(word)) && !in_path(word)) {
+    } else if ((role == PROGRAM_EACH ? strcmp(word, "exec") != 0 : !shell_knows(word)) && !exists(word, NULL, 0)) {
         rc = -ENOENT;
     }
     if (rc == -ENOENT && stat(word, &st) == 0 && S_ISREG(st.st_mode))
@@ -187,6 +194,7 @@ int mr__program_open(const char *text, enum program_role role, struct program *o
 {
     *out = (struct program){0};
     if (role == PROGRAM_REDUCE && strcmp(text, "none") == 0) return 0;
+    if (role != PROGRAM_COMBINE && strcmp(text, MR_JOIN_PROGRAM) == 0) return 0;
     if (role == PROGRAM_COMBINE && strcmp(text, "sum") == 0) {
         out->fold = MR_FOLD_SUM;
         return 0;

@@ -62,7 +62,7 @@ static const char *check_fields(const struct format *f, const struct mr_options 
     bool fixed_keys = mr__app_scans_text(p->map.app) || f->order.by_mapper;
     bool separates = f->input == MR_IN_CSV || f->partition == MR_PARTITION_FIELD || f->order.keys_n ||
                      (f->order.by_mapper && mr__format_param(f, "key")) || p->map.app == &mr__app_identity ||
-                     f->table.columns;
+                     f->table.columns || f->table.join.kind;
     if (f->pipe == MR_PIPE_PAIRS && !commands) return "--pipe applies only to commands, and this job runs none";
     if (f->pipefail && !commands)
         return "--pipefail applies only to commands, and this job runs none; in a chain, give it to each job that does";

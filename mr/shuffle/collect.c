@@ -86,6 +86,16 @@ int mr__collect_error(const struct collect *c, struct slice *what)
     return c->err;
 }
 
+int mr__collect_result(const struct collect *c, struct buf *why)
+{
+    if (c->err == 0 || why->n) return c->err;
+    if (c->what.n)
+        put_bytes(why, buf_slice(&c->what));
+    else
+        buf_printf(why, "cannot write the map output: %s", err_text(c->err));
+    return c->err;
+}
+
 /* ---- taking in ---- */
 
 /* `encoded`: the key was made from sort keys. */

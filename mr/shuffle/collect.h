@@ -29,6 +29,8 @@ void mr__collect_number(struct collect *c, struct slice key, int64_t n);
 /* Takes the pair only if it is to be summed and its value is a short number (decimal.h). Returns whether it did. */
 bool mr__collect_short(struct collect *c, struct slice key, struct slice value);
 int mr__collect_error(const struct collect *c, struct slice *what);    /* what: a text, or empty */
+/* Returns that error, and describes it unless `why` has a combiner's own words. */
+int mr__collect_result(const struct collect *c, struct buf *why);
 /* Writes everything to `path`; *digest is the file's (shuffle.h), *pairs how many pairs it holds. */
 int mr__collect_finish(struct collect *c, const char *path, uint64_t *digest, uint64_t *pairs);
 uint64_t mr__collect_pairs(const struct collect *c);   /* taken in */

@@ -24,18 +24,6 @@
 
 #define SKIP_ADVICE "; --skip-bad N leaves such records out"
 
-static int collect_result(const struct collect *out, struct buf *why)
-{
-    struct slice what;
-    int rc = mr__collect_error(out, &what);
-    if (rc == 0 || why->n) return rc; /* why: a combiner's own words */
-    if (what.n)
-        put_bytes(why, what);
-    else
-        buf_printf(why, "cannot write the map output: %s", err_text(rc));
-    return rc;
-}
-
 /* An empty cell adds nothing to a sum. A pair without a key either is a blank line, which sum ignores. */
 static struct slice summand(struct slice key, struct slice value)
 {
@@ -408,7 +396,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
         uint64_t taken = mr__split_taken(in);
         checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, r.offset);
         rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");
-        if (rc == 0) rc = collect_result(out, why);
+        if (rc == 0) rc = mr__collect_result(out, why);
         c->counters->built_in[MR_INPUT_BYTES] += taken;
         c->touch(c->arg, taken);
     }
@@ -418,7 +406,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     buf_free(&cleaned);
     buf_free(&m.converted);
     buf_free(&m.number);
-    return rc == 0 ? collect_result(out, why) : rc;
+    return rc == 0 ? mr__collect_result(out, why) : rc;
 }
 
 /* ---- commands ---- */
@@ -446,7 +434,7 @@ static void collect_summand(struct command_output *o, struct slice key, struct s
 /* Such a value counts as a failure of the command, so that --skip-bad searches for its record. */
 static int output_result(const struct command_output *o, const struct program_context *c, struct buf *why)
 {
-    if (o->unsummable.n == 0) return collect_result(o->out, why);
+    if (o->unsummable.n == 0) return mr__collect_result(o->out, why);
     buf_printf(why, "in the mapper's output for %s, %s%s", c->path, (const char *)o->unsummable.p, c->skip ? "" : SKIP_ADVICE);
     return -ECANCELED;
 }

@@ -16,11 +16,13 @@
 
 #include "mr/job/access.h"
 #include "mr/job/each.h"
+#include "mr/job/join.h"
 #include "mr/job/validate.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/task/each_task.h"
 #include "mr/task/input_name.h"
+#include "mr/task/join_task.h"
 #include "mr/task/lab_files.h"
 #include "mr/shuffle/order.h"
 #include "mr/task/part.h"
@@ -33,6 +35,7 @@
 #include "util/fatal.h"
 
 #define TOUCH_PAIRS 1024u
+#define JOIN_SHARE  4u /* A join's reducer uses this fraction of the memory for the rows of one key. */
 
 char *mr__map_output(const char *dir, uint32_t no, uint32_t attempt)
 {
@@ -127,6 +130,7 @@ static int map_split(struct running *r, struct collect *out, struct skip *skip)
     struct program_context c = context_of(r);
 
     c.skip = skip;
+    if (c.format->table.join.kind) return mr__join_map(&c, t, r->programs->lookup, out, &r->result->why);
     uint32_t start = skip ? skip->start.file : 0;
     if (skip) skip->file = 0;
     struct input_file first = mr__task_file(t, 0);
@@ -148,7 +152,7 @@ static int map_once(struct running *r, struct skip *skip, bool keep)
     char *path = mr__map_output(r->at->dir, t->no, t->attempt), *name = str_printf("map-%u-%u", t->no, t->attempt);
     struct collect_options o = {.parts = r->job->reducers,
                                 .format = &r->job->format,
-                                .memory = r->job->memory,
+                                .memory = r->job->memory - min_u64(mr__join_memory(&r->job->format), r->job->memory / 4 * 3),
                                 .dir = r->at->dir,
                                 .name = name,
                                 .fold = comb->fold,
@@ -314,6 +318,16 @@ static int reduce_lines(struct running *r, struct sorted *keyed, struct sink *ou
     return rc;
 }
 
+static int reduce_join(struct running *r, struct sorted *in, struct sink *out)
+{
+    struct program_context c = context_of(r);
+    char *name = str_printf("reduce-%u-%u-rows", r->task->no, r->task->attempt);
+    struct merge_options space = {.dir = r->at->dir, .name = name, .memory = r->job->memory / JOIN_SHARE};
+    int rc = mr__join_reduce(&c, &space, in, out, &r->result->why);
+    free(name);
+    return rc;
+}
+
 static int reduce_pairs(struct running *r, struct sorted *stored, struct sink *out)
 {
     struct program_context c = context_of(r);
@@ -325,7 +339,9 @@ static int reduce_pairs(struct running *r, struct sorted *stored, struct sink *o
     if (c.format->order.removes_keys) return reduce_lines(r, in, out);
     r->result->counters.heavy = xcalloc(1, sizeof *r->result->counters.heavy);
     mr__heavy_begin(&watch, in, r->result->counters.heavy);
-    int rc = mr__program_reduce(&r->programs->reduce, PROGRAM_REDUCE, &c, &watch.sorted, out, &r->result->why);
+    int rc = c.format->table.join.kind
+                 ? reduce_join(r, &watch.sorted, out)
+                 : mr__program_reduce(&r->programs->reduce, PROGRAM_REDUCE, &c, &watch.sorted, out, &r->result->why);
     mr__heavy_end(&watch);
     return rc;
 }
@@ -350,6 +366,7 @@ static int run_reduce(struct running *r)
 {
     const struct task *t = r->task;
     struct program_context c = context_of(r);
+    if (r->programs->lookup) mr__lookup_close(r->programs->lookup);
     if (r->job->lab)
         return mr__lab_reduce(r->job, &r->programs->reduce, &c, t->no, r->at->dir, &r->result->why);
     char *path = mr__reduce_output(r->job->attempts ? r->job->attempts : "", t->no, t->attempt),

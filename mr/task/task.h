@@ -17,7 +17,8 @@ struct task {
     uint64_t size, off, len;
     int64_t mtime_ns;
     uint32_t name_depth;               /* as in struct input_file */
-    struct input_file *more;           /* small files that are read after the split, each whole */
+    struct input_file *more;           /* small files that are read after the split, each whole; in a join in
+                                        * memory, the files of the other table follow them */
     uint32_t more_n;
     bool once;                         /* its commands must not start a second time */
     /* reduce: the map outputs in the order of their tasks; their tag is mr__output_tag() */

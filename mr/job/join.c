@@ -1,0 +1,216 @@
+/* join.c - see join.h. */
+#include "mr/job/join.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+
+#include "mr/shuffle/lookup.h"
+#include "mr/util.h"
+
+#define EXAMPLE "as in --app join --input orders.csv --with customers.csv --on customer=id"
+
+static int refuse(struct buf *why, const char *problem)
+{
+    buf_printf(why, "%s", problem);
+    return -EINVAL;
+}
+
+static bool names_join(const char *program)
+{
+    return program && (strcmp(program, "join") == 0 || strcmp(program, MR_JOIN_PROGRAM) == 0);
+}
+
+/* Every system has join(1), which cannot run without operands. */
+static bool is_users_join(const char *program, const struct mr_settings *s)
+{
+    if (strcmp(program, "join") != 0) return false;
+    char *path = mr__program_find(program, s->files, s->files_n);
+    bool own = path && fnmatch("?(/usr)/bin/join", path, FNM_EXTMATCH) != 0;
+    free(path);
+    return own;
+}
+
+static const char *check_options(const struct mr_options *o, const struct mr_settings *s)
+{
+    if (!names_join(o->map)) return "--with, --on and --join apply only to --app join";
+    if (!names_join(o->reduce) || (o->combine && strcmp(o->combine, "none") != 0))
+        return "a join takes no other reducer or combiner; write --app join, and process its result after --then";
+    if (!s->join.with_n || !s->join.on_n) return "a join needs --with FILES and --on COLUMNS, " EXAMPLE;
+    if ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1)
+        return "a join reads tables; use --input-format lines or csv, without --record-lines";
+    if (o->output_format == MR_OUT_PAIRS || o->output_format == MR_OUT_RAW)
+        return "a join writes a table; use --output-format lines or csv";
+    if (s->columns) return "a join keeps all columns; select some in a second job: --then --map identity --columns";
+    if (o->key_fields > 1 || o->partition || o->sort_values || s->extras.sort_keys_n)
+        return "a join takes its key from --on, and promises no order; omit --key-fields, --partition, --sort-key and "
+               "--sort-values, and sort the result with --then --app sort";
+    return NULL;
+}
+
+int mr__join_resolve(struct mr_options *o, const struct mr_settings *s, struct buf *why)
+{
+    bool has_options = s->join.with_n || s->join.on_n || s->join.kind;
+    bool is_named = names_join(o->map) && !s->command && !is_users_join(o->map, s);
+    if (!has_options && !is_named && !(o->reduce && strcmp(o->reduce, MR_JOIN_PROGRAM) == 0)) return 0;
+    const char *problem = check_options(o, s);
+    if (problem) return refuse(why, problem);
+    o->map = o->reduce = MR_JOIN_PROGRAM;
+    return 0;
+}
+
+/* Takes the next name off `text`, with its quotes. Returns the comma or equals sign after it, or 0 at the end. */
+static char take_name(const char **text, struct slice *name)
+{
+    size_t n = 0;
+    for (bool quoted = false; (*text)[n] && (quoted || !strchr(",=", (*text)[n])); n++) quoted ^= (*text)[n] == '"';
+    char after = (*text)[n];
+    *name = text_trim(slice_of(*text, n));
+    *text += n + (after != 0);
+    return after;
+}
+
+/* Adds the columns of one --on to the key lists of both tables. */
+static bool parse_keys(const char *text, struct buf lists[MR_JOIN_SIDES])
+{
+    for (char after = ','; after;) {
+        struct slice names[MR_JOIN_SIDES];
+        after = take_name(&text, &names[MR_JOIN_INPUT]);
+        names[MR_JOIN_OTHER] = names[MR_JOIN_INPUT];
+        if (after == '=') after = take_name(&text, &names[MR_JOIN_OTHER]);
+        for (int side = 0; side < MR_JOIN_SIDES; side++) {
+            if (after == '=' || names[side].n == 0) return false;
+            if (lists[side].n) put_u8(&lists[side], ',');
+            put_bytes(&lists[side], names[side]);
+        }
+    }
+    return true;
+}
+
+static int define_keys(struct mr_join *join, const struct mr_settings *s, struct buf *why)
+{
+    struct buf lists[MR_JOIN_SIDES] = {0};
+    int rc = 0;
+    for (size_t i = 0; i < s->join.on_n && rc == 0; i++) {
+        if (parse_keys(s->join.on[i], lists)) continue;
+        buf_printf(why, "invalid --on '%s': expected COLUMN or COLUMN=COLUMN, or several of these with commas between",
+                   text_show(slice_str(s->join.on[i])).text);
+        rc = -EINVAL;
+    }
+    for (int side = 0; side < MR_JOIN_SIDES; side++) {
+        join->tables[side].keys = mr__str(buf_slice(&lists[side]));
+        buf_free(&lists[side]);
+    }
+    return rc;
+}
+
+int mr__join_define(struct format *f, const struct mr_settings *s, struct buf *why)
+{
+    struct mr_join *join = &f->table.join;
+    if (!s->join.with_n) return 0;
+    join->kind = s->join.kind ? (enum mr_join_kind)s->join.kind : MR_JOIN_INNER;
+    join->quotes = f->input == MR_IN_CSV || mr__writes_csv(f);
+    join->other.finds_separator = f->table.layout.finds_separator;
+    join->other.dialect = mr__input_dialect(f);
+    join->other.text = f->text;
+    if (f->text.encoding) join->other.text.encoding = str_printf("%s", f->text.encoding);
+    for (size_t i = 0; i < s->join.with_n; i++) {
+        if (!*s->join.with[i]) return refuse(why, "--with needs a file, a pattern or a directory");
+        char *path = file_absolute(s->join.with[i]);
+        buf_append(&join->other.paths, path, strlen(path) + 1);
+        free(path);
+    }
+    return define_keys(join, s, why);
+}
+
+struct format mr__join_format(const struct format *f, enum mr_join_side side)
+{
+    const struct mr_join *join = &f->table.join;
+    struct format copy = *f;
+    check(join->kind);
+    copy.table.columns = join->tables[side].keys;
+    if (side == MR_JOIN_INPUT) return copy;
+    copy.input = join->other.dialect.csv ? MR_IN_CSV : MR_IN_LINES;
+    copy.separator = join->other.dialect.separator;
+    copy.table.escape = join->other.dialect.escape;
+    copy.table.layout.finds_separator = join->other.finds_separator;
+    copy.text = join->other.text;
+    copy.chain = (struct chain_format){0};
+    copy.task_records = copy.skip_bad = 0;
+    return copy;
+}
+
+uint64_t mr__join_memory(const struct format *f)
+{
+    const struct mr_join *join = &f->table.join;
+    return join->kind && f->order.map_only ? mr__lookup_memory(join->other.rows, join->other.bytes) : 0;
+}
+
+void mr__join_encode(struct buf *b, const struct mr_join *join)
+{
+    if (!join->kind) return;
+    put_u8(b, (uint8_t)join->kind);
+    put_u8(b, join->quotes);
+    for (const struct mr_join_table *t = join->tables; t < join->tables + MR_JOIN_SIDES; t++) {
+        mr__put_text(b, t->keys);
+        put_slice32(b, buf_slice(&t->header));
+        put_u32(b, t->width);
+        put_u32(b, t->printed);
+    }
+    put_slice32(b, buf_slice(&join->other.paths));
+    put_u8(b, join->other.dialect.separator);
+    put_u8(b, join->other.dialect.csv);
+    put_u8(b, join->other.dialect.escape);
+    put_u8(b, join->other.finds_separator);
+    put_u8(b, join->other.text.normalize);
+    put_u8(b, join->other.text.untouched);
+    mr__put_text(b, join->other.text.encoding);
+    put_u32(b, join->other.files);
+    put_u32(b, join->other.maps);
+    put_u64(b, join->other.rows);
+    put_u64(b, join->other.bytes);
+}
+
+static void decode_other(struct reader *r, struct format *f)
+{
+    struct mr_join_other *other = &f->table.join.other;
+    put_bytes(&other->paths, get_slice32(r));
+    other->dialect.separator = get_u8(r);
+    other->dialect.csv = get_u8(r);
+    other->dialect.escape = get_u8(r);
+    other->finds_separator = get_u8(r);
+    other->text.normalize = get_u8(r);
+    other->text.untouched = get_u8(r);
+    other->text.header = f->text.header;
+    other->text.encoding = mr__get_text(r);
+    other->files = get_u32(r);
+    other->maps = get_u32(r);
+    other->rows = get_u64(r);
+    other->bytes = get_u64(r);
+    if (other->paths.n == 0 || other->paths.p[other->paths.n - 1] != 0) r->bad = true;
+    if (other->rows > other->bytes || other->bytes > f->window) r->bad = true;
+}
+
+void mr__join_decode(struct reader *r, struct format *f)
+{
+    struct mr_join *join = &f->table.join;
+    uint8_t kind = get_u8(r);
+    if (kind == MR_JOIN_NONE || kind > MR_JOIN_ANTI || !(mr__reads_lines(f) || f->input == MR_IN_CSV)) r->bad = true;
+    join->kind = r->bad ? MR_JOIN_NONE : (enum mr_join_kind)kind;
+    join->quotes = get_u8(r);
+    for (struct mr_join_table *t = join->tables; t < join->tables + MR_JOIN_SIDES; t++) {
+        t->keys = mr__get_text(r);
+        put_bytes(&t->header, get_slice32(r));
+        t->width = get_u32(r);
+        t->printed = get_u32(r);
+        if (!t->keys || t->width > MR_JOIN_COLUMNS_MAX || t->printed > t->width) r->bad = true;
+    }
+    decode_other(r, f);
+}
+
+bool mr__join_is_sane(const struct job *j)
+{
+    bool maps = strcmp(j->map, MR_JOIN_PROGRAM) == 0;
+    bool reduces = strcmp(j->reduce, MR_JOIN_PROGRAM) == 0;
+    if (!j->format.table.join.kind) return !maps && !reduces;
+    return maps && reduces && !j->combine && j->format.output == MR_OUT_LINES;
+}

@@ -1,0 +1,40 @@
+/* join.h - the definition of a join (--app join), and the choice of its method.
+ *
+ * If the other table (--with) fits into memory, the job is map-only, and each map task looks its rows up in that
+ * table. Otherwise both tables are shuffled by their keys. In either case the other table's files come first in the
+ * plan, but only in the second do they have splits. */
+#ifndef QFS_MR_JOB_JOIN_H
+#define QFS_MR_JOB_JOIN_H
+
+#include "mr/job/job.h"
+#include "mr/job/split.h"
+
+#define MR_JOIN_COLUMNS_MAX (1U << 20)
+
+/* Replaces the programs of `o` with the built-in join if `s` asks for one. Returns 0, or -EINVAL and `why`. */
+int mr__join_resolve(struct mr_options *o, const struct mr_settings *s, struct buf *why);
+/* Sets f->table.join, if the job is a join. The rest of `f` must be complete. Returns 0, or -EINVAL and `why`. */
+int mr__join_define(struct format *f, const struct mr_settings *s, struct buf *why);
+
+/* Returns the format in which one of the tables is read. It borrows from `f`, and its columns are the table's key. */
+struct format mr__join_format(const struct format *f, enum mr_join_side side);
+
+/* Returns the memory that the other table takes in a map task. */
+uint64_t mr__join_memory(const struct format *f);
+/* Returns the least --memory of a task that holds so much. The rest is for the task's output. */
+static inline uint64_t mr__join_least_memory(uint64_t table_bytes) { return table_bytes + table_bytes / 3; }
+
+void mr__join_encode(struct buf *b, const struct mr_join *join);
+/* Marks the reader as bad if a field is invalid. The format's other fields must have been decoded. */
+void mr__join_decode(struct reader *r, struct format *f);
+
+/* Returns true if the programs of a decoded job agree with its format. */
+bool mr__join_is_sane(const struct job *j);
+
+/* join_plan.c: plans both tables like mr__plan_with(), chooses the method, and completes the job's format. */
+int mr__join_plan(struct job *j, const struct mr_options *o, uint64_t split_bytes, const struct plan_options *how,
+                  struct plan *out, struct buf *why);
+/* Checks that the other table exists and has its key columns, for a job whose input does not exist yet. */
+int mr__join_check_other(const struct format *f, struct buf *why);
+
+#endif

@@ -1,0 +1,172 @@
+/* join_plan.c - plans a join (join.h).
+ *
+ * A file's size says little about its rows once they are decompressed and indexed, so the planner reads the other table
+ * until it no longer fits. A table with a bad row is shuffled too: one map task then reports or skips that row, instead
+ * of each. */
+#include <stdlib.h>
+
+#include "mr/job/cut.h"
+#include "mr/job/join.h"
+#include "mr/job/join_rows.h"
+#include "mr/job/warning.h"
+#include "mr/shuffle/lookup.h"
+#include "mr/util.h"
+
+/* Finds the files of the other table, without cutting them. */
+static int list_other(const struct format *f, const struct plan_options *how, struct plan *out, struct buf *why)
+{
+    struct format format = mr__join_format(f, MR_JOIN_OTHER);
+    char **paths = mr__string_vector(buf_slice(&f->table.join.other.paths));
+    size_t n = 0;
+    while (paths[n]) n++;
+    int rc = mr__plan_with((const char *const *)paths, n, UINT64_MAX, &format, how, out, why);
+    if (rc == 0 && out->files_n == 0) {
+        buf_printf(why, "--with %s has no file to read; check that it is mounted", paths[0]);
+        rc = -ENOENT;
+    }
+    free(paths);
+    return rc;
+}
+
+/* The first file that is not empty gives a table its columns. */
+static int learn(const struct format *f, enum mr_join_side side, struct plan *plan, struct mr_join_table *table,
+                 struct buf *output_header, struct buf *why)
+{
+    struct mr_join_scan scan = {.format = f, .side = side, .warnings = &plan->warnings, .why = why};
+    int rc = 0;
+    for (size_t i = 0; i < plan->files_n && rc == 0 && table->width == 0; i++)
+        if (plan->files[i].size) rc = mr__join_learn(&scan, &plan->files[i], table, output_header);
+    return rc;
+}
+
+int mr__join_check_other(const struct format *f, struct buf *why)
+{
+    struct plan other = {0};
+    struct mr_join_table table = {0};
+    struct buf header = {0};
+    int rc = list_other(f, &(struct plan_options){0}, &other, why);
+    if (rc == 0) rc = learn(f, MR_JOIN_OTHER, &other, &table, &header, why);
+    buf_free(&header);
+    buf_free(&table.header);
+    mr__plan_free(&other);
+    return rc;
+}
+
+static int learn_both(struct format *f, struct plan *input, struct plan *other, struct buf *why)
+{
+    struct mr_join_table *tables = f->table.join.tables;
+    struct buf header = {0};
+    int rc = learn(f, MR_JOIN_INPUT, input, &tables[MR_JOIN_INPUT], &header, why);
+    if (rc == 0) rc = learn(f, MR_JOIN_OTHER, other, &tables[MR_JOIN_OTHER], &header, why);
+    if (f->table.copies_header && tables[MR_JOIN_INPUT].width) put_bytes(&f->table.output_header, buf_slice(&header));
+    buf_free(&header);
+    return rc;
+}
+
+struct measure {
+    const struct plan_options *how;
+    uint64_t memory, rows, bytes, scanned;
+    size_t files;
+};
+
+static int measure_row(void *arg, struct slice key, struct slice text)
+{
+    struct measure *m = arg;
+    if (key.n == 0) return 0;
+    m->rows++;
+    m->bytes += key.n + text.n;
+    return mr__join_least_memory(mr__lookup_memory(m->rows, m->bytes)) > m->memory ? -ENOMEM : 0;
+}
+
+static void measure_progress(void *arg, uint64_t bytes)
+{
+    struct measure *m = arg;
+    m->scanned += bytes;
+    if (m->how->progress) m->how->progress(m->how->arg, m->files, m->scanned);
+}
+
+/* A map task gets the other table's files after its own. */
+static bool has_room_for_files(const struct plan *input, const struct plan *other)
+{
+    for (size_t i = 0; i < input->splits_n; i++)
+        if (input->splits[i].more + other->files_n >= MR_TASK_FILES_MAX) return false;
+    return true;
+}
+
+/* Returns true, and records its size, if map tasks can hold the other table. */
+static bool fits(struct job *j, const struct plan_options *how, const struct plan *input, struct plan *other)
+{
+    struct measure m = {.how = how, .memory = j->memory, .files = input->files_n + other->files_n};
+    struct buf unused = {0};
+    struct mr_join_scan scan = {.format = &j->format,
+                                .side = MR_JOIN_OTHER,
+                                .row = measure_row,
+                                .progress = measure_progress,
+                                .arg = &m,
+                                .warnings = &other->warnings,
+                                .why = &unused};
+    bool ok = other->bytes <= j->memory && has_room_for_files(input, other);
+    for (size_t i = 0; ok && i < other->files_n; i++)
+        ok = other->files[i].size == 0 || mr__join_scan(&scan, &other->files[i], 0, other->files[i].size) == 0;
+    buf_free(&unused);
+    if (!ok) return false;
+    j->format.table.join.other.rows = m.rows;
+    j->format.table.join.other.bytes = m.bytes;
+    return true;
+}
+
+/* Moves the files and splits of `other` before those of `plan`. */
+static void prepend(struct plan *plan, struct plan *other)
+{
+    struct input_file *files = xcalloc(other->files_n + plan->files_n, sizeof *files);
+    struct split *splits = xcalloc(other->splits_n + plan->splits_n + 1, sizeof *splits);
+    for (size_t i = 0; i < other->files_n; i++) files[i] = other->files[i];
+    for (size_t i = 0; i < plan->files_n; i++) files[other->files_n + i] = plan->files[i];
+    for (size_t i = 0; i < other->splits_n; i++) splits[i] = other->splits[i];
+    for (size_t i = 0; i < plan->splits_n; i++) {
+        splits[other->splits_n + i] = plan->splits[i];
+        splits[other->splits_n + i].file += (uint32_t)other->files_n;
+    }
+    free(plan->files);
+    free(plan->splits);
+    plan->files = files;
+    plan->splits = splits;
+    plan->files_n += other->files_n;
+    plan->splits_n += other->splits_n;
+    plan->bytes += other->bytes;
+    plan->uncut_n += other->uncut_n;
+    other->files_n = 0;
+}
+
+static int choose_method(struct job *j, uint64_t split_bytes, const struct plan_options *how, struct plan *input,
+                         struct plan *other, struct buf *why)
+{
+    struct format *f = &j->format;
+    struct format format = mr__join_format(f, MR_JOIN_OTHER);
+    f->order.map_only = fits(j, how, input, other);
+    free(other->splits);
+    other->splits = NULL;
+    other->splits_n = other->bytes = 0;
+    int rc = f->order.map_only ? 0 : mr__plan_cut(other, split_bytes, &format, how, why);
+    f->table.join.other.files = (uint32_t)other->files_n;
+    f->table.join.other.maps = (uint32_t)other->splits_n;
+    if (rc == 0) prepend(input, other);
+    return rc;
+}
+
+int mr__join_plan(struct job *j, const struct mr_options *o, uint64_t split_bytes, const struct plan_options *how,
+                  struct plan *out, struct buf *why)
+{
+    struct format format = mr__join_format(&j->format, MR_JOIN_INPUT);
+    struct plan_options unselected = *how;
+    struct plan other = {0};
+    unselected.selection = (struct mr_selection){0};
+    int rc = list_other(&j->format, &unselected, &other, why);
+    if (rc == 0) rc = mr__plan_with(o->inputs, o->inputs_n, split_bytes, &format, how, out, why);
+    if (rc == 0) rc = learn_both(&j->format, out, &other, why);
+    /* Without input the plan stays empty, which keeps --replace from deleting earlier results. */
+    if (rc == 0 && out->files_n) rc = choose_method(j, split_bytes, &unselected, out, &other, why);
+    mr__warnings_merge(&out->warnings, buf_slice(&other.warnings));
+    mr__plan_free(&other);
+    return rc;
+}

@@ -1,0 +1,351 @@
+/* join_rows.c - see join_rows.h.
+ *
+ * Every row gets the width of its table, so that the other table's columns always start at the same place. A shorter
+ * row is padded, and a longer one is bad. */
+#include "mr/job/join_rows.h"
+
+#include <stdlib.h>
+
+#include "mr/input/columns.h"
+#include "mr/input/row.h"
+#include "mr/job/join.h"
+#include "mr/job/warning.h"
+#include "mr/util.h"
+
+struct rows {
+    const struct mr_join_scan *scan;
+    const struct mr_join *join;
+    struct format format;
+    const char *name;
+    struct split_reader *in;
+    struct dialect dialect;
+    struct selection keys;
+    size_t width;
+    bool *is_key; /* by column */
+    bool saw_short_row;
+
+    /* The current row: */
+    struct slice record;
+    uint64_t offset, length;
+    size_t fields;
+    size_t *starts; /* of its fields in `record`, and after convert() in `text`. One more follows the last. */
+    struct buf text, key, added, space;
+};
+
+static bool header_of(const struct rows *r, struct slice *header)
+{
+    struct slice raw = mr__split_header(r->in);
+    struct format_record record;
+    bool present = mr__format_record(mr__split_format(r->in), &raw, &record);
+    *header = record.text;
+    return present;
+}
+
+/* The keys stay unresolved for a file that lacks even the header. */
+static int open_rows(struct rows *r, const struct mr_join_scan *scan, const struct input_file *file, uint64_t offset,
+                     uint64_t length)
+{
+    struct slice header;
+    *r = (struct rows){.scan = scan, .join = &scan->format->table.join, .name = mr__input_name(file)};
+    r->format = mr__join_format(scan->format, scan->side);
+    int rc = mr__split_open(file->path, file->size, file->mtime_ns, offset, length, &r->format, &r->in, scan->why);
+    if (rc < 0) return rc;
+    r->dialect = mr__input_dialect(mr__split_format(r->in));
+    if (!header_of(r, &header) && r->format.text.header) return 0;
+    return mr__selection_open_for("--on", &r->keys, r->dialect, r->format.table.columns, header, r->name, scan->why);
+}
+
+static void close_rows(struct rows *r)
+{
+    if (r->in) mr__warnings_merge(r->scan->warnings, mr__split_warnings(r->in));
+    mr__split_close(r->in);
+    mr__selection_free(&r->keys);
+    free(r->is_key);
+    free(r->starts);
+    buf_free(&r->text);
+    buf_free(&r->key);
+    buf_free(&r->added);
+    buf_free(&r->space);
+}
+
+static void set_width(struct rows *r, size_t width)
+{
+    check(!r->starts && r->keys.highest <= width);
+    r->width = width;
+    r->starts = xcalloc(width + 1, sizeof *r->starts);
+    r->is_key = xcalloc(width, sizeof *r->is_key);
+    for (size_t i = 0; i < r->keys.count; i++) r->is_key[r->keys.columns[i] - 1] = true;
+}
+
+static const char *model_of(const struct rows *r) { return r->format.text.header ? "the header" : "the first row"; }
+
+/* ---- one row ---- */
+
+/* Of a row that is too long, it only counts the further fields. */
+static void divide(struct rows *r, struct slice record)
+{
+    r->record = record;
+    r->fields = 0;
+    for (size_t at = 0; at <= record.n;) {
+        at += mr__fields_length(r->dialect, slice_after(record, at), 1) + 1;
+        if (++r->fields <= r->width) r->starts[r->fields] = at;
+    }
+}
+
+/* Takes the next row off a chunk. */
+static bool take_row(struct rows *r, struct slice *chunk)
+{
+    struct format_record record;
+    struct mr_row row;
+    r->offset += r->length;
+    if (mr__row_scan(r->dialect, *chunk, &row) && row.fields <= r->width &&
+        (row.starts[row.fields] == row.length || !r->format.text.untouched)) {
+        r->record = slice_of(chunk->p, row.starts[row.fields] - 1);
+        r->fields = row.fields;
+        r->length = row.length;
+        memcpy(r->starts, row.starts, (row.fields + 1) * sizeof *r->starts);
+        *chunk = slice_after(*chunk, row.length);
+        return true;
+    }
+    if (!mr__format_record(mr__split_format(r->in), chunk, &record)) return false;
+    r->length = record.raw.n;
+    divide(r, record.text);
+    return true;
+}
+
+static bool contains(struct slice text, uint8_t byte) { return mr__find(text, byte) < text.n; }
+
+static struct slice unquote(struct rows *r, struct slice field)
+{
+    if (!r->dialect.csv || field.n < 2 || field.p[0] != '"') return field;
+    struct slice inside = slice_sub(field, 1, field.n - 2);
+    bool is_simple = !contains(inside, '"') && !(r->dialect.escape && contains(inside, r->dialect.escape));
+    return is_simple ? inside : mr__fields_unquote(r->dialect, field, &r->space);
+}
+
+/* Returns false if the value needs quotes, but the join has none. */
+static bool put_field(struct rows *r, struct slice value)
+{
+    bool has_break = contains(value, '\t') || contains(value, '\n');
+    if (!r->join->quotes || !(has_break || contains(value, '\r') || (value.n && value.p[0] == '"'))) {
+        put_bytes(&r->text, value);
+        return !has_break;
+    }
+    mr__put_quoted(MR_TABS, "", value, &r->text);
+    return true;
+}
+
+/* Most rows need only their separators replaced. */
+static bool is_plain(const struct rows *r)
+{
+    if (r->dialect.separator != '\t' && contains(r->record, '\t')) return false;
+    return !(r->join->quotes || r->dialect.csv) || !(contains(r->record, '"') || contains(r->record, '\r'));
+}
+
+/* Fills `text`. Returns false as put_field() does. */
+static bool convert(struct rows *r)
+{
+    bool ok = true;
+    check(r->fields > 0 && r->fields <= r->width);
+    buf_clear(&r->text);
+    buf_reserve(&r->text, 1);
+    if (is_plain(r)) {
+        put_bytes(&r->text, r->record);
+        for (size_t i = 1; i < r->fields; i++) r->text.p[r->starts[i] - 1] = '\t';
+    } else {
+        for (size_t i = 0, start = 0; i < r->fields; i++) {
+            if (i) put_u8(&r->text, '\t');
+            ok &= put_field(r, unquote(r, slice_sub(r->record, start, r->starts[i + 1] - start - 1)));
+            start = r->starts[i + 1];
+            r->starts[i + 1] = r->text.n + 1;
+        }
+    }
+    for (size_t i = r->fields; i < r->width; i++) {
+        put_u8(&r->text, '\t');
+        r->starts[i + 1] = r->text.n + 1;
+    }
+    return ok;
+}
+
+static struct slice field_of(const struct rows *r, size_t column)
+{
+    return slice_of(r->text.p + r->starts[column], r->starts[column + 1] - r->starts[column] - 1);
+}
+
+static struct slice key_of(struct rows *r)
+{
+    buf_clear(&r->key);
+    for (size_t i = 0; i < r->keys.count; i++) {
+        struct slice field = field_of(r, r->keys.columns[i] - 1);
+        if (field.n == 0 || r->keys.count == 1) return field;
+        if (i) put_u8(&r->key, '\t');
+        put_bytes(&r->key, field);
+    }
+    return buf_slice(&r->key);
+}
+
+static bool is_printed(const struct rows *r, size_t column)
+{
+    return r->scan->side == MR_JOIN_INPUT || (r->join->kind != MR_JOIN_ANTI && !r->is_key[column]);
+}
+
+static struct slice printed_text(struct rows *r)
+{
+    if (r->scan->side == MR_JOIN_INPUT) return buf_slice(&r->text);
+    buf_clear(&r->added);
+    for (size_t column = 0; column < r->width; column++) {
+        if (!is_printed(r, column)) continue;
+        put_u8(&r->added, '\t');
+        put_bytes(&r->added, field_of(r, column));
+    }
+    return buf_slice(&r->added);
+}
+
+/* ---- bad rows ---- */
+
+#define NEEDS_QUOTES "has a TAB inside a field, which only --input-format csv or --output-format csv can quote"
+
+/* Counting the lines for each of many skipped rows would take too long. */
+static int refuse_row(struct rows *r)
+{
+    struct buf *why = r->scan->why;
+    size_t error_at = why->n;
+    if (r->scan->skip)
+        buf_printf(why, "%s, byte %llu", r->name, (unsigned long long)r->offset);
+    else
+        mr__split_locate(r->in, r->name, r->offset, why);
+    if (r->fields > r->width)
+        buf_printf(why, ": the row has %zu fields, but %s has %zu", r->fields, model_of(r), r->width);
+    else if (r->fields < r->keys.highest)
+        buf_printf(why, ": the row has no column %u", r->keys.highest);
+    else
+        buf_printf(why, ": the row " NEEDS_QUOTES);
+    bool is_cut = !r->dialect.csv && mr__fields_find_cut(r->dialect.separator, r->record, true) < r->record.n;
+    buf_printf(why, ": '%s'; %s", text_show(r->record).text,
+               is_cut ? "use --input-format csv to keep its quoted field whole" : "correct it, or use --skip-bad");
+    return r->scan->skip && r->scan->skip(r->scan->arg, r->offset, r->length, error_at) ? 0 : -ECANCELED;
+}
+
+/* Some programs omit empty cells at the end of a row, so this is no error. */
+static void warn_of_short_row(struct rows *r)
+{
+    struct buf place = {0};
+    r->saw_short_row = true;
+    mr__split_locate(r->in, r->name, r->offset, &place);
+    mr__warn(r->scan->warnings, "%s: the row has only %zu of the %zu fields of %s, so empty ones were appended",
+             (const char *)place.p, r->fields, r->width, model_of(r));
+    buf_free(&place);
+}
+
+/* ---- a split ---- */
+
+static int give_row(struct rows *r)
+{
+    if (r->fields == 1 && (r->width > 1 ? text_trim(r->record) : r->record).n == 0) return 0; /* a blank line */
+    if (r->fields > r->width || r->fields < r->keys.highest || !convert(r)) return refuse_row(r);
+    if (r->fields < r->width && !r->saw_short_row) warn_of_short_row(r);
+    return r->scan->row(r->scan->arg, key_of(r), printed_text(r));
+}
+
+static int check_header(struct rows *r, const struct mr_join_table *table)
+{
+    struct slice header;
+    if (!header_of(r, &header)) return 0;
+    struct dialect printed = {.separator = '\t', .csv = r->join->quotes};
+    divide(r, header);
+    if (r->fields == r->width && convert(r) &&
+        mr__headers_alike(printed, buf_slice(&table->header), printed, buf_slice(&r->text)))
+        return 0;
+    buf_printf(r->scan->why,
+               "the header of %s, '%s', differs from that of the table's first file, '%s'; correct the file", r->name,
+               text_show(header).text, text_show(buf_slice(&table->header)).text);
+    return -EINVAL;
+}
+
+static int scan_rows(struct rows *r, const struct mr_join_table *table)
+{
+    struct slice chunk;
+    if (r->keys.highest > table->width) {
+        buf_printf(r->scan->why, "%s has other columns than the table's first file; correct the file", r->name);
+        return -EINVAL;
+    }
+    set_width(r, table->width);
+    int rc = check_header(r, table);
+    while (rc == 0 && (rc = mr__split_next(r->in, &chunk, &r->offset, r->scan->why)) > 0) {
+        r->length = 0;
+        for (rc = 0; rc == 0 && take_row(r, &chunk);) rc = give_row(r);
+        r->scan->progress(r->scan->arg, mr__split_taken(r->in));
+    }
+    return rc;
+}
+
+int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file, uint64_t offset, uint64_t length)
+{
+    const struct mr_join_table *table = &scan->format->table.join.tables[scan->side];
+    struct rows r;
+    int rc = open_rows(&r, scan, file, offset, length);
+    if (rc == 0 && r.keys.count && table->width) rc = scan_rows(&r, table);
+    close_rows(&r);
+    return rc;
+}
+
+/* ---- the start of a table ---- */
+
+/* Returns 1 and the header or the first row that is not blank, 0 if there is none, or a negative error. */
+static int first_record(struct rows *r, struct slice *text)
+{
+    struct slice chunk;
+    int rc = 0;
+    if (r->format.text.header) return header_of(r, text);
+    while ((rc = mr__split_next(r->in, &chunk, &r->offset, r->scan->why)) > 0) {
+        for (struct format_record record; mr__format_record(mr__split_format(r->in), &chunk, &record);) {
+            *text = record.text;
+            if (text->n) return 1;
+        }
+    }
+    return rc;
+}
+
+static int refuse_first(const struct rows *r, struct slice text, const char *problem)
+{
+    buf_printf(r->scan->why, "%s of %s, '%s', %s", model_of(r), r->name, text_show(text).text, problem);
+    return -EINVAL;
+}
+
+static int learn_from(struct rows *r, struct slice text, struct mr_join_table *table, struct buf *output_header)
+{
+    size_t width = mr__fields_count(r->dialect, text);
+    if (width < r->keys.highest) return refuse_first(r, text, "lacks a column of --on; check --field-separator");
+    if ((r->format.text.header ? text.n : width) >= MR_JOIN_COLUMNS_MAX)
+        return refuse_first(r, text, "is too long for a join; check the file's line ends");
+    set_width(r, width);
+    table->width = (uint32_t)width;
+    for (size_t column = 0; column < width; column++) table->printed += is_printed(r, column);
+    if (!r->format.text.header) return 0;
+    divide(r, text);
+    if (!convert(r)) return refuse_first(r, text, NEEDS_QUOTES);
+    put_bytes(&table->header, buf_slice(&r->text));
+    put_bytes(output_header, printed_text(r));
+    return 0;
+}
+
+int mr__join_learn(const struct mr_join_scan *scan, const struct input_file *file, struct mr_join_table *table,
+                   struct buf *output_header)
+{
+    struct slice text = {0};
+    struct rows r;
+    check(table->width == 0);
+    int rc = open_rows(&r, scan, file, 0, scan->format->text.header ? 1 : file->size);
+    if (rc == 0) rc = first_record(&r, &text);
+    if (rc > 0) rc = learn_from(&r, text, table, output_header);
+    close_rows(&r);
+    return rc;
+}
+
+void mr__join_put_unmatched(struct buf *line, const struct mr_join *join, struct slice text)
+{
+    uint32_t added = join->tables[MR_JOIN_OTHER].printed;
+    /* A row of one empty field must not look like a blank line. */
+    put_bytes(line, text.n || added || !join->quotes ? text : slice_str("\"\""));
+    for (uint32_t i = 0; i < added; i++) put_u8(line, '\t');
+}
