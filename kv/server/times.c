@@ -25,16 +25,18 @@ void kv__times_elected(struct kv_server *s)
     s->times->behind = 0;
 }
 
+/* The step passes at once even without progress. Catching up later would shorten the life of what is renewed meanwhile.
+ */
 uint64_t kv__cluster_now(struct kv_server *s)
 {
     uint64_t now = clock_now(s->clock);
+    uint64_t cluster = max_u64(s->times->cluster + min_u64(now - s->times->mono, STEP_MAX_NS), s->store->cluster);
     if (!kv__propose_in_flight(s) || s->store->local.applied != s->times->counted) {
-        s->times->cluster += min_u64(now - s->times->mono, STEP_MAX_NS);
+        s->times->cluster = cluster;
         s->times->mono = now;
         s->times->counted = s->store->local.applied;
     }
-    s->times->cluster = max_u64(s->times->cluster, s->store->cluster);
-    return s->times->cluster;
+    return cluster;
 }
 
 /* No change in the log has a later time. */

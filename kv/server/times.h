@@ -4,8 +4,8 @@
  * wrong and the clock wins. That takes some minutes, because a machine that has just started may not know the time.
  *
  * Cluster time is the log's time plus the time for which this node has led, so an outage of the whole cluster ends no
- * session. It stands still while no client could renew anything: while the leader is suspended, and while changes are
- * in flight but none is applied. */
+ * session. After two seconds, it stands still while no client could renew anything: while the leader is suspended, and
+ * while changes are in flight but none is applied. */
 #ifndef QFS_KV_SERVER_TIMES_H
 #define QFS_KV_SERVER_TIMES_H
 
