@@ -122,7 +122,8 @@ static int import_entry(struct fs *fs, struct inode *dir, const struct fs_record
         return -EINVAL;
     if (entry.named != STAMP_NONE) return -EINVAL;
     const struct inode child = {.a = {.ino = entry.ino, .mode = entry.type},
-                                .volume = dir->volume || !S_ISDIR(entry.type) ? dir->volume : fs_volume_of(fs, entry.ino)};
+                                .volume =
+                                    dir->volume || !S_ISDIR(entry.type) ? dir->volume : fs_volume_of(fs, entry.ino)};
     int err = fs__dir_may_gain(dir, &child);
     if (!err) err = remove_entry(fs, dir, name);
     if (err) return err;

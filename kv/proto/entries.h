@@ -8,7 +8,8 @@
  * errors of every call, these refuse a request as a whole:
  *
  *   -ENODEV      NAME is not the root of a volume, or no longer.
- *   -EACCES      The identity is read-only, or confined to another volume.
+ *   -EROFS       The identity is read-only.
+ *   -EACCES      The identity is confined to another volume.
  *   -ENOSPC      The cluster's disks or memory are full.
  *   -EDQUOT      The volume, or its owner, has reached a quota.
  *   -EINVAL      The request is malformed.

@@ -57,7 +57,8 @@ static uint64_t rows_of_entries(const struct kv_server *s, struct slice request)
     struct kv_entry_step step;
     uint64_t n = 0;
     for (struct reader in = reader_of(request); kv_entry_step_next(&in, &step);)
-        n += kv_verb_takes_prefix(step.verb) ? KV_ENTRY_DELETE_MAX : KV_MORE_ROWS / 2 + rows_of(s, KV_REPLACE, step.key);
+        n +=
+            kv_verb_takes_prefix(step.verb) ? KV_ENTRY_DELETE_MAX : KV_MORE_ROWS / 2 + rows_of(s, KV_REPLACE, step.key);
     return n;
 }
 
