@@ -129,6 +129,7 @@ static void on_done(struct kv_call *call, const struct kv_reply *reply)
     struct cache_stats stats = cache_stats(a->cache);
     t->busy = false;
     event->returned = sim__tick(a->world);
+    event->returned_ms = sim_ms(a->world->cluster);
     event->status = reply->status;
     event->digest = code ? sim__reply_digest(code, reply) : 0;
     event->session = call->session;

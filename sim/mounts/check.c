@@ -14,11 +14,12 @@
 
 #include <stdlib.h>
 
+#include "kv/store/entries.h"
 #include "sim/check_log.h"
 
 struct step {
     uint64_t tick, order;
-    uint64_t index;
+    uint64_t index, stamp, cluster; /* of its command */
     struct kv_lease_record change;
     struct slice part;   /* of a merged write: where the log entry has the data */
     uint64_t next_ino;   /* of the real store before a synchronous change */
@@ -84,6 +85,8 @@ static void add_step(struct checker *k, struct step step)
 {
     step.order = k->steps.n;
     step.index = k->index;
+    step.stamp = k->store->fs.stamp;
+    step.cluster = k->store->cluster;
     if (step.event) step.event->committed = true;
     buf_append(&k->steps, &step, sizeof step);
 }
@@ -219,6 +222,7 @@ static void on_outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_c
     if ((code >= KV_SESSION_OPEN && code != KV_VOLUME_CREATE) || code == KV_RELEASE) return;
     step.tick = applied_tick(k);
     if (omap_get(k->positions, number, &found)) step.event = &k->world->events[load_u64(found.p)];
+    sim__entries_after_change(k, &op, step.event);
     add_step(k, step);
 }
 
@@ -237,13 +241,16 @@ static void index_events(struct checker *k)
 static void collect_steps(struct checker *k)
 {
     k->store = kv__store_new(&(struct kv__store_cb){.arg = k, .outcome = on_outcome});
+    k->entries = sim__entries_new();
     for (k->index = 1; k->index <= sim_applied_last(k->world->cluster->checks); k->index++) {
         struct slice entry = entry_at(k, k->index);
         if (entry.n == 0) continue;
         k->batch = reader_of(slice_sub(entry, KV_BATCH_HEAD, entry.n - KV_BATCH_HEAD));
         check(kv__store_apply(k->store, k->index, entry) == 0);
         if (!k->birth) k->birth = k->store->wall;
+        if (k->world->has_entries) sim__entries_after_batch(k);
     }
+    sim__entries_free(k->entries);
     kv__store_free(k->store);
 }
 
@@ -291,6 +298,16 @@ static void check_suffixes(struct checker *k)
 
 /* ---- linearizability ---- */
 
+static void fill_pieces(const struct checker *k, struct kv__result *result)
+{
+    for (uint32_t i = 0; i < result->npieces; i++) {
+        const struct kv__piece *piece = &result->pieces[i];
+        const uint8_t *entry = entry_at(k, piece->index).p;
+        check(entry);
+        memcpy(result->data.p + piece->at, entry + piece->off, piece->len);
+    }
+}
+
 static uint64_t run_op(struct checker *k, struct kv_op op, const struct kv_lease_record *change, uint64_t index,
                        const uint8_t *entry)
 {
@@ -300,7 +317,11 @@ static uint64_t run_op(struct checker *k, struct kv_op op, const struct kv_lease
     kv__history_open(&k->store->local.history, ++k->index);
     kv__exec_unwatched(k->store, &op, index, entry, &reply);
     kv__history_close(&k->store->local.history);
-    return sim__reply_digest(op.code, &reply);
+    if (op.code == KV_TXN || !kv__is_draft(op.code, &reply) || !k->store->fs.stamp)
+        return sim__reply_digest(op.code, &reply);
+    check(kv__entries_reply(&reply, &k->result) == 0);
+    fill_pieces(k, &k->result);
+    return sim__reply_digest(op.code, &k->result.reply);
 }
 
 uint64_t sim__run_change(struct checker *k, const struct kv_lease_record *change, uint64_t index, const uint8_t *entry)
@@ -310,14 +331,8 @@ uint64_t sim__run_change(struct checker *k, const struct kv_lease_record *change
 
 void sim__run_query(struct checker *k, const struct kv_op *op)
 {
-    struct kv__result *result = &k->result;
-    kv__query(k->store, op, &(struct kv_statfs){0}, result);
-    for (uint32_t i = 0; i < result->npieces; i++) {
-        const struct kv__piece *piece = &result->pieces[i];
-        const uint8_t *entry = entry_at(k, piece->index).p;
-        check(entry);
-        memcpy(result->data.p + piece->at, entry + piece->off, piece->len);
-    }
+    kv__query(k->store, op, &(struct kv_statfs){0}, &k->result);
+    fill_pieces(k, &k->result);
 }
 
 /* The inodes that a step uses, and their ctimes before it. */
@@ -377,7 +392,10 @@ static void take_step(struct checker *k, const struct step *step)
     kv_footprint(&k->store->fs, &op, add_inode, &used);
     check_untouched(k, step, &used);
     if (step->part.n) op.data = step->part;
+    k->store->fs.stamp = step->stamp;
+    k->store->cluster = step->cluster;
     uint64_t digest = run_op(k, op, &step->change, step->index, entry_at(k, step->index).p);
+    k->store->fs.stamp = 0;
     note_touched(k, step, &used);
     if (step->event && digest != step->event->digest)
         sim__reject(k->world, step->event, "a change is not linearizable");
@@ -412,6 +430,7 @@ static bool is_observation(const struct event *e)
 {
     bool fault =
         e->status == -EINTR || e->status == QE_SESSION || e->status == -ENOSPC || (e->status == -EIO && e->losses);
+    fault |= e->status == QE_GONE;
     return e->op.n && e->returned && !e->committed && !e->epoch && !e->excused && !fault;
 }
 

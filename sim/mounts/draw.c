@@ -4,6 +4,9 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "fs/entry.h"
+#include "kv/proto/entry_sessions.h"
+
 #define SMALL_BYTES  400u
 #define LARGE_BYTES  12000u
 #define FAR_OFFSET   300000u
@@ -70,6 +73,64 @@ static struct kv_op key_op(struct actor *a)
     if (op.code == KV_CAS) op.flags = chance(a, 50);
     if (op.code == KV_PUT && op.data.n % 2 && a->world->cluster->opt.node.level >= LEVEL_0_6) op.code = KV_REPLACE;
     if (op.code == KV_TXN) op.data = some_transaction(a, op.data);
+    return op;
+}
+
+/* Sessions with higher numbers are used more rarely, so that some expire. */
+static struct kv_uuid some_session(struct actor *a)
+{
+    return (struct kv_uuid){{(uint8_t)(1 + below(a, 1 + below(a, 8)))}};
+}
+
+static struct kv_op session_op(struct actor *a)
+{
+    static const enum kv_sessions_action actions[] = {KV_SESSIONS_CREATE, KV_SESSIONS_CREATE, KV_SESSIONS_INFO,
+                                                      KV_SESSIONS_LIST,   KV_SESSIONS_EXPIRE, KV_SESSIONS_EXPIRE};
+    enum kv_sessions_action action = actions[below(a, sizeof actions / sizeof *actions)];
+    struct kv_entry_session session = {.id = some_session(a), .ttl_ns = KV_ENTRY_TTL_MIN_NS};
+    struct kv_op op;
+    session.deletes = chance(a, 50);
+    session.lock_delay_ns = below(a, 2) * NS_PER_S;
+    if (session.id.bytes[0] <= 2 && chance(a, 40)) action = chance(a, 50) ? KV_SESSIONS_RENEW : KV_SESSIONS_DESTROY;
+    check(kv_op_entry_session(slice_str(TOP_NAME), action, &session, &a->world->txn, &op) == 0);
+    return op;
+}
+
+static struct kv_entry_step some_step(struct actor *a, struct slice value)
+{
+    struct kv_entry_step step = {.verb = (enum kv_verb)(1 + below(a, KV_VERB_DELETE_TREE)), .value = value};
+    if (chance(a, 30)) step.verb = chance(a, 50) ? KV_VERB_SET : KV_VERB_LOCK;
+    step.key = some_key(a);
+    step.key = slice_sub(step.key, sizeof TOP_NAME, step.key.n - sizeof TOP_NAME);
+    if (step.key.n > 1 && chance(a, 20)) step.key.n--;
+    step.flags = below(a, 2);
+    step.session = some_session(a);
+    return step;
+}
+
+static struct kv_op entry_op(struct actor *a)
+{
+    struct kv_entry_step steps[3];
+    struct kv_op op;
+    if (chance(a, 25)) return session_op(a);
+    unsigned count = chance(a, 70) ? 1 : 1 + (unsigned)below(a, sizeof steps / sizeof *steps);
+    struct slice value = chance(a, 30) ? slice_str("same") : some_data(a);
+    buf_clear(&a->world->key);
+    buf_reserve(&a->world->key, KIB);
+    for (unsigned i = 0; i < count; i++) steps[i] = some_step(a, value);
+    check(kv_op_entries(slice_str(TOP_NAME), steps, count, 0, &a->world->txn, &op) == 0);
+    return op;
+}
+
+/* Lets a mount touch the files and the attribute that entries use. */
+static struct kv_op aim_at_entries(struct actor *a, struct kv_op op)
+{
+    static const uint8_t labels[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
+    if (!a->world->has_entries) return op;
+    if (op.code == KV_SETXATTR || op.code == KV_REMOVEXATTR) op.name = slice_str(FS_ENTRY_XATTR);
+    if (op.code == KV_SETXATTR) op.data = slice_of(labels + below(a, 2), sizeof labels - 1);
+    bool has_name = op.code == KV_LOOKUP || op.code == KV_CREATE || op.code == KV_UNLINK || op.code == KV_RENAME;
+    if (has_name && chance(a, 10)) op.name = slice_str(chance(a, 70) ? FS_ENTRY_VALUE : FS_ENTRY_FOLDER);
     return op;
 }
 
@@ -159,6 +220,7 @@ struct kv_op sim__draw_op(struct actor *a)
                               .name = slice_str(TOP_NAME),
                               .mode = S_IFDIR};
     }
+    if (a->config.bytes == 0 && a->world->has_entries && chance(a, 85)) return entry_op(a);
     if (a->config.bytes == 0 && chance(a, 70)) return key_op(a);
     struct kv_op write = a->next_write;
     a->next_write.ino = 0;
@@ -169,8 +231,8 @@ struct kv_op sim__draw_op(struct actor *a)
     if (a->world->tiny && chance(a, a->scanned ? 80 : 6)) return scan_op(a);
     if (chance(a, 2)) return (struct kv_op){0};
     if (chance(a, 4)) return foreign_op(a);
-    if (chance(a, 50)) return name_op(a, change);
-    return change ? file_change(a) : file_query(a);
+    if (chance(a, 50)) return aim_at_entries(a, name_op(a, change));
+    return change ? aim_at_entries(a, file_change(a)) : file_query(a);
 }
 
 static void learn_foreign(struct actor *a, struct slice listing)

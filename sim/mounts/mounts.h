@@ -10,6 +10,9 @@
 /* From SIM_FEATURE_SEEDS on, the multiples of this number run at an earlier format level, from 0.3.0 on. */
 #define SIM_EARLIER_LEVEL_EVERY 5U
 
+/* From this seed on, the runs in a volume also use its entries and sessions (kv/proto/entries.h). */
+#define SIM_ENTRY_SEEDS 300000U
+
 /* What happened in some runs. */
 struct sim_mount_sums {
     uint64_t calls, hits, kernel_hits, local_changes, recalls, conflicts;
@@ -19,6 +22,7 @@ struct sim_mount_sums {
     uint64_t crashes, pauses, partitions, cancellations;
     uint64_t lost_changes, reported_losses, rescued_files;
     uint64_t late_changes, late_in_new_session;
+    uint64_t entry_wakes, expired_sessions;
 };
 
 /* Adds to both sums, or ends in sim_fail(). */

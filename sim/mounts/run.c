@@ -1,4 +1,5 @@
 /* run.c - sets up a run with mounts, injects their faults and checks progress. See mounts.h. */
+#include "kv/proto/entry_sessions.h"
 #include "sim/assigner.h"
 #include "sim/mounts/world.h"
 
@@ -136,12 +137,17 @@ static void populate(struct world *w)
     w->solo = w->faults && prng_chance(&w->rng, SOLO_PERCENT);
     w->ttl_ms = prng_chance(&w->rng, w->solo ? 60 : 25) ? SHORT_TTL_MS : 60000;
     for (uint64_t n = prng_between(&w->rng, 2, ACTORS_MAX - 1); n > 0; n--) add_actor(w, true);
-    if (prng_chance(&w->rng, 70)) add_actor(w, false);
+    if (prng_chance(&w->rng, 70) || w->has_entries) add_actor(w, false);
     w->fault = (struct sim_event){.run = on_fault, .arg = w};
     if (w->faults) sim_at(w->cluster->world, &w->fault, prng_below(&w->rng, FAULT_GAP_NS));
 }
 
-static bool has_enough(void *arg) { return ((const struct world *)arg)->nevents >= CALLS; }
+/* Sessions need time to expire. */
+static bool has_enough(void *arg)
+{
+    const struct world *w = arg;
+    return w->nevents >= CALLS && (!w->has_entries || sim_ms(w->cluster) > 3 * KV_ENTRY_TTL_MIN_NS / NS_PER_MS);
+}
 
 static bool is_quiet(void *arg)
 {
@@ -201,6 +207,7 @@ void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct
     options.node.level = level_of(options.seed);
     struct world w = {.cluster = sim_cluster_new(&options), .sums = mount_sums, .faults = swarm->faults != 0};
     w.in_volume = swarm->load.volumes;
+    w.has_entries = w.in_volume && options.seed >= SIM_ENTRY_SEEDS && options.node.level >= LEVEL_0_8;
     struct sim_assigner assigner;
     sim_start_all(w.cluster);
     sim_assigner_start(&assigner, w.cluster);

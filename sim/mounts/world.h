@@ -17,7 +17,7 @@ struct event {
     unsigned life;
     struct buf op;              /* empty for a sync */
     uint64_t invoked, returned; /* returned 0: never */
-    uint64_t invoked_ms;
+    uint64_t invoked_ms, returned_ms;
     int32_t status;
     uint64_t digest;
     bool name_only;        /* The kernel answered a LOOKUP, so the digest is only the inode number. */
@@ -84,6 +84,7 @@ struct world {
     uint32_t ttl_ms, rest_percent;
     bool faults, finishing;
     bool in_volume; /* The directory TOP_NAME is a volume. */
+    bool has_entries;
     bool volume_exists;
     bool tiny;               /* Pages and lease limits are tiny, and the actors scan directories. */
     bool solo, solo_injured; /* The first actor writes alone. The others act only during its outages. */
@@ -115,7 +116,8 @@ struct checker {
     struct omap *executed;
     struct omap *epochs;  /* struct opened */
     struct omap *touched; /* the tick of each inode's last change */
-    struct buf expected;  /* the files that rescued.c will look for */
+    struct sim_entries *entries;
+    struct buf expected; /* the files that rescued.c will look for */
     struct reader batch;
     uint64_t index, next_ino;
     int64_t birth;
@@ -126,6 +128,12 @@ struct checker {
  */
 void sim__expect_rescue(struct checker *k, const struct event *last);
 void sim__check_rescues(struct checker *k);
+
+/* entries.c. The last two follow the store that applies the log. `call` is NULL if nobody recorded a reply. */
+struct sim_entries *sim__entries_new(void);
+void sim__entries_free(struct sim_entries *e);
+void sim__entries_after_change(struct checker *k, const struct kv_op *op, const struct event *call);
+void sim__entries_after_batch(struct checker *k);
 
 /* check.c */
 __attribute__((noreturn)) void sim__reject(const struct world *w, const struct event *e, const char *why);

@@ -44,8 +44,19 @@ static void earlier_levels(void **state)
     }
 }
 
+static void runs_with_entries(void **state)
+{
+    if (getenv("QFS_SEED")) return;
+    for (unsigned long long seed = SIM_ENTRY_SEEDS + 1; seed < SIM_ENTRY_SEEDS + 100; seed += SIM_EARLIER_LEVEL_EVERY) {
+        sim_report_begin(seed, NULL, "QFS_SEED=%llu QFS_TRACE=1 %s", seed, program_invocation_name);
+        run_seed(seed);
+    }
+    assert_true(seen.entry_wakes && seen.expired_sessions);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs), cmocka_unit_test(earlier_levels)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs), cmocka_unit_test(earlier_levels),
+                                       cmocka_unit_test(runs_with_entries)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
