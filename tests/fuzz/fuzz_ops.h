@@ -3,6 +3,7 @@
 #ifndef QFS_TESTS_FUZZ_OPS_H
 #define QFS_TESTS_FUZZ_OPS_H
 
+#include "kv/proto/entry_sessions.h"
 #include "kv/proto/wire.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -135,6 +136,25 @@ static inline void put_fuzz_op(struct buf *b, const struct kv_op *op)
     if (a & A_DATA) put_fuzz_bytes(b, op->data);
 }
 
+/* Fills in the life of a session that locks an entry, and returns the number of its operations. */
+static inline size_t fuzz_entries_life(struct kv_op *v)
+{
+    static struct buf data[4];
+    const struct slice volume = slice_str("vol"), key = slice_str("a");
+    const struct kv_entry_session session = {.id = {{1}}, .lock_delay_ns = 1, .deletes = true};
+    const struct kv_entry_step steps[] = {{.verb = KV_VERB_LIST, .separator = slice_str("/")},
+                                          {.verb = KV_VERB_LOCK, .key = key, .value = key, .session = session.id},
+                                          {.verb = KV_VERB_SET, .key = slice_str("a/b/"), .flags = 1},
+                                          {.verb = KV_VERB_GET_TREE, .key = key},
+                                          {.verb = KV_VERB_DELETE_TREE, .key = slice_str("a/")}};
+    v[0] = (struct kv_op){.code = KV_VOLUME_CREATE, .ino = 1, .name = volume};
+    check(kv_op_entry_session(volume, KV_SESSIONS_CREATE, &session, &data[0], &v[1]) == 0);
+    check(kv_op_entries(volume, steps, sizeof steps / sizeof *steps, 0, &data[1], &v[2]) == 0);
+    check(kv_op_entries(volume, steps, 1, KV_ENTRIES_IN_PARTS, &data[2], &v[3]) == 0);
+    check(kv_op_entry_session(volume, KV_SESSIONS_DESTROY, &session, &data[3], &v[4]) == 0);
+    return 5;
+}
+
 /* A little life that makes something of every kind: files, directories, links, holes, shared extents, attributes. */
 static inline const struct kv_op *fuzz_life(size_t *n)
 {
@@ -175,6 +195,7 @@ static inline const struct kv_op *fuzz_life(size_t *n)
     v[k++] = (struct kv_op){.code = KV_DELETE, .name = slice_str("dir/sub/deep")};
     v[k++] = (struct kv_op){.code = KV_REMOVEXATTR, .ino = 2, .name = slice_str("user.x")};
     v[k++] = (struct kv_op){.code = KV_RMDIR, .ino = 1, .name = dir};
+    k += fuzz_entries_life(v + k);
     *n = k;
     return v;
 }

@@ -75,6 +75,9 @@ static void a_reader_changes_nothing(void **state)
         struct kv_op op = {.code = code, .ino = FS_ROOT_INO, .name = slice_str("key")};
         assert_int_equal(run(reader, op), code == KV_RELEASE ? 0 : -EROFS);
     }
+    assert_int_equal(run(reader, (struct kv_op){.code = KV_ENTRY_CHANGE}), -EROFS);
+    assert_int_equal(run(reader, (struct kv_op){.code = KV_ENTRY_SESSION_CHANGE}), -EROFS);
+    assert_int_equal(run(reader, (struct kv_op){.code = KV_ENTRY_READ, .name = slice_str("key")}), -ENODEV);
     assert_int_equal(run_txn(reader, KV_DELETE), -EROFS);
     assert_int_equal(run_txn(reader, KV_GET), 0);
     assert_int_equal(run(reader, op_get("key")), 0);
