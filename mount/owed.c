@@ -87,7 +87,7 @@ static bool must_wait_for_lookups(struct mount *m)
     list_for_each(l, &m->resolving)
     {
         struct request *r = container_of(l, struct request, resolving);
-        if (r->serial >= m->owed.barrier) break;
+        if (r->resolve_serial >= m->owed.barrier) break;
         if (!m->owed.for_space || (r->call.op.code != KV_CREATE && r->call.op.code != KV_TMPFILE)) return true;
         r->overtaken = true;
     }
@@ -161,7 +161,7 @@ void mount__owed_after_removal(struct mount *m, const struct node *n)
 
 void mount__owed_hold(struct request *r)
 {
-    r->serial = r->m->resolve_serial++;
+    r->resolve_serial = r->m->resolve_serial++;
     list_push_back(&r->m->resolving, &r->resolving);
 }
 

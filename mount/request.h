@@ -74,14 +74,17 @@ struct request {
     bool fenced;               /* it was in progress when the mount lost its locks */
     bool must_complete;        /* EINTR would be wrong: a step has taken effect, or a page fault is waiting */
     bool overtaken;            /* a CREATE for which a release did not wait */
-    uint64_t serial;           /* a counter sampled at the start: resolve_serial, unsure or pages.shrinks */
+    uint64_t resolve_serial;   /* its place in mount.resolving */
+    uint64_t unsure;           /* mount.unsure when an OPEN asked whether the session is open */
+    uint64_t shrinks;          /* node->pages.shrinks before `attr` was fetched */
     struct fuse_file_info fi;  /* of OPEN, CREATE */
     struct node *node;
     struct dir *dir;
     struct fs_attr attr;
     uint64_t off;
     size_t size;
-    bool flag;             /* the operation's own */
+    bool needs_size;       /* a GETATTR whose caller will use the kernel's size */
+    bool rewinds;          /* a READDIR that has to drop the directory's page first */
     bool statx;            /* a GETATTR that the kernel sent as STATX */
     bool plus;             /* a READDIR that the kernel sent as READDIRPLUS */
     bool direct;           /* a READ or WRITE that bypasses the page cache */

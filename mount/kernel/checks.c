@@ -37,7 +37,7 @@ static void release(const struct mount_check *c, struct list *waiters, int statu
         r->finish = r->ordering.finish;
         r->ordering.checked = served || c->abandoned;
         if (served && status == 0) r->attr = c->attr;
-        if (served && status == 0 && list_empty(&r->resolving)) r->serial = c->shrinks;
+        if (served && status == 0) r->shrinks = c->shrinks;
         if (served && status == -ETIMEDOUT)
             mount__reply_err(r, status);
         else

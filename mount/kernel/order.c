@@ -78,7 +78,7 @@ void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struc
                                .reload = reload ? r->m->device : 0,
                                .caller = fuse_req_ctx(r->req)->pid,
                                .version = r->attr.version,
-                               .shrinks = r->serial,
+                               .shrinks = r->shrinks,
                                .resume = resume});
 }
 
@@ -259,7 +259,7 @@ static void send_to_kernel(struct request *r, bool lends)
 /* After a failed check, only this reply can bring new permissions, and those matter more than the link count. */
 static void send_attributes(struct request *r)
 {
-    if (r->flag) return send_to_kernel(r, true);
+    if (r->needs_size) return send_to_kernel(r, true);
     bool discards =
         mount__links_to_install(r, &r->attr) != r->attr.nlink && !mount__node_unconfirmed(r->m, r->attr.ino);
     if (discards) mount__order_invalidate(r->m, r->attr.ino);
@@ -294,11 +294,11 @@ static void continue_getattr(struct request *r)
 {
     struct node *n = r->node;
     if (awaits_check(r, continue_getattr)) return;
-    bool needs_size = r->flag && S_ISREG(r->attr.mode);
+    bool needs_size = r->needs_size && S_ISREG(r->attr.mode);
     struct refresh plan =
         (has_readers(r->m, n) ? pages__plan_for_readers : pages__plan)(&n->pages, &r->attr, needs_size);
     /* After a failed check, only this reply can bring the new permissions. An OPEN drops stale pages by itself. */
-    if (r->ordering.checked && !r->flag && permissions__digest(&n->attr) != permissions__digest(&r->attr))
+    if (r->ordering.checked && !r->needs_size && permissions__digest(&n->attr) != permissions__digest(&r->attr))
         plan = (struct refresh){0};
     review_acl(r->m, n, &r->attr);
     record(n, &r->attr);
@@ -350,7 +350,7 @@ static void grow_then_force(struct request *r)
     struct refresh plan = {0};
     if (shows_padding(r->m, r->node, &r->attr)) plan = pages__plan_for_readers(&r->node->pages, &r->attr, false);
     record_forced(r->m, r->node, &r->attr, is_setattr, caller_of(r));
-    r->serial = r->node->pages.shrinks;
+    r->shrinks = r->node->pages.shrinks;
     mount__refresh(r, plan, is_setattr ? send_attributes : send_entry);
 }
 

@@ -18,7 +18,7 @@
 
 /* ---- replies with attributes ---- */
 
-/* These reply. r->serial is as for mount__refresh(), and r->flag says that the caller will use the kernel's size. */
+/* These reply. r->shrinks is as for mount__refresh(). */
 void mount__order_getattr(struct request *r, const struct fs_attr *attr);
 void mount__order_setattr(struct request *r, const struct fs_attr *attr);
 void mount__order_link(struct request *r, const struct fs_attr *attr);
@@ -52,7 +52,7 @@ bool mount__order_invalidate(struct mount *m, uint64_t id);
 /* Starts to drop the kernel's pages of the file, unless that or a check is in progress. Nothing waits for it. */
 void mount__order_evict_pages(struct mount *m, struct node *n);
 /* Both work on r->node and call resume() afterwards, at once if there is nothing to do. mount__refresh() needs the
- * current attributes in r->attr, and in r->serial the value that pages.shrinks had before they were fetched. */
+ * current attributes in r->attr, and in r->shrinks the value that pages.shrinks had before they were fetched. */
 void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r));
 void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r));
 

@@ -20,9 +20,9 @@ void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     if (mount__let_unmount(req, ino) || (m->pagecache && mount__fence_handle(req, fi))) return;
     struct request *r = mount__begin(req, KV_GETATTR, ino, finish_getattr);
     if (!r) return;
-    r->flag = fi != NULL;
+    r->needs_size = fi != NULL;
     r->statx = r->m->kernel.statx;
-    r->serial = mount__node_get(r->m, ino)->pages.shrinks;
+    r->shrinks = mount__node_get(r->m, ino)->pages.shrinks;
     mount__send(r);
 }
 

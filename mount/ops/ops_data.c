@@ -69,7 +69,7 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
     if (!r->direct) r->node->pages.fills++;
     if (!r->direct) return send_read(r);
     if (!pages__cached(&r->node->pages)) return mount__order_after_check(r, send_read);
-    r->serial = r->node->pages.shrinks;
+    r->shrinks = r->node->pages.shrinks;
     r->call.op.code = KV_GETATTR;
     mount__send(r);
 }

@@ -224,7 +224,7 @@ static void reply_from_page(struct request *r, size_t first)
     dir_unref(d);
 }
 
-/* ---- what to do next. r->flag: the page has to be dropped first ---- */
+/* ---- what to do next ---- */
 
 static void step(struct request *r)
 {
@@ -232,8 +232,8 @@ static void step(struct request *r)
     size_t first;
     bool up = needs_up(r);      /* first: an immediate answer runs the other waiters */
     if (d->busy) return mount__park(r, &d->waiters);
-    if (r->flag) dir__rewind(&d->stream);
-    r->flag = false;
+    if (r->rewinds) dir__rewind(&d->stream);
+    r->rewinds = false;
     if (!dir__seek(&d->stream, r->off, &first)) return ask_page(r);
     if (up) return mount__park(r, &d->waiters);
     reply_from_page(r, first);
@@ -247,7 +247,7 @@ static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, con
     r->dir->refs++;
     r->size = min_u64(size, MOUNT_IO_MAX);
     r->off = (uint64_t)off;
-    r->flag = off == 0;
+    r->rewinds = off == 0;
     r->plus = plus;
     step(r);
 }

@@ -122,7 +122,7 @@ static void finish_sure(struct request *r, const struct kv_reply *reply)
     struct mount *m = r->m;
     r->finish = finish_open;
     if (reply->status < 0) return finish_open(r, reply);
-    m->sure = max_u64(m->sure, r->serial);
+    m->sure = max_u64(m->sure, r->unsure);
     send_open(r);
 }
 
@@ -133,7 +133,7 @@ static void send_open(struct request *r)
     struct mount *m = r->m;
     r->call.op = (struct kv_op){.code = KV_GETATTR, .ino = r->node->ino};
     if (m->sure < m->unsure) {
-        r->serial = m->unsure;
+        r->unsure = m->unsure;
         r->finish = finish_sure;
         r->call.op = (struct kv_op){.code = KV_RELEASE};
     } else if (r->fi.flags & O_TRUNC) {

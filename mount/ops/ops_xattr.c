@@ -143,11 +143,11 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     mount__order_after_check(r, mount__send);
 }
 
-/* trusted.* is not shown to ordinary users. r->flag: the caller is root. */
+/* trusted.* is not shown to ordinary users. */
 static void finish_listxattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    if (r->flag) return mount__reply_xattr(r, reply->data);
+    if (fuse_req_ctx(r->req)->uid == 0) return mount__reply_xattr(r, reply->data);
     struct buf *out = &r->m->scratch;
     buf_clear(out);
     for (struct slice left = reply->data; left.n;) {
@@ -164,6 +164,5 @@ void mount__op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
     struct request *r = mount__begin(req, KV_LISTXATTR, ino, finish_listxattr);
     if (!r) return;
     r->size = size;
-    r->flag = fuse_req_ctx(req)->uid == 0;
     mount__send(r);
 }
