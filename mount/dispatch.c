@@ -5,6 +5,7 @@
 #include "mount/caller/interrupt.h"
 #include "mount/caller/signals.h"
 #include "mount/kernel/caching.h"
+#include "mount/kernel/checks.h"
 #include "mount/locks.h"
 
 static void on_done(struct kv_call *call, const struct kv_reply *reply)
@@ -76,6 +77,7 @@ void mount__cancel(struct request *r)
         break;
     case REQUEST_PARKED:
         list_remove(&r->parked);
+        if (r->ordering.awaits_check) return mount__check_cancel(r);
         r->finish(r, &gone);
         break;
     case REQUEST_NOTICE:

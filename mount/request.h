@@ -24,6 +24,21 @@ enum phase {
     REQUEST_NOTICE, /* with a notifier thread */
 };
 
+/* The step that mount__order_advance() takes next. kernel/order.h shows their order. */
+enum order_phase {
+    ORDER_NONE,            /* The request is with its handler. */
+    ORDER_CONFIRM,         /* A GETATTR waits until the kernel is known to have its permissions. */
+    ORDER_CONFIRM_ENTRY,   /* A LOOKUP does the same. */
+    ORDER_REFRESH,         /* Notifications drop stale pages and raise the size. */
+    ORDER_GROW,            /* They do the same for a reply that the kernel never discards. */
+    ORDER_GATE,            /* A directory waits until the kernel has given up its stale names. */
+    ORDER_REPLY,           /* with attributes */
+    ORDER_REPLY_TO_READER, /* with attributes whose size a read of pages will use */
+    ORDER_REPLY_ENTRY,
+    ORDER_REPLY_PAGES,
+    ORDER_RESUME, /* The handler continues. */
+};
+
 struct request {
     struct list link;      /* mount.active or mount.free */
     struct list parked;    /* the list that it waits in */
@@ -62,12 +77,12 @@ struct request {
         bool in_doubt; /* The change has failed for the kernel, but it may have been applied. */
     } naming;          /* names.c */
     struct {
-        void (*resume)(struct request *r);
-        void (*found)(struct request *r);
-        void (*finish)(struct request *r, const struct kv_reply *reply);
-        bool needs_check, checked;
-        unsigned attempts;
-    } ordering; /* order.c, checks.c and short_reads.c */
+        enum order_phase phase;
+        void (*resume)(struct request *r); /* the handler's next step, for ORDER_RESUME */
+        bool needs_check;                  /* It wants the check's result, and does not just wait for its end. */
+        bool awaits_check, checked;
+        unsigned attempts; /* to send a short read */
+    } ordering;            /* order.c, checks.c and short_reads.c */
     /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */
     void (*interrupted)(struct request *r);
     struct kv_lock_call *lock; /* of a lock request */

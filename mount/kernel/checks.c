@@ -34,14 +34,14 @@ static void release(const struct mount_check *c, struct list *waiters, int statu
     for (struct list *link; (link = list_pop_front(waiters));) {
         struct request *r = container_of(link, struct request, parked);
         bool served = r->ordering.needs_check && waiters == &c->early;
-        r->finish = r->ordering.finish;
+        r->ordering.awaits_check = false;
         r->ordering.checked = served || c->abandoned;
         if (served && status == 0) r->attr = c->attr;
         if (served && status == 0) r->shrinks = c->shrinks;
         if (served && status == -ETIMEDOUT)
             mount__reply_err(r, status);
         else
-            r->ordering.resume(r);
+            mount__order_advance(r);
     }
 }
 
@@ -56,6 +56,7 @@ static void free_check(struct mount_check *c)
 
 static void end(struct mount_check *c, int status)
 {
+    check(c->started && c->node->check == c);
     if (status == 0 && !c->attr.ino) status = -ESTALE; /* The path has led to another inode. */
     if (status == 0 && !c->abandoned) permissions__confirm(mount__node_permissions(c->m, c->node));
     mount__node_permissions(c->m, c->node)->check_failed = status != 0 || c->abandoned;
@@ -143,10 +144,11 @@ void mount__check_continue(struct node *node)
 }
 
 /* During an outage, an inspector for which nobody waits would keep the mount busy. */
-static void on_cancelled(struct request *r, const struct kv_reply *reply)
+void mount__check_cancel(struct request *r)
 {
     const struct mount_check *c = r->node->check;
-    mount__reply_err(r, reply->status);
+    check(r->ordering.awaits_check);
+    mount__reply_err(r, -EINTR);
     struct request *own = c && list_empty(&c->early) && list_empty(&c->late) ? request_of_inspector(c) : NULL;
     if (own && own->phase == REQUEST_CALL) mount__call_cancel(c->m, &own->call);
 }
@@ -165,18 +167,17 @@ static struct mount_check *new_check(struct mount *m, struct node *node)
     return c;
 }
 
-void mount__check_await(struct request *r, void (*resume)(struct request *r))
+bool mount__check_await(struct request *r)
 {
     struct node *node = r->node;
     if (!node->check) node->check = new_check(r->m, node);
     r->ordering.checked = node->check->abandoned;
-    if (r->ordering.checked) return resume(r);
+    if (r->ordering.checked) return false;
     if (!node->check->started && r->ordering.needs_check) node->check->inspection.caller = fuse_req_ctx(r->req)->pid;
-    r->ordering.resume = resume;
-    r->ordering.finish = r->finish;
-    r->finish = on_cancelled;
+    r->ordering.awaits_check = true;
     mount__park(r, node->check->started ? &node->check->late : &node->check->early);
     mount__check_continue(node);
+    return true;
 }
 
 void mount__checks_init(struct mount *m)

@@ -18,9 +18,12 @@ struct mount_check {
     bool started, abandoned;
 };
 
-/* Parks the request until the check of r->node has ended, and starts one if necessary. When resume() is called,
- * r->ordering.checked says whether the check has served the request. If it has also succeeded, r->attr is current. */
-void mount__check_await(struct request *r, void (*resume)(struct request *r));
+/* Parks the request until the check of r->node has ended, starts one if necessary, and then calls
+ * mount__order_advance(). r->ordering.checked then says whether the check has served the request. If it has also
+ * succeeded, r->attr is current. Returns false if the check has been abandoned, so that the request goes on at once. */
+bool mount__check_await(struct request *r);
+/* Replies EINTR to a request that has been taken from the check's list. */
+void mount__check_cancel(struct request *r);
 /* Call it when the node's last notification about pages has ended, because a check starts only then. */
 void mount__check_continue(struct node *node);
 /* Returns the check whose inspector the thread is, or NULL. */

@@ -95,9 +95,8 @@ struct notice {
     struct node *node;
     dev_t reload; /* if not 0: the mount's device; reload the size through the caller's descriptor */
     pid_t caller;
-    uint64_t fills, version; /* for pages__dropped() */
-    struct request *request; /* waits for the notice; NULL if there is none or it was cancelled */
-    void (*resume)(struct request *r);
+    uint64_t fills, version;     /* for pages__dropped() */
+    struct request *request;     /* waits for the notice; NULL if there is none or it was cancelled */
     int (*run)(const void *arg); /* if not NULL: other work that can wait for this mount; returns the status */
     const void *arg;
     void (*then)(void *arg); /* of mount__order_forced() */

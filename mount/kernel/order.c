@@ -22,6 +22,34 @@ static bool shows_padding(const struct mount *m, const struct node *n, const str
     return has_readers(m, n) && pages__would_grow(&n->pages, attr);
 }
 
+static bool never_changes(uint64_t id) { return fs_tag_of(id) && fs_tag_of(id) != FS_TAG_LIST; }
+
+/* ---- the rules of order.h ---- */
+
+static bool holds_page_lock(const struct request *r)
+{
+    return (r->call.op.code == KV_READ || r->call.op.code == KV_WRITE) && !r->direct;
+}
+
+static bool is_being_inspected(const struct node *n) { return n->check && n->check->started && !n->check->abandoned; }
+
+static struct timeouts timeouts_of(const struct request *r, const struct fs_attr *attr)
+{
+    const struct timeouts t = mount__timeouts(r, attr);
+    struct node *n =
+        (t.attr > 0 || t.entry > 0) && !never_changes(attr->ino) ? mount__node_find(r->m, attr->ino) : NULL;
+    check(!n || permissions__are_certain(mount__node_permissions(r->m, n)));
+    return t;
+}
+
+/* Takes the request from its handler. */
+static void begin(struct request *r, enum order_phase phase, void (*resume)(struct request *r))
+{
+    check(r->ordering.phase == ORDER_NONE);
+    r->ordering.phase = phase;
+    r->ordering.resume = resume;
+}
+
 /* ---- notifications ---- */
 
 /* A negative offset leaves the pages alone. */
@@ -45,7 +73,7 @@ static void on_refreshed(struct mount *m, const struct notice *notice)
     if (notice->size && notice->shrinks == pages->shrinks) pages__grown(pages, notice->size);
     if (notice->reload && notice->shrinks == pages->shrinks) pages->oversize = false;
     notice->node->refreshes -= delays_checks(notice);
-    if (notice->request) notice->resume(notice->request);
+    if (notice->request) mount__order_advance(notice->request);
     if (notice->then) notice->then((void *)notice->arg);
     mount__check_continue(notice->node);
     mount__node_unpin(m, notice->node);
@@ -65,21 +93,29 @@ static void notify_pages(struct mount *m, struct node *n, struct notice *notice)
 
 static void submit(struct request *r, struct notice *notice)
 {
+    check(!holds_page_lock(r));
     notice->request = r;
     notify_pages(r->m, r->node, notice);
 }
 
-void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r))
+/* The functions named awaits_*() return true if the request has to wait. */
+static bool awaits_refresh(struct request *r, struct refresh plan)
 {
     bool reload = plan.reload && r->m->notifier.under < RELOAD_NOTICES_MAX;
-    if (!plan.drop && !plan.raise && !reload) return resume(r);
+    if (!plan.drop && !plan.raise && !reload) return false;
     submit(r, &(struct notice){.drop = plan.drop,
                                .size = plan.raise ? r->attr.size : 0,
                                .reload = reload ? r->m->device : 0,
                                .caller = fuse_req_ctx(r->req)->pid,
                                .version = r->attr.version,
-                               .shrinks = r->shrinks,
-                               .resume = resume});
+                               .shrinks = r->shrinks});
+    return true;
+}
+
+void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struct request *r))
+{
+    begin(r, ORDER_RESUME, resume);
+    if (!awaits_refresh(r, plan)) mount__order_advance(r);
 }
 
 void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r))
@@ -87,8 +123,8 @@ void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*
     if (len == 0 || !pages__cached(&r->node->pages)) return resume(r);
     uint64_t start = min_u64(off, r->node->pages.size_min); /* The change may extend the file past a padded page. */
     bool extends = off + len > r->node->pages.size_min;
-    submit(r, &(struct notice){
-                  .drop = true, .extends = extends, .off = start, .len = off + len - start, .resume = resume});
+    begin(r, ORDER_RESUME, resume);
+    submit(r, &(struct notice){.drop = true, .extends = extends, .off = start, .len = off + len - start});
 }
 
 static void end_eviction(void *node) { ((struct node *)node)->evicting = false; }
@@ -111,8 +147,6 @@ static void introduce(struct mount *m, struct node *n, const struct fs_attr *att
     if (held && !mount__node_had_permissions(&m->nodes, attr)) permissions__doubt(mount__node_permissions(m, n));
     if (!is_root) n->checked_ctime = attr->ctime;
 }
-
-static bool never_changes(uint64_t id) { return fs_tag_of(id) && fs_tag_of(id) != FS_TAG_LIST; }
 
 static void note_attributes(struct mount *m, struct node *n, const struct fs_attr *attr)
 {
@@ -143,19 +177,28 @@ static void review_acl(struct mount *m, struct node *n, const struct fs_attr *at
         mount__order_invalidate(m, n->ino);
 }
 
-/* Returns true if the request has to wait, in which case retry() is called later. */
-static bool awaits_check(struct request *r, void (*retry)(struct request *r))
+static bool awaits_check(struct request *r)
+{
+    check(!holds_page_lock(r));
+    return mount__check_await(r);
+}
+
+static bool awaits_confirmation(struct request *r)
 {
     if (r->ordering.checked || (observe(r->m, r->node, &r->attr, caller_of(r)) && !r->node->check)) return false;
     r->ordering.needs_check = true;
-    mount__check_await(r, retry);
-    return true;
+    return awaits_check(r);
+}
+
+static void after_check(struct request *r, enum order_phase phase, void (*resume)(struct request *r))
+{
+    begin(r, phase, resume);
+    if (!r->node || !r->node->check || !awaits_check(r)) mount__order_advance(r);
 }
 
 void mount__order_after_check(struct request *r, void (*resume)(struct request *r))
 {
-    if (!r->node || !r->node->check) return resume(r);
-    mount__check_await(r, resume);
+    after_check(r, ORDER_RESUME, resume);
 }
 
 /* ---- replies that are sent at once ---- */
@@ -200,7 +243,7 @@ struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs
         mount__dentry_set(&r->m->nodes.special, buf_slice(&r->dentry[0]), n->ino);
     struct stat st = mount__stat_of(r->m, a);
     st.st_nlink = mount__links_to_install(r, a);
-    struct timeouts t = st.st_nlink == a->nlink ? mount__timeouts(r, a) : (struct timeouts){0};
+    struct timeouts t = st.st_nlink == a->nlink ? timeouts_of(r, a) : (struct timeouts){0};
     return (struct fuse_entry_param){.ino = a->ino, .attr = st, .attr_timeout = t.attr, .entry_timeout = t.entry};
 }
 
@@ -234,8 +277,6 @@ static void send_last_pages(struct request *r, struct slice data)
 
 /* ---- replies that can wait ---- */
 
-static void send_held_pages(struct request *r) { send_last_pages(r, buf_slice(&r->data)); }
-
 void mount__order_pages(struct request *r, struct slice data, void (*resend)(struct request *r))
 {
     struct pages *pages = &r->node->pages;
@@ -245,7 +286,8 @@ void mount__order_pages(struct request *r, struct slice data, void (*resend)(str
     if (pages->shrinks == pages->shrinks_adopted && !pages->lowering) return send_last_pages(r, data);
     r->data.n = 0;
     buf_append(&r->data, data.p, data.n);
-    mount__short_read_hold(r, send_held_pages, resend);
+    begin(r, ORDER_REPLY_PAGES, resend);
+    mount__short_read_hold(r, mount__order_advance);
 }
 
 /* For a reply that only the kernel uses, and that it must not discard. */
@@ -253,7 +295,7 @@ static void send_to_kernel(struct request *r, bool lends)
 {
     struct fs_attr attr = r->attr;
     attr.nlink = mount__links_to_install(r, &r->attr);
-    mount__reply_attr(r, &attr, lends && attr.nlink == r->attr.nlink ? mount__timeouts(r, &r->attr).attr : 0);
+    mount__reply_attr(r, &attr, lends && attr.nlink == r->attr.nlink ? timeouts_of(r, &r->attr).attr : 0);
 }
 
 /* After a failed check, only this reply can bring new permissions, and those matter more than the link count. */
@@ -263,7 +305,7 @@ static void send_attributes(struct request *r)
     bool discards =
         mount__links_to_install(r, &r->attr) != r->attr.nlink && !mount__node_unconfirmed(r->m, r->attr.ino);
     if (discards) mount__order_invalidate(r->m, r->attr.ino);
-    mount__reply_attr(r, &r->attr, discards ? 0 : mount__timeouts(r, &r->attr).attr);
+    mount__reply_attr(r, &r->attr, discards ? 0 : timeouts_of(r, &r->attr).attr);
 }
 
 static void catch_up(struct request *r)
@@ -273,13 +315,11 @@ static void catch_up(struct request *r)
 }
 
 /* Of the replies that leave the gate together, the kernel accepts only one, so all carry the latest permissions. */
-static void leave_gate(struct request *r)
+static void send_latest(struct request *r)
 {
     if (S_ISDIR(r->attr.mode) && r->phase == REQUEST_PARKED) catch_up(r);
     send_attributes(r);
 }
-
-static void enter_gate(struct request *r) { mount__names_admit(r, leave_gate); }
 
 static void send_to_reader(struct request *r)
 {
@@ -290,19 +330,19 @@ static void send_to_reader(struct request *r)
     readers__end_reply(readers, thread);
 }
 
-static void continue_getattr(struct request *r)
+static bool uses_size(const struct request *r) { return r->needs_size && S_ISREG(r->attr.mode); }
+
+static struct refresh plan_refresh(struct request *r)
 {
     struct node *n = r->node;
-    if (awaits_check(r, continue_getattr)) return;
-    bool needs_size = r->needs_size && S_ISREG(r->attr.mode);
     struct refresh plan =
-        (has_readers(r->m, n) ? pages__plan_for_readers : pages__plan)(&n->pages, &r->attr, needs_size);
+        (has_readers(r->m, n) ? pages__plan_for_readers : pages__plan)(&n->pages, &r->attr, uses_size(r));
     /* After a failed check, only this reply can bring the new permissions. An OPEN drops stale pages by itself. */
     if (r->ordering.checked && !r->needs_size && permissions__digest(&n->attr) != permissions__digest(&r->attr))
         plan = (struct refresh){0};
     review_acl(r->m, n, &r->attr);
     record(n, &r->attr);
-    mount__refresh(r, plan, needs_size && has_readers(r->m, n) ? send_to_reader : enter_gate);
+    return plan;
 }
 
 /* The inspector never waits. It also asks for the directories on its way. */
@@ -337,13 +377,12 @@ void mount__order_getattr(struct request *r, const struct fs_attr *attr)
     enum lowering lowering = mount__short_read_claim(r->m, caller_of(r), attr->size);
     if (lowering == LOWERING_CANCELLED) return mount__reply_err(r, -EAGAIN);
     if (lowering == LOWERING_WANTED) return lower_size(r);
-    continue_getattr(r);
+    begin(r, ORDER_CONFIRM, NULL);
+    mount__order_advance(r);
 }
 
-static void send_entry(struct request *r) { mount__order_entry(r, &r->attr); }
-
 /* The kernel installs this size whenever the caller runs, so no check may let another request raise it before. */
-static void grow_then_force(struct request *r)
+static struct refresh plan_growth(struct request *r)
 {
     bool is_setattr = r->call.op.code == KV_SETATTR;
     if (r->phase == REQUEST_PARKED) catch_up(r);
@@ -351,7 +390,7 @@ static void grow_then_force(struct request *r)
     if (shows_padding(r->m, r->node, &r->attr)) plan = pages__plan_for_readers(&r->node->pages, &r->attr, false);
     record_forced(r->m, r->node, &r->attr, is_setattr, caller_of(r));
     r->shrinks = r->node->pages.shrinks;
-    mount__refresh(r, plan, is_setattr ? send_attributes : send_entry);
+    return plan;
 }
 
 /* During a truncation the kernel writes no page back, so dropping a dirty one would never end. */
@@ -359,8 +398,7 @@ void mount__order_setattr(struct request *r, const struct fs_attr *attr)
 {
     r->attr = *attr;
     r->node = mount__node_get(r->m, attr->ino);
-    if (!(r->call.op.flags & FS_SET_SIZE) && has_readers(r->m, r->node))
-        return mount__order_after_check(r, grow_then_force);
+    if (!(r->call.op.flags & FS_SET_SIZE) && has_readers(r->m, r->node)) return after_check(r, ORDER_GROW, NULL);
     record_forced(r->m, r->node, attr, true, caller_of(r));
     send_attributes(r);
 }
@@ -369,8 +407,8 @@ void mount__order_link(struct request *r, const struct fs_attr *attr)
 {
     r->attr = *attr;
     r->node = mount__node_get(r->m, attr->ino);
-    if (has_readers(r->m, r->node)) return mount__order_after_check(r, grow_then_force);
-    send_entry(r);
+    if (has_readers(r->m, r->node)) return after_check(r, ORDER_GROW, NULL);
+    mount__order_entry(r, &r->attr);
 }
 
 void mount__order_forced(struct mount *m, const struct fs_attr *attr, pid_t thread, void (*send)(void *arg), void *arg)
@@ -384,11 +422,6 @@ void mount__order_forced(struct mount *m, const struct fs_attr *attr, pid_t thre
     notify_pages(m, n, &notice);
 }
 
-static void continue_lookup(struct request *r)
-{
-    if (!awaits_check(r, continue_lookup)) r->ordering.found(r);
-}
-
 /* chmod(2) and a sticky directory use the owner without a GETATTR. An inspector that follows a path could be blocked
  * by the very lookup that waits for it. */
 void mount__order_lookup(struct request *r, void (*resume)(struct request *r))
@@ -396,6 +429,58 @@ void mount__order_lookup(struct request *r, void (*resume)(struct request *r))
     if (!r->m->notifier.opens_nodes) return resume(r);
     if (S_ISDIR(r->attr.mode) && r->dentry[0].n) r->attr.ino = mount__alias_under(r->m, r->attr.ino, r->call.op.ino);
     r->node = mount__node_get(r->m, r->attr.ino);
-    r->ordering.found = resume;
-    continue_lookup(r);
+    begin(r, ORDER_CONFIRM_ENTRY, resume);
+    mount__order_advance(r);
+}
+
+/* ---- phases ---- */
+
+/* Returns true if the next step follows at once. Otherwise the request is waiting, or may have ended. */
+static bool take_step(struct request *r)
+{
+    enum order_phase *phase = &r->ordering.phase;
+    check(*phase != ORDER_NONE && list_empty(&r->parked) && !r->ordering.awaits_check);
+    switch (*phase) {
+    case ORDER_CONFIRM:
+    case ORDER_CONFIRM_ENTRY:
+        if (awaits_confirmation(r)) return false;
+        *phase = *phase == ORDER_CONFIRM ? ORDER_REFRESH : ORDER_RESUME;
+        return true;
+    case ORDER_REFRESH:
+        check(!is_being_inspected(r->node));
+        *phase = uses_size(r) && has_readers(r->m, r->node) ? ORDER_REPLY_TO_READER : ORDER_GATE;
+        return !awaits_refresh(r, plan_refresh(r));
+    case ORDER_GROW:
+        check(!is_being_inspected(r->node));
+        *phase = r->call.op.code == KV_SETATTR ? ORDER_REPLY : ORDER_REPLY_ENTRY;
+        return !awaits_refresh(r, plan_growth(r));
+    case ORDER_GATE:
+        *phase = ORDER_REPLY;
+        mount__names_admit(r, mount__order_advance);
+        break;
+    case ORDER_REPLY:
+        send_latest(r);
+        break;
+    case ORDER_REPLY_TO_READER:
+        send_to_reader(r);
+        break;
+    case ORDER_REPLY_ENTRY:
+        mount__order_entry(r, &r->attr);
+        break;
+    case ORDER_REPLY_PAGES:
+        send_last_pages(r, buf_slice(&r->data));
+        break;
+    case ORDER_RESUME:
+        *phase = ORDER_NONE;
+        r->ordering.resume(r);
+        break;
+    case ORDER_NONE:
+        break;
+    }
+    return false;
+}
+
+void mount__order_advance(struct request *r)
+{
+    while (take_step(r)) continue;
 }

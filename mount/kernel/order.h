@@ -9,12 +9,24 @@
  *  3. A directory waits until the kernel has given up its stale names (names.h).
  *
  * A check and the notifications of step 2 exclude each other. Nothing is lent while the permissions are in doubt. A
- * request that holds a page lock (page cache reads, page cache writes and writeback) must never wait for either. */
+ * request that holds a page lock (page cache reads, page cache writes and writeback) must never wait for either.
+ *
+ * mount__order_advance() moves a request through these phases:
+ *
+ *     GETATTR          CONFIRM --> REFRESH --> GATE --> REPLY, or REFRESH --> REPLY_TO_READER
+ *     LOOKUP           CONFIRM_ENTRY --> RESUME
+ *     SETATTR, LINK    (the end of a check) --> GROW --> REPLY or REPLY_ENTRY
+ *     a short READ     (short_reads.h) --> REPLY_PAGES or RESUME
+ *     others           (the end of a check, or a notification) --> RESUME */
 #ifndef QFS_MOUNT_KERNEL_ORDER_H
 #define QFS_MOUNT_KERNEL_ORDER_H
 
 #include "mount/kernel/pages.h"
 #include "mount/request.h"
+
+/* Takes the request's next steps, until it has to wait, has been answered or is back with its handler. Whatever it has
+ * waited for calls this again. */
+void mount__order_advance(struct request *r);
 
 /* ---- replies with attributes ---- */
 

@@ -14,6 +14,7 @@ enum { ATTEMPTS_MAX = 1000, RETRY_US = 500 };
 struct size_probe {
     struct list link;
     const struct pages *pages;
+    void (*advance)(struct request *r); /* of a probe that a request waits for */
     pid_t caller;
     dev_t device;
     uint64_t ino;
@@ -52,10 +53,11 @@ static int run_probe(const void *arg)
 /* A probe must not queue, because all running notifications may be waiting for the pages. */
 static bool has_free_thread(const struct mount *m) { return m->notifier.nprobes < URGENT_NOTIFIERS_MAX; }
 
-static void start_probe(const struct request *r, struct notice notice)
+static void start_probe(const struct request *r, struct notice notice, void (*advance)(struct request *r))
 {
     struct size_probe *p = xmalloc(sizeof *p);
     *p = (struct size_probe){.pages = &r->node->pages,
+                             .advance = advance,
                              .caller = fuse_req_ctx(r->req)->pid,
                              .device = r->m->device,
                              .ino = r->node->ino,
@@ -107,27 +109,36 @@ static bool cancel_lowering(struct mount *m, uint64_t ino, uint64_t kernel_size)
     return settled;
 }
 
+static void read_again(struct request *r, void (*advance)(struct request *r))
+{
+    r->ordering.phase = ORDER_RESUME;
+    advance(r);
+}
+
 static void on_measured(struct mount *m, const struct notice *notice)
 {
     struct request *r = notice->request;
-    uint64_t kernel_size = ((const struct size_probe *)notice->arg)->kernel_size;
+    const struct size_probe *p = notice->arg;
+    uint64_t kernel_size = p->kernel_size;
+    void (*advance)(struct request * r) = p->advance;
     end_probe(m, notice);
     if (!r) return;
-    if (notice->status == 0 && !cancel_lowering(m, r->node->ino, kernel_size)) return r->ordering.resume(r);
+    if (notice->status == 0 && !cancel_lowering(m, r->node->ino, kernel_size)) return read_again(r, advance);
     /* The data of a file that has grown back can cover the kernel's size although that was never reduced. */
     if (notice->status == 0 && r->data.n < r->size && kernel_size <= r->node->pages.size)
         r->node->pages.shrinks_adopted = notice->shrinks;
-    if (notice->status != -EAGAIN) return notice->resume(r);
-    if (has_free_thread(m) && !is_being_lowered(m, r->node->ino)) start_probe(r, (struct notice){.done = end_probe});
-    r->ordering.resume(r);
+    if (notice->status != -EAGAIN) return advance(r);
+    if (has_free_thread(m) && !is_being_lowered(m, r->node->ino))
+        start_probe(r, (struct notice){.done = end_probe}, NULL);
+    read_again(r, advance);
 }
 
-void mount__short_read_hold(struct request *r, void (*reply)(struct request *r), void (*resend)(struct request *r))
+void mount__short_read_hold(struct request *r, void (*advance)(struct request *r))
 {
-    if (!has_free_thread(r->m) || ++r->ordering.attempts > ATTEMPTS_MAX) return reply(r);
-    r->ordering.resume = resend;
+    check(r->ordering.phase == ORDER_REPLY_PAGES);
+    if (!has_free_thread(r->m) || ++r->ordering.attempts > ATTEMPTS_MAX) return advance(r);
     uint64_t shrinks = r->node->pages.shrinks;
-    start_probe(r, (struct notice){.request = r, .resume = reply, .shrinks = shrinks, .done = on_measured});
+    start_probe(r, (struct notice){.request = r, .shrinks = shrinks, .done = on_measured}, advance);
 }
 
 enum lowering mount__short_read_claim(const struct mount *m, pid_t thread, uint64_t size)

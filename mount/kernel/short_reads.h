@@ -11,8 +11,8 @@
 
 enum lowering { LOWERING_NONE, LOWERING_WANTED, LOWERING_CANCELLED };
 
-/* r->data has the bytes. Calls reply() if they may be sent, and otherwise resend(). */
-void mount__short_read_hold(struct request *r, void (*reply)(struct request *r), void (*resend)(struct request *r));
+/* r->data has the bytes. Calls advance() when they may be sent, or with ORDER_RESUME if they have to be read again. */
+void mount__short_read_hold(struct request *r, void (*advance)(struct request *r));
 /* Call it for each reply to a GETATTR. It tells whether the thread has asked in order to lower the size. */
 enum lowering mount__short_read_claim(const struct mount *m, pid_t thread, uint64_t size);
 /* Call it after the notifier threads have ended. */
