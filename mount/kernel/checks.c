@@ -88,12 +88,20 @@ static void on_impatience(struct timer *timer)
     release(c, &c->late, -EDEADLK);
 }
 
+/* A name that is being removed is the last choice, because the cluster may no longer have it. */
+static uint64_t locate(const struct nodes *nodes, const struct node *n, char name[FS_NAME_MAX + 1])
+{
+    uint64_t dir = mount__dentry_locate_other(&nodes->dentries, n->ino, n->removal.name, name);
+    if (!dir) dir = mount__dentry_locate_other(&nodes->special, n->ino, n->removal.name, name);
+    return dir ? dir : mount__dentry_locate(&nodes->dentries, n->ino, name);
+}
+
 /* The path is incomplete if a name on it has been removed. */
-static void find_path(const struct mount *m, uint64_t id, struct buf *path)
+static void find_path(const struct mount *m, const struct node *n, struct buf *path)
 {
     char name[FS_NAME_MAX + 1];
-    while (id != m->root.ino) {
-        id = mount__dentry_locate(&m->nodes.dentries, id, name);
+    for (uint64_t id = n->ino; id != m->root.ino;) {
+        id = path->n ? mount__dentry_locate(&m->nodes.dentries, id, name) : locate(&m->nodes, n, name);
         if (!id || path->n > PATH_BYTES_MAX) return;
         buf_append(path, name, strlen(name) + 1);
     }
@@ -133,7 +141,7 @@ void mount__check_continue(struct node *node)
     c->inspection.node = mount__kernel_id(&m->root, node->ino);
     c->inspection.ino = mount__shown_inode(&m->root, mount__inode_of(node->ino));
     c->inspection.by_handle = m->notifier.opens_nodes && node->ino != m->root.ino;
-    if (!c->inspection.by_handle) find_path(m, node->ino, &c->inspection.path);
+    if (!c->inspection.by_handle) find_path(m, node, &c->inspection.path);
     clock_arm(m->clock, &c->patience, clock_now(m->clock) + PATIENCE_NS);
     mount__notify(m, &(struct notice){.node = node,
                                       .ino = node->ino,

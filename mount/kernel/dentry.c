@@ -71,14 +71,30 @@ static struct slice take_name(struct dentries *d, uint64_t ino, struct inode_key
     return dentry;
 }
 
+static uint64_t split(struct slice dentry, char name[FS_NAME_MAX + 1])
+{
+    memcpy(name, dentry.p + INO_SIZE, dentry.n - INO_SIZE);
+    name[dentry.n - INO_SIZE] = '\0';
+    return load_u64(dentry.p);
+}
+
 uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[FS_NAME_MAX + 1])
 {
     struct inode_key storage;
     struct slice dentry = find_name(d, ino, &storage);
-    if (dentry.n == 0) return 0;
-    memcpy(name, dentry.p + INO_SIZE, dentry.n - INO_SIZE);
-    name[dentry.n - INO_SIZE] = '\0';
-    return load_u64(dentry.p);
+    return dentry.n ? split(dentry, name) : 0;
+}
+
+uint64_t mount__dentry_locate_other(const struct dentries *d, uint64_t ino, uint64_t hash, char name[FS_NAME_MAX + 1])
+{
+    struct inode_key first;
+    struct omap_iter it;
+    omap_seek(&it, d->by_inode, inode_key(&first, ino, (struct slice){0}));
+    for (; it.valid && load_u64(omap_iter_key(&it).p) == ino; omap_next(&it)) {
+        struct slice key = omap_iter_key(&it), dentry = slice_sub(key, INO_SIZE, key.n - INO_SIZE);
+        if (mount__dentry_hash(dentry) != hash) return split(dentry, name);
+    }
+    return 0;
 }
 
 unsigned mount__dentry_classify(const struct dentries *d, uint64_t ino, unsigned (*classify)(struct slice name))

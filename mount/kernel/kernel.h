@@ -68,9 +68,10 @@ struct nodes {
     bool incomplete;    /* the kernel may hold inodes and names that these tables lack */
     uint64_t evictions; /* nodes that were dropped before their FORGET */
     struct dentries dentries;
-    struct dentries special; /* the names of symbolic links, devices and the like; only for links.h */
-    struct permissions root; /* The kernel holds the root even while it has no node. */
-    uint64_t *dropped;       /* digests of the permissions of dropped nodes, by their ids */
+    struct dentries special;  /* the names of symbolic links, devices and the like; only for links.h and checks.h */
+    struct buf links_at_risk; /* u64 node ids; see mount__links_at_risk() */
+    struct permissions root;  /* The kernel holds the root even while it has no node. */
+    uint64_t *dropped;        /* digests of the permissions of dropped nodes, by their ids */
 };
 
 /* ---- the notifier threads (notify.c) ---- */
@@ -155,6 +156,9 @@ uint64_t mount__dentry_set(struct dentries *d, struct slice dentry,
                            uint64_t ino); /* 0 removes; returns the old inode */
 /* Stores one name of the inode and returns the node id of its directory, or returns 0. */
 uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[FS_NAME_MAX + 1]);
+/* The same, but it passes over the name with this mount__dentry_hash(). */
+uint64_t mount__dentry_locate_other(const struct dentries *d, uint64_t ino, uint64_t hash, char name[FS_NAME_MAX + 1]);
+static inline uint64_t mount__dentry_hash(struct slice dentry) { return hash64(0, dentry.p, dentry.n); }
 /* Returns the union of the bits that classify() returns for the names of the inode. */
 unsigned mount__dentry_classify(const struct dentries *d, uint64_t ino, unsigned (*classify)(struct slice name));
 void mount__dentry_forget(struct dentries *d, uint64_t ino);

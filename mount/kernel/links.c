@@ -9,8 +9,6 @@
 /* A thread that never sleeps has certainly been scheduled after this time, as cache/loans.h assumes too. */
 #define SCHEDULED_NS NS_PER_S
 
-static uint64_t hash_of(struct slice dentry) { return hash64(0, dentry.p, dentry.n); }
-
 /* The result is empty for a request that removes no name of a file. */
 static struct slice removed_name(const struct request *r)
 {
@@ -32,21 +30,44 @@ static struct node *losing_file(const struct request *r)
 
 uint32_t mount__links_of(const struct fs_attr *attr) { return S_ISDIR(attr->mode) ? 0 : attr->nlink; }
 
-bool mount__links_seen(struct node *n, const struct fs_attr *attr)
+static void note_risk(struct mount *m, const struct node *n) { put_u64(&m->nodes.links_at_risk, n->ino); }
+
+bool mount__links_seen(struct mount *m, struct node *n, const struct fs_attr *attr)
 {
     bool has_risen = n->permissions.digest && mount__links_of(attr) > n->links;
+    if (has_risen && (n->links == 0 || n->removal.pending)) note_risk(m, n);
     n->links = mount__links_of(attr);
     return has_risen;
+}
+
+/* Another client may have added this name, so that the count stays 1 although the kernel removes its only name. */
+void mount__links_found(const struct request *r)
+{
+    struct node *n = mount__node_find(r->m, r->attr.ino);
+    if (!n || !n->removal.pending || n->removal.before > 1 || r->dentry[0].n == 0) return;
+    if (mount__dentry_hash(buf_slice(&r->dentry[0])) != n->removal.name) n->links = 0;
+}
+
+/* A check that has failed is repeated only after a further doubt. */
+struct node *mount__links_at_risk(struct mount *m)
+{
+    for (struct buf *ids = &m->nodes.links_at_risk; ids->n; ids->n -= sizeof(uint64_t)) {
+        struct node *n = mount__node_find(m, load_u64(ids->p + ids->n - sizeof(uint64_t)));
+        const struct permissions *p = n && n->lookups ? &n->permissions : NULL;
+        if (p && p->doubted && (n->check || p->disturbed || !p->check_failed)) return n;
+    }
+    return NULL;
 }
 
 void mount__links_before_removal(const struct request *r)
 {
     struct node *n = losing_file(r);
     if (!n) return;
-    n->removal = (struct name_removal){.links = (uint32_t)max_u64(n->attr.nlink, 1),
+    if (n->permissions.doubted && n->links > 1) note_risk(r->m, n);
+    n->removal = (struct name_removal){.pending = true,
                                        .before = n->links,
                                        .thread = fuse_req_ctx(r->req)->pid,
-                                       .name = hash_of(removed_name(r))};
+                                       .name = mount__dentry_hash(removed_name(r))};
 }
 
 static void move_special_names(const struct request *r)
@@ -70,7 +91,7 @@ static bool is_in_flight(const struct mount *m, const struct name_removal *remov
     list_for_each(link, &m->active)
     {
         struct slice name = removed_name(container_of(link, struct request, link));
-        if (name.n && hash_of(name) == removal->name) return true;
+        if (name.n && mount__dentry_hash(name) == removal->name) return true;
     }
     return false;
 }
@@ -89,11 +110,7 @@ static bool has_finished(const struct request *r, struct name_removal *removal)
 uint32_t mount__links_to_install(const struct request *r, const struct fs_attr *attr)
 {
     struct node *n = mount__node_find(r->m, attr->ino);
-    if (!n || !n->removal.links || attr->nlink == 0) return attr->nlink;
-    struct name_removal *removal = &n->removal;
-    /* Another mount may have added this name since the kernel last learned the count. */
-    bool has_other_name = r->dentry[0].n && hash_of(buf_slice(&r->dentry[0])) != removal->name;
-    removal->links = (uint32_t)max_u64(removal->links, max_u64(attr->nlink, has_other_name ? 2 : 1));
-    if (attr->nlink < removal->links && has_finished(r, removal)) *removal = (struct name_removal){0};
-    return (uint32_t)max_u64(attr->nlink, removal->links);
+    if (!n || !n->removal.pending || attr->nlink == 0) return attr->nlink;
+    if (has_finished(r, &n->removal)) n->removal = (struct name_removal){0};
+    return attr->nlink + n->removal.pending;
 }

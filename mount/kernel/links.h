@@ -4,12 +4,15 @@
  * another reply has installed the new count before, the file seems to have one name too few. At 0, link(2) fails with
  * ENOENT without asking the mount.
  *
- * Until that thread has certainly finished, the count in the kernel must therefore not fall. A reply that only the
- * kernel sees carries the earlier count, without a timeout. One that stat(2) may return carries the true count, and the
- * kernel is made to discard it. A count that is too high does no harm, and the next stat(2) corrects it.
+ * Until that thread has certainly finished, the kernel therefore gets one more than the true count, without a timeout.
+ * A reply that stat(2) may return carries the true count, and the kernel is made to discard it. A count that is too
+ * high does no harm, and the next stat(2) corrects it.
  *
  * The count is also too low if another client has added a name, and the kernel has discarded the reply that says so. A
- * count that has risen is therefore in doubt until a check has seen it in the kernel, as new permissions are. */
+ * count that has risen is therefore in doubt until a check has seen it in the kernel, as new permissions are.
+ *
+ * A count in doubt that meets a removal can reach 0, and link(2) need not send any further request about that file. It
+ * always looks up the new name, however, so every LOOKUP waits for the check of such a file. */
 #ifndef QFS_MOUNT_KERNEL_LINKS_H
 #define QFS_MOUNT_KERNEL_LINKS_H
 
@@ -17,12 +20,13 @@
 
 #include "fs/fs.h"
 
+struct mount;
 struct node;
 struct request;
 
 /* The latest removal of one of an inode's names. The kernel's inode lock allows only one at a time. */
 struct name_removal {
-    uint32_t links;    /* the highest count that the file has had since it began; 0 if there is none */
+    bool pending;      /* The thread may not have changed the count yet. */
     uint32_t before;   /* node.links when it began */
     pid_t thread;      /* 0 if it is in another PID namespace */
     uint64_t name;     /* a hash of the key of dentry.c */
@@ -32,7 +36,11 @@ struct name_removal {
 /* The value for node.links. It is 0 for a directory, which link(2) refuses anyway. */
 uint32_t mount__links_of(const struct fs_attr *attr);
 /* Takes the attributes of every reply. Returns true if the kernel may have a lower count. */
-bool mount__links_seen(struct node *n, const struct fs_attr *attr);
+bool mount__links_seen(struct mount *m, struct node *n, const struct fs_attr *attr);
+/* Call it when a LOOKUP has found r->attr, before that is seen. */
+void mount__links_found(const struct request *r);
+/* Returns a file that needs a check because the kernel may wrongly count 0 links, or NULL. */
+struct node *mount__links_at_risk(struct mount *m);
 /* Call it before an UNLINK or RENAME is sent. */
 void mount__links_before_removal(const struct request *r);
 /* Call it when that has succeeded, before the recorded names change. */

@@ -32,6 +32,7 @@ void mount__nodes_free(struct nodes *t)
     }
     mount__dentries_free(&t->dentries);
     mount__dentries_free(&t->special);
+    buf_free(&t->links_at_risk);
     free(t->dropped);
     free(t->buckets);
 }

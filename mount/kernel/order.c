@@ -9,6 +9,8 @@
 #include "mount/proc_status.h"
 #include "mount/state.h"
 
+#define LINK_CHECKS_MAX 8u /* that one LOOKUP waits for, although other clients keep changing the files */
+
 static pid_t caller_of(const struct request *r) { return fuse_req_ctx(r->req)->pid; }
 
 /* Whether programs may be reading the file through the kernel's pages. */
@@ -151,7 +153,7 @@ static void introduce(struct mount *m, struct node *n, const struct fs_attr *att
 static void note_attributes(struct mount *m, struct node *n, const struct fs_attr *attr)
 {
     struct permissions *p = mount__node_permissions(m, n);
-    if (mount__links_seen(n, attr)) permissions__doubt(p);
+    if (mount__links_seen(m, n, attr)) permissions__doubt(p);
     permissions__seen(p, attr);
 }
 
@@ -188,6 +190,15 @@ static bool awaits_confirmation(struct request *r)
     if (r->ordering.checked || (observe(r->m, r->node, &r->attr, caller_of(r)) && !r->node->check)) return false;
     r->ordering.needs_check = true;
     return awaits_check(r);
+}
+
+static bool awaits_links(struct request *r)
+{
+    r->node = r->ordering.attempts++ < LINK_CHECKS_MAX ? mount__links_at_risk(r->m) : NULL;
+    if (r->node && awaits_check(r)) return true;
+    r->node = NULL;
+    r->ordering.checked = false; /* That was about another inode. */
+    return false;
 }
 
 static void after_check(struct request *r, enum order_phase phase, void (*resume)(struct request *r))
@@ -422,10 +433,17 @@ void mount__order_forced(struct mount *m, const struct fs_attr *attr, pid_t thre
     notify_pages(m, n, &notice);
 }
 
+void mount__order_before_lookup(struct request *r, void (*send)(struct request *r))
+{
+    begin(r, ORDER_CONFIRM_LINKS, send);
+    mount__order_advance(r);
+}
+
 /* chmod(2) and a sticky directory use the owner without a GETATTR. An inspector that follows a path could be blocked
  * by the very lookup that waits for it. */
 void mount__order_lookup(struct request *r, void (*resume)(struct request *r))
 {
+    mount__links_found(r);
     if (!r->m->notifier.opens_nodes) return resume(r);
     if (S_ISDIR(r->attr.mode) && r->dentry[0].n) r->attr.ino = mount__alias_under(r->m, r->attr.ino, r->call.op.ino);
     r->node = mount__node_get(r->m, r->attr.ino);
@@ -445,6 +463,10 @@ static bool take_step(struct request *r)
     case ORDER_CONFIRM_ENTRY:
         if (awaits_confirmation(r)) return false;
         *phase = *phase == ORDER_CONFIRM ? ORDER_REFRESH : ORDER_RESUME;
+        return true;
+    case ORDER_CONFIRM_LINKS:
+        if (awaits_links(r)) return false;
+        *phase = ORDER_RESUME;
         return true;
     case ORDER_REFRESH:
         check(!is_being_inspected(r->node));

@@ -14,7 +14,7 @@
  * mount__order_advance() moves a request through these phases:
  *
  *     GETATTR          CONFIRM --> REFRESH --> GATE --> REPLY, or REFRESH --> REPLY_TO_READER
- *     LOOKUP           CONFIRM_ENTRY --> RESUME
+ *     LOOKUP           CONFIRM_LINKS --> RESUME before it is sent, and CONFIRM_ENTRY --> RESUME afterwards
  *     SETATTR, LINK    (the end of a check) --> GROW --> REPLY or REPLY_ENTRY
  *     a short READ     (short_reads.h) --> REPLY_PAGES or RESUME
  *     others           (the end of a check, or a notification) --> RESUME */
@@ -34,6 +34,8 @@ void mount__order_advance(struct request *r);
 void mount__order_getattr(struct request *r, const struct fs_attr *attr);
 void mount__order_setattr(struct request *r, const struct fs_attr *attr);
 void mount__order_link(struct request *r, const struct fs_attr *attr);
+/* Calls send() when a LOOKUP of a name may be sent. */
+void mount__order_before_lookup(struct request *r, void (*send)(struct request *r));
 /* Calls resume() when a LOOKUP may be answered with r->attr. */
 void mount__order_lookup(struct request *r, void (*resume)(struct request *r));
 

@@ -90,7 +90,9 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (named) mount__dentry_key(&r->dentry[0], parent, name);
     mount__owed_hold(r);
     r->call.op.name = slice_str(name);
-    mount__send(r);
+    if (own || r->dentry[0].n == 0) return mount__send(r);
+    r->call.op.name = slice_of(r->dentry[0].p + sizeof parent, strlen(name)); /* This copy outlasts a wait. */
+    mount__order_before_lookup(r, mount__send);
 }
 
 void mount__op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup)

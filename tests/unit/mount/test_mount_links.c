@@ -2,7 +2,11 @@
 #include "helper.h"
 
 #include <dirent.h>
+#include <linux/capability.h>
 #include <stdatomic.h>
+#include <sys/syscall.h>
+
+#include "mount/proc_status.h"
 
 enum { RACE_ROUNDS = 1500, RACERS = 2 };
 
@@ -166,10 +170,119 @@ static void test_another_client_adds_a_name_during_a_removal(void **state)
     expect_linkable("added");
 }
 
+/* ---- link(2) while the kernel discards the reply to its own lookup ---- */
+
+/* For a set-user-id file the kernel asks for no attributes before a link, whatever fs.protected_hardlinks says. */
+static void create_program(void)
+{
+    create_original();
+    ok(fchmod(descriptor, S_ISUID | 0755));
+}
+
+static const char *linked;
+static int source, target;
+static _Atomic pid_t linker;
+
+static void *link_again(void *failed)
+{
+    linker = gettid();
+    *(int *)failed = linkat(source, linked, target, "again", 0) ? errno : 0;
+    return NULL;
+}
+
+static void ask_for_attributes(void)
+{
+    struct statx st;
+    ok(statx(descriptor, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_NLINK, &st));
+}
+
+static pthread_t begin_link(const char *dir, const char *name, unsigned held, void (*meanwhile)(void), int *error)
+{
+    pthread_t thread;
+    linked = name;
+    ok(source = open(at(dir), O_PATH));
+    ok(target = open(at("other"), O_PATH));
+    standin_hold_reply(s, 0, KV_LOOKUP, true);
+    assert_int_equal(pthread_create(&thread, NULL, link_again, error), 0);
+    standin_await_held(s, held + 1);
+    meanwhile();
+    standin_hold_reply(s, 0, KV_LOOKUP, false);
+    return thread;
+}
+
+static void end_link(pthread_t thread, const int *error)
+{
+    struct stat st;
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    int err = fstat(descriptor, &st) | unlinkat(target, "again", 0) | unlinkat(source, linked, 0);
+    err |= close(source) | close(target) | close(descriptor) | close(work);
+    assert_int_equal(*error, 0);
+    ok(err);
+    assert_int_equal(st.st_nlink, 2);
+}
+
+static void test_link_after_removing_an_added_name(void **state)
+{
+    int error;
+    create_program();
+    add_name();
+    interleave(remove_added, standin_hold_reply, KV_LOOKUP, write_byte);
+    end_link(begin_link("work", "original", 0, write_byte, &error), &error);
+}
+
+static void test_link_of_a_name_that_was_added_during_a_removal(void **state)
+{
+    int error;
+    create_program();
+    interleave(remove_original, standin_hold, KV_UNLINK, add_name);
+    end_link(begin_link("work", "added", 0, write_byte, &error), &error);
+}
+
+static bool linker_waits_for_the_inode(void)
+{
+    struct proc_status status;
+    return proc_status(linker, &status) && status.state == 'D';
+}
+
+/* The count is 1 before and after, and the kernel subtracts 1 only when the link has passed all its lookups. */
+static void test_link_overtakes_the_reply_to_a_removal(void **state)
+{
+    pthread_t remover;
+    struct stat file, dir;
+    int error;
+    create_program();
+    ok(fstat(descriptor, &file) | stat(at("store"), &dir));
+    uint64_t removals = standin_count(s, 0, KV_UNLINK);
+    standin_hold(s, 0, KV_UNLINK, true);
+    assert_int_equal(pthread_create(&remover, NULL, remove_original, NULL), 0);
+    standin_await_held(s, 1);
+    struct kv_op op = {.code = KV_LINK, .ino = file.st_ino, .ino2 = dir.st_ino, .name = slice_str("added")};
+    assert_int_equal(standin_change(s, &op), 0);
+    standin_hold_reply(s, 0, KV_UNLINK, true);
+    standin_hold(s, 0, KV_UNLINK, false);
+    assert_true(eventually(standin_count(s, 0, KV_UNLINK) > removals));
+    pthread_t thread = begin_link("store", "added", 1, ask_for_attributes, &error);
+    bool overtook = eventually(linker_waits_for_the_inode());
+    standin_hold_reply(s, 0, KV_UNLINK, false);
+    assert_int_equal(pthread_join(remover, NULL), 0);
+    end_link(thread, &error);
+    assert_true(overtook);
+}
+
 static int setup(void **state)
 {
     setup_mounts(1);
     return mkdir(at("store"), 0755) || mkdir(at("work"), 0755) || mkdir(at("other"), 0755);
+}
+
+/* The mount decides at its start whether it can open inodes by file handle. */
+static int setup_without_handles(void **state)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3];
+    if (syscall(SYS_capget, &header, sets)) return -1;
+    sets[0].effective &= ~(1U << CAP_DAC_READ_SEARCH);
+    return syscall(SYS_capset, &header, sets) ? -1 : setup(state);
 }
 
 int main(void)
@@ -182,5 +295,12 @@ int main(void)
         test_of(test_removing_a_name_that_another_client_added),
         test_of(test_another_client_adds_a_name_during_a_removal),
     };
-    return cmocka_run_group_tests(tests, setup, teardown_mounts);
+    const struct CMUnitTest discarded[] = {
+        test_of(test_link_after_removing_an_added_name),
+        test_of(test_link_of_a_name_that_was_added_during_a_removal),
+        test_of(test_link_overtakes_the_reply_to_a_removal),
+    };
+    int failed = cmocka_run_group_tests(tests, setup, teardown_mounts);
+    failed += cmocka_run_group_tests_name("with handles", discarded, setup, teardown_mounts);
+    return failed + cmocka_run_group_tests_name("without handles", discarded, setup_without_handles, teardown_mounts);
 }
