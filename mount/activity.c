@@ -4,7 +4,6 @@
 #include <linux/fuse.h>
 #include <linux/limits.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "mount/caller/caller.h"
@@ -152,17 +151,13 @@ void mount__activity_stop(struct mount *m)
 static uid_t uid_of(const struct request *reader) { return fuse_req_ctx(reader->req)->uid; }
 static bool sees_all(const struct request *reader) { return uid_of(reader) == 0 || uid_of(reader) == getuid(); }
 
-/* An ACL can deny what the mode allows, except to the owner. */
 static bool may_list(const struct request *reader, uint64_t dir)
 {
-    const uint32_t owner = S_IRUSR | S_IXUSR, group = S_IRGRP | S_IXGRP, other = S_IROTH | S_IXOTH;
     const struct node *n = mount__node_find(reader->m, dir);
     if (sees_all(reader)) return true;
     if (!n) return false;
-    if (n->attr.uid == uid_of(reader)) return (n->attr.mode & owner) == owner;
-    if (n->attr.has_xattr) return false;
-    bool by_group = (n->attr.mode & group) == group, by_other = (n->attr.mode & other) == other;
-    return by_group != by_other && mount__caller_in_group(reader->req, n->attr.gid) ? by_group : by_other;
+    unsigned doubts = rights__acl_doubt(&n->attr) | RIGHTS_DOUBT_CAPABILITIES;
+    return mount__caller_may(reader->req, &n->attr, R_OK | X_OK, doubts, RIGHTS_GRANTED);
 }
 
 /* Appends the path below the mount point. Returns false if the mount knows none, or if the reader may not see it. */

@@ -5,6 +5,7 @@ mount_sources = files(
   'caller/interrupt.c',
   'caller/loader.c',
   'caller/owner.c',
+  'caller/rights.c',
   'caller/signals.c',
   'dispatch.c',
   'export.c',

@@ -74,6 +74,21 @@ bool mount__caller_capable_over(fuse_req_t req, unsigned capability, uint32_t ow
     return mount__caller_capable(req, capability) || maps_user(fuse_req_ctx(req)->pid, owner);
 }
 
+bool mount__caller_may(fuse_req_t req, const struct fs_attr *inode, unsigned wanted, unsigned doubts,
+                       enum rights_verdict needed)
+{
+    struct rights_caller caller = {.uid = fuse_req_ctx(req)->uid};
+    const struct rights_caller member = {.uid = caller.uid, .in_group = true};
+    if (rights__judge(inode, caller, wanted, doubts) != rights__judge(inode, member, wanted, doubts))
+        caller.in_group = mount__caller_in_group(req, inode->gid);
+    if (rights__judge(inode, caller, wanted, doubts) >= needed) return true;
+    if (doubts & RIGHTS_DOUBT_CAPABILITIES) return false;
+    caller.dac_override = mount__caller_capable_over(req, CAP_DAC_OVERRIDE, inode->uid);
+    if (!caller.dac_override && !(wanted & W_OK))
+        caller.read_search = mount__caller_capable_over(req, CAP_DAC_READ_SEARCH, inode->uid);
+    return rights__judge(inode, caller, wanted, doubts) >= needed;
+}
+
 static bool creates(enum kv_code code) { return code == KV_CREATE || code == KV_MKNOD || code == KV_TMPFILE; }
 
 /* A whiteout belongs to its caller, and the quota for a further name depends on who adds it to a directory. */

@@ -2,6 +2,7 @@
 #ifndef QFS_MOUNT_CALLER_H
 #define QFS_MOUNT_CALLER_H
 
+#include "mount/caller/rights.h"
 #include "mount/state.h"
 
 /* Fills in op.caller of the request's operation if the operation depends on it. For a cluster that is not upgraded
@@ -14,5 +15,10 @@ bool mount__caller_in_group(fuse_req_t req, uint32_t gid);
 bool mount__caller_capable(fuse_req_t req, unsigned capability);
 /* For an inode of this owner. A capability in a user namespace counts if that namespace maps the owner. */
 bool mount__caller_capable_over(fuse_req_t req, unsigned capability, uint32_t owner);
+
+/* Whether rights__judge() gives at least this verdict. It looks up only the credentials that matter and are not in
+ * doubt. */
+bool mount__caller_may(fuse_req_t req, const struct fs_attr *inode, unsigned wanted, unsigned doubts,
+                       enum rights_verdict needed);
 
 #endif

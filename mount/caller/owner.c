@@ -2,7 +2,6 @@
 #include "mount/caller/owner.h"
 
 #include <linux/capability.h>
-#include <sys/stat.h>
 
 #include "mount/caller/caller.h"
 #include "mount/state.h"
@@ -13,14 +12,6 @@ struct deferred_change {
     void (*finish)(struct request *r, const struct kv_reply *reply);
 };
 
-/* If the inode may have an ACL, the group bits are the most that it grants. */
-static bool may_write(fuse_req_t req, const struct fs_attr *attr)
-{
-    uint32_t bits = mount__caller_in_group(req, attr->gid) ? S_IWGRP : S_IWOTH;
-    if (attr->has_xattr) bits |= S_IWGRP;
-    return attr->mode & bits || mount__caller_capable_over(req, CAP_DAC_OVERRIDE, attr->uid);
-}
-
 static int judge(fuse_req_t req, const struct kv_op *op, const struct fs_attr *attr)
 {
     const uint32_t current_times = FS_SET_ATIME_NOW | FS_SET_MTIME_NOW | FS_SET_CTIME;
@@ -29,7 +20,7 @@ static int judge(fuse_req_t req, const struct kv_op *op, const struct fs_attr *a
     if (attr->uid == fuse_req_ctx(req)->uid) return 0;
     if (mount__caller_capable_over(req, chowns ? CAP_CHOWN : CAP_FOWNER, attr->uid)) return 0;
     if (!touches) return -EPERM;
-    return may_write(req, attr) ? 0 : -EACCES;
+    return mount__caller_may(req, attr, W_OK, rights__acl_doubt(attr), RIGHTS_POSSIBLE) ? 0 : -EACCES;
 }
 
 static void send_change(struct request *r, const struct kv_reply *reply)

@@ -3,6 +3,8 @@
 
 #include <sys/stat.h>
 
+enum { GROUP_SHIFT = 3 };
+
 uint64_t permissions__digest(const struct fs_attr *attr)
 {
     return hash_mix(hash_mix(hash_mix(hash_mix(attr->ino) ^ attr->mode) ^ attr->uid) ^ attr->gid) | 1;
@@ -21,7 +23,7 @@ static uint8_t withdrawn_by(const struct permissions *p, const struct fs_attr *a
 {
     if (p->uid != attr->uid || p->gid != attr->gid) return S_IRWXO;
     uint32_t lost = p->mode & ~attr->mode;
-    return (lost | lost >> PERMISSIONS_GROUP_SHIFT) & S_IRWXO;
+    return (lost | lost >> GROUP_SHIFT) & S_IRWXO;
 }
 
 void permissions__seen(struct permissions *p, const struct fs_attr *attr)

@@ -13,8 +13,6 @@
 
 #include "fs/fs.h"
 
-enum { PERMISSIONS_GROUP_SHIFT = 3, PERMISSIONS_OWNER_SHIFT = 6 };
-
 struct permissions {
     uint64_t digest;   /* of the latest ones; 0 if the mount has seen none */
     int32_t installer; /* a thread that may not yet have installed a reply that the kernel never discards */

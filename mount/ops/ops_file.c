@@ -39,8 +39,6 @@ static void handle_close(struct mount *m, struct handle *h)
 
 /* ---- open ---- */
 
-static bool writes(int flags) { return (flags & O_ACCMODE) != O_RDONLY; }
-
 /* A cluster that is not upgraded yet does not know the caller, so the mount asks it to clear the set-id bits. */
 uint32_t mount__set_no_ids(const struct request *r)
 {
@@ -167,14 +165,10 @@ void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 static bool may_open(struct request *r, const struct fs_attr *attr)
 {
-    const struct fuse_ctx *ctx = fuse_req_ctx(r->req);
-    int flags = r->fi.flags;
-    bool acl_may_apply = attr->has_xattr && ctx->uid != 0 && ctx->uid != attr->uid;
-    if (acl_may_apply || fs_may_open(attr, flags)) return false;
-    uint32_t want = (flags & O_ACCMODE) != O_WRONLY ? 4 : 0;
-    if (writes(flags) || flags & O_TRUNC) want |= 2;
-    unsigned shift = ctx->uid == attr->uid ? 6 : mount__caller_in_group(r->req, attr->gid) ? 3 : 0;
-    return ctx->uid == 0 || (attr->mode >> shift & want) == want;
+    unsigned doubts = rights__acl_doubt(attr) | RIGHTS_DOUBT_CAPABILITIES;
+    if (fs_may_open(attr, r->fi.flags)) return false;
+    if (fuse_req_ctx(r->req)->uid == 0) return true;
+    return mount__caller_may(r->req, attr, rights__to_open(r->fi.flags), doubts, RIGHTS_GRANTED);
 }
 
 static void finish_created(struct request *r, const struct kv_reply *reply)
