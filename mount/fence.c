@@ -96,22 +96,11 @@ static bool stays_forbidden(const struct kv_op *op)
 
 static bool modifies_files(const struct kv_op *op) { return kv_is_change(op->code) && op->code != KV_RELEASE; }
 
-static bool has_unfenced_writer(const struct mount *m, const struct node *node)
-{
-    list_for_each(link, &m->handles)
-    {
-        const struct handle *h = container_of(link, struct handle, link);
-        const struct slot *slot = mount__slot(&m->ledger, h->id);
-        if (h->node == node && slot->writable && !slot->fenced) return true;
-    }
-    return false;
-}
-
 /* The kernel would report a refused page to the next program that uses the file. A page that only fenced programs can
  * have changed is therefore discarded without an error. Their msync and fsync fail anyway. */
 static bool may_discard(const struct mount *m, const struct fuse_file_info *fi, const struct node *node)
 {
-    return fi->writepage && !has_unfenced_writer(m, node);
+    return fi->writepage && !mount__node_has_writer(m, node, WRITER_UNFENCED);
 }
 
 static void discard(struct request *r, uint64_t ino, size_t size)

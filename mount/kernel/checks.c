@@ -107,16 +107,6 @@ static void find_path(const struct mount *m, const struct node *n, struct buf *p
     }
 }
 
-static bool is_open_for_writing(struct mount *m, const struct node *node)
-{
-    list_for_each(link, &m->handles)
-    {
-        const struct handle *h = container_of(link, struct handle, link);
-        if (h->node == node && mount__slot(&m->ledger, h->id)->writable) return true;
-    }
-    return false;
-}
-
 /* A smaller size clears the rest of the last page, which a pipe or a socket may hold from before a rewrite of the file.
  * Dropping a dirty page would write it back, and so undo the truncation. */
 static bool must_drop_pages(const struct mount_check *c)
@@ -127,7 +117,7 @@ static bool must_drop_pages(const struct mount_check *c)
         const struct request *r = container_of(link, struct request, parked);
         shrinks |= r->ordering.needs_check && r->attr.size < c->node->pages.size;
     }
-    return shrinks && pages__cached(&c->node->pages) && !is_open_for_writing(c->m, c->node);
+    return shrinks && pages__cached(&c->node->pages) && !mount__node_has_writer(c->m, c->node, WRITER_ANY);
 }
 
 void mount__check_continue(struct node *node)

@@ -142,6 +142,8 @@ void mount__node_pin(struct mount *m, struct node *n);
 void mount__node_unpin(struct mount *m, struct node *n);
 void mount__node_forget(struct mount *m, uint64_t ino, uint64_t lookups);
 struct permissions *mount__node_permissions(struct mount *m, struct node *n);
+enum writer_kind { WRITER_ANY, WRITER_UNFENCED };
+bool mount__node_has_writer(const struct mount *m, const struct node *n, enum writer_kind kind);
 /* Returns the permissions if they are in doubt and their last check has failed, and otherwise NULL. */
 const struct permissions *mount__node_unconfirmed(struct mount *m, uint64_t id);
 /* Whether the kernel was known to have these permissions and this link count when their node was dropped. */

@@ -180,3 +180,14 @@ bool mount__node_had_permissions(const struct nodes *t, const struct fs_attr *at
 {
     return t->dropped && *dropped_slot(t, attr->ino) == permissions__digest(attr) + mount__links_of(attr);
 }
+
+bool mount__node_has_writer(const struct mount *m, const struct node *n, enum writer_kind kind)
+{
+    list_for_each(link, &m->handles)
+    {
+        const struct handle *h = container_of(link, struct handle, link);
+        const struct slot *slot = h->node == n ? mount__slot(&m->ledger, h->id) : NULL;
+        if (slot && slot->writable && (kind == WRITER_ANY || !slot->fenced)) return true;
+    }
+    return false;
+}
