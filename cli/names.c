@@ -2,29 +2,15 @@
 #include "cli/names.h"
 
 #include <stdlib.h>
-#include <utf8proc.h>
 
 #include "admin/client/account_name.h"
 #include "util/text.h"
-
-static int columns_of(struct slice text)
-{
-    int columns = 0;
-    while (text.n) {
-        int32_t ch;
-        ssize_t n = utf8proc_iterate(text.p, (ssize_t)text.n, &ch);
-        check(n > 0);
-        columns += utf8proc_charwidth(ch);
-        text = slice_after(text, (size_t)n);
-    }
-    return columns;
-}
 
 void name_print(struct slice name, int width)
 {
     struct buf escaped = {0};
     text_escape(&escaped, name, "");
-    for (int column = columns_of(buf_slice(&escaped)); column < width; column++) put_u8(&escaped, ' ');
+    for (int column = (int)text_columns(buf_slice(&escaped)); column < width; column++) put_u8(&escaped, ' ');
     put_u8(&escaped, '\0');
     fputs((const char *)escaped.p, stdout);
     buf_free(&escaped);
@@ -34,7 +20,7 @@ int name_width(struct slice name)
 {
     struct buf escaped = {0};
     text_escape(&escaped, name, "");
-    int width = columns_of(buf_slice(&escaped));
+    int width = (int)text_columns(buf_slice(&escaped));
     buf_free(&escaped);
     return width;
 }

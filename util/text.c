@@ -36,18 +36,28 @@ size_t text_valid_prefix(struct slice text)
     return at;
 }
 
-size_t text_fitting_prefix(struct slice text, size_t columns)
+/* Passes the characters that fit in *columns, subtracts their width, and returns their length. */
+static size_t fit(struct slice text, size_t *columns)
 {
     size_t at = 0;
     while (at < text.n) {
         int32_t ch;
         ssize_t n = utf8proc_iterate(text.p + at, (ssize_t)(text.n - at), &ch);
         size_t width = n > 0 ? (size_t)utf8proc_charwidth(ch) : 1;
-        if (width > columns) break;
-        columns -= width;
+        if (width > *columns) break;
+        *columns -= width;
         at += n > 0 ? (size_t)n : 1;
     }
     return at;
+}
+
+size_t text_fitting_prefix(struct slice text, size_t columns) { return fit(text, &columns); }
+
+size_t text_columns(struct slice text)
+{
+    size_t left = SIZE_MAX;
+    fit(text, &left);
+    return SIZE_MAX - left;
 }
 
 static bool is_space(uint8_t ch) { return ch == ' ' || (ch >= '\t' && ch <= '\r'); }

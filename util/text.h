@@ -10,6 +10,9 @@ size_t text_valid_prefix(struct slice text);
 /* Returns the length of the longest prefix that is ASCII. */
 size_t text_ascii_prefix(struct slice text);
 
+/* Returns the number of columns that the text takes in a terminal. An invalid byte takes one. */
+size_t text_columns(struct slice text);
+
 /* Returns the length of the longest prefix that takes at most this many columns of a terminal. */
 size_t text_fitting_prefix(struct slice text, size_t columns);
 
