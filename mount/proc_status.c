@@ -6,10 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/base.h"
+#include "util/now.h"
 
 enum { PROC_PATH_MAX = 48, SCHEDSTAT_MAX = 80, DECIMAL = 10, HEX = 16, FS_UID_COLUMN = 3 };
 
@@ -98,12 +98,7 @@ bool proc_is_runnable(pid_t thread)
     return proc_status(thread, &status) && status.state == 'R';
 }
 
-uint64_t proc_clock(void)
-{
-    struct timespec time;
-    clock_gettime(CLOCK_MONOTONIC, &time);
-    return (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_nsec;
-}
+uint64_t proc_clock(void) { return now_ns(CLOCK_MONOTONIC); }
 
 bool proc_shows_threads(void)
 {

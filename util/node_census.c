@@ -5,10 +5,10 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "util/file.h"
+#include "util/now.h"
 
 enum { DEPTH_MAX = 64, PAUSE_FACTOR = 100, DECIMAL = 10 };
 
@@ -64,21 +64,14 @@ static unsigned count_tree(int parent, const char *name, unsigned most, unsigned
     return nodes;
 }
 
-static uint64_t read_clock(clockid_t clock)
-{
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
-}
-
 unsigned node_census_count(struct node_census *census, const char *group, unsigned most)
 {
     check(most >= 1);
     if (most == 1) return 1;
-    if (read_clock(CLOCK_MONOTONIC) >= census->due_ns) {
-        uint64_t before = read_clock(CLOCK_THREAD_CPUTIME_ID);
+    if (now_ns(CLOCK_MONOTONIC) >= census->due_ns) {
+        uint64_t before = now_ns(CLOCK_THREAD_CPUTIME_ID);
         census->nodes = count_tree(AT_FDCWD, group, most, 0);
-        census->due_ns = read_clock(CLOCK_MONOTONIC) + PAUSE_FACTOR * (read_clock(CLOCK_THREAD_CPUTIME_ID) - before);
+        census->due_ns = now_ns(CLOCK_MONOTONIC) + PAUSE_FACTOR * (now_ns(CLOCK_THREAD_CPUTIME_ID) - before);
     }
     return (unsigned)min_u64(max_u64(census->nodes, 1), most);
 }

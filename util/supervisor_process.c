@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "util/descendants.h"
@@ -18,6 +17,7 @@
 #include "util/supervisor_spawn.h"
 #include "util/suspend.h"
 #include "util/witness.h"
+#include "util/now.h"
 
 #define TICK_MS       50
 #define SURVEY_NS     (250 * NS_PER_MS) /* between searches for new process groups */
@@ -46,12 +46,7 @@ enum reach {
     REACH_GROUP,       /* the group in which the command started, and any that it leads */
 };
 
-uint64_t supervisor_now(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
-}
+uint64_t supervisor_now(void) { return now_ns(CLOCK_BOOTTIME); }
 
 /* ---- lifelines ---- */
 

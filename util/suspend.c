@@ -6,8 +6,9 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "util/now.h"
 
 #define FOLLOWERS_MAX 4096U /* Further ones are not suspended. */
 #define DELIVERY_MS   10    /* for a signal to reach all members of a group */
@@ -20,13 +21,6 @@ static _Atomic unsigned slots_used;
 static _Atomic uint64_t resumed_at; /* 0: never */
 static void (*_Atomic stand_in)(void *arg);
 static void *_Atomic stand_in_arg;
-
-static uint64_t now(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
-}
 
 static void signal_followers(int signal_number)
 {
@@ -60,7 +54,7 @@ static void suspend(int signal_number)
     pthread_sigmask(SIG_UNBLOCK, &only, NULL);
     pthread_sigmask(SIG_BLOCK, &only, NULL);
     sigaction(signal_number, &handler, NULL);
-    resumed_at = now();
+    resumed_at = now_ns(CLOCK_MONOTONIC);
     signal_followers(SIGCONT);
     if (helper > 0 && kill(helper, SIGKILL) == 0) waitpid(helper, NULL, 0);
 }
@@ -110,6 +104,6 @@ void suspend_set_stand_in(void (*run)(void *arg), void *arg)
     stand_in = run;
 }
 
-bool suspend_ended_within(uint64_t ns) { return resumed_at && now() - resumed_at < ns; }
+bool suspend_ended_within(uint64_t ns) { return resumed_at && now_ns(CLOCK_MONOTONIC) - resumed_at < ns; }
 
 bool suspend_lacks_shell(pid_t group) { return group > 0 && group == getsid(0); }

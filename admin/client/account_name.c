@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/format.h"
+#include "util/now.h"
 
 #define PATIENCE_NS (3 * NS_PER_S)
 #define SOON_NS     (5 * NS_PER_S)
@@ -38,13 +39,6 @@ static struct {
     bool running, never_waits;
     bool checks; /* Each name is also looked up in the other direction. */
 } names = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
-
-static uint64_t now(void)
-{
-    struct timespec time;
-    clock_gettime(CLOCK_MONOTONIC, &time);
-    return (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_nsec;
-}
 
 /* ---- entries; the caller holds the lock ---- */
 
@@ -79,7 +73,7 @@ static void store(uint64_t account, struct entry entry)
 static void note_listed(uint64_t account, const char *name)
 {
     pthread_mutex_lock(&names.lock);
-    names.heard_at = now();
+    names.heard_at = now_ns(CLOCK_MONOTONIC);
     if (!entry_of(account).name.n) store(account, (struct entry){names.heard_at + NAME_NS, slice_str(name), false});
     pthread_mutex_unlock(&names.lock);
 }
@@ -151,7 +145,7 @@ static void resolve(uint64_t account)
     }
     bool is_exact = checks && !err && selects(account, buf_slice(&name), bytes);
     pthread_mutex_lock(&names.lock);
-    names.heard_at = now();
+    names.heard_at = now_ns(CLOCK_MONOTONIC);
     store(account, (struct entry){names.heard_at + (name.n ? NAME_NS : NO_NAME_NS),
                                   err ? entry_of(account).name : buf_slice(&name), is_exact});
     pthread_cond_broadcast(&names.changed);
@@ -180,7 +174,7 @@ static void start_thread(void)
     pthread_attr_setstacksize(&attributes, STACK_BYTES);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
     names.running = pthread_create(&thread, &attributes, serve, NULL) == 0;
-    names.heard_at = now();
+    names.heard_at = now_ns(CLOCK_MONOTONIC);
     pthread_attr_destroy(&attributes);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
@@ -190,7 +184,7 @@ static void start_thread(void)
 static void request(uint64_t account)
 {
     const struct entry entry = entry_of(account);
-    if (entry.due <= now()) {
+    if (entry.due <= now_ns(CLOCK_MONOTONIC)) {
         store(account, (struct entry){entry.due ? NEXT_LOOKUP : FIRST_LOOKUP, entry.name, entry.is_exact});
         put_u64(&names.queue, account);
         names.asked += !entry.due;
@@ -198,17 +192,17 @@ static void request(uint64_t account)
     if (names.queue.n && !names.running) start_thread();
 }
 
-static bool is_responsive(void) { return names.running && now() < names.heard_at + PATIENCE_NS; }
+static bool is_responsive(void) { return names.running && now_ns(CLOCK_MONOTONIC) < names.heard_at + PATIENCE_NS; }
 
 static void await(uint64_t account)
 {
-    uint64_t start = now();
+    uint64_t start = now_ns(CLOCK_MONOTONIC);
     while (entry_of(account).due == FIRST_LOOKUP && is_responsive()) {
         uint64_t end = names.heard_at + PATIENCE_NS;
         const struct timespec deadline = {.tv_sec = (time_t)(end / NS_PER_S), .tv_nsec = (long)(end % NS_PER_S)};
         pthread_cond_clockwait(&names.changed, &names.lock, CLOCK_MONOTONIC, &deadline);
     }
-    names.waited_ns += now() - start;
+    names.waited_ns += now_ns(CLOCK_MONOTONIC) - start;
 }
 
 static char *find_name(uint64_t account, uint64_t waiting_max_ns)
