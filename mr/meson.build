@@ -129,6 +129,7 @@ mr_sources = files(
   'task/map.c',
   'task/own_path.c',
   'task/part.c',
+  'task/piece.c',
   'task/private.c',
   'task/reduce.c',
   'task/reporter.c',

@@ -259,10 +259,16 @@ static void assign_reduce(struct coord *c, struct peer *to, const struct sched_e
 {
     uint32_t maps = (uint32_t)c->run->plan.splits_n, homes_n = 0;
     struct buf b = {0}, homes = {0}, outputs = {0};
+    struct task t = {.no = e->task};
 
     list_for_each(it, &c->homes) container_of(it, struct home, link)->index = UINT32_MAX;
     for (uint32_t m = 0; m < maps; m++) {
         struct home *h = c->held_in[m];
+        if (!mr__run_reads_run(c->run, e->task, m)) {
+            put_u32(&outputs, MR_NO_DIRECTORY);
+            put_u32(&outputs, 0);
+            continue;
+        }
         check(h && h->keeper);
         if (h->index == UINT32_MAX) {
             h->index = homes_n++;
@@ -279,7 +285,10 @@ static void assign_reduce(struct coord *c, struct peer *to, const struct sched_e
     put_bytes(&b, buf_slice(&homes));
     put_u32(&b, maps);
     put_bytes(&b, buf_slice(&outputs));
+    mr__run_add_pieces(c->run, &t);
+    mr__task_put_pieces(&b, &t);
     mr__coord_send(to, MR_TASK_REDUCE, &b);
+    mr__task_free(&t);
     buf_free(&b);
     buf_free(&homes);
     buf_free(&outputs);
@@ -302,6 +311,7 @@ static void commit(struct coord *c, const struct sched_effect *e)
     if (e->phase == SCHED_MAP && !c->run->job.format.each) {
         c->held_in[e->task] = c->result_in;
         c->held_attempt[e->task] = e->attempt;
+        if (c->run->pieces) c->run->pieces[e->task] = c->result->piece;
     }
     struct buf b = {0};
     char *holder = str_printf("%s %d", by->host, (int)by->pid);

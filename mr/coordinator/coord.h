@@ -52,6 +52,7 @@ struct run {
     bool recount;                      /* it has what counts no more */
     uint32_t *final_attempts;          /* by part, or by file of `mr each`: the attempt that counts */
     uint64_t *digests;                 /* by file of an update, of that attempt */
+    struct piece *pieces;              /* by map task; NULL while the job uses none (mr/task/piece.h) */
     struct mr_update *update;          /* NULL without --update */
     struct buf why;                    /* why it failed */
 };
@@ -67,6 +68,12 @@ static inline bool mr__run_outdated(const struct run *r, enum sched_phase phase,
 bool mr__run_starts_once(const struct run *r, enum sched_phase phase);
 struct sched *mr__run_sched(const struct run *r, uint64_t now);
 void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct task *out);
+/* Adds the pieces to a reduce task whose number is set. */
+void mr__run_add_pieces(const struct run *r, struct task *t);
+/* Returns true if a reduce task reads the run file of this map task. */
+bool mr__run_reads_run(const struct run *r, uint32_t part, uint32_t map);
+/* The job continues without pieces. The caller must pass SCHED_UNSTORED to the scheduler. */
+void mr__run_drop_pieces(struct run *r);
 /* A task's attempt became the one that counts: takes what it counted. */
 void mr__run_commit(struct run *r, enum sched_phase phase, uint32_t task, uint32_t attempt, struct counters *c);
 /* A map task gave other pairs than before: no reduce task's attempt counts any more. Says so. */

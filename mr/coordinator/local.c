@@ -159,13 +159,16 @@ static void make_task(struct local *l, const struct sched_effect *e, struct task
         mr__run_map_task(r, e->task, e->attempt, t);
         return;
     }
-    *t = (struct task){.phase = SCHED_REDUCE, .no = e->task, .attempt = e->attempt, .sources_n = r->plan.splits_n};
-    t->sources = xcalloc(t->sources_n + 1, sizeof *t->sources);
-    for (uint32_t m = 0; m < t->sources_n; m++)
-        t->sources[m] = (struct run_source){.path = mr__map_output(r->dir, m, l->held_attempt[m]),
-                                            .parts = r->job.reducers,
-                                            .part = e->task,
-                                            .tag = mr__output_tag(m, l->held_attempt[m])};
+    *t = (struct task){.phase = SCHED_REDUCE, .no = e->task, .attempt = e->attempt};
+    t->sources = xcalloc(r->plan.splits_n + 1, sizeof *t->sources);
+    mr__run_add_pieces(r, t);
+    for (uint32_t m = 0; m < r->plan.splits_n; m++) {
+        if (!mr__run_reads_run(r, e->task, m)) continue;
+        t->sources[t->sources_n++] = (struct run_source){.path = mr__map_output(r->dir, m, l->held_attempt[m]),
+                                                         .parts = r->job.reducers,
+                                                         .part = e->task,
+                                                         .tag = mr__output_tag(m, l->held_attempt[m])};
+    }
 }
 
 static void run_assigned(struct local *l)
@@ -183,6 +186,10 @@ static void run_assigned(struct local *l)
     beat(l);
     l->result = &result;
     if (result.outcome != TASK_DONE) mr__notices_failure(&l->run->progress.notices, &result, mr__machine_name());
+    if (mr__result_drops_pieces(&result)) {
+        mr__run_drop_pieces(l->run);
+        step(l, (struct sched_event){.kind = SCHED_UNSTORED});
+    }
     for (size_t i = 0; i < result.lost_n; i++)
         step(l, (struct sched_event){.kind = SCHED_LOST,
                                      .phase = e.phase,

@@ -191,12 +191,23 @@ static uint64_t doubtful_skips(const struct coord *c, const struct task_result *
     return r->phase == SCHED_MAP && !mr__program_is_built_in(c->run->job.map) ? r->counters.built_in[MR_SKIPPED] : 0;
 }
 
+static bool is_stored(const struct coord *c, const struct task_result *r) { return c->run->pieces && r->piece.bytes; }
+
+static void drop_pieces(struct coord *c)
+{
+    mr__run_drop_pieces(c->run);
+    mr__coord_step(c, (struct sched_event){.kind = SCHED_UNSTORED});
+    mr__homes_find_keepers(c);
+}
+
 static void conclude(struct peer *p, struct task_result *r)
 {
     struct coord *c = p->c;
     static const enum sched_event_kind kinds[] = {SCHED_DONE, SCHED_FAILED, SCHED_STARVED, SCHED_STARVED};
     struct sched_event e = event_of(p, r);
 
+    if (c->run->pieces && mr__result_drops_pieces(r)) drop_pieces(c);
+    e.stored = is_stored(c, r);
     e.digest = r->digest;
     e.skipped = doubtful_skips(c, r);
     e.has_pairs = r->counters.built_in[MR_MAP_PAIRS] > 0;
@@ -302,7 +313,8 @@ static int take_held(struct peer *p, struct slice payload)
                                .task = r.no,
                                .attempt = r.attempt,
                                .digest = r.digest,
-                               .skipped = doubtful_skips(c, &r)};
+                               .skipped = doubtful_skips(c, &r),
+                               .stored = is_stored(c, &r)};
     if (rc == 0 && !mr__run_outdated(c->run, SCHED_MAP, r.attempt)) mr__coord_step(c, held);
     bool taken = rc == 0 && c->held_in[r.no] == h;
     if (h != p->own && !taken && !mr__home_needed(c, h))

@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "mr/coordinator/each_job.h"
 #include "mr/job/chainfile.h"
@@ -21,6 +22,7 @@
 #include "mr/worker/estate.h"
 #include "mr/job/journal.h"
 #include "mr/coordinator/standby.h"
+#include "mr/task/piece.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
 
@@ -211,6 +213,7 @@ static void replay(void *arg, const struct journal_entry *e)
     for (uint32_t i = 0; i < r->job.reducers && differs; i++) r->restored[SCHED_REDUCE][i].done = false;
     if (e->phase == SCHED_MAP) {
         bool gone = is_gone(e->holder);
+        if (r->pieces) r->pieces[e->task] = e->piece;
         t->done = r->job.format.each || (!r->o->local && (!gone || p->lies_here[e->task]));
         r->waits = r->waits || (t->done && !gone && e->holder.n); /* A file from an earlier job has no holder. */
     }
@@ -222,6 +225,24 @@ static void replay(void *arg, const struct journal_entry *e)
 static bool is_there(const struct run *r, uint32_t no)
 {
     return mr__run_has_part(r, no, r->restored[SCHED_REDUCE][no].attempt, r->of_reduces[no].built_in[MR_OUTPUT_BYTES]);
+}
+
+/* Forgets the pieces that are gone, and returns the number of the others. */
+static uint32_t check_pieces(struct replay *p)
+{
+    struct run *r = p->run;
+    uint32_t n = 0;
+    for (size_t i = 0; r->pieces && i < r->plan.splits_n; i++) {
+        struct piece *piece = &r->pieces[i];
+        struct stat st;
+        if (!piece->bytes) continue;
+        char *path = mr__piece_path(r->place.attempts, piece);
+        if (stat(path, &st) < 0 || (uint64_t)st.st_size != piece->bytes) *piece = (struct piece){0};
+        n += piece->bytes != 0;
+        free(path);
+        beat(p);
+    }
+    return n;
 }
 
 static void compare_programs(struct run *r)
@@ -286,5 +307,7 @@ int mr__resume_replay(struct run *r)
     mr__say("resuming the job %s in epoch %u: %u of %u reduce tasks are done, and %u of %zu map outputs may still "
             "be with their workers",
             r->job.id, r->place.epoch, reduces, r->job.reducers, maps, r->plan.splits_n);
+    uint32_t pieces = check_pieces(&p);
+    if (pieces) mr__say("%u of %zu map outputs are on the mount, and need no worker", pieces, r->plan.splits_n);
     return 0;
 }

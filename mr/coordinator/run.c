@@ -34,6 +34,7 @@
 #include "mr/shuffle/order.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/task/compress.h"
+#include "mr/task/piece.h"
 #include "mr/task/unkey.h"
 #include "mr/util.h"
 #include "util/interrupt.h"
@@ -58,6 +59,7 @@ static void run_free(struct run *r)
     free(r->of_reduces);
     free(r->final_attempts);
     free(r->digests);
+    free(r->pieces);
     mr__update_close(r->update);
     free(r->restored[SCHED_MAP]);
     free(r->restored[SCHED_REDUCE]);
@@ -71,6 +73,11 @@ static void run_free(struct run *r)
     buf_free(&r->why);
 }
 
+static bool may_have_other_machines(const struct run *r)
+{
+    return r->o->listen || (r->settings && (r->settings->launcher || r->settings->hosts_n));
+}
+
 /* What depends on the plan, and the working directory. */
 static int equip(struct run *r)
 {
@@ -81,6 +88,8 @@ static int equip(struct run *r)
     r->of_maps = xcalloc(r->plan.splits_n + 1, sizeof *r->of_maps);
     r->of_reduces = xcalloc(r->job.reducers, sizeof *r->of_reduces);
     r->final_attempts = xcalloc(r->job.format.each ? r->plan.splits_n : r->job.reducers, sizeof *r->final_attempts);
+    if (mr__pieces_suit(&r->job) && (r->o->resume || may_have_other_machines(r)))
+        r->pieces = xcalloc(r->plan.splits_n + 1, sizeof *r->pieces);
     if (r->job.update.recipe) r->digests = xcalloc(r->plan.splits_n + 1, sizeof *r->digests);
     return 0;
 }
@@ -197,12 +206,14 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
                              .once = {mr__run_starts_once(r, SCHED_MAP), mr__run_starts_once(r, SCHED_REDUCE)},
                              .company_ns = r->job.format.skip_bad && expects_several_machines(r) ? COMPANY_NS : 0,
                              .first_attempt = r->place.epoch << 16,
-                             .grace_ns = 4 * r->job.beat_ns + RETURN_NS};
+                             .grace_ns = r->o->local ? 0 : 4 * r->job.beat_ns + RETURN_NS};
     struct sched *s = sched_new(&c, now);
     for (uint32_t i = 0; i < c.maps; i++) {
         sched_weigh(s, SCHED_MAP, i, MR_TASK_WEIGHT + mr__plan_task_bytes(&r->plan, &r->plan.splits[i]));
         if (r->restored[SCHED_MAP]) sched_remember(s, i, r->restored[SCHED_MAP][i].digest);
-        if (r->restored[SCHED_MAP] && r->restored[SCHED_MAP][i].done)
+        if (r->pieces && r->pieces[i].bytes)
+            sched_restore_stored(s, i, r->pieces[i].attempt);
+        else if (r->restored[SCHED_MAP] && r->restored[SCHED_MAP][i].done)
             sched_restore(s, SCHED_MAP, i, r->restored[SCHED_MAP][i].attempt);
     }
     for (uint32_t i = 0; i < c.reduces; i++)
@@ -222,6 +233,7 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
                          .path = str_printf("%s", f->path),
                          .name = f->name ? str_printf("%s", f->name) : NULL,
                          .once = mr__run_starts_once(r, SCHED_MAP),
+                         .uses_pieces = r->pieces && r->place.path && may_have_other_machines(r),
                          .size = f->size,
                          .mtime_ns = f->mtime_ns,
                          .off = s->off,
@@ -235,6 +247,26 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
         out->more[i].path = str_printf("%s", next->path);
         if (next->name) out->more[i].name = str_printf("%s", next->name);
     }
+}
+
+void mr__run_add_pieces(const struct run *r, struct task *t)
+{
+    if (!r->pieces) return;
+    t->uses_pieces = true;
+    t->pieces = xcalloc(r->plan.splits_n + 1, sizeof *t->pieces);
+    for (uint32_t m = 0; m < r->plan.splits_n; m++)
+        if (r->pieces[m].bytes && mr__job_part_of_task(&r->job, m) == t->no) t->pieces[t->pieces_n++] = r->pieces[m];
+}
+
+bool mr__run_reads_run(const struct run *r, uint32_t part, uint32_t map)
+{
+    return !r->pieces || (!r->pieces[map].bytes && mr__job_part_of_task(&r->job, map) == part);
+}
+
+void mr__run_drop_pieces(struct run *r)
+{
+    free(r->pieces);
+    r->pieces = NULL;
 }
 
 static void count(struct run *r, const struct counters *c)
@@ -300,7 +332,8 @@ void mr__run_journal(struct buf *b, enum sched_phase phase, uint32_t task, uint3
                               .attempt = attempt,
                               .digest = result->digest,
                               .holder = slice_str(holder),
-                              .counters = buf_slice(&counters)};
+                              .counters = buf_slice(&counters),
+                              .piece = result->piece};
     mr__journal_put(b, &e);
     buf_free(&counters);
 }

@@ -10,6 +10,29 @@
 #define JOURNAL_MAX (1024u * MIB)
 #define HEAD        8u
 
+void mr__piece_put(struct buf *b, const struct piece *piece)
+{
+    put_u32(b, piece->map);
+    put_u32(b, piece->attempt);
+    put_u64(b, piece->bytes);
+    put_u64(b, piece->records);
+    put_u64(b, piece->run_bytes);
+    put_u64(b, piece->pairs);
+}
+
+struct piece mr__piece_get(struct reader *r)
+{
+    struct piece piece;
+    piece.map = get_u32(r);
+    piece.attempt = get_u32(r);
+    piece.bytes = get_u64(r);
+    piece.records = get_u64(r);
+    piece.run_bytes = get_u64(r);
+    piece.pairs = get_u64(r);
+    if (piece.bytes == 0 || piece.bytes > INT64_MAX) r->bad = true;
+    return piece;
+}
+
 void mr__journal_put(struct buf *b, const struct journal_entry *e)
 {
     size_t head = b->n;
@@ -22,6 +45,7 @@ void mr__journal_put(struct buf *b, const struct journal_entry *e)
         put_u64(b, e->digest);
         put_slice16(b, e->holder);
         put_slice32(b, e->counters);
+        if (e->piece.bytes) mr__piece_put(b, &e->piece);
     } else {
         put_u64(b, e->inode);
     }
@@ -42,6 +66,8 @@ static bool parse(struct slice body, struct journal_entry *e)
         e->digest = get_u64(&r);
         e->holder = get_slice16(&r);
         e->counters = get_slice32(&r);
+        if (reader_left(&r)) e->piece = mr__piece_get(&r);
+        if (e->piece.bytes && (e->piece.map != e->task || e->piece.attempt != e->attempt)) return false;
         return reader_done(&r) && phase <= SCHED_REDUCE;
     }
     e->inode = get_u64(&r);

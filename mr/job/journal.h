@@ -7,6 +7,17 @@
 #include "mr/job/counters.h"
 #include "mr/sched/sched.h"
 
+/* The output of a map attempt as a file in the job's directory (mr/task/piece.h). */
+struct piece {
+    uint32_t map, attempt;
+    uint64_t bytes, records;           /* 0 bytes: there is no piece */
+    uint64_t run_bytes, pairs;         /* of its run file, for the job's counters */
+};
+
+void mr__piece_put(struct buf *b, const struct piece *piece);
+/* Marks the reader as bad if the piece has no bytes. */
+struct piece mr__piece_get(struct reader *r);
+
 enum journal_kind {
     JOURNAL_EPOCH = 1,                 /* first in each file: the token's inode, as this coordinator found it */
     JOURNAL_DONE = 2,                  /* a task is done */
@@ -22,6 +33,7 @@ struct journal_entry {
     uint64_t digest;                   /* of a map output */
     struct slice holder;               /* who has it: "HOST PID" */
     struct slice counters;             /* encoded */
+    struct piece piece;
 };
 
 void mr__journal_put(struct buf *b, const struct journal_entry *e);

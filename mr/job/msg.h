@@ -20,7 +20,8 @@ enum mr__msg {
     MR_TASK_MAP = 131,   /* coordinator: a map task (taskmsg.c) */
     MR_TASK_REDUCE = 132,/* coordinator: u32 number, u32 attempt, u32 directories, each: text host, text path, text
                           * address of the worker that serves it; u32 map tasks, each: u32 index of the directory with
-                          * its output, u32 attempt */
+                          * its output or MR_NO_DIRECTORY, u32 attempt; and if the job uses pieces, the part's
+                          * (mr__task_put_pieces()) */
     MR_CANCEL = 133,     /* coordinator: u8 phase, u32 number, u32 attempt: end it, no result is wanted */
     MR_BYE = 134,        /* coordinator: the job is over */
     MR_BEAT = 135,       /* worker: u64 bytes of input read since the last, u64 bytes that the reduce task at hand has to
@@ -50,6 +51,8 @@ enum mr__msg {
     MR_LAB_SHUTDOWN = 163,   /* master to worker; answer: */
     MR_LAB_TASKS = 164,      /* u32 tasks that it has begun */
 };
+
+#define MR_NO_DIRECTORY UINT32_MAX /* The output is a piece, or belongs to another part. */
 
 enum mr__exec {
     MR_EXEC_JOB = 1,     /* to the executor: u32 length and directory, then the job */

@@ -41,6 +41,7 @@ struct task {
     uint32_t done_by, done_attempt; /* while DONE; while AWAITED, whose it was */
     uint64_t since, until;          /* DONE: the step in which that was said; AWAITED: so long */
     uint64_t digest;                /* of a map task's last output, which reduce tasks may have read; 0: none */
+    bool stored;                    /* while DONE: as in its event */
     struct attempt run[2];
     uint64_t weight;
     struct skip_reports reports; /* of a map task that has skipped records and is not done */
@@ -135,7 +136,14 @@ void sched_restore(struct sched *s, enum sched_phase phase, uint32_t task, uint3
     t->done_attempt = attempt;
     t->state = DONE;
     s->done[phase]++;
-    if (phase == SCHED_MAP && !s->config.shared) await(s, t);
+    if (phase == SCHED_MAP && !s->config.shared && !t->stored) await(s, t);
+}
+
+void sched_restore_stored(struct sched *s, uint32_t map, uint32_t attempt)
+{
+    check(map < s->config.maps);
+    s->tasks[SCHED_MAP][map].stored = true;
+    sched_restore(s, SCHED_MAP, map, attempt);
 }
 
 void sched_remember(struct sched *s, uint32_t map, uint64_t digest)
@@ -306,7 +314,7 @@ static void remove_worker(struct sched *s, struct worker *w)
     }
     for (uint32_t i = 0; i < s->config.maps && !s->config.shared; i++) {
         struct task *m = &s->tasks[SCHED_MAP][i];
-        if (m->state == DONE && m->done_by == id) await(s, m);
+        if (m->state == DONE && m->done_by == id && !m->stored) await(s, m);
     }
 }
 
@@ -444,6 +452,7 @@ static void finished(struct sched *s, struct task *t, struct attempt *a, const s
         end_attempt(s, t, a);
     } else if (!e->skipped || is_credible(s, t, w)) {
         t->reports.n = 0;
+        t->stored = e->stored;
         done(s, t, a, e->digest);
     } else if (any_worker(s, t, is_credible)) {
         end_attempt(s, t, a);
@@ -508,10 +517,20 @@ static void held(struct sched *s, const struct sched_event *e, bool joined_worke
     t->state = DONE;
     t->done_by = e->worker;
     t->done_attempt = e->attempt;
+    t->stored = e->stored;
     t->since = s->steps;
     emit(s, SCHED_COMMIT, e->worker, t, e->attempt);
     cancel_others(s, t);
     compare(s, t, e->digest);
+}
+
+static void unstored(struct sched *s)
+{
+    for (uint32_t i = 0; i < s->config.maps; i++) {
+        struct task *t = &s->tasks[SCHED_MAP][i];
+        if (t->stored && t->state == DONE && !find_worker(s, t->done_by)) await(s, t);
+        t->stored = false;
+    }
 }
 
 static void handle(struct sched *s, const struct sched_event *e)
@@ -548,6 +567,9 @@ static void handle(struct sched *s, const struct sched_event *e)
         break;
     case SCHED_HELD:
         held(s, e, w != NULL);
+        break;
+    case SCHED_UNSTORED:
+        unstored(s);
         break;
     case SCHED_HEARD:
     case SCHED_TICK:

@@ -42,6 +42,7 @@ enum sched_event_kind {
     SCHED_UNREACHED,               /* the same, because it cannot reach who has it */
     SCHED_HELD,                    /* worker, task, attempt: it has this map output, whoever made it */
     SCHED_UNCLAIMED,               /* task, attempt: nobody can say so of this one, it is awaited in vain */
+    SCHED_UNSTORED,                /* the map outputs that were `stored` are only with their workers now */
     SCHED_TICK,                    /* only the time */
 };
 
@@ -54,6 +55,7 @@ struct sched_event {
     uint64_t digest;               /* of a map output (DONE, HELD): the same for the same pairs */
     uint64_t skipped;              /* the same: records on which a user's mapper failed (blame.h) */
     bool has_pairs;                /* the same: it is not empty */
+    bool stored;                   /* the same: it has a copy that all can reach, so it does not need its worker */
 };
 
 enum sched_effect_kind {
@@ -81,6 +83,8 @@ void sched_free(struct sched *s);
 /* Before the first step: that task is done, by an attempt of an earlier coordinator's. A map task is so only if a
  * worker says in time that it has the output. */
 void sched_restore(struct sched *s, enum sched_phase phase, uint32_t task, uint32_t attempt);
+/* The same for a map task whose output is `stored`, and is therefore not awaited. */
+void sched_restore_stored(struct sched *s, uint32_t map, uint32_t attempt);
 /* The same, whether or not its output is to be had: what the reduce tasks that are done have read of a map task. */
 void sched_remember(struct sched *s, uint32_t map, uint64_t digest);
 /* How much work a task is beside the others of its phase (bytes, say); 1 if nothing is said. */

@@ -115,6 +115,25 @@ int mr__part_open(struct part *p, const char *path, const struct format *f, stru
     return 0;
 }
 
+int mr__part_append(struct part *p, const char *path, uint64_t bytes, uint64_t records)
+{
+    check(!p->compressor);
+    flush(p, false);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int rc = fd < 0 ? -errno : 0;
+    /* The kernel would also stop the copy at the size that it last saw. */
+    if (rc == 0 && lseek(fd, 0, SEEK_END) != (off_t)bytes) rc = QE_CORRUPT;
+    for (off_t at = 0; rc == 0 && p->sink.err == 0 && (uint64_t)at < bytes;) {
+        ssize_t n = copy_file_range(fd, &at, p->fd, NULL, bytes - (uint64_t)at, 0);
+        if (n == 0 || (n < 0 && errno != EINTR)) rc = n ? -errno : QE_CORRUPT;
+    }
+    if (fd >= 0) close(fd);
+    keep_error(p, rc);
+    p->bytes += bytes;
+    p->records += records;
+    return p->sink.err;
+}
+
 int mr__part_close(struct part *p, int rc, struct counters *counters)
 {
     if (rc == 0) flush(p, true);

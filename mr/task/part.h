@@ -23,6 +23,9 @@ struct part {
 /* A NULL path means stdout. Returns 0, or a negative error and `why`, which also receives later errors. */
 int mr__part_open(struct part *p, const char *path, const struct format *f, struct buf *why);
 
+/* Appends a file of `bytes` bytes that are in the part's format. A mount shares the data instead of copying it. */
+int mr__part_append(struct part *p, const char *path, uint64_t bytes, uint64_t records);
+
 /* Closes the file after the task ended with `rc`. A result of 0 means that the file is complete and durable: a worker
  * must not report it earlier, because a write-back mount may still lose it. */
 int mr__part_close(struct part *p, int rc, struct counters *counters);

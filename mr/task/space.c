@@ -91,6 +91,8 @@ int mr__space_check(const char *directory, uint64_t bytes, struct buf *why)
     return rc == -ENOSPC || rc == -EDQUOT ? explain(why, directory, "is nearly full", rc) : 0;
 }
 
+bool mr__space_is_quorumfs(const char *path) { return getxattr(path, STATS_XATTR, NULL, 0) > 0; }
+
 static bool has_refused_since(const char *path, uint64_t began)
 {
     char *stats = xcalloc(XATTR_SIZE_MAX + 1, 1), *end = NULL;

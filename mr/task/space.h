@@ -16,6 +16,9 @@ int mr__space_check(const char *directory, uint64_t bytes, struct buf *why);
  * was used meanwhile and is full. Returns 0, or -ENOSPC and an addition to `why`. */
 int mr__space_look_back(const struct job *j, const char *input, uint64_t began, struct buf *why);
 
+/* Returns true if the path is in a mount of quorumfs. */
+bool mr__space_is_quorumfs(const char *path);
+
 /* Returns ENOSPC or EDQUOT if the text has the message of that error, and otherwise 0. The additions above have one. */
 int mr__space_named_in(struct slice text);
 

@@ -26,6 +26,7 @@
 #include "mr/task/lab_files.h"
 #include "mr/shuffle/order.h"
 #include "mr/task/part.h"
+#include "mr/task/piece.h"
 #include "mr/task/private.h"
 #include "mr/task/skip.h"
 #include "mr/task/space.h"
@@ -346,6 +347,13 @@ static int reduce_pairs(struct running *r, struct sorted *stored, struct sink *o
     return rc;
 }
 
+static int copy_stored(void *r, struct sorted *stored, struct sink *out) { return reduce_pairs(r, stored, out); }
+
+static struct piece_work piece_work_of(struct running *r)
+{
+    return (struct piece_work){r->job, r->task, r->at, r->result, copy_stored, touch, r};
+}
+
 /* The merge broke off: whose fault is it? */
 static int merge_error(struct running *r, int rc, size_t failed)
 {
@@ -369,6 +377,8 @@ static int run_reduce(struct running *r)
     if (r->programs->lookup) mr__lookup_close(r->programs->lookup);
     if (r->job->lab)
         return mr__lab_reduce(r->job, &r->programs->reduce, &c, t->no, r->at->dir, &r->result->why);
+    struct piece_work pieces = piece_work_of(r);
+    if (t->uses_pieces) return mr__pieces_join(&pieces);
     char *path = mr__reduce_output(r->job->attempts ? r->job->attempts : "", t->no, t->attempt),
          *name = str_printf("reduce-%u-%u", t->no, t->attempt);
     struct merge_options o = {.dir = r->at->dir,
@@ -463,7 +473,10 @@ static int run_naming_input(struct running r)
 void mr__task_run(const struct job *j, const struct programs *p, const struct task *t, const struct task_place *at,
                   struct task_result *out)
 {
-    int rc = run_naming_input((struct running){j, p, t, at, out, NULL});
+    struct running r = {j, p, t, at, out, NULL};
+    struct piece_work piece = piece_work_of(&r);
+    int rc = run_naming_input(r);
+    if (rc == 0 && t->phase == SCHED_MAP && t->uses_pieces) mr__piece_write(&piece);
     if (rc == 0) return;
     if (out->outcome == TASK_DONE) out->outcome = TASK_FAILED;
     if (out->why.n == 0) buf_printf(&out->why, "%s", err_text(rc));

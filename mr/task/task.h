@@ -3,6 +3,7 @@
 #define QFS_MR_TASK_H
 
 #include "mr/job/job.h"
+#include "mr/job/journal.h"
 #include "mr/sched/sched.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/job/split.h"
@@ -24,6 +25,10 @@ struct task {
     /* reduce: the map outputs in the order of their tasks; their tag is mr__output_tag() */
     struct run_source *sources;
     size_t sources_n;
+    /* piece.h: a map task may write a piece; a reduce task has these in place of some sources */
+    bool uses_pieces;
+    struct piece *pieces;
+    size_t pieces_n;
 };
 
 /* Returns a file of a map task, from 0. It borrows the task's strings. */
@@ -44,11 +49,14 @@ void mr__task_sweep(const char *dir, enum sched_phase phase, uint32_t no, uint32
 void mr__task_free(struct task *t);
 void mr__task_encode(struct buf *b, const struct task *t);
 int mr__task_decode(struct slice in, struct task *out);            /* -EBADMSG */
+/* The last field of a task, which is absent without `uses_pieces`: u32 n, n x piece. */
+void mr__task_put_pieces(struct buf *b, const struct task *t);
+void mr__task_get_pieces(struct reader *r, struct task *t);
 
 enum task_outcome {
     TASK_DONE,
     TASK_FAILED,                       /* its own fault, or nobody's: run it again, but not for ever */
-    TASK_STARVED,                      /* map outputs could not be read: `lost` */
+    TASK_STARVED,                      /* map outputs could not be read: `lost`; if that is empty, the pieces are gone */
     TASK_UNREACHED,                    /* the same, because who has them could not be reached */
 };
 
@@ -61,7 +69,12 @@ struct task_result {
     uint64_t digest;                   /* of a map output (shuffle.h) */
     struct buf why, err;               /* why it failed; the end of what it wrote to stderr (whoever has it) */
     struct counters counters;
+    struct piece piece;                /* of a map task */
 };
+static inline bool mr__result_drops_pieces(const struct task_result *r)
+{
+    return r->outcome == TASK_STARVED && r->lost_n == 0;
+}
 void mr__result_lose(struct task_result *r, uint64_t tag);
 void mr__result_free(struct task_result *r);
 void mr__result_encode(struct buf *b, const struct task_result *r);

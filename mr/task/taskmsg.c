@@ -15,6 +15,7 @@ void mr__task_free(struct task *t)
     free(t->more);
     for (size_t i = 0; i < t->sources_n; i++) free(t->sources[i].path);
     free(t->sources);
+    free(t->pieces);
     *t = (struct task){0};
 }
 
@@ -28,6 +29,23 @@ static void put_more(struct buf *b, const struct task *t)
         put_u32(b, t->more[i].name_depth);
         mr__put_text(b, t->more[i].name);
     }
+}
+
+void mr__task_put_pieces(struct buf *b, const struct task *t)
+{
+    if (!t->uses_pieces) return;
+    put_u32(b, (uint32_t)t->pieces_n);
+    for (size_t i = 0; i < t->pieces_n; i++) mr__piece_put(b, &t->pieces[i]);
+}
+
+void mr__task_get_pieces(struct reader *r, struct task *t)
+{
+    if (r->bad || !reader_left(r)) return;
+    size_t n = get_u32(r);
+    if (n > reader_left(r) / sizeof *t->pieces) r->bad = true;
+    t->uses_pieces = true;
+    t->pieces = r->bad ? NULL : xcalloc(n + 1, sizeof *t->pieces);
+    while (!r->bad && t->pieces_n < n) t->pieces[t->pieces_n++] = mr__piece_get(r);
 }
 
 void mr__task_encode(struct buf *b, const struct task *t)
@@ -45,6 +63,7 @@ void mr__task_encode(struct buf *b, const struct task *t)
         mr__put_text(b, t->name);
         put_u8(b, t->once);
         put_more(b, t);
+        mr__task_put_pieces(b, t);
         return;
     }
     put_u32(b, (uint32_t)t->sources_n);
@@ -57,6 +76,7 @@ void mr__task_encode(struct buf *b, const struct task *t)
         put_u64(b, s->at.off);
         put_u64(b, s->at.bytes);
     }
+    mr__task_put_pieces(b, t);
 }
 
 static char *get_path(struct reader *r)
@@ -124,6 +144,7 @@ int mr__task_decode(struct slice in, struct task *out)
     } else {
         get_sources(&r, out);
     }
+    mr__task_get_pieces(&r, out);
     if (reader_done(&r)) return 0;
     mr__task_free(out);
     return -EBADMSG;
@@ -158,6 +179,7 @@ void mr__result_encode(struct buf *b, const struct task_result *r)
     put_slice32(b, buf_slice(&r->why));
     put_slice32(b, buf_slice(&r->err));
     put_slice32(b, buf_slice(&counters));
+    if (r->piece.bytes) mr__piece_put(b, &r->piece);
     buf_free(&counters);
 }
 
@@ -179,6 +201,8 @@ int mr__result_decode(struct slice in, struct task_result *out)
     put_bytes(&out->why, get_slice32(&r));
     put_bytes(&out->err, get_slice32(&r));
     struct slice counters = get_slice32(&r);
+    if (reader_left(&r)) out->piece = mr__piece_get(&r);
+    if (out->piece.bytes && (out->piece.map != out->no || out->piece.attempt != out->attempt)) r.bad = true;
     out->phase = phase == SCHED_MAP ? SCHED_MAP : SCHED_REDUCE;
     out->outcome = (enum task_outcome)outcome;
     if (reader_done(&r) && phase <= SCHED_REDUCE && outcome <= TASK_UNREACHED && out->err.n <= MR_STDERR_MAX &&

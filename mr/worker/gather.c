@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "mr/job/msg.h"
 #include "mr/worker/fetch.h"
 #include "mr/util.h"
 #include "mr/worker/worker.h"
@@ -30,6 +31,7 @@ struct gather {
     uint32_t holders_n;
     uint32_t *by, *attempts; /* of each map task's output: index of the holder, attempt */
     uint32_t maps;
+    struct task task; /* without its sources */
     uint32_t fetching;
     struct timer done; /* nothing to fetch: done() comes later, too */
 };
@@ -46,6 +48,7 @@ static void gather_free(struct gather *g)
         free(h->where);
     }
     clock_disarm(io_clock(g->o.loop), &g->done);
+    mr__task_free(&g->task);
     free(g->holders);
     free(g->by);
     free(g->attempts);
@@ -98,16 +101,17 @@ static void get_outputs(struct reader *r, struct gather *g)
     for (uint32_t i = 0; i < n; i++) {
         g->by[i] = get_u32(r);
         g->attempts[i] = get_u32(r);
-        if (g->by[i] >= g->holders_n)
-            r->bad = true;
-        else
+        if (g->by[i] < g->holders_n)
             g->holders[g->by[i]].n++;
+        else if (g->by[i] != MR_NO_DIRECTORY)
+            r->bad = true;
     }
     for (uint32_t i = 0; i < g->holders_n; i++) {
         g->holders[i].v = xcalloc(g->holders[i].n + 1, sizeof *g->holders[i].v);
         g->holders[i].n = 0;
     }
     for (uint32_t i = 0; i < n && !r->bad; i++) {
+        if (g->by[i] == MR_NO_DIRECTORY) continue;
         struct holder *h = &g->holders[g->by[i]];
         h->v[h->n++] = (struct fetch_output){i, g->attempts[i]};
     }
@@ -120,12 +124,13 @@ static struct task *make_task(struct gather *g)
     struct task *t = xcalloc(1, sizeof *t);
     uint32_t *next = xcalloc(g->holders_n + 1, sizeof *next);
 
-    *t = (struct task){.phase = SCHED_REDUCE, .no = g->no, .attempt = g->attempt};
+    *t = g->task;
+    g->task = (struct task){0};
     t->sources = xcalloc(g->maps + 1, sizeof *t->sources);
-    for (; t->sources_n < g->maps; t->sources_n++) {
-        uint32_t map = (uint32_t)t->sources_n;
+    for (uint32_t map = 0; map < g->maps; map++) {
+        if (g->by[map] == MR_NO_DIRECTORY) continue;
         struct holder *h = &g->holders[g->by[map]];
-        struct run_source *s = &t->sources[map];
+        struct run_source *s = &t->sources[t->sources_n++];
         *s = (struct run_source){.parts = g->o.parts, .part = g->no, .tag = mr__output_tag(map, g->attempts[map])};
         s->path = h->path ? str_printf("%s", h->path) : mr__map_output(h->dir, map, g->attempts[map]);
         if (!h->path) continue;
@@ -227,6 +232,8 @@ struct gather *mr__gather_start(const struct gather_options *o, struct slice pay
     *attempt = g->attempt = get_u32(&r);
     get_holders(&r, g);
     get_outputs(&r, g);
+    g->task = (struct task){.phase = SCHED_REDUCE, .no = g->no, .attempt = g->attempt};
+    mr__task_get_pieces(&r, &g->task);
     if (!reader_done(&r) || g->no >= o->parts) {
         gather_free(g);
         return NULL;

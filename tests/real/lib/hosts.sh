@@ -48,11 +48,15 @@ add_host() {
     on "$1" tc qdisc add dev eth0 root tbf rate 100mbit burst 64kb latency 20ms || skip "this kernel cannot limit a link"
 }
 
+add_switch() {
+    ip link add switch up type bridge || skip "this kernel has no bridges"
+    ip address add 10.77.0.254/24 dev switch
+}
+
 # Starts the cluster with node 1 as its leader.
 start_hosts() {
     local host
-    ip link add switch up type bridge || skip "this kernel has no bridges"
-    ip address add 10.77.0.254/24 dev switch
+    add_switch
     q cert init --ca "$WORK/ca" >/dev/null
     issue node node
     issue admin admin

@@ -306,6 +306,30 @@ static void long_names(void **state)
     buf_free(&b);
 }
 
+/* It could not read compressed map outputs. */
+static void come_from_an_older_release(struct io_loop *l)
+{
+    struct buf b = {0};
+    struct far f = {0};
+    loop = l;
+    f.conn = net_dial(io_net(l), "c:1", &far_cb, &f);
+    fake_io_run(l, STEP);
+    put_u32(&b, 8); /* the protocol of 0.7.0 */
+    put_u32(&b, 1);
+    for (unsigned i = 0; i < 4; i++) put_slice16(&b, slice_str(i < 3 ? "/old" : ""));
+    send(&f, MR_HELLO, &b);
+    assert_true(f.closed && f.got[MR_REFUSED] == 1 && f.got[MR_WELCOME] == 0);
+    buf_free(&b);
+    end(l);
+}
+
+static void a_worker_of_another_release_is_refused(void **state)
+{
+    assert_int_equal(coordinate(come_from_an_older_release), MR_EXIT_FAILED);
+    struct buf b = job_says("now/failed");
+    buf_free(&b);
+}
+
 /* More lost outputs than there are; each would be a step of the scheduler. */
 static void say_all_lost(struct io_loop *l)
 {
@@ -1051,6 +1075,7 @@ int main(void)
         cmocka_unit_test(outputs_that_are_brought),
         cmocka_unit_test(stderr_of_what_somebody_runs),
         cmocka_unit_test(long_names),
+        cmocka_unit_test(a_worker_of_another_release_is_refused),
         cmocka_unit_test(more_lost_than_there_are),
         cmocka_unit_test(nobody_who_never_joins),
         cmocka_unit_test(an_answer_about_another_task),

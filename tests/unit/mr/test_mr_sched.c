@@ -119,6 +119,34 @@ static void reducers_spread_over_the_machines(void **state)
     }
 }
 
+static void store(uint32_t worker, uint32_t map)
+{
+    sched_step(s, &(struct sched_event){.kind = SCHED_DONE, .worker = worker, .task = map, .stored = true}, now);
+}
+
+static void stored_outputs_need_no_worker(void **state)
+{
+    struct sched_config c = plain;
+    c.maps = 3;
+    begin(&c);
+    sched_restore_stored(s, 2, 7);
+    give(SCHED_JOINED, 1, 0, 0, 0);
+    give(SCHED_JOINED, 2, 0, 0, 0);
+    store(1, 0);
+    assert_int_equal(give(SCHED_LEFT, 1, 0, 0, 0), 0);
+    store(2, 1);
+    expect(1, SCHED_ASSIGN, 2, SCHED_REDUCE, 0, 0);
+
+    /* Without the copies, only the output of the worker that is still there counts. */
+    give(SCHED_UNSTORED, 0, 0, 0, 0);
+    assert_string_equal(sched_task(s, SCHED_MAP, 0).state, "idle");
+    assert_string_equal(sched_task(s, SCHED_MAP, 1).state, "done");
+    assert_string_equal(sched_task(s, SCHED_MAP, 2).state, "idle");
+    give(SCHED_LEFT, 2, 0, 0, 0);
+    assert_int_equal(sched_facts(s).maps_done, 0);
+    sched_free(s);
+}
+
 static void dead_worker(void **state)
 {
     begin(&plain);
@@ -1430,6 +1458,7 @@ int main(void)
         cmocka_unit_test(no_maps_at_all),
         cmocka_unit_test(reduce_waits_for_the_last_map),
         cmocka_unit_test(reducers_spread_over_the_machines),
+        cmocka_unit_test(stored_outputs_need_no_worker),
         cmocka_unit_test(dead_worker),
         cmocka_unit_test(outputs_do_not_matter_after_the_last_reduce),
         cmocka_unit_test(lost_output),

@@ -205,6 +205,32 @@ static void results(void **state)
     mr__result_free(&r);
 }
 
+static void pieces(void **state)
+{
+    struct piece piece = {.map = 2, .attempt = 5, .bytes = 100, .records = 3, .run_bytes = 150, .pairs = 4};
+    struct task_result r = {.phase = SCHED_MAP, .no = 2, .attempt = 5, .piece = piece}, got;
+    struct task t = {.phase = SCHED_REDUCE, .uses_pieces = true, .pieces = &piece, .pieces_n = 1}, task;
+    struct buf b = {0};
+    mr__result_encode(&b, &r);
+    assert_int_equal(mr__result_decode(buf_slice(&b), &got), 0);
+    assert_memory_equal(&got.piece, &piece, sizeof piece);
+    mr__result_free(&got);
+
+    buf_clear(&b);
+    r.no = 3; /* A task cannot name the piece of another. */
+    mr__result_encode(&b, &r);
+    assert_int_equal(mr__result_decode(buf_slice(&b), &got), -EBADMSG);
+
+    buf_clear(&b);
+    mr__task_encode(&b, &t);
+    assert_int_equal(mr__task_decode(buf_slice(&b), &task), 0);
+    assert_true(task.uses_pieces && task.pieces_n == 1);
+    assert_memory_equal(task.pieces, &piece, sizeof piece);
+    mr__task_free(&task);
+    assert_int_equal(mr__task_decode(slice_of(b.p, b.n - 1), &task), -EBADMSG);
+    buf_free(&b);
+}
+
 static void jobs(void **state)
 {
     struct mr_options o = {.map = "cat", .reduce = "./x.so", .combine = "none", .reducers = 3};
@@ -354,7 +380,7 @@ static void counted_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(map_tasks), cmocka_unit_test(reduce_tasks),
-                                       cmocka_unit_test(a_reduce_task_with_very_many_sources), cmocka_unit_test(results), cmocka_unit_test(jobs),
+                                       cmocka_unit_test(a_reduce_task_with_very_many_sources), cmocka_unit_test(results), cmocka_unit_test(pieces), cmocka_unit_test(jobs),
                                        cmocka_unit_test(counters_add_up), cmocka_unit_test(counted_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
