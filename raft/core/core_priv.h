@@ -96,6 +96,7 @@ struct raft_peer {
     uint64_t commit_sent;
     uint64_t snapshot_retry_at;
     bool probe_sent; /* PROBE: wait for the answer or the next heartbeat */
+    bool probe_is_large; /* It is not repeated, and the heartbeats after it ask the same without entries. */
     bool beat;       /* owes it an APPEND in this step */
     struct raft__thinning thinning;
     struct raft__inflight inflight[RAFT__INFLIGHT_MAX];

@@ -19,6 +19,7 @@
 
 #define STUCK_TIMEOUTS  2
 #define STUCK_DOUBLINGS 6
+#define LARGE_PROBE     ((uint64_t)16 * KIB) /* A slow link may take many heartbeats for it, and would queue every copy. */
 #define THIN_DIVISOR    4 /* Only the driver knows the size of a thin entry, so the window counts this part of the full one. */
 
 uint64_t raft__stamp(struct raft *r)
@@ -264,10 +265,12 @@ static bool send_entries(struct raft *r, struct raft_peer *p)
     struct raft__inflight entries = next_entries(r, p);
     if (p->state == RAFT__REPLICATE && entries.last < p->next) return false;
     send_append(r, p, p->next - 1, (uint32_t)(entries.last + 1 - p->next));
-    if (p->state == RAFT__PROBE)
+    if (p->state == RAFT__PROBE) {
         p->probe_sent = true;
-    else
+        p->probe_is_large = entries.bytes >= LARGE_PROBE;
+    } else {
         raft__progress_sent(p, entries);
+    }
     return true;
 }
 
@@ -293,7 +296,7 @@ void raft__pump(struct raft *r)
     raft__thinning_advance(r);
     for (uint32_t i = 0; i < r->npeers; i++) {
         struct raft_peer *p = &r->peers[i];
-        if (!raft__is_self(r, p) && r->now - p->sent_at >= r->config.heartbeat_ns) p->probe_sent = false;
+        if (!raft__is_self(r, p) && !p->probe_is_large && r->now - p->sent_at >= r->config.heartbeat_ns) p->probe_sent = false;
     }
     while (more) {
         more = false;

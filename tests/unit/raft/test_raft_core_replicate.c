@@ -313,6 +313,26 @@ static void test_broken_connection_probes_again(void **state)
     rig_free(g);
 }
 
+/* A slow link is still sending it, and the heartbeats find out if it was lost. */
+static void test_a_large_probe_is_not_repeated(void **state)
+{
+    struct rig *g = settled(3);
+    (void)state;
+    rig_peer(g, 2, false);
+    assert_true(rig_propose(g, 1, 100000));
+    rig_peer(g, 2, true);
+    assert_int_equal(rig_take(g, RAFT_MSG_APPEND, 2)->n, 1);
+    rig_clear(g);
+    rig_run(g, 100 * RIG_MS);
+    const struct raft_msg *m = rig_take(g, RAFT_MSG_APPEND, 2);
+    assert_int_equal(m->index, 6);
+    assert_int_equal(m->n, 0);
+    rig_clear(g);
+    rig_ack(g, 2, 6, 0);
+    assert_int_equal(rig_take(g, RAFT_MSG_APPEND, 2)->n, 1);
+    rig_free(g);
+}
+
 static void test_commit_index_is_told_soon(void **state)
 {
     struct rig *g = settled(3);
@@ -693,6 +713,7 @@ int main(void)
         cmocka_unit_test(test_in_flight_messages_are_bounded),
         cmocka_unit_test(test_lost_append_shows_at_the_heartbeat),
         cmocka_unit_test(test_broken_connection_probes_again),
+        cmocka_unit_test(test_a_large_probe_is_not_repeated),
         cmocka_unit_test(test_commit_index_is_told_soon),
         cmocka_unit_test(test_proposals_only_to_the_leader),
         cmocka_unit_test(test_only_durable_entries_are_acknowledged),
