@@ -214,13 +214,15 @@ static void test_a_failed_transfer_keeps_the_order(void **state)
         r->nearby = staged;
         start_writer(r, &r->bulk, staged ? r->followers[0] : r->leader, VALUE_BYTES, WIDTH_MAX);
         sim_sleep(c, 300);
-        sim_cut(c->net, r->leader, target, true);
         for (unsigned i = 0; i < 2; i++) {
             unsigned before = r->bulk.replies;
+            sim_cut(c->net, r->leader, target, true);
             node_transfer(c->servers[r->leader].node, target + 1);
             sim_sleep(c, 200);
             assert_in_range(r->bulk.replies - before, 0, WIDTH_MAX); /* The leader refuses changes. */
             sim_sleep(c, 500);
+            sim_cut(c->net, r->leader, target, false); /* The leader hands over only to a member that it hears. */
+            sim_sleep(c, 300);
         }
         assert_int_equal(c->servers[r->leader].node->term, term);
         end(r);
