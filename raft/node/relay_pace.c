@@ -72,8 +72,8 @@ static void measure_link(struct relay *r, const struct relay_transfer *t, uint64
 static void calibrate(struct node *n, const struct relay_transfer *t, uint64_t now)
 {
     struct relay *r = &n->relay;
-    uint64_t end = t->hops[1].done_at > t->race.started ? t->hops[1].done_at : now;
-    r->mib_ns = r->best_mib_ns = per_mib(t, end - t->race.started);
+    uint64_t second = t->hops[1].done_at;
+    r->mib_ns = r->best_mib_ns = per_mib(t, second > t->race.started ? second - t->race.started : now - hop_start(t, 0));
     r->delay = r->busy_ns = 0;
     for (unsigned i = 1; i < t->nhops; i++) t->hops[i].peer->relay.delay = 0;
 }
@@ -152,7 +152,8 @@ static bool race(struct node *n, struct relay_transfer *t, uint64_t now)
     }
     if (!t->alone && !t->race.started) {
         t->race.started = now;
-        t->race.fair = n->relay.delay >= relay__patience(n) && now < hop_start(t, 0) + relay__patience(n) / 50;
+        /* Such a race starts in the same turn as the first hop, however long a busy process takes for that turn. */
+        t->race.fair = n->relay.delay >= relay__patience(n);
         relay__send(n, t, 1);
     } else if (!race_flow(t) || race_flow(t) == t->race.flow) {
         return false;
