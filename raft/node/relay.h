@@ -54,6 +54,7 @@ struct relay_transfer {
     struct slice data; /* borrowed; the bytes are valid while a hop is pending */
     uint64_t started;
     uint64_t index; /* 0 until it is proposed */
+    uint64_t first_ns; /* the time that the first hop took, once it is done */
     bool alone;     /* The chain has one follower, so a race only watches whether pieces arrive. */
     unsigned nhops;
     struct relay_hop hops[RAFT_PEERS_MAX];

@@ -13,6 +13,7 @@
 #define SHARED_BY     3u /* A follower forwards pieces after the stages that it has already queued. */
 #define RACE_CHECK_NS (1 * NS_PER_S)
 #define RACE_EVERY_NS (20 * NS_PER_S) /* of transfer time, in case the first measurement was too slow */
+#define RACE_EVERY_MIB 64u /* A race sends a transfer twice, which must stay rare on a slow link too. */
 #define LAST_NS       (30 * NS_PER_S) /* for which a suspect stays at the end of the chain */
 #define AVERAGE_OVER  8u
 #define PACED_OVER    4u
@@ -29,7 +30,9 @@ static uint64_t per_mib(const struct relay_transfer *t, uint64_t ns) { return ns
 static uint64_t allowed_ns(const struct node *n, const struct relay_transfer *t, unsigned hop)
 {
     unsigned shares = hop && clock_now(n->clock) < n->relay.shared_until ? SHARED_BY : 1;
-    return 2 * (shares * relay__expected_ns(&n->relay, t->data.n) + t->hops[hop].peer->relay.round_trip);
+    uint64_t allowed = 2 * (shares * relay__expected_ns(&n->relay, t->data.n) + t->hops[hop].peer->relay.round_trip);
+    /* During a race the estimate is missing or in doubt, so a later hop may take as long as the first. */
+    return hop && t->race.started ? max_u64(allowed, t->first_ns) : allowed;
 }
 
 /* When the hop had nothing else to wait for. */
@@ -90,13 +93,15 @@ static void first_hop_done(struct node *n, const struct relay_transfer *t, uint6
     add_delay(&r->delay, took, allowed_ns(n, t, 0));
     r->mib_ns = min_u64(r->best_mib_ns, (r->mib_ns * (AVERAGE_OVER - 1) + per_mib(t, took)) / AVERAGE_OVER);
     r->busy_ns += took;
-    if (r->busy_ns >= RACE_EVERY_NS) r->delay = max_u64(r->delay, relay__patience(n));
+    if (r->busy_ns >= max_u64(RACE_EVERY_NS, RACE_EVERY_MIB * r->mib_ns))
+        r->delay = max_u64(r->delay, relay__patience(n));
 }
 
 void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, uint64_t now)
 {
     struct relay_peer *p = &t->hops[hop].peer->relay;
     uint64_t took = now - hop_start(t, hop);
+    if (hop == 0) t->first_ns = took;
     if (hop == 0)
         first_hop_done(n, t, took, now);
     else if (n->relay.mib_ns)
