@@ -9,7 +9,7 @@
 #define NS_PER_BYTE  20u /* Staging adds a round trip. The bytes must take longer than that at 50 MB/s. */
 #define PING_NS      (250 * NS_PER_MS)
 #define PINGS_MAX    2u
-#define FRESH_NS     (5 * NS_PER_S) /* The nodes keep a stage for twice as long. */
+#define FRESH_NS     (5 * NS_PER_S) /* The nodes keep a stage at least twice as long. */
 
 static void pause_staging(struct kv_client *c, enum links_use reason)
 {

@@ -228,7 +228,8 @@ const struct relay_reference *node__relay_reference(struct peer *p, uint64_t ind
             if (t->hops[i].peer != p || t->hops[i].state != HOP_HELD) continue;
             t->hops[i].state = HOP_CLOSED;
             bool staged = t->hops[i].reference.id != t->id;
-            if (staged && clock_now(p->node->clock) >= t->started + RELAY_KEEP_NS / 2) return NULL; /* It may expire. */
+            uint64_t kept_ns = p->level >= LEVEL_0_8 ? RELAY_KEEP_NS : RELAY_BRIEF_NS;
+            if (staged && clock_now(p->node->clock) >= t->started + kept_ns / 2) return NULL; /* It may expire. */
             if (i > 0 || staged) r->bytes += t->data.n;
             return &t->hops[i].reference;
         }

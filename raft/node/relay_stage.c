@@ -33,12 +33,25 @@ static struct blob *take(struct relay_staging *st, struct relay_stage *s)
     return data;
 }
 
+/* Stages that nobody has used must not keep new ones out for long. */
+static void make_room(struct relay_staging *st, size_t bytes, uint64_t now)
+{
+    unsigned used = 0;
+    for_each_stage(s, st) used += s->assembly.data != NULL;
+    if (used < RELAY_SLOTS && st->bytes + bytes <= STAGED_BYTES) return;
+    for_each_stage(s, st)
+    {
+        if (!s->sending && now + RELAY_KEEP_NS >= s->assembly.expires + RELAY_BRIEF_NS) blob_unref(take(st, s));
+    }
+}
+
 /* Returns NULL if the table is full. The caller must set the data. */
 static struct relay_stage *add(struct node *n, uint64_t id, size_t bytes)
 {
     struct relay_staging *st = &n->relay.staging;
     uint64_t now = clock_now(n->clock);
     if (!st->stages) st->stages = xcalloc(RELAY_SLOTS, sizeof *st->stages);
+    make_room(st, bytes, now);
     if (st->bytes + bytes > STAGED_BYTES) return NULL;
     for_each_stage(s, st)
     {

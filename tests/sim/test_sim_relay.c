@@ -797,6 +797,8 @@ static void test_unused_stages_are_bounded_and_expire(void **state)
     }
     assert_int_equal(wires[0].resp.status, QE_BUSY);
     for (unsigned i = 0; i < 3; i++) assert_in_range(c->servers[i].node->relay.staging.bytes, 1, 64 * MIB);
+    sim_sleep(c, RELAY_BRIEF_NS / NS_PER_MS);
+    assert_int_equal(stage(&wires[0], session, slice_of(value, sizeof value)), 0);
     sim_sleep(c, RELAY_KEEP_NS / NS_PER_MS + 200);
     for (unsigned i = 0; i < 3; i++) assert_int_equal(c->servers[i].node->relay.staging.bytes, 0);
     end(r);
