@@ -111,6 +111,7 @@ struct relay_staging {
 struct relay_peer {
     struct conn *out, *in;
     bool open;
+    bool on_main;  /* Pieces that were sent before `out` was open may still be in the usual connection. */
     uint64_t rate; /* the limit that is set on `out` */
     uint64_t redial_at;
     uint64_t round_trip; /* the shortest since the handshake */
@@ -190,8 +191,8 @@ bool relay__assemble(struct node *n, struct relay_assembly *a, const struct rela
 void relay__acknowledge(struct node *n, uint64_t member, uint64_t transfer);
 /* Dials the connection for pieces, unless it exists or has just failed. */
 void relay__dial(struct peer *p);
-/* The connection that currently takes pieces for the peer, or NULL. */
-struct conn *relay__conn(const struct peer *p);
+/* Changes while pieces arrive at the peer, and is 0 if none are on their way. */
+uint64_t relay__flow(struct peer *p);
 void relay__drop_assemblies(struct node *n);
 void relay__expire(struct timer *timer);
 void node__relay_accept(struct peer *p, struct conn *c);

@@ -139,12 +139,9 @@ static void exclude(struct node *n, const struct relay_transfer *t, unsigned hop
 /* Changes while pieces arrive at either follower of the race, and is 0 if none are in flight. */
 static uint64_t race_flow(const struct relay_transfer *t)
 {
-    const struct peer *first = t->hops[0].peer;
-    uint64_t flow = t->alone && first->up ? conn_flow(first->out) : 0; /* The earliest pieces may have taken it. */
-    for (unsigned i = 0; i < (t->alone ? 1 : 2); i++) {
-        struct conn *c = t->hops[i].state == HOP_PENDING ? relay__conn(t->hops[i].peer) : NULL;
-        if (c) flow += conn_flow(c);
-    }
+    uint64_t flow = 0;
+    for (unsigned i = 0; i < (t->alone ? 1 : 2); i++)
+        if (t->hops[i].state == HOP_PENDING) flow += relay__flow(t->hops[i].peer);
     return flow;
 }
 

@@ -1,8 +1,8 @@
 /* relay_pieces.c - moves the pieces of a transfer, and assembles them on a follower. FORMATS.md specifies the frames.
  *
  * Pieces have their own connection to each peer, so that heartbeats and small entries do not wait behind them in a
- * socket. It is dialled on first use, and until it is open the pieces take the usual connection. They may therefore
- * arrive in any order, and during a race they arrive twice. */
+ * socket. A node dials them when it first handles pieces, and until one is open the pieces take the usual connection.
+ * They may therefore arrive in any order, and during a race they arrive twice. */
 #include "raft/node/node_priv.h"
 
 #define PIECES_MAX      64u /* the bits of relay_assembly.missing */
@@ -75,10 +75,25 @@ void relay__dial(struct peer *p)
     p->relay.out = net_dial(p->node->net, p->member.addr, &out_callbacks, p);
 }
 
-struct conn *relay__conn(const struct peer *p)
+/* Races and stages will take other routes than the first transfer, and should not delay heartbeats there. */
+static void dial_all(struct node *n)
+{
+    for (struct peer *p = n->peers; p < n->peers + n->npeers; p++)
+        if (p->used && p->is_member && node__peer_relays(p)) relay__dial(p);
+}
+
+static struct conn *piece_conn(const struct peer *p)
 {
     if (!node__peer_relays(p)) return NULL;
     return p->relay.open ? p->relay.out : p->out;
+}
+
+uint64_t relay__flow(struct peer *p)
+{
+    if (!node__peer_relays(p)) return 0;
+    uint64_t flow = p->relay.on_main ? conn_flow(p->out) : 0;
+    if (!flow) p->relay.on_main = false;
+    return flow + (p->relay.open ? conn_flow(p->relay.out) : 0);
 }
 
 /* ---- sending ---- */
@@ -94,9 +109,10 @@ static void set_rate(struct peer *p, uint64_t bytes_per_s)
 static void send_piece(struct peer *p, const struct relay_piece *piece)
 {
     struct node *n = p->node;
-    struct conn *c = relay__conn(p);
+    struct conn *c = piece_conn(p);
     if (!c || conn_queued(c) > QUEUED_MAX) return;
     relay__dial(p);
+    p->relay.on_main |= !p->relay.open;
     buf_clear(&n->out);
     put_u64(&n->out, piece->term);
     put_u64(&n->out, piece->leader);
@@ -141,6 +157,7 @@ void relay__send_data(struct node *n, struct relay_piece piece, struct slice dat
 void relay__send(struct node *n, const struct relay_transfer *t, unsigned first)
 {
     struct buf route = {0};
+    dial_all(n);
     set_rate(t->hops[first].peer, first ? 0 : relay__send_rate(&n->relay));
     put_u64(&route, t->hops[first].peer->member.id);
     for (unsigned i = first + 1; i < t->nhops && t->hops[i].state != HOP_CLOSED && t->hops[i].reference.id == t->id;
@@ -272,6 +289,7 @@ bool node__relay_piece(struct node *n, struct slice payload)
     bool staged = piece.transfer & RELAY_STAGE_BIT;
     bool leads = n->role == RAFT_LEADER && piece.term == n->term;
     if (!is_current(n, piece.term, piece.leader) && !(staged && leads)) return false;
+    if (piece.number == 0) dial_all(n);
     if (staged) {
         relay__stage_piece(n, piece);
     } else {

@@ -317,13 +317,13 @@ void relay__stage_acked(struct node *n, uint64_t stage, bool ends_chain)
 static bool is_stalled(struct node *n, struct relay_stage *s, uint64_t now)
 {
     struct relay_staging *st = &n->relay.staging;
-    const struct peer *leader = node__peer(n, n->leader);
-    struct conn *c = leader ? relay__conn(leader) : NULL;
-    uint64_t flow = c ? conn_flow(c) : 0;
+    struct peer *leader = node__peer(n, n->leader);
+    if (!leader || !node__peer_relays(leader)) return true;
+    uint64_t flow = relay__flow(leader);
     s->delivered |= !flow;
     if (!s->delivered && flow != st->flow) st->flowed_at = now;
     st->flow = flow;
-    return !c || now >= max_u64(start_of(st, s), st->flowed_at) + SILENCE_NS;
+    return now >= max_u64(start_of(st, s), st->flowed_at) + SILENCE_NS;
 }
 
 void relay__check_stages(struct timer *timer)
