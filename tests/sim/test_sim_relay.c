@@ -17,6 +17,7 @@
 #define LINK        (12ULL * MIB) /* bytes per second; about 100 Mbit/s */
 #define VALUE_BYTES (256 * KIB)
 #define VALUE_NS    ((uint64_t)VALUE_BYTES * NS_PER_S / LINK)
+#define MBIT        UINT64_C(125000) /* bytes per second */
 #define WIDTH_MAX   8u
 
 /* A client that keeps `width` PUTs or APPENDs in flight. */
@@ -296,13 +297,23 @@ static void test_a_small_sync_waits_for_one_large_write(void **state)
 
 static bool is_done(void *arg, uint64_t ino) { return true; }
 
-static struct party mount_on(struct run *r, unsigned host, bool writeback)
+static uint64_t sent_by_all(const struct run *r)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < r->cluster->opt.n; i++) bytes += sim_machine_sent(r->cluster->net, i);
+    return bytes;
+}
+
+static void do_nothing(void *arg) {}
+
+static struct party mount_as(struct run *r, unsigned proc, unsigned host, bool writeback)
 {
     struct sim_cluster *c = r->cluster;
     const char *addrs[] = {c->servers[r->leader].addr};
-    const struct kv_client_config client = {.addrs = addrs, .naddrs = 1, .mount = true};
-    const struct cache_config cache = {.bytes = 256ULL * MIB, .writeback = writeback, .hooks = {.invalidate = is_done}};
-    struct party p = {.cluster = c, .proc = SIM_CLIENT_PROC};
+    const struct kv_client_config client = {.addrs = addrs, .naddrs = 1, .mount = true, .seed = proc};
+    const struct cache_config cache = {
+        .bytes = 256ULL * MIB, .writeback = writeback, .hooks = {.invalidate = is_done, .shrunk = do_nothing}};
+    struct party p = {.cluster = c, .proc = proc};
     sim_share_machine(c->net, p.proc, host);
     p.client = kv_client_new(sim_net_door(c->net, p.proc), sim_clock(c->world, p.proc), &client);
     kv_client_read_nearby(p.client, 0);
@@ -318,7 +329,7 @@ static uint64_t copy_file(unsigned servers, uint64_t link, bool writeback, bool 
     struct run *r = begin(servers);
     struct sim_cluster *c = r->cluster;
     sim_net_config(c->net)->machine_bytes_per_s = link;
-    struct party p = mount_on(r, on_leader ? r->leader : r->followers[0], writeback);
+    struct party p = mount_as(r, SIM_CLIENT_PROC, on_leader ? r->leader : r->followers[0], writeback);
     for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(&p, (struct kv_op){.code = KV_RELEASE}), 0);
     uint64_t ino = rig_make(&p, FS_ROOT_INO, "large", S_IFREG);
     uint64_t started = sim_now(c->world);
@@ -348,6 +359,95 @@ static void test_a_mount_copies_at_link_speed(void **state)
     assert_in_range(copy_file(5, 4 * LINK, true, false), 85, 100);
     assert_in_range(copy_file(5, 4 * LINK, false, false), 75, 100);
     assert_in_range(copy_file(3, 4 * LINK, false, false), 80, 100);
+}
+
+struct store_case {
+    uint64_t link;
+    bool writeback;
+    unsigned hosts; /* one bit for each host that writes: the leader's, and then the followers' */
+    unsigned files; /* that each of them writes at once */
+    bool busy;      /* The processes take 6 ms to send 1 MiB, as with TLS on a loaded machine. */
+};
+
+static void spend_time(void *world, unsigned proc) { sim_work(world, proc, 100 * NS_PER_US); }
+
+/* Each file gets writes of 1 MiB and a sync, like a job's part. Returns the bytes on all links per 100 bytes stored. */
+static uint64_t store_files(struct store_case how)
+{
+    enum { TOTAL = 48, FILES_MAX = 12 };
+    static const uint8_t data[MIB];
+    struct run *r = begin(3);
+    struct sim_cluster *c = r->cluster;
+    struct party mounts[3], writers[FILES_MAX];
+    uint64_t inos[FILES_MAX], written[FILES_MAX] = {0};
+    unsigned nmounts = 0, n = 0;
+    sim_net_config(c->net)->machine_bytes_per_s = how.link;
+    sim_net_config(c->net)->sending = how.busy ? spend_time : NULL;
+    sim_net_config(c->net)->sending_arg = c->world;
+    for (unsigned host = 0; host < 3; host++) {
+        if (!(how.hosts >> host & 1)) continue;
+        struct party *m = &mounts[nmounts++];
+        *m = mount_as(r, SIM_CLIENT_PROC + host, host ? r->followers[host - 1] : r->leader, how.writeback);
+        for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(m, (struct kv_op){.code = KV_RELEASE}), 0);
+        for (unsigned i = 0; i < how.files; i++, n++) {
+            inos[n] = rig_make(m, FS_ROOT_INO, (char[]){(char)('a' + n), 0}, S_IFREG);
+            writers[n] = *m;
+            writers[n].data = (struct buf){0};
+        }
+    }
+    uint64_t before = sent_by_all(r), began = sim_ms(c), each = TOTAL / n;
+    for (bool busy = true; busy; sim_sleep(c, how.link < 100 * MBIT ? 20 : 1)) {
+        assert_in_range(sim_ms(c) - began, 0, 600000);
+        busy = false;
+        for (unsigned i = 0; i < n; i++) {
+            const struct kv_op write = {
+                .code = KV_WRITE, .ino = inos[i], .off = written[i] * MIB, .data = slice_of(data, sizeof data)};
+            if (!writers[i].busy && written[i] <= each) {
+                assert_int_equal(rig_finish(&writers[i]), 0);
+                rig_begin(&writers[i], written[i]++ < each ? write : (struct kv_op){.ino = inos[i]});
+            }
+            busy |= writers[i].busy || written[i] <= each;
+        }
+    }
+    uint64_t took_ms = sim_ms(c) - began;
+    for (unsigned i = 0; i < 3; i++) assert_true(sim_wait(c, scene_caught_up, &c->servers[i], 60000));
+    uint64_t percent = (sent_by_all(r) - before) * 100 / (each * n * MIB);
+    if (getenv("QFS_FIGURES"))
+        print_message("%u KiB/s, write-back %d, hosts %u, files %u: %u%% in %u ms\n", (unsigned)(how.link / KIB),
+                      how.writeback, how.hosts, how.files, (unsigned)percent, (unsigned)took_ms);
+    for (unsigned i = 0; i < n; i++) {
+        assert_int_equal(rig_finish(&writers[i]), 0);
+        buf_free(&writers[i].data);
+    }
+    for (struct party *m = mounts; m < mounts + nmounts; m++) {
+        sim_kill(c->world, m->proc);
+        cache_free(m->cache);
+        kv_client_free(m->client);
+        buf_free(&m->data);
+    }
+    sim_cluster_free(c);
+    free(r);
+    return percent;
+}
+
+static void test_slow_links_carry_each_byte_twice(void **state)
+{
+    static const struct store_case cases[] = {
+        {.link = 10 * MBIT, .hosts = 1, .files = 1, .writeback = true, .busy = true},
+        {.link = 10 * MBIT, .hosts = 5, .files = 4, .writeback = true},
+        {.link = 10 * MBIT, .hosts = 6, .files = 1, .writeback = true},
+        {.link = 10 * MBIT, .hosts = 7, .files = 2, .busy = true},
+        {.link = 4 * MBIT, .hosts = 1, .files = 1},
+        {.link = 1000 * MBIT, .hosts = 2, .files = 1, .writeback = true, .busy = true},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) assert_in_range(store_files(cases[i]), 195, 215);
+}
+
+/* The first races, the probes of the links and the heartbeats weigh more here. */
+static void test_staged_data_outlasts_a_very_slow_link(void **state)
+{
+    const struct store_case how = {.link = 2 * MBIT, .hosts = 7, .files = 4, .writeback = true};
+    assert_in_range(store_files(how), 195, 270);
 }
 
 /* During the first race, the second follower receives pieces from two nodes while heartbeats wait behind them. */
@@ -466,13 +566,6 @@ static struct run *begin_staging(enum format_level level, unsigned follower, uns
 }
 
 static struct kv_stage_stats stage_stats(const struct run *r) { return kv_client_stage_stats(r->bulk.client); }
-
-static uint64_t sent_by_all(const struct run *r)
-{
-    uint64_t bytes = 0;
-    for (unsigned i = 0; i < r->cluster->opt.n; i++) bytes += sim_machine_sent(r->cluster->net, i);
-    return bytes;
-}
 
 static void test_staged_data_crosses_two_links(void **state)
 {
@@ -851,6 +944,8 @@ int main(void)
         cmocka_unit_test(test_write_back_keeps_its_queue_short),
         cmocka_unit_test(test_a_small_sync_waits_for_one_large_write),
         cmocka_unit_test(test_a_mount_copies_at_link_speed),
+        cmocka_unit_test(test_slow_links_carry_each_byte_twice),
+        cmocka_unit_test(test_staged_data_outlasts_a_very_slow_link),
         cmocka_unit_test(test_pieces_from_two_nodes_start_no_election),
         cmocka_unit_test(test_the_leader_sends_just_above_link_speed),
         cmocka_unit_test(test_staged_data_crosses_two_links),
