@@ -69,7 +69,7 @@ static int copy_runs(const struct piece_work *w, const struct run_source *runs, 
 
 /* ---- the map task ---- */
 
-/* Estimates whether the remaining pieces and all parts fit, because filling a volume would also fail its other writers. */
+/* Estimates whether the remaining pieces and all parts fit, because a full volume also fails its other writers. */
 static bool has_room(const struct job *j, uint32_t map, uint64_t bytes)
 {
     struct statvfs fs;

@@ -1,11 +1,11 @@
 /* piece.h - lets the tasks of a map-only job write their output to the mount, so that it crosses no link to be copied.
  *
- * A map task with a large output also writes it to `attempts/` as a *piece*, which has the bytes that it will have in its
- * part. The task that makes the part joins the pieces with copy_file_range(2), for which a quorumfs mount moves no data.
- * A piece outlives its worker and the coordinator, because the journal names it.
+ * A map task with a large output also writes it to `attempts/` as a *piece*, which has the bytes that it will have in
+ * its part. The task that makes the part joins the pieces with copy_file_range(2), for which a quorumfs mount moves no
+ * data. A piece outlives its worker and the coordinator, because the journal names it.
  *
- * The worker keeps its run file as well. A quota counts both a piece and its part, so if a part fails for that or any other
- * reason, the job removes all pieces and continues with the run files. */
+ * The worker keeps its run file as well. A quota counts both a piece and its part, so if a part fails for that or any
+ * other reason, the job removes all pieces and continues with the run files. */
 #ifndef QFS_MR_TASK_PIECE_H
 #define QFS_MR_TASK_PIECE_H
 

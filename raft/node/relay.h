@@ -22,9 +22,9 @@
 #define RELAY_HELLO      "+relay" /* the address field of a HELLO that opens a connection for pieces */
 #define RELAY_REFERENCE  0x80u    /* in an entry's kind: the body is a u64 transfer id and the entry's first bytes */
 #define RELAY_SLOTS      256u     /* transfers that the leader and a follower remember */
-#define RELAY_HELD_BYTES (32ULL * MIB) /* sent to one follower and not yet referenced */
-#define RELAY_KEEP_NS    (60 * NS_PER_S) /* On a slow link, a reference can wait long behind earlier data. */
-#define RELAY_BRIEF_NS   (10 * NS_PER_S) /* the same before 0.8.0, and for a stage whose memory is needed */
+#define RELAY_HELD_BYTES (32ULL * MIB)       /* sent to one follower and not yet referenced */
+#define RELAY_KEEP_NS    (60 * NS_PER_S)     /* On a slow link, a reference can wait long behind earlier data. */
+#define RELAY_BRIEF_NS   (10 * NS_PER_S)     /* the same before 0.8.0, and for a stage whose memory is needed */
 #define RELAY_STAGE_BIT  (UINT64_C(1) << 63) /* in the id of a stage, and never in that of the leader's transfer */
 
 struct node;
@@ -54,9 +54,9 @@ struct relay_transfer {
     uint64_t id;
     struct slice data; /* borrowed; the bytes are valid while a hop is pending */
     uint64_t started;
-    uint64_t index; /* 0 until it is proposed */
+    uint64_t index;    /* 0 until it is proposed */
     uint64_t first_ns; /* the time that the first hop took, once it is done */
-    bool alone;     /* The chain has one follower, so a race only watches whether pieces arrive. */
+    bool alone;        /* The chain has one follower, so a race only watches whether pieces arrive. */
     unsigned nhops;
     struct relay_hop hops[RAFT_PEERS_MAX];
     struct {

@@ -9,17 +9,17 @@
  * the first follower is excluded. Otherwise the race has measured the leader's link, and sets the expected time. */
 #include "raft/node/node_priv.h"
 
-#define SLOWER_BY     3u /* Two TCP connections that share a link can differ by a factor of two. */
-#define SHARED_BY     3u /* A follower forwards pieces after the stages that it has already queued. */
-#define RACE_CHECK_NS (1 * NS_PER_S)
-#define RACE_EVERY_NS (20 * NS_PER_S) /* of transfer time, in case the first measurement was too slow */
-#define RACE_EVERY_MIB 64u /* A race sends a transfer twice, which must stay rare on a slow link too. */
-#define LAST_NS       (30 * NS_PER_S) /* for which a suspect stays at the end of the chain */
-#define AVERAGE_OVER  8u
-#define PACED_OVER    4u
-#define PACED_MARGIN  10u
-#define ANSWER_NS     (5 * NS_PER_MS)
-#define PACED_BYTES   ((size_t)512 * KIB) /* The time of a smaller transfer says little about the link. */
+#define SLOWER_BY      3u /* Two TCP connections that share a link can differ by a factor of two. */
+#define SHARED_BY      3u /* A follower forwards pieces after the stages that it has already queued. */
+#define RACE_CHECK_NS  (1 * NS_PER_S)
+#define RACE_EVERY_NS  (20 * NS_PER_S) /* of transfer time, in case the first measurement was too slow */
+#define RACE_EVERY_MIB 64u             /* A race sends a transfer twice, which must stay rare on a slow link too. */
+#define LAST_NS        (30 * NS_PER_S) /* for which a suspect stays at the end of the chain */
+#define AVERAGE_OVER   8u
+#define PACED_OVER     4u
+#define PACED_MARGIN   10u
+#define ANSWER_NS      (5 * NS_PER_MS)
+#define PACED_BYTES    ((size_t)512 * KIB) /* The time of a smaller transfer says little about the link. */
 
 uint64_t relay__patience(const struct node *n) { return n->cfg.election_ms * NS_PER_MS / 2; }
 
@@ -76,7 +76,8 @@ static void calibrate(struct node *n, const struct relay_transfer *t, uint64_t n
 {
     struct relay *r = &n->relay;
     uint64_t second = t->hops[1].done_at;
-    r->mib_ns = r->best_mib_ns = per_mib(t, second > t->race.started ? second - t->race.started : now - hop_start(t, 0));
+    uint64_t took = second > t->race.started ? second - t->race.started : now - hop_start(t, 0);
+    r->mib_ns = r->best_mib_ns = per_mib(t, took);
     r->delay = r->busy_ns = 0;
     for (unsigned i = 1; i < t->nhops; i++) t->hops[i].peer->relay.delay = 0;
 }

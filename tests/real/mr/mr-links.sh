@@ -91,11 +91,11 @@ same_as_local "${join[@]}"
 
 say "a part joins pieces and small outputs in order, and a compressed one has a single member"
 { echo name; seq 70; } >numbers
-cat >expand <<'END'
+cat >widen <<'END'
 n=$(tail -n 1)
 awk -v n="$n" 'BEGIN { for (i = 0; i < (n % 3 ? 5 : 1100); i++) printf "=%d\t%1000d\n", n, i }'
 END
-mixed=(--input numbers --header --output-header --output-format csv --task-records 1 --map 'sh map sh expand' --reducers 0)
+mixed=(--input numbers --header --output-header --output-format csv --task-records 1 --map 'sh map sh widen' --reducers 0)
 touch hold-69
 begin "$(fresh)/out" "${mixed[@]}"
 until_ok 40 maps_done 69
