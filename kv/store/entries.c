@@ -324,7 +324,8 @@ static void check_trees(struct run *r, const struct kv_op *op)
 
 int kv__entries_begin(const struct kv__store *st, const struct kv_op *op, struct kv__entries *out)
 {
-    if (st->level < LEVEL_0_8) return -EOPNOTSUPP;
+    /* A new cluster gets its level only with its first change, and has no volume until then. */
+    if (st->level < LEVEL_0_8) return st->born ? -EOPNOTSUPP : -ENODEV;
     return st->site == KV_SITE_PRIMARY ? kv__entries_open(&st->fs, op->name, out) : QE_STANDBY;
 }
 
