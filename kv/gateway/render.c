@@ -179,6 +179,7 @@ static struct kv__refusal explain_error(int err)
         return (struct kv__refusal){KV_HTTP_TOO_LARGE, "the request is too large: its keys and values may have 4 MiB; "
                                                        "split the value, or write it through a mount"};
     case -EACCES:
+    case -EROFS:
         return (struct kv__refusal){KV_HTTP_FORBIDDEN, "Permission denied: the gateway's identity does not allow this; "
                                                        "start it with another --identity"};
     case -ENODEV:
