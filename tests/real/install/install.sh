@@ -101,7 +101,7 @@ quietly dpkg --no-triggers --path-include='*' -i quorumfs.deb
 has_files "" /usr
 has_linked_files /usr/share/doc/quorumfs
 works /usr
-expect 0 '^$' systemd-analyze verify --recursive-errors=no quorumfs.service quorumfs-{mounts,provisioner}.service quorumfs-volume-plugin.{service,socket}
+expect 0 '^$' systemd-analyze verify --recursive-errors=no quorumfs.service quorumfs-{kv,mounts,provisioner}.service quorumfs-volume-plugin.{service,socket}
 expect 0 enabled systemctl is-enabled quorumfs-mounts.service
 expect 1 disabled systemctl is-enabled quorumfs.service
 

@@ -1,0 +1,57 @@
+#!/usr/bin/env bash
+# On a full volume and a full cluster, puts fail with the remedy, while renewing, releasing, destroying and deleting work.
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
+. "$TOP/tests/real/lib/gateway.sh"
+make_cluster --by-hand node,size=48M node,size=48M node,size=48M
+gateway a --token-file token
+head -c 65536 /dev/urandom >value
+
+# survives REMEDY EXHAUST RELEASE
+survives() {
+    local holder doomed
+    holder=$(new_session a '{"TTL": "1h"}')
+    doomed=$(new_session a '{"TTL": "1h", "Behavior": "delete", "LockDelay": "0s"}')
+    puts a "same?acquire=$holder" value
+    puts a "empty?acquire=$holder" value
+    puts a "doomed?acquire=$doomed" value
+    puts a old/key value
+    puts a kept value
+    $2
+    gets "$1.* 500$" a PUT kv/kept --data-binary @value
+    gets "$1.* 500$" a PUT txn -d "[{\"KV\": {\"Verb\": \"set\", \"Key\": \"new\", \"Value\": \"$(base64 -w0 value)\"}}]"
+    # A gateway must also be able to start now.
+    stop_gateway a
+    gateway a --token-file token
+    gets '^value 200$' a GET "kv/kept?raw"
+    gets "$holder.* 200$" a PUT "session/renew/$holder"
+    puts a "same?release=$holder" value
+    puts a "empty?release=$holder" ""
+    watch_key a "doomed?raw"
+    gets '^true 200$' a PUT "session/destroy/$doomed"
+    woken '^ 404$'
+    gets '^true 200$' a DELETE "kv/old/?recurse"
+    $3
+    until_ok 10 answers '^true 200$' a PUT kv/kept --data-binary @value
+    cmp value "$M/services/kept"
+}
+
+say "a volume at its quota"
+fill_volume() {
+    puts a filler @value
+    q volume set -C "$C" /services --size 16K
+}
+raise_limit() { q volume set -C "$C" /services --size 1G; }
+survives "quorumfs volume set" fill_volume raise_limit
+
+say "full disks"
+is_full() {
+    local size
+    for size in 1M 4K; do
+        dd if=/dev/zero of="$M/filler" bs=$size oflag=append conv=notrunc status=none 2>&1 | grep -q "No space" || return
+    done
+    answers ' 500$' a PUT kv/probe --data-binary @value
+}
+fill_cluster() { until_ok 120 is_full; }
+delete_files() { rm "$M/filler"; }
+survives "full: delete keys, files or snapshots" fill_cluster delete_files
