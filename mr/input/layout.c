@@ -1,6 +1,7 @@
 /* layout.c - see layout.h. */
 #include "mr/input/layout.h"
 
+#include <ctype.h>
 #include <strings.h>
 
 #include "mr/input/columns.h"
@@ -258,14 +259,29 @@ static struct number_evidence sample_numbers(const struct format *file, struct s
     return evidence;
 }
 
+/* A quick test that spares most files the sample. Between separators that are commas, such a number needs quotes. */
+static bool may_have_number_with_comma(uint8_t separator, struct slice rows)
+{
+    uint8_t wanted = separator == ',' ? '"' : ',';
+    for (size_t at = 0; (at += mr__find(slice_after(rows, at), wanted) + 1) < rows.n;) {
+        if (wanted == ',' && (isdigit(rows.p[at]) || (at > 1 && isdigit(rows.p[at - 2])))) return true;
+        if (wanted == ',' || (at > 1 && rows.p[at - 2] != ',' && rows.p[at - 2] != '\n')) continue;
+        bool comma = false;
+        for (; at < rows.n && rows.p[at] != '"' && (!isalpha(rows.p[at]) || tolower(rows.p[at]) == 'e'); at++)
+            comma |= rows.p[at] == ',';
+        if (comma && at < rows.n && rows.p[at] == '"') return true;
+    }
+    return false;
+}
+
 /* A file that fits as it is keeps its reading unless a number with a comma would fail the job. Spreadsheets write
  * semicolons where the comma is the decimal mark, so 1.234 may be a thousand there. */
 enum number_style mr__layout_numbers(const struct format *file, const struct layout *layout, struct slice rows,
                                      const uint32_t *columns, size_t count)
 {
     bool comma_fails = file->sums && !file->order.by_mapper && !file->skip_bad;
-    bool may_have_comma = mr__find(rows, file->separator == ',' ? '"' : ',') < rows.n;
-    if (!layout->assumed && !(comma_fails && may_have_comma)) return NUMBERS_UNCHANGED;
+    if (!layout->assumed && !(comma_fails && may_have_number_with_comma(file->separator, rows)))
+        return NUMBERS_UNCHANGED;
     struct number_evidence evidence = sample_numbers(file, rows, columns, count);
     if (evidence.comma) return NUMBERS_EITHER;
     if (!layout->assumed) return NUMBERS_UNCHANGED;

@@ -114,6 +114,6 @@ void mr__number_observe(struct number_evidence *evidence, struct slice text)
     struct written number;
     if (has_comma(text))
         evidence->comma |= mr__is_number(text);
-    else if (parse_written(text, '.', &number) && !parse_written(text, ',', &number))
-        evidence->decimal_point = true;
+    else if (!evidence->decimal_point && mr__find(text, '.') < text.n)
+        evidence->decimal_point = parse_written(text, '.', &number) && !parse_written(text, ',', &number);
 }
