@@ -126,7 +126,15 @@ class Formulas(JobCase):
         self.assertEqual(rows_of(self.job(*first))[0], ["'=1+1"])
 
 
-class Crash(JobCase):
+class Workers(JobCase):
+    def test_large_map_tasks_on_launched_workers_give_each_part_one_header(self):
+        os.chdir(os.environ["M"])
+        rows = [[f"={n}", "a,b" * 200] for n in range(12000)]
+        write("in", table([["Notes"], ["ID", "TEXT"], *rows], ";"))
+        self.job("--map=identity", "--reducers=0", "--columns=id,text", "--split-size=1500k", *IN, OUT,
+                 f"--listen=unix:{os.environ['WORK']}/socket", how="--hosts=localhost:2", warning="assumed")  # fmt: skip
+        self.assertTrue(rows_below(["ID", "TEXT"]) == [["'" + key, text] for key, text in rows])
+
     def test_a_resumed_chain_reads_and_writes_tables_as_it_began(self):
         rows = [[f"={n:04},x", f"{n}.5"] for n in range(2000)]
         write("in", table([["Sales"], ["TOWN", "UNITS"], *rows], ";"))
