@@ -307,12 +307,14 @@ static void on_watch_moved(struct kv_watch *watch)
     readers->watch_state = WATCH_RUNNING;
 }
 
-/* Any other error would repeat at once, so the next watch then waits for the gateway's regular check. */
+/* Unless a running watch has fallen behind, the error may repeat at once, so the next watch waits for the regular
+ * round. */
 static void on_watch_ended(struct kv_watch *watch, int err, uint64_t from, struct slice why)
 {
     struct kv__readers *readers = watch->arg;
+    bool has_fallen_behind = err == QE_GONE && readers->watch_state == WATCH_RUNNING;
     readers->watch_state = WATCH_ENDED;
-    if (err == QE_GONE)
+    if (has_fallen_behind)
         kv__readers_watch(readers, false);
     else
         kv__readers_wake_all(readers);
