@@ -56,6 +56,7 @@ static void begin_request(void *gateway, struct http_exchange *x)
                                          .length = x->length};
     x->arg = kv_gateway_begin(gateway, &head, x);
     if (kv_gateway_has_token(x->arg)) http_trust(x);
+    x->is_droppable = kv_gateway_is_blocking(x->arg);
 }
 
 static void feed_request(struct http_exchange *x, struct slice part) { kv_gateway_feed(x->arg, part); }

@@ -14,7 +14,7 @@
 #include "base/format.h"
 
 #define PLAIN_TEXT     "text/plain; charset=utf-8"
-#define SPARE_SECONDS  2U
+#define BRIEF_SECONDS  2U /* the timeout of a spare connection, and of one whose client has left */
 #define DEPARTURES_MAX 64
 #define STOP_RUNS      3
 #define TOO_MANY_TEXT  "This server has too many connections. Close idle ones, or use fewer clients at a time.\n"
@@ -87,7 +87,7 @@ const char *http_header(const struct http_exchange *x, const char *name)
 void http_trust(struct http_exchange *x)
 {
     struct connection *c = container_of(x, struct connection, exchange);
-    if (!c->is_trusted)
+    if (!c->is_trusted && !c->has_left)
         microhttpd.set_connection_option(c->mhd, MHD_CONNECTION_OPTION_TIMEOUT, c->http->service.idle_seconds);
     c->is_trusted = true;
 }
@@ -147,9 +147,10 @@ static void begin(struct connection *c, const char *method, const char *path)
     x->target = c->target = NULL;
 }
 
+/* A client that has left looks like one that has only closed its own direction, and still awaits the response. */
 static bool is_unwanted(const struct connection *c)
 {
-    return c->http->is_stopping || (c->has_left && strcmp(c->exchange.method, "GET") == 0);
+    return c->http->is_stopping || (c->has_left && c->exchange.is_droppable);
 }
 
 /* The library calls this after the headers, for each part of the body, after the body, and after each resumption. A
@@ -215,7 +216,7 @@ static struct connection *open_connection(struct http *h, struct MHD_Connection 
     c->fd = microhttpd.get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     list_init(&c->link);
     h->admitted += !c->is_spare;
-    unsigned seconds = c->is_spare ? SPARE_SECONDS : h->service.untrusted_seconds;
+    unsigned seconds = c->is_spare ? BRIEF_SECONDS : h->service.untrusted_seconds;
     microhttpd.set_connection_option(mhd, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
     /* If this fails, a request ends only with its response. */
     struct epoll_event event = {.events = EPOLLRDHUP | EPOLLONESHOT, .data.ptr = c};
@@ -242,6 +243,7 @@ static void on_connection(void *arg, struct MHD_Connection *mhd, void **context,
         close_connection(*context);
 }
 
+/* The library also overlooks the end of a connection if it arrives together with data, so the timeout must end it. */
 static void on_departures(void *arg)
 {
     struct http *h = arg;
@@ -250,8 +252,10 @@ static void on_departures(void *arg)
     for (int i = 0; i < count; i++) {
         struct connection *c = events[i].data.ptr;
         c->has_left = true;
+        microhttpd.set_connection_option(c->mhd, MHD_CONNECTION_OPTION_TIMEOUT, BRIEF_SECONDS);
         if (!list_empty(&c->link) && is_unwanted(c)) resume(c);
     }
+    clock_arm(h->clock, &h->timer, 0);
 }
 
 /* ---- the loop ---- */

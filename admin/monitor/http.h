@@ -21,6 +21,7 @@ struct http_exchange {
     const char *target; /* as the client has sent it, with the query; valid only during begin() */
     const char *path;   /* decoded, and cut at a NUL */
     uint64_t length;    /* of the body, or 0 if it is chunked */
+    bool is_droppable;  /* The service sets this to end the request as soon as the client stops sending. */
     void *arg;          /* for the service */
 };
 
@@ -47,7 +48,7 @@ struct http_service {
     /* Without these two, the service reads no bodies, and each response ends its connection. */
     void (*data)(struct http_exchange *x, struct slice part);
     void (*run)(struct http_exchange *x);
-    /* The response has been sent, or never will be. A GET ends as soon as its client has left. */
+    /* The response has been sent, or never will be. */
     void (*end)(struct http_exchange *x);
 };
 

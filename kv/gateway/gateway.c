@@ -74,6 +74,11 @@ struct kv_gateway_request *kv_gateway_begin(struct kv_gateway *g, const struct k
 
 bool kv_gateway_has_token(const struct kv_gateway_request *r) { return r->has_token; }
 
+bool kv_gateway_is_blocking(const struct kv_gateway_request *r)
+{
+    return r->command.route == KV_ROUTE_READ && r->command.index;
+}
+
 void kv_gateway_feed(struct kv_gateway_request *r, struct slice part)
 {
     check(list_empty(&r->link));

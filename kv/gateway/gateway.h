@@ -61,6 +61,8 @@ struct kv_gateway_head {
 /* It checks the token, the route and the length, so that a refused body need not be read. */
 struct kv_gateway_request *kv_gateway_begin(struct kv_gateway *g, const struct kv_gateway_head *head, void *arg);
 bool kv_gateway_has_token(const struct kv_gateway_request *r);
+/* Returns true for a query that may wait for minutes. */
+bool kv_gateway_is_blocking(const struct kv_gateway_request *r);
 /* These two do nothing once the request has its response. */
 void kv_gateway_feed(struct kv_gateway_request *r, struct slice part);
 void kv_gateway_run(struct kv_gateway_request *r);

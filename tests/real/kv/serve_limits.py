@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import re
+import signal
 import socket
 import time
 import unittest
@@ -46,8 +47,10 @@ def steps(verb, keys, **fields):
     return [{"KV": {"Verb": verb, "Key": key, **fields}} for key in keys]
 
 
-def open_files():
-    return len(os.listdir(PROCESS / "fd"))
+def count_clients():
+    """Counts the gateway's sockets in the states ESTABLISHED and CLOSE_WAIT."""
+    rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()]
+    return sum(row[1] == f"0100007F:{int(PORT):04X}" and row[3] in ("01", "08") for row in rows)
 
 
 def resident_bytes():
@@ -58,7 +61,7 @@ class Limits(unittest.TestCase):
     def setUp(self):
         self.links = []
         self.expect(call("DELETE", "kv/?recurse"), 200, b"true")
-        self.wait_for_files(lambda count: count < 40)
+        self.wait_for_clients(0)
 
     def tearDown(self):
         self.close_links()
@@ -72,10 +75,10 @@ class Limits(unittest.TestCase):
         self.assertIn(part, response.data)
         return response
 
-    def wait_for_files(self, condition):
+    def wait_for_clients(self, count):
         deadline = time.monotonic() + scaled(20)
-        while not condition(open_files()):
-            self.assertLess(time.monotonic(), deadline, f"the gateway has {open_files()} open files")
+        while count_clients() != count:
+            self.assertLess(time.monotonic(), deadline, f"the gateway has {count_clients()} connections")
             time.sleep(0.1)
 
     def set_keys(self, keys, verb="set", **fields):
@@ -86,16 +89,17 @@ class Limits(unittest.TestCase):
         """It comes first, while the heap is small."""
         index = self.expect(call("GET", "kv/w/?recurse"), 404).getheader("X-Consul-Index")
         self.links = [send_head("GET", f"kv/w/{n}?raw&index={index}") for n in range(2000)]
-        self.wait_for_files(lambda count: count > 2000)
+        self.wait_for_clients(2000)
         for n in range(0, 2000, 100):
             self.expect(call("PUT", f"kv/w/{n}", b"value %d" % n), 200)
             self.expect(receive(self.links[n]), 200, b"value %d" % n)
         self.assertLess(resident_bytes(), 100 * MIB)
         self.close_links()
-        self.wait_for_files(lambda count: count < 40)
+        self.wait_for_clients(0)
 
     def test_connections(self):
         index = self.expect(call("GET", "kv/k"), 404).getheader("X-Consul-Index")
+        self.wait_for_clients(0)
         self.links = [send_head("GET", f"kv/k?raw&index={index}") for _ in range(4095)]
         writer = send_head("GET", "agent/self")
         self.expect(receive(writer), 200)
@@ -124,11 +128,21 @@ class Limits(unittest.TestCase):
         self.assertEqual(call("GET", "kv/k?raw").data, value)
 
     def test_an_interrupted_body_changes_nothing(self):
-        link = send_head("PUT", "kv/k", "Content-Length: 100")
-        link.sendall(b"half")
-        link.close()
-        time.sleep(0.5)
+        """The gateway is stopped, so that it sees the data and the end of each connection at once."""
+        os.kill(int(PROCESS.name), signal.SIGSTOP)
+        for _ in range(100):
+            with send_head("PUT", "kv/k", "Content-Length: 100") as link:
+                link.sendall(b"half")
+        os.kill(int(PROCESS.name), signal.SIGCONT)
+        self.expect(call("GET", "agent/self"), 200)
+        self.wait_for_clients(0)
         self.expect(call("GET", "kv/k"), 404)
+
+    def test_a_client_that_has_closed_its_direction_gets_its_response(self):
+        for method, status in [("GET", 404), ("PUT", 200), ("GET", 200), ("DELETE", 200)] * 50:
+            with send_head(method, "kv/k") as link:
+                link.shutdown(socket.SHUT_WR)
+                self.expect(receive(link), status)
 
     def test_key_length(self):
         longest = "/".join(["%C3%BC" * 127 + "x"] * 12)
@@ -144,7 +158,7 @@ class Limits(unittest.TestCase):
         self.expect(call("PUT", f"session/renew/{session}"), 200)
         self.expect(call("PUT", f"session/destroy/{session}"), 200)
         self.close_links()
-        self.wait_for_files(lambda count: count < 40)
+        self.wait_for_clients(0)
         self.expect(call("PUT", "kv/k", bytes(MIB)), 200)
 
     def test_listings(self):
