@@ -79,3 +79,13 @@ gets " 200$" a PUT "session/renew/$session"
 exits_with 0 $writer
 kill -CONT "$(<"$D/mnt.pid")"
 expect 0 '^true 200$' cat "$WORK/late"
+
+say "a read that waits for a silent mount is no outage"
+watch_key a "same?raw"
+printf written >"$S/dirty"
+kill -STOP "$(<"$D/mnt.pid")"
+gets ' (200|404)$' a GET "kv/dirty?raw"
+kill -CONT "$(<"$D/mnt.pid")"
+still_waits
+puts a same end
+woken '^end 200$'

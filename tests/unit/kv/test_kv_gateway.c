@@ -4,7 +4,8 @@
 #include <stdio.h>
 
 #include "base/format.h"
-#include "kv/gateway/request.h"
+#include "kv/client/client.h"
+#include "kv/gateway/readers.h"
 
 #define TOKEN  "the-token-of-these-tests"
 #define MEMORY ((size_t)MIB)
@@ -250,6 +251,38 @@ static void test_no_change_is_missed(void **state)
     }
 }
 
+static void test_an_event_may_overtake_a_read(void **state)
+{
+    struct scene *s = *state;
+    struct exchange waiter;
+    char *in_the_log = memset(xcalloc(1, KIB + 1), 'x', KIB);
+    put(&s->a, "k", in_the_log);
+    watch(&s->b, &waiter, "k?raw");
+    s->w->c->payload_late = 100;
+    s->w->c->late_delay = 500 * MS;
+    pass(s, 100 * MS);
+    put(&s->a, "k", "new");
+    pass(s, 50 * MS);
+    assert_false(is_answered(&waiter));
+    finish(&s->b, &waiter, S, 200, "new");
+    free(in_the_log);
+}
+
+static void test_a_change_between_two_watches_is_noticed(void **state)
+{
+    struct scene *s = *state;
+    struct exchange waiter;
+    watch(&s->b, &waiter, "k?raw");
+    pass(s, 100 * MS);
+    fake_freeze(s->b.client->conn, true);
+    kv__readers_watch(s->b.gateway->readers, true);
+    put(&s->a, "k", "new");
+    pass(s, 100 * MS);
+    assert_false(is_answered(&waiter));
+    fake_freeze(s->b.client->conn, false);
+    finish(&s->b, &waiter, 100 * MS, 200, "new");
+}
+
 static void test_a_read_does_not_share_an_earlier_one(void **state)
 {
     struct scene *s = *state;
@@ -464,6 +497,8 @@ int main(void)
         SCENE(test_a_read_only_gateway_changes_nothing),
         SCENE(test_a_change_wakes_only_its_waiters),
         SCENE(test_no_change_is_missed),
+        SCENE(test_an_event_may_overtake_a_read),
+        SCENE(test_a_change_between_two_watches_is_noticed),
         SCENE(test_a_read_does_not_share_an_earlier_one),
         SCENE(test_the_end_of_a_wait),
         SCENE(test_waiters_learn_that_the_volume_is_gone),
