@@ -68,15 +68,23 @@ struct slice mr__table_key(const struct table_slot *s, uint8_t space[16])
 }
 
 /* In large pages where there are some: with small ones each word that is not frequent costs a walk of page tables. */
+void *mr__table_pages_new(size_t bytes)
+{
+    void *pages = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    fatal_unless(pages != MAP_FAILED, "map memory");
+    (void)madvise(pages, bytes, MADV_HUGEPAGE);
+    return pages;
+}
+
+void mr__table_pages_free(void *pages, size_t bytes) { check(munmap(pages, bytes) == 0); }
+
 static void take_slots(struct table *t, size_t cap)
 {
     t->cap = cap;
-    t->v = mmap(NULL, cap * sizeof *t->v, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    fatal_unless(t->v != MAP_FAILED, "map memory");
-    (void)madvise(t->v, cap * sizeof *t->v, MADV_HUGEPAGE);
+    t->v = mr__table_pages_new(cap * sizeof *t->v);
 }
 
-static void give_slots(struct table_slot *v, size_t cap) { check(munmap(v, cap * sizeof *v) == 0); }
+static void give_slots(struct table_slot *v, size_t cap) { mr__table_pages_free(v, cap * sizeof *v); }
 
 struct table *mr__table_new(struct arena *keys)
 {

@@ -29,6 +29,10 @@ struct table {
     struct table_slot overflowed;      /* the first key whose sum did not fit; tag 0: none */
 };
 
+/* Zeroed memory for any large hash table. */
+void *mr__table_pages_new(size_t bytes);
+void mr__table_pages_free(void *pages, size_t bytes);
+
 struct table *mr__table_new(struct arena *keys);           /* long keys are kept in `keys` */
 void mr__table_free(struct table *t);
 void mr__table_clear(struct table *t);
