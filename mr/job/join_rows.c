@@ -318,6 +318,11 @@ static int learn_from(struct rows *r, struct slice text, struct mr_join_table *t
     if (width < r->keys.highest) return refuse_first(r, text, "lacks a column of --on; check --field-separator");
     if ((r->format.text.header ? text.n : width) >= MR_JOIN_COLUMNS_MAX)
         return refuse_first(r, text, "is too long for a join; check the file's line ends");
+    if (width == 1 && !r->dialect.csv && (contains(text, ',') || contains(text, ';')))
+        mr__warn(r->scan->warnings,
+                 "%s of %s has only one field, so whole lines are joined; the file may need --input-format csv or "
+                 "--field-separator",
+                 model_of(r), r->name);
     set_width(r, width);
     table->width = (uint32_t)width;
     for (size_t column = 0; column < width; column++) table->printed += is_printed(r, column);

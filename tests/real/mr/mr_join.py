@@ -189,6 +189,12 @@ class Tables(JoinCase):
         self.refused("TAB inside a field", *JOIN, "--on=2=1", "--field-separator=,")
         self.assertEqual(self.job(*JOIN, "--on=2=1", "--input-format=csv"), b'"a\tb"\t1\tx\n')
 
+    def test_csv_that_is_read_as_lines(self):
+        write("in", "1,lamp\n")
+        write("other", "1,Ann\n")
+        self.assertEqual(self.job(*JOIN, "--on=1", "--join=anti", warning="may need --input-format csv"), b"1,lamp\n")
+        self.assertEqual(self.job(*JOIN, "--on=1", "--join=anti", "--input-format=csv"), b"")
+
     def test_empty_tables(self):
         options = self.shop()
         write("other", "id,name\n")
