@@ -103,6 +103,7 @@ static struct kv_entry_step some_step(struct actor *a, struct slice value)
     step.key = some_key(a);
     step.key = slice_sub(step.key, sizeof TOP_NAME, step.key.n - sizeof TOP_NAME);
     if (step.key.n > 1 && chance(a, 20)) step.key.n--;
+    if (chance(a, 20)) step = (struct kv_entry_step){.verb = KV_VERB_GET_TREE, .key = {step.key.p, below(a, 2)}};
     step.flags = below(a, 2);
     step.session = some_session(a);
     return step;
