@@ -186,7 +186,7 @@ int fs_put(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct sli
     return err ? err : put_over(fs, ctx, &s.child, data, loc, out);
 }
 
-/* `before` is the filesystem in which `old` still exists. */
+/* `before` is the filesystem in which `old` still exists, if that has extended attributes. */
 static void inherit_attributes(struct fs *fs, const struct fs_ctx *ctx, const struct fs *before, const struct inode *old,
                                struct fs_attr *created)
 {
@@ -198,7 +198,7 @@ static void inherit_attributes(struct fs *fs, const struct fs_ctx *ctx, const st
     n.a.gid = old->a.gid;
     n.a.flags = old->a.flags;
     fs__xattr_del(fs->map, &n, slice_str(FS_XATTR_ACL_ACCESS)); /* from the directory's default ACL */
-    while (fs_next_xattr(before, old->a.ino, name, &name, &value)) fs__xattr_put(fs->map, &n, name, value);
+    while (old->a.has_xattr && fs_next_xattr(before, old->a.ino, name, &name, &value)) fs__xattr_put(fs->map, &n, name, value);
     fs__strip_on_write(fs, ctx, &n);
     fs__inode_put(fs->map, &n);
     *created = n.a;
@@ -228,7 +228,7 @@ int fs_replace(struct fs *fs, const struct fs_ctx *ctx, struct slice key, struct
     if (err) return err;
 
     const struct inode old = s.child;
-    const struct fs before = {.map = omap_snapshot(fs->map)};
+    const struct fs before = {.map = old.a.has_xattr ? omap_snapshot(fs->map) : NULL};
     struct fs_ctx admitted = *ctx;
     admitted.overdraws = true; /* Nothing may refuse the new file once the old one is gone. */
     uint64_t stamp = fs->stamp;
