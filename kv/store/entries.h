@@ -93,6 +93,8 @@ int kv__entries_collect(const struct kv__entries *v, struct slice prefix, struct
  * nothing else is deleted with it. */
 typedef void kv__path_fn(const void *ctx, enum kv_code code, struct slice path, bool alone);
 void kv__entries_paths(const struct fs *fs, const struct kv_op *op, kv__path_fn *visit, const void *ctx);
+/* Returns false for a plain put, which cannot fail after it has changed something. */
+bool kv__entries_may_need_undo(const struct fs *fs, const struct kv_op *op);
 /* Returns false for the changes that must work on a full cluster. */
 bool kv__entries_need_space(const struct fs *fs, const struct kv_op *op);
 /* Returns whether the change creates a session or has a LOCK. */

@@ -96,6 +96,22 @@ void kv__entries_paths(const struct fs *fs, const struct kv_op *op, kv__path_fn 
     buf_free(&s.list);
 }
 
+/* ---- undo ---- */
+
+/* A plain put has no label to write or to remove, and no file in its way, so it is one fs_replace(). */
+bool kv__entries_may_need_undo(const struct fs *fs, const struct kv_op *op)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_entry_step step;
+    struct fs_entry file;
+    struct buf path = {0};
+    if (!kv_entry_step_next(&in, &step) || !reader_done(&in) || step.flags) return true;
+    if (step.verb != KV_VERB_SET && step.verb != KV_VERB_CAS) return true;
+    int err = fs_entry_find(fs, op->name, step.key, &path, &file);
+    buf_free(&path);
+    return err || file.obstacle || file.attr.has_xattr;
+}
+
 /* ---- space ---- */
 
 /* A database must keep or regain its leader on a full cluster, so a few small locks need no space, unless they would

@@ -127,8 +127,9 @@ static void change_entries(struct kv__store *st, const struct kv_op *op, uint64_
         r->status = kv__entry_sessions_change(&w, op, r);
         return;
     }
-    const struct kv__undo undo = kv__undo_begin(st);
-    kv__undo_end(st, undo, kv__entries_change(&w, op, r));
+    const struct kv__undo undo = kv__entries_may_need_undo(&st->fs, op) ? kv__undo_begin(st) : (struct kv__undo){0};
+    bool succeeded = kv__entries_change(&w, op, r);
+    if (undo.map) kv__undo_end(st, undo, succeeded);
 }
 
 bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,

@@ -530,6 +530,16 @@ static void full_disks_refuse_only_puts(void **state)
 
 static void a_full_volume_refuses_only_puts(void **state) { assert_only_puts_fail(lower_quota, -EDQUOT); }
 
+static void a_refused_put_moves_no_file(void **state)
+{
+    set("k");
+    uint64_t ino = inode_of("v/k");
+    succeed((struct kv_op){.code = KV_VOLUME_SET, .ino = rig.volume, .flags = KV_VOLUME_FILES, .off = 2});
+    assert_int_equal(run(step_of(KV_VERB_SET, "k/inner")), -EDQUOT);
+    assert_int_equal(events_of("k"), 0);
+    assert_int_equal(inode_of("v/k"), ino);
+}
+
 /* ---- other sites and earlier releases ---- */
 
 static void a_demotion_ends_all_locks(void **state)
@@ -644,6 +654,7 @@ int main(void)
         TEST(a_name_is_not_repeated_on_the_next_page),
         TEST(full_disks_refuse_only_puts),
         TEST(a_full_volume_refuses_only_puts),
+        TEST(a_refused_put_moves_no_file),
         TEST(a_demotion_ends_all_locks),
         TEST(stamps_stay_in_their_cluster),
         cmocka_unit_test(files_of_earlier_levels_have_the_index_1),
