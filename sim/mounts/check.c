@@ -248,7 +248,7 @@ static void collect_steps(struct checker *k)
         k->batch = reader_of(slice_sub(entry, KV_BATCH_HEAD, entry.n - KV_BATCH_HEAD));
         check(kv__store_apply(k->store, k->index, entry) == 0);
         if (!k->birth) k->birth = k->store->wall;
-        if (k->world->has_entries) sim__entries_after_batch(k);
+        if (k->world->top == TOP_ENTRIES) sim__entries_after_batch(k);
     }
     sim__entries_free(k->entries);
     kv__store_free(k->store);

@@ -127,7 +127,7 @@ static struct kv_op entry_op(struct actor *a)
 static struct kv_op aim_at_entries(struct actor *a, struct kv_op op)
 {
     static const uint8_t labels[] = {1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
-    if (!a->world->has_entries) return op;
+    if (a->world->top != TOP_ENTRIES) return op;
     if (op.code == KV_SETXATTR || op.code == KV_REMOVEXATTR) op.name = slice_str(FS_ENTRY_XATTR);
     if (op.code == KV_SETXATTR) op.data = slice_of(labels + below(a, 2), sizeof labels - 1);
     bool has_name = op.code == KV_LOOKUP || op.code == KV_CREATE || op.code == KV_UNLINK || op.code == KV_RENAME;
@@ -208,7 +208,7 @@ static struct kv_op scan_op(struct actor *a)
 struct kv_op sim__draw_op(struct actor *a)
 {
     bool change = chance(a, a->change_percent);
-    if (!a->top && a->world->in_volume) {
+    if (!a->top && a->world->top != TOP_DIRECTORY) {
         const struct fs_volume settings = {.limit.bytes = VOLUME_BYTES};
         /* Real mounts create no volumes, so the cache would keep the absence of one that its own session creates. */
         if (chance(a, 50) || !a->world->volume_exists)
@@ -221,7 +221,7 @@ struct kv_op sim__draw_op(struct actor *a)
                               .name = slice_str(TOP_NAME),
                               .mode = S_IFDIR};
     }
-    if (a->config.bytes == 0 && a->world->has_entries && chance(a, 85)) return entry_op(a);
+    if (a->config.bytes == 0 && a->world->top == TOP_ENTRIES && chance(a, 85)) return entry_op(a);
     if (a->config.bytes == 0 && chance(a, 70)) return key_op(a);
     struct kv_op write = a->next_write;
     a->next_write.ino = 0;

@@ -137,5 +137,5 @@ void sim__entries_after_change(struct checker *k, const struct kv_op *op, const 
     if (op->mode == KV_SESSIONS_DESTROY || !call) return;
     k->world->sums->expired_sessions++;
     if (call->returned_ms < renewed_ms + 2 * KV_ENTRY_TTL_MIN_NS / NS_PER_MS * (100 - DRIFT_PERCENT) / 100)
-        sim__reject(k->world, call, "a session has ended early");
+        sim_fail(k->world->cluster, "entry %llu ends a session early", (unsigned long long)k->index);
 }

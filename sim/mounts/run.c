@@ -137,7 +137,7 @@ static void populate(struct world *w)
     w->solo = w->faults && prng_chance(&w->rng, SOLO_PERCENT);
     w->ttl_ms = prng_chance(&w->rng, w->solo ? 60 : 25) ? SHORT_TTL_MS : 60000;
     for (uint64_t n = prng_between(&w->rng, 2, ACTORS_MAX - 1); n > 0; n--) add_actor(w, true);
-    if (prng_chance(&w->rng, 70) || w->has_entries) add_actor(w, false);
+    if (prng_chance(&w->rng, 70) || w->top == TOP_ENTRIES) add_actor(w, false);
     w->fault = (struct sim_event){.run = on_fault, .arg = w};
     if (w->faults) sim_at(w->cluster->world, &w->fault, prng_below(&w->rng, FAULT_GAP_NS));
 }
@@ -146,7 +146,7 @@ static void populate(struct world *w)
 static bool has_enough(void *arg)
 {
     const struct world *w = arg;
-    return w->nevents >= CALLS && (!w->has_entries || sim_ms(w->cluster) > 3 * KV_ENTRY_TTL_MIN_NS / NS_PER_MS);
+    return w->nevents >= CALLS && (w->top != TOP_ENTRIES || sim_ms(w->cluster) > 3 * KV_ENTRY_TTL_MIN_NS / NS_PER_MS);
 }
 
 static bool is_quiet(void *arg)
@@ -206,8 +206,8 @@ void sim_mounts_run(const struct sim_swarm *swarm, struct sim_sums *sums, struct
     if (swarm->faults & SIM_FAULT(DRIFT)) options.node.lease_reads = true;
     options.node.level = level_of(options.seed);
     struct world w = {.cluster = sim_cluster_new(&options), .sums = mount_sums, .faults = swarm->faults != 0};
-    w.in_volume = swarm->load.volumes;
-    w.has_entries = w.in_volume && options.seed >= SIM_ENTRY_SEEDS && options.node.level >= LEVEL_0_8;
+    if (swarm->load.volumes)
+        w.top = options.seed >= SIM_ENTRY_SEEDS && options.node.level >= LEVEL_0_8 ? TOP_ENTRIES : TOP_VOLUME;
     struct sim_assigner assigner;
     sim_start_all(w.cluster);
     sim_assigner_start(&assigner, w.cluster);

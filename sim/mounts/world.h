@@ -74,6 +74,9 @@ struct actor {
     struct sim_event recovery;
 };
 
+/* What TOP_NAME is. The last is a volume whose entries the actor without a cache uses. */
+enum top_kind { TOP_DIRECTORY, TOP_VOLUME, TOP_ENTRIES };
+
 struct world {
     struct sim_cluster *cluster;
     struct prng rng;
@@ -83,8 +86,7 @@ struct world {
     unsigned nthreads, names, known;
     uint32_t ttl_ms, rest_percent;
     bool faults, finishing;
-    bool in_volume; /* The directory TOP_NAME is a volume. */
-    bool has_entries;
+    enum top_kind top;
     bool volume_exists;
     bool tiny;               /* Pages and lease limits are tiny, and the actors scan directories. */
     bool solo, solo_injured; /* The first actor writes alone. The others act only during its outages. */
