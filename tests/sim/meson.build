@@ -55,7 +55,7 @@ test('sim-snapshots',
 test('sim-volumes', executable('test_sim_volumes', 'test_sim_volumes.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-entries', executable('test_sim_entries', 'test_sim_entries.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: 'unit', timeout: 600)
+  suite: 'optimized', timeout: 600)
 test('sim-quotas', executable('test_sim_quotas', 'test_sim_quotas.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-memory', executable('test_sim_memory', 'test_sim_memory.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),

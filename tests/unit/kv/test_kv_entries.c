@@ -128,7 +128,7 @@ static void bad_keys_and_requests_are_refused(void **state)
                                       "\xc3",
                                       "\xc0\x80",
                                       "\xed\xa0\x80",
-                                      FS_ENTRY_VALUE,
+                                      ".quorumfs-value",
                                       "a/.quorumfs-x/b"};
     struct kv_op op;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) assert_non_null(fs_entry_key_fault(slice_str(bad[i])));
