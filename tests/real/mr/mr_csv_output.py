@@ -57,12 +57,12 @@ class Cells(JobCase):
         for width, separator in (1, ","), (2, ","), (2, ";"), (2, "\t"), (3, ","), (3, ";"):
             header = ["k", 'a,"b', "c\td"][:width]
             cells = ["".join(rng.choices('a,;\t"\r\né', k=rng.randrange(4))) for _ in range(200 * width)]
-            rows = [[f"{n:03}{cells[n]}", *cells[200 + n :: 200]] for n in range(200)]
+            rows = [[f"{n:03}{cells[n]}", *cells[200 + n::200]] for n in range(200)]
             write("in", table([header, *rows], separator))
             for job in jobs:
                 with self.subTest(width=width, separator=separator, job=job):
                     self.mr("run", "--local", "--replace", "--input=in", "--output=out", "--split-size=1k", *IN, OUT,
-                            f"--field-separator={separator}", *job)  # fmt: skip
+                            f"--field-separator={separator}", *job)
                     self.assertEqual(sorted(rows_below(header)), rows)
 
     def test_keys_of_several_fields_and_empty_cells(self):
@@ -111,7 +111,8 @@ class Formulas(JobCase):
         self.assertEqual(rows_below(["'=name"] * 2), [["'" + f] * 2 for f in FORMULAS] + [[n] * 2 for n in NUMBERS])
         cells = self.spreadsheet()[2::2]
         self.assertEqual(cells[: len(FORMULAS)], [("text", formula) for formula in FORMULAS])
-        self.assertEqual([(kind, float(n)) for kind, n in cells[len(FORMULAS) :]], [("number", float(n)) for n in NUMBERS])
+        numbers = [(kind, float(text)) for kind, text in cells[len(FORMULAS):]]
+        self.assertEqual(numbers, [("number", float(n)) for n in NUMBERS])
 
     def test_the_option_keeps_the_bytes(self):
         self.job("--map=identity", "--reducers=0", *IN, OUT, "--keep-formulas")
@@ -132,7 +133,7 @@ class Workers(JobCase):
         rows = [[f"={n}", "a,b" * 200] for n in range(12000)]
         write("in", table([["Notes"], ["ID", "TEXT"], *rows], ";"))
         self.job("--map=identity", "--reducers=0", "--columns=id,text", "--split-size=1500k", *IN, OUT,
-                 f"--listen=unix:{os.environ['WORK']}/socket", how="--hosts=localhost:2", warning="assumed")  # fmt: skip
+                 f"--listen=unix:{os.environ['WORK']}/socket", how="--hosts=localhost:2", warning="assumed")
         self.assertTrue(rows_below(["ID", "TEXT"]) == [["'" + key, text] for key, text in rows])
 
     def test_a_resumed_chain_reads_and_writes_tables_as_it_began(self):

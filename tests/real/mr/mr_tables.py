@@ -139,13 +139,14 @@ class Layouts(JobCase):
 
 class Numbers(JobCase):
     def test_a_number_with_one_meaning_is_read(self):
+        values = "2,5", "1.000,25", "1\u00a0000", "0,125", "\u22121,0", "1,000,000", "1,5e1", "0.5"
         for separator in ";,\t":
-            write("in", units(separator, "2,5", "1.000,25", "1\u00a0000", "0,125", "\u22121,0", "1,000,000", "1,5e1", "0.5"))
+            write("in", units(separator, *values))
             self.assertEqual(self.job(*SUM, *CSV, warning="'2,5' is read as 2.5"), b"a\t1002017.375\n")
 
     def test_a_number_with_two_meanings_is_refused_until_the_user_decides(self):
-        for separator, number, point, comma in (",", "1,234", 1234, 1.234), (";", "1,234", 1234, 1.234), (
-            ";", "1.234", 1.234, 1234):  # fmt: skip
+        cases = (",", "1,234", 1234, 1.234), (";", "1,234", 1234, 1.234), (";", "1.234", 1.234, 1234)
+        for separator, number, point, comma in cases:
             write("in", f'town{separator}units\na{separator}"{number}"\n' + f"b{separator}0\n" * 20)
             self.refused(f"line 2: the number '{number}' is ambiguous: it is {point} with .* {comma} with", *SUM, *CSV)
             for mark, value in (".", point), (",", comma):
