@@ -4,6 +4,7 @@ import os
 import platform
 import re
 import resource
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -23,6 +24,16 @@ def install(packages: list[str]) -> None:
         run("apt-get", "update")
         run("env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "install", "-y", "--no-install-recommends",
             "-o", "DPkg::Lock::Timeout=600", *missing)
+
+
+def provide_consul() -> None:
+    """Puts it in PATH. Debian has no package of it."""
+    os.environ["PATH"] = f"{TOP}/build-peers/bin:{os.environ['PATH']}"
+    os.environ["CHECKPOINT_DISABLE"] = "1"      # It must not look for updates.
+    if not shutil.which("consul"):
+        subprocess.run([TOP / "scripts/setup", "--peers"], stdout=sys.stderr)
+    if not shutil.which("consul"):
+        raise Failure("consul is not installed; put it or micromamba in PATH")
 
 
 def build_release(source: Path, build: Path) -> None:
