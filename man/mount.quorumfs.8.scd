@@ -175,9 +175,12 @@ New changes wait while the oldest uncommitted one is 100 ms old, or while the un
 That limit is what the mount has recently committed in half a second, and at most 16 MiB, so a recall takes
 about a second even on a slow link.
 
-A write that exceeds the limit is synchronous. Readers on other mounts do not wait for it, and
-conflicting changes wait up to 3 s. Over TCP, the mount holds only enough writes of 64 KiB or more to
-keep the links busy, and allows them a commit's usual duration on top of the 100 ms.
+A single write that exceeds the limit is synchronous. Readers on other mounts do not wait for it, and
+conflicting changes wait up to 3 s.
+
+Over TCP, writes of 64 KiB or more have a further rule. The mount accepts only as many of them ahead of their
+commit as it needs to keep the links busy. In return, they may stay uncommitted for the usual duration of a
+commit plus the 100 ms before new changes wait.
 
 Consecutive writes to adjacent bytes of one file are merged into writes of up to 1 MiB, which saves memory on
 the nodes. At the end of a file, a merge also spans holes without a whole block of 4 KiB. Any other change on
@@ -228,20 +231,23 @@ crash is logged and leaves a dead mount, on which calls fail with ENOTCONN.
 Calls that were in flight, including waits for a lock, fail with ECONNABORTED, and a page fault raises SIGBUS.
 An interrupted change takes effect at most once, and before any later call.
 
-The new process updates the pid file and continues the old session, so a database that had no call in
-flight carries on. It keeps unlinked files that are open, except with O\_PATH. It also keeps the locks,
-unless the session has expired, there were more than about 70,000, or write-back changes or refused
-pages of a mapping may have been lost. In those cases, the mount is fenced.
+The new process updates the pid file and continues the old session, so a database that had no call in flight
+carries on. It keeps unlinked files that are open, except with O\_PATH. It also keeps the file locks. The mount
+loses them, and is fenced, in these cases:
 
-The log reports a possible loss of write-back changes, and *fsync* fails once for each descriptor that
-was open and for each changed file and directory. The descriptors that wrote return EIO, and those files
-cannot be renamed until they are written again, even after further restarts.
+- Its session has expired.
+- It had more than about 70,000 locks.
+- Write-back changes, or refused pages of a mapping, may have been lost.
+
+If a crash may have lost write-back changes, the log says so, and *fsync* fails once for each descriptor that
+was open and for each changed file and directory. The descriptors that wrote return EIO, and those files cannot
+be renamed until they are written again, even after further restarts.
 
 A mount is not restarted if it was started with *-f* or *-o norestart*, or after *umount*, SIGTERM or
 *quorumfs down*.
 
-Mounting again at the same path replaces a dead mount, and also one that has been restarted. The latter
-is detached and goes on serving the files that are open.
+Mounting again at the same path replaces a dead mount. It also replaces a mount whose process has been
+restarted, which is then detached and goes on serving the files that are open.
 
 For *--upgrade*, the mount tests the new program and commits its changes while it serves as usual.
 Programs pause only while the calls in flight end and the new program starts, with an empty cache. If
@@ -276,12 +282,10 @@ Before Linux 6.18, a mount can drop the kernel's entry for a removed file only b
 a program opens under that name at the same moment works, but /proc shows it as deleted. Later kernels
 need this step only for a file that stays in use.
 
-When a change clears the set-id bits, a set-group-id bit without group execute permission is kept if the
-caller is in the file's group or has CAP\_FSETID.
-
-The mount reads the caller's capabilities and groups from /proc. It uses only the user id and primary
-group if the process is not visible there, or if another mount has set the bits since this one last
-examined the file.
+A write or *chown* that clears the set-id bits has one exception. A set-group-id bit without group execute
+permission is kept if the caller is in the file's group or has CAP\_FSETID. To decide this, the mount reads the
+caller's capabilities and groups from /proc. It uses only the user id and primary group if the process is not
+visible there, or if another mount has set the bits since this one last examined the file.
 
 Clearing the bits can undo a simultaneous *chmod* on another mount, because the kernel sets a mode that
 it has just read. This affects *chown*, *truncate*, *fallocate*, *copy\_file\_range* and writes through

@@ -49,7 +49,7 @@ quotes, or commas in *STORES*. Lines may end with CRLF, and the file may start w
 
 *STORES*
 	Directories on further disks for file data, separated by colons. The rules of *DATA* apply to each,
-	except that the service also starts if a store's filesystem cannot be mounted. Give such a filesystem
+	except that the service also starts if a data disk's filesystem cannot be mounted. Give such a filesystem
 	the option nofail in /etc/fstab, so that the machine boots without it.
 
 *WITNESS*

@@ -26,9 +26,10 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 	One reachable member is enough. The default is *QUORUMFS_CLUSTER*, and then the cluster whose mount
 	or directory contains the current directory, and then the one that this machine has joined.
 
-	For *kv*, *backup* and *restore*, keys and paths start at the _PATH_ of _CLUSTER_:/_PATH_, or without
-	*-C* at the directory of the current sub-directory mount. A path that leads into a mount of the
-	cluster means that location. Inside a mount, write ./_NAME_ for a directory below the current one.
+	For *kv*, *backup* and *restore*, keys and paths normally start at the root of the cluster. With
+	_CLUSTER_:/_PATH_, they start at _PATH_. If the command runs in a sub-directory mount without *-C*, they start
+	at the top of that mount. A path of this machine that leads into a mount of the cluster means that location.
+	Inside a mount, write ./_NAME_ for a directory below the current one.
 
 *--identity* _FILE_
 	The TLS identity for TCP connections, as written by *cert issue*. The default is
@@ -65,11 +66,11 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 
 *--store* _DIR_
 	Also keep file data in this empty directory, on another disk. Repeat the option for each disk. *join* also
-	accepts a store of a replaced or removed member, and reuses its data. Repeating the command adds stores, but
-	unlike *disk add* it restarts the node. Its disk must be mounted; see *--store* of *node*.
+	accepts a data disk of a replaced or removed member, and reuses its data. Repeating the command adds data
+	disks, but unlike *disk add* it restarts the node. The disk must be mounted; see *--store* of *node*.
 
 *--remove-store* _DIR_
-	In a repeated command, stop using a store that *status* shows as retired.
+	In a repeated command, stop using a data disk that *status* shows as retired.
 
 *--http* _HOST_:_PORT_
 	Serve /metrics, /health and the status page there. The value off stops that.
@@ -93,9 +94,9 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 	*address* and *disk*.
 
 *--adopt*
-	Continue the cluster of one machine whose data directory, given with *--data*, has survived a reinstallation. Its
-	stores must be mounted. The files, snapshots and role stay, and the address may differ. The CA is new, so clients
-	must join again, and a standby needs a new token, which *--standby* accepts.
+	Continue the cluster of one machine whose data directory, given with *--data*, has survived a reinstallation.
+	Its data disks must be mounted. The files, snapshots and role stay, and the address may differ. The CA is new,
+	so clients must join again, and a standby needs a new token, which *--standby* accepts.
 
 *--standby* _TOKEN_
 	Make the new cluster a standby of the one where *token create --standby* made the token. With -, the token is read
@@ -109,13 +110,14 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 	read from standard input. Once it has been accepted, a repeated command does not need it.
 
 *--witness*
-	Vote, but keep file data only until the other members have it. A machine without stores that replaces
+	Vote, but keep file data only until the other members have it. A machine without data disks that replaces
 	a witness becomes one too.
 
-After a removal has lowered the number of copies to two, the next storage machine restores the third. If that
-would cost over 1 % of the size, as with a small machine, *join* warns, and the cluster keeps two copies until
-you run *copies auto*. This applies if the setting is *auto*, three voters have remained, and the machine
-replaces no other.
+With *copies auto*, removing a storage member can lower the number of copies from three to two. The next storage
+machine that joins normally restores the third copy. However, a small machine would then reduce the cluster's
+space. If the data would not fit, or the free space would fall by more than 1 % of the cluster's size, *join*
+warns, and the cluster keeps two copies until you run *copies auto*. This exception applies only if three voters
+have remained and the new machine replaces no other.
 
 ## token
 
@@ -127,12 +129,12 @@ replaces no other.
 
 *token create --replace* _MEMBER_ [*--with-stores*]
 	Print a token whose node takes the place of a member. *join* then removes that member and revokes its machine.
-	If a dead member has the only copy of some data, *join* needs its stores. *--with-stores* suppresses the
+	If a dead member has the only copy of some data, *join* needs its data disks. *--with-stores* suppresses the
 	warning about that.
 
 *token create --standby*
-	Print a token for *init --standby* or *standby follow* at another site. Unless the cluster has snapshots with a
-	period of their own, this schedules one every five minutes and keeps two.
+	Print a token for *init --standby* or *standby follow* at another site. Unless the snapshot schedule already
+	has *--every*, this schedules a snapshot every five minutes and keeps two.
 
 *token list* [*--json*]
 	List the tokens that can still be used, with their ids and who created them.
@@ -140,16 +142,19 @@ replaces no other.
 *token revoke* _ID_ | _TOKEN_
 	Cancel a token that has not been used. A token also ends when its creator is revoked or leaves.
 
-If a replacement omits a store with last copies, *join* fails and the old member stays;
-repeat it with all of them. At the old address, *join* can only compare the size of the stores with that
-of the last copies before it removes the member, and it warns afterwards if data is missing. If no store
-is missing, give up the writes that only the lost data directory had, with
+A dead member can have the only copies of some data. To replace it, give all its data disks to *join* with
+*--store*. If some of that data is not on them, *join* fails and the old member stays. Repeat it with the
+missing disks. If no disk is missing, the data was only in the lost data directory; give it up with
 *member remove ID --force*, and repeat *join*.
+
+If the new machine has the old one's address, *join* must remove the old member before it can read the disks. It
+can then only check that they hold at least as many bytes as those copies, and it warns afterwards if data is
+missing.
 
 ## leave
 
 Undoes *init* or *join*: it moves the node's data to the other members, unmounts, removes the node,
-revokes the machine, and deletes its identities and settings. The data directory and the stores are kept.
+revokes the machine, and deletes its identities and settings. The data directory and the data disks are kept.
 
 It changes nothing if the cluster would lose its majority, or if the data cannot move. On a clone, it leaves the
 original's membership alone.
@@ -231,9 +236,9 @@ commit their changes and stay mounted. The data is kept.
 	After the wait, stop the nodes anyway. The processes of unmounted filesystems are killed, and changes
 	that they have not stored are lost.
 
-The exit code is 1 if a mount has ended with a loss that no *fsync*(2) reported. A mount that has logged
-that it could not register in DIR/mounts is not asked to commit. The later changes of mounts that stay
-wait in memory for the next *up*.
+The exit code is 1 if a mount has ended with a loss that no *fsync*(2) reported. *down* finds the mounts in
+_DIR_/mounts, so it cannot ask a mount to commit if that mount has logged that it could not register there. If a
+write-back mount stays mounted, its later changes wait in memory for the next *up*.
 
 ## node
 
@@ -255,13 +260,14 @@ reloads its identity.
 
 *--store* _DIR_
 	Keep file data on this further disk, and only the log and metadata in *--data*. Repeat the option for up to 24
-	disks, in any order. Existing data moves there. The node writes nothing to an unmounted mount point. Create the
-	file _DIR_/new to use a replaced or emptied disk. Create _DIR_/retire to move the data off a disk, and remove
-	the option when *status* shows it as retired. That file also gives up a lost disk. Neither file needs a
-	restart, or applies to a disk that is mounted at _DIR_ later.
+	disks, in any order. Existing data moves there. The node writes nothing to an unmounted mount point.
 
-	A new store waits for its disk to be mounted if it is on the filesystem of *--data*, of /, or of a system
-	directory such as /var or /home, or below an unmounted entry of /etc/fstab. Create
+	To use a replaced or emptied disk, create the file _DIR_/new. To move the data off a disk, or to give up a lost
+	one, create _DIR_/retire, and remove the option when *status* shows the disk as retired. Neither file needs a
+	restart, and neither applies to another disk that is mounted at _DIR_ later.
+
+	The node waits for a disk to be mounted at a new _DIR_ if that directory is on the filesystem of *--data*, of
+	/, or of a system directory such as /var or /home, or below an unmounted entry of /etc/fstab. Create
 	_DIR_/use-this-filesystem to use it there anyway.
 
 *--listen* _ADDR_
@@ -338,9 +344,8 @@ or a quorum.
 	Print a one-line verdict, and exit with 1 if the cluster is degraded. Warnings do not count.
 
 *--clear* _CODE_
-	Clear these warnings for the whole cluster until the event recurs. It
-	applies to disk-errors, writes-rescued, snapshots-deleted, join-unfinished and limit-near (members, stores, standbys),
-	and needs the role admin.
+	Clear these warnings for the whole cluster until the event recurs. It applies to disk-errors, writes-rescued,
+	snapshots-deleted, join-unfinished and limit-near (members, data disks, standbys), and needs the role admin.
 
 *--timeout* _TIME_
 	How long to wait for each member's reply. The default is 1500ms.
@@ -362,7 +367,7 @@ and after, and report their progress on standard error.
 
 *disk add* _DIR_
 	Keep file data on the disk that is mounted at _DIR_, and make the node's user its owner. It must be empty,
-	or a store of this node or of a former member. This also cancels a removal, and retries a failed disk.
+	or a data disk of this node or of a former member. This also cancels a removal, and retries a failed disk.
 
 *disk replace* _OLD_ [_NEW_]
 	Add _NEW_, remove _OLD_, and wait until the node has all its data. Without _NEW_, use the empty disk
@@ -455,9 +460,9 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 	been restored. Repeat the command after an interruption.
 
 *member ok-to-stop* _MEMBER_... [*--wait* _TIME_] [*--json*]
-	Exit with 0 if every file stays readable and writes continue while these members are stopped.
-	Otherwise, also without a quorum, print the reason and exit with 1. With *--wait*, keep checking for
-	this long. The command reserves nothing, so name all members that are to be down together.
+	Exit with 0 if every file stays readable and writes continue while these members are stopped. Otherwise, also
+	without a quorum, print the reason and exit with 1. With *--wait*, keep checking for this long. The command
+	does not keep other members from being stopped, so name all members that are to be down together.
 
 *--dry-run*
 	Only preview *remove* or *replace*, as for *leave*.
@@ -470,10 +475,13 @@ If only one copy will remain after a removal, its holder first reads all of it, 
 from the member that is leaving. The command also waits for a slow member to store what was written
 before the command began; with *--force*, it waits only a few seconds for that.
 
-An abandoned removal costs no copy, because the member keeps its own until it is removed or short of
-space. If fewer copies are to remain, *status* reports *copies-missing*, and the cluster cancels the
-removal two minutes after the others have confirmed theirs. It also cancels a removal if a repair needs
-the member, as when its successor is out or has lost a disk. Removing a dead successor does that at once.
+If you interrupt a removal and never repeat it, no copy is lost, because the leaving member keeps its data until
+it is removed or short of space. The cluster cancels an unfinished removal by itself in two cases:
+
+- The removal lowers the number of copies. *status* reports *copies-missing*, and the cluster cancels the
+  removal two minutes after the other members have confirmed their copies.
+- A repair needs the leaving member, for example because the member that was to replace it is out or has lost a
+  disk. If you remove a dead replacement, the earlier removal is cancelled at once.
 
 A removal is refused before anything moves in these cases:
 
@@ -538,7 +546,7 @@ acknowledged writes.
 
 *--copy-to* _DIR_
 	Copy the file data that the stopped member in _DIR_ should have, but that is absent or damaged, to its
-	stores if it has any. The other members fetch it from there.
+	data disks if it has any. The other members fetch it from there.
 
 *--address* _ADDR_
 	The address of the node. On a machine made by *init* or *join*, the default is the
@@ -547,11 +555,13 @@ acknowledged writes.
 *--yes*
 	Make the change. Without it, the command only reports what each directory holds.
 
-If a lost member turns up after the recovery, use *--rejoin*, or *--copy-to* if it has newer writes than the
-recovered cluster. If a survivor's data disk turns up, mount it at its old path, or name its new path to
-*disk add*. A disk with newer writes, from use with another copy of the data directory, shows as *failed*.
-The node copies the valid data from it and keeps the newer writes, until *disk add* deletes them and makes
-it writable.
+Members and disks can turn up after the recovery:
+
+- For a lost member, use *--rejoin*. If it has newer writes than the recovered cluster, use *--copy-to* instead.
+- For a survivor's data disk, mount it at its old path, or give its new path to *disk add*.
+- A data disk that was meanwhile used with another copy of the data directory has newer writes, and shows as
+  *failed*. The node copies the valid data from it. The newer writes stay on the disk until you run *disk add*,
+  which deletes them and makes the disk writable.
 
 ## quota
 
@@ -646,8 +656,8 @@ the cluster, whatever this machine has mounted.
 	With *--renames*, a removal and an addition of the same inode are one line (R), which also covers what has moved
 	with a directory. In JSON, such a change is renamed, and has the field from.
 
-The time of *snapshot diff* follows the changes that the snapshots retain, not the size of the tree. It
-reports a directory as changed only for its owner, permissions or attributes.
+The time that *snapshot diff* takes depends on the number of changes that the snapshots retain, not on the size
+of the tree. It reports a directory as changed only for its owner, permissions or attributes.
 
 When a write finds the disks full, it waits while the leader deletes the oldest scheduled snapshots that
 together free enough for it, and at least one log segment (16 MiB by default). The leader deletes nothing if the
@@ -660,7 +670,7 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
   gone for ever, remove it from the cluster.
 - No member is full because another program has taken its bytes or inodes, or because its disk refuses writes
   despite free space.
-- The shortage remains if a member whose disks are mostly used by other files is left out.
+- If other programs' files take most of a member's disks, the cluster would be full even without that member.
 
 ## undelete
 
@@ -670,10 +680,12 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
 	repeating the command completes an interrupted one. It exits with 4 if no snapshot has a _PATH_, and with 1 if
 	there was nothing to restore.
 
-	A directory that belongs neither to its owner in the snapshot nor to the caller gets no entries, and the exit code
-	is 1. The command warns if an entry becomes visible to more users. With *--to*, it refuses instead if the parent
-	belongs to another user. Without *--to*, it links a file again that still has another name with the same contents
-	and permissions.
+	The command restores nothing into a directory whose owner is now neither its owner in the snapshot nor the
+	caller, and then exits with 1. It warns if a restored entry becomes visible to more users than in the snapshot.
+	With *--to*, it refuses such an entry if the new parent directory belongs to another user.
+
+	Without *--to*, a deleted hard link is restored as a link if the file still has another name, with the same
+	contents and permissions.
 
 *undelete --replace* [*--from* _NAME_] [*--dry-run*] [*--force*] _PATH_...
 	Make each file, tree or volume equal to the snapshot. With *--dry-run*, it only lists the paths that it would
@@ -683,12 +695,16 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
 *undelete --list* _PATH_...
 	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
 
-For an ordinary user without an identity, the command copies from _.snapshots_ with that user's permissions. Each
-_PATH_ must be in a mount, and *--replace* is not available. The command reports the entries that the user may not read
-or create, restores the others, and exits with 1. The copies belong to the user, and lack inode flags and privileged
-attributes. Another user's file loses its set-ID bits, and a group that cannot be kept loses its extra rights. The
-snapshot is not protected from the schedule meanwhile. On a cluster without TLS, *-C* selects the direct method instead.
-If a directory above _PATH_ has since moved to another parent, give the former path and *--to*.
+With an identity, the command works directly on the cluster. For an ordinary user without an identity, it copies
+from _.snapshots_ in a mount instead, with that user's permissions. On a cluster without TLS, *-C* selects the
+direct method. Copying through a mount differs in these ways:
+
+- Each _PATH_ must be in a mount, and *--replace* is not available.
+- The command reports the entries that the user may not read or create, restores the others, and exits with 1.
+- The restored files belong to the user, and lack inode flags and privileged attributes. Another user's file
+  loses its set-ID bits, and a group that cannot be kept loses its extra rights.
+- The schedule can delete the snapshot while the command runs.
+- If a directory above _PATH_ has since moved to another parent, give the former path and *--to*.
 
 These rules apply to *--replace*:
 
@@ -777,8 +793,9 @@ gets the permissions of its owning group in place of the mask.
 
 ## standby
 
-See STANDBY.md. A standby keeps at most about 32 recent copies, and fills its own schedule when a copy arrives.
-Each of these commands can be repeated after an interruption.
+See STANDBY.md. A *copy* is a snapshot of the source that has arrived on the standby. A standby keeps at most
+about 32 recent copies, and takes the snapshots of its own schedule when a copy arrives. Each of these commands
+can be repeated after an interruption.
 
 *standby sync*
 	Wait until the standby has the snapshot that is now the source's newest. On the source, wait for all standbys.
@@ -815,8 +832,8 @@ Each of these commands can be repeated after an interruption.
 	Make the demoted cluster that printed the token a standby, and send this cluster's snapshots to it.
 
 *standby remove* _NAME_
-	On the source, release a standby's snapshots, and revoke its or its pusher's identity. If several have the name, the
-	command lists their ids, which it also accepts.
+	On the source, release a standby's snapshots, and revoke the identity that its transfers use. If several
+	standbys have the name, the command lists their ids, which it also accepts.
 
 *standby run* [*--node* _ID_]
 	The service that transfers the snapshots. The node _ID_ starts it, and its messages go to the node's log.
@@ -832,9 +849,10 @@ Each of these commands can be repeated after an interruption.
 	Both clusters are degraded while the copied snapshot is older than this. The default is 1h.
 
 *--skip-damaged*, *--no-skip-damaged*
-	Leave a hole of up to 1 MiB for each range that the source cannot read, and warn until *standby verify --repair*
-	finds none. The previous copy becomes a manual snapshot. By default, the copy has the earlier version of such a
-	file, or lacks it, until the file is replaced or deleted.
+	Choose what happens to a file of which the source cannot read some range. By default, the standby's copy has
+	the earlier version of that file, or lacks it, until the file is replaced or deleted. With *--skip-damaged*,
+	the file arrives with a hole of up to 1 MiB for each such range, and the previous copy becomes a manual
+	snapshot. A warning then stays until *standby verify --repair* finds no such hole.
 
 *--timeout* _TIME_
 	Give up after this time. By default a command gives up only if a cluster is out of reach for 30s.
@@ -885,8 +903,9 @@ Revoking a machine ends the identities that it got when it joined, and all that 
 or written to its *tls* directory as *node.pem*, *admin.pem* or *mount.pem*.
 A later identity is valid, so *cert issue* can admit the name again.
 
-An identity that fits no single machine, as in a cluster that was set up by hand, counts as a machine of its own
-once it has connected. To revoke it before that, add *--ca*.
+The nodes cannot always tell to which machine an identity belongs, as in a cluster that was set up by hand. Such
+an identity counts as a machine of its own once it has connected. To revoke it by name before its first
+connection, add *--ca*.
 
 ## mount
 
@@ -993,7 +1012,7 @@ cache\_hits, cache\_misses, cache\_hit\_rate
 	Queries that reached the mount process.
 
 cache\_bytes, cache\_limit\_bytes
-	Memory.
+	The memory that the cache uses, and its limit.
 
 read\_local\_bytes, read\_follower\_bytes, read\_leader\_bytes
 	File data from a node on this machine, from other followers and from a remote leader.
@@ -1014,7 +1033,8 @@ requests, lent\_names, name\_waits
 	Requests of the kernel, names that it was allowed to cache, and requests that waited until it had given up such names.
 
 local\_changes, synchronous\_changes, conflicts
-	Changes; conflicts waited for another mount.
+	The changes that write-back completed locally, those that waited for their commit, and those that had to wait
+	for another mount.
 
 uncommitted\_bytes, losses
 	What is not durable yet, and how often changes had to be rescued.
@@ -1023,12 +1043,13 @@ kept\_bytes
 	The pages of mappings that the cluster has refused, and that the mount keeps in memory.
 
 refused\_writes, last\_refused\_write\_us
-	The requests that failed with ENOSPC or EDQUOT, and the time since the last one, or null. That time
-	covers the requests of the asking user, of root, and of the asking process's descendants. For root, it also
-	covers processes that the mount cannot see.
+	The requests that failed with ENOSPC or EDQUOT, and the time since the last one, or null. For that time, the
+	mount considers only the requests of the user who runs *stats*, of root, and of the descendants of the process
+	that asks. If root asks, it also considers processes that it cannot see in /proc.
 
 late\_changes, rescued\_changes, rescued\_files
-	The results of interruptions.
+	After interruptions of write-back: the changes that were applied late, and the changes and files that were
+	saved in lost+found.
 
 operations
 	Per operation: count, per\_second, mean\_us, max\_us, total\_us.
@@ -1077,10 +1098,11 @@ the lock was lost, and 5 if *--wait* expired.
 	cluster does not reply for 30 seconds. The default is to wait forever.
 
 *--once-per* _DURATION_
-	Exit with 0 at once if a successful run was requested less than 95 % of _DURATION_ ago, by each machine's own
-	clock, or less than half of it by the cluster's. The margin allows for late starts and for daylight saving time.
-	Give half the shortest interval of a crontab line, because months differ by more than that margin.
-	The record is an attribute of _FILE_, so use one file for each job. The caller must be allowed to write it.
+	Skip the command, and exit with 0, if it has recently succeeded on any machine. A run is recent if it was
+	requested less than 95 % of _DURATION_ ago by the machines' own clocks, or less than half of _DURATION_ ago by
+	the cluster's clock. The margin allows for late starts and for daylight saving time. Give half the shortest
+	interval of a crontab line, because months differ by more than that margin. The record is an attribute of
+	_FILE_, so use one file for each job. The caller must be allowed to write it.
 
 *--grace* _DURATION_
 	End the processes that still run this long after the command. The default is 30s.
