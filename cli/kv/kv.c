@@ -24,7 +24,10 @@ static const char usage[] =
     "  watch PREFIX -- COMMAND    run COMMAND at the start and after changes, one run at a time\n"
     "  serve VOLUME               serve the keys of a volume over HTTP, with Consul's key and session API\n";
 
+#define KEY_VERBS "get put append delete cas list txn watch"
+
 static const char notes[] =
+    "@" KEY_VERBS "\n"
     "A key is a relative path in the mount: `kv put a/b x` creates the file a/b. A key has at most 4095 bytes, and\n"
     "each component at most 255. A value has at most 4 MiB; write larger ones through a mount.\n"
     "\n"
@@ -268,7 +271,8 @@ static int run_delete(struct cli_client *c, const struct kv_args *a, int argc, c
 static const struct option_row options[] = {
     OPTION_CLIENT(FIELD(spec)),
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for a reply (default: 30s; 0 waits forever)"},
-    {"--json", OPTION_ON, FIELD(json), "print one JSON object (watch: one for each event); invalid UTF-8 appears as NAME_base64"},
+    {"--json", OPTION_ON, FIELD(json), "print one JSON object (watch: one for each event); invalid UTF-8 appears as NAME_base64",
+     .verbs = KEY_VERBS},
     {"--absent", OPTION_ON, FIELD(absent), "put, cas: only if the key does not exist", .verbs = "put cas"},
     {"--replace", OPTION_ON, FIELD(replace), "put, cas, txn: store a new file, as a rename does, so that programs "
      "that read it in a mount see one whole value", .verbs = "put cas txn"},
@@ -306,7 +310,7 @@ static const struct command_line command_line = {
     .usage = usage,
     .notes = notes,
     .options = options,
-    .verbs = "get put append delete cas list txn watch serve",
+    .verbs = KEY_VERBS " serve",
     .operands = OPERANDS_ANY,
     .observe = observe,
     .advise = advise,

@@ -120,7 +120,6 @@ int kv_serve(const struct kv_args *a, int argc, char **argv)
 {
     struct scope scope;
     if (argc != 1 || !argv[0][0]) return usage_error("kv", "serve needs one VOLUME, such as /services");
-    if (a->json) return usage_error("kv", "--json does not apply to serve");
     if (a->node_name && (!a->node_name[0] || strlen(a->node_name) > KV_ENTRY_TEXT_MAX))
         return usage_error("kv", "--node-name needs a name of 1 to %u bytes", KV_ENTRY_TEXT_MAX);
     int listener = -1, code = scope_parse(&scope, "kv", a->spec, argv[0]);
