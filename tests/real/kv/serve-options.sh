@@ -28,11 +28,18 @@ for address in 0.0.0.0:8501 :8501 '[::]:8501' 10.78.0.1:8501 127.example:8501; d
     expect 2 "add --plaintext" serve /refused --listen "$address"
 done
 expect 2 "HOST:PORT or unix:PATH" serve /refused --listen 8501
+expect 2 "--json" serve /refused --json
 refute test -e "$M/refused"
 gateway b --listen 10.78.0.1:8501 --plaintext --node-name other
 gets '^secret 200$' b GET "kv/key?raw"
 gets '"NodeName":"other"' b GET agent/self
+
+say "a gateway that stops answers its waiters"
+watch_key b "key?raw"
+has_read_request() { ss -Htni state established "sport = :8501" | tr -d '\n' | grep -q '^0 .*bytes_received'; }
+until_ok 10 has_read_request
 stop_gateway b
+woken 'stopping.* 500$'
 
 say "a unix socket is replaced only if it is abandoned"
 gateway b --listen "unix:/run/kv.sock"

@@ -32,7 +32,5 @@ say "the token"
 url=http://$(printed a CONSUL_HTTP_ADDR)/v1/kv/web/port
 expect 0 '^Permission denied' curl -sS -X DELETE "$url"
 expect 0 '^80801$' curl -sS "$url?raw&token=$(token a)"
-watch_key a "web/port?raw"
 stop_gateway a
-woken 'stopping.* 500$'
 refute grep -rF "$(token a)" "$WORK/a.log" "$WORK/a.env" "$D/log"
