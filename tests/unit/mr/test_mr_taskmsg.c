@@ -380,7 +380,8 @@ static void counted_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(map_tasks), cmocka_unit_test(reduce_tasks),
-                                       cmocka_unit_test(a_reduce_task_with_very_many_sources), cmocka_unit_test(results), cmocka_unit_test(pieces), cmocka_unit_test(jobs),
+                                       cmocka_unit_test(a_reduce_task_with_very_many_sources), cmocka_unit_test(results),
+                                       cmocka_unit_test(pieces), cmocka_unit_test(jobs),
                                        cmocka_unit_test(counters_add_up), cmocka_unit_test(counted_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
