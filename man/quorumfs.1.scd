@@ -142,9 +142,9 @@ have remained and the new machine replaces no other.
 *token revoke* _ID_ | _TOKEN_
 	Cancel a token that has not been used. A token also ends when its creator is revoked or leaves.
 
-A dead member can have the only copies of some data. To replace it, give all its data disks to *join* with
-*--store*. If some of that data is not on them, *join* fails and the old member stays. Repeat it with the
-missing disks. If no disk is missing, the data was only in the lost data directory; give it up with
+A dead member can have the only copies of some data. To replace it, give *join* a *--store* for each of its data
+disks. If some of that data is not on them, *join* fails and the old member stays. Repeat it with the missing
+disks. If no disk is missing, the data was only in the lost data directory; give it up with
 *member remove ID --force*, and repeat *join*.
 
 If the new machine has the old one's address, *join* must remove the old member before it can read the disks. It
