@@ -44,12 +44,15 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 	Print changes as they happen, or starting at _REVISION_. *--exact* watches one key.
 
 *kv watch* _PREFIX_ [*--exact*] [*--limit* _N_] [*--grace* _TIME_] -- _COMMAND_ [_ARGUMENT_...]
-	Run _COMMAND_ at the start and after changes, without a shell and with empty input. A failed run is
-	reported, and the watch continues. *--limit* ends it after _N_ runs, with code 1 if the last one failed.
-	Give '' as _PREFIX_ to watch all keys. A run includes its background processes for up to *--grace*
-	(30s), and then leaves them running; it does not wait for a daemon. A signal is passed to all processes of
-	the current run, which are ended after the same time. If _COMMAND_ keeps changing a watched key, the watch
-	warns and pauses for up to 30 seconds between such runs. Any other change ends a pause.
+	Run _COMMAND_ at the start and after changes, without a shell and with empty input. A failed run is reported,
+	and the watch continues. *--limit* ends it after _N_ runs, with code 1 if the last one failed. Give '' as
+	_PREFIX_ to watch all keys. A run lasts until its background processes have ended too, but at most *--grace*
+	(30s) longer than the command. They are then left running, and the watch does not wait for a daemon at all. If
+	the watch gets a signal, it passes it to all processes of the current run, and ends those that remain
+	after *--grace*.
+
+	If _COMMAND_ keeps changing a watched key, the watch warns and pauses for up to 30 seconds between such runs.
+	Any other change ends a pause.
 
 *kv txn* [_FILE_] [*--replace*] [*--encoding* _NAME_]
 	Run a transaction from _FILE_ or standard input. The script is UTF-8 unless a byte order mark or
@@ -71,8 +74,9 @@ else get KEY | put KEY VALUE | append KEY VALUE | delete KEY
 
 A transaction has at most 128 lines of each kind, and 4 MiB of keys and values.
 
-If a transaction's reply must be repeated after a failure, and a value has been overwritten and
-compacted in the meantime, that value is reported as QE\_GONE although the transaction was applied.
+After a failure such as a leader change, the cluster may have to send a transaction's reply again. If a value
+that the transaction read has been overwritten by then, and its space has been freed, the reply has QE\_GONE in
+place of that value. The transaction was still applied.
 
 # WATCHES
 
@@ -109,9 +113,9 @@ the gateway answers writes with status 403 and ends no expired session. SIGHUP r
 	it, replace or delete the file, and restart the gateway.
 
 *--node-name* _NAME_
-	The name of this machine in sessions. The default is the host name. Gateways renew the sessions without a
-	TTL that have their name, so no two machines may share one. Those sessions end about a minute after the
-	machine's last gateway.
+	The name of this machine in sessions. The default is the host name. Gateways renew the sessions without a TTL
+	that have their name, so no two machines may share one. Those sessions end about a minute after the machine's
+	last gateway has stopped.
 
 If the cluster has not answered for 5 seconds, all requests fail with status 500 and "No cluster leader". A
 session ends no sooner than twice its TTL after its last renewal, and stopping a gateway does not end it.
@@ -150,8 +154,8 @@ session ends no sooner than twice its TTL after its last renewal, and stopping a
 :  128 MiB
 :  429
 
-A blocking query waits for 5 minutes by default, and for 10 at most. One on sessions returns after a second. An
-idle connection is closed after 15 minutes, or after 30 seconds if it has never sent the token.
+A blocking query waits for 5 minutes by default, and for 10 at most. A blocking query on sessions returns after
+a second. An idle connection is closed after 15 minutes, or after 30 seconds if it has never sent the token.
 
 # OPTIONS
 
