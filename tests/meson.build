@@ -27,6 +27,7 @@ test('manual', find_program('tidy/manual.py'), args: [quorumfs.full_path()], sui
 test('tidy', find_program('tidy/tidy.py'), args: [meson.project_build_root()], suite: 'tidy',
   depends: quorumfs)
 test('seeds', find_program('sim/seeds_test.py'), suite: 'tidy')
+test('limits', find_program('tidy/limits_test.py'), suite: 'tidy')
 test('problem-table', find_program('tidy/problem_table.py'), suite: 'tidy')
 test('runner', find_program('runner/selftest.py'), suite: 'tidy')
 test('runner-execute', find_program('runner/execute_test.py'), args: [quorumfs.full_path()], suite: ['tidy', 'slow'],

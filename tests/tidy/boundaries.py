@@ -6,10 +6,8 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-LIMITS = "tests/tidy/limits.txt"
-# Any folder may have a call cycle and a struct of these sizes without a row in that file.
-FREE_CYCLE = 3
-FREE_FIELDS = 25
+import limits
+
 # The headers that define a feature's state, and the files that may include them.
 STATE_HEADERS = {
     "batches.h": "batches bulk propose refusals stage",
@@ -59,32 +57,23 @@ def call_graph(folder: str, table: list[tuple[str, bool, str]]) -> dict[str, set
     return graph
 
 
-def structs(folder: Path) -> Iterator[tuple[int, str]]:
-    """Yields the number of fields and the name of each struct. The fields of nested definitions count too."""
-    for path in sorted(folder.glob("*.[ch]")):
-        text = re.sub(r"/\*.*?\*/", "", path.read_text(), flags=re.DOTALL)
-        for name, body in re.findall(r"^struct (\w+) {\n(.*?)^}", text, flags=re.DOTALL | re.MULTILINE):
-            body = re.sub(r"\([^;]*\)|enum \w* ?{[^}]*}|^#.*", "", body, flags=re.MULTILINE)
-            yield len(re.findall("[,;]", body)) - body.count("}"), name
-
-
 def growth(top: str, table: list[tuple[str, bool, str]]) -> Iterator[str]:
     """Reports each call cycle and struct that exceeds its record."""
-    rows = (line.split() for line in Path(top, LIMITS).read_text().splitlines() if line and line[0] != "#")
-    limits = {(folder, what): int(size) for folder, what, size in rows}
+    records = limits.parse(Path(top, limits.LIMITS).read_text())
+    unused = set(records)
     for folder in sorted({str(parent) for file, _, _ in table for parent in Path(file).parents} - {"."}):
         cycle = largest_cycle(call_graph(folder, table))
-        allowed = limits.pop((folder, "(cycle)"), FREE_CYCLE)
+        allowed = limits.allowance(records, folder, limits.CYCLE)
         if len(cycle) > allowed:
             yield f"{folder}: {len(cycle)} files call each other in a cycle, and {allowed} may: {' '.join(cycle)}"
-        sizes = {name: fields for fields, name in sorted(structs(Path(top, folder)))}
-        largest = max([FREE_FIELDS, *(size for (where, _), size in limits.items() if where == folder)])
+        sizes = limits.struct_sizes(top, folder)
         for name, fields in sizes.items():
-            allowed = limits.pop((folder, name), largest)
+            allowed = limits.allowance(records, folder, name)
             if fields > allowed:
-                yield f"{folder}: struct {name} has {fields} fields, and may have {allowed}"
-    for folder, what in limits:
-        yield f"{LIMITS}: {folder} has no {what}"
+                yield f"{folder}: struct {name} has {fields} fields, {limits.COUNTING}, and may have {allowed}"
+        unused -= {(folder, name) for name in [limits.CYCLE, *sizes]}
+    for folder, what in sorted(unused):
+        yield f"{limits.LIMITS}: {folder} has no {what}"
 
 
 def impure_steps(table: list[tuple[str, bool, str]], allowed: set[str]) -> Iterator[str]:
@@ -117,5 +106,6 @@ def violations(top: str, build: str, pure_calls: set[str]) -> Iterator[str]:
     """Yields one message for each broken rule."""
     table = list(symbols(top, build))
     yield from growth(top, table)
+    yield from limits.rises(top)
     yield from impure_steps(table, pure_calls)
     yield from exposed_state(Path(top, "kv/server"))
