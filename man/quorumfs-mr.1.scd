@@ -278,7 +278,8 @@ and nothing is sorted. *--resume* then needs enough memory for it too. Otherwise
 spill to *--workdir*, also those of one key. A job also shuffles if the other table has a bad row or about a thousand
 files. *--dry-run* shows the method. Both give the same rows in *--reducers* parts, but not in the same order.
 
-After a join, the next job of a chain reads its quotes, and gets its header if it has *--header*. A join after *--then*
+After a join, the next job of a chain reads its quotes, and gets its header if it has *--header*. If a table was
+found to have semicolons, that job needs *--decimal-mark* to sum a number such as 1.234. A join after *--then*
 knows the format that a join, wc, ii, a reducer such as sum, or *--output-format csv* has written, so its options
 need to describe only the other table.
 

@@ -81,6 +81,11 @@ static int run_stage(struct chain *c, uint32_t i)
     /* Its own each time: an earlier coordinator may be frozen while it makes one. */
     free(s->job.id);
     s->job.id = mr__job_id();
+    for (uint32_t k = i; k > 0 && c->file.v[k - 1].is_join; k--) {
+        char *joined = mr__chain_output(c->place.path, k - 1);
+        mr__handoff_numbers(joined, &s->job);
+        free(joined);
+    }
     int code = mr__run(&o, c->settings, &chain);
     if (code == MR_EXIT_OK && in) mr__rmtree(in);
     buf_free(&rerun);
@@ -200,6 +205,7 @@ static int make_stage(struct mr_options o, struct mr_settings x, struct job *ear
     s->inputs = xcalloc(o.inputs_n + 1, sizeof *s->inputs);
     for (size_t i = 0; !earlier && i < o.inputs_n; i++) s->inputs[s->inputs_n++] = file_absolute(o.inputs[i]);
     int rc = mr__job_make(&o, &x, &s->job, why);
+    s->is_join = s->job.format.table.join.kind != MR_JOIN_NONE;
     return rc == 0 && earlier ? mr__handoff_connect(earlier, &s->job, asked_for_raw, why) : rc;
 }
 

@@ -4,7 +4,7 @@
 
 #include "base/base.h"
 
-/* The values of the first three are stored in job descriptions. */
+/* The values of the first four are stored in job descriptions. */
 enum number_style {
     NUMBERS_UNCHANGED, /* every text stays as it is */
     NUMBERS_POINT,     /* --decimal-mark . */

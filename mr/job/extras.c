@@ -307,7 +307,7 @@ static void decode_layout(struct reader *r, struct layout_format *layout)
 {
     layout->finds_header = get_at_most(r, 1);
     layout->finds_separator = get_at_most(r, 1);
-    layout->numbers = (enum number_style)get_at_most(r, NUMBERS_COMMA);
+    layout->numbers = (enum number_style)get_at_most(r, NUMBERS_EITHER);
 }
 
 static void decode_csv_output(struct reader *r, struct format *f)

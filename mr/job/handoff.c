@@ -4,6 +4,8 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "mr/job/jobdir.h"
+#include "mr/job/jobfile.h"
 #include "mr/job/join.h"
 #include "mr/util.h"
 
@@ -105,6 +107,22 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
         to->input == MR_IN_CSV && to->text.normalize && !to->text.encoding && from->output == MR_OUT_LINES;
     if (to->chain.exact_csv) to->text.normalize = false;
     return 0;
+}
+
+void mr__handoff_numbers(const char *output, struct job *later)
+{
+    struct format *to = &later->format;
+    if (!to->sums || to->table.layout.numbers || strcmp(later->map, "identity") != 0) return;
+    struct buf unused = {0};
+    struct jobfile earlier = {0};
+    const struct mr_join_table *tables = earlier.job.format.table.join.tables;
+    char *directory = mr__jobdir_find(output, &unused);
+    bool is_known = directory && mr__jobfile_read(directory, &earlier);
+    if (!is_known || tables[MR_JOIN_INPUT].has_semicolons || tables[MR_JOIN_OTHER].has_semicolons)
+        to->table.layout.numbers = NUMBERS_EITHER;
+    mr__jobfile_free(&earlier);
+    buf_free(&unused);
+    free(directory);
 }
 
 /* ---- the account ---- */

@@ -12,6 +12,11 @@ void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct
  * --raw-input. Returns 0, or -EINVAL and `why`. */
 int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_raw, struct buf *why);
 
+/* Spreadsheets write semicolons where 1.234 may be a thousand, and a join's result no longer shows them. If the
+ * finished job that made `output` has joined such a table, this makes `later` refuse to sum a number with two meanings.
+ */
+void mr__handoff_numbers(const char *output, struct job *later);
+
 /* Reads the skipped records and the user's counters from a job's output into the empty `out`. Returns 0, or a negative
  * error and `why`. */
 int mr__handoff_read_account(const char *output, struct counters *out, struct buf *why);

@@ -253,6 +253,18 @@ class Chains(JoinCase):
                           "--output-format=csv", warning="separator ';'")
         self.assertEqual(read_quoted(result, ","), [["name", "price"], ["Ann", "20"], ["Lee, Bo", "2000.75"]])
 
+    def test_a_number_with_two_meanings_stays_in_doubt(self):
+        total = "--then", "--header", "--columns=name,price", "--map=identity", "--reduce=sum"
+        write("towns", "name,town\nAnn,Oslo\n")
+        for between in (), ("--then", "--app=join", "--with=towns", *CSV, "--on=name"):
+            options = *self.shop(), *between, *total
+            write("in", "item,customer,price\ndesk,1,1.234\n")
+            self.assertEqual(self.job(*options), b"Ann\t1.234\n")
+            self.assertEqual(self.job(*options, "--decimal-mark=,"), b"Ann\t1234\n")
+            write("in", "item;customer;price\ndesk;1;1.234\n")
+            self.refused("1.234.*--decimal-mark", *options)
+            self.assertEqual(self.job(*options, "--decimal-mark=,", warning="separator"), b"Ann\t1234\n")
+
     def test_sum_and_join(self):
         self.shop()
         first = *CSV, "--columns=customer,price", "--map=identity", "--reduce=sum"
