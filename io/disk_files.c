@@ -399,8 +399,10 @@ static int set_length(struct io__files *f, struct file *file, const struct disk_
         return -ENOSPC;
     if (old == 0) io__cow_disable(&f->cow, file->fd);
     if (old > n) r = ftruncate(file->fd, (off_t)n);
-    if (r == 0 && n) {
-        do r = fallocate(file->fd, 0, 0, (off_t)n);
+    /* XFS demands free space for the whole range, even for the blocks that the file has. */
+    uint64_t from = (uint64_t)st.st_blocks * S_BLKSIZE >= old ? old : 0;
+    if (r == 0 && from < n) {
+        do r = fallocate(file->fd, 0, (off_t)from, (off_t)(n - from));
         while (r < 0 && errno == EINTR);
     }
     if (r < 0) err = -errno;

@@ -290,8 +290,9 @@ static int64_t do_alloc(struct sim_disk *d, const struct disk_io *io)
     if (!fits(d, f, blocks)) return -ENOSPC;
     if (!f) f = file_new(d, io->name);
     f->known = true;
-    if (f->now.n < blocks) image_resize(&f->now, blocks);
-    if (f->safe.n < blocks) image_resize(&f->safe, blocks);
+    d->peak = max_u64(d->peak, sim_disk_used(d));
+    image_resize(&f->now, blocks);
+    image_resize(&f->safe, blocks);
     forget_removed(d, io->name);
     return 0;
 }
