@@ -238,15 +238,13 @@ static enum step_result was_promoted(struct change *c, int err, const char *text
     return change__conclude(c, err, text, "promote", "has caught up and votes");
 }
 
-static bool is_full(const struct node_facts *n) { return shortage_of_status(&n->status).level >= SHORTAGE_FULL; }
-
 /* Returns whether commits would come to depend on a full disk. Not even a removal could then undo the promotion. */
 static bool would_block_commits(const struct cluster_facts *facts, const struct node_facts *learner)
 {
     unsigned able = 0;
-    if (!learner || learner->listed.votes || !is_full(learner)) return false;
+    if (!learner || learner->listed.votes || !shortage_is_full(&learner->status)) return false;
     for (const struct node_facts *n = facts->nodes; n < facts->nodes + facts->n; n++)
-        able += n->listed.votes && n->answered && !is_full(n);
+        able += n->listed.votes && n->answered && !shortage_is_full(&n->status);
     return able > facts->voters / 2 && able <= (facts->voters + 1) / 2;
 }
 

@@ -11,12 +11,10 @@
 
 /* ---- a member ---- */
 
-static struct shortage shortage_on(const struct node_facts *n) { return shortage_of_status(&n->status); }
-
 bool space_holds_back(const struct node_facts *n)
 {
     if (!n->status.shortage) return false;
-    if (shortage_on(n).level >= SHORTAGE_FULL) return true;
+    if (shortage_is_full(&n->status)) return true;
     for (size_t i = 0; i < n->status.disks.n; i++)
         if (n->status.disks.v[i].faulty) return false; /* Its data may come back with that disk, and need no space. */
     return status_nonzero(n->status.snapshot_lacks_bytes);
@@ -57,7 +55,7 @@ static void check_log(struct problems *list, const struct node_facts *n, struct 
     if (!stopped && s.level < SHORTAGE_EXHAUSTED) return;
     PROBLEM_ADD(list, LOG_FULL, .node = n, .remedy = remedy_of(s, REMEDY_USUAL),
                 .detail = stopped ? "has a full disk and cannot store new entries"
-                                  : "has a full disk, and stores new entries only until its reserve is used up");
+                                  : "has a full disk, and stores new entries only in the space that it has reserved");
 }
 
 /* A node before 0.8.0 does not say why it takes no new data, so that alone remains no problem. */
@@ -88,17 +86,16 @@ void space_member_problems(struct problems *list, const struct cluster_facts *f,
 
 /* ---- the cluster ---- */
 
-static bool is_full(const struct node_facts *n) { return shortage_on(n).level >= SHORTAGE_FULL; }
-
 /* Without bands, a write needs the logs of the leader and of a majority. They can have some space left, but too
  * little for a write. */
 static bool logs_refuse_writes(const struct cluster_facts *f)
 {
     unsigned with_space = 0;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        with_space += n->listed.votes && n->answered && !is_full(n);
+        with_space += n->listed.votes && n->answered && !shortage_is_full(&n->status);
     const struct node_facts *leader = &f->nodes[f->leader];
-    return with_space <= f->voters / 2 || is_full(leader) || status_nonzero(leader->status.writes_refused);
+    return with_space <= f->voters / 2 || shortage_is_full(&leader->status) ||
+           status_nonzero(leader->status.writes_refused);
 }
 
 /* The holders of the data can have space, but each write also passes through the logs of a majority. */
@@ -108,7 +105,7 @@ static bool majority_needs_full_voter(const struct cluster_facts *f)
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->listed.votes || (!n->answered && n->listed.silent)) continue;
         heard++;
-        full += is_full(n);
+        full += shortage_is_full(&n->status);
     }
     return full && heard - full <= f->voters / 2;
 }

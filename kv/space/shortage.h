@@ -14,7 +14,7 @@ enum shortage_level {
     SHORTAGE_NONE,
     SHORTAGE_LOW,       /* Its disks are nearly full, or too small for the data that it lacks. */
     SHORTAGE_FULL,      /* It takes no new file data. */
-    SHORTAGE_EXHAUSTED, /* Its log cannot grow, so it stores entries only until its spare segments are used up. */
+    SHORTAGE_EXHAUSTED, /* Its log cannot grow, so it stores entries only in its spare segments. */
     SHORTAGE_BLOCKED,   /* It has stopped storing entries. */
     SHORTAGE_LEVELS,
 };
@@ -55,5 +55,9 @@ static inline bool shortage_suffices(uint64_t free_bytes, uint64_t segment_bytes
 void shortage_put_status(struct shortage s, struct buf *out);
 /* Reads it back. The state of a node before 0.8.0 is derived from the figures in its status. */
 struct shortage shortage_of_status(const struct status *status);
+static inline bool shortage_is_full(const struct status *status)
+{
+    return shortage_of_status(status).level >= SHORTAGE_FULL;
+}
 
 #endif
