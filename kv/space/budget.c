@@ -315,14 +315,36 @@ static bool own_data_explains_shortage(const struct budget *b)
     return sound == storage && available_despite(b, shared) <= available + SHORT_SEGMENTS * b->segment_bytes;
 }
 
+/* Returns the largest value that a majority of the voters reach, if only `members` count. */
+static uint64_t reached_by_majority(const struct budget *b, const uint64_t values[RAFT_PEERS_MAX], plan_set members)
+{
+    uint64_t most = 0;
+    plan_for_each(m, members)
+    {
+        unsigned as_much = 0;
+        for (unsigned other = 0; other < b->nmembers; other++)
+            as_much += members & b->voters & plan_one(other) && values[other] >= values[m];
+        if (as_much > plan_count(b->voters) / 2) most = max_u64(most, values[m]);
+    }
+    return most;
+}
+
 struct budget_balance budget_balance(const struct budget *b)
 {
-    return (struct budget_balance){.bounded = b->placing || b->settings.copies != KV_COPIES_ALL || b->settings.min > 1,
+    uint64_t sizes[RAFT_PEERS_MAX] = {0}, frees[RAFT_PEERS_MAX] = {0};
+    bool bounded = b->placing || b->settings.copies != KV_COPIES_ALL || b->settings.min > 1;
+    plan_for_each(m, b->all)
+    {
+        sizes[m] = b->members[m].disk_bytes;
+        frees[m] = b->members[m].free_bytes;
+    }
+    return (struct budget_balance){.bounded = bounded,
                                    .placing = b->placing,
                                    .keeps_snapshots = !own_data_explains_shortage(b) || budget_waits_in_vain(b),
                                    .waits_in_vain = budget_waits_in_vain(b),
                                    .available = budget_available(b),
-                                   .size = budget_size(b),
+                                   .size = bounded ? budget_size(b) : reached_by_majority(b, sizes, b->present),
+                                   .log_free = reached_by_majority(b, frees, b->reachable),
                                    .segment_bytes = b->segment_bytes};
 }
 

@@ -102,10 +102,10 @@ struct budget_balance {
     bool keeps_snapshots; /* There is no evidence that the cluster's own data causes a shortage. */
     bool waits_in_vain;   /* see budget_waits_in_vain() */
     uint64_t available, size, segment_bytes;
+    uint64_t log_free; /* what the logs of a majority can take */
 
     /* budget_balance() leaves these to the caller. */
     bool provisional;    /* Some member has not reported yet, as for a few seconds after a start. */
-    uint64_t log_free;   /* what the logs of a majority can take */
     uint64_t unreported; /* new data whose overhead the members may not have deducted from their capacity yet */
     struct budget_promises promised;
 };

@@ -40,20 +40,6 @@ static plan_set beyond_reach(const struct forecast_input *in, plan_set voters)
     return least;
 }
 
-/* Returns what the logs of a majority can take. */
-static uint64_t log_free(const struct budget *b)
-{
-    uint64_t most = 0;
-    plan_for_each(m, b->reachable)
-    {
-        plan_set as_much = 0;
-        for (unsigned other = 0; other < b->nmembers; other++)
-            if (b->members[other].free_bytes >= b->members[m].free_bytes) as_much |= plan_one(other);
-        if (is_majority(b, as_much & b->reachable)) most = max_u64(most, b->members[m].free_bytes);
-    }
-    return most;
-}
-
 static uint64_t first_id(const struct budget *b, plan_set set) { return set ? b->members[plan_first(set)].id : 0; }
 
 static uint64_t fullest_id(const struct budget *b)
@@ -93,7 +79,6 @@ static struct forecast assess(const struct forecast_input *in, plan_set stopped)
     stopped |= beyond_reach(in, keeping_up(in) & in->census.budget.voters & ~stopped);
     b = without(b, stopped);
     struct budget_balance balance = budget_balance(&b);
-    balance.log_free = log_free(&b);
     balance.promised = in->census.promised;
     const struct kv_statfs df = budget_df(&balance);
     plan_set able = keeping_up(in) & b.voters & ~stopped, storing = able & logs_with_space(&b);

@@ -437,11 +437,28 @@ static struct budget_balance placed_balance(struct kv__place *pl)
     return b;
 }
 
+static bool own_log_lacks(struct kv__place *pl, uint64_t bytes)
+{
+    struct node *node = node_of(pl);
+    for (const struct place_member *m = pl->view.members; m < pl->view.members + pl->view.input.nmembers; m++)
+        if (node_member_report(node, m->id) == node_own_report(node)) return node_member_full(node, m->id, bytes);
+    return false;
+}
+
+/* The acknowledgements are newer than the reports, but they count this log in every majority. If it is their limit and
+ * a majority has reported more, another member takes over when it is full. */
+static uint64_t free_in_logs(struct kv__place *pl, uint64_t reported)
+{
+    uint64_t room = node_room(node_of(pl));
+    bool is_limit = room && reported > node_own_report(node_of(pl))->free_bytes && own_log_lacks(pl, room / 2 + 1);
+    return is_limit ? max_u64(room, reported) : room;
+}
+
 struct budget_balance kv__place_balance(struct kv__place *pl)
 {
     struct budget_balance b = {.segment_bytes = node_room_step(node_of(pl))};
     if (pl->env.store->level >= LEVEL_0_4) b = placed_balance(pl);
-    if (!b.placing) b.log_free = node_room(node_of(pl));
+    if (!b.placing) b.log_free = free_in_logs(pl, b.log_free);
     b.promised = pl->env.promised(pl->env.arg);
     return b;
 }
@@ -449,7 +466,7 @@ struct budget_balance kv__place_balance(struct kv__place *pl)
 struct kv_statfs kv__place_df(struct kv__place *pl)
 {
     struct budget_balance b = kv__place_balance(pl);
-    if (!b.bounded || !b.size) {
+    if (!b.size) {
         struct node_status status;
         node_status(node_of(pl), &status);
         /* Nodes on one disk divide its free space. The report has this node's share of its size. */
