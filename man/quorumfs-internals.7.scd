@@ -25,6 +25,10 @@ and three log segments (48 MiB by default).
 
 ## Full disks
 
+A node allocates the files for its next log segments and checkpoints in advance, and reuses them while its
+disk is full. Reads, deletions, sessions, locks and elections therefore continue even if other programs
+take all free bytes or inodes on every member. Only changes that need space are refused.
+
 A full member counts as faulty, because another program has taken its space, in four cases:
 
 - The filesystem of *--data* is full while the member's stores have space.
@@ -190,8 +194,8 @@ search, and 8192 events per watch (65,536 in total). The remaining work continue
 
 Segments that are less than half live are compacted once they hold 64 MiB of dead data, so a disk holds
 up to about twice the live data. It also holds 32 MiB of log before the checkpoint, 64 MiB (or up to
-eight times the checkpoint's size) after it, two to ten spare segments, and two checkpoints during a
-replacement.
+eight times the checkpoint's size) after it, two to ten spare segments, and the space of two or three
+checkpoints.
 
 # MEMORY
 

@@ -56,6 +56,7 @@ raft_sources = files(
   'log/log_pay.c',
   'log/log_place.c',
   'log/log_read.c',
+  'log/log_reserve.c',
   'log/log_salvage.c',
   'log/log_scan.c',
   'log/log_seg.c',

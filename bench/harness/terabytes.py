@@ -118,15 +118,23 @@ class Lone(Observed):
             raise Failure("no segment was compacted")
         return {"Compacting a segment, ms of the event loop": number(seconds / compactions * 1000)}
 
+    def reserved_header(self) -> bytes:
+        """Returns the start of the file for the next checkpoint, which changes when that checkpoint begins."""
+        try:
+            with open(self.data / "tmp-ckpt", "rb") as file:
+                return file.read(64).rstrip(b"\0")
+        except FileNotFoundError:
+            return b""
+
     def measure_writes(self) -> dict[str, str]:
         """Writes until a checkpoint is due, and counts that checkpoint too. The first cycle may be a partial one."""
         self.restart()
         self.mount(self.point)
         replay = self.facts()["log_replay_bytes"]
         checkpoints, before, data = set(self.data.glob("ckpt-*")), self.written() - replay, replay
-        known = max(checkpoints).name
+        known, header = max(checkpoints).name, self.reserved_header()
         with open(self.point / "large", "wb", buffering=0) as file:
-            while not (self.data / "tmp-ckpt").exists() and (self.data / known).exists():
+            while self.reserved_header() == header and (self.data / known).exists():
                 data += file.write(BLOCK)
         self.wait_for_member("the checkpoint", lambda _: not (self.data / known).exists())
         self.unmount(self.point)

@@ -321,7 +321,8 @@ static int cmp_u32(const void *a, const void *b)
 void log_stats(const struct log *log, struct log_stats *out)
 {
     uint32_t ns[SYNC_RING], n = (uint32_t)min_u64(log->syncs, SYNC_RING);
-    *out = (struct log_stats){.disk_bytes = log->file_bytes, .live_bytes = log->live_total, .log_bytes = log->behind_bytes,
+    *out = (struct log_stats){.disk_bytes = log->file_bytes + raft__reserve_bytes(log),
+                              .live_bytes = log->live_total, .log_bytes = log->behind_bytes,
                               .batches = log->batches, .entries = log->entries, .bytes_written = log->bytes_written,
                               .compactions = log->compactions, .moved_bytes = log->moved_bytes};
     const struct image *newest = raft__image_newest(log);

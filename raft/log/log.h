@@ -63,6 +63,7 @@ struct log_config {
     uint32_t segment_bytes;             /* multiple of 4096; 16 MiB by default */
     bool whole_entries;                 /* Only an entry larger than a segment is split, as up to 0.3.0. For tests. */
     uint32_t spare_segments;            /* pre-written ones kept ready */
+    uint32_t cushion_segments;          /* up to two further spares, which count as free space (log_seg.c) */
     uint32_t zero_ahead_bytes;          /* Small writes to a segment that is only allocated add these zeros (zeros.h). */
     uint32_t sharers;                   /* logs on this disk, which fill it alike; 0: this one only */
     uint32_t spare_keep;                /* so many spent ones are kept to be written again, if that is more */
@@ -245,7 +246,7 @@ uint64_t log_logged(const struct log *log);
 uint64_t log_referenced(const struct log *log);
 /* Bytes that compaction and repair have written since the newest checkpoint. A restart reads them again. */
 uint64_t log_uncovered(const struct log *log);
-uint64_t log_ckpt_file_bytes(const struct log *log);    /* of the newest checkpoint; 0: there is none */
+uint64_t log_ckpt_file_bytes(const struct log *log);    /* of the newest checkpoint, without padding; 0: there is none */
 /* True while compaction is freeing space, unless it has long failed to make the disk writable. */
 bool log_reclaiming(const struct log *log);
 

@@ -1,8 +1,8 @@
 /* log_ckpt.c - writing a checkpoint, one at a time: our own or a snapshot from the leader (install).
  *
- * The pages go to a temporary file while the blocks come. The commit waits until all entries the checkpoint stands for are
- * durable here, adds the local section (where live payload lies, a bounded step at a time), the index and the footer, syncs
- * and renames. The rename is the switch: before it the old state holds, after it the new. An install that replaces the log
+ * The pages go to a reserved file (log_reserve.c) while the blocks come. The commit waits until all entries the checkpoint stands for are
+ * durable here, adds the local section (where live payload lies, a bounded step at a time), the index, padding and the footer,
+ * syncs and renames. The rename is the switch: before it the old state holds, after it the new. An install that replaces the log
  * keeps back new batches from its commit on; its footer says that LOG segments made before are void.
  *
  * What compaction moves while the local section is written is found again at a restart: the section says how far each payload
@@ -14,7 +14,7 @@
 #define CHUNK_PAGES 64u
 #define PIECE_BYTES 28u
 
-enum phase { OPEN, WAIT, COVERED, LOCAL, STAGED, SYNCING, RENAMING };
+enum phase { OPEN, WAIT, COVERED, LOCAL, STAGED, PADDING, SYNCING, RENAMING };
 
 struct log_ckpt {
     struct list link;                   /* log->zombies, once aborted */
@@ -51,10 +51,10 @@ struct ckpt_io {
     struct pages mem;
 };
 
-uint64_t raft__ckpt_bytes(const struct log *log)
+uint64_t raft__ckpt_written(const struct log *log, bool of_twin)
 {
     const struct log_ckpt *ck = log->ckpt;
-    return ck ? (ck->page0 * PAGE_BYTES - ck->unwritten) * (1u + ck->im.has_twin) : 0;
+    return ck && (!of_twin || ck->im.has_twin) ? ck->page0 * PAGE_BYTES - ck->unwritten : 0;
 }
 
 bool raft__ckpt_listing(const struct log *log) { return log->ckpt && log->ckpt->phase > WAIT; }
@@ -193,6 +193,7 @@ struct log_ckpt *log_ckpt_begin(struct log *log, uint64_t index, uint64_t term, 
 {
     if (!log_ckpt_ready(log) || index == raft__ckpt_index(log)) return NULL;
     check(index > raft__ckpt_index(log));
+    raft__reserve_promote(log);
     struct log_ckpt *ck = xcalloc(1, sizeof *ck);
     ck->log = log;
     ck->install = install;
@@ -203,7 +204,6 @@ struct log_ckpt *log_ckpt_begin(struct log *log, uint64_t index, uint64_t term, 
     list_init(&ck->link);
     list_init(&ck->ios);
     log->ckpt = ck;
-    raft__remove_file(log, CKPT_TMP, 0);
     put_head(ck);
     return ck;
 }
@@ -213,6 +213,7 @@ void log_ckpt_state(struct log *log, uint64_t bytes)
     struct image *im = raft__image_newest(log);
     log->state = bytes;
     if (im && im->state == 0) im->state = bytes;
+    if (raft__reserve_due(log)) raft__gc_wake(log);
 }
 
 void log_ckpt_on_room(struct log_ckpt *ck, void (*room)(void *arg), void *arg)
@@ -256,7 +257,7 @@ void log_ckpt_abort(struct log_ckpt *ck)
         list_push_back(&log->zombies, &ck->link);
     else
         ckpt_free(ck);
-    if (!log->failed) raft__remove_file(log, CKPT_TMP, 0);     /* after its writes: the lane keeps the order */
+    raft__reserve_restore(log);     /* after its writes: the lane keeps the order */
     raft__gc_wake(log);
 }
 
@@ -288,7 +289,7 @@ static void fail(struct log_ckpt *ck)
     if (ck->reset) log->w.hold = false;
     raft__place_free(log, &log->staged);
     ckpt_free(ck);
-    raft__remove_file(log, CKPT_TMP, 0);
+    raft__reserve_restore(log);
     raft__log_wake(log);
     done(arg, err);
 }
@@ -445,8 +446,25 @@ static void finish_stream(struct log_ckpt *ck)
     im->dur_seq = log->w.dur_seq;
     im->reset = ck->reset;
     im->cluster = log->meta.cluster;
+    im->pages = raft__reserve_padded(log, (raft__stream_pages(ck->pos) + UINT64_C(1)) * PAGE_BYTES, log_tight(log)) / PAGE_BYTES;
+    ck->phase = PADDING;
+}
+
+/* Returns true when only the footer is missing. */
+static bool pad_step(struct log_ckpt *ck)
+{
+    static const uint8_t zeros[PAGE_DATA];
+    uint64_t end = (ck->im.pages - 1) * PAGE_DATA;
+    while (ck->pos < end && ck->unwritten <= CKPT_UNWRITTEN_MAX) put(ck, zeros, min_u64(end - ck->pos, PAGE_DATA));
+    return ck->pos == end;
+}
+
+static void put_footer(struct log_ckpt *ck)
+{
+    struct log *log = ck->log;
+    struct image *im = &ck->im;
     emit(ck);
-    im->pages = ck->page0 + 1;
+    check(im->pages == ck->page0 + 1);
     raft__pages_reserve(&ck->buf, 1);
     ck->buf.n = 1;
     raft__image_foot_put(ck->buf.p, im, log->meta.node);
@@ -464,9 +482,11 @@ static void finish_stream(struct log_ckpt *ck)
     ck->phase = SYNCING;
 }
 
+/* Recovery finds the footer by the length of the file, which may have been longer. */
 static void sync_now(struct log_ckpt *ck)
 {
-    ck->io = (struct disk_io){.op = DISK_SYNC, .lane = DISK_LANE_BULK, .name = CKPT_TMP, .done = ckpt_synced, .arg = ck};
+    ck->io = (struct disk_io){.op = DISK_ALLOC, .lane = DISK_LANE_BULK, .name = CKPT_TMP, .off = ck->im.pages * PAGE_BYTES,
+                              .done = ckpt_synced, .arg = ck};
     raft__submit(ck->log, &ck->io);
 }
 
@@ -528,6 +548,7 @@ static void switch_over(struct log_ckpt *ck)
     trace_debug(log->trace, "log: checkpoint %llu: trail from %llu, scan from segment %llu", (unsigned long long)im->index,
                 (unsigned long long)ck->trim_to, (unsigned long long)im->scan_seg);
     if (old) raft__image_maybe_remove(log, old);
+    raft__reserve_promote(log);
     if (log->cfg.stores.n) raft__stores_wake(log);     /* see raft__ckpt_listing() */
     raft__space_check(log);
     raft__gc_wake(log);
@@ -544,6 +565,7 @@ static void ckpt_renamed(struct disk_io *io, int64_t result)
         raft__log_fail(log, (int)result, "renaming a checkpoint");
         return;
     }
+    log->reserve.first = 0;
     if (repeat_for_twin(ck, io)) return;
     void (*done)(void *arg, int err) = ck->done;
     void *arg = ck->done_arg;
@@ -561,6 +583,12 @@ static void ckpt_synced(struct disk_io *io, int64_t result)
     if (without_space(ck, result)) return;
     if (result < 0 && result != -ENOSPC) {
         raft__log_fail(log, (int)result, "syncing a checkpoint");
+        return;
+    }
+    if (io->op == DISK_ALLOC) {
+        log->reserve.first = io->off;
+        ck->io = (struct disk_io){.op = DISK_SYNC, .lane = DISK_LANE_BULK, .name = CKPT_TMP, .done = ckpt_synced, .arg = ck};
+        raft__submit(log, &ck->io);
         return;
     }
     if (repeat_for_twin(ck, io)) return;
@@ -591,7 +619,8 @@ void raft__ckpt_turn(struct log *log)
         if (ck->nios == 0 && !ck->io.done) sync_now(ck);
         return;
     }
-    if (ck->unwritten > CKPT_UNWRITTEN_MAX) return;
+    if (ck->phase == PADDING && pad_step(ck)) put_footer(ck);
+    if (ck->phase >= PADDING || ck->unwritten > CKPT_UNWRITTEN_MAX) return;
     uint64_t last = ck->reset ? min_u64(raft__trusted(log), ck->im.index) : ck->im.index;
     if (ck->phase == COVERED && covered_step(ck)) ck->phase = LOCAL;
     bool all = ck->phase == LOCAL ? local_step(ck, &log->places, last) : ck->phase == STAGED && local_step(ck, &log->staged, ck->im.index);
@@ -604,5 +633,6 @@ void raft__ckpt_turn(struct log *log)
         raft__log_wake(log);
     } else {
         finish_stream(ck);
+        if (pad_step(ck)) put_footer(ck);
     }
 }

@@ -1,4 +1,4 @@
-/* log_image.c - checkpoints on disk: opening, loading, reading single blocks, and letting old ones go.
+/* log_image.c - checkpoints on disk: opening, loading, reading single blocks, and reusing the files of old ones.
  *
  * A checkpoint is a file of checked pages: a header, a stream (the blocks, each with its length and CRC32C; the local section,
  * which tells where live payload lies on this node; the index of blocks) and a footer in the last page. It came to its name
@@ -27,7 +27,7 @@ void raft__image_maybe_remove(struct log *log, struct image *im)
     char name[DISK_NAME_MAX];
     if (im == raft__image_newest(log) || im->holds || im->readers || log->failed) return;
     raft__image_name(name, im->index);
-    raft__remove_file(log, name, (uint64_t)im->pages * PAGE_BYTES);
+    raft__reserve_recycle(log, name, (uint64_t)im->pages * PAGE_BYTES);
     raft__twin_name(name, im->index);
     if (im->has_twin) raft__remove_file(log, name, (uint64_t)im->pages * PAGE_BYTES);
     list_remove(&im->link);
@@ -59,7 +59,7 @@ bool log_ckpt_newest(const struct log *log, uint64_t *index, uint64_t *term, uin
 uint64_t log_ckpt_file_bytes(const struct log *log)
 {
     const struct image *im = raft__image_newest(log);
-    return im ? raft__image_disk_bytes(im) : 0;
+    return im ? raft__image_content_bytes(im) * (1u + im->has_twin) : 0;
 }
 
 /* ---- footer ---- */
@@ -339,4 +339,100 @@ void log_ckpt_read(struct log *log, struct log_ckpt_read *r)
                               .n = n * PAGE_BYTES, .done = block_got};
     raft__image_name(br->io.name, br->im->index);
     raft__submit(log, &br->io);
+}
+
+/* ---- the reserved files: see log_reserve.c ----
+ *
+ * All operations use the lane of the checkpoints, which keeps their order. The recorded sizes therefore change when a rename is
+ * submitted. A wrong size costs only the reservation, because each commit sets the length of its file. */
+
+static uint64_t *size_of(struct log *log, const char *name)
+{
+    return strcmp(name, CKPT_TMP) == 0 ? &log->reserve.first : &log->reserve.second;
+}
+
+static void renamed(struct log *log, const struct disk_io *io, int64_t result)
+{
+    if (result == -ENOSPC || result == -ENOENT) {
+        *size_of(log, io->to) = 0;
+        raft__remove_file(log, io->name, 0);
+    } else if (result < 0) {
+        raft__log_fail(log, (int)result, "renaming an obsolete checkpoint");
+    }
+}
+
+static void rename_file(struct log *log, const char *from, const char *to, uint64_t bytes)
+{
+    struct disk_io io = {.op = DISK_RENAME};
+    snprintf(io.name, sizeof io.name, "%s", from);
+    snprintf(io.to, sizeof io.to, "%s", to);
+    *size_of(log, to) = bytes;
+    raft__background(log, &io, renamed);
+}
+
+static void resize(struct log *log, const char *name, uint64_t bytes, raft__background_fn *done)
+{
+    struct disk_io io = {.op = DISK_ALLOC, .off = bytes};
+    snprintf(io.name, sizeof io.name, "%s", name);
+    raft__background(log, &io, done);
+}
+
+static void grown(struct log *log, const struct disk_io *io, int64_t result)
+{
+    log->reserve.growing = NULL;
+    if (result == 0)
+        *size_of(log, io->name) = io->off;
+    else
+        log->reserve.retry_at = clock_now(log->clock) + 10 * RETRY_NS;
+}
+
+static void cut(struct log *log, const char *name, uint64_t bytes)
+{
+    *size_of(log, name) = bytes;
+    if (bytes)
+        resize(log, name, bytes, NULL);
+    else
+        raft__remove_file(log, name, 0);
+}
+
+void raft__reserve_promote(struct log *log)
+{
+    struct reserve *r = &log->reserve;
+    if (log->ckpt || log->failed || r->growing || r->second <= r->first || raft__reserve_ready(log)) return;
+    rename_file(log, CKPT_NEXT, CKPT_TMP, r->second);
+    r->second = 0;
+}
+
+void raft__reserve_recycle(struct log *log, const char *name, uint64_t bytes)
+{
+    struct reserve *r = &log->reserve;
+    if (!log->cfg.spare_segments || bytes <= r->second || r->growing == &r->second)
+        raft__remove_file(log, name, bytes);
+    else
+        rename_file(log, name, CKPT_NEXT, bytes);
+    /* Before the state is loaded, its size is unknown. */
+    uint64_t most = log->gc.ready ? raft__reserve_most(log, log_tight(log)) : UINT64_MAX;
+    if (!r->growing && r->second > most) cut(log, CKPT_NEXT, most);
+    raft__reserve_promote(log);
+    if (log->gc.ready && !r->growing && r->second && raft__reserve_second_is_spare(log))
+        cut(log, CKPT_NEXT, 0);
+}
+
+void raft__reserve_restore(struct log *log)
+{
+    if (!log->failed) cut(log, CKPT_TMP, log->reserve.first);
+}
+
+bool raft__reserve_due(const struct log *log)
+{
+    return raft__reserve_to_grow(log, log_tight(log)) && clock_now(log->clock) >= log->reserve.retry_at;
+}
+
+void raft__reserve_housekeep(struct log *log)
+{
+    raft__reserve_promote(log);
+    if (!raft__reserve_due(log)) return;
+    const char *name = raft__reserve_to_grow(log, log_tight(log));
+    log->reserve.growing = size_of(log, name);
+    resize(log, name, raft__next_ckpt_bytes(log), grown);
 }

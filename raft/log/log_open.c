@@ -20,7 +20,8 @@ struct found {
 struct listing {
     struct found *v;
     size_t n, cap;
-    bool tmp, tmp_twin;
+    bool tmp_twin;
+    struct reserve reserve;
     uint64_t most;                      /* the highest segment number seen */
 };
 
@@ -54,7 +55,8 @@ static void found_file(void *arg, const char *name, uint64_t size)
     static const char *const prefix[] = {"seg-", "pay-", "free-", "ckpt-", "twin-"};
     struct listing *ls = arg;
     struct found f = {.size = size};
-    if (strcmp(name, CKPT_TMP) == 0) ls->tmp = true;
+    if (strcmp(name, CKPT_TMP) == 0) ls->reserve.first = size / PAGE_BYTES * PAGE_BYTES;
+    if (strcmp(name, CKPT_NEXT) == 0) ls->reserve.second = size / PAGE_BYTES * PAGE_BYTES;
     if (strcmp(name, TWIN_TMP) == 0) ls->tmp_twin = true;
     for (unsigned k = 0; k < sizeof prefix / sizeof *prefix; k++) {
         size_t n = strlen(prefix[k]);
@@ -218,17 +220,18 @@ static int settle(struct log *log, struct buf *why)
     return err;
 }
 
-/* What is of no use any more: a half-written checkpoint, older and damaged ones. */
+/* What is of no use any more: a half-written twin, older and damaged checkpoints. */
 static void tidy_up(struct log *log, const struct listing *ls)
 {
     char name[DISK_NAME_MAX];
-    if (ls->tmp) raft__remove_file(log, CKPT_TMP, 0);
+    log->reserve = ls->reserve;
     if (ls->tmp_twin) raft__remove_file(log, TWIN_TMP, 0);
     for (size_t i = 0; i < ls->n; i++) {
         if (ls->v[i].kind != FOUND_CKPT || (!list_empty(&log->images) && ls->v[i].no == raft__ckpt_index(log))) continue;
         if (ls->v[i].twin) raft__twin_name(name, ls->v[i].no);
         else raft__image_name(name, ls->v[i].no);
-        raft__remove_file(log, name, 0);
+        if (ls->v[i].twin) raft__remove_file(log, name, 0);
+        else raft__reserve_recycle(log, name, ls->v[i].size / PAGE_BYTES * PAGE_BYTES);
     }
 }
 

@@ -332,7 +332,7 @@ static bool shares_sync(const struct log *log)
 
 /* Between two checkpoints, compaction and the repair of damaged bytes may use the space of the next one, because they free
  * segments. Data that is new here would keep that space, and without a checkpoint the log would fill up for good. */
-static bool may_borrow(const struct log *log)
+bool raft__pay_frees_space(const struct log *log)
 {
     if (log->ckpt) return false;
     list_for_each(l, &log->pay.queue) {
@@ -374,7 +374,7 @@ void raft__pay_turn(struct log *log)
     raft__seg_seal(log, p->seg);
     p->seg = SEG_NONE;
     if (roll_in_store(log)) return;
-    if (!raft__data_takes_payload(log) || (raft__payload_must_borrow(log) && !may_borrow(log))) {
+    if (!raft__data_takes_payload(log) || (raft__payload_must_borrow(log) && !raft__pay_frees_space(log))) {
         rolled(log, -ENOSPC, SEG_NONE);
         return;
     }

@@ -215,10 +215,14 @@ void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, en
 void raft__seg_maybe_free(struct log *log, struct seg *s);
 void raft__seg_housekeep(struct log *log);      /* tops up the spares */
 uint32_t raft__spares_ready(const struct log *log);
+uint64_t raft__cushion_bytes(const struct log *log);
 void raft__spare_add(struct log *log, uint64_t no, uint32_t pages, bool ready);
 /* Removes a file that is of no more use; nobody waits for it. */
 void raft__remove_file(struct log *log, const char *name, uint64_t image);  /* image: its bytes, if it is one */
 void raft__remove_from_store(struct log *log, struct store *store, const char *name, uint64_t bytes);
+/* Submits a copy of the operation on the lane of the checkpoints. `done` may be NULL. */
+typedef void raft__background_fn(struct log *log, const struct disk_io *io, int64_t result);
+void raft__background(struct log *log, const struct disk_io *io, raft__background_fn *done);
 bool raft__ops_on_data_disk(const struct log *log);
 void raft__sync_file(struct log *log, const char *name);
 void raft__segs_drop(struct log *log);
@@ -229,11 +233,35 @@ uint64_t raft__usable_bytes(uint64_t avail, uint64_t inodes, uint64_t segment_by
 int raft__data_space(const struct log *log, uint64_t *total, uint64_t *avail); /* disk_space(), with the usable bytes */
 /* What space there is is needed by the checkpoint that is being written, or by the next one, which sets log free. */
 bool raft__space_is_ckpts(const struct log *log);
+bool raft__lacks_segment(const struct log *log, uint64_t avail);    /* the same, for free space that has been measured */
 /* The payload of an incoming snapshot may take that space, because it is freed if the installation fails. The log is not. */
 bool raft__payload_must_borrow(const struct log *log);
 bool raft__twin_fits(const struct log *log);
 bool raft__ckpt_listing(const struct log *log);   /* a checkpoint is recording the segments and places */
-uint64_t raft__ckpt_bytes(const struct log *log); /* that the checkpoint being written takes on disk already */
+/* Returns the bytes that the checkpoint being written, or its twin, takes on disk already. */
+uint64_t raft__ckpt_written(const struct log *log, bool of_twin);
+
+/* ---- the files for the next checkpoints: log_reserve.c, log_image.c ---- */
+
+struct reserve {
+    uint64_t first, second;             /* the sizes of CKPT_TMP and CKPT_NEXT */
+    const uint64_t *growing;            /* the one that is being allocated, or NULL */
+    uint64_t retry_at;
+    uint64_t leaving;                   /* bytes of checkpoints that are being removed */
+};
+bool raft__reserve_ready(const struct log *log);        /* The next checkpoint needs no free space, except for a twin. */
+uint64_t raft__reserve_bytes(const struct log *log);
+uint64_t raft__reserve_padded(const struct log *log, uint64_t bytes, bool is_tight);    /* the size of such a checkpoint's file */
+uint64_t raft__reserve_most(const struct log *log, bool is_tight);                      /* A larger file is cut. */
+const char *raft__reserve_to_grow(const struct log *log, bool is_tight);                /* the file that is too small, or NULL */
+bool raft__reserve_second_is_spare(const struct log *log);
+uint64_t raft__next_ckpt_bytes(const struct log *log);  /* an estimate, with a margin */
+uint64_t raft__next_ckpt_lacks(const struct log *log);  /* the free space that it and its twin need */
+bool raft__reserve_due(const struct log *log);          /* raft__reserve_housekeep() has a file to enlarge. */
+void raft__reserve_housekeep(struct log *log);
+void raft__reserve_promote(struct log *log);            /* makes the better file the first */
+void raft__reserve_recycle(struct log *log, const char *name, uint64_t bytes);  /* takes or removes an old checkpoint */
+void raft__reserve_restore(struct log *log);            /* A checkpoint has been given up. */
 
 /* ---- the table of segments: log_table.c ---- */
 
@@ -378,6 +406,7 @@ struct pay_item {
     void *arg;
 };
 void raft__pay_put(struct log *log, struct pay_item *it);
+bool raft__pay_frees_space(const struct log *log);  /* The waiting items replace data that is here. */
 void raft__pay_sync(struct log *log);   /* all that was put becomes durable soon */
 void raft__pay_free(struct log *log, struct pay_item *it);
 void raft__pay_drop(struct log *log);
@@ -409,6 +438,11 @@ struct image {                          /* a checkpoint on disk */
 void raft__image_name(char *out, uint64_t index);
 void raft__twin_name(char *out, uint64_t index);
 static inline uint64_t raft__image_disk_bytes(const struct image *im) { return im->pages * PAGE_BYTES * (1u + im->has_twin); }
+/* Returns the size that its file would have without padding. */
+static inline uint64_t raft__image_content_bytes(const struct image *im)
+{
+    return (raft__stream_pages(im->table_pos + 12 * (uint64_t)im->nblocks) + UINT64_C(1)) * PAGE_BYTES;
+}
 /* Blocking. QE_CORRUPT, QE_VERSION, QE_CLUSTER, -errno. */
 int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct image **out);
 int raft__image_verify(struct log *log, struct image *im);     /* reads every page */
@@ -428,6 +462,7 @@ static inline struct image *raft__image_newest(const struct log *log);
 #define CKPT_HEAD_MAGIC 0x504b4351u     /* "QCKP" */
 #define CKPT_FOOT_MAGIC 0x464b4351u     /* "QCKF" */
 #define CKPT_TMP "tmp-ckpt"
+#define CKPT_NEXT "tmp-next"
 #define TWIN_TMP "tmp-twin"
 #define META_NAME "meta"
 #define META_PAGES 4u
@@ -624,7 +659,6 @@ struct log {
     uint64_t space_at;                  /* when the disk was asked how much space it has */
     uint64_t file_bytes;                /* of segments and spares */
     uint64_t state;                     /* see log_ckpt_state() */
-    uint64_t images_leaving;            /* bytes of checkpoints that are being removed */
 
     struct places places, staged;       /* staged: bytes of a snapshot being received, not yet part of this log */
     uint64_t live_total;
@@ -636,6 +670,7 @@ struct log {
     struct pay pay;
     struct gc gc;
     struct log_ckpt *ckpt;              /* being written */
+    struct reserve reserve;
     struct list zombies;                /* aborted ones with writes under way */
     struct list images;
     struct list jobs, late, block_reads;

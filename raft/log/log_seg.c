@@ -5,8 +5,11 @@
  * A spent one becomes a spare under its old number, or is removed where
  * there are spares enough: a checkpoint sets several free at once, and what is removed then has to be made, and written
  * twice, soon after. Numbers only rise and a spare's number is that of its former life, so the next number is above all
- * that any stale page was sealed with. Where the disk is full the spares are the reserve from which deletions can still
- * be logged.
+ * that any stale page was sealed with.
+ *
+ * On a full disk the log goes on in two spares, because a checkpoint in one frees the other. File data would keep them for
+ * good, so the writes that are in flight when the disk fills up get further spares, the *cushion*. It is a part of the
+ * space that the log would otherwise keep free.
  *
  * Full is a disk that tells of too little space, and one that gives none, whatever it tells: quotas do not show there.
  */
@@ -23,6 +26,7 @@ struct seg_op {
     uint64_t no, bytes, image;  /* image: bytes of a checkpoint that goes */
     struct store_dir *dir;      /* of a store's file */
     void (*end)(struct seg_op *op, int64_t result);
+    raft__background_fn *done;
 };
 
 void raft__seg_name(char *out, enum page_kind kind, uint64_t no)
@@ -89,7 +93,7 @@ static void removed(struct seg_op *op, int64_t result)
     if (result < 0 && result != -ENOENT)
         trace_warn(op->log->trace, "log: cannot remove %s: %s", op->io.name, err_text((int)result));
     op->log->file_bytes -= op->bytes;
-    op->log->images_leaving -= op->image;
+    op->log->reserve.leaving -= op->image;
     if (op->log->cfg.stores.n) op->log->w.nospace = false;      /* entries may have waited for data to move */
 }
 
@@ -97,7 +101,7 @@ void raft__remove_file(struct log *log, const char *name, uint64_t image)
 {
     struct seg_op *op = op_new(log, DISK_REMOVE, removed);
     op->image = image;
-    log->images_leaving += image;
+    log->reserve.leaving += image;
     snprintf(op->io.name, sizeof op->io.name, "%s", name);
     op_submit(op);
 }
@@ -114,16 +118,26 @@ void raft__sync_file(struct log *log, const char *name)
     op_submit(op);
 }
 
-/* How large the next checkpoint may be, less what is written of it. */
-static uint64_t next_image(const struct log *log)
+static void tell_caller(struct seg_op *op, int64_t result)
 {
-    enum { FRAME_PAGES = 4 }; /* Even an empty state has a local section, an index and a footer. */
-    const struct image *im = raft__image_newest(log);
-    uint64_t bytes = log->state + (uint64_t)FRAME_PAGES * PAGE_BYTES;
-    if (im) bytes = im->pages * PAGE_BYTES + log->state - min_u64(log->state, im->state);
-    if (raft__keeps_apart(log)) bytes = max_u64(bytes, (APART_PAGES + 2) * PAGE_BYTES);
-    bytes = bytes / 4 * 5 * (1u + log->redundancy.on);
-    return bytes - min_u64(bytes, raft__ckpt_bytes(log));
+    if (op->done) op->done(op->log, &op->io, result);
+}
+
+void raft__background(struct log *log, const struct disk_io *io, raft__background_fn *done)
+{
+    struct seg_op *op = op_new(log, io->op, tell_caller);
+    op->done = done;
+    op->io.off = io->off;
+    memcpy(op->io.name, io->name, sizeof io->name);
+    memcpy(op->io.to, io->to, sizeof io->to);
+    op_submit(op);
+}
+
+uint64_t raft__next_ckpt_lacks(const struct log *log)
+{
+    uint64_t bytes = raft__next_ckpt_bytes(log), written = min_u64(bytes, raft__ckpt_written(log, false));
+    uint64_t lacks = raft__reserve_ready(log) ? 0 : bytes - min_u64(bytes, max_u64(written, log->reserve.first));
+    return lacks + (log->redundancy.on ? bytes - min_u64(bytes, raft__ckpt_written(log, true)) : 0);
 }
 
 uint64_t raft__usable_bytes(uint64_t avail, uint64_t inodes, uint64_t segment_bytes)
@@ -143,16 +157,21 @@ int raft__data_space(const struct log *log, uint64_t *total, uint64_t *avail)
 bool raft__twin_fits(const struct log *log)
 {
     uint64_t total, avail;
-    return raft__data_space(log, &total, &avail) || avail >= next_image(log);
+    return raft__data_space(log, &total, &avail) || avail >= raft__next_ckpt_lacks(log);
+}
+
+bool raft__lacks_segment(const struct log *log, uint64_t avail)
+{
+    const struct seg_take *w = &log->w.take, *p = &log->pay.take;
+    uint64_t coming = (uint64_t)(log->making != NULL) + (w->busy && !w->spare) + (p->busy && !p->spare);
+    if (raft__data_at_limit(log)) return true;
+    return avail / max_u64(log->cfg.sharers, 1) < (1 + coming) * log->cfg.segment_bytes + raft__next_ckpt_lacks(log);
 }
 
 bool raft__space_is_ckpts(const struct log *log)
 {
-    const struct seg_take *w = &log->w.take, *p = &log->pay.take;
-    uint64_t total, avail, coming = (uint64_t)(log->making != NULL) + (w->busy && !w->spare) + (p->busy && !p->spare);
-    if (raft__data_space(log, &total, &avail)) return false;
-    if (raft__data_at_limit(log)) return true;
-    return avail / max_u64(log->cfg.sharers, 1) < (1 + coming) * log->cfg.segment_bytes + next_image(log);
+    uint64_t total, avail;
+    return !raft__data_space(log, &total, &avail) && raft__lacks_segment(log, avail);
 }
 
 bool raft__payload_must_borrow(const struct log *log) { return !raft__installing(log) && raft__space_is_ckpts(log); }
@@ -191,6 +210,21 @@ uint32_t raft__spares_ready(const struct log *log)
     return n;
 }
 
+static uint64_t spares_owned(const struct log *log) { return log->cfg.spare_segments + log->cfg.cushion_segments; }
+
+uint64_t raft__cushion_bytes(const struct log *log)
+{
+    uint64_t n = min_u64(log->nspares, spares_owned(log));
+    return (n - min_u64(n, log->cfg.spare_segments)) * log->cfg.segment_bytes;
+}
+
+/* The first segment of a new log has that space itself. */
+static bool lacks_cushion(const struct log *log)
+{
+    bool is_used = log->nseg > 1 || (uint64_t)log->w.page * PAGE_BYTES > log->cfg.segment_bytes / 2;
+    return log->cfg.cushion_segments && log->nspares < spares_owned(log) && is_used && !log_tight(log);
+}
+
 static void spare_ready(struct seg_op *op, int64_t result)
 {
     struct log *log = op->log;
@@ -199,7 +233,7 @@ static void spare_ready(struct seg_op *op, int64_t result)
     check(s && !s->ready);
     if (op->io.op == DISK_ALLOC) {
         log->making = NULL;
-        log->denied = result == -ENOSPC || (log->denied && log->nspares <= log->cfg.spare_segments);
+        log->denied = result == -ENOSPC || (log->denied && log->nspares <= spares_owned(log));
     }
     if (result == 0) {
         s->ready = true;
@@ -267,6 +301,13 @@ static void take_submit(struct seg_take *t, enum disk_lane lane)
     raft__submit(log, &t->io);
 }
 
+/* Moving live bytes together is what makes space, but the last spare is the log's. New data would keep a spare for good. */
+static bool may_fall_back(const struct log *log, enum page_kind kind)
+{
+    if (kind == PAGE_LOG) return raft__spares_ready(log) > 0;
+    return raft__spares_ready(log) > 1 && (log->gc.out || raft__installing(log) || raft__pay_frees_space(log));
+}
+
 static void taken(struct disk_io *io, int64_t result)
 {
     struct seg_take *t = container_of(io, struct seg_take, io);
@@ -282,8 +323,8 @@ static void taken(struct disk_io *io, int64_t result)
     if (result < 0 && !t->spare) {
         log->file_bytes -= io->off;
         raft__remove_file(log, io->name, 0);
-        if (result == -ENOSPC && raft__spares_ready(log) > (t->kind == PAGE_PAYLOAD ? 1 : 0)) {
-            t->spare = true;            /* moving live bytes together is what makes space; the last one is the log's */
+        if (result == -ENOSPC && may_fall_back(log, t->kind)) {
+            t->spare = true;
             take_submit(t, io->lane);
             return;
         }
@@ -303,8 +344,10 @@ static void taken(struct disk_io *io, int64_t result)
  * each of which would cost a write of file system metadata; and on a tight disk they are the space that there is. */
 static bool takes_spare(const struct log *log, enum page_kind kind)
 {
-    if (raft__spares_ready(log) > log->cfg.spare_segments) return true;
-    return kind == PAGE_LOG && (log->w.mean_bytes < BATCH_BYTES_LARGE || log_tight(log));
+    if (raft__spares_ready(log) > (log_tight(log) ? log->cfg.spare_segments : spares_owned(log))) return true;
+    /* Only an allocation reveals a quota. While spares are missing, the log makes one itself before it uses up the rest. */
+    bool is_replenished = !log->cfg.cushion_segments || raft__spares_ready(log) == spares_owned(log);
+    return kind == PAGE_LOG && ((log->w.mean_bytes < BATCH_BYTES_LARGE && is_replenished) || log_tight(log));
 }
 
 void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, enum disk_lane lane,
@@ -335,7 +378,7 @@ static bool needed(const struct log *log, const struct seg *s)
 /* Spares do not count as free space, so those beyond the reserve may take only a small part of it. */
 static uint64_t spares_to_keep(const struct log *log)
 {
-    uint64_t reserve = log->cfg.spare_segments, affordable = log_tight(log) ? 0 : log->room / 8 / log->cfg.segment_bytes;
+    uint64_t reserve = spares_owned(log), affordable = log_tight(log) ? 0 : log->room / 8 / log->cfg.segment_bytes;
     return min_u64(max_u64(reserve, log->cfg.spare_keep), reserve + affordable);
 }
 
@@ -374,6 +417,7 @@ void raft__seg_maybe_free(struct log *log, struct seg *s)
         return;
     }
     /* As a spare, borrowed space would go to the log, and then no checkpoint could free that log. */
+    if (raft__reserve_ready(log)) log->borrowed = 0;
     bool keep = s->pages == log->cfg.segment_bytes / PAGE_BYTES && log->nspares < spares_to_keep(log) && !log->borrowed;
     keep = keep && !spare_by_no(log, s->no); /* Releases before 0.8.0 can leave two files with one number. */
     if (log->borrowed) log->borrowed--;
@@ -400,10 +444,12 @@ static bool ckpt_frees(const struct log *log)
 void raft__seg_housekeep(struct log *log)
 {
     if (log->making && raft__spares_ready(log) == 0) atomic_store(&log->making->io.urgent, true);
+    raft__reserve_housekeep(log);
     if (!log->meta.exists || log->making || log->failed) return;
-    if (log_tight(log) && raft__spares_ready(log) > log->cfg.spare_segments) spare_give_back(log);
+    if (log_tight(log) && raft__spares_ready(log) > spares_owned(log)) spare_give_back(log);
     /* Denied before, one more than there are shows that there is space again. */
-    if ((log->nspares >= log->cfg.spare_segments && !log->denied) || clock_now(log->clock) < log->spare_retry_at) return;
+    bool wanted = log->nspares < log->cfg.spare_segments || log->denied || lacks_cushion(log);
+    if (!wanted || clock_now(log->clock) < log->spare_retry_at) return;
     if (!raft__space_is_ckpts(log)) {
         spare_make(log);
     } else if (raft__spares_ready(log) == 0 && ckpt_frees(log) && log->cfg.cb.starved) {
@@ -422,19 +468,20 @@ void raft__space_check(struct log *log)
     /* Room for three segments (the last that took values stays, and may be nearly empty), the spares that are yet to be made, and the
      * next checkpoint beside the present one. */
     uint64_t spares = log->cfg.spare_segments - min_u64(raft__spares_ready(log), log->cfg.spare_segments);
-    uint64_t next = next_image(log);
+    uint64_t next = raft__next_ckpt_lacks(log);
     /* What of it is being written takes its space already, and the one that it replaces leaves some as soon as it is gone. */
-    next -= min_u64(next, log->images_leaving);
-    uint64_t reserve = (3 + spares) * log->cfg.segment_bytes + next, need = reserve;
+    next -= min_u64(next, log->reserve.leaving);
+    uint64_t reserve = (3 + spares) * log->cfg.segment_bytes + next - raft__cushion_bytes(log), need = reserve;
     /* The margin keeps a log at the limit from flapping. It ends, or a passing shortage would decide for good. */
     if (avail < need) log->w.margin_until = log->space_at + MARGIN_NS;
     if (log->space_at < log->w.margin_until) need += log->cfg.segment_bytes;
     bool tight = log_tight(log), full = avail < need || log->denied || log->lane.stalled;
     log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
     raft__data_limit(log, reserve);
-    log->stores.crowded = avail <= next / 2 || log->denied;
+    log->stores.crowded = avail <= max_u64(next, min_u64(raft__next_ckpt_bytes(log), log->cfg.segment_bytes)) / 2 || log->denied;
     if (log->room) log->gc.futile = log->borrowed = 0;
-    if (log_tight(log) && !tight) raft__gc_wake(log);
+    if ((log_tight(log) && !tight) || (log->room && raft__reserve_due(log))) raft__gc_wake(log);
+    if (lacks_cushion(log) && !log->making && log->space_at >= log->spare_retry_at) raft__gc_wake(log);
     if (log->gc.ready && !log->gc.armed && log->gc.victim == SEG_NONE && raft__victim_next(log)) raft__gc_wake(log);
 }
 

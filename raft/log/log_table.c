@@ -170,12 +170,14 @@ uint64_t log_capacity(struct log *log)
     struct log_space space;
     uint64_t room = log_room(log), segment = log->cfg.segment_bytes;
     uint64_t unusable = log->table.waste + min_u64(log->nspares, log->cfg.spare_segments) * segment;
+    unusable += raft__cushion_bytes(log); /* It is in the files and in the room. */
     if (room == 0) {
-        uint64_t kept_back = KEPT_BACK_SEGMENTS * segment + log_ckpt_file_bytes(log);
+        uint64_t kept_back = KEPT_BACK_SEGMENTS * segment + raft__next_ckpt_lacks(log);
         log_space(log, &space);
-        unusable += kept_back - min_u64(kept_back, log->denied ? 0 : space.avail);
+        unusable += kept_back - min_u64(kept_back, (log->denied ? 0 : space.avail) + raft__cushion_bytes(log));
     }
     uint64_t all = 2 * min_u64(room, LOG_CAPACITY_MAX / 2) + log->file_bytes + raft__stores_used(log);
+    all += log->reserve.second; /* It goes with the next checkpoint. */
     return all - min_u64(all, unusable);
 }
 

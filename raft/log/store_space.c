@@ -247,10 +247,15 @@ static enum log_obstacle obstacle_of(struct disk_usage usage, uint64_t segment_b
     return refuses && usable >= 2 * segment_bytes ? LOG_OBSTACLE_REFUSAL : LOG_OBSTACLE_NONE;
 }
 
-static enum log_obstacle data_obstacle(const struct log *log)
+/* A disk that does not report its space has a size of 0. */
+static struct disk_usage measure_data(const struct log *log)
 {
     struct disk_usage usage;
-    if (disk_measure(log->disk, &usage)) return LOG_OBSTACLE_NONE;
+    return disk_measure(log->disk, &usage) ? (struct disk_usage){.inodes = UINT64_MAX} : usage;
+}
+
+static enum log_obstacle data_obstacle(const struct log *log, struct disk_usage usage)
+{
     return obstacle_of(usage, log->cfg.segment_bytes, log->denied || log->lane.stalled);
 }
 
@@ -261,10 +266,10 @@ static enum log_obstacle store_obstacle(const struct store_dir *d)
                        d->full_ticks);
 }
 
-static void find_obstacle(const struct log *log, struct log_space *out)
+static void find_obstacle(const struct log *log, struct disk_usage data, struct log_space *out)
 {
     uint32_t number = 0;
-    out->obstacle = data_obstacle(log);
+    out->obstacle = data_obstacle(log, data);
     for (const struct store_dir *d = first_dir(log); d < end_dir(log) && !out->obstacle; d++) {
         if (d->removed) continue;
         number++;
@@ -278,16 +283,18 @@ void log_space(struct log *log, struct log_space *out)
     log_room(log);
     *out = (struct log_space){.log_room = log->room, .store_free = raft__stores_free_bytes(log)};
     out->degraded = lacks_store(log);
-    out->exhausted = log->denied || raft__space_is_ckpts(log);
-    find_obstacle(log, out);
-    if (raft__data_space(log, &out->data_total, &out->data_avail)) out->data_total = out->data_avail = 0;
+    const struct disk_usage data = measure_data(log);
+    out->data_total = data.total;
+    out->data_avail = raft__usable_bytes(data.avail, data.inodes, log->cfg.segment_bytes);
+    out->exhausted = log->denied || (data.total && raft__lacks_segment(log, out->data_avail));
+    find_obstacle(log, data, out);
     out->total = out->data_total;
     out->avail = out->data_avail;
     out->avail -= min_u64(out->avail, raft__data_kept_free(log));
     out->total += raft__stores_size(log);
     out->avail += out->store_free;
     uint64_t used = (out->total - min_u64(out->total, out->avail)) / max_u64(log->cfg.sharers, 1);
-    out->foreign = used - min_u64(used, log->file_bytes + raft__stores_used(log));
+    out->foreign = used - min_u64(used, log->file_bytes + raft__reserve_bytes(log) + raft__stores_used(log));
 }
 
 static uint64_t own_share(const struct log *log, uint64_t bytes) { return bytes / max_u64(log->cfg.sharers, 1); }
@@ -384,12 +391,14 @@ uint32_t log_disks(struct log *log, const struct log_disk **out)
     if (!all->report) all->report = xcalloc(1 + LOG_STORES_MAX + STORES_KNOWN_MAX, sizeof *all->report);
     struct log_disk *disk = all->report;
     raft__damage_record(log);
+    const struct disk_usage data = measure_data(log);
     *disk = (struct log_disk){.path = path ? path : "-",
-                              .note = obstacle_note(data_obstacle(log)),
-                              .used = log->file_bytes,
+                              .note = obstacle_note(data_obstacle(log, data)),
+                              .size = data.total,
+                              .free = data.avail,
+                              .used = log->file_bytes + raft__reserve_bytes(log),
                               .errors = log->meta.wear.errors};
     list_for_each(l, &log->images) disk->used += container_of(l, struct image, link)->pages * PAGE_BYTES;
-    if (disk_space(log->disk, &disk->size, &disk->free)) disk->size = disk->free = 0;
     for (const struct store_dir *d = first_dir(log); d < end_dir(log); d++)
         if (!d->removed) *++disk = describe(d);
     for (uint32_t i = 0; i < all->nknown; i++) {

@@ -501,6 +501,7 @@ static void set_defaults(struct node_config *c)
     if (!c->log.tight_bytes) c->log.tight_bytes = LOG_ENTRY_MAX;
     if (!c->log.segment_bytes) c->log.segment_bytes = 16 * MIB;
     if (!c->log.spare_segments) c->log.spare_segments = 2;
+    c->log.cushion_segments = c->inflight_bytes > c->log.segment_bytes ? 2 : 1;
     if (!c->log.cache_bytes) c->log.cache_bytes = NODE_LOG_CACHE_BYTES;
     if (!c->log.trail_bytes) c->log.trail_bytes = 32 * MIB;
     if (!c->log.compact_live_percent) c->log.compact_live_percent = 50;

@@ -1073,9 +1073,11 @@ static void full_then_not(uint64_t seed)
     sim_sleep(c, 1000);
     all_bad(&c->servers[l]);
     sim_disk_capacity(c->servers[l].disk, sim_disk_used(c->servers[l].disk));
+    sim_disk_break(c->servers[l].disk, 1u << DISK_SYNC, -ENOSPC); /* It cannot even overwrite its reserved file. */
     sim_server_start(c, s->at);
     sim_sleep(c, 3000);
     if (scene_caught_up(s)) sim_fail(c, "there was no need for a snapshot");
+    sim_disk_break(c->servers[l].disk, 0, 0);
     sim_disk_capacity(c->servers[l].disk, 0);
     if (!sim_wait(c, scene_caught_up, s, 120000)) sim_fail(c, "server %u stays behind", s->at + 1);
     sim_cluster_free(c);

@@ -153,6 +153,7 @@ static void checkpoints_of_a_large_map_add_little_to_writes(void **state)
     struct sim_cluster *c = start(state, 1);
     struct node *node = c->servers[0].node;
     put_concurrently(c, 1500, 200, 64);
+    sim_sleep(c, 100); /* Their checkpoint ends. */
     uint64_t before = stats(c->servers).bytes_written, checkpoints = 0, index = node->ckpt.index;
     for (unsigned i = 0; i < WRITES; i++) {
         assert_int_equal(change(c, KV_PUT, 'a', i, sizeof value), 0);

@@ -165,8 +165,8 @@ static void full_leader(uint64_t seed)
     struct sim_server *second = &c->servers[sim_leader(c)];
     uint64_t term = second->node->term;
     if (second == first) sim_fail(c, "the leader's disk did not fill");
-    sim_disk_capacity(second->disk, sim_disk_used(second->disk));
-    sim_sleep(c, 30000);
+    for (unsigned i = 0; i < 30; i++, sim_sleep(c, 1000)) /* It also loses what compaction frees. */
+        sim_disk_capacity(second->disk, sim_disk_used(second->disk));
     if (put_or_not(c, "more", bytes, 1000) != -ENOSPC) sim_fail(c, "a write was not refused");
     if (second->node->term != term) sim_fail(c, "the leadership moved although no majority has space");
     sim_cluster_free(c);

@@ -74,6 +74,7 @@ static void repair_avoids_a_member_with_a_blocked_log(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
     story_elect(w, 1);
+    story_remove_reserve(w, 3);
     story_strike(w, 3, "has its system disk filled by another program");
     while (!status_nonzero(safety_member(&w->view, 3)->status->log_blocked)) {
         REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
@@ -122,6 +123,7 @@ static struct laws *fill_log_before_first_checkpoint(uint64_t seed, uint64_t fre
     const struct log *log = node_log(story_machine(w, 3)->server->node);
     struct sim_disk *disk = story_machine(w, 3)->server->disk;
     story_elect(w, 1);
+    story_remove_reserve(w, 3);
     story_leave_free(w, 3, 0);
     laws_sleep(w, 1000);
     story_write(w, 3 * FILE_BYTES);

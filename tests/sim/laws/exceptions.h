@@ -21,7 +21,7 @@
     X(FOUND_AT_START, 20, "law 8: a start is the first to meet the fault of a disk, so the trial was repeated")        \
     X(LOSS_AGED_OUT, 5, "law 8: the schedule has dropped the last snapshot of lost data, so the trial was repeated")   \
     X(SPACE_CHANGED, 10, "law 8: a nearly full disk has really gained or lost space, so the trial was repeated")       \
-    X(LOG_USED_UP, 40, "laws 8 and 10: used-up logs cannot commit an election, or a change that was proposed")         \
+    X(FULL_OF_DATA, 10, "law 8: a voter that was not needed has filled its spares with file data, and is now needed")  \
     X(RELEASED_STORE, 10, "laws 6 and 8: the configuration still lists a data disk that was emptied and released")
 
 enum laws_exception {

@@ -212,7 +212,8 @@ struct laws_block {
 
 void laws_census(struct laws *w); /* passes each copy that has vanished to laws_check_drop() */
 void laws_note_space(struct laws *w);
-bool laws_lacks_next_segment(const struct laws_machine *m); /* Entries wait for one, and the disk has no space. */
+bool laws_lacks_next_segment(const struct laws_machine *m);  /* Entries wait for one, and the disk has no space. */
+bool laws_log_is_full_of_data(const struct laws_machine *m); /* It also lacks two segments without file data. */
 void laws_census_after_fault(struct laws *w, struct laws_machine *m);
 /* Finds the block that holds byte `off` of a running machine's copy. */
 bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out);

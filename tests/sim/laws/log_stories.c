@@ -52,9 +52,11 @@ static void retained_state_outlasts_a_failed_checkpoint(uint64_t seed)
     struct laws *w = begin_far_ahead(seed);
     struct laws_machine *m = story_machine(w, 3);
     story_leave_free(w, 3, 0);
+    sim_disk_break(m->server->disk, 1u << DISK_SYNC, -ENOSPC);
     sim_disk_hang(m->server->disk, false);
     laws_sleep(w, 15000);
     REQUIRE(w, node_of(w, 3)->ckpt.retry_at && unstored_bytes(node_of(w, 3)));
+    sim_disk_break(m->server->disk, 0, 0);
     story_leave_free(w, 3, LAWS_SEGMENT / 2);
     require_caught_up(w, 3);
     laws_switch_off(w, m);

@@ -5,6 +5,7 @@ sim_laws_sources = files(
   'client.c',
   'command_stories.c',
   'commands.c',
+  'endurance_stories.c',
   'exception_stories.c',
   'exceptions.c',
   'faults.c',

@@ -61,6 +61,7 @@ static void recovery_reports_a_full_disk(uint64_t seed)
     struct laws *w = story_begin(seed, "001", 3, MIB);
     struct laws_machine *m = story_machine(w, 3);
     story_elect(w, 1);
+    story_remove_reserve(w, 3);
     story_strike(w, 3, "has its system disk filled by another program");
     while (!log_blocked(node_log(m->server->node))) {
         laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")});

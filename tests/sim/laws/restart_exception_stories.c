@@ -91,6 +91,7 @@ static void start_meets_damage_that_was_there_before(uint64_t seed)
     struct laws_machine *m = story_machine(w, 1);
     story_elect(w, 2);
     uint64_t first_new = log_of(m)->next_no;
+    story_remove_reserve(w, 1);
     story_strike(w, 1, FILLED);
     for (unsigned i = 0; i < 8; i++) laws_delete(w, &w->files[3 * i]);
     laws_sleep(w, LAWS_NOTICE_MS);
@@ -117,7 +118,7 @@ static void restart_takes_a_disk_across_a_limit(uint64_t seed)
     for (unsigned i = 0; pages_left(log_of(m)) != 3; i++, laws_sleep(w, 50))
         REQUIRE(w, i < 40 && laws_write(w, 512) == 0);
     REQUIRE(w, disk_space(sim_disk_door(m->server->disk), &total, &avail) == 0);
-    story_leave_free(w, 3, total / 20 + LAWS_SEGMENT / 2);
+    story_leave_free(w, 3, total / 20 + LAWS_SEGMENT / 2 + raft__cushion_bytes(log_of(m)));
     m->small = true;
     REQUIRE(w, !laws_reports(w, PROBLEM_DISK_FULL, 3, ""));
     laws_try_restarts(w);
@@ -125,17 +126,21 @@ static void restart_takes_a_disk_across_a_limit(uint64_t seed)
     story_end(w);
 }
 
-/* The change before the restart takes the last page of member 2's log, so the next leader cannot commit. */
+/* Member 3 stores file data up to its last segment. Member 2 fails, and the next leader cannot commit without member 3.
+ */
 static void election_uses_up_a_full_log(uint64_t seed)
 {
-    struct laws *w = story_begin(seed, "00", KV_COPIES_ALL, 0);
-    const struct log *log = log_of(story_machine(w, 2));
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, 0);
+    const struct log *log = log_of(story_machine(w, 3));
     story_elect(w, 1);
-    story_strike(w, 2, FILLED);
-    for (unsigned i = 0; raft__spares_ready(log) || pages_left(log) != 1; i++, laws_sleep(w, 50))
-        REQUIRE(w, i < 200 && laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}) == 0);
+    story_strike(w, 3, FILLED);
+    for (unsigned i = 0; log->nspares || pages_left(log) < 6; i++, laws_sleep(w, 50))
+        REQUIRE(w, i < 200 && laws_write(w, 512) == 0);
+    story_strike(w, 2, "is switched off");
+    for (unsigned i = 0; pages_left(log) != 1; i++, laws_sleep(w, 50))
+        REQUIRE(w, i < 20 && laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}) == 0);
     laws_try_restarts(w);
-    REQUIRE(w, w->excused[EXCEPT_LOG_USED_UP] && laws_reports(w, PROBLEM_LOG_FULL, 2, "cannot store"));
+    REQUIRE(w, w->excused[EXCEPT_FULL_OF_DATA] && laws_reports(w, PROBLEM_LOG_FULL, 3, "cannot store"));
     laws_end_faults(w, UINT64_MAX);
     laws_check_recovery(w);
     story_end(w);

@@ -173,8 +173,8 @@ static bool has_changed_space(struct laws *w, const struct laws_difference *d)
     return false;
 }
 
-/* Elections and scheduled snapshots add entries. A voter with a full disk stores them until its last segment ends.
- * Without a quorum, the problems of the whole cluster are not known either. */
+/* Elections and scheduled snapshots add entries. A voter whose other segments hold data stores them until its last
+ * ends. Without a quorum, the problems of the whole cluster are not known either. */
 static bool has_used_up_log(struct laws *w, const struct laws_difference *d)
 {
     const struct problem *p = d->problem;
@@ -182,7 +182,7 @@ static bool has_used_up_log(struct laws *w, const struct laws_difference *d)
     if (laws_copies(w) || (d->begun ? !is_outage : p->node && !concerns_copies(p))) return false;
     laws_each_machine(m, w) used_up |= m->voter && m->small &&
                                        durable_index(m) >= d->before->machines[m->server->at].durable &&
-                                       laws_lacks_next_segment(m);
+                                       laws_log_is_full_of_data(m);
     return used_up;
 }
 
@@ -200,7 +200,7 @@ enum laws_exception laws_explain(struct laws *w, const struct laws_difference *d
         {EXCEPT_RELEASED_STORE, has_found_released_store},
         {EXCEPT_SPACE_CHANGED, has_stored_missing_copies},
         {EXCEPT_SPACE_CHANGED, has_changed_space},
-        {EXCEPT_LOG_USED_UP, has_used_up_log},
+        {EXCEPT_FULL_OF_DATA, has_used_up_log},
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (rules[i].applies(w, d)) return rules[i].exception;

@@ -174,6 +174,7 @@ static void full_member_does_not_miss_deleted_data(uint64_t seed)
     story_elect(w, 1);
     for (unsigned id = 1; id <= 2; id++) story_cut_link(w, id, 3); /* so that its bands stay */
     story_strike(w, 3, "has its system disk filled by another program");
+    sim_disk_break(story_machine(w, 3)->server->disk, 1u << DISK_RENAME, -ENOSPC); /* so that no checkpoint succeeds */
     story_write(w, MIB);
     for (unsigned i = w->nfiles; i-- > 0;)
         if (i % 8) laws_delete(w, &w->files[i]);
@@ -186,6 +187,7 @@ static void full_member_does_not_miss_deleted_data(uint64_t seed)
     for (unsigned i = 0; i < 200; i++, laws_sleep(w, 200)) REQUIRE(w, !reported(w, PROBLEM_DATA_UNREACHABLE));
     REQUIRE(w, status_nonzero(facts_find(&w->facts, 3)->status.missing_bytes));
     laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
+    sim_disk_break(story_machine(w, 3)->server->disk, 0, 0);
     story_end(w);
 }
 
@@ -275,6 +277,7 @@ static void blocked_member_is_no_copy_after_restarts(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "111", 3, MIB);
     story_elect(w, 1);
+    story_remove_reserve(w, 3);
     story_strike(w, 3, "has its inodes taken by another program");
     while (!laws_lacks_next_segment(story_machine(w, 3))) {
         REQUIRE(w, w->written < LAWS_WRITTEN_MAX - MIB && laws_write(w, FILE_BYTES / 4) == 0);

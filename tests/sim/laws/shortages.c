@@ -2,7 +2,7 @@
 #include "tests/sim/laws/laws.h"
 
 #define PROBE_BYTES (32 * KIB)
-#define PROBES      6u
+#define PROBES      48u
 #define REFUSALS    2u
 #define MEMORY      (UINT64_C(64) * MIB)
 
@@ -63,24 +63,21 @@ bool laws_has_used_up_logs(struct laws *w)
     {
         voters += m->voter;
         running += m->voter && laws_serves(m);
-        storing += m->voter && laws_serves(m) && !laws_lacks_next_segment(m);
+        storing += m->voter && laws_serves(m) && !laws_log_is_full_of_data(m);
     }
     if (running <= voters / 2 || storing > voters / 2) return false;
     /* A leader that can read must refuse a new write. Only the log can decide one that was proposed or repeated. */
-    return laws_excuse(w, EXCEPT_LOG_USED_UP, !laws_copies(w) || laws_write(w, PROBE_BYTES) == -ENOSPC);
+    return laws_excuse(w, EXCEPT_FULL_OF_DATA, !laws_copies(w) || laws_write(w, PROBE_BYTES) == -ENOSPC);
 }
 
-/* Returns whether the cluster has come to refuse writes. Its stores and spare segments may take a few more. */
+/* Returns whether the cluster has come to refuse writes. Under a quota, it first reuses all space that it can free. */
 static bool probe(struct laws *w)
 {
     unsigned refusals = 0;
     for (unsigned i = 0; i < PROBES && refusals < REFUSALS; i++) {
         int err = laws_write(w, PROBE_BYTES);
         refusals = err ? refusals + 1 : 0;
-        if (!err || err == -ENOSPC) continue;
-        if (!laws_has_used_up_logs(w))
-            laws_broken(w, LAW_SHORTAGE, "a write is not refused, but fails: %s", err_text(err));
-        return true;
+        if (err && err != -ENOSPC) laws_broken(w, LAW_SHORTAGE, "a write is not refused, but fails: %s", err_text(err));
     }
     return refusals == REFUSALS;
 }

@@ -3,6 +3,7 @@
 
 #include "kv/client/client.h"
 #include "kv/promise.h"
+#include "kv/server/space.h"
 #include "raft/log/store_change.h"
 
 #define FILLED "has its system disk filled by another program"
@@ -15,7 +16,7 @@ static struct log *log_of(struct laws *w, unsigned id) { return node_log(story_m
 static void shrink(struct laws *w, unsigned id, uint64_t free_bytes)
 {
     sim_disk_occupy(disk_of(w, id), 0);
-    sim_disk_capacity(disk_of(w, id), sim_disk_used(disk_of(w, id)) + free_bytes);
+    sim_disk_capacity(disk_of(w, id), sim_disk_used(disk_of(w, id)) + story_beyond_cushion(w, id, free_bytes));
     story_machine(w, id)->small = w->may_be_full = true;
 }
 
@@ -41,7 +42,7 @@ static void every_shortage_refuses_and_ends(uint64_t seed)
         laws_schedule_snapshots(w);
         laws_sleep(w, 11000);
         delete_every_other_file(w);
-        REQUIRE(w, laws_try_shortage(w, which, seed % 2) && !w->excused[EXCEPT_LOG_USED_UP]);
+        REQUIRE(w, laws_try_shortage(w, which, seed % 2));
         story_end(w);
     }
 }
@@ -74,10 +75,15 @@ static void retries_do_not_use_up_full_logs(uint64_t seed)
     end_with_free_disks(w);
 }
 
+/* Member 3 has filled its spares with data that it got while it was not needed. Then member 2 fails. */
 static void used_up_logs_still_refuse_and_read(uint64_t seed)
 {
-    struct laws *w = begin_with_full_disks(seed);
-    for (unsigned n = 0; keep_session(w) == 0; n++) REQUIRE(w, n < 1000);
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
+    story_elect(w, 1);
+    story_strike(w, 3, FILLED);
+    use_up_log(w, 3);
+    story_strike(w, 2, "is switched off");
+    REQUIRE(w, log_blocked(log_of(w, 3)));
     for (unsigned n = 0; n < 30; n++, laws_sleep(w, 2000)) REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
     REQUIRE(w, laws_read(w, w->files) == 0);
     end_with_free_disks(w);
@@ -135,7 +141,8 @@ static void one_short_member_costs_no_snapshot(uint64_t seed)
         laws_sleep(w, 11000);
         while (w->nfiles > 1) laws_delete(w, w->files);
         story_strike(w, 2, rows[i].fault);
-        for (unsigned n = 0; n < 30; n++, laws_sleep(w, 500)) story_write(w, FILE_BYTES);
+        /* Under a quota, compaction regains the unwritten half of each segment first. */
+        for (unsigned n = 0; n < (i == 2 ? 100 : 30); n++, laws_sleep(w, 500)) story_write(w, FILE_BYTES);
         REQUIRE(w, laws_copy_on(&w->files[w->nfiles - 1], story_machine(w, 2))->state != COPY_INTACT);
         REQUIRE(w, !laws_expired_snapshots(w) && !laws_reports(w, PROBLEM_CLUSTER_FULL, 0, ""));
         REQUIRE(w, laws_reports(w, PROBLEM_DISK_FULL, 2, rows[i].words));
@@ -320,6 +327,23 @@ static void small_leader_does_not_make_the_cluster_fill(uint64_t seed)
     story_end(w);
 }
 
+static void df_does_not_depend_on_the_leader(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, 0);
+    struct kv_statfs df[3];
+    for (unsigned id = 1; id <= 3; id++) shrink(w, id, (20 + 20 * id) * LAWS_SEGMENT);
+    for (unsigned id = 1; id <= 3; id++) {
+        story_elect(w, id);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        df[id - 1] = kv__space_statfs(story_machine(w, id)->server->kv);
+    }
+    for (unsigned i = 0; i < 3; i++) {
+        REQUIRE(w, df[i].total == df[1].total);
+        REQUIRE(w, df[i].avail > 44 * LAWS_SEGMENT && df[i].avail < 56 * LAWS_SEGMENT);
+    }
+    story_end(w);
+}
+
 /* Member 3 is too small for all data but far from full. Member 4 is off, so a repair also lacks a member. */
 static void stuck_repair_names_the_lack_of_space(uint64_t seed)
 {
@@ -339,6 +363,7 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000w", 3, 9 * FILE_BYTES);
     story_elect(w, 1);
+    story_remove_reserve(w, 3);
     story_strike(w, 3, FILLED);
     use_up_log(w, 3);
     for (unsigned i = 0; i < 14; i++)
@@ -346,7 +371,8 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
     story_set_copies(w, 2);
     laws_sleep(w, 20000);
     REQUIRE(w, laws_copy_on(w->files, story_machine(w, 3))->state == COPY_ABSENT);
-    REQUIRE(w, laws_write(w, 512) == 0); /* Law 7 judges the member again. */
+    REQUIRE(w, !laws_is_counted(w, w->files, story_machine(w, 3))); /* Nobody is told that it has all data. */
+    REQUIRE(w, laws_write(w, 512) == 0);                            /* Law 7 judges the member again. */
     laws_sleep(w, 2000);
     REQUIRE(w, w->excused[EXCEPT_STATE_GIVEN_UP]);
     laws_end_faults(w, UINT64_MAX);
@@ -428,6 +454,7 @@ const struct story space_stories[] = {
     {STORY(cut_link_and_full_voter_are_an_outage)},
     {STORY(passing_shortage_does_not_fill_a_tiny_disk)},
     {STORY(small_leader_does_not_make_the_cluster_fill)},
+    {STORY(df_does_not_depend_on_the_leader)},
     {STORY(stuck_repair_names_the_lack_of_space)},
     {STORY(full_member_admits_that_it_has_dropped_bands)},
     {STORY(higher_minimum_applies_at_once)},

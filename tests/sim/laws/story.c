@@ -1,6 +1,8 @@
 /* story.c - see story.h. */
 #include "tests/sim/laws/story.h"
 
+#include "raft/log/log_priv.h"
+
 void story_fail(struct laws *w, const char *function, int line, const char *condition)
 {
     laws_say_health(w);
@@ -63,7 +65,23 @@ void story_leave_free(struct laws *w, unsigned id, uint64_t bytes)
     struct sim_disk *disk = story_machine(w, id)->server->disk;
     uint64_t total, avail;
     REQUIRE(w, disk_space(sim_disk_door(disk), &total, &avail) == 0);
-    sim_disk_occupy(disk, total - sim_disk_used(disk) - bytes);
+    sim_disk_occupy(disk, total - sim_disk_used(disk) - story_beyond_cushion(w, id, bytes));
+}
+
+void story_remove_reserve(struct laws *w, unsigned id)
+{
+    struct sim_server *s = story_machine(w, id)->server;
+    struct log *log = node_log(s->node);
+    REQUIRE(w, sim_disk_delete(s->disk, CKPT_TMP) && !log->ckpt);
+    sim_disk_delete(s->disk, CKPT_NEXT);
+    log->reserve = (struct reserve){0};
+    log->cfg.cushion_segments = 0;
+}
+
+uint64_t story_beyond_cushion(struct laws *w, unsigned id, uint64_t bytes)
+{
+    struct node *node = story_machine(w, id)->server->node;
+    return bytes - min_u64(bytes, node ? raft__cushion_bytes(node_log(node)) : 0);
 }
 
 void story_corrupt(struct laws *w, struct laws_machine *m, const struct laws_file *f)

@@ -21,6 +21,7 @@ extern const struct story restart_stories[];
 extern const struct story placement_stories[];
 extern const struct story log_stories[];
 extern const struct story space_stories[];
+extern const struct story endurance_stories[];
 extern const struct story recover_stories[];
 extern const struct story exception_stories[];
 extern const struct story restart_exception_stories[];
@@ -36,8 +37,12 @@ void story_write(struct laws *w, uint64_t bytes);
 void story_set_copies(struct laws *w, uint32_t copies);
 void story_elect(struct laws *w, unsigned id);
 void story_cut_link(struct laws *w, unsigned a, unsigned b);
-/* Lets other files take all but so many bytes of the member's system disk. */
+/* Lets other files take all but so many bytes of the member's system disk, which include its cushion. */
 void story_leave_free(struct laws *w, unsigned id, uint64_t bytes);
+/* Returns the part of that much free space that is not in the spare segments of the member's cushion. */
+uint64_t story_beyond_cushion(struct laws *w, unsigned id, uint64_t bytes);
+/* Takes the member's cushion and the files for its next checkpoints, as if it were upgraded on a full disk. */
+void story_remove_reserve(struct laws *w, unsigned id);
 /* Flips a bit in the middle of the member's copy, even if it is the last one. */
 void story_corrupt(struct laws *w, struct laws_machine *m, const struct laws_file *f);
 /* Injects a lasting fault, and waits until the cluster has noticed it. */

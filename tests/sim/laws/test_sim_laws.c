@@ -110,6 +110,7 @@ static void test_stories(void **state)
     tell_stories(placement_stories);
     tell_stories(log_stories);
     tell_stories(space_stories);
+    tell_stories(endurance_stories);
     tell_stories(recover_stories);
     tell_stories(exception_stories);
     tell_stories(restart_exception_stories);

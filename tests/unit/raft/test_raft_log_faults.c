@@ -324,7 +324,7 @@ static void test_full_is_said_once(void **state)
 static void test_checkpoint_without_space(void **state)
 {
     struct rig *r = rig_new(14);
-    r->cfg.spare_segments = 1;
+    r->cfg.spare_segments = 0; /* Such a log reserves nothing. */
     assert_int_equal(rig_open(r), 0);
     for (int i = 0; i < 20; i++) append_some(r);
     rig_settle(r);
@@ -376,6 +376,7 @@ static void test_fetched_data_leaves_space_for_a_checkpoint(void **state)
     while (index < r->last && store_range(r, index, absent) == 0) index++;
     assert_in_range(index, 6, r->last - 1);
     checkpoint_now(r);
+    rig_settle(r);
     assert_int_equal(r->ckpt_index, r->last);
     assert_int_equal(raft__spares_ready(r->log), r->cfg.spare_segments);
     assert_int_equal(store_range(r, index, absent), -ENOSPC);

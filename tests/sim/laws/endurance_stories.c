@@ -1,0 +1,107 @@
+/* endurance_stories.c - stories in which other programs keep every disk full, and take each byte that a node frees. */
+#include "tests/sim/laws/story.h"
+
+#define ROUNDS 150u /* Each logs several pages, so together they fill the spare segments many times. */
+
+static const char *const layouts[] = {"0", "000", "00w", "111", "11w"};
+static const char *const faults[] = {"has its system disk filled by another program",
+                                     "has its inodes taken by another program", "has a quota on its system disk"};
+
+static void exhaust(struct laws *w, const char *fault)
+{
+    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_named(w, m, fault));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    for (unsigned n = 0; laws_write(w, FILE_BYTES) != -ENOSPC; n++) REQUIRE(w, n < 40);
+}
+
+/* The write of a new client also opens its session. */
+static void visit(struct laws *w)
+{
+    uint64_t begun_at = laws_now(w);
+    int err = laws_write(w, FILE_BYTES);
+    bool may_fit = w->machines[0].first_quota_refusal || w->machines[0].server->stores; /* Nobody takes that space. */
+    REQUIRE(w, err == -ENOSPC || (!err && may_fit));
+    REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}) == 0);
+    REQUIRE(w, !err || laws_now(w) - begun_at < LAWS_RESUME_MS);
+}
+
+static void delete_a_file(struct laws *w)
+{
+    struct laws_file deleted = w->files[0];
+    REQUIRE(w, laws_read(w, &deleted) == 0);
+    laws_delete(w, w->files);
+    REQUIRE(w, laws_read(w, &deleted) == -ENOENT);
+}
+
+/* The deletions come last, because they give the logs more segments. */
+static void endure(struct laws *w)
+{
+    for (unsigned n = 1; n <= ROUNDS; n++, laws_sleep(w, 100)) {
+        visit(w);
+        if (n % 50) continue;
+        laws_restart_together(w);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        laws_disconnect(w);
+        sim_start(w->cluster->world, SIM_CLIENT_PROC);
+        laws_connect(w);
+    }
+    delete_a_file(w);
+    laws_end_faults(w, UINT64_MAX);
+    laws_check_recovery(w);
+    story_end(w);
+}
+
+static void full_disks_serve_without_end(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, layouts[seed % 5], KV_COPIES_AUTO, MIB);
+    exhaust(w, faults[seed % 3]);
+    endure(w);
+}
+
+/* The newest checkpoint is absent or far too small, so its file cannot take a later one. */
+static void full_disks_serve_a_map_that_has_outgrown_its_checkpoint(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, seed % 2 ? "0" : "000", KV_COPIES_AUTO, seed % 4 < 2 ? MIB : FILE_BYTES);
+    static const uint8_t value[250];
+    w->cluster->opt.node.checkpoint_bytes = 1024 * LAWS_SEGMENT;
+    laws_restart_together(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    for (unsigned i = 0; i < 300; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "small%u", i);
+        const struct kv_op put = {.code = KV_PUT, .name = slice_str(key), .data = slice_of(value, sizeof value)};
+        REQUIRE(w, laws_call(w, put) == 0);
+    }
+    exhaust(w, faults[0]);
+    endure(w);
+}
+
+static void note_reply(struct kv_call *call, const struct kv_reply *reply) { *(int *)call->arg += 1; }
+
+/* The leader admits these writes before it knows of the shortage, so their data stays in spare segments. */
+static void writes_in_flight_leave_spares_for_the_log(uint64_t seed)
+{
+    static const uint8_t value[FILE_BYTES];
+    static const char *const keys[] = {"a", "b"};
+    struct laws *w = story_begin(seed, seed % 2 ? "0" : "000", KV_COPIES_AUTO, MIB);
+    struct kv_call calls[2];
+    int replies = 0;
+    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_named(w, m, faults[2]));
+    for (unsigned i = 0; i < 2; i++) {
+        const struct kv_op put = {.code = KV_PUT, .name = slice_str(keys[i]), .data = slice_of(value, sizeof value)};
+        calls[i] = (struct kv_call){.op = put, .done = note_reply, .arg = &replies};
+        kv_call(w->client, &calls[i]);
+    }
+    w->has_unknown_data = true;
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, replies == 2);
+    REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_GET, .name = slice_str(keys[0])}) == 0);
+    endure(w);
+}
+
+const struct story endurance_stories[] = {
+    {STORY(full_disks_serve_without_end)},
+    {STORY(full_disks_serve_a_map_that_has_outgrown_its_checkpoint)},
+    {STORY(writes_in_flight_leave_spares_for_the_log)},
+    {0},
+};
