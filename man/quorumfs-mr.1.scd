@@ -314,23 +314,27 @@ covers.
 The path of {out} ends with the job, which warns if a link depends on it, or if it appears uncompressed in the
 first or last 32 MiB of a result.
 
-*--skip-bad* leaves out a file that cannot be read or changes during the job, or on which the command
-fails or makes no progress twice (once with *--attempts 1*), and lists it in \_skipped. It does not apply if
-the command is killed from outside, exits with 126 or 127, or fails on all of several files. Nor does it
-apply if the output or TMPDIR lacks space for twice what the command wrote, plus its input, 1 MiB and 16 files,
-if the command reports a lack of space, or if a mount meanwhile refused a write for lack of space or quota
-to one of the command's processes, to the job's user or to root.
-The job asks the mounts of the output, the input, TMPDIR and the working directory. It also notices when the command
-has filled the working directory or /tmp. Other filesystems keep no record of a refused write, so a command that
-writes to one must print its error.
-With *--replace*, old results that are named after a skipped file move to *replaced-*_JOB_ beside the output.
+*--skip-bad* leaves out a file that cannot be read or changes during the job, or on which the command fails or
+makes no progress twice (once with *--attempts 1*), and lists it in \_skipped. With *--replace*, old results
+that are named after a skipped file move to *replaced-*_JOB_ beside the output.
+
+A failure that is probably not the file's fault is never skipped:
+
+- The command is killed from outside, exits with 126 or 127, or fails on all of several files.
+- The output or TMPDIR lacks space for twice what the command wrote, plus its input, 1 MiB and 16 files.
+- The command reports a lack of space, or has filled the working directory or /tmp.
+- While the command ran, a quorumfs mount refused a write for lack of space or quota to one of the command's
+  processes, to the job's user or to root. The job asks the mounts of the output, the input, TMPDIR and the
+  working directory. Other filesystems keep no record of a refused write, so a command that writes to one must
+  print its error.
 
 *--resume* runs the command for the files that were unfinished or skipped, or have changed. It does not
 look for new files. A changed script causes a warning, and the finished files are kept.
 
-Repeating the command also keeps the finished files, and finds new ones. Without *--update*, it is refused
-if a file that the command names has changed; resume or cancel the job then. The files of another
-command stay until the new job succeeds. Those whose inputs are gone then move to *unfinished-*_JOB_.
+Repeating the command also keeps the finished files, and finds new ones. Without *--update*, it is refused if a
+file that the command names has changed; resume or cancel the job then. If you run a different command with the
+same output, the finished files of the earlier one stay until the new job succeeds. Those whose inputs are gone
+then move to *unfinished-*_JOB_.
 
 ## Updates
 
@@ -338,15 +342,14 @@ command stay until the new job succeeds. Those whose inputs are gone then move t
 contents have changed. Above 256 MiB, a new ctime or inode counts as new contents. All files run if the
 command, a *--set* or a *--file* has changed. A changed script that is not a *--file* causes a warning.
 
-When all commands have ended, each result replaces its predecessor atomically and keeps its access, unless
+When all commands have ended, each result replaces its predecessor atomically and keeps its permissions, unless
 the command has made it more private or executable. A skipped input keeps its earlier results. The
-directory .mr-update in the output records what the job made, and holds the lock that refuses a second
-update.
+directory .mr-update in the output records what the job made, and holds the lock that refuses a second update.
 
-A file that the job did not make, or that was edited since, is never removed. If a different result needs
-its name, the update publishes the other inputs and exits with 1, unless it has *--force*. It does the same
-if a result cannot be written or removed, as in a directory of another user. The next run tries again. If
-root updates the output of a user, the new directories belong to that user.
+A file that the job did not make, or that was edited since, is never removed. If a new result has that file's
+name and other contents, the update publishes the results of the other inputs and exits with 1, unless it
+has *--force*. It does the same if a result cannot be written or removed, as in a directory of another user. The
+next run tries again. If root updates the output of a user, the new directories belong to that user.
 
 An empty list for *--files-from* converts nothing, and *--delete* still applies.
 
@@ -362,28 +365,33 @@ the filesystem that was mounted there. *--delete* removes an input's results onl
 - The same filesystem is mounted there. Otherwise a warning names the mount point, until that filesystem
   returns or its results have been moved out of the output.
 
-An input directory may be renamed, or reached through another mount. A copy, or a disk that replaces another,
-counts as the same input if it has most of the files with their sizes and mtimes. The directory that an
-unmounted disk uncovers never does. The job is refused if it
-would delete the results of an input directory that has no selected file at all.
+An input directory may be renamed, or reached through another mount. A copy of it, or a disk that replaces
+another, counts as the same input if it has most of the files with their sizes and mtimes. The directory that
+becomes visible when a disk is unmounted never counts as that disk. The job is refused if it would delete the
+results of an input directory that has no selected file at all.
 
-Results are removed when the new ones are published. They are removed before any command runs if space is
-short: if an earlier run failed for lack of it, if a quota is exhausted, or if less is free than twice the new
-inputs or twice the obsolete results.
+Obsolete results are normally removed when the new ones are published. They are removed before any command runs
+in these cases:
 
-With *--max-delete* _N_, a run removes at most _N_ result files, and those of one input only together. As in
-*rsync*(1), it does its other work, and then exits with 1 if results had to stay. 0 removes nothing, and there
-is no default limit. *--dry-run* lists the results that would be removed. With *--json*, the plan event has
-their names in deletions, and the number that the limit keeps in deletions\_over\_limit.
+- An earlier run failed for lack of space.
+- A quota is exhausted.
+- The free space is less than twice the new inputs, or less than twice the obsolete results.
 
-A plain *mr each* and release 0.7.0 did not record where their inputs were. The first update takes the paths
-from the directory of the last successful job, which lists the files that this job converted. *--delete* keeps the
-results of all other absent files, and those whose input directory is empty or unchanged. It warns until you
-move them out of the output.
+With *--max-delete* _N_, a run removes at most _N_ result files. Of each input, it removes all results or none.
+As in *rsync*(1), it does its other work, and then exits with 1 if results had to stay. 0 removes nothing, and
+there is no default limit. *--dry-run* lists the results that would be removed. With *--json*, the plan event
+has their names in deletions, and the number that the limit keeps in deletions\_over\_limit.
 
-The first update of a plain job's output runs all files. *--delete* removes an old result if it is named after
-a deleted input and after none that still has to be converted. The other old results go in a run that begins
-after every input of the plain job has been converted again or deleted.
+An output has no record of where its inputs were if it was written by release 0.7.0, or by a *plain job*, which
+is *mr each* without *--update*. The first update therefore takes the paths from the directory of the last
+successful job, which lists only the files that this job converted. *--delete* keeps the results of any other
+absent file. It also keeps those of a listed file whose input directory is empty or unchanged. It warns until
+you move those results out of the output.
+
+A plain job also does not record which input produced which result, so the first update of its output runs all
+files. *--delete* removes an old result at once if it is named after a deleted input, and not also after an
+input that still has to be converted. It removes the other old results in a later run, once every input of the
+plain job has been converted again or deleted.
 
 # HOSTS
 
@@ -448,15 +456,20 @@ A job warns about an option that a later one overrides, and in these cases:
 
 ## Files and splits
 
-Directories and patterns skip names that begin with . or \_ at every level, and the job's own results.
-A warning names them, except for the files of jobs and the dot files that a pattern does not match.
-The job's own results are its output, the directories *unfinished-*_JOB_ and *replaced-*_JOB_, and any
-output that the same programs made from the same input, if the new output lies in that input too. A list
-for *--files-from* that names such an output causes a warning. An update also skips a new
-file that has the name and contents of one of its results. To read such a directory, name it with *--input*.
-Within a directory, symbolic links are followed only to files; a link to a directory causes a warning.
-Each file is read once, even through links
-or two mounts. An empty input causes a warning.
+Directories and patterns skip names that begin with . or \_ at every level. A warning names what was skipped,
+except for the files of jobs and the dot files that a pattern does not match.
+
+A job whose output lies inside its input must not read its own results, so it also skips these, with a warning:
+
+- Its output, and the directories *unfinished-*_JOB_ and *replaced-*_JOB_.
+- Any earlier output that the same programs made from the same input, if the new output lies in that input too.
+  A list for *--files-from* that names such an output causes a warning.
+- In an update, a new file that has the name and contents of one of its results.
+
+To read a directory that would be skipped, name it with *--input*.
+
+Within a directory, symbolic links are followed only to files; a link to a directory causes a warning. Each file
+is read once, even through links or two mounts. An empty input causes a warning.
 
 With *--input-format files*, each file is one record and one task, even if it is empty. A record in the
 format *pairs* is a u32 key length and a u32 value length (both little-endian), the key and the value.
@@ -475,11 +488,11 @@ size, so a smaller *--split-size* gives more tasks.
 A file is read if it matches any *--include*, or there is none, and no *--exclude*. The summary counts the
 others by their extensions. Patterns are those of the shell, including {a,b}, and are case-sensitive.
 
-A pattern without a slash matches a file's own name, and in *--exclude* also that of any directory
-below the input. One with a slash, such as raw/ or 2024/\*.jpg, matches at any depth, or with a leading
-slash only at the top of the input. It may also begin with the input as you wrote it, but never matches a
-directory above all inputs. If absolute inputs share no directory, it matches above none of them.
-In a pattern with \*\*, wildcards also match slashes.
+A pattern without a slash matches a file's own name, and in *--exclude* also that of any directory below the
+input. One with a slash, such as raw/ or
+2024/\*.jpg, matches at any depth, or with a leading slash only at the top of the input. It may also begin with the input as you wrote it. It never matches a directory above all inputs, so *--exclude
+/tmp* does not leave out an input that lies below /tmp. If absolute inputs have no directory in common, it
+matches no directory above any of them. In a pattern with \*\*, wildcards also match slashes.
 
 *--files-from* reads one name from each line, or names separated by NULs if the list has any. The list *-* is
 stdin. Blank lines and directories add nothing. A line may have either Unicode form of an accented letter.
@@ -508,8 +521,12 @@ Archives and other known formats, such as zip, snappy, lz4 and ORC, are refused.
 job, while extra bytes after a gzip or bzip2 stream cause a warning. An xz dictionary must fit into
 *--memory*, and a zstd window into *--memory* rounded down to a power of two.
 
-Binary data may begin with any bytes, so it is decompressed only if the name ends in .gz or .zst, in
-.deflate except for whole files, or with *--raw-input* in .bz2 or .xz.
+Text is recognized as compressed by its first bytes. Binary data may begin with any bytes, so it is decompressed
+only if the file's name ends in one of these:
+
+- .gz or .zst;
+- .deflate, unless the job reads whole files;
+- .bz2 or .xz, if the job has *--raw-input*.
 
 ## CSV and headers
 
@@ -576,22 +593,28 @@ apostrophes, and a job after CSV output reads CSV.
 Values that sum cannot read, and records that a shared object without state refuses, are usually found directly.
 Other bad records need a search. *--stateful* forces it for commands and shared objects.
 
-The search of *--skip-bad* continues after each bad record, so its cost is linear. A mapper may need
-earlier records to accept later ones, so a task's first 16 finds, each new kind of error and a sample of
-the rest are checked from the start of the split. If a check fails, or with *--stateful*, all are checked,
-which takes quadratic time. A failure that does not repeat skips nothing.
+The search of *--skip-bad* continues after each bad record, so its cost is linear. A mapper may need earlier
+records to accept later ones, so some of the records found are checked again by a run from the start of the
+split. These are a task's first 16, the first with each new kind of error, and a sample of the rest. If a check
+fails, or with *--stateful*, all are checked, which takes quadratic time. A failure that does not repeat skips
+nothing.
 
-Records that a command or shared object fails on are skipped when two hosts agree that have both produced
-pairs in this job. Without two such hosts, every host tries the task. With several *--hosts* or a
-*--launcher*, such a task waits for further hosts during the first ten seconds of the job.
+A command or shared object can fail because its host is broken. A record is therefore skipped once it has failed
+on two hosts that have both produced pairs in this job. Without two such hosts, every host tries the task. With
+several *--hosts* or a *--launcher*, such a task waits for further hosts during the first ten seconds of the
+job.
 
 *skipped\_records* counts the skipped records, and \_skipped in the output lists the file, offset, length and
 reason, up to 1 MiB for each task.
 
-Most mappers run about ten times for each bad record, or three times if they print one pair for each record and
-exit on a bad one. A command that reads whole files runs twice for each bad file. *identity* needs one pass over
-the input, as do *cut* and *cat* after a short check, even with a plain *sort*. Two usually suffice for other
-commands that leave bad values to *sum*, and for shared objects without state or an *end* function.
+The cost of the search depends on the mapper:
+
+- Most mappers run about ten times for each bad record.
+- One that prints one pair for each record, and exits on a bad one, runs three times for each.
+- A command that reads whole files runs twice for each bad file.
+- *identity* needs one pass over the input. So do *cut* and *cat* after a short check, even with a plain *sort*.
+- Two passes usually suffice for other commands that leave bad values to *sum*, and for shared objects without
+  state or an *end* function.
 
 A program may remember what it has read, so its output comes from a run without the bad records.
 
@@ -634,8 +657,8 @@ skipped\_records and your own counters cover all jobs; the other counters descri
 
 The events of *--json* are start, progress, note (which includes warnings), done and failed. In a chain, events
 carry a stage and each job ends with stage\_done. *--dry-run* gives a plan event for each job. The event done
-counts excluded\_files, and for an update unchanged\_files and deleted\_inputs. A coordinator that another takes
-over exits with 1.
+counts excluded\_files, and for an update unchanged\_files and deleted\_inputs. If another coordinator takes
+over the job, the old one exits with 1.
 
 Warnings of one kind share a line, which appears after five seconds; later ones follow when the job
 ends. Errors that retries overcome appear only with *--json*; the last line names their hosts.
@@ -663,8 +686,8 @@ A task is stuck after *--task-timeout* without reading, writing (also to stderr)
 time does not count. A task is slow if it takes three times as long as its peers for its size, and at
 least 15 seconds.
 
-A job fails when a task has failed *--attempts* times or was lost with its worker ten times as often, or
-when workers keep dying without finishing a task. A retry prefers another machine.
+A job fails when a task has failed *--attempts* times, or has lost its worker ten times as often as that. It
+also fails when workers keep dying without finishing a task. A retry prefers another machine.
 
 # HADOOP STREAMING
 
