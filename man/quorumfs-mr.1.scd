@@ -389,7 +389,7 @@ absent file. It also keeps those of a listed file whose input directory is empty
 you move those results out of the output.
 
 A plain job also does not record which input produced which result, so the first update of its output runs all
-files. *--delete* removes an old result at once if it is named after a deleted input, and not also after an
+files. *--delete* removes an old result in that run if it is named after a deleted input, and not also after an
 input that still has to be converted. It removes the other old results in a later run, once every input of the
 plain job has been converted again or deleted.
 
@@ -456,10 +456,9 @@ A job warns about an option that a later one overrides, and in these cases:
 
 ## Files and splits
 
-Directories and patterns skip names that begin with . or \_ at every level. A warning names what was skipped,
-except for the files of jobs and the dot files that a pattern does not match.
-
-A job whose output lies inside its input must not read its own results, so it also skips these, with a warning:
+Directories and patterns skip names that begin with . or \_ at every level, and the job's own results. A warning
+names what was skipped, except for the files of jobs and the dot files that a pattern does not match. The job's
+own results, which it meets if its output lies inside its input, are these:
 
 - Its output, and the directories *unfinished-*_JOB_ and *replaced-*_JOB_.
 - Any earlier output that the same programs made from the same input, if the new output lies in that input too.
@@ -489,10 +488,11 @@ A file is read if it matches any *--include*, or there is none, and no *--exclud
 others by their extensions. Patterns are those of the shell, including {a,b}, and are case-sensitive.
 
 A pattern without a slash matches a file's own name, and in *--exclude* also that of any directory below the
-input. One with a slash, such as raw/ or
-2024/\*.jpg, matches at any depth, or with a leading slash only at the top of the input. It may also begin with the input as you wrote it. It never matches a directory above all inputs, so *--exclude
-/tmp* does not leave out an input that lies below /tmp. If absolute inputs have no directory in common, it
-matches no directory above any of them. In a pattern with \*\*, wildcards also match slashes.
+input. One with a slash, such as raw/ or 2024/\*.jpg, matches at any depth, or with a leading slash only at the
+top of the input. It may also begin with the input as you wrote it. It never matches a directory above all
+inputs, so *--exclude /tmp* does not leave out an input that lies below /tmp. If absolute inputs have no
+directory in common, it matches no directory above any of them. In a pattern with \*\*, wildcards also match
+slashes.
 
 *--files-from* reads one name from each line, or names separated by NULs if the list has any. The list *-* is
 stdin. Blank lines and directories add nothing. A line may have either Unicode form of an accented letter.
