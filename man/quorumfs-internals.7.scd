@@ -6,15 +6,16 @@ quorumfs-internals - storage rules and resource limits of quorumfs
 
 # DESCRIPTION
 
-This page describes how nodes use their disks, links and memory.
+This page describes how nodes use their disks, links and memory, and has the rules for cases that users rarely
+meet.
 
 # STORAGE
 
 ## Reserved space
 
-A member's reserve for data that only passes through it is 48 MiB plus up to 4 % of the smallest disk,
-and about 2 GiB at most. No reserve is needed if every storage member keeps everything, and one of these
-holds:
+Every write passes through the log of every member, including those that will not keep the data. Each member
+reserves space for such data in transit. The reserve is 48 MiB plus up to 4 % of the smallest disk, and about
+2 GiB at most. No reserve is needed if every storage member keeps everything, and one of these holds:
 
 - The cluster has no witness.
 - It has three or more storage members, and the setting is *auto*.
@@ -29,11 +30,13 @@ A node allocates the files for its next log segments and checkpoints in advance,
 disk is full. Reads, deletions, sessions, locks and elections therefore continue even if other programs
 take all free bytes or inodes on every member. Only changes that need space are refused.
 
-A full member counts as faulty, because another program has taken its space, in four cases:
+When a member's disk is full, the cluster decides whether its own data or another program is the cause. In four
+cases it blames another program. The member then counts as faulty, and writes continue without it:
 
-- The filesystem of *--data* is full while the member's stores have space.
-- Other files exceed their usual size by more than 3 % of the member's disks plus 64 MiB. Each day, a
-  further 3 % counts as usual, but beyond 6 % only while a fifth of the disks is free.
+- The filesystem of *--data* is full while the member's data disks have space.
+- Other programs' files exceed their usual size by more than 3 % of the member's disks plus 64 MiB. If they
+  stay, their usual size rises by 3 % of the disks each day. It rises beyond 6 % only while a fifth of the disks
+  is free.
 - Other files use most of a full disk, and have taken over half of the space that the member reserves
   for data in transit.
 - A disk refuses writes although it reports free space, as under a quota of its filesystem.
@@ -64,12 +67,12 @@ A bad sector costs only the 4 KiB block that contains it, and only if no other m
 failed disk keeps serving everything else while its data moves away. If a disk completes no read for
 three seconds, the node reads from the other members.
 
-If a node's other stores cannot take the data of a faulty one, it uses *--data*, but leaves half of that
-filesystem free. Reads of data that only the faulty disk has wait, or fail with EIO if this node serves
-them, and the member cannot be removed without *--force*.
+If a node's other data disks cannot take the data of a faulty one, it uses *--data*, but leaves half of that
+filesystem free. Reads of data that only the faulty disk has wait, or fail with EIO if this node serves them,
+and the member cannot be removed without *--force*.
 
-An idle store gets no requests, so its disk can spin down. A disk that dies meanwhile is noticed at its
-next use or scrub.
+An idle data disk gets no requests, so it can spin down. A disk that dies meanwhile is noticed at its next use
+or scrub.
 
 A node lists the lost ranges that it has found in its log and in *status*. It retries them once a
 minute, and drops those that are readable again or were overwritten.
@@ -101,15 +104,37 @@ Rewriting pauses during a backup, and while less than 8 log segments (128 MiB) a
 that a snapshot has, because the snapshot would retain a second copy. Files that share data through
 *copy\_file\_range* each get their own copy, but only if *df* shows more space available than used.
 
-A hole or reservation with no aligned block of 4 KiB is filled with zeros, which then count in *du* and in quotas, as on a local
-filesystem. This never exceeds a quota. If the zeros are more than 1/64 of a range, it waits until a third of the disks and of
-each quota is free.
+Programs such as *rsync -S* leave tiny holes, each of which splits an extent. The leader therefore fills a hole
+or reservation with zeros if it contains no aligned block of 4 KiB. The zeros then count in *du* and in quotas,
+as on a local filesystem, but they never exceed a quota. If the zeros are more than 1/64 of a range, the leader
+fills it only while a third of the disks and of each quota is free.
 
 With a snapshot schedule, ranges with such holes are rewritten even if snapshots have them, and their memory returns when those
 snapshots expire. This needs a third of the disks and a quarter of the memory budget to be free, and it skips files that are
 subject to a *--retained* limit.
 
 In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
+
+# HARD LINKS
+
+A quota charges a file's first name to the file's owner, and each further name to the owner of its directory.
+The cluster does not know which name was the first in three cases: after that name has been deleted, for files
+that are older than the first count of quotas, and on a standby. It then treats a name in a directory of the
+file's owner as the first, or else one in the oldest directory.
+
+*undelete* restores a hard link as a link only if it finds another name of the file. It searches up to two
+million entries around the path. An ordinary user's *undelete* also reads both versions to compare them. It
+finds a name that has been renamed only below the directory that held all of the file's names.
+
+# KEPT PAGES
+
+A mount keeps the pages of a mapping that the cluster has refused, and sends them again later. They must not
+undo a later write of another client, so the mount asks the leader every second which bytes have been replaced.
+
+The leader may not know, for example below format level 0.8.0, after it has loaded a checkpoint, or after 16,384
+further changes. The mount then compares the file with a copy of the bytes that lay under the kept pages. A byte
+that differs replaces the kept one. If another client has written the value that a byte already had, the
+comparison misses that write, and the kept byte wins. The copy doubles the memory that kept pages use.
 
 # LINKS
 
@@ -119,9 +144,9 @@ A rate is measured by a probe of about a tenth of a second. Members probe when a
 for the first time or is busy at a new throughput, and otherwise every two minutes under load. An idle
 cluster probes only the links that it has found slow.
 
-Four slow probes mark a link. A probe does not count while other traffic fills the network interface at
-either end, and its time omits what the kernel attributes to a busy process. On a bridge, the interface
-is the port towards the peer, so the traffic of guests counts too. All rates above 150 MiB/s count as
+A link counts as slow after four slow probes. A probe does not count while other traffic fills the network
+interface at either end, and its time omits what the kernel attributes to a busy process. On a bridge, the
+interface is the port towards the peer, so the traffic of guests counts too. All rates above 150 MiB/s count as
 equal, so a link that delivers 50 MiB/s is never called slow.
 
 After a retransmission, a member sends about 30 small packets per second and counts those that TCP has

@@ -887,11 +887,6 @@ can be repeated after an interruption.
 *--timeout* _TIME_
 	How long *renew*, *revoke* and *list* wait for the cluster. The default is 10s.
 
-Until an upgrade from 0.4.0 is complete, nodes keep issuing certificates in that release's form, because
-0.4.0 needs it to enforce revocations. *cert issue* uses the form of the *node.pem* in the CA's
-directory, or the new form if there is none. A node of 0.4.0 accepts and revokes the new form like a
-certificate from your own CA.
-
 One wrong clock cannot replace good certificates. An automatic renewal must be due by the clocks of a
 majority of the voters, and the signing node's clock must be within five minutes of theirs.
 
