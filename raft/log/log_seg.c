@@ -409,8 +409,22 @@ static void free_in_store(struct log *log, struct seg *s)
     raft__seg_remove(log, s);
 }
 
+/* On a small disk, an open payload segment whose data has all been deleted takes a noticeable part of the free space. */
+static bool is_open_in_vain(const struct log *log, const struct seg *s)
+{
+    enum { NOTICEABLE_DIVISOR = 16 };
+    const struct pay *p = &log->pay;
+    if (s->slot != p->seg || s->store || !s->used || s->npieces || s->pins) return false;
+    return !p->busy && !p->unsynced && list_empty(&p->queue) && log->room / (NOTICEABLE_DIVISOR / 2) < log->cfg.segment_bytes;
+}
+
 void raft__seg_maybe_free(struct log *log, struct seg *s)
 {
+    if (is_open_in_vain(log, s)) {
+        raft__seg_seal(log, s->slot);   /* It is reviewed again. */
+        log->pay.seg = SEG_NONE;
+        return;
+    }
     if (log->failed || needed(log, s)) return;
     if (s->no >= NUMBER_MAX) {
         free_in_store(log, s);

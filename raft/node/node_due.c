@@ -13,8 +13,7 @@
 #define TIGHT_INTERVAL_NS  (30 * NS_PER_S) /* the least time between checkpoints of a quiet node with a full disk */
 #define TIGHT_BYTES_PER_MS 4096u           /* A large checkpoint lengthens that interval. */
 #define QUIET_SECONDS      2u
-#define DEAD_SEGMENTS      3u  /* Dead entries are worth a checkpoint if they take this many segments, */
-#define DEAD_DIVISOR       16u /* and this part of the free space. */
+#define DEAD_DIVISOR       16u /* Dead entries are worth a checkpoint from a segment and this part of the free space. */
 
 static uint64_t applied_since(const struct node *n) { return n->ckpt.applied_bytes - n->ckpt.covered.applied_bytes; }
 
@@ -58,8 +57,7 @@ void node__ckpt_reclaim(struct node *n)
 {
     struct node_ckpt *c = &n->ckpt;
     uint64_t segment = n->cfg.log.segment_bytes, dead = log_dead_bytes(n->log);
-    uint64_t worthwhile =
-        max_u64((log_tight(n->log) ? 1 : DEAD_SEGMENTS) * segment, n->report.free_bytes / DEAD_DIVISOR);
+    uint64_t worthwhile = max_u64(segment, n->report.free_bytes / DEAD_DIVISOR);
     c->reclaim.quiet = log_logged(n->log) - c->reclaim.logged < segment / 2 ? c->reclaim.quiet + 1 : 0;
     c->reclaim.logged = log_logged(n->log);
     c->reclaim.kept = min_u64(c->reclaim.kept, dead);
