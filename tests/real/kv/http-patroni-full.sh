@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# limit: 700
+# limit: 900
 # Patroni keeps its primary while the cluster is full of files, and while other programs have filled its disks. It
 # also fails over during the shortage.
 # shellcheck source=tests/real/lib/patroni.sh
@@ -51,6 +51,10 @@ fill_everything() {
     fill_cluster
 }
 keeps_primary 1 fill_everything fill_everything
+
+say "renewals go on although they take more space than the log has"
+renew_for_a_day() { api 1 "session/renew/$(holder 1 $LEADER_KEY)?[1-35000]" -X PUT --fail --fail-early >/dev/null; }
+keeps_primary 1 renew_for_a_day fill_everything
 
 say "the primary crashes meanwhile, and the other server takes over"
 crash_database 1
