@@ -2,7 +2,7 @@
 #include "kv/space/memory.h"
 
 #include "kv/space/budget.h"
-#include "kv/store/entries.h"
+#include "kv/proto/entries.h"
 #include "kv/store/lease_table.h"
 #include "kv/store/locks.h"
 
@@ -126,9 +126,6 @@ static bool enlarges_map(const struct kv__store *st, uint64_t session, const str
         return saves_rows && !(op->flags & FS_SET_SIZE && op->len == 0);
     case KV_SETFLAGS: /* Deleting a file can require clearing a flag. */
         return saves_rows && op->flags & op->mode;
-    case KV_ENTRY_CHANGE:
-    case KV_ENTRY_SESSION_CHANGE:
-        return kv__entries_add_lock(op);
     case KV_LEASE_ACQUIRE:
         return kv__holder_load(st->map, session, &holder) && holder.leases > FEW_LEASES;
     default:

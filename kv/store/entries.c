@@ -178,17 +178,19 @@ static void delete_key(struct run *r)
         succeeded(r, kv__entry_delete(r->writer, &r->entries, found->key, buf_slice(&found->path)), found->key);
 }
 
-static void store(struct run *r, const struct kv__entry_writer *w, struct fs_entry_label label, struct kv_uuid holder)
+static void store(struct run *r, struct fs_entry_label label, struct kv_uuid holder)
 {
+    struct kv__entry_writer w = *r->writer;
+    w.ctx.overdraws = !kv__entry_step_needs_space(&r->entries, &r->step, &r->found);
     label.flags = r->step.flags;
     const struct kv__entry_state state = {r->step.value, label, holder};
-    if (succeeded(r, kv__entry_store(w, &r->entries, &r->found, &state), r->step.key)) return_entry(r);
+    if (succeeded(r, kv__entry_store(&w, &r->entries, &r->found, &state), r->step.key)) return_entry(r);
 }
 
 static void set(struct run *r)
 {
     bool ephemeral = r->found.present && r->found.file.label.ephemeral;
-    store(r, r->writer, (struct fs_entry_label){.ephemeral = ephemeral}, r->found.holder);
+    store(r, (struct fs_entry_label){.ephemeral = ephemeral}, r->found.holder);
 }
 
 /* A mount can delete held keys, whose holds must not count for ever. */
@@ -221,16 +223,12 @@ static void lock(struct run *r)
     if (!holds && kv_uuid_is_set(found->holder)) return fail(r, KV_CAUSE_HELD);
     if (!holds && !may_hold_more(r)) return fail(r, KV_CAUSE_TOO_MANY_HOLDS);
     uint64_t lock_index = (found->present ? found->file.label.lock_index : 0) + !holds;
-    store(r, r->writer, (struct fs_entry_label){.lock_index = lock_index, .ephemeral = session.is.deletes},
-          r->step.session);
+    store(r, (struct fs_entry_label){.lock_index = lock_index, .ephemeral = session.is.deletes}, r->step.session);
 }
 
-/* No quota refuses a release that does not enlarge the value. */
 static void unlock(struct run *r)
 {
-    struct kv__entry_writer w = *r->writer;
-    w.ctx.overdraws = r->step.value.n <= r->found.file.attr.size;
-    store(r, &w, (struct fs_entry_label){.lock_index = r->found.file.label.lock_index}, (struct kv_uuid){0});
+    store(r, (struct fs_entry_label){.lock_index = r->found.file.label.lock_index}, (struct kv_uuid){0});
 }
 
 /* ---- steps ---- */

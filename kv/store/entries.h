@@ -97,8 +97,9 @@ void kv__entries_paths(const struct fs *fs, const struct kv_op *op, kv__path_fn 
 bool kv__entries_may_need_undo(const struct fs *fs, const struct kv_op *op);
 /* Returns false for the changes that must work on a full cluster. */
 bool kv__entries_need_space(const struct fs *fs, const struct kv_op *op);
-/* Returns whether the change creates a session or has a LOCK. */
-bool kv__entries_add_lock(const struct kv_op *op);
+/* The same for a step on one key. No quota refuses a step that needs no space. */
+bool kv__entry_step_needs_space(const struct kv__entries *v, const struct kv_entry_step *step,
+                                const struct kv__found *found);
 /* Returns whether the change has a GET or a GET_TREE. */
 bool kv__entries_return_values(const struct kv_op *op);
 

@@ -122,7 +122,8 @@ static bool lock_needs_space(const struct kv__entries *v, const struct kv_entry_
     struct kv__entry_session session;
     if (step->value.n > SMALL_VALUE) return true;
     if (kv_uuid_is_set(found->holder) || !kv__entry_session_load(v, step->session, &session)) return false;
-    return !(found->present || session.is.deletes) || !kv__entry_locks_are_few(v);
+    bool has_file = found->file.exists || (session.is.deletes && kv__entry_lock_files_are_few(v));
+    return !has_file || !kv__entry_locks_are_few(v);
 }
 
 static bool unlock_needs_space(const struct kv_entry_step *step, const struct kv__found *found)
@@ -131,13 +132,20 @@ static bool unlock_needs_space(const struct kv_entry_step *step, const struct kv
     return step->value.n > max_u64(SMALL_VALUE, holds ? found->file.attr.size : 0);
 }
 
+bool kv__entry_step_needs_space(const struct kv__entries *v, const struct kv_entry_step *step,
+                                const struct kv__found *found)
+{
+    if (step->verb == KV_VERB_LOCK) return lock_needs_space(v, step, found);
+    return step->verb == KV_VERB_UNLOCK ? unlock_needs_space(step, found) : kv_verb_stores(step->verb);
+}
+
 static bool step_needs_space(const struct kv__entries *v, const struct kv_entry_step *step)
 {
     struct kv__found found = {0};
     if (step->verb != KV_VERB_LOCK && step->verb != KV_VERB_UNLOCK) return kv_verb_stores(step->verb);
     int err = kv__entry_find(v, step->key, &found);
     buf_free(&found.path);
-    return err || (step->verb == KV_VERB_LOCK ? lock_needs_space(v, step, &found) : unlock_needs_space(step, &found));
+    return err || kv__entry_step_needs_space(v, step, &found);
 }
 
 bool kv__entries_need_space(const struct fs *fs, const struct kv_op *op)
@@ -159,11 +167,6 @@ static bool has_verb(const struct kv_op *op, enum kv_verb verb)
     for (struct reader in = reader_of(op->data); op->code == KV_ENTRY_CHANGE && kv_entry_step_next(&in, &step);)
         if (step.verb == verb) return true;
     return false;
-}
-
-bool kv__entries_add_lock(const struct kv_op *op)
-{
-    return op->code == KV_ENTRY_SESSION_CHANGE ? op->mode == KV_SESSIONS_CREATE : has_verb(op, KV_VERB_LOCK);
 }
 
 bool kv__entries_return_values(const struct kv_op *op)

@@ -51,6 +51,7 @@ int kv__entry_delete(const struct kv__entry_writer *w, const struct kv__entries 
     feed_after(w, &op, err, &before);
     if (err) return err;
     kv__entry_unhold(v, key);
+    kv__entry_count_file(v, false);
     announce(w, KV_EVENT_DELETE, path, NULL);
     return 0;
 }
@@ -118,6 +119,7 @@ int kv__entry_store(const struct kv__entry_writer *w, const struct kv__entries *
     if (!same_value) err = write_value(w, found, state->value);
     if (!err && !same_label) err = write_label(w, found->file.attr.ino, state->label);
     if (err) return err;
+    if (!found->present && state->label.ephemeral) kv__entry_count_file(v, true);
     if (same_value) fs_entry_touch(&w->st->fs, found->file.attr.ino);
     err = fs_entry_find(v->fs, v->root, found->key, &found->path, &found->file);
     if (err) return err;

@@ -3,7 +3,7 @@
 
 #include "base/format.h"
 
-enum table { SESSIONS = 1, HOLDS, HOLDS_BY_SESSION, DELAYS, DELAYS_BY_END };
+enum table { SESSIONS = 1, HOLDS, HOLDS_BY_SESSION, DELAYS, DELAYS_BY_END, LOCK_FILES };
 enum { VOLUME_BYTES = 1 + sizeof(uint64_t), HEAD_BYTES = VOLUME_BYTES + 1, PART_BYTES = 16 };
 enum { SWEPT_DELAYS = 2 * KV_ENTRY_HOLDS_MAX, FEW_ROWS = 1024 };
 
@@ -235,6 +235,30 @@ bool kv__entry_locks_are_few(const struct kv__entries *v)
 {
     return has_few_rows(v, SESSIONS) && has_few_rows(v, HOLDS);
 }
+
+static uint32_t count_of_lock_files(const struct kv__entries *v)
+{
+    struct row_key key;
+    struct slice row;
+    bool found = omap_get(v->fs->map, table_key(&key, v->volume, LOCK_FILES), &row) && row.n == sizeof(uint32_t);
+    return found ? load_u32(row.p) : 0;
+}
+
+void kv__entry_count_file(const struct kv__entries *v, bool is_new)
+{
+    struct row_key key;
+    uint8_t row[sizeof(uint32_t)];
+    uint32_t count = count_of_lock_files(v);
+    if (count == (is_new ? FEW_ROWS : 0)) return;
+    count = is_new ? count + 1 : count - 1;
+    store_u32(row, count);
+    if (count)
+        omap_put(v->fs->map, table_key(&key, v->volume, LOCK_FILES), slice_of(row, sizeof row));
+    else
+        omap_del(v->fs->map, table_key(&key, v->volume, LOCK_FILES));
+}
+
+bool kv__entry_lock_files_are_few(const struct kv__entries *v) { return count_of_lock_files(v) < FEW_ROWS; }
 
 uint64_t kv__entry_rows_first(const struct fs *fs)
 {

@@ -7,7 +7,8 @@
  *   2 | hash             the session, u64 the entry's create index, the entry's key
  *   3 | session | hash   empty: the hold, found by session
  *   4 | hash             u64 cluster time at which the lock delay ends
- *   5 | time | hash      empty: the lock delay, found by its end */
+ *   5 | time | hash      empty: the lock delay, found by its end
+ *   6                    u32 the count of kv__entry_count_file(); absent if it is 0 */
 #ifndef QFS_KV_STORE_ENTRY_ROWS_H
 #define QFS_KV_STORE_ENTRY_ROWS_H
 
@@ -50,6 +51,11 @@ void kv__entry_delays_sweep(const struct kv__entries *v, uint64_t now);
 
 /* Returns whether the volume has fewer than 1,024 sessions and as few holds. */
 bool kv__entry_locks_are_few(const struct kv__entries *v);
+/* Counts a new ephemeral file, or the deletion of any entry. The count stays between 0 and 1,024. A release keeps the
+ * file, so the number of holds alone does not limit what locks add to a volume. */
+void kv__entry_count_file(const struct kv__entries *v, bool is_new);
+/* Returns whether that count is below 1,024. */
+bool kv__entry_lock_files_are_few(const struct kv__entries *v);
 /* Returns the lowest volume that has rows, or 0. */
 uint64_t kv__entry_rows_first(const struct fs *fs);
 void kv__entry_rows_drop(const struct fs *fs, uint64_t volume);

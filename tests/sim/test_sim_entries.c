@@ -215,6 +215,14 @@ static void leaders_change_at_the_memory_budget(void **state)
     assert_leaders_change_when_full(FS_INLINE_MAX, take_some_memory);
 }
 
+static void take_much_memory(void) { limit_memory(1400ULL * KIB); }
+
+static void leaders_change_beyond_the_ceiling_of_memory(void **state)
+{
+    limit_memory(2ULL * MIB);
+    assert_leaders_change_when_full(FS_INLINE_MAX, take_much_memory);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -226,6 +234,7 @@ int main(void)
         TEST(no_outage_ends_a_session),
         TEST(leaders_change_on_full_disks),
         TEST(leaders_change_at_the_memory_budget),
+        TEST(leaders_change_beyond_the_ceiling_of_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

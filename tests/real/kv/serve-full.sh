@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# On a full volume and a full cluster, puts fail with the remedy, while renewing, releasing, destroying and deleting work.
+# On a full volume and a full cluster, puts fail with the remedy, while renewing, releasing, destroying, deleting
+# and the election of a new leader work.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
 . "$TOP/tests/real/lib/gateway.sh"
@@ -30,6 +31,8 @@ survives() {
     watch_key a "doomed?raw"
     gets '^true 200$' a PUT "session/destroy/$doomed"
     woken '^ 404$'
+    puts a "db/leader?acquire=$(new_session a '{"TTL": "1h", "Behavior": "delete"}')" successor
+    gets '^true 200$' a DELETE kv/db/leader
     gets '^true 200$' a DELETE "kv/old/?recurse"
     $3
     until_ok 10 answers '^true 200$' a PUT kv/kept --data-binary @value
@@ -43,6 +46,16 @@ fill_volume() {
 }
 raise_limit() { q volume set -C "$C" /services --size 1G; }
 survives "quorumfs volume set" fill_volume raise_limit
+
+say "a user and a group at their quotas"
+chown -R 2002:2002 "$M/services"
+install -o 2002 -g 2002 value "$M/theirs"
+limit_user() { q quota set -C "$C" 2002 --size 16K; }
+free_user() { q quota unset -C "$C" 2002; }
+survives "quota" limit_user free_user
+limit_group() { q quota set -C "$C" --group 2002 --size 16K; }
+free_group() { q quota unset -C "$C" --group 2002; }
+survives "quota" limit_group free_group
 
 say "full disks"
 is_full() {

@@ -284,6 +284,9 @@ static void a_key_that_cannot_be_deleted_still_ends_with_its_session(void **stat
     assert_int_equal(events_of("leader"), 1);
     const struct kv_entry absent = get("leader");
     assert_true(absent.create_index == 0 && absent.modify_index > index);
+    assert_int_equal(session_rows(), 1); /* The file still counts as one that a lock has created. */
+    succeed((struct kv_op){.code = KV_SETFLAGS, .ino = inode_of("v/leader"), .mode = FS_FLAGS_ALL});
+    assert_int_equal(run(step_of(KV_VERB_DELETE, "leader")), 0);
     assert_int_equal(session_rows(), 0);
 }
 
@@ -528,7 +531,34 @@ static void full_disks_refuse_only_puts(void **state)
     assert_int_equal(lock("leader", rig_create(&rig, (struct kv_entry_session){.deletes = true})), 0);
 }
 
-static void a_full_volume_refuses_only_puts(void **state) { assert_only_puts_fail(lower_quota, -EDQUOT); }
+static void a_full_volume_refuses_only_puts(void **state)
+{
+    assert_only_puts_fail(lower_quota, -EDQUOT);
+    struct kv_uuid id = rig_create(&rig, (struct kv_entry_session){.deletes = true});
+    assert_int_equal(lock("db/leader", id), 0);
+    assert_int_equal(with_session(KV_VERB_LOCK, "db/leader", id, slice_of(BYTES, 1024)), 0);
+    assert_int_equal(with_session(KV_VERB_LOCK, "db/leader", id, slice_of(BYTES, 5000)), -EDQUOT);
+}
+
+/* A release keeps the file, so locks could otherwise fill a cluster without limit. */
+static void assert_locks_add_few_files(void (*exhaust)(void), int error)
+{
+    struct kv_uuid leader = rig_create(&rig, (struct kv_entry_session){.deletes = true});
+    struct kv_entry_step step = step_of(KV_VERB_LOCK, "");
+    step.session = rig_create(&rig, (struct kv_entry_session){.deletes = true});
+    assert_int_equal(lock("leader", leader), 0);
+    exhaust();
+    run_many(step, "job", 1023);
+    step.verb = KV_VERB_UNLOCK;
+    run_many(step, "job", 1023);
+    assert_int_equal(lock("more", step.session), error);
+    assert_int_equal(rig_act(&rig, KV_SESSIONS_DESTROY, leader), 0);
+    assert_int_equal(lock("leader", step.session), 0);
+    assert_int_equal(lock("more", step.session), error);
+}
+
+static void locks_add_few_files_to_full_disks(void **state) { assert_locks_add_few_files(fill_disks, -ENOSPC); }
+static void locks_add_few_files_to_a_full_volume(void **state) { assert_locks_add_few_files(lower_quota, -EDQUOT); }
 
 static void a_refused_put_moves_no_file(void **state)
 {
@@ -654,6 +684,8 @@ int main(void)
         TEST(a_name_is_not_repeated_on_the_next_page),
         TEST(full_disks_refuse_only_puts),
         TEST(a_full_volume_refuses_only_puts),
+        TEST(locks_add_few_files_to_full_disks),
+        TEST(locks_add_few_files_to_a_full_volume),
         TEST(a_refused_put_moves_no_file),
         TEST(a_demotion_ends_all_locks),
         TEST(stamps_stay_in_their_cluster),
