@@ -147,7 +147,7 @@ session ends no sooner than twice its TTL after its last renewal, and stopping a
 |  Sessions; locks of a session
 :  4,096; 1,024
 :  429
-|  Connections
+|  Connections that have sent the token
 :  4,096
 :  429
 |  All bodies above 4 KiB together
@@ -156,6 +156,7 @@ session ends no sooner than twice its TTL after its last renewal, and stopping a
 
 A blocking query waits for 5 minutes by default, and for 10 at most. A blocking query on sessions returns after
 a second. An idle connection is closed after 15 minutes, or after 30 seconds if it has never sent the token.
+When connections run short, a new one replaces the oldest that has not sent the token.
 
 # OPTIONS
 

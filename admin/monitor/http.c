@@ -14,7 +14,7 @@
 #include "base/format.h"
 
 #define PLAIN_TEXT     "text/plain; charset=utf-8"
-#define BRIEF_SECONDS  2U /* the timeout of a spare connection, and of one whose client has left */
+#define BRIEF_SECONDS  2U /* the timeout of a connection whose client has left */
 #define DEPARTURES_MAX 64
 #define STOP_RUNS      3
 #define TOO_MANY_TEXT  "This server has too many connections. Close idle ones, or use fewer clients at a time.\n"
@@ -29,8 +29,9 @@ struct http {
     struct http_linger *linger;
     struct timer timer;
     struct list suspended;
-    unsigned admitted; /* connections that are not spare */
-    bool has_resumed;  /* since the start of the last run */
+    struct list strangers; /* connections that are not trusted, the oldest first */
+    unsigned stranger_count, trusted_count;
+    bool has_resumed; /* since the start of the last run */
     bool is_stopping;
 };
 
@@ -44,11 +45,12 @@ struct connection {
     struct http_exchange exchange;
     struct http *http;
     struct MHD_Connection *mhd;
-    struct list link; /* in http.suspended */
+    struct list link;          /* in http.suspended */
+    struct list stranger_link; /* in http.strangers */
     int fd;
     enum phase phase;
     char *target;
-    bool is_spare, is_trusted, has_left;
+    bool is_surplus, is_trusted, has_left;
     bool has_unread_body;
     unsigned status;               /* of the response, or 0 */
     struct MHD_Response *response; /* until it is queued; NULL also if there was no memory for it */
@@ -75,6 +77,12 @@ static void resume(struct connection *c)
     clock_arm(c->http->clock, &c->http->timer, 0);
 }
 
+static void remove_stranger(struct connection *c)
+{
+    c->http->stranger_count -= !list_empty(&c->stranger_link);
+    list_remove(&c->stranger_link);
+}
+
 /* ---- requests ---- */
 
 const char *http_header(const struct http_exchange *x, const char *name)
@@ -87,9 +95,14 @@ const char *http_header(const struct http_exchange *x, const char *name)
 void http_trust(struct http_exchange *x)
 {
     struct connection *c = container_of(x, struct connection, exchange);
-    if (!c->is_trusted && !c->has_left)
-        microhttpd.set_connection_option(c->mhd, MHD_CONNECTION_OPTION_TIMEOUT, c->http->service.idle_seconds);
+    struct http *h = c->http;
+    if (c->is_trusted) return;
+    c->is_surplus = h->trusted_count == h->service.connections_max;
+    if (c->is_surplus) return;
+    if (!c->has_left) microhttpd.set_connection_option(c->mhd, MHD_CONNECTION_OPTION_TIMEOUT, h->service.idle_seconds);
     c->is_trusted = true;
+    h->trusted_count++;
+    remove_stranger(c);
 }
 
 void http_respond(struct http_exchange *x, const struct http_response *response)
@@ -137,12 +150,10 @@ static void begin(struct connection *c, const char *method, const char *path)
     bool is_chunked = http_header(x, "Transfer-Encoding")[0] != '\0';
     x->length = is_chunked ? 0 : strtoull(http_header(x, "Content-Length"), NULL, 10);
     c->has_unread_body = is_chunked || x->length;
-    if (c->is_spare) {
-        http_respond(x, &(struct http_response){.status = HTTP_TOO_MANY, .body = slice_str(TOO_MANY_TEXT)});
-        return;
-    }
     c->phase = PHASE_READING;
     c->http->service.begin(c->http->arg, x);
+    if (c->is_surplus && !c->status)
+        http_respond(x, &(struct http_response){.status = HTTP_TOO_MANY, .body = slice_str(TOO_MANY_TEXT)});
     free(c->target);
     x->target = c->target = NULL;
 }
@@ -162,7 +173,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *mhd, const c
     const struct http_service *service = &c->http->service;
     if (c->phase == PHASE_IDLE) {
         begin(c, method, path);
-        if (c->status && (c->has_unread_body || c->is_spare)) return queue_response(c);
+        if (c->status && (c->has_unread_body || c->is_surplus)) return queue_response(c);
         if (service->run) return MHD_YES;
         c->phase = PHASE_WAITING;
     } else if (*part_size) {
@@ -209,15 +220,28 @@ static void on_completed(void *arg, struct MHD_Connection *mhd, void **state, en
 
 /* ---- connections ---- */
 
+/* Half of the spare connections stay free, because the library closes the evicted one only later. */
+static void make_room(struct http *h)
+{
+    const struct http_service *s = &h->service;
+    if (!s->connections_spare || h->trusted_count + h->stranger_count < s->connections_max + s->connections_spare / 2)
+        return;
+    check(h->stranger_count > 0);
+    struct connection *oldest = container_of(h->strangers.next, struct connection, stranger_link);
+    remove_stranger(oldest);
+    shutdown(oldest->fd, SHUT_RDWR);
+}
+
 static struct connection *open_connection(struct http *h, struct MHD_Connection *mhd)
 {
     struct connection *c = xmalloc(sizeof *c);
-    *c = (struct connection){.http = h, .mhd = mhd, .is_spare = h->admitted == h->service.connections_max};
+    *c = (struct connection){.http = h, .mhd = mhd};
     c->fd = microhttpd.get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     list_init(&c->link);
-    h->admitted += !c->is_spare;
-    unsigned seconds = c->is_spare ? BRIEF_SECONDS : h->service.untrusted_seconds;
-    microhttpd.set_connection_option(mhd, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
+    make_room(h);
+    list_push_back(&h->strangers, &c->stranger_link);
+    h->stranger_count++;
+    microhttpd.set_connection_option(mhd, MHD_CONNECTION_OPTION_TIMEOUT, h->service.untrusted_seconds);
     /* If this fails, a request ends only with its response. */
     struct epoll_event event = {.events = EPOLLRDHUP | EPOLLONESHOT, .data.ptr = c};
     epoll_ctl(h->departures, EPOLL_CTL_ADD, c->fd, &event);
@@ -230,7 +254,8 @@ static void close_connection(struct connection *c)
     end_request(c);
     epoll_ctl(h->departures, EPOLL_CTL_DEL, c->fd, NULL);
     if (c->has_unread_body && h->service.data) http_linger_add(h->linger, c->fd);
-    h->admitted -= !c->is_spare;
+    h->trusted_count -= c->is_trusted;
+    remove_stranger(c);
     free(c);
 }
 
@@ -298,6 +323,7 @@ struct http *http_start(struct io_loop *loop, int listener, const struct http_se
     struct http *h = xmalloc(sizeof *h);
     *h = (struct http){.clock = io_clock(loop), .service = *service, .arg = arg, .timer = {.fire = on_timer, .arg = h}};
     list_init(&h->suspended);
+    list_init(&h->strangers);
     h->departures = epoll_create1(EPOLL_CLOEXEC);
     h->daemon = h->departures < 0 ? NULL : start_daemon(h, listener);
     if (!h->daemon) {

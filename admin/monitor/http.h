@@ -38,7 +38,9 @@ struct http_response {
 
 struct http_service {
     unsigned connections_max;
-    unsigned connections_spare; /* This many more are accepted, only to be refused with 429. */
+    /* With spare connections, only trusted ones count towards connections_max. If the spare ones run short, a new
+     * connection replaces the oldest that is not trusted. */
+    unsigned connections_spare;
     unsigned per_host_max;      /* 0: no limit */
     unsigned idle_seconds;      /* after http_trust() */
     unsigned untrusted_seconds; /* before it */
@@ -61,7 +63,8 @@ void http_stop(struct http *h);
 
 /* Returns the value of a header, or "". */
 const char *http_header(const struct http_exchange *x, const char *name);
-/* Gives the connection the service's idle_seconds. */
+/* Called in begin(), it gives the connection the service's idle_seconds. Beyond connections_max, the request is
+ * refused with 429 instead. */
 void http_trust(struct http_exchange *x);
 /* It calls nothing of the service. */
 void http_respond(struct http_exchange *x, const struct http_response *response);

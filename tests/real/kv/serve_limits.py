@@ -113,6 +113,20 @@ class Limits(unittest.TestCase):
         for link in self.links:
             self.assertEqual(receive(link).data, value)
 
+    def test_connections_without_the_token_keep_nobody_out(self):
+        index = self.expect(call("GET", "kv/k"), 404).getheader("X-Consul-Index")
+        waiter = send_head("GET", f"kv/k?raw&index={index}")
+        self.links = [waiter]
+        for n in range(5000):
+            if n % 2:
+                self.links.append(socket.create_connection((HOST, PORT), timeout=scaled(30)))
+            else:
+                self.links.append(send_head("GET", "agent/self", token="wrong"))
+                self.expect(receive(self.links[-1]), 403)
+        self.expect(call("PUT", "kv/k", b"value"), 200, b"true")
+        self.expect(receive(waiter), 200, b"value")
+        self.assertEqual(self.links[2].recv(1), b"")
+
     def test_request_size(self):
         value = os.urandom(4 * MIB - 100)
         self.expect(call("PUT", "kv/k", value), 200, b"true")
