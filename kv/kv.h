@@ -221,6 +221,8 @@ int64_t kv_client_leader_time(const struct kv_client *c);
 bool kv_client_extended(const struct kv_client *c);
 /* Returns the highest level that a leader has reported. Operations of higher levels fail with -EOPNOTSUPP. */
 enum format_level kv_client_level(const struct kv_client *c);
+/* Returns when the client last saw a part of a large frame come or go. It looks each second while calls wait. */
+uint64_t kv_client_passed_at(const struct kv_client *c);
 /* Returns true if the leader has reported that a session subscribes to the change feed. */
 bool kv_client_feed_wanted(const struct kv_client *c);
 /* Changes whenever the subscriptions may have lapsed, which makes the store forget the sessions that send close hints. */

@@ -496,6 +496,8 @@ void kv__link_init(struct kv_client *c)
 
 enum format_level kv_client_level(const struct kv_client *c) { return level_max(c->protocol.level, LEVEL_0_1); }
 
+uint64_t kv_client_passed_at(const struct kv_client *c) { return c->passed; }
+
 bool kv_client_is_local(const struct kv_client *c) { return address_is_local(c->target); }
 
 bool kv_client_feed_wanted(const struct kv_client *c) { return c->protocol.feed_wanted; }

@@ -6,13 +6,16 @@
 #include "kv/gateway/readers.h"
 #include "kv/gateway/render.h"
 
-#define ROUND_NS NS_PER_S
+#define ROUND_NS   NS_PER_S
+#define PASSING_NS (2 * NS_PER_S) /* A connection that has moved data so recently is alive. */
 
 struct kv__expiry {
     struct kv_gateway *gateway;
     struct timer timer;
     struct kv_call query;
     uint64_t watched; /* the revision of the watch when the query was sent */
+    struct kv_call bypass;
+    bool is_querying, is_bypassing;
     struct kv_call renewal;
     struct kv_client *renewing; /* the client of `renewal` while it is in flight */
     struct kv_call *endings;    /* one for each session that was due */
@@ -92,6 +95,7 @@ static void on_due(struct kv_call *call, const struct kv_reply *reply)
     struct kv__expiry *e = call->arg;
     struct kv_gateway *g = e->gateway;
     if (reply->status == -EINTR) return;
+    e->is_querying = false;
     kv__gateway_heard(g, reply);
     clock_arm(g->clock, &e->timer, clock_now(g->clock) + ROUND_NS);
     log_new_error(e, &e->query_error, reply->status, "serve keys");
@@ -101,9 +105,33 @@ static void on_due(struct kv_call *call, const struct kv_reply *reply)
     if (!g->config.read_only) act_on(e, reply);
 }
 
+static void on_bypassed(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct kv__expiry *e = call->arg;
+    e->is_bypassing = false;
+    if (reply->status < 0) return;
+    kv__gateway_heard(e->gateway, reply);
+    if (!e->gateway->config.read_only) act_on(e, reply);
+}
+
+/* On a slow link the query waits behind large values. Moving data does not prove that there is a leader, so the other
+ * client asks meanwhile. */
+static void bypass_transfer(struct kv__expiry *e)
+{
+    struct kv_gateway *g = e->gateway;
+    uint64_t passed = kv_client_passed_at(g->client);
+    if (e->is_bypassing || !passed || clock_now(g->clock) > passed + PASSING_NS) return;
+    e->is_bypassing = true;
+    e->bypass = (struct kv_call){.done = on_bypassed};
+    send_action(e, g->renewals, &e->bypass, KV_SESSIONS_DUE, (struct kv_uuid){0});
+}
+
 static void start_round(struct timer *timer)
 {
     struct kv__expiry *e = timer->arg;
+    clock_arm(e->gateway->clock, timer, clock_now(e->gateway->clock) + ROUND_NS);
+    if (e->is_querying) return bypass_transfer(e);
+    e->is_querying = true;
     e->watched = kv__readers_revision(e->gateway->readers);
     e->query = (struct kv_call){.done = on_due};
     send_action(e, e->gateway->client, &e->query, KV_SESSIONS_DUE, (struct kv_uuid){0});
@@ -121,6 +149,7 @@ void kv__expiry_free(struct kv__expiry *e)
 {
     struct kv_gateway *g = e->gateway;
     kv_cancel(g->client, &e->query);
+    if (e->is_bypassing) kv_cancel(g->renewals, &e->bypass);
     if (e->renewing) kv_cancel(e->renewing, &e->renewal);
     for (unsigned i = 0; i < e->endings_sent; i++) kv_cancel(g->client, &e->endings[i]);
     clock_disarm(g->clock, &e->timer);
