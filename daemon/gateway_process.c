@@ -178,6 +178,7 @@ int gateway_process_run(const struct gateway_args *args, int listener)
                                              .read_only = args->read_only,
                                              .memory = KV_GATEWAY_MEMORY,
                                              .seed = io_random(),
+                                             .machine = args->machine,
                                              .trace = &s.trace,
                                              .respond = respond};
     s.gateway = kv_gateway_new(io_clock(s.loop), &config);

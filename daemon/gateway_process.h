@@ -8,6 +8,7 @@ struct gateway_args {
     struct cluster cluster;
     const char *path; /* of the volume, such as "/services" */
     const char *node, *token;
+    uint64_t machine; /* see kv_gateway_config */
     bool read_only;
     const char *announcement; /* goes to stdout once the gateway serves */
 };

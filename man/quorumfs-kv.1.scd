@@ -113,9 +113,9 @@ the gateway answers writes with status 403 and ends no expired session. SIGHUP r
 	it, replace or delete the file, and restart the gateway.
 
 *--node-name* _NAME_
-	The name of this machine in sessions. The default is the host name. Gateways renew the sessions without a TTL
-	that have their name, so no two machines may share one. Those sessions end about a minute after the machine's
-	last gateway has stopped.
+	The name of this machine in sessions. Gateways renew the sessions without a TTL that have their name, so no
+	two machines may be given the same one. The default is the host name, and /etc/machine-id then tells machines
+	of one name apart. Those sessions end about a minute after the machine's last gateway has stopped.
 
 If the cluster has not answered for 5 seconds, all requests fail with status 500 and "No cluster leader". A
 session ends no sooner than twice its TTL after its last renewal, and stopping a gateway does not end it.

@@ -88,6 +88,15 @@ static char *announce(const char *addr, int listener, const char *token_file)
     return (char *)lines.p;
 }
 
+/* Host names are not always unique. The id itself is confidential, so only a hash leaves the machine. */
+static uint64_t hash_machine_id(void)
+{
+    char *id = file_first_line("/etc/machine-id");
+    uint64_t hash = id ? hash64(0, id, strlen(id)) : 0;
+    free(id);
+    return hash;
+}
+
 static int serve(const struct kv_args *a, struct scope *scope, const char *given, const char *addr, int listener)
 {
     char path[PATH_MAX], host[HOST_NAME_MAX + 1] = "", *token = NULL;
@@ -106,6 +115,7 @@ static int serve(const struct kv_args *a, struct scope *scope, const char *given
                                                   : host[0]    ? host
                                                                : "localhost",
                                           .token = token,
+                                          .machine = a->node_name ? 0 : hash_machine_id(),
                                           .read_only = identity.role == ROLE_READ_ONLY,
                                           .announcement = announcement};
         code = gateway_process_run(&args, listener);

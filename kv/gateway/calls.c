@@ -122,6 +122,7 @@ static void start_session(struct kv_gateway_request *r, enum kv_sessions_action 
         struct kv__refusal refusal = kv__session_parse(&r->upload, g->node, &session);
         if (refusal.status) return kv__refuse(r, refusal);
         r->command.step.session = new_id(g);
+        session.machine = g->config.machine;
     }
     session.id = r->command.step.session;
     send_call(r, action == KV_SESSIONS_RENEW ? g->renewals : g->client,

@@ -27,7 +27,7 @@ static void send_action(struct kv__expiry *e, struct kv_client *client, struct k
                         enum kv_sessions_action action, struct kv_uuid id)
 {
     struct kv_gateway *g = e->gateway;
-    const struct kv_entry_session session = {.id = id, .node = g->node};
+    const struct kv_entry_session session = {.id = id, .node = g->node, .machine = g->config.machine};
     call->arg = e;
     check(kv_op_entry_session(g->volume, action, &session, &g->encoded, &call->op) == 0);
     kv_call(client, call);
@@ -65,7 +65,8 @@ static bool end_sessions(struct kv__expiry *e, struct slice sessions)
     unsigned count = 0;
     bool has_own = false;
     for (struct reader in = reader_of(sessions); kv_entry_session_next(&in, &session); count++)
-        has_own |= !session.ttl_ns && slice_eq(session.node, e->gateway->node);
+        has_own |= !session.ttl_ns && slice_eq(session.node, e->gateway->node) &&
+                   session.machine == e->gateway->config.machine;
     if (!count || e->endings_done < e->endings_sent) return has_own;
     free(e->endings);
     e->endings = xcalloc(count, sizeof *e->endings);

@@ -1,5 +1,5 @@
-/* entry_sessions.c - the wire form of a session: its id, u64 create index, TTL and lock delay, u8 options, and the
- * name, the TTL's text and the node, each as a text16. The DATA of a request is one session. */
+/* entry_sessions.c - the wire form of a session: its id, u64 create index, TTL, lock delay and machine, u8 options,
+ * and the name, the TTL's text and the node, each as a text16. The DATA of a request is one session. */
 #include "kv/proto/entry_sessions.h"
 
 enum { OPTION_DELETES = 1, OPTION_HAS_CHECK = 2 };
@@ -26,6 +26,7 @@ void kv_entry_session_encode(const struct kv_entry_session *session, struct buf 
     put_u64(out, session->create_index);
     put_u64(out, session->ttl_ns);
     put_u64(out, session->lock_delay_ns);
+    put_u64(out, session->machine);
     put_u8(out, (session->deletes ? OPTION_DELETES : 0) | (session->has_check ? OPTION_HAS_CHECK : 0));
     put_slice16(out, session->name);
     put_slice16(out, session->ttl_text);
@@ -39,6 +40,7 @@ bool kv_entry_session_next(struct reader *in, struct kv_entry_session *out)
     out->create_index = get_u64(in);
     out->ttl_ns = get_u64(in);
     out->lock_delay_ns = get_u64(in);
+    out->machine = get_u64(in);
     unsigned options = get_u8(in);
     out->deletes = options & OPTION_DELETES;
     out->has_check = options & OPTION_HAS_CHECK;

@@ -29,7 +29,7 @@ enum kv_sessions_action {
     /* Of ENTRY_SESSION_CHANGE, only the last two wait for mounts, and only the first can lack space. */
     KV_SESSIONS_CREATE,     /* Returns the session. EEXIST: the id is in use. EMLINK: see KV_ENTRY_SESSIONS_MAX. */
     KV_SESSIONS_RENEW,      /* Returns the session `id`, or nothing if it has ended. */
-    KV_SESSIONS_RENEW_NODE, /* Renews the sessions without a TTL that `node` has created. */
+    KV_SESSIONS_RENEW_NODE, /* Renews the sessions without a TTL that have this `node` and `machine`. */
     KV_SESSIONS_DESTROY,    /* Ends the session `id`, if it exists, and releases or deletes its keys. */
     KV_SESSIONS_EXPIRE,     /* The same, but only if it is still due. */
 };
@@ -43,7 +43,8 @@ struct kv_entry_session {
     bool has_check; /* The store only keeps this, and the following two texts. */
     struct slice name;
     struct slice ttl_text;
-    struct slice node; /* the machine that has created it */
+    struct slice node; /* the name of the machine that has created it */
+    uint64_t machine;  /* distinguishes machines of one name */
 };
 
 /* Builds the operation for an action, from the fields of `session` that the action uses. It borrows from `volume` and

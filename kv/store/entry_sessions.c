@@ -6,9 +6,9 @@ static bool is_due(const struct kv__entry_session *s, uint64_t now)
     return now > s->renewed + (s->is.ttl_ns ? 2 * s->is.ttl_ns : KV_UNTIMED_LIFE_NS);
 }
 
-static bool depends_on_node(const struct kv__entry_session *s, struct slice node)
+static bool depends_on_node(const struct kv__entry_session *s, const struct kv_entry_session *request)
 {
-    return !s->is.ttl_ns && slice_eq(s->is.node, node);
+    return !s->is.ttl_ns && slice_eq(s->is.node, request->node) && s->is.machine == request->machine;
 }
 
 static int begin(const struct kv__store *st, const struct kv_op *op, struct kv__entries *v,
@@ -30,7 +30,7 @@ int kv__entry_sessions_read(const struct kv__store *st, const struct kv_op *op, 
         kv_entry_session_encode(&s.is, &res->data);
     while (op->mode != KV_SESSIONS_INFO && kv__entry_session_next(&v, &s)) {
         if (op->mode == KV_SESSIONS_LIST || is_due(&s, now)) kv_entry_session_encode(&s.is, &res->data);
-        if (op->mode == KV_SESSIONS_DUE && depends_on_node(&s, request.node) && now > s.renewed + KV_UNTIMED_RENEW_NS)
+        if (op->mode == KV_SESSIONS_DUE && depends_on_node(&s, &request) && now > s.renewed + KV_UNTIMED_RENEW_NS)
             res->reply.off = 1;
     }
     res->reply.data = buf_slice(&res->data);
@@ -101,7 +101,7 @@ static int act(const struct kv__entry_writer *w, const struct kv__entries *v, ui
         return 0;
     case KV_SESSIONS_RENEW_NODE:
         while (kv__entry_session_next(v, &s))
-            if (depends_on_node(&s, request->node)) renew(st, v, &s);
+            if (depends_on_node(&s, request)) renew(st, v, &s);
         return 0;
     case KV_SESSIONS_DESTROY:
     case KV_SESSIONS_EXPIRE:

@@ -419,6 +419,20 @@ static void test_a_session_without_a_ttl_lives_as_long_as_its_machine(void **sta
     finish(&s->b, &waiter, 10 * S, 404, "");
 }
 
+static void test_a_machine_of_the_same_name_renews_no_session(void **state)
+{
+    struct scene *s = *state;
+    close_site(&s->b);
+    open_site(&s->b, s->w, "a", false);
+    s->b.gateway->config.machine = 2;
+    free(hold(&s->a, "dead", "{\"Behavior\": \"delete\"}"));
+    free(hold(&s->b, "alive", "{\"Behavior\": \"delete\"}"));
+    kv_gateway_detach(s->a.gateway);
+    pass(s, 80 * S);
+    ask(&s->b, "GET kv/?keys", "", 200, "[\"alive\"]");
+    kv_gateway_attach(s->a.gateway, s->a.client, s->a.renewals);
+}
+
 static void test_a_machine_that_returns_late_revives_no_session(void **state)
 {
     struct scene *s = *state;
@@ -507,6 +521,7 @@ int main(void)
         SCENE(test_a_renewal_fails_in_time_if_nothing_commits),
         SCENE(test_another_gateway_ends_a_session_after_twice_its_ttl),
         SCENE(test_a_session_without_a_ttl_lives_as_long_as_its_machine),
+        SCENE(test_a_machine_of_the_same_name_renews_no_session),
         SCENE(test_a_machine_that_returns_late_revives_no_session),
         SCENE(test_large_bodies_share_a_budget),
         SCENE(test_requests_may_end_at_any_moment),
