@@ -56,3 +56,18 @@ q restore -C "$D" backup.tar
 until_ok 30 answers ' 404$' restored GET kv/other
 gets '^outer 200$' restored GET "kv/state?raw&index=$((index * 100))&wait=10m"
 has_no_locks restored
+
+say "keys from a snapshot"
+session=$(new_session restored '{"TTL": "1h", "Behavior": "delete"}')
+puts restored "db/leader?acquire=$session" one
+puts restored "db/config?flags=7" kept
+q snapshot create -C "$D" saved
+gets '^true 200$' restored PUT "session/destroy/$session"
+gets '^true 200$' restored DELETE "kv/db/?recurse"
+q undelete -C "$D" --from saved /services/db
+cp -a "$D/mnt/.snapshots/saved/services/db" "$D/mnt/services/copy"
+for tree in db copy; do
+    test -f "$D/mnt/services/$tree/leader"
+    gets '^ 404$' restored GET "kv/$tree/leader"
+    gets '"Flags":7' restored GET "kv/$tree/config"
+done
