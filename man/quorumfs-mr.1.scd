@@ -278,8 +278,7 @@ and nothing is sorted. *--resume* then needs enough memory for it too. Otherwise
 spill to *--workdir*, also those of one key. A job also shuffles if the other table has a bad row or about a thousand
 files. *--dry-run* shows the method. Both give the same rows in *--reducers* parts, but not in the same order.
 
-After a join, the next job of a chain reads its quotes, and gets its header if it has *--header*. If a table was
-found to have semicolons, that job needs *--decimal-mark* to sum a number such as 1.234. A join after *--then*
+After a join, the next job of a chain reads its quotes, and gets its header if it has *--header*. A join after *--then*
 knows the format that a join, wc, ii, a reducer such as sum, or *--output-format csv* has written, so its options
 need to describe only the other table.
 
@@ -572,6 +571,10 @@ A job that names columns also reads such numbers without the option, if they hav
 1,234.5 do. It does so in a file whose first 100 values include a number with a comma, and in a file that it has
 found to have semicolons, unless those values show a decimal point. In these files 1.234 is ambiguous, and is a bad
 record. The number 1,234 always needs the option.
+
+In a chain, 1.234 stays ambiguous after a job that found semicolons in any file, joined tables with that separator, or
+had *--decimal-mark ,*. Each later job that reads numbers then needs the option for it, up to the first that applies sum,
+count, min, max or mean.
 
 In a file about which nothing else is assumed, *--skip-bad* skips numbers with commas instead, and sort warns about
 them.

@@ -3,6 +3,7 @@
  *
  *   .OUT.mr-ID/job             what the jobs are (chainfile.h)
  *   .OUT.mr-ID/stage-1 ...     their outputs, each as whole as any output; it goes when the next one is there
+ *   .OUT.mr-ID/stage-1.doubt   marks an output in which 1.234 may be a thousand (handoff.h)
  *   .OUT.mr-ID/.stage-1.mr-ID  their directories
  *
  * Happy path: for each job look whether the token is still ours, run the job, remove what it has read; then the last
@@ -81,13 +82,9 @@ static int run_stage(struct chain *c, uint32_t i)
     /* Its own each time: an earlier coordinator may be frozen while it makes one. */
     free(s->job.id);
     s->job.id = mr__job_id();
-    for (uint32_t k = i; k > 0 && c->file.v[k - 1].is_join; k--) {
-        char *joined = mr__chain_output(c->place.path, k - 1);
-        mr__handoff_numbers(joined, &s->job);
-        free(joined);
-    }
+    if (in) mr__handoff_numbers(in, &s->job);
     int code = mr__run(&o, c->settings, &chain);
-    if (code == MR_EXIT_OK && in) mr__rmtree(in);
+    if (code == MR_EXIT_OK && in) mr__handoff_remove(in);
     buf_free(&rerun);
     free(begun);
     free(in);
@@ -205,7 +202,6 @@ static int make_stage(struct mr_options o, struct mr_settings x, struct job *ear
     s->inputs = xcalloc(o.inputs_n + 1, sizeof *s->inputs);
     for (size_t i = 0; !earlier && i < o.inputs_n; i++) s->inputs[s->inputs_n++] = file_absolute(o.inputs[i]);
     int rc = mr__job_make(&o, &x, &s->job, why);
-    s->is_join = s->job.format.table.join.kind != MR_JOIN_NONE;
     return rc == 0 && earlier ? mr__handoff_connect(earlier, &s->job, asked_for_raw, why) : rc;
 }
 

@@ -398,6 +398,15 @@ static void add_earlier(const struct run *r, struct counters *all)
     mr__counters_free(&own);
 }
 
+static int note_numbers(const struct run *r, struct buf *why)
+{
+    if (!r->chain || r->chain->no == r->chain->of) return 0;
+    char *input = r->chain->no > 1 ? mr__chain_output(r->chain->place->path, r->chain->no - 2) : NULL;
+    int rc = mr__handoff_note_numbers(&r->job, buf_slice(&r->plan.warnings), input, r->place.output, why);
+    free(input);
+    return rc;
+}
+
 int mr__run_publish(struct run *r, struct buf *why)
 {
     struct counters all = {0};
@@ -407,6 +416,7 @@ int mr__run_publish(struct run *r, struct buf *why)
     sum(r, &all);
     int rc = check_skipped(r, &all, why);
     add_earlier(r, &all);
+    if (rc == 0) rc = note_numbers(r, why);
     r->place.suffix = mr__compress_suffix(r->job.format.compression);
     if (rc == 0 && !r->update) rc = check_replace(r, r->place.output, true, why);
     if (rc == 0 && r->update)

@@ -27,6 +27,8 @@ int mr__layout_find(const struct format *f, const char *path, struct slice text,
 
 /* Adds a warning for each assumption. */
 void mr__layout_report(const struct layout *layout, const char *path, struct buf *warnings);
+/* Returns true if the warnings say that some file was found to have this separator. */
+bool mr__layout_reported(struct slice warnings, uint8_t separator);
 
 /* Chooses how to read the numbers in some columns (from 1) of a file that starts with `rows`. `file` has that file's
  * separator. */

@@ -41,7 +41,6 @@ void mr__chainfile_encode(struct buf *b, const struct chainfile *f)
 static void get_stage(struct reader *r, bool first, struct stage *s)
 {
     if (mr__job_decode(get_slice32(r), &s->job) < 0) r->bad = true;
-    s->is_join = s->job.format.table.join.kind != MR_JOIN_NONE;
     uint32_t n = get_u32(r);
     if (n > reader_left(r) / 4 || (n > 0) != first) r->bad = true;
     s->inputs = xcalloc(r->bad ? 1 : (size_t)n + 1, sizeof *s->inputs);

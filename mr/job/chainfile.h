@@ -10,7 +10,6 @@ struct stage {
     uint32_t inputs_n;
     uint64_t split_bytes;
     uint32_t attempts; /* of a task; 0: the default */
-    bool is_join;      /* It stays known after `job` has been handed to its run, and is not stored. */
     char *rerun;       /* see struct mr_options; NULL: none */
 };
 

@@ -72,7 +72,6 @@ struct mr_join {
     struct mr_join_table {
         char *keys;              /* its part of --on, written like --columns */
         struct buf header;       /* of its first file, in the form of join_rows.h */
-        bool has_semicolons;     /* that file was found to have them as its separator */
         uint32_t width, printed; /* its columns, and those of them in the result; 0 if it is empty */
     } tables[MR_JOIN_SIDES];
     struct mr_join_other {

@@ -1,11 +1,13 @@
 /* handoff.c - see handoff.h. */
 #include "mr/job/handoff.h"
 
+#include <fcntl.h>
 #include <jansson.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
-#include "mr/job/jobdir.h"
-#include "mr/job/jobfile.h"
+#include "mr/input/layout.h"
 #include "mr/job/join.h"
 #include "mr/util.h"
 
@@ -109,20 +111,53 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
     return 0;
 }
 
+/* ---- numbers in doubt ---- */
+
+static char *doubt_path(const char *output) { return str_printf("%s.doubt", output); }
+
+static bool is_in_doubt(const char *output)
+{
+    char *path = doubt_path(output);
+    bool absent = access(path, F_OK) < 0 && errno == ENOENT;
+    free(path);
+    return !absent;
+}
+
+/* Outside a join, semicolons that the user has named keep the reading of release 0.7.0. */
+static bool reads_doubtful_table(const struct format *f, struct slice warnings)
+{
+    return mr__layout_reported(warnings, ';') || f->table.layout.numbers == NUMBERS_COMMA ||
+           (f->table.join.kind && f->table.join.other.dialect.separator == ';');
+}
+
+int mr__handoff_note_numbers(const struct job *j, struct slice warnings, const char *input, const char *output,
+                             struct buf *why)
+{
+    const struct format *f = &j->format;
+    if (f->sums || f->table.summary) return 0; /* Its results are plain numbers. */
+    if (!reads_doubtful_table(f, warnings) && !(input && is_in_doubt(input))) return 0;
+    char *path = doubt_path(output);
+    int fd = open(path, O_RDONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, DEFFILEMODE);
+    int rc = fd < 0 ? -errno : file_sync_parent(path);
+    if (fd >= 0) close(fd);
+    if (rc < 0) buf_printf(why, "cannot create %s: %s", path, err_text(rc));
+    free(path);
+    return rc;
+}
+
 void mr__handoff_numbers(const char *output, struct job *later)
 {
     struct format *to = &later->format;
-    if (!to->sums || to->table.layout.numbers || strcmp(later->map, "identity") != 0) return;
-    struct buf unused = {0};
-    struct jobfile earlier = {0};
-    const struct mr_join_table *tables = earlier.job.format.table.join.tables;
-    char *directory = mr__jobdir_find(output, &unused);
-    bool is_known = directory && mr__jobfile_read(directory, &earlier);
-    if (!is_known || tables[MR_JOIN_INPUT].has_semicolons || tables[MR_JOIN_OTHER].has_semicolons)
-        to->table.layout.numbers = NUMBERS_EITHER;
-    mr__jobfile_free(&earlier);
-    buf_free(&unused);
-    free(directory);
+    bool reads_numbers = to->order.by_mapper || (to->sums && strcmp(later->map, "identity") == 0);
+    if (reads_numbers && !to->table.layout.numbers && is_in_doubt(output)) to->table.layout.numbers = NUMBERS_EITHER;
+}
+
+void mr__handoff_remove(const char *output)
+{
+    char *path = doubt_path(output);
+    mr__rmtree(output);
+    unlink(path);
+    free(path);
 }
 
 /* ---- the account ---- */

@@ -12,10 +12,17 @@ void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct
  * --raw-input. Returns 0, or -EINVAL and `why`. */
 int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_raw, struct buf *why);
 
-/* Spreadsheets write semicolons where 1.234 may be a thousand, and a join's result no longer shows them. If the
- * finished job that made `output` has joined such a table, this makes `later` refuse to sum a number with two meanings.
- */
+/* In a table with semicolons, 1.234 may be a thousand. A job copies such a number but not always the separator, so an
+ * empty file beside its output keeps the number in doubt for the next job. */
+
+/* Writes that file if `j` may have copied such numbers. `input` is the previous job's output, or NULL. Call it before
+ * `output` is published. Returns 0, or a negative error and `why`. */
+int mr__handoff_note_numbers(const struct job *j, struct slice warnings, const char *input, const char *output,
+                             struct buf *why);
+/* Makes `later` refuse numbers with two meanings if those of `output` are in doubt. */
 void mr__handoff_numbers(const char *output, struct job *later);
+/* Removes an output that the next job has read, together with that file. */
+void mr__handoff_remove(const char *output);
 
 /* Reads the skipped records and the user's counters from a job's output into the empty `out`. Returns 0, or a negative
  * error and `why`. */

@@ -153,7 +153,6 @@ void mr__join_encode(struct buf *b, const struct mr_join *join)
     for (const struct mr_join_table *t = join->tables; t < join->tables + MR_JOIN_SIDES; t++) {
         mr__put_text(b, t->keys);
         put_slice32(b, buf_slice(&t->header));
-        put_u8(b, t->has_semicolons);
         put_u32(b, t->width);
         put_u32(b, t->printed);
     }
@@ -201,7 +200,6 @@ void mr__join_decode(struct reader *r, struct format *f)
     for (struct mr_join_table *t = join->tables; t < join->tables + MR_JOIN_SIDES; t++) {
         t->keys = mr__get_text(r);
         put_bytes(&t->header, get_slice32(r));
-        t->has_semicolons = get_u8(r);
         t->width = get_u32(r);
         t->printed = get_u32(r);
         if (!t->keys || t->width > MR_JOIN_COLUMNS_MAX || t->printed > t->width) r->bad = true;

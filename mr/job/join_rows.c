@@ -324,7 +324,6 @@ static int learn_from(struct rows *r, struct slice text, struct mr_join_table *t
                  "--field-separator",
                  model_of(r), r->name);
     set_width(r, width);
-    table->has_semicolons = r->dialect.separator == ';' && r->format.separator != ';';
     table->width = (uint32_t)width;
     for (size_t column = 0; column < width; column++) table->printed += is_printed(r, column);
     if (!r->format.text.header) return 0;

@@ -265,6 +265,29 @@ class Chains(JoinCase):
             self.refused("1.234.*--decimal-mark", *options)
             self.assertEqual(self.job(*options, "--decimal-mark=,", warning="separator"), b"Ann\t1234\n")
 
+    def test_the_doubt_reaches_every_later_job(self):
+        join = self.shop()
+        total = "--then", "--header", "--columns=name,price", "--map=identity", "--reduce=sum"
+        copy = "--then", "--header", "--columns=name,price", "--map=identity", "--reducers=0", "--output-header"
+        by_price = "--then", "--header", "--app=sort", "--sort-key=price:n"
+        write("late", "item;customer;price\ndesk;1;1.234\nlamp;1;900\n")
+        write("in", "item,customer,price\npen,1,5\n")  # Only the second file has semicolons.
+        for later, result in ((total, b"Ann\t2139\n"), (copy + total, b"Ann\t2139\n"),
+                              (copy + by_price, b"Ann\t5\nAnn\t900\nAnn\t1.234\n")):
+            self.refused("'1.234' is ambiguous", "--input=late", *join, *later)
+            self.assertEqual(self.job("--input=late", *join, *later, "--decimal-mark=,", warning="';'"), result)
+        self.assertEqual(list(Path().glob(".out.mr-*/*.doubt")), [])
+        write("in", Path("late").read_text())
+        write("other", "id;name\n1;Ann\n")
+        self.refused("'1.234' is ambiguous", *join, "--field-separator=;", *total)
+
+    def test_a_sum_ends_the_doubt(self):
+        join = self.shop()
+        write("in", "item;customer;price\ndesk;1;1,2\nlamp;1;0,034\npen;2;900\n")
+        result = self.job(*join, "--then", "--header", "--columns=name,price", "--map=identity", "--reduce=sum",
+                          "--then", "--app=sort", "--sort-key=2,2n", warning="';'")
+        self.assertEqual(result, b"Ann\t1.234\nLee, Bo\t900\n")
+
     def test_sum_and_join(self):
         self.shop()
         first = *CSV, "--columns=customer,price", "--map=identity", "--reduce=sum"

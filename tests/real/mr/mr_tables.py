@@ -185,6 +185,13 @@ class Numbers(JobCase):
         out = self.job("--app=sort", "--sort-key=units:n", *CSV, "--decimal-mark=.", warning="';'")
         self.assertEqual(out, b"a;2\na;1,234\n")
 
+    def test_a_sort_passes_the_doubt_on(self):
+        for separator, options in (";", ()), (",", ("--decimal-mark=,",)):
+            write("in", units(separator, "1.234", "900"))
+            chain = "--app=sort", "--sort-key=town", *CSV, *options, "--output-format=csv", "--then", *SUM, "--header"
+            self.refused("'1.234' is ambiguous", *chain)
+            self.assertEqual(self.job(*chain, "--decimal-mark=,", warning=not options and "';'"), b"a\t2134\n")
+
     def test_the_mark_needs_no_header(self):
         write("in", "a\t2,5\n")
         self.refused("give --decimal-mark ','", *SUM[:2])
