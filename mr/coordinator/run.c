@@ -164,6 +164,7 @@ static int prepare(struct run *r, const struct mr_options *o, const struct mr_se
         *chain->job = (struct job){0};
     } else {
         rc = mr__job_make(o, s, &r->job, &r->why);
+        if (rc == 0 && o->only && o->inputs_n == 1) rc = mr__handoff_task(o->inputs[0], &r->job, &r->why);
     }
     if (rc == 0 && o->inputs_n == 0 && !r->job.selects) {
         buf_printf(&r->why, "a job needs --input");

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "mr/input/layout.h"
+#include "mr/job/chain.h"
 #include "mr/job/join.h"
 #include "mr/util.h"
 
@@ -158,6 +159,30 @@ void mr__handoff_remove(const char *output)
     mr__rmtree(output);
     unlink(path);
     free(path);
+}
+
+/* ---- one task alone ---- */
+
+/* The options of the printed command cannot say that the two tables of a join have different formats. */
+int mr__handoff_task(const char *input, struct job *j, struct buf *why)
+{
+    struct chainfile chain = {0};
+    struct slice parent = mr__parent(input);
+    if (parent.n == 0) return 0;
+    char *directory = mr__str(slice_of(parent.p, parent.n - 1));
+    bool in_chain = mr__chain_is(directory) && mr__chain_read(directory, &chain);
+    int rc = 0;
+    for (uint32_t i = 0; in_chain && i < chain.n; i++) {
+        char *output = mr__chain_output(directory, i);
+        if (strcmp(output, input) == 0) {
+            if (j->format.table.join.kind) rc = mr__handoff_connect(&chain.v[i].job, j, false, why);
+            mr__handoff_numbers(output, j);
+        }
+        free(output);
+    }
+    mr__chainfile_free(&chain);
+    free(directory);
+    return rc;
 }
 
 /* ---- the account ---- */

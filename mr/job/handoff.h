@@ -24,6 +24,10 @@ void mr__handoff_numbers(const char *output, struct job *later);
 /* Removes an output that the next job has read, together with that file. */
 void mr__handoff_remove(const char *output);
 
+/* Completes the job of `mr task` as its chain would, if `input` is the output of a job inside a chain. Returns 0, or
+ * -EINVAL and `why`. */
+int mr__handoff_task(const char *input, struct job *j, struct buf *why);
+
 /* Reads the skipped records and the user's counters from a job's output into the empty `out`. Returns 0, or a negative
  * error and `why`. */
 int mr__handoff_read_account(const char *output, struct counters *out, struct buf *why);

@@ -288,6 +288,21 @@ class Chains(JoinCase):
                           "--then", "--app=sort", "--sort-key=2,2n", warning="';'")
         self.assertEqual(result, b"Ann\t1.234\nLee, Bo\t900\n")
 
+    def test_the_printed_task_fails_like_the_job(self):
+        join = self.shop()
+        copy = *CSV, "--map=identity", "--reducers=0", "--output-format=csv"
+        total = "--header", "--columns=name,price", "--map=identity", "--reduce=sum"
+        write("tabs", "1\tAnn\n")
+        cases = [("a,b\n1,5\n2,6,7\n", (*copy, "--then", "--app=join", "--with=tabs", "--on=1"), "has 3 fields"),
+                 ("item;customer;price\ndesk;1;1.234\n", (*join, "--then", *total), "is ambiguous")]
+        for table, options, message in cases:
+            write("in", table)
+            self.refused(message, *options)
+            command = re.search("just this task:\n(.*)", self.said)[1]
+            done = subprocess.run(command, shell=True, capture_output=True, text=True, timeout=scaled(120))
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(message, done.stderr)
+
     def test_sum_and_join(self):
         self.shop()
         first = *CSV, "--columns=customer,price", "--map=identity", "--reduce=sum"
