@@ -569,8 +569,8 @@ space or an apostrophe may separate the thousands, and a number that does not fi
 
 A job that names columns also reads such numbers without the option, if they have only one meaning, as 2,5 and
 1,234.5 do. It does so in a file whose first 100 values include a number with a comma, and in a file that it has
-found to have semicolons, unless those values show a decimal point. In these files 1.234 is ambiguous, and is a bad
-record. The number 1,234 always needs the option.
+found to have semicolons, unless those values show a decimal point. In these files 1.234 is ambiguous, and fails
+the job even with *--skip-bad*. The number 1,234 always needs the option.
 
 In a chain, 1.234 stays ambiguous after a job that found semicolons in any file, joined tables with that separator, or
 had *--decimal-mark ,*. Each later job that reads numbers then needs the option for it, up to the first that applies sum,

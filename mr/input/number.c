@@ -84,6 +84,13 @@ bool mr__number_read(enum number_style style, struct slice *text, struct buf *sp
     return true;
 }
 
+bool mr__number_is_ambiguous(enum number_style style, struct slice text)
+{
+    struct written point, comma;
+    if (style != NUMBERS_EITHER && !(style == NUMBERS_PLAIN && has_comma(text))) return false;
+    return parse_written(text, '.', &point) && parse_written(text, ',', &comma) && (point.has_mark || comma.has_mark);
+}
+
 void mr__number_complain(enum number_style style, struct slice text, struct buf *why)
 {
     struct written point, comma;

@@ -20,6 +20,9 @@ bool mr__number_read(enum number_style style, struct slice *text, struct buf *sp
 /* Appends the reason why mr__number_read() has refused `text`, and the remedy. */
 void mr__number_complain(enum number_style style, struct slice text, struct buf *why);
 
+/* Returns true if the style refuses `text` because only --decimal-mark can choose between its two meanings. */
+bool mr__number_is_ambiguous(enum number_style style, struct slice text);
+
 /* Returns true if `text` is a number with at least one of the two decimal marks. */
 bool mr__is_number(struct slice text);
 

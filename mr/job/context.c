@@ -93,6 +93,7 @@ bool mr__context_number(struct context *x, struct slice *text, struct buf *space
 {
     struct slice written = *text;
     if (!mr__number_read(x->numbers, text, space)) {
+        x->is_ambiguous = mr__number_is_ambiguous(x->numbers, written);
         buf_clear(space);
         mr__number_complain(x->numbers, written, space);
         return false;
@@ -107,7 +108,7 @@ bool mr__context_number(struct context *x, struct slice *text, struct buf *space
 
 int mr__context_result(struct context *x, int result, const char *function)
 {
-    if (x->failed) return -ECANCELED;
+    if (x->failed) return x->is_ambiguous ? -EINVAL : -ECANCELED;
     if (result == 0) return 0;
     buf_printf(x->why, "%s() returned %d", function, result);
     return -ECANCELED;

@@ -9,6 +9,7 @@ struct context {
     const struct program_context *c;
     struct buf *why;
     bool failed;                       /* it said so itself */
+    bool is_ambiguous;                 /* it failed on a number with two meanings, which --skip-bad must not hide */
     void (*pair)(void *arg, struct slice key, struct slice value);
     void (*line)(void *arg, struct slice line);                /* NULL: not here */
     void *arg;

@@ -114,7 +114,7 @@ static void refuse_summand(struct mapping *m, struct slice key, struct slice val
     const struct program_context *c = m->x.c;
     struct buf text = {0};
     if (m->x.failed) return;
-    if (m->record && !c->skip)
+    if (m->record && (!c->skip || m->x.is_ambiguous))
         mr__split_locate(m->in, c->path, m->record->offset, &text);
     else
         buf_printf(&text, "%s", c->path);
@@ -126,7 +126,8 @@ static void refuse_summand(struct mapping *m, struct slice key, struct slice val
     else
         mr__decimal_complain_as(&text, mr__summary_verb(c->format->table.summary), key, value);
     bool quoted = mr__reads_lines(c->format) && mr__starts_with(value, slice_str("\""));
-    const char *advice = quoted ? "; --input-format csv removes the quotes" : c->skip ? "" : SKIP_ADVICE;
+    const char *advice = c->skip || m->x.is_ambiguous ? "" : SKIP_ADVICE;
+    if (quoted) advice = "; --input-format csv removes the quotes";
     m->x.pub.fail(&m->x.pub, "%s%s", (const char *)text.p, advice);
     buf_free(&text);
 }
@@ -303,7 +304,7 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
     size_t error_at = x->why->n;
     int result = s && s->survey ? map_surveyed(app, x, r) : map_columns(app, x, r);
-    if (x->failed && s && s->in_place && mr__skip_in_place(x->c, x->why, error_at)) {
+    if (x->failed && !x->is_ambiguous && s && s->in_place && mr__skip_in_place(x->c, x->why, error_at)) {
         x->failed = false;
         result = 0;
     }

@@ -192,6 +192,14 @@ class Numbers(JobCase):
             self.refused("'1.234' is ambiguous", *chain)
             self.assertEqual(self.job(*chain, "--decimal-mark=,", warning=not options and "';'"), b"a\t2134\n")
 
+    def test_skip_bad_does_not_hide_an_ambiguous_number(self):
+        for number in "1.234", "1,234":
+            write("in", units(";", "900", "n/a", number))
+            for program in SUM, ("--app=sort", "--sort-key=units:n"):
+                self.refused(f"'{number}' is ambiguous", *program, *CSV, "--skip-bad=9")
+            self.assertEqual(self.job(*SUM, *CSV, "--skip-bad=9", "--decimal-mark=" + ",."[number[1] == ","],
+                                      warning="';'"), b"a\t2134\n")
+
     def test_the_mark_needs_no_header(self):
         write("in", "a\t2,5\n")
         self.refused("give --decimal-mark ','", *SUM[:2])
