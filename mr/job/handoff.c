@@ -149,7 +149,7 @@ int mr__handoff_note_numbers(const struct job *j, struct slice warnings, const c
 void mr__handoff_numbers(const char *output, struct job *later)
 {
     struct format *to = &later->format;
-    bool reads_numbers = to->order.by_mapper || (to->sums && strcmp(later->map, "identity") == 0);
+    bool reads_numbers = to->order.by_mapper || ((to->sums || to->order.keys_n) && strcmp(later->map, "identity") == 0);
     if (reads_numbers && !to->table.layout.numbers && is_in_doubt(output)) to->table.layout.numbers = NUMBERS_EITHER;
 }
 

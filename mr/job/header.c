@@ -198,9 +198,14 @@ enum number_style mr__header_numbers(const struct mr_app *app, const struct prog
     uint32_t fields[MR_SORT_KEYS_MAX + 1], columns[MR_SORT_KEYS_MAX + 1];
     size_t fields_n = 0, columns_n = 0;
     if (app == &mr__app_identity && f->sums) fields[fields_n++] = f->key_fields + 1;
-    for (uint32_t i = 0; app == &mr__app_sort && i < f->order.keys_n; i++)
-        if (mr__sorts_numbers(f->order.keys[i].flags, mr__format_param(f, "numeric") != NULL))
-            fields[fields_n++] = f->order.keys[i].from.field;
+    bool sorts = app == &mr__app_sort || (app == &mr__app_identity && !f->sums);
+    bool numeric = app == &mr__app_sort && mr__format_param(f, "numeric");
+    const char *key = mr__format_param(f, "key");
+    int64_t field = 1;
+    for (uint32_t i = 0; sorts && i < f->order.keys_n; i++)
+        if (mr__sorts_numbers(f->order.keys[i].flags, numeric)) fields[fields_n++] = f->order.keys[i].from.field;
+    if (numeric && !f->order.keys_n && (!key || (mr__number(slice_str(key), &field) && field > 0 && field < INT32_MAX)))
+        fields[fields_n++] = (uint32_t)field;
     for (size_t i = 0; i < fields_n; i++)
         if (!selection->count || fields[i] <= selection->count)
             columns[columns_n++] = selection->count ? selection->columns[fields[i] - 1] : fields[i];

@@ -43,7 +43,8 @@ static const char *check_table(const struct job *j, const struct programs *p)
         return "--columns applies only to the built-in mappers; another mapper selects its own columns";
     if (t->columns && f->input != MR_IN_LINES && f->input != MR_IN_CSV)
         return "--columns applies only to --input-format lines or csv";
-    if (t->layout.numbers && !(p->map.app == &mr__app_identity && f->sums) && !f->order.by_mapper)
+    bool has_mark = t->layout.numbers == NUMBERS_POINT || t->layout.numbers == NUMBERS_COMMA;
+    if (has_mark && !(p->map.app == &mr__app_identity && f->sums) && !f->order.by_mapper)
         return "--decimal-mark applies only to the mapper sort, and to the values that the mapper identity gives to a "
                "reducer such as sum";
     if ((t->copies_header || t->output_header.n) && f->output != MR_OUT_LINES)

@@ -256,6 +256,26 @@ static bool convert_record(struct mapping *m, const struct mr_record *r, struct 
     return converted;
 }
 
+/* The shuffle compares the keys of the mapper identity, and it knows only plain numbers. */
+static bool checks_keys(const struct mapping *m) { return m->identity && m->x.numbers && !m->x.c->format->sums; }
+
+static bool has_certain_keys(struct mapping *m, const struct mr_record *r)
+{
+    const struct format *f = m->x.c->format;
+    for (const struct sort_key *k = f->order.keys; k < f->order.keys + f->order.keys_n; k++) {
+        struct slice rest = slice_of(r->text.p, r->text.n), field = {0};
+        uint32_t column = 0;
+        if (!mr__sorts_numbers(k->flags, false)) continue;
+        for (bool more = true; more && column < k->from.field; column++)
+            field = mr__fields_take(mr__input_dialect(f), &rest, &more, &m->number);
+        if (column < k->from.field || !mr__number_is_ambiguous(m->x.numbers, field)) continue;
+        m->x.is_ambiguous = true;
+        refuse_record(m, r, "has a sort key that is ambiguous as a number", "use --app sort with --decimal-mark");
+        return false;
+    }
+    return true;
+}
+
 static int map_columns(const struct mr_app *app, struct context *x, struct mr_record *r)
 {
     struct mapping *m = container_of(x, struct mapping, x);
@@ -272,6 +292,7 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
     }
     if (!convert_record(m, r, &text)) return 1;
     r->text = mr__bytes(text);
+    if (checks_keys(m) && !has_certain_keys(m, r)) return 1;
     return app->map(&x->pub, r);
 }
 
@@ -354,14 +375,15 @@ static int map_lines(const struct mr_app *app, struct context *x, struct mr_reco
 static int map_chunk(const struct mr_app *app, struct context *x, struct mr_record *r, struct slice chunk)
 {
     const struct format *f = x->c->format;
-    bool lines = mr__reads_lines(f) && !f->table.columns && !container_of(x, struct mapping, x)->width;
+    const struct mapping *m = container_of(x, struct mapping, x);
+    bool lines = mr__reads_lines(f) && !f->table.columns && !m->width && !checks_keys(m);
     bool block = app->unit == MR_BLOCK && (lines || f->input == MR_IN_RECORDS);
 
     r->text = (struct mr_bytes){(const char *)chunk.p, chunk.n};
     /* Where line ends have to change, each line is its own block, so that its offset stays right. */
     if (block && x->cleaned && mr__format_clean(f, chunk, x->cleaned).p != chunk.p) return map_records(app, x, r, chunk);
     if (block && !(x->c->skip && x->c->skip->one_by_one)) return app->map(&x->pub, r);
-    if (lines && !x->c->skip && !container_of(x, struct mapping, x)->sums_rows) return map_lines(app, x, r, chunk);
+    if (lines && !x->c->skip && !m->sums_rows) return map_lines(app, x, r, chunk);
     return map_records(app, x, r, chunk);
 }
 

@@ -200,6 +200,17 @@ class Numbers(JobCase):
             self.assertEqual(self.job(*SUM, *CSV, "--skip-bad=9", "--decimal-mark=" + ",."[number[1] == ","],
                                       warning="';'"), b"a\t2134\n")
 
+    def test_every_numeric_sort_refuses_an_ambiguous_number(self):
+        by_set = "--app=sort", "--columns=town,units", "--set=key=2", "--set=numeric=1", *CSV
+        by_identity = "--map=identity", "--reduce=sort", "--sort-key=units:n", *CSV
+        chained = "--app=sort", "--sort-key=town", *CSV, "--output-format=csv", "--then", *by_identity
+        write("in", units(";", "1.234", "900"))
+        for options in by_set, by_identity, chained:
+            self.refused("is ambiguous", *options)
+        self.assertEqual(self.job(*by_set, "--decimal-mark=,", warning="';'"), b'a;"900"\na;"1.234"\n')
+        write("in", units(";", "900", "1.5"))
+        self.assertEqual(self.job(*by_identity, warning="';'"), b'a;"1.5"\na;"900"\n')
+
     def test_the_mark_needs_no_header(self):
         write("in", "a\t2,5\n")
         self.refused("give --decimal-mark ','", *SUM[:2])
