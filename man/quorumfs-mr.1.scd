@@ -129,7 +129,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Run all tasks in this process.
 
 *--listen* _ADDR_
-	Accept workers at this address.
+	Accept workers at this address. Port 0 stands for a free port from the range of *--ports*.
 
 *--ports* _FIRST_-_LAST_
 	Listen only on these TCP ports, apart from *--listen*. A host needs one for each of its workers, and one

@@ -60,16 +60,12 @@ static void announce(struct coord *c, const char *listen)
 static char *open_listener(struct coord *c, bool any_port)
 {
     struct run *r = c->run;
-    if (any_port) {
-        int port = mr__ports_listen(io_net(c->loop), r->settings->ports, mr__peers_accept, c, &r->why);
-        return port < 0 ? NULL : str_printf("*:%d", port);
-    }
-    char *listen = r->o->listen ? str_printf("%s", r->o->listen) : str_printf("unix:%s/coordinator", r->dir);
-    int rc = net_listen(io_net(c->loop), listen, mr__peers_accept, c);
-    if (rc == 0) return listen;
-    buf_printf(&r->why, "cannot listen on %s: %s", listen, err_text(rc));
-    free(listen);
-    return NULL;
+    char *local = str_printf("unix:%s/coordinator", r->dir), *listen = NULL;
+    const char *address = r->o->listen ? r->o->listen : local;
+    mr__ports_listen(io_net(c->loop), any_port ? "*:0" : address, r->settings->ports, mr__peers_accept, c, &listen,
+                     &r->why);
+    free(local);
+    return listen;
 }
 
 int mr__coord_listen(struct coord *c)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/address.h"
 #include "io/io.h"
 #include "mr/util.h"
 
@@ -32,18 +33,26 @@ char *mr__ports_text(struct mr_ports ports)
     return str_printf("%u-%u", ports.first, ports.last);
 }
 
-int mr__ports_listen(struct net *net, struct mr_ports ports, void (*accept)(void *arg, struct conn *c), void *arg,
-                     struct buf *why)
+int mr__ports_listen(struct net *net, const char *address, struct mr_ports ports,
+                     void (*accept)(void *arg, struct conn *c), void *arg, char **out, struct buf *why)
 {
+    struct slice host = address_host_part(address);
+    if (address_is_local(address) || strcmp(address + host.n, ":0") != 0) {
+        int rc = net_listen(net, address, accept, arg);
+        if (rc < 0) buf_printf(why, "cannot listen on %s: %s", address, err_text(rc));
+        *out = rc == 0 ? str_printf("%s", address) : NULL;
+        return rc;
+    }
     ports = or_default(ports);
     unsigned count = ports.last - ports.first + 1U, start = (unsigned)(io_random() % count);
     int rc = -EADDRINUSE;
     for (unsigned i = 0; i < count && rc == -EADDRINUSE; i++) {
         unsigned port = ports.first + (start + i) % count;
-        char *address = str_printf("*:%u", port);
-        rc = net_listen(net, address, accept, arg);
-        free(address);
-        if (rc == 0) return (int)port;
+        *out = str_printf("%.*s:%u", (int)host.n, host.p, port);
+        rc = net_listen(net, *out, accept, arg);
+        if (rc == 0) return 0;
+        free(*out);
+        *out = NULL;
     }
     buf_printf(why, "cannot listen on any port from %u to %u: %s%s", ports.first, ports.last, err_text(rc),
                rc == -EADDRINUSE ? "; --ports needs a free port for each worker of a host, and one for the coordinator"

@@ -5,9 +5,10 @@
 #include "base/base.h"
 #include "mr/settings.h"
 
-/* Listens on a free port of the range, on all interfaces. Returns the port, or a negative error and `why`. */
-int mr__ports_listen(struct net *net, struct mr_ports ports, void (*accept)(void *arg, struct conn *c), void *arg,
-                     struct buf *why);
+/* Listens at `address`. If its port is 0, it takes a free one from the range. Returns 0 and the actual address in
+ * `*out`, which the caller frees, or a negative error and `why`. */
+int mr__ports_listen(struct net *net, const char *address, struct mr_ports ports,
+                     void (*accept)(void *arg, struct conn *c), void *arg, char **out, struct buf *why);
 
 /* Returns FIRST-LAST, which the caller frees. */
 char *mr__ports_text(struct mr_ports ports);

@@ -42,24 +42,13 @@ static int listen_for_fetches(struct worker *w, struct buf *why)
 {
     bool local = w->coordinator && address_is_local(w->coordinator);
     struct net *n = io_net(w->loop);
-    int rc;
-
-    if (w->o->listen) {
-        w->addr = str_printf("%s", w->o->listen);
-        rc = net_listen(n, w->addr, mr__fetch_accept, &w->server);
-        if (rc < 0) buf_printf(why, "cannot listen on %s: %s", w->addr, err_text(rc));
-        return rc;
-    }
-    if (local) {
+    if (local && !w->o->listen) {
         w->addr = str_printf("unix:%s/fetch", w->dir);
         return net_listen(n, w->addr, mr__fetch_accept, &w->server);
     }
     struct mr_ports ports = w->setup->settings.ports;
     if (!ports.first && w->place) ports = mr__ports_of_job(w->place);
-    int port = mr__ports_listen(n, ports, mr__fetch_accept, &w->server, why);
-    if (port < 0) return port;
-    w->addr = str_printf(":%d", port);
-    return 0;
+    return mr__ports_listen(n, w->o->listen ? w->o->listen : ":0", ports, mr__fetch_accept, &w->server, &w->addr, why);
 }
 
 static void on_signal(void *arg, int signum)

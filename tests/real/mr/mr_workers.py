@@ -189,6 +189,10 @@ class Advice(WorkerCase):
         self.finish(self.start_job(*options, QUORUMFS_CLUSTER=os.path.abspath("c")))
         self.assertEqual(lines(), self.ALL)
 
+    def test_port_0_means_a_free_port(self):
+        self.finish(self.start_job(*CAT, "--listen=127.0.0.1:0", "--hosts=localhost:2"))
+        self.assertEqual(lines(), self.ALL)
+
     def test_listen(self):
         self.assertIn("or --listen", self.finish(self.start_job(*CAT, "--ports=7070-7079"), status=2))
         self.assertIn("requires --listen", self.finish(self.start_job(*CAT, verb="coordinator"), status=2))
