@@ -525,7 +525,8 @@ static void warn_if_empty(struct plan *p, const struct format *f, bool is_update
     if (!f->tagged || (p->files_n == 0 && p->warnings.n)) return;
     for (size_t i = 0; i < p->files_n; i++)
         if (may_have_records(&p->files[i], f)) return;
-    mr__warn(&p->warnings, "the input is empty: it has no records%s", f->text.header ? " after the header" : "");
+    mr__warn(&p->warnings, "%s is empty: it has no records%s", f->table.join.kind ? "a table of the join" : "the input",
+             f->text.header ? " after the header" : "");
 }
 
 int mr__plan(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f, struct plan *out,

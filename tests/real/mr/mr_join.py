@@ -212,6 +212,11 @@ class Tables(JoinCase):
             self.refused(message, *options)
             self.assertEqual(in_order(parts()), JOINED)
 
+    def test_an_empty_other_table_is_not_called_the_input(self):
+        options = self.shop()
+        write("other", "id,name\n")
+        self.assertEqual(self.job(*options, warning="a table of the join is empty"), b"")
+
     def test_refusals(self):
         options = self.shop()
         for message, *args in [("needs --with", "--app=join"), ("needs --with FILES and --on", *JOIN),
