@@ -97,6 +97,7 @@ struct disk_io {
     enum disk_lane lane;
     bool durable;
     bool uncached;                         /* READ: from the device, not the page cache; aligned like a WRITE */
+    bool discards;                         /* ALLOC: the file may lose its contents, if it can then be overwritten in place */
     char name[DISK_NAME_MAX], to[DISK_NAME_MAX];
     uint64_t off;
     void *p;                               /* the caller's, untouched by it until done */

@@ -57,6 +57,14 @@ void io__cow_disable(const struct io__cow *cow, int fd)
     (void)ioctl(fd, FS_IOC_SETFLAGS, &flags); /* if this fails, the reserve covers the file */
 }
 
+bool io__cow_is_avoidable(const struct io__cow *cow, int fd)
+{
+    struct statfs fs;
+    int flags = 0;
+    if (!cow->active || fstatfs(fd, &fs) < 0 || (uint32_t)fs.f_type != BTRFS_SUPER_MAGIC) return false;
+    return ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && !(flags & FS_NOCOW_FL);
+}
+
 bool io__cow_release(struct io__cow *cow)
 {
     for (unsigned part = 0; part < PARTS; part++) {

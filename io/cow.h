@@ -21,6 +21,8 @@ struct io__cow {
 void io__cow_init(struct io__cow *cow, int dir);
 /* Asks the filesystem to overwrite this file in place. The file must be empty. */
 void io__cow_disable(const struct io__cow *cow, int fd);
+/* Returns true if this file is copied on write, and io__cow_disable() could change that once it is empty. */
+bool io__cow_is_avoidable(const struct io__cow *cow, int fd);
 /* Deletes one reserve file. Returns false if none is left. */
 bool io__cow_release(struct io__cow *cow);
 /* Recreates the reserve if there is ample space. Only one thread at a time may call it. */

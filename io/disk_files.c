@@ -391,12 +391,14 @@ static int set_length(struct io__files *f, struct file *file, const struct disk_
     uint64_t n = io->off;
     bool zeros = io->durable;
     if (fstat(file->fd, &st) < 0) return -errno;
-    uint64_t old = (uint64_t)st.st_size;
+    bool begins_anew = io->discards && io__cow_is_avoidable(&f->cow, file->fd);
+    uint64_t old = begins_anew ? 0 : (uint64_t)st.st_size;
     int err = 0, r = 0;
     struct statfs fs;
     /* What cannot fit is refused before the attempt: fallocate would first take all the space there is from everyone. */
     if (old < n && fstatfs(file->fd, &fs) == 0 && n - old > io__cow_available(&f->cow, fs.f_bavail * (uint64_t)fs.f_bsize))
         return -ENOSPC;
+    if (begins_anew && ftruncate(file->fd, 0) < 0) return -errno;
     if (old == 0) io__cow_disable(&f->cow, file->fd);
     if (old > n) r = ftruncate(file->fd, (off_t)n);
     /* XFS demands free space for the whole range, even for the blocks that the file has. */

@@ -53,8 +53,8 @@ to 93 %. *df* shows the space as it returns, and writes that need it wait for co
 
 A copy-on-write filesystem needs free space even to overwrite a file. On btrfs, ZFS and bcachefs, a node
 therefore keeps up to 32 MiB in .reserve-\* files, which it deletes as writes fail and recreates later.
-Only btrfs is tested. There, new segments and *meta* also get the attribute C, so btrfs neither copies,
-compresses nor checksums them.
+Only btrfs is tested. There, new segments, the files for checkpoints and *meta* also get the attribute C,
+so btrfs neither copies, compresses nor checksums them.
 
 These precautions fail if the data directory is in a filesystem snapshot, if btrfs has no metadata
 space, or if another program keeps taking all free space. The node then logs *waiting until space is

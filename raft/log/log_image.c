@@ -370,9 +370,11 @@ static void rename_file(struct log *log, const char *from, const char *to, uint6
     raft__background(log, &io, renamed);
 }
 
+/* A checkpoint that was written without an allocation has no padding, so its file is enlarged before it is relied on. Only
+ * then can btrfs be told to overwrite it in place. A file that shrinks is not discarded, because the disk may be full. */
 static void resize(struct log *log, const char *name, uint64_t bytes, raft__background_fn *done)
 {
-    struct disk_io io = {.op = DISK_ALLOC, .off = bytes};
+    struct disk_io io = {.op = DISK_ALLOC, .off = bytes, .discards = bytes > *size_of(log, name)};
     snprintf(io.name, sizeof io.name, "%s", name);
     raft__background(log, &io, done);
 }

@@ -128,6 +128,7 @@ void raft__background(struct log *log, const struct disk_io *io, raft__backgroun
     struct seg_op *op = op_new(log, io->op, tell_caller);
     op->done = done;
     op->io.off = io->off;
+    op->io.discards = io->discards;
     memcpy(op->io.name, io->name, sizeof io->name);
     memcpy(op->io.to, io->to, sizeof io->to);
     op_submit(op);

@@ -53,6 +53,16 @@ start --new
 kv put value "@$WORK/value"
 complete=$(reserve_files)
 
+say "a file that was written without an allocation, like a checkpoint of 0.7.0, is not reserved as it is"
+stop
+for i in 1 2 3; do
+    rm -f "$D/n$i"/tmp-*
+    head -c 4096 /dev/urandom >"$D/n$i/tmp-ckpt"
+done
+start
+is_overwritten_in_place() { lsattr -l "$1" | grep -q No_COW && [ "$(stat -c %s "$1")" -gt 4096 ]; }
+for i in 1 2 3; do until_ok 20 is_overwritten_in_place "$D/n$i/tmp-ckpt"; done
+
 say "files are overwritten in place, so the nodes need no reserve"
 rm "$D"/n?/.reserve-*
 survives
