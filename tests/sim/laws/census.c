@@ -111,6 +111,7 @@ static void examine(struct laws *w, const struct laws_machine *m, struct laws_fi
         copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
     copy->state = state == COPY_DAMAGED && !copy->damaged_at ? COPY_ABSENT : state;
     copy->location = location;
+    copy->dropped &= copy->state == COPY_ABSENT;
 }
 
 /* A burst of entries can fill a disk and be trimmed again between two checks, so this takes the lowest point. */
@@ -171,6 +172,7 @@ static void count_file(struct laws *w, struct laws_file *f)
             copy->excused_until = laws_now(w) + LAWS_NOTICE_MS;
         if (!was_intact || copy->state != COPY_ABSENT || !m->member) continue;
         copy->excused_until = 0;
+        copy->dropped = true;
         if (!dropper || m->full_until < dropper->full_until) dropper = m;
     }
     if (dropper) laws_check_drop(w, f, dropper);

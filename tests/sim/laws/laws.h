@@ -57,6 +57,7 @@ struct laws_copy {
     uint64_t damaged_at;
     bool committed; /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
     bool counted;   /* by the leader, when the last scrub began */
+    bool dropped;   /* It was intact until its node dropped it, and is still absent. */
     bool rebuilt;   /* Its machine was rebuilding when it last had a seat, and no band counted this copy. */
     bool surplus;   /* Its band had settled on other members when the removal of its machine began. */
 };

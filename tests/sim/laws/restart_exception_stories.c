@@ -146,6 +146,34 @@ static void election_uses_up_a_full_log(uint64_t seed)
     story_end(w);
 }
 
+/* Two members drop their copies of a file, and then its holder fails. Returns whether a restart brings one back. */
+static bool regains_dropped_copy(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", 3, MIB);
+    struct laws_machine *holder = NULL;
+    while (w->nfiles > 1) laws_delete(w, &w->files[w->nfiles - 1]);
+    story_set_copies(w, 1);
+    laws_sleep(w, 20000);
+    laws_each_machine(m, w) holder = m->member && laws_is_counted(w, w->files, m) ? m : holder;
+    REQUIRE(w, holder && laws_intact_copies(w, w->files) == 1);
+    story_strike(w, laws_id(holder), "is switched off");
+    REQUIRE(w, laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, "") && laws_read(w, w->files) != 0);
+    REQUIRE(w, laws_try_restarts(w));
+    bool regained = laws_intact_copies(w, w->files) > 0;
+    REQUIRE(w, w->excused[EXCEPT_DROP_UNDONE] == regained);
+    REQUIRE(w, laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, "") != regained);
+    REQUIRE(w, !regained || laws_read(w, w->files) == 0);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+    return regained;
+}
+
+/* The simulated disk decides by chance whether a deleted segment returns. */
+static void restart_brings_a_dropped_copy_back(uint64_t seed)
+{
+    for (unsigned i = 0; !regains_dropped_copy(seed + i); i++) check(i < 40);
+}
+
 const struct story restart_exception_stories[] = {
     {STORY(slow_link_is_measured_again)},
     {STORY(start_repeats_a_scrub_that_left_damage)},
@@ -154,5 +182,6 @@ const struct story restart_exception_stories[] = {
     {STORY(start_meets_damage_that_was_there_before)},
     {STORY(restart_takes_a_disk_across_a_limit)},
     {STORY(election_uses_up_a_full_log)},
+    {STORY(restart_brings_a_dropped_copy_back)},
     {0},
 };

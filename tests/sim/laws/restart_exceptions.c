@@ -45,9 +45,19 @@ static uint64_t free_bytes(const struct laws_machine *m)
     return m->server->node ? sim_disk_room(m->server->disk) : 0;
 }
 
+_Static_assert(SIM_SERVERS_MAX <= CHAR_BIT, "laws_before.droppers has a bit for each machine");
+
+static uint8_t droppers_of(struct laws *w, struct laws_file *f)
+{
+    unsigned set = 0;
+    laws_each_machine(m, w) set |= (unsigned)(laws_serves(m) && laws_copy_on(f, m)->dropped) << m->server->at;
+    return laws_intact_copies(w, f) ? 0 : (uint8_t)set;
+}
+
 void laws_note_before(struct laws *w, struct laws_before *out)
 {
     out->copies_on_small = count_copies_on_small(w);
+    laws_each_file(f, w) out->droppers[f - w->files] = droppers_of(w, f);
     out->expired = laws_expired_snapshots(w);
     out->snapshot_bytes = w->view.leader ? status_or(w->view.leader->snapshot_bytes, 0) : 0;
     laws_each_machine(m, w)
@@ -143,6 +153,19 @@ static bool has_loss_aged_out(struct laws *w, const struct laws_difference *d)
     return aged_out;
 }
 
+/* A node does not sync the deletion of a surplus copy, and uses the copy if a start finds it. No serving member may
+ * have had the file before, and it must now be intact on one that had dropped it. */
+static bool has_regained_dropped_copy(struct laws *w, const struct laws_difference *d)
+{
+    bool regained = false;
+    laws_each_machine(m, w)
+    {
+        laws_each_file(f, w) regained |=
+            d->before->droppers[f - w->files] >> m->server->at & 1 && laws_copy_on(f, m)->state == COPY_INTACT;
+    }
+    return regained && (concerns_copies(d->problem) || (concerns_loss(d->problem) && !d->begun));
+}
+
 /* Only a start reads the configuration. */
 static bool has_found_released_store(struct laws *w, const struct laws_difference *d)
 {
@@ -192,15 +215,11 @@ enum laws_exception laws_explain(struct laws *w, const struct laws_difference *d
         enum laws_exception exception;
         bool (*applies)(struct laws *w, const struct laws_difference *d);
     } rules[] = {
-        {EXCEPT_LINK_MEASURED, has_measured_link},
-        {EXCEPT_SCRUB_REPEATED, has_repeated_scrub},
-        {EXCEPT_LOSS_REPORTER, has_other_reporter},
-        {EXCEPT_FOUND_AT_START, has_found_disk_fault},
-        {EXCEPT_LOSS_AGED_OUT, has_loss_aged_out},
-        {EXCEPT_RELEASED_STORE, has_found_released_store},
-        {EXCEPT_SPACE_CHANGED, has_stored_missing_copies},
-        {EXCEPT_SPACE_CHANGED, has_changed_space},
-        {EXCEPT_FULL_OF_DATA, has_used_up_log},
+        {EXCEPT_LINK_MEASURED, has_measured_link},         {EXCEPT_SCRUB_REPEATED, has_repeated_scrub},
+        {EXCEPT_LOSS_REPORTER, has_other_reporter},        {EXCEPT_FOUND_AT_START, has_found_disk_fault},
+        {EXCEPT_LOSS_AGED_OUT, has_loss_aged_out},         {EXCEPT_DROP_UNDONE, has_regained_dropped_copy},
+        {EXCEPT_RELEASED_STORE, has_found_released_store}, {EXCEPT_SPACE_CHANGED, has_stored_missing_copies},
+        {EXCEPT_SPACE_CHANGED, has_changed_space},         {EXCEPT_FULL_OF_DATA, has_used_up_log},
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (rules[i].applies(w, d)) return rules[i].exception;

@@ -9,6 +9,7 @@ struct laws_before {
     struct problems problems;
     uint64_t expired, snapshot_bytes;
     unsigned copies_on_small;
+    uint8_t droppers[LAWS_FILES_MAX]; /* For a file that no serving member has, one bit for each that has dropped it. */
     struct {
         uint64_t durable, avail;
         unsigned damaged_copies;
