@@ -278,7 +278,10 @@ static void end_check(struct node_data *nd, struct duty *d)
     bool has_absent = d->missing > 0; /* A range that is partly absent also fails its verification. */
     d->missing += data__damage_bytes(nd, d->first, d->last, DAMAGE_CORRUPT);
     enter(nd, d, d->missing ? DUTY_LACKING : DUTY_COMPLETE);
-    d->in_doubt = has_absent && d->holds && d->owed && d->differs[BAND_LACKING] && may_have_freed(nd);
+    d->in_doubt = has_absent && d->differs[BAND_LACKING] && may_have_freed(nd);
+    if (!d->in_doubt || d->holds) return;
+    list_push_back(&nd->holding.incomplete, &d->link); /* for the one pass that settles the doubt */
+    data__refill_poll(nd);
 }
 
 /* Returns when the checks continue. */
@@ -445,6 +448,7 @@ static void step(struct timer *t)
 /* Passes that wait for a silent member can outlast their back-off, so they take turns with the untried bands. */
 static bool precedes(const struct holding *h, const struct duty *a, const struct duty *b)
 {
+    if (a->in_doubt != b->in_doubt) return a->in_doubt; /* A true loss waits for its retraction. */
     if (a->state != b->state) return a->state == DUTY_LACKING;
     if (h->last_failed && !a->backoff_ns != !b->backoff_ns) return !a->backoff_ns;
     return a->owed != b->owed && a->copies == b->copies ? a->owed : a->copies < b->copies;
@@ -460,7 +464,7 @@ struct duty *data__holding_next(struct node_data *nd, bool urgent, uint64_t *due
     {
         struct duty *d = container_of(l, struct duty, link);
         uint64_t at = d->failed_at < h->woken_at || !d->backoff_ns ? 0 : d->failed_at + d->backoff_ns;
-        if (urgent && (!d->owed || d->backoff_ns)) continue;
+        if (urgent && !d->in_doubt && (!d->owed || d->backoff_ns)) continue;
         if (d->in_doubt && !has_leader) at = now(nd) + CLAIM_AGAIN_NS;
         *due_at = min_u64(*due_at, at);
         if (at <= now(nd) && (!best || precedes(h, d, best))) best = d;
@@ -485,6 +489,7 @@ void data__holding_fetched(struct node_data *nd, uint64_t last, uint64_t serial,
     if (!d) return;
     nd->holding.last_failed = result == PASS_FAILED;
     d->in_doubt = false;
+    if (!d->holds) list_remove(&d->link);
     d->failed_at = now(nd);
     d->backoff_ns = repair_backoff(d->backoff_ns, result == PASS_EXCUSED);
     if (result == PASS_COMPLETE) {
@@ -502,7 +507,7 @@ uint64_t data__holding_incoming(const struct node_data *nd)
     list_for_each(l, &nd->holding.incomplete)
     {
         const struct duty *d = container_of(l, struct duty, link);
-        if (!d->owed && d->state == DUTY_LACKING) bytes += d->missing;
+        if (d->holds && !d->owed && d->state == DUTY_LACKING) bytes += d->missing;
     }
     return bytes;
 }

@@ -16,6 +16,7 @@
  *
  * A full node frees deleted data without storing the deletion, so after a restart it misses data that no file needs.
  * Such a loss is in *doubt*: the node retracts nothing until a pass has asked the leader whether the data is deleted.
+ * That pass fetches nothing, and is the only one that a mere keeper makes.
  *
  * A node that has lost data and lacks the current rows cannot retract anything. It reports that it *disowns* its
  * confirmations, and the leader retracts all of them. The node confirms what it still has once it has caught up. */
@@ -28,7 +29,7 @@
 enum duty_state { DUTY_UNCHECKED, DUTY_LACKING, DUTY_EXCUSED, DUTY_COMPLETE };
 
 struct duty {
-    struct list link;       /* in holding.unchecked or holding.incomplete, unless nothing is to be fetched */
+    struct list link;       /* in holding.unchecked or holding.incomplete, unless it needs no pass */
     struct list claim_link; /* in holding.claims while the row differs */
     uint64_t first, last, generation;
     uint64_t serial; /* changes when the result of a running check or pass no longer applies */
@@ -83,8 +84,8 @@ void data__holding_healed(struct node_data *nd, uint64_t index); /* Damaged data
 bool data__holding_vouches_for(const struct node_data *nd, uint64_t index);
 uint64_t data__holding_incoming(const struct node_data *nd); /* bytes that are still to be moved here */
 
-/* Returns the duty to fetch next, or NULL and the time at which one is due. With `urgent`, it considers only owed bands
- * that have not been tried yet. */
+/* Returns the duty to fetch next, or NULL and the time at which one is due. With `urgent`, it considers only bands in
+ * doubt, and owed ones that have not been tried yet. */
 struct duty *data__holding_next(struct node_data *nd, bool urgent, uint64_t *due_at);
 bool data__holding_wants(const struct node_data *nd, uint64_t last, uint64_t serial); /* The pass is still of use. */
 void data__holding_stored(struct node_data *nd, uint64_t last, uint64_t serial, uint64_t bytes);

@@ -69,7 +69,7 @@ void laws_broken(struct laws *w, enum law law, const char *format, ...)
 }
 
 /* Returns the leader's row, or an empty one. */
-static struct band band_of(const struct laws *w, const struct laws_file *f)
+struct band laws_band_of(const struct laws *w, const struct laws_file *f)
 {
     struct band b = {0};
     struct kv_server *leader = w->view.leader ? w->cluster->servers[w->view.leader->id.value - 1].kv : NULL;
@@ -83,7 +83,7 @@ struct laws_text laws_describe(struct laws *w, struct laws_file *f)
     static const char *const states[] = {"absent", "damaged", "hidden", "intact"};
     struct laws_text out;
     struct buf text = {0};
-    const struct band b = band_of(w, f);
+    const struct band b = laws_band_of(w, f);
     const struct band_members *roles[] = {&b.holders, &b.confirmed, &b.excused, &b.keepers, &b.lacking};
     laws_each_machine(m, w)
     {
@@ -169,7 +169,7 @@ void laws_check_status(struct laws *w)
 
 bool laws_is_counted(struct laws *w, const struct laws_file *f, const struct laws_machine *m)
 {
-    const struct band b = band_of(w, f);
+    const struct band b = laws_band_of(w, f);
     const struct band_members copies = band_copies(&b);
     return band_has(&copies, laws_id(m));
 }
@@ -233,7 +233,7 @@ void laws_note_surplus(struct laws *w, const struct laws_machine *leaver)
 {
     laws_each_file(f, w)
     {
-        const struct band b = band_of(w, f);
+        const struct band b = laws_band_of(w, f);
         laws_copy_on(f, leaver)->surplus = b.holders.n && band_surplus_on(&b, laws_id(leaver));
     }
 }

@@ -309,6 +309,7 @@ void laws_check_recovery(struct laws *w); /* Call it when a resource has just be
 bool laws_reports(struct laws *w, enum problem_code code, uint64_t node, const char *words);
 uint64_t laws_expired_snapshots(struct laws *w); /* those that were deleted for space */
 __attribute__((format(printf, 3, 4))) void laws_broken(struct laws *w, enum law law, const char *format, ...);
+struct band laws_band_of(const struct laws *w, const struct laws_file *f); /* on the leader of the last survey */
 struct laws_text laws_describe(struct laws *w, struct laws_file *f);
 void laws_say_budget(struct laws *w); /* as of the last survey */
 void laws_say_health(struct laws *w); /* and the budget */

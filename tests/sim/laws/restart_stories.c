@@ -191,6 +191,65 @@ static void full_member_does_not_miss_deleted_data(uint64_t seed)
     story_end(w);
 }
 
+static bool is_only_keeper(struct laws *w, const struct laws_file *f, unsigned id)
+{
+    const struct band b = laws_band_of(w, f);
+    return band_has(&b.keepers, id) && !band_has(&b.holders, id);
+}
+
+/* Member 3 is being drained, and the new holder of its bands fails before it has fetched them. Member 3 then frees
+ * deleted data as in the previous story. */
+static struct laws *fill_a_keeper(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0w0ww", 1, 2 * MIB);
+    unsigned moving = 0;
+    story_elect(w, 3);
+    story_cut_link(w, 1, 3);
+    REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_MEMBER_DRAIN, .ino = 3, .flags = 1}) == 0);
+    laws_sleep(w, 2000);
+    story_strike(w, 1, "is switched off");
+    story_strike(w, 3, "has its system disk filled by another program");
+    sim_disk_break(story_machine(w, 3)->server->disk, 1u << DISK_RENAME, -ENOSPC);
+    for (unsigned i = 0; !log_blocked(node_log(story_machine(w, 3)->server->node)); i++, laws_sleep(w, 50))
+        REQUIRE(w, i < 400 && laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}) == 0);
+    for (unsigned i = w->nfiles; i-- > 0;)
+        if (i % 8 || !is_only_keeper(w, &w->files[i], 3)) laws_delete(w, &w->files[i]);
+    laws_sleep(w, 30000);
+    laws_each_file(f, w) moving += is_only_keeper(w, f, 3);
+    REQUIRE(w, moving && !reported(w, PROBLEM_DATA_UNREACHABLE));
+    return w;
+}
+
+static void full_keeper_does_not_miss_deleted_data(uint64_t seed)
+{
+    struct laws *w = fill_a_keeper(seed);
+    laws_restart_together(w);
+    for (unsigned i = 0; i < 200; i++, laws_sleep(w, 200)) REQUIRE(w, !reported(w, PROBLEM_DATA_UNREACHABLE));
+    laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
+    sim_disk_break(story_machine(w, 3)->server->disk, 0, 0);
+    sim_heal(w->cluster->net);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+static void full_keeper_retracts_live_data_that_it_has_lost(uint64_t seed)
+{
+    struct laws *w = fill_a_keeper(seed);
+    struct laws_machine *m = story_machine(w, 3);
+    struct laws_block b;
+    struct laws_file *f = w->files;
+    for (; !laws_locate(m, f, 0, &b) || b.replayed; f++) REQUIRE(w, f + 1 < w->files + w->nfiles);
+    REQUIRE(w, laws_is_counted(w, f, m));
+    laws_switch_off(w, m);
+    REQUIRE(w, sim_disk_delete(b.disk, b.name));
+    m->had_disk_fault = true;
+    laws_switch_on(w, m);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, laws_copy_on(f, m)->state == COPY_ABSENT && reported(w, PROBLEM_DATA_UNREACHABLE));
+    REQUIRE(w, laws_serves(m) && !laws_is_counted(w, f, m));
+    laws_free(w);
+}
+
 /* Member 1 has space for the data, but a commit also needs the log of the witness. */
 static void full_voter_that_stops_writes_is_reported(uint64_t seed)
 {
@@ -324,6 +383,8 @@ const struct story restart_stories[] = {
     {STORY(members_boot_before_their_disks)},
     {STORY(large_leader_does_not_make_the_cluster_full)},
     {STORY(full_member_does_not_miss_deleted_data)},
+    {STORY(full_keeper_does_not_miss_deleted_data)},
+    {STORY(full_keeper_retracts_live_data_that_it_has_lost)},
     {STORY(full_voter_that_stops_writes_is_reported)},
     {STORY(rebuilt_member_counts_the_present_members)},
     {STORY(disk_removal_without_its_file_outlasts_restarts)},
