@@ -140,7 +140,7 @@ void node_free(struct node *n);
 void node_accept(struct node *n, struct conn *c, struct slice hello);
 
 /* Leader only. Takes the reference to `data`. The command's index, or QE_NOT_LEADER, QE_BUSY (window full: try again after
- * the next applied()), -EMSGSIZE (above LOG_ENTRY_MAX), -ENOSPC is the caller's matter (node_disk_full). */
+ * the next applied()), -EMSGSIZE (above LOG_ENTRY_MAX), -ENOSPC is the caller's matter (node_room). */
 int64_t node_propose(struct node *n, struct blob *data);
 /* Whether a command of this size would be relayed now: sent along a chain of followers before it is proposed. */
 bool node_relays(struct node *n, size_t bytes);
@@ -205,9 +205,9 @@ void node_keep_surplus(struct node *n, uint64_t index);
 void node_linger(struct node *n, struct node_range range);
 /* Leader: whether entries have waited a second for a commit. Periodic proposals must pause then, or they would fill the logs. */
 bool node_commits_stall(const struct node *n);
-/* Leader: is there, on its disk or on too many of the others', no room for so many bytes of changes? Those count that are
- * under way already: what is proposed beyond takes the room in which deletions are logged. */
-bool node_disk_full(const struct node *n, uint64_t bytes);
+/* Leader: the free space of its own log and of a majority, which the changes in flight have yet to take their share of.
+ * Changes beyond it would take the space in which deletions are logged. */
+uint64_t node_gross_room(const struct node *n);
 uint64_t node_room(const struct node *n);       /* leader: about how many bytes of changes there is room for, one after the other */
 /* Leader: transfers leadership if a majority has much more free space than this node. Returns true while a transfer runs. */
 bool node_hand_over(struct node *n);
@@ -272,8 +272,8 @@ struct node_seat {
     bool voter, leaving;
 };
 uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]);
-/* Leader: whether the log of this member has reported that it lacks space for so many bytes. */
-bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes);
+/* Leader: the free space of this member's log as of its latest acknowledgement. It is huge if that is unknown. */
+uint64_t node_member_room(const struct node *n, uint64_t id);
 /* Whether a store that is absent or not yet scanned may have data that the node lacks. */
 bool node_awaits_store(const struct node *n);
 

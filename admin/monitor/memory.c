@@ -5,6 +5,7 @@
 
 #include "admin/client/words.h"
 #include "admin/monitor/quotas.h"
+#include "kv/space/shortage.h"
 
 /* These follow the users in map_owners. */
 #define RETAINER_LABEL "retainer:"
@@ -66,7 +67,7 @@ static void check_cluster(struct problems *list, const struct status *leader, ui
     const struct problem_case found = {.detail = (const char *)detail.p,
                                        .remedy = status_nonzero(leader->snapshots) ? REMEDY_FREE_MEMORY : REMEDY_USUAL,
                                        .grade = percent / GRADE_PERCENT};
-    problems_add(list, used >= limit ? PROBLEM_MEMORY_FULL : PROBLEM_MEMORY_FILLING, &found);
+    problems_add(list, shortage_lacks_memory(limit, used) ? PROBLEM_MEMORY_FULL : PROBLEM_MEMORY_FILLING, &found);
     buf_free(&detail);
 }
 

@@ -6,6 +6,7 @@
 #include "kv/server/defrag.h"
 #include "kv/server/memory.h"
 #include "kv/server/space.h"
+#include "kv/space/shortage.h"
 #include "kv/store/named.h"
 
 enum {
@@ -111,7 +112,7 @@ static bool next_file(struct kv_server *s)
 static bool has_space(struct kv_server *s, uint64_t bytes)
 {
     bytes += kv__flow_bytes(s) + kv__space_credit(s) + SPARE_SEGMENTS * node_room_step(s->node);
-    return bytes <= kv__space_available(s) && !node_disk_full(s->node, FS_RUN_BYTES_MAX);
+    return bytes <= kv__space_available(s) && !shortage_refuses(node_gross_room(s->node), FS_RUN_BYTES_MAX);
 }
 
 void kv__defrag_finished(struct kv_server *s)

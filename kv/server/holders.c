@@ -7,6 +7,7 @@
 #include "kv/server/memory.h"
 #include "kv/server/quotas.h"
 #include "kv/server/space.h"
+#include "kv/space/shortage.h"
 
 #include <stdlib.h>
 
@@ -128,7 +129,8 @@ void kv__leases_tick(struct kv_server *s)
 static bool has_room_for_credit(struct kv_server *s)
 {
     uint64_t needed = kv__flow_bytes(s) + 2 * (kv__space_credit(s) + KV_LEASE_CREDIT);
-    return !node_disk_full(s->node, needed) && needed <= kv__space_available(s) && kv__memory_has_credit(s);
+    if (shortage_refuses(node_gross_room(s->node), needed)) return false;
+    return needed <= kv__space_available(s) && kv__memory_has_credit(s);
 }
 
 static bool knows_accounts(const struct kv__conn *c) { return c->version >= kv_version_of(LEVEL_0_7); }

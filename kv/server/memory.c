@@ -6,6 +6,7 @@
 #include "base/address.h"
 #include "kv/lock/rows.h"
 #include "kv/space/memory.h"
+#include "kv/space/shortage.h"
 #include "kv/status.h"
 #include "raft/log/store_change.h"
 
@@ -139,7 +140,7 @@ int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *
     const struct kv__memory *m = s->memory;
     uint64_t growth = kv__propose_growth(s);
     if (m->budget && memory_exceeds_lock_share(s->store, m->budget, m->locks.bytes, session, op)) return -ENOLCK;
-    if (!m->budget || map_bytes(s) + growth < m->budget) return 0;
+    if (!shortage_lacks_memory(m->budget, map_bytes(s) + growth)) return 0;
     collect_budgets(s);
     if (!m->budget) return 0;
     int refusal = memory_refusal(s->store, m->budget, session, op);
@@ -152,7 +153,7 @@ bool kv__memory_has_credit(const struct kv_server *s)
 {
     uint64_t budget = s->memory->budget;
     uint64_t margin = min_u64(budget / 4, 2 * KV_LEASE_CREDIT * (s->store->leases.writers + 1));
-    return !budget || map_bytes(s) + kv__propose_growth(s) + margin < budget;
+    return !shortage_lacks_memory(budget, map_bytes(s) + kv__propose_growth(s) + margin);
 }
 
 void kv__memory_withhold_delegation(const struct kv_server *s, const struct kv_op *op, struct buf *out)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "kv/server/batches.h"
+#include "kv/space/shortage.h"
 
 #define RENEWALS_PER_TTL 6u
 
@@ -85,7 +86,7 @@ bool kv__refusals_defer(struct kv__conn *c, const struct kv__call *call, int err
     if ((err != -ENOSPC && err != -EDQUOT) || !call->seq || call->flags & KV_CALL_RESENT || !c->conn) return false;
     /* An older client takes every refusal as proof that its session was renewed, and relies on that for its locks. */
     if (c->version < kv_version_of(LEVEL_0_8)) return false;
-    if (node_room(s->node) >= node_room_step(s->node)) return false;
+    if (shortage_suffices(node_room(s->node), node_room_step(s->node))) return false;
     if (!kv__session_load(s->store->map, call->session, &session) || session.dormant) return false;
     struct debt *d = debt_of(c);
     if (!d) d = debt_new(c);

@@ -63,7 +63,7 @@ uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op)
 
 static bool logs_take(const struct kv_server *s, const struct budget_balance *b, uint64_t bytes)
 {
-    return b->placing || !node_disk_full(s->node, b->promised.in_flight + bytes);
+    return b->placing || !shortage_refuses(node_gross_room(s->node), b->promised.in_flight + bytes);
 }
 
 static bool fits(struct kv_server *s, const struct budget_balance *b, const struct kv_op *op, size_t bytes)

@@ -295,7 +295,7 @@ enum { OVERHEAD_DIVISOR = 12 };
 
 /* node_room() can understate the free space by two segments. It omits the rest of the open segment, and it counts a
  * spare segment twice while that is being prepared. The third segment is for the last writes in flight, which
- * node_disk_full() counts twice. */
+ * shortage_space_for() counts twice. */
 enum { MARGIN_SEGMENTS = 3 };
 
 /* Between statfs and fallocate, the log may take another segment and the mount may get write-back credit. A small disk
@@ -375,10 +375,9 @@ struct kv_statfs budget_df(const struct budget_balance *b)
     return df;
 }
 
-/* The bytes count twice, because large entries leave the ends of segments unused. */
 static bool copies_fit(const struct budget_balance *b, uint64_t bytes)
 {
-    return !b->bounded || bytes <= b->available / 2;
+    return !b->bounded || !shortage_refuses(b->available, bytes);
 }
 
 bool budget_fits(const struct budget_balance *b, uint64_t bytes)
@@ -391,7 +390,7 @@ bool budget_fits(const struct budget_balance *b, uint64_t bytes)
 bool budget_refuses_writes(const struct budget_balance *b)
 {
     uint64_t large = min_u64(KV_DATA_MAX, b->segment_bytes);
-    return budget_unreserved(b) / 2 < b->promised.credit + large && !budget_df(b).avail;
+    return shortage_refuses(budget_unreserved(b), b->promised.credit + large) && !budget_df(b).avail;
 }
 
 /* Write-back credit is granted only from unreserved space, so it does not count against these writes. */
@@ -408,5 +407,5 @@ bool budget_fits_reservation(const struct budget_balance *b, uint64_t bytes, uin
 
 uint64_t budget_shortfall(const struct budget_balance *b, uint64_t bytes, uint64_t reserves)
 {
-    return plan_minus(2 * bytes + held_back(b, reserves), free_bytes(b));
+    return plan_minus(shortage_space_for(bytes) + held_back(b, reserves), free_bytes(b));
 }

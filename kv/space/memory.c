@@ -161,7 +161,7 @@ int memory_refusal(const struct kv__store *st, uint64_t budget, uint64_t session
 {
     uint64_t used = omap_bytes(st->map);
     check(budget > 0);
-    if (used < budget) return 0;
+    if (!shortage_lacks_memory(budget, used)) return 0;
     bool at_ceiling = used >= memory_ceiling(budget);
     if (op->code == KV_LOCK) return refuses_lock(st, at_ceiling, session, op) ? -ENOLCK : 0;
     if (op->code == KV_SESSION_OPEN) return at_ceiling && st->sessions >= FEW_SESSIONS ? QE_BUSY : 0;

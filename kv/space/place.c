@@ -437,12 +437,12 @@ static struct budget_balance placed_balance(struct kv__place *pl)
     return b;
 }
 
-static bool own_log_lacks(struct kv__place *pl, uint64_t bytes)
+static uint64_t own_room(struct kv__place *pl)
 {
     struct node *node = node_of(pl);
     for (const struct place_member *m = pl->view.members; m < pl->view.members + pl->view.input.nmembers; m++)
-        if (node_member_report(node, m->id) == node_own_report(node)) return node_member_full(node, m->id, bytes);
-    return false;
+        if (node_member_report(node, m->id) == node_own_report(node)) return node_member_room(node, m->id);
+    return UINT64_MAX;
 }
 
 /* The acknowledgements are newer than the reports, but they count this log in every majority. If it is their limit and
@@ -450,7 +450,7 @@ static bool own_log_lacks(struct kv__place *pl, uint64_t bytes)
 static uint64_t free_in_logs(struct kv__place *pl, uint64_t reported)
 {
     uint64_t room = node_room(node_of(pl));
-    bool is_limit = room && reported > node_own_report(node_of(pl))->free_bytes && own_log_lacks(pl, room / 2 + 1);
+    bool is_limit = room && reported > node_own_report(node_of(pl))->free_bytes && own_room(pl) <= room;
     return is_limit ? max_u64(room, reported) : room;
 }
 
@@ -489,8 +489,9 @@ static bool awaits(struct log_wait *shortage, bool exists, uint64_t now, uint64_
 int kv__place_pace(struct kv__place *pl, uint64_t bytes)
 {
     uint64_t now = clock_now(pl->env.clock);
-    bool blocks_commit = node_disk_full(node_of(pl), bytes), some_full = false;
-    for (uint32_t i = 0; i < pl->npaced; i++) some_full |= node_member_full(node_of(pl), pl->paced[i], bytes);
+    bool blocks_commit = shortage_refuses(node_gross_room(node_of(pl)), bytes), some_full = false;
+    for (uint32_t i = 0; i < pl->npaced; i++)
+        some_full |= shortage_refuses(node_member_room(node_of(pl), pl->paced[i]), bytes);
     bool waits = awaits(&pl->majority, blocks_commit, now, pl->balance.waits_in_vain ? VAIN_WAIT_NS : MAJORITY_WAIT_NS);
     waits |= awaits(&pl->minority, some_full, now, MINORITY_WAIT_NS) && !blocks_commit;
     if (!waits) return blocks_commit ? -ENOSPC : 0;

@@ -18,7 +18,7 @@ static bool is_low(uint64_t avail, uint64_t size) { return avail < min_u64(size 
 static enum shortage_level level_of(const struct node_report *r, uint64_t segment_bytes)
 {
     if (r->blocked) return SHORTAGE_BLOCKED;
-    if (!r->free_bytes) return r->exhausted ? SHORTAGE_EXHAUSTED : SHORTAGE_FULL;
+    if (shortage_refuses(r->free_bytes, 1)) return r->exhausted ? SHORTAGE_EXHAUSTED : SHORTAGE_FULL;
     bool low = is_low(r->avail_bytes, r->total_bytes) || is_low(r->data_avail_bytes, r->data_total_bytes);
     return low || r->lacks_bytes || !shortage_suffices(r->free_bytes, segment_bytes) ? SHORTAGE_LOW : SHORTAGE_NONE;
 }
@@ -51,7 +51,7 @@ struct shortage shortage_of(const struct node_report *report, uint64_t segment_b
                              .cause = cause_of(report, segment_bytes),
                              .disk = disk_of(report),
                              .inodes = obstacle_of(report) == LOG_OBSTACLE_INODES,
-                             .memory = report->memory_budget && map_bytes >= report->memory_budget};
+                             .memory = shortage_lacks_memory(report->memory_budget, map_bytes)};
 }
 
 struct shortage shortage_with_free(struct shortage s, uint64_t free_bytes, uint64_t segment_bytes)

@@ -2,7 +2,10 @@
  *
  * The state is a pure function of the member's report. That has only facts which the node stores or measures again
  * after a restart, so neither the node nor the leader has to remember anything. Admission, placement, the deletion of
- * snapshots and the forecast get the state from the budget (budget.h), and health gets it from the node's status. */
+ * snapshots and the forecast get the state from the budget (budget.h), and health gets it from the node's status.
+ *
+ * Admission also has to judge each change by its size, and by facts that are newer than a report. It applies the
+ * thresholds below to them, which are those that define the state. */
 #ifndef QFS_KV_SPACE_SHORTAGE_H
 #define QFS_KV_SPACE_SHORTAGE_H
 
@@ -45,11 +48,25 @@ struct shortage shortage_with_free(struct shortage s, uint64_t free_bytes, uint6
 
 /* Returns whether something other than the cluster has lately taken the member's space. Its shortage may then pass. */
 static inline bool shortage_is_imposed(struct shortage s) { return s.cause >= SHORTAGE_BY_OTHERS; }
+
+/* ---- the thresholds ---- */
+
+/* Returns the free space that changes of this size need. Large entries leave the ends of segments unused. */
+static inline uint64_t shortage_space_for(uint64_t bytes) { return 2 * bytes; }
+/* Returns whether so much free space is too little for changes of this size. A member is full if that holds for any. */
+static inline bool shortage_refuses(uint64_t free_bytes, uint64_t bytes)
+{
+    return free_bytes < shortage_space_for(bytes);
+}
+/* Returns whether a map of this size has reached the budget. A budget of 0 is unknown, and limits nothing. */
+static inline bool shortage_lacks_memory(uint64_t budget, uint64_t map_bytes) { return budget && map_bytes >= budget; }
 /* Returns whether so much free space lets a log take new file data for longer than a moment. */
 static inline bool shortage_suffices(uint64_t free_bytes, uint64_t segment_bytes)
 {
     return free_bytes > segment_bytes / 2;
 }
+
+/* ---- in a node's status ---- */
 
 /* Appends the state to a node's status. */
 void shortage_put_status(struct shortage s, struct buf *out);

@@ -741,14 +741,21 @@ void node_live_add(struct node *n, uint64_t index, int64_t delta)
     if (delta < 0) data_released(n->data, n->applied + 1);
 }
 
-bool node_disk_full(const struct node *n, uint64_t bytes)
+/* Logs and acknowledgements give half of the free space. */
+static uint64_t whole(uint64_t room) { return 2 * min_u64(room, UINT64_MAX / 2); }
+
+uint64_t node_member_room(const struct node *n, uint64_t id)
 {
-    uint64_t proposed = min_u64(n->inflight_bytes, bytes); /* raft_room() has counted them */
-    return data_own_room(n->data) < bytes || raft_room(n->core) < bytes - proposed;
+    return whole(id == n->cfg.id ? data_own_room(n->data) : raft_follower_room(n->core, id));
 }
 
-/* The log tells half of what is there, for large entries that come at once. */
-uint64_t node_room(const struct node *n) { return 2 * min_u64(data_own_room(n->data), raft_room(n->core)); }
+uint64_t node_room(const struct node *n) { return whole(min_u64(data_own_room(n->data), raft_room(n->core))); }
+
+/* Only raft_room() has subtracted the entries in flight. */
+uint64_t node_gross_room(const struct node *n)
+{
+    return whole(min_u64(data_own_room(n->data), min_u64(raft_room(n->core), UINT64_MAX / 2) + n->inflight_bytes));
+}
 
 uint64_t node_room_step(const struct node *n) { return n->cfg.log.segment_bytes; }
 

@@ -71,7 +71,7 @@ static enum links_advantage advantage_of(struct node *n, const struct raft_peer_
 {
     const struct node_report *report = node_member_report(n, peer->id);
     if (peer->seat != RAFT_VOTING || peer->fenced || !report) return LINKS_NO_ADVANTAGE;
-    if (!report->free_bytes && !(report->witness && node_disk_full(n, 1))) return LINKS_NO_ADVANTAGE;
+    if (!report->free_bytes && !(report->witness && !node_gross_room(n))) return LINKS_NO_ADVANTAGE;
     enum links_advantage advantage = links_compare(n->links, peer->id, n->cfg.id);
     return report->witness && advantage == LINKS_FASTER ? LINKS_NO_ADVANTAGE : advantage;
 }

@@ -8,11 +8,6 @@
 #define STALL_NS         (5 * NS_PER_S)
 #define STALL_SENDING_NS (60 * NS_PER_S) /* while a large entry is crossing a slow link */
 
-bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes)
-{
-    return (id == n->cfg.id ? data_own_room(n->data) : raft_follower_room(n->core, id)) < bytes;
-}
-
 bool node_awaits_store(const struct node *n) { return log_awaits_store(n->log); }
 
 /* Measures the lag in time, because a number of entries says nothing about their size. */

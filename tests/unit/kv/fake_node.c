@@ -319,7 +319,7 @@ void node_payloads(struct node *n, struct log_read *reads, size_t count)
 
 void node_note_file(struct node *n, uint64_t index, uint32_t off, uint32_t len, uint64_t file) {}
 void node_live_add(struct node *n, uint64_t index, int64_t delta) { n->c->live += delta; }
-bool node_disk_full(const struct node *n, uint64_t bytes) { return n->c->disk_full; }
+uint64_t node_gross_room(const struct node *n) { return n->c->disk_full ? 0 : UINT64_MAX; }
 uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; }
 bool node_hand_over(struct node *n) { return false; }
 bool node_commits_stall(const struct node *n) { return false; }
@@ -389,7 +389,7 @@ bool node_scrub_left_damage(const struct node *n) { return false; }
 bool node_awaits_store(const struct node *n) { return false; }
 
 uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]) { return 0; }
-bool node_member_full(const struct node *n, uint64_t id, uint64_t bytes) { return false; }
+uint64_t node_member_room(const struct node *n, uint64_t id) { return UINT64_MAX; }
 struct node_report *node_own_report(struct node *n) { return &n->report; }
 struct log *node_log(struct node *n) { return NULL; }
 int node_checkpoint_load(struct log *log, int (*each)(void *arg, struct slice block), void *arg) { return -EIO; }
