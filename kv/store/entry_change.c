@@ -116,6 +116,8 @@ int kv__entry_store(const struct kv__entry_writer *w, const struct kv__entries *
     bool same_holder = kv_uuid_eq(found->holder, state->holder);
     if (same_value && same_label && same_holder) return 0;
 
+    /* Hard links share their label, so the key needs a file of its own. */
+    if (found->file.attr.nlink > 1) same_value = false;
     if (!same_value) err = write_value(w, found, state->value);
     if (!err && !same_label) err = write_label(w, found->file.attr.ino, state->label);
     if (err) return err;

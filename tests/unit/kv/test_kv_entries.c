@@ -251,6 +251,28 @@ static void a_lock_ends_with_its_name_but_not_with_a_write_or_a_link(void **stat
     assert_int_equal(session_rows(), 0);
 }
 
+static void flags_and_locks_leave_other_links_alone(void **state)
+{
+    struct kv_entry_step step = step_of(KV_VERB_SET, "k");
+    step.session = rig_create(&rig, (struct kv_entry_session){.deletes = true});
+    step.flags = 5;
+    set("other");
+    const struct kv_entry before = get("other");
+    for (unsigned locks = 0; locks < 2; locks++) {
+        assert_int_equal(run(step_of(KV_VERB_DELETE, "k")), 0);
+        succeed((struct kv_op){.code = KV_LINK, .ino = inode_of("v/other"), .ino2 = rig.volume, .name = step.key});
+        uint64_t index = get("k").modify_index;
+        set("k");
+        assert_int_equal(get("k").modify_index, index);
+        step.verb = locks ? KV_VERB_LOCK : KV_VERB_SET;
+        assert_int_equal(run(step), 0);
+        assert_int_equal(get("k").flags, 5);
+        const struct kv_entry after = get("other");
+        assert_true(after.create_index == before.create_index && after.modify_index == before.modify_index);
+        assert_true(after.flags == 0 && after.lock_index == 0);
+    }
+}
+
 static void a_restored_leader_key_is_absent(void **state)
 {
     struct slice label;
@@ -670,6 +692,7 @@ int main(void)
         TEST(a_key_that_becomes_a_directory_keeps_its_file_and_its_lock),
         TEST(every_change_of_a_file_raises_the_index_and_has_an_event),
         TEST(a_lock_ends_with_its_name_but_not_with_a_write_or_a_link),
+        TEST(flags_and_locks_leave_other_links_alone),
         TEST(a_restored_leader_key_is_absent),
         TEST(a_key_that_cannot_be_deleted_still_ends_with_its_session),
         TEST(files_that_are_no_entries_are_omitted_or_named),
