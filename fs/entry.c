@@ -40,23 +40,26 @@ void fs_entry_touch(struct fs *fs, uint64_t ino)
 
 /* ---- one key ---- */
 
-static struct fs_entry entry_of(const struct fs *fs, const struct inode *n, uint64_t named)
+static struct fs_entry entry_of(const struct fs *fs, const struct inode *n, uint64_t root_named, uint64_t named)
 {
+    uint64_t created = max_u64(root_named, named);
     return (struct fs_entry){.exists = true,
                              .attr = n->a,
                              .label = label_of(fs, n),
-                             .created = named,
-                             .modified = max_u64(named, n->changed)};
+                             .named = named,
+                             .created = created,
+                             .modified = max_u64(created, n->changed)};
 }
 
 /* The deepest directory on a path. */
 struct descent {
-    uint64_t dir, named;
-    size_t length;      /* of its path, with the slash */
-    struct dirent next; /* what the following name leads to; ino is 0 if that is absent */
+    uint64_t dir;
+    uint64_t root_named, named; /* the highest stamps down to the volume's root, and below it */
+    size_t length;              /* of its path, with the slash */
+    struct dirent next;         /* what the following name leads to; ino is 0 if that is absent */
 };
 
-static int descend(const struct fs *fs, struct slice path, struct descent *d)
+static int descend(const struct fs *fs, struct slice root, struct slice path, struct descent *d)
 {
     for (;;) {
         struct slice rest = slice_after(path, d->length), name = fs__take_name(&rest);
@@ -65,7 +68,8 @@ static int descend(const struct fs *fs, struct slice path, struct descent *d)
         if (err) return err == -ENOENT ? 0 : err;
         if (!S_ISDIR(d->next.type) || d->length + name.n == path.n) return 0;
         d->dir = d->next.ino;
-        d->named = max_u64(d->named, d->next.named);
+        uint64_t *highest = d->length < root.n ? &d->root_named : &d->named;
+        *highest = max_u64(*highest, d->next.named);
         d->length += name.n + 1;
     }
 }
@@ -74,7 +78,7 @@ static int index_of_directory(const struct fs *fs, const struct descent *d, uint
 {
     struct inode dir;
     if (fs__dir_get(fs->map, d->dir, &dir)) return -EUCLEAN;
-    *index = max_u64(d->named, dir.changed);
+    *index = max_u64(max_u64(d->root_named, d->named), dir.changed);
     return 0;
 }
 
@@ -95,17 +99,17 @@ int fs_entry_find(const struct fs *fs, struct slice root, struct slice key, stru
     *out = (struct fs_entry){0};
     join(path, root, key);
     if (is_folder) put_bytes(path, slice_str(FS_ENTRY_FOLDER));
-    int err = descend(fs, buf_slice(path), &d);
+    int err = descend(fs, root, buf_slice(path), &d);
     if (!err && S_ISDIR(d.next.type) && !is_folder) {
         put_bytes(path, slice_str("/" FS_ENTRY_VALUE));
-        err = descend(fs, buf_slice(path), &d);
+        err = descend(fs, root, buf_slice(path), &d);
     }
     if (err) return err;
     const uint8_t *slash = memchr(path->p + d.length, '/', path->n - d.length);
     if (slash && S_ISREG(d.next.type)) out->obstacle = (size_t)(slash - path->p);
     if (slash || !S_ISREG(d.next.type)) return index_of_directory(fs, &d, &out->modified);
     err = fs__dirent_inode(fs->map, d.dir, &d.next, &file);
-    if (!err) *out = entry_of(fs, &file, max_u64(d.named, d.next.named));
+    if (!err) *out = entry_of(fs, &file, d.root_named, max_u64(d.named, d.next.named));
     return err;
 }
 
@@ -118,13 +122,13 @@ struct listing {
     fs_entry_fn *visit;
     void *ctx;
     struct buf path;
-    uint64_t index;
+    uint64_t root_named, index;
     int err;
 };
 
 static bool offer(struct listing *l, struct slice key, struct slice path, const struct inode *n, uint64_t named)
 {
-    const struct fs_entry entry = entry_of(l->fs, n, named);
+    const struct fs_entry entry = entry_of(l->fs, n, l->root_named, named);
     l->index = max_u64(l->index, entry.modified);
     return l->visit(l->ctx, key, path, &entry);
 }
@@ -173,7 +177,8 @@ int fs_entry_list(const struct fs *fs, struct slice root, struct slice prefix, s
     join(&from_path, root, slice_cmp(from, prefix) > 0 ? from : prefix);
     l.prefix = buf_slice(&prefix_path);
     l.from = buf_slice(&from_path);
-    int err = descend(fs, l.prefix, &d);
+    int err = descend(fs, root, l.prefix, &d);
+    l.root_named = d.root_named;
     if (!err) err = index_of_directory(fs, &d, &l.index);
     if (!err) err = fs__traverse(fs, l.prefix, l.from, on_stop, &l);
     *index = l.index;

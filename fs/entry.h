@@ -27,7 +27,8 @@ struct fs_entry {
     bool exists; /* There is a regular file. */
     struct fs_attr attr;
     struct fs_entry_label label;
-    uint64_t created;  /* the highest `named` on the path */
+    uint64_t named;    /* the highest such stamp on the path below the volume's root */
+    uint64_t created;  /* the same on the whole path */
     uint64_t modified; /* also the `changed` of the file, or else that of the deepest directory on the path */
     size_t obstacle;   /* If the path needs a directory in place of a file, the length of that file's path. */
 };

@@ -9,6 +9,7 @@
 #include "fs/traverse.h"
 
 #include "fs/dirent.h"
+#include "fs/quota.h"
 
 #include <stdlib.h>
 
@@ -110,7 +111,7 @@ static int list_waiting(struct lister *l, struct level *v)
         struct inode n;
         err = fs__dirent_inode(l->fs->map, v->dir, &e, &n);       /* and so no directory is met twice */
         if (!err) l->stop = !l->visit(l->ctx, &(struct stop){STOP_DIRECTORY, key, w.ino, &n, w.named});
-        if (!err && !l->stop) err = list_dir(l, w.ino, w.named, start);
+        if (!err && !l->stop) err = list_dir(l, w.ino, fs__is_volume_root(&n) ? 0 : w.named, start);
     } else if (slice_cmp(key, l->prefix) > 0) {
         l->stop = true;
     }

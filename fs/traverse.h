@@ -16,7 +16,7 @@ struct stop {
     struct slice key;
     uint64_t ino;
     const struct inode *inode; /* of STOP_FILE and STOP_DIRECTORY */
-    uint64_t named;            /* the highest such stamp on the path */
+    uint64_t named;            /* the highest such stamp on the path; in a volume, below its root */
 };
 
 /* The range is that of fs_list(). It ends when `visit` returns false. Returns 0 or an error. */

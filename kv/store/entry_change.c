@@ -128,7 +128,7 @@ int kv__entry_store(const struct kv__entry_writer *w, const struct kv__entries *
     if (!kv_uuid_is_set(state->holder))
         kv__entry_unhold(v, found->key);
     else if (!same_holder)
-        kv__entry_hold(v, found->key, found->file.created, state->holder);
+        kv__entry_hold(v, found->key, found->file.named, state->holder);
     found->holder = state->holder;
     found->present = true;
     announce(w, KV_EVENT_PUT, buf_slice(&found->path), &found->file.attr);

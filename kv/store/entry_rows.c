@@ -106,7 +106,7 @@ void kv__entry_session_delete(const struct kv__entries *v, struct kv_uuid id)
 
 struct hold {
     struct kv_uuid session;
-    uint64_t created;
+    uint64_t named;
     struct slice key;
 };
 
@@ -117,7 +117,7 @@ static bool load_hold(const struct kv__entries *v, const uint8_t *hash, struct h
     if (!omap_get(v->fs->map, key_of(&key, v, HOLDS, hash), &row)) return false;
     struct reader in = reader_of(row);
     out->session = kv_uuid_get(&in);
-    out->created = get_u64(&in);
+    out->named = get_u64(&in);
     out->key = get_bytes(&in, reader_left(&in));
     return !in.bad;
 }
@@ -133,7 +133,7 @@ struct kv_uuid kv__entry_holder(const struct kv__entries *v, struct slice key, c
 {
     struct hold hold;
     const struct hash hash = hash_of(key);
-    bool holds = entry->exists && load_hold(v, hash.bytes, &hold) && hold.created == entry->created;
+    bool holds = entry->exists && load_hold(v, hash.bytes, &hold) && hold.named == entry->named;
     return holds && slice_eq(hold.key, key) ? hold.session : (struct kv_uuid){0};
 }
 
@@ -147,14 +147,14 @@ void kv__entry_unhold(const struct kv__entries *v, struct slice key)
     omap_del(v->fs->map, key_of(&row_key, v, HOLDS, hash.bytes));
 }
 
-void kv__entry_hold(const struct kv__entries *v, struct slice key, uint64_t created, struct kv_uuid session)
+void kv__entry_hold(const struct kv__entries *v, struct slice key, uint64_t named, struct kv_uuid session)
 {
     struct row_key row_key;
     struct buf row = {0};
     const struct hash hash = hash_of(key);
     kv__entry_unhold(v, key);
     kv_uuid_put(&row, session);
-    put_u64(&row, created);
+    put_u64(&row, named);
     put_bytes(&row, key);
     omap_put(v->fs->map, key_of(&row_key, v, HOLDS, hash.bytes), buf_slice(&row));
     omap_put(v->fs->map, by_session_key(&row_key, v, session, hash), (struct slice){0});

@@ -4,7 +4,7 @@
  *
  *   rest of the key      value
  *   1 | session          u64 cluster time of the last renewal, the session as on the wire
- *   2 | hash             the session, u64 the entry's create index, the entry's key
+ *   2 | hash             the session, u64 the entry's fs_entry.named, the entry's key
  *   3 | session | hash   empty: the hold, found by session
  *   4 | hash             u64 cluster time at which the lock delay ends
  *   5 | time | hash      empty: the lock delay, found by its end
@@ -39,7 +39,7 @@ void kv__entry_session_delete(const struct kv__entries *v, struct kv_uuid id);
 /* Returns the session that holds the entry, or none. A hold is void once its file has lost the name that was locked. */
 struct kv_uuid kv__entry_holder(const struct kv__entries *v, struct slice key, const struct fs_entry *entry);
 /* Both replace an earlier hold on the key. */
-void kv__entry_hold(const struct kv__entries *v, struct slice key, uint64_t created, struct kv_uuid session);
+void kv__entry_hold(const struct kv__entries *v, struct slice key, uint64_t named, struct kv_uuid session);
 void kv__entry_unhold(const struct kv__entries *v, struct slice key);
 /* Counts a session's holds, void ones included. Unless `keys` is NULL, it appends each key as a text16. */
 unsigned kv__entry_holds(const struct kv__entries *v, struct kv_uuid session, struct buf *keys);

@@ -273,6 +273,25 @@ static void flags_and_locks_leave_other_links_alone(void **state)
     }
 }
 
+static void a_lock_moves_with_its_volume(void **state)
+{
+    struct kv_entry listed;
+    struct kv_uuid id = rig_create(&rig, (struct kv_entry_session){.deletes = true});
+    assert_int_equal(lock("d/kept", id), 0);
+    assert_int_equal(lock("d/lost", id), 0);
+    succeed(renaming(inode_of("v/d"), "lost", "moved"));
+    succeed(renaming(inode_of("v/d"), "moved", "lost"));
+    uint64_t index = get("d/kept").modify_index;
+    succeed(renaming(FS_ROOT_INO, "v", "w"));
+    succeed(renaming(FS_ROOT_INO, "w", "v"));
+    const struct kv_entry kept = get("d/kept");
+    assert_true(kv_uuid_eq(kept.session, id) && kept.modify_index > index);
+    assert_int_equal(run(step_of(KV_VERB_GET_TREE, "d/")), 0);
+    assert_true(kv_entry_next(&rig.reply.items, &listed) && kv_uuid_eq(listed.session, id));
+    assert_true(listed.create_index == kept.create_index && listed.modify_index == kept.modify_index);
+    assert_int_equal(reader_left(&rig.reply.items), 0);
+}
+
 static void a_restored_leader_key_is_absent(void **state)
 {
     struct slice label;
@@ -693,6 +712,7 @@ int main(void)
         TEST(every_change_of_a_file_raises_the_index_and_has_an_event),
         TEST(a_lock_ends_with_its_name_but_not_with_a_write_or_a_link),
         TEST(flags_and_locks_leave_other_links_alone),
+        TEST(a_lock_moves_with_its_volume),
         TEST(a_restored_leader_key_is_absent),
         TEST(a_key_that_cannot_be_deleted_still_ends_with_its_session),
         TEST(files_that_are_no_entries_are_omitted_or_named),
