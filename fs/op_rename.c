@@ -115,8 +115,8 @@ static void store_dirs(const struct move *m, struct fs *fs, const struct fs_ctx 
 
 static void apply_exchange(struct move *m, struct fs *fs, const struct fs_ctx *ctx)
 {
-    fs__dirent_put(fs->map, m->from->a.ino, m->name, &m->target, fs__stamp_for(fs, &m->target));
-    fs__dirent_put(fs->map, m->to->a.ino, m->to_name, &m->source, fs__stamp_for(fs, &m->source));
+    fs__dirent_put(fs->map, m->from->a.ino, m->name, &m->target, fs__stamp_for_move(fs, &m->target));
+    fs__dirent_put(fs->map, m->to->a.ino, m->to_name, &m->source, fs__stamp_for_move(fs, &m->source));
     if (m->from != m->to) {
         fs__dir_lose(m->from, &m->source);
         fs__dir_gain(m->from, &m->target);
@@ -143,7 +143,7 @@ static int apply_move(struct move *m, struct fs *fs, const struct fs_ctx *ctx, b
         fs__unname_free(&u);
     }
     fs__dirent_del(fs->map, m->from->a.ino, m->name);
-    fs__dirent_put(fs->map, m->to->a.ino, m->to_name, &m->source, fs__stamp_for(fs, &m->source));
+    fs__dirent_put(fs->map, m->to->a.ino, m->to_name, &m->source, fs__stamp_for_move(fs, &m->source));
     if (target_stays) fs__name_moved(fs->map, m->target.a.ino, m->to->a.ino, 0);
     if (m->from != m->to) {
         fs__dir_lose(m->from, &m->source);

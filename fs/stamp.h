@@ -17,6 +17,12 @@ static inline uint64_t fs__stamp_for(const struct fs *fs, const struct inode *n)
     return n->volume && fs->stamp ? fs->stamp : STAMP_NONE;
 }
 
+/* The same for a name that is moved. A directory outside the volumes may have some below it. */
+static inline uint64_t fs__stamp_for_move(const struct fs *fs, const struct inode *n)
+{
+    return fs__is_dir(n) && fs->stamp ? fs->stamp : fs__stamp_for(fs, n);
+}
+
 static inline void fs__stamp(const struct fs *fs, struct inode *n)
 {
     if (n->volume && fs->stamp) n->changed = fs->stamp;

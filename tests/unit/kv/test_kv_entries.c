@@ -292,6 +292,24 @@ static void a_lock_moves_with_its_volume(void **state)
     assert_int_equal(reader_left(&rig.reply.items), 0);
 }
 
+static void a_volume_that_arrives_with_its_parent_has_new_indexes(void **state)
+{
+    struct kv_op op;
+    succeed((struct kv_op){.code = KV_MKNOD, .ino = FS_ROOT_INO, .name = slice_str("new"), .mode = S_IFDIR});
+    succeed(kv_op_volume_create(inode_of("new"), VOLUME, &(struct fs_volume){0}, 0, 0));
+    succeed(op_put("new/v/k", "prepared"));
+    set("k");
+    uint64_t index = get("k").modify_index;
+    succeed(renaming(FS_ROOT_INO, "new", "live"));
+    for (enum kv_verb verb = KV_VERB_GET; verb <= KV_VERB_LIST; verb++) {
+        const struct kv_entry_step step = step_of(verb, "k");
+        assert_int_equal(kv_op_entries(slice_str("live/v"), &step, 1, 0, &rig.request, &op), 0);
+        succeed(op);
+        assert_int_equal(kv_entries_reply_decode(&rig.sync.reply, &rig.reply), 0);
+        assert_true(rig.reply.outcome == KV_ENTRIES_DONE && rig.reply.index > index);
+    }
+}
+
 static void a_restored_leader_key_is_absent(void **state)
 {
     struct slice label;
@@ -713,6 +731,7 @@ int main(void)
         TEST(a_lock_ends_with_its_name_but_not_with_a_write_or_a_link),
         TEST(flags_and_locks_leave_other_links_alone),
         TEST(a_lock_moves_with_its_volume),
+        TEST(a_volume_that_arrives_with_its_parent_has_new_indexes),
         TEST(a_restored_leader_key_is_absent),
         TEST(a_key_that_cannot_be_deleted_still_ends_with_its_session),
         TEST(files_that_are_no_entries_are_omitted_or_named),
