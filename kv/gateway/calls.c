@@ -51,10 +51,11 @@ static void respond_rendered(struct kv_gateway_request *r, struct kv_gateway_res
 
 /* ---- keys ---- */
 
-static void start_write(struct kv_gateway_request *r)
+static void start_write(struct kv_gateway_request *r, struct slice cursor)
 {
     struct kv_gateway *g = r->gateway;
     struct kv_entry_step step = r->command.step;
+    step.cursor = cursor;
     if (kv_verb_stores(step.verb)) step.value = buf_slice(&r->upload);
     uint32_t flags = step.verb == KV_VERB_DELETE_TREE ? KV_ENTRIES_IN_PARTS : 0;
     send_call(r, g->client, kv_op_entries(g->volume, &step, 1, flags, &g->encoded, &r->call.op));
@@ -64,7 +65,7 @@ static void finish_write(struct kv_gateway_request *r, struct kv_entries_reply *
 {
     struct kv_entry_failure failure;
     if (reply->outcome == KV_ENTRIES_DONE) return respond_text(r, "true");
-    if (reply->outcome == KV_ENTRIES_MORE) return start_write(r);
+    if (reply->outcome == KV_ENTRIES_MORE) return start_write(r, reply->cursor);
     if (!kv_entry_failure_next(&reply->items, &failure)) return kv__refuse_error(r, QE_FRAME);
     if (failure.cause <= KV_CAUSE_LOCK_DELAY) return respond_text(r, "false");
     struct buf text = {0};
@@ -190,7 +191,7 @@ void kv__calls_start(struct kv_gateway_request *r)
 {
     const struct kv__command *command = &r->command;
     check(command->route != KV_ROUTE_READ && command->route != KV_ROUTE_SELF);
-    if (command->route == KV_ROUTE_WRITE) return start_write(r);
+    if (command->route == KV_ROUTE_WRITE) return start_write(r, (struct slice){0});
     if (command->route == KV_ROUTE_TXN) return start_txn(r);
     if (command->route == KV_ROUTE_LEADER) return start_session(r, KV_SESSIONS_INFO); /* Only a leader answers. */
     bool is_read = command->action == KV_SESSIONS_INFO || command->action == KV_SESSIONS_LIST;

@@ -25,8 +25,6 @@ static bool has_session(enum kv_verb verb)
     return verb == KV_VERB_CHECK_SESSION || verb == KV_VERB_LOCK || verb == KV_VERB_UNLOCK;
 }
 
-static bool has_cursor(enum kv_verb verb) { return verb == KV_VERB_GET_TREE || verb == KV_VERB_LIST; }
-
 static bool is_valid(const struct kv_entry_step *step)
 {
     if (step->verb < KV_VERB_GET || step->verb > KV_VERB_DELETE_TREE) return false;
@@ -40,7 +38,7 @@ static void put_step(struct buf *out, const struct kv_entry_step *step)
     put_slice16(out, step->key);
     if (has_index(step->verb)) put_u64(out, step->index);
     if (has_session(step->verb)) kv_uuid_put(out, step->session);
-    if (has_cursor(step->verb)) put_slice16(out, step->cursor);
+    if (kv_verb_takes_prefix(step->verb)) put_slice16(out, step->cursor);
     if (step->verb == KV_VERB_LIST) put_slice16(out, step->separator);
     if (!kv_verb_stores(step->verb)) return;
     put_u64(out, step->flags);
@@ -72,7 +70,7 @@ bool kv_entry_step_next(struct reader *in, struct kv_entry_step *out)
     out->key = get_slice16(in);
     if (has_index(out->verb)) out->index = get_u64(in);
     if (has_session(out->verb)) out->session = kv_uuid_get(in);
-    if (has_cursor(out->verb)) out->cursor = get_slice16(in);
+    if (kv_verb_takes_prefix(out->verb)) out->cursor = get_slice16(in);
     if (out->verb == KV_VERB_LIST) out->separator = get_slice16(in);
     if (kv_verb_stores(out->verb)) {
         out->flags = get_u64(in);

@@ -56,13 +56,13 @@ enum kv_verb {
     KV_VERB_CHECK_INDEX, /* index; the entry */
     KV_VERB_CHECK_SESSION, /* session; the entry. Without a session, it checks that the key has no holder. */
     KV_VERB_CHECK_ABSENT,
-    KV_VERB_SET,        /* value, flags; the entry */
-    KV_VERB_CAS,        /* value, flags, index, which is 0 for an absent key; the entry */
-    KV_VERB_LOCK,       /* value, flags, session; the entry */
-    KV_VERB_UNLOCK,     /* value, flags, session; the entry */
-    KV_VERB_DELETE,     /* It succeeds if the key is absent. */
-    KV_VERB_DELETE_CAS, /* index. It succeeds if the key is absent. */
-    KV_VERB_DELETE_TREE,
+    KV_VERB_SET,         /* value, flags; the entry */
+    KV_VERB_CAS,         /* value, flags, index, which is 0 for an absent key; the entry */
+    KV_VERB_LOCK,        /* value, flags, session; the entry */
+    KV_VERB_UNLOCK,      /* value, flags, session; the entry */
+    KV_VERB_DELETE,      /* It succeeds if the key is absent. */
+    KV_VERB_DELETE_CAS,  /* index. It succeeds if the key is absent. */
+    KV_VERB_DELETE_TREE, /* cursor */
 };
 
 static inline bool kv_verb_writes(enum kv_verb verb) { return verb >= KV_VERB_SET; }
@@ -101,7 +101,7 @@ bool kv_entry_step_next(struct reader *in, struct kv_entry_step *out);
 /* The OFF of a reply. */
 enum kv_entries_outcome {
     KV_ENTRIES_DONE = 1, /* The items are the results of all steps, in order. */
-    KV_ENTRIES_MORE,     /* The same, but the request must be repeated for the rest: a listing with `cursor`. */
+    KV_ENTRIES_MORE,     /* The same, but the request must be repeated with `cursor` for the rest. */
     KV_ENTRIES_FAILED,   /* Nothing has changed, and the items are failures. */
 };
 

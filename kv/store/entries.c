@@ -1,6 +1,7 @@
 /* entries.c - runs the steps of a request for entries, with the rules of Consul. See kv/proto/entries.h.
  *
  * The cursor of a listing is the key at which it continues, as a text16, and then the last name that it has returned.
+ * That of a deletion is only the key.
  */
 #include "kv/store/entries.h"
 
@@ -160,8 +161,8 @@ static void list(struct run *r)
 static void delete_tree(struct run *r)
 {
     struct buf files = {0};
-    int complete = kv__entries_collect(&r->entries, r->step.key, &r->trees, &files);
-    bool proceeds = complete < 0 ? succeeded(r, complete, (struct slice){0}) : complete || (r->in_parts && files.n);
+    int complete = kv__entries_collect(&r->entries, &r->step, &r->trees, &files, r->in_parts ? &r->cursor : NULL);
+    bool proceeds = complete < 0 ? succeeded(r, complete, (struct slice){0}) : complete || r->in_parts;
     r->more = !complete;
     if (!complete && !proceeds) fail(r, KV_CAUSE_TOO_MANY_KEYS);
     for (struct reader in = reader_of(buf_slice(&files)); proceeds && reader_left(&in);) {
@@ -314,7 +315,7 @@ static void check_trees(struct run *r, const struct kv_op *op)
     struct reader in = reader_of(op->data);
     struct kv__tree_budget budget = KV__TREE_BUDGET;
     for (r->at = 0; !r->failures.n && kv_entry_step_next(&in, &r->step); r->at++)
-        if (r->step.verb == KV_VERB_DELETE_TREE && kv__entries_collect(&r->entries, r->step.key, &budget, NULL) == 0)
+        if (r->step.verb == KV_VERB_DELETE_TREE && kv__entries_collect(&r->entries, &r->step, &budget, NULL, NULL) == 0)
             fail(r, KV_CAUSE_TOO_MANY_KEYS);
     r->trees.keys += KV_ENTRY_STEPS_MAX;
     r->trees.looks *= 2;

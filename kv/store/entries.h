@@ -84,10 +84,10 @@ struct kv__tree_budget {
     uint32_t keys, looks;
 };
 #define KV__TREE_BUDGET ((struct kv__tree_budget){KV_ENTRY_DELETE_MAX, 16 * KV_ENTRY_DELETE_MAX})
-/* Appends the key and the path of the files with a prefix, each as a text16. Returns 1 if that is all of them, 0 if the
- * budget has run out, or an error. */
-int kv__entries_collect(const struct kv__entries *v, struct slice prefix, struct kv__tree_budget *budget,
-                        struct buf *files);
+/* Appends the key and the path of the files that a DELETE_TREE deletes, each as a text16. Returns 1 if that is all of
+ * them, or an error. If the budget runs out, it returns 0 and appends the next step's cursor to `cursor`. */
+int kv__entries_collect(const struct kv__entries *v, const struct kv_entry_step *step, struct kv__tree_budget *budget,
+                        struct buf *files, struct buf *cursor);
 
 /* Reports each path that one of the four operations uses, as if by a KV_GET, KV_REPLACE or KV_DELETE. `alone` says that
  * nothing else is deleted with it. */

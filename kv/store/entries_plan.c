@@ -7,7 +7,7 @@ enum { SMALL_VALUE = 1024 };
 
 struct collection {
     struct kv__tree_budget *budget;
-    struct buf *files; /* may be NULL */
+    struct buf *files, *cursor; /* Both may be NULL. */
     bool complete;
 };
 
@@ -15,6 +15,7 @@ static bool collect_file(void *ctx, struct slice key, struct slice path, const s
 {
     struct collection *c = ctx;
     c->complete = c->budget->looks > 0 && (!file || c->budget->keys > 0);
+    if (!c->complete && c->cursor) put_bytes(c->cursor, key);
     if (!c->complete) return false;
     c->budget->looks--;
     c->budget->keys -= file != NULL;
@@ -24,12 +25,12 @@ static bool collect_file(void *ctx, struct slice key, struct slice path, const s
     return true;
 }
 
-int kv__entries_collect(const struct kv__entries *v, struct slice prefix, struct kv__tree_budget *budget,
-                        struct buf *files)
+int kv__entries_collect(const struct kv__entries *v, const struct kv_entry_step *step, struct kv__tree_budget *budget,
+                        struct buf *files, struct buf *cursor)
 {
-    struct collection c = {budget, files, true};
+    struct collection c = {budget, files, cursor, true};
     uint64_t index;
-    int err = fs_entry_list(v->fs, v->root, prefix, (struct slice){0}, collect_file, &c, &index);
+    int err = fs_entry_list(v->fs, v->root, step->key, step->cursor, collect_file, &c, &index);
     return err ? err : c.complete;
 }
 
@@ -51,10 +52,10 @@ static void visit_key(struct survey *s, enum kv_code code, struct slice key, boo
     s->visit(s->ctx, code, buf_slice(&s->path), alone);
 }
 
-static void visit_tree(struct survey *s, struct slice prefix, struct kv__tree_budget *budget)
+static void visit_tree(struct survey *s, const struct kv_entry_step *step, struct kv__tree_budget *budget)
 {
     buf_clear(&s->list);
-    kv__entries_collect(&s->entries, prefix, budget, &s->list);
+    kv__entries_collect(&s->entries, step, budget, &s->list, NULL);
     for (struct reader in = reader_of(buf_slice(&s->list)); reader_left(&in);) {
         get_slice16(&in);
         s->visit(s->ctx, KV_DELETE, get_slice16(&in), false);
@@ -69,7 +70,7 @@ static void visit_steps(struct survey *s, struct slice request)
     struct kv_entry_step step;
     for (unsigned n = 0; n < KV_ENTRY_STEPS_MAX && kv_entry_step_next(&in, &step); n++) {
         enum kv_code code = kv_verb_stores(step.verb) ? KV_REPLACE : kv_verb_writes(step.verb) ? KV_DELETE : KV_GET;
-        if (step.verb == KV_VERB_DELETE_TREE) visit_tree(s, step.key, &budget);
+        if (step.verb == KV_VERB_DELETE_TREE) visit_tree(s, &step, &budget);
         if (!kv_verb_takes_prefix(step.verb)) visit_key(s, code, step.key, n == 0 && reader_left(&in) == 0);
     }
 }

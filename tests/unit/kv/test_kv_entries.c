@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "fs/delta.h"
-#include "kv/store/entry_rows.h"
+#include "kv/store/entries.h"
 
 #define TTL KV_ENTRY_TTL_MIN_NS
 
@@ -513,6 +513,33 @@ static void a_large_tree_is_deleted_only_in_parts(void **state)
 }
 
 /* Each value fills a page, so a page ends at every kind of key. */
+static void a_deletion_in_parts_passes_many_empty_directories(void **state)
+{
+    struct kv_entry_step step = step_of(KV_VERB_DELETE_TREE, "");
+    struct buf cursor = {0};
+    struct fs_attr attr;
+    char name[16];
+    let_pass(S);
+    /* They go directly into the maps, to save time. A directory takes two looks. */
+    for (unsigned n = 0; n <= KV__TREE_BUDGET.looks / 2; n++) {
+        snprintf(name, sizeof name, "d%u", n);
+        for (unsigned id = 1; id <= 3; id++)
+            assert_int_equal(fs_mknod(&rig.world->servers[id]->store->fs, &(struct fs_ctx){0}, rig.volume,
+                                      slice_str(name), S_IFDIR, 0, (struct slice){0}, &attr),
+                             0);
+    }
+    set("last");
+    assert_int_equal(run(step), KV_CAUSE_TOO_MANY_KEYS);
+    assert_int_equal(rig_steps(&rig, &step, 1, KV_ENTRIES_IN_PARTS), 0);
+    assert_int_equal(rig.reply.outcome, KV_ENTRIES_MORE);
+    put_bytes(&cursor, rig.reply.cursor);
+    step.cursor = buf_slice(&cursor);
+    assert_int_equal(rig_steps(&rig, &step, 1, KV_ENTRIES_IN_PARTS), 0);
+    assert_int_equal(rig.reply.outcome, KV_ENTRIES_DONE);
+    assert_int_equal(get("last").create_index, 0);
+    buf_free(&cursor);
+}
+
 static void a_listing_continues_at_every_key(void **state)
 {
     static const char *const keys[] = {"a", "a-b", "a/", "a/b", "a/b/c", "a0"};
@@ -742,6 +769,7 @@ int main(void)
         TEST(a_session_without_a_ttl_lives_while_its_machine_renews_it),
         TEST(sessions_and_their_holds_are_limited),
         TEST(a_large_tree_is_deleted_only_in_parts),
+        TEST(a_deletion_in_parts_passes_many_empty_directories),
         TEST(a_listing_continues_at_every_key),
         TEST(a_name_is_not_repeated_on_the_next_page),
         TEST(full_disks_refuse_only_puts),
