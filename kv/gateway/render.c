@@ -171,7 +171,8 @@ static struct kv__refusal explain_error(int err)
                             "`quorumfs status` names the member and the resource"};
     case -EDQUOT:
         return (struct kv__refusal){KV_HTTP_FAILED, "a quota is exceeded: delete keys, or raise the limit with "
-                                                    "`quorumfs volume set` or `quorumfs quota set`"};
+                                                    "`quorumfs volume set` or `quorumfs quota set`; if `quorumfs "
+                                                    "status` says that snapshots retain too much, follow its advice"};
     case -EMLINK:
         return (struct kv__refusal){KV_HTTP_TOO_MANY, "a volume has at most 4096 sessions; destroy unused ones, which "
                                                       "/v1/session/list shows"};
@@ -183,8 +184,8 @@ static struct kv__refusal explain_error(int err)
         return (struct kv__refusal){KV_HTTP_FORBIDDEN, "Permission denied: the gateway's identity does not allow this; "
                                                        "start it with another --identity"};
     case -ENODEV:
-        return (struct kv__refusal){KV_HTTP_FAILED, "the volume has been deleted or moved; restore it, or start the "
-                                                    "gateway again with its present path"};
+        return (struct kv__refusal){KV_HTTP_FAILED, "the volume has been deleted or moved; restore it with `quorumfs "
+                                                    "undelete --replace`, or start the gateway with its present path"};
     case -EOPNOTSUPP:
         return (struct kv__refusal){KV_HTTP_FAILED, "the HTTP API needs release 0.8.0 on all nodes; upgrade them"};
     case QE_STANDBY:

@@ -57,6 +57,22 @@ limit_group() { q quota set -C "$C" --group 2002 --size 16K; }
 free_group() { q quota unset -C "$C" --group 2002; }
 survives "quota" limit_group free_group
 
+say "snapshots that retain too much"
+is_retained() { answers 'quota.* 500$' a PUT kv/probe --data-binary @value; }
+retain() {
+    q snapshot create -C "$C" old
+    puts a filler small
+    q volume set -C "$C" /services --retained 16K
+    fallocate -l $(($(df --output=avail "$M" | tail -1) * 9 / 10))K "$M/reserved"
+    until_ok 30 is_retained
+}
+follow_status() {
+    until_ok 30 sh -c "'$QFS' status -C '$C' | grep -q 'retained-exceeded.*snapshot'"
+    q snapshot delete -C "$C" old
+}
+survives "snapshots retain too much" retain follow_status
+rm "$M/reserved"
+
 say "full disks"
 is_full() {
     local size

@@ -71,3 +71,10 @@ for tree in db copy; do
     gets '^ 404$' restored GET "kv/$tree/leader"
     gets '"Flags":7' restored GET "kv/$tree/config"
 done
+
+say "a deleted volume"
+rm -r "$D"/mnt/services/*
+q volume delete -C "$D" /services
+gets 'quorumfs undelete --replace.* 500$' restored GET kv/db/config
+q undelete --replace -C "$D" --from saved /services
+gets '^kept 200$' restored GET "kv/db/config?raw"
