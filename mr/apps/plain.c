@@ -98,6 +98,18 @@ static bool lacks_summand(struct mr_ctx *c, struct slice key, bool has_value)
     return true;
 }
 
+/* The fields 3 and 100 with a comma between them must not be read as the number 3,100. */
+static bool mimics_number(struct mr_ctx *c, struct dialect d, struct slice value)
+{
+    struct decimal plain;
+    if (!mr__context_task(c)->format->sums || mr__find(value, d.separator) == value.n) return false;
+    if (!mr__is_number(value) || mr__fields_count(d, text_trim(value)) == 1 || mr__decimal_parse(value, &plain))
+        return false;
+    c->fail(c, "%s: the value '%s' consists of several fields; select the key and one value with --columns",
+            mr__context_task(c)->path, text_show(value).text);
+    return true;
+}
+
 /* Several CSV fields become a key without quotes and with TABs between them, as mr__key_dialect() expects. */
 static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice rest)
 {
@@ -117,6 +129,7 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
         rest = slice_after(rest, n + more);
     }
     bool is_cell = more && mr__fields_count(d, rest) == 1;
+    ok = ok && !mimics_number(c, d, rest);
     if (is_cell) rest = mr__fields_unquote(d, rest, &space);
     ok = ok && !lacks_summand(c, buf_slice(&key), more);
     if (ok) emit_cells(c, key.n ? buf_slice(&key) : slice_str(""), rest, is_cell);
@@ -151,7 +164,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
     } else {
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));
         struct slice value = slice_after(line, min_u64(key.n + 1, line.n));
-        if (lacks_summand(c, key, key.n < line.n)) return 1;
+        if (lacks_summand(c, key, key.n < line.n) || mimics_number(c, d, value)) return 1;
         bool is_cell = key.n < line.n && (d.csv ? mr__fields_count(d, value) == 1 : value.n == 0);
         if (key.n + 1 == line.n && !mr__writes_csv(f) && is_first_notice(c)) mr__warn_of_dropped_tab(mr__context_task(c));
         if (value.n) check_padding(c, key);

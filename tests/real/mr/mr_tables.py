@@ -157,6 +157,17 @@ class Numbers(JobCase):
         write("in", units(",", "2,5", *[1] * 300, "1.234", *[1] * 300))
         self.refused("line 303: the number '1.234' is ambiguous", *SUM, *CSV, "--split-size=500")
 
+    def test_two_cells_are_not_summed_as_one_number(self):
+        write("in", "town,day,units\nOslo,3,100\n")
+        for reducer in "sum", "max":
+            job = *CSV, "--map=identity", f"--reduce={reducer}"
+            for options in (), ("--decimal-mark=,",), ("--decimal-mark=.",), ("--columns=town,day,units",):
+                self.refused("'3,100'.* several fields.*--columns", *job, *options)
+                self.assertNotIn("give --decimal-mark", self.said)
+            self.assertEqual(self.job(*job, "--columns=town,units"), b"Oslo\t100\n")
+        write("in", "town,day,hour,units\nOslo,mon,3,100\n")
+        self.refused("several fields", *CSV, "--map=identity", "--reduce=sum", "--key-fields=2", "--decimal-mark=,")
+
     def test_a_file_with_decimal_points_has_no_thousands_points(self):
         write("in", units(";", "2.5", "1.234"))
         self.assertEqual(self.job(*SUM, *CSV, warning="';'"), b"a\t3.734\n")
