@@ -565,7 +565,8 @@ warns if two of the first 1,000 keys of a part differ only in letter case, Unico
 ## Numbers
 
 By default, a number has a decimal point and nothing between its thousands. With *--decimal-mark*, the other mark, a
-space or an apostrophe may separate the thousands, and a number that does not fit is a bad record.
+space or an apostrophe may separate the thousands, and a number that does not fit is a bad record. A number never spans
+several fields, even if the separator is a comma.
 
 A job that names columns also reads such numbers without the option, if they have only one meaning, as 2,5 and
 1,234.5 do. It does so in a file whose first 100 values include a number with a comma, and in a file that it has

@@ -70,11 +70,15 @@ static int sort_end(struct mr_ctx *c)
     return 0;
 }
 
+/* A key may span several fields, but a number with marks ends with the first, because the separator may be a comma. */
 static struct slice select_key(struct sorting *s, const struct sort_key *key, struct slice line)
 {
-    struct slice text = mr__collator_select(&s->collator, key, line);
     struct context *x = s->context;
-    if (x->numbers && mr__sorts_numbers(key->flags, s->numeric) && !mr__context_number(x, &text, &s->number))
+    if (!x->numbers || !mr__sorts_numbers(key->flags, s->numeric)) return mr__collator_select(&s->collator, key, line);
+    struct sort_key first = *key;
+    if (key->to.field != key->from.field) first.to = (struct sort_position){.field = key->from.field};
+    struct slice text = mr__collator_select(&s->collator, &first, line);
+    if (!mr__context_number(x, &text, &s->number))
         x->pub.fail(&x->pub, "%s: %s", x->c->path, (const char *)s->number.p);
     return text;
 }

@@ -175,6 +175,13 @@ class Numbers(JobCase):
         self.refused("'2,5' has a comma; give --decimal-mark ','", *SUM, *CSV)
         self.refused("line 2: the number '2.5' does not fit --decimal-mark ','", *SUM, *CSV, "--decimal-mark=,")
 
+    def test_a_numeric_sort_key_ends_with_its_first_field(self):
+        for separator, mark, rows in (",", ".", ["3,100", "4,1", "5,200"]), (";", ",", ["2,25;b", "2,5;a", "1.000;c"]):
+            write("in", f"units{separator}code\n" + "".join(f"{row}\n" for row in reversed(rows)))
+            for key in "--sort-key=1n", "--sort-key=1g", "--sort-key=units,code:n", "--set=numeric=1":
+                out = self.job(*CSV, "--app=sort", key, f"--field-separator={separator}", f"--decimal-mark={mark}")
+                self.assertEqual(out.decode().split(), rows)
+
     def test_runs_that_release_0_7_accepted_do_not_change(self):
         write("in", units(";", "1.234"))
         self.assertEqual(self.job(*SUM, *CSV, "--field-separator=;"), b"a\t1.234\n")
