@@ -280,7 +280,8 @@ files. *--dry-run* shows the method. Both give the same rows in *--reducers* par
 
 After a join, the next job of a chain reads its quotes, and gets its header if it has *--header*. A join after *--then*
 knows the format that a join, wc, ii, a reducer such as sum, or *--output-format csv* has written, so its options
-need to describe only the other table.
+need to describe only the other table. After any other job they describe both tables, and the join refuses a result
+whose first field then contains a TAB.
 
 Without *--with*, *--app join* runs a program of that name from PATH or a *--file*, unless that is the system's
 *join*(1).

@@ -312,9 +312,19 @@ static int refuse_first(const struct rows *r, struct slice text, const char *pro
     return -EINVAL;
 }
 
+/* Many programs write TABs, whatever they have read. The keys of such rows would silently match nothing. */
+static bool is_result_with_tabs(const struct rows *r, struct slice text)
+{
+    if (text.n == 0 || !(r->format.chain.exact_csv || r->format.chain.exact_lines)) return false;
+    struct slice first = slice_of(text.p, mr__fields_length(r->dialect, text, 1));
+    return contains(first, '\t') && !(r->dialect.csv && first.p[0] == '"');
+}
+
 static int learn_from(struct rows *r, struct slice text, struct mr_join_table *table, struct buf *output_header)
 {
     size_t width = mr__fields_count(r->dialect, text);
+    if (is_result_with_tabs(r, text))
+        return refuse_first(r, text, "has a TAB in its first field; give the job before the join --output-format csv");
     if (width < r->keys.highest) return refuse_first(r, text, "lacks a column of --on; check --field-separator");
     if ((r->format.text.header ? text.n : width) >= MR_JOIN_COLUMNS_MAX)
         return refuse_first(r, text, "is too long for a join; check the file's line ends");

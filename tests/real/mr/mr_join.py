@@ -251,6 +251,14 @@ class Chains(JoinCase):
             self.assertEqual(self.job(*options, "--then", "--columns=4", "--map=identity", "--reduce=count"),
                              b"Ann\t4\nLee, Bo\t2\n")
 
+    def test_a_result_with_tabs_is_not_joined_at_commas(self):
+        self.shop()
+        first = *CSV, "--columns=customer,item,price", "--map=identity", "--reduce=identity", "--output-header"
+        join = "--then", *JOIN, *CSV, "--on=1"
+        self.refused("has a TAB in its first field.*--output-format csv", *first, *join)
+        self.assertEqual(in_order(self.job(*first, "--output-format=csv", *join)),
+                         b"1\tdesk\t20\tAnn\n2\tlamp\t1.5\tLee, Bo\n2\trug\t4000\tLee, Bo\n")
+
     def test_a_spreadsheet_becomes_a_spreadsheet(self):
         options = self.shop()
         write("in", ORDERS.replace(",", ";").replace(".", ","))
