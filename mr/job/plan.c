@@ -168,7 +168,7 @@ static int add_unreadable(struct planner *pl, int err, const char *what, const c
         fail(pl->why, err, what, path);
     else
         buf_printf(pl->why, "the input %s is neither a file nor a directory", path);
-    if (skippable) buf_printf(pl->why, "; leave it out with --exclude or --skip-bad");
+    if (skippable && !pl->options->needs_every_file) buf_printf(pl->why, "; leave it out with --exclude or --skip-bad");
     return err;
 }
 

@@ -241,6 +241,15 @@ class Tables(JoinCase):
         self.assertEqual(self.mr("task", "--on", "map:0", "--input=in", "--app=identity"), "k\t1\n")
 
 
+class OtherTable(JoinCase):
+    def test_no_option_is_advised_that_applies_only_to_the_input(self):
+        options = self.shop()
+        os.remove("other")
+        os.mkfifo("other")
+        self.refused("other is neither a file nor a directory", *options, "--skip-bad=1", "--exclude=other")
+        self.assertNotIn("leave it out", self.said)
+
+
 class Chains(JoinCase):
     def test_join_and_sum(self):
         for shuffles in METHODS:
