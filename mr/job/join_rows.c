@@ -22,7 +22,7 @@ struct rows {
     struct selection keys;
     size_t width;
     bool *is_key; /* by column */
-    bool saw_short_row;
+    bool saw_short_row, saw_padded_key;
 
     /* The current row: */
     struct slice record;
@@ -172,11 +172,19 @@ static struct slice field_of(const struct rows *r, size_t column)
     return slice_of(r->text.p + r->starts[column], r->starts[column + 1] - r->starts[column] - 1);
 }
 
+static void check_padding(struct rows *r, struct slice key)
+{
+    if (r->saw_padded_key || key.n == 0 || (key.p[0] != ' ' && key.p[key.n - 1] != ' ')) return;
+    r->saw_padded_key = true;
+    mr__warn(r->scan->warnings, "%s has keys that begin or end with spaces, which count as part of the key", r->name);
+}
+
 static struct slice key_of(struct rows *r)
 {
     buf_clear(&r->key);
     for (size_t i = 0; i < r->keys.count; i++) {
         struct slice field = field_of(r, r->keys.columns[i] - 1);
+        check_padding(r, field);
         if (field.n == 0 || r->keys.count == 1) return field;
         if (i) put_u8(&r->key, '\t');
         put_bytes(&r->key, field);

@@ -242,6 +242,13 @@ class Tables(JoinCase):
 
 
 class OtherTable(JoinCase):
+    def test_keys_with_outer_spaces_cause_a_warning(self):
+        for shuffles, name in itertools.product(METHODS, ("in", "other")):
+            options = self.shop(shuffles)
+            write(name, Path(name).read_text() + ("bed, 1,7\n" if name == "in" else "3 ,Cy\n"))
+            result = self.job(*options, warning=f"/{name} has keys that begin or end with spaces")
+            self.assertEqual(in_order(result), JOINED)
+
     def test_no_option_is_advised_that_applies_only_to_the_input(self):
         options = self.shop()
         os.remove("other")
