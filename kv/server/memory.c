@@ -37,6 +37,7 @@ struct survey {
 
 struct kv__memory {
     uint64_t own_budget, budget; /* of this node and of the cluster; 0: unknown */
+    uint64_t state_limit;        /* what the checkpoints of a majority can take; 0 or UINT64_MAX: any size */
     bool certain, full;
     uint64_t log_cache; /* as configured */
     uint64_t measure_at;
@@ -103,13 +104,16 @@ bool kv__memory_lacks_second_map(const struct kv_server *s)
 static void collect_budgets(struct kv_server *s)
 {
     struct node_seat seats[RAFT_PEERS_MAX];
-    uint64_t budgets[RAFT_PEERS_MAX] = {0};
+    uint64_t budgets[RAFT_PEERS_MAX] = {0}, limits[RAFT_PEERS_MAX] = {0};
     unsigned reported = 0, voters = 0;
     for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
         const struct node_report *report = node_member_report(s->node, seats[i].id);
         voters += seats[i].voter;
-        if (seats[i].voter && report) budgets[reported++] = report->memory_budget;
+        if (!seats[i].voter || !report) continue;
+        limits[reported] = report->state_limit ? report->state_limit : UINT64_MAX;
+        budgets[reported++] = report->memory_budget;
     }
+    s->memory->state_limit = memory_majority_budget(limits, reported, voters);
     s->memory->budget = memory_majority_budget(budgets, reported, voters);
     s->memory->certain = reported > voters / 2;
 }
@@ -135,15 +139,25 @@ bool kv__memory_is_ample(const struct kv_server *s)
 
 bool kv__memory_is_certain(const struct kv_server *s) { return s->memory->certain; }
 
+/* A map that has outgrown the checkpoints' files on full disks would stop the log. The disks' own admission decides on
+ * the changes that need space. */
+static int admit_to_checkpoints(struct kv_server *s, uint64_t session, const struct kv_op *op, uint64_t bytes)
+{
+    if (!shortage_lacks_memory(s->memory->state_limit, bytes) || kv__full_disk_error(s->store, op)) return 0;
+    return memory_refusal_at_ceiling(s->store, session, op);
+}
+
 int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *op)
 {
     const struct kv__memory *m = s->memory;
     uint64_t growth = kv__propose_growth(s);
+    int refusal = admit_to_checkpoints(s, session, op, map_bytes(s) + growth);
+    if (refusal) return refusal;
     if (m->budget && memory_exceeds_lock_share(s->store, m->budget, m->locks.bytes, session, op)) return -ENOLCK;
     if (!shortage_lacks_memory(m->budget, map_bytes(s) + growth)) return 0;
     collect_budgets(s);
     if (!m->budget) return 0;
-    int refusal = memory_refusal(s->store, m->budget, session, op);
+    refusal = memory_refusal(s->store, m->budget, session, op);
     if (refusal) return refusal;
     return growth > m->budget / 64 && kv__full_disk_error(s->store, op) ? KV__ADMIT_WAIT : 0;
 }

@@ -157,14 +157,20 @@ bool memory_exceeds_lock_share(const struct kv__store *st, uint64_t budget, uint
     return refuses_lock(st, lock_bytes >= memory_ceiling(share), session, op);
 }
 
+int memory_refusal_at_ceiling(const struct kv__store *st, uint64_t session, const struct kv_op *op)
+{
+    if (op->code == KV_LOCK) return refuses_lock(st, true, session, op) ? -ENOLCK : 0;
+    if (op->code == KV_SESSION_OPEN) return st->sessions >= FEW_SESSIONS ? QE_BUSY : 0;
+    return enlarges_map(st, session, op) ? -ENOSPC : 0;
+}
+
 int memory_refusal(const struct kv__store *st, uint64_t budget, uint64_t session, const struct kv_op *op)
 {
     uint64_t used = omap_bytes(st->map);
     check(budget > 0);
     if (!shortage_lacks_memory(budget, used)) return 0;
     bool at_ceiling = used >= memory_ceiling(budget);
-    if (op->code == KV_LOCK) return refuses_lock(st, at_ceiling, session, op) ? -ENOLCK : 0;
-    if (op->code == KV_SESSION_OPEN) return at_ceiling && st->sessions >= FEW_SESSIONS ? QE_BUSY : 0;
+    if (op->code == KV_LOCK && !at_ceiling) return refuses_lock(st, false, session, op) ? -ENOLCK : 0;
     if (kv__full_disk_error(st, op)) return at_ceiling || !is_promised(&st->fs, op) ? -ENOSPC : 0;
-    return at_ceiling && enlarges_map(st, session, op) ? -ENOSPC : 0;
+    return at_ceiling ? memory_refusal_at_ceiling(st, session, op) : 0;
 }

@@ -2,7 +2,7 @@
  *
  * The *budget* is the size of the map at which growth is refused, as on a full disk. Some changes that a full disk
  * accepts enlarge the map too, such as a chmod under a snapshot. They continue up to the *ceiling*. Reading and
- * deleting are never refused. */
+ * deleting are never refused. On full disks, the size of the checkpoints' files is a ceiling too. */
 #ifndef QFS_KV_SPACE_MEMORY_H
 #define QFS_KV_SPACE_MEMORY_H
 
@@ -33,6 +33,8 @@ uint64_t memory_growth_of(const struct kv_op *op);
 /* Returns 0 unless the store's map is too full for a change of this session. The error is -ENOLCK for a lock, QE_BUSY
  * for a new session, which its client requests again, and -ENOSPC otherwise. */
 int memory_refusal(const struct kv__store *st, uint64_t budget, uint64_t session, const struct kv_op *op);
+/* Returns the same for a change that a full disk accepts, if the map must not grow any further. */
+int memory_refusal_at_ceiling(const struct kv__store *st, uint64_t session, const struct kv_op *op);
 /* Returns whether a change adds to a mass of locks although all locks, which take `lock_bytes`, exceed their share. */
 bool memory_exceeds_lock_share(const struct kv__store *st, uint64_t budget, uint64_t lock_bytes, uint64_t session,
                                const struct kv_op *op);

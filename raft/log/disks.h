@@ -85,6 +85,9 @@ struct log_space {
     uint64_t foreign;                /* what other programs use of this log's share of `total` */
     bool degraded;                   /* a store is missing or has failed */
     bool exhausted; /* The data directory has no space for another segment, so only the spares are left. */
+    /* The largest state machine that fits the files of the checkpoints, in the unit of log_ckpt_state(). It is 0 while
+     * those files can grow. */
+    uint64_t state_limit;
     enum log_obstacle obstacle;
     uint32_t obstacle_disk; /* the first disk that has one, as a position in log_disks() */
 };

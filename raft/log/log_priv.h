@@ -251,6 +251,7 @@ struct reserve {
 };
 bool raft__reserve_ready(const struct log *log);        /* The next checkpoint needs no free space, except for a twin. */
 uint64_t raft__reserve_bytes(const struct log *log);
+uint64_t raft__reserve_state_limit(const struct log *log, bool is_exhausted);           /* see log_space.state_limit */
 uint64_t raft__reserve_padded(const struct log *log, uint64_t bytes, bool is_tight);    /* the size of such a checkpoint's file */
 uint64_t raft__reserve_most(const struct log *log, bool is_tight);                      /* A larger file is cut. */
 const char *raft__reserve_to_grow(const struct log *log, bool is_tight);                /* the file that is too small, or NULL */

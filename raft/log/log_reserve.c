@@ -58,6 +58,18 @@ uint64_t raft__reserve_padded(const struct log *log, uint64_t bytes, bool is_tig
 
 bool raft__reserve_ready(const struct log *log) { return suffices(log, log->reserve.first); }
 
+/* The checkpoints alternate between the two largest files. A quarter of the slack stays for what is never refused. */
+uint64_t raft__reserve_state_limit(const struct log *log, bool is_exhausted)
+{
+    const struct reserve *r = &log->reserve;
+    const struct image *im = raft__image_newest(log);
+    if (!is_enabled(log) || (!is_exhausted && clock_now(log->clock) >= r->retry_at)) return 0;
+    uint64_t newest = im ? (uint64_t)im->pages * PAGE_BYTES : 0, bytes = needed(log);
+    uint64_t file = min_u64(max_u64(r->first, r->second), max_u64(min_u64(r->first, r->second), newest));
+    bytes += slack_for(log, bytes) / 4;
+    return max_u64(log->state + file - min_u64(log->state + file, bytes), 1);
+}
+
 uint64_t raft__reserve_bytes(const struct log *log) { return log->reserve.first + log->reserve.second; }
 
 uint64_t raft__next_ckpt_bytes(const struct log *log)

@@ -287,6 +287,7 @@ void log_space(struct log *log, struct log_space *out)
     out->data_total = data.total;
     out->data_avail = raft__usable_bytes(data.avail, data.inodes, log->cfg.segment_bytes);
     out->exhausted = log->denied || (data.total && raft__lacks_segment(log, out->data_avail));
+    out->state_limit = raft__reserve_state_limit(log, out->exhausted);
     find_obstacle(log, data, out);
     out->total = out->data_total;
     out->avail = out->data_avail;

@@ -51,6 +51,7 @@ static void report_space(struct node *n, const struct log_space *space)
     r->obstacle = space->obstacle;
     r->obstacle_disk = space->obstacle_disk;
     r->exhausted = space->exhausted;
+    r->state_limit = space->state_limit;
     r->blocked = n->health.blocked_checks >= BLOCKED_CHECKS && log_blocked(n->log);
 }
 

@@ -58,21 +58,56 @@ static void full_disks_serve_without_end(uint64_t seed)
     endure(w);
 }
 
+enum { SMALL_FILES = 300 };
+
+static void put_small_files(struct laws *w, size_t bytes)
+{
+    static const uint8_t value[250];
+    for (unsigned i = 0; i < SMALL_FILES; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "small%u", i);
+        const struct kv_op put = {.code = KV_PUT, .name = slice_str(key), .data = slice_of(value, bytes)};
+        REQUIRE(w, laws_call(w, put) == 0);
+    }
+}
+
 /* The newest checkpoint is absent or far too small, so its file cannot take a later one. */
 static void full_disks_serve_a_map_that_has_outgrown_its_checkpoint(uint64_t seed)
 {
     struct laws *w = story_begin(seed, seed % 2 ? "0" : "000", KV_COPIES_AUTO, seed % 4 < 2 ? MIB : FILE_BYTES);
-    static const uint8_t value[250];
     w->cluster->opt.node.checkpoint_bytes = 1024 * LAWS_SEGMENT;
     laws_restart_together(w);
     laws_sleep(w, LAWS_NOTICE_MS);
-    for (unsigned i = 0; i < 300; i++) {
-        char key[16];
-        snprintf(key, sizeof key, "small%u", i);
-        const struct kv_op put = {.code = KV_PUT, .name = slice_str(key), .data = slice_of(value, sizeof value)};
-        REQUIRE(w, laws_call(w, put) == 0);
-    }
+    put_small_files(w, 250);
     exhaust(w, faults[0]);
+    endure(w);
+}
+
+static int rename_small_file(struct laws *w, unsigned number, const char *to)
+{
+    char from[16];
+    snprintf(from, sizeof from, "small%u", number);
+    const struct kv_op op = {
+        .code = KV_RENAME, .ino = FS_ROOT_INO, .name = slice_str(from), .ino2 = FS_ROOT_INO, .name2 = slice_str(to)};
+    return laws_call(w, op);
+}
+
+/* A full disk accepts renames, but longer names for all files would not fit into the files of the checkpoints. */
+static void full_disks_refuse_to_outgrow_their_checkpoints(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, layouts[seed % 5], KV_COPIES_AUTO, MIB);
+    unsigned renamed = 0;
+    char name[256];
+    put_small_files(w, 1);
+    exhaust(w, faults[0]);
+    for (unsigned i = 1; i < SMALL_FILES; i++) {
+        snprintf(name, sizeof name, "%0250u", i);
+        int err = rename_small_file(w, i, name);
+        REQUIRE(w, !err || err == -ENOSPC);
+        renamed += !err;
+    }
+    REQUIRE(w, renamed > 0 && renamed < SMALL_FILES - 1);
+    REQUIRE(w, rename_small_file(w, 0, "short") == 0);
     endure(w);
 }
 
@@ -102,6 +137,7 @@ static void writes_in_flight_leave_spares_for_the_log(uint64_t seed)
 const struct story endurance_stories[] = {
     {STORY(full_disks_serve_without_end)},
     {STORY(full_disks_serve_a_map_that_has_outgrown_its_checkpoint)},
+    {STORY(full_disks_refuse_to_outgrow_their_checkpoints)},
     {STORY(writes_in_flight_leave_spares_for_the_log)},
     {0},
 };
