@@ -1,7 +1,7 @@
 /* entries_plan.c - finds out which files and how much space a request for entries needs. See entries.h. */
 #include "kv/store/entries.h"
 
-enum { SMALL_VALUE = 1024 };
+enum { SMALL_VALUE = 1024, FEW_COMPONENTS = 8 };
 
 /* ---- trees ---- */
 
@@ -115,6 +115,14 @@ bool kv__entries_may_need_undo(const struct fs *fs, const struct kv_op *op)
 
 /* ---- space ---- */
 
+/* A new key may need a directory for each of its slashes. */
+static bool is_shallow(struct slice key)
+{
+    unsigned components = 1;
+    for (size_t i = 0; i < key.n; i++) components += key.p[i] == '/';
+    return components <= FEW_COMPONENTS;
+}
+
 /* A database must keep or regain its leader on a full cluster, so a few small locks need no space, unless they would
  * leave a new file behind. A lock that is going to fail needs none either. */
 static bool lock_needs_space(const struct kv__entries *v, const struct kv_entry_step *step,
@@ -123,8 +131,8 @@ static bool lock_needs_space(const struct kv__entries *v, const struct kv_entry_
     struct kv__entry_session session;
     if (step->value.n > SMALL_VALUE) return true;
     if (kv_uuid_is_set(found->holder) || !kv__entry_session_load(v, step->session, &session)) return false;
-    bool has_file = found->file.exists || (session.is.deletes && kv__entry_lock_files_are_few(v));
-    return !has_file || !kv__entry_locks_are_few(v);
+    bool may_create = session.is.deletes && is_shallow(step->key) && kv__entry_lock_files_are_few(v);
+    return !(found->file.exists || may_create) || !kv__entry_locks_are_few(v);
 }
 
 static bool unlock_needs_space(const struct kv_entry_step *step, const struct kv__found *found)

@@ -624,6 +624,8 @@ static void a_full_volume_refuses_only_puts(void **state)
     assert_int_equal(lock("db/leader", id), 0);
     assert_int_equal(with_session(KV_VERB_LOCK, "db/leader", id, slice_of(BYTES, 1024)), 0);
     assert_int_equal(with_session(KV_VERB_LOCK, "db/leader", id, slice_of(BYTES, 5000)), -EDQUOT);
+    assert_int_equal(lock("1/2/3/4/5/6/7/eighth", id), 0);
+    assert_int_equal(lock("a/b/c/d/e/f/g/h/ninth", id), -EDQUOT);
 }
 
 /* A release keeps the file, so locks could otherwise fill a cluster without limit. */
