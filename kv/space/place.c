@@ -358,11 +358,15 @@ void kv__place_role(struct kv__place *pl, bool leading, bool has_leader)
     pl->has_leader = has_leader;
 }
 
+/* An earlier leader has waited for the logs that are full already. If each leader waited anew, frequent changes of the
+ * leader could delay a write without end. */
 void kv__place_reset(struct kv__place *pl)
 {
+    uint64_t now = clock_now(pl->env.clock);
     place_view_forget_bands(&pl->view);
     pl->surveyed = false;
-    pl->majority = pl->minority = (struct log_wait){0};
+    pl->majority = (struct log_wait){0};
+    pl->minority = (struct log_wait){.since = plan_minus(now, MINORITY_WAIT_NS), .seen = now};
     pl->view.moved_bytes = pl->moving_ticks = 0;
     pl->members_index = UINT64_MAX;
 }

@@ -1,4 +1,6 @@
 /* endurance_stories.c - stories in which other programs keep every disk full, and take each byte that a node frees. */
+#include "kv/server/server.h"
+#include "kv/space/place.h"
 #include "tests/sim/laws/story.h"
 
 #define ROUNDS 150u /* Each logs several pages, so together they fill the spare segments many times. */
@@ -134,10 +136,45 @@ static void writes_in_flight_leave_spares_for_the_log(uint64_t seed)
     endure(w);
 }
 
+/* Returns whether the leader would make a write wait for space in a log. */
+static bool paces(struct laws *w)
+{
+    const struct kv_server *leader = w->machines[sim_leader(w->cluster)].server->kv;
+    return kv__place_pace(leader->place, FILE_BYTES) == -EAGAIN;
+}
+
+static void await_full_log(struct laws *w, unsigned id)
+{
+    const struct node *leader = w->machines[sim_leader(w->cluster)].server->node;
+    for (unsigned n = 0; node_member_room(leader, id) > 0; n++, laws_sleep(w, 1))
+        REQUIRE(w, n < 3000 && laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}) == 0);
+}
+
+/* A write waits a while for a full log that its commit does not need. Leaders whose own disks are full at times can
+ * follow each other sooner than that, and the write would never end if each began to wait anew. */
+static void new_leader_does_not_wait_for_a_full_minority(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0000", 2, MIB);
+    story_elect(w, 1);
+    laws_sleep(w, LAWS_RESUME_MS);
+    REQUIRE(w, laws_inject_named(w, &w->machines[3], faults[0]));
+    await_full_log(w, 4);
+    REQUIRE(w, paces(w));
+    node_transfer(w->machines[0].server->node, 2);
+    laws_sleep(w, 100);
+    REQUIRE(w, sim_leader(w->cluster) == 1);
+    await_full_log(w, 4);
+    REQUIRE(w, !paces(w));
+    REQUIRE(w, laws_write(w, FILE_BYTES) == 0);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 const struct story endurance_stories[] = {
     {STORY(full_disks_serve_without_end)},
     {STORY(full_disks_serve_a_map_that_has_outgrown_its_checkpoint)},
     {STORY(full_disks_refuse_to_outgrow_their_checkpoints)},
     {STORY(writes_in_flight_leave_spares_for_the_log)},
+    {STORY(new_leader_does_not_wait_for_a_full_minority)},
     {0},
 };
