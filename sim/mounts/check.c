@@ -21,7 +21,7 @@ struct step {
     uint64_t tick, order;
     uint64_t index, stamp, cluster; /* of its command */
     struct kv_lease_record change;
-    struct slice part;   /* of a merged write: where the log entry has the data */
+    struct slice part;   /* of a merged write or a late copy: where the log entry has the data */
     uint64_t next_ino;   /* of the real store before a synchronous change */
     struct event *event; /* NULL if nobody recorded a reply */
     bool ends_loss;      /* `event` is the last change of a loss, and is not executed. */
@@ -181,9 +181,10 @@ static void add_record(struct checker *k, const struct kv_lease_record *change, 
     for (uint32_t i = 1; i <= calls; i++) {
         struct event *e = next_local_change(k, stream);
         struct step step = {.tick = late ? applied_tick(k) : e->returned, .change = *change, .event = e};
-        if (calls > 1) step.part = split_write(k, &op, e);
+        bool copies = sim__decoded(buf_slice(&e->op)).code == KV_COPY_RANGE;
+        if (calls > 1 || (copies && late)) step.part = split_write(k, &op, e);
         if (i < calls) step.change.time = e->ctime;
-        if (calls > 1 || sim__decoded(buf_slice(&e->op)).code == KV_COPY_RANGE) step.change.op = buf_slice(&e->op);
+        if (calls > 1 || copies) step.change.op = buf_slice(&e->op);
         if (!slice_eq(step.change.op, buf_slice(&e->op)))
             sim__reject(k->world, e, "the stream skipped or reordered a change");
         if (late) check_lateness(k, e);
@@ -389,6 +390,9 @@ static void take_step(struct checker *k, const struct step *step)
     if (step->next_ino > next_ino) fs_reserve_inos(&k->store->fs, step->next_ino - next_ino);
     struct inodes used = {0};
     struct kv_op op = sim__decoded(step->change.op);
+    /* A mount reads the source of a small copy during the call, so only the write can be late. */
+    bool is_late_copy = op.code == KV_COPY_RANGE && is_late(step);
+    if (is_late_copy) op = (struct kv_op){.code = KV_WRITE, .ino = op.ino2, .off = op.off2, .caller = op.caller};
     kv_footprint(&k->store->fs, &op, add_inode, &used);
     check_untouched(k, step, &used);
     if (step->part.n) op.data = step->part;
@@ -397,7 +401,7 @@ static void take_step(struct checker *k, const struct step *step)
     uint64_t digest = run_op(k, op, &step->change, step->index, entry_at(k, step->index).p);
     k->store->fs.stamp = 0;
     note_touched(k, step, &used);
-    if (step->event && digest != step->event->digest)
+    if (step->event && !is_late_copy && digest != step->event->digest)
         sim__reject(k->world, step->event, "a change is not linearizable");
 }
 

@@ -69,6 +69,25 @@ static void late_changes_recall_the_readers_of_the_old_state(void **state)
     rig_stop(&s.r);
 }
 
+static void a_late_copy_has_the_bytes_that_its_source_had(void **state)
+{
+    struct scene s;
+    start(&s);
+    assert_string_equal(rig_read(&s.r.a, s.file), "synced");
+    uint64_t copy = create_locally(&s, "copy", 0, "x");
+    assert_int_equal(rig_call(&s.r.a, SYNC), 0);
+    locally(&s.r.a, (struct kv_op){.code = KV_COPY_RANGE, .ino = s.file, .ino2 = copy, .len = MIB});
+    rig_pause(&s.r.a, true);
+    rig_append(&s.r.b, s.file, "+theirs");
+    assert_string_equal(rig_get(&s.r.kv, "d/copy"), "x");
+    rig_pause(&s.r.a, false);
+    assert_int_equal(rig_call(&s.r.a, SYNC), 0);
+    assert_string_equal(rig_get(&s.r.kv, "d/copy"), "synced");
+    assert_string_equal(rig_get(&s.r.kv, "d/f"), "synced+theirs");
+    assert_counts(&s, 1, 0);
+    rig_stop(&s.r);
+}
+
 static void a_new_session_applies_them_without_its_temporary_files(void **state)
 {
     struct scene s;
@@ -470,6 +489,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(late_changes_recall_the_readers_of_the_old_state),
+        cmocka_unit_test(a_late_copy_has_the_bytes_that_its_source_had),
         cmocka_unit_test(a_new_session_applies_them_without_its_temporary_files),
         cmocka_unit_test(a_chunk_whose_reply_was_lost_is_applied_once),
         cmocka_unit_test(an_interrupted_recovery_starts_again),
