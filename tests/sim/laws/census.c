@@ -145,7 +145,8 @@ static void note_space(struct laws *w, struct laws_machine *m)
     uint64_t bytes = spare_bytes(s->disk, s->stores ? 50 : 0);
     bool uses_stores = !m->half_broken && sim_disk_size(s->disk, "stores"); /* A full disk cannot record the first. */
     for (unsigned i = 0; s->stores && uses_stores && i < s->stores->n; i++)
-        if (!s->stores->unlisted[i] && !laws_store_retires(m, i)) bytes += spare_bytes(s->stores->disks[i], 0);
+        if (!s->stores->unlisted[i] && !laws_store_retires(m, i) && m->bad_sectors_in[i] < LAWS_WORN_SECTORS)
+            bytes += spare_bytes(s->stores->disks[i], 0);
     if (bytes < FULL_BYTES) m->full_until = laws_now(w) + LAWS_NOTICE_MS;
 }
 

@@ -246,6 +246,7 @@ static void replace_store(struct laws *w, struct laws_fault *f)
 {
     sim_disk_break(store_of(f), 0, 0);
     sim_disk_empty(store_of(f));
+    f->machine->bad_sectors_in[f->part] = 0;
     sim_store_touch(place_of(f), LOG_STORE_NEW);
 }
 
@@ -286,6 +287,8 @@ static bool damage_blocks(struct laws *w, struct laws_fault *fault, unsigned per
             continue;
         if (!prng_chance(&w->rng, percent) || !laws_locate(m, f, f->range.n / 2, &b) || b.replayed) continue;
         m->bad_sectors += unreadable;
+        for (unsigned i = 0; m->server->stores && i < m->server->stores->n; i++)
+            m->bad_sectors_in[i] += unreadable && b.disk == m->server->stores->disks[i];
         any |= unreadable ? sim_disk_unreadable(b.disk, b.name, b.number)
                           : sim_disk_flip(b.disk, b.name, b.number * DISK_BLOCK + DISK_BLOCK / 2, 1);
     }

@@ -29,6 +29,7 @@
 #define LAWS_PATIENCE_MS  100000u             /* for a command that the operator awaits */
 #define LAWS_SYSTEM_BYTES (24 * LAWS_SEGMENT) /* of the smallest system disk */
 #define LAWS_KILLED       137                 /* the exit code of a killed command */
+#define LAWS_WORN_SECTORS 16u                 /* A store with so many bad sectors counts as failed. */
 
 enum law {
     LAW_CLAIMS = 1,
@@ -73,6 +74,7 @@ struct laws_file {
 struct laws_machine {
     struct sim_server *server;
     unsigned bad_sectors;
+    unsigned bad_sectors_in[SIM_STORES_MAX]; /* those of them that are in each store */
     bool used, member, voter;
     bool had_disk_fault;
     bool draining;                /* as of the last survey */

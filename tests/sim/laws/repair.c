@@ -3,8 +3,7 @@
 
 #include "raft/log/store_change.h"
 
-#define REPAIR_MS       150000u
-#define FAILING_SECTORS 16u /* A store with so many counts as failed. */
+#define REPAIR_MS 150000u
 
 /* ---- what the machines allow ---- */
 
@@ -35,7 +34,7 @@ static unsigned count_healthy_storage(struct laws *w)
 {
     unsigned count = 0;
     laws_each_machine(m, w) count += laws_serves(m) && !m->server->witness && !m->small && !m->half_broken &&
-                                     m->bad_sectors < FAILING_SECTORS && !m->draining &&
+                                     m->bad_sectors < LAWS_WORN_SECTORS && !m->draining &&
                                      !laws_has_only_former_stores(w, m);
     return count;
 }
@@ -99,7 +98,8 @@ static bool names_space(struct laws *w, const struct problems *list, uint64_t id
 static bool names_cause(struct laws *w, const struct problems *list, const struct laws_machine *m)
 {
     uint64_t id = laws_id(m);
-    bool has_bad_disk = (m->half_broken && m->server->stores) || m->bad_sectors >= FAILING_SECTORS || former_stores(m);
+    bool has_bad_disk =
+        (m->half_broken && m->server->stores) || m->bad_sectors >= LAWS_WORN_SECTORS || former_stores(m);
     if (!laws_serves(m) && NAMES(list, NODE_DOWN, id)) return true;
     if (laws_has_link_fault(w, m) && names_link(list, id)) return true;
     if (has_bad_disk && NAMES(list, DISK_FAULTY, id)) return true;

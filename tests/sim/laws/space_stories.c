@@ -436,6 +436,29 @@ static void witness_drops_its_copy_after_a_removal(uint64_t seed)
     story_end(w);
 }
 
+/* The store has ample free space, but takes no data once the scrub has met its bad sectors. */
+static void member_with_a_worn_store_is_full(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "100w", 3, LAWS_WRITTEN_MAX - MIB);
+    struct laws_machine *m = story_machine(w, 1);
+    struct sim_disk *store = m->server->stores->disks[0];
+    for (unsigned i = 0; m->bad_sectors < 24 && i < 100; i++) laws_inject_named(w, m, "has bad sectors");
+    story_leave_free(w, 1, 3 * LAWS_SEGMENT);
+    m->small = w->may_be_full = true;
+    uint64_t used = sim_disk_used(store);
+    node_scrub(m->server->node, 0);
+    laws_sleep(w, 30000);
+    unsigned dropped = 0;
+    laws_each_file(f, w)
+    {
+        dropped += laws_copy_on(f, m)->dropped;
+        REQUIRE(w, laws_intact_copies(w, f) >= 2);
+    }
+    REQUIRE(w, dropped && sim_disk_room(m->server->disk) < w->written);
+    REQUIRE(w, sim_disk_room(store) > w->written && sim_disk_used(store) >= used);
+    story_end(w);
+}
+
 const struct story space_stories[] = {
     {STORY(every_shortage_refuses_and_ends)},
     {STORY(retries_do_not_use_up_full_logs)},
@@ -459,5 +482,6 @@ const struct story space_stories[] = {
     {STORY(full_member_admits_that_it_has_dropped_bands)},
     {STORY(higher_minimum_applies_at_once)},
     {STORY(witness_drops_its_copy_after_a_removal)},
+    {STORY(member_with_a_worn_store_is_full)},
     {0},
 };
