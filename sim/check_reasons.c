@@ -8,6 +8,7 @@
  *   ahead of the clocks. */
 #include <stdlib.h>
 
+#include "kv/store/dormant.h"
 #include "kv/store/txn.h"
 #include "sim/witness.h"
 
@@ -196,11 +197,12 @@ static void opened(struct witness *w, uint64_t id, uint64_t ttl_ms)
     l->seen = w->now;
 }
 
+/* A dormant session may end at any moment until its next change, so it too must have outlived its timeout. */
 static void expired(struct witness *w, uint64_t id)
 {
     struct life *l = life_of(w, id);
     struct kv__session still;
-    if (!l || kv__session_load(w->store->map, id, &still)) return;
+    if (!l || (kv__session_load(w->store->map, id, &still) && !kv__is_dormant(w->store->map, id))) return;
     if (!l->over && w->now - l->seen <= l->ttl)
         sim_fail(w->cluster, "session %llx ends at index %llu, %llu ms after its last renewal; its timeout is %llu ms",
                  (unsigned long long)id, (unsigned long long)w->index,
