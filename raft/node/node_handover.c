@@ -22,6 +22,15 @@ static void hand_over_to(struct node *n, uint64_t heir)
     node_transfer(n, heir);
 }
 
+/* Of three members, one that is cut from another needs the log of the third for every commit. It is then no worse if
+ * the third leads with a full disk, and only the third can read the data of both. */
+static bool is_only_bridge(struct node *n, uint64_t member, uint64_t other)
+{
+    struct raft_status status;
+    raft_status(n->core, &status);
+    return status.npeers == 3 && links_compare(n->links, member, other) == LINKS_REACHES_MORE;
+}
+
 bool node_hand_over(struct node *n)
 {
     struct raft_status status;
@@ -32,9 +41,7 @@ bool node_hand_over(struct node *n)
     if (tried_lately(n)) return false;
     /* The margin keeps disks that fill at the same rate from passing the leadership around. */
     uint64_t heir = raft_heir_with_room(n->core, 2 * own + n->cfg.log.segment_bytes / 2);
-    if (!heir) return false;
-    /* Of three members, one that is cut from the other would need this log for every commit anyway. */
-    if (status.npeers == 3 && links_compare(n->links, n->cfg.id, heir) == LINKS_REACHES_MORE) return false;
+    if (!heir || is_only_bridge(n, n->cfg.id, heir)) return false;
     trace_warn(n->trace, "node %llu: the disk is nearly full; transferring leadership to node %llu",
                (unsigned long long)n->cfg.id, (unsigned long long)heir);
     hand_over_to(n, heir);
@@ -71,6 +78,7 @@ static enum links_advantage advantage_of(struct node *n, const struct raft_peer_
 {
     const struct node_report *report = node_member_report(n, peer->id);
     if (peer->seat != RAFT_VOTING || peer->fenced || !report) return LINKS_NO_ADVANTAGE;
+    if (!report->witness && !report->blocked && is_only_bridge(n, peer->id, n->cfg.id)) return LINKS_REACHES_MORE;
     if (!report->free_bytes && !(report->witness && !node_gross_room(n))) return LINKS_NO_ADVANTAGE;
     enum links_advantage advantage = links_compare(n->links, peer->id, n->cfg.id);
     return report->witness && advantage == LINKS_FASTER ? LINKS_NO_ADVANTAGE : advantage;

@@ -459,6 +459,27 @@ static void member_with_a_worn_store_is_full(uint64_t seed)
     story_end(w);
 }
 
+/* Only the full member 2 reaches both others, and each of those has the only copy of some files. */
+static void full_member_leads_if_it_connects_the_others(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 1, 3 * MIB);
+    story_elect(w, 3);
+    story_strike(w, 2, FILLED);
+    story_cut_link(w, 1, 3);
+    laws_sleep(w, 30000);
+    unsigned remote = 0;
+    laws_each_file(f, w)
+    {
+        remote += laws_intact_copies(w, f) == 1 && laws_copy_on(f, story_machine(w, 1))->state == COPY_INTACT;
+        REQUIRE(w, laws_read(w, f) == 0);
+    }
+    REQUIRE(w, remote && laws_reports(w, PROBLEM_DISK_FULL, 2, ""));
+    for (unsigned i = 0; i < 60; i++, laws_sleep(w, 1000)) REQUIRE(w, w->view.leader->id.value == 2);
+    sim_heal(w->cluster->net);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 const struct story space_stories[] = {
     {STORY(every_shortage_refuses_and_ends)},
     {STORY(retries_do_not_use_up_full_logs)},
@@ -483,5 +504,6 @@ const struct story space_stories[] = {
     {STORY(higher_minimum_applies_at_once)},
     {STORY(witness_drops_its_copy_after_a_removal)},
     {STORY(member_with_a_worn_store_is_full)},
+    {STORY(full_member_leads_if_it_connects_the_others)},
     {0},
 };
