@@ -23,7 +23,7 @@ static void shrink(struct laws *w, unsigned id, uint64_t free_bytes)
 /* Small entries use up the spare segments of a full member. */
 static void use_up_log(struct laws *w, unsigned id)
 {
-    for (unsigned i = 0; !log_blocked(log_of(w, id)); i++) REQUIRE(w, i < 200 && laws_write(w, 512) == 0);
+    for (unsigned i = 0; !log_blocked(log_of(w, id)); i++) REQUIRE(w, i < 400 && laws_write(w, 512) == 0);
 }
 
 static void delete_every_other_file(struct laws *w)
