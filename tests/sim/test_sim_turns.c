@@ -4,7 +4,7 @@
 
 #include "tests/sim/writeback_scene.h"
 
-enum { ANN = 1, BOB = 2, WRITERS = 32, SAVES = 5 };
+enum { ANN = 1, BOB = 2, WRITERS = 32, SAVES = 8 };
 enum mode { DEFAULT, WRITEBACK, UNCACHED, MODES };
 
 #define LINK_BYTES_PER_S 25000000U
