@@ -135,6 +135,18 @@ static const struct {
            "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
            "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
            "backup-attempts delete exclude files-from grace include update"},
+    /* 0.8.0 */
+    {"du", "cluster dir depth by json timeout absolute"},
+    {"volume", "size files json cluster timeout no-snapshots dir no-user-quotas retained user-quotas absolute"},
+    {"kv", "dir cluster timeout from to limit absent json exact null encoding replace values grace listen node-name "
+           "plaintext token-file"},
+    {"mr", "input output app map combine reduce reducers workers local replace force attempts split-size memory "
+           "task-timeout worker-timeout workdir listen json resume standby dry-run all only coordinator host "
+           "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
+           "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
+           "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
+           "backup-attempts delete exclude files-from grace include update decimal-mark join keep-formulas max-delete "
+           "on with"},
 };
 
 const char *options_released(const char *command, unsigned nth)
