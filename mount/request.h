@@ -29,6 +29,7 @@ enum order_phase {
     ORDER_NONE,            /* The request is with its handler. */
     ORDER_CONFIRM,         /* A GETATTR waits until the kernel is known to have its permissions. */
     ORDER_CONFIRM_ENTRY,   /* A LOOKUP does the same. */
+    ORDER_CONFIRM_REMOVAL, /* An UNLINK or RENAME waits until the kernel has the link count that it will lower. */
     ORDER_CONFIRM_LINKS,   /* A LOOKUP waits for the files of which the kernel may count 0 links (links.h). */
     ORDER_REFRESH,         /* Notifications drop stale pages and raise the size. */
     ORDER_GROW,            /* They do the same for a reply that the kernel never discards. */
@@ -82,6 +83,7 @@ struct request {
         void (*resume)(struct request *r); /* the handler's next step, for ORDER_RESUME */
         bool needs_check;                  /* It wants the check's result, and does not just wait for its end. */
         bool awaits_check, checked;
+        uint64_t name;     /* the mount__dentry_hash() of the name that the check should follow, or 0 */
         unsigned attempts; /* to send a short read, or to confirm links */
     } ordering;            /* order.c, checks.c and short_reads.c */
     /* Optional. Called once, from the loop, when the caller has any signal; the default policy applies afterwards. */

@@ -89,19 +89,21 @@ static void on_impatience(struct timer *timer)
 }
 
 /* A name that is being removed is the last choice, because the cluster may no longer have it. */
-static uint64_t locate(const struct nodes *nodes, const struct node *n, char name[FS_NAME_MAX + 1])
+static uint64_t locate(const struct mount_check *c, char name[FS_NAME_MAX + 1])
 {
-    uint64_t dir = mount__dentry_locate_other(&nodes->dentries, n->ino, n->removal.name, name);
-    if (!dir) dir = mount__dentry_locate_other(&nodes->special, n->ino, n->removal.name, name);
-    return dir ? dir : mount__dentry_locate(&nodes->dentries, n->ino, name);
+    const struct nodes *nodes = &c->m->nodes;
+    const struct node *n = c->node;
+    uint64_t dir = mount__dentry_choose(&nodes->dentries, n->ino, c->name, n->removal.name, name);
+    return dir ? dir : mount__dentry_choose(&nodes->special, n->ino, c->name, n->removal.name, name);
 }
 
 /* The path is incomplete if a name on it has been removed. */
-static void find_path(const struct mount *m, const struct node *n, struct buf *path)
+static void find_path(const struct mount_check *c, struct buf *path)
 {
+    const struct mount *m = c->m;
     char name[FS_NAME_MAX + 1];
-    for (uint64_t id = n->ino; id != m->root.ino;) {
-        id = path->n ? mount__dentry_locate(&m->nodes.dentries, id, name) : locate(&m->nodes, n, name);
+    for (uint64_t id = c->node->ino; id != m->root.ino;) {
+        id = path->n ? mount__dentry_locate(&m->nodes.dentries, id, name) : locate(c, name);
         if (!id || path->n > PATH_BYTES_MAX) return;
         buf_append(path, name, strlen(name) + 1);
     }
@@ -131,7 +133,7 @@ void mount__check_continue(struct node *node)
     c->inspection.node = mount__kernel_id(&m->root, node->ino);
     c->inspection.ino = mount__shown_inode(&m->root, mount__inode_of(node->ino));
     c->inspection.by_handle = m->notifier.opens_nodes && node->ino != m->root.ino;
-    if (!c->inspection.by_handle) find_path(m, node, &c->inspection.path);
+    if (!c->inspection.by_handle) find_path(c, &c->inspection.path);
     clock_arm(m->clock, &c->patience, clock_now(m->clock) + PATIENCE_NS);
     mount__notify(m, &(struct notice){.node = node,
                                       .ino = node->ino,
@@ -172,6 +174,7 @@ bool mount__check_await(struct request *r)
     r->ordering.checked = node->check->abandoned;
     if (r->ordering.checked) return false;
     if (!node->check->started && r->ordering.needs_check) node->check->inspection.caller = fuse_req_ctx(r->req)->pid;
+    if (r->ordering.name) node->check->name = r->ordering.name;
     r->ordering.awaits_check = true;
     mount__park(r, node->check->started ? &node->check->late : &node->check->early);
     mount__check_continue(node);

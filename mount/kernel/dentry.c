@@ -85,16 +85,20 @@ uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[
     return dentry.n ? split(dentry, name) : 0;
 }
 
-uint64_t mount__dentry_locate_other(const struct dentries *d, uint64_t ino, uint64_t hash, char name[FS_NAME_MAX + 1])
+uint64_t mount__dentry_choose(const struct dentries *d, uint64_t ino, uint64_t preferred, uint64_t avoided,
+                              char name[FS_NAME_MAX + 1])
 {
+    uint64_t dir = 0;
     struct inode_key first;
     struct omap_iter it;
     omap_seek(&it, d->by_inode, inode_key(&first, ino, (struct slice){0}));
     for (; it.valid && load_u64(omap_iter_key(&it).p) == ino; omap_next(&it)) {
         struct slice key = omap_iter_key(&it), dentry = slice_sub(key, INO_SIZE, key.n - INO_SIZE);
-        if (mount__dentry_hash(dentry) != hash) return split(dentry, name);
+        uint64_t hash = mount__dentry_hash(dentry);
+        if (!dir || hash != avoided) dir = split(dentry, name);
+        if (hash != avoided && (!preferred || hash == preferred)) break;
     }
-    return 0;
+    return dir;
 }
 
 unsigned mount__dentry_classify(const struct dentries *d, uint64_t ino, unsigned (*classify)(struct slice name))

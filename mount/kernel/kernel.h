@@ -158,8 +158,9 @@ uint64_t mount__dentry_set(struct dentries *d, struct slice dentry,
                            uint64_t ino); /* 0 removes; returns the old inode */
 /* Stores one name of the inode and returns the node id of its directory, or returns 0. */
 uint64_t mount__dentry_locate(const struct dentries *d, uint64_t ino, char name[FS_NAME_MAX + 1]);
-/* The same, but it passes over the name with this mount__dentry_hash(). */
-uint64_t mount__dentry_locate_other(const struct dentries *d, uint64_t ino, uint64_t hash, char name[FS_NAME_MAX + 1]);
+/* The same, but with a first and a last choice. Each is a mount__dentry_hash() or 0. */
+uint64_t mount__dentry_choose(const struct dentries *d, uint64_t ino, uint64_t preferred, uint64_t avoided,
+                              char name[FS_NAME_MAX + 1]);
 static inline uint64_t mount__dentry_hash(struct slice dentry) { return hash64(0, dentry.p, dentry.n); }
 /* Returns the union of the bits that classify() returns for the names of the inode. */
 unsigned mount__dentry_classify(const struct dentries *d, uint64_t ino, unsigned (*classify)(struct slice name));

@@ -59,6 +59,15 @@ struct node *mount__links_at_risk(struct mount *m)
     return NULL;
 }
 
+struct node *mount__links_prepare_removal(const struct request *r, uint64_t *name)
+{
+    struct node *n = losing_file(r);
+    if (!n) return NULL;
+    n->removal = (struct name_removal){0}; /* This caller has the inode lock, so the previous one has finished. */
+    *name = mount__dentry_hash(removed_name(r));
+    return n->links > 1 && n->permissions.doubted ? n : NULL;
+}
+
 void mount__links_before_removal(const struct request *r)
 {
     struct node *n = losing_file(r);

@@ -9,7 +9,8 @@
  * high does no harm, and the next stat(2) corrects it.
  *
  * The count is also too low if another client has added a name, and the kernel has discarded the reply that says so. A
- * count that has risen is therefore in doubt until a check has seen it in the kernel, as new permissions are.
+ * count that has risen is therefore in doubt until a check has seen it in the kernel, as new permissions are. A
+ * removal waits for that check, because it may take the only name by which the mount can reach the file.
  *
  * A count in doubt that meets a removal can reach 0, and link(2) need not send any further request about that file. It
  * always looks up the new name, however, so every LOOKUP waits for the check of such a file. */
@@ -41,7 +42,9 @@ bool mount__links_seen(struct mount *m, struct node *n, const struct fs_attr *at
 void mount__links_found(const struct request *r);
 /* Returns a file that needs a check because the kernel may wrongly count 0 links, or NULL. */
 struct node *mount__links_at_risk(struct mount *m);
-/* Call it before an UNLINK or RENAME is sent. */
+/* Returns the file that needs a check before this UNLINK or RENAME, or NULL. It stores the hash of the file's name. */
+struct node *mount__links_prepare_removal(const struct request *r, uint64_t *name);
+/* Call it just before the request is sent. */
 void mount__links_before_removal(const struct request *r);
 /* Call it when that has succeeded, before the recorded names change. */
 void mount__links_after_removal(const struct request *r);

@@ -192,6 +192,22 @@ static bool awaits_confirmation(struct request *r)
     return awaits_check(r);
 }
 
+/* For a request that has not been sent. `file` may be NULL. Once the wait is over, the request keeps nothing of it. */
+static bool awaits_count(struct request *r, struct node *file)
+{
+    if (file && !r->ordering.checked) {
+        r->node = file;
+        r->attr = file->attr;
+        r->ordering.needs_check = true;
+        if (awaits_check(r)) return true;
+    }
+    r->node = NULL;
+    r->attr = (struct fs_attr){0};
+    r->ordering.name = 0;
+    r->ordering.needs_check = r->ordering.checked = false;
+    return false;
+}
+
 static bool awaits_links(struct request *r)
 {
     r->node = r->ordering.attempts++ < LINK_CHECKS_MAX ? mount__links_at_risk(r->m) : NULL;
@@ -439,6 +455,12 @@ void mount__order_before_lookup(struct request *r, void (*send)(struct request *
     mount__order_advance(r);
 }
 
+void mount__order_before_removal(struct request *r, void (*send)(struct request *r))
+{
+    begin(r, ORDER_CONFIRM_REMOVAL, send);
+    mount__order_advance(r);
+}
+
 /* chmod(2) and a sticky directory use the owner without a GETATTR. An inspector that follows a path could be blocked
  * by the very lookup that waits for it. */
 void mount__order_lookup(struct request *r, void (*resume)(struct request *r))
@@ -463,6 +485,11 @@ static bool take_step(struct request *r)
     case ORDER_CONFIRM_ENTRY:
         if (awaits_confirmation(r)) return false;
         *phase = *phase == ORDER_CONFIRM ? ORDER_REFRESH : ORDER_RESUME;
+        return true;
+    case ORDER_CONFIRM_REMOVAL:
+        if (awaits_count(r, mount__links_prepare_removal(r, &r->ordering.name))) return false;
+        mount__links_before_removal(r);
+        *phase = ORDER_RESUME;
         return true;
     case ORDER_CONFIRM_LINKS:
         if (awaits_links(r)) return false;

@@ -15,6 +15,7 @@
  *
  *     GETATTR          CONFIRM --> REFRESH --> GATE --> REPLY, or REFRESH --> REPLY_TO_READER
  *     LOOKUP           CONFIRM_LINKS --> RESUME before it is sent, and CONFIRM_ENTRY --> RESUME afterwards
+ *     UNLINK, RENAME   CONFIRM_REMOVAL --> RESUME before it is sent
  *     SETATTR, LINK    (the end of a check) --> GROW --> REPLY or REPLY_ENTRY
  *     a short READ     (short_reads.h) --> REPLY_PAGES or RESUME
  *     others           (the end of a check, or a notification) --> RESUME */
@@ -36,6 +37,8 @@ void mount__order_setattr(struct request *r, const struct fs_attr *attr);
 void mount__order_link(struct request *r, const struct fs_attr *attr);
 /* Calls send() when a LOOKUP of a name may be sent. */
 void mount__order_before_lookup(struct request *r, void (*send)(struct request *r));
+/* The same for an UNLINK or RENAME. */
+void mount__order_before_removal(struct request *r, void (*send)(struct request *r));
 /* Calls resume() when a LOOKUP may be answered with r->attr. */
 void mount__order_lookup(struct request *r, void (*resume)(struct request *r));
 

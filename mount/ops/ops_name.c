@@ -76,6 +76,12 @@ static void finish_lookup(struct request *r, const struct kv_reply *reply)
     mount__order_lookup(r, reply_found);
 }
 
+/* Unlike the name in the kernel's request, this copy outlasts a wait. */
+static struct slice name_in(const struct buf *dentry)
+{
+    return slice_of(dentry->p + sizeof(uint64_t), dentry->n - sizeof(uint64_t));
+}
+
 /* "." is asked for an inode of any type, when somebody comes with a file handle (NFS, open_by_handle_at). */
 void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
@@ -91,7 +97,7 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     mount__owed_hold(r);
     r->call.op.name = slice_str(name);
     if (own || r->dentry[0].n == 0) return mount__send(r);
-    r->call.op.name = slice_of(r->dentry[0].p + sizeof parent, strlen(name)); /* This copy outlasts a wait. */
+    r->call.op.name = name_in(&r->dentry[0]);
     mount__order_before_lookup(r, mount__send);
 }
 
@@ -202,6 +208,15 @@ static void finish_removal(struct request *r, const struct kv_reply *reply)
     mount__reply_err(r, reply->status);
 }
 
+static void send_removal(struct request *r)
+{
+    bool renames = r->call.op.code == KV_RENAME;
+    if (r->dentry[0].n == 0 || (renames && r->dentry[1].n == 0)) return mount__send(r); /* A name is too long. */
+    r->call.op.name = name_in(&r->dentry[0]);
+    if (renames) r->call.op.name2 = name_in(&r->dentry[1]);
+    mount__order_before_removal(r, mount__send);
+}
+
 void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     if (mount__refuse_access(req, parent, W_OK | X_OK)) return;
@@ -210,8 +225,7 @@ void mount__op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
     r->call.op.name = slice_str(name);
     r->call.op.flags = HELD;
     mount__dentry_key(&r->dentry[0], parent, name);
-    mount__links_before_removal(r);
-    mount__send(r);
+    send_removal(r);
 }
 
 void mount__op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t to_parent, const char *to_name,
@@ -227,8 +241,7 @@ void mount__op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
     r->call.op.mode = HELD;
     mount__dentry_key(&r->dentry[0], parent, name);
     mount__dentry_key(&r->dentry[1], to_parent, to_name);
-    mount__links_before_removal(r);
-    mount__send(r);
+    send_removal(r);
 }
 
 static void finish_plain(struct request *r, const struct kv_reply *reply)

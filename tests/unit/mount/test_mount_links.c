@@ -269,6 +269,25 @@ static void test_link_overtakes_the_reply_to_a_removal(void **state)
     assert_true(overtook);
 }
 
+/* Afterwards the mount knows no name by which it could reach the file. */
+static void test_link_after_removing_the_only_known_name(void **state)
+{
+    int error;
+    create_program();
+    add_name();
+    interleave(remove_original, standin_hold_reply, KV_LOOKUP, write_byte);
+    fails(faccessat(work, "absent", F_OK, 0), ENOENT);
+    end_link(begin_link("work", "added", 0, write_byte, &error), &error);
+}
+
+static void test_count_after_removing_the_only_known_name(void **state)
+{
+    create_program();
+    add_name();
+    interleave(remove_original, standin_hold_reply, KV_LOOKUP, write_byte);
+    expect_linkable("added");
+}
+
 static int setup(void **state)
 {
     setup_mounts(1);
@@ -299,6 +318,8 @@ int main(void)
         test_of(test_link_after_removing_an_added_name),
         test_of(test_link_of_a_name_that_was_added_during_a_removal),
         test_of(test_link_overtakes_the_reply_to_a_removal),
+        test_of(test_link_after_removing_the_only_known_name),
+        test_of(test_count_after_removing_the_only_known_name),
     };
     int failed = cmocka_run_group_tests(tests, setup, teardown_mounts);
     failed += cmocka_run_group_tests_name("with handles", discarded, setup, teardown_mounts);
