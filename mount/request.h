@@ -30,7 +30,7 @@ enum order_phase {
     ORDER_CONFIRM,         /* A GETATTR waits until the kernel is known to have its permissions. */
     ORDER_CONFIRM_ENTRY,   /* A LOOKUP does the same. */
     ORDER_CONFIRM_REMOVAL, /* An UNLINK or RENAME waits until the kernel has the link count that it will lower. */
-    ORDER_CONFIRM_LINKS,   /* A LOOKUP waits for the files of which the kernel may count 0 links (links.h). */
+    ORDER_CONFIRM_LINKS,   /* A LOOKUP waits for a file that its caller may be about to link (links.h). */
     ORDER_REFRESH,         /* Notifications drop stale pages and raise the size. */
     ORDER_GROW,            /* They do the same for a reply that the kernel never discards. */
     ORDER_GATE,            /* A directory waits until the kernel has given up its stale names. */

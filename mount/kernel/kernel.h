@@ -69,7 +69,7 @@ struct nodes {
     uint64_t evictions; /* nodes that were dropped before their FORGET */
     struct dentries dentries;
     struct dentries special;  /* the names of symbolic links, devices and the like; only for links.h and checks.h */
-    struct buf links_at_risk; /* u64 node ids; see mount__links_at_risk() */
+    struct buf links_at_risk; /* of struct finding (links.c), oldest first */
     struct permissions root;  /* The kernel holds the root even while it has no node. */
     uint64_t *dropped;        /* digests of the permissions of dropped nodes, by their ids */
 };

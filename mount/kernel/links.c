@@ -9,6 +9,14 @@
 /* A thread that never sleeps has certainly been scheduled after this time, as cache/loans.h assumes too. */
 #define SCHEDULED_NS NS_PER_S
 
+#define FINDINGS_MAX 256u
+
+/* A thread has looked up a file that is in doubt, perhaps as the source of link(2). */
+struct finding {
+    uint64_t ino, name;
+    pid_t thread;
+};
+
 /* The result is empty for a request that removes no name of a file. */
 static struct slice removed_name(const struct request *r)
 {
@@ -30,12 +38,9 @@ static struct node *losing_file(const struct request *r)
 
 uint32_t mount__links_of(const struct fs_attr *attr) { return S_ISDIR(attr->mode) ? 0 : attr->nlink; }
 
-static void note_risk(struct mount *m, const struct node *n) { put_u64(&m->nodes.links_at_risk, n->ino); }
-
-bool mount__links_seen(struct mount *m, struct node *n, const struct fs_attr *attr)
+bool mount__links_seen(struct node *n, const struct fs_attr *attr)
 {
     bool has_risen = n->permissions.digest && mount__links_of(attr) > n->links;
-    if (has_risen && (n->links == 0 || n->removal.pending)) note_risk(m, n);
     n->links = mount__links_of(attr);
     return has_risen;
 }
@@ -48,13 +53,45 @@ void mount__links_found(const struct request *r)
     if (mount__dentry_hash(buf_slice(&r->dentry[0])) != n->removal.name) n->links = 0;
 }
 
-/* A check that has failed is repeated only after a further doubt. */
-struct node *mount__links_at_risk(struct mount *m)
+static bool is_in_doubt(const struct node *n) { return n && n->lookups && n->permissions.doubted; }
+
+static struct finding finding_at(const struct buf *findings, size_t offset)
 {
-    for (struct buf *ids = &m->nodes.links_at_risk; ids->n; ids->n -= sizeof(uint64_t)) {
-        struct node *n = mount__node_find(m, load_u64(ids->p + ids->n - sizeof(uint64_t)));
-        const struct permissions *p = n && n->lookups ? &n->permissions : NULL;
-        if (p && p->doubted && (n->check || p->disturbed || !p->check_failed)) return n;
+    struct finding f;
+    memcpy(&f, findings->p + offset, sizeof f);
+    return f;
+}
+
+static void remove_finding(struct buf *findings, size_t offset)
+{
+    findings->n -= sizeof(struct finding);
+    memmove(findings->p + offset, findings->p + offset + sizeof(struct finding), findings->n - offset);
+}
+
+void mount__links_note_entry(const struct request *r, const struct node *n)
+{
+    struct buf *findings = &r->m->nodes.links_at_risk;
+    bool is_lookup = r->dentry[0].n && !r->plus && !kv_is_change(r->call.op.code);
+    if (!is_lookup || n->links == 0 || !is_in_doubt(n)) return;
+    const struct finding f = {n->ino, mount__dentry_hash(buf_slice(&r->dentry[0])), fuse_req_ctx(r->req)->pid};
+    if (findings->n == FINDINGS_MAX * sizeof f) remove_finding(findings, 0);
+    buf_append(findings, &f, sizeof f);
+}
+
+struct node *mount__links_at_risk(const struct request *r, const struct node *checked, uint64_t *name)
+{
+    struct buf *findings = &r->m->nodes.links_at_risk;
+    for (size_t offset = findings->n; offset;) {
+        offset -= sizeof(struct finding);
+        const struct finding f = finding_at(findings, offset);
+        struct node *n = mount__node_find(r->m, f.ino);
+        bool own = f.thread == fuse_req_ctx(r->req)->pid;
+        if (!is_in_doubt(n) || (own && n == checked)) {
+            remove_finding(findings, offset);
+        } else if (own) {
+            *name = f.name;
+            return n;
+        }
     }
     return NULL;
 }
@@ -72,7 +109,6 @@ void mount__links_before_removal(const struct request *r)
 {
     struct node *n = losing_file(r);
     if (!n) return;
-    if (n->permissions.doubted && n->links > 1) note_risk(r->m, n);
     n->removal = (struct name_removal){.pending = true,
                                        .before = n->links,
                                        .thread = fuse_req_ctx(r->req)->pid,

@@ -12,8 +12,9 @@
  * count that has risen is therefore in doubt until a check has seen it in the kernel, as new permissions are. A
  * removal waits for that check, because it may take the only name by which the mount can reach the file.
  *
- * A count in doubt that meets a removal can reach 0, and link(2) need not send any further request about that file. It
- * always looks up the new name, however, so every LOOKUP waits for the check of such a file. */
+ * The count can still reach 0 if the name is added during the removal. link(2) need not ask for the file's attributes,
+ * but it always looks up the new name. The next LOOKUP of a thread that has found a file in doubt therefore waits for
+ * its check. Other threads do not wait, because a silent lease holder can delay that check. */
 #ifndef QFS_MOUNT_KERNEL_LINKS_H
 #define QFS_MOUNT_KERNEL_LINKS_H
 
@@ -37,11 +38,14 @@ struct name_removal {
 /* The value for node.links. It is 0 for a directory, which link(2) refuses anyway. */
 uint32_t mount__links_of(const struct fs_attr *attr);
 /* Takes the attributes of every reply. Returns true if the kernel may have a lower count. */
-bool mount__links_seen(struct mount *m, struct node *n, const struct fs_attr *attr);
+bool mount__links_seen(struct node *n, const struct fs_attr *attr);
 /* Call it when a LOOKUP has found r->attr, before that is seen. */
 void mount__links_found(const struct request *r);
-/* Returns a file that needs a check because the kernel may wrongly count 0 links, or NULL. */
-struct node *mount__links_at_risk(struct mount *m);
+/* Call it for each entry that the kernel gets, after its attributes have been seen. */
+void mount__links_note_entry(const struct request *r, const struct node *n);
+/* Returns a file that needs a check before this LOOKUP, or NULL. It stores the hash of the file's name. `checked` is
+ * the file whose check has just served the request, or NULL. */
+struct node *mount__links_at_risk(const struct request *r, const struct node *checked, uint64_t *name);
 /* Returns the file that needs a check before this UNLINK or RENAME, or NULL. It stores the hash of the file's name. */
 struct node *mount__links_prepare_removal(const struct request *r, uint64_t *name);
 /* Call it just before the request is sent. */

@@ -153,7 +153,7 @@ static void introduce(struct mount *m, struct node *n, const struct fs_attr *att
 static void note_attributes(struct mount *m, struct node *n, const struct fs_attr *attr)
 {
     struct permissions *p = mount__node_permissions(m, n);
-    if (mount__links_seen(m, n, attr)) permissions__doubt(p);
+    if (mount__links_seen(n, attr)) permissions__doubt(p);
     permissions__seen(p, attr);
 }
 
@@ -210,11 +210,9 @@ static bool awaits_count(struct request *r, struct node *file)
 
 static bool awaits_links(struct request *r)
 {
-    r->node = r->ordering.attempts++ < LINK_CHECKS_MAX ? mount__links_at_risk(r->m) : NULL;
-    if (r->node && awaits_check(r)) return true;
-    r->node = NULL;
-    r->ordering.checked = false; /* That was about another inode. */
-    return false;
+    struct node *file = mount__links_at_risk(r, r->ordering.checked ? r->node : NULL, &r->ordering.name);
+    r->ordering.checked = false;
+    return awaits_count(r, r->ordering.attempts++ < LINK_CHECKS_MAX ? file : NULL);
 }
 
 static void after_check(struct request *r, enum order_phase phase, void (*resume)(struct request *r))
@@ -265,6 +263,7 @@ struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs
     else
         mount__order_report(r->m, a, caller_of(r));
     n->lookups++;
+    mount__links_note_entry(r, n);
     mount__dentry_bind(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), n);
     if (!S_ISREG(a->mode) && !S_ISDIR(a->mode))
         mount__dentry_set(&r->m->nodes.special, buf_slice(&r->dentry[0]), n->ino);

@@ -288,6 +288,26 @@ static void test_count_after_removing_the_only_known_name(void **state)
     expect_linkable("added");
 }
 
+/* ---- what a check may delay ---- */
+
+/* Each query of the file would wait if a silent mount had its lease. */
+static void test_other_programs_do_not_wait_for_the_file(void **state)
+{
+    pthread_t thread;
+    create_program();
+    interleave(remove_original, standin_hold, KV_UNLINK, add_name);
+    assert_int_equal(pthread_create(&thread, NULL, find_added, NULL), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    uint64_t queries[2];
+    for (unsigned i = 0; i < 2; i++) {
+        uint64_t before = standin_count(s, 0, KV_GETATTR);
+        fails(faccessat(work, "absent", F_OK, 0), ENOENT);
+        queries[i] = standin_count(s, 0, KV_GETATTR) - before;
+    }
+    expect_linkable("added");
+    assert_int_equal(queries[0], queries[1]);
+}
+
 static int setup(void **state)
 {
     setup_mounts(1);
@@ -320,6 +340,7 @@ int main(void)
         test_of(test_link_overtakes_the_reply_to_a_removal),
         test_of(test_link_after_removing_the_only_known_name),
         test_of(test_count_after_removing_the_only_known_name),
+        test_of(test_other_programs_do_not_wait_for_the_file),
     };
     int failed = cmocka_run_group_tests(tests, setup, teardown_mounts);
     failed += cmocka_run_group_tests_name("with handles", discarded, setup, teardown_mounts);
