@@ -65,6 +65,7 @@ static void finish_lookup(struct request *r, const struct kv_reply *reply)
     if (reply->status == -ENOENT && look_up_snapshots(r)) return;
     if (reply->status == -ENOENT) {
         mount__dentry_set(&r->m->nodes.dentries, buf_slice(&r->dentry[0]), 0);
+        mount__dentry_set(&r->m->nodes.special, buf_slice(&r->dentry[0]), 0);
         return mount__order_absent(r);
     }
     if (reply->status < 0) return mount__reply_err(r, reply->status);
@@ -82,6 +83,32 @@ static struct slice name_in(const struct buf *dentry)
     return slice_of(dentry->p + sizeof(uint64_t), dentry->n - sizeof(uint64_t));
 }
 
+/* The kernel keeps a cached name after ENOMEM, but drops it after other errors. */
+static void finish_inspected(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status == -ENOENT) return mount__reply_err(r, -ENOMEM);
+    finish_entry(r, reply);
+}
+
+static bool is_name_of(const struct request *r, const struct node *file)
+{
+    const struct nodes *nodes = &r->m->nodes;
+    struct slice name = buf_slice(&r->dentry[0]);
+    if (name.n == 0 || S_ISDIR(file->attr.mode)) return false;
+    uint64_t ino = mount__dentry_get(&nodes->dentries, name);
+    return (ino ? ino : mount__dentry_get(&nodes->special, name)) == file->ino;
+}
+
+/* An inspector gets its file even if the cluster no longer has the name. Otherwise the kernel would repeat the lookup
+ * under the directory's lock, which a caller that waits for the check may hold. The name is not lent. */
+static void find_inspected(struct request *r, const struct node *file)
+{
+    buf_clear(&r->dentry[0]);
+    r->call.op = (struct kv_op){.code = KV_GETATTR, .ino = file->ino};
+    r->finish = finish_inspected;
+    mount__send(r);
+}
+
 /* "." is asked for an inode of any type, when somebody comes with a file handle (NFS, open_by_handle_at). */
 void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
@@ -96,6 +123,7 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (named) mount__dentry_key(&r->dentry[0], parent, name);
     mount__owed_hold(r);
     r->call.op.name = slice_str(name);
+    if (own && is_name_of(r, own->node)) return find_inspected(r, own->node);
     if (own || r->dentry[0].n == 0) return mount__send(r);
     r->call.op.name = name_in(&r->dentry[0]);
     mount__order_before_lookup(r, mount__send);

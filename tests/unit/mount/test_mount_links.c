@@ -5,6 +5,7 @@
 #include <linux/capability.h>
 #include <stdatomic.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 
 #include "mount/proc_status.h"
 
@@ -308,6 +309,40 @@ static void test_other_programs_do_not_wait_for_the_file(void **state)
     assert_int_equal(queries[0], queries[1]);
 }
 
+static unsigned long failed_checks(void)
+{
+    char text[8192] = "";
+    ok(getxattr(at("."), MOUNT_STATS_XATTR, text, sizeof text - 1));
+    const char *field = strstr(text, "failed_attribute_checks");
+    assert_non_null(field);
+    return strtoul(field + strcspn(field, "0123456789"), NULL, 10);
+}
+
+static uint64_t work_ino;
+
+static void remove_original_elsewhere(void)
+{
+    struct kv_op op = {.code = KV_UNLINK, .ino = work_ino, .name = slice_str("original")};
+    assert_int_equal(standin_change(s, &op), 0);
+}
+
+static void *link_beside(void *unused) { return linkat(work, "original", work, "beside", 0) ? &work : NULL; }
+
+/* A check that lost the name would need the directory's lock, which the waiting caller holds. */
+static void test_check_follows_a_name_that_another_client_removed(void **state)
+{
+    struct stat st;
+    unsigned long before = failed_checks();
+    create_program();
+    ok(fstat(work, &st));
+    work_ino = st.st_ino;
+    add_name();
+    interleave(link_beside, standin_hold_reply, KV_LOOKUP, remove_original_elsewhere);
+    ok(unlinkat(work, "beside", 0));
+    expect_linkable("added");
+    assert_int_equal(failed_checks(), before);
+}
+
 static int setup(void **state)
 {
     setup_mounts(1);
@@ -341,6 +376,7 @@ int main(void)
         test_of(test_link_after_removing_the_only_known_name),
         test_of(test_count_after_removing_the_only_known_name),
         test_of(test_other_programs_do_not_wait_for_the_file),
+        test_of(test_check_follows_a_name_that_another_client_removed),
     };
     int failed = cmocka_run_group_tests(tests, setup, teardown_mounts);
     failed += cmocka_run_group_tests_name("with handles", discarded, setup, teardown_mounts);
