@@ -41,6 +41,7 @@ uint32_t mount__links_of(const struct fs_attr *attr) { return S_ISDIR(attr->mode
 bool mount__links_seen(struct node *n, const struct fs_attr *attr)
 {
     bool has_risen = n->permissions.digest && mount__links_of(attr) > n->links;
+    if (has_risen && n->removal.before == 1) n->removal.before = 2;
     n->links = mount__links_of(attr);
     return has_risen;
 }
@@ -49,7 +50,7 @@ bool mount__links_seen(struct node *n, const struct fs_attr *attr)
 void mount__links_found(const struct request *r)
 {
     struct node *n = mount__node_find(r->m, r->attr.ino);
-    if (!n || !n->removal.pending || n->removal.before > 1 || r->dentry[0].n == 0) return;
+    if (!n || !n->removal.name || n->removal.before > 1 || r->dentry[0].n == 0) return;
     if (mount__dentry_hash(buf_slice(&r->dentry[0])) != n->removal.name) n->links = 0;
 }
 
@@ -102,17 +103,16 @@ struct node *mount__links_prepare_removal(const struct request *r, uint64_t *nam
     if (!n) return NULL;
     n->removal = (struct name_removal){0}; /* This caller has the inode lock, so the previous one has finished. */
     *name = mount__dentry_hash(removed_name(r));
-    return n->links > 1 && n->permissions.doubted ? n : NULL;
+    bool needs_check = n->links > 1 ? n->permissions.doubted : n->excess_link;
+    return needs_check ? n : NULL;
 }
 
 void mount__links_before_removal(const struct request *r)
 {
     struct node *n = losing_file(r);
     if (!n) return;
-    n->removal = (struct name_removal){.pending = true,
-                                       .before = n->links,
-                                       .thread = fuse_req_ctx(r->req)->pid,
-                                       .name = mount__dentry_hash(removed_name(r))};
+    n->removal = (struct name_removal){
+        .before = n->links, .thread = fuse_req_ctx(r->req)->pid, .name = mount__dentry_hash(removed_name(r))};
 }
 
 static void move_special_names(const struct request *r)
@@ -155,7 +155,9 @@ static bool has_finished(const struct request *r, struct name_removal *removal)
 uint32_t mount__links_to_install(const struct request *r, const struct fs_attr *attr)
 {
     struct node *n = mount__node_find(r->m, attr->ino);
-    if (!n || !n->removal.pending || attr->nlink == 0) return attr->nlink;
+    if (!n || !n->removal.name || attr->nlink == 0) return attr->nlink;
     if (has_finished(r, &n->removal)) n->removal = (struct name_removal){0};
-    return attr->nlink + n->removal.pending;
+    if (!n->removal.name || n->removal.before == 1) return attr->nlink;
+    n->excess_link = true;
+    return attr->nlink + 1;
 }

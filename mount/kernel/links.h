@@ -5,8 +5,10 @@
  * ENOENT without asking the mount.
  *
  * Until that thread has certainly finished, the kernel therefore gets one more than the true count, without a timeout.
- * A reply that stat(2) may return carries the true count, and the kernel is made to discard it. A count that is too
- * high does no harm, and the next stat(2) corrects it.
+ * A reply that stat(2) may return carries the true count, and the kernel is made to discard it.
+ *
+ * That can leave the count too high. It has to reach 0 with the last name, or inotify reports no IN_DELETE_SELF and a
+ * watch keeps the file. The removal of the last name therefore adds nothing, and a check first corrects any excess.
  *
  * The count is also too low if another client has added a name, and the kernel has discarded the reply that says so. A
  * count that has risen is therefore in doubt until a check has seen it in the kernel, as new permissions are. A
@@ -28,10 +30,9 @@ struct request;
 
 /* The latest removal of one of an inode's names. The kernel's inode lock allows only one at a time. */
 struct name_removal {
-    bool pending;      /* The thread may not have changed the count yet. */
-    uint32_t before;   /* node.links when it began */
+    uint32_t before;   /* node.links when it began, but at least 2 once the count has risen */
     pid_t thread;      /* 0 if it is in another PID namespace */
-    uint64_t name;     /* a hash of the key of dentry.c */
+    uint64_t name;     /* its mount__dentry_hash(), or 0 once the thread has changed the count */
     uint64_t deadline; /* set when the request is first found to have ended */
 };
 

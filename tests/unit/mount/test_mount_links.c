@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <linux/capability.h>
 #include <stdatomic.h>
+#include <sys/inotify.h>
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 
@@ -343,6 +344,57 @@ static void test_check_follows_a_name_that_another_client_removed(void **state)
     assert_int_equal(failed_checks(), before);
 }
 
+/* ---- the kernel reports IN_DELETE_SELF only if its count reaches 0 ---- */
+
+static void find_original(void) { ok(close(openat(work, "original", O_PATH))); }
+static void *replace_original(void *unused) { return renameat(work, "new", work, "original") ? &work : NULL; }
+
+static int watch_original(void)
+{
+    int watcher = inotify_init1(IN_NONBLOCK);
+    ok(inotify_add_watch(watcher, at("work/original"), IN_DELETE_SELF));
+    return watcher;
+}
+
+static void expect_deleted(int watcher)
+{
+    struct inotify_event event = {0};
+    ok(close(descriptor) | close(work));
+    bool reported = eventually(read(watcher, &event, sizeof event) > 0);
+    ok(close(watcher));
+    assert_true(reported);
+    assert_int_equal(event.mask, IN_DELETE_SELF);
+}
+
+static void test_watcher_sees_the_deletion_of_a_file_in_use(void **state)
+{
+    create_original();
+    int watcher = watch_original();
+    interleave(remove_original, standin_hold, KV_UNLINK, find_original);
+    expect_deleted(watcher);
+}
+
+static void test_watcher_sees_the_replacement_of_a_file_in_use(void **state)
+{
+    create_original();
+    put("work/new", "x", 1);
+    int watcher = watch_original();
+    interleave(replace_original, standin_hold, KV_RENAME, find_original);
+    ok(unlinkat(work, "original", 0));
+    expect_deleted(watcher);
+}
+
+/* The first removal leaves the count too high, and the kernel discards the reply that would correct it. */
+static void test_watcher_sees_the_removal_of_both_names(void **state)
+{
+    create_original();
+    int watcher = watch_original();
+    ok(linkat(work, "original", work, "added", 0));
+    interleave(remove_added, standin_hold, KV_UNLINK, find_original);
+    interleave(remove_original, standin_hold_reply, KV_LOOKUP, write_byte);
+    expect_deleted(watcher);
+}
+
 static int setup(void **state)
 {
     setup_mounts(1);
@@ -377,6 +429,9 @@ int main(void)
         test_of(test_count_after_removing_the_only_known_name),
         test_of(test_other_programs_do_not_wait_for_the_file),
         test_of(test_check_follows_a_name_that_another_client_removed),
+        test_of(test_watcher_sees_the_deletion_of_a_file_in_use),
+        test_of(test_watcher_sees_the_replacement_of_a_file_in_use),
+        test_of(test_watcher_sees_the_removal_of_both_names),
     };
     int failed = cmocka_run_group_tests(tests, setup, teardown_mounts);
     failed += cmocka_run_group_tests_name("with handles", discarded, setup, teardown_mounts);
