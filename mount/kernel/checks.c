@@ -7,6 +7,7 @@
 #include "mount/state.h"
 
 #define PATIENCE_NS    NS_PER_S
+#define LOCK_POLL_NS   (20 * NS_PER_MS)
 #define PATH_BYTES_MAX (64 * KIB) /* The recorded names can form a cycle after moves on other mounts. */
 
 struct mount_check *mount__check_of_thread(const struct mount *m, pid_t thread)
@@ -49,6 +50,7 @@ static void free_check(struct mount_check *c)
 {
     check(list_empty(&c->early) && list_empty(&c->late));
     clock_disarm(c->m->clock, &c->patience);
+    clock_disarm(c->m->clock, &c->lock_poll);
     list_remove(&c->link);
     buf_free(&c->inspection.path);
     free(c);
@@ -88,6 +90,38 @@ static void on_impatience(struct timer *timer)
     release(c, &c->late, -EDEADLK);
 }
 
+static struct request *waiter_for_count(struct list *waiters)
+{
+    list_for_each(link, waiters)
+    {
+        struct request *r = container_of(link, struct request, parked);
+        if (r->ordering.phase == ORDER_CONFIRM_REMOVAL || r->ordering.phase == ORDER_CONFIRM_LINKS) return r;
+    }
+    return NULL;
+}
+
+static bool waits_for_lock(const struct mount_check *c)
+{
+    struct proc_status status;
+    pid_t thread = c->inspection.thread;
+    return thread && !c->attr.ino && !request_of_inspector(c) && proc_status(thread, &status) && status.state == 'D';
+}
+
+/* Callers that wait for a link count usually hold the lock of a directory, so they give way to an inspector that needs
+ * one. The check continues for the others. */
+static void on_lock_poll(struct timer *timer)
+{
+    struct mount_check *c = timer->arg;
+    clock_arm(c->m->clock, timer, clock_now(c->m->clock) + LOCK_POLL_NS);
+    if (!waits_for_lock(c)) return;
+    for (struct request *r; (r = waiter_for_count(&c->early)) || (r = waiter_for_count(&c->late));) {
+        list_remove(&r->parked);
+        r->ordering.awaits_check = false;
+        r->ordering.checked = true;
+        mount__order_advance(r);
+    }
+}
+
 /* A name that is being removed is the last choice, because the cluster may no longer have it. */
 static uint64_t locate(const struct mount_check *c, char name[FS_NAME_MAX + 1])
 {
@@ -97,14 +131,25 @@ static uint64_t locate(const struct mount_check *c, char name[FS_NAME_MAX + 1])
     return dir ? dir : mount__dentry_choose(&nodes->special, n->ino, c->name, n->removal.name, name);
 }
 
-/* The path is incomplete if a name on it has been removed. */
-static void find_path(const struct mount_check *c, struct buf *path)
+static pid_t finder_of(const struct mount *m, uint64_t dir, const char *name)
 {
+    struct buf key = {0};
+    mount__dentry_key(&key, dir, name);
+    pid_t thread = mount__links_finder(m, mount__dentry_hash(buf_slice(&key)));
+    buf_free(&key);
+    return thread;
+}
+
+/* The path is incomplete if a name on it has been removed. */
+static void find_path(struct mount_check *c)
+{
+    struct buf *path = &c->inspection.path;
     const struct mount *m = c->m;
     char name[FS_NAME_MAX + 1];
     for (uint64_t id = c->node->ino; id != m->root.ino;) {
         id = path->n ? mount__dentry_locate(&m->nodes.dentries, id, name) : locate(c, name);
         if (!id || path->n > PATH_BYTES_MAX) return;
+        if (path->n == 0) c->inspection.finder = finder_of(m, id, name);
         buf_append(path, name, strlen(name) + 1);
     }
 }
@@ -133,8 +178,9 @@ void mount__check_continue(struct node *node)
     c->inspection.node = mount__kernel_id(&m->root, node->ino);
     c->inspection.ino = mount__shown_inode(&m->root, mount__inode_of(node->ino));
     c->inspection.by_handle = m->notifier.opens_nodes && node->ino != m->root.ino;
-    if (!c->inspection.by_handle) find_path(c, &c->inspection.path);
+    if (!c->inspection.by_handle) find_path(c);
     clock_arm(m->clock, &c->patience, clock_now(m->clock) + PATIENCE_NS);
+    if (c->inspection.path.n) clock_arm(m->clock, &c->lock_poll, clock_now(m->clock) + LOCK_POLL_NS);
     mount__notify(m, &(struct notice){.node = node,
                                       .ino = node->ino,
                                       .drop = must_drop_pages(c),
@@ -159,7 +205,8 @@ static struct mount_check *new_check(struct mount *m, struct node *node)
     *c = (struct mount_check){.m = m,
                               .node = node,
                               .inspection = {.point = m->point, .device = m->device},
-                              .patience = {.fire = on_impatience, .arg = c}};
+                              .patience = {.fire = on_impatience, .arg = c},
+                              .lock_poll = {.fire = on_lock_poll, .arg = c}};
     list_init(&c->early);
     list_init(&c->late);
     list_push_back(&m->notifier.checks, &c->link);

@@ -15,7 +15,7 @@ struct mount_check {
     struct fs_attr attr; /* the result of the inspector's last GETATTR of the inode */
     uint64_t shrinks;    /* of the node's pages at that time */
     uint64_t name;       /* the hash of a name that a waiting caller has just used, or 0 */
-    struct timer patience;
+    struct timer patience, lock_poll;
     bool started, abandoned;
 };
 

@@ -147,6 +147,7 @@ int inspector__run(const void *inspection)
 {
     struct inspection *job = (struct inspection *)inspection;
     if (job->installer) await_installer(job->installer);
+    if (job->finder) await_installer(job->finder);
     job->thread = gettid();
     int fd = open_inode(job);
     int err = fd < 0 ? fd : reload(job, fd);

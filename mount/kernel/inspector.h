@@ -20,6 +20,7 @@ struct inspection {
     pid_t caller;    /* a waiting thread, whose entrances (entrances.h) replace a mount point that is gone */
     struct buf path; /* NUL-terminated names, from the inode up to the root */
     pid_t installer; /* a thread that has to install its reply first, or 0 */
+    pid_t finder;    /* a thread that has to install the last name of `path` first, or 0 */
     /* The inspector sets these before it sends a request. */
     _Atomic pid_t thread;
     _Atomic uint64_t kernel_size;

@@ -97,12 +97,22 @@ struct node *mount__links_at_risk(const struct request *r, const struct node *ch
     return NULL;
 }
 
+pid_t mount__links_finder(const struct mount *m, uint64_t name)
+{
+    for (size_t end = m->nodes.links_at_risk.n; end; end -= sizeof(struct finding)) {
+        const struct finding f = finding_at(&m->nodes.links_at_risk, end - sizeof f);
+        if (f.name == name) return f.thread;
+    }
+    return 0;
+}
+
 struct node *mount__links_prepare_removal(const struct request *r, uint64_t *name)
 {
     struct node *n = losing_file(r);
     if (!n) return NULL;
     n->removal = (struct name_removal){0}; /* This caller has the inode lock, so the previous one has finished. */
     *name = mount__dentry_hash(removed_name(r));
+    if (n->check && !r->m->notifier.opens_nodes) return n; /* Its inspector may be following this name. */
     bool needs_check = n->links > 1 ? n->permissions.doubted : n->excess_link;
     return needs_check ? n : NULL;
 }

@@ -47,6 +47,8 @@ void mount__links_note_entry(const struct request *r, const struct node *n);
 /* Returns a file that needs a check before this LOOKUP, or NULL. It stores the hash of the file's name. `checked` is
  * the file whose check has just served the request, or NULL. */
 struct node *mount__links_at_risk(const struct request *r, const struct node *checked, uint64_t *name);
+/* Returns the thread that has last found the file in doubt under the name with this hash, or 0. */
+pid_t mount__links_finder(const struct mount *m, uint64_t name);
 /* Returns the file that needs a check before this UNLINK or RENAME, or NULL. It stores the hash of the file's name. */
 struct node *mount__links_prepare_removal(const struct request *r, uint64_t *name);
 /* Call it just before the request is sent. */

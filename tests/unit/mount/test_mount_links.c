@@ -5,6 +5,7 @@
 #include <linux/capability.h>
 #include <stdatomic.h>
 #include <sys/inotify.h>
+#include <sys/mount.h>
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 
@@ -395,6 +396,40 @@ static void test_watcher_sees_the_removal_of_both_names(void **state)
     expect_deleted(watcher);
 }
 
+/* ---- a check that needs the lock of a directory ---- */
+
+static void *find_and_lose_added(void *barrier)
+{
+    void *failed = find_added(NULL);
+    pthread_barrier_wait(barrier);
+    pthread_barrier_wait(barrier);
+    return mkdirat(work, "made", 0755) ? &work : failed;
+}
+
+/* A remount makes the kernel drop its unused names, which the mount does not learn. */
+static void test_caller_with_the_lock_gives_way_to_the_check(void **state)
+{
+    pthread_barrier_t barrier;
+    pthread_t thread;
+    void *failed;
+    create_program();
+    add_name();
+    assert_int_equal(pthread_barrier_init(&barrier, NULL, 2), 0);
+    assert_int_equal(pthread_create(&thread, NULL, find_and_lose_added, &barrier), 0);
+    pthread_barrier_wait(&barrier);
+    int err = mount(NULL, standin_point(s, 0), NULL, MS_REMOUNT | MS_NOSUID | MS_NODEV, NULL);
+    uint64_t start = now_ms();
+    pthread_barrier_wait(&barrier);
+    assert_int_equal(pthread_join(thread, &failed), 0);
+    uint64_t elapsed = now_ms() - start;
+    pthread_barrier_destroy(&barrier);
+    ok(unlinkat(work, "made", AT_REMOVEDIR) | unlinkat(work, "added", 0));
+    expect_linkable("original");
+    if (err) skip();
+    assert_null(failed);
+    assert_in_range(elapsed, 0, 999); /* After a second, the mount would abandon the check. */
+}
+
 static int setup(void **state)
 {
     setup_mounts(1);
@@ -432,6 +467,7 @@ int main(void)
         test_of(test_watcher_sees_the_deletion_of_a_file_in_use),
         test_of(test_watcher_sees_the_replacement_of_a_file_in_use),
         test_of(test_watcher_sees_the_removal_of_both_names),
+        test_of(test_caller_with_the_lock_gives_way_to_the_check),
     };
     int failed = cmocka_run_group_tests(tests, setup, teardown_mounts);
     failed += cmocka_run_group_tests_name("with handles", discarded, setup, teardown_mounts);
