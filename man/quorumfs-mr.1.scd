@@ -284,6 +284,8 @@ knows the format that a join, wc, ii, a reducer such as sum, or *--output-format
 need to describe only the other table. After any other job they describe both tables, and the join refuses a result
 whose first field then contains a TAB.
 
+The quotes of a join or of CSV output stay known after *--app sort*, and after a map-only job with the mapper identity.
+
 Without *--with*, *--app join* runs a program of that name from PATH or a *--file*, unless that is the system's
 *join*(1).
 

@@ -68,7 +68,7 @@ enum mr_join_side { MR_JOIN_INPUT, MR_JOIN_OTHER, MR_JOIN_SIDES };
 /* See join.h. The planner fills in all numbers and the headers. */
 struct mr_join {
     enum mr_join_kind kind;
-    bool quotes; /* the result has CSV quotes where a field needs them */
+    bool quotes; /* the result has CSV quotes where a field needs them; also set in a later job that copies them */
     struct mr_join_table {
         char *keys;              /* its part of --on, written like --columns */
         struct buf header;       /* of its first file, in the form of join_rows.h */

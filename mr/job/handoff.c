@@ -12,13 +12,39 @@
 #include "mr/job/join.h"
 #include "mr/util.h"
 
+/* Returns the separator of a result that is known to have the quotes of CSV, or 0. */
+static uint8_t quoted_separator(const struct format *f)
+{
+    if (mr__writes_csv(f)) return ',';
+    if (!f->table.join.quotes) return 0;
+    return f->table.join.kind ? '\t' : f->separator;
+}
+
+static bool copies_rows(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (f->output != MR_OUT_LINES) return false;
+    if (f->order.map_only) return strcmp(j->map, "identity") == 0;
+    return f->order.by_mapper && strcmp(j->reduce, "sort") == 0;
+}
+
+/* This is not stored, because it follows from the jobs of the chain. */
+static void pass_quotes(const struct job *earlier, struct job *later)
+{
+    struct format *to = &later->format;
+    uint8_t separator = quoted_separator(&earlier->format);
+    if (separator && to->input == MR_IN_CSV && to->separator == separator && copies_rows(later))
+        to->table.join.quotes = true;
+}
+
 /* A quoted field of a join's result may hold a TAB or a newline, so the next job must know about the quotes. */
 static bool needs_csv(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s)
 {
     struct program map = {0};
     struct buf unused = {0};
     if (!earlier->format.table.join.quotes || mr__writes_csv(&earlier->format)) return false;
-    if (s->record_lines > 1 || (o->separator && o->separator != '\t')) return false;
+    if (s->record_lines > 1 || (o->separator && (uint8_t)o->separator != quoted_separator(&earlier->format)))
+        return false;
     bool reads_files = o->map && mr__program_is_shared_object(o->map) &&
                        mr__program_open(o->map, PROGRAM_MAP, &map, &unused) == 0 && map.app->unit == MR_FILE;
     mr__program_close(&map);
@@ -33,8 +59,8 @@ void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct
     if (s->join.with_n) return; /* Its options also describe the other table; see connect_join(). */
     if (needs_csv(earlier, o, s)) {
         o->input_format = MR_IN_CSV;
-        o->separator = '\t';
-        buf_printf(words, " --input-format csv --field-separator '\\t'");
+        o->separator = (char)quoted_separator(&earlier->format);
+        buf_printf(words, " --input-format csv --field-separator '%s'", o->separator == ',' ? "," : "\\t");
     }
     if (o->input_format != MR_IN_LINES) return;
     if (earlier->format.output == MR_OUT_PAIRS) {
@@ -70,11 +96,11 @@ static int connect_join(const struct job *earlier, struct format *to, struct buf
         buf_printf(why, "a join reads a table, so the job before it needs --output-format lines");
         return -EINVAL;
     }
-    bool is_csv = mr__writes_csv(&earlier->format);
-    bool is_known = is_csv || writes_tabs(earlier);
+    uint8_t separator = quoted_separator(&earlier->format);
+    bool is_known = separator || writes_tabs(earlier);
     if (is_known) {
-        to->input = is_csv || earlier->format.table.join.quotes ? MR_IN_CSV : MR_IN_LINES;
-        to->separator = is_csv ? ',' : '\t';
+        to->input = separator ? MR_IN_CSV : MR_IN_LINES;
+        to->separator = separator ? separator : '\t';
         to->table.escape = 0;
         to->table.layout.finds_separator = false;
         to->table.join.quotes |= to->input == MR_IN_CSV;
@@ -102,6 +128,7 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
                         "writes no header; give that job --output-header, or omit --header");
         return -EINVAL;
     }
+    pass_quotes(earlier, later);
     from->table.csv.keeps_formulas = mr__writes_csv(from); /* No spreadsheet opens it. */
     from->chain.omits_header = !to->text.header && (from->table.copies_header || from->table.output_header.n);
     to->chain.exact_lines = to->text.untouched && !asked_for_raw;
@@ -174,6 +201,7 @@ int mr__handoff_task(const char *input, struct job *j, struct buf *why)
     int rc = 0;
     for (uint32_t i = 0; in_chain && i < chain.n; i++) {
         char *output = mr__chain_output(directory, i);
+        if (i) pass_quotes(&chain.v[i - 1].job, &chain.v[i].job);
         if (strcmp(output, input) == 0) {
             if (j->format.table.join.kind) rc = mr__handoff_connect(&chain.v[i].job, j, false, why);
             mr__handoff_numbers(output, j);

@@ -267,6 +267,17 @@ class Chains(JoinCase):
             self.assertEqual(self.job(*options, "--then", "--columns=4", "--map=identity", "--reduce=count"),
                              b"Ann\t4\nLee, Bo\t2\n")
 
+    def test_quotes_outlast_the_jobs_that_copy_rows(self):
+        options = self.shop()
+        write("other", 'id,name\n1,"Ann\nB"\n3,"""x"",\ty"\n')
+        write("rooms", "desk\tstudy\n")
+        rows = [["desk", "1", "20", "Ann\nB"], ["sofa", "3", "300", '"x",\ty']]
+        sort, copy = ("--then", "--app=sort"), ("--then", "--map=identity", "--reducers=0")
+        for first in options, (*options, "--output-format=csv"):
+            self.assertEqual(read_quoted(self.job(*first, *sort, *copy, *sort, "--output-format=csv"), ","), rows)
+            result = self.job(*first, *sort, "--then", "--app=join", "--with=rooms", "--on=1")
+            self.assertEqual(read_quoted(result), [[*rows[0], "study"]])
+
     def test_a_result_with_tabs_is_not_joined_at_commas(self):
         self.shop()
         first = *CSV, "--columns=customer,item,price", "--map=identity", "--reduce=identity", "--output-header"
