@@ -563,6 +563,10 @@ The job fails if the header fits with two separators, or if one of the next 20 l
 may differ in all these respects. Records that reach the output whole, as those of sort do, get the separator of the
 first file. Quoted fields still need *--input-format csv*.
 
+A first line with the exact names may still be a title. It is in doubt if one of the next 20 lines has the names too,
+and either that line has more filled cells or the first starts with #. A join, count, min, max or mean then fails unless
+it has *--field-separator*. Any other job warns.
+
 Such a job also warns if the last row of a file starts with a word such as Total. With sum, count, min, max or mean, it
 warns if two of the first 1,000 keys of a part differ only in letter case, Unicode form, outer spaces or a final period.
 

@@ -197,8 +197,38 @@ static int refuse_doubt(const struct search *s, const char *path, struct buf *wh
     return -EINVAL;
 }
 
+/* A title or a comment may have the names by chance, above all if the job names only one column. */
+static void search_below_title(struct search *s, uint8_t separator)
+{
+    struct walk w = {.dialect = dialect_with(s->format, separator), .at = s->best.layout.end};
+    bool is_comment = s->text.p[0] == '#';
+    struct slice text;
+    for (uint32_t line = 2; line <= RIVAL_LINES + 1 && w.at < s->text.n && !s->rival.layout.line; line++) {
+        if (!next_record(s, &w, true, &text)) return;
+        if (!is_comment && count_cells(w.dialect, text) <= s->best.cells) continue;
+        struct name_count names = count_names(s->format, w.dialect, text);
+        if (names.exact == names.wanted) s->rival = (struct reading){.layout.line = line, .text = text};
+    }
+}
+
+/* A job that release 0.7.0 could run keeps its reading, and only warns. */
+static int accept_first_line(struct search *s, const char *path, struct buf *warnings, struct buf *why)
+{
+    const struct format *f = s->format;
+    bool finds = f->table.layout.finds_separator;
+    if (f->chain.exact_csv || f->chain.exact_lines) return 1;
+    s->best.cells = count_cells(dialect_with(f, usual_separator(f)), s->best.text);
+    search_below_title(s, usual_separator(f));
+    for (const char *other = ",;\t"; finds && *other; other++) search_below_title(s, (uint8_t)*other);
+    if (!s->rival.layout.line) return 1;
+    if (finds && (f->table.join.kind || f->table.summary)) return refuse_doubt(s, path, why);
+    mr__warn(warnings, "%s, line %u has the named columns too, but is read as data; remove any lines above the header",
+             path, s->rival.layout.line);
+    return 1;
+}
+
 int mr__layout_find(const struct format *f, const char *path, struct slice text, bool whole, struct layout *out,
-                    struct buf *why)
+                    struct buf *warnings, struct buf *why)
 {
     struct search s = {.format = f, .text = text, .whole = whole};
     struct walk first = {.dialect = dialect_with(f, usual_separator(f))};
@@ -207,7 +237,10 @@ int mr__layout_find(const struct format *f, const char *path, struct slice text,
     struct name_count names = count_names(f, first.dialect, record);
     check(names.wanted > 0);
     *out = (struct layout){.separator = first.dialect.separator, .line = 1, .end = first.at};
-    if (names.exact == names.wanted) return 1;
+    if (names.exact == names.wanted) {
+        s.best = (struct reading){.layout = *out, .text = record};
+        return accept_first_line(&s, path, warnings, why);
+    }
     if (!complete && !whole && mr__find(text, '\n') == text.n) return 0;
     search_lines(&s);
     s.reads_comments = true;

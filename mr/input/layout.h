@@ -23,7 +23,7 @@ bool mr__layout_applies(const struct format *f);
 /* Examines the start of a file, which is all of it if `whole` is set. If no line has all names, the result is the line
  * that has the most. Returns 1 if it has all, 0 if it lacks some or is cut off, or -EINVAL and `why`. */
 int mr__layout_find(const struct format *f, const char *path, struct slice text, bool whole, struct layout *out,
-                    struct buf *why);
+                    struct buf *warnings, struct buf *why);
 
 /* Adds a warning for each assumption. */
 void mr__layout_report(const struct layout *layout, const char *path, struct buf *warnings);

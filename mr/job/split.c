@@ -174,7 +174,8 @@ static int skip_to_header(struct split_reader *r, struct buf *why)
     int found = 0, whole = 0;
     for (size_t want = HEAD_BYTES; !found && !whole && want <= HEAD_BYTES_MAX; want *= 4) {
         if ((whole = copy_head(r, want, why)) < 0) return whole;
-        found = mr__layout_find(r->format, r->file.path, buf_slice(&r->table.head), whole, &r->table.layout, why);
+        found = mr__layout_find(r->format, r->file.path, buf_slice(&r->table.head), whole, &r->table.layout,
+                                &r->warnings, why);
         if (found < 0) return found;
         if (!whole && r->table.layout.end > want / 2) found = 0; /* The rows below the header count too. */
     }

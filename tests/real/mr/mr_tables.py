@@ -106,6 +106,20 @@ class Layouts(JobCase):
         write("in", "id;state\n2;ID\n1;WA\n")
         self.assertEqual(self.job("--app=sort", "--sort-key=id", *CSV, warning="';'"), b"1;WA\n2;ID\n")
 
+    def test_a_title_with_the_name_is_not_silently_the_header(self):
+        write("other", "town\nOslo\n")
+        count = "--map=identity", "--reduce=count", "--columns=town", *CSV
+        for text in "town\n" + SEMICOLONS, "# by: day,units,town\n" + PLAIN, "town,May,\n" + PLAIN:
+            write("in", text)
+            self.refused("two readings: line 1, .* and line 2", *count)
+            self.refused("two readings: line 1, .* and line 2", "--app=join", "--with=other", "--on=town", *CSV)
+            self.job("--app=sort", "--sort-key=town", *CSV, warning="line 2 has the named columns too")
+        write("in", "town\nold;town\n")
+        self.refused("give --field-separator", *count)
+        self.assertEqual(self.job(*count, "--field-separator=,"), b"old;town\t1\n")
+        write("in", "town,kind\nOslo,town\n")
+        self.assertEqual(self.job(*count), b"Oslo\t1\n")
+
     def test_headers_that_differ_in_more_than_case_are_refused(self):
         write("in/a", "k,v,V\nx,1,2\n")
         write("in/b", "k;V;v\nx;2;1\n")
