@@ -268,7 +268,8 @@ LF is quoted as in CSV; *--input-format csv --field-separator '\\t'* reads such 
 and a row with a TAB inside a field is bad.
 
 Keys are compared as bytes, after their quotes are removed. A key with an empty field matches nothing. Spaces around a
-key are part of it, and cause a warning.
+key are part of it, and cause a warning. The counter join:matched\_rows has the number of input rows with a match, and the
+job warns if there is none.
 
 The header, or else the first row, sets the number of columns of a table, and all its files must have the same columns.
 A row that has more fields or lacks its key is bad, and *--skip-bad* applies to both tables. A shorter row gets empty

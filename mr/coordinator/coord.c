@@ -183,7 +183,7 @@ static void on_published(void *arg)
         put_bytes(&c->run->why, buf_slice(&c->publish_why));
     } else {
         show_face(c);
-        mr__progress_done(&c->run->progress, mr__run_so_far(c->run), &f);
+        mr__run_report(c->run, &f);
         c->over = true;
         io_work(c->loop, clean, on_cleaned, c);
     }

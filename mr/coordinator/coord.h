@@ -87,6 +87,8 @@ bool mr__run_has_part(const struct run *r, uint32_t no, uint32_t attempt, uint64
 bool mr__run_skips_too_many(struct run *r);
 /* The output appears; after it, mr__run_clean(). */
 int mr__run_publish(struct run *r, struct buf *why);
+/* Prints the last warnings and the summary of a job that was published. */
+void mr__run_report(struct run *r, const struct sched_facts *facts);
 void mr__run_clean(struct run *r);
 /* The journal's words for mr__run_commit(); `holder` has a map output. */
 void mr__run_journal(struct buf *b, enum sched_phase phase, uint32_t task, uint32_t attempt, const char *holder,

@@ -86,7 +86,7 @@ static void finish(struct local *l)
     if (rc == -ESTALE) mr__run_lost(l->run, rc);
     if (rc < 0) return;
     l->code = MR_EXIT_OK;
-    mr__progress_done(&l->run->progress, mr__run_so_far(l->run), &f);
+    mr__run_report(l->run, &f);
     mr__run_clean(l->run);
 }
 

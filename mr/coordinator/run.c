@@ -431,6 +431,16 @@ int mr__run_publish(struct run *r, struct buf *why)
     return rc;
 }
 
+void mr__run_report(struct run *r, const struct sched_facts *facts)
+{
+    const struct counters *counters = mr__run_so_far(r);
+    bool matches_nothing = r->job.format.table.join.kind && counters->user_n == 0; /* It has only MR_JOIN_MATCHED. */
+    if (matches_nothing && counters->built_in[MR_INPUT_BYTES])
+        mr__warn(&r->plan.warnings, "no row of the input has a match; if some should, check --on and the separators, "
+                                    "and that both tables write their keys alike, because 1, 01 and 1.0 differ");
+    mr__progress_done(&r->progress, counters, facts);
+}
+
 void mr__run_clean(struct run *r)
 {
     struct mr_ticker *ticker = mr__ticker_start("removing temporary files", 0, NULL);

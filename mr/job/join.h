@@ -10,6 +10,7 @@
 #include "mr/job/split.h"
 
 #define MR_JOIN_COLUMNS_MAX (1U << 20)
+#define MR_JOIN_MATCHED     "join:matched_rows" /* counts the rows of the input that have a match; absent if none has */
 
 /* Replaces the programs of `o` with the built-in join if `s` asks for one. Returns 0, or -EINVAL and `why`. */
 int mr__join_resolve(struct mr_options *o, const struct mr_settings *s, struct buf *why);

@@ -1,5 +1,6 @@
 /* join_map.c - the map tasks of a join (join_task.h). */
 #include "mr/input/source.h"
+#include "mr/job/join.h"
 #include "mr/job/join_rows.h"
 #include "mr/task/join_task.h"
 #include "mr/task/skip.h"
@@ -21,6 +22,7 @@ struct mapper {
         size_t at, key_bytes, text_bytes;
     } rows[BATCH_ROWS];
     size_t rows_n;
+    int64_t matched;
 };
 
 static int output_result(struct mapper *m) { return mr__collect_result(m->out, m->scan.why); }
@@ -50,6 +52,7 @@ static void emit_line(struct mapper *m)
 static void match_row(struct mapper *m, uint64_t hash, struct slice key, struct slice text)
 {
     struct mr_matches matches = mr__lookup_find(m->lookup, hash, key);
+    if (matches.next) m->matched++;
     if (!matches.next && m->join->kind != MR_JOIN_INNER) {
         mr__join_put_unmatched(&m->line, m->join, text);
         emit_line(m);
@@ -157,6 +160,7 @@ int mr__join_map(const struct program_context *c, const struct task *t, struct m
     m.scan.skip = c->skip ? skip_row : NULL;
     m.scan.progress = count_input;
     if (rc == 0) rc = scan_files(&m, t, 0, own_files);
+    if (m.matched) mr__counters_add(c->counters, slice_str(MR_JOIN_MATCHED), m.matched);
     buf_free(&m.line);
     buf_free(&m.batch);
     return rc;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mr/job/join.h"
 #include "mr/job/join_rows.h"
 #include "mr/task/join_task.h"
 #include "mr/util.h"
@@ -18,6 +19,7 @@ struct reducer {
     struct sink *out;
     struct buf key, line;
     uint64_t steps, bytes; /* of progress */
+    int64_t matched;
 
     /* For the current key: */
     struct buf rows;           /* the first of the other table, each a slice32 */
@@ -88,6 +90,7 @@ static int match_spilled(struct reducer *r, struct slice text)
 static int match_row(struct reducer *r, struct slice text)
 {
     r->saw_input = true;
+    if (r->rows.n) r->matched++;
     if (r->rows.n == 0 && r->join->kind != MR_JOIN_INNER) {
         mr__join_put_unmatched(&r->line, r->join, text);
         write_line(r);
@@ -123,6 +126,7 @@ int mr__join_reduce(const struct program_context *c, const struct merge_options 
     if (rc < 0)
         buf_printf(why, "cannot keep the rows of the key '%s' in %s: %s", text_show(buf_slice(&r.key)).text, space->dir,
                    err_text(rc));
+    if (r.matched) mr__counters_add(c->counters, slice_str(MR_JOIN_MATCHED), r.matched);
     forget_rows(&r);
     free(r.path);
     buf_free(&r.rows);

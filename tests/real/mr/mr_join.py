@@ -249,6 +249,15 @@ class OtherTable(JoinCase):
             result = self.job(*options, warning=f"/{name} has keys that begin or end with spaces")
             self.assertEqual(in_order(result), JOINED)
 
+    def test_keys_that_never_match_cause_a_warning(self):
+        for shuffles, kind in itertools.product(METHODS, KINDS):
+            options = *self.shop(shuffles), "--join", kind
+            self.job(*options)
+            self.assertEqual(counters()["join:matched_rows"], 3)
+            write("in", "item,customer\nlamp,2.0\ndesk,01\n")
+            self.job(*options, warning="no row of the input has a match", how="--workers=2")
+        self.job(*self.shop(), "--then", *JOIN, *CSV, "--on=item=id", warning="no row of the input has a match")
+
     def test_no_option_is_advised_that_applies_only_to_the_input(self):
         options = self.shop()
         os.remove("other")

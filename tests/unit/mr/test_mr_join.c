@@ -109,19 +109,22 @@ static void rows_of_a_key_spill(void **state)
 {
     static const char *const given[] = {"a1p", "a1q", "a1r", "a0A", "a0B", "b1s", "b1t", "c0C", "d1u", "d0D", NULL};
     struct format format = {.table.join = {.kind = MR_JOIN_LEFT, .tables[MR_JOIN_OTHER].printed = 1}};
-    struct program_context c = {.format = &format, .touch = ignore_progress};
+    struct counters counters = {0};
+    struct program_context c = {.format = &format, .counters = &counters, .touch = ignore_progress};
     struct merge_options space = {.dir = test_dir, .name = "rows", .memory = 1};
     struct pairs in = {.sorted.next = next_pair, .next = given};
     struct lines out = {.sink.line = take_line};
     struct buf why = {0};
     assert_int_equal(mr__join_reduce(&c, &space, &in.sorted, &out.sink, &why), 0);
     assert_text(&out.text, "Ap Aq Ar Bp Bq Br C\t Du ");
+    assert_int_equal(counters.user[0].n, 3);
     assert_int_equal(access(in_dir("rows"), F_OK), -1);
 
     space.dir = in_dir("absent");
     in.next = given;
     assert_int_equal(mr__join_reduce(&c, &space, &in.sorted, &out.sink, &why), -ENOENT);
     assert_true(has_text(&why, "the rows of the key 'a'"));
+    mr__counters_free(&counters);
     buf_free(&why);
     buf_free(&in.value);
     buf_free(&out.text);
