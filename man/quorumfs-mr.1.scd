@@ -568,8 +568,9 @@ A first line with the exact names may still be a title. It is in doubt if one of
 and either that line has more filled cells or the first starts with #. A join, count, min, max or mean then fails unless
 it has *--field-separator*. Any other job warns.
 
-Such a job also warns if the last row of a file starts with a word such as Total. With sum, count, min, max or mean, it
-warns if two of the first 1,000 keys of a part differ only in letter case, Unicode form, outer spaces or a final period.
+A job that names columns also warns if a row repeats the header, or if the last row of a file starts with a word such as
+Total. With sum, count, min, max or mean, it warns if two of the first 1,000 keys of a part differ only in letter case,
+Unicode form, outer spaces or a final period.
 
 ## Numbers
 

@@ -110,6 +110,18 @@ void mr__diagnose_end(const struct format *f, const char *path, struct slice rec
                      text_show(row).text);
 }
 
+void mr__diagnose_repeated_header(const struct format *f, const char *path, struct slice header, struct slice records,
+                                  struct buf *warnings)
+{
+    if (header.n == 0 || mr__fields_count(mr__input_dialect(f), header) == 1) return; /* One name may be a value. */
+    const uint8_t *end = records.p + records.n;
+    for (const uint8_t *at = records.p; (at = memmem(at, (size_t)(end - at), header.p, header.n)); at += header.n) {
+        if (at > records.p && at[-1] != '\n') continue;
+        mr__warn(warnings, "%s repeats its header in a row that is read as data; remove that row", path);
+        return;
+    }
+}
+
 static bool has_line_with_bom(struct slice text)
 {
     for (size_t at = 0; (at += mr__find(slice_after(text, at), BOM_FIRST_BYTE)) < text.n; at++)

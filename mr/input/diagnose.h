@@ -11,6 +11,10 @@ void mr__diagnose_start(const struct format *f, const char *path, struct slice r
 /* Checks whether the last of these records, which end a table, is a row of totals. */
 void mr__diagnose_end(const struct format *f, const char *path, struct slice records, struct buf *warnings);
 
+/* Checks whether one of the records equals the header, which includes its line end. */
+void mr__diagnose_repeated_header(const struct format *f, const char *path, struct slice header, struct slice records,
+                                  struct buf *warnings);
+
 /* Checks CSV records for quotes that were meant to be escaped. */
 void mr__diagnose_escapes(const struct format *f, const char *path, struct slice records, struct buf *warnings);
 

@@ -458,6 +458,8 @@ static void account(struct split_reader *r, struct slice chunk)
         mr__diagnose_start(r->format, r->file.path, chunk, &r->warnings);
     if (r->source.text) mr__diagnose_encoding(r->file.path, chunk, &r->warnings);
     if (mr__reads_exact_csv(r->format)) mr__diagnose_escapes(r->format, r->file.path, chunk, &r->warnings);
+    if ((r->table.layout.line || r->format->table.join.kind) && !r->format->sums) /* A sum fails on such a row. */
+        mr__diagnose_repeated_header(r->format, r->file.path, buf_slice(&r->header), chunk, &r->warnings);
     if (r->table.layout.line && r->source.eof && chunk.n == rest_of(r).n)
         mr__diagnose_end(r->format, r->file.path, chunk, &r->warnings);
     r->begun = true;

@@ -145,6 +145,15 @@ class Layouts(JobCase):
         write("in", PLAIN + "wed,Total Oil,1\n")
         self.job(*SUM, *CSV)
 
+    def test_a_repeated_header_causes_a_warning(self):
+        write("other", "town\nOslo\n")
+        for job in ("--map=identity", "--reduce=count", "--columns=town"), ("--app=join", "--with=other", "--on=2=1"):
+            for size in "--split-size=1M", "--task-records=1":
+                write("in", PLAIN * 2)
+                self.job(*job, *CSV, size, warning="repeats its header")
+                write("in", PLAIN + "mon" + PLAIN)
+                self.job(*job, *CSV, size)
+
     def test_quotes_need_csv(self):
         write("in", units(";", 1))
         self.refused("line 2: a field starts with a quote; use --input-format csv", *SUM, "--header")
