@@ -134,6 +134,14 @@ int mr__part_append(struct part *p, const char *path, uint64_t bytes, uint64_t r
     return p->sink.err;
 }
 
+static bool has_undivided_header(const struct format *f)
+{
+    struct slice header = buf_slice(&f->table.header);
+    if (f->table.csv.cells < CELLS_RECORDS || !mr__reads_lines(f) || header.n == 0) return false;
+    return mr__find(header, f->separator) == header.n &&
+           min_u64(mr__find(header, ','), mr__find(header, ';')) < header.n;
+}
+
 int mr__part_close(struct part *p, int rc, struct counters *counters)
 {
     if (rc == 0) flush(p, true);
@@ -145,6 +153,9 @@ int mr__part_close(struct part *p, int rc, struct counters *counters)
     if (p->has_undivided_row)
         mr__warn(&counters->warnings, "--output-format csv divides a program's lines at TABs, so a line without one is "
                                       "a single cell; print TABs, or omit the option if the program prints CSV");
+    if (has_undivided_header(p->format))
+        mr__warn(&counters->warnings, "the header has only one field, so each row becomes one cell; the job may need "
+                                      "--input-format csv or --field-separator");
     counters->built_in[MR_OUTPUT_LINES] = p->records;
     counters->built_in[MR_OUTPUT_BYTES] = p->bytes;
     return rc < 0 ? rc : p->sink.err;

@@ -80,6 +80,13 @@ class Cells(JobCase):
         out = self.job(*SUM, "--columns=day,day,units", "--key-fields=2", *IN, OUT, warning="assumed")
         self.assertEqual(out, b'Day,Day,Units\n"x,y","x,y",-1.25\n')
 
+    def test_csv_that_is_read_as_lines_causes_a_warning(self):
+        write("in", "k,v\na,1\n")
+        for earlier in (), ("--app=sort", *IN, "--output-header", "--then"):
+            job = *earlier, "--app=sort", "--header", OUT
+            self.job(*job, warning="each row becomes one cell.*--input-format csv")
+            self.assertEqual(self.job(*job, "--input-format=csv"), b"k,v\na,1\n")
+
     def test_other_programs_are_divided_at_tabs(self):
         write("in", 'b\t"x",y\t=1\na\t\n')
         self.assertEqual(self.job("--map=cat", "--reducers=0", OUT), b'b,"""x"",y","\'=1"\na,\n')
