@@ -20,7 +20,7 @@ static int list_other(const struct format *f, const struct plan_options *how, st
     size_t n = 0;
     while (paths[n]) n++;
     struct plan_options options = *how;
-    options.needs_every_file = true;
+    options.is_other_table = true;
     int rc = mr__plan_with((const char *const *)paths, n, UINT64_MAX, &format, &options, out, why);
     if (rc == 0 && out->files_n == 0) {
         buf_printf(why, "--with %s has no file to read; check that it is mounted", paths[0]);

@@ -63,29 +63,30 @@ void mr__omitted_note_read(struct omitted *o, const struct stat *st)
     omap_put(o->read, slice_of(&id, sizeof id), slice_str(""));
 }
 
-static void warn(const struct entry *e, struct buf *warnings)
+static void warn(const struct entry *e, const char *option, struct buf *warnings)
 {
     const char *name = basename(e->path);
     if (e->kind == OMITTED_LINK)
-        mr__warn(warnings, "%s is a link to a directory and was not read; name it with --input to read it", e->path);
+        mr__warn(warnings, "%s is a link to a directory and was not read; name it with %s to read it", e->path, option);
     else if (*name == '.')
-        mr__warn(warnings, "%s is hidden and was not read; name it with --input to read it", e->path);
+        mr__warn(warnings, "%s is hidden and was not read; name it with %s to read it", e->path, option);
     else if (!strchr(name, '='))
-        mr__warn(warnings, "%s was not read because its name begins with _; name it with --input to read it", e->path);
+        mr__warn(warnings, "%s was not read because its name begins with _; name it with %s to read it", e->path,
+                 option);
     else
         mr__warn(warnings,
-                 "%s looks like a partition, but was not read because its name begins with _; name it with --input to "
+                 "%s looks like a partition, but was not read because its name begins with _; name it with %s to "
                  "read it",
-                 e->path);
+                 e->path, option);
 }
 
-void mr__omitted_finish(struct omitted *o, struct buf *warnings)
+void mr__omitted_finish(struct omitted *o, const char *option, struct buf *warnings)
 {
     for (size_t at = 0; at < o->entries.n; at += sizeof(struct entry)) {
         struct entry e;
         struct slice unused;
         memcpy(&e, o->entries.p + at, sizeof e);
-        if (!o->read || !omap_get(o->read, slice_of(&e.id, sizeof e.id), &unused)) warn(&e, warnings);
+        if (!o->read || !omap_get(o->read, slice_of(&e.id, sizeof e.id), &unused)) warn(&e, option, warnings);
         free(e.path);
     }
     omap_free(o->read);

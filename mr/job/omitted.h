@@ -28,7 +28,7 @@ bool mr__is_reserved_name(const char *name);
 /* Does nothing if `path` belongs to a job or does not exist. */
 void mr__omitted_add(struct omitted *o, enum omission kind, const char *path);
 void mr__omitted_note_read(struct omitted *o, const struct stat *st);
-/* Warns about each entry that was not read under another name, and frees `o`. */
-void mr__omitted_finish(struct omitted *o, struct buf *warnings);
+/* Warns about each entry that was not read under another name, and frees `o`. `option` would read it. */
+void mr__omitted_finish(struct omitted *o, const char *option, struct buf *warnings);
 
 #endif

@@ -168,7 +168,7 @@ static int add_unreadable(struct planner *pl, int err, const char *what, const c
         fail(pl->why, err, what, path);
     else
         buf_printf(pl->why, "the input %s is neither a file nor a directory", path);
-    if (skippable && !pl->options->needs_every_file) buf_printf(pl->why, "; leave it out with --exclude or --skip-bad");
+    if (skippable && !pl->options->is_other_table) buf_printf(pl->why, "; leave it out with --exclude or --skip-bad");
     return err;
 }
 
@@ -177,7 +177,8 @@ static void pass_over_results(struct planner *pl, const char *path)
     struct mr_candidate c = candidate_of(pl, path);
     if (pl->only_counts || pl->format->flat || mr__select_excludes_directory(&pl->options->selection, &c)) return;
     mr__warn(&pl->plan->warnings,
-             "%s holds results of this job and was not read; --exclude it, or choose an --output outside the input", path);
+             "%s holds results of this job and was not read; %schoose an --output outside the input", path,
+             pl->options->is_other_table ? "" : "--exclude it, or ");
 }
 
 /* Returns true if `path` lies in an earlier output of this job, and says so. */
@@ -562,7 +563,7 @@ int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, con
     omap_free(pl.seen);
     omap_free(pl.extensions);
     mr__earlier_free(pl.earlier);
-    mr__omitted_finish(&pl.omitted, &out->warnings);
+    mr__omitted_finish(&pl.omitted, o->is_other_table ? "--with" : "--input", &out->warnings);
     if (rc == 0) {
         mr__drop_repeats(out, &pl.identities, f->each);
         rc = mr__plan_cut(out, split_bytes, f, o, why);

@@ -91,7 +91,7 @@ struct plan_options {
     bool is_update;
     void (*find_earlier)(const void *job, const char *directory, struct mr_earlier *e); /* earlier.h; may be NULL */
     const void *job;
-    bool needs_every_file; /* No option can leave out a file that is unreadable. */
+    bool is_other_table; /* The files are those of --with, so no option can leave one out. */
 };
 int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f,
                   const struct plan_options *o, struct plan *out, struct buf *why);

@@ -265,6 +265,17 @@ class OtherTable(JoinCase):
         self.refused("other is neither a file nor a directory", *options, "--skip-bad=1", "--exclude=other")
         self.assertNotIn("leave it out", self.said)
 
+    def test_the_advice_for_a_directory_names_with(self):
+        options = self.shop()
+        os.remove("other")
+        write("other/all", CUSTOMERS)
+        write("other/_new", "id,name\n3,Cy\n")
+        self.job(*options, warning="_new was not read .* name it with --with")
+        self.assertIn(b"Cy", self.job(*options, "--with=other/_new"))
+        for _ in range(2):
+            self.mr("run", "--local", "--input=in", "--output=other/out", "--replace", *options)
+        self.assertIn("holds results of this job and was not read; choose an --output", self.said)
+
 
 class Chains(JoinCase):
     def test_join_and_sum(self):
