@@ -30,12 +30,25 @@ static bool is_same_job(const struct search *s, const char *path)
     return same;
 }
 
+/* Any job of a chain may read files of the user through --with. */
+static bool is_same_join(const struct search *s, const struct job *j)
+{
+    if (!j->format.table.join.kind || !has_same_programs(s->job, j)) return false;
+    char **paths = mr__string_vector(buf_slice(&j->format.table.join.other.paths));
+    bool same = false;
+    for (size_t i = 0; paths[i] && !same; i++) same = mr__earlier_covers(s->earlier, paths[i], false);
+    free(paths);
+    return same;
+}
+
 static bool is_same_chain(const struct search *s, const char *path)
 {
     struct chainfile f = {0};
-    bool same = false, is_like = mr__chain_read(path, &f) && has_same_programs(s->job, &f.v[0].job);
+    bool is_read = mr__chain_read(path, &f);
+    bool same = false, is_like = is_read && has_same_programs(s->job, &f.v[0].job);
     for (size_t i = 0; is_like && !same && i < f.v[0].inputs_n; i++)
         same = mr__earlier_covers(s->earlier, f.v[0].inputs[i], false);
+    for (uint32_t i = 0; is_read && !same && i < f.n; i++) same = is_same_join(s, &f.v[i].job);
     mr__chainfile_free(&f);
     return same;
 }

@@ -363,6 +363,15 @@ class Chains(JoinCase):
             self.assertEqual(done.returncode, 1)
             self.assertIn(message, done.stderr)
 
+    def test_earlier_results_are_no_part_of_the_other_table(self):
+        write("in", "1\tlamp\n")
+        join = *JOIN, "--on=1"
+        write("other/all", "1\tAnn\n")
+        for chain in (*join, "--then", "--app=sort"), ("--app=sort", "--then", *join):
+            for night in "other/monday", "other/tuesday":
+                self.mr("run", "--local", "--input=in", "--output", night, "--replace", *chain)
+                self.assertEqual(parts(night), b"1\tlamp\tAnn\n")
+
     def test_sum_and_join(self):
         self.shop()
         first = *CSV, "--columns=customer,price", "--map=identity", "--reduce=sum"
