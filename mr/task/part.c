@@ -40,13 +40,19 @@ static void write_line(struct sink *s, struct slice line)
     count_records(part_of(s), 1);
 }
 
+static void write_pair_as_line(struct part *p, struct slice key, struct slice value)
+{
+    int rc = mr__format_put_line(p->format, &p->pending, key, value, "an output line \"key TAB value\"", p->why);
+    if (rc < 0 && p->format->input == MR_IN_CSV) buf_printf(p->why, ", or --output-format csv for a table");
+    keep_error(p, rc);
+}
+
 static void write_pair(struct sink *s, struct slice key, struct slice value)
 {
     struct part *p = part_of(s);
     switch (p->format->output) {
     case MR_OUT_LINES:
-        keep_error(p,
-                   mr__format_put_line(p->format, &p->pending, key, value, "an output line \"key TAB value\"", p->why));
+        write_pair_as_line(p, key, value);
         break;
     case MR_OUT_PAIRS:
         mr__format_put_pair(&p->pending, key, value);

@@ -72,6 +72,11 @@ class Cells(JobCase):
         self.assertEqual(rows_below(["p", "q", "r"]), rows)
         self.assertEqual(self.job("--app=sort", "--columns=r", *IN, OUT), b'r\n""\n""\n"d,e"\n')
 
+    def test_csv_is_advised_for_a_key_with_a_line_end(self):
+        write("in", 'k,v\n"a\nb",1\n')
+        self.refused("cannot carry; .*--output-format csv", *SUM, *IN)
+        self.assertEqual(self.job(*SUM, *IN, OUT), b'k,v\n"a\nb",1\n')
+
     def test_totals(self):
         write("in", 'Sales\nTown;Day;Units\n"a\tb\nc";x,y;-1,5\n"a\tb\nc";x,y;0,25\n')
         for reducer, name, value in ("sum", "Units", "-1.25"), ("max", "Units", "0.25"), ("count", "count", "2"):
