@@ -133,7 +133,6 @@ done
 finish_from_runs() {
     rm hold-5
     finish
-    ((moved > size / 20)) || die "the job has not used its run files"
     [ "$(wc -l <started)" = 6 ] || die "tasks ran again: $(xargs <started)"
     same_as_local "${copy[@]}"
 }
@@ -142,6 +141,7 @@ say "a piece disappears"
 hold_last "$(fresh)/out" --attempts 1
 rm "${out%/*}"/.out.mr-*/attempts/piece-1-*
 finish_from_runs
+logged job " [1-9] w[a-z]* lost"
 
 say "a quota has room for the output, but not for the pieces as well"
 q volume create -C "$M" /tight
@@ -149,6 +149,7 @@ hold_last "$M/tight/out" --attempts 1
 has_pieces 5 || die "the job has no pieces"
 q volume set -C "$M" /tight --size $((size * 5 / 4))
 finish_from_runs
+logged job " [1-9] w[a-z]* lost"
 
 say "no pieces are written where they would not fit, or on another filesystem"
 q volume create -C "$M" /small --size $((size * 5 / 4))
