@@ -29,7 +29,9 @@ and three log segments (48 MiB by default).
 A node allocates the files for its next log segments and checkpoints in advance, and reuses them while its
 disk is full. Reads, deletions, sessions, locks and elections therefore continue even if other programs
 take all free bytes or inodes on every member. Changes that need space are refused. If other changes enlarge
-the metadata by about a fifth meanwhile, the rules for 112.5 % of the memory budget also apply.
+the metadata by about a fifth meanwhile, the rules for 112.5 % of the memory budget also apply. A file that
+has not changed since the newest snapshot can then be deleted, but it cannot be emptied, or lose an attribute
+or one of several names, until the snapshots are deleted.
 
 When a member's disk is full, the cluster decides whether its own data or another program is the cause. In four
 cases it blames another program. The member then counts as faulty, and writes continue without it:

@@ -2,6 +2,7 @@
 #include "kv/server/memory.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "base/address.h"
 #include "kv/lock/rows.h"
@@ -139,12 +140,43 @@ bool kv__memory_is_ample(const struct kv_server *s)
 
 bool kv__memory_is_certain(const struct kv_server *s) { return s->memory->certain; }
 
+/* Finds the file from which a change removes something, if the file itself stays. */
+static bool find_reduced_file(const struct fs *fs, const struct kv_op *op, struct fs_attr *file)
+{
+    switch (op->code) {
+    case KV_SETATTR:
+    case KV_SETFLAGS:
+    case KV_REMOVEXATTR:
+        return fs_getattr(fs, op->ino, file) == 0;
+    case KV_UNLINK:
+    case KV_DISPLACE:
+        return fs_lookup(fs, op->ino, op->name, file) == 0 && !S_ISDIR(file->mode) && file->nlink > 1;
+    case KV_DELETE:
+        return fs_walk(fs, op->name, file) == 0 && !S_ISDIR(file->mode) && file->nlink > 1;
+    default:
+        return false;
+    }
+}
+
+/* The first change of a file after a snapshot stores its inode twice. It frees no data, because the snapshot has it. */
+static bool copies_inode(const struct fs *fs, const struct kv_op *op)
+{
+    struct fs_snapshot newest;
+    struct fs_attr file, past;
+    struct fs_view view;
+    if (!fs_snapshot_get(fs, fs->newest.id, &newest) || !find_reduced_file(fs, op, &file)) return false;
+    fs_view_open(&view, fs, &newest, NULL);
+    bool is_in_snapshot = fs_getattr(&(struct fs){.map = view.map}, file.ino, &past) == 0;
+    fs_view_close(&view);
+    return is_in_snapshot && past.version == file.version && past.ctime == file.ctime;
+}
+
 /* A map that has outgrown the checkpoints' files on full disks would stop the log. The disks' own admission decides on
  * the changes that need space. */
 static int admit_to_checkpoints(struct kv_server *s, uint64_t session, const struct kv_op *op, uint64_t bytes)
 {
     if (!shortage_lacks_memory(s->memory->state_limit, bytes) || kv__full_disk_error(s->store, op)) return 0;
-    return memory_refusal_at_ceiling(s->store, session, op);
+    return copies_inode(&s->store->fs, op) ? -ENOSPC : memory_refusal_at_ceiling(s->store, session, op);
 }
 
 int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *op)

@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# limit: 300
+# Under a snapshot, emptying a file or removing one of its names enlarges the metadata. While another program keeps the
+# disk full, such changes are refused before they stop the log. Changes that can free space still work.
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
+make_cluster --by-hand node,size=20M
+python3 -c 'import os, sys
+for i in range(1000): os.mknod(f"{sys.argv[1]}/f{i}")' "$M"
+for name in linked single growing; do echo data >"$M/$name"; done
+ln "$M/linked" "$M/link"
+setfattr -n user.note -v text "$M/single"
+q snapshot create -C "$C" before
+for name in growing new; do echo data >>"$M/$name"; done
+
+fill() { head -c 20M /dev/zero >>"$D/n1/other" 2>/dev/null || true; }
+is_reported() { q status -C "$C" | grep -q log-full; }
+while sleep 0.1; do fill; done &
+until_ok 30 is_reported
+sleep "$(deadline 2)" # Admission reads the reports once a second.
+expect 1 "No space left" within 60 truncate -c -s 0 "$M"/f*
+expect 1 "No space left" within 10 cp /dev/null "$M/single"
+expect 1 "No space left" within 10 setfattr -x user.note "$M/single"
+expect 1 "No space left" within 10 rm "$M/link"
+expect 1 "delete files or snapshots" q kv -C "$C" delete link
+within 10 truncate -s 0 "$M/growing" "$M/new"
+within 10 rm "$M/single"
+
+q snapshot delete -C "$C" before
+within 10 rm "$M/link"
+within 10 truncate -c -s 0 "$M"/f99*
+kill $!
