@@ -461,7 +461,8 @@ void raft__seg_housekeep(struct log *log)
     if (log->making && raft__spares_ready(log) == 0) atomic_store(&log->making->io.urgent, true);
     raft__reserve_housekeep(log);
     if (!log->meta.exists || log->making || log->failed) return;
-    if (log_tight(log) && raft__spares_ready(log) > spares_owned(log)) spare_give_back(log);
+    /* A log that makes no spares, as in `recover`, leaves the node's alone. */
+    if (spares_owned(log) && log_tight(log) && raft__spares_ready(log) > spares_owned(log)) spare_give_back(log);
     /* Denied before, one more than there are shows that there is space again. */
     bool wanted = log->nspares < log->cfg.spare_segments || log->denied || lacks_cushion(log);
     if (!wanted || clock_now(log->clock) < log->spare_retry_at) return;

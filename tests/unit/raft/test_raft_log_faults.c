@@ -384,6 +384,25 @@ static void test_fetched_data_leaves_space_for_a_checkpoint(void **state)
     rig_free(r);
 }
 
+/* `recover` opens a log without a number of spares. The node needs them afterwards. */
+static void test_log_that_makes_no_spares_keeps_those_it_finds(void **state)
+{
+    struct rig *r = rig_new(15);
+    r->cfg.spare_segments = 2;
+    assert_int_equal(rig_open(r), 0);
+    rig_append_version(r, r->term, 60, RAFT_COMMAND);
+    rig_settle(r);
+    assert_int_equal(raft__spares_ready(r->log), 2);
+    log_close(r->log);
+    sim_disk_capacity(r->disk, sim_disk_used(r->disk));
+    r->cfg.spare_segments = 0;
+    assert_int_equal(rig_open(r), 0);
+    rig_append_version(r, r->term, 60, RAFT_COMMAND);
+    rig_run(r, 5 * NS_PER_S);
+    assert_int_equal(raft__spares_ready(r->log), 2);
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -398,6 +417,7 @@ int main(void)
         cmocka_unit_test(test_quota),         cmocka_unit_test(test_denied_with_many_spares),
         cmocka_unit_test(test_large_batches_leave_the_spares),
         cmocka_unit_test(test_fetched_data_leaves_space_for_a_checkpoint),
+        cmocka_unit_test(test_log_that_makes_no_spares_keeps_those_it_finds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
