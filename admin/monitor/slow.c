@@ -2,6 +2,7 @@
 #include "admin/monitor/slow.h"
 
 #include "admin/monitor/report.h"
+#include "admin/monitor/space.h"
 #include "kv/space/safety.h"
 
 #define BYTES_PER_MBIT 125000.0
@@ -99,7 +100,7 @@ static void check_member(json_t *notes, const struct cluster_facts *f, const str
         json_array_append_new(notes, json_sprintf("node %" PRIu64 " reads slowly from its disk", id));
     if (syncs_slowly(f, n))
         json_array_append_new(notes, json_sprintf("node %" PRIu64 " writes slowly to its disk", id));
-    if (backlog * NS_PER_S > FORECAST_BACKLOG_MAX_MS * NS_PER_MS)
+    if (backlog * NS_PER_S > FORECAST_BACKLOG_MAX_MS * NS_PER_MS && !space_holds_back(n))
         json_array_append_new(notes, json_sprintf("node %" PRIu64 " needs about %" PRIu64 " s to catch up, and "
                                                   "cannot replace a failed member until then",
                                                   id, backlog));
