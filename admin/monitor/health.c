@@ -226,8 +226,7 @@ static void check_quorum(struct problems *list, const struct cluster_facts *f)
         remedy_for_quorum(f, &found);
         problems_add(list, PROBLEM_NO_QUORUM, &found);
     } else if (found.detail) {
-        for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-            if (n->listed.votes && safety_log_is_full(&n->status)) found.remedy = REMEDY_FREE_VOTERS;
+        if (remedy_has_full_voter(f)) found.remedy = REMEDY_FREE_VOTERS;
         problems_add(list, PROBLEM_COMMITS_STALLED, &found);
     }
 }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/client/copies.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/standby.h"
 
@@ -142,10 +143,19 @@ enum problem_remedy remedy_for_copies(const struct cluster_facts *f, enum kv_stu
     return stuck == KV_STUCK_SOURCE ? REMEDY_LIST_DAMAGED : REMEDY_USUAL;
 }
 
+bool remedy_has_full_voter(const struct cluster_facts *f)
+{
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        if (n->listed.votes && safety_log_is_full(&n->status)) return true;
+    return false;
+}
+
 enum problem_remedy remedy_for_space(const struct cluster_facts *f)
 {
     check(f->leader >= 0);
     const struct status *leader = &f->nodes[f->leader].status;
+    const struct safety_view view = copies_view(f);
+    if (safety_outage(&view) && remedy_has_full_voter(f)) return REMEDY_FREE_VOTERS; /* A deletion would wait. */
     if (leader->copies && status_below(leader->log_live_bytes, leader->copies->size_bytes / MINOR_PART))
         return REMEDY_ENLARGE_DISKS;
     return status_nonzero(leader->snapshots) ? REMEDY_DELETE_SNAPSHOTS : REMEDY_USUAL;

@@ -8,6 +8,8 @@
 bool remedy_needs_recovery(const struct cluster_facts *f);
 /* Returns true if a member does not answer. */
 bool remedy_lacks_member(const struct cluster_facts *f);
+/* Returns true if a voter cannot store entries for lack of space. */
+bool remedy_has_full_voter(const struct cluster_facts *f);
 
 /* These set the remedy and the advice of a case. The last two need its node. */
 void remedy_for_quorum(const struct cluster_facts *f, struct problem_case *c);

@@ -19,6 +19,7 @@ for _ in $(seq 15); do
     sleep 1
     reports commits-stalled
     refute grep "to catch up" "$WORK/status"
+    refute grep "Delete files" "$WORK/status"
 done
 
 rm "$D/n$full/other"
