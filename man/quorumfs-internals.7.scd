@@ -33,6 +33,9 @@ the metadata by about a fifth meanwhile, the rules for 112.5 % of the memory bud
 has not changed since the newest snapshot can then be deleted, but it cannot be emptied, or lose an attribute
 or one of several names, until the snapshots are deleted.
 
+A member that is full while the others still accept writes uses up those files. It then stops storing changes,
+and cannot stand in for a voter that fails.
+
 When a member's disk is full, the cluster decides whether its own data or another program is the cause. In four
 cases it blames another program. The member then counts as faulty, and writes continue without it:
 
