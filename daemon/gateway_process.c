@@ -53,7 +53,9 @@ static void begin_request(void *gateway, struct http_exchange *x)
                                          .target = x->target,
                                          .token = http_header(x, "X-Consul-Token"),
                                          .authorization = http_header(x, "Authorization"),
-                                         .length = x->length};
+                                         .length = x->length,
+                                         .ns = http_header(x, "X-Consul-Namespace"),
+                                         .partition = http_header(x, "X-Consul-Partition")};
     x->arg = kv_gateway_begin(gateway, &head, x);
     if (kv_gateway_has_token(x->arg)) http_trust(x);
     x->is_droppable = kv_gateway_is_blocking(x->arg);

@@ -17,6 +17,8 @@
     X(flags)                                                                                                           \
     X(index)                                                                                                           \
     X(keys)                                                                                                            \
+    X(ns)                                                                                                              \
+    X(partition)                                                                                                       \
     X(raw)                                                                                                             \
     X(recurse)                                                                                                         \
     X(release)                                                                                                         \
@@ -76,6 +78,12 @@ static const char *parse_waiting(const struct query *query, struct kv__command *
     if (!out->wait_ns && !is_negative) out->wait_ns = KV_WAIT_DEFAULT_NS;
     out->wait_ns = min_u64(out->wait_ns, KV_WAIT_MAX_NS);
     return NULL;
+}
+
+const char *kv__namespace_fault(struct slice name)
+{
+    if (!name.n || slice_eq(name, slice_str("default"))) return NULL;
+    return "namespaces and partitions are not supported; separate the keys by a prefix instead";
 }
 
 /* ---- keys ---- */
@@ -190,5 +198,7 @@ struct kv__refusal kv__command_parse(const char *method, struct buf *target, str
     if (refusal.status) return refusal;
     if (query.dc.n && !slice_eq(query.dc, slice_str(KV_DATACENTER)))
         return kv__refuse_input("the only datacenter is " KV_DATACENTER);
-    return kv__refuse_input(parse_waiting(&query, out));
+    const char *fault = kv__namespace_fault(query.ns);
+    if (!fault) fault = kv__namespace_fault(query.partition);
+    return kv__refuse_input(fault ? fault : parse_waiting(&query, out));
 }

@@ -65,6 +65,8 @@ static inline struct kv__refusal kv__refuse_input(const char *text)
     return (struct kv__refusal){text ? KV_HTTP_BAD_REQUEST : 0, text};
 }
 
+/* Returns NULL if this is the name of the only namespace or partition, and otherwise the text of the refusal. */
+const char *kv__namespace_fault(struct slice name);
 /* Returns NULL, or what is wrong with the key or prefix of a step. */
 const char *kv__step_key_fault(const struct kv_entry_step *step);
 

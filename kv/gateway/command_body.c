@@ -8,6 +8,11 @@
 #define LOCK_DELAY_DEFAULT_NS (15 * NS_PER_S)
 #define SECONDS_BELOW         1000U /* A smaller LockDelay is in seconds, and any other in nanoseconds. */
 
+static bool is_namespace_field(struct slice name)
+{
+    return kv__is_word(name, "Namespace") || kv__is_word(name, "Partition");
+}
+
 /* ---- transactions ---- */
 
 struct step_texts {
@@ -36,6 +41,16 @@ static enum kv_verb verb_named(struct slice name)
     return 0;
 }
 
+static void read_other_field(struct kv__json *in, struct slice name, struct step_texts *texts)
+{
+    const char *fault = NULL;
+    if (is_namespace_field(name))
+        fault = kv__namespace_fault(kv__json_string(in));
+    else
+        kv__json_skip(in);
+    if (fault) texts->fault = fault;
+}
+
 static void read_step_fields(struct kv__json *in, struct kv_entry_step *step, struct step_texts *texts)
 {
     for (struct slice name; kv__json_next_member(in, &name);) {
@@ -52,7 +67,7 @@ static void read_step_fields(struct kv__json *in, struct kv_entry_step *step, st
         else if (kv__is_word(name, "Session"))
             texts->session = kv__json_string(in);
         else
-            kv__json_skip(in);
+            read_other_field(in, name, texts);
     }
 }
 
@@ -163,6 +178,7 @@ static const char *read_session_field(struct kv__json *in, struct slice name, st
     if (kv__is_word(name, "Behavior")) return read_behavior(in, &out->deletes);
     if (kv__is_word(name, "Checks") || kv__is_word(name, "NodeChecks")) return read_checks(in, &out->has_check);
     if (kv__is_word(name, "ServiceChecks")) return read_checks(in, &(bool){false});
+    if (is_namespace_field(name)) return kv__namespace_fault(kv__json_string(in));
     if (kv__is_word(name, "Name")) {
         out->name = kv__json_string(in);
         return out->name.n > KV_ENTRY_TEXT_MAX ? "the session's Name has more than 255 bytes" : NULL;

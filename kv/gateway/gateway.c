@@ -63,6 +63,8 @@ struct kv_gateway_request *kv_gateway_begin(struct kv_gateway *g, const struct k
     list_init(&r->link);
     put_bytes(&r->target, slice_str(head->target));
     struct kv__refusal refusal = kv__command_parse(head->method, &r->target, &r->command);
+    if (!refusal.status) refusal = kv__refuse_input(kv__namespace_fault(slice_str(head->ns)));
+    if (!refusal.status) refusal = kv__refuse_input(kv__namespace_fault(slice_str(head->partition)));
     r->has_token = is_token(g->config.token, given_token(head, &r->command));
     if (!r->has_token) refusal = (struct kv__refusal){KV_HTTP_FORBIDDEN, NO_TOKEN_TEXT};
     if (refusal.status)

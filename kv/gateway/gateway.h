@@ -57,6 +57,7 @@ struct kv_gateway_head {
     const char *method, *target;
     const char *token, *authorization; /* the headers X-Consul-Token and Authorization, or "" */
     uint64_t length;                   /* of the body, or 0 if it is unknown */
+    const char *ns, *partition;        /* the headers X-Consul-Namespace and X-Consul-Partition, or "" */
 };
 
 /* It checks the token, the route and the length, so that a refused body need not be read. */

@@ -21,6 +21,15 @@ gets 'no service catalog.* 404$' a GET catalog/services
 gets '^Allow: GET, PUT, DELETE' a POST kv/key -D -
 expect 1 "cannot listen on 127.0.0.1:8500.*--listen" serve /services
 
+say "a request for another namespace or partition changes no key"
+for parameter in ns partition; do gets 'not supported.* 400$' a PUT "kv/key?$parameter=test" -d changed; done
+for field in Namespace Partition; do
+    gets 'not supported.* 400$' a DELETE kv/key -H "X-Consul-$field: test"
+    gets 'not supported.* 400$' a PUT txn -d "[{\"KV\": {\"Verb\": \"delete\", \"Key\": \"key\", \"$field\": \"test\"}}]"
+    gets 'not supported.* 400$' a PUT session/create -d "{\"$field\": \"test\"}"
+done
+gets '^secret 200$' a GET "kv/key?raw&ns=default&partition="
+
 say "other addresses need --plaintext"
 ip address add 10.78.0.1/24 dev lo
 echo "10.78.0.1 127.example" >>/etc/hosts

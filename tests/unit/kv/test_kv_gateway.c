@@ -90,7 +90,7 @@ static void begin(struct site *s, struct exchange *x, const char *line, uint64_t
     const char *space = strchr(line, ' ');
     char *method = str_printf("%.*s", (int)(space - line), line), *target = str_printf("/v1/%s", space + 1);
     *x = (struct exchange){0};
-    x->request = kv_gateway_begin(s->gateway, &(struct kv_gateway_head){method, target, TOKEN, "", length}, x);
+    x->request = kv_gateway_begin(s->gateway, &(struct kv_gateway_head){method, target, TOKEN, "", length, "", ""}, x);
     free(method);
     free(target);
 }
@@ -170,17 +170,17 @@ static void test_every_request_needs_the_token(void **state)
         struct kv_gateway_head head;
         unsigned status;
     } cases[] = {
-        {{"GET", "/v1/agent/self", TOKEN, "", 0}, 200},
-        {{"GET", "/v1/agent/self", "", "bearer  " TOKEN, 0}, 200},
-        {{"GET", "/v1/agent/self?token=" TOKEN, "", "", 0}, 200},
-        {{"GET", "/v1/agent/self", "", "", 0}, 403},
-        {{"GET", "/v1/agent/self?token=", "", "Bearer ", 0}, 403},
-        {{"GET", "/v1/agent/self", "the-token", "", 0}, 403},
-        {{"GET", "/v1/agent/self", TOKEN TOKEN, "", 0}, 403},
-        {{"GET", "/v1/agent/self", "the-token-of-these-testz", "", 0}, 403},
-        {{"GET", "/v1/agent/self", "", "Basic " TOKEN, 0}, 403},
-        {{"GET", "/nothing", "", "", 0}, 403},
-        {{"PUT", "/v1/kv/a", "", "", MEMORY / 2}, 403},
+        {{"GET", "/v1/agent/self", TOKEN, "", 0, "", ""}, 200},
+        {{"GET", "/v1/agent/self", "", "bearer  " TOKEN, 0, "", ""}, 200},
+        {{"GET", "/v1/agent/self?token=" TOKEN, "", "", 0, "", ""}, 200},
+        {{"GET", "/v1/agent/self", "", "", 0, "", ""}, 403},
+        {{"GET", "/v1/agent/self?token=", "", "Bearer ", 0, "", ""}, 403},
+        {{"GET", "/v1/agent/self", "the-token", "", 0, "", ""}, 403},
+        {{"GET", "/v1/agent/self", TOKEN TOKEN, "", 0, "", ""}, 403},
+        {{"GET", "/v1/agent/self", "the-token-of-these-testz", "", 0, "", ""}, 403},
+        {{"GET", "/v1/agent/self", "", "Basic " TOKEN, 0, "", ""}, 403},
+        {{"GET", "/nothing", "", "", 0, "", ""}, 403},
+        {{"PUT", "/v1/kv/a", "", "", MEMORY / 2, "", ""}, 403},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct exchange x = {0};
