@@ -41,9 +41,10 @@ static enum kv_verb verb_named(struct slice name)
     return 0;
 }
 
+/* A misspelled field must not be ignored: without its Key, a delete-tree deletes every key. */
 static void read_other_field(struct kv__json *in, struct slice name, struct step_texts *texts)
 {
-    const char *fault = NULL;
+    const char *fault = "an operation has an unknown field; the fields are Verb, Key, Value, Flags, Index and Session";
     if (is_namespace_field(name))
         fault = kv__namespace_fault(kv__json_string(in));
     else
@@ -79,7 +80,7 @@ static void read_step(struct kv__json *in, struct kv_entry_step *step, struct st
     bool is_object = kv__json_object(in), has_key = false, has_other = false;
     for (struct slice name; is_object && kv__json_next_member(in, &name);) {
         if (!kv__is_word(name, "KV")) {
-            has_other |= kv__json_at_object(in);
+            has_other |= !kv__json_at_null(in);
             kv__json_skip(in);
         } else if (kv__json_object(in)) {
             has_key = true;

@@ -62,7 +62,7 @@ static bool has_next(struct kv__json *in, const char *bracket)
 
 bool kv__json_array(struct kv__json *in) { return enter(in, "["); }
 bool kv__json_object(struct kv__json *in) { return enter(in, "{"); }
-bool kv__json_at_object(struct kv__json *in) { return next_token(in) == '{'; }
+bool kv__json_at_null(struct kv__json *in) { return next_token(in) == 'n'; }
 bool kv__json_next_element(struct kv__json *in) { return has_next(in, "]"); }
 
 bool kv__json_next_member(struct kv__json *in, struct slice *name)

@@ -23,7 +23,7 @@ bool kv__json_object(struct kv__json *in);
 bool kv__json_next_element(struct kv__json *in);
 bool kv__json_next_member(struct kv__json *in, struct slice *name);
 
-bool kv__json_at_object(struct kv__json *in);
+bool kv__json_at_null(struct kv__json *in);
 bool kv__json_at_string(struct kv__json *in);
 struct slice kv__json_string(struct kv__json *in);
 /* Returns the text of a number. */

@@ -127,7 +127,7 @@ void fuzz_seeds(void (*emit)(struct slice seed))
         {DELETE, "/v1/kv/a/?recurse"},
         {DELETE, "/v1/kv/a?cas=7"},
         {TXN, "[{\"KV\":{\"Verb\":\"lock\",\"Key\":\"a\",\"Value\":\"eHk=\",\"Flags\":1,\"Session\":\"" ID "\"}},"
-              "{\"Node\":null,\"kv\":{\"verb\":\"delete-cas\",\"key\":\"b\\/c\",\"Index\":5,\"x\":[{}]}},"
+              "{\"Node\":null,\"kv\":{\"verb\":\"delete-cas\",\"key\":\"b\\/c\",\"Index\":5,\"Namespace\":\"\"}},"
               "{\"KV\":{\"Verb\":\"get-tree\",\"Key\":\"\",\"Value\":null}}]"},
         {SESSION, "{\"Name\":\"n\",\"TTL\":\"10m30.5s\",\"LockDelay\":\"1ms\",\"Behavior\":\"delete\",\"Checks\":[]}"},
         {SESSION, "{\"Node\":\"node\",\"lockdelay\":60.5,\"NodeChecks\":[\"serfHealth\"],\"ServiceChecks\":null}"},

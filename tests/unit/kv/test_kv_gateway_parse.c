@@ -178,7 +178,7 @@ static void test_transactions(void **state)
 {
     struct kv__txn txn;
     const char *two = "[{\"Node\": null, \"kv\": {\"VERB\": \"lock\", \"key\": \"a\\/b\", \"Value\": \"eHk=\", "
-                      "\"Flags\": 16210313421097356768, \"Session\": \"" ID "\", \"Other\": [{}]}},"
+                      "\"Flags\": 16210313421097356768, \"Session\": \"" ID "\", \"Namespace\": \"\"}},"
                       "{\"KV\": {\"Verb\": \"get-tree\", \"Value\": null, \"Session\": \"\", \"Index\": 3}}]";
     assert_int_equal(kv__txn_parse(writable(two), &txn).status, 0);
     assert_int_equal(txn.count, 2);
@@ -199,6 +199,9 @@ static void test_transactions(void **state)
         {400, "{\"KV\": {\"Verb\": \"set\", \"Key\": \"a\", \"Value\": \"?\"}}"},
         {400, "{\"KV\": {\"Verb\": \"set\", \"Key\": \"a\", \"Flags\": -1}}"},
         {400, "{\"KV\": {\"Verb\": \"cas\", \"Key\": \"a\", \"Index\": \"1\"}}"},
+        {400, "{\"KV\": {\"Verb\": \"delete-tree\", \"Prefix\": \"a/\"}}"},
+        {400, "{\"KV\": {\"Verb\": \"delete-tree\"}, \"Key\": \"a/\"}"},
+        {400, "{\"KV\": {\"Verb\": \"set\", \"Key\": \"a\", \"Val\": \"eHk=\", \"Namespace\": \"\"}}"},
         {400, "{\"Service\": {}}"},
         {400, "{\"KV\": {\"Verb\": \"get\", \"Key\": \"a\"}, \"Node\": {\"Verb\": \"set\"}}"},
         {400, "null"},
