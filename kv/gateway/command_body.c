@@ -2,6 +2,8 @@
 #include "kv/gateway/command.h"
 
 #include "base/base64.h"
+#include "base/format.h"
+#include "base/utf8.h"
 #include "kv/gateway/json.h"
 #include "kv/gateway/syntax.h"
 
@@ -172,6 +174,18 @@ static const char *read_ttl(struct kv__json *in, struct kv_entry_session *out)
     return is_time && is_in_range ? NULL : "Invalid Session TTL: it must be a time from 10s to 24h";
 }
 
+/* The name only describes a session, and `consul lock` puts its whole command there. */
+static struct slice shorten_name(struct slice name)
+{
+    size_t kept = 0;
+    while (kept < name.n) {
+        size_t next = kept + max_u64(utf8_length(slice_after(name, kept)), 1);
+        if (next > KV_ENTRY_TEXT_MAX) break;
+        kept = next;
+    }
+    return slice_of(name.p, kept);
+}
+
 static const char *read_session_field(struct kv__json *in, struct slice name, struct kv_entry_session *out)
 {
     if (kv__is_word(name, "TTL")) return read_ttl(in, out);
@@ -181,8 +195,8 @@ static const char *read_session_field(struct kv__json *in, struct slice name, st
     if (kv__is_word(name, "ServiceChecks")) return read_checks(in, &(bool){false});
     if (is_namespace_field(name)) return kv__namespace_fault(kv__json_string(in));
     if (kv__is_word(name, "Name")) {
-        out->name = kv__json_string(in);
-        return out->name.n > KV_ENTRY_TEXT_MAX ? "the session's Name has more than 255 bytes" : NULL;
+        out->name = shorten_name(kv__json_string(in));
+        return NULL;
     }
     if (kv__is_word(name, "Node")) {
         struct slice node = kv__json_string(in);

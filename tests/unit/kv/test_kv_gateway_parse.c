@@ -249,12 +249,22 @@ static void test_sessions(void **state)
             fail_msg("%s was accepted", invalid[i]);
 }
 
+static void test_long_names(void **state)
+{
+    struct kv_entry_session s;
+    for (int digits = KV_ENTRY_TEXT_MAX - 2; digits <= (int)KV_ENTRY_TEXT_MAX; digits++) {
+        buf_printf(writable(""), "{\"Name\": \"%0*d\\u00fc and more\"}", digits, 0);
+        assert_int_equal(kv__session_parse(&input, slice_str("here"), &s).status, 0);
+        assert_int_equal(s.name.n, KV_ENTRY_TEXT_MAX - (digits == KV_ENTRY_TEXT_MAX - 1));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_durations), cmocka_unit_test(test_base64),          cmocka_unit_test(test_json),
         cmocka_unit_test(test_targets),   cmocka_unit_test(test_refused_targets), cmocka_unit_test(test_transactions),
-        cmocka_unit_test(test_sessions),
+        cmocka_unit_test(test_sessions),  cmocka_unit_test(test_long_names),
     };
     return cmocka_run_group_tests(tests, NULL, free_input);
 }
