@@ -47,8 +47,10 @@ static void warn_if_open(struct volumes *v, const char *path)
              path);
 }
 
-int gateway_prepare_volume(struct volumes *v, const char *path)
+int gateway_prepare_volume(struct volumes *v, const char *path, const char *default_token)
 {
+    /* This precedes the probe, because another gateway may create the volume and then the token meanwhile. */
+    bool was_served = default_token && access(default_token, F_OK) == 0;
     int err = probe(v, path);
     if (err == QE_STANDBY) return EXIT_OK; /* The gateway serves it after a promotion. */
     if (err == -EOPNOTSUPP)
@@ -56,6 +58,11 @@ int gateway_prepare_volume(struct volumes *v, const char *path)
     if (err == -EACCES)
         return fail(EXIT_FAILED, "cannot serve %s: this identity is confined to another volume; name that one", path);
     bool is_missing = err == -ENODEV;
+    if (is_missing && was_served)
+        return fail(EXIT_FAILED,
+                    "the volume %s is missing, although this machine has a token for it; restore the volume or name "
+                    "its present path, or delete %s to start without keys",
+                    path, default_token);
     if (is_missing) err = create_volume(v, path);
     if (err == -ENOTEMPTY)
         return fail(EXIT_FAILED, "%s is not a volume, and is not empty; name a new directory, and copy the files there",
@@ -63,6 +70,7 @@ int gateway_prepare_volume(struct volumes *v, const char *path)
     if (err < 0)
         return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s %s: %s",
                     is_missing ? "create the volume" : "serve", path, volumes_explain(err));
+    if (is_missing) fail(EXIT_OK, "created the volume %s, which has no keys yet", path);
     warn_if_open(v, path);
     return EXIT_OK;
 }

@@ -100,6 +100,10 @@ serves, it prints *CONSUL_HTTP_ADDR* and *CONSUL_HTTP_TOKEN_FILE* as shell assig
 token, as the header X-Consul-Token, as a Bearer token or as the parameter _token_. With a read-only identity,
 the gateway answers writes with status 403 and ends no expired session. SIGHUP reloads the identity.
 
+If the volume is missing but its default token file exists, the gateway does not start, because programs would
+find none of their earlier keys. Restore or create the volume, or delete that file. With *--token-file*, a
+missing volume is always created.
+
 *--listen* _ADDR_
 	Listen on _HOST_:_PORT_ or unix:_PATH_. The default is 127.0.0.1:8500, and port 0 selects a free port.
 	The umask decides who may use a unix socket.

@@ -75,6 +75,19 @@ api b PUT kv/link/key -d changed
 gets '^secret 200$' a GET "kv/key?raw"
 stop_gateway b
 
+say "no empty volume takes the place of one that has been moved"
+printf kept >"$M/teams/web/state"
+mv "$M/teams/web" "$M/teams/shop"
+expect 1 "is missing.*present path, or delete $(printed b CONSUL_HTTP_TOKEN_FILE) " serve /teams/web --listen 127.0.0.1:0
+refute test -e "$M/teams/web"
+start_gateway moved "$QFS" kv serve -C "$C" /teams/shop --listen 127.0.0.1:0
+gets '^kept 200$' moved GET "kv/state?raw"
+stop_gateway moved
+rm "$(printed b CONSUL_HTTP_TOKEN_FILE)"
+start_gateway empty "$QFS" kv serve -C "$C" /teams/web --listen 127.0.0.1:0
+expect 0 "created the volume /teams/web" cat empty.log
+stop_gateway empty
+
 say "token files"
 echo short >"$WORK/my token"
 expect 2 "16 to 256.*delete it" serve /services --listen 127.0.0.1:0 --token-file "$WORK/my token"
