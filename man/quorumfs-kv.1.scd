@@ -119,7 +119,8 @@ missing volume is always created.
 *--node-name* _NAME_
 	The name of this machine in sessions. Gateways renew the sessions without a TTL that have their name, so no
 	two machines may be given the same one. The default is the host name, and /etc/machine-id then tells machines
-	of one name apart. Those sessions end about a minute after the machine's last gateway has stopped.
+	of one name apart. Those sessions end about a minute after the machine's last gateway has stopped, even if a
+	reboot brings it back sooner.
 
 If the cluster has not answered for 5 seconds, all requests fail with status 500 and "No cluster leader". A
 session ends no sooner than twice its TTL after its last renewal, and stopping a gateway does not end it.

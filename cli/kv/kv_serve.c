@@ -90,13 +90,20 @@ static char *announce(const char *addr, int listener, const char *token_file)
     return (char *)lines.p;
 }
 
-/* Host names are not always unique. The id itself is confidential, so only a hash leaves the machine. */
-static uint64_t hash_machine_id(void)
+static uint64_t hash_id(uint64_t seed, const char *file)
 {
-    char *id = file_first_line("/etc/machine-id");
-    uint64_t hash = id ? hash64(0, id, strlen(id)) : 0;
+    char *id = file_first_line(file);
+    uint64_t hash = id ? hash64(seed, id, strlen(id)) : seed;
     free(id);
     return hash;
+}
+
+/* A reboot ends the programs that hold sessions, and host names are not always unique. The machine's id is
+ * confidential, so only a hash leaves the machine. */
+static uint64_t identify_machine(const struct kv_args *a)
+{
+    uint64_t boot = hash_id(0, "/proc/sys/kernel/random/boot_id");
+    return a->node_name ? boot : hash_id(boot, "/etc/machine-id");
 }
 
 static int serve(const struct kv_args *a, struct scope *scope, const char *given, const char *addr, int listener)
@@ -117,7 +124,7 @@ static int serve(const struct kv_args *a, struct scope *scope, const char *given
                                                   : host[0]    ? host
                                                                : "localhost",
                                           .token = token,
-                                          .machine = a->node_name ? 0 : hash_machine_id(),
+                                          .machine = identify_machine(a),
                                           .read_only = identity.role == ROLE_READ_ONLY,
                                           .announcement = announcement};
         code = gateway_process_run(&args, listener);

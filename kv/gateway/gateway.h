@@ -33,7 +33,7 @@ struct kv_gateway_config {
      * so that a session can always be renewed. */
     size_t memory;
     uint64_t seed;
-    uint64_t machine; /* distinguishes machines of one name; it must survive a restart */
+    uint64_t machine; /* distinguishes machines of one name, and their boots; it survives a restart of the gateway */
     const struct trace *trace;
     /* It is called at most once for each request, possibly from within its own functions, and must not call the
      * gateway. */
