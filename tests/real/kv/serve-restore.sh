@@ -52,6 +52,9 @@ index=$(api restored GET kv/other | grep -Po 'ModifyIndex":\K[0-9]+')
 down
 rm -r "$D"/n? "$D/cluster"
 up
+gateway early --token-file early.token
+stop_gateway early
+q volume delete -C "$D" /services
 q restore -C "$D" backup.tar
 until_ok 30 answers ' 404$' restored GET kv/other
 gets '^outer 200$' restored GET "kv/state?raw&index=$((index * 100))&wait=10m"
@@ -71,6 +74,10 @@ for tree in db copy; do
     gets '^ 404$' restored GET "kv/$tree/leader"
     gets '"Flags":7' restored GET "kv/$tree/config"
 done
+puts restored db/config/below new
+puts restored db/config changed
+cp -a "$D/mnt/.snapshots/saved/services/db/config" "$D/mnt/services/db/config/.quorumfs-value"
+gets '"Flags":7,"Value":"a2VwdA=="' restored GET kv/db/config
 
 say "a deleted volume"
 rm -r "$D"/mnt/services/*
