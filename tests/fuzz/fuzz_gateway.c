@@ -1,13 +1,15 @@
-/* fuzz_gateway.c - what the HTTP gateway parses: targets, transactions, sessions and JSON. Whatever it accepts must
- * make a valid operation, and its JSON must agree with Jansson's. */
+/* fuzz_gateway.c - what the HTTP gateway parses: targets, transactions, sessions, JSON and the nodes' replies. Whatever
+ * it accepts must make a valid operation, and its JSON must agree with Jansson's. */
 #include <jansson.h>
 
 #include "base/base64.h"
 #include "kv/gateway/command.h"
 #include "kv/gateway/json.h"
+#include "kv/gateway/render.h"
+#include "kv/store/entries.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { GET, PUT, DELETE, TXN, SESSION, JSON, STRING, KINDS };
+enum { GET, PUT, DELETE, TXN, SESSION, JSON, STRING, REPLY, KINDS };
 
 #define ID "0123abcd-0000-4000-8000-0000000000ff"
 
@@ -95,6 +97,32 @@ static void take_string(struct slice bytes, struct buf *text)
     if (base64_decode(text->p, &text->n)) check(text->n <= bytes.n);
 }
 
+static void check_rendered(bool is_valid, struct buf *text)
+{
+    struct kv__json in = kv__json_of(text);
+    kv__json_skip(&in);
+    check(!is_valid || kv__json_done(&in));
+    buf_free(text);
+}
+
+/* Reads the bytes as each kind of reply, as a stored draft of one, and as the path of an event. */
+static void take_reply(struct slice bytes)
+{
+    const struct kv_reply reply = {.off = KV_ENTRIES_DONE, .data = bytes};
+    struct kv_entries_reply entries;
+    struct kv__result result = {0};
+    struct buf out = {0};
+    struct slice key;
+    check_rendered(kv__render_sessions(&out, bytes), &out);
+    if (kv_entries_reply_decode(&reply, &entries) == 0) {
+        check_rendered(kv__render_txn_results(&out, entries.items), &out);
+        check_rendered(kv__render_txn_failures(&out, entries.items), &out);
+    }
+    if (kv__entries_reply(&reply, &result) == 0) check(result.reply.data.n < bytes.n);
+    kv__result_free(&result);
+    if (kv_entry_of_event(slice_str("v"), &(struct kv_event){.key = bytes}, &key)) check(key.n < bytes.n);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char *const methods[] = {"GET", "PUT", "DELETE"};
@@ -107,8 +135,25 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (kind == SESSION) take_session(&text);
     if (kind == JSON) take_json(in, &text);
     if (kind == STRING) take_string(in, &text);
+    if (kind == REPLY) take_reply(in);
     buf_free(&text);
     return 0;
+}
+
+static void emit_replies(void (*emit)(struct slice seed))
+{
+    struct buf data = {0};
+    kv_entry_session_encode(&(struct kv_entry_session){.id = {{1}}, .name = slice_str("n")}, &data);
+    fuzz_emit(emit, REPLY, buf_slice(&data));
+    kv_entries_reply_begin(&data);
+    kv_entry_encode(&(struct kv_entry){.key = slice_str("a"), .session = {{1}}}, &data);
+    kv_entries_reply_end(1, (struct slice){0}, &data);
+    fuzz_emit(emit, REPLY, buf_slice(&data));
+    kv_entries_reply_begin(&data);
+    kv_entry_failure_encode(&(struct kv_entry_failure){0, KV_CAUSE_FILE_ERROR, -EPERM, slice_str("a")}, &data);
+    kv_entries_reply_end(1, (struct slice){0}, &data);
+    fuzz_emit(emit, REPLY, buf_slice(&data));
+    buf_free(&data);
 }
 
 void fuzz_seeds(void (*emit)(struct slice seed))
@@ -133,7 +178,9 @@ void fuzz_seeds(void (*emit)(struct slice seed))
         {SESSION, "{\"Node\":\"node\",\"lockdelay\":60.5,\"NodeChecks\":[\"serfHealth\"],\"ServiceChecks\":null}"},
         {JSON, "{\"a\": [1, -0.5e+3, true, false, null, {}, [[]]]}"},
         {JSON, "\"\\\"\\\\\\/\\b\\f\\n\\r\\t\\u0000\\u00fc\\ud83d\\ude00\""},
+        {REPLY, "v/a/.quorumfs-value"},
         {STRING, "Zm8=\"\\\n\xc3\xbc\xf0\x9f\x98\x80\xff"},
     };
     for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++) fuzz_emit(emit, seeds[i].kind, slice_str(seeds[i].text));
+    emit_replies(emit);
 }
