@@ -23,6 +23,7 @@
     X(recurse)                                                                                                         \
     X(release)                                                                                                         \
     X(separator)                                                                                                       \
+    X(seperator) /* Consul still accepts its original spelling. */                                                     \
     X(stale)                                                                                                           \
     X(token)                                                                                                           \
     X(wait)
@@ -103,7 +104,7 @@ static const char *parse_get(const struct query *query, struct kv__command *out)
     out->step.verb = query->recurse.p ? KV_VERB_GET_TREE : KV_VERB_GET;
     if (query->keys.p) {
         out->step.verb = KV_VERB_LIST;
-        out->step.separator = query->separator;
+        out->step.separator = query->separator.p ? query->separator : query->seperator;
     }
     out->raw = query->raw.p && out->step.verb == KV_VERB_GET;
     return out->step.separator.n > FS_NAME_MAX ? "the separator has more than 255 bytes" : NULL;

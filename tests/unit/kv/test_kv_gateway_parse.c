@@ -134,6 +134,13 @@ static void test_targets(void **state)
     assert_int_equal(accepted("PUT", "/v1/session/renew/" ID).action, KV_SESSIONS_RENEW);
 }
 
+static void test_old_spelling(void **state)
+{
+    assert_text(accepted("GET", "/v1/kv/?keys&seperator=/").step.separator, "/");
+    assert_text(accepted("GET", "/v1/kv/?keys&seperator=/&separator=a").step.separator, "a");
+    assert_int_equal(accepted("GET", "/v1/kv/?keys&separator=&seperator=/").step.separator.n, 0);
+}
+
 static void test_refused_targets(void **state)
 {
     static const struct {
@@ -264,7 +271,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_durations), cmocka_unit_test(test_base64),          cmocka_unit_test(test_json),
         cmocka_unit_test(test_targets),   cmocka_unit_test(test_refused_targets), cmocka_unit_test(test_transactions),
-        cmocka_unit_test(test_sessions),  cmocka_unit_test(test_long_names),
+        cmocka_unit_test(test_sessions),  cmocka_unit_test(test_long_names),      cmocka_unit_test(test_old_spelling),
     };
     return cmocka_run_group_tests(tests, NULL, free_input);
 }
