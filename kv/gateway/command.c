@@ -186,6 +186,16 @@ static struct kv__refusal parse_other_route(const char *method, struct slice pat
     return (struct kv__refusal){KV_HTTP_NOT_FOUND, NO_ROUTE};
 }
 
+/* Consul redirects /v1/kv to /v1/kv/. Many clients follow that only for a GET, so a DELETE must not remove all keys. */
+static struct kv__refusal parse_route(const char *method, struct slice path, const struct query *query,
+                                      struct kv__command *out)
+{
+    if (kv__skip_prefix(&path, "kv/")) return parse_key_route(method, path, query, out);
+    if (!slice_eq(path, slice_str("kv"))) return parse_other_route(method, path, out);
+    if (strcmp(method, "GET") != 0) return kv__refuse_input("the key is missing; the path must be /v1/kv/KEY");
+    return parse_key_route(method, slice_str(""), query, out);
+}
+
 struct kv__refusal kv__command_parse(const char *method, struct buf *target, struct kv__command *out)
 {
     struct query query;
@@ -194,8 +204,7 @@ struct kv__refusal kv__command_parse(const char *method, struct buf *target, str
     *out = (struct kv__command){.token = query.token};
     if (!is_decoded || !kv__percent_decode(&path, false)) return kv__refuse_input(BAD_ENCODING);
     if (!kv__skip_prefix(&path, "/v1/")) return (struct kv__refusal){KV_HTTP_NOT_FOUND, NO_ROUTE};
-    struct kv__refusal refusal = kv__skip_prefix(&path, "kv/") ? parse_key_route(method, path, &query, out)
-                                                               : parse_other_route(method, path, out);
+    struct kv__refusal refusal = parse_route(method, path, &query, out);
     if (refusal.status) return refusal;
     if (query.dc.n && !slice_eq(query.dc, slice_str(KV_DATACENTER)))
         return kv__refuse_input("the only datacenter is " KV_DATACENTER);

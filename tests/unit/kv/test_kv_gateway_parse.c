@@ -141,6 +141,14 @@ static void test_old_spelling(void **state)
     assert_int_equal(accepted("GET", "/v1/kv/?keys&separator=&seperator=/").step.separator.n, 0);
 }
 
+static void test_root_without_slash(void **state)
+{
+    struct kv__command c = accepted("GET", "/v1/kv?keys");
+    assert_true(c.step.verb == KV_VERB_LIST && c.step.key.n == 0);
+    c = accepted("GET", "/v1/kv?recurse");
+    assert_true(c.step.verb == KV_VERB_GET_TREE && c.step.key.n == 0);
+}
+
 static void test_refused_targets(void **state)
 {
     static const struct {
@@ -148,6 +156,8 @@ static void test_refused_targets(void **state)
         const char *method, *target;
     } cases[] = {
         {400, "PUT", "/v1/kv/"},
+        {400, "GET", "/v1/kv"},
+        {400, "DELETE", "/v1/kv?recurse"},
         {400, "PUT", "/v1/kv/a%00b"},
         {400, "PUT", "/v1/kv/a%"},
         {400, "PUT", "/v1/kv/a//b"},
@@ -269,9 +279,16 @@ static void test_long_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_durations), cmocka_unit_test(test_base64),          cmocka_unit_test(test_json),
-        cmocka_unit_test(test_targets),   cmocka_unit_test(test_refused_targets), cmocka_unit_test(test_transactions),
-        cmocka_unit_test(test_sessions),  cmocka_unit_test(test_long_names),      cmocka_unit_test(test_old_spelling),
+        cmocka_unit_test(test_durations),
+        cmocka_unit_test(test_base64),
+        cmocka_unit_test(test_json),
+        cmocka_unit_test(test_targets),
+        cmocka_unit_test(test_refused_targets),
+        cmocka_unit_test(test_transactions),
+        cmocka_unit_test(test_sessions),
+        cmocka_unit_test(test_long_names),
+        cmocka_unit_test(test_old_spelling),
+        cmocka_unit_test(test_root_without_slash),
     };
     return cmocka_run_group_tests(tests, NULL, free_input);
 }
