@@ -50,6 +50,7 @@ static struct slice *parameter(struct query *query, struct slice name)
 {
 #define MATCH(field)                                                                                                   \
     if (slice_eq(name, slice_str(#field))) return &query->field;
+    if (!kv__percent_decode(&name, true)) return NULL;
     PARAMETERS(MATCH)
 #undef MATCH
     return NULL;
@@ -200,8 +201,10 @@ struct kv__refusal kv__command_parse(const char *method, struct buf *target, str
 {
     struct query query;
     struct slice rest = buf_slice(target), path = take_until(&rest, '?');
+    bool has_semicolon = rest.n && memchr(rest.p, ';', rest.n); /* Some servers take it for an ampersand. */
     bool is_decoded = parse_query(rest, &query);
     *out = (struct kv__command){.token = query.token};
+    if (has_semicolon) return kv__refuse_input("separate parameters with &, and write a literal semicolon as %3B");
     if (!is_decoded || !kv__percent_decode(&path, false)) return kv__refuse_input(BAD_ENCODING);
     if (!kv__skip_prefix(&path, "/v1/")) return (struct kv__refusal){KV_HTTP_NOT_FOUND, NO_ROUTE};
     struct kv__refusal refusal = parse_route(method, path, &query, out);

@@ -149,6 +149,12 @@ static void test_root_without_slash(void **state)
     assert_true(c.step.verb == KV_VERB_GET_TREE && c.step.key.n == 0);
 }
 
+static void test_escaped_parameters(void **state)
+{
+    assert_int_equal(accepted("PUT", "/v1/kv/a?%63as=0").step.verb, KV_VERB_CAS);
+    assert_text(accepted("GET", "/v1/kv/a;b?keys&separator=%3B").step.separator, ";");
+}
+
 static void test_refused_targets(void **state)
 {
     static const struct {
@@ -158,6 +164,8 @@ static void test_refused_targets(void **state)
         {400, "PUT", "/v1/kv/"},
         {400, "GET", "/v1/kv"},
         {400, "DELETE", "/v1/kv?recurse"},
+        {400, "PUT", "/v1/kv/a?pretty;cas=0"},
+        {400, "GET", "/v1/kv/a/?keys=true;separator=/"},
         {400, "PUT", "/v1/kv/a%00b"},
         {400, "PUT", "/v1/kv/a%"},
         {400, "PUT", "/v1/kv/a//b"},
@@ -289,6 +297,7 @@ int main(void)
         cmocka_unit_test(test_long_names),
         cmocka_unit_test(test_old_spelling),
         cmocka_unit_test(test_root_without_slash),
+        cmocka_unit_test(test_escaped_parameters),
     };
     return cmocka_run_group_tests(tests, NULL, free_input);
 }
