@@ -14,6 +14,16 @@
 #define TOKEN_MIN 16U
 #define TOKEN_MAX 256U
 
+static char *local_file(const char *dir, const char *volume_path, const char *extension)
+{
+    struct buf path = {0};
+    buf_printf(&path, "%s/kv-", dir);
+    for (const char *at = volume_path + 1; *at; at++)
+        buf_printf(&path, strchr("/%", *at) || (uint8_t)*at <= ' ' ? "%%%02X" : "%c", (uint8_t)*at);
+    buf_printf(&path, ".%s", extension);
+    return (char *)path.p;
+}
+
 /* ---- the volume ---- */
 
 static int probe(struct volumes *v, const char *path)
@@ -47,10 +57,19 @@ static void warn_if_open(struct volumes *v, const char *path)
              path);
 }
 
-int gateway_prepare_volume(struct volumes *v, const char *path, const char *default_token)
+/* A failure is ignored, because a gateway with --token-file needs no right to write in the cluster's directory. */
+static void mark_served(const char *marker)
 {
-    /* This precedes the probe, because another gateway may create the volume and then the token meanwhile. */
-    bool was_served = default_token && access(default_token, F_OK) == 0;
+    int fd = open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd < 0) return;
+    close(fd);
+    file_sync_parent(marker);
+}
+
+static int prepare_volume(struct volumes *v, const char *path, const char *marker)
+{
+    /* This precedes the probe, because another gateway may create the volume and then the marker meanwhile. */
+    bool was_served = marker && access(marker, F_OK) == 0;
     int err = probe(v, path);
     if (err == QE_STANDBY) return EXIT_OK; /* The gateway serves it after a promotion. */
     if (err == -EOPNOTSUPP)
@@ -60,9 +79,9 @@ int gateway_prepare_volume(struct volumes *v, const char *path, const char *defa
     bool is_missing = err == -ENODEV;
     if (is_missing && was_served)
         return fail(EXIT_FAILED,
-                    "the volume %s is missing, although this machine has a token for it; restore the volume or name "
+                    "the volume %s is missing, although this machine has served it; restore the volume or name "
                     "its present path, or delete %s to start without keys",
-                    path, default_token);
+                    path, marker);
     if (is_missing) err = create_volume(v, path);
     if (err == -ENOTEMPTY)
         return fail(EXIT_FAILED, "%s is not a volume, and is not empty; name a new directory, and copy the files there",
@@ -71,21 +90,22 @@ int gateway_prepare_volume(struct volumes *v, const char *path, const char *defa
         return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s %s: %s",
                     is_missing ? "create the volume" : "serve", path, volumes_explain(err));
     if (is_missing) fail(EXIT_OK, "created the volume %s, which has no keys yet", path);
+    if (marker) mark_served(marker);
     warn_if_open(v, path);
     return EXIT_OK;
 }
 
+int gateway_prepare_volume(struct volumes *v, const char *path, const char *dir)
+{
+    char *marker = dir[0] ? local_file(dir, path, "served") : NULL;
+    int code = prepare_volume(v, path, marker);
+    free(marker);
+    return code;
+}
+
 /* ---- the token ---- */
 
-char *gateway_token_path(const char *dir, const char *volume_path)
-{
-    struct buf path = {0};
-    buf_printf(&path, "%s/kv-", dir);
-    for (const char *at = volume_path + 1; *at; at++)
-        buf_printf(&path, strchr("/%", *at) || (uint8_t)*at <= ' ' ? "%%%02X" : "%c", (uint8_t)*at);
-    buf_printf(&path, ".token");
-    return (char *)path.p;
-}
+char *gateway_token_path(const char *dir, const char *volume_path) { return local_file(dir, volume_path, "token"); }
 
 /* The file appears whole, and the first of several gateways that start together decides its contents. */
 static int create_token(const char *file)

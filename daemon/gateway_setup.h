@@ -5,9 +5,10 @@
 
 #include "admin/client/volumes.h"
 
-/* Creates the volume at "/a/b" if it is missing, with a root that only the caller may enter. If the file
- * `default_token` exists, it fails instead, because programs expect their earlier keys. That argument may be NULL. */
-int gateway_prepare_volume(struct volumes *v, const char *path, const char *default_token);
+/* Creates the volume at "/a/b" if it is missing, with a root that only the caller may enter. It records the volume
+ * in the cluster's directory `dir`, unless that is "". If a recorded volume is missing, it fails instead, because
+ * programs expect their earlier keys. */
+int gateway_prepare_volume(struct volumes *v, const char *path, const char *dir);
 
 /* Returns the default token file of a volume, which the caller frees. Each volume has its own. */
 char *gateway_token_path(const char *dir, const char *volume_path);

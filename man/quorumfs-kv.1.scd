@@ -92,7 +92,7 @@ A watcher that reads nothing for 30 s is disconnected, and then resumes where it
 # HTTP GATEWAY
 
 *kv serve* answers Consul's routes for keys, transactions and sessions, including blocking queries. The key
-_web/port_ is the file _VOLUME_/web/port. The gateway stores nothing itself, so run one on each machine that
+_web/port_ is the file _VOLUME_/web/port. The gateway stores no keys itself, so run one on each machine that
 needs it. The unit *quorumfs-kv.service* serves /services. All nodes need release 0.8.0.
 
 A missing volume is created with mode 0700, which needs an identity with the role admin. Once the gateway
@@ -100,9 +100,9 @@ serves, it prints *CONSUL_HTTP_ADDR* and *CONSUL_HTTP_TOKEN_FILE* as shell assig
 token, as the header X-Consul-Token, as a Bearer token or as the parameter _token_. With a read-only identity,
 the gateway answers writes with status 403 and ends no expired session. SIGHUP reloads the identity.
 
-If the volume is missing but its default token file exists, the gateway does not start, because programs would
-find none of their earlier keys. Restore or create the volume, or delete that file. With *--token-file*, a
-missing volume is always created.
+A gateway that starts on /services creates the empty file kv-services.served in the cluster's directory, if it
+can write there. If that file exists but the volume is missing, the gateway does not start, because programs
+would find none of their earlier keys. Restore or create the volume, or delete that file.
 
 *--listen* _ADDR_
 	Listen on _HOST_:_PORT_ or unix:_PATH_. The default is 127.0.0.1:8500, and port 0 selects a free port.

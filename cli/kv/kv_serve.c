@@ -63,9 +63,7 @@ static int prepare_volume(const struct kv_args *a, struct scope *scope, const ch
     cli_client_open(&v.client, &scope->cluster, "kv");
     int code = scope_open(scope, &v.client, a->timeout_ms);
     if (!code) code = find_volume(scope, given, path);
-    char *default_token = code || a->token_file ? NULL : gateway_token_path(scope->cluster.dir, path);
-    if (!code) code = gateway_prepare_volume(&v, path, default_token);
-    free(default_token);
+    if (!code) code = gateway_prepare_volume(&v, path, scope->cluster.dir);
     cli_client_close(&v.client);
     return code;
 }

@@ -75,15 +75,23 @@ api b PUT kv/link/key -d changed
 gets '^secret 200$' a GET "kv/key?raw"
 stop_gateway b
 
+say "a token may be installed before the first start"
+install -m 600 "$C/kv-services.token" "$C/kv-fresh.token"
+start_gateway fresh "$QFS" kv serve -C "$C" /fresh --listen 127.0.0.1:0
+gets '^true 200$' fresh PUT "kv/key?token=$(token a)"
+stop_gateway fresh
+
 say "no empty volume takes the place of one that has been moved"
 printf kept >"$M/teams/web/state"
 mv "$M/teams/web" "$M/teams/shop"
-expect 1 "is missing.*present path, or delete $(printed b CONSUL_HTTP_TOKEN_FILE) " serve /teams/web --listen 127.0.0.1:0
+marker=$C/kv-teams%2Fweb.served
+expect 1 "is missing.*present path, or delete $marker " serve /teams/web --listen 127.0.0.1:0
+expect 1 "is missing" serve /teams/web --listen 127.0.0.1:0 --token-file other.token
 refute test -e "$M/teams/web"
 start_gateway moved "$QFS" kv serve -C "$C" /teams/shop --listen 127.0.0.1:0
 gets '^kept 200$' moved GET "kv/state?raw"
 stop_gateway moved
-rm "$(printed b CONSUL_HTTP_TOKEN_FILE)"
+rm "$marker"
 start_gateway empty "$QFS" kv serve -C "$C" /teams/web --listen 127.0.0.1:0
 expect 0 "created the volume /teams/web" cat empty.log
 stop_gateway empty

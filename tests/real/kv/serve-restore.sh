@@ -50,7 +50,7 @@ gateway restored
 for round in $(seq 50); do puts restored other "$round"; done
 index=$(api restored GET kv/other | grep -Po 'ModifyIndex":\K[0-9]+')
 down
-rm -r "$D"/n? "$D/cluster"
+rm -r "$D"/n? "$D/cluster" "$D/kv-services.served"
 up
 gateway early --token-file early.token
 stop_gateway early
