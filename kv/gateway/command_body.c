@@ -127,7 +127,8 @@ struct kv__refusal kv__txn_parse(struct buf *body, struct kv__txn *out)
     }
     return kv__refuse_input(kv__json_done(&in) ? NULL
                                                : "the body must be a JSON array such as [{\"KV\": {\"Verb\": \"get\", "
-                                                 "\"Key\": \"a\"}}], whose Flags and Index are unsigned numbers");
+                                                 "\"Key\": \"a\"}}], in which Value is a base64 string, and Flags and "
+                                                 "Index are unsigned numbers");
 }
 
 /* ---- sessions ---- */

@@ -20,6 +20,7 @@ gets "^\"$(addr 1)\" 200$" a GET status/leader
 gets 'no service catalog.* 404$' a GET catalog/services
 gets '^Allow: GET, PUT, DELETE' a POST kv/key -D -
 expect 1 "cannot listen on 127.0.0.1:8500.*--listen" serve /services
+gets 'Value is a base64 string.* 400$' a PUT txn -d '[{"KV": {"Verb": "set", "Key": "key", "Value": [1, 2]}}]'
 
 say "a request for another namespace or partition changes no key"
 for parameter in ns partition; do gets 'not supported.* 400$' a PUT "kv/key?$parameter=test" -d changed; done
