@@ -275,6 +275,9 @@ The header, or else the first row, sets the number of columns of a table, and al
 A row that has more fields or lacks its key is bad, and *--skip-bad* applies to both tables. A shorter row gets empty
 fields and causes a warning. Blank lines are ignored.
 
+A table may consist of its header alone. If the other table has neither a header nor a row, the job fails, unless it is
+an anti join without *--header*. If the input has neither, *--replace* does not delete earlier results.
+
 If the other table fits into three quarters of *--memory*, with 28 further bytes for each row, each worker loads it once
 and nothing is sorted. *--resume* then needs enough memory for it too. Otherwise both tables are shuffled, and rows
 spill to *--workdir*, also those of one key. A job also shuffles if the other table has a bad row or about a thousand
@@ -662,8 +665,9 @@ With *--replace*, the new output keeps the old one's owner, group, mode and ACLs
 another user as the owner, so other users get a warning. A job that cannot keep a group with rights of
 its own is refused. A result that the command of *mr each* has made more private or executable stays so.
 
-Even with *--force*, a job does not delete results because its input is empty. Nor does it replace a directory that
-holds its input, if a file there was not read, was skipped, gave no result or has changed.
+Even with *--force*, a job does not delete results because its input has no files. Nor does it replace a directory that
+holds its input, if a file there was not read, was skipped, gave no result or has changed. Except in a join, a file of
+zero bytes is valid input.
 
 In a chain, a later job reads the lines or pairs exactly as the earlier one wrote them, unless it has
 *--encoding*. It sees an *--output-header* only if it has *--header*. The final \_skipped,

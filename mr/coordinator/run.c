@@ -125,12 +125,19 @@ static int make_plan(struct run *r)
     return rc;
 }
 
+static bool lacks_input(const struct run *r)
+{
+    const struct mr_join *join = &r->job.format.table.join;
+    return r->plan.files_n == 0 || (join->kind && join->tables[MR_JOIN_INPUT].width == 0);
+}
+
 /* In a chain, the first job knows the input, and so it checks the output of the whole chain. */
 static int check_losses(const struct run *r, const char *output, bool finished, struct buf *why)
 {
     if (r->chain ? r->chain->no > 1 : !r->o->replace) return 0;
     if (r->chain && r->chain->place->output) output = r->chain->place->output;
-    if (r->plan.files_n == 0) return mr__losses_check_results(r, output, NULL, why);
+    int rc = lacks_input(r) ? mr__losses_check_results(r, output, NULL, why) : 0;
+    if (rc < 0 || r->plan.files_n == 0) return rc;
     return mr__losses_check_originals(r, output, finished, why);
 }
 

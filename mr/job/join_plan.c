@@ -41,13 +41,24 @@ static int learn(const struct format *f, enum mr_join_side side, struct plan *pl
     return rc;
 }
 
+/* A failed export leaves an empty file. Only a plain list of keys to leave out is complete without any columns. */
+static int learn_other(const struct format *f, struct plan *plan, struct mr_join_table *table,
+                       struct buf *output_header, struct buf *why)
+{
+    int rc = learn(f, MR_JOIN_OTHER, plan, table, output_header, why);
+    if (rc < 0 || table->width || (f->table.join.kind == MR_JOIN_ANTI && !f->text.header)) return rc;
+    buf_printf(why, "--with %s is empty, so its columns are unknown; check that it was written completely",
+               mr__input_name(&plan->files[0]));
+    return -EINVAL;
+}
+
 int mr__join_check_other(const struct format *f, struct buf *why)
 {
     struct plan other = {0};
     struct mr_join_table table = {0};
     struct buf header = {0};
     int rc = list_other(f, &(struct plan_options){0}, &other, why);
-    if (rc == 0) rc = learn(f, MR_JOIN_OTHER, &other, &table, &header, why);
+    if (rc == 0) rc = learn_other(f, &other, &table, &header, why);
     buf_free(&header);
     buf_free(&table.header);
     mr__plan_free(&other);
@@ -59,7 +70,7 @@ static int learn_both(struct format *f, struct plan *input, struct plan *other, 
     struct mr_join_table *tables = f->table.join.tables;
     struct buf header = {0};
     int rc = learn(f, MR_JOIN_INPUT, input, &tables[MR_JOIN_INPUT], &header, why);
-    if (rc == 0) rc = learn(f, MR_JOIN_OTHER, other, &tables[MR_JOIN_OTHER], &header, why);
+    if (rc == 0) rc = learn_other(f, other, &tables[MR_JOIN_OTHER], &header, why);
     if (f->table.copies_header && tables[MR_JOIN_INPUT].width) put_bytes(&f->table.output_header, buf_slice(&header));
     buf_free(&header);
     return rc;

@@ -200,7 +200,20 @@ class Tables(JoinCase):
         write("other", "id,name\n")
         self.assertEqual(self.job(*options, "--join=left", warning="empty").count(b"\t\n"), 5)
         write("other", "")
-        self.assertEqual(self.job(*options, warning="empty"), b"")
+        write("in", "a\n")
+        self.assertEqual(self.job(*JOIN, "--on=1", "--join=anti", warning="empty"), b"a\n")
+
+    def test_a_truncated_table_replaces_no_result(self):
+        self.job(*self.shop())
+        for name, message in ("in", "will not delete"), ("other", "--with .*other is empty"):
+            for data, kind in zip((b"", gzip.compress(b""), b"\xef\xbb\xbf"), KINDS):
+                options = *self.shop(), "--join", kind
+                write(name, data)
+                self.refused(message, *options)
+                self.refused(message, *options, "--then", "--app=sort")
+                self.assertEqual(in_order(parts()), JOINED)
+        self.refused(message, "--app=sort", *CSV, "--output-format=csv", "--then", *options)
+        self.assertEqual(in_order(parts()), JOINED)
 
     def test_a_missing_disk_replaces_no_result(self):
         for name, message in ("in", "will not delete"), ("other", "has no file to read"):
