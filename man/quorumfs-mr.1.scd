@@ -551,6 +551,9 @@ line is dropped if it repeats that header.
 If *--columns* has only names, the files may order their columns differently. With names, a row with
 more fields than the header is bad, and one with fewer causes a warning with its file and line.
 
+A spreadsheet saves an empty row as several empty fields. With *--header*, a join ignores such rows, and so does count
+with the mapper identity. The job warns if that changes its result.
+
 ## Named columns
 
 With *--header* and a column name, each file is read in the way that gives it the named columns. If its first line

@@ -58,6 +58,15 @@ size_t mr__fields_count(struct dialect d, struct slice record)
     return count;
 }
 
+bool mr__fields_are_empty(struct dialect d, struct slice record)
+{
+    for (size_t at = 0, fields = 1;; fields++) {
+        if (d.csv && at + 1 < record.n && record.p[at] == '"' && record.p[at + 1] == '"') at += 2;
+        if (at == record.n) return fields > 1;
+        if (record.p[at++] != d.separator) return false;
+    }
+}
+
 static bool starts_field(uint8_t separator, struct slice lines, size_t at)
 {
     while (at && separator != ' ' && lines.p[at - 1] == ' ') at--;

@@ -27,6 +27,10 @@ size_t mr__fields_length(struct dialect d, struct slice record, uint32_t count);
 
 size_t mr__fields_count(struct dialect d, struct slice record);
 
+/* Returns true if there are several fields and all are empty, which is how a spreadsheet saves an empty row. */
+bool mr__fields_are_empty(struct dialect d, struct slice record);
+#define MR_EMPTY_ROWS "%s has rows whose cells are all empty; they are ignored like blank lines"
+
 /* Returns the offset of the first quoted field that is cut if `lines` are divided at every separator, or lines.n. With
  * `multiline`, a field also counts if its line has no closing quote. */
 size_t mr__fields_find_cut(uint8_t separator, struct slice lines, bool multiline);

@@ -22,7 +22,7 @@ struct rows {
     struct selection keys;
     size_t width;
     bool *is_key; /* by column */
-    bool saw_short_row, saw_padded_key;
+    bool saw_short_row, saw_padded_key, saw_empty_row;
 
     /* The current row: */
     struct slice record;
@@ -247,9 +247,20 @@ static void warn_of_short_row(struct rows *r)
 
 /* ---- a split ---- */
 
+/* It warns only if the row would have reached the result. */
+static bool ignores_empty_row(struct rows *r)
+{
+    if (!r->format.text.header || !mr__fields_are_empty(r->dialect, r->record)) return false;
+    if (!r->saw_empty_row && r->scan->side == MR_JOIN_INPUT && r->join->kind != MR_JOIN_INNER)
+        mr__warn(r->scan->warnings, MR_EMPTY_ROWS, r->name);
+    r->saw_empty_row = true;
+    return true;
+}
+
 static int give_row(struct rows *r)
 {
     if (r->fields == 1 && (r->width > 1 ? text_trim(r->record) : r->record).n == 0) return 0; /* a blank line */
+    if (ignores_empty_row(r)) return 0;
     if (r->fields > r->width || r->fields < r->keys.highest || !convert(r)) return refuse_row(r);
     if (r->fields < r->width && !r->saw_short_row) warn_of_short_row(r);
     return r->scan->row(r->scan->arg, key_of(r), printed_text(r));

@@ -91,6 +91,8 @@ struct mapping {
     size_t width;                /* as in struct selection */
     bool identity;               /* it is the mapper */
     bool sums_rows;              /* sum_rows.h applies */
+    bool counts_rows;            /* of a table with a header */
+    bool saw_empty_row;
     const struct split_reader *in;
     const struct format *file; /* the job's format with the separator of this file */
     struct buf converted, number;
@@ -276,12 +278,21 @@ static bool has_certain_keys(struct mapping *m, const struct mr_record *r)
     return true;
 }
 
+static bool ignores_empty_row(struct mapping *m, struct slice text)
+{
+    if (!m->counts_rows || !mr__fields_are_empty(mr__input_dialect(m->file), text)) return false;
+    if (!m->saw_empty_row) mr__warn(&m->x.c->counters->warnings, MR_EMPTY_ROWS, m->x.c->path);
+    m->saw_empty_row = true;
+    return true;
+}
+
 static int map_columns(const struct mr_app *app, struct context *x, struct mr_record *r)
 {
     struct mapping *m = container_of(x, struct mapping, x);
     struct selection *selection = m->selection;
     struct slice text = slice_of(r->text.p, r->text.n);
     if (selection && text.n == 0 && counts(x->c->format)) return 0; /* a blank line */
+    if (ignores_empty_row(m, text)) return 0;
     if (!fits_header(m, r)) return 1;
     if (selection && !mr__selection_apply(selection, &text)) {
         if (text_trim(text).n == 0) return 0; /* a blank line */
@@ -376,7 +387,7 @@ static int map_chunk(const struct mr_app *app, struct context *x, struct mr_reco
 {
     const struct format *f = x->c->format;
     const struct mapping *m = container_of(x, struct mapping, x);
-    bool lines = mr__reads_lines(f) && !f->table.columns && !m->width && !checks_keys(m);
+    bool lines = mr__reads_lines(f) && !f->table.columns && !m->width && !checks_keys(m) && !m->counts_rows;
     bool block = app->unit == MR_BLOCK && (lines || f->input == MR_IN_RECORDS);
 
     r->text = (struct mr_bytes){(const char *)chunk.p, chunk.n};
@@ -400,6 +411,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     mr__context_init(&m.x, c, why);
     m.file = mr__split_format(in);
     m.identity = app == &mr__app_identity;
+    m.counts_rows = m.identity && counts(f) && f->text.header;
     m.x.numbers = mr__header_numbers(app, c, in, selection);
     m.x.pub.emit = counts(f) ? count_pair : f->sums ? emit_summand : emit;
     if (f->sums && m.identity && m.x.numbers) m.x.pub.emit = emit_styled_summand;

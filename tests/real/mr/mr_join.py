@@ -96,6 +96,7 @@ class Property(JoinCase):
         for name, rows, width, key in zip(("in", "other"), tables, widths, keys):
             rows = rows + (filler(width, key) if shuffles and name == "other" else [])
             self.write_table(name, rows, [[f"{name}{n}" for n in range(width)]] * named, quoted)
+        tables[0] = [row for row in tables[0] if any(row) or len(row) == 1 or not named]  # Empty rows are ignored.
         on = ",".join(f"in{x}=other{y}" if named else f"{x + 1}={y + 1}" for x, y in zip(*keys))
         options = [*JOIN, "--on", on, "--join", kind, "--memory=8M", f"--reducers={random.randint(1, 3)}",
                    f"--split-size={random.choice(['1M', '100k' if shuffles else '300'])}"]

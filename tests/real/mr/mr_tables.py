@@ -154,6 +154,19 @@ class Layouts(JobCase):
                 write("in", PLAIN + "mon" + PLAIN)
                 self.job(*job, *CSV, size)
 
+    def test_an_empty_row_is_not_data(self):
+        count = "--map=identity", "--reduce=count"
+        write("other", "town,land\nOslo,NO\n,,,\n")
+        write("in", 'town,units\r\nOslo,1\r\n,\r\n"",""\r\n,2\r\n,,,\r\n')
+        for columns in [], ["--columns=town"]:
+            self.assertEqual(self.job(*count, *CSV, *columns, warning="all empty"), b"\t1\nOslo\t1\n")
+        join = "--app=join", "--with=other", "--on=town", *CSV
+        self.assertEqual(self.job(*join), b"Oslo\t1\tNO\n")
+        self.assertEqual(self.job(*join, "--join=left", warning="all empty"), b"Oslo\t1\tNO\n\t2\t\n")
+        self.assertEqual(self.job(*join, "--join=anti", warning="all empty"), b"\t2\n")
+        write("in", "town\tunits\nOslo\t1\n\t\n")
+        self.assertEqual(self.job(*count, "--header", warning="all empty"), b"Oslo\t1\n")
+
     def test_quotes_need_csv(self):
         write("in", units(";", 1))
         self.refused("line 2: a field starts with a quote; use --input-format csv", *SUM, "--header")
