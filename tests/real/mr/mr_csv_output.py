@@ -65,6 +65,13 @@ class Cells(JobCase):
                             f"--field-separator={separator}", *job)
                     self.assertEqual(sorted(rows_below(header)), rows)
 
+    def test_negative_amounts_stay_numbers(self):
+        amounts = ["-5%", "+2.5 %", "-$1,200.50", "-1,50\u00a0€", "-£3"]
+        formulas = ["-$A$1", "-5%+1", "=5%", "-$", "-$-1", "-A1%", "-$1:$2"]
+        write("in", "".join(f"k\t{cell}\n" for cell in amounts + formulas))
+        output = self.job("--map=cat", "--reducers=0", "--output-format=csv").decode()
+        self.assertEqual([row[1] for row in csv.reader(output.splitlines())], amounts + ["'" + f for f in formulas])
+
     def test_keys_of_several_fields_and_empty_cells(self):
         rows = [["", "", ""], ["a,b", 'c"', "d,e"], ["x", "y", ""]]
         write("in", table([["p", "q", "r"], *rows]))
