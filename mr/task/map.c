@@ -110,6 +110,17 @@ static void emit(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
     mr__collect_pair(x->arg, slice_of(key.p, key.n), slice_of(value.p, value.n));
 }
 
+/* Returns true for a number with a typographic minus, or with spaces or apostrophes between its thousands. */
+static bool needs_decimal_mark(struct slice value)
+{
+    struct decimal unused;
+    struct buf plain = {0};
+    bool helps = mr__find(value, ',') == value.n && mr__number_read(NUMBERS_POINT, &value, &plain) &&
+                 mr__decimal_parse(value, &unused);
+    buf_free(&plain);
+    return helps;
+}
+
 /* The search for bad records fails many times, and lists their offsets instead of lines. */
 static void refuse_summand(struct mapping *m, struct slice key, struct slice value, const char *complaint)
 {
@@ -129,6 +140,7 @@ static void refuse_summand(struct mapping *m, struct slice key, struct slice val
         mr__decimal_complain_as(&text, mr__summary_verb(c->format->table.summary), key, value);
     bool quoted = mr__reads_lines(c->format) && mr__starts_with(value, slice_str("\""));
     const char *advice = c->skip || m->x.is_ambiguous ? "" : SKIP_ADVICE;
+    if (m->identity && !complaint && needs_decimal_mark(value)) advice = "; --decimal-mark '.' reads this number";
     if (quoted) advice = "; --input-format csv removes the quotes";
     m->x.pub.fail(&m->x.pub, "%s%s", (const char *)text.p, advice);
     buf_free(&text);

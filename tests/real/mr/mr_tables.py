@@ -167,6 +167,13 @@ class Layouts(JobCase):
         write("in", "town\tunits\nOslo\t1\n\t\n")
         self.assertEqual(self.job(*count, "--header", warning="all empty"), b"Oslo\t1\n")
 
+    def test_a_formatted_number_gets_advice_that_keeps_it(self):
+        for value, total in ("\u22122.25", b"-2.25"), ("1 200", b"1200"), ("1'200.5", b"1200.5"):
+            write("in", units(",", value))
+            for job in SUM, SUM[:2]:
+                self.refused("--decimal-mark '.' reads this number", *job, *CSV)
+                self.assertEqual(self.job(*job, *CSV, "--decimal-mark=."), b"a\t" + total + b"\n")
+
     def test_quotes_need_csv(self):
         write("in", units(";", 1))
         self.refused("line 2: a field starts with a quote; use --input-format csv", *SUM, "--header")
