@@ -174,7 +174,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--stateful*
 	The mapper may need any earlier record. See *The search for bad records*.
 
-In addition to *--memory*, a task needs a few copies of its largest record, keys above 64 KiB, a
+In addition to *--memory*, a task needs about ten copies of its largest record or joined row, keys above 64 KiB, a
 decompression window and the application's own state. With *--sort-values* a reducer holds one value
 from each of up to 256 map outputs. The coordinator's memory grows only with the number of files and
 tasks.
