@@ -48,7 +48,7 @@ struct node {
     struct list page_waiters;   /* requests that wait for one of them */
     struct placement placement; /* of a directory */
     uint32_t links;             /* The kernel's count is at least this, unless the permissions are in doubt. */
-    bool excess_link;           /* The kernel has been given more than the true count (links.h). */
+    uint8_t miscounts;          /* MISCOUNT_* (links.h) */
     struct name_removal removal;
     struct buf target; /* of a symbolic link */
 };

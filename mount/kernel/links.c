@@ -41,6 +41,7 @@ uint32_t mount__links_of(const struct fs_attr *attr) { return S_ISDIR(attr->mode
 bool mount__links_seen(struct node *n, const struct fs_attr *attr)
 {
     bool has_risen = n->permissions.digest && mount__links_of(attr) > n->links;
+    if (n->links && !n->permissions.doubted && !n->removal.name) n->miscounts &= (uint8_t)~MISCOUNT_ZERO;
     if (has_risen && n->removal.before == 1) n->removal.before = 2;
     n->links = mount__links_of(attr);
     return has_risen;
@@ -89,7 +90,7 @@ struct node *mount__links_at_risk(const struct request *r, const struct node *ch
         bool own = f.thread == fuse_req_ctx(r->req)->pid;
         if (!is_in_doubt(n) || (own && n == checked)) {
             remove_finding(findings, offset);
-        } else if (own) {
+        } else if (own && n->miscounts & MISCOUNT_ZERO) {
             *name = f.name;
             return n;
         }
@@ -113,7 +114,7 @@ struct node *mount__links_prepare_removal(const struct request *r, uint64_t *nam
     n->removal = (struct name_removal){0}; /* This caller has the inode lock, so the previous one has finished. */
     *name = mount__dentry_hash(removed_name(r));
     if (n->check && !r->m->notifier.opens_nodes) return n; /* Its inspector may be following this name. */
-    bool needs_check = n->links > 1 ? n->permissions.doubted : n->excess_link;
+    bool needs_check = n->links > 1 ? n->permissions.doubted : n->miscounts & MISCOUNT_EXCESS;
     return needs_check ? n : NULL;
 }
 
@@ -121,6 +122,7 @@ void mount__links_before_removal(const struct request *r)
 {
     struct node *n = losing_file(r);
     if (!n) return;
+    if (n->links <= 1 || n->permissions.doubted) n->miscounts |= MISCOUNT_ZERO;
     n->removal = (struct name_removal){
         .before = n->links, .thread = fuse_req_ctx(r->req)->pid, .name = mount__dentry_hash(removed_name(r))};
 }
@@ -168,6 +170,6 @@ uint32_t mount__links_to_install(const struct request *r, const struct fs_attr *
     if (!n || !n->removal.name || attr->nlink == 0) return attr->nlink;
     if (has_finished(r, &n->removal)) n->removal = (struct name_removal){0};
     if (!n->removal.name || n->removal.before == 1) return attr->nlink;
-    n->excess_link = true;
+    n->miscounts |= MISCOUNT_EXCESS;
     return attr->nlink + 1;
 }

@@ -14,9 +14,9 @@
  * count that has risen is therefore in doubt until a check has seen it in the kernel, as new permissions are. A
  * removal waits for that check, because it may take the only name by which the mount can reach the file.
  *
- * The count can still reach 0 if the name is added during the removal. link(2) need not ask for the file's attributes,
- * but it always looks up the new name. The next LOOKUP of a thread that has found a file in doubt therefore waits for
- * its check. Other threads do not wait, because a silent lease holder can delay that check. */
+ * The count can still reach 0 if that check fails, or if the name is added during the removal of the last one. link(2)
+ * need not ask for the file's attributes, but it always looks up the new name. The next LOOKUP of a thread that has
+ * found such a file therefore waits for its check. No other LOOKUP does, because a silent lease holder can delay it. */
 #ifndef QFS_MOUNT_KERNEL_LINKS_H
 #define QFS_MOUNT_KERNEL_LINKS_H
 
@@ -27,6 +27,12 @@
 struct mount;
 struct node;
 struct request;
+
+/* The ways in which the kernel's count may be wrong. */
+enum {
+    MISCOUNT_EXCESS = 1, /* It has been given more than the true count. */
+    MISCOUNT_ZERO = 2,   /* A removal may have brought it to 0. */
+};
 
 /* The latest removal of one of an inode's names. The kernel's inode lock allows only one at a time. */
 struct name_removal {

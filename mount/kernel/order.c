@@ -147,6 +147,7 @@ static void introduce(struct mount *m, struct node *n, const struct fs_attr *att
     bool is_root = n->ino == m->root.ino;
     bool held = is_root ? m->taken_over : m->nodes.incomplete && mount__order_invalidate(m, n->ino);
     if (held && !mount__node_had_permissions(&m->nodes, attr)) permissions__doubt(mount__node_permissions(m, n));
+    if (held) n->miscounts |= MISCOUNT_ZERO;
     if (!is_root) n->checked_ctime = attr->ctime;
 }
 

@@ -294,6 +294,17 @@ static void test_count_after_removing_the_only_known_name(void **state)
 /* ---- what a check may delay ---- */
 
 /* Each query of the file would wait if a silent mount had its lease. */
+static bool lookup_queries_the_file(void)
+{
+    uint64_t queries[2];
+    for (unsigned i = 0; i < 2; i++) {
+        uint64_t before = standin_count(s, 0, KV_GETATTR);
+        fails(faccessat(work, "absent", F_OK, 0), ENOENT);
+        queries[i] = standin_count(s, 0, KV_GETATTR) - before;
+    }
+    return queries[0] != queries[1];
+}
+
 static void test_other_programs_do_not_wait_for_the_file(void **state)
 {
     pthread_t thread;
@@ -301,14 +312,21 @@ static void test_other_programs_do_not_wait_for_the_file(void **state)
     interleave(remove_original, standin_hold, KV_UNLINK, add_name);
     assert_int_equal(pthread_create(&thread, NULL, find_added, NULL), 0);
     assert_int_equal(pthread_join(thread, NULL), 0);
-    uint64_t queries[2];
-    for (unsigned i = 0; i < 2; i++) {
-        uint64_t before = standin_count(s, 0, KV_GETATTR);
-        fails(faccessat(work, "absent", F_OK, 0), ENOENT);
-        queries[i] = standin_count(s, 0, KV_GETATTR) - before;
-    }
+    bool queried = lookup_queries_the_file();
     expect_linkable("added");
-    assert_int_equal(queries[0], queries[1]);
+    assert_false(queried);
+}
+
+/* Only a removal on this mount can bring the kernel's count to 0. */
+static void test_finder_does_not_wait_without_a_removal(void **state)
+{
+    create_program();
+    add_name();
+    assert_null(find_added(NULL));
+    bool queried = lookup_queries_the_file();
+    assert_null(remove_original(NULL));
+    expect_linkable("added");
+    assert_false(queried);
 }
 
 static unsigned long failed_checks(void)
@@ -463,6 +481,7 @@ int main(void)
         test_of(test_link_after_removing_the_only_known_name),
         test_of(test_count_after_removing_the_only_known_name),
         test_of(test_other_programs_do_not_wait_for_the_file),
+        test_of(test_finder_does_not_wait_without_a_removal),
         test_of(test_check_follows_a_name_that_another_client_removed),
         test_of(test_watcher_sees_the_deletion_of_a_file_in_use),
         test_of(test_watcher_sees_the_replacement_of_a_file_in_use),
