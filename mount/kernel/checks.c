@@ -53,6 +53,7 @@ static void free_check(struct mount_check *c)
     clock_disarm(c->m->clock, &c->lock_poll);
     list_remove(&c->link);
     buf_free(&c->inspection.path);
+    buf_free(&c->inspection.dirs);
     free(c);
 }
 
@@ -151,6 +152,7 @@ static void find_path(struct mount_check *c)
         if (!id || path->n > PATH_BYTES_MAX) return;
         if (path->n == 0) c->inspection.finder = finder_of(m, id, name);
         buf_append(path, name, strlen(name) + 1);
+        put_u64(&c->inspection.dirs, mount__shown_inode(&m->root, mount__inode_of(id)));
     }
 }
 

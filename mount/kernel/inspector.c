@@ -57,10 +57,10 @@ static int open_name(int dir, const char *name, int flags, dev_t device)
     return -EXDEV;
 }
 
-static bool is_target(const struct inspection *job, int fd)
+static bool is_inode(int fd, uint64_t ino)
 {
     struct statx st;
-    return describe(fd, AT_STATX_DONT_SYNC, &st) == 0 && st.stx_ino == job->ino;
+    return describe(fd, AT_STATX_DONT_SYNC, &st) == 0 && st.stx_ino == ino;
 }
 
 /* Follows the names in the first `length` bytes of job->path. */
@@ -74,17 +74,19 @@ static int open_path(const struct inspection *job, int start, size_t length)
         fd = open_name(dir, names + at, O_NOFOLLOW, job->device);
         close(dir);
     }
-    if (fd < 0 || is_target(job, fd)) return fd;
+    if (fd < 0 || is_inode(fd, job->ino)) return fd;
     close(fd);
     return -ESTALE;
 }
 
-/* `start` may be any directory on the path. */
+/* `start` may be any directory on the path. A name that is tried in the wrong directory would need its lock. */
 static int open_below(const struct inspection *job, int start)
 {
+    struct reader dirs = reader_of(buf_slice(&job->dirs));
     int fd = -ENOENT;
     for (size_t at = 0; at < job->path.n && fd < 0; at++)
-        if (!job->path.p[at]) fd = open_path(job, fcntl(start, F_DUPFD_CLOEXEC, 0), at + 1);
+        if (!job->path.p[at] && is_inode(start, get_u64(&dirs)))
+            fd = open_path(job, fcntl(start, F_DUPFD_CLOEXEC, 0), at + 1);
     close(start);
     return fd;
 }
@@ -104,7 +106,7 @@ static int open_from_entrance(const char *path, const void *inspection)
 {
     const struct inspection *job = inspection;
     int fd = open_name(AT_FDCWD, path, 0, job->device);
-    if (fd < 0 || is_target(job, fd)) return fd;
+    if (fd < 0 || is_inode(fd, job->ino)) return fd;
     return job->path.n ? open_below(job, fd) : open_handle(job, fd);
 }
 

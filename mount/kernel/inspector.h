@@ -19,6 +19,7 @@ struct inspection {
     bool by_handle;  /* Otherwise the inspector follows `path`. */
     pid_t caller;    /* a waiting thread, whose entrances (entrances.h) replace a mount point that is gone */
     struct buf path; /* NUL-terminated names, from the inode up to the root */
+    struct buf dirs; /* for each of those names, the st_ino of its directory */
     pid_t installer; /* a thread that has to install its reply first, or 0 */
     pid_t finder;    /* a thread that has to install the last name of `path` first, or 0 */
     /* The inspector sets these before it sends a request. */

@@ -109,6 +109,17 @@ static void find_inspected(struct request *r, const struct node *file)
     mount__send(r);
 }
 
+/* For the same reason, an inspector does not make the kernel drop any other name that has changed. It then starts again
+ * from its caller's directories. */
+static void finish_on_path(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status == -ENOENT && look_up_snapshots(r)) return;
+    uint64_t known = mount__dentry_get(&r->m->nodes.dentries, buf_slice(&r->dentry[0]));
+    bool replaced = reply->status >= 0 && mount__inode_of(reply->attr.ino) != mount__inode_of(known);
+    if (known && (replaced || reply->status == -ENOENT)) return mount__reply_err(r, -ENOMEM);
+    finish_lookup(r, reply);
+}
+
 /* "." is asked for an inode of any type, when somebody comes with a file handle (NFS, open_by_handle_at). */
 void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
@@ -124,6 +135,7 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     mount__owed_hold(r);
     r->call.op.name = slice_str(name);
     if (own && is_name_of(r, own->node)) return find_inspected(r, own->node);
+    if (own && r->dentry[0].n) r->finish = finish_on_path;
     if (own || r->dentry[0].n == 0) return mount__send(r);
     r->call.op.name = name_in(&r->dentry[0]);
     mount__order_before_lookup(r, mount__send);

@@ -448,6 +448,34 @@ static void test_caller_with_the_lock_gives_way_to_the_check(void **state)
     assert_in_range(elapsed, 0, 999); /* After a second, the mount would abandon the check. */
 }
 
+/* link(2) asks for the file's attributes while it holds the lock of the directory that had the old name. */
+static void link_out_of_renamed_directory(bool replaced)
+{
+    struct stat dir;
+    ok(mkdir(at("other/old"), 0755));
+    ok(target = open(at("other"), O_PATH));
+    ok(work = openat(target, "old", O_DIRECTORY));
+    ok(descriptor = openat(work, "original", O_WRONLY | O_CREAT, 0644));
+    ok(fstat(target, &dir));
+    add_name();
+    struct kv_op op = {
+        .code = KV_RENAME, .ino = dir.st_ino, .name = slice_str("old"), .ino2 = dir.st_ino, .name2 = slice_str("new")};
+    assert_int_equal(standin_change(s, &op), 0);
+    op = (struct kv_op){.code = KV_MKNOD, .ino = dir.st_ino, .name = slice_str("old"), .mode = S_IFDIR | 0755};
+    if (replaced) assert_int_equal(standin_change(s, &op), 0);
+    uint64_t start = now_ms();
+    int err = linkat(work, "original", target, "outside", 0);
+    uint64_t elapsed = now_ms() - start;
+    err |= unlinkat(target, "outside", 0) | unlinkat(work, "added", 0) | unlinkat(work, "original", 0);
+    ok(err | close(descriptor) | close(work) | close(target));
+    ok(rmdir(at("other/new")));
+    if (replaced) ok(rmdir(at("other/old")));
+    assert_in_range(elapsed, 0, 999);
+}
+
+static void test_link_out_of_a_renamed_directory(void **state) { link_out_of_renamed_directory(false); }
+static void test_link_out_of_a_replaced_directory(void **state) { link_out_of_renamed_directory(true); }
+
 static int setup(void **state)
 {
     setup_mounts(1);
@@ -487,6 +515,8 @@ int main(void)
         test_of(test_watcher_sees_the_replacement_of_a_file_in_use),
         test_of(test_watcher_sees_the_removal_of_both_names),
         test_of(test_caller_with_the_lock_gives_way_to_the_check),
+        test_of(test_link_out_of_a_renamed_directory),
+        test_of(test_link_out_of_a_replaced_directory),
     };
     int failed = cmocka_run_group_tests(tests, setup, teardown_mounts);
     failed += cmocka_run_group_tests_name("with handles", discarded, setup, teardown_mounts);
