@@ -76,6 +76,14 @@ static void end(struct mount_check *c, int status)
 
 static void on_inspected(struct mount *m, const struct notice *notice) { end(notice->node->check, notice->status); }
 
+static void abandon(struct mount_check *c)
+{
+    c->abandoned = true;
+    mount__node_permissions(c->m, c->node)->check_failed = true;
+    release(c, &c->early, -EDEADLK);
+    release(c, &c->late, -EDEADLK);
+}
+
 /* An inspector that follows a path can need the lock of a directory, which a waiting caller may hold. */
 static void on_impatience(struct timer *timer)
 {
@@ -85,10 +93,7 @@ static void on_impatience(struct timer *timer)
     bool follows_path = c->inspection.path.n || c->inspection.searching;
     if (!follows_path || (r && r->phase == REQUEST_CALL) || c->attr.ino || !thread || proc_is_runnable(thread))
         return clock_arm(c->m->clock, timer, clock_now(c->m->clock) + PATIENCE_NS);
-    c->abandoned = true;
-    mount__node_permissions(c->m, c->node)->check_failed = true;
-    release(c, &c->early, -EDEADLK);
-    release(c, &c->late, -EDEADLK);
+    abandon(c);
 }
 
 static struct request *waiter_for_count(struct list *waiters)
@@ -109,12 +114,14 @@ static bool waits_for_lock(const struct mount_check *c)
 }
 
 /* Callers that wait for a link count usually hold the lock of a directory, so they give way to an inspector that needs
- * one. The check continues for the others. */
+ * one. The check continues for the others, unless it is only about the count: link(2) also sends GETATTR under
+ * that lock. */
 static void on_lock_poll(struct timer *timer)
 {
     struct mount_check *c = timer->arg;
     clock_arm(c->m->clock, timer, clock_now(c->m->clock) + LOCK_POLL_NS);
     if (!waits_for_lock(c)) return;
+    if (c->node->miscounts & MISCOUNT_ONLY && !c->node->permissions.installer) return abandon(c);
     for (struct request *r; (r = waiter_for_count(&c->early)) || (r = waiter_for_count(&c->late));) {
         list_remove(&r->parked);
         r->ordering.awaits_check = false;

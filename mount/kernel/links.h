@@ -32,6 +32,7 @@ struct request;
 enum {
     MISCOUNT_EXCESS = 1, /* It has been given more than the true count. */
     MISCOUNT_ZERO = 2,   /* A removal may have brought it to 0. */
+    MISCOUNT_ONLY = 4,   /* It has risen, and nothing else has put the inode in doubt. */
 };
 
 /* The latest removal of one of an inode's names. The kernel's inode lock allows only one at a time. */

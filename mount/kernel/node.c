@@ -170,7 +170,7 @@ const struct permissions *mount__node_unconfirmed(struct mount *m, uint64_t id)
     const struct permissions *p = &m->nodes.root;
     if (id != m->root.ino) {
         const struct node *n = mount__node_find(m, id);
-        if (!n) return NULL;
+        if (!n || n->miscounts & MISCOUNT_ONLY) return NULL;
         p = &n->permissions;
     }
     return p->doubted && p->check_failed ? p : NULL;

@@ -154,7 +154,10 @@ static void introduce(struct mount *m, struct node *n, const struct fs_attr *att
 static void note_attributes(struct mount *m, struct node *n, const struct fs_attr *attr)
 {
     struct permissions *p = mount__node_permissions(m, n);
-    if (mount__links_seen(n, attr)) permissions__doubt(p);
+    bool has_risen = mount__links_seen(n, attr);
+    if (has_risen && !p->doubted) n->miscounts |= MISCOUNT_ONLY;
+    if (has_risen) permissions__doubt(p);
+    if (!p->doubted || p->digest != permissions__digest(attr)) n->miscounts &= (uint8_t)~MISCOUNT_ONLY;
     permissions__seen(p, attr);
 }
 
@@ -166,7 +169,10 @@ static bool observe(struct mount *m, struct node *n, const struct fs_attr *attr,
     if (never_changes(n->ino)) return true;
     if (!p->digest) introduce(m, n, attr);
     note_attributes(m, n, attr);
-    if (has_readers(m, n) && attr->size < n->pages.size) permissions__doubt(p); /* No notification reduces the size. */
+    if (has_readers(m, n) && attr->size < n->pages.size) { /* No notification reduces the size. */
+        permissions__doubt(p);
+        n->miscounts &= (uint8_t)~MISCOUNT_ONLY;
+    }
     permissions__receipt(p, caller);
     if (p->installer && !n->refreshes && !proc_is_runnable(p->installer)) permissions__receipt(p, p->installer);
     return permissions__are_certain(p);

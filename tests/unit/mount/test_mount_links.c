@@ -448,6 +448,22 @@ static void test_caller_with_the_lock_gives_way_to_the_check(void **state)
     assert_in_range(elapsed, 0, 999); /* After a second, the mount would abandon the check. */
 }
 
+/* The inspector follows the dropped name, while link(2) holds the lock and asks for the file's attributes. */
+static void test_link_beside_a_dropped_name(void **state)
+{
+    create_original();
+    add_name();
+    assert_null(find_added(NULL));
+    int err = mount(NULL, standin_point(s, 0), NULL, MS_REMOUNT | MS_NOSUID | MS_NODEV, NULL);
+    uint64_t start = now_ms();
+    assert_null(link_beside(NULL));
+    uint64_t elapsed = now_ms() - start;
+    ok(unlinkat(work, "beside", 0) | unlinkat(work, "added", 0));
+    expect_linkable("original");
+    if (err) skip();
+    assert_in_range(elapsed, 0, 999);
+}
+
 /* link(2) asks for the file's attributes while it holds the lock of the directory that had the old name. */
 static void link_out_of_renamed_directory(bool replaced)
 {
@@ -515,6 +531,7 @@ int main(void)
         test_of(test_watcher_sees_the_replacement_of_a_file_in_use),
         test_of(test_watcher_sees_the_removal_of_both_names),
         test_of(test_caller_with_the_lock_gives_way_to_the_check),
+        test_of(test_link_beside_a_dropped_name),
         test_of(test_link_out_of_a_renamed_directory),
         test_of(test_link_out_of_a_replaced_directory),
     };
