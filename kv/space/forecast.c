@@ -190,13 +190,44 @@ static void assign_shares(struct budget *b, plan_set holders, uint64_t bytes)
     }
 }
 
+/* Returns the positions that these members of `before` have in `b`. */
+static plan_set same_members(const struct budget *before, plan_set members, const struct budget *b)
+{
+    plan_set result = 0;
+    plan_for_each(m, members) result |= budget_find(b, before->members[m].id);
+    return result;
+}
+
+/* Returns whether the missing copies fit while the others stay where they are. Those need no space, even on a member
+ * that other programs have left less capacity than its data takes. */
+static bool fits_in_place(const struct census *before, const struct budget *b)
+{
+    plan_set holders = b->eligible & ~b->out;
+    uint64_t room[RAFT_PEERS_MAX] = {0}, copies = min_u64(b->k, plan_count(holders));
+    plan_for_each(m, holders) room[m] = budget_usable(b, m);
+    for (plan_set set = 1; set <= before->budget.all; set++)
+        plan_for_each(m, same_members(&before->budget, set, b)) room[m] -= min_u64(room[m], census_bytes(before, set));
+    for (plan_set set = 1; set <= before->budget.all; set++) {
+        plan_set keepers = same_members(&before->budget, set, b) & holders;
+        uint64_t bytes = census_bytes(before, set), missing = bytes * plan_minus(copies, plan_count(keepers));
+        plan_for_each(m, holders & ~keepers)
+        {
+            uint64_t taken = min_u64(min_u64(missing, bytes), room[m]);
+            room[m] -= taken;
+            missing -= taken;
+        }
+        if (missing) return false;
+    }
+    return true;
+}
+
 /* Places the data anew, and returns how much of it does not fit. A member of unknown size may have any space. */
-static uint64_t settle(struct census *c, uint64_t readable, uint64_t unreadable)
+static uint64_t settle(struct census *c, uint64_t readable, uint64_t unreadable, bool is_known_to_fit)
 {
     struct budget *b = &c->budget;
     plan_set holders = b->eligible & ~b->out;
     unsigned copies = (unsigned)min_u64(b->k, plan_count(holders));
-    uint64_t excess = plan_minus(readable, budget_holds(b, holders));
+    uint64_t excess = is_known_to_fit ? 0 : plan_minus(readable, budget_holds(b, holders));
     plan_for_each(m, holders) excess = b->members[m].disk_bytes ? excess : 0;
     assign_shares(b, holders, readable);
     memset(c->settled, 0, sizeof c->settled);
@@ -207,7 +238,7 @@ static uint64_t settle(struct census *c, uint64_t readable, uint64_t unreadable)
     return excess;
 }
 
-static uint64_t apply(struct forecast_input *in, const struct forecast_change *change)
+static uint64_t apply(struct forecast_input *in, const struct census *before, const struct forecast_change *change)
 {
     const struct budget *b = &in->census.budget;
     uint64_t total = census_total(&in->census), by_copies[RAFT_PEERS_MAX + 1];
@@ -216,7 +247,8 @@ static uint64_t apply(struct forecast_input *in, const struct forecast_change *c
     census_count(&in->census, b->reachable & ~wiped, by_copies);
     change_members(in, change);
     bool moves_data = change->leave || change->join.id || change->disk.member || b->k != k;
-    return moves_data ? settle(&in->census, total - by_copies[0], by_copies[0]) : 0;
+    bool fits = change->leave && !change->disk.member && fits_in_place(before, b);
+    return moves_data ? settle(&in->census, total - by_copies[0], by_copies[0], fits) : 0;
 }
 
 struct forecast forecast_of(const struct forecast_input *in, const struct forecast_change *change)
@@ -226,7 +258,7 @@ struct forecast forecast_of(const struct forecast_input *in, const struct foreca
     struct forecast_input after = *in;
     plan_set stopped = 0;
     if (!change) change = &none;
-    uint64_t excess = apply(&after, change);
+    uint64_t excess = apply(&after, &in->census, change);
     for (unsigned i = 0; i < RAFT_PEERS_MAX; i++) stopped |= budget_find(&after.census.budget, change->stop[i]);
     struct forecast f = assess(&after, stopped);
     f.survives = count_survived(&after, stopped);

@@ -253,6 +253,22 @@ static void foresees_a_smaller_replacement(void **state)
     assert_int_equal(gib(forecast_of(&in, &change).size_bytes), 40);
 }
 
+static void copies_that_stay_need_no_space(void **state)
+{
+    const struct {
+        const struct layout *layout;
+        unsigned successor;
+        bool fits;
+    } rows[] = {{&mirror, 28, true}, {&mirror, 26, false}, {&five, 21, true}, {&five, 19, false}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct forecast_input in = input_of(rows[i].layout, (struct faults){.full = A | B | C | D | E});
+        uint64_t size = rows[i].successor * GIB;
+        const struct forecast_change change = {.leave = 1, .join = {6, false, size, size}, .promote = {6}};
+        plan_for_each(m, in.census.budget.all) in.census.budget.members[m].capacity /= 2;
+        EXPECT(forecast_of(&in, &change).excess_bytes == 0, rows[i].fits);
+    }
+}
+
 static void decodes_only_a_whole_census(void **state)
 {
     struct forecast_input in = input_of(&five, (struct faults){.down = B, .degraded = C});
@@ -313,6 +329,7 @@ int main(void)
         cmocka_unit_test(foresees_faults),
         cmocka_unit_test(foresees_the_space),
         cmocka_unit_test(foresees_a_smaller_replacement),
+        cmocka_unit_test(copies_that_stay_need_no_space),
         cmocka_unit_test(decodes_only_a_whole_census),
         cmocka_unit_test(locates_single_copies_without_a_census),
         cmocka_unit_test(blames_a_full_data_directory_before_a_store),
