@@ -38,7 +38,6 @@ struct survey {
 
 struct kv__memory {
     uint64_t own_budget, budget; /* of this node and of the cluster; 0: unknown */
-    uint64_t state_limit;        /* what the checkpoints of a majority can take; 0 or UINT64_MAX: any size */
     bool certain, full;
     uint64_t log_cache; /* as configured */
     uint64_t measure_at;
@@ -105,18 +104,29 @@ bool kv__memory_lacks_second_map(const struct kv_server *s)
 static void collect_budgets(struct kv_server *s)
 {
     struct node_seat seats[RAFT_PEERS_MAX];
-    uint64_t budgets[RAFT_PEERS_MAX] = {0}, limits[RAFT_PEERS_MAX] = {0};
+    uint64_t budgets[RAFT_PEERS_MAX] = {0};
     unsigned reported = 0, voters = 0;
     for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
         const struct node_report *report = node_member_report(s->node, seats[i].id);
         voters += seats[i].voter;
-        if (!seats[i].voter || !report) continue;
-        limits[reported] = report->state_limit ? report->state_limit : UINT64_MAX;
-        budgets[reported++] = report->memory_budget;
+        if (seats[i].voter && report) budgets[reported++] = report->memory_budget;
     }
-    s->memory->state_limit = memory_majority_budget(limits, reported, voters);
     s->memory->budget = memory_majority_budget(budgets, reported, voters);
     s->memory->certain = reported > voters / 2;
+}
+
+/* Returns the largest map that the checkpoints of a majority can take; 0 and UINT64_MAX mean any size. */
+static uint64_t state_limit(const struct kv_server *s)
+{
+    struct node_seat seats[RAFT_PEERS_MAX];
+    uint64_t limits[RAFT_PEERS_MAX] = {0};
+    unsigned reported = 0, voters = 0;
+    for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
+        const struct node_report *report = node_member_report(s->node, seats[i].id);
+        voters += seats[i].voter;
+        if (seats[i].voter && report) limits[reported++] = report->state_limit ? report->state_limit : UINT64_MAX;
+    }
+    return memory_majority_budget(limits, reported, voters);
 }
 
 static void count_locks(struct lock_count *count, const struct omap *map)
@@ -175,7 +185,7 @@ static bool copies_inode(const struct fs *fs, const struct kv_op *op)
  * the changes that need space. */
 static int admit_to_checkpoints(struct kv_server *s, uint64_t session, const struct kv_op *op, uint64_t bytes)
 {
-    if (!shortage_lacks_memory(s->memory->state_limit, bytes) || kv__full_disk_error(s->store, op)) return 0;
+    if (!shortage_lacks_memory(state_limit(s), bytes) || kv__full_disk_error(s->store, op)) return 0;
     return copies_inode(&s->store->fs, op) ? -ENOSPC : memory_refusal_at_ceiling(s->store, session, op);
 }
 

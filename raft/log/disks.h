@@ -92,6 +92,8 @@ struct log_space {
     uint32_t obstacle_disk; /* the first disk that has one, as a position in log_disks() */
 };
 void log_space(struct log *log, struct log_space *out);
+/* Returns whether a state of this size reaches into a further part of the slack in the checkpoints' files. */
+bool log_state_takes_slack(const struct log *log, uint64_t bytes);
 /* To be called once a second, with the result of log_space(). Returns how much of `foreign` is usual. */
 uint64_t log_watch_disks(struct log *log, const struct log_space *space);
 

@@ -10,6 +10,7 @@ enum {
     SLACK_DIVISOR = 4,     /* of the checkpoint, */
     SLACK_SEGMENTS = 4,    /* up to so many segments */
     SESSIONS_DIVISOR = 32, /* of a segment, for what a small state gains while new files are refused */
+    CHECKS_PER_SLACK = 16,
 };
 
 static uint64_t whole_pages(uint64_t bytes) { return (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES; }
@@ -68,6 +69,14 @@ uint64_t raft__reserve_state_limit(const struct log *log, bool is_exhausted)
     uint64_t file = min_u64(max_u64(r->first, r->second), max_u64(min_u64(r->first, r->second), newest));
     bytes += slack_for(log, bytes) / 4;
     return max_u64(log->state + file - min_u64(log->state + file, bytes), 1);
+}
+
+/* The parts are powers of two, so that their boundaries do not move with the state. */
+bool log_state_takes_slack(const struct log *log, uint64_t bytes)
+{
+    uint64_t part = slack_for(log, needed(log)) / CHECKS_PER_SLACK;
+    while (part & (part - 1)) part &= part - 1;
+    return bytes / part > log->state / part;
 }
 
 uint64_t raft__reserve_bytes(const struct log *log) { return log->reserve.first + log->reserve.second; }

@@ -280,10 +280,12 @@ static void find_obstacle(const struct log *log, struct disk_usage data, struct 
 
 void log_space(struct log *log, struct log_space *out)
 {
+    const struct disk_usage data = measure_data(log);
+    if (data.total && raft__usable_bytes(data.avail, data.inodes, log->cfg.segment_bytes) < log->room)
+        raft__space_check(log); /* The disk has filled since the last check. */
     log_room(log);
     *out = (struct log_space){.log_room = log->room, .store_free = raft__stores_free_bytes(log)};
     out->degraded = lacks_store(log);
-    const struct disk_usage data = measure_data(log);
     out->data_total = data.total;
     out->data_avail = raft__usable_bytes(data.avail, data.inodes, log->cfg.segment_bytes);
     out->exhausted = log->denied || (data.total && raft__lacks_segment(log, out->data_avail));

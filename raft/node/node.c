@@ -333,7 +333,7 @@ static void apply_committed(struct node *n)
     }
     if (n->applied == before) return;
     log_applied(n->log, n->applied);
-    node__sized(n);
+    node__report_growth(n);
     struct raft_event ev = event(n, RAFT_EV_APPLIED);
     ev.index = n->applied;
     node__step(n, &ev);

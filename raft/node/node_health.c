@@ -106,6 +106,19 @@ void node_check_space(struct node *n)
     node__handover_tick(n);
 }
 
+/* A burst of changes can outgrow the checkpoints' files long before the next periodic report. */
+void node__report_growth(struct node *n)
+{
+    struct log_space space;
+    bool has_grown = n->sm.bytes && log_state_takes_slack(n->log, n->sm.bytes(n->sm.arg));
+    node__sized(n);
+    if (!has_grown) return;
+    log_space(n->log, &space);
+    if (!space.state_limit && !n->report.state_limit) return;
+    report_space(n, &space);
+    node__report_send(n);
+}
+
 static bool is_sending_large_entry(const struct node *n, uint64_t now)
 {
     for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++) {

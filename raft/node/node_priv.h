@@ -271,6 +271,7 @@ void node__snap_timeouts(struct node *n, uint64_t now);
 void node__data_init(struct node *n);
 
 /* node_health.c */
+void node__report_growth(struct node *n);               /* as node__sized(), and reports a limit at once */
 void node__health_status(struct node *n, struct node_status *out);
 
 /* node_due.c */

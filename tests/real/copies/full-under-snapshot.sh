@@ -14,10 +14,8 @@ q snapshot create -C "$C" before
 for name in growing new; do echo data >>"$M/$name"; done
 
 fill() { head -c 20M /dev/zero >>"$D/n1/other" 2>/dev/null || true; }
-is_reported() { q status -C "$C" | grep -q log-full; }
+fill
 while sleep 0.1; do fill; done &
-until_ok 30 is_reported
-sleep "$(deadline 2)" # Admission reads the reports once a second.
 expect 1 "No space left" within 60 truncate -c -s 0 "$M"/f*
 expect 1 "No space left" within 10 cp /dev/null "$M/single"
 expect 1 "No space left" within 10 setfattr -x user.note "$M/single"

@@ -113,6 +113,24 @@ static void full_disks_refuse_to_outgrow_their_checkpoints(uint64_t seed)
     endure(w);
 }
 
+/* The burst begins as the disks fill, before any periodic report can tell the leader. */
+static void burst_does_not_outgrow_the_checkpoints(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, layouts[seed % 5], KV_COPIES_AUTO, MIB);
+    char name[256];
+    int err = 0;
+    put_small_files(w, 1);
+    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_named(w, m, faults[0]));
+    for (unsigned i = 0; i < SMALL_FILES && !err; i++) {
+        snprintf(name, sizeof name, "%0250u", i);
+        const struct kv_op put = {.code = KV_PUT, .name = slice_str(name)};
+        err = seed % 2 ? rename_small_file(w, i, name) : laws_call(w, put);
+    }
+    REQUIRE(w, !err || err == -ENOSPC); /* A node may get the space that it frees before the other program does. */
+    laws_sleep(w, LAWS_NOTICE_MS);
+    endure(w);
+}
+
 static void note_reply(struct kv_call *call, const struct kv_reply *reply) { *(int *)call->arg += 1; }
 
 /* The leader admits these writes before it knows of the shortage, so their data stays in spare segments. */
@@ -174,6 +192,7 @@ const struct story endurance_stories[] = {
     {STORY(full_disks_serve_without_end)},
     {STORY(full_disks_serve_a_map_that_has_outgrown_its_checkpoint)},
     {STORY(full_disks_refuse_to_outgrow_their_checkpoints)},
+    {STORY(burst_does_not_outgrow_the_checkpoints)},
     {STORY(writes_in_flight_leave_spares_for_the_log)},
     {STORY(new_leader_does_not_wait_for_a_full_minority)},
     {0},
