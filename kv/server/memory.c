@@ -9,6 +9,7 @@
 #include "kv/space/memory.h"
 #include "kv/space/shortage.h"
 #include "kv/status.h"
+#include "kv/store/lease_table.h"
 #include "raft/log/store_change.h"
 
 #define STARTING_CACHE_BYTES (UINT64_C(4) * MIB) /* The log is read before the size of the map is known. */
@@ -17,6 +18,7 @@
 #define SURVEY_PAUSE_NS      (2 * NS_PER_MS)
 #define SURVEY_AGE_NS        (600 * NS_PER_S)
 
+enum { FEW_ROWS_MIN = 16, FEW_ROWS_MAX = 512, SEGMENT_BYTES_PER_ROW = 32768 };
 enum { SURVEY_ROWS = 4096, SURVEY_PERCENT = 70 };
 enum { LOCK_ROWS_PER_TICK = 32768, LOCK_ROW_OVERHEAD = 48 /* a table's slot, and its row in the index by session */ };
 
@@ -181,6 +183,21 @@ static bool copies_inode(const struct fs *fs, const struct kv_op *op)
     return is_in_snapshot && past.version == file.version && past.ctime == file.ctime;
 }
 
+/* Returns how many records of one kind all mounts may have beyond state_limit(). The slack grows with the segments. */
+static uint32_t few_rows(const struct kv_server *s)
+{
+    return (uint32_t)min_u64(max_u64(node_room_step(s->node) / SEGMENT_BYTES_PER_ROW, FEW_ROWS_MIN), FEW_ROWS_MAX);
+}
+
+/* A mount whose request fails gives up all its leases, and continues to work. */
+static int admit_leases(const struct kv_server *s, uint64_t session, const struct kv_op *op, uint64_t bytes)
+{
+    struct kv__holder holder;
+    if (!shortage_lacks_memory(state_limit(s), bytes + memory_growth_of(op))) return 0;
+    if (!kv__holder_load(s->store->map, session, &holder)) return 0;
+    return (holder.leases + op->data.n / KV_LEASE_REQUEST_BYTES) * s->store->mounts > few_rows(s) ? -ENOSPC : 0;
+}
+
 /* A map that has outgrown the checkpoints' files on full disks would stop the log. The disks' own admission decides on
  * the changes that need space. */
 static int admit_to_checkpoints(struct kv_server *s, uint64_t session, const struct kv_op *op, uint64_t bytes)
@@ -193,7 +210,8 @@ int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *
 {
     const struct kv__memory *m = s->memory;
     uint64_t growth = kv__propose_growth(s);
-    int refusal = admit_to_checkpoints(s, session, op, map_bytes(s) + growth);
+    int refusal = op->code == KV_LEASE_ACQUIRE ? admit_leases(s, session, op, map_bytes(s) + growth)
+                                               : admit_to_checkpoints(s, session, op, map_bytes(s) + growth);
     if (refusal) return refusal;
     if (m->budget && memory_exceeds_lock_share(s->store, m->budget, m->locks.bytes, session, op)) return -ENOLCK;
     if (!shortage_lacks_memory(m->budget, map_bytes(s) + growth)) return 0;

@@ -11,6 +11,7 @@
 #define CRITICAL_BYTES (UINT64_C(32) * MIB)
 #define FILE_BYTES     UINT64_C(512) /* a file with a long name or with inline data */
 #define EXTENT_BYTES   UINT64_C(64)
+#define LEASE_BYTES    UINT64_C(128)
 
 enum {
     ASSUMED_FILES = 1024, /* the weight of FILE_BYTES in the average size of a file */
@@ -102,6 +103,8 @@ uint64_t memory_growth_of(const struct kv_op *op)
         return FILE_BYTES + min_u64(op->len, COPIED_EXTENTS_MAX) * EXTENT_BYTES;
     case KV_TXN:
         return growth_of_transaction(op->data);
+    case KV_LEASE_ACQUIRE:
+        return FILE_BYTES + op->data.n / KV_LEASE_REQUEST_BYTES * LEASE_BYTES;
     case KV_LEASE_STREAM:
         return min_u64(op->len, KV_LEASE_BATCH_MAX) * FILE_BYTES;
     case KV_STANDBY_IMPORT:
