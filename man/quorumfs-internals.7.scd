@@ -31,7 +31,8 @@ disk is full. Reads, deletions, sessions, locks and elections therefore continue
 take all free bytes or inodes on every member. Changes that need space are refused. If other changes enlarge
 the metadata by about a fifth meanwhile, the rules for 112.5 % of the memory budget also apply. A file that
 has not changed since the newest snapshot can then be deleted, but it cannot be emptied, or lose an attribute
-or one of several names, until the snapshots are deleted.
+or one of several names, until the snapshots are deleted. Deleting can also fail then while hundreds of deleted
+files are still open, or wait for a mount that does not reply. Close those files, or let that mount's session end.
 
 A member that is full while the others still accept writes uses up those files. It then stops storing changes,
 and cannot stand in for a voter that fails.

@@ -233,6 +233,19 @@ static int await_memory(struct applicant *a)
     return may_change && time_waited(a) < REUSE_NS ? KV__ADMIT_WAIT : -ENOSPC;
 }
 
+/* A deleted file has rows for each mount that has not released it. */
+static int postpone_deletion(struct applicant *a)
+{
+    a->now = clock_now(a->server->clock);
+    a->orphans = kv__orphans_count(a->conn, 0);
+    int verdict = await_release(a);
+    if (verdict)
+        note_wait(a);
+    else
+        end_wait(a);
+    return verdict ? verdict : -ENOSPC;
+}
+
 /* ---- copies from snapshots ---- */
 
 /* Returns false if the search has to continue in a later loop iteration. */
@@ -261,7 +274,11 @@ int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int 
     struct applicant a = {.server = s, .conn = c, .session = session, .op = op};
     struct buf gaps = {0};
     if ((op->code == KV_RENAME || op->code == KV_SETFLAGS) && !refusal) refusal = kv__quotas_admit(s, op, false);
-    if (kv__op_info(op->code)->space == KV_SPACE_NEVER) return refusal ? refusal : kv__memory_admit(s, session, op);
+    if (!refusal && kv__memory_needs_releases(s, op)) return postpone_deletion(&a);
+    if (kv__op_info(op->code)->space == KV_SPACE_NEVER) {
+        end_wait(&a);
+        return refusal ? refusal : kv__memory_admit(s, session, op);
+    }
     a.now = clock_now(s->clock);
     bool searching = !find_gaps(&a, &gaps);
     int verdict = searching ? KV__ADMIT_WAIT : decide(&a, refusal);

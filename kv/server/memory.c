@@ -222,6 +222,24 @@ int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *
     return growth > m->budget / 64 && kv__full_disk_error(s->store, op) ? KV__ADMIT_WAIT : 0;
 }
 
+static bool may_orphan(const struct kv__store *st, const struct kv_op *op)
+{
+    struct fs_attr target;
+    if (op->code == KV_UNLINK) return op->flags || st->mounts > 1;
+    if (op->code == KV_RENAME) return fs_lookup(&st->fs, op->ino2, op->name2, &target) == 0;
+    return op->code == KV_DELETE || op->code == KV_DISPLACE;
+}
+
+bool kv__memory_needs_releases(const struct kv_server *s, const struct kv_op *op)
+{
+    uint64_t inos[FEW_ROWS_MAX];
+    if (!may_orphan(s->store, op) || !shortage_lacks_memory(state_limit(s), map_bytes(s))) return false;
+    uint32_t left = few_rows(s);
+    for (struct kv__session mount = {0}; left && kv__session_next(s->store->map, mount.id, &mount);)
+        left -= fs_owed(&s->store->fs, mount.id, 0, inos, left);
+    return left == 0;
+}
+
 /* A mount hears of the end of its credit with its next reply, and has at most 100 ms of changes in flight. */
 bool kv__memory_has_credit(const struct kv_server *s)
 {
