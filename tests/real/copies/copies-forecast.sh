@@ -33,7 +33,7 @@ healthy
 say "a witness without disk space cannot stand in"
 # The witness frees old segments meanwhile, and other files take that space too.
 is_reported() {
-    local spare=$(($(df -m --output=avail "$D/n3" | tail -1) - 40))
+    local spare=$(($(df -m --output=avail "$D/n3" | tail -1) - 8))
     ((spare <= 0)) || head -c ${spare}M /dev/zero >>"$D/n3/other"
     sleep 2
     q status --check -C "$C" | grep -q "node 3 .*disk space"
