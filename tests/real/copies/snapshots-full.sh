@@ -48,6 +48,10 @@ put 1
 short=$(leader)
 fallocate -l "$(($(df --output=avail "$D/n$short" | tail -1) - 30000))K" "$D/n$short/foreign"
 has_weekly() { q snapshot list | grep -q '^weekly-'; }
-has_reacted() { [ "$(leader)" != "$short" ] || ! has_weekly; }
-until_ok 30 has_reacted
+has_noticed() { [ "$(field "$short" shortage_cause)" = others ]; }
+until_ok 30 has_noticed
+head -c 40M /dev/urandom >"$WORK/contents"
+dd if="$WORK/contents" of="$M/reserved" bs=1M conv=notrunc,fsync status=none || die "the reserved space was refused"
+cmp "$WORK/contents" "$M/reserved"
+[ "$(leader)" != "$short" ] || die "the full node still leads"
 has_weekly || die "a snapshot was deleted although the other nodes have space"
