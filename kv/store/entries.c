@@ -13,7 +13,9 @@ enum {
     ENTRY_BYTES = 64,                /* of a result without its key and value, at most */
     PIECE_BYTES = 20,                /* in a draft */
     NAMED_FAILURES_BYTES = 32 * KIB, /* Further failures name no key, so that a stored reply fits into a row. */
+    DRAFT_PIECES_MAX = 3000,
 };
+_Static_assert(KV_ENTRY_RESULTS_MAX + DRAFT_PIECES_MAX * PIECE_BYTES < OMAP_VALUE_MAX - KIB, "a draft fits into a row");
 
 struct run {
     const struct kv__store *st;
@@ -63,7 +65,7 @@ static void overflow(struct run *r)
 static bool has_room(const struct run *r, uint64_t bytes)
 {
     if (!r->writer) return !r->results || r->res->data.n + bytes <= KV_DATA_MAX;
-    return r->res->data.n + (uint64_t)r->res->npieces * PIECE_BYTES + bytes <= KV_ENTRY_RESULTS_MAX;
+    return r->res->data.n + bytes <= KV_ENTRY_RESULTS_MAX;
 }
 
 static bool returns_values(const struct run *r)
@@ -76,6 +78,14 @@ static uint64_t result_bytes(const struct run *r, struct slice key, const struct
     return ENTRY_BYTES + key.n + (returns_values(r) ? file->attr.size : 0);
 }
 
+static bool add_value(struct run *r, struct slice key, const struct fs_entry *file)
+{
+    if (!succeeded(r, kv__query_contents(r->st, file->attr.ino, (uint32_t)file->attr.size, r->res), key)) return false;
+    if (!r->writer || r->res->npieces <= DRAFT_PIECES_MAX) return true;
+    fail_at(r, KV_CAUSE_VALUE_TOO_BIG, 0, key);
+    return false;
+}
+
 /* Returns false if the step has failed. */
 static bool add_result(struct run *r, struct slice key, const struct fs_entry *file, struct kv_uuid holder)
 {
@@ -84,23 +94,21 @@ static bool add_result(struct run *r, struct slice key, const struct fs_entry *f
         fail_at(r, KV_CAUSE_VALUE_TOO_BIG, 0, key);
         return false;
     }
-    bool fits = has_room(r, result_bytes(r, key, file));
-    if (fits) {
-        const struct kv_entry entry = {.step = r->at,
-                                       .key = key,
-                                       .create_index = r->step.verb == KV_VERB_LIST ? 0 : file->created,
-                                       .modify_index = file->modified,
-                                       .lock_index = file->label.lock_index,
-                                       .flags = file->label.flags,
-                                       .session = holder,
-                                       .value.n = size};
-        kv_entry_encode(&entry, &r->res->data);
-        r->results++;
-        if (size && !succeeded(r, kv__query_contents(r->st, file->attr.ino, (uint32_t)size, r->res), key)) return false;
+    if (!has_room(r, result_bytes(r, key, file))) {
+        overflow(r);
+        return false;
     }
-    if (fits && (!r->writer || has_room(r, 0))) return true;
-    overflow(r);
-    return false;
+    const struct kv_entry entry = {.step = r->at,
+                                   .key = key,
+                                   .create_index = r->step.verb == KV_VERB_LIST ? 0 : file->created,
+                                   .modify_index = file->modified,
+                                   .lock_index = file->label.lock_index,
+                                   .flags = file->label.flags,
+                                   .session = holder,
+                                   .value.n = size};
+    kv_entry_encode(&entry, &r->res->data);
+    r->results++;
+    return !size || add_value(r, key, file);
 }
 
 static void return_entry(struct run *r) { add_result(r, r->found.key, &r->found.file, r->found.holder); }

@@ -398,6 +398,42 @@ static void a_change_returns_values_from_the_log(void **state)
     }
 }
 
+/* Each write leaves `bytes` of the one before it. Short writes would not stay in the log. */
+static void scatter(const char *path, unsigned pieces, unsigned bytes)
+{
+    for (uint64_t i = 0; i < pieces; i++)
+        succeed((struct kv_op){.code = KV_WRITE, .ino = inode_of(path), .off = i * bytes, .data = {BYTES, 500}});
+    struct kv__result contents = {0};
+    assert_int_equal(kv__query_contents(rig_store(&rig), inode_of(path), pieces * bytes, &contents), 0);
+    assert_int_equal(contents.npieces, pieces);
+    kv__result_free(&contents);
+}
+
+static void the_limit_of_results_counts_no_extents(void **state)
+{
+    const struct kv_entry_step steps[] = {step_of(KV_VERB_GET, "k"), step_of(KV_VERB_DELETE, "k")};
+    struct kv_entry entry;
+    set("k");
+    scatter("v/k", 130, 500);
+    assert_int_equal(run_all(steps, 2), 0);
+    assert_true(kv_entry_next(&rig.reply.items, &entry));
+    assert_int_equal(entry.value.n, 130 * 500);
+    for (size_t at = 0; at < entry.value.n; at += 500) assert_memory_equal(entry.value.p + at, BYTES, 500);
+}
+
+static void a_change_names_a_value_with_too_many_extents(void **state)
+{
+    const struct kv_entry_step steps[] = {step_of(KV_VERB_GET, "k"), step_of(KV_VERB_SET, "other")};
+    set("k");
+    scatter("v/k", 3000, 21);
+    assert_int_equal(run_all(steps, 2), 0);
+    scatter("v/k", 3000 + 1, 21);
+    assert_int_equal(run_all(steps, 2), KV_CAUSE_VALUE_TOO_BIG);
+    const struct slice replacement = slice_of(BYTES, get("k").value.n);
+    assert_int_equal(with_session(KV_VERB_SET, "k", NO_SESSION, replacement), 0);
+    assert_int_equal(run_all(steps, 2), 0);
+}
+
 /* ---- time ---- */
 
 static void a_session_ends_only_after_twice_its_ttl(void **state)
@@ -766,6 +802,8 @@ int main(void)
         TEST(files_that_are_no_entries_are_omitted_or_named),
         TEST(a_failed_request_reports_nothing_to_mounts_or_watches),
         TEST(a_change_returns_values_from_the_log),
+        TEST(the_limit_of_results_counts_no_extents),
+        TEST(a_change_names_a_value_with_too_many_extents),
         TEST(a_session_ends_only_after_twice_its_ttl),
         TEST(a_renewal_behind_a_slow_commit_counts_from_its_own_time),
         TEST(a_session_without_a_ttl_lives_while_its_machine_renews_it),
