@@ -26,9 +26,26 @@ void raft__gc_wake(struct log *log)
 
 /* ---- trim and sweep ---- */
 
+/* Part of the entry may have died. If that was a damaged byte, no repair will come for it. */
+static void forget_damage(struct log *log, uint64_t index)
+{
+    struct place_at it;
+    raft__place_seek(&log->places, index, 0, &it);
+    for (const struct piece *p; (p = raft__place_get(&log->places, &it)) && p->index == index; raft__place_next(&log->places, &it)) {
+        struct seg *s = p->seg == SEG_NONE ? NULL : raft__seg_at(log, p->seg);
+        if (!s || s->rot_index != index) continue;
+        s->rot_index = 0;
+        raft__seg_touch(log, s);
+    }
+}
+
 static void drop_if_dead(struct log *log, uint64_t index)
 {
-    if (!log->gc.retains && raft__place_live_of(&log->places, index) == 0) raft__place_drop(log, &log->places, index);
+    if (log->gc.retains) return;
+    if (raft__place_live_of(&log->places, index) == 0)
+        raft__place_drop(log, &log->places, index);
+    else
+        forget_damage(log, index);
 }
 
 void log_retain_dead(struct log *log, bool on)
@@ -309,13 +326,23 @@ static void skip_damage(struct job *j, struct chunk *c)
     j->at += j->at_off == 0;
 }
 
+static bool is_live(struct log *log, uint64_t index, uint32_t off)
+{
+    struct ranges r = {0};
+    bool live = false;
+    ask(log, &r, index);
+    for (size_t i = 0; i < r.n; i++) live |= off >= r.v[i].off && off - r.v[i].off < r.v[i].len;
+    free(r.v);
+    return live;
+}
+
 static void report_damage(struct log *log, uint64_t index, uint32_t off, uint32_t len)
 {
     struct gc *g = &log->gc;
     struct seg *s = raft__seg_at(log, g->victim);
     if (!g->damaged) {
         g->damaged = omap_new();
-        s->rot_index = index;
+        s->rot_index = g->ready && is_live(log, index, off) ? index : 0;    /* It may have died during the read. */
         s->rot_off = off;
         if (raft__seg_answers(s))
             trace_warn(log->trace, "log: segment %llu is damaged; it is kept until the damaged data is repaired or deleted",

@@ -393,6 +393,7 @@ static void store_done(struct log *log, struct pay_item *it, int err)
     if (!err && (ours || raft__installing(log)))
         raft__place_put(log, ours ? &log->places : &log->staged, it->index, it->v, it->n, SEG_NONE);
     raft__pay_free(log, it);
+    raft__gc_wake(log);     /* The segment of the replaced bytes may be free now. */
     s->done(s, err);
 }
 

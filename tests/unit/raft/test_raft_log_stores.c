@@ -1,5 +1,6 @@
 /* test_raft_log_stores.c - a log with stores that fail, disappear, return, fill up and retire. */
 #define RIG_INDEX_MAX 1200u
+#include "raft/log/drop.h"
 #include "raft/log/grouping.h"
 #include "raft/log/store_change.h"
 #include "sim/store.h"
@@ -453,6 +454,86 @@ static void test_a_dead_disk_is_refilled_and_forgotten(void **state)
     restart(&f, "b");
     report_complete(&f);
     assert_null(disk_at(&f, 0).path);
+    tear_down(&f);
+}
+
+static void break_first_disk(struct fixture *f)
+{
+    sim_disk_break(f->disk[0], WRITES | 1u << DISK_READ, -EIO);
+    while (disk_at(f, 0).state != LOG_DISK_FAILED) assert_true(rig_step(f->r));
+}
+
+/* The operator can unmount a disk only after the log has let go of all its segments. */
+static void assert_released(struct fixture *f)
+{
+    report_complete(f);
+    run_s(f, 3);
+    assert_whole(f);
+    assert_null(f->r->log->stores.dirs[0].store);
+}
+
+static void test_a_disk_that_dies_during_a_move_is_released(void **state)
+{
+    for (unsigned steps = 0; steps < 200; steps += 6) {
+        struct fixture f;
+        set_up(&f, steps, "ab");
+        fill(&f, 30);
+        append(&f, 30);
+        checkpoint(&f);
+        for (unsigned i = 0; i < steps; i++) rig_step(f.r);
+        break_first_disk(&f);
+        assert_true(absent(&f, true) > 0);
+        assert_released(&f);
+        tear_down(&f);
+    }
+}
+
+static void test_a_dead_disk_is_released_when_its_retained_data_dies(void **state)
+{
+    for (unsigned steps = 0; steps < 12; steps++) {
+        struct fixture f;
+        set_up(&f, 10, "ab");
+        log_retain_dead(f.r->log, true);
+        fill(&f, 30);
+        break_first_disk(&f);
+        for (unsigned i = 0; i < steps; i++) rig_step(f.r);
+        log_retain_dead(f.r->log, false);
+        assert_true(absent(&f, true) > 0);
+        assert_released(&f);
+        tear_down(&f);
+    }
+}
+
+static void test_a_dead_disk_is_released_when_a_part_of_an_entry_is_deleted(void **state)
+{
+    for (unsigned steps = 0; steps < 12; steps++) {
+        struct fixture f;
+        set_up(&f, 10, "ab");
+        fill(&f, 30);
+        break_first_disk(&f);
+        for (unsigned i = 0; i < steps; i++) rig_step(f.r);
+        for (uint64_t i = 1; i <= f.r->sm.index; i++)
+            for (int k = 0; k < RIG_REFS; k++) {
+                const struct ref ref = f.r->sm.refs[i][k];
+                if (ref.len) ref_set(f.r, &f.r->sm, i, k, (struct ref){ref.off + ref.len - 1, 1});
+            }
+        assert_true(absent(&f, true) > 0);
+        assert_released(&f);
+        tear_down(&f);
+    }
+}
+
+static void test_a_dead_disk_with_fetched_data_of_the_trail_is_released(void **state)
+{
+    struct fixture f;
+    set_up(&f, 10, "ab");
+    append(&f, 30);
+    for (uint64_t i = 1; i <= f.r->last; i++) store_range(f.r, i, (struct ref){0, ENTRY_BYTES}, 0);
+    break_first_disk(&f);
+    run_s(&f, 1);
+    assert_true(absent(&f, true) > 0);
+    checkpoint(&f);
+    assert_released(&f);
     tear_down(&f);
 }
 
@@ -1265,6 +1346,10 @@ int main(void)
         cmocka_unit_test(test_disks_change_places),
         cmocka_unit_test(test_an_emptied_disk_is_refilled_and_replaced),
         cmocka_unit_test(test_a_dead_disk_is_refilled_and_forgotten),
+        cmocka_unit_test(test_a_disk_that_dies_during_a_move_is_released),
+        cmocka_unit_test(test_a_dead_disk_is_released_when_its_retained_data_dies),
+        cmocka_unit_test(test_a_dead_disk_is_released_when_a_part_of_an_entry_is_deleted),
+        cmocka_unit_test(test_a_dead_disk_with_fetched_data_of_the_trail_is_released),
         cmocka_unit_test(test_a_read_only_disk_is_evacuated),
         cmocka_unit_test(test_a_repaired_disk_is_used_again),
         cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
