@@ -35,14 +35,8 @@ static bool is_token(const char *token, struct slice given)
 
 static struct slice given_token(const struct kv_gateway_head *head, const struct kv__command *command)
 {
-    const size_t scheme = strlen("Bearer ");
-    struct slice bearer = slice_str(head->authorization);
     if (command->token.n) return command->token;
-    if (head->token[0]) return slice_str(head->token);
-    if (bearer.n < scheme || !kv__is_word(slice_of(bearer.p, scheme), "Bearer ")) return (struct slice){0};
-    bearer = slice_sub(bearer, scheme, bearer.n - scheme);
-    while (kv__skip_prefix(&bearer, " ")) continue;
-    return bearer;
+    return head->token[0] ? slice_str(head->token) : kv__bearer_token(slice_str(head->authorization));
 }
 
 /* Refuses the request unless its body may have this length. */

@@ -137,3 +137,12 @@ bool kv__percent_decode(struct slice *text, bool plus_is_space)
     }
     return true;
 }
+
+struct slice kv__bearer_token(struct slice header)
+{
+    const size_t scheme = strlen("Bearer ");
+    if (header.n < scheme || !kv__is_word(slice_of(header.p, scheme), "Bearer ")) return (struct slice){0};
+    struct slice token = slice_after(header, scheme);
+    while (kv__skip_prefix(&token, " ")) continue;
+    return token;
+}

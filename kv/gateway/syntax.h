@@ -12,6 +12,8 @@ int kv__hex_value(uint8_t digit);
 bool kv__is_word(struct slice text, const char *word);
 /* Removes the prefix and returns true if the text starts with it. */
 bool kv__skip_prefix(struct slice *text, const char *prefix);
+/* Returns the token in the value of an Authorization header, or nothing if the header has another scheme. */
+struct slice kv__bearer_token(struct slice header);
 
 /* The parsers return false unless the whole text is valid. */
 bool kv__parse_u64(struct slice text, uint64_t *out);

@@ -1,15 +1,17 @@
 /* fuzz_gateway.c - what the HTTP gateway parses: targets, transactions, sessions, JSON and the nodes' replies. Whatever
  * it accepts must make a valid operation, and its JSON must agree with Jansson's. */
 #include <jansson.h>
+#include <strings.h>
 
 #include "base/base64.h"
 #include "kv/gateway/command.h"
 #include "kv/gateway/json.h"
 #include "kv/gateway/render.h"
+#include "kv/gateway/syntax.h"
 #include "kv/store/entries.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { GET, PUT, DELETE, TXN, SESSION, JSON, STRING, REPLY, KINDS };
+enum { GET, PUT, DELETE, TXN, SESSION, JSON, STRING, REPLY, AUTHORIZATION, KINDS };
 
 #define ID "0123abcd-0000-4000-8000-0000000000ff"
 
@@ -31,6 +33,14 @@ static void take_target(const char *method, struct buf *text)
     if (command.route != KV_ROUTE_READ && command.route != KV_ROUTE_WRITE) return;
     check(kv_verb_writes(command.step.verb) == (strcmp(method, "GET") != 0));
     check_steps(&command.step, 1);
+}
+
+static void take_authorization(struct slice header)
+{
+    struct slice token = kv__bearer_token(header);
+    if (!token.n) return;
+    check(strncasecmp((const char *)header.p, "bearer ", strlen("bearer ")) == 0);
+    check(token.p[0] != ' ' && token.p + token.n == header.p + header.n);
 }
 
 static void take_txn(struct buf *text)
@@ -136,6 +146,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (kind == JSON) take_json(in, &text);
     if (kind == STRING) take_string(in, &text);
     if (kind == REPLY) take_reply(in);
+    if (kind == AUTHORIZATION) take_authorization(in);
     buf_free(&text);
     return 0;
 }
@@ -178,6 +189,8 @@ void fuzz_seeds(void (*emit)(struct slice seed))
         {SESSION, "{\"Node\":\"node\",\"lockdelay\":60.5,\"NodeChecks\":[\"serfHealth\"],\"ServiceChecks\":null}"},
         {JSON, "{\"a\": [1, -0.5e+3, true, false, null, {}, [[]]]}"},
         {JSON, "\"\\\"\\\\\\/\\b\\f\\n\\r\\t\\u0000\\u00fc\\ud83d\\ude00\""},
+        {AUTHORIZATION, "bEARER  " ID},
+        {AUTHORIZATION, "Digest " ID},
         {REPLY, "v/a/.quorumfs-value"},
         {STRING, "Zm8=\"\\\n\xc3\xbc\xf0\x9f\x98\x80\xff"},
     };
