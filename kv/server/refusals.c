@@ -18,9 +18,11 @@ struct debt {
     struct list link;
     struct kv__conn *conn;
     uint64_t renewed; /* the cluster time of the last refusal that was proposed to keep the session alive */
-    struct refusal *refusals;
-    size_t n, cap;
+    struct buf refusals;
 };
+
+static struct refusal *refusals_of(const struct debt *d) { return (struct refusal *)(void *)d->refusals.p; }
+static size_t count_of(const struct debt *d) { return d->refusals.n / sizeof(struct refusal); }
 
 static struct debt *debt_of(const struct kv__conn *c)
 {
@@ -42,32 +44,23 @@ static struct debt *debt_new(struct kv__conn *c)
 
 static void drop_received(struct debt *d, const struct kv__call *call)
 {
+    struct refusal *all = refusals_of(d);
     size_t kept = 0;
-    for (size_t i = 0; i < d->n; i++)
-        if (d->refusals[i].session != call->session || d->refusals[i].seq >= call->floor)
-            d->refusals[kept++] = d->refusals[i];
-    d->n = kept;
-}
-
-static void add(struct debt *d, struct refusal refusal)
-{
-    if (d->n == d->cap) {
-        d->cap = d->cap ? d->cap * 2 : 4;
-        d->refusals = xrealloc(d->refusals, d->cap * sizeof *d->refusals);
-    }
-    d->refusals[d->n++] = refusal;
+    for (size_t i = 0; i < count_of(d); i++)
+        if (all[i].session != call->session || all[i].seq >= call->floor) all[kept++] = all[i];
+    d->refusals.n = kept * sizeof *all;
 }
 
 /* No call has the id 0, so the client ignores the second reply. */
 static void propose_all(struct debt *d)
 {
-    for (size_t i = 0; i < d->n; i++) {
-        const struct refusal *r = &d->refusals[i];
+    for (size_t i = 0; i < count_of(d); i++) {
+        const struct refusal *r = &refusals_of(d)[i];
         kv__batches_add(d->conn->server, &(struct kv__record){.session = r->session, .seq = r->seq}, NULL, r->err,
                         &(struct kv__waiter){.conn = d->conn, .code = KV_UNLINK});
         kv__conn_begin(d->conn, 0);
     }
-    d->n = 0;
+    buf_clear(&d->refusals);
 }
 
 /* Only a mount sends SESSION_KEEP while it is busy. Other clients rely on their changes to keep the session alive. */
@@ -91,8 +84,9 @@ bool kv__refusals_defer(struct kv__conn *c, const struct kv__call *call, int err
     struct debt *d = debt_of(c);
     if (!d) d = debt_new(c);
     drop_received(d, call);
-    if (d->n == KV_WINDOW) return false;
-    add(d, (struct refusal){.session = call->session, .seq = call->seq, .err = err});
+    if (count_of(d) == KV_WINDOW) return false;
+    const struct refusal refusal = {.session = call->session, .seq = call->seq, .err = err};
+    buf_append(&d->refusals, &refusal, sizeof refusal);
     keep_alive(d, &session);
     return true;
 }
@@ -110,6 +104,6 @@ void kv__refusals_forget(struct kv__conn *c)
     struct debt *d = debt_of(c);
     if (!d) return;
     list_remove(&d->link);
-    free(d->refusals);
+    buf_free(&d->refusals);
     free(d);
 }
