@@ -219,7 +219,8 @@ static int accept_first_line(struct search *s, const char *path, struct buf *war
     if (f->chain.exact_csv || f->chain.exact_lines) return 1;
     s->best.cells = count_cells(dialect_with(f, usual_separator(f)), s->best.text);
     search_below_title(s, usual_separator(f));
-    for (const char *other = ",;\t"; finds && *other; other++) search_below_title(s, (uint8_t)*other);
+    for (const char *other = ",;\t"; finds && *other; other++)
+        if ((uint8_t)*other != usual_separator(f)) search_below_title(s, (uint8_t)*other);
     if (!s->rival.layout.line) return 1;
     if (finds && (f->table.join.kind || f->table.summary)) return refuse_doubt(s, path, why);
     mr__warn(warnings, "%s, line %u has the named columns too, but is read as data; remove any lines above the header",
