@@ -90,6 +90,7 @@ kv_sources = files(
   'server/space.c',
   'server/stage.c',
   'server/standby.c',
+  'server/state_limit.c',
   'server/status.c',
   'server/times.c',
   'server/traffic.c',

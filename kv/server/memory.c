@@ -2,23 +2,22 @@
 #include "kv/server/memory.h"
 
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "base/address.h"
 #include "kv/lock/rows.h"
+#include "kv/server/state_limit.h"
 #include "kv/space/memory.h"
 #include "kv/space/shortage.h"
 #include "kv/status.h"
-#include "kv/store/lease_table.h"
 #include "raft/log/store_change.h"
 
 #define STARTING_CACHE_BYTES (UINT64_C(4) * MIB) /* The log is read before the size of the map is known. */
 #define GROWTH_PER_MS        (UINT64_C(1) * MIB) /* the fastest growth that the measurements keep up with */
 #define MEASURE_MS_MIN       50
+#define REPORTS_AGE_NS       NS_PER_MS
 #define SURVEY_PAUSE_NS      (2 * NS_PER_MS)
 #define SURVEY_AGE_NS        (600 * NS_PER_S)
 
-enum { FEW_ROWS_MIN = 16, FEW_ROWS_MAX = 512, SEGMENT_BYTES_PER_ROW = 32768 };
 enum { SURVEY_ROWS = 4096, SURVEY_PERCENT = 70 };
 enum { LOCK_ROWS_PER_TICK = 32768, LOCK_ROW_OVERHEAD = 48 /* a table's slot, and its row in the index by session */ };
 
@@ -43,6 +42,7 @@ struct kv__memory {
     bool certain, full;
     uint64_t log_cache; /* as configured */
     uint64_t measure_at;
+    uint64_t unlimited_until; /* see state_limit() */
     struct survey survey;
     struct lock_count locks;
 };
@@ -103,32 +103,45 @@ bool kv__memory_lacks_second_map(const struct kv_server *s)
 
 /* ---- the cluster ---- */
 
-static void collect_budgets(struct kv_server *s)
+/* What a majority of the voters can hold. A size of 0 limits nothing. */
+struct capacity {
+    uint64_t budget, state_limit;
+    bool certain;
+};
+
+static struct capacity read_reports(const struct kv_server *s)
 {
     struct node_seat seats[RAFT_PEERS_MAX];
-    uint64_t budgets[RAFT_PEERS_MAX] = {0};
+    uint64_t budgets[RAFT_PEERS_MAX] = {0}, limits[RAFT_PEERS_MAX] = {0};
     unsigned reported = 0, voters = 0;
     for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
         const struct node_report *report = node_member_report(s->node, seats[i].id);
         voters += seats[i].voter;
-        if (seats[i].voter && report) budgets[reported++] = report->memory_budget;
+        if (!seats[i].voter || !report) continue;
+        budgets[reported] = report->memory_budget;
+        limits[reported++] = report->state_limit ? report->state_limit : UINT64_MAX;
     }
-    s->memory->budget = memory_majority_budget(budgets, reported, voters);
-    s->memory->certain = reported > voters / 2;
+    uint64_t limit = memory_majority_budget(limits, reported, voters);
+    return (struct capacity){.budget = memory_majority_budget(budgets, reported, voters),
+                             .state_limit = limit == UINT64_MAX ? 0 : limit,
+                             .certain = reported > voters / 2};
 }
 
-/* Returns the largest map that the checkpoints of a majority can take; 0 and UINT64_MAX mean any size. */
-static uint64_t state_limit(const struct kv_server *s)
+static void collect_budgets(struct kv_server *s)
 {
-    struct node_seat seats[RAFT_PEERS_MAX];
-    uint64_t limits[RAFT_PEERS_MAX] = {0};
-    unsigned reported = 0, voters = 0;
-    for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
-        const struct node_report *report = node_member_report(s->node, seats[i].id);
-        voters += seats[i].voter;
-        if (seats[i].voter && report) limits[reported++] = report->state_limit ? report->state_limit : UINT64_MAX;
-    }
-    return memory_majority_budget(limits, reported, voters);
+    const struct capacity capacity = read_reports(s);
+    s->memory->budget = capacity.budget;
+    s->memory->certain = capacity.certain;
+}
+
+/* Returns the limit of state_limit.h, or 0. Every change asks, so the absence of a limit is remembered briefly. */
+static uint64_t state_limit(struct kv_server *s)
+{
+    uint64_t now = clock_now(s->clock);
+    if (now < s->memory->unlimited_until && !node_own_report(s->node)->state_limit) return 0;
+    uint64_t limit = read_reports(s).state_limit;
+    s->memory->unlimited_until = limit ? 0 : now + REPORTS_AGE_NS;
+    return limit;
 }
 
 static void count_locks(struct lock_count *count, const struct omap *map)
@@ -152,66 +165,12 @@ bool kv__memory_is_ample(const struct kv_server *s)
 
 bool kv__memory_is_certain(const struct kv_server *s) { return s->memory->certain; }
 
-/* Finds the file from which a change removes something, if the file itself stays. */
-static bool find_reduced_file(const struct fs *fs, const struct kv_op *op, struct fs_attr *file)
-{
-    switch (op->code) {
-    case KV_SETATTR:
-    case KV_SETFLAGS:
-    case KV_REMOVEXATTR:
-        return fs_getattr(fs, op->ino, file) == 0;
-    case KV_UNLINK:
-    case KV_DISPLACE:
-        return fs_lookup(fs, op->ino, op->name, file) == 0 && !S_ISDIR(file->mode) && file->nlink > 1;
-    case KV_DELETE:
-        return fs_walk(fs, op->name, file) == 0 && !S_ISDIR(file->mode) && file->nlink > 1;
-    default:
-        return false;
-    }
-}
-
-/* The first change of a file after a snapshot stores its inode twice. It frees no data, because the snapshot has it. */
-static bool copies_inode(const struct fs *fs, const struct kv_op *op)
-{
-    struct fs_snapshot newest;
-    struct fs_attr file, past;
-    struct fs_view view;
-    if (!fs_snapshot_get(fs, fs->newest.id, &newest) || !find_reduced_file(fs, op, &file)) return false;
-    fs_view_open(&view, fs, &newest, NULL);
-    bool is_in_snapshot = fs_getattr(&(struct fs){.map = view.map}, file.ino, &past) == 0;
-    fs_view_close(&view);
-    return is_in_snapshot && past.version == file.version && past.ctime == file.ctime;
-}
-
-/* Returns how many records of one kind all mounts may have beyond state_limit(). The slack grows with the segments. */
-static uint32_t few_rows(const struct kv_server *s)
-{
-    return (uint32_t)min_u64(max_u64(node_room_step(s->node) / SEGMENT_BYTES_PER_ROW, FEW_ROWS_MIN), FEW_ROWS_MAX);
-}
-
-/* A mount whose request fails gives up all its leases, and continues to work. */
-static int admit_leases(const struct kv_server *s, uint64_t session, const struct kv_op *op, uint64_t bytes)
-{
-    struct kv__holder holder;
-    if (!shortage_lacks_memory(state_limit(s), bytes + memory_growth_of(op))) return 0;
-    if (!kv__holder_load(s->store->map, session, &holder)) return 0;
-    return (holder.leases + op->data.n / KV_LEASE_REQUEST_BYTES) * s->store->mounts > few_rows(s) ? -ENOSPC : 0;
-}
-
-/* A map that has outgrown the checkpoints' files on full disks would stop the log. The disks' own admission decides on
- * the changes that need space. */
-static int admit_to_checkpoints(struct kv_server *s, uint64_t session, const struct kv_op *op, uint64_t bytes)
-{
-    if (!shortage_lacks_memory(state_limit(s), bytes) || kv__full_disk_error(s->store, op)) return 0;
-    return copies_inode(&s->store->fs, op) ? -ENOSPC : memory_refusal_at_ceiling(s->store, session, op);
-}
-
 int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *op)
 {
     const struct kv__memory *m = s->memory;
     uint64_t growth = kv__propose_growth(s);
-    int refusal = op->code == KV_LEASE_ACQUIRE ? admit_leases(s, session, op, map_bytes(s) + growth)
-                                               : admit_to_checkpoints(s, session, op, map_bytes(s) + growth);
+    uint64_t limit = state_limit(s);
+    int refusal = limit ? kv__state_limit_admit(s, limit, session, op) : 0;
     if (refusal) return refusal;
     if (m->budget && memory_exceeds_lock_share(s->store, m->budget, m->locks.bytes, session, op)) return -ENOLCK;
     if (!shortage_lacks_memory(m->budget, map_bytes(s) + growth)) return 0;
@@ -222,22 +181,10 @@ int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *
     return growth > m->budget / 64 && kv__full_disk_error(s->store, op) ? KV__ADMIT_WAIT : 0;
 }
 
-static bool may_orphan(const struct kv__store *st, const struct kv_op *op)
+bool kv__memory_needs_releases(struct kv_server *s, const struct kv_op *op)
 {
-    struct fs_attr target;
-    if (op->code == KV_UNLINK) return op->flags || st->mounts > 1;
-    if (op->code == KV_RENAME) return fs_lookup(&st->fs, op->ino2, op->name2, &target) == 0;
-    return op->code == KV_DELETE || op->code == KV_DISPLACE;
-}
-
-bool kv__memory_needs_releases(const struct kv_server *s, const struct kv_op *op)
-{
-    uint64_t inos[FEW_ROWS_MAX];
-    if (!may_orphan(s->store, op) || !shortage_lacks_memory(state_limit(s), map_bytes(s))) return false;
-    uint32_t left = few_rows(s);
-    for (struct kv__session mount = {0}; left && kv__session_next(s->store->map, mount.id, &mount);)
-        left -= fs_owed(&s->store->fs, mount.id, 0, inos, left);
-    return left == 0;
+    uint64_t limit = state_limit(s);
+    return limit && kv__state_limit_needs_releases(s, limit, op);
 }
 
 /* A mount hears of the end of its credit with its next reply, and has at most 100 ms of changes in flight. */

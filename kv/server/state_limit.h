@@ -1,0 +1,15 @@
+/* state_limit.h - keeps the map within the checkpoints' files on full disks, because a larger one would stop the log.
+ *
+ * `limit` is the largest map that the files of a majority take. A change that could exceed it is refused if its rows
+ * would stay. Rows that mounts give back, for leases and for deleted files, have a small allowance beyond it. */
+#ifndef QFS_KV_SERVER_STATE_LIMIT_H
+#define QFS_KV_SERVER_STATE_LIMIT_H
+
+#include "kv/server/server.h"
+
+/* Returns 0 or an error of memory_refusal(). It leaves the changes that need space to the disks' own admission. */
+int kv__state_limit_admit(const struct kv_server *s, uint64_t limit, uint64_t session, const struct kv_op *op);
+/* Returns whether a deletion has to wait until mounts release the files of earlier ones. */
+bool kv__state_limit_needs_releases(const struct kv_server *s, uint64_t limit, const struct kv_op *op);
+
+#endif
