@@ -14,17 +14,17 @@
  * different names, and cannot be joined by someone who forwards the secret.
  *
  * The connection keeps its TLS state, so revocation, expiry and reloads close it like any other. */
-#include <fcntl.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 
 #include "io/local.h"
 #include "io/tls.h"
+#include "util/boot_id.h"
 
-#define ALPN          "\016quorumfs-local" /* with its length */
-#define EXPORT_LABEL  "EXPORTER-quorumfs-local"
-#define BOOT_ID_BYTES 36
-#define BACKLOG       8
+#define ALPN         "\016quorumfs-local" /* with its length */
+#define EXPORT_LABEL "EXPORTER-quorumfs-local"
+#define BACKLOG      8
 
 struct rendezvous {
     uint64_t name[2];
@@ -67,11 +67,11 @@ static bool describe_place(const struct io__conn *c, struct buf *out)
     struct sockaddr_storage ends[2] = {0}; /* the dialler's first */
     struct stat namespace;
     bool accepted = c->tls->accept != NULL;
-    int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    ssize_t n = read(fd, buf_extend(out, BOOT_ID_BYTES), BOOT_ID_BYTES);
-    close(fd);
-    if (n != BOOT_ID_BYTES || stat("/proc/self/ns/net", &namespace) ||
+    char *boot = boot_id();
+    if (!boot) return false;
+    put_bytes(out, slice_str(boot));
+    free(boot);
+    if (stat("/proc/self/ns/net", &namespace) ||
         getsockname(c->fd, (struct sockaddr *)&ends[accepted], &(socklen_t){sizeof *ends}) ||
         getpeername(c->fd, (struct sockaddr *)&ends[!accepted], &(socklen_t){sizeof *ends}))
         return false;

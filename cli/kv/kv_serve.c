@@ -13,6 +13,7 @@
 #include "daemon/gateway_process.h"
 #include "daemon/gateway_setup.h"
 #include "kv/gateway/gateway.h"
+#include "util/boot_id.h"
 #include "util/file.h"
 #include "util/text.h"
 
@@ -88,9 +89,9 @@ static char *announce(const char *addr, int listener, const char *token_file)
     return (char *)lines.p;
 }
 
-static uint64_t hash_id(uint64_t seed, const char *file)
+/* Frees `id`, which may be NULL. */
+static uint64_t hash_id(uint64_t seed, char *id)
 {
-    char *id = file_first_line(file);
     uint64_t hash = id ? hash64(seed, id, strlen(id)) : seed;
     free(id);
     return hash;
@@ -100,8 +101,8 @@ static uint64_t hash_id(uint64_t seed, const char *file)
  * confidential, so only a hash leaves the machine. */
 static uint64_t identify_machine(const struct kv_args *a)
 {
-    uint64_t boot = hash_id(0, "/proc/sys/kernel/random/boot_id");
-    return a->node_name ? boot : hash_id(boot, "/etc/machine-id");
+    uint64_t boot = hash_id(0, boot_id());
+    return a->node_name ? boot : hash_id(boot, file_first_line("/etc/machine-id"));
 }
 
 static int serve(const struct kv_args *a, struct scope *scope, const char *given, const char *addr, int listener)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "mr/util.h"
+#include "util/boot_id.h"
 
 /* When the process began, in ticks since the boot; 0: there is no such process. */
 static unsigned long long start_of(pid_t pid)
@@ -26,7 +27,7 @@ static unsigned long long start_of(pid_t pid)
 /* "BOOT-NAMESPACE": among these processes a pid is one process. */
 static char *this_place(void)
 {
-    char *boot = file_first_line("/proc/sys/kernel/random/boot_id");
+    char *boot = boot_id();
     struct stat st = {0};
     (void)!stat("/proc/self/ns/pid", &st);
     char *place = str_printf("%s-%llu", boot ? boot : "unknown", (unsigned long long)st.st_ino);

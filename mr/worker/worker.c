@@ -25,11 +25,12 @@
 #include "mr/loop.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
+#include "util/boot_id.h"
 
 /* The same files under the same names: this boot, this user, this mount namespace. */
 char *mr__this_host(void)
 {
-    char *boot = file_first_line("/proc/sys/kernel/random/boot_id");
+    char *boot = boot_id();
     struct stat st = {0};
     (void)!stat("/proc/self/ns/mnt", &st);
     char *host = str_printf("%s-%u-%llx", boot ? boot : "unknown", (unsigned)geteuid(), (unsigned long long)st.st_ino);
