@@ -3,6 +3,7 @@
  * Nothing records what a call is waiting for. A review computes its conflicts again, because returning one lease can
  * change where a path leads. */
 #include "kv/server/clients.h"
+#include "kv/server/memory.h"
 #include "kv/server/refusals.h"
 #include "kv/server/space.h"
 
@@ -148,6 +149,8 @@ static void review_changes(struct kv__conn *c, uint64_t now, struct list *refuse
         struct kv__query *q = query_of(link);
         stopped |= conflicts(q, kv__leases_recall);
         stopped = stopped || (q->call.seq != successor && awaits_predecessor(q));
+        /* Deletions that have waited for a lease were admitted without regard to each other. */
+        if (!stopped && !q->awaits_space) q->awaits_space = kv__memory_needs_releases(c->server, &q->op);
         int refusal = !stopped && q->awaits_space ? admit_again(q, now) : 0;
         stopped = stopped || refusal == KV__ADMIT_WAIT;
         if (stopped) continue;

@@ -3,42 +3,64 @@
 
 #include <sys/stat.h>
 
+#include "kv/proto/entries.h"
 #include "kv/space/memory.h"
 #include "kv/space/shortage.h"
 #include "kv/store/lease_table.h"
 
 enum { FEW_ROWS_MIN = 16, FEW_ROWS_MAX = 512, SEGMENT_BYTES_PER_ROW = 32768 };
+enum { INODE_BYTES = 128, REFERENCE_BYTES = 64 }; /* in the map, generously */
 
-/* Finds the file from which a change removes something, if the file itself stays. */
-static bool find_reduced_file(const struct fs *fs, const struct kv_op *op, struct fs_attr *file)
-{
-    switch (op->code) {
-    case KV_SETATTR:
-    case KV_SETFLAGS:
-    case KV_REMOVEXATTR:
-        return fs_getattr(fs, op->ino, file) == 0;
-    case KV_UNLINK:
-    case KV_DISPLACE:
-        return fs_lookup(fs, op->ino, op->name, file) == 0 && !S_ISDIR(file->mode) && file->nlink > 1;
-    case KV_DELETE:
-        return fs_walk(fs, op->name, file) == 0 && !S_ISDIR(file->mode) && file->nlink > 1;
-    default:
-        return false;
-    }
-}
+/* What a change adds to the map by removing something from files. */
+struct removal {
+    const struct fs *fs;
+    bool of_names;
+    uint64_t orphans; /* files that may get a reference for each mount */
+    uint64_t copies;  /* inodes that stay, and that a snapshot then stores too */
+};
 
-/* The first change of a file after a snapshot stores its inode twice. It frees no data, because the snapshot has it. */
-static bool copies_inode(const struct fs *fs, const struct kv_op *op)
+static bool is_as_in_snapshot(const struct fs *fs, const struct fs_attr *file)
 {
     struct fs_snapshot newest;
-    struct fs_attr file, past;
+    struct fs_attr past;
     struct fs_view view;
-    if (!fs_snapshot_get(fs, fs->newest.id, &newest) || !find_reduced_file(fs, op, &file)) return false;
+    if (!fs_snapshot_get(fs, fs->newest.id, &newest)) return false;
     fs_view_open(&view, fs, &newest, NULL);
-    bool is_in_snapshot = fs_getattr(&(struct fs){.map = view.map}, file.ino, &past) == 0;
+    bool is_in_snapshot = fs_getattr(&(struct fs){.map = view.map}, file->ino, &past) == 0;
     fs_view_close(&view);
-    return is_in_snapshot && past.version == file.version && past.ctime == file.ctime;
+    return is_in_snapshot && past.version == file->version && past.ctime == file->ctime;
 }
+
+/* A file with several names counts as both, because one change can remove them all. */
+static void count_file(void *ctx, uint64_t ino, enum kv_access access)
+{
+    struct removal *r = ctx;
+    struct fs_attr file;
+    if (access < KV_ACCESS_WRITE || fs_getattr(r->fs, ino, &file) || (r->of_names && S_ISDIR(file.mode))) return;
+    r->orphans += r->of_names && S_ISREG(file.mode);
+    r->copies += (!r->of_names || file.nlink > 1) && is_as_in_snapshot(r->fs, &file);
+}
+
+/* Locks and sessions of entries do not count, because a database must keep its leader. */
+static bool removes_names(const struct kv_op *op)
+{
+    struct kv_entry_step step;
+    for (struct reader in = reader_of(op->data); op->code == KV_ENTRY_CHANGE && kv_entry_step_next(&in, &step);)
+        if (kv_verb_writes(step.verb) && !kv_verb_stores(step.verb)) return true;
+    return op->code == KV_UNLINK || op->code == KV_DISPLACE || op->code == KV_DELETE || op->code == KV_TXN;
+}
+
+static struct removal removal_of(const struct fs *fs, const struct kv_op *op)
+{
+    const struct kv_op unlink_target = {.code = KV_UNLINK, .ino = op->ino2, .name = op->name2};
+    if (op->code == KV_RENAME) op = &unlink_target;
+    struct removal r = {.fs = fs, .of_names = removes_names(op)};
+    if (r.of_names || op->code == KV_SETATTR || op->code == KV_SETFLAGS || op->code == KV_REMOVEXATTR)
+        kv_footprint(fs, op, count_file, &r);
+    return r;
+}
+
+static uint64_t orphans_of(const struct fs *fs, const struct kv_op *op) { return removal_of(fs, op).orphans; }
 
 /* Returns how many records of one kind all mounts may have beyond the limit. The slack grows with the segments. */
 static uint32_t few_rows(const struct kv_server *s)
@@ -62,24 +84,29 @@ static int admit_leases(const struct kv_server *s, uint64_t limit, uint64_t sess
 int kv__state_limit_admit(const struct kv_server *s, uint64_t limit, uint64_t session, const struct kv_op *op)
 {
     if (op->code == KV_LEASE_ACQUIRE) return admit_leases(s, limit, session, op);
-    if (fits(s, limit, 0) || kv__full_disk_error(s->store, op)) return 0;
-    return copies_inode(&s->store->fs, op) ? -ENOSPC : memory_refusal_at_ceiling(s->store, session, op);
+    if (kv__full_disk_error(s->store, op)) return 0;
+    uint64_t copies = removal_of(&s->store->fs, op).copies;
+    if (fits(s, limit, copies * INODE_BYTES)) return 0;
+    return copies ? -ENOSPC : memory_refusal_at_ceiling(s->store, session, op);
 }
 
-static bool may_orphan(const struct kv__store *st, const struct kv_op *op)
-{
-    struct fs_attr target;
-    if (op->code == KV_UNLINK) return op->flags || st->mounts > 1;
-    if (op->code == KV_RENAME) return fs_lookup(&st->fs, op->ino2, op->name2, &target) == 0;
-    return op->code == KV_DELETE || op->code == KV_DISPLACE;
-}
+/* Returns how many files may be on their way to deletion beyond the limit. */
+static uint64_t few_files(const struct kv_server *s) { return max_u64(few_rows(s) / s->store->mounts, 1); }
 
-bool kv__state_limit_needs_releases(const struct kv_server *s, uint64_t limit, const struct kv_op *op)
+static bool mounts_owe_many(const struct kv_server *s)
 {
     uint64_t inos[FEW_ROWS_MAX];
-    if (!may_orphan(s->store, op) || !shortage_lacks_memory(limit, omap_bytes(s->store->map))) return false;
     uint32_t left = few_rows(s);
     for (struct kv__session mount = {0}; left && kv__session_next(s->store->map, mount.id, &mount);)
         left -= fs_owed(&s->store->fs, mount.id, 0, inos, left);
     return left == 0;
+}
+
+bool kv__state_limit_needs_releases(const struct kv_server *s, uint64_t limit, const struct kv_op *op)
+{
+    uint64_t mounts = s->store->mounts, files = mounts ? orphans_of(&s->store->fs, op) : 0;
+    if (!files) return false;
+    files += kv__propose_sum(s, orphans_of);
+    if (fits(s, limit, files * (INODE_BYTES + mounts * REFERENCE_BYTES))) return false;
+    return files > few_files(s) || mounts_owe_many(s);
 }

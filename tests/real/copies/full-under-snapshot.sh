@@ -21,6 +21,7 @@ expect 1 "No space left" within 10 cp /dev/null "$M/single"
 expect 1 "No space left" within 10 setfattr -x user.note "$M/single"
 expect 1 "No space left" within 10 rm "$M/link"
 expect 1 "delete files or snapshots" q kv -C "$C" delete link
+expect 1 "delete files or snapshots" q kv -C "$C" txn <<<"then delete link"
 within 10 truncate -s 0 "$M/growing" "$M/new"
 within 10 rm "$M/single"
 
