@@ -33,7 +33,7 @@ the metadata by about a fifth meanwhile, the rules for 112.5 % of the memory bud
 has not changed since the newest snapshot can then be deleted, but it cannot be emptied, or lose an attribute
 or one of several names, until the snapshots are deleted. Deleting can also fail then while hundreds of deleted
 files are still open, or wait for a mount that does not reply. Close those files, or let that mount's session end.
-A request that deletes many keys at once can fail too. Delete them in smaller groups.
+A transaction that deletes many keys can fail too. Delete them in smaller groups.
 
 A member that is full while the others still accept writes uses up those files. It then stops storing changes,
 and cannot stand in for a voter that fails.

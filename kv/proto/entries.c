@@ -1,7 +1,7 @@
 /* entries.c - the wire form of entries.
  *
  * A step is u8 verb and text16 key, followed by those of these fields that its verb uses: u64 index, the session,
- * text16 cursor, text16 separator, u64 flags, and bytes32 value.
+ * text16 cursor, text16 separator, u16 keys_max, u64 flags, and bytes32 value.
  *
  * A reply is u64 index, u16 length of the cursor, the items, and the cursor. An entry is u8 step, text16 key and u8
  * form. Unless the form is FORM_NAME, u64 create index, modify index, lock index and flags follow, then the session for
@@ -40,6 +40,7 @@ static void put_step(struct buf *out, const struct kv_entry_step *step)
     if (has_session(step->verb)) kv_uuid_put(out, step->session);
     if (kv_verb_takes_prefix(step->verb)) put_slice16(out, step->cursor);
     if (step->verb == KV_VERB_LIST) put_slice16(out, step->separator);
+    if (step->verb == KV_VERB_DELETE_TREE) put_u16(out, step->keys_max);
     if (!kv_verb_stores(step->verb)) return;
     put_u64(out, step->flags);
     put_slice32(out, step->value);
@@ -72,6 +73,7 @@ bool kv_entry_step_next(struct reader *in, struct kv_entry_step *out)
     if (has_session(out->verb)) out->session = kv_uuid_get(in);
     if (kv_verb_takes_prefix(out->verb)) out->cursor = get_slice16(in);
     if (out->verb == KV_VERB_LIST) out->separator = get_slice16(in);
+    if (out->verb == KV_VERB_DELETE_TREE) out->keys_max = get_u16(in);
     if (kv_verb_stores(out->verb)) {
         out->flags = get_u64(in);
         out->value = get_slice32(in);

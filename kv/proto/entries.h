@@ -62,7 +62,7 @@ enum kv_verb {
     KV_VERB_UNLOCK,      /* value, flags, session; the entry */
     KV_VERB_DELETE,      /* It succeeds if the key is absent. */
     KV_VERB_DELETE_CAS,  /* index. It succeeds if the key is absent. */
-    KV_VERB_DELETE_TREE, /* cursor */
+    KV_VERB_DELETE_TREE, /* cursor, keys_max */
 };
 
 static inline bool kv_verb_writes(enum kv_verb verb) { return verb >= KV_VERB_SET; }
@@ -80,6 +80,7 @@ struct kv_entry_step {
     struct slice cursor; /* from the previous page, or empty */
     uint64_t flags, index;
     struct kv_uuid session;
+    uint16_t keys_max; /* It lowers KV_ENTRY_DELETE_MAX, unless it is 0. */
 };
 
 /* The FLAGS of both operations. */

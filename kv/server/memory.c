@@ -5,6 +5,7 @@
 
 #include "base/address.h"
 #include "kv/lock/rows.h"
+#include "kv/proto/entries.h"
 #include "kv/server/state_limit.h"
 #include "kv/space/memory.h"
 #include "kv/space/shortage.h"
@@ -185,6 +186,12 @@ bool kv__memory_needs_releases(struct kv_server *s, const struct kv_op *op)
 {
     uint64_t limit = state_limit(s);
     return limit && kv__state_limit_needs_releases(s, limit, op);
+}
+
+void kv__memory_shorten_deletion(struct kv_server *s, const struct kv_op *op, struct buf *out)
+{
+    uint64_t limit = op->code == KV_ENTRY_CHANGE && op->flags == KV_ENTRIES_IN_PARTS ? state_limit(s) : 0;
+    if (limit) kv__state_limit_shorten(s, limit, op, out);
 }
 
 /* A mount hears of the end of its credit with its next reply, and has at most 100 ms of changes in flight. */

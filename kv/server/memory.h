@@ -21,6 +21,8 @@ bool kv__memory_lacks_second_map(const struct kv_server *s);
 int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *op);
 /* Returns whether a deletion would outgrow the checkpoints' files unless mounts release the files of earlier ones. */
 bool kv__memory_needs_releases(struct kv_server *s, const struct kv_op *op);
+/* If a recursive deletion would outgrow those files, this encodes a smaller part of it into `out`. */
+void kv__memory_shorten_deletion(struct kv_server *s, const struct kv_op *op, struct buf *out);
 /* Returns whether a majority has reported its budgets. Until then, a refusal may rest on too small a member. */
 bool kv__memory_is_certain(const struct kv_server *s);
 /* Returns whether mounts may acknowledge changes before they are committed. */

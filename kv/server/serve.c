@@ -261,6 +261,7 @@ static void on_call(struct kv__conn *c, struct slice payload, bool staged)
     struct buf tagged = {0};
     kv__access_tag_session(c, &op, &tagged);
     kv__memory_withhold_delegation(s, &op, &tagged);
+    kv__memory_shorten_deletion(s, &op, &tagged);
     if (tagged.n) check(kv_op_decode(buf_slice(&tagged), &op) == 0);
     dispatch(c, &call, &op, tagged.n ? buf_slice(&tagged) : bytes);
     buf_free(&tagged);

@@ -110,3 +110,19 @@ bool kv__state_limit_needs_releases(const struct kv_server *s, uint64_t limit, c
     if (fits(s, limit, files * (INODE_BYTES + mounts * REFERENCE_BYTES))) return false;
     return files > few_files(s) || mounts_owe_many(s);
 }
+
+void kv__state_limit_shorten(const struct kv_server *s, uint64_t limit, const struct kv_op *op, struct buf *out)
+{
+    struct reader in = reader_of(op->data);
+    struct kv_entry_step step;
+    if (!kv_entry_step_next(&in, &step) || !reader_done(&in) || step.verb != KV_VERB_DELETE_TREE) return;
+    if (!kv__state_limit_needs_releases(s, limit, op)) return;
+    struct buf data = {0};
+    struct kv_op part = *op, encoded;
+    step.keys_max = (uint16_t)few_files(s);
+    if (kv_op_entries(op->name, &step, 1, op->flags, &data, &encoded) == 0) {
+        part.data = encoded.data;
+        kv_op_encode(&part, out, NULL);
+    }
+    buf_free(&data);
+}

@@ -11,5 +11,7 @@
 int kv__state_limit_admit(const struct kv_server *s, uint64_t limit, uint64_t session, const struct kv_op *op);
 /* Returns whether a deletion has to wait until mounts release the files of earlier ones. */
 bool kv__state_limit_needs_releases(const struct kv_server *s, uint64_t limit, const struct kv_op *op);
+/* Takes an ENTRY_CHANGE in parts. If its next part is too large, this encodes a smaller one into `out`. */
+void kv__state_limit_shorten(const struct kv_server *s, uint64_t limit, const struct kv_op *op, struct buf *out);
 
 #endif

@@ -30,6 +30,7 @@ int kv__entries_collect(const struct kv__entries *v, const struct kv_entry_step 
 {
     struct collection c = {budget, files, cursor, true};
     uint64_t index;
+    if (step->keys_max) budget->keys = (uint32_t)min_u64(budget->keys, step->keys_max);
     int err = fs_entry_list(v->fs, v->root, step->key, step->cursor, collect_file, &c, &index);
     return err ? err : c.complete;
 }

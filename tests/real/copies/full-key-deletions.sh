@@ -47,7 +47,8 @@ is_empty single
 log_continues
 
 gets 'are full.* 500$' g PUT txn -d '[{"KV":{"Verb":"delete-tree","Key":"tree/"}}]'
-gets 'are full.* 500$' g DELETE 'kv/tree/?recurse'
+gets '^true 200$' g DELETE 'kv/tree/?recurse'
+is_empty tree
 log_continues
 
 # Open files are not released, so the metadata stays at its limit.
