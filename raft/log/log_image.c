@@ -400,7 +400,7 @@ static void cut(struct log *log, const char *name, uint64_t bytes)
 void raft__reserve_promote(struct log *log)
 {
     struct reserve *r = &log->reserve;
-    if (log->ckpt || log->failed || r->growing || r->second <= r->first || raft__reserve_ready(log)) return;
+    if (log->ckpt || log->failed || r->growing || !raft__reserve_first_is_spare(log)) return;
     rename_file(log, CKPT_NEXT, CKPT_TMP, r->second);
     r->second = 0;
 }

@@ -255,6 +255,7 @@ uint64_t raft__reserve_state_limit(const struct log *log, bool is_exhausted);   
 uint64_t raft__reserve_padded(const struct log *log, uint64_t bytes, bool is_tight);    /* the size of such a checkpoint's file */
 uint64_t raft__reserve_most(const struct log *log, bool is_tight);                      /* A larger file is cut. */
 const char *raft__reserve_to_grow(const struct log *log, bool is_tight);                /* the file that is too small, or NULL */
+bool raft__reserve_first_is_spare(const struct log *log);       /* The second file should replace it. */
 bool raft__reserve_second_is_spare(const struct log *log);
 uint64_t raft__next_ckpt_bytes(const struct log *log);  /* an estimate, with a margin */
 uint64_t raft__next_ckpt_lacks(const struct log *log);  /* the free space that it and its twin need */

@@ -97,6 +97,15 @@ const char *raft__reserve_to_grow(const struct log *log, bool is_tight)
     return raft__next_ckpt_bytes(log) - r->second <= log->room ? CKPT_NEXT : NULL;
 }
 
+/* A first file that is short of slack stays if it is one of the two largest, on which the state's limit relies. */
+bool raft__reserve_first_is_spare(const struct log *log)
+{
+    const struct reserve *r = &log->reserve;
+    const struct image *im = raft__image_newest(log);
+    if (r->second <= r->first || raft__reserve_ready(log)) return false;
+    return r->first < needed(log) || (im && r->first <= im->pages * PAGE_BYTES);
+}
+
 bool raft__reserve_second_is_spare(const struct log *log) { return raft__reserve_ready(log) && newest_suffices(log); }
 
 uint64_t raft__reserve_most(const struct log *log, bool is_tight) { return worth_keeping(log, needed(log), is_tight); }
