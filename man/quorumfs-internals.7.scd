@@ -35,8 +35,9 @@ or one of several names, until the snapshots are deleted. Deleting can also fail
 files are still open, or wait for a mount that does not reply. Close those files, or let that mount's session end.
 A transaction that deletes many keys can fail too. Delete them in smaller groups.
 
-A member that is full while the others still accept writes uses up those files. It then stops storing changes,
-and cannot stand in for a voter that fails.
+A voter that is full while the others still accept writes stores the changes without their file data, so it
+can stand in for a voter that fails. That ends if it outgrows those files, as when the metadata keeps growing.
+*status* then says that it cannot store new entries.
 
 When a member's disk is full, the cluster decides whether its own data or another program is the cause. In four
 cases it blames another program. The member then counts as faulty, and writes continue without it:

@@ -55,7 +55,7 @@ struct raft__inflight {
 /* What thinning.c knows about one member, and about the witnesses together. */
 struct raft__thinning {
     struct raft_traits traits;
-    bool catches_up;
+    enum { RAFT__KEEPS_UP, RAFT__CATCHES_UP, RAFT__FULL } state;
     uint64_t goal, goal_at; /* a commit index that it has yet to store, or 0; and when that was sampled */
     uint64_t took_ns;       /* to reach the previous goal */
     uint64_t thin_last;     /* the last entry that may reach it thin, as any entry of an earlier term may */
@@ -64,7 +64,7 @@ struct raft__thinning {
     uint64_t flight_at;     /* when that was measured */
 };
 struct raft__sparing {
-    bool active;
+    uint64_t room_step; /* see thinning.h */
     uint64_t resumes_at;
     uint64_t commit, moved_at; /* when the commit index last rose, or had no reason to */
     uint64_t busy_at;          /* when parts of an uncommitted entry last reached a storage voter */
@@ -89,7 +89,7 @@ struct raft_peer {
     uint64_t since;    /* answers to earlier rounds are of its former membership */
     uint64_t heard_at; /* of an answer in this term */
     uint64_t room;     /* on its disk, as that said: 1 + bytes; 0: it has not; UINT64_MAX: much */
-    uint64_t storing_at; /* when it last stored an entry, or had all the committed ones */
+    uint64_t storing_at; /* when it last stored an entry, or had stored all committed and received ones */
     bool applies;      /* much that is committed, as that said */
     uint64_t nonce, witness; /* its PROBE asked under this nonce; the no-op appended for that (standing.c) */
     uint64_t sent_at;  /* last APPEND */
@@ -244,6 +244,7 @@ void raft__lead(struct raft *r);
 uint64_t raft__append_noop(struct raft *r); /* leader; its index. One a step, with nothing else proposed */
 uint64_t raft__room_decode(uint64_t field);    /* room.c; returns a value for raft_peer.room */
 bool raft__stopped_storing(const struct raft *r, const struct raft_peer *p);    /* room.c */
+bool raft__is_available(const struct raft *r, const struct raft_peer *p);       /* room.c */
 bool raft__cannot_store(const struct raft *r, const struct raft_peer *p);       /* room.c */
 uint64_t raft__durable_match(const struct raft *r, const struct raft_peer *p);
 void raft__on_append_resp(struct raft *r, const struct raft_msg *m);
@@ -267,6 +268,7 @@ bool raft__thin_pending(const struct raft *r, const struct raft_peer *p);
 bool raft__is_late(const struct raft *r, const struct raft_peer *p);
 bool raft__gets_thin(const struct raft *r, const struct raft_peer *p);
 uint64_t raft__thin_until(const struct raft *r, const struct raft_peer *p);  /* the last entry that p gets thin, or 0 */
+bool raft__gets_only_committed(const struct raft *r, const struct raft_peer *p);
 bool raft__awaits_commit(const struct raft *r, const struct raft_peer *p);   /* Its large entries are held back. */
 uint64_t raft__window(const struct raft *r, const struct raft_peer *p);      /* the bytes that may be in flight to p */
 

@@ -84,7 +84,7 @@ void raft__progress_accept(struct raft *r, struct raft_peer *p, const struct raf
     }
     if (m->unfilled || m->index >= p->match) p->unfilled = m->unfilled; /* a late reply may precede a snapshot */
     if (r->config.thin_bytes) p->thinning.received = m->last;
-    if (m->index > p->match || m->index >= r->commit) p->storing_at = r->now;
+    if (m->index > p->match || m->index >= max_u64(r->commit, m->last)) p->storing_at = r->now;
     if (m->index > p->match) p->match_round = r->round;
     p->match = max_u64(p->match, m->index);
     p->next = max_u64(p->next, p->match + 1);

@@ -134,7 +134,7 @@ static uint64_t room_of(const struct raft *r, const struct raft_peer *p)
 {
     uint64_t lacks = r->terms.last - p->match, bytes = 0;
     if (raft__is_self(r, p)) return UINT64_MAX;
-    if (p->fenced || p->down || p->state == RAFT__SNAPSHOT || r->now >= p->heard_at + r->config.election_ns) return 0;
+    if (!raft__is_available(r, p)) return 0;
     if (p->room > 1 && raft__stopped_storing(r, p)) return 0;
     if (p->room == 0 || p->room == UINT64_MAX) return UINT64_MAX;
     /* It helps when it has caught up. (And to add up what it lacks would take long.) */
@@ -241,7 +241,7 @@ static void send_append(struct raft *r, struct raft_peer *p, uint64_t prev, uint
 static struct raft__inflight next_entries(const struct raft *r, const struct raft_peer *p)
 {
     struct raft__inflight f = {.last = p->next - 1, .sent_at = r->now, .thin = p->next <= raft__thin_until(r, p)};
-    if (p->next > r->terms.last) return f;
+    if (p->next > r->terms.last || (!f.thin && raft__gets_only_committed(r, p))) return f;
     bool only_small = !f.thin && raft__awaits_commit(r, p);
     uint64_t max = only_small ? r->config.thin_bytes - 1 : r->config.append_bytes_max;
     if (!only_small && p->thinning.traits.takes_thin) max = min_u64(max, raft__window(r, p));

@@ -30,6 +30,12 @@ bool raft__stopped_storing(const struct raft *r, const struct raft_peer *p)
     return p->match < r->commit && r->now >= p->storing_at + STOPPED_NS;
 }
 
+/* Returns whether the follower takes entries now, and its acknowledgements count. */
+bool raft__is_available(const struct raft *r, const struct raft_peer *p)
+{
+    return !p->fenced && !p->down && p->state != RAFT__SNAPSHOT && r->now < p->heard_at + r->config.election_ns;
+}
+
 /* Returns whether the follower lacks committed entries, and its disk is full or hangs. */
 bool raft__cannot_store(const struct raft *r, const struct raft_peer *p)
 {

@@ -6,10 +6,14 @@
  *   - While the storage voters keep up and form a majority, a witness is *spared*. Its large entries wait for their
  *     commit, unless commits stall for a heartbeat interval.
  *   - A voter that lags by more than a second *catches up* thin.
+ *   - A *full* voter needs its spare segments to keep its log going, and file data would stay in them. All its entries
+ *     wait for their commit, unless the others cannot commit them.
  *   - A voter has at most a second's worth of data in flight, so that a failover never waits for a long queue.
  *
  * Learners and fenced members need the data before they count, so they get it at once. So does every member while the
  * voters change, because the change relies on the entries that the new voters store before they commit it. */
+#include "raft/core/thinning.h"
+
 #include "raft/core/core_priv.h"
 
 #define LAG_NS         (1 * NS_PER_S)
@@ -17,6 +21,7 @@
 #define RATE_MEMORY_NS (2 * NS_PER_S)  /* A link can become slow while it is idle. */
 #define FLIGHT_GROWTH  4u              /* A rate limiter lets a short burst pass at full speed. */
 #define TRANSIT_MAX_NS (2 * NS_PER_S)  /* for which an entry on its way to a storage voter excuses a stall */
+#define LAST_RESORT_NS (5 * NS_PER_S)  /* of a stall without a known cause, before a full voter gets file data */
 #define SUSPENSION_NS  (15 * NS_PER_S) /* enough for the omitted data to settle */
 
 void raft_set_traits(struct raft *r, uint64_t id, struct raft_traits traits)
@@ -88,10 +93,45 @@ bool raft__is_late(const struct raft *r, const struct raft_peer *p)
     return awaited || p->thinning.traits.impaired || lag_ns(r, p) > LAG_NS;
 }
 
-static void review_backlog(const struct raft *r, struct raft_peer *p)
+static bool catches_up(const struct raft *r, const struct raft_peer *p)
 {
     bool lags = takes_thin(p) && p->next <= r->commit && !r->members.joint;
-    p->thinning.catches_up = lags && (p->thinning.catches_up || (raft__is_late(r, p) && has_backlog(r, p)));
+    return lags && (p->thinning.state == RAFT__CATCHES_UP || (raft__is_late(r, p) && has_backlog(r, p)));
+}
+
+/* ---- full voters ---- */
+
+static bool is_full(const struct raft_peer *p) { return p->thinning.state == RAFT__FULL; }
+
+void raft_set_room_step(struct raft *r, uint64_t bytes) { r->sparing.room_step = bytes; }
+
+bool raft_is_full(struct raft *r, uint64_t id)
+{
+    const struct raft_peer *p = raft__peer(r, id);
+    return p && is_full(p);
+}
+
+static uint64_t may_have_room(const struct raft *r, const struct raft_peer *p)
+{
+    return !p->room || p->room > 1 + r->sparing.room_step;
+}
+
+/* If the others are about to be full too, the cushion takes the last writes, so that those get all their copies. */
+static bool needs_its_spares(const struct raft *r, const struct raft_peer *p)
+{
+    bool lacks_room = takes_thin(p) && p->room == 1 && !r->members.joint;
+    return lacks_room && (is_full(p) || raft__quorum(r, may_have_room));
+}
+
+static uint64_t takes_data(const struct raft *r, const struct raft_peer *p)
+{
+    if (raft__is_self(r, p)) return lag_ns(r, p) <= LAG_NS;
+    return !is_full(p) && raft__is_available(r, p) && !raft__stopped_storing(r, p);
+}
+
+bool raft__gets_only_committed(const struct raft *r, const struct raft_peer *p)
+{
+    return is_full(p) && r->now < r->sparing.moved_at + LAST_RESORT_NS && raft__quorum(r, takes_data);
 }
 
 /* ---- witnesses ---- */
@@ -103,7 +143,7 @@ static bool keeps_up(const struct raft *r, const struct raft_peer *p)
     if (lag_ns(r, p) > r->config.heartbeat_ns) return false;
     if (raft__is_self(r, p)) return true;
     bool connected = !p->down && p->state == RAFT__REPLICATE && r->now < p->heard_at + r->config.election_ns;
-    return connected && !p->fenced && !p->thinning.traits.impaired;
+    return connected && !p->fenced && !p->thinning.traits.impaired && !is_full(p);
 }
 
 static bool may_spare_witnesses(const struct raft *r)
@@ -116,7 +156,7 @@ static bool may_spare_witnesses(const struct raft *r)
 
 static bool is_spared(const struct raft *r, const struct raft_peer *p)
 {
-    return r->sparing.active && p->thinning.traits.witness && takes_thin(p);
+    return r->config.thin_bytes && p->thinning.traits.witness && takes_thin(p) && may_spare_witnesses(r);
 }
 
 static bool commits_stall(const struct raft *r)
@@ -129,7 +169,7 @@ static bool commits_stall(const struct raft *r)
 
 void raft__thinning_lead(struct raft *r)
 {
-    r->sparing = (struct raft__sparing){0};
+    r->sparing = (struct raft__sparing){.room_step = r->sparing.room_step};
     for (struct raft_peer *p = r->peers; p < r->peers + r->npeers; p++)
         p->thinning = (struct raft__thinning){.traits = p->thinning.traits, .thin_last = r->terms.last};
 }
@@ -146,9 +186,8 @@ void raft__thinning_advance(struct raft *r)
     r->sparing.commit = r->commit;
     for (struct raft_peer *p = r->peers; p < r->peers + r->npeers; p++) {
         sample_lag(r, p);
-        review_backlog(r, p);
+        p->thinning.state = needs_its_spares(r, p) ? RAFT__FULL : catches_up(r, p) ? RAFT__CATCHES_UP : RAFT__KEEPS_UP;
     }
-    r->sparing.active = may_spare_witnesses(r);
 }
 
 void raft__thinning_busy(struct raft *r, const struct raft_peer *p)
@@ -162,7 +201,7 @@ void raft__thinning_suspend(struct raft *r) { r->sparing.resumes_at = r->now + S
 
 bool raft__gets_thin(const struct raft *r, const struct raft_peer *p)
 {
-    return is_spared(r, p) || p->thinning.catches_up;
+    return is_spared(r, p) || p->thinning.state != RAFT__KEEPS_UP;
 }
 
 uint64_t raft__thin_until(const struct raft *r, const struct raft_peer *p)

@@ -51,6 +51,14 @@ static void move_all(struct list *from, struct list *to)
     for (struct list *l; (l = list_pop_front(from));) list_push_back(to, l);
 }
 
+static void fail_items(struct log *log, struct list *items)
+{
+    while (!list_empty(items)) {
+        struct pay_item *it = container_of(items->next, struct pay_item, link);
+        it->done(log, it, -ENOSPC);
+    }
+}
+
 /* Fails every item that is not durable yet, and gives up the segment, whose unsynced part is now unknown. */
 static void out_of_space(struct log *log)
 {
@@ -67,10 +75,7 @@ static void out_of_space(struct log *log)
     p->seg = SEG_NONE;
     p->busy = false;
     p->queued = p->unsynced = 0;
-    while (!list_empty(&failed)) {
-        struct pay_item *it = container_of(failed.next, struct pay_item, link);
-        it->done(log, it, -ENOSPC);
-    }
+    fail_items(log, &failed);
 }
 
 /* Puts an item back at the head of the queue, to be written from its beginning. */
@@ -342,6 +347,23 @@ bool raft__pay_frees_space(const struct log *log)
     return log->gc.out;
 }
 
+/* If new data filled the segment that compaction has borrowed, each compaction would cost the log another spare. */
+static void refuse_new_data(struct log *log)
+{
+    struct pay *p = &log->pay;
+    struct list refused;
+    if (list_empty(&p->queue) || p->seg == SEG_NONE || p->in_store || !p->take.borrows || !raft__payload_must_borrow(log)) return;
+    list_init(&refused);
+    list_for_each_safe(l, next, &p->queue) {
+        const struct pay_item *it = container_of(l, struct pay_item, link);
+        if (!it->sync || it->at || log_has(log, it->index, it->off, (uint32_t)it->data->n)) continue;
+        p->queued -= it->data->n;
+        list_remove(l);
+        list_push_back(&refused, l);
+    }
+    fail_items(log, &refused);
+}
+
 void raft__pay_turn(struct log *log)
 {
     struct pay *p = &log->pay;
@@ -353,6 +375,7 @@ void raft__pay_turn(struct log *log)
         }
         close_segment(log);
     }
+    refuse_new_data(log);
     bool queued = !list_empty(&p->queue);
     if (p->unsynced && p->want_sync && (!queued || p->unsynced >= (p->in_store ? STORE_SYNC_BYTES : SYNC_BYTES))) {
         if (shares_sync(log)) clock_arm(log->clock, &log->stores.sync, log->stores.sync_at);

@@ -175,7 +175,10 @@ bool raft__space_is_ckpts(const struct log *log)
     return !raft__data_space(log, &total, &avail) && raft__lacks_segment(log, avail);
 }
 
-bool raft__payload_must_borrow(const struct log *log) { return !raft__installing(log) && raft__space_is_ckpts(log); }
+bool raft__payload_must_borrow(const struct log *log)
+{
+    return !raft__installing(log) && (log->denied || raft__space_is_ckpts(log));
+}
 
 /* ---- spares ---- */
 
@@ -306,7 +309,8 @@ static void take_submit(struct seg_take *t, enum disk_lane lane)
 static bool may_fall_back(const struct log *log, enum page_kind kind)
 {
     if (kind == PAGE_LOG) return raft__spares_ready(log) > 0;
-    return raft__spares_ready(log) > 1 && (log->gc.out || raft__installing(log) || raft__pay_frees_space(log));
+    if (log->gc.out || raft__pay_frees_space(log)) return raft__spares_ready(log) > 1;
+    return raft__installing(log) && raft__spares_ready(log) > max_u64(log->cfg.spare_segments, 1);
 }
 
 static void taken(struct disk_io *io, int64_t result)

@@ -24,7 +24,7 @@ struct blob *thin_encode(struct slice command, thin_parts_fn *parts)
     put_u32(&e.body, (uint32_t)command.n);
     parts(command, omit, &e);
     if (e.rest.n) omit(&e, slice_of(e.rest.p + e.rest.n, 0));
-    struct blob *body = e.body.n <= command.n / 2 ? blob_new(e.body.n) : NULL;
+    struct blob *body = e.body.n < command.n ? blob_new(e.body.n) : NULL;
     if (body) memcpy(body->p, e.body.p, e.body.n);
     buf_free(&e.body);
     return body;

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "raft/core/thinning.h"
 #include "raft/log/redundancy.h"
 
 static struct raft_event event(struct node *n, enum raft_event_kind kind)
@@ -583,7 +584,9 @@ static struct raft *make_core(struct node *n, struct raft_recovered *from)
         .span_arg = n->log,
         .trace = n->trace,
     };
-    return raft_new(&rc, from);
+    struct raft *core = raft_new(&rc, from);
+    raft_set_room_step(core, node_room_step(n) / 2); /* Acknowledgements give half of the free space. */
+    return core;
 }
 
 static void init_reads_and_timers(struct node *n)

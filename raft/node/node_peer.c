@@ -9,6 +9,7 @@
  * configuration, the list (node_members.c) and the peer's own HELLO say different ones. */
 #include <stdio.h>
 
+#include "raft/core/thinning.h"
 #include "raft/node/node_priv.h"
 
 #define SAY_AGAIN_NS (60 * NS_PER_S)
@@ -509,12 +510,15 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
 
 /* ---- sending ---- */
 
-/* Replaces a large command by its thin form, whose blob is added to `bodies`. */
-static void make_thin(const struct node *n, struct log_entry *e, struct buf *bodies)
+/* Replaces a command by its thin form, whose blob is added to `bodies`. Unless `always`, that must save much. */
+static void make_thin(const struct node *n, struct log_entry *e, bool always, struct buf *bodies)
 {
-    bool large = e->kind == RAFT_COMMAND && e->data && e->data->n >= node__thin_bytes(n);
-    struct blob *body = large ? thin_encode(blob_slice(e->data), n->sm.file_data) : NULL;
-    if (!body) return;
+    if (e->kind != RAFT_COMMAND || !e->data || (!always && e->data->n < node__thin_bytes(n))) return;
+    struct blob *body = thin_encode(blob_slice(e->data), n->sm.file_data);
+    if (!body || (!always && body->n > e->data->n / 2)) {
+        blob_unref(body);
+        return;
+    }
     e->kind = RAFT_THIN;
     e->data = body;
     buf_append(bodies, &body, sizeof body);
@@ -536,6 +540,7 @@ static uint32_t gather(struct peer *p, const struct raft_msg *m, struct buf *bod
         n->scratch.iov = xrealloc(n->scratch.iov, n->scratch.iov_cap * sizeof *n->scratch.iov);
     }
     uint32_t nv = 0;
+    bool omits_all = m->thin && raft_is_full(n->core, p->member.id);
     n->scratch.iov[nv++] = slice_of(n->out.p, head);
     for (uint32_t i = 0; i < m->n; i++) {
         struct log_entry e;
@@ -543,7 +548,8 @@ static uint32_t gather(struct peer *p, const struct raft_msg *m, struct buf *bod
         uint32_t len = e.data ? e.data->n : 0;
         const struct relay_reference *held = len >= n->cfg.relay_bytes ? node__relay_reference(p, e.index) : NULL;
         size_t at = n->out.n;
-        if (m->thin && !held) make_thin(n, &e, bodies);
+        if (omits_all) held = NULL;
+        if (m->thin && !held) make_thin(n, &e, omits_all, bodies);
         if (len) len = held ? held->head : e.data->n;
         put_u64(&n->out, e.term);
         put_u8(&n->out, (uint8_t)(held ? e.kind | RELAY_REFERENCE : e.kind));

@@ -323,6 +323,30 @@ static bool has_space(struct node *n)
     return lacks == 0;
 }
 
+static void plan_stored_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
+{
+    struct node *n = ctx;
+    const struct band *b = incoming_band(n, index);
+    if (index > log_sure(n->log) && index <= log_durable(n->log) && !(b && b->keepers.n)) want_range(n, index, off, len);
+}
+
+/* Commits may come to need a voter that has no space for the data. It takes the checkpoint as it would take thin entries, and
+ * pulls only what a commit may have counted on. Returns false if it cannot do that either. */
+static bool plan_without_data(struct node *n)
+{
+    struct snap_in *in = &n->in;
+    struct raft_status st;
+    raft_status(n->core, &st);
+    const struct raft_members *members = raft_members_now(n->core);
+    int self = raft_members_find(members, n->cfg.id);
+    if (st.standing != RAFT_VOTER || self < 0 || members->seat[self] != RAFT_VOTING || log_level(n->log) < LEVEL_0_5) return false;
+    uint64_t absent = in->deferred_bytes + data_ranges_bytes(&in->ranges);
+    in->ranges.n = in->band.last = 0;
+    n->sm.restore_ranges(n->sm.arg, plan_stored_range, n);
+    in->deferred_bytes = absent - data_ranges_bytes(&in->ranges);
+    return !log_lacks(n->log, data_ranges_bytes(&in->ranges), in->ranges.n);
+}
+
 static void in_block(struct node *n, uint32_t block, struct slice bytes)
 {
     struct snap_in *in = &n->in;
@@ -360,7 +384,10 @@ static void in_block(struct node *n, uint32_t block, struct slice bytes)
     in->defers = may_defer(n);
     in->older_bytes = bytes_before_newest(n);
     n->sm.restore_ranges(n->sm.arg, plan_range, n);
-    if (!has_space(n)) {
+    bool is_short = log_room(n->log) <= data_ranges_bytes(&in->ranges) / 2;
+    bool fits = has_space(n); /* That counts the spare segments. */
+    if (!fits || is_short) fits |= plan_without_data(n);
+    if (!fits) {
         make_room(n);
         in_failed(n);
         return;
@@ -479,7 +506,7 @@ static void install_done(void *arg, int err)
     n->commit = max_u64(n->commit, in.index);
     node__ckpt_adopt(n, in.index, in.bytes);
     n->snapshots_installed++;
-    n->offers.pause_ns = 0;
+    n->offers.pause_ns = n->offers.lacks = 0;
     log_applied(n->log, in.index);
     node__sized(n);
     trace_info(n->trace, "node %llu: installed snapshot %llu", (unsigned long long)n->cfg.id,

@@ -1,4 +1,5 @@
 /* thrift.c - see thrift.h. */
+#include "raft/core/thinning.h"
 #include "raft/node/node_priv.h"
 
 #define ENTRY_BYTES_MAX ((uint64_t)32 * KIB) /* Larger writes cost by their size, so collecting them saves little. */
@@ -28,7 +29,7 @@ static void on_timer(struct timer *timer) { release(timer->arg); }
 static bool is_prompt(struct node *n, const struct raft_peer_status *member, uint64_t index)
 {
     const struct peer *p = node__peer(n, member->id);
-    if (member->fenced || member->match < index) return false;
+    if (member->fenced || member->match < index || raft_is_full(n->core, member->id)) return false;
     return member->id == n->cfg.id || (p && p->up && p->thrift.held.n == 0);
 }
 
@@ -73,7 +74,7 @@ bool node__thrift_collect(struct peer *p, const struct raft_msg *m)
     struct thrift *t = &p->thrift;
     if (n->cfg.log.sharers < 2) return false;
     uint64_t bytes = small_entry_bytes(n, m);
-    bool collects = bytes && others_can_commit(p, m->index);
+    bool collects = bytes && !raft_is_full(n->core, p->member.id) && others_can_commit(p, m->index);
     if (!collects || !extends(t, m)) release(p);
     if (!collects) return false;
     struct raft_msg merged = *m;

@@ -129,15 +129,6 @@ bool laws_lacks_next_segment(const struct laws_machine *m)
     return m->server->node && log_blocked(m->server->node->log) && sim_disk_room(m->server->disk) < LAWS_SEGMENT;
 }
 
-bool laws_log_is_full_of_data(const struct laws_machine *m)
-{
-    if (!laws_lacks_next_segment(m)) return false;
-    const struct log *log = m->server->node->log;
-    size_t reusable = log->nspares;
-    for (uint32_t i = 0; i < log->nseg; i++) reusable += log->seg[i] && !log->seg[i]->store && !log->seg[i]->live;
-    return reusable < 2;
-}
-
 /* In place of a faulty store, a node uses only half of the data directory's filesystem. */
 static void note_space(struct laws *w, struct laws_machine *m)
 {

@@ -203,6 +203,7 @@ static void failed_installation_admits_discarded_state(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "111", 3, MIB);
     story_elect(w, 1);
+    story_ignore_full_followers(w, 1);
     story_remove_reserve(w, 3);
     story_strike(w, 3, "has its system disk filled by another program");
     story_write(w, 3 * MIB / 2);

@@ -123,6 +123,7 @@ static struct laws *fill_log_before_first_checkpoint(uint64_t seed, uint64_t fre
     const struct log *log = node_log(story_machine(w, 3)->server->node);
     struct sim_disk *disk = story_machine(w, 3)->server->disk;
     story_elect(w, 1);
+    story_ignore_full_followers(w, 1);
     story_remove_reserve(w, 3);
     story_leave_free(w, 3, 0);
     laws_sleep(w, 1000);

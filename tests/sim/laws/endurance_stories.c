@@ -154,6 +154,55 @@ static void writes_in_flight_leave_spares_for_the_log(uint64_t seed)
     endure(w);
 }
 
+/* Member 3 is full, while the others take far more data than its spares could hold, in large and small entries. */
+static struct laws *begin_with_full_follower(uint64_t seed, const char *fault, bool is_off)
+{
+    struct laws *w = story_begin(seed, seed % 4 < 2 ? "000" : "00w", KV_COPIES_AUTO, MIB / 2);
+    struct laws_machine *full = story_machine(w, 3);
+    story_elect(w, 1);
+    story_strike(w, 3, fault);
+    if (is_off) laws_switch_off(w, full);
+    story_write(w, MIB);
+    for (unsigned i = 0; i < 20; i++) REQUIRE(w, laws_write(w, 512) == 0);
+    if (is_off) laws_switch_on(w, full);
+    return w;
+}
+
+/* Only an allocation reveals a quota. A witness may never meet it, and another member has used its cushion by then. */
+static void rely_on_full_follower(struct laws *w, unsigned failing, bool has_quota)
+{
+    struct laws_machine *full = story_machine(w, 3);
+    REQUIRE(w, laws_inject_named(w, story_machine(w, failing), "is switched off"));
+    if (!has_quota) laws_write(w, FILE_BYTES); /* The leader may admit it before it notices the failure. */
+    laws_sleep(w, LAWS_NOTICE_MS);
+    for (unsigned n = 1; n <= ROUNDS / 2; n++, laws_sleep(w, 100)) {
+        uint64_t begun_at = laws_now(w);
+        int err = laws_write(w, FILE_BYTES);
+        REQUIRE(w, err ? err == -ENOSPC && laws_now(w) - begun_at < LAWS_RESUME_MS : has_quota);
+        REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}) == 0);
+        if (n % 30) continue;
+        laws_switch_off(w, full);
+        laws_switch_on(w, full);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
+    }
+    REQUIRE(w, has_quota || laws_reports(w, PROBLEM_DISK_FULL, 3, ""));
+    delete_a_file(w);
+    laws_end_faults(w, UINT64_MAX);
+    laws_check_recovery(w);
+    story_end(w);
+}
+
+static void full_follower_stands_in(uint64_t seed)
+{
+    rely_on_full_follower(begin_with_full_follower(seed, faults[seed % 3], false), 1 + seed % 2, seed % 3 == 2);
+}
+
+static void full_follower_stands_in_after_an_absence(uint64_t seed)
+{
+    rely_on_full_follower(begin_with_full_follower(seed, faults[seed / 4 % 2], true), 1 + seed % 2, false);
+}
+
 /* Returns whether the leader would make a write wait for space in a log. */
 static bool paces(struct laws *w)
 {
@@ -195,5 +244,7 @@ const struct story endurance_stories[] = {
     {STORY(burst_does_not_outgrow_the_checkpoints)},
     {STORY(writes_in_flight_leave_spares_for_the_log)},
     {STORY(new_leader_does_not_wait_for_a_full_minority)},
+    {STORY(full_follower_stands_in)},
+    {STORY(full_follower_stands_in_after_an_absence)},
     {0},
 };

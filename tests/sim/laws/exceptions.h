@@ -22,7 +22,6 @@
     X(LOSS_AGED_OUT, 5, "law 8: the schedule has dropped the last snapshot of lost data, so the trial was repeated")   \
     X(DROP_UNDONE, 5, "law 8: a dropped copy of unreachable data is back on its disk, so the trial was repeated")      \
     X(SPACE_CHANGED, 10, "law 8: a nearly full disk has really gained or lost space, so the trial was repeated")       \
-    X(FULL_OF_DATA, 10, "law 8: a voter that was not needed has filled its spares with file data, and is now needed")  \
     X(RELEASED_STORE, 10, "laws 6 and 8: the configuration still lists a data disk that was emptied and released")
 
 enum laws_exception {

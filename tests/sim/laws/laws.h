@@ -215,8 +215,7 @@ struct laws_block {
 
 void laws_census(struct laws *w); /* passes each copy that has vanished to laws_check_drop() */
 void laws_note_space(struct laws *w);
-bool laws_lacks_next_segment(const struct laws_machine *m);  /* Entries wait for one, and the disk has no space. */
-bool laws_log_is_full_of_data(const struct laws_machine *m); /* It also lacks two segments without file data. */
+bool laws_lacks_next_segment(const struct laws_machine *m); /* Entries wait for one, and the disk has no space. */
 void laws_census_after_fault(struct laws *w, struct laws_machine *m);
 /* Finds the block that holds byte `off` of a running machine's copy. */
 bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out);
@@ -301,8 +300,6 @@ enum laws_shortage {
 bool laws_try_shortage(struct laws *w, enum laws_shortage which, bool restarts);
 unsigned laws_refusing_trials(enum laws_shortage which); /* since laws_forget_trials() */
 void laws_forget_trials(void);
-/* Returns whether used-up logs excuse a write that has timed out, and counts that. It may try another write. */
-bool laws_has_used_up_logs(struct laws *w);
 void laws_check_recovery(struct laws *w); /* Call it when a resource has just been freed. */
 
 /* ---- checks.c ---- */

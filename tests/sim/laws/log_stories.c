@@ -69,6 +69,7 @@ static void waiting_deletions_free_a_full_log(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, 2 * MIB);
     story_elect(w, 1);
+    story_ignore_full_followers(w, 1);
     story_leave_free(w, 3, 0);
     while (!log_blocked(node_of(w, 3)->log)) {
         REQUIRE(w, w->written < LAWS_WRITTEN_MAX);

@@ -126,26 +126,6 @@ static void restart_takes_a_disk_across_a_limit(uint64_t seed)
     story_end(w);
 }
 
-/* Member 3 stores file data up to its last segment. Member 2 fails, and the next leader cannot commit without member 3.
- */
-static void election_uses_up_a_full_log(uint64_t seed)
-{
-    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, 0);
-    const struct log *log = log_of(story_machine(w, 3));
-    story_elect(w, 1);
-    story_strike(w, 3, FILLED);
-    for (unsigned i = 0; log->nspares || pages_left(log) < 6; i++, laws_sleep(w, 50))
-        REQUIRE(w, i < 200 && laws_write(w, 512) == 0);
-    story_strike(w, 2, "is switched off");
-    for (unsigned i = 0; pages_left(log) != 1; i++, laws_sleep(w, 50))
-        REQUIRE(w, i < 20 && laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}) == 0);
-    laws_try_restarts(w);
-    REQUIRE(w, w->excused[EXCEPT_FULL_OF_DATA] && laws_reports(w, PROBLEM_LOG_FULL, 3, "cannot store"));
-    laws_end_faults(w, UINT64_MAX);
-    laws_check_recovery(w);
-    story_end(w);
-}
-
 /* Two members drop their copies of a file, and then its holder fails. Returns whether a restart brings one back. */
 static bool regains_dropped_copy(uint64_t seed)
 {
@@ -181,7 +161,6 @@ const struct story restart_exception_stories[] = {
     {STORY(loss_ages_out_during_a_restart)},
     {STORY(start_meets_damage_that_was_there_before)},
     {STORY(restart_takes_a_disk_across_a_limit)},
-    {STORY(election_uses_up_a_full_log)},
     {STORY(restart_brings_a_dropped_copy_back)},
     {0},
 };

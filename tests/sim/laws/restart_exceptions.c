@@ -35,11 +35,6 @@ static bool lists_released_store(struct laws *w, const struct laws_machine *m)
     return false;
 }
 
-static uint64_t durable_index(const struct laws_machine *m)
-{
-    return m->server->node ? log_durable(node_log(m->server->node)) : 0;
-}
-
 static uint64_t free_bytes(const struct laws_machine *m)
 {
     return m->server->node ? sim_disk_room(m->server->disk) : 0;
@@ -62,7 +57,6 @@ void laws_note_before(struct laws *w, struct laws_before *out)
     out->snapshot_bytes = w->view.leader ? status_or(w->view.leader->snapshot_bytes, 0) : 0;
     laws_each_machine(m, w)
     {
-        out->machines[m->server->at].durable = durable_index(m);
         out->machines[m->server->at].met_quota = laws_has_met_quota(m);
         out->machines[m->server->at].avail = free_bytes(m);
         out->machines[m->server->at].damaged_copies = count_damaged(w, m);
@@ -196,19 +190,6 @@ static bool has_changed_space(struct laws *w, const struct laws_difference *d)
     return false;
 }
 
-/* Elections and scheduled snapshots add entries. A voter whose other segments hold data stores them until its last
- * ends. Without a quorum, the problems of the whole cluster are not known either. */
-static bool has_used_up_log(struct laws *w, const struct laws_difference *d)
-{
-    const struct problem *p = d->problem;
-    bool is_outage = IS(p, COMMITS_STALLED) || IS(p, NO_QUORUM) || IS(p, NODE_CUT_OFF), used_up = false;
-    if (laws_copies(w) || (d->begun ? !is_outage : p->node && !concerns_copies(p))) return false;
-    laws_each_machine(m, w) used_up |= m->voter && m->small &&
-                                       durable_index(m) >= d->before->machines[m->server->at].durable &&
-                                       laws_log_is_full_of_data(m);
-    return used_up;
-}
-
 enum laws_exception laws_explain(struct laws *w, const struct laws_difference *d)
 {
     static const struct {
@@ -219,7 +200,7 @@ enum laws_exception laws_explain(struct laws *w, const struct laws_difference *d
         {EXCEPT_LOSS_REPORTER, has_other_reporter},        {EXCEPT_FOUND_AT_START, has_found_disk_fault},
         {EXCEPT_LOSS_AGED_OUT, has_loss_aged_out},         {EXCEPT_DROP_UNDONE, has_regained_dropped_copy},
         {EXCEPT_RELEASED_STORE, has_found_released_store}, {EXCEPT_SPACE_CHANGED, has_stored_missing_copies},
-        {EXCEPT_SPACE_CHANGED, has_changed_space},         {EXCEPT_FULL_OF_DATA, has_used_up_log},
+        {EXCEPT_SPACE_CHANGED, has_changed_space},
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (rules[i].applies(w, d)) return rules[i].exception;

@@ -142,7 +142,6 @@ static void check_write(struct laws *w, const struct laws_before *before, int ea
 {
     if (earlier ? earlier != -ENOSPC || had_space : !had_space) return;
     int err = try_write(w);
-    if (err == -ETIMEDOUT && laws_has_used_up_logs(w)) return;
     if (err != earlier)
         laws_broken(w, LAW_RESTART, "after restarts, a write %s", err ? "fails" : "is no longer refused");
     if (laws_expired_snapshots(w) > before->expired)

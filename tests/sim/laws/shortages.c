@@ -56,20 +56,6 @@ static bool says_writes_fail(struct laws *w)
            laws_reports(w, PROBLEM_COMMITS_STALLED, 0, "");
 }
 
-bool laws_has_used_up_logs(struct laws *w)
-{
-    unsigned voters = 0, running = 0, storing = 0;
-    laws_each_machine(m, w)
-    {
-        voters += m->voter;
-        running += m->voter && laws_serves(m);
-        storing += m->voter && laws_serves(m) && !laws_log_is_full_of_data(m);
-    }
-    if (running <= voters / 2 || storing > voters / 2) return false;
-    /* A leader that can read must refuse a new write. Only the log can decide one that was proposed or repeated. */
-    return laws_excuse(w, EXCEPT_FULL_OF_DATA, !laws_copies(w) || laws_write(w, PROBE_BYTES) == -ENOSPC);
-}
-
 /* Returns whether the cluster has come to refuse writes. Under a quota, it first reuses all space that it can free. */
 static bool probe(struct laws *w)
 {

@@ -80,6 +80,7 @@ static void used_up_logs_still_refuse_and_read(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
     story_elect(w, 1);
+    story_ignore_full_followers(w, 1);
     story_strike(w, 3, FILLED);
     use_up_log(w, 3);
     story_strike(w, 2, "is switched off");
@@ -286,6 +287,7 @@ static void cut_link_and_full_voter_are_an_outage(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
     story_elect(w, 1);
+    story_ignore_full_followers(w, 1);
     story_strike(w, 2, FILLED);
     use_up_log(w, 2);
     story_cut_link(w, 1, 3);
@@ -364,6 +366,7 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
     struct laws *w = story_begin(seed, "000w", 3, 9 * FILE_BYTES);
     story_elect(w, 1);
     story_remove_reserve(w, 3);
+    story_ignore_full_followers(w, 1);
     story_strike(w, 3, FILLED);
     use_up_log(w, 3);
     for (unsigned i = 0; i < 14; i++)

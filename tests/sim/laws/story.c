@@ -1,7 +1,9 @@
 /* story.c - see story.h. */
 #include "tests/sim/laws/story.h"
 
+#include "raft/core/thinning.h"
 #include "raft/log/log_priv.h"
+#include "raft/node/node_priv.h"
 
 void story_fail(struct laws *w, const char *function, int line, const char *condition)
 {
@@ -76,6 +78,11 @@ void story_remove_reserve(struct laws *w, unsigned id)
     sim_disk_delete(s->disk, CKPT_NEXT);
     log->reserve = (struct reserve){0};
     log->cfg.cushion_segments = 0;
+}
+
+void story_ignore_full_followers(struct laws *w, unsigned id)
+{
+    raft_set_room_step(story_machine(w, id)->server->node->core, UINT64_MAX - 1);
 }
 
 uint64_t story_beyond_cushion(struct laws *w, unsigned id, uint64_t bytes)

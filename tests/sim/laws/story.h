@@ -43,6 +43,8 @@ void story_leave_free(struct laws *w, unsigned id, uint64_t bytes);
 uint64_t story_beyond_cushion(struct laws *w, unsigned id, uint64_t bytes);
 /* Takes the member's cushion and the files for its next checkpoints, as if it were upgraded on a full disk. */
 void story_remove_reserve(struct laws *w, unsigned id);
+/* Until it restarts, the member sends file data even to full followers, as a leader of 0.7.0 does. */
+void story_ignore_full_followers(struct laws *w, unsigned id);
 /* Flips a bit in the middle of the member's copy, even if it is the last one. */
 void story_corrupt(struct laws *w, struct laws_machine *m, const struct laws_file *f);
 /* Injects a lasting fault, and waits until the cluster has noticed it. */

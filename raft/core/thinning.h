@@ -1,0 +1,12 @@
+/* thinning.h - what the driver needs in order to keep file data away from full followers. See thinning.c. */
+#ifndef QFS_RAFT_CORE_THINNING_H
+#define QFS_RAFT_CORE_THINNING_H
+
+#include "raft/core/core.h"
+
+/* Sets how far the acknowledged space of followers can differ although their disks fill together. */
+void raft_set_room_step(struct raft *r, uint64_t bytes);
+/* Returns whether the follower's thin messages must omit all file data, even where that saves no traffic. */
+bool raft_is_full(struct raft *r, uint64_t id);
+
+#endif
