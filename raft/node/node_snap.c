@@ -264,7 +264,11 @@ static void pull_later(struct node *n)
 void node__snap_status(const struct node *n, struct node_status *out)
 {
     const struct snap_in *in = &n->in;
-    if (in->active || clock_now(n->clock) < n->offers.pause_until) out->lacks_bytes = n->offers.lacks;
+    uint64_t now = clock_now(n->clock);
+    if (in->active || now < n->offers.pause_until) out->lacks_bytes = n->offers.lacks;
+    /* The checkpoint itself may not have fitted, by an unknown amount. The next offer follows soon after the pause. */
+    if (!out->lacks_bytes && n->offers.pause_ns && now < n->offers.pause_until + IN_PAUSE_NS)
+        out->lacks_bytes = n->offers.lacks ? n->offers.lacks : max_u64(n->ckpt.size, n->cfg.log.segment_bytes);
     if (in->active) out->snapshot_blocks_left = (uint32_t)max_u64(in->blocks - in->next, 1);
     if (in->active && in->retry_at) repair_tally_status(&in->tally, out);
 }
