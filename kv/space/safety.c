@@ -198,8 +198,17 @@ static void estimate_census(const struct safety_view *v, struct census *out)
     if (!copies->placing) b->open_bytes = census_total(out);
 }
 
-/* A member's own status is newer than its last report to the leader, which may not have arrived at all. */
-static void update_member(struct budget *b, unsigned m, const struct safety_member *seen)
+static bool has_met_damage(const struct status *status)
+{
+    for (size_t i = 0; i < status->disks.n; i++)
+        if (status_nonzero(status->disks.v[i].read_errors) || status_nonzero(status->disks.v[i].checksum_errors))
+            return true;
+    return status_nonzero(status->scrub_last_unrepaired);
+}
+
+/* A member's own status is newer than its last report to the leader, which may not have arrived at all. But only the
+ * report says whether the member has repaired all the damage that it has met. */
+static void update_member(struct budget *b, unsigned m, const struct safety_member *seen, bool has_reports)
 {
     struct plan_member *member = &b->members[m];
     if (!seen->status || seen->silent) return;
@@ -213,7 +222,8 @@ static void update_member(struct budget *b, unsigned m, const struct safety_memb
         member->disk_bytes = status_or(seen->status->disk_total, 0);
     }
     if (own.level >= SHORTAGE_FULL) budget_set_free(b, m, 0);
-    if (!b->placing)
+    bool awaits_repair = has_reports && !member->complete && has_met_damage(seen->status);
+    if (!b->placing && !awaits_repair)
         member->complete = !safety_is_catching_up(seen->status) && !status_nonzero(seen->status->missing_bytes) &&
                            !safety_log_is_full(seen->status);
 }
@@ -256,13 +266,14 @@ void safety_input(const struct safety_view *v, struct forecast_input *out)
     struct budget *b = &out->census.budget;
     *out = (struct forecast_input){0};
     if (!v->leader) return;
-    if (!read_census(v->leader, &out->census)) estimate_census(v, &out->census);
+    bool has_reports = read_census(v->leader, &out->census);
+    if (!has_reports) estimate_census(v, &out->census);
     bool has_quorum = safety_has_quorum(v);
     for_each_member(seen, v)
     {
         plan_set own = budget_find(b, seen->id);
         if (!own) continue;
-        update_member(b, plan_first(own), seen);
+        update_member(b, plan_first(own), seen, has_reports);
         if (is_serving(seen)) out->serving |= own;
         if (is_working(seen) && has_quorum) out->working |= own;
         out->backlog_ms[plan_first(own)] = backlog_ms(v, seen);

@@ -429,6 +429,26 @@ static void disk_is_replaced_despite_lost_data(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 finds its damage while it is cut off, and pauses ever longer between its attempts to repair it. */
+static void removal_awaits_the_repair_of_known_damage(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
+    struct laws_machine *damaged = story_machine(w, 2);
+    story_elect(w, 1);
+    story_cut_link(w, 1, 2);
+    story_cut_link(w, 2, 3);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_corrupt(w, damaged, w->files);
+    laws_scrub(w);
+    laws_sleep(w, 34000);
+    sim_heal(w->cluster->net);
+    REQUIRE(w, laws_copy_on(w->files, damaged)->state == COPY_DAMAGED);
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 3});
+    laws_survey(w);
+    REQUIRE(w, laws_copy_on(w->files, damaged)->state == COPY_INTACT);
+    story_end(w);
+}
+
 /* ---- failed commands ---- */
 
 static void failed_disk_add_is_undone(uint64_t seed)
@@ -598,5 +618,6 @@ const struct story command_stories[] = {
     {STORY(witness_that_dies_after_its_promotion_stays_a_witness)},
     {STORY(witness_that_dies_unreported_gets_no_vote)},
     {STORY(dead_member_is_removed_after_fewer_copies)},
+    {STORY(removal_awaits_the_repair_of_known_damage)},
     {0},
 };
