@@ -449,6 +449,26 @@ static void removal_awaits_the_repair_of_known_damage(uint64_t seed)
     story_end(w);
 }
 
+/* The leader dies between two ticks of the checks, which must still learn that only two copies are needed now. */
+static void removal_counts_although_its_leader_dies(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 3, MIB);
+    struct laws_machine *leader = story_machine(w, 1), *other = story_machine(w, 2);
+    struct raft_member members[RAFT_PEERS_MAX];
+    story_elect(w, 1);
+    laws_begin_command(w, (struct change_intent){CHANGE_LEAVE, .leaves = 3});
+    while (node_members(other->server->node, members) == 3) laws_sleep(w, 1);
+    laws_sleep(w, 20);
+    REQUIRE(w, story_machine(w, 3)->member);
+    laws_switch_off(w, leader);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, !story_machine(w, 3)->member);
+    laws_switch_on(w, leader);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 2);
+    story_end(w);
+}
+
 /* ---- failed commands ---- */
 
 static void failed_disk_add_is_undone(uint64_t seed)
@@ -619,5 +639,6 @@ const struct story command_stories[] = {
     {STORY(witness_that_dies_unreported_gets_no_vote)},
     {STORY(dead_member_is_removed_after_fewer_copies)},
     {STORY(removal_awaits_the_repair_of_known_damage)},
+    {STORY(removal_counts_although_its_leader_dies)},
     {0},
 };

@@ -28,6 +28,7 @@ static void follow_fork(struct laws *w, const struct recovery *r)
         if (w->files[i].range.index > kept) w->files[i] = w->files[--w->nfiles];
     w->has_unknown_data |= kept < applied;
     w->members_index = r->chosen->last;
+    w->committed.index = 0;
     laws_each_machine(m, w)
     {
         m->member = raft_members_find(&r->members, laws_id(m)) >= 0;

@@ -139,18 +139,22 @@ static void note_seats(struct laws *w)
     }
 }
 
-/* Follows the committed configuration. A removed machine is switched off for good. */
-static void follow_members(struct laws *w)
+/* A leader may be switched off before the next tick, and nobody may lead after it. */
+static void note_committed_members(struct laws *w)
 {
-    const struct raft_members *newest = NULL;
     laws_each_machine(m, w)
     {
         const struct node *n = m->server->node;
-        if (n && n->role == RAFT_LEADER && (!newest || n->members_applied.index > newest->index))
-            newest = &n->members_applied;
+        if (n && n->role == RAFT_LEADER && n->members_applied.index > w->committed.index)
+            w->committed = n->members_applied;
     }
-    if (!newest || newest->joint || newest->index <= w->members_index) return;
-    const struct raft_members members = *newest;
+}
+
+/* Follows the committed configuration. A removed machine is switched off for good. */
+static void follow_members(struct laws *w)
+{
+    const struct raft_members members = w->committed;
+    if (members.joint || members.index <= w->members_index) return;
     w->members_index = members.index;
     w->disturbed_at = laws_now(w);
     laws_each_machine(m, w)
@@ -248,6 +252,7 @@ static void run_until(struct laws *w, bool *done, uint64_t end)
         if (laws_now(w) >= w->next_tick_at) tick(w);
         uint64_t until = min_u64(end, w->next_tick_at) * NS_PER_MS;
         if (!sim_run_while_not(w->cluster->world, is_set, done, until)) sim_run_until(w->cluster->world, until);
+        note_committed_members(w);
     }
 }
 
