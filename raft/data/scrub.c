@@ -303,6 +303,12 @@ static bool needs_repair(void *arg, struct node_range damaged)
     return wanted;
 }
 
+/* Absent data that the refill has no space for is no damage. The node reports it as missing, and fetches it later. */
+static bool awaits_refill(const struct node_data *nd, const struct repair_result *result)
+{
+    return result->outcome == REPAIR_NO_SPACE && !result->part.corrupt && !nd->refill.filled;
+}
+
 static void on_result(void *arg, const struct repair_result *result)
 {
     static const char *const reasons[] = {
@@ -315,10 +321,11 @@ static void on_result(void *arg, const struct repair_result *result)
     struct node_range range = result->part.range;
     if (result->outcome == REPAIR_STORED) count_repairs(nd, 1);
     if (!reasons[result->outcome] || !is_live(nd, range)) return;
+    if (result->outcome != REPAIR_LOST && !result->part.corrupt) data__holding_damaged(nd, range.index, 0);
+    if (awaits_refill(nd, result)) return;
     r->only_lost &= result->outcome == REPAIR_LOST;
     r->reason = reasons[result->outcome];
     data_ranges_add(&r->failed, range.index, range.off, range.n);
-    if (result->outcome != REPAIR_LOST && !result->part.corrupt) data__holding_damaged(nd, range.index, 0);
 }
 
 /* Adjacent failures count as one range. */
