@@ -109,6 +109,8 @@ Contents, *SEEK\_HOLE*, times, versions, watches and caches are not affected. Th
 last write of more than 32 bytes, at up to 50 MiB/s, and for about a tenth of the time while clients are
 active. A new leader checks every file.
 
+While another program keeps a member's disk full, older data is not rewritten, because that member would lose its copy.
+
 Rewriting pauses during a backup, and while less than 8 log segments (128 MiB) are free. It skips data
 that a snapshot has, because the snapshot would retain a second copy. Files that share data through
 *copy\_file\_range* each get their own copy, but only if *df* shows more space available than used.

@@ -41,6 +41,7 @@ struct kv__defrag {
     bool scan_wanted;
     bool skipped;            /* A run was left alone because a snapshot has it. */
     uint64_t cut_off_among;  /* A run was unreachable with these members, as reachable_members() gives them; or 0. */
+    uint64_t full_since;     /* the applied index when a member was found full, or 0 */
     struct fs_extent_at at;  /* ino 0: between files */
     uint64_t unpadded_until; /* In that file, holes before this offset are left alone. */
     struct omap *postponed;  /* each obstacle to the last struct padding that it has prevented */
@@ -314,6 +315,29 @@ static bool is_cut_off(struct kv_server *s, uint64_t ino, const struct fs_run *r
     return reach.cut_off;
 }
 
+static bool is_a_member_full(struct kv_server *s)
+{
+    struct raft_member members[RAFT_PEERS_MAX];
+    for (uint32_t i = node_members(s->node, members); i-- > 0;) {
+        const struct node_report *report = node_member_report(s->node, members[i].id);
+        if (!report || report->witness) continue;
+        struct shortage shortage = shortage_of(report, node_room_step(s->node), 0);
+        if (shortage.level >= SHORTAGE_FULL && shortage_is_imposed(shortage)) return true;
+    }
+    return false;
+}
+
+/* A full member would drop its copy of a rewritten run, and could not store the new one. Runs that are newer than its
+ * shortage are still rewritten, because it lacks them anyway, and their extents would enlarge its checkpoints. */
+static void track_full_members(struct kv_server *s)
+{
+    struct kv__defrag *d = s->defrag;
+    bool is_full = is_a_member_full(s);
+    if (is_full == (d->full_since > 0)) return;
+    d->full_since = is_full ? s->store->local.applied : 0;
+    d->scan_wanted |= !is_full;
+}
+
 /* Returns the work done. */
 static uint32_t examine_run(struct kv_server *s)
 {
@@ -332,7 +356,7 @@ static uint32_t examine_run(struct kv_server *s)
         return run.extents;
     }
     d->at.off = run.off + run.len;
-    if (!is_fragmented(s, &run)) return run.extents;
+    if (!is_fragmented(s, &run) || (d->full_since && run.newest <= d->full_since)) return run.extents;
     if (run.in_snapshot && !padding)
         d->skipped = true;
     else if (run.newest > d->settled && !is_eager(s))
@@ -359,7 +383,9 @@ static void step(struct timer *timer)
 void kv__defrag_tick(struct kv_server *s)
 {
     struct kv__defrag *d = s->defrag;
-    if (!is_enabled(s) || (++d->ticks % PERIOD_TICKS && !is_eager(s))) return;
+    if (!is_enabled(s)) return;
+    track_full_members(s);
+    if (++d->ticks % PERIOD_TICKS && !is_eager(s)) return;
     d->settled = d->sampled;
     d->sampled = s->store->local.applied;
     if (d->queue_from == UINT64_MAX) d->queue_from = 0;
@@ -397,7 +423,7 @@ void kv__defrag_reset(struct kv_server *s)
     struct kv__defrag *d = s->defrag;
     omap_free(d->queue);
     d->queue = omap_new();
-    d->queued_last = d->queue_from = d->scan_from = d->at.ino = 0;
+    d->queued_last = d->queue_from = d->scan_from = d->full_since = d->at.ino = 0;
     d->sampled = s->store->local.applied;
     d->scan_wanted = true;
 }
