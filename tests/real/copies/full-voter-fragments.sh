@@ -21,3 +21,16 @@ until_ok 30 has_rewritten_blocks 10
 rm "$D/n$full/other"
 until_ok 30 has_rewritten_blocks 30
 healthy
+
+say "no rewrite fills its spares while it stands in and restarts"
+until_ok 30 is_full
+sleep 3
+other=$((6 - full - $(leader)))
+write_blocks third 10
+end "$other"
+for _ in $(seq 10); do
+    end "$full"
+    sleep 1.3 # The leader stays in office.
+    run_node "$full"
+done
+has_rewritten_blocks 30
