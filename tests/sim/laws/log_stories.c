@@ -90,6 +90,7 @@ static void full_disk_regains_the_ends_of_segments(uint64_t seed)
     struct sim_disk *disk = story_machine(w, 3)->server->disk;
     story_elect(w, 1);
     story_write(w, MIB);
+    laws_sleep(w, 200); /* The log is still replacing a spare. */
     uint64_t used = sim_disk_used(disk);
     story_leave_free(w, 3, 2 * LAWS_SEGMENT);
     laws_sleep(w, 70000);
