@@ -67,6 +67,7 @@ static void recovery_reports_a_full_disk(uint64_t seed)
         laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")});
         laws_sleep(w, LAWS_TICK_MS);
     }
+    REQUIRE(w, disk_settle(sim_disk_door(m->server->disk), NULL) == 0); /* A power cut could restore a deleted spare. */
     laws_recover_from(w, (struct band_members){.n = 1, .ids = {3}});
     REQUIRE(w, !m->small && w->nfiles == w->next_number);
     end_with_new_files(w);
