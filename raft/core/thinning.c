@@ -111,6 +111,12 @@ bool raft_is_full(struct raft *r, uint64_t id)
     return p && is_full(p);
 }
 
+bool raft_ack_early(struct raft *r)
+{
+    r->ack_at = min_u64(r->ack_at, r->now);
+    return r->ack_at != 0;
+}
+
 static uint64_t may_have_room(const struct raft *r, const struct raft_peer *p)
 {
     return !p->room || p->room > 1 + r->sparing.room_step;

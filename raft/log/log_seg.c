@@ -322,6 +322,7 @@ static void taken(struct disk_io *io, int64_t result)
         raft__log_fail(log, (int)result, "renaming a spare log segment");
         return;
     }
+    if (result == -ENOSPC && !log->denied && t->kind == PAGE_LOG && log->cfg.cb.starved) log->cfg.cb.starved(log->cfg.cb.arg);
     log->denied |= result == -ENOSPC;
     if (result < 0 && t->spare) raft__spare_add(log, t->was, t->pages, true);   /* none for the directory: another name may do */
     raft__space_check(log);
@@ -345,14 +346,23 @@ static void taken(struct disk_io *io, int64_t result)
     t->done(log, 0, s->slot);
 }
 
+/* The next such batch would need another segment, perhaps before the log has tried to replace a spare. */
+static bool batch_fills_segment(struct log *log)
+{
+    uint64_t bytes;
+    uint32_t count = log_span(log, log->w.next, log->last, log->cfg.segment_bytes / 2, &bytes);
+    return log->w.next + count <= log->last || bytes >= log->cfg.segment_bytes / 2;
+}
+
 /* One of the configured spares has to be made anew when it is taken, so its bytes are written twice. That pays for small batches,
  * each of which would cost a write of file system metadata; and on a tight disk they are the space that there is. */
-static bool takes_spare(const struct log *log, enum page_kind kind)
+static bool takes_spare(struct log *log, enum page_kind kind)
 {
     if (raft__spares_ready(log) > (log_tight(log) ? log->cfg.spare_segments : spares_owned(log))) return true;
-    /* Only an allocation reveals a quota. While spares are missing, the log makes one itself before it uses up the rest. */
-    bool is_replenished = !log->cfg.cushion_segments || raft__spares_ready(log) == spares_owned(log);
-    return kind == PAGE_LOG && ((log->w.mean_bytes < BATCH_BYTES_LARGE && is_replenished) || log_tight(log));
+    if (kind != PAGE_LOG) return false;
+    /* Only an allocation reveals a quota, so the log makes one itself if it could otherwise use up the cushion unawares. */
+    bool probes = log->cfg.cushion_segments && (raft__spares_ready(log) != spares_owned(log) || batch_fills_segment(log));
+    return (log->w.mean_bytes < BATCH_BYTES_LARGE && !probes) || log_tight(log);
 }
 
 void raft__seg_take(struct log *log, struct seg_take *t, enum page_kind kind, enum disk_lane lane,

@@ -479,7 +479,13 @@ static void log_damaged(void *arg, uint64_t index, uint32_t off, uint32_t len)
     data_damaged(n->data, (struct node_range){index, off, len});
 }
 
-static void log_starved(void *n) { node__ckpt_want(n); }
+/* The leader keeps sending file data until it hears of the shortage. */
+static void log_starved(void *arg)
+{
+    struct node *n = arg;
+    node__ckpt_want(n);
+    if (!n->dead && n->core && raft_ack_early(n->core)) clock_arm(n->clock, &n->tick, clock_now(n->clock));
+}
 
 static bool log_may_take_reserve(void *n) { return node__decide(n).append; }
 

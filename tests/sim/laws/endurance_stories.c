@@ -1,6 +1,7 @@
 /* endurance_stories.c - stories in which other programs keep every disk full, and take each byte that a node frees. */
 #include "kv/server/server.h"
 #include "kv/space/place.h"
+#include "raft/log/log_priv.h"
 #include "tests/sim/laws/story.h"
 
 #define ROUNDS 150u /* Each logs several pages, so together they fill the spare segments many times. */
@@ -168,7 +169,7 @@ static struct laws *begin_with_full_follower(uint64_t seed, const char *fault, b
     return w;
 }
 
-/* Only an allocation reveals a quota. A witness may never meet it, and another member has used its cushion by then. */
+/* Only an allocation reveals a quota. A witness may never meet it, and another may have used its cushion by then. */
 static void rely_on_full_follower(struct laws *w, unsigned failing, bool has_quota)
 {
     struct laws_machine *full = story_machine(w, 3);
@@ -201,6 +202,45 @@ static void full_follower_stands_in(uint64_t seed)
 static void full_follower_stands_in_after_an_absence(uint64_t seed)
 {
     rely_on_full_follower(begin_with_full_follower(seed, faults[seed / 4 % 2], true), 1 + seed % 2, false);
+}
+
+/* The next write can arrive before the log has failed to replace that spare. */
+static void quota_is_reported_at_the_first_spare(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_AUTO, MIB / 2);
+    struct log *log = node_log(story_machine(w, 3)->server->node);
+    story_elect(w, 1);
+    story_strike(w, 3, faults[2]);
+    REQUIRE(w, raft__cushion_bytes(log) == 2 * LAWS_SEGMENT);
+    sim_net_config(w->cluster->net)->bytes_per_s = 0;
+    laws_switch_off(w, story_machine(w, 2)); /* A write now returns right after member 3 has acknowledged it. */
+    while (raft__spares_ready(log) >= log->cfg.spare_segments + log->cfg.cushion_segments && !log->denied)
+        REQUIRE(w, laws_write(w, FILE_BYTES) == 0);
+    REQUIRE(w, laws_has_met_quota(story_machine(w, 3)) && node_member_room(story_machine(w, 1)->server->node, 3) == 0);
+    laws_switch_on(w, story_machine(w, 2));
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
+/* The others commit further writes while a slow member is still storing the one that has met its quota. */
+static void quota_is_reported_before_the_entry_is_stored(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_AUTO, MIB / 2);
+    struct sim_server *slow = story_machine(w, 3)->server;
+    struct log *log = node_log(slow->node);
+    story_elect(w, 1);
+    story_strike(w, 3, faults[2]);
+    sim_net_config(w->cluster->net)->bytes_per_s = 0;
+    sim_disk_slow(slow->disk, 50);
+    story_write(w, FILE_BYTES);
+    for (unsigned ms = 0; !log->denied; ms++, laws_sleep(w, 1)) REQUIRE(w, ms < 1000);
+    sim_disk_hang(slow->disk, true);
+    laws_sleep(w, 2);
+    REQUIRE(w, log_durable(log) < log_last(log) && node_member_room(story_machine(w, 1)->server->node, 3) == 0);
+    sim_disk_hang(slow->disk, false);
+    sim_disk_slow(slow->disk, 1);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
 }
 
 /* Returns whether the leader would make a write wait for space in a log. */
@@ -246,5 +286,7 @@ const struct story endurance_stories[] = {
     {STORY(new_leader_does_not_wait_for_a_full_minority)},
     {STORY(full_follower_stands_in)},
     {STORY(full_follower_stands_in_after_an_absence)},
+    {STORY(quota_is_reported_at_the_first_spare)},
+    {STORY(quota_is_reported_before_the_entry_is_stored)},
     {0},
 };
