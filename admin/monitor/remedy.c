@@ -150,11 +150,36 @@ bool remedy_has_full_voter(const struct cluster_facts *f)
     return false;
 }
 
+enum problem_remedy remedy_for_shortage(struct shortage s, enum problem_remedy for_bytes)
+{
+    if (s.inodes) return REMEDY_FREE_INODES;
+    return s.cause == SHORTAGE_BY_UNKNOWN ? REMEDY_RAISE_DISK_QUOTA : for_bytes;
+}
+
+/* Returns true, and that voter's shortage, if some voters have space but their majority needs one that is full for a
+ * reason outside the cluster. */
+static bool needs_voter_filled_by_others(const struct cluster_facts *f, struct shortage *out)
+{
+    unsigned with_space = 0, running = 0, imposed = 0;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (!n->listed.votes || (!n->answered && n->listed.silent)) continue;
+        const struct shortage s = shortage_of_status(&n->status);
+        running++;
+        with_space += s.level < SHORTAGE_FULL;
+        if (s.level < SHORTAGE_FULL || !shortage_is_imposed(s)) continue;
+        imposed++;
+        *out = s;
+    }
+    return with_space && imposed && running - imposed <= f->voters / 2;
+}
+
 enum problem_remedy remedy_for_space(const struct cluster_facts *f)
 {
     check(f->leader >= 0);
     const struct status *leader = &f->nodes[f->leader].status;
     const struct safety_view view = copies_view(f);
+    struct shortage shortage = {0};
+    if (needs_voter_filled_by_others(f, &shortage)) return remedy_for_shortage(shortage, REMEDY_FREE_VOTERS);
     if (safety_outage(&view) && remedy_has_full_voter(f)) return REMEDY_FREE_VOTERS; /* A deletion would wait. */
     if (leader->copies && status_below(leader->log_live_bytes, leader->copies->size_bytes / MINOR_PART))
         return REMEDY_ENLARGE_DISKS;

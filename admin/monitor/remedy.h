@@ -3,6 +3,7 @@
 #define QFS_MONITOR_REMEDY_H
 
 #include "admin/monitor/problem.h"
+#include "kv/space/shortage.h"
 
 /* Returns true if so many voters have lost their data that the others can never form a quorum. */
 bool remedy_needs_recovery(const struct cluster_facts *f);
@@ -20,6 +21,8 @@ void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *
 enum problem_remedy remedy_for_loss(const struct cluster_facts *f);
 /* For data that lacks a copy or cannot move. */
 enum problem_remedy remedy_for_copies(const struct cluster_facts *f, enum kv_stuck stuck);
+/* For a member that is short of space. */
+enum problem_remedy remedy_for_shortage(struct shortage s, enum problem_remedy for_bytes);
 /* For a cluster that has a leader and little free space. */
 enum problem_remedy remedy_for_space(const struct cluster_facts *f);
 enum problem_remedy remedy_for_certificate(const struct cluster_facts *f);

@@ -28,12 +28,6 @@ static const struct status_disk *short_disk(const struct node_facts *n, struct s
     return NULL;
 }
 
-static enum problem_remedy remedy_of(struct shortage s, enum problem_remedy for_bytes)
-{
-    if (s.inodes) return REMEDY_FREE_INODES;
-    return s.cause == SHORTAGE_BY_UNKNOWN ? REMEDY_RAISE_DISK_QUOTA : for_bytes;
-}
-
 static void describe(struct buf *out, const struct node_facts *n, struct shortage s)
 {
     const struct status_disk *disk = short_disk(n, s);
@@ -53,7 +47,7 @@ static void check_log(struct problems *list, const struct node_facts *n, struct 
 {
     bool stopped = safety_log_is_full(&n->status);
     if (!stopped && s.level < SHORTAGE_EXHAUSTED) return;
-    PROBLEM_ADD(list, LOG_FULL, .node = n, .remedy = remedy_of(s, REMEDY_USUAL),
+    PROBLEM_ADD(list, LOG_FULL, .node = n, .remedy = remedy_for_shortage(s, REMEDY_USUAL),
                 .detail = stopped ? "has a full disk and cannot store new entries"
                                   : "has a full disk, and stores new entries only in the space that it has reserved");
 }
@@ -79,7 +73,7 @@ void space_member_problems(struct problems *list, const struct cluster_facts *f,
     if (space_holds_back(n) && status_nonzero(n->status.snapshot_lacks_bytes) && !shortage_is_imposed(s))
         remedy_for_catching_up(f, &found);
     found.detail = (const char *)detail.p;
-    found.remedy = remedy_of(s, found.remedy);
+    found.remedy = remedy_for_shortage(s, found.remedy);
     problems_add(list, PROBLEM_DISK_FULL, &found);
     buf_free(&detail);
 }

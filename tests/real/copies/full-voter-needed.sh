@@ -3,6 +3,8 @@
 # A voter's disk is full while writes continue, and then a second voter fails. Everything but new data keeps working.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
+# shellcheck source=tests/real/lib/remedy.sh
+. "$TOP/tests/real/lib/remedy.sh"
 make_cluster --by-hand node,size=40M node,size=40M node,size=40M
 head -c 4M /dev/urandom >original
 reports() { q status -C "$C" >"$WORK/status" 2>&1 || true; grep -q "$1" "$WORK/status"; }
@@ -39,6 +41,8 @@ survives() {
     serves "$2" "$WORK/$2-after"
     until_ok 30 is_full
     refute grep commits-stalled "$WORK/status"
+    advises cluster-full "Free space in the filesystems"
+    refute has_remedy '[a-z-]+' "Delete files"
     within 20 rm "$M/small"
     rm "$D/n$full/other"
     until_ok 10 cp original "$M/after"

@@ -188,6 +188,9 @@ static void rely_on_full_follower(struct laws *w, unsigned failing, bool has_quo
         laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
     }
     REQUIRE(w, has_quota || laws_reports(w, PROBLEM_DISK_FULL, 3, ""));
+    REQUIRE(w, has_quota || laws_reports(w, PROBLEM_CLUSTER_FULL, 0, "in the filesystems") ||
+                   laws_reports(w, PROBLEM_CLUSTER_FULL, 0, "df -i"));
+    REQUIRE(w, !laws_reports(w, PROBLEM_CLUSTER_FULL, 0, "Delete files"));
     delete_a_file(w);
     laws_end_faults(w, UINT64_MAX);
     laws_check_recovery(w);
