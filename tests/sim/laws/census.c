@@ -117,11 +117,12 @@ static void examine(struct laws *w, const struct laws_machine *m, struct laws_fi
 /* A burst of entries can fill a disk and be trimmed again between two checks, so this takes the lowest point. */
 static uint64_t spare_bytes(struct sim_disk *disk, uint64_t kept_percent)
 {
-    uint64_t total, avail;
-    check(disk_space(sim_disk_door(disk), &total, &avail) == 0);
+    struct disk_usage usage = {0};
+    check(disk_measure(sim_disk_door(disk), &usage) == 0);
     uint64_t freed = sim_disk_take_peak(disk) - sim_disk_used(disk);
-    avail = min_u64(avail, sim_disk_room(disk));
-    return avail - min_u64(avail, freed + total * kept_percent / 100);
+    uint64_t avail = min_u64(usage.avail, sim_disk_room(disk));
+    if (usage.inodes <= 1) return 0; /* Compaction needs the last one. */
+    return avail - min_u64(avail, freed + usage.total * kept_percent / 100);
 }
 
 bool laws_lacks_next_segment(const struct laws_machine *m)
