@@ -349,9 +349,13 @@ static void df_does_not_depend_on_the_leader(uint64_t seed)
 /* Member 3 is too small for all data but far from full. Member 4 is off, so a repair also lacks a member. */
 static void stuck_repair_names_the_lack_of_space(uint64_t seed)
 {
-    struct laws *w = story_begin(seed, "0000", 2, 3 * MIB);
+    struct laws *w = story_begin(seed, "0000", 2, 0);
     story_elect(w, 1);
-    shrink(w, 3, (6 + seed % 9) * LAWS_SEGMENT);
+    shrink(w, 3, (30 + seed % 9) * LAWS_SEGMENT);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    for (; w->written < 3 * MIB; laws_sleep(w, 100)) story_write(w, FILE_BYTES);
+    REQUIRE(w, sim_disk_used(disk_of(w, 3)) + sim_disk_room(disk_of(w, 3)) < w->written);
+    laws_sleep(w, LAWS_NOTICE_MS);
     story_strike(w, 4, "is switched off");
     story_set_copies(w, KV_COPIES_ALL);
     laws_sleep(w, 90000);
