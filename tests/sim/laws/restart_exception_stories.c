@@ -3,6 +3,7 @@
 
 #include "raft/log/log_priv.h"
 #include "raft/log/store_change.h"
+#include "raft/node/node_priv.h"
 
 #define FILLED "has its system disk filled by another program"
 
@@ -92,6 +93,8 @@ static void start_meets_damage_that_was_there_before(uint64_t seed)
     story_elect(w, 2);
     uint64_t first_new = log_of(m)->next_no;
     story_remove_reserve(w, 1);
+    story_ignore_full_followers(w, 2);
+    m->server->node->ckpt.retry_at = UINT64_MAX; /* It could get freed space before the other program does. */
     story_strike(w, 1, FILLED);
     for (unsigned i = 0; i < 8; i++) laws_delete(w, &w->files[3 * i]);
     laws_sleep(w, LAWS_NOTICE_MS);
