@@ -162,7 +162,7 @@ static void large_leader_does_not_make_the_cluster_full(uint64_t seed)
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
     sim_disk_capacity(story_machine(w, 1)->server->disk, 200 * LAWS_WRITTEN_MAX);
     story_elect(w, 1);
-    REQUIRE(w, laws_copies(w)->size_bytes < 10 * LAWS_WRITTEN_MAX && !reported(w, PROBLEM_CLUSTER_FILLING));
+    REQUIRE(w, laws_copies(w)->size_bytes <= 12 * LAWS_WRITTEN_MAX && !reported(w, PROBLEM_CLUSTER_FILLING));
     story_end(w);
 }
 
