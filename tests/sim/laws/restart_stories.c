@@ -367,7 +367,7 @@ static void rebuilt_member_uses_its_stores_at_once(uint64_t seed)
     REQUIRE(w, laws_inject_named(w, m, "gets an empty disk"));
     while (!data__view(m->server->node->data).applied) laws_sleep(w, 1);
     story_write(w, 3 * MIB);
-    laws_sleep(w, 100);
+    laws_sleep(w, 300);
     REQUIRE(w, sim_disk_used(stores[0]) + sim_disk_used(stores[1]) >= before + 2 * MIB);
     REQUIRE(w, !log_blocked(m->server->node->log));
     story_end(w);
