@@ -80,7 +80,7 @@ static void snap_pump(struct node *n, struct peer *p)
 static void let_go(struct node *n, struct snap_out *s)
 {
     if (s->held) log_ckpt_hold(n->log, s->index, false);
-    s->held = false;
+    s->held = SNAP_RELEASED;
 }
 
 /* Starts sending the newest checkpoint, in place of what is being sent. */
@@ -100,7 +100,7 @@ void node__snap_start(struct node *n, struct peer *p)
     s->term = term;
     s->blocks = blocks;
     s->acked = s->next = 0;
-    s->held = true;
+    s->held = SNAP_SENDING;
     log_ckpt_hold(n->log, index, true);
     trace_info(n->trace, "node %llu: sending snapshot %llu (%u blocks) to member %llu", (unsigned long long)n->cfg.id,
                (unsigned long long)index, blocks, (unsigned long long)p->member.id);
@@ -133,6 +133,7 @@ void node__snap_acked(struct node *n, struct peer *p, struct slice payload)
     struct snap_out *s = &p->snap;
     if (!reader_done(&r) || !s->active || index != s->index || next > s->blocks) return;
     s->progress_at = clock_now(n->clock);
+    if (s->held) s->held = SNAP_SENDING;
     if (installed) {
         let_go(n, s);
         buf_free(&s->last);
@@ -172,6 +173,7 @@ void node__snap_send_timeouts(struct node *n, uint64_t now)
         bool moving = p->out && conn_flow(p->out) && now < s->progress_at + SNAP_MOVING_NS;
         if (now >= s->progress_at + SNAP_RETRY_NS && !moving) {
             s->progress_at = now;
+            if (s->held) s->held = SNAP_STALLED;
             /* Everything may be there and being installed: one block again asks how things stand. */
             s->next = s->acked < s->blocks ? s->acked : s->blocks - 1;
             if (s->acked == s->blocks) s->acked = s->blocks - 1;

@@ -142,7 +142,7 @@ static uint64_t oldest_sent(const struct node *n)
 static uint64_t resumes_after(struct node *n, const struct raft_peer_status *follower)
 {
     const struct peer *p = node__peer(n, follower->id);
-    if (!p || !p->up) return 0;
+    if (!p || !p->up || (n->ckpt.reclaim.wanted && p->snap.held == SNAP_STALLED)) return 0;
     return p->snap.active ? p->snap.index : follower->recent ? follower->match : 0;
 }
 

@@ -26,7 +26,7 @@ static uint64_t logged_since(const struct node *n)
 static bool sends_blocks(const struct node *n)
 {
     bool any = false;
-    for (uint32_t i = 0; i < n->npeers; i++) any |= n->peers[i].snap.held;
+    for (uint32_t i = 0; i < n->npeers; i++) any |= n->peers[i].snap.held == SNAP_SENDING;
     return any;
 }
 

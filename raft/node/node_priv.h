@@ -45,7 +45,9 @@ struct deferred {
 
 /* A checkpoint on its way to a follower that lags behind the log. */
 struct snap_out {
-    bool active, held;                  /* held: it stays on disk, for not all blocks are there yet */
+    bool active;
+    /* It stays on disk until the follower has all blocks. One that has no space for them stops answering. */
+    enum { SNAP_RELEASED, SNAP_SENDING, SNAP_STALLED } held;
     uint64_t index, term;
     uint32_t blocks, acked, next;       /* next block to read; acked: the follower has all before it */
     bool reading;                       /* a block is being read: one at a time keeps them in order */

@@ -205,6 +205,32 @@ static void idle_log_returns_the_space_of_deleted_files(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 has no space for the checkpoint that the leader keeps offering to it. */
+static void stalled_transfer_keeps_no_deleted_files(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, 0);
+    const struct sim_server *leader = story_machine(w, 1)->server;
+    struct node_status status;
+    story_write(w, 2 * MIB);
+    w->cluster->opt.node.checkpoint_bytes = 64 * LAWS_SEGMENT;
+    laws_restart_together(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    story_elect(w, 1);
+    shrink(w, 1, 100 * LAWS_SEGMENT);
+    story_strike(w, 2, "gets a smaller, empty disk");
+    laws_sleep(w, 70000);
+    unsigned kept = w->nfiles;
+    story_write(w, 16 * LAWS_SEGMENT);
+    uint64_t used = sim_disk_used(leader->disk);
+    while (w->nfiles > kept) laws_delete(w, &w->files[w->nfiles - 1]);
+    laws_sleep(w, LAWS_RESUME_MS);
+    node_status(story_machine(w, 2)->server->node, &status);
+    REQUIRE(w, status.lacks_bytes && !status.snapshots_installed);
+    REQUIRE(w, sim_disk_used(leader->disk) <= used - 10 * LAWS_SEGMENT);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 /* Member 2 cannot store the leader's checkpoint, and has come to try only once a minute. Then commits need it. */
 static void freed_member_catches_up_at_once(uint64_t seed)
 {
@@ -512,5 +538,6 @@ const struct story space_stories[] = {
     {STORY(witness_drops_its_copy_after_a_removal)},
     {STORY(member_with_a_worn_store_is_full)},
     {STORY(full_member_leads_if_it_connects_the_others)},
+    {STORY(stalled_transfer_keeps_no_deleted_files)},
     {0},
 };
