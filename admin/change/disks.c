@@ -76,12 +76,20 @@ static bool lacks_nothing(const struct change *c)
     return has_leader(c) && status_is(c->in->node->file_data, "complete") && !lacking_bytes(c);
 }
 
+/* Only the members to which lost data is assigned look for it, so the report of another one may be all there is. */
+static bool is_loss_reported(const struct change *c)
+{
+    bool by_any = false;
+    change__each_node(n, c) by_any |= n->answered && status_nonzero(n->status.lost_parts);
+    return status_nonzero(c->in->node->lost_parts) || (by_any && status_is(c->in->node->file_data, "complete"));
+}
+
 /* Returns whether the node lacks only data that no member has. */
 static bool lacks_only_lost_data(const struct change *c)
 {
     const struct safety_view view = copies_view(c->in->facts);
     struct forecast_input in;
-    if (!has_leader(c) || !status_nonzero(c->in->node->lost_parts)) return false;
+    if (!has_leader(c) || !is_loss_reported(c)) return false;
     safety_input(&view, &in);
     return lacking_bytes(c) <= census_bytes(&in.census, 0);
 }

@@ -429,6 +429,21 @@ static void disk_is_replaced_despite_lost_data(uint64_t seed)
     story_end(w);
 }
 
+static void disk_is_replaced_despite_a_loss_elsewhere(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
+    struct laws_machine *holder = w->machines;
+    while (!laws_is_counted(w, w->files, holder)) holder++;
+    struct laws_machine *other = story_machine(w, laws_id(holder) % 3 + 1);
+    story_elect(w, laws_id(holder));
+    story_corrupt(w, holder, w->files);
+    laws_scrub(w);
+    laws_sleep(w, 30000);
+    REQUIRE(w, laws_copies(w)->bytes_by_copies[0]);
+    laws_require_success(w, laws_disk_command(other, sim_store_path(0), true));
+    story_end(w);
+}
+
 /* Member 2 finds its damage while it is cut off, and pauses ever longer between its attempts to repair it. */
 static void removal_awaits_the_repair_of_known_damage(uint64_t seed)
 {
@@ -640,5 +655,6 @@ const struct story command_stories[] = {
     {STORY(dead_member_is_removed_after_fewer_copies)},
     {STORY(removal_awaits_the_repair_of_known_damage)},
     {STORY(removal_counts_although_its_leader_dies)},
+    {STORY(disk_is_replaced_despite_a_loss_elsewhere)},
     {0},
 };
