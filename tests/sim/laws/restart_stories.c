@@ -373,6 +373,22 @@ static void rebuilt_member_uses_its_stores_at_once(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 is declared out, and 12 s later the leader cancels the drain that prevents the repair. */
+static void cancelled_drain_is_no_effect_of_a_restart(uint64_t seed)
+{
+    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 33};
+    struct laws *w = story_begin(seed, "000", 2, MIB);
+    story_elect(w, 3);
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    REQUIRE(w, laws_call(w, kv_op_member_drain(3, true)) == 0);
+    laws_sleep(w, 20000);
+    story_strike(w, 2, "is switched off");
+    REQUIRE(w, story_machine(w, 3)->draining);
+    REQUIRE(w, laws_try_restarts(w) && !story_machine(w, 3)->draining);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 const struct story restart_stories[] = {
     {STORY(every_fault_outlasts_restarts)},
     {STORY(filled_disk_deletes_no_snapshot_after_restarts)},
@@ -391,5 +407,6 @@ const struct story restart_stories[] = {
     {STORY(absent_member_has_no_new_data_to_move)},
     {STORY(blocked_member_is_no_copy_after_restarts)},
     {STORY(rebuilt_member_uses_its_stores_at_once)},
+    {STORY(cancelled_drain_is_no_effect_of_a_restart)},
     {0},
 };

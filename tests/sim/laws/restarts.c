@@ -79,6 +79,7 @@ static bool await_rest(struct laws *w, struct laws_before *out)
     uint64_t changed_at = laws_now(w);
     note_state(w, out);
     for (uint64_t end = laws_now(w) + SETTLE_MS; laws_now(w) < end && laws_copies(w); laws_sleep(w, 1000)) {
+        laws_survey(w); /* note_state() must not be the first to see a change. */
         const struct comparison c = compare(w, out);
         if (!has_same_facts(&c)) changed_at = laws_now(w);
         note_state(w, out);
