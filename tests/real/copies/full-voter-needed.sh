@@ -19,7 +19,7 @@ begin_shortage() {
 write_files() {
     cp original "$M/$1"
     fill
-    dd if=original of="$M/small" bs=4K count=400 oflag=sync status=none
+    dd if=original of="$M/small" bs=16K count=100 oflag=sync status=none
     fill
 }
 # serves FILE MOUNTPOINT
