@@ -39,8 +39,9 @@ static void every_fault_outlasts_restarts(uint64_t seed)
         struct laws *w = story_begin(seed, layouts[(seed + i) % 3], KV_COPIES_AUTO, 3 * MIB / 2);
         inject_somewhere(w, laws_fault_name(i), seed);
         laws_scrub(w);
-        laws_sleep(w, 70000); /* A silent member is out by then. */
-        REQUIRE(w, laws_try_restarts(w));
+        laws_sleep(w, 70000);               /* A silent member is out by then. */
+        bool judged = laws_try_restarts(w); /* One start can find a store read-only, and the next count an error. */
+        REQUIRE(w, judged || (w->excused[EXCEPT_FOUND_AT_START] && laws_try_restarts(w)));
         laws_free(w);
     }
 }
