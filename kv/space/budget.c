@@ -280,8 +280,9 @@ plan_set budget_cramped(const struct budget *b)
 bool budget_waits_in_vain(const struct budget *b)
 {
     plan_set stuck = 0;
-    plan_for_each(m, budget_full(b) & imposed(b) & b->voters)
+    plan_for_each(m, budget_cramped(b) & imposed(b) & b->voters)
     {
+        if (b->members[m].free_bytes > b->segment_bytes) continue;
         if (b->transit[m] + b->open_bytes < b->segment_bytes) stuck |= plan_one(m);
     }
     return stuck && plan_count(b->voters & b->present & ~stuck) <= plan_count(b->voters) / 2;
@@ -372,6 +373,7 @@ struct kv_statfs budget_df(const struct budget_balance *b)
     struct kv_statfs df = {.total = b->size, .avail = plan_minus(reservable, b->promised.reserved)};
     /* A member that is away limits the size, but not what can be written now. */
     if (b->bounded) df.total = max_u64(df.total, df.avail);
+    if (b->waits_in_vain) df.avail = 0; /* The holders may have space, but no write gets through the logs. */
     return df;
 }
 

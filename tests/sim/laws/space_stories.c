@@ -205,6 +205,34 @@ static void idle_log_returns_the_space_of_deleted_files(uint64_t seed)
     story_end(w);
 }
 
+/* The other two have space for both copies, but each write also passes through the logs of three voters. */
+static void df_shows_no_space_while_full_voters_refuse_writes(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0000", 2, MIB);
+    story_elect(w, 1);
+    for (unsigned id = 3; id <= 4; id++) {
+        story_leave_free(w, id, 0);
+        story_machine(w, id)->small = true;
+    }
+    laws_sleep(w, 30000);
+    int err = 0;
+    for (unsigned round = 0; round < 10 && !err; round++) { /* The members free what has moved away. */
+        for (unsigned id = 3; id <= 4; id++) story_leave_free(w, id, 0);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        err = laws_write(w, FILE_BYTES);
+    }
+    REQUIRE(w, err == -ENOSPC);
+    REQUIRE(w, laws_copies(w)->avail_bytes == 0);
+    for (unsigned id = 3; id <= 4; id++) {
+        sim_disk_occupy(disk_of(w, id), 0);
+        story_machine(w, id)->small = false;
+    }
+    laws_check_recovery(w);
+    laws_survey(w);
+    REQUIRE(w, laws_copies(w)->avail_bytes > MIB);
+    story_end(w);
+}
+
 /* Member 2 has no space for the checkpoint that the leader keeps offering to it. */
 static void stalled_transfer_keeps_no_deleted_files(uint64_t seed)
 {
@@ -259,7 +287,7 @@ static void write_does_not_wait_for_a_log_that_cannot_empty(uint64_t seed)
     story_strike(w, 2, "is switched off");
     story_strike(w, 3, FILLED);
     uint64_t begun_at = laws_now(w);
-    REQUIRE(w, laws_copies(w)->avail_bytes && laws_write(w, FILE_BYTES) == -ENOSPC);
+    REQUIRE(w, sim_disk_room(disk_of(w, 1)) > MIB && laws_write(w, FILE_BYTES) == -ENOSPC);
     REQUIRE(w, laws_now(w) - begun_at < 5000);
     laws_end_faults(w, UINT64_MAX);
     laws_check_recovery(w);
@@ -539,5 +567,6 @@ const struct story space_stories[] = {
     {STORY(member_with_a_worn_store_is_full)},
     {STORY(full_member_leads_if_it_connects_the_others)},
     {STORY(stalled_transfer_keeps_no_deleted_files)},
+    {STORY(df_shows_no_space_while_full_voters_refuse_writes)},
     {0},
 };
