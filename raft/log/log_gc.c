@@ -469,7 +469,9 @@ static void walk_step(struct log *log)
     if (sorted) chunk_sort(log, c, j, !s->store);
     g->live_seen += bytes;
     if (looked < STEP_ITEMS && bytes < limit) g->phase = GC_SYNC;
-    if (!g->moving && !raft__victim_worth(log, s, g->live_seen)) {
+    /* A sole voter adds an outline, and perhaps a trailer, to both batches of the copies. */
+    uint64_t outlines = log->redundancy.on && g->live_seen && s->kind == PAGE_PAYLOAD ? 2u * (1u + raft__keeps_apart(log)) * PAGE_DATA : 0;
+    if (!g->moving && !raft__victim_worth(log, s, g->live_seen + outlines)) {
         s->keep = true;
         s->keep_live = s->live;
         g->bad = true;

@@ -98,10 +98,38 @@ static void full_disk_regains_the_ends_of_segments(uint64_t seed)
     story_end(w);
 }
 
+static void compact_files_of(uint64_t seed, uint32_t bytes)
+{
+    struct laws *w = story_begin(seed, "0", 1, 0);
+    struct sim_disk *disk = story_machine(w, 1)->server->disk;
+    for (unsigned i = 0; i < 60; i++) REQUIRE(w, laws_write(w, bytes) == 0);
+    uint64_t used = sim_disk_used(disk);
+    story_leave_free(w, 1, 2 * LAWS_SEGMENT);
+    for (unsigned round = 0; round < 10; round++) {
+        laws_sleep(w, 1000);
+        story_leave_free(w, 1, 2 * LAWS_SEGMENT);
+    }
+    REQUIRE(w, sim_disk_used(disk) < used);
+    uint64_t writes = sim_disk_ops(disk, DISK_WRITE);
+    laws_sleep(w, 5000);
+    REQUIRE(w, sim_disk_ops(disk, DISK_WRITE) < writes + 50);
+    sim_disk_occupy(disk, 0);
+    story_end(w);
+}
+
+/* A sole voter describes each batch in a further page. With files that nearly fill their pages, a copy then takes as
+ * much space as its original. */
+static void compaction_of_a_sole_voter_ends(uint64_t seed)
+{
+    static const uint32_t sizes[] = {16260, 16280, 24420, 28500, 32560};
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) compact_files_of(seed, sizes[i]);
+}
+
 const struct story log_stories[] = {
     {STORY(member_that_applied_ahead_frees_its_log)},
     {STORY(retained_state_outlasts_a_failed_checkpoint)},
     {STORY(waiting_deletions_free_a_full_log)},
     {STORY(full_disk_regains_the_ends_of_segments)},
+    {STORY(compaction_of_a_sole_voter_ends)},
     {0},
 };
