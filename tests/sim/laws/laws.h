@@ -144,8 +144,8 @@ struct laws {
     uint64_t ticks, next_tick_at;
     uint64_t members_index;
     struct raft_members committed; /* the newest configuration that a leader has applied */
-    uint64_t disturbed_at; /* the time of the last fault or command */
-    uint64_t fault_at;     /* when the last fault began */
+    uint64_t disturbed_at;         /* the time of the last fault or command */
+    uint64_t fault_at;             /* when the last fault began */
     bool failing_disks;
     bool recovered_all; /* Law 7 has read back all files of a full member. */
     bool excused[LAWS_EXCEPTION_COUNT];

@@ -126,10 +126,7 @@ static void compaction_of_a_sole_voter_ends(uint64_t seed)
 }
 
 const struct story log_stories[] = {
-    {STORY(member_that_applied_ahead_frees_its_log)},
-    {STORY(retained_state_outlasts_a_failed_checkpoint)},
-    {STORY(waiting_deletions_free_a_full_log)},
-    {STORY(full_disk_regains_the_ends_of_segments)},
-    {STORY(compaction_of_a_sole_voter_ends)},
-    {0},
+    {STORY(member_that_applied_ahead_frees_its_log)}, {STORY(retained_state_outlasts_a_failed_checkpoint)},
+    {STORY(waiting_deletions_free_a_full_log)},       {STORY(full_disk_regains_the_ends_of_segments)},
+    {STORY(compaction_of_a_sole_voter_ends)},         {0},
 };
