@@ -162,6 +162,21 @@ static void release_deleted_files(struct party *mount)
         assert_int_equal(rig_call(mount, (struct kv_op){.code = KV_RELEASE, .data = mount->reply.data}), 0);
 }
 
+/* Proceeds in parts, like the gateway. The mounts of the rig release no file by themselves. */
+static void delete_recursively(const char *prefix)
+{
+    const struct kv_entry_step step = {.verb = KV_VERB_DELETE_TREE, .key = slice_str(prefix)};
+    struct kv_op op;
+    do {
+        assert_int_equal(kv_op_entries(VOLUME, &step, 1, KV_ENTRIES_IN_PARTS, &request, &op), 0);
+        assert_int_equal(rig_call(&rig.kv, op), 0);
+        release_deleted_files(&rig.a);
+        release_deleted_files(&rig.b);
+    } while (rig.kv.reply.off == KV_ENTRIES_MORE);
+    succeed(KV_VERB_LIST, prefix, "", 0);
+    assert_int_equal(reader_left(&reply.items), 0);
+}
+
 /* `worsen` keeps the small deletions from ending the shortage. */
 static void assert_leaders_change_when_full(size_t value_bytes, void (*worsen)(void))
 {
@@ -186,9 +201,7 @@ static void assert_leaders_change_when_full(size_t value_bytes, void (*worsen)(v
     assert_true(act(KV_SESSIONS_CREATE, 2));
     succeed(KV_VERB_LOCK, "leader", "two", 2);
     assert_int_equal(run(KV_VERB_SET, "small", slice_str(""), 0), -ENOSPC);
-    succeed(KV_VERB_DELETE_TREE, "filler/", "", 0);
-    release_deleted_files(&rig.a);
-    release_deleted_files(&rig.b);
+    delete_recursively("filler/");
     sim_sleep(rig.cluster, 10000);
     assert_int_equal(run(KV_VERB_SET, key, slice_of(FILLER, value_bytes), 0), KV_ENTRIES_DONE);
 }
