@@ -14,7 +14,7 @@
 typedef void thin_omit_fn(void *ctx, struct slice part);
 typedef void thin_parts_fn(struct slice command, thin_omit_fn *omit, void *ctx);
 
-/* Returns the body, or NULL if it would be more than half as long as the command. */
+/* Returns the body, or NULL if it would not be shorter than the command. */
 struct blob *thin_encode(struct slice command, thin_parts_fn *parts);
 bool thin_is_valid(struct slice body);
 /* Returns the command with zeros in the omitted parts, or NULL if the body is invalid. */
