@@ -71,6 +71,25 @@ static void loss_ages_out_during_a_restart(uint64_t seed)
     story_end(w);
 }
 
+/* The holder's report of the loss ends a moment before the leader's count of unreachable bytes. A trial must not take
+ * that moment for a state of rest. */
+static void loss_ages_out_before_a_restart(uint64_t seed)
+{
+    for (uint64_t phase_ms = 0; phase_ms < 1000; phase_ms += 250) {
+        struct laws *w = story_begin(seed, "00", 1, 2 * MIB);
+        story_corrupt(w, story_machine(w, laws_is_counted(w, w->files, story_machine(w, 1)) ? 1 : 2), w->files);
+        laws_scrub(w);
+        laws_schedule_snapshots(w);
+        laws_sleep(w, 22000 - laws_now(w) % 10000);
+        laws_delete(w, w->files);
+        laws_sleep(w, 150000 + phase_ms);
+        REQUIRE(w, laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, ""));
+        REQUIRE(w, laws_try_restarts(w) && !laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, ""));
+        REQUIRE(w, !w->excused[EXCEPT_LOSS_AGED_OUT]);
+        story_end(w);
+    }
+}
+
 /* Returns a file that compaction has moved into a payload segment of at least that number, or NULL. */
 static struct laws_file *find_moved(struct laws *w, const struct laws_machine *m, uint64_t number)
 {
@@ -162,6 +181,7 @@ const struct story restart_exception_stories[] = {
     {STORY(start_repeats_a_scrub_that_left_damage)},
     {STORY(former_reader_no_longer_reports_a_loss)},
     {STORY(loss_ages_out_during_a_restart)},
+    {STORY(loss_ages_out_before_a_restart)},
     {STORY(start_meets_damage_that_was_there_before)},
     {STORY(restart_takes_a_disk_across_a_limit)},
     {STORY(restart_brings_a_dropped_copy_back)},

@@ -81,8 +81,10 @@ static bool await_rest(struct laws *w, struct laws_before *out)
     for (uint64_t end = laws_now(w) + SETTLE_MS; laws_now(w) < end && laws_copies(w); laws_sleep(w, 1000)) {
         laws_survey(w); /* note_state() must not be the first to see a change. */
         const struct comparison c = compare(w, out);
-        if (!has_same_facts(&c)) changed_at = laws_now(w);
+        bool had_loss = problems_find(&out->problems, PROBLEM_DATA_LOST, 0);
         note_state(w, out);
+        bool loss_ended = had_loss && !problems_find(&out->problems, PROBLEM_DATA_LOST, 0);
+        if (loss_ended || !has_same_facts(&c)) changed_at = laws_now(w);
         if (laws_now(w) >= changed_at + rest_ms(w, &out->problems)) return true;
     }
     return false;
