@@ -119,7 +119,7 @@ void space_cluster_problems(struct problems *list, const struct cluster_facts *f
         if (logs_refuse_writes(f)) PROBLEM_ADD(list, CLUSTER_FULL, .detail = detail, .remedy = remedy_for_space(f));
     } else if (leader_refuses_writes(f, copies)) {
         placement_shortage(list, f, copies);
-    } else if (majority_needs_full_voter(f)) {
+    } else if (majority_needs_full_voter(f) || status_nonzero(f->nodes[f->leader].status.writes_refused_by_logs)) {
         PROBLEM_ADD(list, CLUSTER_FULL, .detail = detail, .remedy = REMEDY_FREE_VOTERS);
     }
 }

@@ -287,6 +287,7 @@ static void copies(struct kv_server *s, const struct node_status *st, struct buf
     put_hex(out, STATUS_KEY(copies_status), &encoded);
     const struct budget_balance balance = kv__place_balance(s->place);
     STATUS_PUT(out, writes_refused, budget_refuses_writes(&balance));
+    STATUS_PUT(out, writes_refused_by_logs, kv__place_logs_refuse(s->place));
     kv__place_census(s->place, &census);
     census_encode(&census, &encoded);
     put_hex(out, STATUS_KEY(census), &encoded);

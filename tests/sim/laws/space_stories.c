@@ -233,6 +233,29 @@ static void df_shows_no_space_while_full_voters_refuse_writes(uint64_t seed)
     story_end(w);
 }
 
+/* Members 3 and 4 lose their space step by step, so their logs refuse a large write before they are full. */
+static void health_reports_each_refusal_by_the_logs(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0000", 2, MIB);
+    unsigned refusals = 0;
+    story_elect(w, 1);
+    story_machine(w, 3)->small = story_machine(w, 4)->small = true;
+    for (uint64_t left = MIB; left; left -= FILE_BYTES) {
+        for (unsigned id = 3; id <= 4; id++) story_leave_free(w, id, left);
+        laws_sleep(w, LAWS_NOTICE_MS);
+        if (laws_write(w, FILE_BYTES) != -ENOSPC) continue;
+        refusals++;
+        REQUIRE(w, laws_reports(w, PROBLEM_CLUSTER_FULL, 0, "voters"));
+    }
+    REQUIRE(w, refusals);
+    for (unsigned id = 3; id <= 4; id++) {
+        sim_disk_occupy(disk_of(w, id), 0);
+        story_machine(w, id)->small = false;
+    }
+    laws_check_recovery(w);
+    story_end(w);
+}
+
 /* Member 2 has no space for the checkpoint that the leader keeps offering to it. */
 static void stalled_transfer_keeps_no_deleted_files(uint64_t seed)
 {
@@ -568,5 +591,6 @@ const struct story space_stories[] = {
     {STORY(full_member_leads_if_it_connects_the_others)},
     {STORY(stalled_transfer_keeps_no_deleted_files)},
     {STORY(df_shows_no_space_while_full_voters_refuse_writes)},
+    {STORY(health_reports_each_refusal_by_the_logs)},
     {0},
 };
