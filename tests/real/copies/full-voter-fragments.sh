@@ -5,14 +5,12 @@
 . "$TOP/tests/real/lib/cluster.sh"
 make_cluster --by-hand node,size=40M node,size=40M node,size=40M
 full=$(follower)
-fill() { expect 1 "No space left" dd if=/dev/zero of="$D/n$full/other" bs=1M count=40 oflag=append conv=notrunc; }
-is_full() { fill && q status -C "$C" | grep -q "node $full has a full disk"; }
 write_blocks() { dd if=/dev/urandom of="$M/$1" bs=4K count="$2" oflag=sync status=none; }
 has_rewritten_blocks() { [ "$(field "$(leader)" defrag_bytes)" = $(($1 * 4096)) ]; }
 
 write_blocks old 20
 q snapshot create -C "$C" postpones
-until_ok 30 is_full
+until_ok 30 fills_up "$full"
 sleep 3 # The leader learns of the shortage from the next report.
 q snapshot delete -C "$C" postpones
 write_blocks new 10
@@ -23,7 +21,7 @@ until_ok 30 has_rewritten_blocks 30
 healthy
 
 say "no rewrite fills its spares while it stands in and restarts"
-until_ok 30 is_full
+until_ok 30 fills_up "$full"
 sleep 3
 other=$((6 - full - $(leader)))
 write_blocks third 10

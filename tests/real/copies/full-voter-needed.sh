@@ -8,25 +8,23 @@
 make_cluster --by-hand node,size=40M node,size=40M node,size=40M
 head -c 4M /dev/urandom >original
 reports() { q status -C "$C" >"$WORK/status" 2>&1 || true; grep -q "$1" "$WORK/status"; }
-fill() { expect 1 "No space left" dd if=/dev/zero of="$D/n$full/other" bs=1M count=40 oflag=append conv=notrunc; }
-is_full() { fill && reports "node $full has a full disk"; }
 
 begin_shortage() {
     full=$(follower)
-    until_ok 30 is_full
+    until_ok 30 fills_up "$full"
     sleep 2 # The shortage outlasts a heartbeat, because one write in flight would exceed these small spares.
 }
 write_files() {
     cp original "$M/$1"
-    fill
+    fill_disk_of "$full"
     dd if=original of="$M/small" bs=16K count=100 oflag=sync status=none
-    fill
+    fill_disk_of "$full"
 }
 # serves FILE MOUNTPOINT
 serves() {
     # shellcheck disable=SC2016 # The inner shell expands it.
     within 30 sh -c 'for _ in $(seq 300); do truncate -c -s -1 "$0" || exit; done' "$M/small"
-    fill
+    fill_disk_of "$full"
     mount_cluster "$2"
     within 20 cmp original "$2/$1"
     within 20 flock "$2/$1" true
@@ -39,7 +37,7 @@ survives() {
     end "$full"
     run_node "$full"
     serves "$2" "$WORK/$2-after"
-    until_ok 30 is_full
+    until_ok 30 fills_up "$full"
     refute grep commits-stalled "$WORK/status"
     advises cluster-full "Free space in the filesystems"
     refute has_remedy '[a-z-]+' "Delete files"
@@ -69,7 +67,7 @@ say "the map outgrows the full voter's files, so status advises only what helps"
 begin_shortage
 outgrows() {
     touch "$M/$(printf %0200d "$RANDOM")"{1..500}
-    fill
+    fill_disk_of "$full"
     reports "node $full has a full disk and cannot store new entries"
 }
 until_ok 90 outgrows

@@ -6,10 +6,8 @@
 make_cluster --by-hand node,size=20M node,size=20M node,size=20M
 full=$(follower)
 reports() { q status -C "$C" | grep -q "$1"; }
-fill() { expect 1 "No space left" dd if=/dev/zero of="$D/n$full/other" bs=1M count=20 oflag=append conv=notrunc; }
-is_full() { fill && reports "node $full has a full disk"; }
 
-until_ok 30 is_full
+until_ok 30 fills_up "$full"
 sleep 2 # The leader learns of the shortage with a heartbeat.
 head -c 3M /dev/urandom >"$M/file"
 until_ok 30 reports "node $full needs .* more disk space"

@@ -100,3 +100,8 @@ rejected() { until_ok 30 is_rejected "$@"; }
 
 halt_all() { for file in "$WORK"/*/machine; do halt "${file%/*}" || true; done 2>/dev/null; }
 teardown() { halt_all; }
+
+# fill_disk_of NODE lets another program's file take the free space of a node with a size of at most 40M.
+fill_disk_of() { expect 1 "No space left" dd if=/dev/zero of="$D/n$1/other" bs=1M count=40 oflag=append conv=notrunc; }
+# fills_up NODE also tests whether status reports the node as full.
+fills_up() { fill_disk_of "$1" && q status -C "$C" | grep -q "node $1 has a full disk"; }
