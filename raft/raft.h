@@ -212,6 +212,8 @@ uint64_t node_room(const struct node *n);       /* leader: about how many bytes 
 /* Leader: transfers leadership if a majority has much more free space than this node. Returns true while a transfer runs. */
 bool node_hand_over(struct node *n);
 void node_check_space(struct node *n);          /* to be called once a second */
+/* Updates the node's own report at once if its log has gained space since the last check. */
+void node_recheck_space(struct node *n);
 uint64_t node_room_step(const struct node *n);  /* node_room() falls by this much at a time: one log segment */
 void node_transfer(struct node *n, uint64_t to);    /* 0: anyone */
 

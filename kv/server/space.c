@@ -85,7 +85,11 @@ int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes)
     int verdict = kv__place_admit(s->place, op);
     if (verdict) return verdict;
     struct budget_balance balance = kv__place_balance(s->place);
-    if (!fits(s, &balance, op, bytes)) return kv__full_disk_error(s->store, op);
+    if (!fits(s, &balance, op, bytes)) {
+        kv__place_recheck(s->place);
+        balance = kv__place_balance(s->place);
+        if (!fits(s, &balance, op, bytes)) return kv__full_disk_error(s->store, op);
+    }
     if (!balance.placing || !kv__full_disk_error(s->store, op)) return 0;
     verdict = kv__place_pace(s->place, kv__flow_load(s)->writes_bytes + bytes);
     return verdict == -EAGAIN ? KV__ADMIT_WAIT : verdict;

@@ -467,6 +467,15 @@ struct budget_balance kv__place_balance(struct kv__place *pl)
     return b;
 }
 
+void kv__place_recheck(struct kv__place *pl)
+{
+    node_recheck_space(node_of(pl));
+    for (const struct place_member *m = pl->view.members; m < pl->view.members + pl->view.input.nmembers; m++) {
+        const struct node_report *report = node_member_report(node_of(pl), m->id);
+        if (m->reachable && report && report->free_bytes > m->report.free_bytes) pl->surveyed = false;
+    }
+}
+
 struct kv_statfs kv__place_df(struct kv__place *pl)
 {
     struct budget_balance b = kv__place_balance(pl);

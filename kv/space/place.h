@@ -48,6 +48,8 @@ void kv__place_query(struct kv__place *pl, struct kv__result *res);
 /* ---- space ---- */
 
 struct budget_balance kv__place_balance(struct kv__place *pl);
+/* The balance can be a second old. After this call, it includes the space that members are known to have gained. */
+void kv__place_recheck(struct kv__place *pl);
 struct kv_statfs kv__place_df(struct kv__place *pl);
 /* Decides whether the logs can take `bytes` now. Returns 0, -EAGAIN to wait, or -ENOSPC if waiting has been in vain. */
 int kv__place_pace(struct kv__place *pl, uint64_t bytes);

@@ -35,11 +35,13 @@ static uint64_t behind_ns(const struct node *n, uint64_t now)
     return max_u64(n->health.lag.took_ns, has < n->health.lag.index ? now - n->health.lag.since : 0);
 }
 
+static uint64_t free_bytes(struct node *n) { return 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2); }
+
 static void report_space(struct node *n, const struct log_space *space)
 {
     struct node_report *r = &n->report;
     r->disk_bytes = space->total / max_u64(n->cfg.log.sharers, 1);
-    r->free_bytes = 2 * min_u64(log_room(n->log), LOG_CAPACITY_MAX / 2);
+    r->free_bytes = free_bytes(n);
     r->capacity = log_capacity(n->log);
     if (data_has_bands(n->data)) r->capacity -= min_u64(r->capacity, log_closed_to_moves(n->log));
     r->foreign_bytes = space->foreign;
@@ -104,6 +106,14 @@ void node_check_space(struct node *n)
     if (data_lacks_nothing(n->data)) log_lacks_nothing(n->log);
     node__links_tick(n);
     node__handover_tick(n);
+}
+
+void node_recheck_space(struct node *n)
+{
+    struct log_space space;
+    if (free_bytes(n) <= n->report.free_bytes) return;
+    log_space(n->log, &space);
+    report_space(n, &space);
 }
 
 /* A burst of changes can outgrow the checkpoints' files long before the next periodic report. */

@@ -256,6 +256,27 @@ static void health_reports_each_refusal_by_the_logs(uint64_t seed)
     story_end(w);
 }
 
+/* The only holder gets its space back at any moment between two of its reports. A log measures its disk at most
+ * every 100 ms. */
+static void no_write_fails_for_a_shortage_that_health_sees_ended(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0w", 1, MIB);
+    for (uint64_t delay_ms = 100; delay_ms < 1500; delay_ms += 50) {
+        story_machine(w, 1)->small = true;
+        for (unsigned round = 0; round < 3; round++) { /* The log first frees what it can. */
+            story_leave_free(w, 1, 0);
+            laws_sleep(w, LAWS_NOTICE_MS);
+        }
+        REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
+        sim_disk_occupy(disk_of(w, 1), 0);
+        laws_sleep(w, delay_ms);
+        REQUIRE(w, laws_write(w, FILE_BYTES) == 0 || laws_reports(w, PROBLEM_CLUSTER_FULL, 0, ""));
+        story_machine(w, 1)->small = false;
+        laws_check_recovery(w);
+    }
+    story_end(w);
+}
+
 /* Member 2 has no space for the checkpoint that the leader keeps offering to it. */
 static void stalled_transfer_keeps_no_deleted_files(uint64_t seed)
 {
@@ -592,5 +613,6 @@ const struct story space_stories[] = {
     {STORY(stalled_transfer_keeps_no_deleted_files)},
     {STORY(df_shows_no_space_while_full_voters_refuse_writes)},
     {STORY(health_reports_each_refusal_by_the_logs)},
+    {STORY(no_write_fails_for_a_shortage_that_health_sees_ended)},
     {0},
 };

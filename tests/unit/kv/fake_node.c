@@ -327,6 +327,7 @@ struct links *node_links(struct node *n) { return n->links; }
 uint64_t node_backlog_seconds(struct node *n, const struct raft_peer_status *follower) { return 0; }
 bool node_has_payloads(const struct node *n, const struct log_read *reads, size_t count) { return false; }
 void node_check_space(struct node *n) {}
+void node_recheck_space(struct node *n) {}
 uint64_t node_room_step(const struct node *n) { return 1000; }
 
 void node_transfer(struct node *n, uint64_t to)
