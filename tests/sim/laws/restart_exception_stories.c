@@ -71,6 +71,22 @@ static void loss_ages_out_during_a_restart(uint64_t seed)
     story_end(w);
 }
 
+/* Here no disk has had a fault. The scrub's alarm ends with the last snapshot of the files that a recovery has lost. */
+static void loss_of_a_recovery_ages_out_during_a_restart(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 1, 3 * MIB);
+    laws_schedule_snapshots(w);
+    laws_sleep(w, 22000 - laws_now(w) % 10000);
+    uint64_t lost_at = laws_now(w);
+    laws_recover_from(w, (struct band_members){.n = 1, .ids = {1}});
+    laws_scrub(w);
+    laws_sleep(w, lost_at + 128000 - laws_now(w));
+    REQUIRE(w, laws_reports(w, PROBLEM_SCRUB_UNREPAIRED, 1, ""));
+    laws_try_restarts(w);
+    REQUIRE(w, w->excused[EXCEPT_LOSS_AGED_OUT] && !laws_reports(w, PROBLEM_SCRUB_UNREPAIRED, 1, ""));
+    story_end(w);
+}
+
 /* The holder's report of the loss ends a moment before the leader's count of unreachable bytes. A trial must not take
  * that moment for a state of rest. */
 static void loss_ages_out_before_a_restart(uint64_t seed)
@@ -181,6 +197,7 @@ const struct story restart_exception_stories[] = {
     {STORY(start_repeats_a_scrub_that_left_damage)},
     {STORY(former_reader_no_longer_reports_a_loss)},
     {STORY(loss_ages_out_during_a_restart)},
+    {STORY(loss_of_a_recovery_ages_out_during_a_restart)},
     {STORY(loss_ages_out_before_a_restart)},
     {STORY(start_meets_damage_that_was_there_before)},
     {STORY(restart_takes_a_disk_across_a_limit)},

@@ -139,7 +139,8 @@ static bool has_found_disk_fault(struct laws *w, const struct laws_difference *d
 static bool has_loss_aged_out(struct laws *w, const struct laws_difference *d)
 {
     const struct status *leader = w->view.leader;
-    if (d->begun || !(concerns_loss(d->problem) || concerns_copies(d->problem)) || !leader) return false;
+    bool follows_loss = concerns_loss(d->problem) || concerns_copies(d->problem) || IS(d->problem, SCRUB_UNREPAIRED);
+    if (d->begun || !follows_loss || !leader) return false;
     bool aged_out = problems_find(&d->before->problems, PROBLEM_DATA_LOST, 0) &&
                     !problems_find(d->now, PROBLEM_DATA_LOST, 0) &&
                     status_below(leader->snapshot_bytes, d->before->snapshot_bytes);
