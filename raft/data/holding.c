@@ -151,7 +151,7 @@ void data_band_changed(struct node_data *nd, const struct band *b)
         bool was_skipped = d && d->last <= b->last && !d->owed && d->state != DUTY_COMPLETE;
         d = duty_for(nd, b);
         compare_with_row(nd, d);
-        if (was_skipped && d->owed && nd->surplus.fenced) data__refill_recount(nd, b->first);
+        if (was_skipped && d->owed) data__refill_recount(nd, b->first);
     }
 }
 

@@ -390,6 +390,24 @@ static void cancelled_drain_is_no_effect_of_a_restart(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 loses its store, and its bands begin to move away. They return to its new disk while their only source is
+ * off. */
+static void member_counts_the_bands_that_return_to_it(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "011", 2, 4 * MIB);
+    story_elect(w, 3);
+    REQUIRE(w, laws_inject_named(w, story_machine(w, 2), "has a dead store"));
+    laws_switch_off(w, story_machine(w, 1));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, 60000);
+    REQUIRE(w, reported(w, PROBLEM_DATA_UNREACHABLE));
+    REQUIRE(w, laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "lacks"));
+    REQUIRE(w, laws_try_restarts(w));
+    laws_switch_on(w, story_machine(w, 1));
+    story_end(w);
+}
+
 const struct story restart_stories[] = {
     {STORY(every_fault_outlasts_restarts)},
     {STORY(filled_disk_deletes_no_snapshot_after_restarts)},
@@ -409,5 +427,6 @@ const struct story restart_stories[] = {
     {STORY(blocked_member_is_no_copy_after_restarts)},
     {STORY(rebuilt_member_uses_its_stores_at_once)},
     {STORY(cancelled_drain_is_no_effect_of_a_restart)},
+    {STORY(member_counts_the_bands_that_return_to_it)},
     {0},
 };
