@@ -52,9 +52,10 @@ void raft__store_forget(struct log *log, struct store *store)
 
 static bool is_complete(const struct store *store) { return store->trusted && store->unscanned == 0; }
 
+/* A checkpoint can be older than the flag `expendable`, and still place data on the store. */
 static bool is_awaited(const struct store *store)
 {
-    return !is_complete(store) && store->generation && !store->retired && !store->expendable;
+    return !is_complete(store) && store->generation && !store->retired && (!store->expendable || store->npieces);
 }
 
 bool log_awaits_store(const struct log *log)
@@ -83,7 +84,7 @@ void log_lacks_nothing(struct log *log)
             store->swept = true;
             raft__store_touch(log, store);
         }
-        store->expendable = store->npieces == 0;
+        raft__store_set_expendable(log, store, store->npieces == 0);
         if (store->expendable && !store->dir && !raft__store_dir_at(log, store->path)) raft__store_forget(log, store);
     }
 }

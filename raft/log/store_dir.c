@@ -131,7 +131,8 @@ static void end_if_empty(struct store_dir *d)
         raft__store_dir_report(d, LOG_DISK_RETIRED, STORE_RETIRED);
     }
     if (!d->has_retire && !d->failed) return;
-    store->trusted = false; /* No data is affected. */
+    store->trusted = false;                                               /* No data is affected. */
+    if (store->readable) raft__store_set_expendable(d->log, store, true); /* All its files have been emptied. */
     raft__store_dir_detach(d);
     d->parked = !d->has_retire;
     d->parked_id = d->marker_err ? 0 : store->id;

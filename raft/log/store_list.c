@@ -15,7 +15,7 @@
 #define LINEAGE_AT   48u
 #define LINEAGE_END  (LINEAGE_AT + LINEAGE_BYTES)
 
-enum { FLAG_ADOPTED = 1, FLAG_RETIRED = 2, FLAG_WORN = 4, FLAG_TOLD_TO_RETIRE = 8 };
+enum { FLAG_ADOPTED = 1, FLAG_RETIRED = 2, FLAG_WORN = 4, FLAG_TOLD_TO_RETIRE = 8, FLAG_EXPENDABLE = 16 };
 
 /* ---- markers ---- */
 
@@ -77,6 +77,7 @@ static bool get_store(struct reader *r, struct store *store)
     store->adopted = flags & FLAG_ADOPTED;
     store->retired = flags & FLAG_RETIRED;
     store->told_to_retire = flags & FLAG_TOLD_TO_RETIRE;
+    store->expendable = flags & FLAG_EXPENDABLE;
     store->worn = store->was_worn = flags & FLAG_WORN;
     memcpy(store->path, path.p, path.n);
     return true;
@@ -146,7 +147,8 @@ static void encode(const struct stores *all, uint8_t *copy)
         put_u64(&b, store->horizon);
         put_u16(&b, (uint16_t)store->number);
         put_u8(&b, (uint8_t)((store->adopted ? FLAG_ADOPTED : 0) | (store->retired ? FLAG_RETIRED : 0) |
-                             (store->worn ? FLAG_WORN : 0) | (store->told_to_retire ? FLAG_TOLD_TO_RETIRE : 0)));
+                             (store->worn ? FLAG_WORN : 0) | (store->told_to_retire ? FLAG_TOLD_TO_RETIRE : 0) |
+                             (store->expendable ? FLAG_EXPENDABLE : 0)));
         put_slice16(&b, slice_str(store->path));
     }
     for (uint32_t i = 0; i < all->nknown; i++)
@@ -216,6 +218,12 @@ void raft__store_tell_to_retire(struct log *log, struct store *store, bool retir
 {
     if (store->told_to_retire != retire) raft__store_list_change(log, NULL);
     store->told_to_retire = retire;
+}
+
+void raft__store_set_expendable(struct log *log, struct store *store, bool expendable)
+{
+    if (store->expendable != expendable) raft__store_list_change(log, store);
+    store->expendable = expendable;
 }
 
 void raft__store_list_change(struct log *log, struct store *store)

@@ -74,7 +74,8 @@ static void attach(struct store_dir *d, struct store *store)
     if (displaced && displaced != store && store->path[0]) /* They may have changed places. */
         memcpy(displaced->path, store->path, sizeof store->path);
     snprintf(store->path, sizeof store->path, "%s", d->path);
-    store->retired = store->swept = store->expendable = false;
+    store->retired = store->swept = false;
+    raft__store_set_expendable(log, store, false);
     if (former_horizon(d) || d->marker.cluster == log->meta.cluster) store->horizon = former_horizon(d);
     store->dir = d;
     d->store = store;

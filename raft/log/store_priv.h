@@ -48,16 +48,16 @@ struct store {
     bool adopted;        /* its unscanned data may belong to entries that this log has yet to receive */
     bool told_to_retire; /* by log_store_retire(), and no file `retire` has taken over */
     bool retired;
-    bool worn; /* It has failed for its bad pages, which a new process would not notice. */
+    bool expendable; /* the node lacks nothing that it could have */
+    bool worn;       /* It has failed for its bad pages, which a new process would not notice. */
     struct log_disk_errors errors;
     char path[LOG_STORE_PATH_MAX];
 
     struct store_dir *dir; /* NULL while it is absent */
     bool readable;
-    bool was_worn;   /* in an earlier process, and it has not been attached since */
-    bool trusted;    /* its data counts as present */
-    bool swept;      /* it is absent, and compaction removes those of its pieces that are dead */
-    bool expendable; /* the node lacks nothing that it could have */
+    bool was_worn; /* in an earlier process, and it has not been attached since */
+    bool trusted;  /* its data counts as present */
+    bool swept;    /* it is absent, and compaction removes those of its pieces that are dead */
     uint32_t nsegs, unscanned;
     uint64_t npieces, bytes;
     uint64_t list_version; /* of the file `stores` that must be durable before data is written */
@@ -179,6 +179,7 @@ void raft__store_forget(struct log *log, struct store *store);
 /* ---- store_list.c ---- */
 
 void raft__store_tell_to_retire(struct log *log, struct store *store, bool retire);
+void raft__store_set_expendable(struct log *log, struct store *store, bool expendable);
 void raft__store_list_load(struct log *log); /* Blocks. */
 void raft__store_list_turn(struct log *log);
 void raft__store_list_change(struct log *log, struct store *store); /* `store` may be NULL */

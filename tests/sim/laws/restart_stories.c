@@ -408,6 +408,37 @@ static void member_counts_the_bands_that_return_to_it(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 has replaced everything that its faulty store had. Later it is to copy a file that the others have lost. */
+static void nobody_waits_for_a_store_that_has_been_emptied(uint64_t seed)
+{
+    static const char *const faults[] = {"has a read-only store", "has a store unmounted"};
+    for (unsigned i = 0; i < sizeof faults / sizeof *faults; i++) {
+        struct laws *w = story_begin(seed, "020", 3, MIB);
+        story_strike(w, 2, faults[i]);
+        story_write(w, MIB);
+        struct laws_file *lost = w->files + w->nfiles; /* The store may have remains of the earlier files. */
+        laws_sleep(w, 30000);
+        REQUIRE(w, !node_awaits_store(story_machine(w, 2)->server->node));
+        laws_switch_off(w, story_machine(w, 2));
+        laws_sleep(w, LAWS_NOTICE_MS);
+        story_write(w, 2 * MIB);
+        laws_sleep(w, 10000);
+        story_corrupt(w, story_machine(w, 1), lost);
+        story_corrupt(w, story_machine(w, 3), lost);
+        laws_restart_together(w); /* This empties their caches. */
+        laws_switch_on(w, story_machine(w, 2));
+        laws_sleep(w, 30000);
+        REQUIRE(w, laws_reports(w, PROBLEM_DISK_FAULTY, 2, ""));
+        laws_restart_together(w);
+        laws_sleep(w, 90000);
+        REQUIRE(w, reported(w, PROBLEM_DATA_LOST) && !reported(w, PROBLEM_FETCH_STALLED));
+        REQUIRE(w, !node_awaits_store(story_machine(w, 2)->server->node));
+        laws_delete(w, lost);
+        laws_end_faults(w, UINT64_MAX);
+        story_end(w);
+    }
+}
+
 const struct story restart_stories[] = {
     {STORY(every_fault_outlasts_restarts)},
     {STORY(filled_disk_deletes_no_snapshot_after_restarts)},
@@ -428,5 +459,6 @@ const struct story restart_stories[] = {
     {STORY(rebuilt_member_uses_its_stores_at_once)},
     {STORY(cancelled_drain_is_no_effect_of_a_restart)},
     {STORY(member_counts_the_bands_that_return_to_it)},
+    {STORY(nobody_waits_for_a_store_that_has_been_emptied)},
     {0},
 };
