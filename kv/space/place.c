@@ -499,13 +499,12 @@ static bool awaits(struct log_wait *shortage, bool exists, uint64_t now, uint64_
     return now - shortage->since < patience;
 }
 
+/* A leader with a full disk stays in office only if no other member can take over. */
 bool kv__place_logs_refuse(struct kv__place *pl)
 {
-    const struct log_wait *wait = &pl->majority;
-    uint64_t large = min_u64(KV_DATA_MAX, pl->balance.segment_bytes);
-    bool has_given_up = wait->since && wait->seen - wait->since >= MAJORITY_WAIT_NS &&
-                        clock_now(pl->env.clock) - wait->seen <= MAJORITY_WAIT_NS;
-    return (pl->balance.waits_in_vain || has_given_up) && shortage_refuses(node_gross_room(node_of(pl)), large);
+    const struct shortage own = shortage_of(node_own_report(node_of(pl)), pl->balance.segment_bytes, 0);
+    bool is_stuck = pl->balance.waits_in_vain || (own.level >= SHORTAGE_FULL && shortage_is_imposed(own));
+    return is_stuck && shortage_refuses(node_gross_room(node_of(pl)), min_u64(KV_DATA_MAX, pl->balance.segment_bytes));
 }
 
 int kv__place_pace(struct kv__place *pl, uint64_t bytes)

@@ -53,7 +53,7 @@ void kv__place_recheck(struct kv__place *pl);
 struct kv_statfs kv__place_df(struct kv__place *pl);
 /* Decides whether the logs can take `bytes` now. Returns 0, -EAGAIN to wait, or -ENOSPC if waiting has been in vain. */
 int kv__place_pace(struct kv__place *pl, uint64_t bytes);
-/* Returns whether kv__place_pace() would refuse a large write, at the latest after a short wait. */
+/* Returns whether kv__place_pace() would refuse a large write, because waiting frees no space. */
 bool kv__place_logs_refuse(struct kv__place *pl);
 
 /* ---- members ---- */

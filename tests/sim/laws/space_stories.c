@@ -580,6 +580,9 @@ static void full_member_leads_if_it_connects_the_others(uint64_t seed)
     }
     REQUIRE(w, remote && laws_reports(w, PROBLEM_DISK_FULL, 2, ""));
     for (unsigned i = 0; i < 60; i++, laws_sleep(w, 1000)) REQUIRE(w, w->view.leader->id.value == 2);
+    story_leave_free(w, 2, 0);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, laws_reports(w, PROBLEM_CLUSTER_FULL, 0, "voters") && laws_write(w, FILE_BYTES) != 0);
     sim_heal(w->cluster->net);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
