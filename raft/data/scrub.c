@@ -292,12 +292,20 @@ static bool is_live(const struct node_data *nd, struct node_range r)
     return log_is_live(nd->log, (struct log_range){r.index, r.off, r.n});
 }
 
+static bool is_absent(const struct node_data *nd, struct node_range r)
+{
+    bool here;
+    return log_run(nd->log, &(struct log_read){.index = r.index}, r.off, r.n, &here) == r.n && !here;
+}
+
+/* Only damaged pages need a new checkpoint, which keeps a start from reading them. */
 static bool needs_repair(void *arg, struct node_range damaged)
 {
     struct node_data *nd = arg;
     uint64_t until;
     bool wanted = is_live(nd, damaged) && data__keeps(nd, damaged.index, &until),
          replayed = damaged.index > data__view(nd).checkpoint;
+    if (is_absent(nd, damaged)) return wanted;
     nd->scrub.renewal.needed |= wanted || replayed;
     nd->scrub.renewal.covers += !wanted && replayed;
     return wanted;

@@ -462,6 +462,23 @@ static void stuck_repair_names_the_lack_of_space(uint64_t seed)
     story_end(w);
 }
 
+/* Member 3 lacks the new files, and cannot write a checkpoint either. Nothing on its disk is damaged. */
+static void scrub_needs_no_checkpoint_for_absent_data(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
+    story_elect(w, 1);
+    story_remove_reserve(w, 3);
+    story_strike(w, 3, FILLED);
+    story_write(w, 4 * FILE_BYTES);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, laws_copy_on(&w->files[w->nfiles - 1], story_machine(w, 3))->state == COPY_ABSENT);
+    laws_scrub(w);
+    laws_sleep(w, 30000);
+    REQUIRE(w, log_scrub_record(log_of(w, 3))->passes && !laws_reports(w, PROBLEM_SCRUB_UNREPAIRED, 3, ""));
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 /* Member 3 applies the move of its bands without storing it, so its stored state still refers to their data. */
 static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
 {
@@ -617,5 +634,6 @@ const struct story space_stories[] = {
     {STORY(df_shows_no_space_while_full_voters_refuse_writes)},
     {STORY(health_reports_each_refusal_by_the_logs)},
     {STORY(no_write_fails_for_a_shortage_that_health_sees_ended)},
+    {STORY(scrub_needs_no_checkpoint_for_absent_data)},
     {0},
 };
