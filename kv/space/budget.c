@@ -274,6 +274,8 @@ plan_set budget_cramped(const struct budget *b)
 {
     plan_set cramped = budget_full(b);
     plan_for_each(m, b->reachable) cramped |= b->members[m].free_bytes <= 2 * b->segment_bytes ? plan_one(m) : 0;
+    /* Moves may use only a part of the system disk that stands in for a lost store. */
+    plan_for_each(m, b->degraded) cramped |= budget_room(b, m) ? 0 : plan_one(m);
     return cramped;
 }
 

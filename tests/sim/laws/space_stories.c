@@ -462,6 +462,26 @@ static void stuck_repair_names_the_lack_of_space(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 has lost its store, and its system disk is too full to stand in for it. */
+static void member_without_a_store_lacks_space_and_has_not_stalled(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "01w", 2, 3 * MIB);
+    story_elect(w, 1);
+    story_leave_free(w, 2, MIB);
+    laws_switch_off(w, story_machine(w, 2));
+    story_write(w, MIB + 3 * FILE_BYTES);
+    laws_switch_on(w, story_machine(w, 2)); /* It fetches even the newest files into its store. */
+    laws_sleep(w, 500);
+    REQUIRE(w, laws_inject_named(w, story_machine(w, 2), "has a dead store"));
+    story_write(w, FILE_BYTES);
+    for (unsigned i = 0; i < 90; i++, laws_sleep(w, 1000)) REQUIRE(w, !laws_reports(w, PROBLEM_FETCH_STALLED, 2, ""));
+    REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space"));
+    laws_try_restarts(w);
+    sim_disk_occupy(disk_of(w, 2), 0);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 /* Member 3 lacks the new files, and cannot write a checkpoint either. Nothing on its disk is damaged. */
 static void scrub_needs_no_checkpoint_for_absent_data(uint64_t seed)
 {
@@ -634,6 +654,7 @@ const struct story space_stories[] = {
     {STORY(df_shows_no_space_while_full_voters_refuse_writes)},
     {STORY(health_reports_each_refusal_by_the_logs)},
     {STORY(no_write_fails_for_a_shortage_that_health_sees_ended)},
+    {STORY(member_without_a_store_lacks_space_and_has_not_stalled)},
     {STORY(scrub_needs_no_checkpoint_for_absent_data)},
     {0},
 };
