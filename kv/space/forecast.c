@@ -42,12 +42,11 @@ static plan_set beyond_reach(const struct forecast_input *in, plan_set voters)
 
 static uint64_t first_id(const struct budget *b, plan_set set) { return set ? b->members[plan_first(set)].id : 0; }
 
-static uint64_t fullest_id(const struct budget *b)
+static uint64_t fullest_id(const struct budget *b, plan_set members)
 {
-    plan_set takers = budget_takers(b);
-    if (!takers) return 0;
-    unsigned fullest = plan_first(takers);
-    plan_for_each(m, takers) fullest = budget_room(b, m) < budget_room(b, fullest) ? m : fullest;
+    if (!members) return 0;
+    unsigned fullest = plan_first(members);
+    plan_for_each(m, members) fullest = budget_room(b, m) < budget_room(b, fullest) ? m : fullest;
     return b->members[fullest].id;
 }
 
@@ -82,7 +81,7 @@ static struct forecast assess(const struct forecast_input *in, plan_set stopped)
     balance.promised = in->census.promised;
     const struct kv_statfs df = budget_df(&balance);
     plan_set able = keeping_up(in) & b.voters & ~stopped, storing = able & logs_with_space(&b);
-    struct forecast f = {.fullest = fullest_id(&b),
+    struct forecast f = {.fullest = fullest_id(&b, b.eligible & b.present),
                          .quorum = is_majority(&b, able),
                          .writes = true,
                          .voters = plan_count(b.voters),
@@ -95,7 +94,8 @@ static struct forecast assess(const struct forecast_input *in, plan_set stopped)
     if (f.bytes_by_copies[0]) note_fault(&f, FORECAST_UNREADABLE, 0);
     if (!is_majority(&b, storing)) note_fault(&f, FORECAST_LOGS_FULL, first_id(&b, able & ~storing));
     if (plan_count(b.present & in->serving) < b.min) note_fault(&f, FORECAST_TOO_FEW, 0);
-    if (!shortage_suffices(budget_unreserved(&balance), b.segment_bytes)) note_fault(&f, FORECAST_NO_SPACE, f.fullest);
+    if (!shortage_suffices(budget_unreserved(&balance), b.segment_bytes))
+        note_fault(&f, FORECAST_NO_SPACE, fullest_id(&b, budget_takers(&b)));
     if (!is_majority(&b, able & with_memory(&b)))
         note_fault(&f, FORECAST_NO_MEMORY, first_id(&b, able & ~with_memory(&b)));
     return f;

@@ -475,8 +475,7 @@ static void member_without_a_store_lacks_space_and_has_not_stalled(uint64_t seed
     REQUIRE(w, laws_inject_named(w, story_machine(w, 2), "has a dead store"));
     story_write(w, FILE_BYTES);
     for (unsigned i = 0; i < 90; i++, laws_sleep(w, 1000)) REQUIRE(w, !laws_reports(w, PROBLEM_FETCH_STALLED, 2, ""));
-    REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space"));
-    laws_try_restarts(w);
+    REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space (fullest: node 2)"));
     sim_disk_occupy(disk_of(w, 2), 0);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
