@@ -164,6 +164,32 @@ static void restart_takes_a_disk_across_a_limit(uint64_t seed)
     story_end(w);
 }
 
+/* Member 2 has lost its store, and may open no segment for fetched data. Returns whether it has caught up in one
+ * that the compaction after a start has opened. */
+static bool catches_up_without_a_store(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "01w", 2, 3 * MIB);
+    struct laws_machine *m = story_machine(w, 2);
+    story_elect(w, 1);
+    story_leave_free(w, 2, MIB);
+    laws_switch_off(w, m);
+    story_write(w, MIB + FILE_BYTES);
+    laws_switch_on(w, m);
+    laws_sleep(w, 500);
+    story_strike(w, 2, "has a dead store");
+    for (unsigned i = 0; i < 30 && laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, ""); i++) laws_try_restarts(w);
+    bool excused = w->excused[EXCEPT_SPACE_CHANGED] && !laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "");
+    sim_disk_occupy(m->server->disk, 0);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+    return excused;
+}
+
+static void member_without_a_store_catches_up_after_a_start(uint64_t seed)
+{
+    for (unsigned i = 0; !catches_up_without_a_store(seed + i); i++) check(i < 100);
+}
+
 /* Two members drop their copies of a file, and then its holder fails. Returns whether a restart brings one back. */
 static bool regains_dropped_copy(uint64_t seed)
 {
@@ -202,5 +228,6 @@ const struct story restart_exception_stories[] = {
     {STORY(start_meets_damage_that_was_there_before)},
     {STORY(restart_takes_a_disk_across_a_limit)},
     {STORY(restart_brings_a_dropped_copy_back)},
+    {STORY(member_without_a_store_catches_up_after_a_start)},
     {0},
 };

@@ -59,6 +59,8 @@ void laws_note_before(struct laws *w, struct laws_before *out)
     {
         out->machines[m->server->at].met_quota = laws_has_met_quota(m);
         out->machines[m->server->at].avail = free_bytes(m);
+        bool *has_file = out->machines[m->server->at].has_file;
+        laws_each_file(f, w) has_file[f - w->files] = laws_copy_on(f, m)->state == COPY_INTACT;
         out->machines[m->server->at].damaged_copies = count_damaged(w, m);
         out->machines[m->server->at].lists_released_store = lists_released_store(w, m);
     }
@@ -175,6 +177,19 @@ static bool has_stored_missing_copies(struct laws *w, const struct laws_differen
     return stored;
 }
 
+/* A member without its store can put a small backlog into a segment that compaction opens. It must have lacked space
+ * before, and its disk must now have a file that it lacked. */
+static bool has_stored_own_backlog(struct laws *w, const struct laws_difference *d)
+{
+    const struct problem *p = d->problem, *stuck = problems_find(&d->before->problems, PROBLEM_REPAIR_STUCK, 0);
+    if (d->begun || !IS(p, NODE_CATCHING_UP) || !problems_find(d->now, PROBLEM_DISK_FAULTY, p->node)) return false;
+    const struct laws_machine *m = &w->machines[p->node - 1];
+    const bool *had_file = d->before->machines[m->server->at].has_file;
+    bool stored = false;
+    laws_each_file(f, w) stored |= !had_file[f - w->files] && laws_copy_on(f, m)->state == COPY_INTACT;
+    return stored && stuck && strstr(stuck->text, "too little free space");
+}
+
 /* A start closes the open payload segment, its elections add entries, and its checkpoint releases the log. On a nearly
  * full disk, that crosses a limit. The free space must have changed, and for a member's own problem in the direction
  * that it indicates. The cluster can gain space when a member loses some, because it then continues without that
@@ -201,7 +216,7 @@ enum laws_exception laws_explain(struct laws *w, const struct laws_difference *d
         {EXCEPT_LOSS_REPORTER, has_other_reporter},        {EXCEPT_FOUND_AT_START, has_found_disk_fault},
         {EXCEPT_LOSS_AGED_OUT, has_loss_aged_out},         {EXCEPT_DROP_UNDONE, has_regained_dropped_copy},
         {EXCEPT_RELEASED_STORE, has_found_released_store}, {EXCEPT_SPACE_CHANGED, has_stored_missing_copies},
-        {EXCEPT_SPACE_CHANGED, has_changed_space},
+        {EXCEPT_SPACE_CHANGED, has_changed_space},         {EXCEPT_SPACE_CHANGED, has_stored_own_backlog},
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (rules[i].applies(w, d)) return rules[i].exception;

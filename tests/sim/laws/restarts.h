@@ -13,6 +13,7 @@ struct laws_before {
     struct {
         uint64_t avail;
         unsigned damaged_copies;
+        bool has_file[LAWS_FILES_MAX];
         bool lists_released_store, met_quota;
     } machines[SIM_SERVERS_MAX];
 };
