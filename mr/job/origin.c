@@ -95,12 +95,13 @@ static uint64_t identify(const char *path, bool needs_birth)
 }
 
 /* Appends what distinguishes the directory's mount from the others that exist now. Before Linux 5.8, that is only its
- * device. */
+ * device. The same holds in QEMU's user mode, which claims to return an id but leaves it 0. */
 static bool put_mount_key(struct buf *key, const char *path)
 {
     struct statx st;
     if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) < 0) return false;
-    put_u64(key, st.stx_mask & STATX_MNT_ID ? st.stx_mnt_id : (uint64_t)st.stx_dev_major << 32 | st.stx_dev_minor);
+    bool has_id = st.stx_mask & STATX_MNT_ID && st.stx_mnt_id;
+    put_u64(key, has_id ? st.stx_mnt_id : (uint64_t)st.stx_dev_major << 32 | st.stx_dev_minor);
     return true;
 }
 
