@@ -72,7 +72,8 @@ void data_update_report(struct node_data *nd, bool lags)
 
 bool data_lacks_nothing(const struct node_data *nd)
 {
-    return nd->refill.phase == REFILL_DONE && !data__view(nd).receiving;
+    return nd->refill.phase == REFILL_DONE && !data__view(nd).receiving && data__refill_reached_goal(nd) &&
+           !data__holding_may_lack(nd);
 }
 
 void data_status(const struct node_data *nd, struct node_status *out)

@@ -200,6 +200,13 @@ static bool is_current(const struct node_data *nd, const struct duty *d)
     return data__band_at(nd, d->last, &b) && b.last == d->last && b.generation == d->generation;
 }
 
+bool data__holding_may_lack(const struct node_data *nd)
+{
+    for (const struct duty *d = duty_from(&nd->holding, 0); d; d = duty_from(&nd->holding, d->last + 1))
+        if ((d->owed || !d->holds) && finding_of(d) == BAND_LACKING && is_current(nd, d)) return true;
+    return false;
+}
+
 /* ---- checking ---- */
 
 static struct duty *first_unchecked(const struct holding *h)

@@ -82,6 +82,8 @@ void data__holding_damaged(struct node_data *nd, uint64_t index, uint32_t bytes)
 void data__holding_healed(struct node_data *nd, uint64_t index); /* Damaged data of it was repaired or deleted. */
 /* Returns whether the node confirms the entry's band as complete, or leaves such a confirmation standing. */
 bool data__holding_vouches_for(const struct node_data *nd, uint64_t index);
+/* Returns whether a band that the node has had is absent or unchecked, even one that is moving away. */
+bool data__holding_may_lack(const struct node_data *nd);
 uint64_t data__holding_incoming(const struct node_data *nd); /* bytes that are still to be moved here */
 
 /* Returns the duty to fetch next, or NULL and the time at which one is due. With `urgent`, it considers only bands in

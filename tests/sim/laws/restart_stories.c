@@ -1,6 +1,7 @@
 /* restart_stories.c - stories about what the members must remember across restarts. */
 #include "tests/sim/laws/story.h"
 
+#include "raft/log/log_priv.h"
 #include "admin/monitor/health.h"
 #include "raft/data/data_priv.h"
 #include "raft/log/store_change.h"
@@ -439,6 +440,34 @@ static void nobody_waits_for_a_store_that_has_been_emptied(uint64_t seed)
     }
 }
 
+/* Member 2 starts without its store, whose bands have arrived since its last checkpoint. They begin to move away, but
+ * their other copies are on member 1, which is off. */
+static void store_that_no_checkpoint_describes_is_awaited(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "011", 1, 0);
+    struct laws_machine *m = story_machine(w, 2);
+    story_elect(w, 3);
+    story_strike(w, 2, "has a store unmounted");
+    story_write(w, 4 * MIB);
+    laws_sleep(w, 10000);
+    laws_end_faults(w, UINT64_MAX);
+    m->server->node->ckpt.retry_at = UINT64_MAX; /* The node must not notice the new space, which ends this pause. */
+    for (unsigned i = 0; i < 30; i++, laws_sleep(w, 100)) m->server->node->health.least_share = 0;
+    story_set_copies(w, 2);
+    laws_sleep(w, 20000);
+    REQUIRE(w, laws_inject_named(w, m, "has a store unmounted"));
+    laws_switch_off(w, story_machine(w, 1));
+    laws_switch_off(w, m);
+    laws_switch_on(w, m);
+    REQUIRE(w, node_log(m->server->node)->stores.known[0]->npieces == 0);
+    laws_sleep(w, 40000);
+    REQUIRE(w, reported(w, PROBLEM_DATA_UNREACHABLE));
+    REQUIRE(w, node_awaits_store(m->server->node));
+    laws_end_faults(w, UINT64_MAX);
+    laws_switch_on(w, story_machine(w, 1));
+    story_end(w);
+}
+
 const struct story restart_stories[] = {
     {STORY(every_fault_outlasts_restarts)},
     {STORY(filled_disk_deletes_no_snapshot_after_restarts)},
@@ -460,5 +489,6 @@ const struct story restart_stories[] = {
     {STORY(cancelled_drain_is_no_effect_of_a_restart)},
     {STORY(member_counts_the_bands_that_return_to_it)},
     {STORY(nobody_waits_for_a_store_that_has_been_emptied)},
+    {STORY(store_that_no_checkpoint_describes_is_awaited)},
     {0},
 };
