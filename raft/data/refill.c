@@ -484,7 +484,8 @@ void data__refill_recount(struct node_data *nd, uint64_t first)
 {
     if (nd->refill.phase != REFILL_DONE) enter(nd, REFILL_PAUSE);
     check(data__refill_resume(nd, first));
-    set_filled(nd, false);
+    /* This runs while an entry is applied, where an event could make a leader step down. A fenced node never leads. */
+    if (nd->surplus.fenced) set_filled(nd, false);
 }
 
 void data_start(struct node_data *nd)
