@@ -294,8 +294,10 @@ static bool is_live(const struct node_data *nd, struct node_range r)
 
 static bool is_absent(const struct node_data *nd, struct node_range r)
 {
-    bool here;
-    return log_run(nd->log, &(struct log_read){.index = r.index}, r.off, r.n, &here) == r.n && !here;
+    const struct log_read entry = {.index = r.index};
+    bool here = false;
+    for (uint32_t at = 0; at < r.n && !here;) at += log_run(nd->log, &entry, r.off + at, r.n - at, &here);
+    return !here;
 }
 
 /* Only damaged pages need a new checkpoint, which keeps a start from reading them. */
