@@ -38,7 +38,7 @@ survives() {
     run_node "$full"
     serves "$2" "$WORK/$2-after"
     until_ok 30 fills_up "$full"
-    refute grep commits-stalled "$WORK/status"
+    refute reports commits-stalled
     advises cluster-full "Free space in the filesystems"
     refute has_remedy '[a-z-]+' "Delete files"
     within 20 rm "$M/small"
