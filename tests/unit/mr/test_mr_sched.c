@@ -822,6 +822,7 @@ struct model {
     uint32_t published;
     bool finished, gave_up, calm;
     bool gentle, was_done[MAPS]; /* nothing but deaths of processes */
+    uint64_t deaths_began[MACHINES + 1]; /* see may_die() */
     uint32_t failures[2][MAPS + REDUCES];
 };
 
@@ -1259,6 +1260,15 @@ static void die(struct model *m, struct model_worker *w)
     w->joins = now + prng_below(&m->r, 2 * S);
 }
 
+/* A task rightly runs again if nobody serves its output for the whole grace. In a gentle run, the workers of a machine
+ * therefore keep dying for at most two seconds, which leaves the last replacement time to join. */
+static bool may_die(struct model *m, const struct model_worker *w)
+{
+    uint64_t *began = &m->deaths_began[w->machine];
+    if (now - *began >= swarm.grace_ns) *began = now;
+    return !m->gentle || now - *began < 2 * S;
+}
+
 /* With all that runs and lies there. */
 static void lose_machine(struct model *m, uint32_t machine)
 {
@@ -1282,7 +1292,7 @@ static void mishap(struct model *m)
         join(m, w);
         break;
     case 2: /* death */
-        if (!w->life) return;
+        if (!w->life || !may_die(m, w)) return;
         if (!m->gentle && prng_chance(&m->r, 30))
             lose_machine(m, w->machine);
         else
