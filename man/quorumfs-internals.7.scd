@@ -110,6 +110,7 @@ last write of more than 32 bytes, at up to 50 MiB/s, and for about a tenth of th
 active. A new leader checks every file.
 
 While another program keeps a member's disk full, older data is not rewritten, because that member would lose its copy.
+A member that is off counts as full if it was so before, or if the leader has not heard from it since the leader started.
 
 Rewriting pauses during a backup, and while less than 8 log segments (128 MiB) are free. It skips data
 that a snapshot has, because the snapshot would retain a second copy. Files that share data through

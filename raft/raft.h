@@ -268,6 +268,8 @@ struct node_report {
 struct node_report *node_own_report(struct node *n);    /* The caller keeps its fields up to date. */
 /* Returns NULL if the member has not reported lately on its current connection, or runs a release before 0.4.0. */
 const struct node_report *node_member_report(struct node *n, uint64_t id);
+/* The same, however old it is. NULL if the member has sent none to this process. */
+const struct node_report *node_last_report(struct node *n, uint64_t id);
 
 /* A member of the configuration in effect, as placement sees it. */
 struct node_seat {

@@ -7,6 +7,7 @@
 #include "kv/server/memory.h"
 #include "kv/server/space.h"
 #include "kv/space/shortage.h"
+#include "kv/store/copies.h"
 #include "kv/store/named.h"
 
 enum {
@@ -39,12 +40,13 @@ struct kv__defrag {
     uint64_t queue_from;  /* the position of the current pass over the queue */
     uint64_t scan_from;   /* the position of the scan over all files; 0: none is running */
     bool scan_wanted;
-    bool skipped;            /* A run was left alone because a snapshot has it. */
-    uint64_t cut_off_among;  /* A run was unreachable with these members, as reachable_members() gives them; or 0. */
-    uint64_t full_since;     /* the applied index when a member was found full, or 0 */
-    struct fs_extent_at at;  /* ino 0: between files */
-    uint64_t unpadded_until; /* In that file, holes before this offset are left alone. */
-    struct omap *postponed;  /* each obstacle to the last struct padding that it has prevented */
+    bool skipped;             /* A run was left alone because a snapshot has it. */
+    uint64_t cut_off_among;   /* A run was unreachable with these members, as reachable_members() gives them; or 0. */
+    struct band_members full; /* the members that may be full */
+    uint64_t full_since;      /* the applied index when `full` last changed, or 0 while it is empty */
+    struct fs_extent_at at;   /* ino 0: between files */
+    uint64_t unpadded_until;  /* In that file, holes before this offset are left alone. */
+    struct omap *postponed;   /* each obstacle to the last struct padding that it has prevented */
     unsigned ticks;
     uint64_t sampled, settled; /* the applied index at the start of this period, and of the previous one */
     uint64_t activity;         /* a count of entries and queries, as of the last rewrite */
@@ -315,27 +317,30 @@ static bool is_cut_off(struct kv_server *s, uint64_t ino, const struct fs_run *r
     return reach.cut_off;
 }
 
-static bool is_a_member_full(struct kv_server *s)
+/* A member that is off counts as it last reported, and as full if this process has never heard from it. */
+static bool may_be_full(struct kv_server *s, uint64_t id)
 {
-    struct raft_member members[RAFT_PEERS_MAX];
-    for (uint32_t i = node_members(s->node, members); i-- > 0;) {
-        const struct node_report *report = node_member_report(s->node, members[i].id);
-        if (!report || report->witness) continue;
-        struct shortage shortage = shortage_of(report, node_room_step(s->node), 0);
-        if (shortage.level >= SHORTAGE_FULL && shortage_is_imposed(shortage)) return true;
-    }
-    return false;
+    const struct node_report *report = node_last_report(s->node, id);
+    if (kv__member_flags(s->store->map, id) & (MEMBER_WITNESS | MEMBER_OUT)) return false;
+    if (!report) return true;
+    struct shortage shortage = shortage_of(report, node_room_step(s->node), 0);
+    return !report->witness && shortage.level >= SHORTAGE_FULL && shortage_is_imposed(shortage);
 }
 
-/* A full member would drop its copy of a rewritten run, and could not store the new one. Runs that are newer than its
- * shortage are still rewritten, because it lacks them anyway, and their extents would enlarge its checkpoints. */
+/* A full member would drop its copy of a rewritten run, and could not store the new one. Runs that are newer than the
+ * latest shortage are still rewritten, because the full members lack them anyway, and their extents would enlarge the
+ * checkpoints. */
 static void track_full_members(struct kv_server *s)
 {
     struct kv__defrag *d = s->defrag;
-    bool is_full = is_a_member_full(s);
-    if (is_full == (d->full_since > 0)) return;
-    d->full_since = is_full ? s->store->local.applied : 0;
-    d->scan_wanted |= !is_full;
+    struct raft_member members[RAFT_PEERS_MAX];
+    struct band_members full = {0};
+    for (uint32_t i = node_members(s->node, members); i-- > 0;)
+        if (may_be_full(s, members[i].id)) band_add(&full, members[i].id);
+    if (band_same(&full, &d->full)) return;
+    d->full = full;
+    d->full_since = full.n ? s->store->local.applied : 0;
+    d->scan_wanted |= !full.n;
 }
 
 /* Without a majority, has_space() knows no limit. A rewrite could then fill the spares of a full voter that returns. */
@@ -438,6 +443,7 @@ void kv__defrag_reset(struct kv_server *s)
     omap_free(d->queue);
     d->queue = omap_new();
     d->queued_last = d->queue_from = d->scan_from = d->full_since = d->at.ino = 0;
+    d->full.n = 0;
     d->sampled = s->store->local.applied;
     d->scan_wanted = true;
 }

@@ -492,7 +492,7 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
     p->in = c;
     p->in_flow = (struct flow){.whole = c->moved};
     p->in_cluster = h.cluster;
-    p->report_until = 0; /* it may have lost its disk since */
+    p->report_until = min_u64(p->report_until, clock_now(n->clock)); /* it may have lost its disk since */
     says_where(p, h.addr);
     c->cb = &in_cb;
     c->arg = p;

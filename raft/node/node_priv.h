@@ -82,7 +82,7 @@ struct peer {
     } in_flow, out_flow, piece_flow;    /* of in->moved, of conn_flow(out), of relay.in->moved */
     struct node_digest told;            /* its state's, the latest it told */
     struct node_report report;
-    uint64_t report_until;              /* when `report` is out of date */
+    uint64_t report_until;              /* when `report` is out of date; 0: none has arrived */
 };
 
 /* A snapshot that is coming in: blocks, then the payload that cannot be left to the refill, then the switch. */

@@ -61,6 +61,13 @@ const struct node_report *node_member_report(struct node *n, uint64_t id)
     return p && p->in && clock_now(n->clock) < p->report_until ? &p->report : NULL;
 }
 
+const struct node_report *node_last_report(struct node *n, uint64_t id)
+{
+    if (id == n->cfg.id) return &n->report;
+    const struct peer *p = node__peer(n, id);
+    return p && p->report_until ? &p->report : NULL;
+}
+
 const struct identity *node_member_identity(struct node *n, uint64_t id)
 {
     if (id == n->cfg.id) return net_identity(n->net);

@@ -271,6 +271,7 @@ static void a_repeated_transaction_reads_the_new_extents(void **state)
     txn.steps[KV_TXN_THEN][1] = (struct kv_step){.code = KV_PUT, .key = slice_str("marker")};
     assert_int_equal(kv_txn_encode(&txn, &request), 0);
     age_the_log();
+    sim_sleep(rig.cluster, 1000); /* The next leader has to know that this one had space. */
     rig_begin(&rig.kv, (struct kv_op){.code = KV_TXN, .data = buf_slice(&request)});
     assert_true(sim_wait(rig.cluster, has_marker, NULL, SETTLE_MS));
     rig_pause(&rig.kv, true);

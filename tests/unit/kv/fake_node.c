@@ -395,6 +395,7 @@ struct node_report *node_own_report(struct node *n) { return &n->report; }
 struct log *node_log(struct node *n) { return NULL; }
 int node_checkpoint_load(struct log *log, int (*each)(void *arg, struct slice block), void *arg) { return -EIO; }
 const struct node_report *node_member_report(struct node *n, uint64_t id) { return NULL; }
+const struct node_report *node_last_report(struct node *n, uint64_t id) { return NULL; }
 
 void node_set_copies(struct node *n, uint32_t target, uint32_t min) {}
 void node_keep_surplus(struct node *n, uint64_t index) {}
