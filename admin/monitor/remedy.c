@@ -21,17 +21,10 @@ bool remedy_lacks_member(const struct cluster_facts *f)
     return false;
 }
 
-static bool lists_faulty_disk(const struct status *s)
-{
-    for (size_t i = 0; i < s->disks.n; i++)
-        if (s->disks.v[i].faulty) return true;
-    return false;
-}
-
 static bool has_faulty_disk(const struct cluster_facts *f)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->is_member && lists_faulty_disk(&n->status)) return true;
+        if (n->is_member && safety_has_faulty_disk(&n->status)) return true;
     return false;
 }
 
@@ -114,7 +107,7 @@ void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *
         c->remedy = REMEDY_START_SOURCE;
         c->advice = s->snapshot_waits_for;
     } else if (status_nonzero(s->snapshot_lacks_bytes)) {
-        c->remedy = lists_faulty_disk(s) ? REMEDY_REPAIR_DISKS : REMEDY_ADD_SPACE;
+        c->remedy = safety_has_faulty_disk(s) ? REMEDY_REPAIR_DISKS : REMEDY_ADD_SPACE;
     } else if (remedy_needs_recovery(f)) {
         advise_recovery(f, c);
     } else if (remedy_lacks_member(f)) {

@@ -69,6 +69,13 @@ bool safety_is_catching_up(const struct status *status)
            status_is(status->file_data, "checking") || status_is(status->file_data, "refilling");
 }
 
+bool safety_has_faulty_disk(const struct status *status)
+{
+    for (size_t i = 0; i < status->disks.n; i++)
+        if (status->disks.v[i].faulty) return true;
+    return false;
+}
+
 enum safety_fault safety_fault_of(const struct status *status)
 {
     if (!status) return SAFETY_DOWN;
@@ -142,10 +149,12 @@ const char *safety_outage(const struct safety_view *v)
 
 bool safety_has_quorum(const struct safety_view *v) { return safety_has_majority(v) && !safety_outage(v); }
 
+/* A member that has caught up can still lack data that is lost for good, or that is on one of its faulty disks. */
 static bool is_working(const struct safety_member *m)
 {
-    return !m->silent && !m->fenced && !safety_node_fault(m->status) && !safety_is_catching_up(m->status) &&
-           !status_nonzero(m->status->missing_bytes);
+    if (m->silent || m->fenced || safety_node_fault(m->status) || safety_is_catching_up(m->status)) return false;
+    return !status_nonzero(m->status->missing_bytes) ||
+           (status_is(m->status->file_data, "incomplete") && !safety_has_faulty_disk(m->status));
 }
 
 unsigned safety_working_voters(const struct safety_view *v)

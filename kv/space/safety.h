@@ -47,6 +47,7 @@ enum safety_fault safety_fault_of(const struct status *status);
 const char *safety_node_fault(const struct status *status);
 bool safety_log_is_full(const struct status *status);
 bool safety_is_catching_up(const struct status *status);
+bool safety_has_faulty_disk(const struct status *status);
 
 /* Returns true if a majority of the voters follows a leader. */
 bool safety_has_majority(const struct safety_view *v);

@@ -346,6 +346,23 @@ static void loss_ends_when_the_disk_returns(uint64_t seed)
     story_end(w);
 }
 
+/* Each member is assigned some files that no longer exist. It has all that it can get, and takes part in commits. */
+static void members_keep_working_after_a_loss(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "0000", 1, 3 * MIB);
+    story_elect(w, 1);
+    laws_schedule_snapshots(w);
+    laws_sleep(w, 20000);
+    unsigned files = w->nfiles;
+    laws_recover_from(w, (struct band_members){.n = 3, .ids = {1, 2, 3}});
+    laws_sleep(w, 20000);
+    laws_restart_together(w);
+    laws_sleep(w, 20000);
+    REQUIRE(w, w->nfiles < files && laws_reports(w, PROBLEM_NODE_CATCHING_UP, 0, "lacks"));
+    REQUIRE(w, laws_write(w, FILE_BYTES) == 0 && safety_working_voters(&w->view) == 3);
+    story_end(w);
+}
+
 const struct story claim_stories[] = {
     {STORY(damage_outlasts_an_installation)},
     {STORY(emptied_member_retracts_before_its_refill)},
@@ -361,5 +378,6 @@ const struct story claim_stories[] = {
     {STORY(rebuilt_member_fetches_the_bands_that_return)},
     {STORY(loss_ends_when_the_disk_returns)},
     {STORY(follower_without_its_store_doubts_its_copies)},
+    {STORY(members_keep_working_after_a_loss)},
     {0},
 };
