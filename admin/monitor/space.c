@@ -14,10 +14,10 @@
 bool space_holds_back(const struct node_facts *n)
 {
     if (!n->status.shortage) return false;
-    if (shortage_is_full(&n->status)) return true;
-    for (size_t i = 0; i < n->status.disks.n; i++)
-        if (n->status.disks.v[i].faulty) return false; /* Its data may come back with that disk, and need no space. */
-    return status_nonzero(n->status.snapshot_lacks_bytes);
+    if (shortage_of_status(&n->status).level == SHORTAGE_BLOCKED) return true;
+    /* Its data may come back with that disk, and need no space. */
+    if (safety_has_faulty_disk(&n->status) && status_nonzero(n->status.missing_bytes)) return false;
+    return shortage_is_full(&n->status) || status_nonzero(n->status.snapshot_lacks_bytes);
 }
 
 /* Returns NULL unless the shortage concerns one of several disks. */

@@ -624,6 +624,22 @@ static void full_member_leads_if_it_connects_the_others(uint64_t seed)
     story_end(w);
 }
 
+/* The system disk that stands in for the store moves between low and full, which must not change the problems. */
+static void full_member_without_its_store_is_catching_up(uint64_t seed)
+{
+    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 600};
+    struct laws *w = story_begin(seed, "01w", 2, 3 * MIB);
+    story_elect(w, 1);
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_strike(w, 2, "has a store unmounted");
+    REQUIRE(w, laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "lacks"));
+    story_strike(w, 2, "has its system disk filled by another program");
+    REQUIRE(w, shortage_is_full(safety_member(&w->view, 2)->status));
+    REQUIRE(w, laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "lacks"));
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 const struct story space_stories[] = {
     {STORY(every_shortage_refuses_and_ends)},
     {STORY(retries_do_not_use_up_full_logs)},
@@ -655,5 +671,6 @@ const struct story space_stories[] = {
     {STORY(no_write_fails_for_a_shortage_that_health_sees_ended)},
     {STORY(member_without_a_store_lacks_space_and_has_not_stalled)},
     {STORY(scrub_needs_no_checkpoint_for_absent_data)},
+    {STORY(full_member_without_its_store_is_catching_up)},
     {0},
 };
