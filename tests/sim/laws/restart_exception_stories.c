@@ -145,6 +145,28 @@ static void start_meets_damage_that_was_there_before(uint64_t seed)
     story_end(w);
 }
 
+/* Member 4 is drained but not removed. Nothing writes to the store of member 1 until it starts again, and the others
+ * then need member 4 for their third copy. */
+static void start_meets_a_fault_that_ends_a_drain(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "1000", 3, 2 * MIB);
+    struct laws_machine *m = story_machine(w, 4);
+    story_elect(w, 2);
+    sim_limit_machine(w->cluster->net, 0, 256 * KIB, 256 * KIB);
+    laws_begin_command(w, (struct change_intent){CHANGE_REMOVE, .leaves = 4});
+    while (w->command.change && !m->draining) laws_sleep(w, LAWS_TICK_MS);
+    laws_kill_command(w);
+    laws_sleep(w, 20000);
+    story_strike(w, 1, "has a read-only store");
+    REQUIRE(w, laws_reports(w, PROBLEM_REMOVAL_UNFINISHED, 4, "") && !laws_reports(w, PROBLEM_DISK_FAULTY, 1, ""));
+    laws_try_restarts(w);
+    REQUIRE(w, w->excused[EXCEPT_FOUND_AT_START] && !laws_reports(w, PROBLEM_REMOVAL_UNFINISHED, 4, ""));
+    laws_sleep(w, LAWS_NOTICE_MS); /* The trial ends with a write. */
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) >= 3);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 static uint64_t pages_left(const struct log *log) { return LAWS_SEGMENT / PAGE_BYTES - log->w.page; }
 
 /* Member 3 is just above the limit of disk-full, and the election needs a new segment. The disk shows that. */
@@ -229,5 +251,6 @@ const struct story restart_exception_stories[] = {
     {STORY(restart_takes_a_disk_across_a_limit)},
     {STORY(restart_brings_a_dropped_copy_back)},
     {STORY(member_without_a_store_catches_up_after_a_start)},
+    {STORY(start_meets_a_fault_that_ends_a_drain)},
     {0},
 };

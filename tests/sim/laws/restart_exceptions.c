@@ -125,11 +125,21 @@ static bool has_met_fault(struct laws *w, const struct laws_difference *d, const
     return (found && m->had_disk_fault) || (laws_has_met_quota(m) && !d->before->machines[m->server->at].met_quota);
 }
 
+/* A drain whose command is gone ends when a repair needs the member. Its disks must have a copy that counts again. */
+static bool has_recalled_leaver(struct laws *w, const struct laws_difference *d)
+{
+    if (!IS(d->problem, REMOVAL_UNFINISHED) || d->begun) return false;
+    const struct laws_machine *m = &w->machines[d->problem->node - 1];
+    bool counts = false;
+    laws_each_file(f, w) counts |= laws_copy_on(f, m)->state == COPY_INTACT && laws_is_counted(w, f, m);
+    return counts;
+}
+
 static bool has_found_disk_fault(struct laws *w, const struct laws_difference *d)
 {
     const struct problem *p = d->problem;
     bool is_own = IS(p, DISK_FAULTY) || IS(p, DISK_ERRORS) || concerns_member_space(p);
-    bool is_shared = concerns_copies(p) || concerns_loss(p) || concerns_cluster_space(p);
+    bool is_shared = concerns_copies(p) || concerns_loss(p) || concerns_cluster_space(p) || has_recalled_leaver(w, d);
     laws_each_machine(m, w)
     {
         if ((is_shared || (is_own && p->node == laws_id(m))) && has_met_fault(w, d, m)) return true;
