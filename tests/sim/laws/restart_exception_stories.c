@@ -167,6 +167,33 @@ static void start_meets_a_fault_that_ends_a_drain(uint64_t seed)
     story_end(w);
 }
 
+/* The witness takes the second copy until it is full. Returns whether a small write fits again after a restart, when
+ * the witness counts on compacting a segment that it had found too full for that. */
+static bool gains_part_of_a_segment(uint64_t seed)
+{
+    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 600};
+    struct laws *w = story_begin(seed, "01w", 2, 0);
+    story_elect(w, 1);
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_write(w, 2 * MIB);
+    story_strike(w, 2, "has a store unmounted");
+    for (unsigned refused = 0; refused < 10; laws_sleep(w, 200))
+        refused =
+            laws_write(w, (uint32_t)prng_between(&w->rng, 8 * KIB, refused ? 8 * KIB : 40 * KIB)) ? refused + 1 : 0;
+    unsigned files = w->nfiles;
+    bool gained = laws_try_restarts(w) && w->nfiles == files && laws_write(w, 8 * KIB) == 0;
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, !gained || laws_intact_copies(w, &w->files[files]) >= 2);
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+    return gained;
+}
+
+static void restart_moves_the_limit_by_part_of_a_segment(uint64_t seed)
+{
+    for (unsigned i = 0; !gains_part_of_a_segment(seed + i); i++) check(i < 100);
+}
+
 static uint64_t pages_left(const struct log *log) { return LAWS_SEGMENT / PAGE_BYTES - log->w.page; }
 
 /* Member 3 is just above the limit of disk-full, and the election needs a new segment. The disk shows that. */
@@ -252,5 +279,6 @@ const struct story restart_exception_stories[] = {
     {STORY(restart_brings_a_dropped_copy_back)},
     {STORY(member_without_a_store_catches_up_after_a_start)},
     {STORY(start_meets_a_fault_that_ends_a_drain)},
+    {STORY(restart_moves_the_limit_by_part_of_a_segment)},
     {0},
 };

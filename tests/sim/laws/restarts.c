@@ -134,17 +134,18 @@ static bool check_problems(struct laws *w, const struct laws_before *before, con
     return has_same_facts(&c);
 }
 
-static int try_write(struct laws *w)
+static int try_write(struct laws *w, uint32_t bytes)
 {
-    int err = laws_write(w, PROBE_BYTES);
-    return err == -ETIMEDOUT ? laws_write(w, PROBE_BYTES) : err;
+    int err = laws_write(w, bytes);
+    return err == -ETIMEDOUT ? laws_write(w, bytes) : err;
 }
 
-/* `earlier` is the result of a write before the restarts. `had_space` means that it was not the last one that fits. */
+/* `earlier` is the result of a write before the restarts. `had_space` means that it was not the last one that fits.
+ * A refusal has a margin too, because a start counts on compacting segments that an attempt had found too full. */
 static void check_write(struct laws *w, const struct laws_before *before, int earlier, bool had_space)
 {
     if (earlier ? earlier != -ENOSPC || had_space : !had_space) return;
-    int err = try_write(w);
+    int err = try_write(w, earlier ? PROBE_BYTES + LAWS_SEGMENT / 2 : PROBE_BYTES);
     if (err != earlier)
         laws_broken(w, LAW_RESTART, "after restarts, a write %s", err ? "fails" : "is no longer refused");
     if (laws_expired_snapshots(w) > before->expired)
@@ -172,7 +173,7 @@ bool laws_try_restarts(struct laws *w)
     laws_begin_trial(w);
     for (unsigned i = 0; i < ATTEMPTS && !judged && laws_copies(w); i++) {
         struct laws_before before = {0};
-        int write = try_write(w);
+        int write = try_write(w, PROBE_BYTES);
         judged = await_rest(w, &before) && laws_copies(w) && restart_and_compare(w, &before, write);
         problems_free(&before.problems);
     }
