@@ -140,14 +140,33 @@ static void disk_with_damaged_snapshot_data_stays(uint64_t seed)
     story_end(w);
 }
 
+/* A snapshot refers to files that a recovery has lost. The new member is assigned their bands while member 2 is gone,
+ * and can no longer learn that it had none of them. The command advises --force, which costs no readable file. */
+static void holder_of_lost_snapshot_data_stays(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "11w0", 1, 3 * MIB);
+    story_elect(w, 1);
+    laws_schedule_snapshots(w);
+    laws_sleep(w, 20000);
+    unsigned files = w->nfiles;
+    laws_recover_from(w, (struct band_members){.n = 3, .ids = {1, 2, 3}});
+    REQUIRE(w, w->nfiles < files);
+    story_set_copies(w, 3);
+    laws_sleep(w, 20000);
+    laws_scrub(w);
+    REQUIRE(w, !kv_copies_member(laws_copies(w), 2)->last_copy_bytes);
+    REQUIRE(w, laws_lacks_lost_data(story_machine(w, 2)));
+    uint64_t fresh = laws_id(laws_reinstall(w, story_machine(w, 2)));
+    laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = fresh});
+    laws_replace_after_loss(w, (struct change_intent){CHANGE_JOIN, fresh, .leaves = 2});
+    REQUIRE(w, w->excused[EXCEPT_DAMAGED_SNAPSHOT]);
+    story_end(w);
+}
+
 const struct story exception_stories[] = {
-    {STORY(removal_cannot_know_of_unscrubbed_damage)},
-    {STORY(removal_does_not_wait_for_a_rebuild)},
-    {STORY(only_store_of_a_former_cluster_is_reported)},
-    {STORY(second_store_replaces_one_of_a_former_cluster)},
-    {STORY(copy_without_a_route_returns_with_its_link)},
-    {STORY(witnesses_cannot_replace_the_only_storage_member)},
-    {STORY(expiring_snapshot_ends_a_shortage)},
-    {STORY(disk_with_damaged_snapshot_data_stays)},
-    {0},
+    {STORY(removal_cannot_know_of_unscrubbed_damage)},   {STORY(removal_does_not_wait_for_a_rebuild)},
+    {STORY(only_store_of_a_former_cluster_is_reported)}, {STORY(second_store_replaces_one_of_a_former_cluster)},
+    {STORY(copy_without_a_route_returns_with_its_link)}, {STORY(witnesses_cannot_replace_the_only_storage_member)},
+    {STORY(expiring_snapshot_ends_a_shortage)},          {STORY(disk_with_damaged_snapshot_data_stays)},
+    {STORY(holder_of_lost_snapshot_data_stays)},         {0},
 };

@@ -13,7 +13,7 @@
     X(ONLY_WITNESSES, 10, "law 4: only witnesses remain without the faulty machine")                                   \
     X(SPACE_FREED, 5, "law 4: a snapshot or a log was released while the machine was off, so the trial was repeated")  \
     X(NO_ROUTE, 5, "law 5: no link leads to the only copy")                                                            \
-    X(DAMAGED_SNAPSHOT, 5, "law 6: a disk stays, because it has the damaged last copy of data in a snapshot")          \
+    X(DAMAGED_SNAPSHOT, 5, "law 6: a disk or member stays, because it was the last to hold lost data of a snapshot")   \
     X(STATE_GIVEN_UP, 100, "law 7: a member has given up its last complete state, and says so")                        \
     X(LINK_MEASURED, 20, "law 8: the quality of a faulty link is measured again")                                      \
     X(SCRUB_REPEATED, 30, "law 8: a start repeats a scrub that has left damage")                                       \

@@ -269,6 +269,10 @@ void laws_check_unfinished(struct laws *w);
 /* Deletes the files whose last copy is on the machine's system disk. */
 void laws_delete_doomed_files(struct laws *w, const struct laws_machine *m);
 struct laws_machine *laws_reinstall(struct laws *w, struct laws_machine *old); /* The new machine has yet to join. */
+/* Returns whether the member is assigned data that its disks lack, and that no other member could supply. */
+bool laws_lacks_lost_data(const struct laws_machine *m);
+/* Replaces such a member, and follows the advice if the command refuses to give up that data. */
+void laws_replace_after_loss(struct laws *w, struct change_intent join);
 void laws_try_reinstall(struct laws *w);
 
 /* ---- recover.c ---- */

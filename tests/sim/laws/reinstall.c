@@ -65,6 +65,24 @@ static bool can_reinstall(struct laws *w, const struct laws_machine *old)
            laws_is_safe(w, &(struct change_intent){.kind = CHANGE_JOIN});
 }
 
+bool laws_lacks_lost_data(const struct laws_machine *m)
+{
+    struct laws_block b;
+    for (struct laws_file lost = {0}; node_next_lost(m->server->node, &lost.range, UINT64_MAX);)
+        if (!laws_locate(m, &lost, 0, &b) || laws_has_bad_page(m, &lost, b.disk)) return true;
+    return false;
+}
+
+void laws_replace_after_loss(struct laws *w, struct change_intent join)
+{
+    if (laws_run_command(w, join)) {
+        if (!laws_excuse(w, EXCEPT_DAMAGED_SNAPSHOT, strstr(w->command.problem.text, "--force` gives up that data")))
+            laws_broken(w, LAW_FINISH, "a safe command fails: %s", w->command.problem.text);
+        laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = join.leaves, .force = true});
+    }
+    laws_require_success(w, join);
+}
+
 /* Snapshots and failed writes hold data that the census does not know, so last copies are tried only without them. */
 void laws_try_reinstall(struct laws *w)
 {
@@ -75,9 +93,14 @@ void laws_try_reinstall(struct laws *w)
     const struct change_intent removal = {CHANGE_REMOVE, .leaves = laws_id(old)};
     bool removes_first = !has_last_copies && laws_is_safe(w, &removal) && prng_chance(&w->rng, 50);
     laws_delete_doomed_files(w, old);
+    bool follows_loss = !removes_first && w->has_unknown_data && laws_lacks_lost_data(old);
     uint64_t fresh = laws_id(laws_reinstall(w, old));
+    const struct change_intent join = {CHANGE_JOIN, fresh, .leaves = removes_first ? 0 : laws_id(old)};
     if (removes_first) laws_require_success(w, removal);
-    laws_require_success(w, (struct change_intent){CHANGE_JOIN, fresh, .leaves = removes_first ? 0 : laws_id(old)});
+    if (follows_loss)
+        laws_replace_after_loss(w, join);
+    else
+        laws_require_success(w, join);
     laws_each_file(f, w)
     {
         if (!laws_intact_copies(w, f))
