@@ -296,6 +296,7 @@ enum victim_tier { VICTIM_SPARSE, VICTIM_DENSE, VICTIM_PACKED, VICTIM_TIERS };
 void raft__victim_rank(struct log *log, struct seg *s);
 struct seg *raft__victim_next(const struct log *log);                   /* NULL if no compaction is due */
 bool raft__victim_moves(const struct log *log, const struct seg *s);    /* it is due because its data belongs elsewhere */
+bool raft__drain_lacks_room(const struct log *log);                     /* no disk can take the next segment of a store */
 /* Whether copying this many bytes of records out of the segment gains space. */
 bool raft__victim_worth(const struct log *log, const struct seg *s, uint64_t bytes);
 const char *raft__victim_invariant(const struct log *log);              /* for tests */

@@ -72,11 +72,23 @@ static void rank_move(struct log *log, struct seg *s)
         list_push_back(s->store ? &log->stores.draining : &log->stores.outgoing, &s->move);
 }
 
-bool raft__victim_moves(const struct log *log, const struct seg *s)
+static bool fits_elsewhere(const struct log *log, const struct seg *s)
 {
-    if (!belongs_elsewhere(log, s)) return false;
     if (!s->store) return raft__stores_have_room(log); /* What does not fit is compacted in place. */
     return !s->store->readable || raft__stores_can_take(log, cost_of(s)) || raft__data_has_room(log);
+}
+
+bool raft__victim_moves(const struct log *log, const struct seg *s)
+{
+    return belongs_elsewhere(log, s) && fits_elsewhere(log, s);
+}
+
+/* A segment stays in the queue until its next review, even if it was just found to be corrupt. */
+bool raft__drain_lacks_room(const struct log *log)
+{
+    const struct list *queue = &log->stores.draining;
+    const struct seg *s = list_empty(queue) ? NULL : container_of(queue->next, struct seg, move);
+    return s && belongs_elsewhere(log, s) && !fits_elsewhere(log, s);
 }
 
 static struct seg *next_move(const struct log *log, const struct list *queue)

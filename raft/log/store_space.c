@@ -376,8 +376,7 @@ static struct log_disk describe(const struct store_dir *d)
     if (disk.state != LOG_DISK_OK) return disk;
     if (d->has_retire) {
         disk.state = LOG_DISK_RETIRING;
-        const struct list *queue = &d->log->stores.draining;
-        if (!list_empty(queue) && !raft__victim_moves(d->log, container_of(queue->next, struct seg, move)))
+        if (raft__drain_lacks_room(d->log))
             disk.note = "no other disk has room for its data; run `quorumfs disk add`, or delete files";
     } else if (d->nqueued || !raft__store_writable(d->log, d->store)) {
         disk.state = LOG_DISK_SCANNING;

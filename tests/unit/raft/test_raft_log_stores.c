@@ -674,6 +674,26 @@ static void test_a_damaged_disk_keeps_only_its_bad_pages(void **state)
     }
 }
 
+/* `disk replace` gives up with the note that it happens to read, so the note has to be true after every step. */
+static void test_damage_is_never_called_a_lack_of_room(void **state)
+{
+    struct fixture f;
+    set_up(&f, 41, "a");
+    fill(&f, 300);
+    damage_pages(&f, 3, false);
+    f.r->strict = false;
+    sim_store_touch(&f.place[0], LOG_STORE_RETIRE);
+    for (unsigned attempt = 0; attempt < 2; attempt++) {
+        for (uint64_t end = clock_now(&f.r->clock.c) + 5 * NS_PER_S; clock_now(&f.r->clock.c) < end;) {
+            assert_true(rig_step(f.r));
+            assert_null(strstr(disk_at(&f, 0).note, "room"));
+        }
+        assert_string_equal(disk_at(&f, 0).note, STORE_ONLY_DAMAGE);
+        log_look_again(f.r->log);
+    }
+    tear_down(&f);
+}
+
 /* The other members wait for data that may return, so a rebuild would otherwise never end. */
 static void test_only_a_dead_disk_may_regain_its_data(void **state)
 {
@@ -1355,6 +1375,7 @@ int main(void)
         cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
         cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
         cmocka_unit_test(test_a_damaged_disk_keeps_only_its_bad_pages),
+        cmocka_unit_test(test_damage_is_never_called_a_lack_of_room),
         cmocka_unit_test(test_only_a_dead_disk_may_regain_its_data),
         cmocka_unit_test(test_a_scan_passes_bad_sectors),
         cmocka_unit_test(test_a_scan_passes_damaged_headers),
