@@ -5,7 +5,6 @@
 . "$TOP/tests/real/lib/cluster.sh"
 make_cluster --by-hand node,size=40M node,size=40M node,size=40M
 full=$(follower)
-write_blocks() { dd if=/dev/urandom of="$M/$1" bs=4K count="$2" oflag=sync status=none; }
 has_rewritten_blocks() { [ "$(field "$(leader)" defrag_bytes)" = $(($1 * 4096)) ]; }
 
 write_blocks old 20

@@ -4,7 +4,6 @@
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
 make_cluster --by-hand node,size=40M node,size=40M node,size=40M node,size=40M node,size=40M
-write_blocks() { dd if=/dev/urandom of="$M/$1" bs=4K count="$2" oflag=sync status=none; }
 rewritten_blocks() { echo $(($(field "$(leader)" defrag_bytes) / 4096)); }
 has_rewritten_blocks() { [ "$(rewritten_blocks)" = "$1" ]; }
 # The rewrite of a new file shows that the leader has looked at the older one too.

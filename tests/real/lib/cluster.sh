@@ -105,3 +105,5 @@ teardown() { halt_all; }
 fill_disk_of() { expect 1 "No space left" dd if=/dev/zero of="$D/n$1/other" bs=1M count=40 oflag=append conv=notrunc; }
 # fills_up NODE also tests whether status reports the node as full.
 fills_up() { fill_disk_of "$1" && q status -C "$C" | grep -q "node $1 has a full disk"; }
+# write_blocks FILE COUNT writes a file in pieces of 4 KiB, which defragmentation would merge.
+write_blocks() { dd if=/dev/urandom of="$M/$1" bs=4K count="$2" oflag=sync status=none; }

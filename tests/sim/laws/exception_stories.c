@@ -104,10 +104,9 @@ static void witnesses_cannot_replace_the_only_storage_member(uint64_t seed)
  * expires 40 seconds after the trial has begun, when that member is off. */
 static void expiring_snapshot_ends_a_shortage(uint64_t seed)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 600};
     struct laws *w = story_begin(seed, "00w", 2, 0);
     story_elect(w, 1);
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_require_two_copies(w, 600);
     story_write(w, MIB);
     story_strike(w, 2, "has its system disk filled by another program");
     for (unsigned refused = 0; refused < 60; laws_sleep(w, 1000)) refused = laws_write(w, FILE_BYTES) ? refused + 1 : 0;

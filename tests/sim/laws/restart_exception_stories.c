@@ -171,10 +171,9 @@ static void start_meets_a_fault_that_ends_a_drain(uint64_t seed)
  * the witness counts on compacting a segment that it had found too full for that. */
 static bool gains_part_of_a_segment(uint64_t seed)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 600};
     struct laws *w = story_begin(seed, "01w", 2, 0);
     story_elect(w, 1);
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_require_two_copies(w, 600);
     story_write(w, 2 * MIB);
     story_strike(w, 2, "has a store unmounted");
     for (unsigned refused = 0; refused < 10; laws_sleep(w, 200))

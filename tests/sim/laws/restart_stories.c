@@ -378,10 +378,9 @@ static void rebuilt_member_uses_its_stores_at_once(uint64_t seed)
 /* Member 2 is declared out, and 12 s later the leader cancels the drain that prevents the repair. */
 static void cancelled_drain_is_no_effect_of_a_restart(uint64_t seed)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 33};
     struct laws *w = story_begin(seed, "000", 2, MIB);
     story_elect(w, 3);
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_require_two_copies(w, 33);
     REQUIRE(w, laws_call(w, kv_op_member_drain(3, true)) == 0);
     laws_sleep(w, 20000);
     story_strike(w, 2, "is switched off");

@@ -354,9 +354,8 @@ static void full_witness_costs_no_snapshot(uint64_t seed)
 /* The minimum cannot exceed the number of storage members, so it is not what stops the writes. */
 static void full_sole_member_does_not_blame_the_minimum(uint64_t seed)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 600};
     struct laws *w = story_begin(seed, "00", 2, MIB);
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_require_two_copies(w, 600);
     laws_recover_from(w, (struct band_members){.n = 1, .ids = {1}});
     REQUIRE(w, laws_try_shortage(w, LAWS_SHORT_OF_BYTES, false));
     story_end(w);
@@ -534,7 +533,6 @@ static struct laws_machine *machine_with(struct laws *w, struct laws_file *f, bo
 /* A member keeps its surplus copy while a holder is down. It runs short of space just after the minimum has risen. */
 static void higher_minimum_applies_at_once(uint64_t seed)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 600};
     struct laws *w = story_begin(seed, "00000", 2, 0);
     story_elect(w, 1);
     story_write(w, 2 * FILE_BYTES);
@@ -545,7 +543,7 @@ static void higher_minimum_applies_at_once(uint64_t seed)
     laws_sleep(w, 5050 - laws_now(w) % 1000); /* The nodes' ticks have just passed. */
     REQUIRE(w, log_first(log_of(w, laws_id(other))) > w->files->range.index);
     REQUIRE(w, laws_copy_on(w->files, other)->state == COPY_INTACT);
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_require_two_copies(w, 600);
     laws_sleep(w, 200);
     story_leave_free(w, laws_id(other), 4 * LAWS_SEGMENT);
     laws_sleep(w, 3000);
@@ -627,10 +625,9 @@ static void full_member_leads_if_it_connects_the_others(uint64_t seed)
 /* The system disk that stands in for the store moves between low and full, which must not change the problems. */
 static void full_member_without_its_store_is_catching_up(uint64_t seed)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 600};
     struct laws *w = story_begin(seed, "01w", 2, 3 * MIB);
     story_elect(w, 1);
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_require_two_copies(w, 600);
     story_strike(w, 2, "has a store unmounted");
     REQUIRE(w, laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "lacks"));
     story_strike(w, 2, "has its system disk filled by another program");

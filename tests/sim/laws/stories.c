@@ -120,10 +120,9 @@ static void witness_stays_during_a_backlog(uint64_t seed) { removal_waits_for_a_
 /* The member keeps replying, and reports much free space. The witness must keep the space that deletions need. */
 static void hanging_disk_costs_no_quorum(uint64_t seed)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 60};
     struct laws *w = story_begin(seed, "00w", 2, 0);
     struct sim_disk *disk = w->machines[sim_leader(w->cluster) == 0].server->disk;
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_require_two_copies(w, 60);
     sim_disk_hang(disk, true);
     while (laws_write(w, FILE_BYTES) == 0) REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
     laws_sleep(w, 60000);
@@ -138,9 +137,8 @@ static void hanging_disk_costs_no_quorum(uint64_t seed)
 /* Only the witness reaches both storage members. It is full by the time that it leads, and its data moves slowly. */
 static void full_witness_leads_until_its_data_settles(uint64_t seed)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = 60};
     struct laws *w = story_begin(seed, "00w", 2, 0);
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_require_two_copies(w, 60);
     sim_limit_machine(w->cluster->net, sim_leader(w->cluster) == 0, 128 * KIB, 128 * KIB);
     uint64_t term = status_or(w->view.leader->term, 0);
     story_cut_link(w, 1, 2);

@@ -26,6 +26,12 @@ void story_set_copies(struct laws *w, uint32_t copies)
     REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
 }
 
+void story_require_two_copies(struct laws *w, uint32_t out_after_s)
+{
+    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = out_after_s};
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+}
+
 struct laws *story_begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes)
 {
     struct laws *w = laws_new(seed, layout);

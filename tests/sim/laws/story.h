@@ -35,6 +35,8 @@ void story_fail(struct laws *w, const char *function, int line, const char *cond
 struct laws *story_begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes);
 void story_write(struct laws *w, uint64_t bytes);
 void story_set_copies(struct laws *w, uint32_t copies);
+/* Sets both the number of copies and their minimum to two. */
+void story_require_two_copies(struct laws *w, uint32_t out_after_s);
 void story_elect(struct laws *w, unsigned id);
 void story_cut_link(struct laws *w, unsigned a, unsigned b);
 /* Lets other files take all but so many bytes of the member's system disk, which include its cushion. */
