@@ -33,6 +33,7 @@ on home down
 expect 1 "damage remains" on vault1 scrub
 on home up
 healthy
+until_ok 30 grep -qs "damaged bytes again" vault1/log/* # The members can read the data before this is logged.
 fetched=$(awk '/damaged bytes again/ { sum += $(NF - 3) } END { print sum + 0 }' vault1/log/*)
 ((fetched > 0 && fetched < 10000000)) || die "the repair has fetched $fetched bytes"
 cmp home/mnt/file "vault1/mnt/$older/file"
