@@ -363,6 +363,14 @@ static void on_ack(struct kv_client *c, struct slice payload)
         if (!ask_to_forward(c, &a)) redirected(c, a.leader, leader_addr(&a));
         return;
     }
+    /* A leader that has no cluster id yet may be forming another cluster. */
+    if (c->cluster && !a.cluster) {
+        redirected(c, 0, "");
+        return;
+    }
+    /* Only a leader's word: a stray data directory among the members would else keep us from the cluster itself. */
+    c->cluster = a.cluster;
+    if (c->published) c->published->cluster = c->cluster;
     c->protocol.level = level_max(c->protocol.level, a.level);
     c->protocol.feed_lapses += !a.feed_wanted || c->state == LINK_DIAL;
     c->protocol.feed_wanted = a.feed_wanted;
@@ -372,9 +380,6 @@ static void on_ack(struct kv_client *c, struct slice payload)
         kv__client_pump(c);
         return;
     }
-    /* Only a leader's word: a stray data directory among the members would else keep us from the cluster itself. */
-    if (a.cluster) c->cluster = a.cluster;
-    if (c->published) c->published->cluster = c->cluster;
     clock_disarm(c->clock, &c->retry);
     kv__history_connected(c);
     c->state = LINK_READY;

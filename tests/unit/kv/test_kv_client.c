@@ -442,6 +442,47 @@ static void another_cluster(void **state)
     world_free(w);
 }
 
+/* The first leader of a new cluster gives it an id shortly after its election. */
+static void leader_without_a_cluster_id(void **state)
+{
+    struct world *w = world_new(9);
+    struct kv_client *c = client(w);
+    assert_int_equal(run(w, c, APPEND), 0);
+    w->s[2].cluster = 0;
+    lead(w, 2);
+    struct one o;
+    start(w, c, &o, APPEND, 0);
+    fake_run(&w->f, 3 * S);
+    assert_true(w->s[2].hellos > 0);
+    assert_int_equal(w->s[2].calls, 0);
+    w->s[2].cluster = 4711;
+    assert_int_equal(wait_for(w, &o), 0);
+    kv_client_free(c);
+    world_free(w);
+}
+
+static void learns_the_cluster_id_while_connected(void **state)
+{
+    struct world *w = world_new(9);
+    struct kv_client *c = client(w);
+    w->s[1].cluster = 0;
+    assert_int_equal(run(w, c, APPEND), 0);
+    w->s[1].cluster = 4711;
+    send_ack(&w->s[1], w->s[1].conns[0]);
+    fake_run(&w->f, 100 * MS);
+    w->s[2].cluster = 999;
+    lead(w, 2);
+    struct one o;
+    start(w, c, &o, APPEND, 0);
+    fake_run(&w->f, 3 * S);
+    assert_true(w->s[2].hellos > 0);
+    assert_int_equal(w->s[2].calls, 0);
+    lead(w, 1);
+    assert_int_equal(wait_for(w, &o), 0);
+    kv_client_free(c);
+    world_free(w);
+}
+
 /* ---- answers that get lost ---- */
 
 static void lost_answers(void **state)
@@ -1161,6 +1202,8 @@ int main(void)
         cmocka_unit_test(learns_the_members),
         cmocka_unit_test(refused),
         cmocka_unit_test(another_cluster),
+        cmocka_unit_test(leader_without_a_cluster_id),
+        cmocka_unit_test(learns_the_cluster_id_while_connected),
         cmocka_unit_test(lost_answers),
         cmocka_unit_test(lost_opening),
         cmocka_unit_test(order_and_once),
