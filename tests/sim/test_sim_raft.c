@@ -440,7 +440,7 @@ static void elect_with_higher_term(uint64_t seed)
     unsigned b = cut_off_candidate(c, st.raft.term);
     struct standing_for again = {.c = c, .who = (int)b};
     if (!sim_wait(c, asks_again, &again, 5000)) sim_fail(c, "server %u does not ask again", b + 1);
-    sim_reset(c->net, b, b);
+    sim_sleep(c, 7000);       /* Its connections time out. A reset could still deliver its request. */
     sim_isolate(c, b, false); /* the others' terms are older: nobody got its first request, or will */
     sim_isolate(c, a, true);
     if (cut_off_candidate(c, st.raft.term + 1) != b) sim_fail(c, "server %u should have stood again", b + 1);
