@@ -523,6 +523,7 @@ static void counts_a_damaged_last_copy(void **state)
     in.settings.copies = 2;
     bands[0] = (struct plan_band){.first = 1, .last = 1, .bytes = MIB, .holders = B | C, .keepers = A, .proven = true};
     in.members[0].complete = false;
+    in.members[0].degraded = true;
     in.members[0].draining = true;
     decide();
     assert_int_equal(status.members[0].last_copy_bytes, MIB);
