@@ -384,10 +384,11 @@ static void mend(struct plan *p, const struct plan_band *b)
 }
 
 /* Returns whether no copy is whole, and no absent member or disk could change that. The holders then fetch what is
- * left, and the band settles without the rest. */
+ * left, and the band settles without the rest. If nothing is absent, an incomplete keeper is merely still searching. */
 static bool is_partly_lost(const struct plan *p, const struct plan_band *b)
 {
-    return !b->copies && b->keepers && !(b->keepers & (~p->budget.complete | p->budget.degraded));
+    bool none_absent = p->budget.reachable == p->budget.all && !p->budget.degraded;
+    return !b->copies && b->keepers && (none_absent || !(b->keepers & (~p->budget.complete | p->budget.degraded)));
 }
 
 /* Members that were replaced as holders wait for the band to settle. */

@@ -530,6 +530,22 @@ static void counts_a_damaged_last_copy(void **state)
     assert_int_equal(status.members[0].stuck, KV_STUCK_SOURCE);
 }
 
+/* A keeper is incomplete while it asks the others for its lost ranges, as after each change of the members. */
+static void a_search_for_lost_data_is_stuck_only_without_a_member(void **state)
+{
+    BEGIN(1, 8, 8, 8);
+    write_up_to(MIB);
+    bands[0] = (struct plan_band){.first = 1, .last = 1, .bytes = MIB, .holders = B, .keepers = A, .proven = true};
+    in.members[0].complete = false;
+    in.members[0].draining = true;
+    decide();
+    assert_int_equal(status.members[0].last_copy_bytes, MIB);
+    assert_int_equal(status.members[0].stuck, KV_STUCK_NOT);
+    set_up(2, false);
+    decide();
+    assert_int_equal(status.members[0].stuck, KV_STUCK_SOURCE);
+}
+
 /* Writes continue without a dead member, so they must also continue beside one that has lost a disk. */
 static void a_member_that_lost_a_disk_does_not_stop_writes(void **state)
 {
@@ -718,6 +734,7 @@ int main(void)
         cmocka_unit_test(members_hold_the_data_that_has_not_settled),
         cmocka_unit_test(counts_a_future_sole_holder_as_a_last_copy),
         cmocka_unit_test(counts_a_damaged_last_copy),
+        cmocka_unit_test(a_search_for_lost_data_is_stuck_only_without_a_member),
         cmocka_unit_test(a_member_that_lost_a_disk_does_not_stop_writes),
         cmocka_unit_test(a_witness_holds_nothing_and_limits_nothing),
         cmocka_unit_test(a_witness_keeps_the_newest_data_of_an_outage),
