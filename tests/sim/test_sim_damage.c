@@ -134,13 +134,13 @@ static void turn_bad(struct sim_server *s, unsigned k)
         if (!sim_disk_flip(s->disk, name, block * DISK_BLOCK + 99, 1)) sim_fail(s->cluster, "no such block");
 }
 
-/* All of all segments. */
+/* Damages all of all segments. Compaction may have moved some values from the log to payload segments. */
 static void all_bad(struct sim_server *s)
 {
     char name[DISK_NAME_MAX];
     s->suspect = true;
-    for (uint64_t no = 1; no < 40; no++) {
-        snprintf(name, sizeof name, "seg-%016llx", (unsigned long long)no);
+    for (uint64_t i = 2; i < 80; i++) {
+        snprintf(name, sizeof name, "%s-%016llx", i % 2 ? "pay" : "seg", (unsigned long long)(i / 2));
         for (uint64_t block = 1; block < sim_disk_size(s->disk, name) / DISK_BLOCK; block++)
             sim_disk_flip(s->disk, name, block * DISK_BLOCK + 99, 1);
     }
