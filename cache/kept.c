@@ -14,6 +14,7 @@ struct kept {
     struct omap *by_inode; /* to the address of the file */
     struct omap *owned;    /* see struct kept_file */
     struct list files;
+    struct list crashes; /* struct crash_report */
     struct timer timer;
     uint64_t emptied; /* files since the last round */
     bool armed, paused;
@@ -289,21 +290,31 @@ void kept_log_loss(const struct kept *k, uint64_t ino, uint64_t bytes, const cha
     cache__kept_log_loss(k->cache, cache__path(k->cache, ino, path, sizeof path), ino, bytes, reason);
 }
 
+/* A loss that is logged when the file's path is known, or when the mount stops. */
+struct crash_report {
+    struct kv_call call;
+    struct list link;
+};
+
 static void on_crashed_path(struct kv_call *call, const struct kv_reply *reply)
 {
+    struct crash_report *crash = container_of(call, struct crash_report, call);
     struct slice path = reply->status < 0 ? slice_str("?") : reply->data;
     trace_error(call->arg, "mount: the crash has lost what programs stored to a mapping of /%.*s (inode %llu)",
                 (int)min_u64(path.n, LOGGED_PATH_BYTES), (const char *)path.p, (unsigned long long)call->op.ino);
-    free(call);
+    list_remove(&crash->link);
+    free(crash);
 }
 
 /* The successor knows no names. */
 void kept_log_crash(struct kept *k, uint64_t ino)
 {
-    struct kv_call *call = xmalloc(sizeof *call);
-    *call = (struct kv_call){.op = {.code = KV_INODE_PATH, .ino = ino}, .done = on_crashed_path};
-    call->arg = (void *)k->cache->config.trace;
-    cache_call(k->cache, call);
+    struct crash_report *crash = xmalloc(sizeof *crash);
+    crash->call = (struct kv_call){.op = {.code = KV_INODE_PATH, .ino = ino}, .done = on_crashed_path};
+    crash->call.arg = (void *)k->cache->config.trace;
+    list_init(&crash->link);
+    list_push_back(&k->crashes, &crash->link);
+    cache_call(k->cache, &crash->call);
 }
 
 /* ---- upgrades ---- */
@@ -386,6 +397,7 @@ struct kept *kept_new(struct cache *cache)
     *k = (struct kept){
         .cache = cache, .by_inode = omap_new(), .owned = omap_new(), .timer = {.fire = on_timer, .arg = k}};
     list_init(&k->files);
+    list_init(&k->crashes);
     cache->losses.reporter = &k->timer;
     return k;
 }
@@ -398,6 +410,8 @@ void kept_stop(struct kept *k)
 void kept_free(struct kept *k)
 {
     kept_stop(k);
+    while (!list_empty(&k->crashes))
+        cache_cancel(k->cache, &container_of(k->crashes.next, struct crash_report, link)->call);
     k->cache->losses.reporter = NULL;
     clock_disarm(k->cache->clock, &k->timer);
     check(omap_count(k->owned) == 0);
