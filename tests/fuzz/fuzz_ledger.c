@@ -12,6 +12,10 @@ static struct io_loop *loop;
 
 static void free_loop(void) { io_loop_free(loop); }
 
+/* A successor that has lost its locks sleeps for seconds, which would take most of a run. */
+void skip_outwait(const struct mount *m) __asm__("__wrap_mount__lock_lease_outwait");
+void skip_outwait(const struct mount *m) {}
+
 static void start(struct mount *m, int ledger_fd)
 {
     if (!loop) {

@@ -24,7 +24,10 @@ fuzz_targets = {
   'ledger': [[], [mount_dep, io_dep]],
   'text': [[cli / 'kv/kv_txn.c', cli / 'kv/kv_print.c'], [mr_dep, cluster_dep]],
 }
-wrapped = {'text': ['-Wl,--wrap=cli_call']} # the target answers itself
+wrapped = {
+  'text': ['-Wl,--wrap=cli_call'], # the target answers itself
+  'ledger': ['-Wl,--wrap=mount__lock_lease_outwait'],
+}
 foreach name, what : fuzz_targets
   sources = ['fuzz_' + name + '.c'] + what[0]
   test('fuzz-' + name, executable('test_fuzz_' + name, sources + ['replay.c'], dependencies: what[1],
