@@ -83,17 +83,21 @@ bool raft__victim_moves(const struct log *log, const struct seg *s)
     return belongs_elsewhere(log, s) && fits_elsewhere(log, s);
 }
 
+static struct seg *first_queued(const struct list *queue)
+{
+    return list_empty(queue) ? NULL : container_of(queue->next, struct seg, move);
+}
+
 /* A segment stays in the queue until its next review, even if it was just found to be corrupt. */
 bool raft__drain_lacks_room(const struct log *log)
 {
-    const struct list *queue = &log->stores.draining;
-    const struct seg *s = list_empty(queue) ? NULL : container_of(queue->next, struct seg, move);
+    const struct seg *s = first_queued(&log->stores.draining);
     return s && belongs_elsewhere(log, s) && !fits_elsewhere(log, s);
 }
 
 static struct seg *next_move(const struct log *log, const struct list *queue)
 {
-    struct seg *s = list_empty(queue) ? NULL : container_of(queue->next, struct seg, move);
+    struct seg *s = first_queued(queue);
     return s && raft__victim_moves(log, s) ? s : NULL;
 }
 
