@@ -279,6 +279,25 @@ class FoundFirst(Watched):
     def test_a_working_directory(self):
         self.check_postponed("mkdir", contextlib.chdir)
 
+    def test_an_open_directory_follows_to_another_parent(self):
+        """strace holds the replay of the rename back until the lookup has ended."""
+        self.prepare("mkdir -p new/job done")
+        w, trace = self.watch("new", "done"), WORK / "renames"
+        fd = os.open(self.top / "new/job", os.O_RDONLY)
+        trace.touch()
+        tracer = self.start("strace", "-f", "-o", trace, "-e", "inject=/^renameat:delay_enter=600s", "-p",
+                            str(self.pid()))
+        wait_until(trace.read_text)
+        self.remote("mv new/job done")
+        wait_until(lambda: "renameat" in trace.read_text())
+        self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.top / "new/job"))
+        os.listdir(self.top / "done/job")
+        tracer.kill()
+        w.until("ATTRIB done/job/")
+        self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.top / "done/job"))
+        os.close(fd)
+        self.assertEqual(w.until("MOVED_TO done/job/"), ["MOVED_FROM new/job/", "MOVED_TO done/job/"])
+
     def test_mounts_do_not_affect_namesakes(self):
         projects = [f"project{i}" for i in range(10)]
         self.prepare(f"mkdir -p volumes/data container/data {' '.join(projects)}")
