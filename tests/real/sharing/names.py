@@ -8,6 +8,7 @@ import time
 from harness import ROUNDS, Case
 
 AT_FDCWD, RENAME_EXCHANGE = -100, 2
+REPLAYS = os.environ.get("MOUNT_OPTIONS") == "inotify"
 
 
 def exchange(first, second):
@@ -78,7 +79,11 @@ class Moved(Case):
 
     def test_open_directory_follows(self):
         fd = self.open(self.b / "new/job", os.O_RDONLY)
+        if REPLAYS:     # The replay moves the directory only to a parent that the kernel holds.
+            self.open(self.b / "done", os.O_RDONLY)
         os.rename(self.a / "new/job", self.a / "done/job")
+        if REPLAYS:     # A lookup during a replay cannot move the directory; see docs/LIMITS.md.
+            self.wait_until(lambda: os.readlink(f"/proc/self/fd/{fd}") == str(self.b / "done/job"))
         self.assertEqual(os.listdir(self.b / "done/job"), os.listdir(fd))
         self.assertEqual(os.readlink(f"/proc/self/fd/{fd}"), str(self.b / "done/job"))
 

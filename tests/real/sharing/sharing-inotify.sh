@@ -7,7 +7,7 @@
 . "$TOP/tests/real/lib/sharing.sh"
 # Before Linux 6.6, verify needs -o strict, because a read can see a running write in the page cache.
 if printf '6.6\n%s\n' "$(uname -r)" | sort -VC; then mount_twice -o inotify; else mount_twice -o inotify,strict; fi
-run_python names
+MOUNT_OPTIONS=inotify run_python names
 q verify --time "$(sized 6s 60s)" "$MOUNT_A" "$MOUNT_B"
 for mount in "$MOUNT_A" "$MOUNT_B"; do
     q stats --json "$mount" | grep -q '"inotify_events": [1-9]' || die "$mount has replayed nothing"
