@@ -9,7 +9,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from harness import DIRECT_MMAP, FORK, Case
+from harness import DIRECT_MMAP, FORK, ROUNDS, Case
 
 QFS, CLUSTER = os.environ["QFS"], os.environ["CLUSTER"]
 NAMES = "file", "other", "sub", "absent"
@@ -269,7 +269,7 @@ class Pages(Quiet):
         reader = self.open(self.b / "log", os.O_RDONLY)
         with self.meanwhile(rotate, *[read_too] * others):
             shrinks, previous = 0, b""
-            while shrinks < max(40, 300 // others):
+            while shrinks < max(40, ROUNDS // others):
                 data = read(reader)
                 self.assertEqual(data.count(0), 0)
                 shrinks, previous = shrinks + (len(data) < len(previous)), data
