@@ -290,7 +290,7 @@ void kept_log_loss(const struct kept *k, uint64_t ino, uint64_t bytes, const cha
     cache__kept_log_loss(k->cache, cache__path(k->cache, ino, path, sizeof path), ino, bytes, reason);
 }
 
-/* A loss that is logged when the file's path is known, or when the mount stops. */
+/* A query for the path of a file whose loss has been logged. */
 struct crash_report {
     struct kv_call call;
     struct list link;
@@ -299,16 +299,20 @@ struct crash_report {
 static void on_crashed_path(struct kv_call *call, const struct kv_reply *reply)
 {
     struct crash_report *crash = container_of(call, struct crash_report, call);
-    struct slice path = reply->status < 0 ? slice_str("?") : reply->data;
-    trace_error(call->arg, "mount: the crash has lost what programs stored to a mapping of /%.*s (inode %llu)",
-                (int)min_u64(path.n, LOGGED_PATH_BYTES), (const char *)path.p, (unsigned long long)call->op.ino);
+    if (reply->status >= 0)
+        trace_error(call->arg, "mount: inode %llu, whose stores the crash has lost, is /%.*s",
+                    (unsigned long long)call->op.ino, (int)min_u64(reply->data.n, LOGGED_PATH_BYTES),
+                    (const char *)reply->data.p);
     list_remove(&crash->link);
     free(crash);
 }
 
-/* The successor knows no names. */
+/* The successor knows no names, and may be killed before the cluster replies. */
 void kept_log_crash(struct kept *k, uint64_t ino)
 {
+    trace_error(k->cache->config.trace,
+                "mount: the crash has lost what programs stored to a mapping of inode %llu; asking for its path",
+                (unsigned long long)ino);
     struct crash_report *crash = xmalloc(sizeof *crash);
     crash->call = (struct kv_call){.op = {.code = KV_INODE_PATH, .ino = ino}, .done = on_crashed_path};
     crash->call.arg = (void *)k->cache->config.trace;

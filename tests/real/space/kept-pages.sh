@@ -7,7 +7,8 @@
 . "$TOP/tests/real/lib/quotas.sh"
 up --nodes 1
 second_mount
-export ANN M OTHER=$WORK/m2 CLUSTER=$C LOG=$D/log/mnt.log PIDFILE=$D/mnt.pid
+export ANN M OTHER=$WORK/m2 CLUSTER=$C LOG=$D/log/mnt.log PIDFILE=$D/mnt.pid NODE_PID
+NODE_PID=$(<"$D/n1/lock")
 quota set $ANN --size 4K
 cd "$TOP/tests/real/space"
 python3 -m unittest -v kept_pages

@@ -142,9 +142,15 @@ class Kept(unittest.TestCase):
         self.check_written_later()
 
     def test_a_crash_is_reported(self):
-        os.kill(int(Path(os.environ["PIDFILE"]).read_text()), signal.SIGKILL)
-        log = Path(os.environ["LOG"])
-        self.wait(lambda: f"has lost what programs stored to a mapping of /{self.here.name} " in log.read_text())
+        """The log must have the loss before the cluster replies, because the successor may not live that long."""
+        log, inode, node = Path(os.environ["LOG"]), os.fstat(self.fd).st_ino, int(os.environ["NODE_PID"])
+        os.kill(node, signal.SIGSTOP)
+        try:
+            os.kill(int(Path(os.environ["PIDFILE"]).read_text()), signal.SIGKILL)
+            self.wait(lambda: f"has lost what programs stored to a mapping of inode {inode};" in log.read_text())
+        finally:
+            os.kill(node, signal.SIGCONT)
+        self.wait(lambda: f"inode {inode}, whose stores the crash has lost, is /{self.here.name}\n" in log.read_text())
         self.refused(os.fsync, self.fd, code=errno.EIO)
         self.refused(os.pread, self.fd, 1, 0, code=errno.EIO)
 
