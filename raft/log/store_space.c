@@ -377,7 +377,7 @@ static struct log_disk describe(const struct store_dir *d)
     if (d->has_retire) {
         disk.state = LOG_DISK_RETIRING;
         if (raft__drain_lacks_room(d->log))
-            disk.note = "no other disk has room for its data; run `quorumfs disk add`, or delete files";
+            disk.note = "no other disk has room for its data; run `quorumfs disk add DIR`, or delete files";
     } else if (d->nqueued || !raft__store_writable(d->log, d->store)) {
         disk.state = LOG_DISK_SCANNING;
     } else if (!disk.note[0]) {

@@ -1253,7 +1253,7 @@ static void test_retiring_waits_for_room(void **state)
     sim_store_touch(&f.place[0], LOG_STORE_RETIRE);
     run_s(&f, 4);
     assert_state(&f, 0, RETIRING);
-    assert_non_null(strstr(disk_at(&f, 0).note, "no other disk has room"));
+    assert_non_null(strstr(disk_at(&f, 0).note, "no other disk has room for its data; run `quorumfs disk add DIR`"));
     assert_whole(&f);
     restart(&f, "abc");
     run_s(&f, 4);
