@@ -143,8 +143,9 @@ static enum step_result check_expendable(struct change *c)
     if (!old || !old->faulty || c->intent.force || is_expendable(c)) return STEP_DONE;
     if (change__waited(c) < CHANGE_REPORTS_MS) return STEP_PENDING;
     return change__fail(c, EXIT_FAILED,
-                        "%s may have the only copy of some data, and was not given up. Mount it or start the other "
-                        "members, and repeat the command. If that data is lost for good, add --force",
+                        "%s may have the only copy of some data, and was not given up. If it is not mounted or other "
+                        "members are off, correct that and repeat the command. `quorumfs scrub --list-damaged` names "
+                        "the files that no member can read. If that data is lost for good, add --force",
                         old->path);
 }
 
@@ -299,9 +300,12 @@ enum step_result change__await_own_copies(struct change *c)
     static const char format[] = "%s is in use, but some data has not regained its copies; `quorumfs status` shows why";
     const char *path = c->intent.disks.added;
     if (!path[0] || !c->intent.disks.removed[0]) return STEP_DONE;
-    uint64_t stalled = report(c, path, lacking_bytes(c), "left to fetch");
+    /* The census counts a whole band if one block of it is lost, so its figure would overstate a loss. */
+    bool only_lost = lacks_only_lost_data(c);
+    uint64_t bytes = lacking_bytes(c);
+    uint64_t stalled = only_lost ? change__track(c, bytes) : report(c, path, bytes, "left to fetch");
     if (stalled >= REPORTED_MS && lacks_nothing(c)) return STEP_DONE;
-    bool only_warns = c->intent.force || lacks_only_lost_data(c);
+    bool only_warns = c->intent.force || only_lost;
     if (stalled <= (only_warns ? NOTICE_MS : STALL_MS)) return STEP_PENDING;
     if (!only_warns) return change__fail(c, EXIT_FAILED, format, path);
     change__warn(c, format, path);

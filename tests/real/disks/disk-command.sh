@@ -79,3 +79,16 @@ for file in medium/pay-*; do printf damage | dd of="$file" bs=1 seek=90000 conv=
 expect 1 "only data that cannot be read is left" manage replace medium last
 expect 0 "not in use" manage remove medium --force
 holds last 100
+
+say "a read-only disk with damage: the advice names the files, and the rest does not count as lost"
+halt m1
+for file in last/pay-*; do printf damage | dd of="$file" bs=1 seek=900000 conv=notrunc status=none; done
+mount -o remount,ro last
+q up --dir m1 >/dev/null
+until_ok 30 is last failed
+filesystem spare 400M
+expect 1 "may have the only copy.*quorumfs scrub --list-damaged" manage replace last spare
+expect 1 "^  file [(]" q scrub --list-damaged -C m1
+expect 0 "not in use" manage replace last spare --force
+refute grep "M left to fetch" <<<"$said"
+holds spare 100
