@@ -137,12 +137,15 @@ static void turn_bad(struct sim_server *s, unsigned k)
 /* Damages all of all segments. Compaction may have moved some values from the log to payload segments. */
 static void all_bad(struct sim_server *s)
 {
+    static const char *const prefixes[] = {"seg", "pay"};
     char name[DISK_NAME_MAX];
     s->suspect = true;
-    for (uint64_t i = 2; i < 80; i++) {
-        snprintf(name, sizeof name, "%s-%016llx", i % 2 ? "pay" : "seg", (unsigned long long)(i / 2));
-        for (uint64_t block = 1; block < sim_disk_size(s->disk, name) / DISK_BLOCK; block++)
-            sim_disk_flip(s->disk, name, block * DISK_BLOCK + 99, 1);
+    for (unsigned long long number = 1; number < 40; number++) {
+        for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+            snprintf(name, sizeof name, "%s-%016llx", prefixes[i], number);
+            for (uint64_t block = 1; block < sim_disk_size(s->disk, name) / DISK_BLOCK; block++)
+                sim_disk_flip(s->disk, name, block * DISK_BLOCK + 99, 1);
+        }
     }
 }
 

@@ -20,16 +20,19 @@ void story_write(struct laws *w, uint64_t bytes)
     }
 }
 
+static void set_copies(struct laws *w, struct kv_copies settings)
+{
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+}
+
 void story_set_copies(struct laws *w, uint32_t copies)
 {
-    const struct kv_copies settings = {.copies = copies, .min = 1, .out_after_s = 60};
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    set_copies(w, (struct kv_copies){.copies = copies, .min = 1, .out_after_s = 60});
 }
 
 void story_require_two_copies(struct laws *w, uint32_t out_after_s)
 {
-    const struct kv_copies settings = {.copies = 2, .min = 2, .out_after_s = out_after_s};
-    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    set_copies(w, (struct kv_copies){.copies = 2, .min = 2, .out_after_s = out_after_s});
 }
 
 struct laws *story_begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes)
