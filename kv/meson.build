@@ -102,6 +102,7 @@ kv_sources = files(
   'space/census.c',
   'space/forecast.c',
   'space/memory.c',
+  'space/pace.c',
   'space/place.c',
   'space/place_census.c',
   'space/place_plan.c',

@@ -5,26 +5,19 @@
 #include <stdlib.h>
 
 #include "base/format.h"
+#include "kv/space/pace.h"
 #include "kv/space/place_view.h"
 #include "kv/store/copies.h"
 #include "kv/store/query.h"
 
 #define PAUSE_NS          (20 * NS_PER_MS) /* between two rounds, */
 #define PAUSE_PER_BAND_NS 4000u            /* and this much more for each band */
-#define MAJORITY_WAIT_NS  (40 * NS_PER_S)  /* for the logs that a commit needs, since data last settled */
-#define VAIN_WAIT_NS      (3 * NS_PER_S)   /* instead, if only a checkpoint could free those logs */
-#define MINORITY_WAIT_NS  (10 * NS_PER_S)  /* for the other logs, which can catch up later */
 #define OWN_WAIT_NS       (2 * NS_PER_S)   /* for the leader's log, if another member could lead */
 #define PRESSED_NS        (250 * NS_PER_MS)
 #define HOLD_NS           (100 * NS_PER_MS)
 #define WARN_NS           (60 * NS_PER_S)
 enum { IDLE_TICKS = 3, RATE_TICKS = 60, ABANDONED_TICKS = 120, NEEDED_TICKS = 12 };
 enum { SILENCE_STEPS = 32, SILENCE_STEP_MIN_S = 10, SILENCE_STEP_MAX_S = 600 };
-
-/* A lack of space in logs. */
-struct log_wait {
-    uint64_t since, seen; /* `since` is 0 if there is none */
-};
 
 struct kv__place {
     struct kv__place_env env;
@@ -48,7 +41,7 @@ struct kv__place {
     uint32_t npaced;
 
     uint64_t recent_bytes; /* of new data; each tick halves it */
-    struct log_wait majority, minority;
+    struct pace pace;
     uint64_t pressed_until;
     uint32_t idle_ticks, moving_ticks;
     uint64_t warned_at;
@@ -85,7 +78,7 @@ static void survey(struct kv__place *pl, struct plan *p)
     plan_for_each(m, budget_paced(&p->budget)) pl->paced[pl->npaced++] = in->members[m].id;
     uint64_t transit = p->budget.open_bytes;
     plan_for_each(m, p->budget.all) transit += p->budget.transit[m];
-    if (transit < pl->transit_bytes) pl->majority.since = 0;
+    if (transit < pl->transit_bytes) pl->pace.majority.since = 0;
     pl->transit_bytes = transit;
 }
 
@@ -306,8 +299,8 @@ static bool should_hand_over(struct kv__place *pl)
         const struct budget_balance balance = kv__place_balance(pl);
         return budget_refuses_writes(&balance);
     }
-    if (!pl->majority.since) return false;
-    return !own->complete || own->degraded || pl->majority.seen - pl->majority.since >= OWN_WAIT_NS;
+    if (!pl->pace.majority.since) return false;
+    return !own->complete || own->degraded || pl->pace.majority.seen - pl->pace.majority.since >= OWN_WAIT_NS;
 }
 
 void kv__place_tick(struct kv__place *pl)
@@ -358,15 +351,11 @@ void kv__place_role(struct kv__place *pl, bool leading, bool has_leader)
     pl->has_leader = has_leader;
 }
 
-/* An earlier leader has waited for the logs that are full already. If each leader waited anew, frequent changes of the
- * leader could delay a write without end. */
 void kv__place_reset(struct kv__place *pl)
 {
-    uint64_t now = clock_now(pl->env.clock);
     place_view_forget_bands(&pl->view);
     pl->surveyed = false;
-    pl->majority = (struct log_wait){0};
-    pl->minority = (struct log_wait){.since = plan_minus(now, MINORITY_WAIT_NS), .seen = now};
+    pl->pace = pace_of_new_leader(clock_now(pl->env.clock));
     pl->view.moved_bytes = pl->moving_ticks = 0;
     pl->members_index = UINT64_MAX;
 }
@@ -437,7 +426,8 @@ static struct budget_balance placed_balance(struct kv__place *pl)
     /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
     if (b.provisional) b.available = max_u64(b.available, node_room(node_of(pl)));
     b.keeps_snapshots |= node_awaits_store(node_of(pl)); /* The survey learns of that only a second later. */
-    b.keeps_snapshots |= pl->majority.since && clock_now(pl->env.clock) - pl->majority.since >= MAJORITY_WAIT_NS;
+    b.keeps_snapshots |=
+        pl->pace.majority.since && clock_now(pl->env.clock) - pl->pace.majority.since >= PACE_MAJORITY_NS;
     return b;
 }
 
@@ -489,16 +479,6 @@ struct kv_statfs kv__place_df(struct kv__place *pl)
     return budget_df(&b);
 }
 
-/* Returns whether the shortage is worth waiting for. One that no write has met for as long begins anew. */
-static bool awaits(struct log_wait *shortage, bool exists, uint64_t now, uint64_t patience)
-{
-    if (!exists || now - shortage->seen > patience) shortage->since = 0;
-    if (!exists) return false;
-    if (!shortage->since) shortage->since = now;
-    shortage->seen = now;
-    return now - shortage->since < patience;
-}
-
 /* A leader with a full disk stays in office only if no other member can take over. */
 bool kv__place_logs_refuse(struct kv__place *pl)
 {
@@ -510,12 +490,12 @@ bool kv__place_logs_refuse(struct kv__place *pl)
 int kv__place_pace(struct kv__place *pl, uint64_t bytes)
 {
     uint64_t now = clock_now(pl->env.clock);
-    bool blocks_commit = shortage_refuses(node_gross_room(node_of(pl)), bytes), some_full = false;
+    struct pace_facts facts = {.blocks_commit = shortage_refuses(node_gross_room(node_of(pl)), bytes),
+                               .in_vain = pl->balance.waits_in_vain};
     for (uint32_t i = 0; i < pl->npaced; i++)
-        some_full |= shortage_refuses(node_member_room(node_of(pl), pl->paced[i]), bytes);
-    bool waits = awaits(&pl->majority, blocks_commit, now, pl->balance.waits_in_vain ? VAIN_WAIT_NS : MAJORITY_WAIT_NS);
-    waits |= awaits(&pl->minority, some_full, now, MINORITY_WAIT_NS) && !blocks_commit;
-    if (!waits) return blocks_commit ? -ENOSPC : 0;
+        facts.some_full |= shortage_refuses(node_member_room(node_of(pl), pl->paced[i]), bytes);
+    int verdict = pace_decide(&pl->pace, facts, now);
+    if (verdict != -EAGAIN) return verdict;
     if (now >= pl->pressed_until) wake(pl);
     pl->pressed_until = now + PRESSED_NS;
     return -EAGAIN;
