@@ -8,6 +8,7 @@
 #include "sim/check_log.h"
 
 #define SMALL_WRITE 8192u
+#define REPORT_MS   2000u /* The members report once a second. */
 #define FAILOVER_MS 10000u
 #define ADAPT_MS    30000u /* for a cluster to work around a half-broken machine */
 
@@ -116,10 +117,13 @@ static bool is_merely_full(struct laws *w, const struct laws_machine *m, uint32_
     return laws_write(w, bytes) == -ENOSPC;
 }
 
-/* A new leader may admit a write before it has heard that the others are full, so only later ones count. */
+/* A new leader may admit a write before it has heard that the others are full, so only later ones count. A single one
+ * does not count either, because a member can have one segment more for a moment after a checkpoint or a roll. */
 static bool writes_resume(struct laws *w, uint32_t bytes)
 {
     laws_sleep(w, LAWS_NOTICE_MS);
+    if (write_within(w, bytes, ADAPT_MS / 2)) return false;
+    laws_sleep(w, REPORT_MS);
     return write_within(w, bytes, ADAPT_MS / 2) == 0;
 }
 
