@@ -40,6 +40,13 @@ static uint64_t free_bytes(const struct laws_machine *m)
     return m->server->node ? sim_disk_room(m->server->disk) : 0;
 }
 
+static uint64_t checkpoint_index(const struct laws_machine *m)
+{
+    struct node_status status = {0};
+    if (m->server->node) node_status(m->server->node, &status);
+    return status.checkpoint_index;
+}
+
 _Static_assert(SIM_SERVERS_MAX <= CHAR_BIT, "laws_before.droppers has a bit for each machine");
 
 static uint8_t droppers_of(struct laws *w, struct laws_file *f)
@@ -59,6 +66,7 @@ void laws_note_before(struct laws *w, struct laws_before *out)
     {
         out->machines[m->server->at].met_quota = laws_has_met_quota(m);
         out->machines[m->server->at].avail = free_bytes(m);
+        out->machines[m->server->at].checkpoint = checkpoint_index(m);
         bool *has_file = out->machines[m->server->at].has_file;
         laws_each_file(f, w) has_file[f - w->files] = laws_copy_on(f, m)->state == COPY_INTACT;
         out->machines[m->server->at].damaged_copies = count_damaged(w, m);
@@ -200,6 +208,25 @@ static bool has_stored_own_backlog(struct laws *w, const struct laws_difference 
     return stored && stuck && strstr(stuck->text, "too little free space");
 }
 
+static bool stores_no_entries(const struct problems *list, const struct laws_machine *m)
+{
+    const struct problem *p = problems_find(list, PROBLEM_LOG_FULL, laws_id(m));
+    return p && strstr(p->text, "cannot store new entries");
+}
+
+/* A checkpoint that has outgrown its file fits again when the member discards data that the cluster has deleted. It
+ * must have stored no entries before, and must now have a newer checkpoint and store entries. */
+static bool has_fitted_checkpoint(struct laws *w, const struct laws_difference *d)
+{
+    if (d->begun || !(concerns_copies(d->problem) || IS(d->problem, DATA_UNREACHABLE))) return false;
+    laws_each_machine(m, w)
+    {
+        bool resumed = stores_no_entries(&d->before->problems, m) && !stores_no_entries(d->now, m);
+        if (resumed && checkpoint_index(m) > d->before->machines[m->server->at].checkpoint) return true;
+    }
+    return false;
+}
+
 /* A start closes the open payload segment, its elections add entries, and its checkpoint releases the log. On a nearly
  * full disk, that crosses a limit. The free space must have changed, and for a member's own problem in the direction
  * that it indicates. The cluster can gain space when a member loses some, because it then continues without that
@@ -227,6 +254,7 @@ enum laws_exception laws_explain(struct laws *w, const struct laws_difference *d
         {EXCEPT_LOSS_AGED_OUT, has_loss_aged_out},         {EXCEPT_DROP_UNDONE, has_regained_dropped_copy},
         {EXCEPT_RELEASED_STORE, has_found_released_store}, {EXCEPT_SPACE_CHANGED, has_stored_missing_copies},
         {EXCEPT_SPACE_CHANGED, has_changed_space},         {EXCEPT_SPACE_CHANGED, has_stored_own_backlog},
+        {EXCEPT_SPACE_CHANGED, has_fitted_checkpoint},
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (rules[i].applies(w, d)) return rules[i].exception;

@@ -11,7 +11,7 @@ struct laws_before {
     unsigned copies_on_small;
     uint8_t droppers[LAWS_FILES_MAX]; /* For a file that no serving member has, one bit for each that has dropped it. */
     struct {
-        uint64_t avail;
+        uint64_t avail, checkpoint;
         unsigned damaged_copies;
         bool has_file[LAWS_FILES_MAX];
         bool lists_released_store, met_quota;

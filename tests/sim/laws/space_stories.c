@@ -1,4 +1,5 @@
 /* space_stories.c - stories about members that run short of bytes, inodes or memory. */
+#include "tests/sim/laws/restarts.h"
 #include "tests/sim/laws/story.h"
 
 #include "kv/client/client.h"
@@ -519,6 +520,36 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
     story_end(w);
 }
 
+static bool explains_return_of_data(struct laws *w, const struct laws_before *before)
+{
+    const struct problem unreachable = {.code = PROBLEM_DATA_UNREACHABLE};
+    struct problems now = health_check(&w->facts);
+    enum laws_exception found = laws_explain(w, &(struct laws_difference){before, &now, &unreachable, .begun = false});
+    problems_free(&now);
+    return found == EXCEPT_SPACE_CHANGED;
+}
+
+/* Law 8 excuses data that becomes reachable only once a member that had stopped has stored a checkpoint. */
+static void checkpoint_of_a_stopped_member_changes_the_facts(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
+    struct laws_before before = {0};
+    story_elect(w, 1);
+    story_remove_reserve(w, 3);
+    story_strike(w, 3, FILLED);
+    use_up_log(w, 3);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_note_before(w, &before);
+    before.problems = health_check(&w->facts);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, !explains_return_of_data(w, &before));
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, 65000);
+    REQUIRE(w, explains_return_of_data(w, &before));
+    problems_free(&before.problems);
+    story_end(w);
+}
+
 /* ---- dropping copies ---- */
 
 static struct laws_machine *machine_with(struct laws *w, struct laws_file *f, bool counted)
@@ -658,6 +689,7 @@ const struct story space_stories[] = {
     {STORY(df_does_not_depend_on_the_leader)},
     {STORY(stuck_repair_names_the_lack_of_space)},
     {STORY(full_member_admits_that_it_has_dropped_bands)},
+    {STORY(checkpoint_of_a_stopped_member_changes_the_facts)},
     {STORY(higher_minimum_applies_at_once)},
     {STORY(witness_drops_its_copy_after_a_removal)},
     {STORY(member_with_a_worn_store_is_full)},
