@@ -309,6 +309,7 @@ static void disk_removal_without_its_file_outlasts_restarts(uint64_t seed)
         laws_restart_together(w);
         laws_sleep(w, LAWS_NOTICE_MS);
         REQUIRE(w, !laws_store_retires(m, 0) && reported(w, PROBLEM_DISK_REMOVAL_UNFINISHED));
+        REQUIRE(w, laws_working_stores(m) == 1);
     }
     log_store_retire(node_log(m->server->node), sim_store_path(0), false); /* as `disk add` does */
     laws_sleep(w, LAWS_NOTICE_MS);

@@ -1,6 +1,7 @@
 /* world.c - the machines of a run, the passing of time, and the operator's view. */
 #include "tests/sim/laws/laws.h"
 
+#include "raft/log/store_change.h"
 #include "raft/node/node_priv.h"
 
 #define SURVEY_TICKS (1000 / LAWS_TICK_MS)
@@ -69,11 +70,23 @@ bool laws_store_retires(const struct laws_machine *m, unsigned store)
     return disk_load(sim_disk_door(m->server->stores->disks[store]), LOG_STORE_RETIRE, 0, block, sizeof block) >= 0;
 }
 
+/* A store that was unmounted when its removal began has no file `retire`. */
+static bool node_retires(const struct laws_machine *m, unsigned store)
+{
+    const struct log_disk *disks = NULL;
+    uint32_t count = m->server->node ? log_disks(node_log(m->server->node), &disks) : 0;
+    for (uint32_t i = 1; i < count; i++)
+        if (strcmp(disks[i].path, sim_store_path(store)) == 0)
+            return disks[i].state == LOG_DISK_RETIRING || disks[i].state == LOG_DISK_RETIRED;
+    return false;
+}
+
 unsigned laws_working_stores(const struct laws_machine *m)
 {
     const struct sim_stores *stores = m->server->stores;
     unsigned count = 0;
-    for (unsigned i = 0; stores && i < stores->n; i++) count += !stores->unlisted[i] && !laws_store_retires(m, i);
+    for (unsigned i = 0; stores && i < stores->n; i++)
+        count += !stores->unlisted[i] && !laws_store_retires(m, i) && !node_retires(m, i);
     return count;
 }
 
