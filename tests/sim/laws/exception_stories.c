@@ -1,6 +1,8 @@
 /* exception_stories.c - the cases of exceptions.h, and what still holds in them. */
 #include "tests/sim/laws/story.h"
 
+#include "raft/log/store_change.h"
+
 static struct change_intent removal_of(unsigned id) { return (struct change_intent){CHANGE_REMOVE, .leaves = id}; }
 
 /* The witness has kept copies of member 2's data, whose damage nobody knows of. A scrub repairs that later. */
@@ -70,6 +72,18 @@ static void second_store_replaces_one_of_a_former_cluster(uint64_t seed)
     struct laws *w = begin_with_a_former_store(seed, "002");
     REQUIRE(w, !w->excused[EXCEPT_FORMER_CLUSTER]);
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 3);
+    story_end(w);
+}
+
+/* `disk remove` is killed after the node has released the store, so the configuration still lists it. */
+static void released_store_of_a_former_cluster_is_no_fault(uint64_t seed)
+{
+    struct laws *w = begin_with_a_former_store(seed, "002");
+    struct laws_machine *m = story_machine(w, 3);
+    bool is_second = change_find_store(&facts_find(&w->facts, 3)->status, sim_store_path(1))->faulty;
+    log_store_remove(node_log(m->server->node), sim_store_path(is_second));
+    laws_check_repair(w);
+    REQUIRE(w, !laws_reports(w, PROBLEM_DISK_FAULTY, 3, "") && laws_working_stores(m) == 1);
     story_end(w);
 }
 
@@ -163,9 +177,15 @@ static void holder_of_lost_snapshot_data_stays(uint64_t seed)
 }
 
 const struct story exception_stories[] = {
-    {STORY(removal_cannot_know_of_unscrubbed_damage)},   {STORY(removal_does_not_wait_for_a_rebuild)},
-    {STORY(only_store_of_a_former_cluster_is_reported)}, {STORY(second_store_replaces_one_of_a_former_cluster)},
-    {STORY(copy_without_a_route_returns_with_its_link)}, {STORY(witnesses_cannot_replace_the_only_storage_member)},
-    {STORY(expiring_snapshot_ends_a_shortage)},          {STORY(disk_with_damaged_snapshot_data_stays)},
-    {STORY(holder_of_lost_snapshot_data_stays)},         {0},
+    {STORY(removal_cannot_know_of_unscrubbed_damage)},
+    {STORY(removal_does_not_wait_for_a_rebuild)},
+    {STORY(only_store_of_a_former_cluster_is_reported)},
+    {STORY(second_store_replaces_one_of_a_former_cluster)},
+    {STORY(copy_without_a_route_returns_with_its_link)},
+    {STORY(witnesses_cannot_replace_the_only_storage_member)},
+    {STORY(expiring_snapshot_ends_a_shortage)},
+    {STORY(disk_with_damaged_snapshot_data_stays)},
+    {STORY(holder_of_lost_snapshot_data_stays)},
+    {STORY(released_store_of_a_former_cluster_is_no_fault)},
+    {0},
 };

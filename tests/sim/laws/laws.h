@@ -185,7 +185,9 @@ void laws_switch_on(struct laws *w, struct laws_machine *m);
 struct laws_machine *laws_any_member(struct laws *w);
 struct laws_machine *laws_unused_machine(struct laws *w); /* or NULL */
 bool laws_store_retires(const struct laws_machine *m, unsigned store);
-unsigned laws_working_stores(const struct laws_machine *m); /* those that are listed and do not retire */
+/* Returns whether the store is listed, and its removal has not begun. */
+bool laws_store_stays(const struct laws_machine *m, unsigned store);
+unsigned laws_working_stores(const struct laws_machine *m); /* those that stay */
 int laws_status_of(void *laws, const char *addr, struct buf *text);
 /* These two let time pass, while the checks, the faults and the operator continue. */
 void laws_sleep(struct laws *w, uint64_t ms);

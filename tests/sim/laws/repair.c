@@ -15,7 +15,7 @@ static unsigned former_stores(const struct laws_machine *m)
     for (unsigned i = 0; s->node && s->stores && i < s->stores->n; i++) {
         uint8_t marker[LOG_STORE_MARKER_BYTES];
         uint64_t cluster, node;
-        if (s->stores->unlisted[i] || laws_store_retires(m, i)) continue;
+        if (!laws_store_stays(m, i)) continue;
         if (disk_load(sim_disk_door(s->stores->disks[i]), LOG_STORE_MARKER, 0, marker, sizeof marker) < 0) continue;
         if (log_marker_owner(slice_of(marker, sizeof marker), &cluster, &node)) continue;
         count += cluster && cluster != node_cluster(s->node);

@@ -70,14 +70,15 @@ bool laws_store_retires(const struct laws_machine *m, unsigned store)
     return disk_load(sim_disk_door(m->server->stores->disks[store]), LOG_STORE_RETIRE, 0, block, sizeof block) >= 0;
 }
 
-/* A store that was unmounted when its removal began has no file `retire`. */
-static bool node_retires(const struct laws_machine *m, unsigned store)
+/* A store that was unmounted when its removal began has no file `retire`, so only the node knows of that. */
+bool laws_store_stays(const struct laws_machine *m, unsigned store)
 {
-    const struct log_disk *disks = NULL;
-    uint32_t count = m->server->node ? log_disks(node_log(m->server->node), &disks) : 0;
-    for (uint32_t i = 1; i < count; i++)
+    const struct log_disk *disks;
+    if (m->server->stores->unlisted[store] || laws_store_retires(m, store)) return false;
+    if (!m->server->node) return true;
+    for (uint32_t i = log_disks(node_log(m->server->node), &disks); i-- > 1;)
         if (strcmp(disks[i].path, sim_store_path(store)) == 0)
-            return disks[i].state == LOG_DISK_RETIRING || disks[i].state == LOG_DISK_RETIRED;
+            return disks[i].state != LOG_DISK_RETIRING && disks[i].state != LOG_DISK_RETIRED;
     return false;
 }
 
@@ -85,8 +86,7 @@ unsigned laws_working_stores(const struct laws_machine *m)
 {
     const struct sim_stores *stores = m->server->stores;
     unsigned count = 0;
-    for (unsigned i = 0; stores && i < stores->n; i++)
-        count += !stores->unlisted[i] && !laws_store_retires(m, i) && !node_retires(m, i);
+    for (unsigned i = 0; stores && i < stores->n; i++) count += laws_store_stays(m, i);
     return count;
 }
 
