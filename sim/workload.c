@@ -479,6 +479,13 @@ static void learn(struct sim_load *l, const struct sim_record *r, const struct k
         learn_file(l, ino, reply->attr.size);
 }
 
+/* A report stays valid for some seconds, so it may still have the size that the disk had during the shortage. */
+static bool knows_disk(struct node *leader, const struct sim_server *s, uint64_t id)
+{
+    const struct node_report *report = node_member_report(leader, id);
+    return report && (!s->node || report->disk_bytes == node_own_report(s->node)->disk_bytes);
+}
+
 /* Returns until when the server was short of space, as far as the leader can know. */
 static uint64_t seems_short_until(struct sim_load *l, unsigned i)
 {
@@ -487,7 +494,7 @@ static uint64_t seems_short_until(struct sim_load *l, unsigned i)
     bool is_recent = until && until <= now && now - until <= UNHEARD_NS;
     for (const struct sim_server *s = c->servers; is_recent && s < c->servers + c->opt.n; s++) {
         struct node_status status;
-        if (!s->node || node_member_report(s->node, i + 1)) continue;
+        if (!s->node || knows_disk(s->node, &c->servers[i], i + 1)) continue;
         node_status(s->node, &status);
         if (status.raft.role == RAFT_LEADER) l->unheard_at[i] = now;
     }
