@@ -263,6 +263,7 @@ struct forecast forecast_of(const struct forecast_input *in, const struct foreca
     struct forecast f = assess(&after, stopped);
     f.survives = count_survived(&after, stopped);
     f.excess_bytes = excess;
+    if (excess) f.fullest = fullest_id(&after.census.budget, after.census.budget.eligible & ~after.census.budget.out);
     plan_for_each(m, budget_find(before, change->disk.member))
     {
         uint64_t capacity = resized(before->members[m].capacity, change);

@@ -53,7 +53,7 @@ enum forecast_fault {
 struct forecast {
     enum forecast_fault fault;
     uint64_t limiting; /* the member that causes the fault, or 0 if no single one does */
-    uint64_t fullest;  /* the storage member with the least room, or 0 */
+    uint64_t fullest;  /* the storage member with the least room, or 0; it may be down only if there is an excess */
     bool quorum, writes;
     unsigned voters, storage_members;
     unsigned copies;   /* the target */

@@ -253,6 +253,16 @@ static void foresees_a_smaller_replacement(void **state)
     assert_int_equal(gib(forecast_of(&in, &change).size_bytes), 40);
 }
 
+/* A member that is down still has to hold its share. */
+static void names_an_absent_member_that_is_too_small(void **state)
+{
+    const struct forecast_input in = input_of(&mirror, (struct faults){.down = B});
+    const struct forecast_change change = {.disk = {.member = 2, .removed_bytes = 20 * GIB}};
+    const struct forecast f = forecast_of(&in, &change);
+    assert_int_equal(gib(f.excess_bytes), 7);
+    assert_int_equal(f.fullest, 2);
+}
+
 static void copies_that_stay_need_no_space(void **state)
 {
     const struct {
@@ -329,6 +339,7 @@ int main(void)
         cmocka_unit_test(foresees_faults),
         cmocka_unit_test(foresees_the_space),
         cmocka_unit_test(foresees_a_smaller_replacement),
+        cmocka_unit_test(names_an_absent_member_that_is_too_small),
         cmocka_unit_test(copies_that_stay_need_no_space),
         cmocka_unit_test(decodes_only_a_whole_census),
         cmocka_unit_test(locates_single_copies_without_a_census),
