@@ -208,6 +208,21 @@ static bool has_stored_own_backlog(struct laws *w, const struct laws_difference 
     return stored && stuck && strstr(stuck->text, "too little free space");
 }
 
+/* A witness stands in for a full holder until its own space runs out, which a start can bring about. It must have kept
+ * more data than it has free now, and its free space must have changed. */
+static bool has_filled_witness(struct laws *w, const struct laws_difference *d)
+{
+    if (!d->begun || !(IS(d->problem, COPIES_MISSING) || IS(d->problem, REPAIR_STUCK))) return false;
+    laws_each_machine(m, w)
+    {
+        const bool *had_file = d->before->machines[m->server->at].has_file;
+        uint64_t kept = 0, then = d->before->machines[m->server->at].avail;
+        laws_each_file(f, w) kept += had_file[f - w->files] ? f->range.n : 0;
+        if (m->server->witness && laws_serves(m) && kept > free_bytes(m) && free_bytes(m) != then) return true;
+    }
+    return false;
+}
+
 static bool stores_no_entries(const struct problems *list, const struct laws_machine *m)
 {
     const struct problem *p = problems_find(list, PROBLEM_LOG_FULL, laws_id(m));
@@ -254,7 +269,7 @@ enum laws_exception laws_explain(struct laws *w, const struct laws_difference *d
         {EXCEPT_LOSS_AGED_OUT, has_loss_aged_out},         {EXCEPT_DROP_UNDONE, has_regained_dropped_copy},
         {EXCEPT_RELEASED_STORE, has_found_released_store}, {EXCEPT_SPACE_CHANGED, has_stored_missing_copies},
         {EXCEPT_SPACE_CHANGED, has_changed_space},         {EXCEPT_SPACE_CHANGED, has_stored_own_backlog},
-        {EXCEPT_SPACE_CHANGED, has_fitted_checkpoint},
+        {EXCEPT_SPACE_CHANGED, has_fitted_checkpoint},     {EXCEPT_SPACE_CHANGED, has_filled_witness},
     };
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++)
         if (rules[i].applies(w, d)) return rules[i].exception;
