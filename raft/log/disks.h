@@ -65,6 +65,9 @@ void log_store_paths(struct disk *data, void (*each)(void *arg, const char *path
 void log_inspect_stores(struct log *log, bool inspect);
 /* Returns true while a store that is absent, failed or not yet scanned may hold data that log_has() does not find. */
 bool log_awaits_store(const struct log *log);
+/* Returns the size of the segments that came with a store and have not been scanned. log_has() does not find their data
+ * until the log has reached their entries. */
+uint64_t log_adopted_bytes(const struct log *log);
 /* To be called regularly while the node has all the data that it needs. The log then stops waiting for stores that hold
  * nothing else, and forgets those that are no longer configured. */
 void log_lacks_nothing(struct log *log);

@@ -65,6 +65,16 @@ bool log_awaits_store(const struct log *log)
     return false;
 }
 
+uint64_t log_adopted_bytes(const struct log *log)
+{
+    uint64_t bytes = 0;
+    for (uint32_t slot = 0; slot < log->nseg; slot++) {
+        const struct seg *s = log->seg[slot];
+        if (s && s->unscanned && s->store->adopted && raft__seg_answers(s)) bytes += (uint64_t)s->pages * PAGE_BYTES;
+    }
+    return bytes;
+}
+
 bool log_may_regain_data(const struct log *log)
 {
     for (uint32_t i = 0; i < log->stores.nknown; i++) {

@@ -314,10 +314,12 @@ static void pull_more(struct node *n)
 }
 
 /* That not all will fit is not to be found out by pulling what does. Settled bands need not fit, because the leader can give
- * them to other members. */
+ * them to other members. A store that has outlived its data directory is scanned after the switch. Its segments then either
+ * have the deferred data or are freed. */
 static bool has_space(struct node *n)
 {
-    uint64_t bytes = data_ranges_bytes(&n->in.ranges) + n->in.deferred_bytes - n->in.settled_bytes;
+    uint64_t later = n->in.deferred_bytes - n->in.settled_bytes;
+    uint64_t bytes = data_ranges_bytes(&n->in.ranges) + later - min_u64(later, log_adopted_bytes(n->log));
     uint64_t lacks = log_lacks(n->log, bytes, n->in.ranges.n + n->in.deferred_ranges);
     if (lacks < n->offers.lacks) n->offers.pause_ns = 0; /* there comes space */
     n->offers.lacks = lacks;

@@ -342,6 +342,37 @@ static void reinstalled_machine_brings_the_last_copies(uint64_t seed)
     story_end(w);
 }
 
+/* Without bands, a member needs space for all data. Its store has most of it, but is scanned only after a checkpoint.
+ */
+static struct laws *begin_with_a_nearly_full_store(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", KV_COPIES_ALL, LAWS_WRITTEN_MAX);
+    struct sim_disk *store = story_machine(w, 2)->server->stores->disks[0];
+    REQUIRE(w, !laws_copies(w)->placing && sim_disk_used(store) > 3 * MIB);
+    sim_disk_capacity(store, LAWS_WRITTEN_MAX + MIB);
+    return w;
+}
+
+static void reinstalled_machine_needs_no_space_for_what_its_store_has(uint64_t seed)
+{
+    struct laws *w = begin_with_a_nearly_full_store(seed);
+    unsigned fresh = laws_id(laws_reinstall(w, story_machine(w, 2)));
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 2});
+    laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = fresh});
+    require_copies(w, 3);
+    story_end(w);
+}
+
+static void rebuilt_member_needs_no_space_for_what_its_store_has(uint64_t seed)
+{
+    struct laws *w = begin_with_a_nearly_full_store(seed);
+    story_strike(w, 2, "gets an empty disk");
+    laws_sleep(w, 30000);
+    REQUIRE(w, !story_machine(w, 2)->server->lost);
+    require_copies(w, 3);
+    story_end(w);
+}
+
 /* The witness gets a checkpoint without bands before its first report tells the leader what it is. */
 static void small_witness_joins(uint64_t seed)
 {
@@ -648,6 +679,8 @@ const struct story command_stories[] = {
     {STORY(killed_commands_can_be_repeated)},
     {STORY(reused_store_counts_as_space)},
     {STORY(reinstalled_machine_brings_the_last_copies)},
+    {STORY(reinstalled_machine_needs_no_space_for_what_its_store_has)},
+    {STORY(rebuilt_member_needs_no_space_for_what_its_store_has)},
     {STORY(small_witness_joins)},
     {STORY(disk_is_replaced_beside_an_absent_member)},
     {STORY(member_leaves_beside_an_absent_member)},
