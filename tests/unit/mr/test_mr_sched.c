@@ -768,6 +768,7 @@ struct letter { /* a message on its way to the scheduler, or to what is around i
     enum letter_kind kind;
     struct sched_event e;
     uint32_t home; /* not EVENT; and with SCHED_HELD */
+    uint64_t until; /* ADOPT: like a real worker, the recipient tries the lock again until then; 0 before its first try */
 };
 
 struct model_worker {
@@ -952,9 +953,10 @@ static void asked_to_adopt(struct model *m, struct letter l)
         return;
     }
     bool has = adopt(m, w, l.home);
-    l.kind = ADOPTED;
+    if (!l.until) l.until = now + S;
+    if (has || now >= l.until) l.kind = ADOPTED;
     if (has) say_what_is_in(m, w, l.home);
-    post_at(m, now + (has ? S / 10 : S), l); /* after the last of them */
+    post_at(m, now + S / 10, l); /* after the last of them */
 }
 
 static void begin_life(struct model *m, struct model_worker *w, uint32_t machine)
