@@ -71,7 +71,9 @@ static void survey(struct kv__place *pl, struct plan *p)
     /* Members report their progress only since 0.5.0. */
     if (pl->env.store->level >= LEVEL_0_5) plan_for_each(m, p->fetching) pl->view.members[m].fetching = true;
     pl->surveyed = true;
-    pl->balance.provisional = pl->view.awaits_reports;
+    /* A leader that is being removed no longer counts, and those that remain may still be marked as out. */
+    bool is_leaving = pl->leading && !budget_find(&p->budget, pl->env.config->node.id);
+    pl->balance.provisional = pl->view.awaits_reports || is_leaving;
     pl->added_bytes = 0;
     pl->cut_bytes = p->budget.cut_bytes;
     pl->npaced = 0;

@@ -5,6 +5,7 @@
 #include "kv/client/client.h"
 #include "kv/promise.h"
 #include "kv/server/space.h"
+#include "kv/space/place.h"
 #include "raft/log/store_change.h"
 
 #define FILLED "has its system disk filled by another program"
@@ -520,6 +521,38 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
     story_end(w);
 }
 
+static bool has_one_seat(void *node)
+{
+    struct node_seat seats[RAFT_PEERS_MAX];
+    return node_seats(node, seats) == 1;
+}
+
+static void remove_at_once(struct laws *w, struct node *leader, uint64_t id)
+{
+    const struct node_change removal = {.what = NODE_CHANGE_REMOVE, .id = id};
+    struct buf why = {0};
+    for (unsigned i = 0; node_change(leader, &removal, &why) < 0; i++, sim_sleep(w->cluster, 1)) REQUIRE(w, i < 800);
+    buf_free(&why);
+}
+
+/* Member 3 has returned, but is still marked as out when the leader removes itself and leaves only that member. */
+static void leaving_leader_refuses_nothing_for_lack_of_reports(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 2, 0);
+    const struct sim_server *leader = story_machine(w, 1)->server;
+    story_elect(w, 1);
+    story_strike(w, 3, "is switched off");
+    laws_sleep(w, 70000);
+    REQUIRE(w, kv_copies_member(laws_copies(w), 3)->state == KV_MEMBER_OUT);
+    laws_end_faults(w, UINT64_MAX);
+    remove_at_once(w, leader->node, 2);
+    remove_at_once(w, leader->node, 1);
+    REQUIRE(w, sim_wait(w->cluster, has_one_seat, leader->node, 100) && !node_member_report(leader->node, 3));
+    kv__place_status(leader->kv->place, &(struct kv_copies_status){0});
+    REQUIRE(w, kv__space_available(leader->kv) > MIB);
+    laws_free(w);
+}
+
 static void note_before(struct laws *w, struct laws_before *out)
 {
     laws_sleep(w, LAWS_NOTICE_MS);
@@ -714,6 +747,7 @@ const struct story space_stories[] = {
     {STORY(df_does_not_depend_on_the_leader)},
     {STORY(stuck_repair_names_the_lack_of_space)},
     {STORY(full_member_admits_that_it_has_dropped_bands)},
+    {STORY(leaving_leader_refuses_nothing_for_lack_of_reports)},
     {STORY(full_witness_changes_the_facts)},
     {STORY(checkpoint_of_a_stopped_member_changes_the_facts)},
     {STORY(higher_minimum_applies_at_once)},
