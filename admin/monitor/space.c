@@ -43,11 +43,14 @@ static void describe(struct buf *out, const struct node_facts *n, struct shortag
     free(lack);
 }
 
-static void check_log(struct problems *list, const struct node_facts *n, struct shortage s)
+/* A log that merely waits for a checkpoint needs space on any disk, and not in the data directory. */
+static void check_log(struct problems *list, const struct node_facts *n, struct shortage s,
+                      enum problem_remedy for_disks)
 {
     bool stopped = safety_log_is_full(&n->status);
     if (!stopped && s.level < SHORTAGE_EXHAUSTED) return;
-    PROBLEM_ADD(list, LOG_FULL, .node = n, .remedy = remedy_for_shortage(s, REMEDY_USUAL),
+    PROBLEM_ADD(list, LOG_FULL, .node = n,
+                .remedy = remedy_for_shortage(s, s.level < SHORTAGE_EXHAUSTED ? for_disks : REMEDY_USUAL),
                 .detail = stopped ? "has a full disk and cannot store new entries"
                                   : "has a full disk, and stores new entries only in the space that it has reserved");
 }
@@ -67,11 +70,11 @@ void space_member_problems(struct problems *list, const struct cluster_facts *f,
     struct problem_case found = {.node = n, .kind = disk ? "disk" : NULL, .name = disk ? disk->path : NULL};
     struct buf detail = {0};
     if (!s.level || n->stranger) return;
-    check_log(list, n, s);
     describe(&detail, n, s);
     if (disk && !disk->number) found.remedy = REMEDY_FREE_DATA_DIRECTORY;
     if (space_holds_back(n) && status_nonzero(n->status.snapshot_lacks_bytes) && !shortage_is_imposed(s))
         remedy_for_catching_up(f, &found);
+    check_log(list, n, s, found.remedy == REMEDY_START_SOURCE ? REMEDY_USUAL : found.remedy);
     found.detail = (const char *)detail.p;
     found.remedy = remedy_for_shortage(s, found.remedy);
     problems_add(list, PROBLEM_DISK_FULL, &found);

@@ -178,6 +178,24 @@ static void remedy_for_a_stalled_fetch(uint64_t seed)
     ends_ok(w);
 }
 
+/* The data directory has space, so enlarging it is not the remedy. */
+static void remedy_for_a_store_that_is_too_small(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "111", KV_COPIES_ALL, MIB / 2);
+    struct laws_machine *m = story_machine(w, 2);
+    struct sim_disk *store = m->server->stores->disks[0];
+    story_elect(w, 1);
+    laws_switch_off(w, m);
+    sim_server_wipe(w->cluster, m->server->at);
+    sim_disk_capacity(store, MIB);
+    story_write(w, LAWS_WRITTEN_MAX);
+    laws_switch_on(w, m);
+    advises(w, PROBLEM_LOG_FULL, "");
+    REQUIRE(w, !shows(w, PROBLEM_LOG_FULL, "its data directory"));
+    sim_disk_capacity(store, 3 * LAWS_WRITTEN_MAX);
+    ends_ok(w);
+}
+
 static void remedy_for_a_wrong_clock(uint64_t seed)
 {
     struct laws *w = three_members(seed, 3);
@@ -188,8 +206,17 @@ static void remedy_for_a_wrong_clock(uint64_t seed)
 }
 
 const struct story remedy_stories[] = {
-    {STORY(remedy_for_stopped_members)},  {STORY(remedy_for_an_absent_last_copy)}, {STORY(remedy_for_a_stuck_repair)},
-    {STORY(remedy_for_a_partition)},      {STORY(remedy_for_a_lossy_link)},        {STORY(remedy_for_an_empty_member)},
-    {STORY(remedy_for_a_lagging_member)}, {STORY(remedy_for_a_stalled_disk)},      {STORY(remedy_for_full_logs)},
-    {STORY(remedy_for_a_stalled_fetch)},  {STORY(remedy_for_a_wrong_clock)},       {0},
+    {STORY(remedy_for_stopped_members)},
+    {STORY(remedy_for_an_absent_last_copy)},
+    {STORY(remedy_for_a_stuck_repair)},
+    {STORY(remedy_for_a_partition)},
+    {STORY(remedy_for_a_lossy_link)},
+    {STORY(remedy_for_an_empty_member)},
+    {STORY(remedy_for_a_lagging_member)},
+    {STORY(remedy_for_a_stalled_disk)},
+    {STORY(remedy_for_full_logs)},
+    {STORY(remedy_for_a_stalled_fetch)},
+    {STORY(remedy_for_a_wrong_clock)},
+    {STORY(remedy_for_a_store_that_is_too_small)},
+    {0},
 };
