@@ -314,8 +314,8 @@ static void pull_more(struct node *n)
 }
 
 /* That not all will fit is not to be found out by pulling what does. Settled bands need not fit, because the leader can give
- * them to other members. A store that has outlived its data directory is scanned after the switch. Its segments then either
- * have the deferred data or are freed. */
+ * them to other members. A store that has outlived its data directory is scanned after the switch. What its segments hold is
+ * then either deferred data or dead. */
 static bool has_space(struct node *n)
 {
     uint64_t later = n->in.deferred_bytes - n->in.settled_bytes;
