@@ -127,12 +127,22 @@ static bool writes_resume(struct laws *w, uint32_t bytes)
     return write_within(w, bytes, ADAPT_MS / 2) == 0;
 }
 
+/* A member whose only store is unmounted has no more than the system disk of a witness. */
+static bool acts_as_witness(const struct laws_machine *m)
+{
+    const struct sim_stores *stores = m->server->stores;
+    bool has_store = false;
+    for (unsigned i = 0; stores && i < stores->n; i++) has_store |= !stores->unlisted[i] && stores->places[i].mounted;
+    return m->server->witness ||
+           (stores && m->half_broken && !has_store && sim_disk_room(m->server->disk) < LAWS_WRITTEN_MAX);
+}
+
 /* Witnesses accept a few writes, but clients cannot work without any of their files. */
 static bool is_last_storage(struct laws *w, const struct laws_machine *faulty)
 {
     laws_each_machine(m, w)
     {
-        if (m != faulty && laws_serves(m) && !m->server->witness) return false;
+        if (m != faulty && laws_serves(m) && !acts_as_witness(m)) return false;
     }
     return !faulty->server->witness;
 }
