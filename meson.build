@@ -5,8 +5,7 @@ project('quorumfs', 'c',
   default_options: ['c_std=gnu11', 'buildtype=debugoptimized', 'warning_level=2', 'b_lundef=false'])
 
 add_project_arguments('-Wall', '-Wextra', '-Wshadow', '-Wconversion', '-Wstrict-prototypes', '-Wmissing-prototypes',
-  '-Wno-unused-parameter', '-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', '-fno-strict-aliasing',
-  '-DQFS_VERSION="@0@"'.format(meson.project_version()), language: 'c')
+  '-Wno-unused-parameter', '-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', '-fno-strict-aliasing', language: 'c')
 # A magic number fills its array without a NUL.
 add_project_arguments(meson.get_compiler('c').get_supported_arguments('-Wno-unterminated-string-initialization'), language: 'c')
 if meson.get_compiler('c').get_id() == 'gcc' and get_option('optimization') in ['2', '3']

@@ -1,3 +1,5 @@
+configure_file(input: 'version.h.in', output: 'version.h', configuration: {'VERSION': meson.project_version()})
+
 base_sources = files(
   'address.c',
   'authority.c',

@@ -1,6 +1,7 @@
 /* main.c - the one program: picks the subcommand. Started as mount.quorumfs (by mount(8) and fstab) it is `quorumfs
  * mount`. */
 #include "base/format.h"
+#include "base/version.h"
 #include "cli/help_text.h"
 #include "cli/options.h"
 #include "util/caller.h"

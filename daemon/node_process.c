@@ -5,6 +5,7 @@
 #include "admin/client/identity.h"
 #include "admin/client/machine.h"
 #include "admin/monitor/monitor.h"
+#include "base/version.h"
 #include "daemon/member_file.h"
 #include "daemon/memory_watch.h"
 #include "daemon/node_process.h"

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "admin/client/identity.h"
+#include "base/version.h"
 #include "daemon/log.h"
 #include "admin/client/mount_record.h"
 #include "daemon/upgrade.h"

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "admin/client/mount_table.h"
+#include "base/version.h"
 
 #define VARIABLE(name) "QUORUMFS_MOUNT_" name
 #define CRASH_WINDOW_S 60u

@@ -18,6 +18,7 @@
 
 #include <stdio.h>
 
+#include "base/version.h"
 #include "kv/handover.h"
 
 #define WAIT_MIN_MS 20u

@@ -1,4 +1,5 @@
 /* status.c - the facts of `quorumfs status`, as lines "key value". Keys are stable: tools and tests read them. */
+#include "base/version.h"
 #include "kv/server/clients.h"
 #include "kv/server/defrag.h"
 #include "kv/server/lost.h"

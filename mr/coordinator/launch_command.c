@@ -1,6 +1,7 @@
 /* launch_command.c - the command lines that start workers elsewhere (launch.h). */
 #include <stdlib.h>
 
+#include "base/version.h"
 #include "mr/coordinator/launch.h"
 #include "mr/job/address.h"
 #include "mr/job/launched.h"

@@ -5,6 +5,7 @@
 #ifndef QFS_MR_JOB_LAUNCHED_H
 #define QFS_MR_JOB_LAUNCHED_H
 
+#include "base/version.h"
 #include "mr/job/msg.h"
 
 #define MR_STRING_OF(x)  #x

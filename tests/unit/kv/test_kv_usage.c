@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/version.h"
 #include "kv/proto/scan.h"
 #include "kv/server/clients.h"
 #include "kv/server/scans.h"
