@@ -28,9 +28,11 @@ const char *node__level_text(enum format_level level)
     case LEVEL_0_7:
         return PREFIX ".8";
     case LEVEL_0_8:
+        return PREFIX ".9";
+    case LEVEL_0_9:
         break;
     }
-    return PREFIX ".9";
+    return PREFIX ".10";
 }
 
 enum format_level node__level_parse(const char *text)
