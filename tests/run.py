@@ -14,12 +14,12 @@ import tempfile
 import textwrap
 import time
 
-from runner import catalog, changed, load, platforms, processes
+from runner import budget, catalog, changed, load, platforms, processes
 from runner.build import (OPTIMIZED, QUICKSTART, SANITIZED, Build, build_releases, install_packages, run_quietly,
                           share_compiler_cache)
 from runner.execute import deadline
 from runner.results import Results
-from runner.schedule import record_durations, run_queue
+from runner.schedule import record_durations, recorded_durations, run_queue
 
 # After a failure, a case runs this many times more to measure its rate. Many failures at once are not due to chance.
 FURTHER_RUNS = 5
@@ -117,15 +117,15 @@ def parse_arguments():
 
 
 def select_programs(args, main, selection):
-    """Maps each build to the programs that run in it. Only --long runs a program in both builds."""
+    """Maps each build to the programs that run in it. Only --long runs every program in both builds."""
     if args.real:
         return {main: []}
     if args.build_dir or args.one_build:
         return {main: catalog.programs(main, selection, lambda suites: True)}
     sanitized, both = Build(*SANITIZED), args.tier == "long"
     return {main: catalog.programs(main, selection, lambda suites: both or "unit" not in suites),
-            sanitized: catalog.programs(sanitized, selection,
-                                        lambda suites: "unit" in suites or (both and "mutants" not in suites))}
+            sanitized: catalog.programs(
+                sanitized, selection, lambda suites: suites & catalog.SANITIZED or (both and "mutants" not in suites))}
 
 
 def targets_of(tests):
@@ -144,9 +144,14 @@ def is_whole_tier(args):
     return args.tier in ("gate", "full", "long") and not (args.names or args.changed or args.real or args.build_dir)
 
 
-def run_tests(args, selection, base, results):
-    main = Build(args.build_dir) if args.build_dir else Build(*(QUICKSTART if args.one_build else OPTIMIZED))
-    by_build = select_programs(args, main, selection)
+def is_gate(args):
+    return args.tier == "gate" and is_whole_tier(args)
+
+
+def run_tests(args, selection, base, results, phases):
+    with phases.timing("builds"):
+        main = Build(args.build_dir) if args.build_dir else Build(*(QUICKSTART if args.one_build else OPTIMIZED))
+        by_build = select_programs(args, main, selection)
     programs = [test for tests in by_build.values() for test in tests]
     lint = [] if args.real else list(catalog.lint(main, selection))
     fuzzers = list(catalog.fuzzers(selection)) if args.tier == "long" and not (args.real or args.build_dir) else []
@@ -155,16 +160,21 @@ def run_tests(args, selection, base, results):
     if args.list:
         print("\n".join(test.name for test in programs + lint + fuzzers + cases))
         sys.exit(0)
+    if is_gate(args) and not args.record:
+        budget.require_durations((test.name for test in programs + cases), recorded_durations())
     # The compilers and the linters finish before the first test starts, so that they cannot make one late.
     for_cases = targets_of(cases) if args.names or args.one_build else main.tools()
-    for build, tests in by_build.items():
-        build.make(targets_of(tests) + (for_cases if build is main else []), args.jobs)
-    if fuzzers:
-        run_quietly([catalog.FUZZ, *(test.targets[0] for test in fuzzers), "0"])
-    build_releases(release for test in cases for release in test.releases)
-    run_queue(lint, args.jobs, results.add)
+    with phases.timing("builds"):
+        for build, tests in by_build.items():
+            build.make(targets_of(tests) + (for_cases if build is main else []), args.jobs)
+        if fuzzers:
+            run_quietly([catalog.FUZZ, *(test.targets[0] for test in fuzzers), "0"])
+        build_releases(release for test in cases for release in test.releases)
+    with phases.timing("lint"):
+        run_queue(lint, args.jobs, results.add)
     with load.busy_processors() if args.load else contextlib.nullcontext():
-        run_queue(programs + fuzzers + cases, args.jobs, results.add, args.repeat)
+        with phases.timing("tests"):
+            run_queue(programs + fuzzers + cases, args.jobs, results.add, args.repeat)
         if is_whole_tier(args) and args.repeat == 1:
             measure_rates(results, args.jobs)
     if args.record:
@@ -179,7 +189,7 @@ def packages_for(args):
         return ["--basic-tests", "--arm64"]
     if args.tier == "basic" or args.list:
         return ["--basic-tests"]
-    if args.tier == "gate" and not args.names:
+    if args.tier == "gate" and (args.record or not args.names):
         return ["--gate"]
     return ["--quick-tests" if args.tier == "quick" and not (args.names or args.changed) else "--tests"]
 
@@ -192,7 +202,14 @@ def print_left_out(selection):
             print(textwrap.fill(text, 120, subsequent_indent="    ", break_on_hyphens=False))
 
 
-def summarize(args, selection, results, seconds):
+def print_budget(results, phases):
+    print("\n".join(phases.table()))
+    if stale := budget.stale_records(results.passed, recorded_durations()):
+        print("some tests took far more processor time than recorded; on the reference machine, run",
+              budget.record_command(stale))
+
+
+def summarize(args, selection, results, phases, seconds):
     print()
     if args.repeat > 1:
         results.print_repetitions()
@@ -202,6 +219,8 @@ def summarize(args, selection, results, seconds):
         print(f"left to --gate, --full and --long: sanitizers and {len(selection.left_out)} tests")
     elif not selection.words:
         print_left_out(selection)
+    if is_gate(args):
+        print_budget(results, phases)
     print(f"all tests took {seconds:.0f} s")
     results.print_verdict()
 
@@ -235,8 +254,10 @@ def main():
         return platforms.run_in_distro(args)
     if args.kubernetes:
         platforms.provide_kubernetes(may_install=not args.build_dir)
+    phases = budget.Phases()
     if not args.build_dir:
-        install_packages(*packages_for(args))
+        with phases.timing("packages"):
+            install_packages(*packages_for(args))
     share_compiler_cache()
     if args.old_kernel:
         return platforms.run_on_old_kernel(args)
@@ -249,11 +270,11 @@ def main():
         if args.arm64:
             platforms.run_on_arm64(args, selection, results)
         else:
-            run_tests(args, selection, base, results)
+            run_tests(args, selection, base, results, phases)
     finally:
         if not any(run.test.scratch for run in results.failed):
             shutil.rmtree(base, ignore_errors=True)
-    summarize(args, selection, results, time.monotonic() - start)
+    summarize(args, selection, results, phases, time.monotonic() - start)
     return 1 if results.failed or not results.passed else 0
 
 

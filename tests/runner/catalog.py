@@ -15,6 +15,8 @@ BASIC = {"real/lab-raft", "real/lab-kv", "real/lab-mapreduce", "real/lab-mapredu
          "real/lab-mapreduce-failures", "real/sim", "real/leader-ends", "real/kv-cli",
          "real/two-mounts", "real/two-mounts-writeback", "real/mount-start", "real/mapreduce", "real/mr-examples",
          "unit/lab-sim-raft", "unit/lab-sim-more", "unit/fs-model", "unit/fault-kth", "unit/mr-sched"}
+# The suites that run with sanitizers. A `heavy` program runs optimized too, and with sanitizers only from --full on.
+SANITIZED = {"unit", "heavy"}
 MOUNT_VARIANTS = ("writeback", "inotify")
 VARIANT_TIERS = {"gate": "gate", "yes": "full", "long": "long"}
 CASE_LIMIT = 600
@@ -60,7 +62,9 @@ def suites(test):
     return {suite.rpartition(":")[2] for suite in test["suite"]}
 
 
-def program_tier(test):
+def program_tier(test, sanitized=False):
+    if sanitized and "heavy" in suites(test):
+        return "full"
     for suite, tier in ("long", "long"), ("full", "full"), ("slow", "gate"):
         if suite in suites(test):
             return tier
@@ -87,7 +91,7 @@ def label(build, test):
 def programs(build, selection, wanted):
     """The selected meson tests for whose suites wanted() is true."""
     return [program(build, test, selection) for test in build.tests
-            if wanted(suites(test)) and selection.includes(label(build, test), program_tier(test))]
+            if wanted(suites(test)) and selection.includes(label(build, test), program_tier(test, build.sanitized))]
 
 
 def headers_of(text):

@@ -74,7 +74,7 @@ def run_in_distro(args):
 def emulated_programs(cross, selection, results):
     for test in cross.tests:
         name = "arm64/" + test["name"]
-        if "unit" not in catalog.suites(test) or not selection.includes(name, catalog.program_tier(test)):
+        if not catalog.SANITIZED & catalog.suites(test) or not selection.includes(name, catalog.program_tier(test)):
             continue
         if test["name"] in NOT_EMULATED:
             results.skip(name, "it does not work in QEMU's user mode")

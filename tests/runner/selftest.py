@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
-"""Tests the selection of tests by changed files, and the deadline for frozen processes."""
+"""Tests the selection of tests by changed files, the gate's budget, and the deadline for frozen processes."""
 import os
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
+from types import SimpleNamespace
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from runner import TOP, catalog, changed, execute  # noqa: E402
+from runner import TOP, budget, catalog, changed, execute  # noqa: E402
 
 TESTS = {"lint": "gate", "unit/tidy": "quick", "unit/fs-ops": "quick", "unit/mr-job": "full",
          "unit/sim-lock-faults": "quick", "real/mr-ssh": "full", "real/subdir": "full",
@@ -82,6 +83,32 @@ class Tiers(unittest.TestCase):
 
     def test_a_basic_test_that_has_disappeared_is_an_error(self):
         self.assertRaisesRegex(SystemExit, "real/lab-raft", catalog.Selection("basic", []).require_matches)
+
+    def test_a_heavy_program_gets_its_sanitizers_in_the_full_suite(self):
+        tiers = [catalog.program_tier({"suite": ["quorumfs:" + suite]}, sanitized)
+                 for suite in ("heavy", "unit") for sanitized in (False, True)]
+        self.assertEqual(tiers, ["quick", "full", "quick", "quick"])
+
+
+class Budget(unittest.TestCase):
+    def test_each_phase_is_shown_beside_its_budget(self):
+        phases = budget.Phases(iter([0, 200, 300, 500, 500, 507]).__next__)
+        for phase in "builds", "builds", "tests":
+            with phases.timing(phase):
+                pass
+        self.assertRegex("\n".join(phases.table()),
+                         r"builds +400 s +\d+ s  over budget\n.*\ntests +7 s +\d+ s\ntotal +407 s +1200 s$")
+
+    def test_a_test_without_a_duration_is_refused(self):
+        budget.require_durations(["unit/old"], {"unit/old": (0, 0)})
+        self.assertRaisesRegex(SystemExit, r"--record 'asan/new\$'$",
+                               budget.require_durations, ["unit/old", "asan/new"], {"unit/old": (0, 0)})
+
+    def test_a_test_that_has_outgrown_its_record_is_named(self):
+        runs = [SimpleNamespace(test=SimpleNamespace(name=name), cpu=cpu)
+                for name, cpu in (("grown", 158), ("noisy", 40), ("tiny", 1), ("lint", 700))]
+        recorded = {"grown": (30, 29), "noisy": (30, 29), "tiny": (0.1, 0), "lint": (30, 60)}
+        self.assertEqual(budget.stale_records(runs, recorded), {"grown"})
 
 
 class Frozen(unittest.TestCase):

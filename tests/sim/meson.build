@@ -6,7 +6,7 @@ endforeach
 foreach name : ['raft', 'cluster', 'damage', 'space', 'linear', 'member', 'cow', 'scrub', 'scale', 'levels', 'bands', 'thin',
   'rollback']
   test('sim-' + name, executable('test_sim_' + name, 'test_sim_' + name + '.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow']}.get(name, 'unit'), timeout: 600)
+    suite: {'space': ['sim', 'slow'], 'damage': ['optimized', 'slow'], 'cluster': 'heavy'}.get(name, 'unit'), timeout: 600)
 endforeach
 
 test('sim-lone', executable('test_sim_lone', 'test_sim_lone.c', dependencies: [sim_cluster_dep, cmocka]),
@@ -39,7 +39,7 @@ test('sim-thrift', executable('test_sim_thrift', 'test_sim_thrift.c', 'cache_rig
 test('sim-mounts', executable('test_sim_mounts', 'test_sim_mounts.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['sim', 'slow'], timeout: 900)
 test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: 'unit', timeout: 600)
+  suite: 'heavy', timeout: 600)
 test('sim-reserve', executable('test_sim_reserve', 'test_sim_reserve.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
@@ -47,7 +47,7 @@ test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', 'cache_rig.c'
 foreach name : ['kept', 'scans', 'turns', 'writeback', 'writeback_timing']
   test('sim-' + name.replace('_', '-'),
     executable('test_sim_' + name, 'test_sim_' + name + '.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-    suite: 'unit', timeout: 600)
+    suite: name in ['scans', 'turns'] ? 'heavy' : 'unit', timeout: 600)
 endforeach
 test('sim-snapshots',
   executable('test_sim_snapshots', 'test_sim_snapshots.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
@@ -59,7 +59,7 @@ test('sim-entries', executable('test_sim_entries', 'test_sim_entries.c', 'cache_
 test('sim-quotas', executable('test_sim_quotas', 'test_sim_quotas.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-memory', executable('test_sim_memory', 'test_sim_memory.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
-  suite: 'unit', timeout: 600)
+  suite: 'heavy', timeout: 600)
 test('sim-orphans', executable('test_sim_orphans', 'test_sim_orphans.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 

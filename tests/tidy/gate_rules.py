@@ -10,11 +10,9 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from runner import TOP, catalog, changed, schedule  # noqa: E402
+from runner import TOP, budget, catalog, changed, schedule  # noqa: E402
 
-# The recorded durations may predict this much on two cores. The rest of the 20 minutes is for the builds, for lint,
-# and for slower processors.
-TEST_SECONDS_MAX = 12 * 60
+TEST_SECONDS_MAX = budget.BUDGETS["tests"]
 CASE_SECONDS_MAX = 90
 CORES = 2
 
@@ -74,8 +72,8 @@ class Time(unittest.TestCase):
         self.assertEqual([name for name, _, headers in gate_cases() if "release" in headers], [])
 
     def test_each_case_is_short(self):
-        for name, _, _ in gate_cases():
-            self.assertIn(name, DURATIONS.keys(), f"run scripts/test --record '{name}$'")
+        """The runner itself refuses a test without a duration."""
+        for name in DURATIONS.keys() & {name for name, _, _ in gate_cases()}:
             self.assertLessEqual(DURATIONS[name][0], CASE_SECONDS_MAX, f"split {name}")
 
     def test_the_recorded_durations_fit(self):
