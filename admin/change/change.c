@@ -1,9 +1,10 @@
 /* change.c - runs the steps of a procedure. See change.h and step.h. */
 #include "admin/change/step.h"
 
+#include "admin/client/diagnose.h"
 #include "base/format.h"
 
-#define OUTAGE_MS       10000u /* that a running command sits out */
+#define OUTAGE_MS       10000u /* that a running command sits out even if it has no --timeout */
 #define PROGRESS_MS     2000u
 #define REMOVAL_WAIT_MS 3000u /* at the leader; the removal is then judged again */
 
@@ -114,6 +115,11 @@ const struct node_facts *change__other_learner(const struct change *c, uint64_t 
     return NULL;
 }
 
+static bool has_timeout_option(enum change_kind kind)
+{
+    return kind != CHANGE_JOIN && kind != CHANGE_FINISH_JOIN && kind != CHANGE_LEAVE && kind != CHANGE_DISKS;
+}
+
 enum step_result change__await_leader(struct change *c)
 {
     const struct cluster_facts *f = c->in->facts;
@@ -123,6 +129,7 @@ enum step_result change__await_leader(struct change *c)
         return STEP_DONE;
     }
     bool may_return = admin_expects_leader(f, c->now, &c->leaderless_at) || c->now < c->patient_until;
+    may_return |= has_timeout_option(c->intent.kind) && !diagnose_is_shut_out(f);
     if (may_return && !change__is_late(c)) return STEP_PENDING;
     if (c->output.explain_no_leader) c->output.explain_no_leader(c->output.arg);
     return fail_silently(c, EXIT_UNREACHABLE);

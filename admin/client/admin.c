@@ -5,6 +5,7 @@
  * interruption and goes on where things stand. */
 #include "admin/client/admin.h"
 #include "admin/client/diagnose.h"
+#include "admin/client/words.h"
 #include "base/format.h"
 
 #include <jansson.h>
@@ -68,15 +69,27 @@ bool admin_expects_leader(const struct cluster_facts *f, uint64_t now_ms, uint64
     return can_elect && now_ms - *leaderless_ms <= UNREACHABLE_LEADER_MS;
 }
 
+/* The cause may be a mistyped address, so the user sees it before the wait. */
+static void announce_wait(struct admin *j)
+{
+    diagnose_unreachable(stderr, &j->f);
+    notice("note: no leader is reachable; waiting for up to %s (see --timeout)",
+           timed((j->deadline - min_u64(j->deadline, now(j))) / NS_PER_S + 1).text);
+}
+
 int admin_find_leader(struct admin *j)
 {
-    for (uint64_t leaderless_ms = now(j) / NS_PER_MS;;) {
+    bool announced = false;
+    for (uint64_t leaderless_ms = now(j) / NS_PER_MS;; pause_ms(100)) {
         admin_refresh(j);
         if (j->f.leader >= 0) return EXIT_OK;
-        if (!admin_expects_leader(&j->f, now(j) / NS_PER_MS, &leaderless_ms) || now(j) >= j->deadline)
-            return admin_explain_no_leader(j);
-        pause_ms(100);
+        if (now(j) >= j->deadline) break;
+        if (admin_expects_leader(&j->f, now(j) / NS_PER_MS, &leaderless_ms)) continue;
+        if (!j->cluster.patient || diagnose_is_shut_out(&j->f)) break;
+        if (!announced) announce_wait(j);
+        announced = true;
     }
+    return admin_explain_no_leader(j);
 }
 
 void admin_leader_first(const struct admin *j, struct cluster *out)

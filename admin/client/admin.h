@@ -21,7 +21,7 @@ void admin_close(struct admin *j);
 
 /* Asks all members for their status. */
 void admin_refresh(struct admin *j);
-/* Does the same, and waits for an election that can succeed. */
+/* Does the same, and waits for an election that can succeed, or until the deadline if the cluster is `patient`. */
 int admin_find_leader(struct admin *j);
 /* Decides whether to keep waiting for a leader. It is pure. The caller sets *leaderless_ms when the wait begins. */
 bool admin_expects_leader(const struct cluster_facts *f, uint64_t now_ms, uint64_t *leaderless_ms);

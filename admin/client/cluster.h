@@ -28,7 +28,9 @@ enum {
 
 /* Prints "quorumfs: text" to stderr and returns `code`. */
 __attribute__((format(printf, 2, 3))) int fail(int code, const char *fmt, ...);
-/* The same, with a hint at --help. Returns EXIT_USAGE. */
+/* The same for a note or a warning, which does not end the command. */
+#define notice(...) ((void)fail(EXIT_OK, __VA_ARGS__))
+/* As fail(), with a hint at --help. Returns EXIT_USAGE. */
 __attribute__((format(printf, 2, 3))) int usage_error(const char *command, const char *fmt, ...);
 /* For JSON, which takes no other bytes than UTF-8. The caller frees it. */
 char *base64_of(struct slice s);
@@ -39,6 +41,7 @@ struct cluster {
     struct raft_member members[RAFT_PEERS_MAX];
     unsigned n;
     bool guessed;    /* the numbers: by the order, for the list has bare addresses */
+    bool patient;    /* The command has --timeout, and waits that long even if no leader is in sight. */
     char dir[4096];  /* of a cluster made by `up`: its directory, absolute; else "" */
     char path[4096]; /* the directory of CLUSTER:/PATH, as "/a/b"; else "" */
 };

@@ -21,6 +21,14 @@ bool diagnose_is_revoked(const struct cluster_facts *f)
     return false;
 }
 
+bool diagnose_is_shut_out(const struct cluster_facts *f)
+{
+    bool is_refused = false;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        is_refused |= identity_error(n->err) || n->err == -EACCES;
+    return diagnose_is_revoked(f) || (is_refused && !f->voters);
+}
+
 bool diagnose_revocation(FILE *to, const char *prefix, const struct cluster_facts *f)
 {
     if (!diagnose_is_revoked(f)) return false;

@@ -8,6 +8,8 @@
 void diagnose_unreachable(FILE *to, const struct cluster_facts *f);
 /* Returns true if a node has refused this process's identity as revoked. */
 bool diagnose_is_revoked(const struct cluster_facts *f);
+/* Returns whether this client lacks the right to connect, so that waiting cannot help. */
+bool diagnose_is_shut_out(const struct cluster_facts *f);
 /* In that case, prints what to do and returns true. The cluster may well be healthy. */
 bool diagnose_revocation(FILE *to, const char *prefix, const struct cluster_facts *f);
 /* If the nodes that answered follow a leader, but this machine reaches too little of the cluster, returns a sentence

@@ -115,7 +115,10 @@ int enroll_ask(struct io_loop *loop, const struct cluster *cluster, struct kv_en
             prefer_leader(&a, i);
             if (ask_one(&a, &a.targets[i])) return out->reply.status;
         }
-        if (!a.electing || lasting_error(&a) || clock_now(io_clock(loop)) >= deadline) return summarize(&a);
+        int err = summarize(&a);
+        bool may_pass = err == QE_NOT_LEADER || (err == -ETIMEDOUT && cluster->patient);
+        if (!may_pass || clock_now(io_clock(loop)) >= deadline) return err;
+        out->explanation[0] = '\0';
     }
 }
 

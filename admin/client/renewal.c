@@ -130,6 +130,7 @@ int renewal_run(const char *path, const char *spec, bool only_if_due, uint64_t t
     int code = path ? cli_identity_select(path) : EXIT_OK;
     if (!code) code = cluster_parse("cert", spec, &cluster);
     if (code) return code;
+    cluster.patient = !only_if_due; /* A daemon has its own schedule of attempts. */
     path = io_identity_path();
     if (!path) return usage_error("cert", "renew needs a FILE");
     int lock = open(path, O_RDONLY | O_CLOEXEC);

@@ -109,6 +109,7 @@ static int run_revoke(struct args *a)
     if (t.machine && !enroll_id_prefix_valid(t.machine))
         return usage_error("cert", "--machine needs an id from `quorumfs cert list --machines`, not '%s'", t.machine);
     int code = cluster_parse("cert", a->cluster, &cluster);
+    cluster.patient = true;
     return code ? code : revoke_run(&cluster, &t, a->timeout_ms);
 }
 
@@ -116,6 +117,7 @@ static int run_list(struct args *a)
 {
     struct cluster cluster;
     int code = cluster_parse("cert", a->cluster, &cluster);
+    cluster.patient = true;
     if (code) return code;
     return (a->machines ? revoke_list_machines : revoke_list_certificates)(&cluster, a->timeout_ms);
 }

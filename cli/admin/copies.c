@@ -159,6 +159,7 @@ int cmd_copies(int argc, char **argv)
     int code = parse(argc, argv, &a);
     if (!code) code = cluster_parse("copies", a.spec, &cluster);
     if (code) return code;
+    cluster.patient = true;
     admin_open(&j, &cluster, a.timeout_ms);
     j.json = a.json;
     code = fetch(&j, &status);

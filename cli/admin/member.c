@@ -228,6 +228,7 @@ static int run_command(const struct command_line *line, int argc, char **argv)
     int code = options_parse(line, argc, argv, &a, &parsed);
     if (!code) code = cluster_parse(line->name, a.spec, &cluster);
     if (code) return code;
+    cluster.patient = true;
     admin_open(&j, &cluster, a.timeout_ms ? a.timeout_ms : ADMIN_TIMEOUT_MS);
     j.json = a.json;
     code = run(&j, line->verbs ? parsed.verb_name : line->name, &a, parsed.count, parsed.operands);

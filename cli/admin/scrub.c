@@ -217,6 +217,16 @@ static void find_damaged(struct run *r)
     buf_free(&ranges);
 }
 
+/* A scrub needs no leader, so it waits only until some member replies. */
+static void await_members(struct run *r, struct cluster_facts *f)
+{
+    for (uint64_t deadline = now_ms(r->loop) + r->timeout_ms;; pause_ms(POLL_MS)) {
+        facts_ask(r->loop, &r->members, f);
+        if (f->voters || diagnose_is_shut_out(f) || now_ms(r->loop) >= deadline) return;
+        facts_free(f);
+    }
+}
+
 static int scrub_members(struct run *r, struct cluster_facts *f)
 {
     if (f->voters == 0) {
@@ -276,7 +286,7 @@ int cmd_scrub(int argc, char **argv)
     if (code) return code;
     struct cluster_facts facts;
     r.loop = io_loop_new();
-    facts_ask(r.loop, &r.members, &facts);
+    await_members(&r, &facts);
     code = scrub_members(&r, &facts);
     at_risk_free(&r.damaged);
     facts_free(&facts);

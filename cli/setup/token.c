@@ -20,6 +20,13 @@ struct token_args {
     struct cluster cluster;
 };
 
+static int select_cluster(struct token_args *a)
+{
+    int code = cluster_parse("token", a->spec, &a->cluster);
+    a->cluster.patient = true;
+    return code;
+}
+
 /* ---- create ---- */
 
 /* Refuses now what `join` could not complete. */
@@ -54,7 +61,7 @@ static int create_for_standby(struct token_args *a)
 {
     if (a->role || a->volume || a->replace)
         return usage_error("token", "--standby cannot be combined with --role, --volume or --replace");
-    int code = cluster_parse("token", a->spec, &a->cluster);
+    int code = select_cluster(a);
     if (!code) code = standby_run_token(&a->cluster, a->life_ms, a->timeout_ms);
     if (!code && isatty(STDERR_FILENO))
         fputs("On a machine at the other site, run: quorumfs init --standby TOKEN\n", stderr);
@@ -73,7 +80,7 @@ static int run_create(struct token_args *a)
         return usage_error("token", "--replace needs the role node, and no --volume");
     int code = a->volume ? cli_identity_confine("token", &subject, a->volume) : EXIT_OK;
     struct token_wish wish = {.role = subject.role, .volume = subject.volume, .life_ms = a->life_ms};
-    if (!code) code = cluster_parse("token", a->spec, &a->cluster);
+    if (!code) code = select_cluster(a);
     if (!code && a->replace) code = find_replaced(a, &wish.replaces);
     if (!code) code = token_print_new(&a->cluster, &wish, a->timeout_ms, "", "");
     if (!code && isatty(STDERR_FILENO)) print_next_step(a, subject.role);
@@ -95,7 +102,7 @@ static bool take_token(void *arg, struct reader *page, uint8_t id[IDENTITY_ID_BY
 static int fetch(struct token_args *a, struct buf *tokens, struct enroll_result *result)
 {
     struct kv_enroll_request request = {.kind = KV_ENROLL_TOKENS};
-    int code = cluster_parse("token", a->spec, &a->cluster);
+    int code = select_cluster(a);
     int err = code ? 0 : enroll_list(&a->cluster, &request, a->timeout_ms, take_token, tokens, result);
     return err ? enroll_failed("list the tokens", err, result) : code;
 }
