@@ -39,8 +39,8 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 	Print one JSON object. Most commands that report something have this option.
 
 *--timeout* _TIME_
-	How long *token*, *copies*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the cluster. The
-	default is 30s.
+	How long *token*, *copies*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the cluster, also while
+	it has no leader or no member replies. The default is 30s.
 
 *-h*, *--help*
 	Print the usage of a command.
@@ -118,6 +118,9 @@ machine that joins normally restores the third copy. However, a small machine wo
 space. If the data would not fit, or the free space would fall by more than 1 % of the cluster's size, *join*
 warns, and the cluster keeps two copies until you run *copies auto*. This exception applies only if three voters
 have remained and the new machine replaces no other.
+
+A machine whose disks are so small that all writes would fail is refused before it becomes a member. The message
+names an amount of space that suffices. Add it and repeat the command, or run *leave* on that machine.
 
 ## token
 
@@ -386,7 +389,8 @@ and after, and report their progress on standard error.
 
 *copies* [_N_ | *auto* | *all*] [*--json*]
 	Show or set how many members keep each byte of file data. COPIES.md explains *auto*. A higher number is refused
-	if the data would not fit. *all* is every member that is not a witness, and applies until something else is
+	if the data would not fit, or if it needs space on an absent member whose size the leader does not know.
+	*all* is every member that is not a witness, and applies until something else is
 	set. A change needs the role admin, and lowering the number prints what the data will then survive.
 
 *--min* _N_
@@ -468,7 +472,7 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 	Only preview *remove* or *replace*, as for *leave*.
 
 *--timeout* _TIME_
-	How long to wait. A change that has started continues. By default, the command shows the progress of a
+	How long to wait, also for a leader. A change that has started continues. By default, the command shows the progress of a
 	new member or of a move, and waits until there has been none for 60s.
 
 If only one copy will remain after a removal, its holder first reads all of it, and repairs any damage

@@ -169,6 +169,27 @@ enum step_result change__check_size(struct change *c)
                         c->intent.node, sized(before.avail_bytes).text, sized(after.avail_bytes).text);
 }
 
+/* Once the cluster counts a learner's copies, it cannot simply take that learner back. A node whose size would stop
+ * the writes is therefore refused before it is added. */
+enum step_result change__check_capacity(struct change *c)
+{
+    const struct cluster_facts *facts = c->in->facts;
+    if (!c->is_new || !c->proposal.join.disk_bytes || c->brings_stores || c->intent.force) return STEP_DONE;
+    if (safety_has_faulty_disk(c->in->node)) return STEP_DONE; /* Such a member limits no writes. */
+    if (!preview_forecast(facts, NULL).writes || preview_forecast(facts, &c->proposal).writes) return STEP_DONE;
+    uint64_t needed = preview_space_needed(facts, &c->proposal, c->intent.node);
+    if (!needed) return STEP_DONE;
+    return change__fail(c, EXIT_FAILED,
+                        "node %" PRIu64 " is too small for its part of the data, so all writes would fail. It was not "
+                        "added; add %s to node %" PRIu64 " or delete files, and repeat the command",
+                        c->intent.node, sized(needed).text, c->intent.node);
+}
+
+enum step_result change__check_successor(struct change *c)
+{
+    return c->intent.leaves ? change__check_capacity(c) : STEP_DONE;
+}
+
 /* ---- adding it ---- */
 
 static enum step_result was_added(struct change *c, int err, const char *text)
@@ -180,7 +201,8 @@ static enum step_result was_added(struct change *c, int err, const char *text)
 /* The leader compares the address of an existing member, which `join` has done already. */
 enum step_result change__add_learner(struct change *c)
 {
-    if (!c->is_new && c->intent.kind == CHANGE_JOIN) return STEP_DONE;
+    c->added = !c->is_new && c->intent.kind == CHANGE_JOIN; /* by an interrupted run */
+    if (c->added) return STEP_DONE;
     return change__ask_leader(c, KV_ADMIN_ADD, c->intent.node, was_added);
 }
 
@@ -267,8 +289,8 @@ enum step_result change__promote(struct change *c)
         if (change__waited(c) < RECLAIM_MS) return STEP_PENDING;
         return change__fail(c, EXIT_FAILED,
                             "node %" PRIu64 " has a full disk, and would stop all writes as a voter; free some space "
-                            "there, and repeat the command",
-                            c->newcomer);
+                            "there and repeat the command, or give it up with `quorumfs member remove %" PRIu64 "`",
+                            c->newcomer, c->newcomer);
     }
     return change__ask_leader(c, KV_ADMIN_PROMOTE, c->newcomer, was_promoted);
 }

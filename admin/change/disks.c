@@ -192,9 +192,9 @@ enum step_result change__check_disk_space(struct change *c)
     if (!overflows) return c->intent.dry_run ? STEP_LAST : STEP_DONE;
     return change__fail(
         c, EXIT_FAILED,
-        "without %s, %s of file data would not fit. Nothing was changed; delete files, or name a larger "
+        "without %s, the file data would not fit. Nothing was changed; %s, delete files, or name a larger "
         "disk with `quorumfs disk replace OLD NEW%s`",
-        old->path, sized(after.excess_bytes).text, c->intent.disks.option);
+        old->path, preview_space_advice(c->in->facts, &proposal, c->intent.node).text, c->intent.disks.option);
 }
 
 /* ---- the new disk ---- */

@@ -3,13 +3,14 @@
 
 #define EXAMINE_CANDIDATE change__check_candidate, change__measure_candidate
 #define KEEP_SPACE        change__keep_space, change__await_copies_record
+#define CHECK_SPACE       change__check_size, change__check_capacity
 #define PROMOTE           change__await_data, change__promote
 #define DRAIN             change__begin_drain, change__await_drain
 #define REMOVE            change__begin_drain, change__remove
 #define EXCHANGE_MEMBERS  change__choose_own, PROMOTE, change__choose_predecessor, REMOVE
 
 static change_step_fn *const add[] = {
-    EXAMINE_CANDIDATE, KEEP_SPACE, change__check_size, change__add_learner, change__choose_own, PROMOTE, NULL,
+    EXAMINE_CANDIDATE, KEEP_SPACE, CHECK_SPACE, change__add_learner, change__choose_own, PROMOTE, NULL,
 };
 
 static change_step_fn *const promote[] = {change__choose_own, PROMOTE, NULL};
@@ -19,8 +20,15 @@ static change_step_fn *const remove_member[] = {change__plan_removal, REMOVE, NU
 static change_step_fn *const cancel_removal[] = {change__cancel_drain, NULL};
 
 static change_step_fn *const replace[] = {
-    change__plan_replacement, EXAMINE_CANDIDATE, change__check_replacement, change__announce_replacement,
-    change__add_learner,      EXCHANGE_MEMBERS,  change__await_repair,      NULL,
+    change__plan_replacement,
+    EXAMINE_CANDIDATE,
+    change__check_successor,
+    change__check_replacement,
+    change__announce_replacement,
+    change__add_learner,
+    EXCHANGE_MEMBERS,
+    change__await_repair,
+    NULL,
 };
 
 static change_step_fn *const check_replaceable[] = {change__check_replaceable, NULL};
@@ -28,6 +36,7 @@ static change_step_fn *const check_replaceable[] = {change__check_replaceable, N
 static change_step_fn *const join[] = {
     change__check_witness,
     EXAMINE_CANDIDATE,
+    change__check_successor,
     change__choose_obstacle,
     REMOVE,
     EXAMINE_CANDIDATE,
@@ -35,7 +44,7 @@ static change_step_fn *const join[] = {
     KEEP_SPACE,
     change__show_entry,
     change__check_replacement,
-    change__check_size,
+    CHECK_SPACE,
     change__add_learner,
     change__catch_up,
     NULL,

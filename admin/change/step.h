@@ -108,7 +108,8 @@ const struct node_facts *change__other_learner(const struct change *c, uint64_t 
 
 /* add.c */
 change_step_fn change__check_candidate, change__measure_candidate, change__keep_space, change__await_copies_record,
-    change__check_size, change__add_learner, change__choose_own, change__await_data, change__promote, change__undo_add;
+    change__check_size, change__check_capacity, change__check_successor, change__add_learner, change__choose_own,
+    change__await_data, change__promote, change__undo_add;
 /* join.c */
 change_step_fn change__check_witness, change__choose_obstacle, change__plan_votes, change__show_entry, change__catch_up,
     change__check_still_member, change__choose_other_learner, change__revoke;

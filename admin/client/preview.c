@@ -40,16 +40,44 @@ void preview_print(const struct admin *j, const struct forecast_change *change)
     fflush(stdout);
 }
 
+/* ---- too little space ---- */
+
+/* A node also keeps two checkpoints, which the capacity of an empty one does not allow for. */
+uint64_t preview_space_needed(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member)
+{
+    const struct safety_view view = copies_view(f);
+    struct forecast_input in;
+    safety_input(&view, &in);
+    uint64_t bytes = forecast_space_needed(&in, change, member);
+    return bytes ? bytes + 2 * status_or(view.leader->map_bytes, 0) : 0;
+}
+
+struct words preview_space_advice(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member)
+{
+    struct words w;
+    uint64_t bytes = preview_space_needed(f, change, member);
+    if (bytes)
+        snprintf(w.text, sizeof w.text, "add %.12s to node %" PRIu64, sized(bytes).text, member);
+    else
+        snprintf(w.text, sizeof w.text, "add %.12s to each storage member",
+                 sized(preview_space_needed(f, change, 0)).text);
+    return w;
+}
+
 /* ---- more copies ---- */
 
 char *preview_copies_objection(const struct cluster_facts *f, const struct forecast_change *change)
 {
     const struct forecast after = preview_forecast(f, change);
+    const char *otherwise = change->settings ? "" : ", or keep the present number with `quorumfs copies N`";
     if (!after.excess_bytes || after.copies <= preview_forecast(f, NULL).copies) return NULL;
-    return str_printf("%s of the file data does not fit in %u copies, and node %" PRIu64 " would be full. Nothing was "
-                      "changed; add disks or delete files%s",
-                      sized(after.excess_bytes).text, after.copies, after.fullest,
-                      change->settings ? "" : ", or keep the present number with `quorumfs copies N`");
+    if (after.too_small_is_unknown)
+        return str_printf("%u copies need space on node %" PRIu64 ", which has not reported its size. Nothing was "
+                          "changed; start or replace that node%s",
+                          after.copies, after.too_small, otherwise);
+    return str_printf("the file data does not fit in %u copies, and node %" PRIu64 " would be full. Nothing was "
+                      "changed; %s, or delete files%s",
+                      after.copies, after.too_small, preview_space_advice(f, change, after.too_small).text, otherwise);
 }
 
 void preview_suggest_copies(FILE *to, const struct cluster_facts *f)

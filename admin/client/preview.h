@@ -3,12 +3,17 @@
 #define QFS_CLUSTER_PREVIEW_H
 
 #include "admin/client/admin.h"
+#include "admin/client/words.h"
 #include "kv/space/safety.h"
 
 /* `change` may be NULL. */
 struct forecast preview_forecast(const struct cluster_facts *f, const struct forecast_change *change);
 /* Prints the space and the failures survived, before and after the change. */
 void preview_print(const struct admin *j, const struct forecast_change *change);
+/* See forecast_space_needed(). */
+uint64_t preview_space_needed(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member);
+/* For a change with an excess, says how much space to add: to this member if that suffices, and otherwise to all. */
+struct words preview_space_advice(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member);
 /* Returns NULL, or a refusal if the change raises the number of copies beyond the space. The caller frees it. */
 char *preview_copies_objection(const struct cluster_facts *f, const struct forecast_change *change);
 /* Prints a line if `auto` keeps fewer copies than the members now allow. */

@@ -235,9 +235,15 @@ static uint64_t available_despite(const struct budget *b, plan_set members)
     return most;
 }
 
+/* Returns the learners if the voters suffice for all copies. Their `join` may have been refused or killed. */
+static plan_set spare_learners(const struct budget *b)
+{
+    return plan_count(b->eligible & b->voters) >= b->k ? b->eligible & ~b->voters : 0;
+}
+
 uint64_t budget_available(const struct budget *b)
 {
-    plan_set optional = faulty(b);
+    plan_set optional = faulty(b) | spare_learners(b);
     plan_for_each(m, b->present) optional |= has_lost_reserve(b, m) ? plan_one(m) : 0;
     return available_despite(b, optional);
 }

@@ -1,6 +1,8 @@
 /* forecast.c - see forecast.h. A change is applied to a copy of the input, which is then assessed like any other. */
 #include "kv/space/forecast.h"
 
+#include "raft/log/margin.h"
+
 /* ---- assessing a state ---- */
 
 static plan_set logs_with_space(const struct budget *b)
@@ -221,24 +223,57 @@ static bool fits_in_place(const struct census *before, const struct budget *b)
     return true;
 }
 
-/* Places the data anew, and returns how much of it does not fit. A member of unknown size may have any space. */
-static uint64_t settle(struct census *c, uint64_t readable, uint64_t unreadable, bool is_known_to_fit)
+/* The data that does not fit after a change. */
+struct excess {
+    uint64_t bytes, member;
+    bool is_unknown; /* the size of that member */
+};
+
+/* Returns the data that an absent member has to keep with or without the change, or 0 for any other member. */
+static uint64_t kept_while_absent(const struct budget *old, uint64_t id, uint64_t total)
+{
+    plan_set own = budget_find(old, id) & old->eligible & ~old->reachable;
+    if (!own) return 0;
+    return old->k >= plan_count(old->eligible) ? total : old->assigned[plan_first(own)] + old->open_bytes;
+}
+
+/* An absent member counts with the data that it has to keep anyway, and with more only on the evidence of a report.
+ * A member that is out counts if the change adds a copy that only it can take. */
+static struct excess excess_after(const struct budget *old, const struct budget *b, uint64_t total, uint64_t resized_id)
+{
+    uint64_t space[RAFT_PEERS_MAX] = {0};
+    plan_set holders = b->eligible & ~b->out, unknown = 0;
+    if (b->k > old->k && b->k > plan_count(holders)) holders = b->eligible;
+    plan_for_each(m, holders)
+    {
+        uint64_t id = b->members[m].id;
+        space[m] = max_u64(budget_usable(b, m), id == resized_id ? 0 : kept_while_absent(old, id, total));
+        if (!b->members[m].disk_bytes && space[m] < total) unknown |= plan_one(m);
+    }
+    if (unknown & b->reachable) return (struct excess){0}; /* A successor that is yet to be chosen may have any size. */
+    uint64_t bytes = plan_minus(total, budget_bound(space, holders, (unsigned)min_u64(b->k, plan_count(holders))));
+    if (!bytes || !holders) return (struct excess){.bytes = bytes};
+    plan_set suspects = plan_prefer(holders, unknown);
+    unsigned smallest = plan_first(suspects);
+    plan_for_each(m, suspects) smallest = space[m] < space[smallest] ? m : smallest;
+    return (struct excess){bytes, b->members[smallest].id, unknown != 0};
+}
+
+/* Places the data anew. The excess gets one copy less. */
+static void settle(struct census *c, uint64_t readable, uint64_t unreadable, uint64_t excess)
 {
     struct budget *b = &c->budget;
     plan_set holders = b->eligible & ~b->out;
     unsigned copies = (unsigned)min_u64(b->k, plan_count(holders));
-    uint64_t excess = is_known_to_fit ? 0 : plan_minus(readable, budget_holds(b, holders));
-    plan_for_each(m, holders) excess = b->members[m].disk_bytes ? excess : 0;
     assign_shares(b, holders, readable);
     memset(c->settled, 0, sizeof c->settled);
     memset(c->fresh, 0, sizeof c->fresh);
     c->settled[0] = unreadable;
     census_spread(c, readable - excess, holders, copies);
     census_spread(c, excess, holders, copies ? copies - 1 : 0);
-    return excess;
 }
 
-static uint64_t apply(struct forecast_input *in, const struct census *before, const struct forecast_change *change)
+static struct excess apply(struct forecast_input *in, const struct census *before, const struct forecast_change *change)
 {
     const struct budget *b = &in->census.budget;
     uint64_t total = census_total(&in->census), by_copies[RAFT_PEERS_MAX + 1];
@@ -247,8 +282,11 @@ static uint64_t apply(struct forecast_input *in, const struct census *before, co
     census_count(&in->census, b->reachable & ~wiped, by_copies);
     change_members(in, change);
     bool moves_data = change->leave || change->join.id || change->disk.member || b->k != k;
-    bool fits = change->leave && !change->disk.member && fits_in_place(before, b);
-    return moves_data ? settle(&in->census, total - by_copies[0], by_copies[0], fits) : 0;
+    bool fits = !moves_data || (change->leave && !change->disk.member && fits_in_place(before, b));
+    struct excess excess = {0};
+    if (!fits) excess = excess_after(&before->budget, b, total - by_copies[0], change->disk.member);
+    if (moves_data) settle(&in->census, total - by_copies[0], by_copies[0], excess.bytes);
+    return excess;
 }
 
 struct forecast forecast_of(const struct forecast_input *in, const struct forecast_change *change)
@@ -258,12 +296,13 @@ struct forecast forecast_of(const struct forecast_input *in, const struct foreca
     struct forecast_input after = *in;
     plan_set stopped = 0;
     if (!change) change = &none;
-    uint64_t excess = apply(&after, &in->census, change);
+    const struct excess excess = apply(&after, &in->census, change);
     for (unsigned i = 0; i < RAFT_PEERS_MAX; i++) stopped |= budget_find(&after.census.budget, change->stop[i]);
     struct forecast f = assess(&after, stopped);
     f.survives = count_survived(&after, stopped);
-    f.excess_bytes = excess;
-    if (excess) f.fullest = fullest_id(&after.census.budget, after.census.budget.eligible & ~after.census.budget.out);
+    f.excess_bytes = excess.bytes;
+    f.too_small = excess.member;
+    f.too_small_is_unknown = excess.is_unknown;
     plan_for_each(m, budget_find(before, change->disk.member))
     {
         uint64_t capacity = resized(before->members[m].capacity, change);
@@ -271,4 +310,36 @@ struct forecast forecast_of(const struct forecast_input *in, const struct foreca
     }
     check(f.fault == FORECAST_OK || f.survives == 0);
     return f;
+}
+
+/* ---- the space that a change lacks ---- */
+
+static struct forecast with_more_space(struct forecast_input in, struct forecast_change change, uint64_t member,
+                                       uint64_t bytes)
+{
+    struct budget *b = &in.census.budget;
+    plan_for_each(m, member ? budget_find(b, member) : b->all)
+    {
+        b->members[m].capacity += bytes;
+        b->members[m].disk_bytes += bytes;
+    }
+    if (!member || member == change.join.id) {
+        change.join.capacity += bytes;
+        change.join.disk_bytes += bytes;
+    }
+    return forecast_of(&in, &change);
+}
+
+uint64_t forecast_space_needed(const struct forecast_input *in, const struct forecast_change *change, uint64_t member)
+{
+    uint64_t total = census_total(&in->census), segment = in->census.budget.segment_bytes;
+    uint64_t too_little = 0, enough = LOG_CAPACITY_MAX;
+    const struct forecast least = forecast_of(in, change), most = with_more_space(*in, *change, member, enough);
+    if (most.excess_bytes || (!least.excess_bytes && least.writes >= most.writes)) return 0;
+    while (enough - too_little > 1) {
+        uint64_t middle = too_little + (enough - too_little) / 2;
+        const struct forecast f = with_more_space(*in, *change, member, middle);
+        *(!f.excess_bytes && f.writes >= most.writes ? &enough : &too_little) = middle;
+    }
+    return enough + log_space_margin(max_u64(total, enough), segment);
 }

@@ -53,7 +53,7 @@ enum forecast_fault {
 struct forecast {
     enum forecast_fault fault;
     uint64_t limiting; /* the member that causes the fault, or 0 if no single one does */
-    uint64_t fullest;  /* the storage member with the least room, or 0; it may be down only if there is an excess */
+    uint64_t fullest;  /* the present storage member with the least room, or 0 */
     bool quorum, writes;
     unsigned voters, storage_members;
     unsigned copies;   /* the target */
@@ -61,10 +61,15 @@ struct forecast {
     uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1];
     uint64_t size_bytes, avail_bytes; /* as df shows them */
     uint64_t excess_bytes;            /* data that does not fit in `copies` copies, so that the change cannot finish */
+    uint64_t too_small;               /* with an excess: the member that is most short of space */
+    bool too_small_is_unknown;        /* It is absent, and the leader has no report of its size. */
     uint64_t displaced_bytes;         /* data that no longer fits on the member whose disk goes */
 };
 
 /* `change` may be NULL. */
 struct forecast forecast_of(const struct forecast_input *in, const struct forecast_change *change);
+/* Returns an amount of disk space with which the data fits after the change, and with which writes continue if space
+ * can achieve that. The space goes to one member, or to each if `member` is 0. Returns 0 if no amount helps. */
+uint64_t forecast_space_needed(const struct forecast_input *in, const struct forecast_change *change, uint64_t member);
 
 #endif

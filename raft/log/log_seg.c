@@ -16,6 +16,7 @@
 #include <stdio.h>
 
 #include "raft/log/log_priv.h"
+#include "raft/log/margin.h"
 
 #define MARGIN_NS (3 * NS_PER_S)
 
@@ -530,7 +531,7 @@ uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
     avail -= min_u64(avail, raft__data_kept_free(log));
     avail += (log->nspares + 1) * log->cfg.segment_bytes;       /* and what is left of the segment that was begun */
     avail += raft__stores_free_bytes(log);
-    return need - min_u64(need, avail);
+    return need <= avail ? 0 : need - avail + raft__next_ckpt_lacks(log) + log_space_margin(need, log->cfg.segment_bytes);
 }
 
 uint64_t log_room(struct log *log)

@@ -260,7 +260,54 @@ static void names_an_absent_member_that_is_too_small(void **state)
     const struct forecast_change change = {.disk = {.member = 2, .removed_bytes = 20 * GIB}};
     const struct forecast f = forecast_of(&in, &change);
     assert_int_equal(gib(f.excess_bytes), 7);
-    assert_int_equal(f.fullest, 2);
+    assert_int_equal(f.too_small, 2);
+}
+
+static const struct layout small_third = {2, {100, 100, 20}, 0, {{A | B, 25}, {A | C, 5}}};
+
+/* A leader that has restarted has no report from a member that is down. */
+static struct forecast_input without_report(const struct layout *l, unsigned m)
+{
+    struct forecast_input in = input_of(l, (struct faults){.down = plan_one(m)});
+    in.census.budget.members[m].capacity = in.census.budget.members[m].disk_bytes = 0;
+    return in;
+}
+
+static void assumes_no_size_for_an_absent_member(void **state)
+{
+    struct forecast_input in = without_report(&small_third, 2);
+    for (int is_out = 0; is_out < 2; is_out++) {
+        in.census.budget.members[2].out = is_out;
+        budget_derive(&in.census.budget);
+        const struct forecast f = forecast_of(&in, &(struct forecast_change){.settings = COPIES(3, 1)});
+        assert_int_equal(gib(f.excess_bytes), 25);
+        assert_true(f.too_small == 3 && f.too_small_is_unknown);
+    }
+    /* A member that keeps everything already needs no space for a third copy elsewhere. */
+    const struct forecast_change third = {.join = {4, false, 50 * GIB, 50 * GIB}, .settings = COPIES(3, 1)};
+    in = without_report(&mirror, 1);
+    assert_int_equal(forecast_of(&in, &third).excess_bytes, 0);
+}
+
+static void names_an_amount_that_suffices(void **state)
+{
+    const struct forecast_change three = {.settings = COPIES(3, 1)}, four = {.settings = COPIES(4, 1)};
+    struct forecast_input in = input_of(&small_third, (struct faults){0});
+    assert_in_range(gib(forecast_space_needed(&in, &three, 3)), 11, 15);
+    assert_int_equal(forecast_space_needed(&in, &three, 1), 0);
+    in = input_of(&(struct layout){2, {100, 100, 20, 10}, 0, {{A | B, 30}}}, (struct faults){0});
+    assert_int_equal(forecast_space_needed(&in, &four, 4), 0);
+    assert_in_range(gib(forecast_space_needed(&in, &four, 0)), 21, 25);
+}
+
+static void a_spare_learner_limits_no_writes(void **state)
+{
+    const struct layout replacing = {3, {100, 100, 100, 30}, 0, {{A | B | D, 30}}};
+    struct budget b = input_of(&replacing, (struct faults){.down = C, .full = D}).census.budget;
+    assert_int_equal(budget_available(&b), 0);
+    b.members[3].voter = false;
+    budget_derive(&b);
+    assert_int_equal(gib(budget_available(&b)), 70);
 }
 
 static void copies_that_stay_need_no_space(void **state)
@@ -340,6 +387,9 @@ int main(void)
         cmocka_unit_test(foresees_the_space),
         cmocka_unit_test(foresees_a_smaller_replacement),
         cmocka_unit_test(names_an_absent_member_that_is_too_small),
+        cmocka_unit_test(assumes_no_size_for_an_absent_member),
+        cmocka_unit_test(names_an_amount_that_suffices),
+        cmocka_unit_test(a_spare_learner_limits_no_writes),
         cmocka_unit_test(copies_that_stay_need_no_space),
         cmocka_unit_test(decodes_only_a_whole_census),
         cmocka_unit_test(locates_single_copies_without_a_census),
