@@ -3,8 +3,10 @@
 #include <stdlib.h>
 
 #include "kv/server/snapshots.h"
+#include "kv/server/last_whole.h"
 #include "kv/server/space.h"
 #include "kv/space/place.h"
+#include "kv/store/last_whole.h"
 #include "kv/store/named.h"
 #include "kv/store/standby.h"
 
@@ -134,10 +136,12 @@ static bool is_expirable(void *store, const struct fs_snapshot *snapshot)
 
 static bool is_dispensable(void *store, const struct fs_snapshot *snapshot)
 {
+    const struct kv__store *st = store;
+    if (kv__is_last_whole(st->map, snapshot->id)) return false;
     return is_expirable(store, snapshot) && !kv__standby_needs(store, snapshot->id);
 }
 
-/* The snapshots that standbys need go last. */
+/* The snapshots that standbys or full voters need go last. */
 static bool choose(const struct kv_server *s, uint64_t bytes, struct buf *ids)
 {
     return fs_yield_choose(s->expiry->survey, &s->store->fs, bytes, is_dispensable, s->store, ids) ||
@@ -202,6 +206,7 @@ void kv__snapshots_tick(struct kv_server *s)
     if (is_short && is_confirmed(s->expiry, clock_now(s->clock))) kv__space_hand_over(s);
     if (node_commits_stall(s->node)) return;
     if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});
+    kv__last_whole_review(s);
     if (wall <= 0 || !kv__named_due(s->store, (uint64_t)wall / NS_PER_S)) return;
     const struct kv_op due = kv_op_snapshot_due((uint64_t)wall / NS_PER_S);
     kv__propose_own(s, &due);

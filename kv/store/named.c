@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "kv/store/holds.h"
+#include "kv/store/last_whole.h"
 #include "kv/store/silent.h"
 #include "base/calendar.h"
 #include "kv/store/site.h"
@@ -221,13 +222,16 @@ bool kv__named_due(const struct kv__store *st, uint64_t now_s)
     return false;
 }
 
+static bool outlives_schedule(const struct kv__store *st, uint32_t id)
+{
+    return kv__is_held(st->map, id) || kv__standby_needs(st, id) || kv__is_last_whole(st->map, id);
+}
+
 static void keep_newest(struct kv__store *st, unsigned kind, uint32_t keep)
 {
     uint32_t kept_through = kv__site_past(st).kept_through, count = count_kind(&st->fs, kind, kept_through);
     for (struct fs_snapshot s = {.id = kept_through}; count > keep && fs_snapshot_next(&st->fs, s.id, &s);)
-        if (s.kind == kind &&
-            (kv__is_held(st->map, s.id) || kv__standby_needs(st, s.id) || kv__named_delete(st, s.id) == 0))
-            count--;
+        if (s.kind == kind && (outlives_schedule(st, s.id) || kv__named_delete(st, s.id) == 0)) count--;
 }
 
 /* The snapshots of a kind that is no longer scheduled stay. */
@@ -329,6 +333,12 @@ static int set_hold(struct kv__store *st, const struct kv_op *op)
     return 0;
 }
 
+static void set_last_whole(struct kv__store *st, const struct kv_op *op)
+{
+    kv__last_whole_exec(st->map, op);
+    kv__named_delete_surplus(st);
+}
+
 void kv__named_session_ends(struct kv__store *st, uint64_t session)
 {
     if (kv__holds_remove(st->map, session)) kv__named_delete_surplus(st);
@@ -351,7 +361,9 @@ int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index,
     case KV_SNAPSHOT_SCHEDULE:
         return set_schedule(st, op->data);
     default:
-        if (op->off2)
+        if (op->off2 & KV__DUE_LAST_WHOLE && st->level >= LEVEL_0_9)
+            set_last_whole(st, op);
+        else if (op->off2)
             expire(st, op->off2);
         else if (st->site == KV_SITE_PRIMARY)
             run_schedule(st, min_u64(op->off, TIME_MAX_S), index);

@@ -64,6 +64,7 @@ void data_update_report(struct node_data *nd, bool lags)
     report->lost_bytes = damage_set_bytes(&nd->damage.set, DAMAGE_LOST);
     data__scrub_review(nd);
     data__fallback_review(nd);
+    data__advance_whole_index(nd, data_lacks_nothing(nd));
     data__holding_doubt(nd);
     report->disowns = data__holding_disowns(nd, lags);
     report->retracts = data__holding_retracts(nd);

@@ -3,6 +3,8 @@
 
 #include "raft/data/data_priv.h"
 
+#define STEP_ENTRIES 16384u
+
 static bool awaits_data(const struct node_data *nd) { return nd->refill.missing > nd->refill.last.lost_bytes; }
 
 void data_applying_thin(struct node_data *nd, uint64_t index)
@@ -66,4 +68,17 @@ bool data__lacks_complete_state(const struct node_data *nd)
     if (nd->fallback.state == FALLBACK_ABANDONED && (may_lack || refers_to_freed_data(nd))) return true;
     if (!awaits_data(nd) || nd->refill.replaying) return false;
     return !data_keeps_fallback(nd) || nd->refill.first_absent <= nd->fallback.index;
+}
+
+void data__advance_whole_index(struct node_data *nd, bool lacks_nothing)
+{
+    uint64_t stored = min_u64(data__view(nd).applied, log_durable(nd->log)), *whole = &nd->report->whole_index;
+    if (nd->cfg->witness || data__view(nd).receiving) return;
+    if (lacks_nothing && !nd->omitted.last && nd->report->free_bytes) *whole = stored;
+    for (uint32_t i = 0; i < STEP_ENTRIES && *whole < stored; i++) {
+        uint64_t next = min_u64(log_next_payload(nd->log, *whole + 1), stored);
+        *whole = next - 1;
+        if (data__lacks_data_of(nd, next)) return;
+        *whole = next;
+    }
 }

@@ -24,14 +24,19 @@ static void find_absent(void *ctx, uint32_t off, uint32_t len)
     s->lacks |= !log_has(s->log, s->index, off, len);
 }
 
+bool data__lacks_data_of(const struct node_data *nd, uint64_t index)
+{
+    struct search search = {.log = nd->log, .index = index};
+    nd->sm->live_ranges(nd->sm->arg, index, find_absent, &search);
+    return search.lacks;
+}
+
 /* Returns the entry itself if the cluster may still rely on this node for its data, and otherwise a later one. */
 static uint64_t skip_unneeded(const struct node_data *nd, uint64_t index)
 {
-    struct search search = {.log = nd->log, .index = index};
     struct band b;
     if (data__band_at(nd, index, &b) && !band_owed_by(&b, nd->cfg->id)) return b.last + 1;
-    nd->sm->live_ranges(nd->sm->arg, index, find_absent, &search);
-    return search.lacks ? index : log_next_payload(nd->log, index + 1);
+    return data__lacks_data_of(nd, index) ? index : log_next_payload(nd->log, index + 1);
 }
 
 bool data__lacks_owed_data(const struct node_data *nd)

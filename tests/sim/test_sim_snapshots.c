@@ -233,6 +233,45 @@ static void a_held_snapshot_outlives_its_schedule(void **state)
     rig_stop(&rig);
 }
 
+static uint32_t count_snapshots(const struct rig *rig) { return fs_snapshot_totals(&leader_store(rig)->fs).count; }
+
+static void the_last_snapshot_that_a_full_voter_has_whole_outlives_its_schedule(void **state)
+{
+    struct rig rig;
+    struct node_status status;
+    rig_start(&rig, false, 64ULL * MIB);
+    uint64_t file = rig_make(&rig.kv, FS_ROOT_INO, "file", S_IFREG);
+    assert_int_equal(append(&rig, file), 0);
+    schedule(&rig, (struct kv_schedule){.every_s = 2, .keep[KV_SNAPSHOT_EVERY] = 1});
+    unsigned full = (unsigned)(sim_leader(rig.cluster) + 1) % 3;
+    rig_leave_free(&rig, 256ULL * MIB);
+    sim_sleep(rig.cluster, 3000);
+    sim_disk_occupy(rig.cluster->servers[full].disk, 512ULL * MIB);
+    sim_sleep(rig.cluster, 9000);
+    uint32_t last_whole = leader_store(&rig)->fs.newest.id + 1;
+    while (!exists(&rig, last_whole)) sim_sleep(rig.cluster, 10);
+    for (unsigned i = 0; i < FILE_WRITES; i++) assert_int_equal(append(&rig, file), 0);
+    sim_sleep(rig.cluster, 10000);
+    sim_status(rig.cluster, full, &status);
+    assert_true(status.missing_bytes > 0);
+    const struct kv_op stat = {.code = KV_GETATTR, .ino = file | fs_snapshot_tag(last_whole)};
+    assert_int_equal(rig_call(&rig.kv, stat), 0);
+    assert_int_equal(rig.kv.reply.attr.size, WRITE_BYTES);
+
+    sim_end_all(rig.cluster, SIM_KILLED);
+    for (unsigned i = 1; i <= 3; i++) {
+        sim_server_start(rig.cluster, (full + i) % 3);
+        sim_sleep(rig.cluster, 10000);
+    }
+    assert_true(exists(&rig, last_whole));
+    assert_int_equal(count_snapshots(&rig), 2);
+
+    sim_disk_occupy(rig.cluster->servers[full].disk, 0);
+    sim_sleep(rig.cluster, 20000);
+    assert_int_equal(count_snapshots(&rig), 1);
+    rig_stop(&rig);
+}
+
 /* Entries that cannot commit cannot be trimmed, so they would use up the reserve of a nearly full disk. */
 static void a_due_snapshot_is_not_repeated_while_commits_stall(void **state)
 {
@@ -352,6 +391,7 @@ int main(void)
         cmocka_unit_test(a_write_after_a_start_waits_for_the_decision_about_snapshots),
         cmocka_unit_test(nothing_is_deleted_while_a_backup_keeps_its_data),
         cmocka_unit_test(a_held_snapshot_outlives_its_schedule),
+        cmocka_unit_test(the_last_snapshot_that_a_full_voter_has_whole_outlives_its_schedule),
         cmocka_unit_test(a_due_snapshot_is_not_repeated_while_commits_stall),
         cmocka_unit_test(a_snapshot_names_a_silent_writer_until_it_is_back),
         cmocka_unit_test(a_long_list_of_silent_writers_counts_the_rest),
