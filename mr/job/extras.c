@@ -5,7 +5,7 @@
 
 #include "mr/apps/apps.h"
 #include "mr/input/decode.h"
-#include "mr/job/join.h"
+#include "mr/tables/join.h"
 #include "mr/job/shipped.h"
 #include "mr/job/validate.h"
 #include "mr/util.h"

@@ -4,7 +4,7 @@
 
 #include "base/base.h"
 #include "mr/input/fields.h"
-#include "mr/input/number.h"
+#include "mr/tables/number.h"
 #include "mr/job/sortkey.h"
 #include "mr/settings.h"
 
@@ -37,7 +37,7 @@ static inline const char *mr__summary_verb(enum mr_summary summary)
     return summary == MR_SUMMARY_MEAN ? "averaged" : "summed";
 }
 
-/* What a job may find out for each file (input/layout.h). A job that release 0.7.0 or earlier started finds nothing. */
+/* What a job may find out for each file (tables/layout.h). A job that release 0.7.0 or earlier started finds nothing. */
 struct layout_format {
     bool finds_header;
     bool finds_separator;              /* the user gave none; the job's separator then becomes that of its first file */
@@ -57,7 +57,7 @@ enum cell_source {
 /* With CELLS_IDENTITY, this byte ends a value that is one cell but might pass for none or several. No record ends so. */
 #define MR_CELL_MARK '\n'
 
-/* CSV output is a form of MR_OUT_LINES (task/cells.h). */
+/* CSV output is a form of MR_OUT_LINES (tables/cells.h). */
 struct csv_format {
     enum cell_source cells;
     bool keeps_formulas;

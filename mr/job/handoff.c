@@ -7,9 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/input/layout.h"
+#include "mr/tables/layout.h"
 #include "mr/job/chain.h"
-#include "mr/job/join.h"
+#include "mr/tables/join.h"
 #include "mr/util.h"
 
 /* Returns the separator of a result that is known to have the quotes of CSV, or 0. */

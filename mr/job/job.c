@@ -6,11 +6,11 @@
 
 #include "io/io.h"
 #include "mr/job/extras.h"
-#include "mr/job/join.h"
+#include "mr/tables/join.h"
 #include "mr/job/shipped.h"
 #include "mr/job/validate.h"
 #include "mr/job/context.h"
-#include "mr/shuffle/lookup.h"
+#include "mr/tables/lookup.h"
 #include "mr/util.h"
 
 #define MEMORY_DEFAULT         (256ull * MIB)

@@ -27,7 +27,7 @@ bool mr__program_is_shared_object(const char *text);
 /* The name of a built-in program that is newer than release 0.7.0 may be that of a user's command. A job therefore
  * stores it with this prefix, so that every worker runs the same program whatever its PATH. */
 #define MR_BUILT_IN "builtin:"
-#define MR_JOIN_PROGRAM MR_BUILT_IN "join" /* It is neither an application nor a command; see task/join_task.h. */
+#define MR_JOIN_PROGRAM MR_BUILT_IN "join" /* It is neither an application nor a command; see tables/join_task.h. */
 /* Returns the path of the program of this name among the --file options `files` or in PATH, or NULL. The caller frees
  * it. */
 char *mr__program_find(const char *name, const char *const *files, size_t files_n);

@@ -15,7 +15,7 @@
 
 #include "mr/input/csv.h"
 #include "mr/input/diagnose.h"
-#include "mr/input/layout.h"
+#include "mr/tables/layout.h"
 #include "mr/input/source.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/shuffle.h"

@@ -130,7 +130,7 @@ bool mr__split_seekable(const struct split_reader *r);
 bool mr__split_is_compressed(const struct split_reader *r);
 /* Returns true if chunks are text, which needs mr__format_clean() before a program sees its line ends. */
 bool mr__split_is_text(const struct split_reader *r);
-/* Returns the job's format with the separator of this file (input/layout.h). It lives as long as the reader. */
+/* Returns the job's format with the separator of this file (tables/layout.h). It lives as long as the reader. */
 const struct format *mr__split_format(const struct split_reader *r);
 /* Returns the style of the numbers in these columns of the file, which count from 1. It is the same for every split. */
 enum number_style mr__split_numbers(const struct split_reader *r, const uint32_t *columns, size_t count);

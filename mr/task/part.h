@@ -5,7 +5,7 @@
 #include "mr/job/counters.h"
 #include "mr/job/format.h"
 #include "mr/shuffle/sorted.h"
-#include "mr/task/cells.h"
+#include "mr/tables/cells.h"
 
 struct part {
     struct sink sink;

@@ -7,7 +7,7 @@
 
 #include "mr/job/context.h"
 #include "mr/task/environ.h"
-#include "mr/task/lookalike.h"
+#include "mr/tables/lookalike.h"
 #include "mr/task/reporter.h"
 #include "mr/task/stream.h"
 #include "mr/util.h"

@@ -1,7 +1,7 @@
 /* The parts of a join: its hash table, the form of its rows, its reducer's spill file and its stored definition. */
-#include "mr/job/join.h"
-#include "mr/job/join_rows.h"
-#include "mr/task/join_task.h"
+#include "mr/tables/join.h"
+#include "mr/tables/join_rows.h"
+#include "mr/tables/join_task.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define KEYS      700U

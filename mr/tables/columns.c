@@ -1,5 +1,5 @@
 /* columns.c - see columns.h. */
-#include "mr/input/columns.h"
+#include "mr/tables/columns.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* columns.h - the names in a header, and the selection of columns by --columns. */
-#ifndef QFS_MR_INPUT_COLUMNS_H
-#define QFS_MR_INPUT_COLUMNS_H
+#ifndef QFS_MR_TABLES_COLUMNS_H
+#define QFS_MR_TABLES_COLUMNS_H
 
 #include "mr/input/fields.h"
 

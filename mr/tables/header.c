@@ -1,11 +1,11 @@
 /* header.c - see header.h. */
-#include "mr/job/header.h"
+#include "mr/tables/header.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 
 #include "mr/apps/apps.h"
-#include "mr/input/layout.h"
+#include "mr/tables/layout.h"
 #include "mr/job/context.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"

@@ -1,7 +1,7 @@
 /* lookup.h - the hash table of a join in memory. A key may have several values, which keep their order. Its size is
  * known in advance, so it never grows. */
-#ifndef QFS_MR_SHUFFLE_LOOKUP_H
-#define QFS_MR_SHUFFLE_LOOKUP_H
+#ifndef QFS_MR_TABLES_LOOKUP_H
+#define QFS_MR_TABLES_LOOKUP_H
 
 #include "base/base.h"
 

@@ -1,8 +1,8 @@
 /* join_map.c - the map tasks of a join (join_task.h). */
 #include "mr/input/source.h"
-#include "mr/job/join.h"
-#include "mr/job/join_rows.h"
-#include "mr/task/join_task.h"
+#include "mr/tables/join.h"
+#include "mr/tables/join_rows.h"
+#include "mr/tables/join_task.h"
 #include "mr/task/skip.h"
 #include "mr/util.h"
 

@@ -1,6 +1,6 @@
 /* number.h - reads numbers as spreadsheets write them, such as 2,5 and 1,234.5. */
-#ifndef QFS_MR_INPUT_NUMBER_H
-#define QFS_MR_INPUT_NUMBER_H
+#ifndef QFS_MR_TABLES_NUMBER_H
+#define QFS_MR_TABLES_NUMBER_H
 
 #include "base/base.h"
 

@@ -1,6 +1,6 @@
 /* row.h - finds the end of a record and all its fields in one pass. It is a shortcut for fields.h. */
-#ifndef QFS_MR_INPUT_ROW_H
-#define QFS_MR_INPUT_ROW_H
+#ifndef QFS_MR_TABLES_ROW_H
+#define QFS_MR_TABLES_ROW_H
 
 #include "mr/input/fields.h"
 

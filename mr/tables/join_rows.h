@@ -2,8 +2,8 @@
  *
  * In that form, TABs separate the fields. If the join quotes, a field is quoted as in CSV when it starts with a quote
  * or contains a TAB, CR or LF. Each value has only one such form, so keys are compared in it too. */
-#ifndef QFS_MR_JOB_JOIN_ROWS_H
-#define QFS_MR_JOB_JOIN_ROWS_H
+#ifndef QFS_MR_TABLES_JOIN_ROWS_H
+#define QFS_MR_TABLES_JOIN_ROWS_H
 
 #include "mr/job/split.h"
 

@@ -1,10 +1,10 @@
 /* join.c - see join.h. */
-#include "mr/job/join.h"
+#include "mr/tables/join.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>
 
-#include "mr/shuffle/lookup.h"
+#include "mr/tables/lookup.h"
 #include "mr/util.h"
 
 #define EXAMPLE "as in --app join --input orders.csv --with customers.csv --on customer=id"

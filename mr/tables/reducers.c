@@ -1,4 +1,4 @@
-/* summary.c - the reducers count, min, max and mean, and their combiners.
+/* reducers.c - the reducers count, min, max and mean, and their combiners.
  *
  * A map task turns each value for count into 1, and sums these like any other numbers. The combiner of mean emits
  * SUM/COUNT. No mapper can emit that form, because the map task refuses values that are not numbers. An empty value

@@ -1,12 +1,12 @@
-/* join_task.h - the map and reduce tasks of a join (job/join.h).
+/* join_task.h - the map and reduce tasks of a join (tables/join.h).
  *
  * In a join that shuffles, a pair's value is a byte for its table (enum mr_join_side) and the row's text. The other
  * table has the first map tasks, so its rows of a key reach the reducer before those of the input. */
-#ifndef QFS_MR_TASK_JOIN_TASK_H
-#define QFS_MR_TASK_JOIN_TASK_H
+#ifndef QFS_MR_TABLES_JOIN_TASK_H
+#define QFS_MR_TABLES_JOIN_TASK_H
 
 #include "mr/shuffle/collect.h"
-#include "mr/shuffle/lookup.h"
+#include "mr/tables/lookup.h"
 #include "mr/task/task.h"
 
 /* A join in memory loads `lookup` unless an earlier task has. Returns 0, or a negative error and `why`. */

@@ -2,8 +2,8 @@
  *
  * A spreadsheet runs a cell that starts with =, +, - or @ as a formula, even in quotes. Such a cell gets an apostrophe
  * in front, unless it is a number or the job keeps formulas. */
-#ifndef QFS_MR_TASK_CELLS_H
-#define QFS_MR_TASK_CELLS_H
+#ifndef QFS_MR_TABLES_CELLS_H
+#define QFS_MR_TABLES_CELLS_H
 
 #include "mr/job/format.h"
 

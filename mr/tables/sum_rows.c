@@ -1,7 +1,7 @@
 /* sum_rows.c - see sum_rows.h. */
-#include "mr/task/sum_rows.h"
+#include "mr/tables/sum_rows.h"
 
-#include "mr/input/row.h"
+#include "mr/tables/row.h"
 #include "mr/util.h"
 
 bool mr__sum_rows_applies(const struct format *f, const struct selection *selection)

@@ -1,5 +1,5 @@
 /* number.c - see number.h. */
-#include "mr/input/number.h"
+#include "mr/tables/number.h"
 
 #include "mr/util.h"
 

@@ -1,5 +1,5 @@
 /* row.c - see row.h. It compares 64 bytes at a time, and keeps one bit for each match. */
-#include "mr/input/row.h"
+#include "mr/tables/row.h"
 
 #include <limits.h>
 

@@ -3,8 +3,8 @@
  * If the first line has those names exactly, divided at the default or given separator, that is the reading. Otherwise
  * the header is the one line near the start that has them in any letter case, with one of the usual separators. Only
  * comments and lines with fewer cells may stand above it. */
-#ifndef QFS_MR_INPUT_LAYOUT_H
-#define QFS_MR_INPUT_LAYOUT_H
+#ifndef QFS_MR_TABLES_LAYOUT_H
+#define QFS_MR_TABLES_LAYOUT_H
 
 #include "mr/job/format.h"
 

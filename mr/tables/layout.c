@@ -1,10 +1,10 @@
 /* layout.c - see layout.h. */
-#include "mr/input/layout.h"
+#include "mr/tables/layout.h"
 
 #include <ctype.h>
 #include <strings.h>
 
-#include "mr/input/columns.h"
+#include "mr/tables/columns.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 

@@ -1,5 +1,5 @@
 /* cells.c - see cells.h. */
-#include "mr/task/cells.h"
+#include "mr/tables/cells.h"
 
 #include <ctype.h>
 

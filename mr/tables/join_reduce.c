@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/join.h"
-#include "mr/job/join_rows.h"
-#include "mr/task/join_task.h"
+#include "mr/tables/join.h"
+#include "mr/tables/join_rows.h"
+#include "mr/tables/join_task.h"
 #include "mr/util.h"
 
 #define TOUCH_STEPS 1024U

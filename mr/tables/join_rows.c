@@ -2,13 +2,13 @@
  *
  * Every row gets the width of its table, so that the other table's columns always start at the same place. A shorter
  * row is padded, and a longer one is bad. */
-#include "mr/job/join_rows.h"
+#include "mr/tables/join_rows.h"
 
 #include <stdlib.h>
 
-#include "mr/input/columns.h"
-#include "mr/input/row.h"
-#include "mr/job/join.h"
+#include "mr/tables/columns.h"
+#include "mr/tables/row.h"
+#include "mr/tables/join.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 

@@ -1,9 +1,9 @@
 /* sum_rows.h - the fast path of `--map identity --reduce sum`. It takes ordinary rows from the input straight to the
  * sums. Every other row, and so every error and warning, is left to the mapper. */
-#ifndef QFS_MR_TASK_SUM_ROWS_H
-#define QFS_MR_TASK_SUM_ROWS_H
+#ifndef QFS_MR_TABLES_SUM_ROWS_H
+#define QFS_MR_TABLES_SUM_ROWS_H
 
-#include "mr/input/columns.h"
+#include "mr/tables/columns.h"
 #include "mr/shuffle/collect.h"
 
 /* In both functions, `selection` is NULL without --columns. */

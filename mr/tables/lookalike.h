@@ -1,7 +1,7 @@
 /* lookalike.h - warns if a summary of a table has keys that a person would take for one, such as Oslo and OSLO. Keys
  * are compared as bytes, so these get separate results. Only the first keys of each part are examined. */
-#ifndef QFS_MR_TASK_LOOKALIKE_H
-#define QFS_MR_TASK_LOOKALIKE_H
+#ifndef QFS_MR_TABLES_LOOKALIKE_H
+#define QFS_MR_TABLES_LOOKALIKE_H
 
 #include "mr/job/format.h"
 

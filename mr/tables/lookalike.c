@@ -1,8 +1,8 @@
 /* lookalike.c - see lookalike.h. */
-#include "mr/task/lookalike.h"
+#include "mr/tables/lookalike.h"
 
-#include "mr/input/columns.h"
-#include "mr/input/layout.h"
+#include "mr/tables/columns.h"
+#include "mr/tables/layout.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 

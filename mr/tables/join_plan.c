@@ -6,10 +6,10 @@
 #include <stdlib.h>
 
 #include "mr/job/cut.h"
-#include "mr/job/join.h"
-#include "mr/job/join_rows.h"
+#include "mr/tables/join.h"
+#include "mr/tables/join_rows.h"
 #include "mr/job/warning.h"
-#include "mr/shuffle/lookup.h"
+#include "mr/tables/lookup.h"
 #include "mr/util.h"
 
 /* Finds the files of the other table, without cutting them. */

@@ -1,9 +1,9 @@
 /* header.h - what a job derives from the header of its input: the positions of named columns, the header of its parts,
  * and the check that all files have the same columns. */
-#ifndef QFS_MR_JOB_HEADER_H
-#define QFS_MR_JOB_HEADER_H
+#ifndef QFS_MR_TABLES_HEADER_H
+#define QFS_MR_TABLES_HEADER_H
 
-#include "mr/input/columns.h"
+#include "mr/tables/columns.h"
 #include "mr/job/job.h"
 #include "mr/job/split.h"
 

@@ -2,7 +2,7 @@
  *
  * An entry is the u64 offset of the next one, u32 key length, u32 value length, key and value. The entries of a key
  * form a ring. A slot is 0, or holds 16 bits of the hash below 1 + the offset of the key's last entry. */
-#include "mr/shuffle/lookup.h"
+#include "mr/tables/lookup.h"
 
 #include "mr/shuffle/sorted.h"
 #include "mr/shuffle/table.h"

@@ -3,8 +3,8 @@
  * If the other table (--with) fits into memory, the job is map-only, and each map task looks its rows up in that
  * table. Otherwise both tables are shuffled by their keys. In either case the other table's files come first in the
  * plan, but only in the second do they have splits. */
-#ifndef QFS_MR_JOB_JOIN_H
-#define QFS_MR_JOB_JOIN_H
+#ifndef QFS_MR_TABLES_JOIN_H
+#define QFS_MR_TABLES_JOIN_H
 
 #include "mr/job/job.h"
 #include "mr/job/split.h"
