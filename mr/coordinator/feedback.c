@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "mr/coordinator/update_files.h"
+#include "mr/each/update_files.h"
 #include "mr/job/chain.h"
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/name_map.h"
 #include "mr/util.h"
 

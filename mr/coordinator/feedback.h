@@ -2,7 +2,7 @@
 #ifndef QFS_MR_COORDINATOR_FEEDBACK_H
 #define QFS_MR_COORDINATOR_FEEDBACK_H
 
-#include "mr/coordinator/update.h"
+#include "mr/each/update.h"
 #include "mr/job/earlier.h"
 
 /* An mr_earlier_fn. It finds the outputs that the same programs have made from the current input, as a line with the

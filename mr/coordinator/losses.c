@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "mr/coordinator/output.h"
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/name_map.h"
 #include "mr/job/omitted.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/util.h"
 
 enum fate { CONVERTED, UNREAD, SKIPPED, EDITED, FRUITLESS };

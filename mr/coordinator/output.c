@@ -35,7 +35,7 @@
 #include "mr/job/journal.h"
 #include "mr/job/omitted.h"
 #include "mr/job/owner.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/task/task.h"
 #include "mr/util.h"
 

@@ -10,7 +10,7 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/job/cut.h"
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/warning.h"
 #include "mr/task/space.h"
 #include "mr/util.h"

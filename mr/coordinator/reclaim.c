@@ -9,7 +9,7 @@
 #include "mr/job/jobdir.h"
 #include "mr/job/jobfile.h"
 #include "mr/job/journal.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/task/space.h"
 #include "mr/util.h"
 

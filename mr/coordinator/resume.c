@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "mr/coordinator/each_job.h"
+#include "mr/each/each_job.h"
 #include "mr/job/chainfile.h"
 #include "mr/job/warning.h"
 #include "mr/worker/estate.h"

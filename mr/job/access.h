@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "mr/job/jobdir.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 
 /* Restricts the new, empty directory of a job like its output. Whoever may not read the output then cannot read its
  * parts before they are published. */

@@ -6,7 +6,7 @@
 
 #include "mr/job/file_list.h"
 #include "mr/job/name_map.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/util.h"
 
 struct mr_earlier {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/script.h"
 #include "mr/job/shipped.h"
 #include "mr/job/split.h"

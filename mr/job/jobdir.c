@@ -23,7 +23,7 @@
 #include "mr/job/access.h"
 #include "mr/job/journal.h"
 #include "mr/job/owner.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/job/split.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
@@ -426,7 +426,7 @@ static void sweep_one(void *arg, const char *path)
 
     if (!is_sibling(s, path) || mr__jobdir_look(path, &look) < 0) return;
     if (look.state == JOB_LIVE && mr__results_exist(path)) {
-        /* coordinator/leftovers.h decides about it. */
+        /* each/leftovers.h decides about it. */
     } else if (has_stopped(path, &look)) {
         keep_or_discard(s, path);
     } else if (look.state == JOB_LIVE) {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "mr/job/origin.h"
+#include "mr/each/origin.h"
 #include "mr/util.h"
 
 #define VERSION     3u

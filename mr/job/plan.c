@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "mr/job/cut.h"
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/earlier.h"
 #include "mr/job/file_list.h"
 #include "mr/job/name_map.h"

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "mr/job/format.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/job/split.h"
 #include "mr/job/warning.h"
 #include "mr/task/activity.h"

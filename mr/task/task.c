@@ -15,12 +15,12 @@
 #include <unistd.h>
 
 #include "mr/job/access.h"
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/tables/join.h"
 #include "mr/job/validate.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
-#include "mr/task/each_task.h"
+#include "mr/each/each_task.h"
 #include "mr/task/input_name.h"
 #include "mr/tables/join_task.h"
 #include "mr/task/lab_files.h"

@@ -8,19 +8,19 @@
  * After a crash, the next run therefore knows every file that the job may have made, and repeats these inputs. Their
  * attempts are still whole, so it need not run the command again (leftovers.h). An input whose files cannot be
  * changed in step 3 is left out of step 4 in the same way. */
-#include "mr/coordinator/update.h"
+#include "mr/each/update.h"
 
 #include <stdlib.h>
 
-#include "mr/coordinator/each_job.h"
-#include "mr/coordinator/update_files.h"
+#include "mr/each/each_job.h"
+#include "mr/each/update_files.h"
 #include "mr/job/access.h"
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/name_map.h"
-#include "mr/job/naming.h"
+#include "mr/each/naming.h"
 #include "mr/job/omitted.h"
-#include "mr/job/origin.h"
-#include "mr/job/results.h"
+#include "mr/each/origin.h"
+#include "mr/each/results.h"
 #include "mr/util.h"
 
 #define CONFLICTS_SHOWN 10U

@@ -1,11 +1,11 @@
-/* each_job.h - what the coordinator does differently for `mr each` (mr/job/each.h). */
-#ifndef QFS_MR_COORDINATOR_EACH_JOB_H
-#define QFS_MR_COORDINATOR_EACH_JOB_H
+/* each_job.h - what the coordinator does differently for `mr each` (mr/each/each.h). */
+#ifndef QFS_MR_EACH_EACH_JOB_H
+#define QFS_MR_EACH_EACH_JOB_H
 
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/ticker.h"
 #include "mr/job/journal.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 
 /* Appends the commands that the job would run. */
 void mr__each_dry_run(const struct run *r, struct buf *out);

@@ -1,10 +1,10 @@
 /* update_files.h - changes single files of an output, so that readers see each one whole. No function follows a
  * symbolic link below the output. Those that return an int return 0 or a negative errno. */
-#ifndef QFS_MR_COORDINATOR_UPDATE_FILES_H
-#define QFS_MR_COORDINATOR_UPDATE_FILES_H
+#ifndef QFS_MR_EACH_UPDATE_FILES_H
+#define QFS_MR_EACH_UPDATE_FILES_H
 
 #include "mr/job/jobdir.h"
-#include "mr/job/manifest.h"
+#include "mr/each/manifest.h"
 
 /* Returns true if both are equal files or equal links. */
 bool mr__have_same_bytes(const char *first, const char *second);

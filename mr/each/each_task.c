@@ -1,5 +1,5 @@
 /* each_task.c - see each_task.h. Stdout passes through this process, because many programs ignore a failed write. */
-#include "mr/task/each_task.h"
+#include "mr/each/each_task.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -8,11 +8,11 @@
 
 #include "mr/input/source.h"
 #include "mr/job/access.h"
-#include "mr/job/each.h"
-#include "mr/job/results.h"
+#include "mr/each/each.h"
+#include "mr/each/results.h"
 #include "mr/job/warning.h"
 #include "mr/task/environ.h"
-#include "mr/task/own_path.h"
+#include "mr/each/own_path.h"
 #include "mr/task/reporter.h"
 #include "mr/task/space.h"
 #include "mr/task/stream.h"

@@ -1,6 +1,6 @@
 /* leftovers.c - see leftovers.h. A task counts only where both its journal entry and its directory are. The entries are
  * therefore copied first, and after a crash each directory is valid in whichever job holds it. */
-#include "mr/coordinator/leftovers.h"
+#include "mr/each/leftovers.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,12 +9,12 @@
 #include "mr/coordinator/reclaim.h"
 #include "mr/coordinator/standby.h"
 #include "mr/coordinator/ticker.h"
-#include "mr/coordinator/update.h"
-#include "mr/job/each.h"
+#include "mr/each/update.h"
+#include "mr/each/each.h"
 #include "mr/job/journal.h"
 #include "mr/job/name_map.h"
 #include "mr/job/owner.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 

@@ -1,5 +1,5 @@
 /* each.c - see each.h. */
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -9,7 +9,7 @@
 #include "mr/job/document.h"
 #include "mr/job/environment.h"
 #include "mr/job/name_map.h"
-#include "mr/job/naming.h"
+#include "mr/each/naming.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 

@@ -1,5 +1,5 @@
 /* own_path.c - see own_path.h. The job's ID is random, and survives the usual ways to escape a path. */
-#include "mr/task/own_path.h"
+#include "mr/each/own_path.h"
 
 #include <limits.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 /* update_absent.c - see update_absent.h. */
-#include "mr/coordinator/update_absent.h"
+#include "mr/each/update_absent.h"
 
 #include <stdlib.h>
 #include <time.h>
 
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/name_map.h"
-#include "mr/job/naming.h"
+#include "mr/each/naming.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 

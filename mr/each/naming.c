@@ -1,5 +1,5 @@
 /* naming.c - see naming.h. */
-#include "mr/job/naming.h"
+#include "mr/each/naming.h"
 
 #include <ctype.h>
 

@@ -1,14 +1,14 @@
 /* each_job.c - see each_job.h. The attempts keep their files until the output is published, so a coordinator that is
  * killed or replaced while it links them takes nothing from its successor. */
-#include "mr/coordinator/each_job.h"
+#include "mr/each/each_job.h"
 
 #include <stdlib.h>
 
 #include "mr/coordinator/losses.h"
 #include "mr/job/access.h"
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/omitted.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/util.h"
 
 void mr__each_dry_run(const struct run *r, struct buf *out)

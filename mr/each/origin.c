@@ -1,13 +1,13 @@
 /* origin.c - see origin.h. A device number may change at each mount, and many filesystems share the number of their
  * top inode. A filesystem is therefore known by its type, its ID, and the number and birth time of that inode. */
-#include "mr/job/origin.h"
+#include "mr/each/origin.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#include "mr/job/each.h"
+#include "mr/each/each.h"
 #include "mr/job/name_map.h"
 #include "mr/util.h"
 

@@ -1,5 +1,5 @@
 /* results.c - see results.h. */
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 
 #include <dirent.h>
 #include <fnmatch.h>

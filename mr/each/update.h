@@ -3,12 +3,12 @@
  * update_state.c keeps the lock and the manifest, update_plan.c chooses the files, update_absent.c finds the deleted
  * ones, and update_publish.c changes the output. Functions that return an int return 0, or a negative error and `why`,
  * by default that of the run. */
-#ifndef QFS_MR_COORDINATOR_UPDATE_H
-#define QFS_MR_COORDINATOR_UPDATE_H
+#ifndef QFS_MR_EACH_UPDATE_H
+#define QFS_MR_EACH_UPDATE_H
 
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/ticker.h"
-#include "mr/job/manifest.h"
+#include "mr/each/manifest.h"
 
 struct mr_update {
     char *output, *directory; /* absolute; the second holds the lock and the manifest */

@@ -1,17 +1,17 @@
 /* update_plan.c - compares the input and the output with the manifest (update.h). */
-#include "mr/coordinator/update.h"
+#include "mr/each/update.h"
 
 #include <stdlib.h>
 
 #include "mr/coordinator/feedback.h"
 #include "mr/coordinator/losses.h"
 #include "mr/coordinator/reclaim.h"
-#include "mr/coordinator/update_absent.h"
-#include "mr/job/each.h"
+#include "mr/each/update_absent.h"
+#include "mr/each/each.h"
 #include "mr/job/jobfile.h"
 #include "mr/job/name_map.h"
 #include "mr/job/omitted.h"
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
 

@@ -1,10 +1,10 @@
 /* manifest.c - see manifest.h. */
-#include "mr/job/manifest.h"
+#include "mr/each/manifest.h"
 
 #include <stdlib.h>
 
 #include "mr/job/name_map.h"
-#include "mr/job/origin.h"
+#include "mr/each/origin.h"
 #include "mr/job/split.h"
 #include "mr/util.h"
 

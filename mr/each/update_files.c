@@ -1,6 +1,6 @@
 /* update_files.c - see update_files.h. Every new file comes from the job's directory, so a coordinator whose job has
  * been cancelled or discarded can add nothing. */
-#include "mr/coordinator/update_files.h"
+#include "mr/each/update_files.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* each_task.h - runs the command of `mr each` on one file. */
-#ifndef QFS_MR_TASK_EACH_TASK_H
-#define QFS_MR_TASK_EACH_TASK_H
+#ifndef QFS_MR_EACH_EACH_TASK_H
+#define QFS_MR_EACH_EACH_TASK_H
 
 #include "mr/task/task.h"
 

@@ -1,8 +1,8 @@
 /* own_path.h - finds results of `mr each` that depend on the path of their attempt, which ends with the job. */
-#ifndef QFS_MR_TASK_OWN_PATH_H
-#define QFS_MR_TASK_OWN_PATH_H
+#ifndef QFS_MR_EACH_OWN_PATH_H
+#define QFS_MR_EACH_OWN_PATH_H
 
-#include "mr/job/results.h"
+#include "mr/each/results.h"
 
 /* Both add a warning if the result would not work in the output. The first reads only the ends of a large file. */
 void mr__own_path_check_file(const struct mr_result *result, int fd, const char *job_id, struct buf *warnings);

@@ -1,6 +1,6 @@
 /* results.h - the files that `mr each` produces, in an attempt's directory or in the published output. */
-#ifndef QFS_MR_JOB_RESULTS_H
-#define QFS_MR_JOB_RESULTS_H
+#ifndef QFS_MR_EACH_RESULTS_H
+#define QFS_MR_EACH_RESULTS_H
 
 #include <sys/stat.h>
 

@@ -1,8 +1,8 @@
 /* naming.h - relates the results of `mr each` to inputs by their names alone. A result is named after an input if it
  * begins with the input's name without its extension, and no letter or digit follows. The sets are those of
  * name_map.h. Nothing here does I/O. */
-#ifndef QFS_MR_JOB_NAMING_H
-#define QFS_MR_JOB_NAMING_H
+#ifndef QFS_MR_EACH_NAMING_H
+#define QFS_MR_EACH_NAMING_H
 
 #include "base/base.h"
 

@@ -1,7 +1,7 @@
 /* origin.h - where an input of `mr each --update` was found. A file that is absent has been deleted only if the same
  * filesystem is still mounted in the same input directory. */
-#ifndef QFS_MR_JOB_ORIGIN_H
-#define QFS_MR_JOB_ORIGIN_H
+#ifndef QFS_MR_EACH_ORIGIN_H
+#define QFS_MR_EACH_ORIGIN_H
 
 #include "mr/job/split.h"
 

@@ -1,16 +1,16 @@
 /* update_absent.h - decides which of the inputs that an update no longer finds have been deleted.
  *
  * A name must be absent below every --input, the run must have the --input that it came from, and the same filesystem
- * must be mounted there (mr/job/origin.h). An input that has another path or disk by now counts as the same if most of
+ * must be mounted there (mr/each/origin.h). An input that has another path or disk by now counts as the same if most of
  * its files are found unchanged. All other results stay.
  *
  * Plain jobs and release 0.7.0 recorded no origins. Their results stay unless the job's directory has supplied the
  * --input, and the input's directory is still in use. */
-#ifndef QFS_MR_COORDINATOR_UPDATE_ABSENT_H
-#define QFS_MR_COORDINATOR_UPDATE_ABSENT_H
+#ifndef QFS_MR_EACH_UPDATE_ABSENT_H
+#define QFS_MR_EACH_UPDATE_ABSENT_H
 
-#include "mr/coordinator/update.h"
-#include "mr/job/origin.h"
+#include "mr/each/update.h"
+#include "mr/each/origin.h"
 
 /* Fills the plan's `deleted` and `update`, apart from the origins, and adds to `records` what the manifest should
  * learn. `selected` maps the names of the plan's files to their positions. Returns 0, or a negative error and the run's

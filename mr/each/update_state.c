@@ -1,5 +1,5 @@
 /* update_state.c - the lock and the stored manifest of an output (update.h). */
-#include "mr/coordinator/update.h"
+#include "mr/each/update.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -2,8 +2,8 @@
  *
  * The new job takes those that it would otherwise make again. The others stay until it has published its output, or
  * needs their space. */
-#ifndef QFS_MR_COORDINATOR_LEFTOVERS_H
-#define QFS_MR_COORDINATOR_LEFTOVERS_H
+#ifndef QFS_MR_EACH_LEFTOVERS_H
+#define QFS_MR_EACH_LEFTOVERS_H
 
 #include "mr/coordinator/coord.h"
 

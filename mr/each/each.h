@@ -3,8 +3,8 @@
  * Such a job has one map task for each file and no reduce task. An attempt writes into a directory of its own
  * (results.h). The job's mapper is the command as a shell would read it, which serves only for messages and to find the
  * files that it names. */
-#ifndef QFS_MR_JOB_EACH_H
-#define QFS_MR_JOB_EACH_H
+#ifndef QFS_MR_EACH_EACH_H
+#define QFS_MR_EACH_EACH_H
 
 #include "mr/job/job.h"
 #include "mr/job/split.h"
