@@ -5,6 +5,7 @@ util_sources = files(
   'file.c',
   'interrupt.c',
   'memory.c',
+  'mounts.c',
   'node_census.c',
   'number.c',
   'pidfile.c',
@@ -19,5 +20,5 @@ util_sources = files(
 )
 util_deps = [base_dep, zlib, zstd, dependency('liblzma'), meson.get_compiler('c').find_library('bz2'),
   dependency('libutf8proc')]
-util_lib = static_library('qfs_util', util_sources, include_directories: root, dependencies: util_deps)
+util_lib = static_library('qfs_util', util_sources, include_directories: root, dependencies: [util_deps, libmount])
 util_dep = declare_dependency(link_with: util_lib, include_directories: root, dependencies: util_deps)

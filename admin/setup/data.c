@@ -12,6 +12,7 @@
 #include "admin/setup/host.h"
 #include "admin/setup/read_only.h"
 #include "util/file.h"
+#include "util/path.h"
 
 #define INNER         "data"
 #define LOST_FOUND    "lost+found"
@@ -49,12 +50,6 @@ bool data_is_empty(const char *dir)
         empty = !is_content(e->d_name) || is_request(dirfd(entries), e->d_name);
     closedir(entries);
     return empty;
-}
-
-bool data_is_within(const char *path, const char *dir)
-{
-    size_t n = strlen(dir);
-    return n && strncmp(path, dir, n) == 0 && (!path[n] || path[n] == '/' || dir[n - 1] == '/');
 }
 
 /* Appends one name to a path that is resolved as far as it exists. The root is "". */
@@ -96,7 +91,7 @@ int data_resolve(const char *command, const char *given, char out[PATH_MAX])
 static int check_location(const struct machine *m, const char *path)
 {
     struct machine_path point = host_mount_point(m);
-    if (data_is_within(path, point.text) || data_is_within(point.text, path))
+    if (path_is_within(path, point.text) || path_is_within(point.text, path))
         return fail(EXIT_FAILED, "the data directory %s and the mount point %s must not contain each other", path,
                     point.text);
     return host_of(m)->check_data(path);

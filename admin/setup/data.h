@@ -11,8 +11,6 @@ bool data_exists(const char *dir);
 bool data_is_store(const char *dir);
 /* The lost+found directory of a new filesystem does not count. */
 bool data_is_empty(const char *dir);
-/* Returns true if `path` is `dir` or lies below it. Both are absolute. */
-bool data_is_within(const char *path, const char *dir);
 /* Makes a path absolute, resolves the part of it that exists, and refuses characters that the settings cannot hold. */
 int data_resolve(const char *command, const char *given, char out[PATH_MAX]);
 

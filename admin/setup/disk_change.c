@@ -16,6 +16,7 @@
 #include "admin/setup/reuse.h"
 #include "admin/setup/stores.h"
 #include "raft/log/store_change.h"
+#include "util/path.h"
 
 #define ASK_MS 15000
 #define BY_HAND                                                                                                        \
@@ -109,8 +110,8 @@ static int check_removed(struct command *c)
     const struct status_disk *d = find(c, c->removed);
     if (d || stores_find(&c->m.stores, c->removed) >= 0) return EXIT_OK;
     bool repeated = c->added[0] ? find(c, c->added) && access(c->removed, F_OK) == 0 : data_is_store(c->removed);
-    bool holds_own = data_is_within(c->m.data, c->removed);
-    for (unsigned i = 0; i < c->m.stores.n; i++) holds_own |= data_is_within(c->m.stores.path[i], c->removed);
+    bool holds_own = path_is_within(c->m.data, c->removed);
+    for (unsigned i = 0; i < c->m.stores.n; i++) holds_own |= path_is_within(c->m.stores.path[i], c->removed);
     if (repeated && !holds_own && !is_locked(c->removed)) return EXIT_OK;
     return fail(EXIT_FAILED, "%s is not a store of this machine; `quorumfs disk list%s` shows the stores", c->removed,
                 machine_option(&c->m).text);

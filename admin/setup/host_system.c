@@ -23,6 +23,7 @@
 #include "admin/setup/node_conf.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/systemd.h"
+#include "util/path.h"
 
 #define USER      "quorumfs"
 #define NODE_CONF MACHINE_SYSTEM_DIR "/node.conf"
@@ -137,7 +138,7 @@ static int check_data(const char *path)
     } closed[] = {{"/home", "ProtectHome"}, {"/root", "ProtectHome"},   {"/run/user", "ProtectHome"},
                   {"/tmp", "PrivateTmp"},   {"/var/tmp", "PrivateTmp"}, {"/dev", "PrivateDevices"}};
     for (size_t i = 0; i < sizeof closed / sizeof *closed; i++)
-        if (data_is_within(path, closed[i].dir) && systemd_unit_is(closed[i].property, "|yes|read-only|tmpfs|"))
+        if (path_is_within(path, closed[i].dir) && systemd_unit_is(closed[i].property, "|yes|read-only|tmpfs|"))
             return fail(EXIT_FAILED,
                         SYSTEMD_UNIT " cannot use the data directory %s, because it has %s set; choose one "
                                      "outside %s, such as /srv/quorumfs",

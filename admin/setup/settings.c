@@ -13,6 +13,7 @@
 #include "admin/setup/network.h"
 #include "admin/setup/readdress.h"
 #include "admin/setup/stores.h"
+#include "util/path.h"
 
 #define HTTP_OFF "off"
 
@@ -144,7 +145,7 @@ static bool is_same_data(const struct machine *m, const char *wanted)
     char resolved[PATH_MAX];
     const char *data = realpath(m->data, resolved) ? resolved : m->data;
     return strcmp(data, wanted) == 0 || strcmp(m->data, wanted) == 0 ||
-           (data_is_within(data, wanted) && strncmp(data + strlen(wanted), "/data", strlen("/data")) == 0 &&
+           (path_is_within(data, wanted) && strncmp(data + strlen(wanted), "/data", strlen("/data")) == 0 &&
             !strchr(data + strlen(wanted) + 1, '/') && m->has_left);
 }
 
@@ -196,8 +197,8 @@ static int correct_mount_options(struct setup *s)
 
 static bool overlaps_data(const struct machine *m)
 {
-    bool overlaps = data_is_within(m->mount, m->data);
-    for (unsigned i = 0; i < m->stores.n; i++) overlaps |= data_is_within(m->mount, m->stores.path[i]);
+    bool overlaps = path_is_within(m->mount, m->data);
+    for (unsigned i = 0; i < m->stores.n; i++) overlaps |= path_is_within(m->mount, m->stores.path[i]);
     return overlaps;
 }
 

@@ -8,6 +8,7 @@
 #include "admin/setup/reuse.h"
 #include "util/file.h"
 #include "util/text.h"
+#include "util/path.h"
 
 #define ASK_MS 5000
 #define INNER  "/data" /* see data_make_empty() */
@@ -15,7 +16,7 @@
 int stores_find(const struct machine_stores *stores, const char *path)
 {
     for (unsigned i = 0; i < stores->n; i++) {
-        const char *rest = data_is_within(stores->path[i], path) ? stores->path[i] + strlen(path) : NULL;
+        const char *rest = path_is_within(stores->path[i], path) ? stores->path[i] + strlen(path) : NULL;
         if (rest && (!rest[0] || strcmp(rest, INNER) == 0)) return (int)i;
     }
     return -1;
@@ -23,7 +24,7 @@ int stores_find(const struct machine_stores *stores, const char *path)
 
 static int refuse_overlap(const char *path, const char *what, const char *other)
 {
-    if (!other[0] || (!data_is_within(path, other) && !data_is_within(other, path))) return EXIT_OK;
+    if (!other[0] || (!path_is_within(path, other) && !path_is_within(other, path))) return EXIT_OK;
     return fail(EXIT_FAILED, "the store %s and %s %s must not contain each other", path, what, other);
 }
 

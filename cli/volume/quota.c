@@ -1,7 +1,6 @@
 /* quota.c - `quorumfs quota`: sets and shows the limits of users and groups. */
 #include <grp.h>
 #include <linux/limits.h>
-#include <mntent.h>
 #include <poll.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "cli/volume/quota_print.h"
 #include "mount/ops/ops_quota.h"
 #include "util/text.h"
+#include "util/mounts.h"
 
 #define VERBS "show set unset list"
 
@@ -153,16 +153,15 @@ static int print(struct args *a, fetch_fn *fetch)
 /* Returns false unless this machine has mounts, and they all have the same source. */
 static bool find_only_mount(struct mount_entry *out)
 {
-    FILE *table = setmntent("/proc/self/mounts", "re");
+    struct mounts mounts = mounts_read(0);
     unsigned sources = 0;
-    for (const struct mntent *entry; table && (entry = getmntent(table));) {
-        if (strcmp(entry->mnt_type, "fuse.quorumfs") != 0) continue;
-        if (sources && strcmp(entry->mnt_fsname, out->source) == 0) continue;
-        snprintf(out->source, sizeof out->source, "%s", entry->mnt_fsname);
-        snprintf(out->point, sizeof out->point, "%s", entry->mnt_dir);
+    for (const struct mounts_row *row = mounts.v; row < mounts.v + mounts.n; row++) {
+        if (!row->is_quorumfs || (sources && strcmp(row->source, out->source) == 0)) continue;
+        snprintf(out->source, sizeof out->source, "%s", row->source);
+        snprintf(out->point, sizeof out->point, "%s", row->point);
         sources++;
     }
-    if (table) endmntent(table);
+    mounts_free(&mounts);
     return sources == 1;
 }
 

@@ -8,6 +8,7 @@
 #include "base/format.h"
 #include "daemon/volume/driver.h"
 #include "daemon/volume/quantity.h"
+#include "util/path.h"
 
 #define PENDING   "pending"
 #define REQUESTED "spec resources requests storage"
@@ -166,12 +167,6 @@ static void plan_claim(struct plan *p, const char *name, const json_t *claim)
 
 /* ---- deleted claims ---- */
 
-static bool is_within(const char *path, const char *directory)
-{
-    size_t length = strlen(directory);
-    return strncmp(path, directory, length) == 0 && (path[length] == '\0' || path[length] == '/');
-}
-
 /* A PersistentVolume that was restored from a backup waits for an administrator to move its volume back. */
 static bool lacks_volume(const struct plan *p, const char *name, const json_t *persistent)
 {
@@ -274,7 +269,7 @@ static void plan_volume(struct plan *p, const char *name, const json_t *volume)
     if (!json_object_get(p->state->earlier_volumes, name)) return;
     if (json_object_get(p->claims, name) || json_object_get(p->persistent, name)) return;
     consider(p, NULL, NULL);
-    if (is_within(name, DRIVER_REMOVED))
+    if (path_is_within(name, DRIVER_REMOVED))
         plan_retired(p, name, volume);
     else if (object_has(volume, "Label", PENDING) && is_empty(volume))
         emit(p, CLAIMS_DELETE_VOLUME, json_pack("{ss}", "Name", name));

@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #include "mount/proc_status.h"
+#include "util/mounts.h"
+#include "util/path.h"
 
 #define PROC_PATH_BYTES 48
 
@@ -56,48 +58,18 @@ static bool has_descriptor(pid_t thread, const struct users_query *query)
 
 /* ---- mounts ---- */
 
-/* The first fields of a line of mountinfo. */
-struct mount_line {
-    const char *id, *parent, *device, *root, *point;
-};
-
-static void split_mounts(char *text, struct buf *out)
-{
-    for (char *line; (line = strsep(&text, "\n"));) {
-        struct mount_line mount;
-        mount.id = strsep(&line, " ");
-        mount.parent = strsep(&line, " ");
-        mount.device = strsep(&line, " ");
-        mount.root = strsep(&line, " ");
-        mount.point = strsep(&line, " ");
-        if (mount.point) buf_append(out, &mount, sizeof mount);
-    }
-}
-
-/* The path has octal escapes. */
-static bool starts_with_components(const char *path, const char *name)
-{
-    for (; *name; name++) {
-        bool escaped = *path == '\\' && strnlen(path, 4) == 4;
-        int byte = escaped ? (path[1] - '0') << 6 | (path[2] - '0') << 3 | (path[3] - '0') : (uint8_t)*path;
-        if (byte != (uint8_t)*name) return false;
-        path += escaped ? 4 : 1;
-    }
-    return *path == '/' || *path == '\0';
-}
-
 /* Whether a path from the root of this filesystem leads to the entry or below it. */
 static bool passes_entry(const char *path, const struct users_query *query)
 {
-    if (query->path_is_whole) return starts_with_components(path, query->path);
+    if (query->path_is_whole) return path_is_within(path, query->path);
     for (; (path = strchr(path, '/')); path++)
-        if (starts_with_components(path, query->path)) return true;
+        if (path_is_within(path, query->path)) return true;
     return false;
 }
 
 static const char *without_lone_slash(const char *path) { return strcmp(path, "/") == 0 ? "" : path; }
 
-static bool is_mounted_at_entry(const struct mount_line *ours, const struct mount_line *child,
+static bool is_mounted_at_entry(const struct mounts_row *ours, const struct mounts_row *child,
                                 const struct users_query *query)
 {
     struct buf path = {0};
@@ -110,16 +82,14 @@ static bool is_mounted_at_entry(const struct mount_line *ours, const struct moun
 }
 
 /* Resolving a path would wait for the helper's lock, so the paths are compared as text. */
-static bool mounts_use(const struct mount_line *mounts, size_t count, const struct users_query *query)
+static bool mounts_use(const struct mounts_row *mounts, size_t count, const struct users_query *query)
 {
-    char device[32];
-    snprintf(device, sizeof device, "%u:%u", major(query->device), minor(query->device));
     for (size_t i = 0; i < count; i++) {
-        const struct mount_line *ours = &mounts[i];
-        if (strcmp(ours->device, device) != 0) continue;
+        const struct mounts_row *ours = &mounts[i];
+        if (ours->device != query->device) continue;
         if (passes_entry(ours->root, query)) return true;
-        for (const struct mount_line *child = mounts; child < mounts + count; child++)
-            if (strcmp(child->parent, ours->id) == 0 && is_mounted_at_entry(ours, child, query)) return true;
+        for (const struct mounts_row *child = mounts; child < mounts + count; child++)
+            if (child->parent == ours->id && is_mounted_at_entry(ours, child, query)) return true;
     }
     return false;
 }
@@ -127,19 +97,13 @@ static bool mounts_use(const struct mount_line *mounts, size_t count, const stru
 /* `seen` has the mount namespaces that have been examined. */
 static bool has_mount(pid_t process, struct buf *seen, const struct users_query *query)
 {
-    char path[PROC_PATH_BYTES], space[32], *text = NULL;
-    size_t capacity = 0;
-    struct buf mounts = {0};
+    char path[PROC_PATH_BYTES], space[32];
     ssize_t size = readlink(proc_path(path, process, "ns/mnt"), space, sizeof space);
     if (size > 0 && seen->n && memmem(seen->p, seen->n, space, (size_t)size)) return false;
-    FILE *file = fopen(proc_path(path, process, "mountinfo"), "re");
-    if (!file) return false;
-    if (getdelim(&text, &capacity, '\0', file) > 0) split_mounts(text, &mounts);
-    fclose(file);
+    struct mounts mounts = mounts_read(process);
     if (size > 0 && mounts.n) buf_append(seen, space, (size_t)size);
-    bool found = mounts_use((const struct mount_line *)mounts.p, mounts.n / sizeof(struct mount_line), query);
-    buf_free(&mounts);
-    free(text);
+    bool found = mounts_use(mounts.v, mounts.n, query);
+    mounts_free(&mounts);
     return found;
 }
 

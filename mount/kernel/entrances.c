@@ -3,10 +3,10 @@
 
 #include <dirent.h>
 #include <limits.h>
-#include <mntent.h>
 #include <stdio.h>
 
 #include "mount/mount.h"
+#include "util/mounts.h"
 
 struct search {
     pid_t thread;
@@ -23,14 +23,11 @@ static const char *path_of(struct search *s, const char *file, const char *rest)
 
 static int try_mounts(struct search *s)
 {
-    struct mntent entry;
-    char line[2 * PATH_MAX];
+    struct mounts mounts = mounts_read(s->thread);
     int fd = -ENOENT;
-    FILE *table = setmntent(path_of(s, "mounts", ""), "re");
-    if (!table) return fd;
-    while (fd < 0 && getmntent_r(table, &entry, line, sizeof line))
-        if (strcmp(entry.mnt_type, MOUNT_TYPE) == 0) fd = s->enter(path_of(s, "root", entry.mnt_dir), s->arg);
-    endmntent(table);
+    for (size_t i = 0; fd < 0 && i < mounts.n; i++)
+        if (mounts.v[i].is_quorumfs) fd = s->enter(path_of(s, "root", mounts.v[i].point), s->arg);
+    mounts_free(&mounts);
     return fd;
 }
 

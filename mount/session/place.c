@@ -4,12 +4,12 @@
  * one comes. One without a quorum does not answer at all: where something is mounted a child asks. The texts are for the
  * user and say what to do. Blocking, short, at a mount's start and end only. */
 #include "mount/state.h"
+#include "util/mounts.h"
 #include "util/text.h"
 
 #include <fcntl.h>
 #include <jansson.h>
 #include <limits.h>
-#include <mntent.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -46,14 +46,11 @@ void mount__say(struct buf *why, const char *fmt, ...)
 /* The type of the uppermost mount exactly at `point`: "" if there is none. */
 static void type_at(const char *point, char *type, size_t n)
 {
-    struct mntent e;
-    char line[8192];
+    struct mounts mounts = mounts_read(0);
     type[0] = '\0';
-    FILE *f = setmntent("/proc/self/mounts", "re");
-    if (!f) return;
-    while (getmntent_r(f, &e, line, sizeof line))
-        if (strcmp(e.mnt_dir, point) == 0) snprintf(type, n, "%s", e.mnt_type);
-    endmntent(f);
+    for (size_t i = 0; i < mounts.n; i++)
+        if (strcmp(mounts.v[i].point, point) == 0) snprintf(type, n, "%s", mounts.v[i].type);
+    mounts_free(&mounts);
 }
 
 bool mount_is_at(const char *point)
