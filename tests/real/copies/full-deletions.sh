@@ -18,9 +18,8 @@ reader=$!
 until_ok 30 test -e opened
 q snapshot create -C "$C" before
 
-fill() { head -c 20M /dev/zero >>"$D/n1/other" 2>/dev/null || true; }
-fill
-while sleep 0.1; do fill; done &
+take_free_space 1
+while sleep 0.1; do take_free_space 1; done &
 filler=$!
 expect 1 "No space left" within 60 python3 -c 'import os, sys
 for path in sys.argv[1:]: os.unlink(path)' "$M"/d/*

@@ -9,12 +9,11 @@ cp original "$M/kept"
 cp original "$M/deleted"
 truncate -s 10000 "$M/truncated"
 
-fill() { for n in 1 2 3; do cat /dev/zero >>"$D/n$n/other" 2>/dev/null || true; done; }
-is_refused() { fill && ! echo value | q kv -C "$C" put new; }
+is_refused() { take_free_space 1 2 3 && ! echo value | q kv -C "$C" put new; }
 # Each truncation takes a page of the log, and a segment has 64 pages.
 churn() {
     for _ in 1 2 3 4 5 6; do
-        fill
+        take_free_space 1 2 3
         # shellcheck disable=SC2016 # The inner shell expands it.
         timeout 30 sh -c 'for _ in $(seq 100); do truncate -c -s -1 "$0" || exit; done' "$M/truncated"
         expect 1 "disks are nearly full" timeout 10 "$QFS" kv -C "$C" put refused value
@@ -25,7 +24,7 @@ churn
 
 say "a new leader serves too"
 for n in 1 2 3; do end $n; done
-fill
+take_free_space 1 2 3
 for n in 1 2 3; do run_node $n; done
 churn
 cmp original "$M/kept"

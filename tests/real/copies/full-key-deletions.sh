@@ -17,9 +17,8 @@ touch "$M/new"
 session=$(new_session g '{"TTL":"600s","Behavior":"delete"}')
 puts g "leader?acquire=$session" one
 
-fill() { head -c 20M /dev/zero >>"$D/n1/other" 2>/dev/null || true; }
-fill
-while sleep 0.1; do fill; done &
+take_free_space 1
+while sleep 0.1; do take_free_space 1; done &
 filler=$!
 is_reported() { q status -C "$C" | grep -q log-full; }
 until_ok 30 is_reported

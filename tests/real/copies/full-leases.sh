@@ -10,9 +10,8 @@ python3 -c 'import os, sys
 for i in range(600): os.mknod(f"{sys.argv[1]}/f{i}")' "$M/d"
 for n in 1 2 3; do mount_cluster "$WORK/other$n"; done
 
-fill() { head -c 20M /dev/zero >>"$D/n1/other" 2>/dev/null || true; }
-fill
-while sleep 0.1; do fill; done &
+take_free_space 1
+while sleep 0.1; do take_free_space 1; done &
 filler=$!
 is_reported() { q status -C "$C" | grep -q log-full; }
 until_ok 30 is_reported

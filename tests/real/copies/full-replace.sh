@@ -7,9 +7,8 @@ make_cluster --by-hand node,size=20M node,size=20M node,size=20M
 head -c 3M /dev/urandom >data
 cp data "$M/data"
 
-fill() { for n in 1 2 3; do head -c 20M /dev/zero >>"$D/n$n/other" 2>/dev/null || true; done; }
 is_reported() { q status -C "$C" | grep -q "writes fail"; }
-while sleep 0.1; do fill; done &
+while sleep 0.1; do take_free_space 1 2 3; done &
 filler=$!
 until_ok 30 is_reported
 disk 4 40M

@@ -16,14 +16,13 @@ rm "$M/deleted"
 ls "$M/.snapshots" >before
 
 say "a log takes all free space on machine 3"
-fill() { cat /dev/zero >>"$D/n3/runaway.log" 2>/dev/null || true; }
 is_reported() {
-    fill
+    take_free_space 3
     q disk list -C "$C" | grep -E "^3 +data +ok +[0-9.M]+ +0 "
 }
 until_ok 60 is_reported
 for i in 1 2 3 4; do
-    fill
+    take_free_space 3
     sleep 1
     dd if=original of="$M/new$i" bs=1M count=20 conv=fsync status=none
 done
@@ -37,5 +36,5 @@ until_ok 60 is_reported
 say "every snapshot is still there"
 while read -r name; do test -d "$M/.snapshots/$name"; done <before
 in_snapshot
-rm "$D/n3/runaway.log"
+rm "$D/n3/other"
 healthy

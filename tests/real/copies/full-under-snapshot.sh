@@ -13,9 +13,8 @@ setfattr -n user.note -v text "$M/single"
 q snapshot create -C "$C" before
 for name in growing new; do echo data >>"$M/$name"; done
 
-fill() { head -c 20M /dev/zero >>"$D/n1/other" 2>/dev/null || true; }
-fill
-while sleep 0.1; do fill; done &
+take_free_space 1
+while sleep 0.1; do take_free_space 1; done &
 expect 1 "No space left" within 60 truncate -c -s 0 "$M"/f*
 expect 1 "No space left" within 10 cp /dev/null "$M/single"
 expect 1 "No space left" within 10 setfattr -x user.note "$M/single"

@@ -103,6 +103,11 @@ teardown() { halt_all; }
 
 # fill_disk_of NODE lets another program's file take the free space of a node with a size of at most 40M.
 fill_disk_of() { expect 1 "No space left" dd if=/dev/zero of="$D/n$1/other" bs=1M count=40 oflag=append conv=notrunc; }
+# take_free_space NODE... does that for a size of at most 1G, and can be repeated in the background.
+take_free_space() {
+    local n
+    for n in "$@"; do head -c 1G /dev/zero >>"$D/n$n/other" 2>/dev/null || true; done
+}
 # fills_up NODE also tests whether status reports the node as full.
 fills_up() { fill_disk_of "$1" && q status -C "$C" | grep -q "node $1 has a full disk"; }
 # write_blocks FILE COUNT writes a file in pieces of 4 KiB, which defragmentation would merge.
