@@ -30,3 +30,15 @@ int pace_decide(struct pace *pace, struct pace_facts facts, uint64_t now)
     if (facts.blocks_commit) return for_majority ? -EAGAIN : -ENOSPC;
     return for_minority ? -EAGAIN : 0;
 }
+
+void pace_note_progress(struct pace *pace) { pace->majority.since = 0; }
+
+bool pace_has_blocked(const struct pace *pace, uint64_t duration_ns)
+{
+    return pace->majority.since && pace->majority.seen - pace->majority.since >= duration_ns;
+}
+
+bool pace_has_given_up(const struct pace *pace, uint64_t now)
+{
+    return pace->majority.since && now - pace->majority.since >= PACE_MAJORITY_NS;
+}

@@ -27,5 +27,11 @@ struct pace_facts {
 struct pace pace_of_new_leader(uint64_t now);
 /* Returns 0, -EAGAIN to wait, or -ENOSPC if waiting has been in vain. */
 int pace_decide(struct pace *pace, struct pace_facts facts, uint64_t now);
+/* Data has settled, so the logs of a majority are worth another wait. */
+void pace_note_progress(struct pace *pace);
+/* Returns whether writes have been meeting full logs on a majority for at least this long. */
+bool pace_has_blocked(const struct pace *pace, uint64_t duration_ns);
+/* Returns whether the wait for those logs has run out. */
+bool pace_has_given_up(const struct pace *pace, uint64_t now);
 
 #endif

@@ -80,7 +80,7 @@ static void survey(struct kv__place *pl, struct plan *p)
     plan_for_each(m, budget_paced(&p->budget)) pl->paced[pl->npaced++] = in->members[m].id;
     uint64_t transit = p->budget.open_bytes;
     plan_for_each(m, p->budget.all) transit += p->budget.transit[m];
-    if (transit < pl->transit_bytes) pl->pace.majority.since = 0;
+    if (transit < pl->transit_bytes) pace_note_progress(&pl->pace);
     pl->transit_bytes = transit;
 }
 
@@ -301,8 +301,7 @@ static bool should_hand_over(struct kv__place *pl)
         const struct budget_balance balance = kv__place_balance(pl);
         return budget_refuses_writes(&balance);
     }
-    if (!pl->pace.majority.since) return false;
-    return !own->complete || own->degraded || pl->pace.majority.seen - pl->pace.majority.since >= OWN_WAIT_NS;
+    return pace_has_blocked(&pl->pace, !own->complete || own->degraded ? 0 : OWN_WAIT_NS);
 }
 
 void kv__place_tick(struct kv__place *pl)
@@ -428,8 +427,7 @@ static struct budget_balance placed_balance(struct kv__place *pl)
     /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
     if (b.provisional) b.available = max_u64(b.available, node_room(node_of(pl)));
     b.keeps_snapshots |= node_awaits_store(node_of(pl)); /* The survey learns of that only a second later. */
-    b.keeps_snapshots |=
-        pl->pace.majority.since && clock_now(pl->env.clock) - pl->pace.majority.since >= PACE_MAJORITY_NS;
+    b.keeps_snapshots |= pace_has_given_up(&pl->pace, clock_now(pl->env.clock));
     return b;
 }
 
