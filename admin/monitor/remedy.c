@@ -149,21 +149,22 @@ enum problem_remedy remedy_for_shortage(struct shortage s, enum problem_remedy f
     return s.cause == SHORTAGE_BY_UNKNOWN ? REMEDY_RAISE_DISK_QUOTA : for_bytes;
 }
 
-/* Returns true, and that voter's shortage, if some voters have space but their majority needs one that is full for a
- * reason outside the cluster. */
-static bool needs_voter_filled_by_others(const struct cluster_facts *f, struct shortage *out)
+struct remedy_full_voters remedy_for_full_voters(const struct cluster_facts *f)
 {
-    unsigned with_space = 0, running = 0, imposed = 0;
+    unsigned running = 0, full = 0, imposed = 0;
+    enum problem_remedy remedy = REMEDY_USUAL;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->listed.votes || (!n->answered && n->listed.silent)) continue;
         const struct shortage s = shortage_of_status(&n->status);
         running++;
-        with_space += s.level < SHORTAGE_FULL;
+        full += s.level >= SHORTAGE_FULL;
         if (s.level < SHORTAGE_FULL || !shortage_is_imposed(s)) continue;
         imposed++;
-        *out = s;
+        remedy = remedy_for_shortage(s, REMEDY_FREE_VOTERS);
     }
-    return with_space && imposed && running - imposed <= f->voters / 2;
+    bool others_are_the_cause = full < running && running - imposed <= f->voters / 2;
+    return (struct remedy_full_voters){.are_needed = full && running - full <= f->voters / 2,
+                                       .remedy = others_are_the_cause ? remedy : REMEDY_USUAL};
 }
 
 enum problem_remedy remedy_for_space(const struct cluster_facts *f)
@@ -171,8 +172,8 @@ enum problem_remedy remedy_for_space(const struct cluster_facts *f)
     check(f->leader >= 0);
     const struct status *leader = &f->nodes[f->leader].status;
     const struct safety_view view = copies_view(f);
-    struct shortage shortage = {0};
-    if (needs_voter_filled_by_others(f, &shortage)) return remedy_for_shortage(shortage, REMEDY_FREE_VOTERS);
+    enum problem_remedy for_voters = remedy_for_full_voters(f).remedy;
+    if (for_voters != REMEDY_USUAL) return for_voters;
     if (safety_outage(&view) && remedy_has_full_voter(f)) return REMEDY_FREE_VOTERS; /* A deletion would wait. */
     if (leader->copies && status_below(leader->log_live_bytes, leader->copies->size_bytes / MINOR_PART))
         return REMEDY_ENLARGE_DISKS;

@@ -23,6 +23,12 @@ enum problem_remedy remedy_for_loss(const struct cluster_facts *f);
 enum problem_remedy remedy_for_copies(const struct cluster_facts *f, enum kv_stuck stuck);
 /* For a member that is short of space. */
 enum problem_remedy remedy_for_shortage(struct shortage s, enum problem_remedy for_bytes);
+/* The holders of the data can have space, but each write also passes through the logs of a majority. */
+struct remedy_full_voters {
+    bool are_needed;            /* Every running majority has a full voter. */
+    enum problem_remedy remedy; /* if other programs have filled those, and some voter has space; else REMEDY_USUAL */
+};
+struct remedy_full_voters remedy_for_full_voters(const struct cluster_facts *f);
 /* For a cluster that has a leader and little free space. */
 enum problem_remedy remedy_for_space(const struct cluster_facts *f);
 enum problem_remedy remedy_for_certificate(const struct cluster_facts *f);

@@ -48,9 +48,9 @@ static void check_log(struct problems *list, const struct node_facts *n, struct 
                       enum problem_remedy for_disks)
 {
     bool stopped = safety_log_is_full(&n->status);
+    bool any_disk_helps = s.level < SHORTAGE_EXHAUSTED && for_disks != REMEDY_START_SOURCE;
     if (!stopped && s.level < SHORTAGE_EXHAUSTED) return;
-    PROBLEM_ADD(list, LOG_FULL, .node = n,
-                .remedy = remedy_for_shortage(s, s.level < SHORTAGE_EXHAUSTED ? for_disks : REMEDY_USUAL),
+    PROBLEM_ADD(list, LOG_FULL, .node = n, .remedy = remedy_for_shortage(s, any_disk_helps ? for_disks : REMEDY_USUAL),
                 .detail = stopped ? "has a full disk and cannot store new entries"
                                   : "has a full disk, and stores new entries only in the space that it has reserved");
 }
@@ -74,7 +74,7 @@ void space_member_problems(struct problems *list, const struct cluster_facts *f,
     if (disk && !disk->number) found.remedy = REMEDY_FREE_DATA_DIRECTORY;
     if (space_holds_back(n) && status_nonzero(n->status.snapshot_lacks_bytes) && !shortage_is_imposed(s))
         remedy_for_catching_up(f, &found);
-    check_log(list, n, s, found.remedy == REMEDY_START_SOURCE ? REMEDY_USUAL : found.remedy);
+    check_log(list, n, s, found.remedy);
     found.detail = (const char *)detail.p;
     found.remedy = remedy_for_shortage(s, found.remedy);
     problems_add(list, PROBLEM_DISK_FULL, &found);
@@ -95,18 +95,6 @@ static bool logs_refuse_writes(const struct cluster_facts *f)
            status_nonzero(leader->status.writes_refused);
 }
 
-/* The holders of the data can have space, but each write also passes through the logs of a majority. */
-static bool majority_needs_full_voter(const struct cluster_facts *f)
-{
-    unsigned heard = 0, full = 0;
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        if (!n->listed.votes || (!n->answered && n->listed.silent)) continue;
-        heard++;
-        full += shortage_is_full(&n->status);
-    }
-    return full && heard - full <= f->voters / 2;
-}
-
 /* df reaches zero some segments before writes fail, but a leader before 0.8.0 reports nothing better. */
 static bool leader_refuses_writes(const struct cluster_facts *f, const struct kv_copies_status *copies)
 {
@@ -122,7 +110,8 @@ void space_cluster_problems(struct problems *list, const struct cluster_facts *f
         if (logs_refuse_writes(f)) PROBLEM_ADD(list, CLUSTER_FULL, .detail = detail, .remedy = remedy_for_space(f));
     } else if (leader_refuses_writes(f, copies)) {
         placement_shortage(list, f, copies);
-    } else if (majority_needs_full_voter(f) || status_nonzero(f->nodes[f->leader].status.writes_refused_by_logs)) {
+    } else if (remedy_for_full_voters(f).are_needed ||
+               status_nonzero(f->nodes[f->leader].status.writes_refused_by_logs)) {
         PROBLEM_ADD(list, CLUSTER_FULL, .detail = detail, .remedy = REMEDY_FREE_VOTERS);
     }
 }
