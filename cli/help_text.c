@@ -188,12 +188,23 @@ static size_t edit_distance(struct slice a, struct slice b)
     return cost[a.n][b.n];
 }
 
+/* Returns whether other tools use `word` for what is called `candidate` here. */
+static bool is_synonym(struct slice word, struct slice candidate)
+{
+    static const char *const pairs[][2] = {{"set", "put"},   {"ls", "list"},       {"rm", "delete"},
+                                           {"rm", "remove"}, {"remove", "delete"}, {"delete", "remove"}};
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++)
+        if (slice_eq(word, slice_str(pairs[i][0])) && slice_eq(candidate, slice_str(pairs[i][1]))) return true;
+    return false;
+}
+
 struct slice help_nearest(const char *list, struct slice word)
 {
     struct slice nearest = slice_str("");
     size_t least = word.n < 2 ? 1 : word.n < 6 ? 2 : 3; /* the smallest distance that is too large */
     for (struct slice rest = trimmed(slice_str(list)); rest.n; rest = after_word(rest)) {
         struct slice candidate = first_word(rest);
+        if (is_synonym(word, candidate)) return candidate;
         bool abbreviates = word.n >= 3 && word.n < candidate.n && memcmp(candidate.p, word.p, word.n) == 0;
         size_t distance = abbreviates ? 1 : edit_distance(candidate, word);
         bool too_short = word.n < 3 && candidate.n < 3; /* Such words resemble too many others. */

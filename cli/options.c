@@ -282,6 +282,18 @@ int options_check_verb(const struct parsed_line *parsed, const char *verb)
     return 0;
 }
 
+/* A surplus operand is often a size or a directory that lacks its option. */
+static int refuse_operand(const struct parsed_line *parsed)
+{
+    const struct command_line *line = parsed->line;
+    const char *word = parsed->operands[line->operands];
+    const char *meant = word[0] >= '0' && word[0] <= '9' ? "--size" : line->operands ? "" : "--dir";
+    for (const struct option_row *row = line->options; row->name; row++)
+        if (row->kind != OPTION_NOTE && strcmp(option_name(row).spelling, meant) == 0 && !options_given(parsed, meant))
+            return usage_error(line->name, "unexpected argument '%s'; did you mean '%s %s'?", word, meant, word);
+    return usage_error(line->name, "unexpected argument '%s'", word);
+}
+
 int options_parse(const struct command_line *line, int argc, char **argv, void *args, struct parsed_line *out)
 {
     struct parser parser;
@@ -291,8 +303,7 @@ int options_parse(const struct command_line *line, int argc, char **argv, void *
     prepare(&parser, line);
     int code = take_words(&parser, argc, argv, args, out);
     if (!code && line->verbs) code = take_verb(out);
-    if (!code && (unsigned)out->count > line->operands)
-        code = usage_error(line->name, "unexpected argument '%s'", out->operands[line->operands]);
+    if (!code && (unsigned)out->count > line->operands) code = refuse_operand(out);
     return code || line->verbs ? code : options_check_verb(out, NULL);
 }
 

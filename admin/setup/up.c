@@ -318,7 +318,10 @@ int up_run(const struct up_args *args)
     cli_client_close(&nodes.client);
     buf_free(&nodes.members);
     if (!code && geteuid() != 0) up_own_root(&cluster);
-    if (!code && !a.no_mount) code = up_start_mount(dir, machine_path(dir, "mnt").text, &(struct up_mount){a.writeback, .wait_ms = a.wait_ms});
+    if (!code && !a.no_mount) {
+        code = up_start_mount(dir, machine_path(dir, "mnt").text, &(struct up_mount){a.writeback, .wait_ms = a.wait_ms});
+        if (code) notice("the cluster keeps running; repeat the command, or stop it with `quorumfs down` and the same --dir");
+    }
     close(lock);
     if (code) return code;
     unsigned now = 0;

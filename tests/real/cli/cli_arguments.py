@@ -176,6 +176,8 @@ class Arguments(unittest.TestCase):
         for line, meant in (("stauts", "status"), ("help snapshots", "snapshot"), ("snap", "snapshot"),
                             ("snapshot craete", "create"), ("status --jsno", "--json"), ("mr stats j", "status"),
                             ("help mr rnu", "run"), ("kv pt a b", "put"), ("kv get k --timout 1", "--timeout"),
+                            ("kv set a b", "put"), ("snapshot rm a", "delete"), ("up qfs", "--dir qfs"),
+                            ("quota set root 10G", "--size 10G"), ("volume create v 1G", "--size 1G"),
                             ("--verison", "--version"), ("mount -o ro,writebak {c} m", "writeback")):
             self.check_refused(line, 2, f"did you mean '{meant}'?")
         for line in "frobnicate", "x", "cp", "status --bogus", "a" * 5000:

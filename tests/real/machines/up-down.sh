@@ -2,6 +2,13 @@
 # limit: 300
 # up, down, status: starts what does not run, continues with all data, stops exactly what it started.
 . "$TOP/tests/real/lib/lib.sh"
+say "up says that a failed mount leaves the nodes running"
+up --no-mount
+rm -rf "$M"
+ln -s absent/point "$M"
+expect 1 "the cluster keeps running.*quorumfs down" up
+down
+rm "$M"
 up
 echo hello > "$M/f"
 q status -C "$D" | tee "$WORK/status"
