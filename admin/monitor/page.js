@@ -128,7 +128,7 @@ function memberRow(m, leader) {
   row.classList.toggle("faulty", m.problems.length > 0);
   row.title = m.problems.join("\n");
   const cells = [m.id, m.answered ? m.role : "no answer", m.member_role, m.host ?? UNKNOWN, m.address,
-    m.version ?? UNKNOWN, count(m.term), count(m.applied), count(m.lag),
+    m.version ?? UNKNOWN, count(m.term), count(m.applied), count(m.answered ? m.lag : null),
     bytes(m.missing_bytes), duration(m.sync_us_p99), bytes(m.log_disk_bytes)];
   row.append(...cells.map(text => element("td", text)));
   return row;
@@ -169,10 +169,17 @@ function markFaulty(id, faults) {
 }
 
 // Leaves an unchanged list alone, so that the reader can select its text.
+// A command stands in backticks. A quoted name within it may contain further ones.
+function withCommands(text) {
+  return text.split(/(?<=^| )`((?:'[^']*'|\\'|[^`'])+)`/).map((part, i) => i % 2 ? element("code", part) : part);
+}
+
+// An item is a text, or a list of texts and elements.
 function setList(id, items) {
-  const rows = byId(id).children;
-  if (rows.length === items.length && items.every((text, i) => rows[i].textContent === text)) return;
-  byId(id).replaceChildren(...items.map(text => element("li", text)));
+  const rows = byId(id).children, wanted = items.map(() => element("li", ""));
+  wanted.forEach((row, i) => row.append(...[items[i]].flat()));
+  if (rows.length === wanted.length && wanted.every((row, i) => row.isEqualNode(rows[i]))) return;
+  byId(id).replaceChildren(...wanted);
 }
 
 function drawHealth({ health, problems, warnings = [], findings = [], slow = [], summary = "" }) {
@@ -184,7 +191,7 @@ function drawHealth({ health, problems, warnings = [], findings = [], slow = [],
   document.querySelector("main").classList.toggle("stale", health === "disconnected");
   setList("problems", problems);
   setList("warnings", warnings);
-  setList("remedies", findings.map(f => `${f.code} (${f.subject}): ${f.remedy}`));
+  setList("remedies", findings.map(f => [`${f.code} (${f.subject}): `, ...withCommands(f.remedy)]));
   setList("slow", slow);
 }
 

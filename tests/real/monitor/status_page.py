@@ -78,6 +78,10 @@ def check_warnings(browser, cluster):
     (cluster / "mnt/<b>v/file").write_bytes(bytes(60 * 1024))
     browser.wait_for("#warnings", "the volume /<b>v is 93% full")
     browser.wait_for("#remedies", "quorumfs du '/<b>v' --absolute")
+    browser.wait_for("#remedies code", "^quorumfs [^`]*$")
+    parts = browser.evaluate("withCommands(arguments[0]).map(p => [p.tagName, p.textContent ?? p])",
+                             "Run `du '<b> `a`'`.")
+    assert parts == [[None, "Run "], ["CODE", "du '<b> `a`'"], [None, "."]], parts
     browser.wait_for("#health", "^ok$")
 
 
@@ -91,6 +95,8 @@ def check_failures(browser, cluster):
     kill(f"n{old}/lock")
     new = browser.wait_for("#members .leader", rf"^([^{old}])\s+leader")[1]
     browser.wait_for("#members .down", rf"^{old}\s+no answer")
+    assert not browser.evaluate("[...document.querySelector('#members .down').cells].slice(1)"
+                                ".filter(cell => /^[0-9,]+$/.test(cell.innerText)).length"), "its lag is unknown"
     browser.wait_for("#health", "^degraded$")
     browser.wait_for("#summary", "^survives no failure")
     browser.wait_for("#problems", f"node {old} does not answer")
