@@ -27,13 +27,8 @@ and three log segments (48 MiB by default).
 ## Full disks
 
 A node allocates the files for its next log segments and checkpoints in advance, and reuses them while its
-disk is full. Reads, deletions, sessions, locks and elections therefore continue even if other programs
-take all free bytes or inodes on every member. Changes that need space are refused. If other changes enlarge
-the metadata by about a fifth meanwhile, the rules for 112.5 % of the memory budget also apply. A file that
-has not changed since the newest snapshot can then be deleted, but it cannot be emptied, or lose an attribute
-or one of several names, until the snapshots are deleted. Deleting can also fail then while hundreds of deleted
-files are still open, or wait for a mount that does not reply. Close those files, or let that mount's session end.
-A transaction that deletes many keys can fail too. Delete them in smaller groups.
+disk is full. "What works during a shortage" in TROUBLESHOOTING.md lists the effects. Once the metadata has
+filled those files, the rules for 112.5 % of the memory budget also apply.
 
 A voter that is full while the others still accept writes stores the changes without their file data, so it
 can stand in for a voter that fails. That ends if it outgrows those files, as when the metadata keeps growing.
