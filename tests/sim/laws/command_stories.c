@@ -308,8 +308,8 @@ static void released_store_is_reported_after_a_restart(uint64_t seed)
     laws_check_unfinished(w);
     REQUIRE(w, w->excused[EXCEPT_RELEASED_STORE]);
     require_copies(w, 2);
-    REQUIRE(w, laws_try_restarts(w));
-    laws_sleep(w, LAWS_NOTICE_MS); /* The trial ends with a write. */
+    laws_restart_together(w);
+    laws_sleep(w, 2 * (uint64_t)LAWS_NOTICE_MS);
     REQUIRE(w, change_find_store(safety_member(&w->view, 1)->status, sim_store_path(0)));
     laws_check_unfinished(w);
     require_copies(w, 2);

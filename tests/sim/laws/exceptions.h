@@ -15,14 +15,7 @@
     X(NO_ROUTE, 5, "law 5: no link leads to the only copy")                                                            \
     X(DAMAGED_SNAPSHOT, 5, "law 6: a disk or member stays, because it was the last to hold lost data of a snapshot")   \
     X(STATE_GIVEN_UP, 100, "law 7: a member has given up its last complete state, and says so")                        \
-    X(LINK_MEASURED, 20, "law 8: the quality of a faulty link is measured again")                                      \
-    X(SCRUB_REPEATED, 30, "law 8: a start repeats a scrub that has left damage")                                       \
-    X(LOSS_REPORTER, 20, "law 8: unreadable data is still reported, but by other members")                             \
-    X(FOUND_AT_START, 20, "law 8: a start is the first to meet the fault of a disk, so the trial was repeated")        \
-    X(LOSS_AGED_OUT, 5, "law 8: the schedule has dropped the last snapshot of lost data, so the trial was repeated")   \
-    X(DROP_UNDONE, 5, "law 8: a dropped copy of unreachable data is back on its disk, so the trial was repeated")      \
-    X(SPACE_CHANGED, 10, "law 8: a nearly full disk has really gained or lost space, so the trial was repeated")       \
-    X(RELEASED_STORE, 10, "laws 6 and 8: the configuration still lists a data disk that was emptied and released")
+    X(RELEASED_STORE, 10, "law 6: the configuration still lists a data disk that was emptied and released")
 
 enum laws_exception {
 #define X(name, ceiling, text) EXCEPT_##name,

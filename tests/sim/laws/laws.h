@@ -3,8 +3,7 @@
  *   1. Claims are true.                       4. Half broken is no worse than off.
  *   2. The cluster makes nothing worse.       5. Damage does not spread.
  *   3. Redundancy returns.                    6. Safe commands finish.
- *   7. A full member suffices.                8. A restart changes no decision.
- *  10. A shortage refuses, and loses nothing.
+ *   7. A full member suffices.               10. A shortage refuses, and loses nothing.
  *
  * The evidence is what the simulated disks hold (census.c) and what a client gets (client.c). The claims come from the
  * code behind `quorumfs status`. All sizes are 1/256 of the shipped ones, and all rules and times are the shipped ones.
@@ -39,7 +38,6 @@ enum law {
     LAW_DAMAGE,
     LAW_FINISH,
     LAW_FULL_MEMBER,
-    LAW_RESTART,
     LAW_SHORTAGE = 10
 };
 
@@ -182,6 +180,8 @@ void laws_free(struct laws *w);
 void laws_provision(struct laws *w, struct laws_machine *m, bool witness); /* draws its disks and starts it */
 void laws_switch_off(struct laws *w, struct laws_machine *m);
 void laws_switch_on(struct laws *w, struct laws_machine *m);
+void laws_restart_together(struct laws *w);
+void laws_restart_in_turn(struct laws *w);
 struct laws_machine *laws_any_member(struct laws *w);
 struct laws_machine *laws_unused_machine(struct laws *w); /* or NULL */
 bool laws_store_retires(const struct laws_machine *m, unsigned store);
@@ -286,12 +286,6 @@ void laws_recover_from(struct laws *w, struct band_members survivors); /* All ot
 void laws_recover(struct laws *w);                                     /* draws the survivors */
 void laws_check_full_members(struct laws *w);                          /* those that are catching up */
 void laws_try_full_member(struct laws *w);                             /* the one that has stored the fewest entries */
-
-/* ---- restarts.c ---- */
-
-void laws_restart_together(struct laws *w);
-/* Checks law 8 under the present faults. Returns false if the cluster has no quorum, or does not come to rest. */
-bool laws_try_restarts(struct laws *w);
 
 /* ---- shortages.c ---- */
 

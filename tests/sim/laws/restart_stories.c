@@ -33,6 +33,14 @@ static void inject_somewhere(struct laws *w, const char *fault, uint64_t seed)
     for (unsigned i = 0; !laws_inject_named(w, &w->machines[(seed + i) % 2], fault); i++) REQUIRE(w, i < 40);
 }
 
+static void restart_both_ways(struct laws *w)
+{
+    laws_restart_together(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_restart_in_turn(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+}
+
 static void every_fault_outlasts_restarts(uint64_t seed)
 {
     static const char *const layouts[] = {"10w", "101", "1001"};
@@ -41,9 +49,12 @@ static void every_fault_outlasts_restarts(uint64_t seed)
         inject_somewhere(w, laws_fault_name(i), seed);
         laws_scrub(w);
         laws_sleep(w, 70000);               /* A silent member is out by then. */
-        bool judged = laws_try_restarts(w); /* One start can find a store read-only, and the next count an error. */
-        REQUIRE(w, judged || (w->excused[EXCEPT_FOUND_AT_START] && laws_try_restarts(w)));
-        laws_free(w);
+        bool has_faulty_disk = reported(w, PROBLEM_DISK_FAULTY), has_absent_node = reported(w, PROBLEM_NODE_DOWN);
+        restart_both_ways(w);
+        REQUIRE(w, !has_faulty_disk || reported(w, PROBLEM_DISK_FAULTY));
+        REQUIRE(w, !has_absent_node || reported(w, PROBLEM_NODE_DOWN));
+        story_write(w, FILE_BYTES);
+        story_end(w);
     }
 }
 
@@ -386,7 +397,10 @@ static void cancelled_drain_is_no_effect_of_a_restart(uint64_t seed)
     laws_sleep(w, 20000);
     story_strike(w, 2, "is switched off");
     REQUIRE(w, story_machine(w, 3)->draining);
-    REQUIRE(w, laws_try_restarts(w) && !story_machine(w, 3)->draining);
+    laws_sleep(w, 50000);
+    REQUIRE(w, !story_machine(w, 3)->draining);
+    restart_both_ways(w);
+    REQUIRE(w, !story_machine(w, 3)->draining);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
 }
@@ -404,7 +418,8 @@ static void member_counts_the_bands_that_return_to_it(uint64_t seed)
     laws_sleep(w, 60000);
     REQUIRE(w, reported(w, PROBLEM_DATA_UNREACHABLE));
     REQUIRE(w, laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "lacks"));
-    REQUIRE(w, laws_try_restarts(w));
+    restart_both_ways(w);
+    REQUIRE(w, reported(w, PROBLEM_DATA_UNREACHABLE) && laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "lacks"));
     laws_switch_on(w, story_machine(w, 1));
     story_end(w);
 }

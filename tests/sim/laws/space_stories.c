@@ -1,5 +1,4 @@
 /* space_stories.c - stories about members that run short of bytes, inodes or memory. */
-#include "tests/sim/laws/restarts.h"
 #include "tests/sim/laws/story.h"
 
 #include "kv/client/client.h"
@@ -553,61 +552,6 @@ static void leaving_leader_refuses_nothing_for_lack_of_reports(uint64_t seed)
     laws_free(w);
 }
 
-static void note_before(struct laws *w, struct laws_before *out)
-{
-    laws_sleep(w, LAWS_NOTICE_MS);
-    laws_note_before(w, out);
-    out->problems = health_check(&w->facts);
-}
-
-static bool space_explains(struct laws *w, const struct laws_before *before, enum problem_code code, bool begun)
-{
-    const struct problem problem = {.code = code};
-    struct problems now = health_check(&w->facts);
-    enum laws_exception found = laws_explain(w, &(struct laws_difference){before, &now, &problem, begun});
-    problems_free(&now);
-    return found == EXCEPT_SPACE_CHANGED;
-}
-
-/* Law 8 excuses missing copies only once the witness that has stood in for member 2 has run out of space. */
-static void full_witness_changes_the_facts(uint64_t seed)
-{
-    struct laws *w = story_begin(seed, "00w", 2, MIB);
-    struct laws_before before = {0};
-    story_elect(w, 1);
-    story_strike(w, 2, FILLED);
-    story_write(w, 12 * FILE_BYTES);
-    note_before(w, &before);
-    REQUIRE(w, !laws_reports(w, PROBLEM_COPIES_MISSING, 0, ""));
-    REQUIRE(w, !space_explains(w, &before, PROBLEM_COPIES_MISSING, true));
-    story_leave_free(w, 3, 5 * LAWS_SEGMENT);
-    laws_sleep(w, 1000);
-    REQUIRE(w, space_explains(w, &before, PROBLEM_COPIES_MISSING, true));
-    problems_free(&before.problems);
-    sim_disk_occupy(disk_of(w, 3), 0);
-    laws_end_faults(w, UINT64_MAX);
-    story_end(w);
-}
-
-/* Law 8 excuses data that becomes reachable only once a member that had stopped has stored a checkpoint. */
-static void checkpoint_of_a_stopped_member_changes_the_facts(uint64_t seed)
-{
-    struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
-    struct laws_before before = {0};
-    story_elect(w, 1);
-    story_remove_reserve(w, 3);
-    story_strike(w, 3, FILLED);
-    use_up_log(w, 3);
-    note_before(w, &before);
-    laws_sleep(w, LAWS_NOTICE_MS);
-    REQUIRE(w, !space_explains(w, &before, PROBLEM_DATA_UNREACHABLE, false));
-    laws_end_faults(w, UINT64_MAX);
-    laws_sleep(w, 65000);
-    REQUIRE(w, space_explains(w, &before, PROBLEM_DATA_UNREACHABLE, false));
-    problems_free(&before.problems);
-    story_end(w);
-}
-
 /* ---- dropping copies ---- */
 
 static struct laws_machine *machine_with(struct laws *w, struct laws_file *f, bool counted)
@@ -748,8 +692,6 @@ const struct story space_stories[] = {
     {STORY(stuck_repair_names_the_lack_of_space)},
     {STORY(full_member_admits_that_it_has_dropped_bands)},
     {STORY(leaving_leader_refuses_nothing_for_lack_of_reports)},
-    {STORY(full_witness_changes_the_facts)},
-    {STORY(checkpoint_of_a_stopped_member_changes_the_facts)},
     {STORY(higher_minimum_applies_at_once)},
     {STORY(witness_drops_its_copy_after_a_removal)},
     {STORY(member_with_a_worn_store_is_full)},

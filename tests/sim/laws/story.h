@@ -24,7 +24,6 @@ extern const struct story space_stories[];
 extern const struct story endurance_stories[];
 extern const struct story recover_stories[];
 extern const struct story exception_stories[];
-extern const struct story restart_exception_stories[];
 extern const struct story claim_stories[];
 extern const struct story command_stories[];
 

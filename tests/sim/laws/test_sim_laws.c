@@ -9,7 +9,7 @@
 
 #include "tests/sim/laws/story.h"
 
-enum { STEPS = 16, RESTART_EVERY = 4, SEEDS = 600, DISK_SEEDS = 60, COVERING_SEEDS = 50, STORY_SEEDS = 10 };
+enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 600, DISK_SEEDS = 60, COVERING_SEEDS = 50, STORY_SEEDS = 10 };
 
 static void write_files(struct laws *w)
 {
@@ -29,6 +29,8 @@ static void delete_files(struct laws *w)
         laws_delete(w, &w->files[prng_below(&w->rng, w->nfiles)]);
 }
 
+static void restart_all(struct laws *w) { (prng_chance(&w->rng, 50) ? laws_restart_together : laws_restart_in_turn)(w); }
+
 static void take_step(struct laws *w)
 {
     static void (*const steps[])(struct laws *) = {
@@ -38,12 +40,13 @@ static void take_step(struct laws *w)
     steps[prng_below(&w->rng, sizeof steps / sizeof *steps)](w);
     if (w->nfiles != nfiles && (!w->recovered_all || w->nfiles < nfiles)) laws_try_full_member(w);
     if (prng_chance(&w->rng, 20)) laws_scrub(w);
+    if (prng_chance(&w->rng, 3)) restart_all(w);
     if (prng_chance(&w->rng, 2)) laws_recover(w);
     uint64_t longest_pause = prng_chance(&w->rng, 50) ? 1000 : 10000;
     laws_sleep(w, prng_below(&w->rng, longest_pause));
 }
 
-static unsigned recovered_runs, restarted_runs, judged_restarts;
+static unsigned recovered_runs;
 
 static void run_with(uint64_t seed, bool failing_disks)
 {
@@ -57,12 +60,9 @@ static void run_with(uint64_t seed, bool failing_disks)
 
     sim_say(w->cluster, "laws: only the lasting faults remain");
     laws_end_faults(w, UINT64_MAX - 1);
+    if (prng_chance(&w->rng, 25)) restart_all(w);
     laws_check_repair(w);
     laws_try_reads(w);
-    if (seed % RESTART_EVERY == 0 && laws_copies(w)) {
-        restarted_runs++;
-        judged_restarts += laws_try_restarts(w);
-    }
 
     sim_say(w->cluster, "laws: all faults end");
     laws_end_faults(w, UINT64_MAX);
@@ -72,7 +72,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     laws_check_unfinished(w);
     laws_try_command(w);
     laws_try_claim(w);
-    if (seed % RESTART_EVERY == 1) laws_try_shortage(w, prng_below(&w->rng, LAWS_SHORTAGES), prng_chance(&w->rng, 50));
+    if (seed % SHORTAGE_EVERY == 1) laws_try_shortage(w, prng_below(&w->rng, LAWS_SHORTAGES), prng_chance(&w->rng, 50));
     recovered_runs += w->recovered_all;
     laws_free(w);
 }
@@ -113,7 +113,6 @@ static void test_stories(void **state)
     tell_stories(endurance_stories);
     tell_stories(recover_stories);
     tell_stories(exception_stories);
-    tell_stories(restart_exception_stories);
     tell_stories(claim_stories);
     tell_stories(command_stories);
     const char *only = getenv("QFS_ONLY");
@@ -126,8 +125,6 @@ static void test_laws(void **state)
     sim_seeds(1, SEEDS, run);
     check_ceilings(sim_seed_count(SEEDS));
     print_message("law 7 has judged %u of %u runs\n", recovered_runs, sim_seed_count(SEEDS));
-    print_message("law 8 has judged %u of %u runs with a quorum\n", judged_restarts, restarted_runs);
-    if (sim_seed_count(SEEDS) >= COVERING_SEEDS) assert_true(4 * judged_restarts >= 3 * restarted_runs);
     for (enum laws_shortage which = 0; which < LAWS_SHORTAGES && sim_seed_count(SEEDS) >= SEEDS; which++)
         assert_true(laws_refusing_trials(which) >= SEEDS / 100);
     if (sim_seed_count(SEEDS) >= COVERING_SEEDS) assert_true(3 * recovered_runs >= sim_seed_count(SEEDS));

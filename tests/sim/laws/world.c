@@ -47,6 +47,23 @@ void laws_switch_on(struct laws *w, struct laws_machine *m)
     laws_census_after_fault(w, m);
 }
 
+void laws_restart_together(struct laws *w)
+{
+    laws_each_machine(m, w) if (m->member) laws_switch_off(w, m);
+    laws_each_machine(m, w) if (m->member) laws_switch_on(w, m);
+}
+
+void laws_restart_in_turn(struct laws *w)
+{
+    laws_each_machine(m, w)
+    {
+        if (!m->member || m->off) continue;
+        laws_switch_off(w, m);
+        laws_switch_on(w, m);
+        laws_sleep(w, 3000);
+    }
+}
+
 struct laws_machine *laws_any_member(struct laws *w)
 {
     for (;;) {
