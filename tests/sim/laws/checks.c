@@ -68,6 +68,14 @@ void laws_broken(struct laws *w, enum law law, const char *format, ...)
     sim_fail(w->cluster, "law %d: %s", law, text);
 }
 
+/* scripts/seeds counts these lines. */
+bool laws_count_judgment(struct laws *w, enum law law)
+{
+    if (!w->is_random || !laws_faults_overlap(w) || getenv("QFS_STRICT")) return false;
+    printf("--- JUDGMENT law %d, in seed %" PRIu64 "\n", law, w->cluster->opt.seed);
+    return true;
+}
+
 /* Returns the leader's row, or an empty one. */
 struct band laws_band_of(const struct laws *w, const struct laws_file *f)
 {

@@ -108,7 +108,7 @@ static void witnesses_cannot_replace_the_only_storage_member(uint64_t seed)
     struct laws *w = story_begin(seed, "0ww", 1, MIB);
     story_strike(w, 1, "has its system disk filled by another program");
     laws_try_without_faulty(w, FILE_BYTES);
-    REQUIRE(w, w->excused[EXCEPT_ONLY_WITNESSES]);
+    REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
     laws_try_reads(w);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
@@ -129,7 +129,7 @@ static void expiring_snapshot_ends_a_shortage(uint64_t seed)
     while (w->nfiles) laws_delete(w, w->files);
     laws_sleep(w, 160000);
     laws_try_without_faulty(w, FILE_BYTES);
-    REQUIRE(w, w->excused[EXCEPT_SPACE_FREED] && laws_write(w, FILE_BYTES) == 0);
+    REQUIRE(w, laws_write(w, FILE_BYTES) == 0);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
 }

@@ -10,8 +10,6 @@
     X(REBUILT_COPY, 5,                                                                                                 \
       "law 2: a removal costs a copy that a rebuilding member has fetched, and that was never counted")                \
     X(FORMER_CLUSTER, 5, "laws 3 and 6: all data disks of a member belong to a former cluster")                        \
-    X(ONLY_WITNESSES, 10, "law 4: only witnesses remain without the faulty machine")                                   \
-    X(SPACE_FREED, 5, "law 4: a snapshot or a log was released while the machine was off, so the trial was repeated")  \
     X(NO_ROUTE, 5, "law 5: no link leads to the only copy")                                                            \
     X(DAMAGED_SNAPSHOT, 5, "law 6: a disk or member stays, because it was the last to hold lost data of a snapshot")   \
     X(STATE_GIVEN_UP, 100, "law 7: a member has given up its last complete state, and says so")                        \

@@ -395,6 +395,20 @@ bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name)
     return false;
 }
 
+/* An empty or damaged disk counts beside another fault until the cluster has repaired it. */
+bool laws_faults_overlap(struct laws *w)
+{
+    unsigned lasting = 0, unrepaired = 0;
+    for (const struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++) lasting += f->kind != NULL;
+    laws_each_machine(m, w)
+    {
+        if (!m->member) continue;
+        unrepaired += (m->server->lost && !(m->small && !m->half_broken)) || m->bad_sectors >= LAWS_WORN_SECTORS;
+        laws_each_file(f, w) unrepaired += laws_copy_on(f, m)->state == COPY_DAMAGED;
+    }
+    return lasting && lasting + unrepaired > 1;
+}
+
 void laws_continue_faults(struct laws *w)
 {
     for (struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++)
@@ -409,15 +423,4 @@ void laws_end_faults(struct laws *w, uint64_t due)
         account(w, f, -1);
         f->kind = NULL;
     }
-}
-
-bool laws_end_link_fault(struct laws *w, const struct laws_machine *m)
-{
-    for (struct laws_fault *f = w->faults; f < w->faults + w->nfaults; f++) {
-        if (!f->kind || f->kind->end != repair_network || f->machine != m) continue;
-        f->ends_at = 0;
-        laws_end_faults(w, 0);
-        return true;
-    }
-    return false;
 }

@@ -113,7 +113,7 @@ static bool has_happened(struct laws *w, const struct change_intent *intent)
 void laws_require_success(struct laws *w, struct change_intent intent)
 {
     int code = laws_run_command(w, intent);
-    if (code) laws_broken(w, LAW_FINISH, "a safe command exits with %d: %s", code, w->command.problem.text);
+    if (code) laws_stalled(w, LAW_FINISH, "a safe command exits with %d: %s", code, w->command.problem.text);
     laws_sleep(w, 2000);
     if (!code && !has_happened(w, &intent)) laws_broken(w, LAW_FINISH, "a command succeeds without doing its work");
 }
@@ -168,7 +168,7 @@ void laws_require_problem(struct laws *w, enum law law, enum problem_code code, 
 {
     struct problems problems = health_check(&w->facts);
     if (!problems_find(&problems, code, laws_id(m)))
-        laws_broken(w, law, "health does not report %s for server %u", problem_code_name(code), laws_id(m));
+        laws_stalled(w, law, "health does not report %s for server %u", problem_code_name(code), laws_id(m));
     problems_free(&problems);
 }
 

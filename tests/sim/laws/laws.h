@@ -144,7 +144,7 @@ struct laws {
     struct raft_members committed; /* the newest configuration that a leader has applied */
     uint64_t disturbed_at;         /* the time of the last fault or command */
     uint64_t fault_at;             /* when the last fault began */
-    bool failing_disks;
+    bool is_random, failing_disks;
     bool recovered_all; /* Law 7 has read back all files of a full member. */
     bool excused[LAWS_EXCEPTION_COUNT];
     bool has_unknown_data; /* in snapshots, or from a call with an unknown outcome */
@@ -234,9 +234,9 @@ bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name)
 bool laws_is_split_pair(struct laws *w);
 bool laws_has_link_fault(const struct laws *w, const struct laws_machine *m); /* at either end */
 bool laws_has_met_quota(const struct laws_machine *m); /* Until then, nothing shows that it has one. */
+bool laws_faults_overlap(struct laws *w);
 void laws_continue_faults(struct laws *w);
 void laws_end_faults(struct laws *w, uint64_t due);
-bool laws_end_link_fault(struct laws *w, const struct laws_machine *m); /* returns false if it has none */
 const char *laws_fault_name(unsigned number);                           /* NULL after the last one */
 const char *laws_unused_fault(bool failing_disk);                       /* one that no run has injected, or NULL */
 
@@ -309,6 +309,9 @@ void laws_check_recovery(struct laws *w); /* Call it when a resource has just be
 bool laws_reports(struct laws *w, enum problem_code code, uint64_t node, const char *words);
 uint64_t laws_expired_snapshots(struct laws *w); /* those that were deleted for space */
 __attribute__((format(printf, 3, 4))) void laws_broken(struct laws *w, enum law law, const char *format, ...);
+/* The same for a lack of progress or a wrong diagnosis, which a random run only counts while faults overlap. */
+#define laws_stalled(w, law, ...) (laws_count_judgment(w, law) ? (void)0 : laws_broken(w, law, __VA_ARGS__))
+bool laws_count_judgment(struct laws *w, enum law law);
 struct band laws_band_of(const struct laws *w, const struct laws_file *f); /* on the leader of the last survey */
 struct laws_text laws_describe(struct laws *w, struct laws_file *f);
 void laws_say_budget(struct laws *w); /* as of the last survey */

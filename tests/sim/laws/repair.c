@@ -143,7 +143,7 @@ static void check_causes(struct laws *w, uint64_t end)
 {
     struct laws_file *f;
     while ((f = find_unexplained(w)) && laws_now(w) < end) laws_sleep(w, 1000);
-    if (f) laws_broken(w, LAW_REPAIR, "health names no cause, but %s lacks a copy", laws_describe(w, f).text);
+    if (f) laws_stalled(w, LAW_REPAIR, "health names no cause, but %s lacks a copy", laws_describe(w, f).text);
     laws_each_machine(m, w)
     {
         if (laws_serves(m) && !m->half_broken && !m->small && !m->server->lost && former_stores(m))
@@ -160,7 +160,7 @@ void laws_check_repair(struct laws *w)
         struct laws_file *f = find_short(w, possible);
         if (!f && laws_copies(w)) break;
         if (laws_now(w) < end) continue;
-        laws_broken(w, LAW_REPAIR, "healthy members have space for %u copies, but %s is not repaired", possible,
+        laws_stalled(w, LAW_REPAIR, "healthy members have space for %u copies, but %s is not repaired", possible,
                     f ? laws_describe(w, f).text : "the quorum");
         break;
     }

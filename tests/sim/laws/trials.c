@@ -3,9 +3,6 @@
 
 #include "admin/client/preview.h"
 #include "admin/monitor/health.h"
-#include "raft/log/store_change.h"
-#include "sim/check_bands.h"
-#include "sim/check_log.h"
 
 #define SMALL_WRITE 8192u
 #define REPORT_MS   2000u /* The members report once a second. */
@@ -109,14 +106,6 @@ static bool is_faulty(const struct laws_machine *m)
     return m->member && m->server->node && (m->half_broken || m->server->lost);
 }
 
-/* A healthy member that is full limits the space. Returns whether writes still fail once this one has no fault. */
-static bool is_merely_full(struct laws *w, const struct laws_machine *m, uint32_t bytes)
-{
-    if (!m->small || !laws_end_link_fault(w, m) || is_faulty(m)) return false;
-    laws_sleep(w, ADAPT_MS);
-    return laws_write(w, bytes) == -ENOSPC;
-}
-
 /* A new leader may admit a write before it has heard that the others are full, so only later ones count. A single one
  * does not count either, because a member can have one segment more for a moment after a checkpoint or a roll. */
 static bool writes_resume(struct laws *w, uint32_t bytes)
@@ -127,85 +116,31 @@ static bool writes_resume(struct laws *w, uint32_t bytes)
     return write_within(w, bytes, ADAPT_MS / 2) == 0;
 }
 
-/* A member whose only store is unmounted has no more than the system disk of a witness. */
-static bool acts_as_witness(const struct laws_machine *m)
-{
-    const struct sim_stores *stores = m->server->stores;
-    bool has_store = false;
-    for (unsigned i = 0; stores && i < stores->n; i++) has_store |= !stores->unlisted[i] && stores->places[i].mounted;
-    return m->server->witness ||
-           (stores && m->half_broken && !has_store && sim_disk_room(m->server->disk) < LAWS_WRITTEN_MAX);
-}
-
 /* Witnesses accept a few writes, but clients cannot work without any of their files. */
 static bool is_last_storage(struct laws *w, const struct laws_machine *faulty)
 {
     laws_each_machine(m, w)
     {
-        if (m != faulty && laws_serves(m) && !acts_as_witness(m)) return false;
+        if (m != faulty && laws_serves(m) && !m->server->witness) return false;
     }
     return !faulty->server->witness;
 }
 
-/* Returns the live file data of the entries up to the index, including that of snapshots. */
-static uint64_t live_bytes(struct laws *w, uint64_t last)
-{
-    struct ranges live = sim_bands_live(w->cluster, 1, last);
-    uint64_t bytes = data_ranges_bytes(&live);
-    free(live.v);
-    return bytes;
-}
-
-struct log_extent {
-    uint64_t first, disk_used;
-};
-
-static struct log_extent log_extent_of(const struct laws_machine *m)
-{
-    if (!laws_serves(m)) return (struct log_extent){0};
-    return (struct log_extent){log_first(node_log(m->server->node)), sim_disk_used(m->server->disk)};
-}
-
-/* Without bands, the space that a follower gains from a checkpoint does not depend on the machine that is off. */
-static bool has_released_log(struct laws *w, const struct log_extent before[SIM_SERVERS_MAX])
-{
-    if (!laws_copies(w) || laws_copies(w)->placing) return false;
-    laws_each_machine(m, w)
-    {
-        const struct log_extent then = before[m->server->at], now = log_extent_of(m);
-        if (!is_faulty(m) || status_equals(w->view.leader->id, laws_id(m))) continue;
-        if (now.first > then.first && now.disk_used + LAWS_SEGMENT <= then.disk_used) return true;
-    }
-    return false;
-}
-
-/* Returns false if the trial has to be repeated, because something else may have ended the shortage. */
-static bool try_without(struct laws *w, struct laws_machine *m, uint32_t bytes, int err)
-{
-    uint64_t index = sim_applied_last(w->cluster->checks), live = live_bytes(w, index);
-    struct log_extent logs[SIM_SERVERS_MAX];
-    laws_each_machine(other, w) logs[other->server->at] = log_extent_of(other);
-    laws_say_budget(w);
-    sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
-    laws_switch_off(w, m);
-    bool helps = writes_resume(w, bytes), released = has_released_log(w, logs);
-    laws_switch_on(w, m);
-    if (!helps || laws_excuse(w, EXCEPT_ONLY_WITNESSES, err == -ENOSPC && is_last_storage(w, m))) return true;
-    if (laws_excuse(w, EXCEPT_SPACE_FREED, err == -ENOSPC && (released || live_bytes(w, index) < live))) return false;
-    laws_broken(w, LAW_HALF_BROKEN, "writes fail (%s) until server %u is switched off", err_text(err), laws_id(m));
-    return true;
-}
-
-/* Returns whether writes still fail. */
+/* Returns whether writes still fail. A shortage can also end by itself, so it has to return with the machine. */
 static bool judge_faulty(struct laws *w, struct laws_machine *m, uint32_t bytes)
 {
-    for (;;) {
-        laws_begin_trial(w);
-        int err = write_within(w, bytes, ADAPT_MS);
-        if (!err) return false;
-        if (!is_faulty(m) || (err == -ENOSPC && is_merely_full(w, m, bytes)) || try_without(w, m, bytes, err))
-            return true;
-    }
+    laws_begin_trial(w);
+    int err = write_within(w, bytes, ADAPT_MS);
+    if (!err || !is_faulty(m)) return err;
+    if (err == -ENOSPC && is_last_storage(w, m)) return true;
+    sim_say(w->cluster, "laws: trying without server %u", laws_id(m));
+    laws_switch_off(w, m);
+    bool helps = writes_resume(w, bytes);
+    laws_switch_on(w, m);
+    if (helps && err == -ENOSPC && writes_resume(w, bytes)) return false;
+    if (helps)
+        laws_stalled(w, LAW_HALF_BROKEN, "writes fail (%s) until server %u is switched off", err_text(err), laws_id(m));
+    return true;
 }
 
 void laws_try_without_faulty(struct laws *w, uint32_t bytes)
@@ -234,7 +169,7 @@ void laws_try_reads(struct laws *w)
         if (!laws_copies(w) || !has_reachable_copy(w, f)) continue;
         int err = laws_read(w, f);
         if (!err || !laws_copies(w)) continue;
-        laws_broken(w, LAW_DAMAGE, "%s has an intact copy, but is unreadable: %s", laws_describe(w, f).text,
+        laws_stalled(w, LAW_DAMAGE, "%s has an intact copy, but is unreadable: %s", laws_describe(w, f).text,
                     err_text(err));
         break;
     }

@@ -132,6 +132,7 @@ struct laws *laws_new(uint64_t seed, const char *layout)
     struct sim_options o = draw_options(&w->rng, seed);
     if (layout) o.members = (unsigned)strlen(layout);
     uint64_t witnesses = prng_chance(&w->rng, 60) ? prng_between(&w->rng, 1, max_u64((o.members - 1) / 2, 1)) : 0;
+    w->is_random = !layout;
     w->cluster = sim_cluster_new(&o);
     for (unsigned i = 0; i < o.n; i++) w->machines[i].server = &w->cluster->servers[i];
     for (unsigned i = 0; i < o.members; i++) {
