@@ -8,6 +8,7 @@
 #include "kv/store/store.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
+#include "sim/losses.h"
 #include "sim/remains.h"
 
 struct sim_bands {
@@ -88,6 +89,14 @@ struct ranges sim_bands_unsettled(struct sim_cluster *c, uint64_t index)
     return kept ? (struct ranges){0} : sim_bands_live(c, index, index);
 }
 
+struct band_members sim_bands_keepers(struct sim_cluster *c, uint64_t index)
+{
+    struct band b;
+    struct band_members all = {0};
+    for (unsigned id = 1; id <= c->opt.n; id++) band_add(&all, id);
+    return kv__band_from(newest(c)->map, index, &b) && b.first <= index && b.keepers.n ? b.keepers : all;
+}
+
 /* Returns how many of the ranges in these entries a running server has, and how many there are. */
 static size_t count_stored(const struct sim_server *s, uint64_t first, uint64_t last, size_t *all)
 {
@@ -110,13 +119,12 @@ static bool has_all(const struct sim_server *s, const struct band *b)
 static void compare_range(const struct sim_server *s, struct sim_remains *remains, struct node_range r,
                           const char *event)
 {
-    uint8_t *bytes = xmalloc(r.n);
-    const struct blob *entry = sim_applied_at(s->cluster->checks, r.index)->data;
-    int err = sim_remains_read(remains, r, bytes);
-    if (err || memcmp(bytes, entry->p + r.off, r.n) != 0)
-        sim_fail(s->cluster, "%s, but after a power cut server %u would lack bytes %u+%u of entry %" PRIu64 " (%s)",
-                 event, s->at + 1, r.off, r.n, r.index, err ? err_text(err) : "they differ");
-    free(bytes);
+    if (sim_is_lost(s->cluster, r) ||
+        sim_remains_have(remains, r, sim_applied_at(s->cluster->checks, r.index)->data->p))
+        return;
+    if (!sim_is_destroyed(s, r))
+        sim_fail(s->cluster, "%s, but after a power cut server %u would lack bytes %u+%u of entry %" PRIu64, event,
+                 s->at + 1, r.off, r.n, r.index);
 }
 
 /* After a power cut, the server would know that entry `committed` is, and have the ranges. */
@@ -158,6 +166,14 @@ static void check_keepers(const struct sim_server *s, const struct band *b, cons
     for (uint32_t i = 0; i < b->keepers.n && !c->opt.loses_bands; i++) {
         uint64_t at = b->keepers.ids[i] - 1;
         if (b->settled_generation > c->bands->destroyed_at[at]) check_durable(&c->servers[at], 0, live, event);
+    }
+    for (size_t i = 0; i < live->n; i++) {
+        bool all_destroyed = !sim_is_lost(c, live->v[i]);
+        for (uint32_t k = 0; k < b->keepers.n; k++)
+            all_destroyed &= sim_is_destroyed(&c->servers[b->keepers.ids[k] - 1], live->v[i]);
+        if (!all_destroyed) continue;
+        sim_review_losses(c);
+        break;
     }
     c->bands->counts.drops++;
 }

@@ -28,6 +28,8 @@ void sim_check_drop(const struct sim_server *s, uint64_t first, uint64_t last);
 struct ranges sim_bands_unsettled(struct sim_cluster *c, uint64_t index);
 /* Returns all live ranges of these committed entries. The caller frees `v`. */
 struct ranges sim_bands_live(struct sim_cluster *c, uint64_t first, uint64_t last);
+/* Returns the servers that must keep the entry's data, which is all of them until its band has settled. */
+struct band_members sim_bands_keepers(struct sim_cluster *c, uint64_t index);
 
 void sim_bands_destroyed(const struct sim_server *s); /* It has lost a disk. */
 /* Returns whether every band keeps a good copy if this server is damaged too. */

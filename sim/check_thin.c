@@ -7,18 +7,17 @@
 #include "raft/node/node_priv.h"
 #include "sim/check_bands.h"
 #include "sim/check_log.h"
+#include "sim/losses.h"
 #include "sim/remains.h"
 
 static bool would_recover(const struct sim_server *s, const struct ranges *ranges, struct slice command)
 {
     struct sim_remains remains;
-    uint8_t *bytes = xmalloc(command.n);
     bool intact = true;
     sim_remains_open(&remains, s);
     for (const struct node_range *r = ranges->v; intact && r < ranges->v + ranges->n; r++)
-        intact = sim_remains_read(&remains, *r, bytes) == 0 && memcmp(bytes, command.p + r->off, r->n) == 0;
+        intact = sim_remains_have(&remains, *r, command.p) || sim_is_destroyed(s, *r) || sim_is_lost(s->cluster, *r);
     sim_remains_close(&remains);
-    free(bytes);
     return intact;
 }
 

@@ -12,6 +12,7 @@ static struct sim_disk *after_power_cut(const struct sim_disk *disk, struct cloc
     uint8_t *all_lost = xcalloc(sim_disk_choices(disk) + 1, 1);
     struct sim_disk *copy = sim_disk_cut(disk, clock, all_lost);
     free(all_lost);
+    if (!sim_disk_serves_reads(disk) && !sim_disk_hangs(disk)) sim_disk_empty(copy);
     sim_disk_capacity(copy, 0);
     return copy;
 }
@@ -54,8 +55,17 @@ int sim_remains_read(struct sim_remains *r, struct node_range range, uint8_t *ou
     return err;
 }
 
+bool sim_remains_have(struct sim_remains *r, struct node_range range, const uint8_t *entry)
+{
+    uint8_t *bytes = xmalloc(range.n);
+    bool intact = sim_remains_read(r, range, bytes) == 0 && memcmp(bytes, entry + range.off, range.n) == 0;
+    free(bytes);
+    return intact;
+}
+
 void sim_remains_close(struct sim_remains *r)
 {
+    if (!r->world) return;
     if (sim_alive(r->world, 0)) sim_kill(r->world, 0);
     sim_disk_kill(r->disk);
     sim_stores_end(r->stores, false);

@@ -15,6 +15,8 @@ struct sim_remains {
 void sim_remains_copy(struct sim_remains *r, const struct sim_server *s); /* without opening the log */
 void sim_remains_open(struct sim_remains *r, const struct sim_server *s);
 int sim_remains_read(struct sim_remains *r, struct node_range range, uint8_t *out);
-void sim_remains_close(struct sim_remains *r);
+/* Returns whether the range is readable, and has the same bytes as in this entry. */
+bool sim_remains_have(struct sim_remains *r, struct node_range range, const uint8_t *entry);
+void sim_remains_close(struct sim_remains *r); /* It accepts a zeroed struct. */
 
 #endif

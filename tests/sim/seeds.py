@@ -52,7 +52,7 @@ class Simulation:
 WHOLE_SYSTEM = [
     Simulation("mounts", "tests/sim/test_sim_mounts", weight=8),
     Simulation("laws", "tests/sim/laws/test_sim_laws", "test_laws", 8),
-    Simulation("laws-disks", "tests/sim/laws/test_sim_laws", "test_failing_disks", 4),
+    Simulation("laws-disks", "tests/sim/laws/test_sim_laws", "test_laws_on_failing_disks", 4),
     Simulation("cluster", "tests/sim/test_sim_cluster", "test_swarm", 4),
     Simulation("standby", "tests/sim/standby/test_sim_standby", "test_faults", 4),
     Simulation("cluster-churn", "tests/sim/test_sim_cluster", "test_churn"),

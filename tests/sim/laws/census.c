@@ -10,6 +10,85 @@
 /* A log keeps six segments free, and is short of space a few segments before that. */
 #define FULL_BYTES (12 * LAWS_SEGMENT)
 
+#define UNREAD 2u /* no result of location_of() */
+
+/* ---- the extents of the present files ---- */
+
+struct extent {
+    struct node_range range;
+    uint64_t ino, off;
+    unsigned number;
+};
+
+static int compare_extents(const void *left, const void *right)
+{
+    const struct node_range *a = left, *b = right;
+    return a->index != b->index ? (a->index > b->index) - (a->index < b->index) : (int)a->off - (int)b->off;
+}
+
+static size_t list_extents(const struct laws_model *model, struct extent out[LAWS_FILES_MAX])
+{
+    struct omap_iter it;
+    size_t count = 0;
+    for (omap_seek(&it, model->names, slice_of("", 1)); it.valid; omap_next(&it)) {
+        uint64_t ino = load_u64(omap_iter_key(&it).p);
+        unsigned number = 0;
+        for (size_t i = 1; i < omap_iter_value(&it).n; i++) number = 10 * number + omap_iter_value(&it).p[i] - '0';
+        struct buf pieces = laws_model_extents(model, ino);
+        for (size_t i = 0; i < pieces.n / sizeof(struct fs_piece); i++) {
+            const struct fs_piece *p = (const struct fs_piece *)pieces.p + i;
+            check(count < LAWS_FILES_MAX);
+            if (p->kind == FS_PIECE_LOG)
+                out[count++] = (struct extent){{p->loc.index, p->loc.off, p->len}, ino, p->file_off, number};
+        }
+        buf_free(&pieces);
+    }
+    qsort(out, count, sizeof *out, compare_extents);
+    return count;
+}
+
+/* Replaces a record with those parts of it that some file still has. They inherit what is known about the copies. */
+static void trim_record(struct laws *w, struct laws_file *f, const struct extent *e, const struct extent *end)
+{
+    const struct laws_file old = *f;
+    for (uint32_t done = old.range.off; e < end && e->range.index <= old.range.index; e++) {
+        if (e->range.index != old.range.index) continue;
+        uint32_t from = (uint32_t)max_u64(done, e->range.off);
+        uint32_t to = (uint32_t)min_u64(old.range.off + old.range.n, e->range.off + e->range.n);
+        if (from >= to) continue;
+        check(w->nfiles < LAWS_FILES_MAX);
+        struct laws_file *part = &w->files[w->nfiles++];
+        *part = old;
+        part->range = (struct node_range){old.range.index, from, to - from};
+        part->ino = e->ino;
+        part->off = e->off + from - e->range.off;
+        part->number = e->number;
+        for (unsigned i = 0; i < SIM_SERVERS_MAX && to - from < old.range.n; i++) part->copies[i].location = UNREAD;
+        done = to;
+    }
+    *f = w->files[--w->nfiles];
+}
+
+/* The data of a new entry begins as one record. */
+void laws_follow_files(struct laws *w)
+{
+    static struct extent extents[LAWS_FILES_MAX];
+    uint64_t known = w->model->index;
+    laws_model_follow(w->model);
+    if (!w->model->has_moved) return;
+    w->model->has_moved = false;
+    const struct extent *end = extents + list_extents(w->model, extents);
+    for (const struct extent *e = extents; e < end; e++) {
+        bool is_new = e->range.index > known;
+        if (is_new) laws_each_file(f, w) is_new &= f->range.index != e->range.index;
+        if (is_new)
+            w->files[w->nfiles++] = (struct laws_file){{e->range.index, 0, UINT32_MAX}, .written_at = laws_now(w)};
+    }
+    for (unsigned i = w->nfiles; i-- > 0;) trim_record(w, &w->files[i], extents, end);
+}
+
+/* ---- their copies ---- */
+
 static struct sim_disk *disk_with(const struct sim_server *s, const char *name)
 {
     for (unsigned i = 0; s->stores && i < s->stores->n; i++)
@@ -66,16 +145,6 @@ static bool load_page(const struct laws_block *b, const struct seg *s, uint8_t p
            raft__page_check(page, s->kind, s->no, (uint32_t)b->number, &tag);
 }
 
-bool laws_has_bad_page(const struct laws_machine *m, const struct laws_file *f, const struct sim_disk *disk)
-{
-    uint8_t page[PAGE_BYTES];
-    struct laws_block b;
-    for (uint32_t off = 0; off < f->range.n; off += PAGE_DATA)
-        if (laws_locate(m, f, off, &b) && b.disk == disk && !load_page(&b, segment_of(m, piece_at(m, f, off)), page))
-            return true;
-    return false;
-}
-
 /* Compares the next piece of a copy, and advances `off`. */
 static enum copy_state read_piece(struct laws *w, const struct laws_machine *m, const struct laws_file *f,
                                   uint32_t *off)
@@ -91,7 +160,7 @@ static enum copy_state read_piece(struct laws *w, const struct laws_machine *m, 
         uint32_t n = (uint32_t)min_u64(end - *off, PAGE_DATA - in_page);
         if (!load_page(&b, s, page)) return COPY_DAMAGED;
         raft__stream_get(page, in_page, bytes, n);
-        if (memcmp(bytes, laws_contents(w, f).p + *off, n) != 0) return COPY_DAMAGED;
+        if (memcmp(bytes, laws_contents(w, f->range).p + *off, n) != 0) return COPY_DAMAGED;
         *off += n;
     }
     return COPY_INTACT;
@@ -181,6 +250,7 @@ void laws_note_space(struct laws *w)
 
 void laws_census(struct laws *w)
 {
+    laws_follow_files(w);
     laws_note_space(w);
     laws_each_file(f, w) count_file(w, f);
     laws_each_machine(m, w) note_scrub(w, m);

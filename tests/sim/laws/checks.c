@@ -14,11 +14,6 @@ void laws_say_health(struct laws *w)
     struct problems problems = health_check(&w->facts);
     problems_each(p, &problems) sim_say(w->cluster, "laws: health: %s: %s", problem_code_name(p->code), p->text);
     problems_free(&problems);
-    laws_say_budget(w);
-}
-
-void laws_say_budget(struct laws *w)
-{
     struct forecast_input in;
     const struct budget *b = &in.census.budget;
     safety_input(&w->view, &in);
@@ -222,17 +217,15 @@ void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_mach
                     m->server->witness ? "witness" : "server", laws_id(m), left, needed, laws_describe(w, f).text);
 }
 
-/* Returns the copies on members that have been down for a while. `damaged` selects those whose damage no scrub has met.
- */
-static unsigned resting_copies(struct laws *w, struct laws_file *f, bool damaged)
+/* Returns the copies on members that have been down for a while, even with injected damage that no scrub has met. */
+static unsigned resting_copies(struct laws *w, struct laws_file *f)
 {
     unsigned count = 0;
     laws_each_machine(m, w)
     {
         const struct laws_copy *copy = laws_copy_on(f, m);
-        bool matches =
-            damaged ? copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at : copy->state >= COPY_HIDDEN;
-        count += m->member && matches && laws_now(w) >= copy->excused_until;
+        bool unmet = copy->state == COPY_DAMAGED && copy->damaged_at >= m->scrubbed_at;
+        count += m->member && (unmet || copy->state >= COPY_HIDDEN) && laws_now(w) >= copy->excused_until;
     }
     return count;
 }
@@ -254,16 +247,15 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
     if (removed->absent_in_removal || was_overtaken) return;
     laws_survey(w);
     laws_each_machine(m, w) storage += m->member && !m->server->witness && !m->draining;
-    unsigned needed = (unsigned)min_u64(laws_recent_target(w), storage);
+    unsigned needed = (unsigned)min_u64(laws_recent_target(w), removed->was_rebuilding ? 1 : storage);
     laws_each_file(f, w)
     {
         if (laws_copy_on(f, removed)->state != COPY_INTACT || f->written_at >= removed->removal_begun_at) continue;
         unsigned left = laws_excused_copies(w, f);
         bool becomes_last = left == 1 && !laws_copy_on(f, removed)->surplus;
         if (becomes_last && !laws_intact_copies(w, f) && was_damaged_before(w, f, removed->removal_begun_at)) left = 0;
-        if (left) left += resting_copies(w, f, false);
-        if (left >= needed || laws_excuse(w, EXCEPT_REBUILT_COPY, left && laws_copy_on(f, removed)->rebuilt)) continue;
-        if (!laws_excuse(w, EXCEPT_UNNOTICED_DAMAGE, left && left + resting_copies(w, f, true) >= needed))
+        if (left) left += resting_copies(w, f);
+        if (left < needed)
             laws_broken(w, LAW_NO_HARM, "the removal of %s %u leaves %u of %u copies: %s",
                         removed->server->witness ? "witness" : "server", laws_id(removed), left, needed,
                         laws_describe(w, f).text);

@@ -215,7 +215,7 @@ static void failed_installation_admits_discarded_state(uint64_t seed)
     REQUIRE(w, laws_try_recovery(story_machine(w, 3)->server).unreadable_bytes);
     REQUIRE(w, admits_incomplete_state(w, 3));
     laws_try_full_member(w);
-    REQUIRE(w, w->excused[EXCEPT_STATE_GIVEN_UP]);
+    REQUIRE(w, story_machine(w, 3)->was_incomplete);
     laws_end_faults(w, UINT64_MAX);
     laws_sleep(w, 90000);
     REQUIRE(w, !admits_incomplete_state(w, 3));

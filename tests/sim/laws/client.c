@@ -1,4 +1,4 @@
-/* client.c - writes, reads and deletes the files of a run. */
+/* client.c - changes the files of a run. */
 #include "tests/sim/laws/laws.h"
 
 #include "sim/check_log.h"
@@ -8,19 +8,15 @@
 struct outcome {
     bool done;
     int err;
-    uint64_t index;
+    uint64_t ino;
     struct buf *data; /* or NULL */
 };
 
-struct key {
-    char text[16];
-};
-
-static struct key key_of(unsigned number)
+struct laws_text laws_name_of(unsigned number)
 {
-    struct key key;
-    snprintf(key.text, sizeof key.text, "f%u", number);
-    return key;
+    struct laws_text name;
+    snprintf(name.text, sizeof name.text, "f%u", number);
+    return name;
 }
 
 static struct clock *client_clock(const struct laws *w) { return sim_clock(w->cluster->world, SIM_CLIENT_PROC); }
@@ -47,7 +43,7 @@ static void replied(struct kv_call *call, const struct kv_reply *reply)
     struct outcome *out = call->arg;
     out->done = true;
     out->err = reply->status < 0 ? reply->status : 0;
-    out->index = reply->index;
+    out->ino = reply->attr.ino;
     if (out->data) put_bytes(out->data, reply->data);
 }
 
@@ -57,7 +53,7 @@ static struct outcome run_call(struct laws *w, struct kv_op op, struct buf *data
     struct kv_call call = {.op = op, .deadline = clock_now(client_clock(w)) + CALL_NS, .done = replied, .arg = &out};
     kv_call(w->client, &call);
     laws_await(w, &out.done);
-    w->has_unknown_data |= out.err == -ETIMEDOUT;
+    laws_follow_files(w);
     if (out.err && out.err != -ENOENT)
         sim_say(w->cluster, "laws: %s fails: %s", kv_code_name(op.code), err_text(out.err));
     return out;
@@ -67,62 +63,55 @@ int laws_call(struct laws *w, struct kv_op op) { return run_call(w, op, NULL).er
 
 int laws_ask(struct laws *w, struct kv_op op, struct buf *reply) { return run_call(w, op, reply).err; }
 
-struct slice laws_contents(const struct laws *w, const struct laws_file *f)
+struct slice laws_contents(const struct laws *w, struct node_range range)
 {
-    return slice_of(sim_applied_at(w->cluster->checks, f->range.index)->data->p + f->range.off, f->range.n);
+    return slice_of(sim_applied_at(w->cluster->checks, range.index)->data->p + range.off, range.n);
 }
 
-static void add_file(struct laws *w, unsigned number, uint64_t index, struct slice data)
-{
-    const struct blob *entry = sim_applied_at(w->cluster->checks, index)->data;
-    const uint8_t *at = memmem(entry->p, entry->n, data.p, sizeof(uint64_t));
-    check(at && w->nfiles < LAWS_FILES_MAX);
-    struct laws_file *f = &w->files[w->nfiles++];
-    *f = (struct laws_file){
-        .range = {index, (uint32_t)(at - entry->p), (uint32_t)data.n}, .number = number, .written_at = laws_now(w)};
-    check(slice_eq(laws_contents(w, f), data));
-    w->written += data.n;
-}
-
-int laws_write(struct laws *w, uint32_t bytes)
+/* No two writes have the same bytes, so the model can tell whether this one has taken effect. */
+static struct outcome write_new_bytes(struct laws *w, struct kv_op op, uint32_t bytes)
 {
     struct buf data = {0};
-    unsigned number = w->next_number++;
-    struct key key = key_of(number);
-    while (data.n < bytes) put_u64(&data, hash_mix((uint64_t)(number + 1) << 32 | data.n));
-    const struct kv_op put = {.code = KV_PUT, .name = slice_str(key.text), .data = buf_slice(&data)};
-    struct outcome out = run_call(w, put, NULL);
+    for (w->next_number++; data.n < bytes;) put_u64(&data, hash_mix((uint64_t)w->next_number << 32 | data.n));
+    op.data = buf_slice(&data);
+    struct outcome out = run_call(w, op, NULL);
     laws_note_space(w);
-    if (!out.err) add_file(w, number, out.index, put.data);
+    if (laws_model_has_applied(w->model, &op) ? out.err == -ENOSPC : !out.err)
+        laws_broken(w, LAW_CLAIMS, "the log contradicts the reply to a write: %s", err_text(out.err));
+    if (!out.err) w->written += data.n;
     buf_free(&data);
-    return out.err;
+    return out;
 }
 
-int laws_read(struct laws *w, const struct laws_file *f)
+static struct outcome create(struct laws *w, uint32_t bytes)
 {
-    struct key key = key_of(f->number);
-    struct buf data = {0};
-    int err = laws_ask(w, (struct kv_op){.code = KV_GET, .name = slice_str(key.text)}, &data);
-    if (!err && !slice_eq(buf_slice(&data), laws_contents(w, f)))
-        laws_broken(w, LAW_DAMAGE, "file %u is read with wrong contents", f->number);
-    buf_free(&data);
-    return err;
+    const struct laws_text name = laws_name_of(w->next_number);
+    return write_new_bytes(w, (struct kv_op){.code = KV_PUT, .name = slice_str(name.text)}, bytes);
 }
 
-void laws_delete(struct laws *w, struct laws_file *f)
+int laws_write(struct laws *w, uint32_t bytes) { return create(w, bytes).err; }
+
+int laws_overwrite(struct laws *w, uint64_t ino, uint64_t off, uint32_t bytes)
 {
-    struct key key = key_of(f->number);
-    *f = w->files[--w->nfiles];
-    laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str(key.text)});
+    return write_new_bytes(w, (struct kv_op){.code = KV_WRITE, .ino = ino, .off = off}, bytes).err;
 }
 
-void laws_delete_unknown_files(struct laws *w)
+int laws_clone(struct laws *w, uint64_t ino)
 {
-    for (unsigned number = 0; number < w->next_number && w->has_unknown_data; number++) {
-        struct key key = key_of(number);
-        bool is_known = false;
-        laws_each_file(f, w) is_known |= f->number == number;
-        if (!is_known && laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str(key.text)}) == -ETIMEDOUT)
-            return;
-    }
+    const struct outcome copy = create(w, 0);
+    if (copy.err) return copy.err;
+    return laws_call(w, (struct kv_op){.code = KV_COPY_RANGE, .ino = ino, .ino2 = copy.ino, .len = KV_DATA_MAX});
+}
+
+int laws_delete(struct laws *w, struct laws_file *f)
+{
+    const struct laws_text name = laws_name_of(f->number);
+    return laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str(name.text)});
+}
+
+int laws_take_snapshot(struct laws *w)
+{
+    const struct laws_text name = laws_name_of(w->next_number++);
+    int err = laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_PREPARE});
+    return err ? err : laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_CREATE, .name = slice_str(name.text)});
 }

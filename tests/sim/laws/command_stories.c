@@ -306,7 +306,7 @@ static void released_store_is_reported_after_a_restart(uint64_t seed)
     REQUIRE(w, !m->server->stores->unlisted[0]);
     laws_sleep(w, LAWS_NOTICE_MS);
     laws_check_unfinished(w);
-    REQUIRE(w, w->excused[EXCEPT_RELEASED_STORE]);
+    REQUIRE(w, !laws_reports(w, PROBLEM_DISK_REMOVAL_UNFINISHED, 1, ""));
     require_copies(w, 2);
     laws_restart_together(w);
     laws_sleep(w, 2 * (uint64_t)LAWS_NOTICE_MS);

@@ -121,6 +121,10 @@ void laws_begin_command(struct laws *w, struct change_intent intent)
     leaver->removal_begun_at = laws_now(w);
     leaver->absent_in_removal = false;
     laws_note_surplus(w, leaver);
+    if (!intent.force) return;
+    struct ranges given_up = sim_stored_ranges(leaver->server);
+    w->cluster->losses->removed[leaver->server->at] = true;
+    sim_record_fault(leaver->server, given_up);
 }
 
 static void end(struct laws *w, int code)

@@ -148,7 +148,6 @@ static void writes_in_flight_leave_spares_for_the_log(uint64_t seed)
         calls[i] = (struct kv_call){.op = put, .done = note_reply, .arg = &replies};
         kv_call(w->client, &calls[i]);
     }
-    w->has_unknown_data = true;
     laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, replies == 2);
     REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_GET, .name = slice_str(keys[0])}) == 0);

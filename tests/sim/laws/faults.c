@@ -309,8 +309,8 @@ static const struct laws_fault_kind kinds[] = {
     {"drops large packets", 1, .begin = drop_large_packets, .end = repair_network, .half_broken = true,
      .unreachable = true},
     {"is cut from one member", 1, .begin = cut_one_link, .end = repair_network, .half_broken = true},
-    {"gets an empty disk", 2, .begin = replace_disk},
-    {"gets a smaller, empty disk", 5, .begin = replace_with_smaller_disk, .end = enlarge_disk},
+    {"gets an empty disk", 2, .begin = replace_disk, .destroys = true},
+    {"gets a smaller, empty disk", 5, .begin = replace_with_smaller_disk, .destroys = true, .end = enlarge_disk},
     {"has its disk filled by other files", 1, .begin = fill_disk, .end = clear_disk},
     {"has its system disk filled by another program", 3, .begin = start_runaway_log, .end = clear_disk,
      .tick = take_free_space, .half_broken = true},
@@ -318,12 +318,12 @@ static const struct laws_fault_kind kinds[] = {
      .tick = take_free_inodes, .half_broken = true},
     {"has a quota on its system disk", 0, .begin = set_quota, .end = clear_disk, .half_broken = true},
     {"has a store unmounted", 5, .begin = unmount_store, .end = mount_store, .half_broken = true},
-    {"has a dead store", 4, .begin = kill_store, .end = replace_store, .half_broken = true},
+    {"has a dead store", 4, .begin = kill_store, .destroys = true, .end = replace_store, .half_broken = true},
     {"has a hanging store", 3, .begin = hang_store, .end = resume_store, .half_broken = true, .failing_disk = true},
     {"has a read-only store", 3, .begin = make_store_read_only, .end = make_store_writable, .half_broken = true,
      .failing_disk = true},
-    {"has bad sectors", 4, .begin = grow_bad_sectors, .failing_disk = true},
-    {"has corrupt blocks", 5, .begin = corrupt_blocks},
+    {"has bad sectors", 4, .begin = grow_bad_sectors, .destroys = true, .failing_disk = true},
+    {"has corrupt blocks", 5, .begin = corrupt_blocks, .destroys = true},
 };
 #define KINDS (sizeof kinds / sizeof *kinds)
 
@@ -366,7 +366,13 @@ static void account(struct laws *w, const struct laws_fault *f, int step)
 
 static bool begin(struct laws *w, struct laws_fault f)
 {
-    if (!laws_serves(f.machine) || !f.kind->begin(w, &f)) return false;
+    if (!laws_serves(f.machine)) return false;
+    struct ranges before = f.kind->destroys ? sim_stored_ranges(f.machine->server) : (struct ranges){0};
+    if (!f.kind->begin(w, &f)) {
+        free(before.v);
+        return false;
+    }
+    if (f.kind->destroys) sim_record_fault(f.machine->server, before);
     account(w, &f, 1);
     w->fault_at = laws_now(w);
     if (f.kind->end) w->faults[w->nfaults++] = f;

@@ -5,10 +5,10 @@
 
 /* ---- what the machines and their disks allow ---- */
 
-static bool is_sound(struct laws *w, const struct laws_machine *m)
+static bool is_sound(const struct laws_machine *m)
 {
     return laws_serves(m) && !m->half_broken && !m->small && !m->bad_sectors && !m->server->lost &&
-           !laws_has_only_former_stores(w, m);
+           !laws_has_only_former_stores(m);
 }
 
 /* The law makes no demand beside a half-broken member, or while another change is unfinished. */
@@ -16,7 +16,7 @@ static bool is_calm(struct laws *w)
 {
     laws_each_machine(m, w)
     {
-        if (m->member && (!m->voter || m->draining || !(m->off || is_sound(w, m)))) return false;
+        if (m->member && (!m->voter || m->draining || !(m->off || is_sound(m)))) return false;
     }
     return laws_copies(w);
 }
@@ -32,16 +32,6 @@ static bool all_files_are_whole(struct laws *w)
         }
     }
     return true;
-}
-
-/* The census follows only live files. For other data, the node gives the location and the disk shows the damage. */
-static bool has_damaged_remains(const struct laws_machine *m, const char *path)
-{
-    const struct sim_stores *stores = m->server->stores;
-    for (struct laws_file lost = {0}; stores && node_next_lost(m->server->node, &lost.range, UINT64_MAX);)
-        for (unsigned i = 0; i < stores->n; i++)
-            if (strcmp(sim_store_path(i), path) == 0 && laws_has_bad_page(m, &lost, stores->disks[i])) return true;
-    return false;
 }
 
 /* The leader goes by the last report of a member that is off, even if its disk has space again. */
@@ -79,12 +69,8 @@ static struct headcount count_after(struct laws *w, const struct change_intent *
 bool laws_is_safe(struct laws *w, const struct change_intent *intent)
 {
     if (!is_calm(w) || !all_files_are_whole(w)) return false;
-    if (intent->kind == CHANGE_DISKS) {
-        const struct laws_machine *m = &w->machines[intent->node - 1];
-        if (m->off) return false;
-        return !laws_excuse(w, EXCEPT_DAMAGED_SNAPSHOT,
-                            w->has_unknown_data && has_damaged_remains(m, intent->disks.removed));
-    }
+    if (intent->kind == CHANGE_DISKS) /* A disk stays while it may have the remains of lost data. */
+        return !w->machines[intent->node - 1].off && !(intent->disks.removed[0] && sim_has_lost_data(w->cluster));
     const struct headcount h = count_after(w, intent);
     const struct kv_copies *settings = &laws_copies(w)->settings;
     if (h.running <= h.voters / 2) return false;
@@ -158,8 +144,7 @@ static bool has_retiring_store(struct laws *w, const struct laws_machine *m)
     const struct status *status = &facts_find(&w->facts, laws_id(m))->status;
     const struct sim_stores *stores = m->server->stores;
     for (unsigned i = 0; stores && i < stores->n; i++)
-        if (!stores->unlisted[i] && laws_store_retires(m, i) &&
-            !laws_excuse(w, EXCEPT_RELEASED_STORE, !change_find_store(status, sim_store_path(i))))
+        if (!stores->unlisted[i] && laws_store_retires(m, i) && change_find_store(status, sim_store_path(i)))
             return true;
     return false;
 }
@@ -178,7 +163,7 @@ void laws_check_unfinished(struct laws *w)
     if (w->command.change || !laws_copies(w) || laws_now(w) < w->disturbed_at + LAWS_NOTICE_MS) return;
     laws_each_machine(m, w)
     {
-        if (!is_sound(w, m)) continue;
+        if (!is_sound(m)) continue;
         if (m->draining) laws_require_problem(w, LAW_FINISH, PROBLEM_REMOVAL_UNFINISHED, m);
         if (!m->voter && !m->draining && w->facts.voters > 1)
             laws_require_problem(w, LAW_FINISH, PROBLEM_JOIN_UNFINISHED, m);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "sim/check_log.h"
+#include "sim/losses.h"
 #include "sim/remains.h"
 #include "tests/sim/laws/survivors.h"
 
@@ -34,7 +35,8 @@ static void compare(void *ctx, uint64_t index, uint32_t off, uint32_t len)
         intact = memcmp(bytes, sim_applied_at(checks, index)->data->p + off, len) == 0;
     free(bytes);
     t->result.intact_bytes += intact ? len : 0;
-    t->result.unreadable_bytes += intact ? 0 : len;
+    t->result.unreadable_bytes +=
+        intact || sim_is_lost(t->server->cluster, (struct node_range){index, off, len}) ? 0 : len;
 }
 
 static struct survivor *open_copy(struct trial *t, struct laws_survivors *run)

@@ -5,7 +5,7 @@
  *   3. Redundancy returns.                    6. Safe commands finish.
  *   7. A full member suffices.               10. A shortage refuses, and loses nothing.
  *
- * The evidence is what the simulated disks hold (census.c) and what a client gets (client.c). The claims come from the
+ * The evidence is what the simulated disks hold (census.c) and what a client gets (reads.c). The claims come from the
  * code behind `quorumfs status`. All sizes are 1/256 of the shipped ones, and all rules and times are the shipped ones.
  * To add a fault, add a row to the table in faults.c. */
 #ifndef QFS_TESTS_SIM_LAWS_H
@@ -15,12 +15,13 @@
 
 #include "admin/change/change.h"
 #include "admin/monitor/health.h"
+#include "sim/losses.h"
 #include "sim/stores.h"
-#include "tests/sim/laws/exceptions.h"
+#include "tests/sim/laws/model.h"
 
 #define LAWS_SEGMENT      (UINT64_C(64) * KIB)
 #define LAWS_WRITTEN_MAX  (UINT64_C(4) * MIB) /* in a whole run; a normal storage member has three times that space */
-#define LAWS_FILES_MAX    512u
+#define LAWS_FILES_MAX    1024u
 #define LAWS_FAULTS_MAX   48u
 #define LAWS_TICK_MS      250u
 #define LAWS_NOTICE_MS    8000u               /* how long the cluster may take to notice a fault */
@@ -57,12 +58,13 @@ struct laws_copy {
     bool committed; /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
     bool counted;   /* by the leader, when the last scrub began */
     bool dropped;   /* It was intact until its node dropped it, and is still absent. */
-    bool rebuilt;   /* Its machine was rebuilding when it last had a seat, and no band counted this copy. */
     bool surplus;   /* Its band had settled on other members when the removal of its machine began. */
 };
 
+/* One extent of a present file, which is all of the file until it is changed. Clones share one record. */
 struct laws_file {
-    struct node_range range; /* Each file is one write. */
+    struct node_range range;
+    uint64_t ino, off;
     unsigned number;
     uint64_t written_at;
     bool survives; /* A survivor had an intact copy before the last recovery. */
@@ -75,6 +77,9 @@ struct laws_machine {
     unsigned bad_sectors_in[SIM_STORES_MAX]; /* those of them that are in each store */
     bool used, member, voter;
     bool had_disk_fault;
+    bool was_rebuilding;          /* after the loss of its disk, when it last had a seat */
+    bool was_hindered;            /* It has been off, badly connected or short of space. */
+    bool was_incomplete;          /* Law 7 has found unreadable data on its disks. */
     bool draining;                /* as of the last survey */
     bool small;                   /* It may lack the space for a copy of everything. */
     unsigned off;                 /* the number of reasons for which it is switched off */
@@ -108,6 +113,7 @@ struct laws_fault_kind {
     void (*end)(struct laws *w, struct laws_fault *f);   /* NULL: the cluster has to repair it */
     void (*tick)(struct laws *w, struct laws_fault *f);  /* optional */
     bool half_broken, unreachable;                       /* see struct laws_machine */
+    bool destroys;                                       /* file data; see sim/losses.h */
     bool failing_disk;                                   /* It is drawn only with laws.failing_disks. */
 };
 
@@ -130,6 +136,7 @@ struct laws_command {
 
 struct laws {
     struct sim_cluster *cluster;
+    struct laws_model *model;
     struct prng rng;
     struct laws_machine machines[SIM_SERVERS_MAX];
     struct laws_file files[LAWS_FILES_MAX];
@@ -146,10 +153,8 @@ struct laws {
     uint64_t fault_at;             /* when the last fault began */
     bool is_random, failing_disks;
     bool recovered_all; /* Law 7 has read back all files of a full member. */
-    bool excused[LAWS_EXCEPTION_COUNT];
-    bool has_unknown_data; /* in snapshots, or from a call with an unknown outcome */
-    bool in_trial;         /* Faults neither begin nor end, and the operator waits. */
-    bool may_be_full;      /* Some storage member has been small. */
+    bool in_trial;      /* Faults neither begin nor end, and the operator waits. */
+    bool may_be_full;   /* Some storage member has been small. */
 
     /* What the operator saw last. */
     struct cluster_facts facts;
@@ -202,10 +207,17 @@ void laws_disconnect(struct laws *w);
 int laws_call(struct laws *w, struct kv_op op);
 int laws_ask(struct laws *w, struct kv_op op, struct buf *reply);
 int laws_write(struct laws *w, uint32_t bytes);
+int laws_delete(struct laws *w, struct laws_file *f);
+int laws_overwrite(struct laws *w, uint64_t ino, uint64_t off, uint32_t bytes);
+int laws_clone(struct laws *w, uint64_t ino);
+int laws_take_snapshot(struct laws *w);
+struct laws_text laws_name_of(unsigned number);
+struct slice laws_contents(const struct laws *w, struct node_range range);
+
+/* ---- reads.c ---- */
+
 int laws_read(struct laws *w, const struct laws_file *f);
-void laws_delete(struct laws *w, struct laws_file *f);
-void laws_delete_unknown_files(struct laws *w); /* those that are not in `files` */
-struct slice laws_contents(const struct laws *w, const struct laws_file *f);
+void laws_read_everything(struct laws *w); /* all files and snapshots, once the faults have ended */
 
 /* ---- census.c ---- */
 
@@ -216,13 +228,13 @@ struct laws_block {
     bool replayed; /* It is in a log segment that a restart reads. */
 };
 
-void laws_census(struct laws *w); /* passes each copy that has vanished to laws_check_drop() */
+void laws_follow_files(struct laws *w); /* brings the model and `files` up to date */
+void laws_census(struct laws *w);       /* passes each copy that has vanished to laws_check_drop() */
 void laws_note_space(struct laws *w);
 bool laws_lacks_next_segment(const struct laws_machine *m); /* Entries wait for one, and the disk has no space. */
 void laws_census_after_fault(struct laws *w, struct laws_machine *m);
 /* Finds the block that holds byte `off` of a running machine's copy. */
 bool laws_locate(const struct laws_machine *m, const struct laws_file *f, uint32_t off, struct laws_block *out);
-bool laws_has_bad_page(const struct laws_machine *m, const struct laws_file *f, const struct sim_disk *disk);
 unsigned laws_intact_copies(struct laws *w, struct laws_file *f);  /* on members that serve */
 unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those whose loss may be unnoticed */
 
@@ -237,8 +249,8 @@ bool laws_has_met_quota(const struct laws_machine *m); /* Until then, nothing sh
 bool laws_faults_overlap(struct laws *w);
 void laws_continue_faults(struct laws *w);
 void laws_end_faults(struct laws *w, uint64_t due);
-const char *laws_fault_name(unsigned number);                           /* NULL after the last one */
-const char *laws_unused_fault(bool failing_disk);                       /* one that no run has injected, or NULL */
+const char *laws_fault_name(unsigned number);     /* NULL after the last one */
+const char *laws_unused_fault(bool failing_disk); /* one that no run has injected, or NULL */
 
 /* ---- operator.c ---- */
 
@@ -246,6 +258,7 @@ void laws_operate(struct laws *w);
 bool laws_draw_command(struct laws *w, struct change_intent *out); /* and prepares its machine or disk */
 /* Returns the command that removes a store, unless `removed` is "". With `adds`, it mounts a new disk for it to add. */
 struct change_intent laws_disk_command(struct laws_machine *m, const char *removed, bool adds);
+int laws_set_schedule(struct laws *w, struct kv_schedule schedule);
 void laws_schedule_snapshots(struct laws *w);
 void laws_set_copies(struct laws *w);
 void laws_scrub(struct laws *w);
@@ -271,9 +284,7 @@ void laws_check_unfinished(struct laws *w);
 /* Deletes the files whose last copy is on the machine's system disk. */
 void laws_delete_doomed_files(struct laws *w, const struct laws_machine *m);
 struct laws_machine *laws_reinstall(struct laws *w, struct laws_machine *old); /* The new machine has yet to join. */
-/* Returns whether the member is assigned data that its disks lack, and that no other member could supply. */
-bool laws_lacks_lost_data(const struct laws_machine *m);
-/* Replaces such a member, and follows the advice if the command refuses to give up that data. */
+/* Replaces a member, and follows the advice if the command refuses to give up data that is already lost. */
 void laws_replace_after_loss(struct laws *w, struct change_intent join);
 void laws_try_reinstall(struct laws *w);
 
@@ -299,8 +310,7 @@ enum laws_shortage {
 
 /* Exhausts the resource on all members of a sound cluster, and frees it again. Returns whether writes were refused. */
 bool laws_try_shortage(struct laws *w, enum laws_shortage which, bool restarts);
-unsigned laws_refusing_trials(enum laws_shortage which); /* since laws_forget_trials() */
-void laws_forget_trials(void);
+unsigned laws_refusing_trials(enum laws_shortage which);
 void laws_check_recovery(struct laws *w); /* Call it when a resource has just been freed. */
 
 /* ---- checks.c ---- */
@@ -314,7 +324,6 @@ __attribute__((format(printf, 3, 4))) void laws_broken(struct laws *w, enum law 
 bool laws_count_judgment(struct laws *w, enum law law);
 struct band laws_band_of(const struct laws *w, const struct laws_file *f); /* on the leader of the last survey */
 struct laws_text laws_describe(struct laws *w, struct laws_file *f);
-void laws_say_budget(struct laws *w); /* as of the last survey */
 void laws_say_health(struct laws *w); /* and the budget */
 void laws_check_status(struct laws *w);
 bool laws_is_counted(struct laws *w, const struct laws_file *f, const struct laws_machine *m);
@@ -326,7 +335,7 @@ unsigned laws_recent_target(const struct laws *w); /* the lowest that the operat
 
 /* ---- repair.c ---- */
 
-bool laws_has_only_former_stores(struct laws *w, const struct laws_machine *m);
+bool laws_has_only_former_stores(const struct laws_machine *m);
 void laws_check_repair(struct laws *w);
 
 /* ---- trials.c ---- */

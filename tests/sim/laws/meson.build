@@ -6,13 +6,15 @@ sim_laws_sources = files(
   'command_stories.c',
   'commands.c',
   'endurance_stories.c',
-  'exception_stories.c',
-  'exceptions.c',
   'faults.c',
   'finish.c',
   'full_member.c',
+  'limit_stories.c',
   'log_stories.c',
+  'model.c',
+  'model_stories.c',
   'operator.c',
+  'reads.c',
   'recover.c',
   'recover_stories.c',
   'reinstall.c',
@@ -28,8 +30,11 @@ sim_laws_sources = files(
   'trials.c',
   'world.c',
 )
-sim_laws = executable('test_sim_laws', sim_laws_sources, dependencies: [sim_cluster_dep, change_dep, recover_dep, cmocka])
-test('sim-laws', sim_laws, suite: ['optimized', 'slow'], timeout: 900)
+# Unlike other tests, these take much longer to run than to compile.
+sim_laws = executable('test_sim_laws', sim_laws_sources, c_args: '-O2',
+  dependencies: [sim_cluster_dep, change_dep, recover_dep, cmocka])
+test('sim-laws', sim_laws, args: 'test_laws*', suite: ['optimized', 'slow'], timeout: 900)
+test('sim-laws-stories', sim_laws, args: 'test_stories', suite: ['optimized', 'slow'], timeout: 900)
 test('sim-links', executable('test_sim_links', 'test_sim_links.c', dependencies: [sim_cluster_dep, monitor_dep, cmocka]),
   suite: ['optimized', 'slow'], timeout: 600)
 test('sim-full-member',

@@ -94,13 +94,18 @@ static void cancel_removal(struct laws *w)
 
 /* ---- settings ---- */
 
-void laws_schedule_snapshots(struct laws *w)
+int laws_set_schedule(struct laws *w, struct kv_schedule schedule)
 {
     struct buf data = {0};
-    kv_schedule_encode(&(struct kv_schedule){.every_s = 10, .keep = {[KV_SNAPSHOT_EVERY] = 20}}, &data);
-    check(laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&data)}) == 0);
-    w->has_unknown_data = true;
+    kv_schedule_encode(&schedule, &data);
+    int err = laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&data)});
     buf_free(&data);
+    return err;
+}
+
+void laws_schedule_snapshots(struct laws *w)
+{
+    check(laws_set_schedule(w, (struct kv_schedule){.every_s = 10, .keep = {[KV_SNAPSHOT_EVERY] = 20}}) == 0);
 }
 
 void laws_set_copies(struct laws *w)

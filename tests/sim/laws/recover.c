@@ -22,11 +22,10 @@ static struct survivor *open_machine(struct laws_survivors *run, const struct la
 /* The files that were written after the fork are gone, and those that were deleted after it have returned. */
 static void follow_fork(struct laws *w, const struct recovery *r)
 {
-    uint64_t applied = sim_applied_last(w->cluster->checks);
-    uint64_t kept = sim_checks_forked(w->cluster->checks, r->chosen->log, &r->chosen->fork);
-    for (unsigned i = w->nfiles; i-- > 0;)
-        if (w->files[i].range.index > kept) w->files[i] = w->files[--w->nfiles];
-    w->has_unknown_data |= kept < applied;
+    sim_checks_forked(w->cluster->checks, r->chosen->log, &r->chosen->fork);
+    laws_model_free(w->model);
+    w->model = laws_model_new(w->cluster);
+    laws_follow_files(w);
     w->members_index = r->chosen->last;
     w->committed.index = 0;
     laws_each_machine(m, w)
@@ -91,13 +90,14 @@ static void add_survivors(struct laws *w, const struct band_members *survivors, 
 static void delete_lost_files(struct laws *w)
 {
     laws_census(w);
-    for (unsigned i = w->nfiles; i-- > 0;) {
-        struct laws_file *f = &w->files[i];
-        if (laws_intact_copies(w, f)) continue;
-        if (f->survives) laws_broken(w, LAW_NO_HARM, "the recovery has cost %s", laws_describe(w, f).text);
-        laws_delete(w, f);
+    laws_each_file(f, w)
+    {
+        if (f->survives && !laws_intact_copies(w, f))
+            laws_broken(w, LAW_NO_HARM, "the recovery has cost %s", laws_describe(w, f).text);
     }
-    laws_delete_unknown_files(w);
+    for (unsigned i = w->nfiles; i-- > 0;)
+        while (i < w->nfiles && !laws_intact_copies(w, &w->files[i]))
+            if (laws_delete(w, &w->files[i])) return;
 }
 
 static void stop_all(struct laws *w, const struct band_members *survivors)
@@ -136,6 +136,7 @@ void laws_recover_from(struct laws *w, struct band_members survivors)
         best = laws_run_recover(w, &here, &elsewhere);
     }
     if (!best) sim_fail(w->cluster, "`recover` fails although all faults have ended");
+    sim_record_disaster(w->cluster, &survivors);
     laws_switch_on(w, best);
     sim_start(w->cluster->world, SIM_CLIENT_PROC);
     laws_connect(w);
@@ -165,8 +166,7 @@ static bool is_candidate(const struct laws_machine *m)
 {
     struct node *n = m->server->node;
     if (!n || !m->voter || m->server->witness || m->had_disk_fault) return false;
-    bool knows_of_loss = n->report.lost_bytes || damage_set_bytes(&n->data->damage.set, DAMAGE_LOST);
-    return !n->data->surplus.fenced && !n->data->refill.replaying && !knows_of_loss && !n->in.active;
+    return !n->data->surplus.fenced && !n->data->refill.replaying && !n->in.active;
 }
 
 static bool admits_incomplete_state(const struct laws_machine *m)
@@ -176,12 +176,14 @@ static bool admits_incomplete_state(const struct laws_machine *m)
     return status.no_complete_state;
 }
 
-static void judge(struct laws *w, const struct laws_machine *m)
+/* Only a fault can keep data from a member. Its status then has to warn of that. */
+static void judge(struct laws *w, struct laws_machine *m)
 {
     const struct laws_recovery r = laws_try_recovery(m->server);
     if (!r.assigned_all) return;
     w->recovered_all |= r.intact_bytes && !r.unreadable_bytes;
-    if (r.unreadable_bytes && !laws_excuse(w, EXCEPT_STATE_GIVEN_UP, admits_incomplete_state(m)))
+    m->was_incomplete |= r.unreadable_bytes > 0;
+    if (r.unreadable_bytes && !(m->was_hindered && admits_incomplete_state(m)))
         laws_broken(w, LAW_FULL_MEMBER,
                     "recovery from server %u at entry %" PRIu64 " leaves %" PRIu64 " bytes unreadable", laws_id(m),
                     r.index, r.unreadable_bytes);
@@ -195,7 +197,7 @@ void laws_check_full_members(struct laws *w)
         const struct node *n = m->server->node;
         if (!is_candidate(m) || n->applied == m->judged_at) continue;
         bool lacks = n->report.omitted_index || n->report.missing_bytes || n->applied > log_durable(n->log);
-        if (!lacks || (w->excused[EXCEPT_STATE_GIVEN_UP] && admits_incomplete_state(m))) continue;
+        if (!lacks || (m->was_incomplete && admits_incomplete_state(m))) continue;
         judge(w, m);
         m->judged_at = n->report.omitted_index || n->report.missing_bytes ? 0 : n->applied;
     }
@@ -213,7 +215,7 @@ static bool owes_all_files(struct laws *w, const struct laws_machine *m)
 
 void laws_try_full_member(struct laws *w)
 {
-    const struct laws_machine *last = NULL;
+    struct laws_machine *last = NULL;
     laws_each_machine(m, w)
     {
         if (!is_candidate(m) || !owes_all_files(w, m)) continue;

@@ -81,7 +81,7 @@ static void emptied_store_is_no_fault_after_a_recovery(uint64_t seed)
     laws_sleep(w, LAWS_NOTICE_MS);
     laws_recover_from(w, (struct band_members){.n = 1, .ids = {3}});
     laws_check_repair(w);
-    REQUIRE(w, !w->excused[EXCEPT_FORMER_CLUSTER]);
+    REQUIRE(w, !laws_has_only_former_stores(story_machine(w, 3)));
     end_with_new_files(w);
 }
 

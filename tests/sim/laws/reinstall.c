@@ -38,7 +38,9 @@ struct laws_machine *laws_reinstall(struct laws *w, struct laws_machine *old)
     const struct sim_stores *stores = old->server->stores;
     sim_say(w->cluster, "laws: fault: server %u is reinstalled as server %u", laws_id(old), laws_id(fresh));
     laws_switch_off(w, old);
+    struct ranges before = sim_stored_ranges(old->server);
     sim_server_wipe(w->cluster, old->server->at);
+    sim_record_fault(old->server, before);
     laws_each_file(f, w) laws_copy_on(f, old)->state = COPY_ABSENT;
     for (unsigned i = 0; i < stores->n; i++)
         if (!stores->unlisted[i]) move_store(stores->disks[i], fresh->server);
@@ -52,7 +54,8 @@ struct laws_machine *laws_reinstall(struct laws *w, struct laws_machine *old)
 void laws_delete_doomed_files(struct laws *w, const struct laws_machine *m)
 {
     for (unsigned i = w->nfiles; i-- > 0;)
-        if (has_last_copy(w, m, &w->files[i]) && !is_on_stores(m, &w->files[i])) laws_delete(w, &w->files[i]);
+        while (i < w->nfiles && has_last_copy(w, m, &w->files[i]) && !is_on_stores(m, &w->files[i]))
+            check(laws_delete(w, &w->files[i]) == 0);
 }
 
 static bool can_reinstall(struct laws *w, const struct laws_machine *old)
@@ -65,35 +68,27 @@ static bool can_reinstall(struct laws *w, const struct laws_machine *old)
            laws_is_safe(w, &(struct change_intent){.kind = CHANGE_JOIN});
 }
 
-bool laws_lacks_lost_data(const struct laws_machine *m)
-{
-    struct laws_block b;
-    for (struct laws_file lost = {0}; node_next_lost(m->server->node, &lost.range, UINT64_MAX);)
-        if (!laws_locate(m, &lost, 0, &b) || laws_has_bad_page(m, &lost, b.disk)) return true;
-    return false;
-}
-
 void laws_replace_after_loss(struct laws *w, struct change_intent join)
 {
     if (laws_run_command(w, join)) {
-        if (!laws_excuse(w, EXCEPT_DAMAGED_SNAPSHOT, strstr(w->command.problem.text, "--force` gives up that data")))
+        if (!strstr(w->command.problem.text, "--force` gives up that data"))
             laws_broken(w, LAW_FINISH, "a safe command fails: %s", w->command.problem.text);
         laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = join.leaves, .force = true});
     }
     laws_require_success(w, join);
 }
 
-/* Snapshots and failed writes hold data that the census does not know, so last copies are tried only without them. */
+/* Snapshots hold data that the census does not know, so last copies are tried only without them. */
 void laws_try_reinstall(struct laws *w)
 {
     struct laws_machine *old = laws_any_member(w);
     if (!can_reinstall(w, old)) return;
     bool has_last_copies = kv_copies_member(laws_copies(w), laws_id(old))->last_copy_bytes;
-    if (has_last_copies && w->has_unknown_data) return;
+    if (has_last_copies && w->model->trees[1]) return;
     const struct change_intent removal = {CHANGE_REMOVE, .leaves = laws_id(old)};
     bool removes_first = !has_last_copies && laws_is_safe(w, &removal) && prng_chance(&w->rng, 50);
     laws_delete_doomed_files(w, old);
-    bool follows_loss = !removes_first && w->has_unknown_data && laws_lacks_lost_data(old);
+    bool follows_loss = !removes_first && sim_has_lost_data(w->cluster);
     uint64_t fresh = laws_id(laws_reinstall(w, old));
     const struct change_intent join = {CHANGE_JOIN, fresh, .leaves = removes_first ? 0 : laws_id(old)};
     if (removes_first) laws_require_success(w, removal);

@@ -24,10 +24,10 @@ static unsigned former_stores(const struct laws_machine *m)
 }
 
 /* Any one working store has space for all data. */
-bool laws_has_only_former_stores(struct laws *w, const struct laws_machine *m)
+bool laws_has_only_former_stores(const struct laws_machine *m)
 {
     unsigned count = former_stores(m);
-    return laws_excuse(w, EXCEPT_FORMER_CLUSTER, count && count >= laws_working_stores(m));
+    return count && count >= laws_working_stores(m);
 }
 
 static unsigned count_healthy_storage(struct laws *w)
@@ -35,7 +35,7 @@ static unsigned count_healthy_storage(struct laws *w)
     unsigned count = 0;
     laws_each_machine(m, w) count += laws_serves(m) && !m->server->witness && !m->small && !m->half_broken &&
                                      m->bad_sectors < LAWS_WORN_SECTORS && !m->draining &&
-                                     !laws_has_only_former_stores(w, m);
+                                     !laws_has_only_former_stores(m);
     return count;
 }
 
@@ -161,7 +161,7 @@ void laws_check_repair(struct laws *w)
         if (!f && laws_copies(w)) break;
         if (laws_now(w) < end) continue;
         laws_stalled(w, LAW_REPAIR, "healthy members have space for %u copies, but %s is not repaired", possible,
-                    f ? laws_describe(w, f).text : "the quorum");
+                     f ? laws_describe(w, f).text : "the quorum");
         break;
     }
     check_causes(w, end);

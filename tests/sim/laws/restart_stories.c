@@ -48,7 +48,7 @@ static void every_fault_outlasts_restarts(uint64_t seed)
         struct laws *w = story_begin(seed, layouts[(seed + i) % 3], KV_COPIES_AUTO, 3 * MIB / 2);
         inject_somewhere(w, laws_fault_name(i), seed);
         laws_scrub(w);
-        laws_sleep(w, 70000);               /* A silent member is out by then. */
+        laws_sleep(w, 70000); /* A silent member is out by then. */
         bool has_faulty_disk = reported(w, PROBLEM_DISK_FAULTY), has_absent_node = reported(w, PROBLEM_NODE_DOWN);
         restart_both_ways(w);
         REQUIRE(w, !has_faulty_disk || reported(w, PROBLEM_DISK_FAULTY));

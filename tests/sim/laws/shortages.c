@@ -23,8 +23,6 @@ static unsigned refusing_trials[LAWS_SHORTAGES];
 
 unsigned laws_refusing_trials(enum laws_shortage which) { return refusing_trials[which]; }
 
-void laws_forget_trials(void) { memset(refusing_trials, 0, sizeof refusing_trials); }
-
 /* The rest of the process leaves no memory for the map. */
 static void take_memory(struct sim_server *s)
 {

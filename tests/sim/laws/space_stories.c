@@ -515,7 +515,7 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
     REQUIRE(w, !laws_is_counted(w, w->files, story_machine(w, 3))); /* Nobody is told that it has all data. */
     REQUIRE(w, laws_write(w, 512) == 0);                            /* Law 7 judges the member again. */
     laws_sleep(w, 2000);
-    REQUIRE(w, w->excused[EXCEPT_STATE_GIVEN_UP]);
+    REQUIRE(w, story_machine(w, 3)->was_incomplete);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
 }

@@ -104,7 +104,9 @@ void story_corrupt(struct laws *w, struct laws_machine *m, const struct laws_fil
 {
     struct laws_block b;
     REQUIRE(w, laws_locate(m, f, f->range.n / 2, &b) && !b.replayed);
+    struct ranges before = sim_stored_ranges(m->server);
     REQUIRE(w, sim_disk_flip(b.disk, b.name, b.number * DISK_BLOCK + DISK_BLOCK / 2, 1));
+    sim_record_fault(m->server, before);
     m->had_disk_fault = true;
     w->disturbed_at = laws_now(w);
     laws_census_after_fault(w, m);

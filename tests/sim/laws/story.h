@@ -19,11 +19,12 @@ struct story {
 extern const struct story remedy_stories[];
 extern const struct story restart_stories[];
 extern const struct story placement_stories[];
+extern const struct story model_stories[];
 extern const struct story log_stories[];
 extern const struct story space_stories[];
 extern const struct story endurance_stories[];
 extern const struct story recover_stories[];
-extern const struct story exception_stories[];
+extern const struct story limit_stories[];
 extern const struct story claim_stories[];
 extern const struct story command_stories[];
 

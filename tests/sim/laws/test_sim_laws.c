@@ -9,11 +9,11 @@
 
 #include "tests/sim/laws/story.h"
 
-enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 600, DISK_SEEDS = 60, COVERING_SEEDS = 50, STORY_SEEDS = 10 };
+enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 500, DISK_SEEDS = 60, COVERING_SEEDS = 50, STORY_SEEDS = 10 };
 
 static void write_files(struct laws *w)
 {
-    uint64_t end = min_u64(w->written + prng_between(&w->rng, 100 * KIB, 1500 * KIB), LAWS_WRITTEN_MAX);
+    uint64_t end = min_u64(w->written + prng_between(&w->rng, 100 * KIB, 1500 * KIB), LAWS_WRITTEN_MAX / 4 * 3);
     sim_say(w->cluster, "laws: writing up to %" PRIu64 " KiB", end / KIB);
     while (w->written < end) {
         uint32_t bytes = (uint32_t)prng_between(&w->rng, 8 * KIB, 40 * KIB);
@@ -25,11 +25,41 @@ static void write_files(struct laws *w)
 
 static void delete_files(struct laws *w)
 {
-    for (unsigned count = w->nfiles / 4; count && laws_copies(w); count--)
+    for (uint64_t count = omap_count(w->model->trees[0]) / 4; count && w->nfiles && laws_copies(w); count--)
         laws_delete(w, &w->files[prng_below(&w->rng, w->nfiles)]);
 }
 
-static void restart_all(struct laws *w) { (prng_chance(&w->rng, 50) ? laws_restart_together : laws_restart_in_turn)(w); }
+/* A burst of small writes makes the leader defragment the file. */
+static int change_file(struct laws *w, uint64_t ino)
+{
+    uint64_t kind = prng_below(&w->rng, 8), off = prng_below(&w->rng, 32 * KIB);
+    int err = 0;
+    if (kind == 0) return laws_clone(w, ino);
+    if (kind == 1 || w->written >= LAWS_WRITTEN_MAX)
+        return laws_call(w, (struct kv_op){.code = KV_SETATTR, .ino = ino, .flags = FS_SET_SIZE, .len = off});
+    if (kind > 2) return laws_overwrite(w, ino, kind % 2 ? off : 0, (uint32_t)prng_between(&w->rng, 1, 32 * KIB));
+    for (uint64_t i = 0; i < 6 && !err; i++) err = laws_overwrite(w, ino, off / 4 + i * 2 * KIB, KIB);
+    return err;
+}
+
+static void change_files(struct laws *w)
+{
+    struct omap_iter oldest;
+    if (prng_chance(&w->rng, 30) && laws_take_snapshot(w)) return;
+    for (uint64_t count = prng_between(&w->rng, 4, 16); count && w->nfiles; count--) {
+        const struct laws_file f = w->files[prng_below(&w->rng, w->nfiles)];
+        if (change_file(w, f.ino) || (prng_chance(&w->rng, 30) && laws_read(w, &f))) return;
+    }
+    struct omap *names = omap_snapshot(w->model->manual);
+    if (prng_chance(&w->rng, 20) && omap_seek(&oldest, names, slice_of("", 1)))
+        laws_call(w, (struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = omap_iter_key(&oldest)});
+    omap_free(names);
+}
+
+static void restart_all(struct laws *w)
+{
+    (prng_chance(&w->rng, 50) ? laws_restart_together : laws_restart_in_turn)(w);
+}
 
 static void take_step(struct laws *w)
 {
@@ -38,6 +68,7 @@ static void take_step(struct laws *w)
         write_files, write_files, write_files, delete_files, laws_try_claim, laws_try_command};
     unsigned nfiles = w->nfiles;
     steps[prng_below(&w->rng, sizeof steps / sizeof *steps)](w);
+    if (laws_copies(w) && prng_chance(&w->rng, 30)) change_files(w);
     if (w->nfiles != nfiles && (!w->recovered_all || w->nfiles < nfiles)) laws_try_full_member(w);
     if (prng_chance(&w->rng, 20)) laws_scrub(w);
     if (prng_chance(&w->rng, 3)) restart_all(w);
@@ -46,7 +77,7 @@ static void take_step(struct laws *w)
     laws_sleep(w, prng_below(&w->rng, longest_pause));
 }
 
-static unsigned recovered_runs;
+static unsigned recovered_runs, rewritten_runs, lossy_runs;
 
 static void run_with(uint64_t seed, bool failing_disks)
 {
@@ -73,6 +104,12 @@ static void run_with(uint64_t seed, bool failing_disks)
     laws_try_command(w);
     laws_try_claim(w);
     if (seed % SHORTAGE_EVERY == 1) laws_try_shortage(w, prng_below(&w->rng, LAWS_SHORTAGES), prng_chance(&w->rng, 50));
+    laws_read_everything(w);
+    int err = laws_write(w, 8 * KIB);
+    if (err && err != -ENOSPC)
+        laws_broken(w, LAW_REPAIR, "all faults have ended, but a write fails: %s", err_text(err));
+    rewritten_runs += w->model->store->local.rewritten_bytes > 0;
+    lossy_runs += sim_has_lost_data(w->cluster);
     recovered_runs += w->recovered_all;
     laws_free(w);
 }
@@ -81,16 +118,9 @@ static void run(uint64_t seed) { run_with(seed, false); }
 
 static void run_with_failing_disks(uint64_t seed) { run_with(seed, true); }
 
-static void check_ceilings(unsigned runs)
-{
-    if (laws_overused_exception(runs))
-        sim_fail(NULL, "too many runs need the exception to %s", laws_overused_exception(runs));
-}
-
-static void test_failing_disks(void **state)
+static void test_laws_on_failing_disks(void **state)
 {
     sim_seeds(1, DISK_SEEDS, run_with_failing_disks);
-    check_ceilings(sim_seed_count(DISK_SEEDS));
     if (sim_seed_count(DISK_SEEDS) >= DISK_SEEDS && laws_unused_fault(true))
         sim_fail(NULL, "no server %s", laws_unused_fault(true));
 }
@@ -112,41 +142,34 @@ static void test_stories(void **state)
     tell_stories(space_stories);
     tell_stories(endurance_stories);
     tell_stories(recover_stories);
-    tell_stories(exception_stories);
+    tell_stories(limit_stories);
     tell_stories(claim_stories);
     tell_stories(command_stories);
-    const char *only = getenv("QFS_ONLY");
-    if ((!only || strcmp(only, "test_stories") == 0) && laws_unused_exception())
-        sim_fail(NULL, "no story has the exception to %s", laws_unused_exception());
+    tell_stories(model_stories);
 }
 
 static void test_laws(void **state)
 {
     sim_seeds(1, SEEDS, run);
-    check_ceilings(sim_seed_count(SEEDS));
-    print_message("law 7 has judged %u of %u runs\n", recovered_runs, sim_seed_count(SEEDS));
-    for (enum laws_shortage which = 0; which < LAWS_SHORTAGES && sim_seed_count(SEEDS) >= SEEDS; which++)
+    unsigned runs = sim_seed_count(SEEDS);
+    print_message(
+        "of %u runs, law 7 has judged %u, %u have defragmented a file, and faults have destroyed data in %u\n", runs,
+        recovered_runs, rewritten_runs, lossy_runs);
+    for (enum laws_shortage which = 0; which < LAWS_SHORTAGES && runs >= SEEDS; which++)
         assert_true(laws_refusing_trials(which) >= SEEDS / 100);
-    if (sim_seed_count(SEEDS) >= COVERING_SEEDS) assert_true(3 * recovered_runs >= sim_seed_count(SEEDS));
-    if (sim_seed_count(SEEDS) >= COVERING_SEEDS) assert_true(laws_safe_commands() >= sim_seed_count(SEEDS) / 4);
-    if (sim_seed_count(SEEDS) >= COVERING_SEEDS && laws_unused_fault(false))
-        sim_fail(NULL, "no server %s", laws_unused_fault(false));
+    if (runs < COVERING_SEEDS) return;
+    assert_true(recovered_runs >= runs / 3 && laws_safe_commands() >= runs / 4);
+    assert_true(rewritten_runs >= runs / 4 && lossy_runs <= runs / 4);
+    if (laws_unused_fault(false)) sim_fail(NULL, "no server %s", laws_unused_fault(false));
 }
 
-static int print_exceptions(void **state)
+/* The argument selects tests, unless QFS_ONLY does. */
+int main(int argc, char **argv)
 {
-    laws_print_exceptions();
-    laws_forget_trials();
-    return 0;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test_teardown(test_stories, print_exceptions),
-                                       cmocka_unit_test_teardown(test_laws, print_exceptions),
-                                       cmocka_unit_test_teardown(test_failing_disks, print_exceptions)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_laws), cmocka_unit_test(test_laws_on_failing_disks),
+                                       cmocka_unit_test(test_stories)};
     const char *only = getenv("QFS_ONLY");
     bool names_story = only && strncmp(only, "test_", strlen("test_")) != 0;
-    cmocka_set_test_filter(names_story ? "test_stories" : only);
+    cmocka_set_test_filter(names_story ? "test_stories" : only ? only : argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -158,7 +158,7 @@ void laws_try_without_faulty(struct laws *w, uint32_t bytes)
 static bool has_reachable_copy(struct laws *w, struct laws_file *f)
 {
     bool is_remote = f->copies[w->view.leader->id.value - 1].state != COPY_INTACT;
-    return laws_intact_copies(w, f) && !laws_excuse(w, EXCEPT_NO_ROUTE, is_remote && laws_is_split_pair(w));
+    return laws_intact_copies(w, f) && !(is_remote && laws_is_split_pair(w));
 }
 
 void laws_try_reads(struct laws *w)
@@ -170,7 +170,7 @@ void laws_try_reads(struct laws *w)
         int err = laws_read(w, f);
         if (!err || !laws_copies(w)) continue;
         laws_stalled(w, LAW_DAMAGE, "%s has an intact copy, but is unreadable: %s", laws_describe(w, f).text,
-                    err_text(err));
+                     err_text(err));
         break;
     }
     w->in_trial = false;

@@ -5,6 +5,7 @@
 #include "raft/node/node_priv.h"
 
 #define SURVEY_TICKS (1000 / LAWS_TICK_MS)
+#define REPAIR_TICKS (15000 / LAWS_TICK_MS)
 
 /* ---- machines ---- */
 
@@ -34,6 +35,7 @@ void laws_switch_off(struct laws *w, struct laws_machine *m)
 {
     laws_census(w);
     m->off++;
+    m->was_hindered = true;
     m->scrub_pass = 0;
     w->disturbed_at = laws_now(w);
     sim_server_end(w->cluster, m->server->at, prng_chance(&w->rng, 50) ? SIM_POWER_CUT : SIM_KILLED);
@@ -114,8 +116,6 @@ static struct sim_options draw_options(struct prng *rng, uint64_t seed)
     o.title = "the laws";
     o.n = SIM_SERVERS_MAX;
     o.members = prng_chance(rng, 50) ? 3 : (unsigned)prng_between(rng, 4, 6);
-    o.loses_bands = o.trusts_claims = true;
-    o.defrag = KV_DEFRAG_OFF;
     o.net.bytes_per_s = prng_chance(rng, 50) ? 400 * KIB : 0;
     o.node.checkpoint_bytes = 4 * LAWS_SEGMENT;
     o.node.inflight_bytes = o.node.log.cache_bytes = o.node.log.trail_bytes = 2 * LAWS_SEGMENT;
@@ -133,7 +133,10 @@ struct laws *laws_new(uint64_t seed, const char *layout)
     if (layout) o.members = (unsigned)strlen(layout);
     uint64_t witnesses = prng_chance(&w->rng, 60) ? prng_between(&w->rng, 1, max_u64((o.members - 1) / 2, 1)) : 0;
     w->is_random = !layout;
+    o.loses_bands = o.trusts_claims = !w->is_random; /* The power-cut checks would double the time of the stories. */
+    o.defrag = w->is_random && seed % 3 == 0 ? KV_DEFRAG_EAGER : KV_DEFRAG_ON;
     w->cluster = sim_cluster_new(&o);
+    w->model = laws_model_new(w->cluster);
     for (unsigned i = 0; i < o.n; i++) w->machines[i].server = &w->cluster->servers[i];
     for (unsigned i = 0; i < o.members; i++) {
         w->machines[i].member = w->machines[i].voter = true;
@@ -152,6 +155,7 @@ void laws_free(struct laws *w)
     laws_kill_command(w);
     laws_disconnect(w);
     facts_free(&w->facts);
+    laws_model_free(w->model);
     sim_cluster_free(w->cluster);
     free(w);
 }
@@ -165,8 +169,7 @@ static void note_seats(struct laws *w)
         struct laws_machine *m = &w->machines[seats[i].id - 1];
         if (seats[i].leaving) continue;
         m->seated_at = laws_now(w);
-        if (!m->removal_begun_at) continue;
-        laws_each_file(f, w) laws_copy_on(f, m)->rebuilt = m->server->lost && !laws_is_counted(w, f, m);
+        m->was_rebuilding = m->server->lost;
     }
 }
 
@@ -195,7 +198,10 @@ static void follow_members(struct laws *w)
         m->member = at >= 0;
         m->voter = m->member && members.seat[at] == RAFT_VOTING;
         if (removed && served) laws_check_removal(w, m);
-        if (removed) laws_switch_off(w, m);
+        if (!removed) continue;
+        laws_switch_off(w, m);
+        w->cluster->losses->removed[m->server->at] = true;
+        sim_review_losses(w->cluster);
     }
 }
 
@@ -266,10 +272,12 @@ static void tick(struct laws *w)
 {
     w->next_tick_at = laws_now(w) + LAWS_TICK_MS;
     laws_census(w);
+    laws_each_machine(m, w) m->was_hindered |= m->used && (!w->is_random || m->small || laws_has_link_fault(w, m));
     note_seats(w);
     follow_members(w);
     if (++w->ticks % SURVEY_TICKS == 0) laws_check_status(w);
     if (w->ticks % SURVEY_TICKS == 0) laws_check_full_members(w);
+    if (w->ticks % REPAIR_TICKS == 0) laws_each_machine(m, w) sim_record_repairs(m->server);
     laws_continue_faults(w);
     if (!w->in_trial) laws_end_faults(w, laws_now(w));
     if (!w->in_trial || w->command.is_awaited) laws_continue_command(w);

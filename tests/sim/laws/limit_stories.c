@@ -1,4 +1,4 @@
-/* exception_stories.c - the cases of exceptions.h, and what still holds in them. */
+/* limit_stories.c - faults that limit what the cluster can do, and what still holds then. */
 #include "tests/sim/laws/story.h"
 
 #include "raft/log/store_change.h"
@@ -20,7 +20,7 @@ static void removal_cannot_know_of_unscrubbed_damage(uint64_t seed)
     story_strike(w, 2, "has corrupt blocks");
     story_strike(w, 2, "is switched off");
     laws_require_success(w, removal_of(5));
-    REQUIRE(w, w->excused[EXCEPT_UNNOTICED_DAMAGE]);
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f));
     laws_end_faults(w, UINT64_MAX);
     laws_scrub(w);
     story_end(w);
@@ -41,7 +41,7 @@ static void removal_does_not_wait_for_a_rebuild(uint64_t seed)
         laws_sleep(w, LAWS_TICK_MS);
     }
     laws_require_success(w, removal_of(4));
-    REQUIRE(w, w->excused[EXCEPT_REBUILT_COPY]);
+    REQUIRE(w, m->was_rebuilding);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
 }
@@ -63,14 +63,14 @@ static struct laws *begin_with_a_former_store(uint64_t seed, const char *layout)
 static void only_store_of_a_former_cluster_is_reported(uint64_t seed)
 {
     struct laws *w = begin_with_a_former_store(seed, "001");
-    REQUIRE(w, w->excused[EXCEPT_FORMER_CLUSTER]);
+    REQUIRE(w, laws_has_only_former_stores(story_machine(w, 3)));
     story_end(w);
 }
 
 static void second_store_replaces_one_of_a_former_cluster(uint64_t seed)
 {
     struct laws *w = begin_with_a_former_store(seed, "002");
-    REQUIRE(w, !w->excused[EXCEPT_FORMER_CLUSTER]);
+    REQUIRE(w, !laws_has_only_former_stores(story_machine(w, 3)));
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 3);
     story_end(w);
 }
@@ -97,7 +97,7 @@ static void copy_without_a_route_returns_with_its_link(uint64_t seed)
     laws_sleep(w, 20000);
     while (!laws_inject_named(w, story_machine(w, 2), "is cut from one member")) continue;
     laws_try_reads(w);
-    REQUIRE(w, w->excused[EXCEPT_NO_ROUTE]);
+    REQUIRE(w, laws_is_split_pair(w));
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
 }
@@ -148,7 +148,7 @@ static void disk_with_damaged_snapshot_data_stays(uint64_t seed)
     laws_delete(w, w->files);
     const struct change_intent intent =
         laws_disk_command(m, sim_store_path(b.disk != m->server->stores->disks[0]), false);
-    REQUIRE(w, !laws_is_safe(w, &intent) && w->excused[EXCEPT_DAMAGED_SNAPSHOT]);
+    REQUIRE(w, !laws_is_safe(w, &intent) && sim_has_lost_data(w->cluster));
     REQUIRE(w, laws_run_command(w, intent) != 0);
     story_end(w);
 }
@@ -168,15 +168,15 @@ static void holder_of_lost_snapshot_data_stays(uint64_t seed)
     laws_sleep(w, 20000);
     laws_scrub(w);
     REQUIRE(w, !kv_copies_member(laws_copies(w), 2)->last_copy_bytes);
-    REQUIRE(w, laws_lacks_lost_data(story_machine(w, 2)));
+    REQUIRE(w, sim_has_lost_data(w->cluster));
     uint64_t fresh = laws_id(laws_reinstall(w, story_machine(w, 2)));
     laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = fresh});
     laws_replace_after_loss(w, (struct change_intent){CHANGE_JOIN, fresh, .leaves = 2});
-    REQUIRE(w, w->excused[EXCEPT_DAMAGED_SNAPSHOT]);
+    laws_read_everything(w);
     story_end(w);
 }
 
-const struct story exception_stories[] = {
+const struct story limit_stories[] = {
     {STORY(removal_cannot_know_of_unscrubbed_damage)},
     {STORY(removal_does_not_wait_for_a_rebuild)},
     {STORY(only_store_of_a_former_cluster_is_reported)},

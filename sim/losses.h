@@ -1,0 +1,32 @@
+/* losses.h - the record of the file data that faults have destroyed. Nothing else excuses a missing byte.
+ *
+ * A server's copy of a range is *destroyed* if its disks had it before a fault, and lack it afterwards. The range is
+ * *lost* if that has happened to a member that must keep it, and no such member has it on its disks. */
+#ifndef QFS_SIM_LOSSES_H
+#define QFS_SIM_LOSSES_H
+
+#include "raft/data/ranges.h"
+#include "sim/cluster.h"
+
+struct sim_losses {
+    struct ranges destroyed[SIM_SERVERS_MAX], lost;
+    bool removed[SIM_SERVERS_MAX]; /* The cluster can no longer use its disks. */
+};
+
+void sim_losses_free(struct sim_losses *losses);
+/* Returns the live ranges that the server's disks would have after a power cut. The caller frees `v`. */
+struct ranges sim_stored_ranges(const struct sim_server *s);
+/* Records those of the ranges that the server no longer has, and frees them. */
+void sim_record_fault(const struct sim_server *s, struct ranges before);
+void sim_record_repairs(const struct sim_server *s); /* A copy that is intact again excuses nothing. */
+/* Records that all other servers are gone. Call it after sim_checks_forked(). */
+void sim_record_disaster(struct sim_cluster *c, const struct band_members *survivors);
+/* Finds the ranges that have become lost. Call it when the members that must keep them may have changed. */
+void sim_review_losses(struct sim_cluster *c);
+
+/* These two return whether that applies to any part of the range. */
+bool sim_is_destroyed(const struct sim_server *s, struct node_range range);
+bool sim_is_lost(const struct sim_cluster *c, struct node_range range);
+bool sim_has_lost_data(struct sim_cluster *c); /* that a file or snapshot still refers to */
+
+#endif

@@ -1,0 +1,36 @@
+/* model_stories.c - stories about changed files, snapshots, and the record of what faults have destroyed. */
+#include "tests/sim/laws/story.h"
+
+static void changes_outlast_defragmentation_and_restarts(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "01w", 2, 4 * FILE_BYTES);
+    uint64_t ino = w->files->ino;
+    for (uint64_t i = 0; i < 8; i++) REQUIRE(w, laws_overwrite(w, ino, i * 2 * KIB, KIB) == 0);
+    laws_sleep(w, 20000);
+    REQUIRE(w, w->model->store->local.rewritten_bytes && w->nfiles == 4);
+    for (uint64_t i = 0; i < 2; i++) {
+        REQUIRE(w, laws_clone(w, ino) == 0 && laws_take_snapshot(w) == 0);
+        REQUIRE(w, laws_overwrite(w, ino, i * KIB, 4 * KIB) == 0);
+    }
+    laws_restart_together(w);
+    laws_read_everything(w);
+    story_end(w);
+}
+
+static void only_the_last_destroyed_copy_is_a_loss(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00", 2, MIB);
+    story_corrupt(w, story_machine(w, 1), w->files);
+    REQUIRE(w, sim_is_destroyed(story_machine(w, 1)->server, w->files->range) && !sim_has_lost_data(w->cluster));
+    story_corrupt(w, story_machine(w, 2), w->files);
+    laws_each_file(f, w) REQUIRE(w, sim_is_lost(w->cluster, f->range) == (f == w->files));
+    laws_read_everything(w);
+    REQUIRE(w, laws_read(w, w->files) != 0);
+    story_end(w);
+}
+
+const struct story model_stories[] = {
+    {STORY(changes_outlast_defragmentation_and_restarts)},
+    {STORY(only_the_last_destroyed_copy_is_a_loss)},
+    {0},
+};

@@ -1,0 +1,88 @@
+/* reads.c - compares what the client reads with the model. */
+#include "tests/sim/laws/laws.h"
+
+/* A change that has timed out may take effect during the read, which is then repeated. */
+static int read_part(struct laws *w, uint32_t tree, struct slice name, struct kv_op read)
+{
+    struct buf data = {0};
+    struct slice all = {0};
+    uint64_t digest;
+    int err;
+    read.code = KV_READ;
+    do {
+        digest = omap_digest(w->model->trees[tree]);
+        buf_clear(&data);
+        err = laws_ask(w, read, &data);
+    } while (digest != omap_digest(w->model->trees[tree]));
+    bool exists = omap_get(w->model->trees[tree], name, &all);
+    size_t off = min_u64(read.off, all.n);
+    if (err ? exists && err == -ENOENT
+            : !slice_eq(buf_slice(&data), slice_sub(all, off, min_u64(read.len, all.n - off))))
+        laws_broken(w, LAW_DAMAGE, "%.*s in tree %u differs from the model", (int)name.n, name.p, tree);
+    buf_free(&data);
+    return err;
+}
+
+int laws_read(struct laws *w, const struct laws_file *f)
+{
+    const struct laws_text name = laws_name_of(f->number);
+    return read_part(w, 0, slice_str(name.text), (struct kv_op){.ino = f->ino, .off = f->off, .len = f->range.n});
+}
+
+/* An extent is skipped if another tree has shown the expected bytes at the same location. */
+static void read_file(struct laws *w, uint32_t tree, struct slice name, const struct fs_attr *attr, struct omap *seen)
+{
+    struct slice all;
+    if (!omap_get(w->model->trees[tree], name, &all) || all.n != attr->size)
+        return laws_broken(w, LAW_DAMAGE, "the size of %.*s in tree %u differs from the model", (int)name.n, name.p,
+                           tree);
+    uint64_t ino = attr->ino | (tree ? fs_snapshot_tag(tree) : 0);
+    struct buf extents = laws_model_extents(w->model, ino);
+    for (size_t i = 0; i < extents.n / sizeof(struct fs_piece); i++) {
+        const struct fs_piece *p = (const struct fs_piece *)extents.p + i;
+        const struct node_range range = {p->loc.index, p->loc.off, p->len};
+        const struct slice key = slice_of(&range, sizeof range);
+        if (p->kind == FS_PIECE_LOG && omap_get(seen, key, &(struct slice){0}) &&
+            slice_eq(laws_contents(w, range), slice_sub(all, p->file_off, p->len)))
+            continue;
+        omap_put(seen, key, (struct slice){0});
+        int err = read_part(w, tree, name, (struct kv_op){.ino = ino, .off = p->file_off, .len = p->len});
+        if (err && !sim_is_lost(w->cluster, range))
+            laws_broken(w, LAW_NO_HARM, "no fault has destroyed %.*s in tree %u (entry %" PRIu64 "), but: %s",
+                        (int)name.n, name.p, tree, range.index, err_text(err));
+    }
+    buf_free(&extents);
+}
+
+static void read_tree(struct laws *w, uint32_t tree, struct omap *seen)
+{
+    struct buf list = {0};
+    struct slice name;
+    struct fs_attr attr;
+    uint64_t root = FS_ROOT_INO | (tree ? fs_snapshot_tag(tree) : 0), files = 0;
+    int err = laws_ask(w, (struct kv_op){.code = KV_READDIR, .ino = root, .len = KV_DATA_MAX}, &list);
+    for (struct reader in = reader_of(buf_slice(&list)); kv_dirent_next(&in, &name, &attr); files++)
+        read_file(w, tree, name, &attr, seen);
+    if (err || files != omap_count(w->model->trees[tree]))
+        laws_broken(w, LAW_NO_HARM, "tree %u lacks files of the model: %s", tree, err_text(err));
+    buf_free(&list);
+}
+
+/* The new schedule deletes no snapshot meanwhile, and no earlier change can take effect after that one. */
+void laws_read_everything(struct laws *w)
+{
+    struct omap *seen = omap_new();
+    struct fs_snapshot snapshot = {0};
+    uint64_t manual = 0;
+    laws_begin_trial(w);
+    int err = laws_set_schedule(w, (struct kv_schedule){.every_s = 86400, .keep = {[KV_SNAPSHOT_EVERY] = 100}});
+    if (err) laws_broken(w, LAW_REPAIR, "all faults have ended, but a change fails: %s", err_text(err));
+    read_tree(w, 0, seen);
+    while (fs_snapshot_next(&w->model->store->fs, snapshot.id, &snapshot)) {
+        manual += omap_get(w->model->manual, snapshot.name, &(struct slice){0});
+        read_tree(w, snapshot.id, seen);
+    }
+    if (manual != omap_count(w->model->manual)) laws_broken(w, LAW_NO_HARM, "a manual snapshot has vanished");
+    omap_free(seen);
+    w->in_trial = false;
+}
