@@ -203,7 +203,7 @@ static int64_t do_read(const struct sim_disk *d, const char *name, uint64_t off,
         const struct block *b = f->now.v[at / BLOCK];
         if (f->nbad && is_bad(f, at / BLOCK)) return -EIO;
         if (b)
-            memcpy(p + done, b->p + in, step);
+            memmove(p + done, b->p + in, step); /* GCC would expand memcpy() to slower code. */
         else
             memset(p + done, 0, step);
         done += step;
