@@ -431,8 +431,8 @@ static void smaller_machine_joins_beside_an_absent_member(uint64_t seed)
     story_end(w);
 }
 
-/* The join would raise the number of copies, and nobody can know that member 2 has regained its space. */
-static void join_is_refused_beside_a_member_that_left_full(uint64_t seed)
+/* The join raises the number of copies, but member 2 has to keep all data anyway. */
+static void join_succeeds_beside_a_member_that_left_full(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00w", KV_COPIES_ALL, 2 * MIB);
     story_elect(w, 1);
@@ -441,12 +441,9 @@ static void join_is_refused_beside_a_member_that_left_full(uint64_t seed)
     laws_end_faults(w, UINT64_MAX);
     laws_sleep(w, LAWS_NOTICE_MS);
     const struct change_intent join = {CHANGE_JOIN, .node = provision(w, false)};
-    REQUIRE(w, laws_run_command(w, join) && strstr(w->command.problem.text, "node 2 would be full"));
-    REQUIRE(w, !laws_is_safe(w, &join));
-    laws_switch_on(w, story_machine(w, 2));
-    laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, laws_is_safe(w, &join));
     laws_require_success(w, join);
+    laws_switch_on(w, story_machine(w, 2));
     story_end(w);
 }
 
@@ -689,7 +686,7 @@ const struct story command_stories[] = {
     {STORY(successor_leaves_only_after_the_cancellation)},
     {STORY(late_death_of_a_successor_is_repaired)},
     {STORY(abandoned_removal_is_reported_and_cancelled)},
-    {STORY(join_is_refused_beside_a_member_that_left_full)},
+    {STORY(join_succeeds_beside_a_member_that_left_full)},
     {STORY(command_sits_out_a_short_outage)},
     {STORY(repair_avoids_a_member_with_a_blocked_log)},
     {STORY(new_leader_writes_beside_a_filled_disk)},

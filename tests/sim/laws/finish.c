@@ -34,19 +34,6 @@ static bool all_files_are_whole(struct laws *w)
     return true;
 }
 
-/* The leader goes by the last report of a member that is off, even if its disk has space again. */
-static bool lacks_one_that_left_small(struct laws *w)
-{
-    struct node *leader = w->machines[w->view.leader->id.value - 1].server->node;
-    laws_each_machine(m, w)
-    {
-        if (!leader || !m->member || !m->off || m->server->witness) continue;
-        const struct node_report *last = node_last_report(leader, laws_id(m));
-        if (last && last->capacity < LAWS_WRITTEN_MAX / 2 * 3) return true;
-    }
-    return false;
-}
-
 struct headcount {
     unsigned voters, running, storage, running_storage;
 };
@@ -74,7 +61,7 @@ bool laws_is_safe(struct laws *w, const struct change_intent *intent)
     const struct headcount h = count_after(w, intent);
     const struct kv_copies *settings = &laws_copies(w)->settings;
     if (h.running <= h.voters / 2) return false;
-    if (!intent->leaves) return !lacks_one_that_left_small(w);
+    if (!intent->leaves) return true;
     if (h.storage < settings->min) return false;
     return w->machines[intent->leaves - 1].off ||
            h.running_storage >= kv_copies_effective(settings, h.voters, h.storage);
