@@ -181,7 +181,8 @@ static void on_uncached_reply(struct kv_call *call, const struct kv_reply *reply
 {
     struct request *r = call->arg;
     cache__enter(r->cache);
-    cache__request_end_turn(r, reply->status >= 0);
+    /* A creation times a bare commit. */
+    cache__request_end_turn(r, reply->status >= 0 && (r->op.code == KV_WRITE || r->op.code == KV_CREATE));
     r->user->session = call->session;
     r->user->seq = call->seq;
     cache__request_finish(r, reply);
@@ -290,6 +291,14 @@ static void send_in_turn(struct request *r)
         send_request(r);
     else
         cache__request_wait(r, &c->requests.sent);
+}
+
+void cache__request_send_uncached(struct request *r)
+{
+    if (r->op.code == KV_WRITE)
+        send_in_turn(r);
+    else
+        send_op(r, &r->op, on_uncached_reply);
 }
 
 void cache__send_queued(struct cache *c)

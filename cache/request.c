@@ -153,23 +153,13 @@ void cache__fail_dependents(struct cache *c)
 
 /* ---- the interface ---- */
 
-/* Without a cache, only writes become requests, so that they take turns, and creations, which time a bare commit. */
-static bool bypasses(const struct cache *c, const struct kv_call *call)
-{
-    return c->config.bytes == 0 && call->op.code != KV_WRITE && call->op.code != KV_CREATE;
-}
-
 void cache_call(struct cache *c, struct kv_call *call)
 {
     struct kv_reply reply;
     cache__enter(c);
     if (call->op.caller.known) cache__turns_note(c->requests.turns, call->op.caller.uid, call->op.data.n, c->now);
-    if (bypasses(c, call)) {
-        kv_call(c->client, call);
-        return;
-    }
     if (c->config.bytes == 0) {
-        cache__request_proceed(request_new(c, call, &call->op));
+        cache__request_send_uncached(request_new(c, call, &call->op));
         return;
     }
     cache__trim(c);
@@ -226,9 +216,7 @@ static void abandon(struct request *r)
 void cache_cancel(struct cache *c, struct kv_call *call)
 {
     struct request *r = call->priv;
-    if (bypasses(c, call)) {
-        kv_cancel(c->client, call);
-    } else if (r && r->in_flight && r->pinned.n && !c->freeing) {
+    if (r && r->in_flight && r->pinned.n && !c->freeing) {
         if (!cache_withdraw(c, call)) abandon(r);
     } else if (r && r->in_flight) {
         kv_cancel(c->client, &r->call);
@@ -240,7 +228,6 @@ void cache_cancel(struct cache *c, struct kv_call *call)
 bool cache_withdraw(struct cache *c, struct kv_call *call)
 {
     struct request *r = call->priv;
-    if (bypasses(c, call)) return kv_withdraw(c->client, call);
     if (!r) return false;
     if (!r->in_flight) {
         cache__request_end(r, -EINTR);

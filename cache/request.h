@@ -47,6 +47,8 @@ void cache__request_wait(struct request *r, struct list *list);
 void cache__request_forward(struct request *r);
 /* Sends or completes the request if its chunk has settled, and otherwise lets it wait. */
 void cache__request_proceed(struct request *r);
+/* The same for a mount without a cache. */
+void cache__request_send_uncached(struct request *r);
 void cache__request_unpin(struct request *r);
 void cache__request_end_turn(struct request *r, bool committed);
 /* Sends the writes whose turn has come. */
