@@ -14,10 +14,13 @@ struct kept {
     struct omap *by_inode; /* to the address of the file */
     struct omap *owned;    /* see struct kept_file */
     struct list files;
-    struct list crashes; /* struct crash_report */
     struct timer timer;
-    uint64_t emptied; /* files since the last round */
+    uint64_t emptied;    /* files since the last round */
+    struct kv_call poll; /* KV_KEPT_POLL */
+    bool polling;        /* The poll is in flight, or the files that it has returned are being sent. */
     bool armed, paused;
+    void (*unlinked)(void *arg);
+    void *arg;
 };
 
 static struct kept_file *file_of(struct list *link) { return container_of(link, struct kept_file, link); }
@@ -46,6 +49,82 @@ static void visit_files(struct kept *k, uint64_t count, void (*visit)(struct kep
     buf_free(&inos);
 }
 
+/* ---- sending several files ---- */
+
+struct round {
+    struct kept *kept;
+    void (*done)(const struct round *round);
+    struct kv_call *user;
+    uint64_t pending;
+    bool last;
+};
+
+/* The caller holds the first part. */
+static struct round *round_new(struct kept *k, void (*done)(const struct round *round))
+{
+    struct round *round = xmalloc(sizeof *round);
+    *round = (struct round){.kept = k, .done = done, .pending = 1};
+    return round;
+}
+
+static void end_part(struct round *round)
+{
+    if (--round->pending) return;
+    round->done(round);
+    free(round);
+}
+
+static void on_part_flushed(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct round *round = call->arg;
+    free(call);
+    end_part(round);
+}
+
+static void flush_part(struct kept_file *f, void *arg)
+{
+    struct round *round = arg;
+    struct kv_call *call = xmalloc(sizeof *call);
+    *call = (struct kv_call){.op.ino = f->ino, .done = on_part_flushed, .arg = round};
+    round->pending++;
+    cache__kept_enqueue(f, KEPT_FLUSH, call);
+}
+
+/* ---- the files that other clients wait for ---- */
+
+static void start_poll(struct kept *k)
+{
+    if (k->polling || k->paused || list_empty(&k->files) || kv_client_level(k->cache->client) < LEVEL_0_9) return;
+    k->polling = true;
+    kv_call(k->cache->client, &k->poll);
+}
+
+static void cancel_poll(struct kept *k)
+{
+    if (k->polling) kv_cancel(k->cache->client, &k->poll);
+}
+
+static void poll_again(const struct round *round)
+{
+    round->kept->polling = false;
+    start_poll(round->kept);
+}
+
+/* The timer repeats a poll that has failed. */
+static void on_polled(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct kept *k = call->arg;
+    k->polling = reply->status >= 0;
+    if (!k->polling) return;
+    struct round *round = round_new(k, poll_again);
+    call->op.off = reply->off;
+    for (struct reader in = reader_of(reply->data); reader_left(&in) >= sizeof(uint64_t);) {
+        struct kept_file *f = find(k, get_u64(&in));
+        if (f) flush_part(f, round);
+    }
+    end_part(round);
+}
+
 /* ---- the timer ---- */
 
 static void arm(struct kept *k, uint64_t delay)
@@ -69,12 +148,17 @@ static bool report(struct kept *k)
     return rescue_waits || !list_empty(&k->files);
 }
 
-static void start_if_idle(struct kept_file *f, void *purpose)
+static void flush_if_idle(struct kept_file *f, void *unused)
 {
-    if (list_empty(&f->jobs)) cache__kept_enqueue(f, *(enum kept_purpose *)purpose, NULL);
+    if (list_empty(&f->jobs)) cache__kept_enqueue(f, KEPT_FLUSH, NULL);
 }
 
-/* Every file catches up in each round, because the cluster remembers only its latest edits. */
+/* The cluster remembers only its latest edits. */
+static void catch_up_if_unmarked(struct kept_file *f, void *unused)
+{
+    if (list_empty(&f->jobs) && !(f->mark & KV_KEPT_HELD)) cache__kept_enqueue(f, KEPT_CATCH_UP, NULL);
+}
+
 static void on_timer(struct timer *timer)
 {
     struct kept *k = timer->arg;
@@ -84,8 +168,9 @@ static void on_timer(struct timer *timer)
     if (!report(k)) return;
     arm(k, RETRY_NS);
     if (k->paused) return;
-    visit_files(k, attempts, start_if_idle, &(enum kept_purpose){KEPT_FLUSH});
-    visit_files(k, UINT64_MAX, start_if_idle, &(enum kept_purpose){KEPT_CATCH_UP});
+    start_poll(k);
+    visit_files(k, attempts, flush_if_idle, NULL);
+    visit_files(k, UINT64_MAX, catch_up_if_unmarked, NULL);
 }
 
 /* ---- files ---- */
@@ -96,7 +181,7 @@ static void on_emptied(struct kept_file *f)
     const struct cache_config *config = &k->cache->config;
     trace_info(config->trace, "mount: no pages of %s (inode %llu) are kept any more", cache__kept_path(f),
                (unsigned long long)f->ino);
-    if (f->mark) config->hooks.unmarked(config->hooks.arg, f->mark);
+    if (f->slot) config->hooks.unmarked(config->hooks.arg, f->slot);
     check(f->counted == 0 && omap_del(k->by_inode, slice_of(&f->ino, sizeof f->ino)));
     list_remove(&f->link);
     cache__overlay_free(&f->pages);
@@ -106,7 +191,15 @@ static void on_emptied(struct kept_file *f)
     buf_free(&f->path);
     free(f);
     k->emptied++;
-    if (list_empty(&k->files)) arm(k, 0);
+    if (!list_empty(&k->files)) return;
+    cancel_poll(k);
+    arm(k, 0);
+}
+
+static void on_unlinked(struct kept_file *f)
+{
+    const struct kept *k = f->arg;
+    if (k->unlinked) k->unlinked(k->arg);
 }
 
 static struct kept_file *file_new(struct kept *k, uint64_t ino)
@@ -114,7 +207,8 @@ static struct kept_file *file_new(struct kept *k, uint64_t ino)
     const struct cache_hooks *hooks = &k->cache->config.hooks;
     struct kept_file *f = xmalloc(sizeof *f);
     *f = (struct kept_file){.cache = k->cache, .ino = ino, .owned = k->owned, .emptied = on_emptied, .arg = k};
-    if (hooks->marked) f->mark = hooks->marked(hooks->arg, &(struct cache_mark){CACHE_MARK_KEPT, ino, 0});
+    f->unlinked = on_unlinked;
+    if (hooks->marked) f->slot = hooks->marked(hooks->arg, &(struct cache_mark){CACHE_MARK_KEPT, ino, 0});
     cache__overlay_init(&f->pages);
     cache__overlay_init(&f->below);
     list_init(&f->jobs);
@@ -190,6 +284,7 @@ static void submit(struct kept *k, enum kept_purpose purpose, struct kv_call *ca
 
 void kept_call(struct kept *k, struct kv_call *call) { submit(k, KEPT_CALL, call); }
 void kept_write_through(struct kept *k, struct kv_call *call) { submit(k, KEPT_WRITE_THROUGH, call); }
+void kept_await_mark(struct kept *k, struct kv_call *call) { submit(k, KEPT_CATCH_UP, call); }
 void kept_flush(struct kept *k, struct kv_call *call) { submit(k, KEPT_FLUSH, call); }
 void kept_sync(struct kept *k, struct kv_call *call) { submit(k, KEPT_SYNC, call); }
 
@@ -210,47 +305,23 @@ bool kept_withdraw(struct kept *k, struct kv_call *call)
 
 /* ---- a sync of all files ---- */
 
-struct full_sync {
-    struct kept *kept;
-    struct kv_call *user;
-    uint64_t pending;
-    bool last;
-};
-
-static void end_part(struct full_sync *pending)
+static void sync_cache(const struct round *round)
 {
-    if (--pending->pending) return;
-    const struct full_sync sync = *pending;
-    free(pending);
-    if (sync.last && kept_bytes(sync.kept, 0)) {
-        cache_mark(sync.kept->cache, (struct cache_mark){CACHE_MARK_UNSYNCED, 0, 0}, 0);
-        kept_discard(sync.kept, "the mount is stopping, and the cluster still refuses them");
+    struct kept *k = round->kept;
+    if (round->last && kept_bytes(k, 0)) {
+        cache_mark(k->cache, (struct cache_mark){CACHE_MARK_UNSYNCED, 0, 0}, 0);
+        kept_discard(k, "the mount is stopping, and the cluster still refuses them");
     }
-    cache_sync(sync.kept->cache, sync.user);
-}
-
-static void on_part_flushed(struct kv_call *call, const struct kv_reply *reply)
-{
-    struct full_sync *sync = call->arg;
-    free(call);
-    end_part(sync);
-}
-
-static void flush_part(struct kept_file *f, void *arg)
-{
-    struct full_sync *sync = arg;
-    struct kv_call *call = xmalloc(sizeof *call);
-    *call = (struct kv_call){.op.ino = f->ino, .done = on_part_flushed, .arg = sync};
-    sync->pending++;
-    cache__kept_enqueue(f, KEPT_FLUSH, call);
+    cache_sync(k->cache, round->user);
 }
 
 void kept_sync_all(struct kept *k, struct kv_call *call, bool last)
 {
-    struct full_sync *sync = xmalloc(sizeof *sync);
-    *sync = (struct full_sync){.kept = k, .user = call, .pending = 1, .last = last};
-    visit_files(k, UINT64_MAX, flush_part, sync);
-    end_part(sync);
+    struct round *round = round_new(k, sync_cache);
+    round->user = call;
+    round->last = last;
+    visit_files(k, UINT64_MAX, flush_part, round);
+    end_part(round);
 }
 
 /* ---- losses ---- */
@@ -265,7 +336,7 @@ void kept_forget(struct kept *k, uint64_t ino)
     if (!f) return;
     cache__overlay_clear(&f->pages, 0, UINT64_MAX, UINT64_MAX);
     cache__kept_count(f, f->owner);
-    cache__kept_discard(f, "the file has been deleted", false);
+    cache__kept_discard(f, "no program needs them", false);
 }
 
 void kept_distrust(struct kept *k, uint64_t ino)
@@ -290,21 +361,13 @@ void kept_log_loss(const struct kept *k, uint64_t ino, uint64_t bytes, const cha
     cache__kept_log_loss(k->cache, cache__path(k->cache, ino, path, sizeof path), ino, bytes, reason);
 }
 
-/* A query for the path of a file whose loss has been logged. */
-struct crash_report {
-    struct kv_call call;
-    struct list link;
-};
-
 static void on_crashed_path(struct kv_call *call, const struct kv_reply *reply)
 {
-    struct crash_report *crash = container_of(call, struct crash_report, call);
     if (reply->status >= 0)
         trace_error(call->arg, "mount: inode %llu, whose stores the crash has lost, is /%.*s",
                     (unsigned long long)call->op.ino, (int)min_u64(reply->data.n, LOGGED_PATH_BYTES),
                     (const char *)reply->data.p);
-    list_remove(&crash->link);
-    free(crash);
+    free(call);
 }
 
 /* The successor knows no names, and may be killed before the cluster replies. */
@@ -313,17 +376,19 @@ void kept_log_crash(struct kept *k, uint64_t ino)
     trace_error(k->cache->config.trace,
                 "mount: the crash has lost what programs stored to a mapping of inode %llu; asking for its path",
                 (unsigned long long)ino);
-    struct crash_report *crash = xmalloc(sizeof *crash);
-    crash->call = (struct kv_call){.op = {.code = KV_INODE_PATH, .ino = ino}, .done = on_crashed_path};
-    crash->call.arg = (void *)k->cache->config.trace;
-    list_init(&crash->link);
-    list_push_back(&k->crashes, &crash->link);
-    cache_call(k->cache, &crash->call);
+    struct kv_call *call = xmalloc(sizeof *call);
+    *call = (struct kv_call){.op = {.code = KV_INODE_PATH, .ino = ino}, .done = on_crashed_path};
+    call->arg = (void *)k->cache->config.trace;
+    cache_call(k->cache, call);
 }
 
 /* ---- upgrades ---- */
 
-void kept_pause(struct kept *k, bool paused) { k->paused = paused; }
+void kept_pause(struct kept *k, bool paused)
+{
+    k->paused = paused;
+    if (paused) cancel_poll(k);
+}
 
 bool kept_is_idle(const struct kept *k)
 {
@@ -349,6 +414,7 @@ static void save_file(struct kept_file *f, struct buf *out)
     put_slice16(out, slice_str(cache__kept_path(f)));
     save_overlay(&f->pages, out);
     save_overlay(&f->below, out);
+    put_u8(out, f->mark);
 }
 
 void kept_save(const struct kept *k, struct buf *out)
@@ -368,7 +434,7 @@ static void load_overlay(struct overlay *o, uint64_t newest, struct reader *in)
     }
 }
 
-static void load_file(struct kept_file *f, struct reader *in)
+static void load_file(struct kept_file *f, struct reader *in, bool has_marks)
 {
     f->owner = (uint32_t)get_u64(in);
     f->serial = get_u64(in);
@@ -380,16 +446,17 @@ static void load_file(struct kept_file *f, struct reader *in)
     put_u8(&f->path, 0);
     load_overlay(&f->pages, f->serial, in);
     load_overlay(&f->below, f->serial, in);
+    if (has_marks) f->mark = get_u8(in);
     cache__kept_count(f, f->owner);
     cache__kept_push_range(&f->added, 0, UINT64_MAX); /* The predecessor may not have read everything. */
     in->bad |= f->dated > f->serial || f->refusal == 0 || f->pages.bytes == 0;
 }
 
-void kept_load(struct kept *k, struct reader *in)
+void kept_load(struct kept *k, struct reader *in, bool has_marks)
 {
     for (uint64_t ino; !in->bad && (ino = get_u64(in));) {
         in->bad = find(k, ino) != NULL;
-        if (!in->bad) load_file(file_new(k, ino), in);
+        if (!in->bad) load_file(file_new(k, ino), in, has_marks);
     }
 }
 
@@ -401,21 +468,26 @@ struct kept *kept_new(struct cache *cache)
     *k = (struct kept){
         .cache = cache, .by_inode = omap_new(), .owned = omap_new(), .timer = {.fire = on_timer, .arg = k}};
     list_init(&k->files);
-    list_init(&k->crashes);
+    k->poll = (struct kv_call){.op.code = KV_KEPT_POLL, .done = on_polled, .arg = k};
     cache->losses.reporter = &k->timer;
     return k;
 }
 
+void kept_watch_unlinks(struct kept *k, void (*unlinked)(void *arg), void *arg)
+{
+    k->unlinked = unlinked;
+    k->arg = arg;
+}
+
 void kept_stop(struct kept *k)
 {
+    kept_pause(k, true);
     while (!list_empty(&k->files)) cache__kept_discard(file_of(k->files.next), "the mount has stopped", true);
 }
 
 void kept_free(struct kept *k)
 {
     kept_stop(k);
-    while (!list_empty(&k->crashes))
-        cache_cancel(k->cache, &container_of(k->crashes.next, struct crash_report, link)->call);
     k->cache->losses.reporter = NULL;
     clock_disarm(k->cache->clock, &k->timer);
     check(omap_count(k->owned) == 0);

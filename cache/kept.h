@@ -4,14 +4,15 @@
  * fails. The mount therefore passes its calls through this layer, which sits above the cache. Without kept pages, it
  * only forwards them.
  *
- * The kept bytes of a file belong to one version of its contents. The calls on such a file run one at a time, and each
- * first catches up with the current version: the cluster says which ranges have been replaced since (KV_EDITS), and
- * the kept bytes in them are dropped. The rest is laid over reads, and is sent again with the condition that the
- * version has not changed. A timer does the same for files that nobody uses. It also tells the leader about them, and
- * about the rescues that the cluster refuses.
+ * The layer marks a file with kept pages in the cluster, which keeps other clients away from its data
+ * (kv/proto/kept.h). This mount's calls on the file run one at a time, and the pages are laid over its reads. They are
+ * sent again at each sync, when another client wants the file, and by a timer. The timer also tells the leader about
+ * them, and about the rescues that the cluster refuses.
  *
- * The layer also remembers the cluster's contents under the kept bytes. If the cluster cannot name the ranges, the
- * layer reads those contents again, and each byte that differs counts as replaced.
+ * A file has no mark below LEVEL_0_9, or if its write has only timed out. The layer then drops the ranges that others
+ * have replaced (KV_EDITS), and sends the rest on the condition that the version has not changed. If the cluster cannot
+ * name the ranges, the layer compares the contents under the pages with a copy, and each byte that differs counts as
+ * replaced.
  *
  * Like every loss of changes, a loss of pages is logged and reported to the cache's hook lost(). The code is pure. */
 #ifndef QFS_CACHE_KEPT_H
@@ -26,6 +27,8 @@
 struct kept;
 
 struct kept *kept_new(struct cache *cache);
+/* unlinked() runs whenever a file with kept pages is found to have no name. It must not call this layer. */
+void kept_watch_unlinks(struct kept *k, void (*unlinked)(void *arg), void *arg);
 /* Loses all pages, and passes the calls that wait for them to the cache. Later calls are still forwarded. */
 void kept_stop(struct kept *k);
 /* Call it before cache_free(). */
@@ -56,6 +59,8 @@ void kept_write_through(struct kept *k, struct kv_call *call);
 void kept_cancel(struct kept *k, struct kv_call *call);
 bool kept_withdraw(struct kept *k, struct kv_call *call);
 
+/* Completes once the mark of the file call->op.ino covers the pages that have been added, or cannot be set. */
+void kept_await_mark(struct kept *k, struct kv_call *call);
 /* Sends the pages of the file call->op.ino again. The call fails with the cluster's error if some remain. */
 void kept_flush(struct kept *k, struct kv_call *call);
 /* The same, followed by cache_sync() if none remain. */
@@ -68,7 +73,7 @@ void kept_sync_all(struct kept *k, struct kv_call *call, bool last);
 
 /* Loses all pages, and cancels their writes. */
 void kept_discard(struct kept *k, const char *reason);
-/* The file has been deleted, and no program on this mount uses it. Its pages are dropped, which is no loss. */
+/* Drops the pages of a file whose contents no program will read again, which is no loss. */
 void kept_forget(struct kept *k, uint64_t ino);
 /* The contents that this mount has seen of the file may never be committed, so the pages that lie over them are lost. A
  * hook of the cache may call this. */
@@ -80,11 +85,11 @@ void kept_log_crash(struct kept *k, uint64_t ino);
 
 /* ---- upgrades ---- */
 
-/* While the layer is paused, the timer starts no calls. */
+/* While the layer is paused, it starts no calls by itself. */
 void kept_pause(struct kept *k, bool paused);
 bool kept_is_idle(const struct kept *k);
-/* The layer must be idle. Loading sets in->bad if the input is malformed. */
+/* The layer must be idle. Loading sets in->bad if the input is malformed. That of 0.8.0 has no marks. */
 void kept_save(const struct kept *k, struct buf *out);
-void kept_load(struct kept *k, struct reader *in);
+void kept_load(struct kept *k, struct reader *in, bool has_marks);
 
 #endif

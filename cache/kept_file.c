@@ -15,12 +15,24 @@ struct job {
     struct buf data;      /* of the user's operation */
     struct timer deadline;
     unsigned mismatches;
-    bool accepted; /* The cluster has accepted a write of this job. */
+    bool cannot_mark; /* The cluster has refused the mark, for example because it is demoted. */
+    bool accepted;    /* The cluster has accepted a write of this job. */
 };
 
 static struct job *first_job(const struct kept_file *f) { return container_of(f->jobs.next, struct job, link); }
 
 static bool knows_edits(const struct kept_file *f) { return kv_client_level(f->cache->client) >= LEVEL_0_8; }
+
+static bool is_shortage(int status) { return status == -ENOSPC || status == -EDQUOT; }
+
+static uint8_t error_flag(const struct kept_file *f) { return f->refusal == -EDQUOT ? KV_KEPT_QUOTA : 0; }
+
+/* Whether the mark is missing or has another error. After a timeout, the pages can be sent as soon as a mark could. */
+static bool needs_marking(const struct kept_file *f)
+{
+    if (!is_shortage(f->refusal) || kv_client_level(f->cache->client) < LEVEL_0_9) return false;
+    return !(f->mark & KV_KEPT_HELD) || (f->mark & KV_KEPT_QUOTA) != error_flag(f);
+}
 
 const char *cache__kept_path(struct kept_file *f)
 {
@@ -89,7 +101,7 @@ void cache__kept_add(struct kept_file *f, uint64_t off, struct slice data, int r
     f->uncertain |= f->serial == 0; /* Writes of other pages have bypassed the queue, and may be in flight. */
     cache__overlay_put(&f->pages, (struct overlay_piece){.off = off, .serial = ++f->serial, .data = data});
     f->refusal = refusal;
-    f->uncertain |= refusal != -ENOSPC && refusal != -EDQUOT;
+    f->uncertain |= !is_shortage(refusal);
 }
 
 void cache__kept_log_loss(const struct cache *c, const char *path, uint64_t ino, uint64_t bytes, const char *reason)
@@ -140,11 +152,13 @@ static void note_change(struct kept_file *f, const struct kv_reply *reply, uint6
 
 static void adopt(struct kept_file *f, const struct fs_attr *attr)
 {
+    if (f->version == UINT64_MAX) lose(f, f->dated, "this mount has lost earlier changes of the file");
     drop(f, attr->size, UINT64_MAX, f->asked);
     f->dated = f->asked;
     f->version = attr->version;
     f->size = attr->size;
     cache__kept_count(f, attr->uid);
+    if (attr->nlink == 0) f->unlinked(f);
     f->step = KEPT_READING;
 }
 
@@ -206,7 +220,6 @@ static void take_changes(struct kept_file *f, const struct fs_attr *attr, struct
         uint64_t off = get_u64(&in);
         drop(f, off, get_u64(&in), f->dated);
     }
-    if (f->version == UINT64_MAX) lose(f, f->dated, "this mount has lost earlier changes of the file");
     if (!complete) {
         buf_clear(&f->unread);
         cache__kept_push_range(&f->unread, 0, UINT64_MAX);
@@ -245,15 +258,38 @@ static void take_contents(struct kept_file *f, struct slice contents)
     store_u64(last_unread(f), start + f->call.op.len);
 }
 
+static void take_mark(struct kept_file *f, const struct kv_reply *reply)
+{
+    const bool was_held = f->mark & KV_KEPT_HELD, has_row = reply->off & (KV_KEPT_HELD | KV_KEPT_VOID);
+    f->mark = has_row ? (uint8_t)reply->off : 0;
+    if (f->call.op.code == KV_KEPT_MARK)
+        f->mark = (uint8_t)(KV_KEPT_HELD | f->call.op.flags | (reply->off & KV_KEPT_SHARED));
+    if (!was_held) return take_attributes(f, &reply->attr);
+    if (!has_row) lose(f, UINT64_MAX, "this mount was unreachable, and other clients may have used the file since");
+    if (reply->off & KV_KEPT_VOID && drop(f, 0, UINT64_MAX, f->dated))
+        trace_warn(f->cache->config.trace, "mount: dropped the kept pages of %s, because another client has emptied it",
+                   cache__kept_path(f));
+    if (f->mark & KV_KEPT_HELD) return adopt(f, &reply->attr);
+    f->step = KEPT_START;
+}
+
 static void take_query(struct kept_file *f, const struct kv_reply *reply)
 {
-    if (reply->status == -ENOENT) {
-        drop(f, 0, UINT64_MAX, UINT64_MAX); /* The file has been deleted. */
+    if (reply->status == -ENOENT || reply->status == -ESTALE) {
+        if (reply->status == -ESTALE && f->mark & KV_KEPT_HELD)
+            lose(f, UINT64_MAX, "the file was deleted while this mount was unreachable");
+        drop(f, 0, UINT64_MAX, UINT64_MAX);
         f->step = KEPT_CURRENT;
-    } else if (f->step == KEPT_READING && (reply->status >= 0 || reply->status == -EIO)) {
-        take_contents(f, reply->status < 0 ? (struct slice){0} : reply->data); /* The pages can replace damaged data. */
+    } else if (f->step == KEPT_READING && (reply->status >= 0 || reply->status == -EIO || is_shortage(reply->status))) {
+        /* The pages can replace data that is damaged, or that another mount has marked. */
+        take_contents(f, reply->status < 0 ? (struct slice){0} : reply->data);
+    } else if (reply->status < 0 && f->call.op.code == KV_KEPT_MARK) {
+        first_job(f)->cannot_mark = reply->status != QE_SESSION;
+        f->step = KEPT_START;
     } else if (reply->status < 0) {
         fail(first_job(f), reply->status);
+    } else if (f->step == KEPT_MARK) {
+        take_mark(f, reply);
     } else if (f->step == KEPT_ATTRIBUTES) {
         take_attributes(f, &reply->attr);
     } else {
@@ -269,10 +305,13 @@ static void take_resent(struct kept_file *f, const struct kv_reply *reply)
     if (reply->status >= 0) {
         note_change(f, reply, f->dated);
         job->accepted = true;
-    } else if (!changed || ++job->mismatches == MISMATCHES_MAX) {
+    } else if (!changed || ++job->mismatches >= MISMATCHES_MAX) {
         if (!changed) f->refusal = reply->status;
         f->uncertain |= reply->status == QE_SESSION;
-        if (f->pages.bytes) fail(job, f->refusal);
+        if (needs_marking(f) && !job->cannot_mark && ++job->mismatches < MISMATCHES_MAX)
+            f->step = KEPT_START;
+        else if (f->pages.bytes)
+            fail(job, f->refusal);
     }
 }
 
@@ -305,7 +344,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
         take_forwarded(f, reply);
     } else if (f->step == KEPT_RESENDING) {
         take_resent(f, reply);
-    } else if (f->step == KEPT_BARRIER) {
+    } else if (f->step == KEPT_BARRIER || f->step == KEPT_UNMARKING) {
         f->uncertain |= reply->status == QE_SESSION;
         f->step = KEPT_START;
     } else {
@@ -333,9 +372,12 @@ static void start(struct kept_file *f)
     bool uncertain = f->uncertain;
     f->uncertain = false;
     f->asked = f->serial;
-    put_bytes(&f->unread, buf_slice(&f->added));
+    if (!needs_marking(f) && !(f->mark & KV_KEPT_HELD)) put_bytes(&f->unread, buf_slice(&f->added));
     buf_clear(&f->added);
     if (uncertain) return send_step(f, KEPT_BARRIER, (struct kv_op){.code = KV_RELEASE});
+    if (needs_marking(f) && !first_job(f)->cannot_mark)
+        return send_step(f, KEPT_MARK, (struct kv_op){.code = KV_KEPT_MARK, .ino = f->ino, .flags = error_flag(f)});
+    if (f->mark & KV_KEPT_HELD) return send_step(f, KEPT_MARK, (struct kv_op){.code = KV_KEPT_STATE, .ino = f->ino});
     send_step(f, KEPT_ATTRIBUTES, (struct kv_op){.code = KV_GETATTR, .ino = f->ino});
 }
 
@@ -362,6 +404,12 @@ static void read_below(struct kept_file *f)
     f->step = KEPT_CURRENT;
 }
 
+static void unmark(struct kept_file *f)
+{
+    f->mark = 0;
+    send_step(f, KEPT_UNMARKING, (struct kv_op){.code = KV_KEPT_UNMARK, .ino = f->ino});
+}
+
 /* The first write is small, because it is usually refused. */
 static void resend(struct kept_file *f, struct job *job)
 {
@@ -375,6 +423,7 @@ static void resend(struct kept_file *f, struct job *job)
            piece.serial <= f->dated && run.n + piece.data.n <= RUN_BYTES);
     struct kv_op op = {.code = KV_WRITE, .ino = f->ino, .off = off, .data = buf_slice(&run)};
     if (knows_edits(f)) op.flags = kv_if_version(f->version);
+    if (f->mark & KV_KEPT_HELD) op.flags = KV_IF_MARKED;
     /* Like the kernel's own write of a page, this one leaves the set-id bits alone. */
     if (kv_client_extended(f->cache->client)) op.caller = (struct fs_caller){.known = true, .keeps_setid = true};
     send_step(f, KEPT_RESENDING, op);
@@ -389,24 +438,42 @@ static void seek(struct kept_file *f, struct job *job)
     finish(job, &(struct kv_reply){.off = op->flags & FS_SEEK_HOLE ? f->size : op->off});
 }
 
+/* A call can wait for another mount's pages only when this mount has sent its own. */
+static bool must_resend(const struct kept_file *f, const struct job *job)
+{
+    if (job->purpose == KEPT_FLUSH || job->purpose == KEPT_SYNC) return true;
+    if (job->purpose == KEPT_CATCH_UP || !job->user) return false;
+    bool empties = job->user->op.code == KV_SETATTR && job->user->op.len == 0;
+    return f->mark & KV_KEPT_SHARED && !empties;
+}
+
 static void take_step(struct kept_file *f, struct job *job)
 {
-    if (f->pages.bytes == 0) return hand_over(job);
+    if (f->pages.bytes == 0) return f->mark ? unmark(f) : hand_over(job);
     if (f->step == KEPT_START) return start(f);
     if (f->step == KEPT_EDITS) return ask_for_edits(f);
     if (f->step == KEPT_READING) return read_below(f);
     check(f->step == KEPT_CURRENT);
-    if (job->purpose == KEPT_FLUSH || job->purpose == KEPT_SYNC) return resend(f, job);
-    if (!job->user) return fail(job, 0);
+    if (must_resend(f, job)) return resend(f, job);
+    if (job->purpose == KEPT_CATCH_UP || !job->user) return fail(job, 0);
     if (job->user->op.code == KV_SEEK) return seek(f, job);
     clock_disarm(f->cache->clock, &job->deadline);
     send_step(f, KEPT_FORWARDED, job->user->op);
 }
 
+static struct job *job_new(struct kept_file *f, enum kept_purpose purpose, struct kv_call *user)
+{
+    struct job *job = xmalloc(sizeof *job);
+    *job = (struct job){.file = f, .purpose = purpose, .user = user};
+    list_push_back(&f->jobs, &job->link);
+    return job;
+}
+
 /* Callbacks may use the file again, so only the outermost function takes further steps. */
 static void leave(struct kept_file *f)
 {
-    while (f->depth == 1 && !f->calling && !list_empty(&f->jobs)) take_step(f, first_job(f));
+    while (f->depth == 1 && !f->calling && (!list_empty(&f->jobs) || (f->mark && f->pages.bytes == 0)))
+        take_step(f, list_empty(&f->jobs) ? job_new(f, KEPT_CATCH_UP, NULL) : first_job(f));
     if (--f->depth == 0 && list_empty(&f->jobs) && f->pages.bytes == 0) f->emptied(f);
 }
 
@@ -435,14 +502,13 @@ static void on_deadline(struct timer *timer) { dismiss(timer->arg, -ETIMEDOUT); 
 
 void cache__kept_enqueue(struct kept_file *f, enum kept_purpose purpose, struct kv_call *user)
 {
-    struct job *job = xmalloc(sizeof *job);
-    *job = (struct job){.file = f, .purpose = purpose, .user = user, .deadline = {.fire = on_deadline, .arg = job}};
+    struct job *job = job_new(f, purpose, user);
+    job->deadline = (struct timer){.fire = on_deadline, .arg = job};
     if (user && user->op.data.n) {
         put_bytes(&job->data, user->op.data);
         user->op.data = buf_slice(&job->data);
     }
     if (user && user->deadline) clock_arm(f->cache->clock, &job->deadline, user->deadline);
-    list_push_back(&f->jobs, &job->link);
     f->depth++;
     leave(f);
 }
@@ -469,6 +535,7 @@ void cache__kept_discard(struct kept_file *f, const char *reason, bool stop)
 {
     f->depth++;
     lose(f, UINT64_MAX, reason);
+    if (stop) f->mark = 0; /* It ends with the session. */
     if (f->calling && (stop || f->step == KEPT_RESENDING)) cache_cancel(f->cache, &f->call);
     leave(f);
 }

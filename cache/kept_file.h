@@ -1,10 +1,13 @@
 /* kept_file.h - one file with kept pages (kept.h), and the queue of jobs that use it.
  *
- * Only the first job runs, with at most one call in flight. It catches up with the file's version, and then acts:
+ * Only the first job runs, with at most one call in flight. It finds out which pages are still valid, and then acts:
  *
- *     START --> (BARRIER) --> ATTRIBUTES --> (EDITS) --> (READING) --> CURRENT --+--> FORWARDED: the caller's own call
- *       ^                                                                 ^      |
- *       +------------ the version has changed ---------- RESENDING -------+ <----+
+ *     START --> (BARRIER) --> MARK or ATTRIBUTES --> (EDITS) --> (READING) --> CURRENT --+--> FORWARDED
+ *       ^                                                                         ^      |
+ *       +------------- the mark or the version has changed ---------- RESENDING --+ <----+--> UNMARKING
+ *
+ * FORWARDED is the caller's own call, and UNMARKING follows the last page.
+ * MARK sets or checks the file's mark in the cluster. ATTRIBUTES, EDITS and READING cover the time without one.
  *
  * A page that is kept has no version at first, because a refusal does not name one. It gets the version that the next
  * job finds, and counts as written at that moment. No sync can have returned before then. */
@@ -13,6 +16,7 @@
 
 #include "cache/overlay.h"
 #include "cache/state.h"
+#include "kv/proto/kept.h"
 
 enum kept_purpose {
     KEPT_CATCH_UP,
@@ -25,12 +29,14 @@ enum kept_purpose {
 enum kept_step {
     KEPT_START,
     KEPT_BARRIER,
+    KEPT_MARK,
     KEPT_ATTRIBUTES,
     KEPT_EDITS,
     KEPT_READING,
     KEPT_CURRENT,
     KEPT_RESENDING,
     KEPT_FORWARDED,
+    KEPT_UNMARKING,
 };
 
 struct kept_file {
@@ -41,7 +47,7 @@ struct kept_file {
     struct omap *owned; /* from each owner to the u64 kept bytes of all their files */
     uint64_t counted;   /* this file's share of them */
     struct buf path;    /* as last known; ends with a NUL */
-    uint64_t mark;      /* the id of its CACHE_MARK_KEPT, or 0 */
+    uint64_t slot;      /* the id of its CACHE_MARK_KEPT, or 0 */
 
     struct overlay pages;
     struct overlay below; /* the cluster's contents under the pages, as far as they have been read */
@@ -53,14 +59,16 @@ struct kept_file {
     uint64_t size;
     int refusal;    /* why the last write has failed */
     bool uncertain; /* A write whose result this layer does not know may still be applied. */
+    uint8_t mark;   /* the flags of kv/proto/kept.h, as last seen */
 
     struct list jobs;
     enum kept_step step; /* of the first job */
     struct kv_call call;
     uint64_t asked; /* `serial` when the first job started */
     bool calling;
-    unsigned depth;                       /* of the functions on the stack that use the file */
-    void (*emptied)(struct kept_file *f); /* It has neither pages nor jobs, and may be freed. */
+    unsigned depth;                        /* of the functions on the stack that use the file */
+    void (*emptied)(struct kept_file *f);  /* It has neither pages nor jobs, and may be freed. */
+    void (*unlinked)(struct kept_file *f); /* A job has found that it has no name. */
     void *arg;
 };
 

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "fs/inode.h"
+
 enum { FIRST_CAPACITY = 64 };
 
 struct fs_edits {
@@ -44,4 +46,16 @@ bool fs_edits_since(const struct fs_edits *edits, const struct fs_attr *current,
         reached = edit->before;
     }
     return reached <= version && version <= current->version;
+}
+
+int fs_edit_nothing(struct fs *fs, uint64_t ino, int64_t now, struct fs_attr *out)
+{
+    struct inode file;
+    int err = fs__regular_get(fs->map, ino, &file);
+    if (err) return err;
+    fs__touch_data(&file, now);
+    fs__inode_put(fs->map, &file);
+    fs_edits_add(fs->local.edits, (struct fs_edit){ino, file.a.version - 1, file.a.version, 0, 0});
+    *out = file.a;
+    return 0;
 }

@@ -1,6 +1,6 @@
 /* edits.h - remembers which bytes the latest changes of file contents have replaced.
  *
- * A mount that keeps refused pages (cache/kept.h) asks for this, so that it never undoes a later write. The record is
+ * A mount that keeps pages without a mark (cache/kept.h) asks for this, so that it undoes no later write. The record is
  * not part of the replicated state. Each edit names the versions before and after it, so a gap is always noticed. */
 #ifndef QFS_FS_EDITS_H
 #define QFS_FS_EDITS_H
@@ -23,5 +23,8 @@ void fs_edits_clear(struct fs_edits *edits);
 void fs_edits_add(struct fs_edits *edits, struct fs_edit edit);
 /* Appends a u64 start and end for each edit since that version. Returns false if some of them are not known. */
 bool fs_edits_since(const struct fs_edits *edits, const struct fs_attr *current, uint64_t version, struct buf *out);
+
+/* Gives a regular file a new version and new times, as a write would, and leaves its bytes alone. */
+int fs_edit_nothing(struct fs *fs, uint64_t ino, int64_t now, struct fs_attr *out);
 
 #endif

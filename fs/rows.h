@@ -35,6 +35,7 @@
     X(SCHEDULE, 'X') /* kv/store/named.c */ \
     X(MEMBER_FLAGS, 'Y') /* kv/store/copies.h */ \
     X(MACHINE, 'Z') /* kv/store/machines.h */ \
+    X(KEPT, ']') /* kv/store/kept_rows.h */ \
     X(ACCOUNT, '^') /* fs/account_row.c */ \
     X(FURTHER_NAMES, '`') /* fs/account_row.c */ \
     X(XATTR, 'a') /* fs/key.c */ \

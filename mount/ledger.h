@@ -41,6 +41,7 @@ struct slot {
         struct {
             uint8_t named;     /* a bit for the kv_lock_database of each name, or 0 while no name is known */
             uint8_t attempted; /* for kv_lock_call.follows_attempt */
+            uint8_t is_index;  /* SQLite or LMDB uses the file as shared memory; zero before release 0.9.0 */
         } database;            /* of a file; zero before release 0.7.0 */
     };
     uint8_t kind;

@@ -26,6 +26,7 @@ enum {
     KV_DESPITE_LOCKS = 1,
     KV_CAS_REPLACES = 4, /* The CAS stores its value as REPLACE does. It needs LEVEL_0_6. */
     KV_CONDITIONAL = 2,  /* See kv_if_version(). It needs LEVEL_0_8. */
+    KV_IF_MARKED = 4,    /* The WRITE fails with QE_MISMATCH unless the caller has marked the file (kept.h). */
 };
 
 /* The flags of a WRITE that fails with QE_MISMATCH unless the file has this version. They hold its low 30 bits. */
@@ -130,7 +131,7 @@ enum kv_events {
     /* FLAGS holds FS_SET_*, and LEN is the size. */ \
     X(SETATTR, 22, FILE_CHANGE, 0_1, WRITER, CLIENT, SOMETIMES, SETS, \
       A_INO | A_FLAGS | A_MODE | A_OWNER | A_LEN | A_TIMES, R_ATTR) \
-    /* FLAGS may be KV_AT_END or kv_if_version(). The reply's OFF is the offset that was written. */ \
+    /* FLAGS may be KV_AT_END, KV_IF_MARKED or kv_if_version(). The reply's OFF is the offset that was written. */ \
     X(WRITE, 23, FILE_CHANGE, 0_1, WRITER, CLIENT, ALWAYS, WRITES, A_INO | A_OFF | A_FLAGS | A_DATA, R_ATTR | R_OFF) \
     X(FALLOCATE, 24, FILE_CHANGE, 0_1, WRITER, CLIENT, SOMETIMES, WRITES, A_INO | A_FLAGS | A_OFF | A_LEN, R_ATTR) \
     /* Copies from OFF of INO to OFF2 of INO2. The reply's OFF is the number of bytes. */ \
@@ -226,6 +227,18 @@ enum kv_events {
     X(LEASE_RESUME, 87, CHANGE, 0_3, WRITER, CLIENT, ALWAYS, NONE, A_OFF | A_OFF2 | A_DATA, R_OFF) \
     /* Records that LEN changes of stream OFF were saved in OFF2 files. */ \
     X(LEASE_RESCUED, 88, CHANGE, 0_3, WRITER, CLIENT, NEVER, NONE, A_OFF | A_OFF2 | A_LEN, 0) \
+    \
+    /* -- The marks of files with kept pages (kv/proto/kept.h). -- */ \
+    /* Sets or updates the caller's mark. The reply's OFF is what KEPT_STATE would have returned before. */ \
+    X(KEPT_MARK, 170, FILE_CHANGE, 0_9, WRITER, CLIENT, NEVER, NONE, A_INO | A_FLAGS, R_ATTR | R_OFF) \
+    X(KEPT_UNMARK, 171, CHANGE, 0_9, READER, CLIENT, NEVER, NONE, A_INO, 0) \
+    /* The reply's OFF holds the flags of the caller's mark. ESTALE: neither the file nor that mark exists. */ \
+    X(KEPT_STATE, 172, QUERY, 0_9, READER, CLIENT, NEVER, NONE, A_INO, R_ATTR | R_OFF) \
+    /* Waits briefly for the u64 inodes whose pages the caller must send. The next poll returns the reply's OFF. */ \
+    X(KEPT_POLL, 173, QUERY, 0_9, READER, CLIENT, NEVER, NONE, A_OFF, R_OFF | R_DATA) \
+    /* The marked files above INO at or below the path NAME, which is empty or ends with a slash. The reply's OFF is */ \
+    /* the next INO, or 0 at the end. */ \
+    X(KEPT_LIST, 174, QUERY, 0_9, READER, CLIENT, NEVER, NONE, A_INO | A_NAME, R_OFF | R_DATA) \
     \
     /* -- Backup pins (kv/proto/snapshot.h). OFF is the session. -- */ \
     X(SNAPSHOT_PREPARE, 102, CHANGE, 0_2, READER, CLIENT, NEVER, NONE, 0, 0) \

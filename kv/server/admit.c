@@ -2,6 +2,7 @@
 #include "kv/proto/quota.h"
 #include "kv/server/memory.h"
 #include "kv/server/quotas.h"
+#include "kv/server/resends.h"
 #include "kv/server/snapshots.h"
 #include "kv/space/place.h"
 #include "kv/server/space.h"
@@ -21,6 +22,7 @@ struct kv__admission {
     struct omap *waits;            /* the hash of a change to the time when it began to wait; may be NULL */
     uint64_t died[KV_REUSE_TICKS]; /* bytes of the log in each of the last ticks */
     unsigned tick;
+    struct kv__resends *resends;
 };
 
 /* One decision about one change. */
@@ -257,6 +259,23 @@ static bool find_gaps(const struct applicant *a, struct buf *gaps)
            fs_copy_gaps_find(&st->fs, op->ino, op->off, op->len, gaps);
 }
 
+/* ---- kept pages ---- */
+
+struct kv__resends *kv__admit_resends(const struct kv_server *s) { return s->admission->resends; }
+
+/* Returns 0 once the store can decide. */
+static int await_kept_pages(struct applicant *a)
+{
+    const struct kv__store *st = a->server->store;
+    struct kv__holder holder;
+    if (a->op->code != KV_KEPT_MARK && !kv__marks_exist(st->map)) return 0;
+    a->now = clock_now(a->server->clock);
+    const struct kv__resend_call call = {a->session, a->op, a->now - time_waited(a), a->now};
+    if (!kv__resends_delay(a->server->admission->resends, st, call)) return 0;
+    note_wait(a);
+    return kv__holder_load(st->map, a->session, &holder) ? QE_LEASED : KV__ADMIT_WAIT;
+}
+
 /* ---- the decision ---- */
 
 static int decide(struct applicant *a, int refusal)
@@ -273,6 +292,8 @@ int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int 
     struct kv_server *s = c->server;
     struct applicant a = {.server = s, .conn = c, .session = session, .op = op};
     struct buf gaps = {0};
+    int delay = await_kept_pages(&a);
+    if (delay) return delay;
     if ((op->code == KV_RENAME || op->code == KV_SETFLAGS) && !refusal) refusal = kv__quotas_admit(s, op, false);
     if (!refusal && kv__memory_needs_releases(s, op)) return postpone_deletion(&a);
     if (kv__op_info(op->code)->space == KV_SPACE_NEVER) {
@@ -301,12 +322,18 @@ void kv__admit_tick(struct kv_server *s)
     admission->tick = (admission->tick + 1) % KV_REUSE_TICKS;
     admission->died[admission->tick] = 0;
     forget_abandoned(admission, clock_now(s->clock));
+    kv__resends_tick(admission->resends, clock_now(s->clock));
 }
 
-void kv__admit_init(struct kv_server *s) { s->admission = xcalloc(1, sizeof *s->admission); }
+void kv__admit_init(struct kv_server *s)
+{
+    s->admission = xcalloc(1, sizeof *s->admission);
+    s->admission->resends = kv__resends_new();
+}
 
 void kv__admit_free(struct kv_server *s)
 {
     omap_free(s->admission->waits);
+    kv__resends_free(s->admission->resends);
     free(s->admission);
 }

@@ -33,5 +33,7 @@ void kv__admit_note_death(struct kv_server *s, uint64_t bytes);
 void kv__admit_tick(struct kv_server *s);
 void kv__admit_init(struct kv_server *s);
 void kv__admit_free(struct kv_server *s);
+/* Returns the requests for kept pages (resends.h), for which queries wait too. */
+struct kv__resends *kv__admit_resends(const struct kv_server *s);
 
 #endif

@@ -19,6 +19,7 @@
 #include "kv/server/memory.h"
 #include "kv/server/space.h"
 #include "kv/store/entries.h"
+#include "kv/store/kept.h"
 #include "kv/store/named.h"
 #include "kv/server/standby.h"
 #include "kv/store/standby.h"
@@ -239,6 +240,14 @@ static void read_entry_sessions(struct kv_server *s, const struct kv_op *op, str
     res->reply.status = kv__entry_sessions_read(s->store, op, kv__cluster_now(s), res);
 }
 
+static void read_store(const struct kv__query *q, const struct kv_statfs *disk, struct kv__result *res)
+{
+    const struct kv__store *st = q->server->store;
+    kv__query_blank(st, res);
+    if (!kv__kept_query(st, q->call.session, &q->op, res)) kv__query(st, &q->op, disk, res);
+    kv__kept_hide_holes(st, q->call.session, &res->reply.attr);
+}
+
 static void execute(struct kv__query *q, bool lease)
 {
     struct kv_server *s = q->server;
@@ -254,7 +263,7 @@ static void execute(struct kv__query *q, bool lease)
     else if (q->op.code == KV_STANDBY_DAMAGE) kv__standby_damage(s, &q->op, res);
     else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, res);
     else if (q->op.code == KV_ENTRY_SESSION_READ) read_entry_sessions(s, &q->op, res);
-    else kv__query(s->store, &q->op, &disk, res);
+    else read_store(q, &disk, res);
     if (lease && !node_read_valid(s->node)) {
         node_read(s->node, &q->read);
         return;

@@ -5,6 +5,7 @@
 #include "kv/server/clients.h"
 #include "kv/server/memory.h"
 #include "kv/server/refusals.h"
+#include "kv/server/resends.h"
 #include "kv/server/space.h"
 
 #include <stdlib.h>
@@ -36,6 +37,17 @@ static bool conflicts(const struct kv__query *q, kv__conflict_fn *report)
     return kv__conflicts(q->server->store, q->call.session, waits ? &awaited : &q->op, report, q->server);
 }
 
+static bool is_poll(const struct kv__query *q) { return q->op.code == KV_LEASE_POLL || q->op.code == KV_KEPT_POLL; }
+
+static bool awaits_resend(const struct kv__query *q)
+{
+    struct kv_server *s = q->server;
+    if (kv_is_change(q->op.code) || (q->op.code != KV_KEPT_POLL && !kv__marks_exist(s->store->map))) return false;
+    uint64_t now = clock_now(s->clock);
+    const struct kv__resend_call call = {q->call.session, &q->op, q->parked_at ? q->parked_at : now, now};
+    return kv__resends_delay(kv__admit_resends(s), s->store, call);
+}
+
 static bool behind_barrier(const struct kv__store *st, const struct kv__call *call)
 {
     struct kv__barrier barrier;
@@ -60,7 +72,7 @@ static void park(struct kv__query *q, struct list *after)
     list_insert_after(after, &q->link);
     q->server->review->blocked_bytes += q->nbytes;
     q->parked_at = clock_now(q->server->clock);
-    if (q->op.code != KV_LEASE_POLL) kv__clients_count_wait(q->conn);
+    if (!is_poll(q)) kv__clients_count_wait(q->conn);
     review_by(q->server, q->poll_until);
 }
 
@@ -69,7 +81,7 @@ static struct kv__query *unpark(struct list *link)
     struct kv__query *q = query_of(link);
     list_remove(link);
     q->server->review->blocked_bytes -= q->nbytes;
-    if (q->op.code != KV_LEASE_POLL) kv__clients_count_waited(q->conn, clock_now(q->server->clock) - q->parked_at);
+    if (!is_poll(q)) kv__clients_count_waited(q->conn, clock_now(q->server->clock) - q->parked_at);
     return q;
 }
 
@@ -80,9 +92,13 @@ bool kv__blocked_take_query(struct kv__query *q)
         if (kv__leases_poll(q)) return true;
     } else if (q->op.code == KV_LEASE_WAIT && !q->poll_until && clock_now(q->server->clock) < c->applicant.retry_at) {
         q->poll_until = c->applicant.retry_at; /* The change was refused to make way for a RELEASE: see admit.h. */
-    } else if (q->applied || !conflicts(q, NULL)) {
-        if (q->op.code != KV_LEASE_WAIT) return false;
-        kv__query_answer(q, &(struct kv_reply){.index = q->server->store->local.as_of});
+    } else if (q->applied || !(awaits_resend(q) || conflicts(q, NULL))) {
+        if (q->op.code != KV_LEASE_WAIT && q->op.code != KV_KEPT_POLL) return false;
+        struct kv_reply reply = {0};
+        if (q->op.code == KV_KEPT_POLL)
+            reply = kv__resends_deliver(kv__admit_resends(q->server), q->call.session, clock_now(q->server->clock));
+        reply.index = q->server->store->local.as_of;
+        kv__query_answer(q, &reply);
         return true;
     }
     c->blocked.nqueries++;
@@ -169,7 +185,7 @@ static void review_changes(struct kv__conn *c, uint64_t now, struct list *refuse
 
 static bool must_wait(const struct kv__query *q, uint64_t now)
 {
-    if (q->op.code != KV_LEASE_POLL) return conflicts(q, kv__leases_recall) || now < q->poll_until;
+    if (q->op.code != KV_LEASE_POLL) return conflicts(q, kv__leases_recall) || now < q->poll_until || awaits_resend(q);
     return now < q->poll_until && !kv__leases_have_recalls(q->server, q->op.off);
 }
 

@@ -9,6 +9,7 @@
 #include "kv/store/cleared.h"
 #include "kv/store/copies.h"
 #include "kv/store/entries.h"
+#include "kv/store/kept.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
 #include "kv/store/txn.h"
@@ -175,7 +176,12 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_LOCK:
     case KV_LOCK_RETURN:
     case KV_LOCK_RECALL: err = kv__locks_exec(st, op, r); break;
-    case KV_LOCK_RECLAIM: err = kv__locks_reclaim(st, op); break;
+    case KV_LOCK_RECLAIM:
+        kv__marks_end_session(st->map, st->cur.id); /* The crash has lost the mount's kept pages. */
+        err = kv__locks_reclaim(st, op);
+        break;
+    case KV_KEPT_MARK:
+    case KV_KEPT_UNMARK: err = kv__kept_exec(st, op, r); break;
     case KV_SNAPSHOT_PREPARE:
     case KV_VOLUME_PREPARE:
     case KV_VOLUME_PIN:
@@ -226,7 +232,9 @@ static bool exec_watched(struct kv__store *st, const struct kv_op *op, uint64_t 
     struct buf entries = {0};
     kv__changes_before(st, op, &before);
     kv__feed_before(st, op, &entries);
+    struct buf marked = kv__kept_before(st, op);
     bool decided = kv__exec_unwatched(st, op, index, entry, r);
+    kv__kept_after(st, &marked);
     if (decided && r->status >= 0) kv__changes_after(st, op, r, &before);
     kv__feed_after(st, op, decided && r->status >= 0 ? r : NULL, &entries);
     buf_free(&before.keys);

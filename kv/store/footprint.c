@@ -106,6 +106,7 @@ void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *vis
     case KV_CREATE:
         use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_ATTR);
         break;
+    case KV_KEPT_MARK:
     case KV_MKNOD:
     case KV_SETATTR:
     case KV_SETFLAGS:

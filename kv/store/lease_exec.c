@@ -5,6 +5,7 @@
 
 #include "kv/store/confine.h"
 #include "kv/store/interrupted.h"
+#include "kv/store/kept_rows.h"
 #include "kv/store/silent.h"
 #include "kv/store/volumes.h"
 
@@ -105,6 +106,7 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
     struct fs_attr attr;
     if (request->level < KV_LEASE_ATTR || r->holder.leases >= allowed->leases) return KV_LEASE_NONE;
     if (is_foreign(r->st, request->ino)) return KV_LEASE_NONE;
+    if (kv__marked_by_others(r->st->map, request->ino, r->holder.session)) return KV_LEASE_NONE;
     if (!kv__cacheable(r->st, request->ino, &attr) || others_hold_more(r, request->ino, KV_LEASE_SHARED))
         return KV_LEASE_NONE;
     if (S_ISDIR(attr.mode) && request->cached < KV_LEASE_SHARED) {

@@ -9,6 +9,7 @@
  * SESSION_CLOSE or with SESSION_EXPIRE, which the leader proposes and which is checked again here against the batch's
  * cluster time. */
 #include "fs/edits.h"
+#include "kv/store/kept.h"
 #include "kv/store/store.h"
 #include "kv/store/confine.h"
 #include "kv/store/copies.h"
@@ -192,6 +193,7 @@ static void session_releases(struct kv__store *st)
     kv__pins_session_ends(st, s->id);
     kv__feed_session_ends(st, s->id);
     kv__named_session_ends(st, s->id);
+    if (s->mount) kv__marks_end_session(st->map, s->id);
     st->sessions--;
     st->mounts -= s->mount;
     if (s->mount || st->level >= LEVEL_0_4) fs_session_del(&st->fs, s->id);
@@ -341,6 +343,7 @@ static void apply_numbered(struct kv__store *st, const struct kv__record *rec, c
         no_answer(st, pos, KV__BLOCKED);
         return;
     }
+    if (op && (refusal = kv__kept_refusal(st, s->id, op, NULL, NULL))) op = NULL;
     if (op && op->code == KV_SESSION_CLOSE) {
         session_ends(st);
         answer(st, pos, code, &reply);

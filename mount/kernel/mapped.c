@@ -90,6 +90,21 @@ static void keep_part(struct request *r, struct byte_range part)
     if (kept_is_full(kept, r->node->ino, r->node->attr.uid)) mount__order_evict_pages(r->m, r->node);
 }
 
+static void on_marked(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct request *r = call->arg;
+    mount__reply_count(r, r->size);
+}
+
+/* Once munmap(2) has returned, no other client may read the older contents. */
+static void end_write_back(struct request *r)
+{
+    if (r->overwrite.refusal != -ENOSPC && r->overwrite.refusal != -EDQUOT) return mount__reply_count(r, r->size);
+    r->phase = REQUEST_CALL;
+    r->call = (struct kv_call){.op.ino = r->node->ino, .deadline = mount__deadline(r->m), .done = on_marked, .arg = r};
+    kept_await_mark(r->m->kept, &r->call);
+}
+
 /* The kernel is told that kept pages have been written. It would report an error only once, to whichever call came
  * next, and a close(2) that fails in this way sends no FLUSH, so the process would keep its locks. */
 static void write_next_part(struct request *r)
@@ -98,7 +113,7 @@ static void write_next_part(struct request *r)
         struct byte_range rest = {r->overwrite.written_to, r->off + r->size};
         if (is_changing(r, rest)) return wait_for_change(r, write_next_part);
         struct byte_range part = overwritten__next_intact(&r->node->overwritten, rest);
-        if (part.off == part.end) return mount__reply_count(r, r->size);
+        if (part.off == part.end) return end_write_back(r);
         if (!r->overwrite.refusal) {
             r->call.op = write_of(r, part);
             return mount__send(r);

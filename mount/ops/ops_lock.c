@@ -83,8 +83,26 @@ void mount__locks_open(struct mount *m, const struct handle *h)
     if (h->node->attr.nlink <= LINKS_AT_OPEN_MAX) note_names(m, mount__slot(&m->ledger, h->id));
 }
 
+/* The first process that opens a database rebuilds its index. Kept pages of it would only keep other mounts out. */
+static void drop_unused_index(struct mount *m, const struct handle *closed)
+{
+    struct node *node = closed->node;
+    if (!mount__slot(&m->ledger, closed->id)->database.is_index || !kept_bytes(m->kept, node->ino)) return;
+    list_for_each(link, &m->handles)
+    {
+        const struct handle *h = container_of(link, struct handle, link);
+        struct slot *file = mount__slot(&m->ledger, h->id);
+        if (h == closed || h->node != node || !(file->writable || file->database.is_index)) continue;
+        file->database.is_index = true;
+        return;
+    }
+    node->pages.version = 0; /* The kernel's pages hold the dropped bytes. */
+    kept_forget(m->kept, node->ino);
+}
+
 void mount__locks_close(struct mount *m, const struct handle *h)
 {
+    drop_unused_index(m, h);
     if (mount__slot(&m->ledger, h->id)->fenced) mount__fence_remove_holders(m, h->id);
     kv_locks_close(m->locks.client, h->node->ino, h->id);
 }
@@ -154,12 +172,23 @@ static enum kv_lock_database database_of(const struct mount *m, struct slot *fil
     return !file->database.named || file->database.named >> database & 1 ? database : KV_DATABASE_NONE;
 }
 
+/* Unlike the guard, this needs certainty: the file's name, and the shared lock that every user of an index takes. */
+static bool opens_index(const struct slot *file, const struct kv_lock_call *call)
+{
+    enum kv_lock_database database = kv_lock_database_of(&call->lock);
+    if (!database || file->database.named != 1U << database || call->test || call->lock.type != KV_LOCK_SHARED)
+        return false;
+    return database == KV_DATABASE_SQLITE || call->follows_attempt;
+}
+
 static void recognize_database(const struct mount *m, struct kv_lock_call *call)
 {
     struct slot *file = mount__slot(&m->ledger, call->handle);
     call->database = database_of(m, file, &call->lock);
     call->follows_attempt = file->database.attempted;
-    file->database.attempted = call->database && call->lock.type == KV_LOCK_EXCLUSIVE && !call->wait && !call->test;
+    file->database.is_index |= opens_index(file, call);
+    file->database.attempted =
+        kv_lock_database_of(&call->lock) && call->lock.type == KV_LOCK_EXCLUSIVE && !call->wait && !call->test;
 }
 
 static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lock_call call)

@@ -162,5 +162,5 @@ void mount__state_load(struct mount *m, uint32_t version, struct reader *in)
     load_offsets(&m->offsets, in);
     if (version == 1) load_marks(m, in);
     kv_locks_load(m->locks.client, in);
-    if (version >= MOUNT_LEDGER_KEPT) kept_load(m->kept, in);
+    if (version >= MOUNT_LEDGER_KEPT) kept_load(m->kept, in, version >= MOUNT_LEDGER_MARKS);
 }

@@ -147,12 +147,16 @@ out:
     return err;
 }
 
+/* Releasing a deleted file drops its kept pages. */
+static void release_deleted_files(void *mount) { mount__owed_soon(mount, 100 * NS_PER_MS); }
+
 void mount_start(struct mount *m, struct kv_client *client)
 {
     m->client = client;
     m->stats.started = clock_now(m->clock);
     m->cache = cache_new(m->clock, client, &m->cache_config);
     m->kept = kept_new(m->cache);
+    kept_watch_unlinks(m->kept, release_deleted_files, m);
     mount__locks_start(m);
     if (m->taken_over) mount__take_over(m);
     mount__root_find(m);

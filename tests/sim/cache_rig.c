@@ -45,10 +45,10 @@ void rig_pass_marks(const struct party *from, struct party *to)
         if (marks[i].ino != UINT64_MAX) cache_mark(to->cache, marks[i], 0);
 }
 
-static void join(struct party *p, struct sim_cluster *c, unsigned number, struct cache_config config)
+static void join(struct party *p, struct sim_cluster *c, unsigned number, struct cache_config config, bool mount)
 {
     const char *addrs[] = {c->servers[0].addr, c->servers[1].addr, c->servers[2].addr};
-    struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = config.bytes > 0, .seed = number};
+    struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = mount, .seed = number};
     if (config.writeback) client.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
     config.hooks = (struct cache_hooks){.arg = p, .invalidate = on_invalidate, .lost = on_lost, .shrunk = on_shrunk};
@@ -62,18 +62,32 @@ static void join(struct party *p, struct sim_cluster *c, unsigned number, struct
     for (unsigned i = 0; i < 2; i++) assert_int_equal(rig_call(p, (struct kv_op){.code = KV_RELEASE}), 0);
 }
 
-static void start(struct rig *rig, struct cache_config a, bool b_writes_back)
+static void start_cluster(struct rig *rig, enum format_level level)
 {
     struct sim_options options;
     rig_block_allocations = 0;
     sim_options_default(&options, 1);
+    options.node.level = level;
     options.node.log.segment_bytes = MIB;
     options.node.checkpoint_bytes = 4ULL * MIB;
     rig->cluster = sim_cluster_new(&options);
     sim_start_all(rig->cluster);
-    join(&rig->a, rig->cluster, 0, a);
-    join(&rig->b, rig->cluster, 1, (struct cache_config){.bytes = 64ULL * MIB, .writeback = b_writes_back});
-    join(&rig->kv, rig->cluster, 2, (struct cache_config){0});
+}
+
+static void start(struct rig *rig, struct cache_config a, bool b_writes_back)
+{
+    start_cluster(rig, LEVEL_NEWEST);
+    join(&rig->a, rig->cluster, 0, a, a.bytes > 0);
+    join(&rig->b, rig->cluster, 1, (struct cache_config){.bytes = 64ULL * MIB, .writeback = b_writes_back}, true);
+    join(&rig->kv, rig->cluster, 2, (struct cache_config){0}, false);
+}
+
+void rig_start_mounts(struct rig *rig, struct cache_config a, struct cache_config b, enum format_level level)
+{
+    start_cluster(rig, level);
+    join(&rig->a, rig->cluster, 0, a, true);
+    join(&rig->b, rig->cluster, 1, b, true);
+    join(&rig->kv, rig->cluster, 2, (struct cache_config){0}, false);
 }
 
 void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes)

@@ -42,6 +42,8 @@ extern unsigned rig_block_allocations;
 void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes);
 /* Both mounts use write-back. */
 void rig_start_writers(struct rig *rig);
+/* A and B are mounts even without a cache, and the nodes run the release of this level. */
+void rig_start_mounts(struct rig *rig, struct cache_config a, struct cache_config b, enum format_level level);
 void rig_stop(struct rig *rig);
 void rig_pause(struct party *p, bool paused);
 /* Gives a mount the marks that a successor of the other one would find. */

@@ -1,5 +1,6 @@
 /* Pages that the cluster refuses stay visible on their mount, reach the cluster later, and never undo a later change.
- * Mount A has the mapping. Each test compares the file with a model, to which it applies every accepted change. */
+ * Mount A has the mapping. Each test compares the file with a model, to which it applies every accepted change.
+ * test_sim_kept_rule.c tests what other clients see from LEVEL_0_9 on. */
 #include "tests/sim/cache_rig.h"
 
 #include <fcntl.h>
@@ -160,10 +161,13 @@ static bool leader_reports(struct scene *s, const char *text)
 
 /* ---- scenes ---- */
 
+static enum format_level level; /* of the running group of tests */
+
 static void begin(struct scene *s, bool writeback, uint64_t cache_bytes)
 {
     *s = (struct scene){0};
-    rig_start(&s->rig, writeback, cache_bytes);
+    rig_start_mounts(&s->rig, (struct cache_config){.bytes = cache_bytes, .writeback = writeback},
+                     (struct cache_config){.bytes = 64ULL * MIB}, level);
     s->kept = kept_new(s->rig.a.cache);
     const struct kv_op create = {.code = KV_CREATE, .ino = FS_ROOT_INO, .name = slice_str("file"), .uid = ANN};
     assert_int_equal(on_a(s, create), 0);
@@ -278,6 +282,7 @@ static void test_a_new_leader_knows_the_edits(void **state)
 static void overflow_edits(struct scene *s)
 {
     struct party *p = &s->rig.a;
+    if (level >= LEVEL_0_9) return;
     struct kv_op truncation = resizing(s, 0);
     assert_int_equal(rig_call(p, (struct kv_op){.code = KV_CREATE, .ino = FS_ROOT_INO, .name = slice_str("other")}), 0);
     truncation.ino = p->reply.attr.ino;
@@ -319,7 +324,7 @@ static void hand_to_successor(struct scene *s)
     s->rig.a.lost_inodes = 0;
     s->kept = kept_new(s->rig.a.cache);
     struct reader in = reader_of(buf_slice(&saved));
-    kept_load(s->kept, &in);
+    kept_load(s->kept, &in, true);
     assert_true(reader_done(&in));
     buf_free(&saved);
 }
@@ -333,6 +338,23 @@ static void test_a_successor_finds_a_forgotten_change(void **state)
     assert_int_equal(change(&s, &s.rig.kv, writing(&s, 10, 5, 'b')), 0);
     overflow_edits(&s);
     hand_to_successor(&s);
+    set_quota(&s, 0);
+    expect_written_later(&s);
+    end(&s);
+}
+
+static void test_pages_get_a_mark_in_a_rolling_upgrade(void **state)
+{
+    struct scene s;
+    begin_refused(&s, false);
+    assert_int_equal(change(&s, &s.rig.b, writing(&s, 10, 5, 'b')), 0);
+    s.rig.cluster->opt.node.level = LEVEL_0_9;
+    for (unsigned i = 0; i < 3; i++) {
+        sim_server_end(s.rig.cluster, i, SIM_KILLED);
+        sim_server_start(s.rig.cluster, i);
+        sim_sleep(s.rig.cluster, 5000);
+    }
+    assert_int_equal(rig_call(&s.rig.b, (struct kv_op){.code = KV_READ, .ino = s.ino, .len = 1}), -EDQUOT);
     set_quota(&s, 0);
     expect_written_later(&s);
     end(&s);
@@ -428,7 +450,7 @@ static void test_a_successor_gets_the_pages(void **state)
     struct scene s;
     begin_refused(&s, false);
     kept_pause(s.kept, true);
-    assert_int_equal(change(&s, &s.rig.b, writing(&s, 10, 5, 'b')), 0);
+    assert_int_equal(change(&s, &s.rig.b, writing(&s, 10, 5, 'b')), level < LEVEL_0_9 ? 0 : -EDQUOT);
     hand_to_successor(&s);
     expect_on_a(&s);
     set_quota(&s, 0);
@@ -468,6 +490,17 @@ static void test_waiting_calls_end_during_an_outage(void **state)
     set_quota(&s, 0);
     expect_written_later(&s);
     end(&s);
+}
+
+static void test_freeing_the_cache_ends_every_call(void **state)
+{
+    for (uint64_t cache_bytes = 0; cache_bytes <= MIB; cache_bytes += MIB) {
+        struct scene s;
+        begin(&s, false, cache_bytes);
+        kept_call(s.kept, prepare(&s, (struct kv_op){.code = KV_INODE_PATH, .ino = s.ino}));
+        end(&s);
+        assert_int_equal(s.reply.status, -EINTR);
+    }
 }
 
 static void test_only_kept_pages_are_loaded_at_the_bound(void **state)
@@ -547,14 +580,18 @@ static void test_random_changes_from_all_clients(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_pages_outlast_a_quota),
-        cmocka_unit_test(test_pages_outlast_full_disks),
+    const struct CMUnitTest without_marks[] = {
         cmocka_unit_test(test_later_changes_win_although_the_cluster_looks_the_same),
         cmocka_unit_test(test_a_write_during_the_resend_wins),
         cmocka_unit_test(test_a_new_leader_knows_the_edits),
         cmocka_unit_test(test_forgotten_changes_replace_only_their_bytes),
         cmocka_unit_test(test_a_successor_finds_a_forgotten_change),
+        cmocka_unit_test(test_pages_get_a_mark_in_a_rolling_upgrade),
+        cmocka_unit_test(test_random_changes_from_all_clients),
+    };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_pages_outlast_a_quota),
+        cmocka_unit_test(test_pages_outlast_full_disks),
         cmocka_unit_test(test_pages_over_lost_changes_are_lost),
         cmocka_unit_test(test_the_mount_knows_its_own_changes),
         cmocka_unit_test(test_a_write_in_flight_precedes_the_first_kept_page),
@@ -563,9 +600,12 @@ int main(void)
         cmocka_unit_test(test_a_successor_gets_the_pages),
         cmocka_unit_test(test_the_last_sync_tries_once_more),
         cmocka_unit_test(test_waiting_calls_end_during_an_outage),
+        cmocka_unit_test(test_freeing_the_cache_ends_every_call),
         cmocka_unit_test(test_only_kept_pages_are_loaded_at_the_bound),
-        cmocka_unit_test(test_random_changes_from_all_clients),
     };
     if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    level = LEVEL_0_8;
+    int failed = cmocka_run_group_tests(without_marks, NULL, NULL) + cmocka_run_group_tests(tests, NULL, NULL);
+    level = LEVEL_NEWEST;
+    return failed + cmocka_run_group_tests(tests, NULL, NULL);
 }

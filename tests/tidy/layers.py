@@ -43,7 +43,7 @@ MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admi
 PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/format.h cache/kept.h cache/loans.h "
           "fs/delta.h fs/edits.h io/authority.h io/library.h io/sha256.h io/store.h kv/proto/standby.h "
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
-          "fs/entry.h fs/entry_name.h kv/space/shortage.h "
+          "fs/entry.h fs/entry_name.h kv/proto/kept.h kv/space/shortage.h "
           "kv/promise.h kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
           "fs/account.h fs/padding.h kv/proto/limits.h kv/proto/quota.h kv/proto/tight.h mount/ops/ops_quota.h "
           "fs/dry_run.h fs/du.h fs/marks.h fs/owners.h fs/varint.h kv/proto/scan.h mount/activity.h "

@@ -7,17 +7,20 @@ import mmap
 import os
 import resource
 import signal
+import sqlite3
 import subprocess
 import time
 import unittest
 from pathlib import Path
 
+import lmdb
 from deadlines import scaled
 
 ANN = int(os.environ["ANN"])
 PAGE, MIB = 4096, 1 << 20
 SIZE = 16 * PAGE
 BOUND = 64 * MIB
+LOCAL = Path(os.environ["OTHER"]).with_name("local-copy")
 
 
 def quorumfs(*arguments):
@@ -58,6 +61,40 @@ def status_of(action):
     return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
 
 
+class Databases(unittest.TestCase):
+    """Only the index belongs to the user, whose quota is too small for it."""
+
+    def check_opens_elsewhere(self, name, index, write, read):
+        here, there = (Path(os.environ[mount], name) for mount in ("M", "OTHER"))
+        here.mkdir()
+        self.addCleanup(subprocess.run, ["rm", "-r", here], check=True)
+        self.assertEqual(status_of(lambda: write(here)), 0)
+        self.assertIn(f"cannot write back the mapping of /{name}/{index}", Path(os.environ["LOG"]).read_text())
+        (there / index).read_bytes()
+        self.assertEqual(status_of(lambda: self.assertEqual(read(there), b"value")), 0)
+
+    def test_lmdb(self):
+        def write(path):
+            os.close(create(path / "lock.mdb", 0))
+            os.write(create(path / "filler", 0), bytes(PAGE))
+            with lmdb.open(str(path)) as env, env.begin(write=True) as transaction:
+                transaction.put(b"key", b"value")
+
+        self.check_opens_elsewhere("lmdb", "lock.mdb", write, lambda path: lmdb.open(str(path)).begin().get(b"key"))
+
+    def test_sqlite(self):
+        def write(path):
+            db = sqlite3.connect(path / "db")
+            db.executescript("pragma journal_mode=wal; create table t(v); pragma wal_checkpoint(truncate)")
+            subprocess.run(["fallocate", "--punch-hole", "-o", "4K", "-l", "28K", path / "db-shm"], check=True)
+            os.chown(path / "db-shm", ANN, ANN)
+            db.executescript("insert into t values(cast('value' as blob))")
+            os._exit(0)
+
+        self.check_opens_elsewhere("sqlite", "db-shm", write,
+                                   lambda path: sqlite3.connect(path / "db").execute("select * from t").fetchone()[0])
+
+
 class Kept(unittest.TestCase):
     def setUp(self):
         self.here, self.there = (Path(os.environ[mount], self._testMethodName) for mount in ("M", "OTHER"))
@@ -92,7 +129,7 @@ class Kept(unittest.TestCase):
     def check_written_later(self):
         self.check_here()
         set_quota("1G")
-        self.wait(lambda: self.there.read_bytes() == self.expected)
+        self.assertEqual(self.there.read_bytes(), self.expected)
         os.fsync(self.fd)
 
     def test_every_sync_reports_until_the_pages_are_written(self):
@@ -120,17 +157,44 @@ class Kept(unittest.TestCase):
             self.assertEqual(copy.read_bytes(), self.expected, command)
             copy.unlink()
 
-    def test_later_changes_on_either_mount_win(self):
-        for path, at in (self.here, 10), (self.there, 100):
-            fd = os.open(path, os.O_WRONLY)
-            os.pwrite(fd, bytes(5), at)
-            self.expected[at:at + 5] = bytes(5)
-            ctypes.CDLL(None).close(fd)
-        for path, size in (self.here, 9 * PAGE + 1), (self.there, 5 * PAGE + 1):
-            os.truncate(path, size)
-            os.truncate(path, SIZE)
-            self.expected[size:] = bytes(SIZE - size)
-            self.check_here()
+    def test_no_command_copies_it_on_another_mount(self):
+        for command in ('cp "$0" "$1"', 'cp "$0" "$0.copy"', 'cat "$0"', 'mv "$0" "$1"', 'tar -cSPf "$1" "$0"',
+                        'grep k "$0"', '"$QFS" kv get "$0"'):
+            done = subprocess.run(["sh", "-c", command, self.there, LOCAL], capture_output=True)
+            self.assertIn(b"quota", done.stderr, command)
+            self.assertNotEqual(done.returncode, 0, command)
+        self.refused(os.truncate, self.there, 1)
+        self.check_written_later()
+
+    def test_both_mounts_keep_pages(self):
+        set_quota("1G")
+        os.ftruncate(self.fd, 2 * SIZE)
+        with self.there.open("r+b") as file, mmap.mmap(file.fileno(), 0) as theirs, mmap.mmap(self.fd, 0) as ours:
+            self.assertEqual(theirs[:], ours[:])
+            self.expected = bytearray(ours)
+            set_quota("4K")
+            ours[SIZE] = self.expected[SIZE] = theirs[-1] = self.expected[-1] = 1
+            self.refused(ours.flush)
+            self.refused(theirs.flush)
+            self.refused(self.here.read_bytes)
+            self.refused(self.there.read_bytes)
+            set_quota("1G")
+            self.check_written_later()
+
+    def test_emptying_it_elsewhere_discards_them(self):
+        os.truncate(self.there, 0)
+        os.truncate(self.there, SIZE)
+        self.expected = bytes(SIZE)
+        self.check_written_later()
+
+    def test_later_changes_on_this_mount_win(self):
+        os.pwrite(self.fd, bytes(5), 10)
+        self.expected[10:15] = bytes(5)
+        size = 5 * PAGE + 1
+        os.truncate(self.here, size)
+        os.truncate(self.here, SIZE)
+        self.expected[size:] = bytes(SIZE - size)
+        self.check_here()
         self.pages[2 * PAGE] = self.expected[2 * PAGE] = 1
         self.check_written_later()
 
@@ -138,6 +202,7 @@ class Kept(unittest.TestCase):
         upgrades = stats()["upgrades"]
         quorumfs("mount", "--upgrade", os.environ["M"])
         self.assertEqual(stats()["upgrades"], upgrades + 1)
+        self.refused(self.there.read_bytes)
         self.refused(os.fsync, self.fd)
         self.check_written_later()
 
@@ -153,6 +218,7 @@ class Kept(unittest.TestCase):
         self.wait(lambda: f"inode {inode}, whose stores the crash has lost, is /{self.here.name}\n" in log.read_text())
         self.refused(os.fsync, self.fd, code=errno.EIO)
         self.refused(os.pread, self.fd, 1, 0, code=errno.EIO)
+        self.assertEqual(self.there.read_bytes(), bytes(SIZE))
 
     def test_faults_above_the_bound_raise_sigbus(self):
         """The program has loaded all pages beforehand. Every store that has returned must stay."""

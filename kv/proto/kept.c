@@ -1,0 +1,58 @@
+/* kept.c - see kept.h. */
+#include "kv/proto/kept.h"
+
+#include "base/format.h"
+
+enum { EXPLAINED_MAX = 20, SHOWN_KEY_BYTES = 400 };
+
+void kv_kept_file_encode(const struct kv_kept_file *file, struct buf *out)
+{
+    put_u64(out, file->ino);
+    put_slice16(out, file->mount);
+    put_slice16(out, file->key);
+}
+
+bool kv_kept_file_next(struct reader *in, struct kv_kept_file *out)
+{
+    if (reader_left(in) == 0) return false;
+    out->ino = get_u64(in);
+    out->mount = get_slice16(in);
+    out->key = get_slice16(in);
+    return !in->bad;
+}
+
+int kv_kept_list(kv_kept_ask_fn *ask, void *ctx, struct slice path, struct buf *out)
+{
+    struct buf prefix = {0};
+    uint64_t next = 0;
+    int err;
+    put_bytes(&prefix, path);
+    if (path.n) put_u8(&prefix, '/');
+    do err = ask(ctx, &(struct kv_op){.code = KV_KEPT_LIST, .ino = next, .name = buf_slice(&prefix)}, &next, out);
+    while (!err && next);
+    buf_free(&prefix);
+    return err == -EOPNOTSUPP ? 0 : err;
+}
+
+void kv_kept_explain(struct slice list, const char *copy, void (*emit)(void *ctx, const char *text), void *ctx)
+{
+    struct kv_kept_file file;
+    struct buf text = {0};
+    size_t count = 0;
+    for (struct reader in = reader_of(list); kv_kept_file_next(&in, &file); buf_clear(&text)) {
+        if (++count > EXPLAINED_MAX) continue;
+        buf_printf(&text,
+                   "%s lacks the latest data of /%.*s, which the mount %.*s keeps only in its memory; free space or "
+                   "raise the quota, so that the mount can write it",
+                   copy, (int)min_u64(file.key.n, SHOWN_KEY_BYTES), (const char *)file.key.p, (int)file.mount.n,
+                   (const char *)file.mount.p);
+        for (size_t i = 0; i < text.n; i++)
+            if (text.p[i] < ' ') text.p[i] = '?';
+        emit(ctx, (const char *)text.p);
+    }
+    if (count > EXPLAINED_MAX) {
+        buf_printf(&text, "%s also lacks the latest data of %zu more of these files", copy, count - EXPLAINED_MAX);
+        emit(ctx, (const char *)text.p);
+    }
+    buf_free(&text);
+}

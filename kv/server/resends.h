@@ -1,0 +1,27 @@
+/* resends.h - has a mount send its kept pages before a call of another client fails on its mark (kv/proto/kept.h).
+ *
+ * The reply to the mount's KEPT_POLL names the files, and its next poll says that it has tried. All of this is in the
+ * leader's memory and only delays calls. Whether they fail follows from the marks. */
+#ifndef QFS_KV_SERVER_RESENDS_H
+#define QFS_KV_SERVER_RESENDS_H
+
+#include "kv/store/kept.h"
+
+struct kv__resends;
+
+struct kv__resends *kv__resends_new(void);
+void kv__resends_free(struct kv__resends *r);
+/* Forgets the requests that no call can be waiting for. */
+void kv__resends_tick(struct kv__resends *r, uint64_t now);
+
+struct kv__resend_call {
+    uint64_t session;
+    const struct kv_op *op;
+    uint64_t arrived, now;
+};
+/* Takes note of any call, and returns whether it has to wait. The caller then repeats the question later. */
+bool kv__resends_delay(struct kv__resends *r, const struct kv__store *st, struct kv__resend_call call);
+/* Returns the reply to a KEPT_POLL. Its data is valid until the next one. */
+struct kv_reply kv__resends_deliver(struct kv__resends *r, uint64_t session, uint64_t now);
+
+#endif
