@@ -41,10 +41,12 @@ static blksize_t io_size(const struct fs_attr *a)
     return S_ISREG(a->mode) && a->size == 0 ? MOUNT_IO_MAX : IO_SIZE;
 }
 
-/* tar(1) does not read a file that has no blocks, so kept pages count. */
+/* tar(1) does not read a file that has no blocks, so kept pages count, and so do pages that may be dirty. */
 static blkcnt_t blocks_of(const struct mount *m, const struct fs_attr *a)
 {
     uint64_t kept = S_ISREG(a->mode) ? kept_bytes(m->kept, a->ino) : 0;
+    const struct node *n = S_ISREG(a->mode) && !a->blocks && !kept ? mount__node_find(m, a->ino) : NULL;
+    if (n && pages__may_hide_blocks(&n->pages, a) && mount__node_has_writer(m, n, WRITER_ANY)) return 1;
     return (blkcnt_t)(a->blocks + (kept + S_BLKSIZE - 1) / S_BLKSIZE);
 }
 

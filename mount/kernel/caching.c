@@ -104,6 +104,7 @@ static bool has_fenced_handle(const struct mount *m, const struct node *node)
 static bool needs_refresh(const struct mount *m, const struct node *node, const struct fs_attr *attr)
 {
     if (!S_ISREG(attr->mode)) return false;
+    if (pages__may_hide_blocks(&node->pages, attr)) return true;
     if (m->pagecache && node->handles && has_fenced_handle(m, node)) return true;
     return pages__stale(&node->pages, attr) || node->pages.size_min < attr->size ||
            (node->handles && !m->kernel.direct_mmap);

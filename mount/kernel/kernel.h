@@ -134,9 +134,9 @@ struct notifier {
 #define NODE_BYTES (sizeof(struct node) + 160) /* with a typical name and overhead */
 void mount__nodes_init(struct nodes *t, uint64_t cache_bytes);
 void mount__nodes_free(struct nodes *t);
-struct node *mount__node_find(struct mount *m, uint64_t ino);   /* NULL */
-struct node *mount__node_bucket(struct mount *m, uint64_t ino); /* a chain with the inode and its aliases */
-struct node *mount__node_get(struct mount *m, uint64_t ino);    /* made if it is not there */
+struct node *mount__node_find(const struct mount *m, uint64_t ino);   /* NULL */
+struct node *mount__node_bucket(const struct mount *m, uint64_t ino); /* a chain with the inode and its aliases */
+struct node *mount__node_get(struct mount *m, uint64_t ino);          /* made if it is not there */
 /* Call it after a reference count of the node has changed. It frees a node that nothing refers to. */
 void mount__node_settle(struct mount *m, struct node *n);
 void mount__node_pin(struct mount *m, struct node *n);

@@ -71,6 +71,26 @@ bool mount__mapped_allows_fault(const struct request *r)
     return kept_allows_fault(r->m->kept, n->ino, n->attr.uid, r->off, end);
 }
 
+/* ---- dirty pages ---- */
+
+void mount__mapped_flush(struct request *r, void (*resume)(struct request *r))
+{
+    const struct node *n = r->node;
+    if (r->off >= n->pages.size || !pages__cached(&n->pages) || !mount__node_has_writer(r->m, n, WRITER_ANY))
+        return resume(r);
+    mount__refresh_range(r, r->off, n->pages.size - r->off, resume);
+}
+
+bool mount__mapped_is_writing(const struct request *r)
+{
+    list_for_each(link, &r->m->active)
+    {
+        const struct request *other = container_of(link, struct request, link);
+        if (other->node == r->node && other->fi.writepage) return true;
+    }
+    return false;
+}
+
 /* ---- page writes. r->overwrite.written_to is the end of the parts that have been written or kept. ---- */
 
 static struct kv_op write_of(const struct request *r, struct byte_range part)

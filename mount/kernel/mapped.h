@@ -17,6 +17,11 @@ bool mount__mapped_accept_read(struct request *r, void (*resend)(struct request 
 /* For a page read of r->off and r->size through a writable handle. Returns false if too many pages are kept. */
 bool mount__mapped_allows_fault(const struct request *r);
 
+/* Makes the kernel write back its dirty pages from r->off on, and calls resume(). Some kernels do not wait for the
+ * writes that they had already started, which the second function finds. */
+void mount__mapped_flush(struct request *r, void (*resume)(struct request *r));
+bool mount__mapped_is_writing(const struct request *r);
+
 /* Writes back the dirty pages in `data` at r->off, except for overwritten bytes, and replies. Pages that the cluster
  * refuses are kept (cache/kept.h). */
 void mount__mapped_write_back(struct request *r, struct slice data);

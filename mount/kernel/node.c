@@ -86,9 +86,9 @@ static void drop(struct nodes *t, struct node *n)
     free(n);
 }
 
-struct node *mount__node_bucket(struct mount *m, uint64_t ino) { return *bucket_of(&m->nodes, ino); }
+struct node *mount__node_bucket(const struct mount *m, uint64_t ino) { return *bucket_of(&m->nodes, ino); }
 
-struct node *mount__node_find(struct mount *m, uint64_t ino)
+struct node *mount__node_find(const struct mount *m, uint64_t ino)
 {
     struct node *n = mount__node_bucket(m, ino);
     while (n && n->ino != ino) n = n->next;

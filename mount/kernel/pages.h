@@ -44,6 +44,12 @@ static inline bool pages__stale(const struct pages *p, const struct fs_attr *att
     return pages__cached(p) && p->version != attr->version;
 }
 
+/* Whether a file without blocks may have data in dirty pages. Dropped pages count, because `attr` may be older. */
+static inline bool pages__may_hide_blocks(const struct pages *p, const struct fs_attr *attr)
+{
+    return p->fills && attr->size && attr->blocks == 0;
+}
+
 /* Whether a reply with these attributes could show padding to a reader. */
 static inline bool pages__would_grow(const struct pages *p, const struct fs_attr *attr)
 {

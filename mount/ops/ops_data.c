@@ -66,6 +66,8 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
     r->must_complete = !r->direct; /* a failed page fault is SIGBUS */
     if (!r->direct && mount__slot_of(req, fi)->writable && !mount__mapped_allows_fault(r))
         return mount__reply_err(r, -ENOSPC);
+    if (!r->direct && !r->node->pages.fills && !r->node->attr.blocks)
+        mount__order_invalidate(r->m, ino); /* st_blocks */
     if (!r->direct) r->node->pages.fills++;
     if (!r->direct) return send_read(r);
     if (!pages__cached(&r->node->pages)) return mount__order_after_check(r, send_read);
@@ -192,15 +194,33 @@ static void finish_lseek(struct request *r, const struct kv_reply *reply)
     mount__reply_lseek(r, reply->off);
 }
 
+/* Any file may be described as having no holes. */
+static void finish_lseek_without_holes(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    if (r->off >= reply->attr.size) return mount__reply_err(r, -ENXIO);
+    mount__reply_lseek(r, r->call.op.flags & FS_SEEK_HOLE ? reply->attr.size : r->off);
+}
+
+static void send_lseek(struct request *r)
+{
+    bool is_writing = mount__mapped_is_writing(r);
+    r->finish = is_writing ? finish_lseek_without_holes : finish_lseek;
+    if (is_writing) r->call.op.code = KV_GETATTR;
+    mount__send(r);
+}
+
+/* The kernel writes dirty pages back before a read or a copy, but not before this request. */
 void mount__op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
 {
     if (whence != SEEK_DATA && whence != SEEK_HOLE) return mount__answer_err(req, -EINVAL);
     if (mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_SEEK, ino, finish_lseek);
     if (!r) return;
-    r->call.op.off = (uint64_t)off;
+    r->node = mount__handle_of(req, fi)->node;
+    r->off = r->call.op.off = (uint64_t)off;
     r->call.op.flags = FS_SEEK_BLOCKS | (whence == SEEK_HOLE ? FS_SEEK_HOLE : 0);
-    mount__send(r);
+    mount__mapped_flush(r, send_lseek);
 }
 
 static void finish_copy(struct request *r, const struct kv_reply *reply)
