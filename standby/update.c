@@ -1,6 +1,7 @@
 /* update.c - carries out one transfer. See standby.h. */
 #include <inttypes.h>
 
+#include "kv/proto/kept.h"
 #include "standby/compare.h"
 #include "standby/contact.h"
 #include "standby/damage.h"
@@ -92,6 +93,25 @@ static int transfer(struct standby_link *link)
     return err;
 }
 
+static int ask_source(void *link, const struct kv_op *op, uint64_t *off, struct buf *data)
+{
+    return standby_ask(((struct standby_link *)link)->source, op, off, data);
+}
+
+static void log_warning(void *link, const char *text)
+{
+    trace_warn(((struct standby_link *)link)->trace, "standby: %s", text);
+}
+
+static int warn_of_kept_pages(struct standby_link *link)
+{
+    struct buf list = {0};
+    int err = kv_kept_list(ask_source, link, slice_str(""), &list);
+    kv_kept_explain(buf_slice(&list), "the next copy", log_warning, link);
+    buf_free(&list);
+    return err ? standby__site_failed(link, link->source, err) : 0;
+}
+
 static bool is_current(const struct standby_link *link)
 {
     const struct kv_site_state *state = &link->of_standby.state;
@@ -115,7 +135,8 @@ int standby_update(struct standby_link *link)
     err = standby__keep_contact(link, current);
     if (!err) err = standby__refetch(link, false);
     if (err || current) return err;
-    err = transfer(link);
+    err = warn_of_kept_pages(link);
+    if (!err) err = transfer(link);
     if (!err) err = standby__refetch(link, true);
     return err ? err : 1;
 }

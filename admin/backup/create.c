@@ -3,6 +3,7 @@
 #include "admin/backup/increment.h"
 #include "admin/backup/quotas.h"
 #include "admin/backup/writer.h"
+#include "kv/proto/kept.h"
 
 struct creation {
     struct backup_job *job;
@@ -233,9 +234,20 @@ static void write_removals(struct creation *c)
     backup__member_free(&member);
 }
 
+static void pass_warning(void *job, const char *text) { backup__warn(job, "%s", text); }
+
+static void warn_of_kept_pages(struct creation *c)
+{
+    struct buf list = {0};
+    backup__list_kept_pages(c->job, buf_slice(&c->dir), &list);
+    kv_kept_explain(buf_slice(&list), "this backup", pass_warning, c->job);
+    buf_free(&list);
+}
+
 static void write_tree(struct creation *c, int fd, bool compress)
 {
     struct backup__scan scan;
+    warn_of_kept_pages(c);
     c->job->progress.total_bytes = estimate_size(c);
     c->writer = backup__writer_open(c->job, fd, compress);
     if (c->job->since && c->job->skip_damaged) check_increment(c);

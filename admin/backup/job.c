@@ -1,5 +1,6 @@
 /* job.c - see job.h. */
 #include "admin/backup/job.h"
+#include "kv/proto/kept.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -62,6 +63,25 @@ int backup__finish(struct backup_job *job, struct backup__request *request)
     while (request->pending && !job->err) io_loop_run(job->loop);
     if (request->pending) kv_cancel(job->kv, &request->call);
     return request->reply.status;
+}
+
+static int ask(void *job, const struct kv_op *op, uint64_t *off, struct buf *data)
+{
+    struct backup__request request = {0};
+    backup__start(job, &request, op);
+    int err = backup__finish(job, &request);
+    *off = request.reply.off;
+    put_bytes(data, buf_slice(&request.data));
+    buf_free(&request.data);
+    return err;
+}
+
+/* The scan explains a path that the identity may not read. */
+int backup__list_kept_pages(struct backup_job *job, struct slice path, struct buf *out)
+{
+    int err = kv_kept_list(ask, job, path, out);
+    if (err && err != -EACCES) backup_fail(job, err, "cannot list the files that have kept pages: %s", err_text(err));
+    return job->err;
 }
 
 int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply)

@@ -26,6 +26,8 @@ void backup__start(struct backup_job *job, struct backup__request *request, cons
 int backup__finish(struct backup_job *job, struct backup__request *request);
 /* Runs an operation whose reply has no data. */
 int backup__call(struct backup_job *job, const struct kv_op *op, struct kv_reply *reply);
+/* Appends the kv_kept_list() of a normalized path. Returns job->err. */
+int backup__list_kept_pages(struct backup_job *job, struct slice path, struct buf *out);
 /* Runs the loop until a callback stops it, for at most `ns`. */
 void backup__run_for(struct backup_job *job, uint64_t ns);
 

@@ -6,6 +6,7 @@
 #include "admin/backup/contents.h"
 #include "admin/backup/scan.h"
 #include "fs/account.h"
+#include "kv/proto/kept.h"
 
 #define BLOCK_BYTES 512u
 
@@ -28,6 +29,7 @@ struct planner {
     struct buf path;     /* of the last of them */
     bool skipping;       /* that directory */
     struct omap *kept;   /* the current inodes in plan->links */
+    struct omap *marked; /* the current inodes of which a mount keeps pages */
     struct buf obstacle; /* the path of the first one */
     const char *remedy;
 };
@@ -76,6 +78,7 @@ static bool same_contents(struct planner *p, const struct backup__member *wanted
 {
     const struct fs_attr *a = &wanted->attr, *b = &present->attr;
     if (!S_ISREG(a->mode)) return a->rdev == b->rdev && slice_eq(buf_slice(&wanted->link), buf_slice(&present->link));
+    if (omap_get(p->marked, key_of(b), &(struct slice){0})) return false;
     if (a->ino == b->ino && a->version == b->version) return true;
     return a->mtime == b->mtime && backup__same_contents(p->job, wanted, present, p->tags);
 }
@@ -211,12 +214,25 @@ static void visit(void *ctx, struct backup__member *wanted, struct backup__membe
     put_bytes(&p->path, buf_slice(&present->path));
 }
 
+static struct omap *find_marked(struct backup_job *job, struct slice path)
+{
+    struct omap *inos = omap_new();
+    struct kv_kept_file file;
+    struct buf list = {0};
+    backup__list_kept_pages(job, path, &list);
+    for (struct reader in = reader_of(buf_slice(&list)); kv_kept_file_next(&in, &file);)
+        omap_put(inos, slice_of(&file.ino, sizeof file.ino), slice_str(""));
+    buf_free(&list);
+    return inos;
+}
+
 int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const struct fs_snapshot *present,
                       struct buf *path, backup_diff_fn *report, void *ctx)
 {
     struct backup__tree trees[2];
     struct planner p = {.job = job, .plan = plan, .top = path, .report = report, .ctx = ctx, .kept = omap_new()};
     *plan = (struct backup__plan){.owners = omap_new(), .links = omap_new()};
+    p.marked = find_marked(job, buf_slice(path));
     p.tags[0] = fs_snapshot_tag(job->snapshot->id);
     p.tags[1] = present ? fs_snapshot_tag(present->id) : 0;
     backup__tree_open(job, job->snapshot, &trees[0]);
@@ -232,6 +248,7 @@ int backup__plan_make(struct backup__plan *plan, struct backup_job *job, const s
     plan->steps = (struct backup__step *)p.steps.p;
     plan->count = p.steps.n / sizeof *plan->steps;
     omap_free(p.kept);
+    omap_free(p.marked);
     buf_free(&p.stack);
     buf_free(&p.path);
     buf_free(&p.obstacle);

@@ -12,6 +12,7 @@ cluster_sources = files(
   'facts.c',
   'files.c',
   'identity.c',
+  'kept_pages.c',
   'machine.c',
   'member_name.c',
   'mount_probe.c',

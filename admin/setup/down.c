@@ -9,8 +9,10 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "admin/client/kept_pages.h"
 #include "admin/client/mount_record.h"
 #include "admin/client/proc.h"
+#include "admin/client/machine.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/up.h"
 #include "mount/mount.h"
@@ -179,6 +181,15 @@ int up_stop_http(const char *dir)
     return fail(EXIT_FAILED, "the HTTP process (pid %d) does not stop", pidfile_holder(path));
 }
 
+/* The other mounts keep running. A stopped process is resumed, so that it can reply. */
+static int check_kept_pages(const char *dir)
+{
+    struct machine m;
+    if (!pidfile_signal(machine_path(dir, "mnt.pid").text, SIGCONT)) return EXIT_OK;
+    bool has_point = machine_exists(dir) && machine_load(dir, &m) == EXIT_OK && m.mount[0];
+    return kept_pages_check_mount(has_point ? m.mount : machine_path(dir, "mnt").text);
+}
+
 int down_run(const struct down_args *a)
 {
     struct cluster cluster;
@@ -187,7 +198,8 @@ int down_run(const struct down_args *a)
     if (setup_local_members(&cluster)) return EXIT_FAILED;
     int lock = up_lock(cluster.dir);
     if (lock < 0) return EXIT_FAILED;
-    int code = up_stop_mounts(cluster.dir, a->wait_ms, a->force);
+    int code = a->force ? EXIT_OK : check_kept_pages(cluster.dir);
+    if (!code) code = up_stop_mounts(cluster.dir, a->wait_ms, a->force);
     if (!code) {
         code = remove_dead_mount(cluster.dir);
         if (up_stop_http(cluster.dir)) code = EXIT_FAILED;

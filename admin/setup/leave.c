@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "admin/client/kept_pages.h"
 #include "admin/setup/host.h"
 #include "admin/setup/identities.h"
 #include "admin/client/files.h"
@@ -144,9 +145,10 @@ int setup_leave(const char *dir, bool force, bool dry_run)
                     machine_subject(&m));
     struct token_grant grant;
     bool knows_grant = rejoin_find_grant(&m, &grant);
-    if (dry_run)
+    if (!force && m.stage < STAGE_LEAVING) code = kept_pages_check_machine(m.dir);
+    if (!code && dry_run)
         code = preview(&m, force);
-    else if (m.stage != STAGE_LEFT)
+    else if (!code && m.stage != STAGE_LEFT)
         code = leave(&m, force);
     close(lock);
     if (dry_run) return code;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "admin/client/kept_pages.h"
 #include "base/format.h"
 
 #define TURN_NS        (100 * NS_PER_MS)
@@ -105,6 +106,16 @@ const struct kv_standby *standby_of_machine(const struct buf *standbys, const ui
     for (size_t i = 0; (standby = standby_at(standbys, i)); i++)
         if (memcmp(standby->machine, machine, IDENTITY_ID_BYTES) == 0) break;
     return standby;
+}
+
+static int ask(void *site, const struct kv_op *op, uint64_t *off, struct buf *data)
+{
+    return standby_ask(site, op, off, data);
+}
+
+bool site_warn_of_kept_pages(struct standby_site *site, const char *copy)
+{
+    return kept_pages_warn_with(ask, site, copy);
 }
 
 uint64_t site_age_s(int64_t time_ns)

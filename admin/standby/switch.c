@@ -51,6 +51,7 @@ static int stop_writes(struct own_site *own, const struct kv_op *op)
 {
     struct buf silent = {0};
     bool was_primary = own->status.state.role == KV_SITE_PRIMARY;
+    if (was_primary) site_warn_of_kept_pages(&own->site.handle, "the last snapshot");
     int err = standby_stop_writes(&own->site.handle, op, &silent);
     for (struct reader in = reader_of(buf_slice(&silent)); was_primary && reader_left(&in) && !in.bad;)
         fail(EXIT_OK, "warning: the write-back mount %s has not responded, so its last changes may be missing",
@@ -71,6 +72,8 @@ int standby_run_demote(struct own_site *own, bool force)
         return fail(EXIT_FAILED, "this cluster has no standby to take over; set one up with `quorumfs token create "
                                  "--standby`, or add --force");
     int code = checks ? refuse_excluded_files(own) : EXIT_OK;
+    if (!code && checks && site_warn_of_kept_pages(&own->site.handle, "the cluster"))
+        code = fail(EXIT_FAILED, "a demoted cluster could never store that data; add --force to give it up");
     if (!code) code = token_create(&own->cluster, &wish, ENROLL_TIMEOUT_MS, &token, &text);
     if (!code)
         code = stop_writes(

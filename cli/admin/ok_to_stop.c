@@ -6,6 +6,7 @@
 
 #include "admin/client/copies.h"
 #include "admin/client/diagnose.h"
+#include "admin/client/kept_pages.h"
 #include "admin/client/member_name.h"
 #include "admin/client/preview.h"
 
@@ -70,6 +71,11 @@ int ok_to_stop(struct admin *j, char **names, int count, uint64_t wait_ms)
         if (j->f.leader >= 0) code = resolve(&j->f, names, count, change.stop);
         if (code) break;
         char *objection = find_objection(j, &change);
+        if (!objection && j->f.leader >= 0) {
+            struct cluster reachable;
+            admin_leader_first(j, &reachable);
+            objection = kept_pages_objection(&reachable, &j->f, change.stop, (size_t)count);
+        }
         bool ok = !objection, is_final = ok || clock_now(io_clock(j->loop)) >= end;
         if (is_final)
             print_verdict(j, objection);

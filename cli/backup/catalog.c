@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/client/kept_pages.h"
 #include "kv/proto/standby.h"
 
 int catalog_failed(int err, const char *action)
@@ -114,6 +115,7 @@ int catalog_create(struct cli_client *client, uint64_t timeout_ms, const char *n
                                  .name = slice_str(name)};
     err = cli_call(client, &create, timeout_ms, reply, &silent);
     if (!err) warn_of_silent_mounts(buf_slice(&silent));
+    if (!err) kept_pages_warn(client, timeout_ms, "the snapshot");
     buf_free(&silent);
     return err;
 }

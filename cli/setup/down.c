@@ -10,7 +10,7 @@ static const struct option_row options[] = {
     {"--wait TIME", OPTION_TIME, FIELD(wait_ms),
      "how long to wait for a write-back mount (default 60s); then fail and leave the nodes running"},
     {"--force", OPTION_ON, FIELD(force),
-     "after the wait, stop anyway; the unsaved changes of unmounted filesystems are lost"},
+     "after the wait, stop anyway; unmounted filesystems lose their unsaved changes and kept pages"},
     {0},
 };
 

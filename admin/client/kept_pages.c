@@ -1,0 +1,171 @@
+/* kept_pages.c - see kept_pages.h. */
+#include "admin/client/kept_pages.h"
+
+#include <jansson.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/xattr.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "admin/client/address.h"
+#include "admin/client/machine.h"
+#include "admin/client/member_name.h"
+#include "admin/client/mount_table.h"
+#include "admin/client/words.h"
+#include "mount/mount.h"
+#include "util/text.h"
+
+#define REMEDY "free space, raise the quota, or delete the files that `quorumfs status` names"
+
+enum { LIST_MS = 5000, PROBE_S = 2, RETRY_MS = 1500 };
+
+/* ---- warnings ---- */
+
+struct asker {
+    struct cli_client *client;
+    uint64_t timeout_ms;
+};
+
+static int ask_client(void *asker, const struct kv_op *op, uint64_t *off, struct buf *data)
+{
+    const struct asker *a = asker;
+    struct kv_reply reply = {0};
+    int err = cli_call(a->client, op, a->timeout_ms, &reply, data);
+    *off = reply.off;
+    return err;
+}
+
+static void print_warning(void *unused, const char *text) { fprintf(stderr, "quorumfs: warning: %s\n", text); }
+
+bool kept_pages_warn_with(kv_kept_ask_fn *ask, void *ctx, const char *copy)
+{
+    struct buf list = {0};
+    int err = kv_kept_list(ask, ctx, slice_str(""), &list);
+    if (err)
+        fprintf(stderr, "quorumfs: warning: cannot check whether %s lacks data that a mount keeps: %s\n", copy,
+                err_text(err));
+    kv_kept_explain(buf_slice(&list), copy, print_warning, NULL);
+    bool found = list.n > 0;
+    buf_free(&list);
+    return found;
+}
+
+void kept_pages_warn(struct cli_client *client, uint64_t timeout_ms, const char *copy)
+{
+    kept_pages_warn_with(ask_client, &(struct asker){client, timeout_ms}, copy);
+}
+
+/* ---- the machines of members ---- */
+
+/* The name of a mount is HOST:MOUNTPOINT. */
+static bool is_on_host(struct slice mount, const char *host)
+{
+    size_t length = strlen(host);
+    return mount.n > length && mount.p[length] == ':' && memcmp(mount.p, host, length) == 0;
+}
+
+/* The cluster knows a machine by the name with which it joined, or not at all. */
+static bool may_run_on(const struct cluster_facts *f, uint64_t id, struct slice mount)
+{
+    char host[IDENTITY_NAME_MAX + 1], own[HOST_NAME_MAX + 1] = "";
+    if (!facts_host(f, id, host) || is_on_host(mount, host)) return true;
+    gethostname(own, HOST_NAME_MAX);
+    for (const struct node_facts *n = f->nodes; is_on_host(mount, own) && n < f->nodes + f->n; n++)
+        if (n->member.id == id) return !address_is_missing(n->member.addr);
+    return false;
+}
+
+static char *object_to(const struct cluster_facts *f, const uint64_t *ids, size_t count, struct slice mount)
+{
+    for (size_t i = 0; i < count; i++)
+        if (may_run_on(f, ids[i], mount))
+            return str_printf("the mount %s keeps refused data only in its memory; " REMEDY, text_show(mount).text);
+    return NULL;
+}
+
+/* Mounts of 0.8.0 send reports but set no marks, and a new leader has the marks before any report. */
+char *kept_pages_objection(const struct cluster *cluster, const struct cluster_facts *f, const uint64_t *ids,
+                           size_t count)
+{
+    check(f->leader >= 0);
+    const struct status *leader = &f->nodes[f->leader].status;
+    struct cli_client client;
+    struct kv_kept_file file;
+    struct buf list = {0};
+    char *objection = NULL;
+    for (size_t i = 0; !objection && i < leader->connected_mounts.n; i++) {
+        const struct status_mount *mount = &leader->connected_mounts.v[i];
+        if (mount->kept_files) objection = object_to(f, ids, count, slice_str(mount->name));
+    }
+    if (objection) return objection;
+    cli_client_open(&client, cluster, "member");
+    int err = kv_kept_list(ask_client, &(struct asker){&client, LIST_MS}, slice_str(""), &list);
+    cli_client_close(&client);
+    if (err) objection = str_printf("the leader has not said whether mounts keep refused data: %s", err_text(err));
+    for (struct reader in = reader_of(buf_slice(&list)); !objection && kv_kept_file_next(&in, &file);)
+        objection = object_to(f, ids, count, file.mount);
+    buf_free(&list);
+    return objection;
+}
+
+/* ---- the mounts of this machine ---- */
+
+/* Frees the path, and returns the statistics or NULL. */
+static void *read_stats(void *point)
+{
+    char text[XATTR_SIZE_MAX];
+    ssize_t length = getxattr(point, MOUNT_STATS_XATTR, text, sizeof text);
+    free(point);
+    return length < 0 ? NULL : json_loadb(text, (size_t)length, 0, NULL);
+}
+
+/* A thread makes the call, because a frozen mount never replies. */
+static uint64_t kept_bytes_at(const char *point)
+{
+    pthread_t thread;
+    void *stats = NULL;
+    char *path = str_printf("%s", point);
+    if (pthread_create(&thread, NULL, read_stats, path) != 0)
+        stats = read_stats(path);
+    else if (pthread_timedjoin_np(thread, &stats, &(struct timespec){.tv_sec = time(NULL) + 1 + PROBE_S}) != 0)
+        pthread_detach(thread);
+    uint64_t bytes = (uint64_t)json_number_value(json_object_get(stats, "kept_bytes"));
+    json_decref(stats);
+    return bytes;
+}
+
+int kept_pages_check_mount(const char *point)
+{
+    uint64_t bytes = kept_bytes_at(point);
+    for (uint64_t before = UINT64_MAX; bytes && bytes < before; bytes = kept_bytes_at(point)) {
+        before = bytes;
+        pause_ms(RETRY_MS);
+    }
+    if (bytes == 0) return EXIT_OK;
+    return fail(EXIT_FAILED,
+                "the mount %s keeps %s of refused data only in its memory, so nothing was stopped; " REMEDY
+                ". With --force, that data is lost",
+                point, sized(bytes).text);
+}
+
+struct local_check {
+    struct cluster cluster;
+    int code;
+};
+
+static void check_mount(void *local_check, const struct mount_entry *mount)
+{
+    struct local_check *c = local_check;
+    struct cluster source;
+    if (c->code || mount->bound[0] || cluster_read(mount->source, &source)) return;
+    if (source.dir[0] ? strcmp(source.dir, c->cluster.dir) == 0 : machine_shares_address(&source, &c->cluster))
+        c->code = kept_pages_check_mount(mount->point);
+}
+
+int kept_pages_check_machine(const char *dir)
+{
+    struct local_check c = {0};
+    if (cluster_load(dir, &c.cluster) == 0) mount_table_each(check_mount, &c);
+    return c.code;
+}

@@ -1,0 +1,21 @@
+/* kept_pages.h - finds the data that mounts keep only in their memory, for commands that would omit or lose it. */
+#ifndef QFS_CLUSTER_KEPT_PAGES_H
+#define QFS_CLUSTER_KEPT_PAGES_H
+
+#include "admin/client/cluster.h"
+#include "kv/proto/kept.h"
+
+/* Prints a warning for each file whose kept pages `copy` lacks, and returns whether there is one. */
+bool kept_pages_warn_with(kv_kept_ask_fn *ask, void *ctx, const char *copy);
+void kept_pages_warn(struct cli_client *client, uint64_t timeout_ms, const char *copy);
+
+/* Returns why the machines of these members must not stop, for the caller to free, or NULL. It needs a leader. */
+char *kept_pages_objection(const struct cluster *cluster, const struct cluster_facts *f, const uint64_t *ids,
+                           size_t count);
+
+/* Fails with a message if the mount keeps pages. It waits while they are being written. Returns an exit code. */
+int kept_pages_check_mount(const char *point);
+/* The same for all mounts on this machine of the cluster in `dir`. */
+int kept_pages_check_machine(const char *dir);
+
+#endif

@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# limit: 300
+# writeback: yes
+# Commands that would omit kept pages warn, those that would lose them refuse, and a rollback discards them.
+. "$TOP/tests/real/lib/cluster.sh"
+. "$TOP/tests/real/lib/mapped.sh"
+make_cluster node node node
+keeper=$WORK/m2/mnt
+q volume create "$M/v"
+mkdir "$M/v/app" "$M/elsewhere"
+limit() { q volume set "$M/v" --size "$1"; }
+limit 4K
+store_mapped "$keeper/v/app/table"
+
+say "copies name the file"
+expect 0 'snapshot lacks .* /v/app/table, .* host2:' q snapshot create -C "$C" during
+expect 0 'backup lacks .* /v/app/table' q backup -C "$C" --quiet all.tar
+expect 0 '^$' q backup -C "$C:/elsewhere" --quiet part.tar
+
+say "only the machine with the pages must keep running"
+q member ok-to-stop -C "$C" 3 --wait 60s
+expect 1 "not ok to stop: the mount host2:" q member ok-to-stop -C "$C" 2
+expect 1 "$keeper keeps 64" q down --dir m2
+expect 1 "$keeper keeps 64" q leave --dir m2
+expect 1 "$keeper keeps 64" q leave --dir m2 --dry-run
+has_stores "$keeper/v/app/table"
+
+say "a rollback replaces the file, although the cluster has the same version as the snapshot"
+q undelete -C "$C" --replace --from during "$M/v/app"
+q member ok-to-stop -C "$C" 2 --wait 10s
+limit 1M
+for mount in "$keeper" "$M"; do head -c 64K /dev/zero | cmp - "$mount/v/app/table"; done
+
+say "the machine stops once the quota is raised"
+limit 4K
+store_mapped "$keeper/v/saved"
+expect 1 "raise the quota" q down --dir m2
+limit 1M
+q down --dir m2
+has_stores "$M/v/saved"
+
+say "--force gives the pages up, and the file is readable at once"
+q up --dir m2
+limit 4K
+store_mapped "$keeper/v/lost"
+expect 1 "lost changes" q down --dir m2 --force
+head -c 64K /dev/zero | cmp - "$M/v/lost"
