@@ -135,8 +135,11 @@ finds a name that has been renamed only below the directory that held all of the
 
 # KEPT PAGES
 
-A mount keeps the pages of a mapping that the cluster has refused, and sends them again later. They must not
-undo a later write of another client, so the mount asks the leader every second which bytes have been replaced.
+A mount keeps the pages of a mapping that the cluster has refused, and sends them again later. It marks their file in
+the cluster, which then refuses other clients the file's data. The mark ends with the mount's session.
+
+A file has no mark below format level 0.9.0, on a mount of 0.8.0, or if the write has only timed out. The pages must
+not undo a later write of another client, so the mount then asks the leader every second which bytes have been replaced.
 
 The leader may not know, for example below format level 0.8.0, after it has loaded a checkpoint, or after 16,384
 further changes. The mount then compares the file with a copy of the bytes that lay under the kept pages. A byte

@@ -160,7 +160,7 @@ Undoes *init* or *join*: it moves the node's data to the other members, unmounts
 revokes the machine, and deletes its identities and settings. The data directory and the data disks are kept.
 
 It changes nothing if the cluster would lose its majority, or if the data cannot move. On a clone, it leaves the
-original's membership alone.
+original's membership alone. Without *--force*, it also refuses while a mount on this machine keeps refused pages.
 
 *--force*
 	Leave even if the mount is in use, the cluster cannot be reached, this is its last node, or its data
@@ -227,13 +227,14 @@ the machine.
 Unmounts _DIR_/mnt and stops the processes that *up* started. The nodes stop only after the
 processes of all unmounted filesystems have stored their changes and exited. Other write-back mounts
 commit their changes and stay mounted. The data is kept.
+Without *--force*, nothing is stopped while _DIR_/mnt keeps pages of a mapping that the cluster refuses.
 
 *--dir* _DIR_
 	The directory given to *up*. Required.
 
 *--wait* _TIME_
 	How long to wait for a write-back mount. After that, the command fails and the nodes keep running.
-	The default is 60s. Other mounts hold no unsaved changes and are killed after at most six seconds.
+	The default is 60s. Other mounts are killed after at most six seconds.
 
 *--force*
 	After the wait, stop the nodes anyway. The processes of unmounted filesystems are killed, and changes
@@ -467,6 +468,7 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 	Exit with 0 if every file stays readable and writes continue while these members are stopped. Otherwise, also
 	without a quorum, print the reason and exit with 1. With *--wait*, keep checking for this long. The command
 	does not keep other members from being stopped, so name all members that are to be down together.
+	It also objects while a mount on one of their machines keeps refused pages of a mapping.
 
 *--dry-run*
 	Only preview *remove* or *replace*, as for *leave*.
@@ -816,7 +818,8 @@ can be repeated after an interruption.
 *standby demote* [*--force*]
 	Wait for the changes of write-back mounts, take the snapshot demoted-_DATE_, and refuse all further changes. Print a
 	token for *standby push*, which is valid for a day. Without *--force*, the cluster must have a standby, and no files
-	in volumes without snapshots. The command then waits up to 13s for the standbys, and warns if none responds.
+	in volumes without snapshots or with kept pages.
+	The command then waits up to 13s for the standbys, and warns if none responds.
 
 *standby promote* [*--force*]
 	Make a standby accept changes. Without *--force*, its source must be demoted, the last snapshot must have
