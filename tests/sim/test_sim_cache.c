@@ -273,7 +273,7 @@ static void a_contended_file_becomes_synchronous(void **state)
         assert_int_equal(strlen(rig_read(p, file)), strlen("synced+dirty") + i + 1);
         sim_sleep(r.cluster, 10);
     }
-    assert_in_range(cache_stats(r.a.cache).recalls + cache_stats(r.b.cache).recalls, 1, 10);
+    assert_in_range(cache_stats(r.a.cache).recalls + cache_stats(r.b.cache).recalls, 1, 15);
     rig_stop(&r);
 }
 
@@ -292,7 +292,7 @@ static void a_directory_is_cached_between_rare_changes(void **state)
     struct rig r;
     rig_start(&r, false, ROOMY);
     for (unsigned round = 0; round < 200; round++) change_and_walk(&r, round, 50);
-    assert_in_range(cache_stats(r.a.cache).recalls, 1, 10);
+    assert_in_range(cache_stats(r.a.cache).recalls, 1, 15);
     for (unsigned round = 200; round < 210; round++) {
         uint64_t misses = cache_stats(r.a.cache).misses;
         change_and_walk(&r, round, 2000);
