@@ -7,6 +7,8 @@
 
 #define CHECK_NS (20 * NS_PER_MS)
 #define STALL_NS (100 * NS_PER_MS)
+#define SLOW_NS  (500 * NS_PER_MS) /* A disk is slow if its stalls add up to this, */
+#define CALM_NS  (5 * NS_PER_S)    /* without this much time between two of them. */
 
 struct kv__advice {
     uint64_t term, leader; /* as last sent */
@@ -14,6 +16,8 @@ struct kv__advice {
     struct timer update, disk_check;
     size_t disk_reads;     /* in flight */
     unsigned quiet_checks; /* since one of them last finished */
+    bool stalled;
+    uint64_t stalled_ns, stalled_at;
 };
 
 static uint8_t current_flags(struct kv_server *s)
@@ -22,7 +26,7 @@ static uint8_t current_flags(struct kv_server *s)
     uint8_t flags = s->config.node.witness ? KV_ADVICE_WITNESS : 0;
     if (links_is_impaired(links, s->config.node.id)) flags |= KV_ADVICE_BAD_LINK;
     if (links_disk_is_slow(links, s->config.node.id, clock_now(s->clock))) flags |= KV_ADVICE_SLOW_DISK;
-    return flags;
+    return flags | (s->advice->stalled ? KV_ADVICE_SLOW_DISK : 0);
 }
 
 static void send_advice(struct kv__conn *c)
@@ -62,7 +66,9 @@ void kv__advice_subscribe(struct kv__conn *c)
 }
 
 /* A disk counts as stalled when the network would have delivered a whole read meanwhile. Counting checks instead of
- * time keeps a suspended process from blaming its disk. */
+ * time keeps a suspended process from blaming its disk.
+ *
+ * A sound disk also stalls briefly after large writes. Readers then come back as soon as a read has finished. */
 static void on_disk_check(struct timer *timer)
 {
     struct kv_server *s = timer->arg;
@@ -71,7 +77,13 @@ static void on_disk_check(struct timer *timer)
     if (!s->advice->disk_reads) return;
     clock_arm(s->clock, timer, now + CHECK_NS);
     if (++s->advice->quiet_checks * CHECK_NS < max_u64(STALL_NS, rate ? MIB * NS_PER_S / rate : 0)) return;
-    links_penalize(links, s->config.node.id, LINKS_DISK, now);
+    struct kv__advice *a = s->advice;
+    if (now - a->stalled_at > CALM_NS) a->stalled_ns = 0;
+    a->stalled_ns += a->stalled ? CHECK_NS : STALL_NS;
+    a->stalled = true;
+    a->stalled_at = now;
+    if (a->stalled_ns >= SLOW_NS || links_disk_stays_slow(links, now))
+        links_penalize(links, s->config.node.id, LINKS_DISK, now);
     kv__advice_update(s);
 }
 
@@ -86,6 +98,8 @@ void kv__advice_read_ended(struct kv_server *s)
     check(s->advice->disk_reads > 0);
     s->advice->disk_reads--;
     s->advice->quiet_checks = 0;
+    if (s->advice->stalled) kv__advice_update(s);
+    s->advice->stalled = false;
 }
 
 void kv__advice_init(struct kv_server *s)

@@ -201,18 +201,39 @@ static void a_read_survives_the_death_of_its_node(void **state)
     expect_return_to_local_reads(s);
 }
 
-/* The node still answers greetings. After a checkpoint and a restart, some of its reads need the disk. */
+/* After a checkpoint and a restart, some of the node's reads need the disk. */
+static void make_cold(struct scene *s)
+{
+    struct party *p = &s->rig.kv;
+    for (uint64_t off = BYTES; off < 6ULL * MIB; off += BYTES) write_at(p, s->file, off, 'b');
+    sim_sleep(s->rig.cluster, 1000);
+    sim_server_end(s->rig.cluster, s->follower, SIM_KILLED);
+    sim_server_start(s->rig.cluster, s->follower);
+    expect_return_to_local_reads(s);
+}
+
+static void a_brief_stall_diverts_reads_only_while_it_lasts(void **state)
+{
+    struct scene *s = *state;
+    struct party *p = &s->rig.kv;
+    struct sim_disk *disk = s->rig.cluster->servers[s->follower].disk;
+    make_cold(s);
+    sim_disk_hang(disk, true);
+    for (unsigned i = 0; read_expecting(p, read_op(s), 'a').local_bytes; i++) assert_true(i < 60);
+    sim_sleep(s->rig.cluster, 200);
+    sim_disk_hang(disk, false);
+    sim_sleep(s->rig.cluster, 50);
+    assert_int_equal(read_expecting(p, read_op(s), 'a').local_bytes, BYTES);
+}
+
+/* The node still answers greetings. */
 static void a_hanging_disk_delays_one_read(void **state)
 {
     struct scene *s = *state;
     struct party *p = &s->rig.kv;
     struct sim_disk *disk = s->rig.cluster->servers[s->follower].disk;
     unsigned delayed = 0;
-    for (uint64_t off = BYTES; off < 6ULL * MIB; off += BYTES) write_at(p, s->file, off, 'b');
-    sim_sleep(s->rig.cluster, 1000);
-    sim_server_end(s->rig.cluster, s->follower, SIM_KILLED);
-    sim_server_start(s->rig.cluster, s->follower);
-    expect_return_to_local_reads(s);
+    make_cold(s);
     sim_disk_hang(disk, true);
     for (unsigned i = 0; i < 60; i++) {
         read_expecting(p, read_op(s), 'a');
@@ -298,6 +319,7 @@ int main(void)
         SCENE(a_node_that_cannot_follow_its_leader_stops_serving),
         SCENE(a_frozen_node_delays_one_read),
         SCENE(a_read_survives_the_death_of_its_node),
+        SCENE(a_brief_stall_diverts_reads_only_while_it_lasts),
         SCENE(a_hanging_disk_delays_one_read),
         SCENE(a_snapshot_is_read_only_from_a_node_that_has_it),
         SCENE(a_deleted_snapshot_does_not_answer_for_the_heir_of_its_tag),
