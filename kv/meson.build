@@ -82,6 +82,7 @@ kv_sources = files(
   'server/machines.c',
   'server/memory.c',
   'server/orphans.c',
+  'server/reservations.c',
   'server/propose.c',
   'server/quotas.c',
   'server/refusals.c',

@@ -2,6 +2,7 @@
 #include "kv/server/batches.h"
 #include "kv/proto/entry_sessions.h"
 #include "kv/server/refusals.h"
+#include "kv/server/reservations.h"
 #include "kv/server/stage.h"
 #include "kv/space/memory.h"
 
@@ -178,8 +179,12 @@ void kv__propose(struct kv_server *s, struct kv__conn *c, const struct kv__call 
 {
     struct kv__record rec = {.session = call->session, .seq = call->seq, .floor = call->floor, .op = bytes};
     struct kv__waiter w = {.conn = c, .id = call->id, .code = op->code, .bytes = (uint32_t)bytes.n, .cas = cas};
+    struct buf reduced = {0};
+    kv__reservations_withhold(s->batches->reservations, call->session, op, clock_now(s->clock), &reduced);
+    if (reduced.n) rec.op = buf_slice(&reduced);
     kv__refusals_propose(c, call);
     kv__batches_add(s, &rec, op, 0, &w);
+    buf_free(&reduced);
     if (!cas) kv__conn_begin(c, w.bytes);
     kv__flow_change(c);
 }

@@ -35,7 +35,8 @@ struct kv__batches {
     struct list queue;    /* not proposed yet */
     struct list inflight; /* proposed */
     struct list free_pending;
-    struct list debts; /* see refusals.h */
+    struct list debts;         /* see refusals.h */
+    struct omap *reservations; /* see reservations.h */
     struct kv__bulk bulk;
     struct kv__group group;
     struct timer group_timer;     /* ends the wait of the first batch in the queue */

@@ -12,6 +12,7 @@
 #include "kv/space/place.h"
 #include "kv/server/delayed.h"
 #include "kv/server/batches.h"
+#include "kv/server/reservations.h"
 #include "kv/server/upgrade.h"
 #include "kv/store/entries.h"
 #include "raft/log/store_change.h"
@@ -79,6 +80,7 @@ void kv__propose_tick(struct kv_server *s)
     if (s->batches->alone && clock_now(s->clock) >= s->batches->alone_until) kv__propose_yield(s->batches->alone);
     /* Signs of life may wait in connections that are not read from. */
     if (s->leading && !s->batches->ends && !kv__flow_load(s)->choked && !kv__flow_load(s)->flooded) propose_expired(s);
+    kv__reservations_expire(s->batches->reservations, clock_now(s->clock));
     propose_sweep(s);
 }
 
@@ -247,6 +249,7 @@ static void keep_blocked(struct kv_server *s, struct kv__waiter *w)
 
 static void send_outcome(struct kv_server *s, const struct kv__waiter *w, enum kv_code code, struct kv_reply reply)
 {
+    kv__reservations_note(s->batches->reservations, s->store, w->code, &reply, clock_now(s->clock));
     reply.update = kv__leases_update(w->conn);
     if (w->code == KV_SESSION_OPEN && reply.status == 0) w->conn->session = reply.off;
     kv__send_change_reply(w->conn, w->id, code ? code : w->code, &reply);
@@ -327,6 +330,7 @@ void kv__propose_init(struct kv_server *s)
     list_init(&s->batches->bulk.batches);
     list_init(&s->batches->free_pending);
     list_init(&s->batches->debts);
+    s->batches->reservations = omap_new();
 }
 
 void kv__propose_drop_all(struct kv_server *s)
@@ -344,5 +348,6 @@ void kv__propose_drop_all(struct kv_server *s)
 void kv__propose_free(struct kv_server *s)
 {
     clock_disarm(s->clock, &s->batches->group_timer);
+    omap_free(s->batches->reservations);
     free(s->batches);
 }
