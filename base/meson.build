@@ -7,6 +7,7 @@ base_sources = files(
   'buf.c',
   'calendar.c',
   'check.c',
+  'contention.c',
   'crc.c',
   'cursor.c',
   'err.c',

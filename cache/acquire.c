@@ -10,8 +10,6 @@
 #define REPEATED_MISSES  16u
 #define DATA_MISS_WEIGHT 4u
 
-static const struct backoff_rule DENIED = {10 * NS_PER_MS, 4 * NS_PER_S, BACKOFF_MEMORY_NS};
-
 struct acquisition {
     struct list link;
     struct kv_call call;
@@ -27,8 +25,8 @@ bool cache__ask(struct cache *c, struct entry *e, enum kv_lease level)
 {
     struct demand *d = &e->demand;
     struct fs_attr attr;
-    if (level == KV_LEASE_EXCLUSIVE && c->now < d->exclusive.until) return false;
-    if (e->level >= level || d->asking || c->now < d->shared.until || c->now < d->denied.until) return false;
+    if (level == KV_LEASE_EXCLUSIVE && !contention_may_ask(&d->exclusive, c->now)) return false;
+    if (e->level >= level || d->asking || !contention_may_ask(&d->shared, c->now)) return false;
     if (e->level == KV_LEASE_ATTR && fs_getattr(c->fs, e->ino, &attr) == 0 && attr.size > KV_LEASE_ENTRIES_MAX)
         return false;
     if (e->level == KV_LEASE_ATTR && cache__listing(c, e)) return false;
@@ -36,6 +34,18 @@ bool cache__ask(struct cache *c, struct entry *e, enum kv_lease level)
     d->asking = true;
     kv_lease_request_encode(&(struct kv_lease_request){e->ino, level, e->level}, &c->leases.wanted);
     return true;
+}
+
+void cache__note_saved(struct entry *e, enum kv_lease level, unsigned work)
+{
+    contention_saved(&e->demand.shared, work);
+    if (level == KV_LEASE_EXCLUSIVE) contention_saved(&e->demand.exclusive, work);
+}
+
+void cache__note_missed(const struct cache *c, struct entry *e, enum kv_lease level, unsigned work)
+{
+    contention_missed(&e->demand.shared, c->now, work);
+    if (level == KV_LEASE_EXCLUSIVE) contention_missed(&e->demand.exclusive, c->now, work);
 }
 
 uint64_t cache__asking_since(const struct cache *c)
@@ -141,7 +151,11 @@ static void finish_asking(struct cache *c, struct slice requests)
         struct entry *e = cache__entry(c, request.ino);
         e->demand.asking = e->demand.withdrawn = false;
         bool awaits_entries = e->level == KV_LEASE_ATTR && request.cached < KV_LEASE_ATTR;
-        if (e->level < request.level && !awaits_entries) backoff_fail(&e->demand.denied, &DENIED, c->now);
+        if (awaits_entries) continue;
+        bool guessed = request.level == KV_LEASE_EXCLUSIVE && cache__scan_answered(c, e);
+        struct contention *denied = e->level >= KV_LEASE_SHARED ? &e->demand.exclusive : &e->demand.shared;
+        if (e->level < request.level && !guessed)
+            contention_lost(denied, c->now, CONTENTION_RECALL_COMMITS * c->leases.commit_ns);
     }
 }
 
@@ -149,10 +163,11 @@ static void on_acquired(struct kv_call *call, const struct kv_reply *reply)
 {
     struct cache *c = cache__enter(call->arg);
     struct acquisition *a = container_of(call, struct acquisition, call);
+    contention_measure(&c->leases.commit_ns, c->now - a->sent);
     cache__apply_update(c, reply->update, a->sent);
     finish_asking(c, buf_slice(&a->requests));
     if (call->op.flags & KV_LEASE_WANT_INOS) {
-        c->leases.asking_inos = false;
+        c->leases.inos = INOS_UNWANTED;
         c->epoch.next_ino = reply->off;
         c->epoch.end_ino = reply->off ? reply->off + KV_LEASE_INOS : 0;
     }
@@ -167,17 +182,16 @@ static void on_acquired(struct kv_call *call, const struct kv_reply *reply)
 void cache__send_wanted(struct cache *c)
 {
     struct leases *l = &c->leases;
-    if (l->wanted.n == 0 && !l->want_inos) return;
+    if (l->wanted.n == 0 && l->inos != INOS_WANTED) return;
     /* An earlier return of the same lease must not be applied after the grant. */
     cache__stream_flush(c);
     struct acquisition *a = xmalloc(sizeof *a);
     *a = (struct acquisition){.requests = l->wanted, .sent = c->now, .call = {.done = on_acquired, .arg = c}};
     a->call.op = (struct kv_op){.code = KV_LEASE_ACQUIRE, .off = c->epoch.id, .data = buf_slice(&a->requests)};
-    a->call.op.flags = KV_LEASE_VOLUMES | (l->want_inos ? KV_LEASE_WANT_INOS : 0);
+    a->call.op.flags = KV_LEASE_VOLUMES | (l->inos == INOS_WANTED ? KV_LEASE_WANT_INOS : 0);
     a->call.op.flags |= cache__page_entries(c) << KV_LEASE_COUNT_SHIFT;
     l->wanted = (struct buf){0};
-    l->asking_inos |= l->want_inos;
-    l->want_inos = false;
+    if (l->inos == INOS_WANTED) l->inos = INOS_REQUESTED;
     list_push_back(&l->acquisitions, &a->link);
     kv_call(c->client, &a->call);
 }

@@ -12,9 +12,8 @@
 #define STEP_NS        (20 * NS_PER_MS)
 #define PATTERN_SHARE  16u /* Access patterns take at most 1/16 of the limit. */
 #define SNAPSHOT_SHARE 6u
-#define SKIPS_MAX      16u /* entries in use that one round of eviction passes over */
-
-static const struct backoff_rule OVERSIZED = {2 * NS_PER_S, 60 * NS_PER_S, BACKOFF_MEMORY_NS};
+#define SKIPS_MAX      16u            /* entries in use that one round of eviction passes over */
+#define OVERSIZED_NS   (2 * NS_PER_S) /* the assumed cost of losing a listing that filled much of the cache */
 
 #define NAME_BYTES_MAX 1024u /* the rows of one directory entry, in half-empty pages of the map */
 
@@ -42,7 +41,7 @@ static bool shed(struct cache *c, struct entry *e)
     cache__release(c, e, KV_LEASE_NONE);
     cache__listing_forget(c, e);
     bool oversized = metadata_bytes(c) + c->config.bytes / 4 < before;
-    if (oversized) backoff_fail(&e->demand.shared, &OVERSIZED, c->now);
+    if (oversized) contention_lost(&e->demand.shared, c->now, OVERSIZED_NS);
     return oversized;
 }
 

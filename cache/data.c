@@ -55,7 +55,7 @@ static void fetch(struct cache *c, const struct entry *e, uint64_t off, uint64_t
     f->call.op = (struct kv_op){.code = KV_READ, .ino = e->ino, .off = off, .len = min_u64(end - off, KV_DATA_MAX)};
     f->call.op.off2 = committed_version(c, e);
     list_push_back(&c->fetches, &f->link);
-    cache__forward(c, &f->call);
+    cache__forward_fetch(c, &f->call);
 }
 
 void cache__prefetch(struct cache *c, const struct entry *e, uint64_t off, uint64_t end, uint64_t unit)

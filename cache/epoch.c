@@ -46,13 +46,10 @@ static void on_polled(struct kv_call *call, const struct kv_reply *reply)
 {
     struct cache *c = cache__enter(call->arg);
     struct reader in = reader_of(reply->data);
-    struct kv_lease_request recall;
     c->epoch.polling = false;
     if (reply->status == -EINTR) return;
     cache__renew(c, &in, c->epoch.polled);
-    bool recalled = reader_left(&in) > 0;
-    while (kv_lease_request_next(&in, &recall)) cache__recall(c, &recall);
-    if (recalled) cache__stream_flush(c);
+    if (reader_left(&in) > 0) cache__recall(c, &in);
     cache__epoch_step(c);
 }
 

@@ -97,6 +97,8 @@ static void await_recall(struct request *r)
     struct kv_op outline = r->op;
     struct buf bytes = {0};
     r->cache->stats.conflicts++;
+    for (unsigned i = 0; i < r->pinned.n; i++)
+        cache__note_missed(r->cache, r->pinned.entry[i], KV_LEASE_EXCLUSIVE, CONTENTION_RECALL);
     cache__request_unpin(r);
     outline.data = (struct slice){0};
     kv_op_encode(&outline, &bytes, NULL);
@@ -123,11 +125,13 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     if (unknown && !r->withdrawing) cache__epoch_close(c);
     if (reply->status < 0) return;
     c->stats.synchronous_changes++;
-    cache__pace_committed(&c->stream.pace, r->sent, r->op.data.n, c->now);
+    cache__stream_measure(c, r->sent, r->op.data.n);
     cache__apply_update(c, reply->update, r->sent.time);
     cache__data_changed(c, &r->op, reply);
     cache__note_rewrite(c, &r->op, reply);
     if (r->op.code == KV_RENAME) note_new_names(r);
+    if (kv_created(&r->op, reply))
+        r->pinned.entry[0]->demand.child_misses.count = 0; /* Writing new files is no scan. */
 }
 
 /* Completes the reply to a LOOKUP that has overtaken the stream. The name is current if the directory is clean, and
@@ -168,7 +172,8 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     if (r->pinned.n) take_outcome(r, reply);
     if (reply->update.n && !kv_is_change(r->op.code))
         cache__wall_observe(&c->wall, kv_lease_update_time(reply->update), r->sent.time, c->now);
-    if (reply->status >= 0 && r->op.code == KV_GETATTR) cache__note_calm(c, &reply->attr);
+    if (reply->status >= 0 && r->op.code == KV_GETATTR)
+        contention_observed(&cache__entry(c, r->op.ino)->demand.shared, c->now, reply->attr.ctime);
     if (reply->status >= 0 && (r->op.code == KV_LOOKUP || kv_created(&r->op, reply)))
         cache__seen_at(c, cache__entry(c, reply->attr.ino), r->op.ino, r->op.name);
     r->user->session = call->session;

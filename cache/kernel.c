@@ -125,6 +125,9 @@ bool cache_lend_attr(struct cache *c, const struct fs_attr *attr)
     /* A write clears set-id bits, and the kernel does not expect a write to change the mode. */
     if (!e || (S_ISREG(attr->mode) && attr->mode & (S_ISUID | S_ISGID))) return false;
     if (S_ISDIR(attr->mode) && !loans_are_sound(names_now(c), e->ino)) return false;
+    /* The mount does not see the paths that the kernel resolves by itself, but only that it renews the loan. */
+    if (S_ISDIR(attr->mode) && c->now < e->loan.attr_until)
+        cache__note_saved(e, KV_LEASE_SHARED, 2 * CONTENTION_RECALL);
     e->loan.attr_until = c->now + LOAN_NS;
     list_remove(&e->loan.link);
     list_push_back(&c->kernel.lent, &e->loan.link);

@@ -241,7 +241,7 @@ void cache__want_page(struct cache *c, struct entry *dir, const struct kv_op *op
 {
     struct listing *l = dir->listing;
     bool changes = kv_is_change(op->code);
-    if (l->fetching || (changes && (l->overflowed || c->now < dir->demand.exclusive.until))) return;
+    if (l->fetching || (changes && (l->overflowed || !contention_may_ask(&dir->demand.exclusive, c->now)))) return;
     if (++dir->demand.misses < misses_per_page(c, dir, op)) return;
     if (!changes) dir->demand.misses = 0;
     l->served_before = dir->demand.served;

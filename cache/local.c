@@ -4,6 +4,8 @@
 #include <sys/stat.h>
 
 #define GRANT_WAIT_NS   (100 * NS_PER_MS) /* Queries must work even if nothing can be committed. */
+#define PAUSE_WAIT_NS   (50 * NS_PER_MS)  /* A scan of a large directory waits for such a pause after a recall. */
+#define READDIR_WEIGHT  64u
 #define LOCAL_WRITE_MAX ((uint64_t)1 * MIB)
 #define LOCAL_COPY_MAX  ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
 
@@ -43,6 +45,7 @@ static enum verdict check_leases(const struct footprint *f, const struct kv_op *
             hopeless |= !is_settled(c, e);
             continue;
         }
+        cache__note_missed(c, e, level, kv_is_change(op->code) ? CONTENTION_COMMIT : CONTENTION_QUERY);
         if (may_ask && !hopeless) cache__want(c, op, e, level);
         missing = true;
         hopeless |= !e->demand.asking;
@@ -71,7 +74,8 @@ static bool scan_waits(const struct footprint *f, const struct kv_op *op, bool r
     if (requested) return wait_until(c, cache__asking_since(c) + GRANT_WAIT_NS);
     if (!dir->listing) return false;
     if (dir->level == KV_LEASE_ATTR) return dir->listing->fetching && !cache__pages_cover(c, dir, op);
-    return dir->demand.shared.until <= c->now + EARNED_PAUSE_NS && wait_until(c, dir->demand.shared.until);
+    const struct contention *recalled = &dir->demand.shared;
+    return !recalled->wasted && recalled->pause_ns <= PAUSE_WAIT_NS && wait_until(c, recalled->ask_at);
 }
 
 static enum verdict try_query(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
@@ -84,7 +88,8 @@ static enum verdict try_query(struct cache *c, const struct kv_op *op, bool may_
         bool requested = verdict == VERDICT_STALL;
         return (may_ask || requested) && scan_waits(&f, op, requested) ? VERDICT_STALL : VERDICT_FORWARD;
     }
-    f.entry[0]->demand.served += op->code == KV_READDIR ? EARNED_SERVED / 2 : 1;
+    f.entry[0]->demand.served += op->code == KV_READDIR ? READDIR_WEIGHT : 1;
+    for (unsigned i = 0; i < f.n; i++) cache__note_saved(f.entry[i], KV_LEASE_SHARED, CONTENTION_QUERY);
     if (op->code == KV_READ) return cache__read(c, f.entry[0], op, may_ask, reply);
     kv_replica_query(c->replica, op, reply);
     if (op->code == KV_READDIR) cache__finish_readdir(c, f.entry[0], op, reply);
@@ -103,6 +108,7 @@ static bool is_heavy(const struct cache *c, const struct kv_op *op)
 static void mark_changed(struct cache *c, struct entry *e, uint64_t chunk)
 {
     e->chunk = chunk;
+    cache__note_saved(e, KV_LEASE_EXCLUSIVE, CONTENTION_COMMIT);
     cache__disturb(c, e);
     cache__hold(c, e, KV_LEASE_EXCLUSIVE);
 }
@@ -187,8 +193,8 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
     enum verdict verdict = check_leases(&f, op, may_ask);
     if (verdict == VERDICT_FORWARD) return verdict;
     if ((op->code == KV_CREATE || op->code == KV_MKNOD) && c->epoch.next_ino == c->epoch.end_ino) {
-        c->leases.want_inos = may_ask && !c->leases.asking_inos;
-        return may_ask || c->leases.asking_inos ? VERDICT_STALL : VERDICT_FORWARD;
+        if (may_ask && c->leases.inos == INOS_UNWANTED) c->leases.inos = INOS_WANTED;
+        return c->leases.inos == INOS_UNWANTED ? VERDICT_FORWARD : VERDICT_STALL;
     }
     if (verdict == VERDICT_STALL || !cache__stream_admits(c, op)) return VERDICT_STALL;
     verdict = cache__quota_admit(c, op);

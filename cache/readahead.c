@@ -27,11 +27,13 @@ static uint64_t window_limit(const struct cache *c)
     return min_u64(c->config.bytes / 4 / readers, WINDOW_MAX);
 }
 
-/* The window grows with the length of the run. */
+/* The window grows with the length of the run. It grows slowly if another recall is likely to discard it. */
 static void follow_run(const struct reading *r)
 {
     const struct run *run = r->run;
-    uint64_t window = min_u64(2 * (run->end - run->start), window_limit(r->cache));
+    uint64_t length = run->end - run->start;
+    bool contended = contention_is_recent(&r->entry->demand.shared, r->cache->now);
+    uint64_t window = min_u64(contended ? length / 4 : 2 * length, window_limit(r->cache));
     uint64_t unit = window >= 2 * CACHE_BLOCK ? CACHE_BLOCK : SMALL_FETCH;
     window = max_u64(window, min_u64(SMALL_FETCH, r->cache->config.bytes / 4));
     uint64_t off = run->backward ? (run->start - min_u64(run->start, window)) / unit * unit : run->end;

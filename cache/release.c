@@ -1,18 +1,21 @@
 /* release.c - keeps track of the leases that the mount holds, and returns them. */
 #include "cache/state.h"
 
-#include <sys/stat.h>
-
 #define EXCLUSIVE_IDLE_NS (1 * NS_PER_S)
 #define SIBLING_IDLE_NS   (50 * NS_PER_MS)
 #define CHECK_NS          (50 * NS_PER_MS)
 #define REPEAT_NS         (2 * NS_PER_MS) /* for an invalidation that came before the kernel knew the inode */
-#define SWEEP_RECALLS     3u    /* So many recalls in a directory within SWEEP_NS suggest that more will follow. */
-#define SWEEP_ENTRIES     1024u /* A few changes must not cost a reader all leases in a large directory. */
-#define SWEEP_NS          (1 * NS_PER_S)
-#define CALM_REPLIES      256u /* They cost far more than a lease and its recall. */
 
-static const struct backoff_rule CONTENDED = {1 * NS_PER_S, 30 * NS_PER_S, BACKOFF_MEMORY_NS};
+#define SWEEP_RECALLS   3u /* So many recalls below a directory within SWEEP_NS suggest that more will follow. */
+#define SWEEP_NS        (1 * NS_PER_S)
+#define SWEEP_COMMITS   32u             /* On a slow link, that time is as long as so many commits. */
+#define SWEEP_RETURN_NS (2 * NS_PER_US) /* A sweep makes one return for each such part of the time of a commit. */
+#define SWEEP_MIN       (KV_LEASE_BATCH_MAX - FOOTPRINT_MAX)
+#define SWEEP_MAX       4096u
+#define SWEEP_DEPTH     64u
+#define SWEEP_SKIPS     8192u
+#define SWEEP_FILE_MAX  ((uint64_t)1 * MIB) /* Fetching more data again would cost more than a recall. */
+#define SUBTREE_IDLE_NS (CACHE_KERNEL_NS + SIBLING_IDLE_NS) /* The kernel uses a lent directory without asking. */
 
 static void set_held(struct cache *c, struct entry *e, enum kv_lease held)
 {
@@ -38,7 +41,7 @@ void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
 static void stop_relying(struct cache *c, struct entry *e)
 {
     e->level = KV_LEASE_NONE;
-    e->demand.misses = e->demand.served = e->demand.calm_left = 0;
+    e->demand.misses = e->demand.served = 0;
     cache__data_truncate(c, e->ino, 0);
     cache__invalidate(c, e);
     cache__recall_names(c, e->ino);
@@ -83,59 +86,94 @@ void cache__share_unchanged(struct cache *c, uint64_t idle)
     }
 }
 
-/* Another client that works through a directory would otherwise pay for one recall per file. */
-static void release_siblings(struct cache *c, uint64_t parent)
+/* ---- recalls ----
+ *
+ * Another client that works through a tree would pay for one recall per file. After a few recalls, the mount therefore
+ * *sweeps* the directory that they have in common: it returns the idle leases below it, the nearest first. A sweep is
+ * about as much work as one recall. Nobody asks or waits for it, so a wrong guess costs only this mount. */
+
+struct sweep {
+    struct entry *from, *top; /* a recalled inode, and the directory that is swept */
+    uint64_t returns, skips;  /* how many more it may make */
+};
+
+static void note_recall(struct cache *c, struct entry *e, struct sweep *sweep)
 {
-    struct entry *dir = cache__find(c, parent);
-    if (!dir || cache__burst(&dir->demand.child_recalls, c->now, SWEEP_NS) < SWEEP_RECALLS) return;
-    dir->demand.child_recalls.count = 0;
-    unsigned left = SWEEP_ENTRIES;
-    list_for_each_safe(link, next, &dir->children)
-    {
-        struct entry *e = container_of(link, struct entry, sibling);
-        if (c->now - e->used < SIBLING_IDLE_NS) continue;
-        if (left-- == 0) break;
-        list_remove(link);
-        if (e->level != KV_LEASE_NONE) cache__release(c, e, KV_LEASE_NONE);
+    uint64_t window = max_u64(SWEEP_NS, SWEEP_COMMITS * c->leases.commit_ns);
+    uint64_t via = e->ino;
+    struct entry *dir = e;
+    for (unsigned up = 0; dir && up < SWEEP_DEPTH; up++, dir = cache__find(c, dir->parent)) {
+        bool bursts = cache__burst(&dir->demand.recalls, c->now, window) >= SWEEP_RECALLS;
+        if (bursts && dir->demand.recalled_via != via) *sweep = (struct sweep){.from = e, .top = dir};
+        dir->demand.recalled_via = via;
+        via = dir->ino;
     }
 }
 
-void cache__recall(struct cache *c, const struct kv_lease_request *recall)
+static bool is_worth_keeping(const struct cache *c, const struct entry *e)
+{
+    struct fs_attr attr;
+    if (e->level == KV_LEASE_EXCLUSIVE || e->pins) return true;
+    if (c->now - e->used < (list_empty(&e->children) ? SIBLING_IDLE_NS : SUBTREE_IDLE_NS)) return true;
+    return cache__pattern_find(&c->patterns, e->ino) && fs_getattr(c->fs, e->ino, &attr) == 0 &&
+           attr.size > SWEEP_FILE_MAX;
+}
+
+/* Parents can be out of date and form a cycle, so the children are out of the list while they are visited. */
+static void sweep_below(struct cache *c, struct entry *dir, struct sweep *sweep, unsigned depth)
+{
+    struct list staying;
+    list_init(&staying);
+    while (depth < SWEEP_DEPTH && sweep->returns && sweep->skips && !list_empty(&dir->children)) {
+        struct entry *e = container_of(list_pop_front(&dir->children), struct entry, sibling);
+        bool keeps = is_worth_keeping(c, e);
+        bool returns = !keeps && e->level != KV_LEASE_NONE;
+        --*(returns ? &sweep->returns : &sweep->skips);
+        if (returns) cache__release(c, e, KV_LEASE_NONE);
+        if (!keeps) sweep_below(c, e, sweep, depth + 1);
+        if (keeps || !list_empty(&e->children)) list_push_front(&staying, &e->sibling);
+    }
+    while (!list_empty(&staying)) list_push_front(&dir->children, list_pop_front(&staying));
+}
+
+static void run_sweep(struct cache *c, struct sweep *sweep)
+{
+    sweep->returns = min_u64(max_u64(c->leases.commit_ns / SWEEP_RETURN_NS, SWEEP_MIN), SWEEP_MAX);
+    sweep->skips = SWEEP_SKIPS;
+    for (struct entry *dir = sweep->from; dir != sweep->top; dir = cache__find(c, dir->parent))
+        sweep_below(c, dir, sweep, 0);
+    sweep_below(c, sweep->top, sweep, 0);
+}
+
+static void answer_recall(struct cache *c, const struct kv_lease_request *recall, struct sweep *sweep)
 {
     struct entry *e = cache__find(c, recall->ino);
-    if (!e) return;
     /* The leader repeats a recall until the return has been applied. */
-    if (e->level <= recall->level) return;
+    if (!e || e->level <= recall->level) return;
+    uint64_t cost = cache__stream_recall_ns(c);
     c->stats.recalls++;
     if (e->level == KV_LEASE_EXCLUSIVE) {
-        backoff_fail(&e->demand.exclusive, &CONTENDED, c->now);
+        contention_lost(&e->demand.exclusive, c->now, cost);
         cache__share_unchanged(c, SIBLING_IDLE_NS);
     }
-    bool earned = e->demand.served >= EARNED_SERVED && recall->level != KV_LEASE_NONE && cache__listing(c, e);
     cache__release(c, e, recall->level);
     if (recall->level >= KV_LEASE_SHARED) return;
     cache__disturb(c, e);
     if (e->held > e->level) cache__tick_by(c, c->now + REPEAT_NS);
-    if (earned) {
-        e->demand.shared = (struct backoff){.until = c->now + EARNED_PAUSE_NS};
-        return;
-    }
-    backoff_fail(&e->demand.shared, &CONTENDED, c->now);
-    e->demand.calm_left = CALM_REPLIES;
-    release_siblings(c, e->parent);
+    /* An inode that keeps changing says nothing about its neighbours. */
+    if (!contention_is_recent(&e->demand.shared, c->now)) note_recall(c, e, sweep);
+    contention_lost(&e->demand.shared, c->now, cost);
 }
 
-/* One change every few seconds would otherwise keep the pause at its maximum, while each path through the directory
- * costs two round trips. */
-void cache__note_calm(struct cache *c, const struct fs_attr *attr)
+void cache__recall(struct cache *c, struct reader *recalls)
 {
-    struct entry *dir = S_ISDIR(attr->mode) ? cache__find(c, attr->ino) : NULL;
-    if (!dir || !dir->demand.calm_left) return;
-    struct demand *d = &dir->demand;
-    if (d->calm_ctime != (uint32_t)attr->ctime) d->calm_left = CALM_REPLIES;
-    d->calm_ctime = (uint32_t)attr->ctime;
-    if (--d->calm_left == 0) d->shared.until = min_u64(d->shared.until, c->now);
+    struct sweep sweep = {0};
+    for (struct kv_lease_request recall; kv_lease_request_next(recalls, &recall);) answer_recall(c, &recall, &sweep);
+    if (sweep.top) run_sweep(c, &sweep);
+    cache__stream_flush(c);
 }
+
+/* ---- other returns ---- */
 
 void cache__release_idle(struct cache *c)
 {

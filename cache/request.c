@@ -71,6 +71,14 @@ void cache__forward(struct cache *c, struct kv_call *call)
     cache__request_forward(r);
 }
 
+void cache__forward_fetch(struct cache *c, struct kv_call *call)
+{
+    struct request *r = request_new(c, call, &call->op);
+    r->internal = true;
+    if (cache__dirty(c, cache__entry(c, r->op.ino))) r->chunk = cache__stream_last_overlap(c, &r->op);
+    cache__request_proceed(r);
+}
+
 /* ---- waiting ---- */
 
 static void stall_or_forward(struct request *r, enum verdict verdict)

@@ -22,6 +22,16 @@ static enum scan_kind kind_of(const struct kv_op *op) { return kv_is_change(op->
 
 static enum kv_lease level_of(enum scan_kind kind) { return kind == SCAN_CHANGES ? KV_LEASE_EXCLUSIVE : KV_LEASE_ATTR; }
 
+static bool is_removal(const struct kv_op *op) { return op->code == KV_UNLINK || op->code == KV_RMDIR; }
+
+/* Whether programs make this change to every file of a tree, as rm -r, chmod -R and cp -al do. */
+static bool changes_trees(const struct kv_op *op)
+{
+    if (op->code == KV_SETATTR) return !(op->flags & FS_SET_SIZE);
+    return is_removal(op) || op->code == KV_LINK || op->code == KV_RENAME || op->code == KV_SETXATTR ||
+           op->code == KV_REMOVEXATTR;
+}
+
 static struct slice name_of(const struct entry *e) { return slice_str(e && e->name ? e->name : ""); }
 
 static bool is_recent(const struct cache *c, uint64_t time) { return time && c->now - time < SCAN_NS; }
@@ -36,10 +46,15 @@ static bool is_walked(const struct cache *c, const struct entry *dir)
     return dir && in_period(c, dir->scan.walked_period);
 }
 
+static bool is_listed(const struct cache *c, const struct entry *dir)
+{
+    return is_recent(c, dir->demand.listed) || is_walked(c, dir);
+}
+
 bool cache__is_scanned(const struct cache *c, const struct entry *dir)
 {
     if (c->scans.of[SCAN_QUERIES].window <= WINDOW_MIN) return false;
-    return is_recent(c, dir->demand.listed) || is_walked(c, dir) || in_period(c, dir->scan.scanned_period);
+    return is_listed(c, dir) || in_period(c, dir->scan.scanned_period);
 }
 
 static uint32_t window_max(const struct cache *c, enum scan_kind kind)
@@ -113,7 +128,7 @@ struct lookahead {
     struct cache *cache;
     enum scan_kind kind;
     bool files, directories;
-    bool crowded;
+    bool crowded, unblocked;
     int64_t looks;  /* what is left of the window, times LOOKS_PER_GUESS */
     unsigned depth; /* how far it may still descend */
 };
@@ -129,7 +144,7 @@ static void visit_directory(struct lookahead *a, struct entry *dir, const struct
 static void await_entries(struct lookahead *a, uint64_t entries)
 {
     a->looks -= (int64_t)(entries * (a->files ? LOOKS_PER_GUESS : 1));
-    a->cache->scans.of[a->kind].incomplete = true;
+    a->cache->scans.of[a->kind].backlog = SCAN_INCOMPLETE;
 }
 
 static void descend(struct lookahead *a, struct entry *dir)
@@ -158,7 +173,8 @@ static void visit_child(struct lookahead *a, const struct entry *dir, struct chi
         e->scan.transient = a->crowded;
     }
     /* A lease that is denied again and again must not keep the scan looking ahead. */
-    if (!e->scan.guessed[a->kind] && cache__ask(c, e, level_of(a->kind))) {
+    bool refused = a->kind == SCAN_CHANGES && e->scan.refused && !a->unblocked;
+    if (!refused && !e->scan.guessed[a->kind] && cache__ask(c, e, level_of(a->kind))) {
         cache__entry(c, e->ino)->scan.guessed[a->kind] = true;
         if (!e->name || e->parent == dir->ino) cache__set_parent(c, e, dir->ino);
     }
@@ -219,8 +235,9 @@ static void look_ahead(struct cache *c, enum scan_kind kind, bool wraps)
     struct scan *s = &all->of[kind];
     struct entry *e = cache__find(c, s->position);
     struct entry *dir = e ? cache__find(c, e->parent) : NULL;
+    bool unblocked = s->backlog == SCAN_UNBLOCKED;
     s->used = 0;
-    s->incomplete = false;
+    s->backlog = SCAN_COMPLETE;
     if (!dir) return;
     all->looked_at = c->now;
     while (!list_empty(&all->passing)) list_push_back(&all->passed, list_pop_front(&all->passing));
@@ -231,6 +248,7 @@ static void look_ahead(struct cache *c, enum scan_kind kind, bool wraps)
                              .files = s->files || !walks,
                              .directories = s->directories,
                              .crowded = cache__is_crowded(c),
+                             .unblocked = unblocked,
                              .looks = (int64_t)s->window * LOOKS_PER_GUESS};
     struct lookahead siblings = tree;
     if (walks) visit_tree(&tree, e);
@@ -245,7 +263,7 @@ void cache__scans_continue(struct cache *c)
     if (c->epoch.state != EPOCH_ACTIVE || !list_empty(&c->leases.acquisitions) || !in_period(c, c->scans.period))
         return;
     for (enum scan_kind kind = 0; kind < SCAN_KINDS; kind++)
-        if (c->scans.of[kind].incomplete) look_ahead(c, kind, false);
+        if (c->scans.of[kind].backlog != SCAN_COMPLETE) look_ahead(c, kind, false);
     cache__send_wanted(c);
 }
 
@@ -277,8 +295,7 @@ static void move_to(struct cache *c, const struct kv_op *op, struct entry *dir, 
     if (op->code == KV_LOOKUP) note_visit(c, dir);
     if (!s->files && op->code == KV_LOOKUP) fs_child(c->fs, op->ino, op->name, &type);
     s->files |= !S_ISDIR(type);
-    s->directories = op->code == KV_LOOKUP || ((op->code == KV_UNLINK || op->code == KV_RMDIR) &&
-                                               (is_recent(c, dir->demand.listed) || is_walked(c, dir)));
+    s->directories = op->code == KV_LOOKUP || (changes_trees(op) && is_listed(c, dir));
     s->position = e->ino;
     s->moved_at = c->now;
 }
@@ -320,14 +337,31 @@ void cache__scan_note(const struct footprint *f, const struct kv_op *op)
 
 void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *dir, struct entry *e)
 {
-    bool follows_listing = op->code == KV_LOOKUP || op->code == KV_UNLINK || op->code == KV_RMDIR;
+    bool follows_listing = (op->code == KV_LOOKUP || changes_trees(op)) && is_listed(c, dir);
+    bool isolated = kv_is_change(op->code) && !is_removal(op) && !is_recent(c, c->scans.of[SCAN_CHANGES].moved_at);
     bool bursts = cache__burst(&dir->demand.child_misses, c->now, SCAN_NS) >= SCAN_MISSES;
     if (op->code != KV_LOOKUP && !kv_is_change(op->code)) return;
-    if (!bursts && !(follows_listing && (is_recent(c, dir->demand.listed) || is_walked(c, dir)))) return;
+    if (!bursts && !follows_listing) return;
     cache__listing(c, dir); /* A directory that has grown on this mount gets its record of the order. */
     move_to(c, op, dir, e);
+    if (isolated && !bursts) return;
     dir->scan.scanned_period = c->scans.period;
-    look_ahead(c, kind_of(op), true);
+    if (!kv_is_change(op->code) || !e->scan.refused) look_ahead(c, kind_of(op), true);
+}
+
+bool cache__scan_answered(struct cache *c, struct entry *e)
+{
+    struct scan *s = &c->scans.of[SCAN_CHANGES];
+    bool guessed = e->scan.guessed[SCAN_CHANGES];
+    bool granted = e->level == KV_LEASE_EXCLUSIVE;
+    if (granted && !guessed && e->scan.refused && e->ino == s->position) {
+        s->backlog = SCAN_UNBLOCKED;
+        /* The window must not be repeated in full each time that a few leases come back. */
+        s->window = (uint32_t)max_u64(s->window - s->window / 4, WINDOW_MIN);
+    }
+    e->scan.refused = guessed && !granted;
+    e->scan.guessed[SCAN_CHANGES] = guessed && granted;
+    return guessed;
 }
 
 void cache__scan_released(struct cache *c, struct entry *e)

@@ -7,7 +7,10 @@
  *
  * A directory is *walked* once a program has listed it and two of its subdirectories, and so is every directory that is
  * then listed below it. Looking up several children of a directory counts as listing it. Looking ahead crosses only
- * walked directories, so it stays within the program's tree. */
+ * walked directories, so it stays within the program's tree.
+ *
+ * An exclusive guess is *refused* if another mount has the inode. That mount returns whole subtrees after a few recalls
+ * (release.c), so the scan repeats its refused guesses when the program is granted one of those leases after all. */
 #ifndef QFS_CACHE_SCAN_H
 #define QFS_CACHE_SCAN_H
 
@@ -18,12 +21,19 @@ struct footprint;
 
 enum scan_kind { SCAN_QUERIES, SCAN_CHANGES, SCAN_KINDS };
 
+/* Why a scan looks ahead again when the replies have arrived. Each reason includes the previous one. */
+enum scan_backlog {
+    SCAN_COMPLETE,
+    SCAN_INCOMPLETE, /* It has met directories whose entries had not arrived. */
+    SCAN_UNBLOCKED,  /* Its refused guesses are likely to be granted now. */
+};
+
 struct scan {
     uint64_t position; /* an inode */
     uint64_t moved_at;
-    uint32_t window;         /* in directory entries */
-    uint32_t used;           /* guesses since it last looked ahead */
-    bool incomplete;         /* It then met directories whose entries had not arrived. */
+    uint32_t window; /* in directory entries */
+    uint32_t used;   /* guesses since it last looked ahead */
+    enum scan_backlog backlog;
     bool files, directories; /* what the program uses */
 };
 
@@ -41,12 +51,15 @@ struct scan_marks {
     uint32_t child_period, walked_period, scanned_period;
     uint8_t visits; /* of children, without a listing; it wraps around */
     bool guessed[SCAN_KINDS];
+    bool refused;
     bool transient; /* It was guessed when the cache was nearly full. */
 };
 
 /* Call the first for each operation that the cache tries, and the second if it then asks for the lease of a child. */
 void cache__scan_note(const struct footprint *f, const struct kv_op *op);
 void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *dir, struct entry *e);
+/* Call it after the reply to a request for an exclusive lease. Returns whether that was only a guess. */
+bool cache__scan_answered(struct cache *c, struct entry *e);
 /* Call it when leases or entries have arrived. */
 void cache__scans_continue(struct cache *c);
 /* Call it when the level of a lease has fallen. */

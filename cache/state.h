@@ -47,7 +47,7 @@
 #ifndef QFS_CACHE_STATE_H
 #define QFS_CACHE_STATE_H
 
-#include "base/backoff.h"
+#include "base/contention.h"
 #include "cache/cache.h"
 #include "cache/listing.h"
 #include "cache/pattern.h"
@@ -59,8 +59,6 @@
 #include "cache/wall.h"
 
 #define FOOTPRINT_MAX 4u /* A rename uses two directories and two files. */
-
-#define BACKOFF_MEMORY_NS (5 * NS_PER_S)
 
 /* Counts events that happen close together. */
 struct burst {
@@ -79,15 +77,14 @@ struct loan {
 /* What decides when to ask for a lease. */
 struct demand {
     bool asking;
-    bool withdrawn;      /* A return follows the request, so its grant must be ignored. */
-    uint16_t calm_left;  /* So many more replies with the same ctime end the pause after a recall. */
-    uint32_t calm_ctime; /* its low bits */
+    bool withdrawn; /* A return follows the request, so its grant must be ignored. */
     uint32_t misses;
     uint32_t served; /* weighs the queries that the current lease has served */
     uint64_t listed; /* when the directory was last read */
-    struct burst child_misses, child_recalls;
-    struct backoff shared, exclusive; /* after a recall */
-    struct backoff denied;
+    struct burst child_misses;
+    struct burst recalls;  /* of the inode and of those below it */
+    uint64_t recalled_via; /* the child that led to the last of them, or the inode itself */
+    struct contention shared, exclusive;
 };
 
 struct entry {
@@ -148,9 +145,10 @@ struct epoch {
 };
 
 struct leases {
-    struct buf wanted; /* requests that have not been sent */
-    bool want_inos, asking_inos;
-    uint64_t limit;          /* how many the store allows */
+    struct buf wanted;                                        /* requests that have not been sent */
+    enum { INOS_UNWANTED, INOS_WANTED, INOS_REQUESTED } inos; /* a new range of inode numbers */
+    uint64_t commit_ns;                                       /* the usual time of a small commit */
+    uint64_t limit;                                           /* how many the store allows */
     struct buf tight;        /* the accounts whose growth is synchronous (kv/proto/tight.h); empty without quotas */
     struct fs_amount growth; /* of all accounts since the chunk `grown_after`, without writes (quota.c) */
     uint64_t grown_after;
@@ -267,6 +265,8 @@ void cache__requests_init(struct cache *c);
 void cache__requests_free(struct cache *c);
 /* Sends a call to the cluster, after the local changes that it depends on. done() runs later. */
 void cache__forward(struct cache *c, struct kv_call *call);
+/* The same for a READ of a leased file, which depends only on the changes of its range. */
+void cache__forward_fetch(struct cache *c, struct kv_call *call);
 /* Schedules a look at the stalled and draining requests. */
 void cache__wake(struct cache *c);
 /* The entries of `dir` may differ from the replica's by the time that pinned changes are applied. */
@@ -277,6 +277,9 @@ void cache__fail_dependents(struct cache *c);
 /* ---- acquire.c ---- */
 /* Queues a request, unless it is needless or would be denied. Returns whether it did. */
 bool cache__ask(struct cache *c, struct entry *e, enum kv_lease level);
+/* Notes work that a lease of this level has saved, or would have saved (base/contention.h). */
+void cache__note_saved(struct entry *e, enum kv_lease level, unsigned work);
+void cache__note_missed(const struct cache *c, struct entry *e, enum kv_lease level, unsigned work);
 /* When the oldest request in flight was sent, or the current time. */
 uint64_t cache__asking_since(const struct cache *c);
 /* Notes that `op` lacks a lease, and queues requests if that is worthwhile. */
@@ -289,17 +292,14 @@ void cache__withdraw_exclusive(struct cache *c);
 void cache__acquisitions_free(struct cache *c);
 
 /* ---- release.c ---- */
-#define EARNED_SERVED   128u /* A lease on a large directory that has served so much was worth its recall. */
-#define EARNED_PAUSE_NS (20 * NS_PER_MS) /* It is requested again when the other client has had this much time. */
 /* Records a lease that the store has granted, or a change under an exclusive one. */
 void cache__hold(struct cache *c, struct entry *e, enum kv_lease level);
 /* Stops relying on more than `keep`, and returns the rest as soon as the kernel's cache allows. */
 void cache__release(struct cache *c, struct entry *e, enum kv_lease keep);
-void cache__recall(struct cache *c, const struct kv_lease_request *recall);
+/* Answers the recalls in the reply to a poll. */
+void cache__recall(struct cache *c, struct reader *recalls);
 /* Makes the exclusive leases shared whose inodes have not been changed for `idle`. */
 void cache__share_unchanged(struct cache *c, uint64_t idle);
-/* Takes the leader's reply to a GETATTR, which may show that a directory is no longer contended. */
-void cache__note_calm(struct cache *c, const struct fs_attr *attr);
 void cache__release_idle(struct cache *c);
 /* Forgets all leases without returning them. */
 void cache__release_epoch(struct cache *c);

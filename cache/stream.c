@@ -52,6 +52,20 @@ static uint64_t count_changes(const struct chunk *chunk)
     return changes;
 }
 
+void cache__stream_measure(struct cache *c, struct pace_mark sent, uint64_t bytes)
+{
+    cache__pace_committed(&c->stream.pace, sent, bytes, c->now);
+    if (c->stream.pace.delivered - sent.delivered < BULK_BYTES)
+        contention_measure(&c->leases.commit_ns, c->now - sent.time);
+}
+
+uint64_t cache__stream_recall_ns(const struct cache *c)
+{
+    const struct stream *s = &c->stream;
+    uint64_t queue = s->bytes >= BULK_BYTES ? min_u64(c->now - chunk_of(s->chunks.next)->sent.time, NS_PER_S) : 0;
+    return queue + contention_cost(c->leases.commit_ns, kv_client_level(c->client));
+}
+
 static void on_committed(struct kv_call *call, const struct kv_reply *reply)
 {
     struct cache *c = cache__enter(call->arg);
@@ -63,7 +77,7 @@ static void on_committed(struct kv_call *call, const struct kv_reply *reply)
     if (reply->status >= 0) {
         uint64_t sent = chunk->sent.time;
         if (call->op.off != s->id) c->stats.late_changes += count_changes(chunk);
-        cache__pace_committed(&s->pace, chunk->sent, chunk->records.n, c->now);
+        cache__stream_measure(c, chunk->sent, chunk->records.n);
         cache__stream_settle(c, chunk->number);
         if (reply->update.n) cache__apply_update(c, reply->update, sent);
     } else if (chunk->number > s->committed) {
@@ -123,6 +137,43 @@ void cache__stream_resume(struct cache *c, uint64_t epoch)
     s->state = STREAM_FLOWING;
     s->epoch = epoch;
     list_for_each(link, &s->chunks) send_chunk(c, chunk_of(link));
+}
+
+/* ---- what a read depends on ---- */
+
+static bool find_base(const struct chunk *chunk, uint64_t ino, struct base *out)
+{
+    for (size_t at = 0; chunk_next_base(chunk, &at, out);)
+        if (out->attr.ino == ino) return true;
+    return false;
+}
+
+/* Appended bytes and new holes lie beyond the size that the file had before the chunk, or beyond a truncation. */
+static bool overlaps(const struct chunk *chunk, const struct kv_op *read)
+{
+    uint64_t end = read->off + read->len;
+    struct kv_lease_record record;
+    struct base base;
+    struct kv_op op;
+    if (!find_base(chunk, read->ino, &base)) return false;
+    if (end > base.attr.size) return true;
+    for (struct reader in = reader_of(buf_slice(&chunk->records)); kv_lease_record_next(&in, &record);) {
+        if (!record.op.n || kv_op_decode(record.op, &op) || op.ino != read->ino) continue;
+        if (op.code == KV_SETATTR && op.flags & FS_SET_SIZE && op.len < end) return true;
+        if (op.code == KV_WRITE && !(op.flags & KV_AT_END) && op.off < end && read->off < op.off + op.data.n)
+            return true;
+    }
+    return false;
+}
+
+uint64_t cache__stream_last_overlap(const struct cache *c, const struct kv_op *read)
+{
+    const struct stream *s = &c->stream;
+    check(read->code == KV_READ && read->len > 0);
+    if (overlaps(&(struct chunk){.records = s->records, .bases = s->bases}, read)) return s->sent + 1;
+    for (struct list *link = s->chunks.prev; link != &s->chunks; link = link->prev)
+        if (overlaps(chunk_of(link), read)) return chunk_of(link)->number;
+    return 0;
 }
 
 /* ---- adding records ---- */

@@ -100,6 +100,12 @@ void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level);
 void cache__stream_flush(struct cache *c);
 /* Notes that a program waits for the stream, in a sync of this inode. */
 void cache__stream_syncing(struct cache *c, uint64_t ino);
+/* Takes the time of a chunk or a synchronous change that has just been committed. */
+void cache__stream_measure(struct cache *c, struct pace_mark sent, uint64_t bytes);
+/* Estimates what a recall costs now. The return has to wait for the chunks before it. */
+uint64_t cache__stream_recall_ns(const struct cache *c);
+/* The last uncommitted chunk that may change the result of the READ, or 0. */
+uint64_t cache__stream_last_overlap(const struct cache *c, const struct kv_op *read);
 /* Whether so many bytes alone would take too long to commit. */
 bool cache__stream_too_slow(struct cache *c, uint64_t bytes);
 /* Whether a local change may be added now. If not, a commit will wake the requests. */

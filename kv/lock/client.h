@@ -3,6 +3,7 @@
 #ifndef QFS_KV_LOCK_CLIENT_H
 #define QFS_KV_LOCK_CLIENT_H
 
+#include "base/contention.h"
 #include "kv/lock/table.h"
 
 struct lock_request {
@@ -56,9 +57,8 @@ struct lock_file {
     struct lock_table table; /* empty while the location is LOCK_IN_STORE */
     struct {
         bool recalled;
-        uint64_t since;
-        size_t records;               /* its part of locks->delegated_records */
-        uint64_t backoff, not_before; /* for asking for the next one */
+        size_t records; /* its part of locks->delegated_records */
+        struct contention contention;
     } delegation;
     struct {
         struct omap *refusals; /* handle to the name of the mount that refused it, empty for this one; may be NULL */
@@ -70,6 +70,7 @@ struct lock_file {
         struct kv_call call;
         struct buf data;
         struct lock_request *request; /* NULL while the table is being returned */
+        uint64_t sent_at;
         uint64_t backoff, not_before; /* for repeating it */
     } rpc;
 };
@@ -80,6 +81,7 @@ struct kv_locks {
     struct list files, busy;
     uint64_t next_id, holders;
     size_t delegated_records;
+    uint64_t commit_ns; /* the usual time of an operation on the store */
     struct {
         bool active;
         struct kv_call call;
@@ -155,6 +157,9 @@ void kv__lock_file_free(struct lock_file *file);
 void kv__lock_poll_init(struct kv_locks *locks);
 /* Polls for as long as the client has files. */
 void kv__lock_poll_start(struct kv_locks *locks);
+/* Call it after a delegation, and then start the poll again. The leader holds back notices that equal the last ones, as
+ * a second recall of the same file would. */
+void kv__lock_poll_forget(struct kv_locks *locks);
 /* Cancels the poll and ends the lease. */
 void kv__lock_poll_stop(struct kv_locks *locks);
 

@@ -10,9 +10,7 @@
 #define IDLE_NS          (10 * NS_PER_S)   /* an unused delegation is returned */
 #define RISKY_IDLE_NS    NS_PER_S          /* likewise if it endangers locks */
 #define REVIEW_NS        (250 * NS_PER_MS) /* between checks of the time limits of requests */
-#define BACKOFF_MIN_NS   NS_PER_S          /* after contention, the mount asks for no delegation */
-#define BACKOFF_MAX_NS   (8 * NS_PER_S)
-#define RETRY_MIN_NS     NS_PER_MS /* before an operation is repeated */
+#define RETRY_MIN_NS     NS_PER_MS         /* before an operation is repeated */
 #define RETRY_MAX_NS     (200 * NS_PER_MS)
 #define CACHED_FILES_MAX 4096U /* beyond this many files, no delegation is requested and no idle file is kept */
 /* The nodes cannot refuse a returned table for lack of memory, so a mount's tables are limited to this total. */
@@ -28,9 +26,9 @@ static bool is_query(const struct lock_file *file) { return file->rpc.call.op.co
 
 /* ---- replies from the store ---- */
 
-static void postpone_delegation(struct lock_file *file)
+static uint64_t recall_ns(const struct kv_locks *locks)
 {
-    file->delegation.not_before = kv__locks_now(file->locks) + max_u64(file->delegation.backoff, BACKOFF_MIN_NS);
+    return contention_cost(locks->commit_ns, kv_client_level(locks->config.client));
 }
 
 static void retry_later(struct lock_file *file)
@@ -41,9 +39,8 @@ static void retry_later(struct lock_file *file)
 
 static void on_returned(struct lock_file *file)
 {
-    bool brief = kv__locks_now(file->locks) < file->delegation.since + BACKOFF_MIN_NS;
-    file->delegation.backoff = brief ? backoff_doubled(file->delegation.backoff, BACKOFF_MIN_NS, BACKOFF_MAX_NS) : 0;
-    if (file->delegation.recalled) postpone_delegation(file);
+    if (file->delegation.recalled)
+        contention_lost(&file->delegation.contention, kv__locks_now(file->locks), recall_ns(file->locks));
     file->location = LOCK_IN_STORE;
     kv__lock_table_free(&file->table);
 }
@@ -67,11 +64,12 @@ static void on_result(struct lock_file *file, struct lock_request *request, stru
         retry_later(file);
     else
         file->rpc.backoff = 0;
-    if (result->shared) postpone_delegation(file);
+    if (result->shared)
+        contention_seen(&file->delegation.contention, kv__locks_now(file->locks), recall_ns(file->locks));
     if (result->delegated) {
         file->location = LOCK_IN_MOUNT;
-        file->delegation.since = kv__locks_now(file->locks);
         kv__lock_held_learn(file);
+        kv__lock_poll_forget(file->locks);
     }
     if (result->conflict.session == kv_client_session(file->locks->config.client)) result->conflict.session = 0;
     if (request)
@@ -105,6 +103,8 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     file->rpc.active = false;
     file->rpc.request = NULL;
     if (reply->status >= 0 && kv__lock_result_decode(reply->data, &result, &records)) {
+        if (!is_query(file))
+            contention_measure(&file->locks->commit_ns, kv__locks_now(file->locks) - file->rpc.sent_at);
         accept_records(file, &records);
         on_result(file, request, &result);
     } else {
@@ -126,6 +126,7 @@ static void send_op(struct lock_file *file, struct kv_op op, const struct lock_t
     op.ino = file->ino;
     op.data = buf_slice(&file->rpc.data);
     file->rpc.active = true;
+    file->rpc.sent_at = kv__locks_now(file->locks);
     file->rpc.call = (struct kv_call){.op = op, .done = on_reply, .arg = file};
     /* A query releases nothing, so it need not wait for the mount's writes. */
     if (is_query(file))
@@ -188,8 +189,8 @@ static struct kv_op op_for(const struct lock_file *file, const struct lock_reque
     bool may_query = request->action == LOCK_TEST && !guarded && kv_client_level(client) >= LEVEL_0_6;
     if (may_query && !request->needs_commit)
         return (struct kv_op){.code = KV_LOCK_QUERY, .off = kv_client_session(client)};
-    bool delegate = kv__locks_now(file->locks) >= file->delegation.not_before && !has_many_files(file->locks) &&
-                    !has_many_records(file->locks);
+    bool delegate = contention_may_ask(&file->delegation.contention, kv__locks_now(file->locks)) &&
+                    !has_many_files(file->locks) && !has_many_records(file->locks);
     uint32_t flags = (delegate && !may_query ? LOCK_DELEGATE : 0) | (guarded ? LOCK_ONE_MOUNT : 0);
     return (struct kv_op){.code = KV_LOCK, .mode = kv__lock_request_action(request), .flags = flags};
 }
@@ -204,6 +205,8 @@ static void execute_in_store(struct lock_file *file, struct lock_request *reques
     file->delegation.recalled = false;
     request->needs_commit = false;
     file->rpc.request = request;
+    if (op.code == KV_LOCK)
+        contention_missed(&file->delegation.contention, kv__locks_now(file->locks), CONTENTION_COMMIT);
     send_op(file, op, &(struct lock_table){.v = &request->lock, .n = 1});
 }
 
@@ -224,6 +227,7 @@ static void execute_in_mount(struct lock_file *file, struct lock_request *reques
     kv__lock_take_grants(&file->table, 0, &grants);
     accept_records(file, &grants);
     kv__lock_table_free(&grants);
+    contention_saved(&file->delegation.contention, CONTENTION_COMMIT);
     kv__lock_request_result(request, &result);
 }
 

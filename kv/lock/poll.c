@@ -81,12 +81,23 @@ static void on_retry(struct timer *timer) { kv__lock_poll_start(timer->arg); }
 
 void kv__lock_poll_init(struct kv_locks *locks) { locks->poll.retry = (struct timer){.fire = on_retry, .arg = locks}; }
 
+static void cancel(struct kv_locks *locks)
+{
+    if (!locks->poll.active) return;
+    locks->poll.active = false;
+    kv_cancel(locks->config.client, &locks->poll.call);
+}
+
+void kv__lock_poll_forget(struct kv_locks *locks)
+{
+    if (locks->poll.digest && locks->poll.call.op.code == KV_LOCK_POLL) cancel(locks);
+    locks->poll.digest = 0;
+}
+
 void kv__lock_poll_stop(struct kv_locks *locks)
 {
     clock_disarm(locks->config.clock, &locks->poll.retry);
     locks->poll.lease_until = locks->poll.digest = 0;
     kv__lock_promise_end(locks);
-    if (!locks->poll.active) return;
-    locks->poll.active = false;
-    kv_cancel(locks->config.client, &locks->poll.call);
+    cancel(locks);
 }

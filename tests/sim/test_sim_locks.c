@@ -275,6 +275,39 @@ static void test_alternating_mounts_stop_delegating(void **state)
     assert_in_range(rig.mounts[A].changes + rig.mounts[B].changes, 380, 430);
 }
 
+static void keep_locking(unsigned mount, unsigned ms)
+{
+    for (unsigned i = 0; i < ms; i++) {
+        expect(0, mount, 1, 9, SHARED);
+        expect(0, mount, 1, 9, UNLOCK);
+        ncalls -= 2;
+        sleep_ms(1);
+    }
+}
+
+static void test_a_rare_reader_leaves_the_delegation_to_a_busy_one(void **state)
+{
+    for (unsigned i = 0; i < 10; i++) {
+        keep_locking(A, 200);
+        keep_locking(B, 1);
+    }
+    assert_in_range(rig.mounts[A].changes, 10, 200);
+}
+
+static void on_all_recalled(struct kv_call *call, const struct kv_reply *reply) { assert_int_equal(reply->status, 0); }
+
+/* `quorumfs locks` must find the table in the store. */
+static void test_a_listing_suspends_delegations(void **state)
+{
+    struct kv_call recall = {.op.code = KV_LOCK_RECALL, .done = on_all_recalled};
+    keep_locking(A, 100);
+    kv_call(rig.mounts[B].client, &recall);
+    keep_locking(A, 100);
+    assert_false(rig_has_lock_rows(&rig));
+    keep_locking(A, 1000);
+    assert_true(rig_has_lock_rows(&rig));
+}
+
 static void test_queue_survives_recall_and_leader_change(void **state)
 {
     const unsigned mounts[] = {A, A, B, C, A, B};
@@ -578,6 +611,8 @@ int main(void)
         SCENARIO(test_queries_cost_no_commit),
         SCENARIO(test_queries_evict_a_silent_holder),
         SCENARIO(test_alternating_mounts_stop_delegating),
+        SCENARIO(test_a_rare_reader_leaves_the_delegation_to_a_busy_one),
+        SCENARIO(test_a_listing_suspends_delegations),
         SCENARIO(test_queue_survives_recall_and_leader_change),
         SCENARIO(test_nested_shared_lock_overtakes_a_writer),
         SCENARIO(test_deadlock_across_delegated_files),

@@ -280,10 +280,11 @@ static void a_busy_ancestor_costs_no_commits(void **state)
     struct scene s;
     char name[16];
     start(&s);
-    for (unsigned i = 0; i < 2; i++) {
+    for (unsigned i = 0; i < 4; i++) {
+        sim_sleep(s.r.cluster, i ? 4500 : 0);
         rig_warm(&s.r.a, FS_ROOT_INO, "d");
-        rig_put(&s.r.kv, i ? "lock" : "other lock", "");
-        sim_sleep(s.r.cluster, i ? 0 : 1100);
+        snprintf(name, sizeof name, "lock%u", i);
+        rig_put(&s.r.kv, name, "");
     }
     uint64_t commits = sim_applied_last(s.r.cluster->checks);
     for (unsigned i = 0; i < FILES; i++) {
