@@ -6,6 +6,7 @@
 
 #define THINK_NS   (2 * NS_PER_MS)
 #define SMALL_READ 100u /* Most files are smaller than KV_SMALL_READ. */
+#define LOOK_CALLS 10u  /* A watcher makes about so many calls in a row. */
 #define REST_NS    (3 * NS_PER_S)
 
 uint64_t sim__tick(struct world *w)
@@ -106,6 +107,7 @@ static void schedule(struct thread *t)
 {
     struct world *w = t->actor->world;
     bool rests = prng_chance(&w->rng, t->actor->config.bytes ? w->rest_percent : 10 * w->rest_percent);
+    if (sim__is_watched(w)) rests = prng_below(&w->rng, sim__is_watcher(t->actor) ? LOOK_CALLS : 30 * LOOK_CALLS) == 0;
     struct clock *clock = clock_of(t->actor);
     clock_arm(clock, &t->timer, clock_now(clock) + 1 + prng_below(&w->rng, rests ? REST_NS : THINK_NS));
 }

@@ -229,7 +229,7 @@ struct kv_op sim__draw_op(struct actor *a)
         write.data = some_data(a);
         return write;
     }
-    if (a->world->tiny && chance(a, a->scanned ? 80 : 6)) return scan_op(a);
+    if ((a->world->tiny || sim__is_watcher(a)) && chance(a, a->scanned ? 80 : 6)) return scan_op(a);
     if (chance(a, 2)) return (struct kv_op){0};
     if (chance(a, 4)) return foreign_op(a);
     if (chance(a, 50)) return aim_at_entries(a, name_op(a, change));

@@ -13,6 +13,10 @@
 /* From this seed on, the runs in a volume also use its entries and sessions (kv/proto/entries.h). */
 #define SIM_ENTRY_SEEDS 300000U
 
+/* From this seed on, in the multiples of SIM_WATCHED_EVERY one mount works, and the others look from time to time. */
+#define SIM_WATCHED_SEEDS 400000U
+#define SIM_WATCHED_EVERY 3U
+
 /* What happened in some runs. */
 struct sim_mount_sums {
     uint64_t calls, hits, kernel_hits, local_changes, recalls, conflicts;
@@ -22,6 +26,7 @@ struct sim_mount_sums {
     uint64_t crashes, pauses, partitions, cancellations;
     uint64_t lost_changes, reported_losses, rescued_files;
     uint64_t late_changes, late_in_new_session;
+    uint64_t injured_watchers;
     uint64_t entry_wakes, expired_sessions;
 };
 

@@ -38,6 +38,7 @@ static void recover(struct sim_event *event)
 /* A fault is most interesting while a mount has uncommitted changes. */
 static struct actor *pick_victim(struct world *w)
 {
+    if (sim__is_watched(w)) return &w->actors[prng_below(&w->rng, w->nactors)];
     for (struct actor *a = w->actors; a < w->actors + w->nactors; a++)
         if (cache_stats(a->cache).uncommitted_bytes && prng_chance(&w->rng, 50)) return a;
     return prng_chance(&w->rng, 2) ? &w->actors[prng_below(&w->rng, w->nactors)] : NULL;
@@ -46,6 +47,7 @@ static struct actor *pick_victim(struct world *w)
 static const char *injure(struct world *w, struct actor *a)
 {
     bool must_be_silent = w->solo && prng_chance(&w->rng, 70);
+    w->sums->injured_watchers += sim__is_watcher(a) && cache_stats(a->cache).leases;
     switch (must_be_silent ? 1 + 2 * prng_below(&w->rng, 2) : prng_below(&w->rng, 5)) {
     case 0:
         sim__actor_kill(a);
@@ -116,7 +118,8 @@ static void add_actor(struct world *w, bool caches)
     if (w->tiny && prng_chance(&w->rng, 40)) a->config.leases_max = (uint32_t)prng_between(&w->rng, 4, 16);
     a->config.writeback = caches && prng_chance(&w->rng, 60);
     a->change_percent = prng_chance(&w->rng, 25) ? 0 : (uint32_t)prng_between(&w->rng, 5, 60);
-    if (w->solo && a == w->actors) {
+    if (sim__is_watcher(a)) a->change_percent = 0;
+    if ((w->solo || sim__is_watched(w)) && a == w->actors) {
         a->config.writeback = true;
         a->change_percent = 70;
     }
@@ -134,7 +137,7 @@ static void populate(struct world *w)
     w->names = (unsigned)prng_between(&w->rng, w->tiny ? 6 : 2, 8);
     w->known = (unsigned)prng_between(&w->rng, 1, KNOWN_MAX);
     w->rest_percent = (uint32_t)prng_between(&w->rng, 1, 3);
-    w->solo = w->faults && prng_chance(&w->rng, SOLO_PERCENT);
+    w->solo = w->faults && !sim__is_watched(w) && prng_chance(&w->rng, SOLO_PERCENT);
     w->ttl_ms = prng_chance(&w->rng, w->solo ? 60 : 25) ? SHORT_TTL_MS : 60000;
     for (uint64_t n = prng_between(&w->rng, 2, ACTORS_MAX - 1); n > 0; n--) add_actor(w, true);
     if (prng_chance(&w->rng, 70) || w->top == TOP_ENTRIES) add_actor(w, false);

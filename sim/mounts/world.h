@@ -98,6 +98,13 @@ struct world {
     struct sim_event fault;
 };
 
+static inline bool sim__is_watched(const struct world *w)
+{
+    return w->cluster->opt.seed >= SIM_WATCHED_SEEDS && w->cluster->opt.seed % SIM_WATCHED_EVERY == 0;
+}
+
+static inline bool sim__is_watcher(const struct actor *a) { return sim__is_watched(a->world) && a != a->world->actors; }
+
 /* run.c */
 void sim__after_local_change(struct actor *a, enum kv_code code);
 

@@ -54,9 +54,22 @@ static void runs_with_entries(void **state)
     assert_true(seen.entry_wakes && seen.expired_sessions);
 }
 
+static void runs_with_watchers(void **state)
+{
+    if (getenv("QFS_SEED")) return;
+    seen = (struct sim_mount_sums){0};
+    for (unsigned long long seed = SIM_WATCHED_SEEDS; seed < SIM_WATCHED_SEEDS + 12 * SIM_WATCHED_EVERY; seed++) {
+        if (seed % SIM_WATCHED_EVERY) continue;
+        sim_report_begin(seed, NULL, "QFS_SEED=%llu QFS_TRACE=1 %s", seed, program_invocation_name);
+        run_seed(seed);
+    }
+    assert_true(seen.local_changes && seen.recalls && seen.conflicts && seen.injured_watchers);
+    assert_true(seen.crashes && seen.pauses && seen.partitions);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs), cmocka_unit_test(earlier_levels),
-                                       cmocka_unit_test(runs_with_entries)};
+                                       cmocka_unit_test(runs_with_entries), cmocka_unit_test(runs_with_watchers)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
