@@ -195,7 +195,7 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
     source = make_text(root, int(FILE_MIB * MIB * args.scale))
     results: dict[tuple[str, str], list[list[float]]] = {}
     with contextlib.ExitStack() as stack:
-        network = Network(args.nodes, args.rate, stack)
+        network = Network(args.nodes, args.rate, stack, args.delay)
         settings = dataclasses.replace(settings, machine=network)
         for _, name in itertools.product(range(args.rounds or 3), args.systems):
             rows = [row for row in args.rows if ONLY_ROW.get(name, row) == row]

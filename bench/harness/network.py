@@ -3,7 +3,9 @@ import contextlib
 import json
 import os
 import subprocess
+import sys
 import time
+from pathlib import Path
 
 from .system import Failure, Machine, run, stop
 
@@ -12,7 +14,7 @@ UNITS = {"bit": 1, "kbit": 10**3, "mbit": 10**6, "gbit": 10**9}
 
 
 class Network(Machine):
-    def __init__(self, count: int, rate: str, stack: contextlib.ExitStack) -> None:
+    def __init__(self, count: int, rate: str, stack: contextlib.ExitStack, delay_ms: float = 0) -> None:
         """The caller must be in a private network namespace, which becomes the switch."""
         self.hosts = tuple(range(1, count + 1))
         self.pids = {host: self.new_namespace(stack) for host in self.hosts}
@@ -28,6 +30,23 @@ class Network(Machine):
             run(*self.on(host), "ip", "link", "set", "lo", "up")
             run(*self.on(host), "ip", "link", "set", "eth0", "up")
             self.limit(host, 1)
+        if delay_ms:
+            self.delay(delay_ms, stack)
+
+    def delay(self, milliseconds: float, stack: contextlib.ExitStack) -> None:
+        """Makes the switch a router that passes every packet between two hosts through wire.py."""
+        router = f"{SUBNET}.254"
+        run("ip", "tuntap", "add", "wire", "mode", "tun")
+        run("ip", "link", "set", "wire", "up", "txqueuelen", 10000)
+        wire = subprocess.Popen([sys.executable, Path(__file__).with_name("wire.py"), "wire", str(milliseconds)])
+        stack.callback(stop, wire)
+        for name, value in {"ip_forward": "1", "conf/all/rp_filter": "0", "conf/wire/rp_filter": "0"}.items():
+            Path("/proc/sys/net/ipv4", name).write_text(value)
+        run("ip", "address", "add", f"{router}/24", "dev", "switch")
+        run("ip", "rule", "add", "iif", "switch", "table", 1)
+        run("ip", "route", "add", "default", "dev", "wire", "table", 1)
+        for host in self.hosts:
+            run(*self.on(host), "ip", "route", "add", f"{SUBNET}.0/25", "via", router)
 
     def limit(self, host: int, share: float) -> None:
         limit = ["root", "tbf", "rate", f"{self.bytes_per_second * share:.0f}bps", "burst",
