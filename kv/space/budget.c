@@ -222,6 +222,7 @@ static plan_set squeezed(const struct budget *b)
 static plan_set faulty(const struct budget *b)
 {
     plan_set stopped = b->stalled | (budget_full(b) & b->reachable);
+    plan_for_each(m, b->reachable) stopped |= b->members[m].stranded ? plan_one(m) : 0;
     return b->degraded | squeezed(b) | (stopped & ~b->complete);
 }
 

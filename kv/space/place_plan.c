@@ -58,6 +58,7 @@ void plan_survey(struct plan *p, const struct plan_input *in)
             plan_for_each(m, p->budget.all & ~b->holders) p->budget.transit[m] += b->bytes;
         }
     }
+    plan_for_each(m, p->budget.reachable & ~p->budget.complete) p->budget.members[m].stranded = p->stranded[m] > 0;
 }
 
 static bool can_act(const struct plan *p) { return p->nactions < PLAN_ACTIONS_MAX; }
@@ -110,16 +111,22 @@ static plan_set with_room(const struct plan *p, plan_set members, uint64_t bytes
     return result;
 }
 
+/* Returns the bands that the member has or can fetch. A rebuild keeps no space for data that may never return. */
+static uint64_t obtainable(const struct plan *p, unsigned member)
+{
+    return plan_minus(p->budget.assigned[member], p->budget.members[member].stranded ? p->stranded[member] : 0);
+}
+
 /* A repair that cannot finish anyway leaves some of each member's space for new writes. */
 static plan_set with_room_for_repair(const struct plan *p, plan_set members, uint64_t bytes)
 {
     const struct budget *b = &p->budget;
     plan_set result = 0;
-    if (p->band_total <= budget_holds(b, b->eligible & b->reachable)) return with_room(p, members, bytes);
+    bool can_finish = p->band_total <= budget_holds(b, b->eligible & b->reachable);
     plan_for_each(m, members)
     {
-        uint64_t spared = budget_usable(b, m) / SPARED_DIVISOR + SPARED_SEGMENTS * b->segment_bytes;
-        result |= with_room(p, plan_one(m), bytes + spared);
+        uint64_t spared = can_finish ? 0 : budget_usable(b, m) / SPARED_DIVISOR + SPARED_SEGMENTS * b->segment_bytes;
+        if (obtainable(p, m) + bytes + spared <= budget_usable(b, m)) result |= plan_one(m);
     }
     return result;
 }
@@ -274,7 +281,7 @@ static plan_set overfull_holders(const struct plan *p, const struct plan_band *b
     {
         const struct plan_member *member = &p->in->members[m];
         uint64_t limit = member->degraded ? budget_usable(&p->budget, m) : member->capacity;
-        if (p->budget.assigned[m] > limit) result |= plan_one(m);
+        if (obtainable(p, m) > limit) result |= plan_one(m);
     }
     return result;
 }
@@ -427,15 +434,17 @@ static void mend_all(struct plan *p)
 
 /* ---- deleting and merging ---- */
 
-static bool is_at_rest(const struct plan *p, const struct plan_band *b)
+/* The members in `excepted` need not be complete. */
+static bool is_at_rest(const struct plan *p, const struct plan_band *b, plan_set excepted)
 {
-    return b->settled && b->bytes && !(b->holders & ~(p->budget.complete & p->budget.eligible)) && !b->departed;
+    plan_set ready = (p->budget.complete | excepted) & p->budget.eligible;
+    return b->settled && b->bytes && !(b->holders & ~ready) && !b->departed;
 }
 
 static bool should_merge(const struct plan *p, const struct plan_band *a, const struct plan_band *b)
 {
     uint64_t smaller = min_u64(a->bytes, b->bytes), larger = max_u64(a->bytes, b->bytes);
-    if (larger >= p->budget.band_bytes / SMALL_DIVISOR || !is_at_rest(p, a) || !is_at_rest(p, b)) return false;
+    if (larger >= p->budget.band_bytes / SMALL_DIVISOR || !is_at_rest(p, a, 0) || !is_at_rest(p, b, 0)) return false;
     return larger / MERGE_RATIO <= smaller || larger < p->in->segment_bytes / MERGE_RATIO;
 }
 
@@ -496,7 +505,8 @@ static bool relieve(struct plan *p, unsigned source)
     plan_set targets = emptier_than(p, source);
     bool waits = false;
     for (const struct plan_band *b = p->in->bands; b < end && targets; b++) {
-        if (!(b->holders & plan_one(source)) || !(targets & ~b->holders) || !is_at_rest(p, b) || is_taken(p, b))
+        if (!(b->holders & plan_one(source)) || !(targets & ~b->holders) || !is_at_rest(p, b, plan_one(source)) ||
+            is_taken(p, b))
             continue;
         plan_set takers = helped_by(p, source, targets & ~b->holders & ~cut_off(p, b), b->bytes);
         plan_set open = can_act(p) ? with_window(p, takers, 2) : 0;
@@ -526,10 +536,21 @@ static uint64_t excess_bytes(const struct plan *p)
     return excess;
 }
 
+/* Returns the members that cannot finish their rebuild unless they give up bands that they already have. */
+static plan_set overcommitted(const struct plan *p)
+{
+    plan_set result = 0;
+    plan_for_each(m, p->budget.reachable & ~p->budget.complete & ~p->budget.degraded)
+    {
+        if (p->incoming[m] && obtainable(p, m) > budget_usable(&p->budget, m)) result |= plan_one(m);
+    }
+    return result;
+}
+
 /* The fullest member is relieved first. The others wait, or they might pass on bands that they later get back. */
 static void rebalance(struct plan *p)
 {
-    plan_set sources = p->budget.eligible & p->budget.complete & ~indispensable(p, 1);
+    plan_set sources = p->budget.eligible & (p->budget.complete | overcommitted(p)) & ~indispensable(p, 1);
     while (sources) {
         unsigned fullest = plan_first(sources);
         plan_for_each(m, sources) fullest = fill_of(p, m) > fill_of(p, fullest) ? m : fullest;

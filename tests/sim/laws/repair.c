@@ -104,9 +104,6 @@ static bool names_cause(struct laws *w, const struct problems *list, const struc
     if (laws_has_link_fault(w, m) && names_link(list, id)) return true;
     if (has_bad_disk && NAMES(list, DISK_FAULTY, id)) return true;
     if (m->small && names_space(w, list, id)) return true;
-    /* A small new disk keeps its space for the bands that its rebuild waits for. */
-    if (m->small && m->server->lost && NAMES(list, NODE_REBUILDING, id) && NAMES(list, DATA_UNREACHABLE, 0))
-        return true;
     return m->draining && NAMES(list, REMOVAL_UNFINISHED, id);
 }
 

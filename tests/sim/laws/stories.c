@@ -255,6 +255,60 @@ static void full_draining_members_keep_the_minimum(uint64_t seed)
     for (uint32_t min = 1; min <= 2; min++) check(copies_after_full_drains(seed, min) == min);
 }
 
+/* Member 1 gets an empty disk of that size, just as member 2 fails. A third of the files are then
+ * unreachable, and the others have their only copy on member 3. */
+static struct laws *rebuild_beside_a_failure(uint64_t seed, uint64_t bytes)
+{
+    struct laws *w = story_begin(seed, "000ww", 2, 0);
+    story_elect(w, 3);
+    for (unsigned id = 1; id <= 3; id++) {
+        sim_disk_occupy(story_machine(w, id)->server->disk, 0);
+        sim_disk_capacity(story_machine(w, id)->server->disk, 3 * LAWS_WRITTEN_MAX);
+    }
+    story_write(w, 6 * MIB);
+    laws_sleep(w, 20000);
+    REQUIRE(w, laws_inject_named(w, story_machine(w, 1), "gets an empty disk"));
+    sim_disk_capacity(story_machine(w, 1)->server->disk, bytes);
+    story_machine(w, 1)->small = w->may_be_full = true;
+    story_strike(w, 2, "is switched off");
+    laws_sleep(w, 100000);
+    REQUIRE(w, story_machine(w, 1)->server->lost && laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, ""));
+    return w;
+}
+
+static unsigned files_with_one_copy(struct laws *w)
+{
+    unsigned count = 0;
+    laws_each_file(f, w) count += laws_intact_copies(w, f) == 1;
+    return count;
+}
+
+static void end_with_two_copies(struct laws *w)
+{
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, 120000);
+    REQUIRE(w, !story_machine(w, 1)->server->lost && !files_with_one_copy(w));
+    story_end(w);
+}
+
+static void rebuild_keeps_no_space_for_unreachable_data(uint64_t seed)
+{
+    struct laws *w = rebuild_beside_a_failure(seed, 13 * MIB / 2);
+    REQUIRE(w, !files_with_one_copy(w) && !laws_reports(w, PROBLEM_CLUSTER_FULL, 0, ""));
+    story_write(w, MIB / 4);
+    end_with_two_copies(w);
+}
+
+/* Member 3 cannot take the bands for which member 1 has no space left, so member 1 has to give others back. */
+static void rebuild_regains_the_space_that_repairs_have_taken(uint64_t seed)
+{
+    struct laws *w = rebuild_beside_a_failure(seed, 11 * MIB / 2);
+    REQUIRE(w, files_with_one_copy(w) < w->nfiles / 5);
+    sim_disk_capacity(story_machine(w, 3)->server->disk, 11 * MIB / 2);
+    story_machine(w, 3)->small = true;
+    end_with_two_copies(w);
+}
+
 const struct story placement_stories[] = {
     {STORY(returning_member_keeps_the_last_copy)},
     {STORY(smaller_disk_is_not_counted)},
@@ -274,5 +328,7 @@ const struct story placement_stories[] = {
     {STORY(blocked_member_applies_the_entries_that_free_it)},
     {STORY(full_member_that_lacks_data_is_no_outage)},
     {STORY(full_draining_members_keep_the_minimum)},
+    {STORY(rebuild_keeps_no_space_for_unreachable_data)},
+    {STORY(rebuild_regains_the_space_that_repairs_have_taken)},
     {0},
 };
