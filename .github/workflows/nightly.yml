@@ -18,7 +18,7 @@ jobs:
           - name: Full suite
             command: scripts/test --full
           - name: New seeds
-            command: scripts/setup --basic-tests && scripts/build && scripts/seeds --minutes 20
+            command: scripts/setup --basic-tests && scripts/build && scripts/seeds
     runs-on: ubuntu-latest
     timeout-minutes: 150
     container:

@@ -1,11 +1,9 @@
-"""Runs new seeds of the random simulations for a given time, and prints the command that replays each failure.
+"""Runs a fixed number of new seeds of the random simulations, and prints the command that replays each failure.
 
 The exit code is 0 if all seeds passed, 1 if one failed, and 2 if the simulations could not be run.
 """
 
 import argparse
-import contextlib
-import itertools
 import os
 import re
 import secrets
@@ -13,18 +11,17 @@ import shlex
 import signal
 import subprocess
 import sys
-import threading
 import time
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 # The tests use lower seeds, and those do not draw all features.
 FIRST_SEEDS = range(10**7, 10**12)
 RUN_SECONDS_MAX = 1800
-WHOLE_SYSTEM_SHARE = 0.85  # of the time
-FAILED_FACTOR = 3  # for the weight of a simulation that has failed within RECENT_SECONDS
-RECENT_SECONDS = 30 * 24 * 3600
+USUAL_SEEDS = 1000  # of the whole system
+JUDGMENT = re.compile(r"^--- JUDGMENT (law \d+)", re.MULTILINE)
 VERDICT = re.compile(r"^--- FAILED.*|check failed.*|^\[  ERROR   \].*", re.MULTILINE)
 
 
@@ -35,12 +32,16 @@ class Simulation:
     name: str
     program: str
     test: str = ""
-    weight: int = 1  # within its group
+    seeds: int = 10  # in a campaign of USUAL_SEEDS
     arguments: tuple[str, ...] = ()
-    failed_recently: bool = False
+    judgments: Counter[str] = field(default_factory=Counter)  # runs by law
     runs: int = 0
     failures: int = 0
     seconds: float = 0
+
+    def count(self, total: int) -> int:
+        """Returns its number of seeds if the whole system gets that many."""
+        return max(1, round(self.seeds * total / USUAL_SEEDS))
 
     def command(self, build: Path, seed: int) -> list[str]:
         """Returns the command that runs one seed."""
@@ -50,20 +51,20 @@ class Simulation:
 
 # These run clients against clusters of production servers, under all kinds of faults.
 WHOLE_SYSTEM = [
-    Simulation("mounts", "tests/sim/test_sim_mounts", weight=8),
-    Simulation("laws", "tests/sim/laws/test_sim_laws", "test_laws", 8),
-    Simulation("laws-disks", "tests/sim/laws/test_sim_laws", "test_laws_on_failing_disks", 4),
-    Simulation("cluster", "tests/sim/test_sim_cluster", "test_swarm", 4),
-    Simulation("standby", "tests/sim/standby/test_sim_standby", "test_faults", 4),
-    Simulation("cluster-churn", "tests/sim/test_sim_cluster", "test_churn"),
-    Simulation("full-member", "tests/sim/laws/test_sim_full_member", "test_every_moment"),
+    Simulation("mounts", "tests/sim/test_sim_mounts", seeds=250),
+    Simulation("laws", "tests/sim/laws/test_sim_laws", "test_laws", 300),
+    Simulation("laws-disks", "tests/sim/laws/test_sim_laws", "test_laws_on_failing_disks", 150),
+    Simulation("cluster", "tests/sim/test_sim_cluster", "test_swarm", 120),
+    Simulation("standby", "tests/sim/standby/test_sim_standby", "test_faults", 120),
+    Simulation("cluster-churn", "tests/sim/test_sim_cluster", "test_churn", 30),
+    Simulation("full-member", "tests/sim/laws/test_sim_full_member", "test_every_moment", 30),
 ]
 PARTS = [
-    Simulation("locks", "tests/sim/test_sim_lock_faults", "test_locks_under_faults", 2),
+    Simulation("locks", "tests/sim/test_sim_lock_faults", "test_locks_under_faults", 20),
     Simulation("kept", "tests/sim/test_sim_kept", "test_random_changes_from_all_clients"),
     Simulation("members", "tests/sim/test_sim_member", "test_churn"),
     Simulation("relay", "tests/sim/test_sim_relay", "test_random_faults"),
-    Simulation("thin", "tests/sim/test_sim_thin", "test_random_faults", 2),
+    Simulation("thin", "tests/sim/test_sim_thin", "test_random_faults", 20),
     Simulation("loans", "tests/explore/test_loans_model", "cached_names_are_true_and_calls_end"),
     Simulation("core", "tests/unit/raft/test_raft_core_cluster"),
     Simulation("log", "tests/unit/raft/test_raft_log"),
@@ -74,122 +75,69 @@ PARTS = [
 SIMULATIONS = WHOLE_SYSTEM + PARTS
 
 
-def failures_folder() -> Path:
-    """Returns the folder that has a file for each simulation that has failed, with the time of its last failure."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorumfs", "seeds")
-
-
-def has_failed_recently(simulation: Simulation) -> bool:
-    """Returns whether an earlier campaign of this user has found a failure of the simulation."""
-    try:
-        return time.time() - (failures_folder() / simulation.name).stat().st_mtime < RECENT_SECONDS
-    except OSError:
-        return False
-
-
-def remember_failure(simulation: Simulation, command: str) -> None:
-    """Gives the simulation more time from now on. A folder that cannot be written affects only later campaigns."""
-    simulation.failed_recently = True
-    with contextlib.suppress(OSError):
-        failures_folder().mkdir(parents=True, exist_ok=True)
-        (failures_folder() / simulation.name).write_text(command + "\n")
-
-
-def shares_of(simulations: list[Simulation]) -> dict[str, float]:
-    """Returns each simulation's share of the time. Failures of the parts take no time from the whole system."""
-    weights = {s.name: s.weight * (FAILED_FACTOR if s.failed_recently else 1) for s in simulations}
-    shares = {}
-    for group, share in ((WHOLE_SYSTEM, WHOLE_SYSTEM_SHARE), (PARTS, 1 - WHOLE_SYSTEM_SHARE)):
-        names = [s.name for s in group if s.name in weights]
-        shares.update({name: share * weights[name] / sum(weights[other] for other in names) for name in names})
-    return {name: share / sum(shares.values()) for name, share in shares.items()}
-
-
-def failure_of(command: list[str]) -> str | None:
-    """Runs one seed, and returns why it has failed."""
+def run_seed(command: list[str]) -> tuple[str | None, set[str]]:
+    """Returns why the seed has failed, and the laws whose judgments it has counted."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith("QFS_")}
     try:
         result = subprocess.run(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                 errors="replace", timeout=RUN_SECONDS_MAX, check=False)
     except subprocess.TimeoutExpired:
-        return f"it did not end within {RUN_SECONDS_MAX} s"
+        return f"it did not end within {RUN_SECONDS_MAX} s", set()
     if result.returncode == -signal.SIGINT:
         raise KeyboardInterrupt
+    judgments = set(JUDGMENT.findall(result.stdout))
     if result.returncode == 0:
-        return "the program has no such test" if "] 0 test(s) run" in result.stdout else None
+        return "the program has no such test" if "] 0 test(s) run" in result.stdout else None, judgments
     verdict = VERDICT.search(result.stdout)
-    return verdict.group() if verdict else f"exit status {result.returncode}"
+    return verdict.group() if verdict else f"exit status {result.returncode}", judgments
 
 
-class Campaign:
-    """Gives each seed to the simulation that is furthest below its share of the time."""
-
-    def __init__(self, simulations: list[Simulation], options: argparse.Namespace) -> None:
-        self.simulations = simulations
-        self.build = options.build_dir
-        self.seeds = itertools.count(options.first)
-        self.deadline = time.monotonic() + 60 * options.minutes
-        self.lock = threading.Lock()
-
-    def choose(self) -> Simulation:
-        """Returns the simulation for the next seed. The parts wait while they have used more than their share."""
-        shares = shares_of(self.simulations)
-        whole = [s for s in self.simulations if s in WHOLE_SYSTEM]
-        is_behind = sum(s.seconds for s in whole) <= WHOLE_SYSTEM_SHARE * sum(s.seconds for s in self.simulations)
-        return min(whole if whole and is_behind else self.simulations, key=lambda s: s.seconds / shares[s.name])
-
-    def work(self) -> None:
-        """Runs one seed after another until the time is over."""
-        while time.monotonic() < self.deadline:
-            with self.lock:
-                simulation = self.choose()
-                command = simulation.command(self.build, next(self.seeds))
-            start = time.monotonic()
-            failure = failure_of(command)
-            with self.lock:
-                simulation.runs += 1
-                simulation.seconds += time.monotonic() - start
-                if failure:
-                    simulation.failures += 1
-                    remember_failure(simulation, shlex.join(command[1:]))
-                    print(f"FAILED  {shlex.join(command[1:])}\n        {failure}", flush=True)
-
-    def run(self, jobs: int) -> None:
-        """Runs so many seeds at a time."""
-        with ThreadPoolExecutor(jobs) as pool:
-            try:
-                for worker in [pool.submit(self.work) for _ in range(jobs)]:
-                    worker.result()
-            finally:
-                self.deadline = 0
+def run_simulation(simulation: Simulation, options: argparse.Namespace) -> None:
+    """Runs its seeds, which depend only on --first and --seeds."""
+    commands = [simulation.command(options.build_dir, options.first + i)
+                for i in range(simulation.count(options.seeds))]
+    start = time.monotonic()
+    pool = ThreadPoolExecutor(options.jobs)
+    try:
+        for command, (failure, judgments) in zip(commands, pool.map(run_seed, commands)):
+            simulation.runs += 1
+            simulation.seconds = time.monotonic() - start
+            simulation.judgments.update(judgments)
+            if judgments:
+                print(f"counted QFS_STRICT=1 {shlex.join(command[1:])}", flush=True)
+            if failure:
+                simulation.failures += 1
+                print(f"FAILED  {shlex.join(command[1:])}\n        {failure}", flush=True)
+    finally:
+        pool.shutdown(cancel_futures=True)
 
 
 def parse_options() -> argparse.Namespace:
     """Returns the command line's options, or exits with a usage error."""
     parser = argparse.ArgumentParser(prog="scripts/seeds", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="NAME", help="run only these simulations")
-    parser.add_argument("--minutes", type=float, default=20, help="start no seed after this time (default 20)")
+    parser.add_argument("--seeds", type=int, default=USUAL_SEEDS,
+                        help="of all simulations of the whole system together (default %(default)s)")
     parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)), help="default: one for each core")
     parser.add_argument("--first", type=int, default=secrets.choice(FIRST_SEEDS),
                         help="the first seed (default: random)")
     parser.add_argument("--build-dir", type=Path, default=Path("build"), help="default: build")
-    parser.add_argument("--list", action="store_true", help="print the simulations and their shares of the time")
+    parser.add_argument("--list", action="store_true", help="print the simulations and their numbers of seeds")
     options = parser.parse_args()
     for name in set(options.names) - {s.name for s in SIMULATIONS}:
         parser.error(f"there is no simulation '{name}'; --list prints their names")
-    if not (options.minutes > 0 and options.jobs > 0 and options.first > 0):
-        parser.error("--minutes, --jobs and --first must be positive")
+    if not (options.seeds > 0 and options.jobs > 0 and options.first > 0):
+        parser.error("--seeds, --jobs and --first must be positive")
     return options
 
 
 def report(simulations: list[Simulation]) -> None:
     """Prints the counts of each simulation, because the cheap ones would dominate a total."""
-    seconds = sum(s.seconds for s in simulations) or 1
     for s in simulations:
-        print(f"{s.name:14} {s.runs:6} seeds {s.failures:4} failed {s.seconds:6.0f} s {s.seconds / seconds:4.0%}")
-    whole = sum(s.seconds for s in simulations if s in WHOLE_SYSTEM)
+        print(f"{s.name:14} {s.runs:6} seeds {s.failures:4} failed {s.seconds:6.0f} s")
+        for law, runs in sorted(s.judgments.items()):
+            print(f"{'':14} {runs:6} of them missed {law} under overlapping faults, which is only counted")
     failed = ", ".join(f"{s.failures} of {s.runs} in {s.name}" for s in simulations if s.failures)
-    print(f"the simulations of the whole system had {whole / seconds:.0%} of the time")
     print(f"seeds failed: {failed}" if failed else "no seed failed")
 
 
@@ -197,20 +145,18 @@ def main() -> int:
     """Builds the simulations, runs the campaign and prints its counts."""
     options = parse_options()
     chosen = [s for s in SIMULATIONS if not options.names or s.name in options.names]
-    for s in chosen:
-        s.failed_recently = has_failed_recently(s)
     if options.list:
-        shares = shares_of(chosen)
         for s in chosen:
-            print(f"{s.name:14} {shares[s.name]:4.0%}{'  has failed recently' if s.failed_recently else ''}")
+            print(f"{s.name:14} {s.count(options.seeds):6}")
         return 0
     ninja = ["ninja", "--quiet", "-C", str(options.build_dir), *(s.program for s in chosen)]
     if not (options.build_dir / "build.ninja").exists() or subprocess.call(ninja):
         print(f"seeds: cannot build the simulations in {options.build_dir}; run scripts/test first", file=sys.stderr)
         return 2
-    print(f"running seeds from {options.first} for {options.minutes:g} minutes", flush=True)
+    print(f"to run the same seeds again, use --first {options.first} --seeds {options.seeds}", flush=True)
     try:
-        Campaign(chosen, options).run(options.jobs)
+        for s in chosen:
+            run_simulation(s, options)
     finally:
         report(chosen)
     return 1 if any(s.failures for s in chosen) else 0

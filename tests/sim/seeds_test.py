@@ -1,74 +1,53 @@
 #!/usr/bin/env python3
-"""Runs campaigns of scripts/seeds on a virtual clock, to test how it divides its time and what it reports."""
-import argparse
+"""Runs scripts/seeds with mocked simulations, to test which seeds it runs and what it reports."""
 import contextlib
 import importlib
 import io
-import os
-import tempfile
-import time
+import subprocess
 import unittest
-from pathlib import Path
 from unittest import mock
 
 import seeds
 
 
+def campaign(*arguments, code=0, output=""):
+    """Returns the exit code, the commands and the report. Seed 7 of the laws has the given result."""
+    importlib.reload(seeds)
+    commands = []
+
+    def run(command, **_):
+        commands.append(command)
+        special = command[1:3] == ["QFS_ONLY=test_laws", "QFS_SEED=7"]
+        return subprocess.CompletedProcess(command, code if special else 0, output if special else "")
+
+    with (mock.patch("sys.argv", ["seeds", "--first", "1", *arguments]), mock.patch("subprocess.run", run),
+          mock.patch("subprocess.call", return_value=0), mock.patch("pathlib.Path.exists", return_value=True),
+          contextlib.redirect_stdout(io.StringIO()) as report):
+        return seeds.main(), sorted(commands), report.getvalue()
+
+
 class Campaigns(unittest.TestCase):
-    def setUp(self):
-        cache = self.enterContext(tempfile.TemporaryDirectory())
-        self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=cache))
+    def test_the_whole_system_gets_the_given_number(self):
+        for arguments, total in (((), 1000), (("--seeds", "200"), 200)):
+            self.assertEqual(campaign(*arguments)[0], 0)
+            self.assertEqual(sum(s.runs for s in seeds.WHOLE_SYSTEM), total)
+            self.assertTrue(all(s.runs for s in seeds.PARTS))
 
-    def campaign(self, failing="", minutes=10, cheap=0.5):
-        """Returns the share of the time that each simulation has had, and the output. Only one seed fails."""
-        importlib.reload(seeds)
-        clock = mock.Mock(time=time.time, monotonic=mock.Mock(return_value=0))
-        unfailed = [s for s in seeds.SIMULATIONS if s.name == failing]
+    def test_the_seeds_depend_on_no_failure_job_or_selection(self):
+        usual = campaign("--jobs", "1")[1]
+        self.assertEqual(campaign("--jobs", "3", code=1)[1], usual)
+        self.assertEqual(campaign("laws")[1], [c for c in usual if "QFS_ONLY=test_laws" in c])
 
-        def run(command):
-            simulation = next(s for s in seeds.SIMULATIONS if s.command(Path("b"), 0)[-1 - len(s.arguments):] ==
-                              command[-1 - len(s.arguments):] and (not s.test or f"QFS_ONLY={s.test}" in command))
-            clock.monotonic.return_value += 1 if simulation in seeds.WHOLE_SYSTEM else cheap
-            return unfailed.pop() and "wrong" if simulation in unfailed else None
+    def test_a_failure_is_reported_with_its_command(self):
+        code, _, report = campaign(code=1, output="--- FAILED at 5 ms: wrong\n")
+        self.assertEqual(code, 1)
+        self.assertRegex(report, r"FAILED  QFS_ONLY=test_laws QFS_SEED=7 .*\n.*wrong")
+        self.assertRegex(report, r"seeds failed: 1 of 300 in laws\n$")
 
-        options = argparse.Namespace(names=[], list=False, minutes=minutes, jobs=1, first=1, build_dir=mock.MagicMock())
-        options.build_dir.__truediv__ = lambda _, name: mock.Mock(__str__=lambda _: f"b/{name}")
-        with (mock.patch.multiple(seeds, time=clock, failure_of=run, parse_options=lambda: options),
-              mock.patch("subprocess.call", return_value=0), contextlib.redirect_stdout(io.StringIO()) as output):
-            self.assertEqual(seeds.main(), 1 if failing else 0)
-        return {s.name: s.seconds / clock.monotonic() for s in seeds.SIMULATIONS}, output.getvalue()
-
-    def whole_system(self, shares):
-        return sum(shares[s.name] for s in seeds.WHOLE_SYSTEM)
-
-    def test_the_whole_system_gets_most_of_the_time(self):
-        shares, _ = self.campaign()
-        self.assertGreater(self.whole_system(shares), 0.75)
-        self.assertGreater(shares["mounts"], 0.2)
-        self.assertGreater(min(shares.values()), 0)
-
-    def test_slow_parts_do_not_take_over_a_short_campaign(self):
-        self.assertGreater(self.whole_system(self.campaign(minutes=1, cheap=5)[0]), 0.75)
-
-    def test_a_failure_earns_time_for_a_month(self):
-        usual = self.campaign()[0]["cluster"]
-        self.assertGreater(self.campaign("cluster")[0]["cluster"], 2 * usual)
-        self.assertGreater(self.campaign()[0]["cluster"], 2 * usual)
-        long_ago = time.time() - 31 * 24 * 3600
-        os.utime(seeds.failures_folder() / "cluster", (long_ago, long_ago))
-        self.assertEqual(self.campaign()[0]["cluster"], usual)
-
-    def test_a_failing_part_takes_time_only_from_other_parts(self):
-        usual = self.campaign()[0]["thin"]
-        shares, _ = self.campaign("thin")
-        self.assertGreater(shares["thin"], 2 * usual)
-        self.assertGreater(self.whole_system(shares), 0.75)
-
-    def test_each_simulation_has_its_own_counts(self):
-        _, output = self.campaign("mounts")
-        for s in seeds.SIMULATIONS:
-            self.assertRegex(output, rf"(?m)^{s.name} +{s.runs} seeds +{int(s.name == 'mounts')} failed")
-        self.assertRegex(output, r"seeds failed: 1 of \d+ in mounts\n$")
+    def test_a_judgment_counts_once_and_fails_nothing(self):
+        code, _, report = campaign(output=2 * "--- JUDGMENT law 3, in seed 7\n")
+        self.assertEqual(code, 0)
+        self.assertIn(" 1 of them missed law 3", report)
 
 
 if __name__ == "__main__":
