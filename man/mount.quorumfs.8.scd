@@ -156,17 +156,19 @@ takes only memory that is free or holds an earlier such pass, and at most three 
 If a file or tree does not fit, its start stays for the next pass.
 
 When a program such as *ls -l*, *du*, *rsync* or *git status* works through a directory or a tree, the
-mount leases up to 4,096 entries ahead of it. With write-back it does the same for *rm -r*. These
-requests skip what another mount is writing, and recall nothing.
+mount leases up to 4,096 entries ahead of it. With write-back it does the same for *rm -r*,
+*chmod -R* and *cp -al*. These requests skip what another mount is writing, and recall nothing.
 
 A directory of more than 1,024 entries is fetched in pages as they are needed. After another client has
 changed it, only the pages that differ are sent again.
 
 A mount repeats a read at the leader if the node of *readfrom* lags, has had no leader for 3 s, or sends
-nothing for 1 s. A node that hangs is then avoided for 1 to 32 s.
+nothing for 1 s. A node that hangs is then avoided for 1 to 32 s. A commit needs only a majority, so one node
+can lag for a few seconds after large writes. Its machine reads from other nodes until it has caught up.
 
 For a leased file, the mount reads ahead of up to 64 forward or backward readers, or half as many
-strided ones. Without a lease, as for a log that another mount appends to, each read asks the leader
+strided ones. Such reads wait for uncommitted writes only if they overlap them. Without a lease, as for a
+file that another mount changes without pause, each read asks the leader
 first. The leader then sends up to 4 KiB itself, or 64 KiB if the machine has no node.
 
 # WRITE-BACK
