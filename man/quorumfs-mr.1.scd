@@ -15,8 +15,8 @@ quorumfs-mr - run MapReduce jobs on files
 # DESCRIPTION
 
 A _PROGRAM_ is a shell command that reads and writes lines of the form "key TAB value", a shared
-object, or one of the built-in applications wc, ii, grep, sort, identity and join. The reducer can also be
-sum, count, min, max or mean. For the last four, a program of that name in PATH or in a *--file* has precedence,
+object, or one of the built-in applications wc, ii, grep, sort, identity, join and summary. The reducer can also be
+sum, count, min, max or mean. For summary and the last four, a program of that name in PATH or in a *--file* has precedence,
 unless you write the name as in *builtin:count*. Build a shared object against mr.h:
 
 ```
@@ -143,7 +143,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	The memory that a task uses before it spills to disk. The default is 256M.
 
 *--split-size* _SIZE_
-	The input size of a map task. The default is 16M.
+	The input size of a map task. The default is 16M. A summary takes a quarter of its input, between 16M and 64M.
 
 *--task-records* _N_
 	Give each map task _N_ records instead.
@@ -169,7 +169,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 
 *--skip-bad* _N_
 	Skip up to _N_ records on which the mapper fails, or whose value sum, min, max or mean cannot read. A dangling link or a
-	special file counts as one.
+	special file counts as one. A job on lines or CSV that has to skip every row fails.
 
 *--stateful*
 	The mapper may need any earlier record. See *The search for bad records*.
@@ -197,18 +197,25 @@ tasks.
 *--columns* _LIST_
 	Give a built-in mapper only these columns, by name or number.
 
+*--where* _CONDITION_
+	Give a built-in mapper only the rows that meet the condition. See *Conditions*.
+
+*--missing* _LIST_
+	Read cells with one of these texts as empty, as in *--missing NA,-*. Spaces around a cell are ignored. It applies
+	to every column that a built-in mapper or *--where* uses, including keys.
+
 *--csv-escape* _C_
 	The character that escapes a quote inside CSV quotes.
 
 *--decimal-mark .*|*,*
-	Read numbers such as 1,234.5 (a point) or 1.234,5 (a comma). It applies to the numeric keys of the mapper
-	sort, and to the values that the mapper identity gives to sum, min, max or mean.
+	Read numbers such as 1,234.5 (a point) or 1.234,5 (a comma). It applies to a summary, to *--where*, to the
+	numeric keys of the mapper sort, and to the values that the mapper identity gives to sum, min, max or mean.
 
 *--output-header*[=_TEXT_]
 	Start each part with the header of the input, or with _TEXT_.
 
-*--encoding* _NAME_
-	Convert the input from this encoding to UTF-8.
+*--encoding* [*utf-8,*]_NAME_
+	Convert the input from this encoding to UTF-8. With the prefix, convert only the files that are not valid UTF-8.
 
 *--raw-input*
 	Do not convert byte order marks, line endings or encodings.
@@ -234,6 +241,9 @@ tasks.
 *--sort-key* _KEY_
 	Order keys as *sort -k* does, for example 2,2nr, or by a column, as in price:nr. It can be repeated.
 
+*--limit* _N_
+	With *--app sort*, write only the first _N_ rows, as one part.
+
 *--sort-values*
 	Sort the values of each key in byte order.
 
@@ -245,6 +255,30 @@ tasks.
 
 *--compress gzip*|*zstd*
 	Compress the output parts.
+
+# SUMMARIES
+
+*--app summary* groups the rows of a table and computes exact figures for each group, in one pass and within *--memory*.
+
+*--by* _COLUMN_,...
+	The columns whose bytes define a group, by name or number. Without it, the result is one row of totals.
+
+*--compute* _FIGURE_,...
+	*count* is the number of rows, and the default. *count*:_COLUMN_ counts the cells that are not empty. The other
+	figures are *sum*, *min*, *max* and *mean*, each followed by a colon and a column.
+
+Both options may be repeated. Put a name that contains a comma in double quotes.
+
+Figures are printed as by the reducers of the same names, and a sum cannot overflow. Empty cells are left out. If a
+group has no other cells, its sum is 0 and its minimum, maximum and mean are empty. A row with one unreadable cell is bad
+as a whole.
+
+*min* and *max* also take ISO dates such as 2024-05-31, 2024-05-31 08:15 and 2024-05-31T08:15:00.25+02:00, and print
+them as they were written. A missing time is midnight, and a missing zone is UTC. A group with both dates and numbers in
+one column fails the job.
+
+The result has TABs and quotes like that of a join. Its header has names such as town, count and sum\_units. It is
+written for *--output-header*, for CSV output with *--header*, and for a next job that has *--header*.
 
 # JOINS
 
@@ -284,7 +318,7 @@ spill to *--workdir*, also those of one key. A job also shuffles if the other ta
 files. *--dry-run* shows the method. Both give the same rows in *--reducers* parts, but not in the same order.
 
 After a join, the next job of a chain reads its quotes, and gets its header if it has *--header*. A join after *--then*
-knows the format that a join, wc, ii, a reducer such as sum, or *--output-format csv* has written, so its options
+knows the format that a join, a summary, wc, ii, a reducer such as sum, or *--output-format csv* has written, so its options
 need to describe only the other table. After any other job they describe both tables, and the join refuses a result
 whose first field then contains a TAB.
 
@@ -376,6 +410,14 @@ An input directory may be renamed, or reached through another mount. A copy of i
 another, counts as the same input if it has most of the files with their sizes and mtimes. The directory that
 becomes visible when a disk is unmounted never counts as that disk. The job is refused if it would delete the
 results of an input directory that has no selected file at all.
+
+While the original directory still has a file that its copy lacks, that file may be the input of another command line.
+Its results stay until it is gone there too, and for good if the copy is on another filesystem. They are removed at once
+if the paths show that the new directory succeeds the old one:
+
+- The old one is in a snapshot of quorumfs, and the new one is the same directory in another snapshot or in the live tree.
+- The paths differ only in a later date, such as 2024-05-31 or 20240531T0200, or in the name below .snapshot, .snapshots
+  or .zfs/snapshot. The new directory must also have most of the old names, or consist mostly of unchanged files.
 
 Obsolete results are normally removed when the new ones are published. They are removed before any command runs
 in these cases:
@@ -513,7 +555,8 @@ directory, or else by its whole path.
 - A byte order mark is removed, and selects UTF-8, UTF-16 or UTF-32. One on a later line is kept, with a
   warning.
 - *--encoding* converts files without a byte order mark from any encoding in *iconv --list*. A byte
-  sequence that cannot be converted fails the job.
+  sequence that cannot be converted fails the job. A file that is valid UTF-8 and not just ASCII causes a warning,
+  unless *--encoding utf-8,*_NAME_ leaves it as it is. It is one task in either case.
 - Invalid UTF-8 passes through with a warning that names the file.
 - *--raw-input* turns all of this off, so only LF ends a line.
 
@@ -550,9 +593,25 @@ line is dropped if it repeats that header.
 
 If *--columns* has only names, the files may order their columns differently. With names, a row with
 more fields than the header is bad, and one with fewer causes a warning with its file and line.
+A separator after the header's last column is ignored if no row of the file ends without one.
 
-A spreadsheet saves an empty row as several empty fields. With *--header*, a join ignores such rows, and so does count
-with the mapper identity. The job warns if that changes its result.
+A spreadsheet saves an empty row as several empty fields. With *--header*, it counts as a blank line in a join, in a
+summary, with *--where*, and where the mapper identity feeds a reducer such as count.
+
+## Conditions
+
+A row must meet every *--where*. A condition names a column of the file, whether or not the job selects it. In a join, it
+applies to the input. Quote it for the shell, and put a name that contains an operator in double quotes.
+
+_COLUMN_=_TEXT_, _COLUMN_!=_TEXT_
+	Compare the bytes of the cell, so 5 differs from 5.0. An empty _TEXT_ stands for an empty cell.
+
+_COLUMN_<_VALUE_, and likewise <=, > and >=
+	Compare numbers, or dates as a summary does. An empty cell fails the condition. Any other text makes the row bad,
+	unless it fails another condition.
+
+_COLUMN_~_REGEX_, _COLUMN_!~_REGEX_
+	Search the cell for a pattern, as the application grep does.
 
 ## Named columns
 
@@ -571,36 +630,51 @@ may differ in all these respects. Records that reach the output whole, as those 
 first file. Quoted fields still need *--input-format csv*.
 
 A first line with the exact names may still be a title. It is in doubt if one of the next 20 lines has the names too,
-and either that line has more filled cells or the first starts with #. A join, count, min, max or mean then fails unless
-it has *--field-separator*. Any other job warns.
+and either that line has more filled cells or the first starts with #. A job then fails unless it has
+*--field-separator*, if it is a join or a summary, or uses count, min, max, mean, *--where*, *--missing* or *--limit*.
+Any other job warns.
 
 A job that names columns also warns if a row repeats the header, or if the last row of a file starts with a word such as
-Total. With sum, count, min, max or mean, it warns if two of the first 1,000 keys of a part differ only in letter case,
+Total. With a summary, sum, count, min, max or mean, it warns if two of the first 1,000 keys of a part differ only in letter case,
 Unicode form, outer spaces or a final period.
 
 ## Numbers
 
-By default, a number has a decimal point and nothing between its thousands. With *--decimal-mark*, the other mark, a
-space or an apostrophe may separate the thousands, and a number that does not fit is a bad record. A number never spans
-several fields, even if the separator is a comma.
+These rules apply to a summary, to *--where*, to the values of the mapper identity, and to the numeric keys of the mapper
+sort with *--header* or *--decimal-mark*. They concern a whole column of one file, including the rows that are filtered or
+skipped. Commands must print plain numbers. A number never spans several fields, even if the separator is a comma.
 
-A job that names columns also reads such numbers without the option, if they have only one meaning, as 2,5 and
-1,234.5 do. It does so in a file whose first 100 values include a number with a comma, and in a file that it has
-found to have semicolons, unless those values show a decimal point. In these files 1.234 is ambiguous, and fails
-the job even with *--skip-bad*. The number 1,234 always needs the option.
+With *--decimal-mark*, the other mark, a space or an apostrophe may separate the thousands, and a number that does not fit
+is a bad record. Without it, a number is read if it has only one meaning, as 2,5 and 1,234.5 do. An ambiguous number fails
+the job, even with *--skip-bad*:
 
-In a chain, 1.234 stays ambiguous after a job that found semicolons in any file, joined tables with that separator, or
-had *--decimal-mark ,*. Each later job that reads numbers then needs the option for it, up to the first that applies sum,
-count, min, max or mean.
+- 1,234 is always ambiguous.
+- 1.234 is ambiguous if its column has a number such as 2,5 or 1.234.567.
+- 1.234 is also ambiguous in a file with semicolons, unless its column has a number such as 2.5. If *--field-separator*
+  names the semicolon, a job other than a summary reads a decimal point and warns.
 
-In a file about which nothing else is assumed, *--skip-bad* skips numbers with commas instead, and sort warns about
-them.
+The last two rules need every split, so such a job fails only after its tasks have run.
+
+A currency or percent sign is dropped if every number of the column has it, so 5% is read as 5. Otherwise a cell with a
+sign is not a number. A job fails if its files have different signs in one column. To check a sign, or a separator at the
+end of each row, each worker reads that file once more.
+
+A join and CSV output replace semicolons, and warn if they copy a number such as 1.234. In a chain, that number stays
+ambiguous after a job that found semicolons, joined tables with them, or had *--decimal-mark ,*. This lasts until a
+summary or a reducer such as sum has written plain numbers. If stock.csv has the row Bonn;1.200, the second job here fails
+without its last option:
+
+```
+quorumfs mr run --app join --input stock.csv --with towns.csv \\
+    --on town --input-format csv --header --output out \\
+    --then --app summary --header --compute sum:units --decimal-mark ,
+```
 
 ## CSV output
 
 *--output-format csv* writes rows with commas, LF line ends and no byte order mark. A cell is quoted if it has a comma,
 a semicolon, a TAB, a quote or a line end. The cells are the fields of the input if only the programs identity, sort,
-sum, count, min, max and mean run, or a join. Each part then starts with the header if the job has *--header*. The
+sum, count, min, max and mean run, or a join or a summary. Each part then starts with the header if the job has *--header*. The
 lines and pairs of other programs are divided at TABs. The _TEXT_ of *--output-header* is divided at TABs if it has
 one, and is otherwise a row of CSV.
 
@@ -683,6 +757,34 @@ over the job, the old one exits with 1.
 
 Warnings of one kind share a line, which appears after five seconds; later ones follow when the job
 ends. Errors that retries overcome appear only with *--json*; the last line names their hosts.
+
+## The account of rows
+
+A job on a table reports what became of its rows: in its last line, in \_counters, and in the event done or stage\_done.
+Each cause also gets a note with its first example. An example beyond 4 GiB of a file, or 64 MiB of a compressed or
+converted one, has an offset instead of a line. Retried tasks count once.
+
+table\_rows\_read
+	The rows of the input. It is the sum of the next six counters.
+
+table\_rows\_header, table\_rows\_blank, table\_rows\_filtered, table\_rows\_skipped
+	Headers and the lines above them, blank rows that were ignored, and the rows that *--where* and *--skip-bad* left out.
+
+table\_rows\_unmatched
+	The rows without a match in a join, also if a left or anti join writes them.
+
+table\_rows\_used
+	The rows that the mapper took, or in a join those with a match.
+
+table\_other\_skipped
+	The bad rows of *--with*.
+
+table\_cells\_altered
+	The sum of table\_cells\_missing (emptied), table\_cells\_number (converted to a plain number), table\_cells\_sign
+	(read without a sign) and table\_cells\_formula (given an apostrophe).
+
+In a chain, the counters of earlier jobs have a prefix, as in job1\_table\_rows\_read. A resumed job has no account if it
+keeps a task that release 0.8.0 or earlier has finished.
 
 # FAILURES
 

@@ -21,16 +21,24 @@ bool mr__decimal_parse(struct slice text, struct decimal *out);
 /* Compares the values exactly. Returns a negative number, 0 or a positive number. */
 int mr__decimal_compare(const struct decimal *a, const struct decimal *b);
 
+/* Returns true if `number` replaces a minimum or maximum. Of equal numbers the more precise one wins, so that the order
+ * of the values does not matter. */
+static inline bool mr__decimal_beats(const struct decimal *number, const struct decimal *best, bool smallest)
+{
+    int order = mr__decimal_compare(number, best);
+    return order ? (order < 0) == smallest : number->scale > best->scale;
+}
+
 #define MR_SHORT_LENGTH 9U /* Nine billion numbers of this length fit into 64 bits. */
 #define MR_SHORT_MAX    999999999
 
-/* Parses a number that a map task can sum in 64 bits: an optional minus, and a few digits with at most one point
- * between them. Its value is units / 10^scale. */
-static inline bool mr__decimal_parse_short(struct slice text, int64_t *units, uint32_t *scale)
+/* Parses an optional minus and up to `length` characters, which are digits with at most one point. Its value is
+ * units / 10^scale. */
+static inline bool mr__decimal_parse_plain(struct slice text, size_t length, int64_t *units, uint32_t *scale)
 {
     size_t first = text.n && text.p[0] == '-', places = 0;
     int64_t n = 0;
-    if (text.n == first || text.n - first > MR_SHORT_LENGTH) return false;
+    if (text.n == first || text.n - first > length) return false;
     for (size_t i = first; i < text.n; i++) {
         if (text.p[i] >= '0' && text.p[i] <= '9')
             n = n * 10 + (text.p[i] - '0');
@@ -42,6 +50,12 @@ static inline bool mr__decimal_parse_short(struct slice text, int64_t *units, ui
     *units = first ? -n : n;
     *scale = (uint32_t)places;
     return true;
+}
+
+/* Parses a number that a map task can sum in 64 bits. */
+static inline bool mr__decimal_parse_short(struct slice text, int64_t *units, uint32_t *scale)
+{
+    return mr__decimal_parse_plain(text, MR_SHORT_LENGTH, units, scale);
 }
 
 /* A sum of up to 38 digits, which needs no allocation. A zeroed one is 0. */

@@ -43,6 +43,15 @@ struct mr_join_settings {
     uint32_t kind; /* enum mr_join_kind; 0: inner */
 };
 
+/* How a job reads the cells of a table, and what it asks of them (tables/query.h). */
+struct mr_query_settings {
+    char *by, *compute, *missing; /* lists with commas */
+    const char **where;
+    size_t where_n;
+    uint64_t limit;
+    char decimal_mark;
+};
+
 /* Zero and NULL select the default. The strings are borrowed. */
 struct mr_settings {
     struct mr_extras extras;
@@ -51,7 +60,6 @@ struct mr_settings {
     uint32_t record_lines, task_records;
     uint32_t grace_ms; /* for the processes that outlive a command */
     char csv_escape;
-    char decimal_mark;
     bool csv_output, keeps_formulas; /* The options then have the output format MR_OUT_LINES. */
     bool stateful;                   /* the mapper may need any earlier record to accept a later one */
     bool pipefail;                   /* a command fails if any stage of a pipeline does */
@@ -64,6 +72,7 @@ struct mr_settings {
     uint64_t max_delete;
     struct mr_selection selection;
     struct mr_join_settings join;
+    const struct mr_query_settings *query;
 
     /* Where workers are started. A chain uses those of its first job. */
     struct mr_host *hosts;

@@ -151,3 +151,17 @@ uint64_t mr__now(void)
     clock_gettime(CLOCK_MONOTONIC, &t);
     return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
 }
+
+/* The compiler turns the inner loop, whose length is fixed, into vector instructions. */
+size_t mr__count(struct slice s, uint8_t byte)
+{
+    enum { BLOCK = 128 };
+    size_t count = 0, at = 0;
+    for (; at + BLOCK <= s.n; at += BLOCK) {
+        uint8_t found = 0;
+        for (size_t i = 0; i < BLOCK; i++) found = (uint8_t)(found + (s.p[at + i] == byte));
+        count += found;
+    }
+    for (; at < s.n; at++) count += s.p[at] == byte;
+    return count;
+}

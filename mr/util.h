@@ -24,6 +24,8 @@ static inline size_t mr__find(struct slice s, uint8_t byte)
     const uint8_t *at = s.n ? memchr(s.p, byte, s.n) : NULL;
     return at ? (size_t)(at - s.p) : s.n;
 }
+/* Returns how often `byte` occurs. */
+size_t mr__count(struct slice s, uint8_t byte);
 static inline bool mr__starts_with(struct slice s, struct slice prefix)
 {
     return s.n >= prefix.n && slice_eq(slice_of(s.p, prefix.n), prefix);

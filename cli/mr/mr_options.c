@@ -4,6 +4,7 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 
+#include "base/format.h"
 #include "cli/mr/mr_format.h"
 #include "cli/mr/mr_hosts.h"
 #include "util/text.h"
@@ -62,6 +63,24 @@ static const char *take_decimal_mark(void *field, const char *value)
 {
     *(char *)field = *value;
     return strcmp(value, ".") == 0 || strcmp(value, ",") == 0 ? NULL : "a point or a comma";
+}
+
+/* A repeated option continues the list. */
+static const char *take_items(void *field, const char *value)
+{
+    char **list = field, *earlier = *list;
+    if (!*value) return "a list with commas between its items";
+    *list = str_printf("%s%s%s", earlier ? earlier : "", earlier ? "," : "", value);
+    free(earlier);
+    return NULL;
+}
+
+static const char *take_condition(void *field, const char *value)
+{
+    struct mr_query_settings *query = field;
+    query->where = xrealloc(query->where, (query->where_n + 1) * sizeof *query->where);
+    query->where[query->where_n++] = value;
+    return NULL;
 }
 
 static const char *take_hosts(void *field, const char *value)
@@ -129,15 +148,21 @@ static const struct option_row options[] = {
      .tag = DEFINES},
     {"--columns LIST", OPTION_PATH, FIELD(s.columns),
      "give a built-in mapper only these columns, by name or number, such as town,3", .verbs = TASKS, .tag = DEFINES},
+    {"--where CONDITION", OPTION_CALL, FIELD(query),
+     "give a built-in mapper only rows with COLUMN=TEXT, or !=, <, <=, >, >=, ~REGEX, !~REGEX; may be repeated",
+     .call = take_condition, .verbs = TASKS, .tag = DEFINES},
+    {"--missing LIST", OPTION_CALL, FIELD(query.missing), "read these cells as empty, such as NA,-", .call = take_items,
+     .verbs = TASKS, .tag = DEFINES},
     {"--csv-escape C", OPTION_CALL, FIELD(s.csv_escape), "escapes a quote inside CSV quotes; Spark writes '\\'",
      .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
     {"--field-separator C", OPTION_CALL, FIELD(o.separator),
      "separates CSV and key fields (default: found from column names, or comma for CSV and otherwise TAB)",
      .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
-    {"--decimal-mark C", OPTION_CALL, FIELD(s.decimal_mark), "read numbers such as 1,234.5 (.) or 1.234,5 (,)",
+    {"--decimal-mark C", OPTION_CALL, FIELD(query.decimal_mark), "read numbers such as 1,234.5 (.) or 1.234,5 (,)",
      .call = take_decimal_mark, .verbs = TASKS, .tag = DEFINES},
     {"--encoding NAME", OPTION_TEXT, FIELD(s.extras.encoding),
-     "convert text from this encoding (default: UTF-8, or as a byte order mark says)", .verbs = TASKS, .tag = DEFINES},
+     "convert text without a byte order mark from this encoding; utf-8,NAME converts only files that are not UTF-8",
+     .verbs = TASKS, .tag = DEFINES},
     {"--raw-input", OPTION_ON, FIELD(s.extras.raw_input), "do not convert encodings or line ends", .verbs = TASKS,
      .tag = DEFINES},
     {"--record-size BYTES", OPTION_SIZE, FIELD(o.record_bytes), "read binary records of this size", .min = 1,
@@ -147,10 +172,17 @@ static const struct option_row options[] = {
     {"--no-decompress", OPTION_ON, FIELD(o.no_decompress), "read compressed files as they are", .verbs = TASKS,
      .tag = DEFINES},
     {"--no-recursive", OPTION_ON, FIELD(o.flat), "skip subdirectories", .verbs = TASKS EACH, .tag = DEFINES},
-    {"--split-size BYTES", OPTION_SIZE, FIELD(o.split_bytes), "input for each map task (default: 16M)", .min = 1,
-     .verbs = TASKS, .tag = DEFINES},
+    {"--split-size BYTES", OPTION_SIZE, FIELD(o.split_bytes),
+     "input for each map task (default: 16M; up to 64M in a summary)", .min = 1, .verbs = TASKS, .tag = DEFINES},
     {"--task-records N", OPTION_NUMBER, FIELD(s.task_records), "give each map task N records instead", .min = 1,
      .verbs = TASKS, .tag = DEFINES},
+
+    OPTION_HEADING("Summaries (--app summary):"),
+    {"--by COLUMNS", OPTION_CALL, FIELD(query.by), "group the rows by these columns (default: one row of totals)",
+     .call = take_items, .verbs = TASKS, .tag = DEFINES},
+    {"--compute LIST", OPTION_CALL, FIELD(query.compute),
+     "count (default), or count, sum, min, max or mean of a column, as in count,sum:units,mean:price",
+     .call = take_items, .verbs = TASKS, .tag = DEFINES},
 
     OPTION_HEADING("Joins (--app join):"),
     {"--with FILES...", OPTION_LIST, FIELD(with), "the other table: files, patterns and directories", .verbs = TASKS,
@@ -172,6 +204,8 @@ static const struct option_row options[] = {
     {"--sort-key KEY", OPTION_LIST, FIELD(sort_keys),
      "order by a key as in `sort -k`, such as 2,2nr, or by a column, such as price:nr; may be repeated", .verbs = TASKS,
      .tag = DEFINES},
+    {"--limit N", OPTION_NUMBER, FIELD(query.limit), "with --app sort, write only the first N rows", .min = 1,
+     .verbs = TASKS, .tag = DEFINES},
     {"--sort-values", OPTION_ON, FIELD(o.sort_values), "sort the values of each key by their bytes", .verbs = TASKS,
      .tag = DEFINES},
     {"--partition METHOD", OPTION_CALL, FIELD(o),
@@ -274,8 +308,9 @@ static const char usage[] =
     "@run coordinator task\n"
     "A PROGRAM is a quoted shell command\n"
     "that reads stdin and prints \"key TAB value\" lines, a shared object (LIB.so), or a built-in application:\n"
-    "wc, ii (inverted index), grep, sort, identity or join. --reduce and --combine also take sum, count, min,\n"
-    "max, mean and none, and --combine takes distinct. --then starts another job on the output of the previous one.\n";
+    "wc, ii (inverted index), grep, sort, identity, join or summary. --reduce and --combine also take sum, count,\n"
+    "min, max, mean and none, and --combine takes distinct.\n"
+    "--then starts another job on the output of the previous one.\n";
 
 /* ---- advice ---- */
 
@@ -357,7 +392,7 @@ static const char *earlier_param(const struct option_list *params, const char *l
 static void check_override(struct mr_args *a, const struct option_row *row, const char *value)
 {
     const char **last = &a->values[row - options];
-    if (row->kind == OPTION_LIST) return;
+    if (row->kind == OPTION_LIST || row->call == take_items || row->call == take_condition) return;
     warn_of_override(row, row->call == take_param ? earlier_param(&a->params, value) : *last, row, value);
     *last = value;
     for (const struct option_row *other = options; (row->tag & PROGRAM) && other->name; other++) {
@@ -379,7 +414,7 @@ void mr_args_inherit_values(struct mr_args *next, const struct mr_args *previous
 
 static bool takes_no_arguments(const char *app)
 {
-    return fnmatch("@(wc|ii|grep|sort|identity|join|*.so)", app, FNM_EXTMATCH) == 0;
+    return fnmatch("@(wc|ii|grep|sort|identity|join|summary|*.so)", app, FNM_EXTMATCH) == 0;
 }
 
 /* An operand is an input, as when the shell expands --input *.txt, or it continues --with. Directly after a program it
@@ -460,6 +495,7 @@ int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
     a->s.join.with_n = a->with.count;
     a->s.join.on = a->on.items;
     a->s.join.on_n = a->on.count;
+    a->s.query = &a->query;
     a->w.workdir = a->o.workdir;
     a->w.listen = a->o.listen;
     a->worker.ports = a->s.ports;
@@ -479,5 +515,9 @@ void mr_args_free(struct mr_args *a)
     free(a->sort_keys.items);
     free(a->with.items);
     free(a->on.items);
+    free(a->query.by);
+    free(a->query.compute);
+    free(a->query.missing);
+    free(a->query.where);
     buf_free(&a->definition);
 }

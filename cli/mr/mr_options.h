@@ -9,6 +9,7 @@ struct mr_args {
     struct mr_options o;
     struct mr_worker_options w;
     struct mr_settings s;
+    struct mr_query_settings query;
     struct option_list inputs, params, sort_keys, files, includes, excludes, with, on;
     struct buf definition; /* the options that define a task, quoted for a shell */
     const char *hosts;

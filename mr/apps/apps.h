@@ -10,6 +10,7 @@ extern const struct mr_app mr__app_grep;           /* lines that match */
 extern const struct mr_app mr__app_sort;           /* lines in order */
 extern const struct mr_app mr__app_sum;            /* reduce only: the sum of the values */
 extern const struct mr_app mr__app_count, mr__app_min, mr__app_max, mr__app_mean; /* combine and reduce only */
+extern const struct mr_app mr__app_summary;        /* several figures for each key of a table */
 extern const struct mr_app mr__app_identity;       /* every pair as it is */
 
 /* These applications take text in blocks, and handle CRLF and a missing final newline themselves. */

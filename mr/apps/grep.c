@@ -95,7 +95,7 @@ static int grep_map(struct mr_ctx *c, const struct mr_record *r)
     struct grep *g = c->user;
     struct slice rest = slice_of(r->text.p, r->text.n);
 
-    if (g->format->input == MR_IN_CSV || g->format->record_lines || g->format->table.columns) {
+    if (g->format->input == MR_IN_CSV || g->format->record_lines || g->format->table.columns || g->format->table.query) {
         test_line(c, r->path, r->offset, rest);
         return 0;
     }

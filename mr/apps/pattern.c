@@ -106,6 +106,21 @@ struct pattern *mr__pattern_get(const char *text, bool ignore_case, bool bytes, 
     return NULL;
 }
 
+struct pattern *mr__pattern_new(const char *text, struct buf *why)
+{
+    struct pattern *p = xmalloc(sizeof *p);
+    *p = (struct pattern){.text = mr__str(slice_str(text))};
+    if (compile(p, why)) return p;
+    mr__pattern_free(p);
+    return NULL;
+}
+
+void mr__pattern_free(struct pattern *p)
+{
+    if (p) clear(p);
+    free(p);
+}
+
 static bool fallback_matches(const struct pattern *p, struct slice line)
 {
     regmatch_t range = {.rm_so = 0, .rm_eo = (regoff_t)line.n};

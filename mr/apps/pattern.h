@@ -13,6 +13,10 @@ struct pattern;
  * until the next call. The process keeps it, because compiling costs more than searching a small file. */
 struct pattern *mr__pattern_get(const char *text, bool ignore_case, bool bytes, struct buf *why);
 
+/* The same for a pattern that the caller frees. */
+struct pattern *mr__pattern_new(const char *text, struct buf *why);
+void mr__pattern_free(struct pattern *p);
+
 bool mr__pattern_matches(struct pattern *p, struct slice line);
 
 /* Returns an offset in the first line of `text` that may match, or text.n if none can. */

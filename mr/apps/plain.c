@@ -1,7 +1,6 @@
 /* plain.c - sum and identity. */
 #include "mr/apps/apps.h"
 #include "mr/decimal.h"
-#include "mr/job/warning.h"
 #include "mr/job/context.h"
 #include "mr/util.h"
 
@@ -77,17 +76,6 @@ static void emit_cells(struct mr_ctx *c, struct slice key, struct slice value, b
     buf_free(&marked);
 }
 
-static void check_padding(struct mr_ctx *c, struct slice key)
-{
-    struct context *x = container_of(c, struct context, pub);
-    const struct program_context *task = x->c;
-    bool text = task->format->text.normalize || task->format->chain.exact_lines || task->format->chain.exact_csv;
-    if (!text || x->has_padded_key || text_trim(key).n == 0 || text_trim(key).n == key.n) return;
-    x->has_padded_key = true;
-    mr__warn(&task->counters->warnings, "%s has keys that begin or end with spaces, which count as part of the key",
-             task->path);
-}
-
 /* An empty cell adds nothing to a sum, but a record without one suggests a wrong separator. */
 static bool lacks_summand(struct mr_ctx *c, struct slice key, bool has_value)
 {
@@ -122,7 +110,7 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
         struct slice field = mr__fields_unquote(d, slice_of(rest.p, n), &space);
         ok = mr__find(field, '\t') == field.n;
         if (!ok) c->fail(c, "the key field '%s' contains a TAB; use a mapper that replaces it", text_show(field).text);
-        check_padding(c, field);
+        mr__context_check_padding(container_of(c, struct context, pub), field);
         if (i) put_u8(&key, '\t');
         put_bytes(&key, field);
         more = n < rest.n;
@@ -167,7 +155,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         if (lacks_summand(c, key, key.n < line.n) || mimics_number(c, d, value)) return 1;
         bool is_cell = key.n < line.n && (d.csv ? mr__fields_count(d, value) == 1 : value.n == 0);
         if (key.n + 1 == line.n && !mr__writes_csv(f) && is_first_notice(c)) mr__warn_of_dropped_tab(mr__context_task(c));
-        if (value.n) check_padding(c, key);
+        if (value.n) mr__context_check_padding(container_of(c, struct context, pub), key);
         key = mr__fields_unquote(d, key, &key_space);
         emit_cells(c, key, is_cell ? mr__fields_unquote(d, value, &value_space) : value, is_cell);
         buf_free(&key_space);

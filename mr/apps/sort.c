@@ -15,6 +15,7 @@
 #include "mr/apps/apps.h"
 #include "mr/apps/flags.h"
 #include "mr/job/context.h"
+#include "mr/tables/rows.h"
 
 struct sorting {
     unsigned long field, bytes;
@@ -23,7 +24,8 @@ struct sorting {
     bool head;                         /* the key is the line's beginning, the value its rest */
     const struct format *format;
     struct collator collator;
-    struct buf line, number;
+    struct buf line;
+    uint64_t left;                     /* of --limit */
     struct context *context;
 };
 
@@ -52,6 +54,7 @@ static int sort_begin(struct mr_ctx *c)
     const struct program_context *task = mr__context_task(c);
     s->context = container_of(c, struct context, pub);
     s->format = task->format;
+    s->left = mr__limit(s->format);
     s->collator.dialect = s->format->extended ? mr__input_dialect(s->format) : MR_TABS;
     s->collator.warnings = task->counters ? &task->counters->warnings : NULL;
     s->whole = !s->format->order.keys_n && !s->field && !s->bytes && !s->numeric && !s->reverse;
@@ -64,7 +67,6 @@ static int sort_end(struct mr_ctx *c)
     struct sorting *s = c->user;
     mr__collator_free(&s->collator);
     buf_free(&s->line);
-    buf_free(&s->number);
     free(s);
     c->user = NULL;
     return 0;
@@ -74,12 +76,12 @@ static int sort_end(struct mr_ctx *c)
 static struct slice select_key(struct sorting *s, const struct sort_key *key, struct slice line)
 {
     struct context *x = s->context;
-    if (!x->numbers || !mr__sorts_numbers(key->flags, s->numeric)) return mr__collator_select(&s->collator, key, line);
+    struct mr_column *column = mr__sorts_numbers(key->flags, s->numeric) ? mr__rows_column(x->rows, key->from.field) : NULL;
+    if (!column) return mr__collator_select(&s->collator, key, line);
     struct sort_key first = *key;
     if (key->to.field != key->from.field) first.to = (struct sort_position){.field = key->from.field};
     struct slice text = mr__collator_select(&s->collator, &first, line);
-    if (!mr__context_number(x, &text, &s->number))
-        x->pub.fail(&x->pub, "%s: %s", x->c->path, (const char *)s->number.p);
+    if (!mr__rows_number(x->rows, column, &text, true)) mr__context_refuse_row(x);
     return text;
 }
 
@@ -96,7 +98,8 @@ static struct slice key_of(struct sorting *s, struct slice line)
         mr__collator_append(c, k->flags ? k->flags : flags, select_key(s, k, line));
     if (order->keys_n) return buf_slice(&c->out);
     if (s->field) line = select_key(s, &field, line);
-    if (!s->field && s->numeric && s->context->numbers) line = select_key(s, &(struct sort_key){.from.field = 1}, line);
+    if (!s->field && s->numeric && mr__rows_column(s->context->rows, 1))
+        line = select_key(s, &(struct sort_key){.from.field = 1}, line);
     if (s->bytes && line.n > s->bytes) line.n = s->bytes;
     if (!s->reverse) return mr__collator_transform(c, flags, line);
     mr__collator_append(c, flags, line);
@@ -149,7 +152,8 @@ static int sort_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values *
     struct mr_bytes v;
 
     if (s->format->extended && !s->format->order.by_mapper) return reduce_pairs(c, key, values);
-    while (values->next(values, &v)) {
+    while (s->left && values->next(values, &v)) {
+        s->left--;
         if (s->head)
             emit_joined(c, key, "", v);
         else

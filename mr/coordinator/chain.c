@@ -121,7 +121,7 @@ static int publish(struct chain *c)
     char *last = mr__chain_output(c->place.path, c->file.n - 1);
     struct counters account = {0};
     struct buf unused = {0};
-    mr__handoff_read_account(last, &account, &unused); /* If it cannot be read, publishing fails and says why. */
+    mr__handoff_read_account(last, c->file.n, &account, &unused); /* If it cannot be read, publishing fails and says why. */
     uint64_t skipped = account.built_in[MR_SKIPPED];
     mr__counters_free(&account);
     buf_free(&unused);

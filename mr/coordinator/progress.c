@@ -385,7 +385,8 @@ static void put_other_files(struct buf *b, const struct progress *p)
         buf_printf(b, "; %llu file%s excluded (%.*s)", excluded, s_of(excluded), (int)plan->excluded.n, plan->excluded.p);
 }
 
-void mr__progress_done(struct progress *p, const struct counters *c, const struct sched_facts *f)
+void mr__progress_done(struct progress *p, const struct counters *c, const struct sched_facts *f, struct slice rows,
+                       struct slice examples)
 {
     struct buf b = {0};
     const uint64_t *n = c->built_in;
@@ -394,6 +395,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
     if (!p->json) mr__notices_drop_failures(&p->notices);
     mr__progress_warnings(p);
     print_excerpts(p);
+    for (struct slice line; mr__warnings_next(&examples, &line);) mr__progress_note(p, "%.*s", (int)line.n, line.p);
     mr__progress_clear(p);
     p->bytes = n[MR_INPUT_BYTES];
     if (p->json) {
@@ -402,6 +404,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
         mr__json_str(&b, slice_str(p->output));
         if (p->each) buf_printf(&b, ", \"files\": %llu", (unsigned long long)n[MR_OUTPUT_LINES]);
         put_other_files(&b, p);
+        put_bytes(&b, rows);
         buf_printf(&b,
                    ", \"parts\": %u, \"lines\": %llu, \"bytes\": %llu, \"skipped_records\": %llu, \"failed_attempts\": "
                    "%u, \"lost_attempts\": %u}\n",
@@ -415,6 +418,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
                    p->each ? "file" : "line", s_of(n[MR_OUTPUT_LINES]), mr__size_text((double)n[MR_OUTPUT_BYTES]).text,
                    mr__size_text((double)n[MR_INPUT_BYTES]).text, seconds(p), mr__size_text(rate(p)).text);
         put_other_files(&b, p);
+        put_bytes(&b, rows);
         if (n[MR_SKIPPED])
             buf_printf(&b, "; %llu bad %s%s left out%s", (unsigned long long)n[MR_SKIPPED], p->each ? "file" : "record",
                        s_of(n[MR_SKIPPED]), p->stages ? "" : ", see _skipped");

@@ -58,7 +58,8 @@ uint64_t mr__progress_next(const struct progress *p);      /* mr__now() of the n
 void mr__progress_text(struct progress *p, const struct sched_facts *f, bool json, struct buf *b);
 /* An attempt failed or a worker was lost, and the job goes on; one line. */
 __attribute__((format(printf, 2, 3))) void mr__progress_note(struct progress *p, const char *format, ...);
-void mr__progress_done(struct progress *p, const struct counters *c, const struct sched_facts *f);
+void mr__progress_done(struct progress *p, const struct counters *c, const struct sched_facts *f, struct slice rows,
+                       struct slice examples); /* the account of a table: its part of the summary, and lines before it */
 void mr__progress_failed(struct progress *p, struct slice why);
 /* --dry-run as JSON; the plan of a chain's later jobs is not known (NULL). */
 void mr__progress_plan(const struct job *j, const struct in_chain *chain, const struct plan *plan, const char *output);

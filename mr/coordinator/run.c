@@ -36,6 +36,8 @@
 #include "mr/task/compress.h"
 #include "mr/task/piece.h"
 #include "mr/task/unkey.h"
+#include "mr/tables/audit.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 #include "util/interrupt.h"
 #include "mr/worker/workdir.h"
@@ -102,6 +104,7 @@ static int make_plan(struct run *r)
 
     how.find_earlier = mr__feedback_find_outputs;
     how.job = &r->job;
+    how.grows_splits = !o->split_bytes && mr__summarizes(&r->job.format);
     how.is_update = r->job.format.each && r->settings->update;
     if (r->job.selects) how.selection = r->settings->selection;
     if (r->job.selects && !mr_selects(&how.selection)) {
@@ -387,7 +390,7 @@ static int read_earlier(struct run *r)
 {
     if (!r->chain || r->chain->no == 1) return 0;
     char *output = mr__chain_output(r->chain->place->path, r->chain->no - 2);
-    int rc = mr__handoff_read_account(output, &r->earlier, &r->why);
+    int rc = mr__handoff_read_account(output, r->chain->no - 1, &r->earlier, &r->why);
     if (rc < 0 && mr__jobdir_mine(r->chain->place) == -ESTALE) { /* Its successor has removed that output. */
         buf_clear(&r->why);
         buf_printf(&r->why, "another coordinator has taken this job over, or it was cancelled");
@@ -415,6 +418,11 @@ static int note_numbers(const struct run *r, struct buf *why)
     return rc;
 }
 
+static struct mr_audit audit_of(const struct run *r)
+{
+    return (struct mr_audit){&r->job, &r->plan, r->of_maps, r->of_reduces, r->pieces};
+}
+
 int mr__run_publish(struct run *r, struct buf *why)
 {
     struct counters all = {0};
@@ -424,6 +432,10 @@ int mr__run_publish(struct run *r, struct buf *why)
     sum(r, &all);
     int rc = check_skipped(r, &all, why);
     add_earlier(r, &all);
+    struct mr_audit audit = audit_of(r);
+    struct mr_account total;
+    if (rc == 0) rc = mr__audit_check(&audit, why);
+    if (mr__reads_table(&r->job.format) && mr__audit_total(&audit, &total)) *mr__account_of(&all, &r->job.format) = total;
     if (rc == 0) rc = note_numbers(r, why);
     r->place.suffix = mr__compress_suffix(r->job.format.compression);
     if (rc == 0 && !r->update) rc = check_replace(r, r->place.output, true, why);
@@ -445,7 +457,12 @@ void mr__run_report(struct run *r, const struct sched_facts *facts)
     if (matches_nothing && counters->built_in[MR_INPUT_BYTES])
         mr__warn(&r->plan.warnings, "no row of the input has a match; if some should, check --on and the separators, "
                                     "and that both tables write their keys alike, because 1, 01 and 1.0 differ");
-    mr__progress_done(&r->progress, counters, facts);
+    struct mr_audit audit = audit_of(r);
+    struct buf rows = {0}, examples = {0};
+    mr__audit_report(&audit, r->o->json, &r->plan.warnings, &rows, &examples);
+    mr__progress_done(&r->progress, counters, facts, buf_slice(&rows), buf_slice(&examples));
+    buf_free(&rows);
+    buf_free(&examples);
 }
 
 void mr__run_clean(struct run *r)
@@ -803,12 +820,22 @@ static int print_pairs(struct run *r, uint32_t no)
 }
 
 /* The output of a map-only task is printed as it would appear in its part. */
-static int print_part(struct run *r, const struct programs *p, uint32_t no)
+static int print_part(struct run *r, const struct programs *p, uint32_t no, uint32_t part)
 {
     struct run_source source = {.path = mr__map_output(r->dir, no, 0), .parts = r->job.reducers};
-    source.part = mr__job_part_of_task(&r->job, no);
+    source.part = part;
     int rc = run_task(r, p, &(struct task){.phase = SCHED_REDUCE, .sources = &source, .sources_n = 1}, "-");
     free(source.path);
+    return rc;
+}
+
+/* The pairs of a summary are binary, so it prints the summary of the task's rows. */
+static int print_map_output(struct run *r, const struct programs *p, uint32_t no)
+{
+    int rc = 0;
+    if (r->job.format.order.map_only) return print_part(r, p, no, mr__job_part_of_task(&r->job, no));
+    if (!mr__summarizes(&r->job.format)) return print_pairs(r, no);
+    for (uint32_t part = 0; rc == 0 && part < r->job.reducers; part++) rc = print_part(r, p, no, part);
     return rc;
 }
 
@@ -853,7 +880,7 @@ int mr_run_task(const struct mr_options *o, const struct mr_settings *s)
     if (rc == 0) rc = mr__programs_open(&r.job, &p, &r.why);
     if (rc == 0 && phase == SCHED_MAP) {
         rc = run_map(&r, &p, no);
-        if (rc == 0) rc = r.job.format.order.map_only ? print_part(&r, &p, no) : print_pairs(&r, no);
+        if (rc == 0) rc = print_map_output(&r, &p, no);
     } else if (rc == 0) {
         rc = run_reduce(&r, &p, no);
     }

@@ -9,6 +9,13 @@
 
 size_t mr__bom_length(struct slice text) { return mr__starts_with(text, slice_str("\xef\xbb\xbf")) ? 3 : 0; }
 
+const char *mr__fallback_encoding(const char *encoding)
+{
+    bool is_list = encoding && (strncasecmp(encoding, "utf-8,", strlen("utf-8,")) == 0 ||
+                                strncasecmp(encoding, "utf8,", strlen("utf8,")) == 0);
+    return is_list ? strchr(encoding, ',') + 1 : encoding;
+}
+
 static const char *choose_encoding(struct slice head, const char *given)
 {
     if (mr__starts_with(head, slice_of("\xff\xfe\0\0", 4))) return "UTF-32LE";

@@ -16,6 +16,10 @@ struct decoder {
 /* Returns the length of the UTF-8 byte order mark at the start of `text`, or 0. */
 size_t mr__bom_length(struct slice text);
 
+/* Returns NAME if `encoding` is utf-8,NAME, which applies only to the files that are not UTF-8. Otherwise it returns
+ * `encoding`, which may be NULL. */
+const char *mr__fallback_encoding(const char *encoding);
+
 /* Chooses the encoding from the byte order mark in `head`, or else takes `encoding` (borrowed; NULL means UTF-8).
  * Returns -EINVAL and `why` for an unknown encoding. */
 int mr__decoder_open(struct decoder *d, struct slice head, const char *encoding, struct buf *why);

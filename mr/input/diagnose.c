@@ -1,6 +1,7 @@
 /* diagnose.c - see diagnose.h. */
 #include "mr/input/diagnose.h"
 
+#include <ctype.h>
 #include <strings.h>
 
 #include "mr/input/decode.h"
@@ -140,8 +141,64 @@ void mr__diagnose_encoding(const char *path, struct slice records, struct buf *w
     if (text_valid_prefix(records) < records.n)
         mr__warn(
             warnings,
-            "%s is not valid UTF-8; use --encoding NAME (such as latin1 or cp1252), or --raw-input if it is binary",
+            "%s is not valid UTF-8; use --encoding NAME (such as latin1 or cp1252, and utf-8,cp1252 if other files are "
+            "UTF-8), or --raw-input if it is binary",
             path);
+}
+
+bool mr__diagnose_conversion(const struct source *s, struct slice records, struct buf *warnings)
+{
+    const char *given = s->format->text.encoding;
+    struct buf unused = {0};
+    if (!s->decoder.encoding || !given || mr__fallback_encoding(given) != given) return true;
+    if (text_ascii_prefix(records) == records.n) return false;
+    if (mr__source_is_utf8(s, &unused) > 0)
+        mr__warn(warnings,
+                 "%s is valid UTF-8, so --encoding has probably garbled it; give --encoding utf-8,%s to "
+                 "convert only the other files",
+                 s->path, given);
+    buf_free(&unused);
+    return true;
+}
+
+static bool borders_cell(uint8_t byte) { return byte == ';' || byte == '"' || byte == '\n' || byte == '\r'; }
+
+bool mr__diagnose_copied_numbers(const struct source *s, struct slice records, struct buf *warnings)
+{
+    const struct format *f = s->format;
+    struct buf bare = {0}, plain = {0};
+    unsigned shows = 0;
+    bool copies = f->table.join.kind || f->table.csv.cells == CELLS_RECORDS || f->table.csv.cells == CELLS_IDENTITY;
+    if (f->separator != ';' || !copies || f->table.layout.numbers == NUMBERS_POINT) return true;
+    for (size_t at = 0; shows != MR_SHOWS_BOTH && (at += mr__find(slice_after(records, at), '.')) + 3 < records.n;
+         at++) {
+        size_t start = at;
+        if (!isdigit(records.p[at + 2]) || !isdigit(records.p[at + 3])) continue;
+        while (start && !borders_cell(records.p[start - 1])) start--;
+        while (at + 1 < records.n && !borders_cell(records.p[at + 1])) at++;
+        struct slice cell = slice_sub(records, start, at + 1 - start), number = cell;
+        mr__number_take_sign(&number, &bare);
+        if (!mr__number_read(NUMBERS_EITHER, &number, &plain, &shows))
+            mr__warn(warnings,
+                     "%s has semicolons, so the point in '%s' may separate thousands, which the result no "
+                     "longer shows; give --decimal-mark to the job that reads it",
+                     s->path, text_show(cell).text);
+    }
+    buf_free(&bare);
+    buf_free(&plain);
+    return shows == MR_SHOWS_BOTH;
+}
+
+void mr__diagnose_grep_prefix(const char *path, struct slice records, struct buf *warnings)
+{
+    size_t colon = mr__find(records, ':'), end = colon + 1;
+    if (!mr__starts_with(records, slice_str("/"))) return;
+    while (end < records.n && isdigit(records.p[end])) end++;
+    if (end == colon + 1 || end >= records.n || records.p[end] != ':') return;
+    mr__warn(warnings,
+             "the first column of %s starts with '%s', like the FILE:OFFSET: of grep; to filter a table, use "
+             "--where 'COLUMN~REGEX' instead",
+             path, text_show(slice_of(records.p, end + 1)).text);
 }
 
 void mr__diagnose_split(const struct format *f, const char *path, struct buf *warnings)

@@ -21,6 +21,16 @@ void mr__diagnose_escapes(const struct format *f, const char *path, struct slice
 /* Checks that `records` are UTF-8 text. */
 void mr__diagnose_encoding(const char *path, struct slice records, struct buf *warnings);
 
+/* Checks that --encoding does not convert a file that is UTF-8 already. Returns true once that is decided. */
+bool mr__diagnose_conversion(const struct source *s, struct slice records, struct buf *warnings);
+
+/* Checks for a cell such as 1.234 that the job copies without the semicolons which make it ambiguous. Returns true if
+ * the rest of the file needs no check. */
+bool mr__diagnose_copied_numbers(const struct source *s, struct slice records, struct buf *warnings);
+
+/* Checks whether the first of these records starts with the FILE:OFFSET: of the application grep. */
+void mr__diagnose_grep_prefix(const char *path, struct slice records, struct buf *warnings);
+
 /* Checks the options for a file that is cut into several splits. */
 void mr__diagnose_split(const struct format *f, const char *path, struct buf *warnings);
 

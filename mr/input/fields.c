@@ -149,6 +149,17 @@ void mr__put_quoted(struct dialect d, const char *prefix, struct slice text, str
     put_u8(out, '"');
 }
 
+bool mr__put_between_tabs(struct buf *out, struct slice value, bool quotes)
+{
+    bool has_break = mr__find(value, '\t') < value.n || mr__find(value, '\n') < value.n;
+    if (!quotes || !(has_break || mr__find(value, '\r') < value.n || (value.n && value.p[0] == '"'))) {
+        put_bytes(out, value);
+        return !has_break;
+    }
+    mr__put_quoted(MR_TABS, "", value, out);
+    return true;
+}
+
 bool mr__fields_convert(struct dialect from, struct slice record, uint8_t separator, struct buf *out)
 {
     for (size_t start = 0, end; start <= record.n; start = end + 1) {

@@ -12,7 +12,8 @@ struct dialect {
     uint8_t escape; /* inside quotes, it makes a quote or itself data; 0: none */
 };
 
-#define MR_TABS ((struct dialect){.separator = '\t'})
+#define MR_TABS   ((struct dialect){.separator = '\t'})
+#define MR_COMMAS ((struct dialect){.separator = ',', .csv = true})
 
 /* Returns the offset of the quote that closes the one at `open`, or text.n. */
 size_t mr__closing_quote(struct dialect d, struct slice text, size_t open);
@@ -29,7 +30,6 @@ size_t mr__fields_count(struct dialect d, struct slice record);
 
 /* Returns true if there are several fields and all are empty, which is how a spreadsheet saves an empty row. */
 bool mr__fields_are_empty(struct dialect d, struct slice record);
-#define MR_EMPTY_ROWS "%s has rows whose cells are all empty; they are ignored like blank lines"
 
 /* Returns the offset of the first quoted field that is cut if `lines` are divided at every separator, or lines.n. With
  * `multiline`, a field also counts if its line has no closing quote. */
@@ -43,6 +43,10 @@ struct slice mr__fields_take(struct dialect d, struct slice *record, bool *more,
 
 /* Appends a field in quotes, with the quotes inside it doubled. `prefix` becomes the start of its text. */
 void mr__put_quoted(struct dialect d, const char *prefix, struct slice text, struct buf *out);
+
+/* Appends a field of a row that TABs divide. With `quotes`, it is quoted if it starts with a quote or has a TAB, CR or
+ * LF. Returns false if it needs quotes and may have none. */
+bool mr__put_between_tabs(struct buf *out, struct slice value, bool quotes);
 
 /* Appends a record with another separator. Returns false if a field has that separator and cannot be quoted. */
 bool mr__fields_convert(struct dialect from, struct slice record, uint8_t separator, struct buf *out);

@@ -152,7 +152,10 @@ static int start_decoding(struct source *s, struct buf *why)
                    s->path, s->packed.codec ? "decompresses to" : "is", type);
         return -EMEDIUMTYPE;
     }
-    return mr__decoder_open(&s->decoder, head_of(s), s->format->text.encoding, why);
+    const char *given = s->format->text.encoding, *fallback = mr__fallback_encoding(given);
+    int is_utf8 = fallback == given ? 0 : mr__source_is_utf8(s, why);
+    s->is_whole = is_utf8 > 0; /* Each split would read the whole file to find that out. */
+    return is_utf8 < 0 ? is_utf8 : mr__decoder_open(&s->decoder, head_of(s), is_utf8 ? NULL : fallback, why);
 }
 
 int mr__source_open(struct source *s, struct buf *why)
@@ -181,23 +184,53 @@ void mr__source_close(struct source *s)
     buf_free(&s->pending);
 }
 
-unsigned long long mr__source_line(const struct source *s, uint64_t offset)
+int mr__source_is_utf8(const struct source *s, struct buf *why)
 {
-    struct format lines = *s->format;
-    struct source again = {.format = &lines, .path = s->path, .fd = s->fd, .size = s->size};
+    const size_t longest_character = 4;
+    struct format plain = *s->format;
+    struct source again = {.format = &plain, .path = s->path, .fd = s->fd, .size = s->size};
     struct buf text = {0};
-    struct buf why = {0};
-    unsigned long long line = 1;
-    lines.input = MR_IN_LINES;
-    int rc = mr__source_open(&again, &why);
-    for (uint64_t left = offset; rc == 0 && left && !again.eof; left -= text.n) {
-        buf_clear(&text);
-        rc = mr__source_read(&again, STEP_BYTES, &text, &why);
-        text.n = min_u64(text.n, left);
-        for (size_t i = 0; i < text.n; i++) line += text.p[i] == '\n';
+    plain.text.encoding = NULL;
+    int rc = mr__source_open(&again, why);
+    bool is_valid = !again.decoder.encoding, is_ascii = true;
+    while (rc == 0 && is_valid && !again.eof && (rc = mr__source_read(&again, STEP_BYTES, &text, why)) == 0) {
+        size_t valid = text_valid_prefix(buf_slice(&text));
+        is_ascii = is_ascii && text_ascii_prefix(buf_slice(&text)) == text.n;
+        is_valid = text.n - valid < (again.eof ? 1 : longest_character) && mr__find(buf_slice(&text), 0) == text.n;
+        text.n -= valid;
+        if (text.n) memmove(text.p, text.p + valid, text.n);
     }
     mr__source_close(&again);
     buf_free(&text);
+    return rc < 0 ? rc : is_valid && !is_ascii;
+}
+
+unsigned long long mr__source_quote(const struct source *s, uint64_t offset, struct buf *out)
+{
+    struct format lines = *s->format;
+    struct source again = {.format = &lines, .path = s->path, .fd = s->fd, .size = s->size};
+    struct buf text = {0}, after = {0}, why = {0};
+    unsigned long long line = 1;
+    lines.input = MR_IN_LINES;
+    int rc = mr__source_open(&again, &why);
+    for (uint64_t left = offset; rc == 0 && after.n <= TEXT_SHOWN_BYTES && !again.eof;) {
+        buf_clear(&text);
+        rc = mr__source_read(&again, min_u64(left, STEP_BYTES) + 1 + TEXT_SHOWN_BYTES, &text, &why);
+        size_t before = min_u64(text.n, left);
+        line += mr__count(slice_of(text.p, before), '\n');
+        put_bytes(&after, slice_after(buf_slice(&text), before));
+        left -= before;
+    }
+    after.n = min_u64(mr__find(buf_slice(&after), '\n'), mr__find(buf_slice(&after), '\r'));
+    if (out) put_bytes(out, buf_slice(&after));
+    mr__source_close(&again);
+    buf_free(&text);
+    buf_free(&after);
     buf_free(&why);
     return line;
+}
+
+unsigned long long mr__source_line(const struct source *s, uint64_t offset)
+{
+    return mr__source_quote(s, offset, NULL);
 }

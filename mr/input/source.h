@@ -17,6 +17,7 @@ struct source {
 
     bool text;       /* the stream is normalized text */
     bool eof;        /* the whole stream has been delivered */
+    bool is_whole;   /* it must be read from its start, although it needs no conversion */
     uint64_t offset; /* the next byte to read from the file */
 
     struct {
@@ -35,7 +36,10 @@ int mr__source_open(struct source *s, struct buf *why);
 void mr__source_close(struct source *s);
 
 /* In a seekable source, stream offsets are file offsets. Only such a file can be split. */
-static inline bool mr__source_seekable(const struct source *s) { return !s->packed.codec && !s->decoder.encoding; }
+static inline bool mr__source_seekable(const struct source *s)
+{
+    return !s->packed.codec && !s->decoder.encoding && !s->is_whole;
+}
 
 /* Moves a seekable source before its first read. */
 void mr__source_seek(struct source *s, uint64_t offset);
@@ -45,6 +49,12 @@ int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *
 
 /* Returns the number of the line that holds an offset of the stream. It reads the file again, so it is for messages. */
 unsigned long long mr__source_line(const struct source *s, uint64_t offset);
+/* The same, and appends the start of the text from there to the end of the line. */
+unsigned long long mr__source_quote(const struct source *s, uint64_t offset, struct buf *out);
+
+/* Reads the file again, up to its first invalid byte. Returns 1 if it is UTF-8 and not just ASCII, 0 if it is not, or a
+ * negative error and `why`. */
+int mr__source_is_utf8(const struct source *s, struct buf *why);
 
 /* Returns the compression that the name of a file implies, whatever its contents. */
 enum packing mr__packing_by_name(const struct format *f, const char *path);

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "mr/job/warning.h"
+#include "mr/tables/rows.h"
 #include "mr/util.h"
 
 #define SEEN_NS    (50 * NS_PER_MS)
@@ -89,21 +90,23 @@ void mr__context_init(struct context *x, const struct program_context *c, struct
                              .param = param};
 }
 
-bool mr__context_number(struct context *x, struct slice *text, struct buf *space)
+int mr__context_refuse_row(struct context *x)
 {
-    struct slice written = *text;
-    if (!mr__number_read(x->numbers, text, space)) {
-        x->is_ambiguous = mr__number_is_ambiguous(x->numbers, written);
-        buf_clear(space);
-        mr__number_complain(x->numbers, written, space);
-        return false;
-    }
-    if (x->numbers != NUMBERS_EITHER || x->has_read_comma || text->p == written.p) return true;
-    x->has_read_comma = mr__find(written, ',') < written.n;
-    if (x->has_read_comma)
-        mr__warn(&x->c->counters->warnings, "%s is assumed to have numbers with commas: '%s' is read as %s", x->c->path,
-                 text_show(written).text, text_show(*text).text);
-    return true;
+    if (x->failed) return 1;
+    mr__rows_explain(x->rows, x->why);
+    x->is_ambiguous = x->rows->is_ambiguous;
+    x->failed = true;
+    return 1;
+}
+
+void mr__context_check_padding(struct context *x, struct slice key)
+{
+    const struct program_context *task = x->c;
+    bool text = task->format->text.normalize || task->format->chain.exact_lines || task->format->chain.exact_csv;
+    if (!text || x->has_padded_key || text_trim(key).n == 0 || text_trim(key).n == key.n) return;
+    x->has_padded_key = true;
+    mr__warn(&task->counters->warnings, "%s has keys that begin or end with spaces, which count as part of the key",
+             task->path);
 }
 
 int mr__context_result(struct context *x, int result, const char *function)

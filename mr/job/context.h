@@ -16,8 +16,8 @@ struct context {
     uint32_t unseen, stride;           /* mr__context_moved() */
     uint64_t seen_ns;
     struct buf *cleaned;               /* map: space for mr__clean_lines(); NULL if the input needs no cleaning */
-    enum number_style numbers;         /* map: of the current file */
-    bool has_read_comma, has_padded_key; /* map: the user has been told of it */
+    struct mr_rows *rows;              /* map: of the current file */
+    bool has_padded_key;               /* map: the user has been told of it */
 };
 
 /* Built-in applications may look at the job's format and add warnings. */
@@ -36,9 +36,10 @@ static inline void mr__context_moved(struct context *x)
     if (++x->unseen >= x->stride) mr__context_look(x);
 }
 
-/* Replaces a number of the input with its plain form, which may lie in `space`, and says once that it reads commas.
- * Returns false and a complaint in `space` if the number has no certain meaning. */
-bool mr__context_number(struct context *x, struct slice *text, struct buf *space);
+/* Fails with the place and the problem of the current row, and returns 1. */
+int mr__context_refuse_row(struct context *x);
+/* Warns once of a key that begins or ends with spaces. */
+void mr__context_check_padding(struct context *x, struct slice key);
 
 void mr__context_init(struct context *x, const struct program_context *c, struct buf *why);
 /* What the application's function returned, made into 0 or a negative error with `why`. */

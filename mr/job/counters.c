@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/job/warning.h"
+#include "mr/tables/account.h"
 #include "mr/util.h"
 
 void mr__counters_free(struct counters *c)
@@ -13,6 +14,8 @@ void mr__counters_free(struct counters *c)
     free(c->heavy);
     buf_free(&c->skipped);
     buf_free(&c->warnings);
+    mr__account_free(c->account);
+    buf_free(&c->earlier_accounts);
     *c = (struct counters){0};
 }
 
@@ -60,6 +63,7 @@ bool mr__counters_merge(struct counters *into, const struct counters *from)
     if (from->heavy && !into->heavy) into->heavy = xcalloc(1, sizeof *into->heavy);
     for (uint32_t i = 0; from->heavy && i < from->heavy->n; i++) mr__heavy_offer(into->heavy, &from->heavy->top[i]);
     put_bytes(&into->skipped, buf_slice(&from->skipped));
+    put_bytes(&into->earlier_accounts, buf_slice(&from->earlier_accounts));
     return complete;
 }
 
@@ -72,9 +76,10 @@ void mr__counters_encode(struct buf *b, const struct counters *c)
         put_slice16(b, slice_str(c->user[i].name));
         put_i64(b, c->user[i].n);
     }
-    if (c->warnings.n == 0) return;
+    if (c->warnings.n == 0 && !c->account) return;
     put_u16(b, 0); /* An empty name introduces the warnings. */
     put_slice32(b, buf_slice(&c->warnings));
+    if (c->account) mr__account_encode(b, c->account);
 }
 
 bool mr__counters_decode(struct slice in, struct counters *c)
@@ -89,6 +94,7 @@ bool mr__counters_decode(struct slice in, struct counters *c)
         struct slice name = get_slice16(&r);
         if (name.n == 0) {
             mr__warnings_merge(&c->warnings, get_slice32(&r));
+            if (!r.bad && reader_left(&r)) c->account = mr__account_decode(&r);
             break;
         }
         int64_t n = get_i64(&r);
@@ -149,6 +155,8 @@ void mr__counters_json(struct buf *b, const struct counters *c)
     };
     for (int i = 0; i < MR_COUNTERS_BUILT_IN; i++)
         buf_printf(b, "%s\"%s\": %llu", i ? ",\n  " : "{\n  ", names[i], (unsigned long long)c->built_in[i]);
+    put_bytes(b, buf_slice(&c->earlier_accounts));
+    if (c->account) mr__account_json(b, c->account, ",\n  ");
     for (size_t i = 0; i < c->user_n; i++) put_member(b, c->user[i].name, c->user[i].n);
     put_aliases(b, c);
     buf_printf(b, "\n}\n");

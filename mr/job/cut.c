@@ -8,6 +8,7 @@
 #define TASKS_MAX       (1U << 20) /* The coordinator needs about half a KiB for each. */
 #define UNGROUPED_FILES 48U        /* Up to this many files get a task each. */
 #define GROUPS_MIN      16U        /* Grouping leaves about this many tasks to run in parallel. */
+#define GROWTH_MAX      4U         /* of the split size, as long as that many tasks remain */
 #define FILE_COST       4096U      /* A file counts as at least this many bytes of its group. */
 
 struct cutter {
@@ -192,11 +193,19 @@ static int add_small(struct cutter *c, uint32_t file)
     return rc;
 }
 
+static uint64_t grown_step(const struct plan *p, uint64_t step)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < p->files_n; i++) bytes += p->files[i].size;
+    return max_u64(step, min_u64(bytes / GROWTH_MAX, step * GROWTH_MAX));
+}
+
 int mr__plan_cut(struct plan *p, uint64_t split_bytes, const struct format *f, const struct plan_options *o,
                  struct buf *why)
 {
     struct cutter c = {.plan = p, .format = f, .options = o, .why = why, .step = split_bytes, .group_files = 1};
     int rc = 0;
+    if (o->grows_splits) c.step = grown_step(p, split_bytes);
     if (f->input == MR_IN_RECORDS) c.step = max_u64(1, split_bytes / f->record_bytes) * f->record_bytes;
     if (f->extended && p->files_n > UNGROUPED_FILES)
         c.group_files = min_u64(p->files_n / GROUPS_MIN, MR_TASK_FILES_MAX);

@@ -8,6 +8,7 @@
 #include "mr/tables/join.h"
 #include "mr/job/shipped.h"
 #include "mr/job/validate.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 /* Whole files may be images or archives, so they count as text only if the mapper or the user says so. */
@@ -76,7 +77,8 @@ static void apply_input(struct job *j, const struct mr_settings *s)
     f->task_records = s->task_records;
     f->table.escape = s->csv_escape == '"' ? 0 : (uint8_t)s->csv_escape;
     f->table.layout.finds_header = f->text.header;
-    if (s->decimal_mark) f->table.layout.numbers = s->decimal_mark == ',' ? NUMBERS_COMMA : NUMBERS_POINT;
+    if (s->query && s->query->decimal_mark)
+        f->table.layout.numbers = s->query->decimal_mark == ',' ? NUMBERS_COMMA : NUMBERS_POINT;
     f->table.columns = s->columns ? str_printf("%s", s->columns) : NULL;
     f->table.copies_header = s->output_header && !*s->output_header;
     if (s->output_header) put_bytes(&f->table.output_header, slice_str(s->output_header));
@@ -87,7 +89,7 @@ static enum cell_source choose_cells(const struct job *j, const struct programs 
     const struct format *f = &j->format;
     bool is_table = mr__reads_lines(f) || f->input == MR_IN_CSV;
     bool built_in = mr__program_is_built_in(j->reduce) && (!j->combine || mr__program_is_built_in(j->combine));
-    if (strcmp(j->map, MR_JOIN_PROGRAM) == 0) return CELLS_QUOTED_TABS;
+    if (strcmp(j->map, MR_JOIN_PROGRAM) == 0 || p->map.app == &mr__app_summary) return CELLS_QUOTED_TABS;
     if (!is_table || !built_in || (p->map.app != &mr__app_identity && !f->order.by_mapper)) return CELLS_TABS;
     if (f->order.map_only) return CELLS_RECORDS;
     if (p->reduce.app != &mr__app_identity && p->reduce.app != &mr__app_sort) return CELLS_TOTALS;
@@ -126,7 +128,7 @@ int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct pr
     f->streams_files = f->input == MR_IN_FILES && p->map.command && f->pipe == MR_PIPE_LINES && !f->text.normalize;
     apply_input(j, s);
     apply_csv_output(j, s, p);
-    int rc = mr__decoder_open(&decoder, (struct slice){0}, x->encoding, why);
+    int rc = mr__decoder_open(&decoder, (struct slice){0}, mr__fallback_encoding(x->encoding), why);
     mr__decoder_close(&decoder);
     if (rc == 0) rc = parse_keys(f, x, p->map.app, why);
     bool copies = p->reduce.app == &mr__app_identity || (p->reduce.app == &mr__app_sort && !f->order.by_mapper);
@@ -155,6 +157,7 @@ enum tag {
     TAG_JOIN = 17,
     TAG_LAYOUT = 20,
     TAG_CSV_OUTPUT = 21,
+    TAG_QUERY = 22,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -256,6 +259,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_LAYOUT, &value);
     encode_csv_output(&value, &j->format.table.csv);
     put_field(b, TAG_CSV_OUTPUT, &value);
+    mr__query_encode(&value, j->format.table.query);
+    put_field(b, TAG_QUERY, &value);
     buf_free(&value);
 }
 
@@ -386,6 +391,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_CSV_OUTPUT:
         decode_csv_output(value, &j->format);
+        break;
+    case TAG_QUERY:
+        mr__query_decode(value, &j->format);
         break;
     default:
         value->bad = true;

@@ -5,6 +5,7 @@
 
 #include "mr/input/decode.h"
 #include "mr/shuffle/shuffle.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 const struct format mr__format_default = {.key_fields = 1, .partition_fields = 1, .separator = '\t'};
@@ -72,6 +73,7 @@ void mr__format_free(struct format *f)
     free(f->text.encoding);
     for (size_t i = 0; i < MR_SORT_KEYS_MAX; i++) free(f->table.key_texts[i]);
     free(f->table.columns);
+    mr__query_free(f->table.query);
     free(f->table.source);
     buf_free(&f->table.header);
     buf_free(&f->table.output_header);
@@ -90,6 +92,12 @@ const char *mr__format_param(const struct format *f, const char *name)
     for (size_t i = f->params_n; i-- > 0;)
         if (strncmp(f->params[i], name, n) == 0 && f->params[i][n] == '=') return f->params[i] + n + 1;
     return NULL;
+}
+
+bool mr__flag_is_set(const struct format *f, const char *name)
+{
+    const char *value = mr__format_param(f, name);
+    return value && text_word_position("1 yes true", value) >= 0;
 }
 
 /* ---- as bytes ---- */

@@ -7,6 +7,7 @@
 #include "mr/tables/number.h"
 #include "mr/job/sortkey.h"
 #include "mr/settings.h"
+#include "mr/tables/cells.h"
 
 #define MR_PARAMS_MAX 256u
 #define MR_FIELDS_MAX 1000u
@@ -44,31 +45,13 @@ struct layout_format {
     enum number_style numbers;         /* --decimal-mark */
 };
 
-/* How the lines and pairs that reach a part divide into the cells of CSV output. The values are stored. */
-enum cell_source {
-    CELLS_NONE,                        /* the output is not CSV */
-    CELLS_TABS,                        /* at each TAB */
-    CELLS_QUOTED_TABS,                 /* at the TABs outside quotes */
-    CELLS_RECORDS,                     /* as the records of the input do */
-    CELLS_IDENTITY,                    /* likewise, but the mapper identity has cut each record into a pair */
-    CELLS_TOTALS,                      /* the keys are cut from the input, and each value is one cell */
-};
-
-/* With CELLS_IDENTITY, this byte ends a value that is one cell but might pass for none or several. No record ends so. */
-#define MR_CELL_MARK '\n'
-
-/* CSV output is a form of MR_OUT_LINES (tables/cells.h). */
-struct csv_format {
-    enum cell_source cells;
-    bool keeps_formulas;
-};
-
 enum mr_join_side { MR_JOIN_INPUT, MR_JOIN_OTHER, MR_JOIN_SIDES };
 
 /* See join.h. The planner fills in all numbers and the headers. */
 struct mr_join {
     enum mr_join_kind kind;
-    bool quotes; /* the result has CSV quotes where a field needs them; also set in a later job that copies them */
+    bool quotes; /* the result has CSV quotes where a field needs them; also set in a summary, and in a later job that
+                  * copies them */
     struct mr_join_table {
         char *keys;              /* its part of --on, written like --columns */
         struct buf header;       /* of its first file, in the form of join_rows.h */
@@ -93,6 +76,7 @@ struct table_format {
     bool copies_header;                /* --output-header without a text */
     enum mr_summary summary;           /* It follows from the programs, and is not stored. */
     struct mr_join join;
+    struct mr_query *query;            /* tables/query.h; NULL: none */
     char *source;                      /* the first file that has a header; NULL: none */
     struct buf header;                 /* of that file, without its line end */
     struct buf output_header;          /* empty: none */
@@ -184,6 +168,7 @@ void mr__format_encode(struct buf *b, const struct format *f);
 bool mr__format_decode(struct reader *r, struct format *out);      /* all or nothing; on false r is bad */
 
 const char *mr__format_param(const struct format *f, const char *name);        /* NULL: it was not set */
+bool mr__flag_is_set(const struct format *f, const char *name);
 uint32_t mr__format_part(const struct format *f, uint32_t parts, struct slice key);
 /* A command's line: its key, and what is behind the TAB that ends it (nothing, if there is none). */
 void mr__format_line(const struct format *f, struct slice line, struct slice *key, struct slice *value);

@@ -10,14 +10,19 @@
 #include "mr/tables/layout.h"
 #include "mr/job/chain.h"
 #include "mr/tables/join.h"
+#include "mr/tables/account.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
+
+/* A join and a summary write TABs, and know the names of their columns. */
+static bool makes_table(const struct format *f) { return f->table.join.kind || mr__summarizes(f); }
 
 /* Returns the separator of a result that is known to have the quotes of CSV, or 0. */
 static uint8_t quoted_separator(const struct format *f)
 {
     if (mr__writes_csv(f)) return ',';
     if (!f->table.join.quotes) return 0;
-    return f->table.join.kind ? '\t' : f->separator;
+    return makes_table(f) ? '\t' : f->separator;
 }
 
 static bool copies_rows(const struct job *j)
@@ -85,7 +90,7 @@ static bool may_write_header(const struct job *j)
 
 static bool writes_tabs(const struct job *j)
 {
-    if (j->format.table.join.kind || mr__program_summary(j->reduce)) return true;
+    if (makes_table(&j->format) || mr__program_summary(j->reduce)) return true;
     return mr__program_is_built_in(j->reduce) && text_word_position("sum wc ii", j->reduce) >= 0;
 }
 
@@ -121,8 +126,8 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
     struct format *from = &earlier->format, *to = &later->format;
     int rc = to->table.join.kind ? connect_join(earlier, to, why) : 0;
     if (rc < 0) return rc;
-    if (from->table.join.kind && from->text.header && to->text.header && !from->table.output_header.n)
-        from->table.copies_header = true;
+    bool has_names = mr__summarizes(from) || (from->table.join.kind && from->text.header);
+    if (has_names && to->text.header && !from->table.output_header.n) from->table.copies_header = true;
     if (to->text.header && !may_write_header(earlier)) {
         buf_printf(why, "--header after --then would drop the first record of each part, because the job before it "
                         "writes no header; give that job --output-header, or omit --header");
@@ -162,7 +167,7 @@ int mr__handoff_note_numbers(const struct job *j, struct slice warnings, const c
                              struct buf *why)
 {
     const struct format *f = &j->format;
-    if (f->sums || f->table.summary) return 0; /* Its results are plain numbers. */
+    if (f->sums || f->table.summary || mr__summarizes(f)) return 0; /* Its results are plain numbers. */
     if (!reads_doubtful_table(f, warnings) && !(input && is_in_doubt(input))) return 0;
     char *path = doubt_path(output);
     int fd = open(path, O_RDONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, DEFFILEMODE);
@@ -176,7 +181,8 @@ int mr__handoff_note_numbers(const struct job *j, struct slice warnings, const c
 void mr__handoff_numbers(const char *output, struct job *later)
 {
     struct format *to = &later->format;
-    bool reads_numbers = to->order.by_mapper || ((to->sums || to->order.keys_n) && strcmp(later->map, "identity") == 0);
+    bool reads_numbers = to->order.by_mapper || mr__query_reads_numbers(to->table.query) ||
+                         ((to->sums || to->order.keys_n) && strcmp(later->map, "identity") == 0);
     if (reads_numbers && !to->table.layout.numbers && is_in_doubt(output)) to->table.layout.numbers = NUMBERS_EITHER;
 }
 
@@ -228,7 +234,18 @@ static bool is_alias(json_t *counters, const char *name)
     return found;
 }
 
-static int read_counters(const char *path, struct counters *out)
+/* Keeps a counter of this job's account, or one that has the prefix of an earlier job already. */
+static bool keep_in_account(const char *name, json_int_t value, uint32_t job, struct buf *out)
+{
+    size_t prefix = strspn(name, "job0123456789_");
+    if (!mr__account_has_counter(name + prefix)) return false;
+    buf_printf(out, ",\n  \"");
+    if (!prefix) buf_printf(out, "job%u_", job);
+    buf_printf(out, "%s\": %" JSON_INTEGER_FORMAT, name, value);
+    return true;
+}
+
+static int read_counters(const char *path, uint32_t job, struct counters *out)
 {
     static const char *const built_in[] = {
 #define X(name, text) text,
@@ -244,17 +261,18 @@ static int read_counters(const char *path, struct counters *out)
     for (size_t i = 0; rc == 0 && i < MR_COUNTERS_BUILT_IN; i++) json_object_del(counters, built_in[i]);
     for (void *at = json_object_iter(counters); at; at = json_object_iter_next(counters, at)) {
         const char *name = json_object_iter_key(at);
-        if (!is_alias(counters, name))
-            mr__counters_add(out, slice_str(name), json_integer_value(json_object_iter_value(at)));
+        json_int_t value = json_integer_value(json_object_iter_value(at));
+        if (!keep_in_account(name, value, job, &out->earlier_accounts) && !is_alias(counters, name))
+            mr__counters_add(out, slice_str(name), value);
     }
     json_decref(counters);
     return rc;
 }
 
-int mr__handoff_read_account(const char *output, struct counters *out, struct buf *why)
+int mr__handoff_read_account(const char *output, uint32_t job, struct counters *out, struct buf *why)
 {
     char *counters = str_printf("%s/_counters", output), *skipped = str_printf("%s/_skipped", output);
-    int rc = read_counters(counters, out);
+    int rc = read_counters(counters, job, out);
     if (rc == 0 && out->built_in[MR_SKIPPED]) rc = file_read(skipped, SIZE_MAX, &out->skipped);
     if (rc < 0) buf_printf(why, "cannot read the counters and skipped records in %s: %s", output, err_text(rc));
     free(counters);

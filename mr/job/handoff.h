@@ -28,8 +28,9 @@ void mr__handoff_remove(const char *output);
  * -EINVAL and `why`. */
 int mr__handoff_task(const char *input, struct job *j, struct buf *why);
 
-/* Reads the skipped records and the user's counters from a job's output into the empty `out`. Returns 0, or a negative
+/* Reads the skipped records, the accounts of rows and the user's counters into the empty `out`, from the output of the
+ * job with this number, from 1. Returns 0, or a negative
  * error and `why`. */
-int mr__handoff_read_account(const char *output, struct counters *out, struct buf *why);
+int mr__handoff_read_account(const char *output, uint32_t job, struct counters *out, struct buf *why);
 
 #endif

@@ -11,6 +11,7 @@
 #include "mr/job/validate.h"
 #include "mr/job/context.h"
 #include "mr/tables/lookup.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 #define MEMORY_DEFAULT         (256ull * MIB)
@@ -164,6 +165,7 @@ static int make_resolved(const struct mr_options *o, const struct mr_settings *s
     if (rc == 0) rc = mr__extras_apply(out, s ? s : &(struct mr_settings){0}, &p, why);
     out->format.table.layout.finds_separator = out->format.text.header && !o->separator;
     if (rc == 0 && s) rc = mr__join_define(&out->format, s, why);
+    if (rc == 0) rc = mr__query_define(out, s ? s : &(struct mr_settings){0}, why);
     if (rc == 0) rc = mr__job_set_limits(out, o, why);
     if (rc == 0) rc = check_params(out, &p, why);
     if (rc == 0) rc = mr__job_validate(out, o, &p, why);
@@ -183,6 +185,7 @@ int mr__job_make(const struct mr_options *o, const struct mr_settings *s, struct
     resolved.combine = mr__program_resolve(o->combine, settings->files, settings->files_n);
     resolved.reduce = mr__program_resolve(o->reduce, settings->files, settings->files_n);
     int rc = mr__join_resolve(&resolved, settings, why);
+    if (rc == 0) rc = mr__query_resolve(&resolved, settings, why);
     return rc < 0 ? rc : make_resolved(&resolved, s, out, why);
 }
 
@@ -226,7 +229,8 @@ static bool sane(const struct job *j)
 {
     return j->id && strlen(j->id) <= ID_MAX && strspn(j->id, "abcdefghijklmnopqrstuvwxyz0123456789") == strlen(j->id) && j->map && j->reduce &&
            j->attempts && j->attempts[0] == '/' && (j->reducers == 0) == j->format.each && j->reducers <= MR_REDUCERS_MAX &&
-           j->memory >= MEMORY_MIN && sane_time(j->task_timeout_ns) && sane_time(j->beat_ns) && mr__join_is_sane(j);
+           j->memory >= MEMORY_MIN && sane_time(j->task_timeout_ns) && sane_time(j->beat_ns) && mr__join_is_sane(j) &&
+           mr__query_is_sane(j);
 }
 
 int mr__job_decode(struct slice in, struct job *out)

@@ -42,6 +42,15 @@ static const char *check_combiner(const struct job *j)
     return NULL;
 }
 
+static const char *check_count(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (f->table.summary != MR_SUMMARY_COUNT || !f->table.columns || !is_one_of(j->map, "identity")) return NULL;
+    if (mr__fields_count(MR_COMMAS, slice_str(f->table.columns)) <= f->key_fields) return NULL;
+    return "count ignores the --columns after the key; to count by all of them, set --key-fields to their number, or "
+           "use --app summary --by COLUMNS";
+}
+
 static const char *check_sort(const struct job *j)
 {
     const struct format *f = &j->format;
@@ -79,7 +88,8 @@ static const char *check_output_format(const struct job *j)
 
 void mr__mismatch_warn(const struct job *j, struct buf *warnings)
 {
-    const char *found[] = {check_internal_keys(j), check_combiner(j), check_sort(j), check_output_format(j)};
+    const char *found[] = {check_internal_keys(j), check_combiner(j), check_sort(j), check_output_format(j),
+                           check_count(j)};
     for (size_t i = 0; i < sizeof found / sizeof *found; i++)
         if (found[i]) mr__warn_as(warnings, slice_str(found[i]), slice_str(found[i]));
 }

@@ -42,8 +42,6 @@ struct planner {
     struct buf *why;
 };
 
-int64_t mr__mtime(const struct stat *st) { return st->st_mtim.tv_sec * (int64_t)NS_PER_S + st->st_mtim.tv_nsec; }
-
 static int fail(struct buf *why, int err, const char *what, const char *path)
 {
     buf_printf(why, "%s %s: %s", what, path, err_text(err));

@@ -17,6 +17,10 @@
 
 const char *const mr__role_names[4] = {"map", "combine", "reduce", "each"};
 static const char *const role_options[] = {"--map", "--combine", "--reduce", "mr each"};
+static const char *const built_in_choices[] = {
+    "; the built-in applications are wc, ii, grep, sort, identity, join and summary",
+    "; the built-in combiners are sum, count, min, max, mean, distinct and none",
+    "; the built-in reducers are sum, count, min, max, mean, identity, sort and none", ""};
 
 static const struct {
     const char *name;
@@ -30,6 +34,7 @@ static const struct {
     {"sort", &mr__app_sort, "key key-bytes numeric reverse unique", MR_SUMMARY_NONE},
     {"sum", &mr__app_sum, "", MR_SUMMARY_NONE},
     {"identity", &mr__app_identity, "", MR_SUMMARY_NONE},
+    {MR_SUMMARY_PROGRAM, &mr__app_summary, "", MR_SUMMARY_NONE},
     {MR_BUILT_IN "count", &mr__app_count, "", MR_SUMMARY_COUNT},
     {MR_BUILT_IN "min", &mr__app_min, "", MR_SUMMARY_MIN},
     {MR_BUILT_IN "max", &mr__app_max, "", MR_SUMMARY_MAX},
@@ -180,7 +185,8 @@ static int check_command(const char *text, enum program_role role, struct buf *w
         buf_printf(why, "'%s' (for %s) is in the current directory, which is not in PATH; write ./%s", word,
                    role_options[role], word);
     else if (rc == -ENOENT)
-        buf_printf(why, "there is no program '%s' (for %s)", word, role_options[role]);
+        buf_printf(why, "there is no program '%s' (for %s)%s", word, role_options[role],
+                   text[skip + n] || strchr(word, '/') ? "" : built_in_choices[role]);
     else if (rc < 0)
         buf_printf(why, "the program '%s' (for %s) cannot be run: %s%s", word, role_options[role], err_text(rc),
                    rc == -EACCES ? "; make it executable with chmod +x" : "");

@@ -28,6 +28,7 @@ bool mr__program_is_shared_object(const char *text);
  * stores it with this prefix, so that every worker runs the same program whatever its PATH. */
 #define MR_BUILT_IN "builtin:"
 #define MR_JOIN_PROGRAM MR_BUILT_IN "join" /* It is neither an application nor a command; see tables/join_task.h. */
+#define MR_SUMMARY_PROGRAM MR_BUILT_IN "summary"
 /* Returns the path of the program of this name among the --file options `files` or in PATH, or NULL. The caller frees
  * it. */
 char *mr__program_find(const char *name, const char *const *files, size_t files_n);
@@ -53,6 +54,8 @@ struct program_context {
     const char *given_path;            /* the one of these two that the program gets (input_name.h); NULL: `path` */
     bool *opens_input;                 /* to be set if a command tries to open `path`; NULL: it can */
     uint64_t off, len;
+    uint32_t file;                     /* map: the position of that file in the task */
+    struct mr_groups *groups;          /* map: where rows are folded (tables/groups.h); may be NULL */
     uint32_t name_depth;               /* as in struct input_file */
     uint32_t maps, reduces;            /* tasks of the job */
     uint32_t epoch;                    /* of the coordinator that assigned the attempt */

@@ -19,6 +19,7 @@
 #include "mr/input/source.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/shuffle.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 #define CHUNK      MIB          /* given at once, about: progress is told behind each */
@@ -49,6 +50,7 @@ struct split_reader {
     uint64_t counted;     /* the file offset up to which `taken` has been reported */
     struct buf header, warnings;
     struct csv_scan csv;  /* of the last window */
+    bool checked_conversion, checked_numbers;
     struct {
         struct format format; /* a shallow copy with this file's separator */
         struct layout layout; /* zeroed if the job names no columns */
@@ -56,6 +58,8 @@ struct split_reader {
         uint64_t header_at;   /* in the stream */
     } table;
 };
+
+int64_t mr__mtime(const struct stat *st) { return st->st_mtim.tv_sec * (int64_t)NS_PER_S + st->st_mtim.tv_nsec; }
 
 /* ---- the stream ---- */
 
@@ -210,7 +214,6 @@ static int fetch_header(struct split_reader *r, struct buf *why)
     put_bytes(&r->header, mr__split_header(first));
     if (first->table.layout.line) {
         r->table.layout = first->table.layout;
-        put_bytes(&r->table.head, buf_slice(&first->table.head));
         adopt_layout(r);
         r->at = max_u64(r->at, first->table.header_at + 1);
     }
@@ -458,7 +461,10 @@ static void account(struct split_reader *r, struct slice chunk)
         mr__diagnose_start(r->format, r->file.path, chunk, &r->warnings);
     if (r->source.text) mr__diagnose_encoding(r->file.path, chunk, &r->warnings);
     if (mr__reads_exact_csv(r->format)) mr__diagnose_escapes(r->format, r->file.path, chunk, &r->warnings);
-    if ((r->table.layout.line || r->format->table.join.kind) && !r->format->sums) /* A sum fails on such a row. */
+    if (!r->checked_conversion) r->checked_conversion = mr__diagnose_conversion(&r->source, chunk, &r->warnings);
+    if (!r->checked_numbers) r->checked_numbers = mr__diagnose_copied_numbers(&r->source, chunk, &r->warnings);
+    bool sums = r->format->sums || mr__query_reads_numbers(r->format->table.query);
+    if ((r->table.layout.line || r->format->table.join.kind) && !sums) /* A sum fails on such a row. */
         mr__diagnose_repeated_header(r->format, r->file.path, buf_slice(&r->header), chunk, &r->warnings);
     if (r->table.layout.line && r->source.eof && chunk.n == rest_of(r).n)
         mr__diagnose_end(r->format, r->file.path, chunk, &r->warnings);
@@ -527,6 +533,21 @@ void mr__split_locate(const struct split_reader *r, const char *name, uint64_t o
     }
 }
 
+void mr__input_locate(const struct input_file *file, const struct format *f, uint64_t offset, struct buf *out,
+                      struct buf *row)
+{
+    struct source s = {.format = f, .path = file->path, .fd = open(file->path, O_RDONLY | O_CLOEXEC), .size = file->size};
+    struct buf unused = {0};
+    bool is_open = check_file(s.fd, file->size, file->mtime_ns) == 0 && mr__source_open(&s, &unused) == 0;
+    if (is_open && offset <= (mr__source_seekable(&s) ? FAR_BYTES : NEAR_BYTES))
+        buf_printf(out, "%s, line %llu", mr__input_name(file), mr__source_quote(&s, offset, row));
+    else
+        buf_printf(out, "%s, byte %llu", mr__input_name(file), (unsigned long long)offset);
+    mr__source_close(&s);
+    if (s.fd >= 0) close(s.fd);
+    buf_free(&unused);
+}
+
 void mr__split_limit(struct split_reader *r, uint64_t bytes) { r->left = bytes; }
 uint64_t mr__split_taken(const struct split_reader *r) { return r->taken; }
 
@@ -537,11 +558,21 @@ const struct format *mr__split_format(const struct split_reader *r) { return r->
 struct slice mr__split_header(const struct split_reader *r) { return buf_slice(&r->header); }
 struct slice mr__split_warnings(const struct split_reader *r) { return buf_slice(&r->warnings); }
 
-enum number_style mr__split_numbers(const struct split_reader *r, const uint32_t *columns, size_t count)
+const struct layout *mr__split_layout(const struct split_reader *r) { return &r->table.layout; }
+uint64_t mr__split_header_offset(const struct split_reader *r) { return r->table.header_at; }
+
+struct input_file mr__split_file(const struct split_reader *r)
 {
-    const struct layout *layout = &r->table.layout;
-    if (r->format->table.layout.numbers || !layout->line || count == 0) return r->format->table.layout.numbers;
-    return mr__layout_numbers(r->format, layout, slice_after(buf_slice(&r->table.head), layout->end), columns, count);
+    return (struct input_file){.path = r->file.path, .size = r->size, .mtime_ns = r->mtime_ns};
+}
+
+bool mr__split_header_text(const struct split_reader *r, struct slice *text)
+{
+    struct slice raw = mr__split_header(r);
+    struct format_record record;
+    bool present = mr__format_record(r->format, &raw, &record);
+    *text = record.text;
+    return present;
 }
 
 void mr__split_close(struct split_reader *r)

@@ -88,6 +88,7 @@ struct plan_options {
     void (*progress)(void *arg, size_t files, uint64_t scanned_bytes);     /* called often; may be NULL */
     void *arg;
     struct mr_selection selection;
+    bool grows_splits; /* Large splits fold more rows of each key, so they may exceed the given size. */
     bool is_update;
     void (*find_earlier)(const void *job, const char *directory, struct mr_earlier *e); /* earlier.h; may be NULL */
     const void *job;
@@ -132,12 +133,21 @@ bool mr__split_is_compressed(const struct split_reader *r);
 bool mr__split_is_text(const struct split_reader *r);
 /* Returns the job's format with the separator of this file (tables/layout.h). It lives as long as the reader. */
 const struct format *mr__split_format(const struct split_reader *r);
-/* Returns the style of the numbers in these columns of the file, which count from 1. It is the same for every split. */
-enum number_style mr__split_numbers(const struct split_reader *r, const uint32_t *columns, size_t count);
+/* Returns how the file's header was found. It is zeroed if the job names no columns. */
+const struct layout *mr__split_layout(const struct split_reader *r);
+/* Returns the file. Its path lives as long as the reader. */
+struct input_file mr__split_file(const struct split_reader *r);
 /* With --header, returns the header of the file. Neither it nor the lines above it are part of a chunk. */
 struct slice mr__split_header(const struct split_reader *r);
+/* The same without its line end. Returns false if there is none. */
+bool mr__split_header_text(const struct split_reader *r, struct slice *text);
+/* In the first split of a file, returns where the header starts. */
+uint64_t mr__split_header_offset(const struct split_reader *r);
 /* Describes the position of a record for a message: "PATH, line N", or "PATH, byte N" if that is cheaper by far. */
 void mr__split_locate(const struct split_reader *r, const char *name, uint64_t offset, struct buf *out);
+/* The same for a file that is not open. If it finds the line, it appends the start of its text to `row`. */
+void mr__input_locate(const struct input_file *file, const struct format *f, uint64_t offset, struct buf *out,
+                      struct buf *row);
 /* Returns the warnings (warning.h) about what has been read so far. */
 struct slice mr__split_warnings(const struct split_reader *r);
 void mr__split_close(struct split_reader *r);

@@ -6,6 +6,7 @@
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
 #include "mr/job/script.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 static const char *check_input(const struct format *f, const struct mr_options *o)
@@ -44,13 +45,14 @@ static const char *check_table(const struct job *j, const struct programs *p)
     if (t->columns && f->input != MR_IN_LINES && f->input != MR_IN_CSV)
         return "--columns applies only to --input-format lines or csv";
     bool has_mark = t->layout.numbers == NUMBERS_POINT || t->layout.numbers == NUMBERS_COMMA;
-    if (has_mark && !(p->map.app == &mr__app_identity && f->sums) && !f->order.by_mapper)
-        return "--decimal-mark applies only to the mapper sort, and to the values that the mapper identity gives to a "
-               "reducer such as sum";
+    if (has_mark && !(p->map.app == &mr__app_identity && f->sums) && !f->order.by_mapper && !mr__summarizes(f) &&
+        !mr__filters(f))
+        return "--decimal-mark applies only to a summary, --where, the mapper sort, and the values that the mapper "
+               "identity gives to a reducer such as sum";
     if ((t->copies_header || t->output_header.n) && f->output != MR_OUT_LINES)
         return "--output-header applies only to --output-format lines or csv";
     if (t->csv.keeps_formulas && !mr__writes_csv(f)) return "--keep-formulas applies only to --output-format csv";
-    if (t->copies_header && !f->text.header)
+    if (t->copies_header && !f->text.header && !mr__summarizes(f))
         return "--output-header copies the header of the input; add --header, or write --output-header=TEXT";
     if (t->copies_header && mr__app_scans_text(p->map.app))
         return "the output of this application has other columns than its input; write --output-header=TEXT";
@@ -63,7 +65,7 @@ static const char *check_fields(const struct format *f, const struct mr_options 
     bool fixed_keys = mr__app_scans_text(p->map.app) || f->order.by_mapper;
     bool separates = f->input == MR_IN_CSV || f->partition == MR_PARTITION_FIELD || f->order.keys_n ||
                      (f->order.by_mapper && mr__format_param(f, "key")) || p->map.app == &mr__app_identity ||
-                     f->table.columns || f->table.join.kind;
+                     f->table.columns || f->table.join.kind || f->table.query;
     if (f->pipe == MR_PIPE_PAIRS && !commands) return "--pipe applies only to commands, and this job runs none";
     if (f->pipefail && !commands)
         return "--pipefail applies only to commands, and this job runs none; in a chain, give it to each job that does";
@@ -99,12 +101,6 @@ bool mr__has_internal_keys(const struct job *j)
     return f->order.by_mapper ? f->order.keys_n || mr__has_order_params(f) : strcmp(j->map, "grep") == 0;
 }
 
-bool mr__flag_is_set(const struct format *f, const char *name)
-{
-    const char *value = mr__format_param(f, name);
-    return value && text_word_position("1 yes true", value) >= 0;
-}
-
 bool mr__has_binary_keys(const struct format *f)
 {
     return !f->order.by_mapper || f->order.keys_n || mr__flag_is_set(f, "numeric") || mr__flag_is_set(f, "reverse");
@@ -115,8 +111,8 @@ static const char *check_internal_keys(const struct job *j)
 {
     if (!mr__has_internal_keys(j) || j->format.order.removes_keys || !mr__has_binary_keys(&j->format)) return NULL;
     if (strcmp(j->map, j->reduce) == 0 || !mr__program_is_built_in(j->reduce)) return NULL;
-    return "this reducer cannot group the lines of the mapper sort or grep; reduce them in a second job, as in --app "
-           "sort --then --map identity --reduce sum";
+    return "this reducer cannot group the lines of the mapper sort or grep; filter a table with --where, or "
+           "reduce them in a second job, as in --app sort --then --map identity --reduce sum";
 }
 
 /* A built-in reducer would take the results of another built-in combiner for the mapper's values. */

@@ -18,6 +18,4 @@ bool mr__has_internal_keys(const struct job *j);
 /* For such a job, returns false if each key is a piece of its line. */
 bool mr__has_binary_keys(const struct format *f);
 
-bool mr__flag_is_set(const struct format *f, const char *name);
-
 #endif

@@ -19,6 +19,7 @@
 #include "mr/shuffle/shuffle.h"
 #include "mr/shuffle/sort.h"
 #include "mr/shuffle/table.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 #define LOOK_EACH  256u
@@ -79,6 +80,7 @@ void mr__collect_free(struct collect *c)
 }
 
 uint64_t mr__collect_pairs(const struct collect *c) { return c->pairs; }
+void mr__collect_recount(struct collect *c, uint64_t pairs, uint64_t rows) { c->pairs += rows - pairs; }
 
 int mr__collect_error(const struct collect *c, struct slice *what)
 {
@@ -401,6 +403,18 @@ static size_t write_sum(struct run_writer *w, const struct sort_entry *v, size_t
     return max_u64(count, 1);
 }
 
+/* Keeps the sorted entries that can be among the first of --limit. */
+static void apply_limit(struct collect *c)
+{
+    uint64_t limit = mr__limit(c->o.format);
+    bool unique = mr__flag_is_set(c->o.format, "unique");
+    size_t kept = 0;
+    if (c->entries_n <= limit) return;
+    for (size_t i = 0; i < c->entries_n && kept < limit; i++)
+        if (!unique || !kept || !same_key(&c->entries[kept - 1], &c->entries[i])) c->entries[kept++] = c->entries[i];
+    c->entries_n = kept;
+}
+
 static int write_entries(struct collect *c, const char *path, uint64_t *digest, uint64_t *pairs)
 {
     struct run_writer *w;
@@ -412,6 +426,7 @@ static int write_entries(struct collect *c, const char *path, uint64_t *digest, 
     if (c->err) return c->err;
     if (!c->o.format->order.map_only) mr__sort(c->entries, c->entries_n);
     if (c->o.format->sort_values) sort_values(c->entries, c->entries_n);
+    apply_limit(c);
     if (c->o.combine && c->entries_n) return write_combined(c, path, digest, pairs);
     if ((rc = mr__run_create(path, c->o.parts, &w)) < 0) return rc;
     for (size_t i = 0; i < c->entries_n; i++) {

@@ -3,9 +3,8 @@
 
 #include <ctype.h>
 
+#include "mr/job/format.h"
 #include "mr/util.h"
-
-#define COMMAS ((struct dialect){.separator = ',', .csv = true})
 
 /* Accepts a signed number with a percent or currency sign, such as -5%, -$1.50 or -1,50 €. */
 static bool is_amount(struct slice cell)
@@ -45,10 +44,16 @@ static void put_cell(struct row_writer *w, struct slice cell)
 {
     bool formula = !w->format->table.csv.keeps_formulas && is_formula(cell);
     if (w->cells++) put_u8(w->out, ',');
-    if (formula || needs_quotes(cell))
-        mr__put_quoted(COMMAS, formula ? "'" : "", cell, w->out);
-    else
+    if (!formula && !needs_quotes(cell)) {
         put_bytes(w->out, cell);
+        return;
+    }
+    if (formula && w->formulas++ == 0) {
+        w->formula_line = w->lines + 1;
+        put_bytes(&w->formula, cell);
+    }
+    mr__put_quoted(MR_COMMAS, formula ? "'" : "", cell, w->out);
+    w->lines += mr__count(cell, '\n');
 }
 
 static void put_fields(struct row_writer *w, struct dialect d, struct slice record)
@@ -62,6 +67,7 @@ static void end_row(struct row_writer *w, size_t start)
     check(w->cells > 0);
     put_bytes(w->out, slice_str(w->out->n == start ? "\"\"\n" : "\n"));
     w->cells = 0;
+    w->lines++;
 }
 
 static void put_row(struct row_writer *w, struct dialect d, struct slice record)
@@ -80,7 +86,8 @@ static struct dialect line_dialect(const struct format *f)
 struct dialect mr__header_dialect(const struct format *f)
 {
     const struct table_format *t = &f->table;
-    if (!t->copies_header) return mr__find(buf_slice(&t->output_header), '\t') < t->output_header.n ? MR_TABS : COMMAS;
+    if (!t->copies_header)
+        return mr__find(buf_slice(&t->output_header), '\t') < t->output_header.n ? MR_TABS : MR_COMMAS;
     return t->csv.cells == CELLS_TABS ? mr__input_dialect(f) : line_dialect(f);
 }
 
@@ -154,4 +161,5 @@ void mr__row_writer_free(struct row_writer *w)
 {
     buf_free(&w->field);
     buf_free(&w->record);
+    buf_free(&w->formula);
 }

@@ -184,24 +184,32 @@ bool mr__key_named(struct dialect d, struct slice header, const char *text, bool
 
 static struct cursor list_cursor(const char *list)
 {
-    return (struct cursor){.dialect = {.separator = ',', .csv = true}, .rest = slice_str(list)};
+    return (struct cursor){.dialect = MR_COMMAS, .rest = slice_str(list)};
 }
 
-struct name_count mr__columns_count(struct dialect d, const char *list, struct slice header)
+char mr__take_name(const char **text, const char *stops, struct slice *name)
+{
+    size_t n = 0;
+    for (bool quoted = false; (*text)[n] && (quoted || !strchr(stops, (*text)[n])); n++) quoted ^= (*text)[n] == '"';
+    char after = (*text)[n];
+    *name = text_trim(slice_of(*text, n));
+    *text += n + (after != 0);
+    return after;
+}
+
+void mr__columns_count(struct dialect d, const char *list, struct slice header, struct name_count *count)
 {
     struct header_index index = {.dialect = d, .header = header};
     struct cursor c = list_cursor(list);
-    struct name_count count = {0};
     int64_t number;
     for (struct slice name; next_name(&c, &name);) {
         if (mr__number(name, &number)) continue;
-        count.wanted++;
-        count.exact += look_up(&index, name, false) != 0;
-        count.found += look_up(&index, name, true) != 0;
+        count->wanted++;
+        count->exact += look_up(&index, name, false) != 0;
+        count->found += look_up(&index, name, true) != 0;
     }
     free_index(&index);
     buf_free(&c.space);
-    return count;
 }
 
 static int add_column(struct selection *s, struct slice name, struct header_index *index, const char *path,
@@ -229,14 +237,8 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
     return -EINVAL;
 }
 
-int mr__selection_open(struct selection *s, struct dialect d, const char *list, struct slice header, const char *path,
-                       struct buf *why)
-{
-    return mr__selection_open_for("--columns", s, d, list, header, path, why);
-}
-
-int mr__selection_open_for(const char *option, struct selection *s, struct dialect d, const char *list,
-                           struct slice header, const char *path, struct buf *why)
+int mr__selection_open(const char *option, struct selection *s, struct dialect d, const char *list, struct slice header,
+                       const char *path, struct buf *why)
 {
     struct cursor c = list_cursor(list);
     int rc = 0;

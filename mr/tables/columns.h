@@ -24,8 +24,11 @@ struct name_count {
     size_t wanted, found, exact; /* `found` includes the names that differ in their letter case */
 };
 
-/* Counts the names in a list like that of --columns, and those of them that the header has. Numbers are not names. */
-struct name_count mr__columns_count(struct dialect d, const char *list, struct slice header);
+/* Adds up the names in a list like that of --columns, and those of them that the header has. Numbers are not names. */
+void mr__columns_count(struct dialect d, const char *list, struct slice header, struct name_count *count);
+
+/* Takes the next name off `text`, with its quotes. Returns the character of `stops` after it, or 0 at the end. */
+char mr__take_name(const char **text, const char *stops, struct slice *name);
 
 /* Returns true if both headers have the same names in the same order. */
 bool mr__headers_equal(struct dialect d, struct slice a, struct slice b);
@@ -46,13 +49,10 @@ struct selection {
 };
 
 /* Resolves a comma-separated list of names and numbers. A name that no column has exactly may differ in its letter
- * case. `header` may be empty, and `path` is for messages. Returns 0, or -EINVAL and `why`. Free the selection in
- * either case. */
-int mr__selection_open(struct selection *s, struct dialect d, const char *list, struct slice header, const char *path,
-                       struct buf *why);
-/* The same for a list that another option than --columns has given. */
-int mr__selection_open_for(const char *option, struct selection *s, struct dialect d, const char *list,
-                           struct slice header, const char *path, struct buf *why);
+ * case. `header` may be empty, and `option` and `path` are for messages. Returns 0, or -EINVAL and `why`. Free the
+ * selection in either case. */
+int mr__selection_open(const char *option, struct selection *s, struct dialect d, const char *list, struct slice header,
+                       const char *path, struct buf *why);
 /* Replaces a record with its selected fields, which are valid until the next call. Returns false if it lacks one. */
 bool mr__selection_apply(struct selection *s, struct slice *record);
 void mr__selection_free(struct selection *s);

@@ -13,14 +13,7 @@
 
 #define HEADER_BYTES_MAX MIB /* Every worker gets the header in one message. */
 
-static bool header_of(const struct split_reader *in, struct slice *text)
-{
-    struct slice raw = mr__split_header(in);
-    struct format_record record;
-    bool present = mr__format_record(mr__split_format(in), &raw, &record);
-    *text = record.text;
-    return present;
-}
+static const char *option_of(const struct format *f) { return mr__summarizes(f) ? "--by or --compute" : "--columns"; }
 
 static int read_first_header(struct format *f, const struct plan *plan, struct buf *why)
 {
@@ -30,7 +23,7 @@ static int read_first_header(struct format *f, const struct plan *plan, struct b
         if (file->size == 0) continue;
         int rc = mr__split_open(file->path, file->size, file->mtime_ns, 0, 1, f, &in, why);
         if (rc < 0) return rc;
-        if (header_of(in, &text)) {
+        if (mr__split_header_text(in, &text)) {
             f->separator = mr__split_format(in)->separator;
             put_bytes(&f->table.header, slice_of(text.p, min_u64(text.n, HEADER_BYTES_MAX)));
             f->table.source = str_printf("%s", file->path);
@@ -133,22 +126,70 @@ static int make_output_header(struct job *j, struct slice header, struct buf *wh
     return rc;
 }
 
+static void put_name(struct format *f, const char *function, struct dialect d, struct slice names, size_t column)
+{
+    struct buf name = {0}, space = {0};
+    if (function) buf_printf(&name, "%s_", function);
+    if (column) names = slice_after(names, mr__fields_length(d, names, (uint32_t)column) + 1);
+    put_bytes(&name, text_trim(mr__fields_take(d, &names, &(bool){false}, &space)));
+    mr__put_between_tabs(&f->table.output_header, buf_slice(&name), f->table.join.quotes);
+    buf_free(&name);
+    buf_free(&space);
+}
+
+/* `names` has those of the keys and then those of the values. */
+static void make_summary_header(struct format *f, struct dialect d, struct slice names)
+{
+    const struct mr_query *q = f->table.query;
+    for (size_t i = 0; i < q->keys_n + q->figures_n; i++) {
+        const struct mr_figure *figure = i < q->keys_n ? NULL : &q->figures[i - q->keys_n];
+        if (i) put_u8(&f->table.output_header, '\t');
+        if (!figure)
+            put_name(f, NULL, d, names, i);
+        else if (figure->function == MR_ROW_COUNT)
+            put_bytes(&f->table.output_header, slice_str("count"));
+        else
+            put_name(f, mr__function_name(figure->function), d, names, q->keys_n + figure->value);
+    }
+}
+
+/* A wrong name is reported before any task runs. */
+static int check_names(const struct format *f, const char *option, const char *list, struct buf *why)
+{
+    struct selection unused;
+    if (!list || (f->text.header && !f->table.source)) return 0;
+    int rc = mr__selection_open(option, &unused, mr__input_dialect(f), list, buf_slice(&f->table.header),
+                                f->table.source, why);
+    mr__selection_free(&unused);
+    return rc;
+}
+
 int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why)
 {
     struct format *f = &j->format;
     struct selection selection = {0};
     int rc = f->tagged && f->text.header ? read_first_header(f, plan, why) : 0;
+    if (rc == 0 && mr__filters(f)) rc = check_names(f, "--where", f->table.query->tested, why);
+    if (rc == 0 && mr__summarizes(f) && !f->table.source) {
+        rc = check_names(f, option_of(f), f->table.columns, why);
+        if (f->table.copies_header)
+            make_summary_header(f, MR_COMMAS, slice_str(f->table.columns ? f->table.columns : ""));
+    }
     if (rc < 0 || !f->table.source) return rc;
     struct slice header = buf_slice(&f->table.header);
     if (f->table.columns)
-        rc = mr__selection_open(&selection, mr__input_dialect(f), f->table.columns, header, f->table.source, why);
+        rc = mr__selection_open(option_of(f), &selection, mr__input_dialect(f), f->table.columns, header,
+                                f->table.source, why);
     if (rc == 0 && f->table.columns && !mr__selection_apply(&selection, &header)) {
-        buf_printf(why, "--columns selects column %u, but the header of %s is '%s'; check --field-separator",
+        buf_printf(why, "%s selects column %u, but the header of %s is '%s'; check --field-separator", option_of(f),
                    selection.highest, f->table.source, text_show(header).text);
         rc = -EINVAL;
     }
     if (rc == 0) rc = resolve_keys(j, header, why);
-    if (rc == 0 && f->table.copies_header) rc = make_output_header(j, header, why);
+    if (rc == 0 && f->table.copies_header && mr__summarizes(f))
+        make_summary_header(f, mr__input_dialect(f), header);
+    else if (rc == 0 && f->table.copies_header)
+        rc = make_output_header(j, header, why);
     mr__selection_free(&selection);
     return rc;
 }
@@ -171,9 +212,10 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     const struct table_format *t = &f->table;
     struct dialect dialect = mr__input_dialect(mr__split_format(in));
     struct slice header, first = buf_slice(&t->header);
-    if (!header_of(in, &header) && f->text.header) return 0;
-    int rc = t->columns ? mr__selection_open(selection, dialect, t->columns, header, c->path, why) : 0;
-    if (sorts_by_name(f)) selection->width = mr__fields_count(dialect, header);
+    if (!mr__split_header_text(in, &header) && f->text.header) return 0;
+    int rc = t->columns ? mr__selection_open(option_of(f), selection, dialect, t->columns, header, c->path, why) : 0;
+    if (sorts_by_name(f) || (mr__filters(f) && mr__layout_applies(f)))
+        selection->width = mr__fields_count(dialect, header);
     selection->unquote = mr__app_scans_text(map->app);
     header.n = min_u64(header.n, HEADER_BYTES_MAX);
     if (rc < 0 || !t->source || selection->by_name) return rc;
@@ -186,28 +228,48 @@ int mr__header_check(const struct program *map, const struct program_context *c,
                  text_show(first).text);
         return 0;
     }
-    buf_printf(why, DIFFERENT_HEADERS "; correct the file, or select the columns by name with --columns", c->path,
-               text_show(header).text, t->source, text_show(first).text);
+    buf_printf(why, DIFFERENT_HEADERS "; correct the file, or select the columns by name with %s", c->path,
+               text_show(header).text, t->source, text_show(first).text, option_of(f));
     return -EINVAL;
 }
 
-enum number_style mr__header_numbers(const struct mr_app *app, const struct program_context *c,
-                                     const struct split_reader *in, const struct selection *selection)
+static void add_sort_keys(const struct mr_app *app, const struct selection *selection, struct mr_rows *rows)
 {
-    const struct format *f = c->format;
-    uint32_t fields[MR_SORT_KEYS_MAX + 1], columns[MR_SORT_KEYS_MAX + 1];
-    size_t fields_n = 0, columns_n = 0;
-    if (app == &mr__app_identity && f->sums) fields[fields_n++] = f->key_fields + 1;
-    bool sorts = app == &mr__app_sort || (app == &mr__app_identity && !f->sums);
+    const struct format *f = rows->task->format;
     bool numeric = app == &mr__app_sort && mr__format_param(f, "numeric");
     const char *key = mr__format_param(f, "key");
     int64_t field = 1;
-    for (uint32_t i = 0; sorts && i < f->order.keys_n; i++)
-        if (mr__sorts_numbers(f->order.keys[i].flags, numeric)) fields[fields_n++] = f->order.keys[i].from.field;
+    if (!f->text.header && !f->table.layout.numbers) return; /* Other lines are sorted as by sort(1). */
+    for (const struct sort_key *k = f->order.keys; k < f->order.keys + f->order.keys_n; k++)
+        if (mr__sorts_numbers(k->flags, numeric)) mr__rows_add_column(rows, selection, k->from.field);
     if (numeric && !f->order.keys_n && (!key || (mr__number(slice_str(key), &field) && field > 0 && field < INT32_MAX)))
-        fields[fields_n++] = (uint32_t)field;
-    for (size_t i = 0; i < fields_n; i++)
-        if (!selection->count || fields[i] <= selection->count)
-            columns[columns_n++] = selection->count ? selection->columns[fields[i] - 1] : fields[i];
-    return mr__split_numbers(in, columns, columns_n);
+        mr__rows_add_column(rows, selection, (uint32_t)field);
+}
+
+/* A filter such as awk drops the header, and --header then takes a row. */
+static void warn_of_number_in_header(struct mr_rows *rows)
+{
+    struct slice header;
+    if (!rows->is_first || !mr__split_header_text(rows->in, &header)) return;
+    struct mr_line line = mr__rows_divide(rows, header);
+    for (size_t i = rows->conditions_n; i < rows->columns_n; i++)
+        if (rows->columns[i].evidence.column <= line.fields &&
+            mr__is_number(mr__rows_cell(rows, line, &rows->columns[i])))
+            mr__warn(&rows->task->counters->warnings,
+                     "--header leaves out the first line of %s, '%s', which has a number where a name belongs; omit "
+                     "--header if it is data",
+                     rows->task->path, text_show(header).text);
+}
+
+void mr__header_numbers(const struct mr_app *app, const struct selection *selection, struct mr_rows *rows)
+{
+    const struct format *f = rows->task->format;
+    const struct mr_query *q = f->table.query;
+    for (uint32_t i = 0; q && i < q->values_n; i++)
+        if (q->demands[i] != MR_ANY_TEXT) mr__rows_add_column(rows, selection, (uint32_t)q->keys_n + i + 1);
+    if (app == &mr__app_identity && f->sums)
+        mr__rows_add_column(rows, selection, f->key_fields + 1);
+    else if (app == &mr__app_identity || app == &mr__app_sort)
+        add_sort_keys(app, selection, rows);
+    if (!mr__layout_applies(f)) warn_of_number_in_header(rows);
 }

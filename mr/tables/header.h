@@ -6,6 +6,7 @@
 #include "mr/tables/columns.h"
 #include "mr/job/job.h"
 #include "mr/job/split.h"
+#include "mr/tables/rows.h"
 
 /* Reads the first header of a new job's input, and completes the job's format. Returns 0, or an error and `why`. */
 int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why);
@@ -15,8 +16,7 @@ int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why);
 int mr__header_check(const struct program *map, const struct program_context *c, const struct split_reader *in,
                      struct selection *selection, struct buf *why);
 
-/* Returns the style of the numbers that the mapper `app` sums or sorts in this file. */
-enum number_style mr__header_numbers(const struct mr_app *app, const struct program_context *c,
-                                     const struct split_reader *in, const struct selection *selection);
+/* Declares the columns that the mapper `app` sums or sorts as numbers, and warns if the header has a number there. */
+void mr__header_numbers(const struct mr_app *app, const struct selection *selection, struct mr_rows *rows);
 
 #endif

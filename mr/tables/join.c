@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "mr/tables/lookup.h"
+#include "mr/tables/columns.h"
 #include "mr/util.h"
 
 #define EXAMPLE "as in --app join --input orders.csv --with customers.csv --on customer=id"
@@ -58,25 +59,14 @@ int mr__join_resolve(struct mr_options *o, const struct mr_settings *s, struct b
     return 0;
 }
 
-/* Takes the next name off `text`, with its quotes. Returns the comma or equals sign after it, or 0 at the end. */
-static char take_name(const char **text, struct slice *name)
-{
-    size_t n = 0;
-    for (bool quoted = false; (*text)[n] && (quoted || !strchr(",=", (*text)[n])); n++) quoted ^= (*text)[n] == '"';
-    char after = (*text)[n];
-    *name = text_trim(slice_of(*text, n));
-    *text += n + (after != 0);
-    return after;
-}
-
 /* Adds the columns of one --on to the key lists of both tables. */
 static bool parse_keys(const char *text, struct buf lists[MR_JOIN_SIDES])
 {
     for (char after = ','; after;) {
         struct slice names[MR_JOIN_SIDES];
-        after = take_name(&text, &names[MR_JOIN_INPUT]);
+        after = mr__take_name(&text, ",=", &names[MR_JOIN_INPUT]);
         names[MR_JOIN_OTHER] = names[MR_JOIN_INPUT];
-        if (after == '=') after = take_name(&text, &names[MR_JOIN_OTHER]);
+        if (after == '=') after = mr__take_name(&text, ",=", &names[MR_JOIN_OTHER]);
         for (int side = 0; side < MR_JOIN_SIDES; side++) {
             if (after == '=' || names[side].n == 0) return false;
             if (lists[side].n) put_u8(&lists[side], ',');
@@ -135,6 +125,7 @@ struct format mr__join_format(const struct format *f, enum mr_join_side side)
     copy.table.layout.finds_separator = join->other.finds_separator;
     copy.text = join->other.text;
     copy.chain = (struct chain_format){0};
+    copy.table.query = NULL;
     copy.task_records = copy.skip_bad = 0;
     return copy;
 }

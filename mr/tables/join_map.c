@@ -4,6 +4,7 @@
 #include "mr/tables/join_rows.h"
 #include "mr/tables/join_task.h"
 #include "mr/task/skip.h"
+#include "mr/tables/varint.h"
 #include "mr/util.h"
 
 #define BATCH_ROWS  32U /* They wait for their part of the hash table together. */
@@ -20,6 +21,7 @@ struct mapper {
     struct waiting {
         uint64_t hash;
         size_t at, key_bytes, text_bytes;
+        uint64_t offset;
     } rows[BATCH_ROWS];
     size_t rows_n;
     int64_t matched;
@@ -27,15 +29,31 @@ struct mapper {
 
 static int output_result(struct mapper *m) { return mr__collect_result(m->out, m->scan.why); }
 
+static void note_unmatched(struct mapper *m, uint64_t offset)
+{
+    mr__account_note(m->c.counters->account, MR_ROWS_UNMATCHED, 1, (struct mr_place){m->c.task, m->c.file, offset},
+                     (struct slice){0});
+}
+
 /* ---- a join that shuffles ---- */
 
 /* Rows of the input with an empty key all go to a key that the other table never has. */
-static int shuffle_row(void *arg, struct slice key, struct slice text)
+static int shuffle_row(void *arg, struct slice key, struct slice text, struct mr_place place)
 {
     struct mapper *m = arg;
-    if (key.n == 0 && (m->scan.side == MR_JOIN_OTHER || m->join->kind == MR_JOIN_INNER)) return 0;
+    bool is_other = m->scan.side == MR_JOIN_OTHER;
+    m->c.counters->account->other_used += is_other;
+    if (key.n == 0 && (is_other || m->join->kind == MR_JOIN_INNER)) {
+        if (!is_other) note_unmatched(m, place.offset);
+        return 0;
+    }
     buf_clear(&m->line);
-    put_u8(&m->line, (uint8_t)m->scan.side);
+    put_u8(&m->line, is_other ? MR_JOIN_OTHER : MR_JOIN_PLACED_INPUT);
+    if (!is_other) {
+        mr__put_varint(&m->line, place.task);
+        mr__put_varint(&m->line, place.file);
+        mr__put_varint(&m->line, place.offset);
+    }
     put_bytes(&m->line, text);
     mr__collect_pair(m->out, key, buf_slice(&m->line));
     return output_result(m);
@@ -49,10 +67,13 @@ static void emit_line(struct mapper *m)
     buf_clear(&m->line);
 }
 
-static void match_row(struct mapper *m, uint64_t hash, struct slice key, struct slice text)
+static void match_row(struct mapper *m, const struct waiting *row, struct slice key, struct slice text)
 {
-    struct mr_matches matches = mr__lookup_find(m->lookup, hash, key);
-    if (matches.next) m->matched++;
+    struct mr_matches matches = mr__lookup_find(m->lookup, row->hash, key);
+    if (matches.next)
+        m->matched++;
+    else
+        note_unmatched(m, row->offset);
     if (!matches.next && m->join->kind != MR_JOIN_INNER) {
         mr__join_put_unmatched(&m->line, m->join, text);
         emit_line(m);
@@ -74,7 +95,7 @@ static int flush_batch(struct mapper *m)
         struct slice key = slice_of(m->batch.p + row->at, row->key_bytes);
         struct slice text = slice_of(key.p + key.n, row->text_bytes);
         if (m->scan.side == MR_JOIN_INPUT)
-            match_row(m, row->hash, key, text);
+            match_row(m, row, key, text);
         else
             fits &= mr__lookup_add(m->lookup, row->hash, key, text);
     }
@@ -83,13 +104,13 @@ static int flush_batch(struct mapper *m)
     return fits ? output_result(m) : mr__input_error(m->scan.why, -ESTALE, m->c.path);
 }
 
-static int batch_row(void *arg, struct slice key, struct slice text)
+static int batch_row(void *arg, struct slice key, struct slice text, struct mr_place place)
 {
     struct mapper *m = arg;
     if (key.n == 0 && m->scan.side == MR_JOIN_OTHER) return 0;
     uint64_t hash = mr__lookup_hash(key);
     mr__lookup_prefetch_slot(m->lookup, hash);
-    m->rows[m->rows_n++] = (struct waiting){hash, m->batch.n, key.n, text.n};
+    m->rows[m->rows_n++] = (struct waiting){hash, m->batch.n, key.n, text.n, place.offset};
     put_bytes(&m->batch, key);
     put_bytes(&m->batch, text);
     return m->rows_n == BATCH_ROWS || m->batch.n >= BATCH_BYTES ? flush_batch(m) : 0;
@@ -125,6 +146,7 @@ static int scan_files(struct mapper *m, const struct task *t, uint32_t first, ui
     for (uint32_t i = first; i < end && rc == 0; i++) {
         struct input_file file = mr__task_file(t, i);
         m->c.path = mr__input_name(&file);
+        m->c.file = i;
         if (file.size) rc = mr__join_scan(&m->scan, &file, i ? 0 : t->off, i ? file.size : t->len);
         if (rc == 0) rc = flush_batch(m);
     }
@@ -153,7 +175,9 @@ int mr__join_map(const struct program_context *c, const struct task *t, struct m
                                    .row = in_memory ? batch_row : shuffle_row,
                                    .arg = &m,
                                    .warnings = &c->counters->warnings,
-                                   .why = why};
+                                   .why = why,
+                                   .task = &m.c};
+    mr__account_of(c->counters, c->format);
     buf_reserve(&m.batch, BATCH_BYTES);
     int rc = in_memory && !lookup->slots ? load_table(&m, t, own_files) : 0;
     m.scan.side = t->no < m.join->other.maps ? MR_JOIN_OTHER : MR_JOIN_INPUT;

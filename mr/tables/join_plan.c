@@ -82,7 +82,7 @@ struct measure {
     size_t files;
 };
 
-static int measure_row(void *arg, struct slice key, struct slice text)
+static int measure_row(void *arg, struct slice key, struct slice text, struct mr_place place)
 {
     struct measure *m = arg;
     if (key.n == 0) return 0;

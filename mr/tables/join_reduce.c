@@ -8,6 +8,7 @@
 #include "mr/tables/join.h"
 #include "mr/tables/join_rows.h"
 #include "mr/tables/join_task.h"
+#include "mr/tables/varint.h"
 #include "mr/util.h"
 
 #define TOUCH_STEPS 1024U
@@ -101,6 +102,16 @@ static int match_row(struct reducer *r, struct slice text)
     return r->spilled ? match_spilled(r, text) : 0;
 }
 
+static bool take_place(struct reducer *r, struct slice *text)
+{
+    uint64_t task, file, offset;
+    if (!mr__take_varint(text, &task) || !mr__take_varint(text, &file) || !mr__take_varint(text, &offset)) return false;
+    if (r->rows.n == 0)
+        mr__account_note(mr__account_of(r->c->counters, r->c->format), MR_ROWS_UNMATCHED, 1,
+                         (struct mr_place){(uint32_t)task, (uint32_t)file, offset}, (struct slice){0});
+    return true;
+}
+
 static int take_pair(struct reducer *r, struct slice key, struct slice value)
 {
     if (value.n == 0) return QE_CORRUPT;
@@ -111,7 +122,9 @@ static int take_pair(struct reducer *r, struct slice key, struct slice value)
     }
     r->bytes += key.n + value.n;
     step(r);
-    return (value.p[0] == MR_JOIN_OTHER ? keep_row : match_row)(r, slice_after(value, 1));
+    struct slice text = slice_after(value, 1);
+    if (value.p[0] == MR_JOIN_PLACED_INPUT && !take_place(r, &text)) return QE_CORRUPT;
+    return (value.p[0] == MR_JOIN_OTHER ? keep_row : match_row)(r, text);
 }
 
 int mr__join_reduce(const struct program_context *c, const struct merge_options *space, struct sorted *in,

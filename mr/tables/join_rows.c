@@ -10,6 +10,8 @@
 #include "mr/tables/row.h"
 #include "mr/tables/join.h"
 #include "mr/job/warning.h"
+#include "mr/input/diagnose.h"
+#include "mr/tables/rows.h"
 #include "mr/util.h"
 
 struct rows {
@@ -19,10 +21,11 @@ struct rows {
     const char *name;
     struct split_reader *in;
     struct dialect dialect;
-    struct selection keys;
+    struct selection *keys;
+    struct mr_rows *common;
     size_t width;
     bool *is_key; /* by column */
-    bool saw_short_row, saw_padded_key, saw_empty_row;
+    bool saw_short_row, saw_padded_key;
 
     /* The current row: */
     struct slice record;
@@ -32,34 +35,27 @@ struct rows {
     struct buf text, key, added, space;
 };
 
-static bool header_of(const struct rows *r, struct slice *header)
-{
-    struct slice raw = mr__split_header(r->in);
-    struct format_record record;
-    bool present = mr__format_record(mr__split_format(r->in), &raw, &record);
-    *header = record.text;
-    return present;
-}
-
 /* The keys stay unresolved for a file that lacks even the header. */
 static int open_rows(struct rows *r, const struct mr_join_scan *scan, const struct input_file *file, uint64_t offset,
                      uint64_t length)
 {
     struct slice header;
     *r = (struct rows){.scan = scan, .join = &scan->format->table.join, .name = mr__input_name(file)};
+    r->keys = xcalloc(1, sizeof *r->keys);
     r->format = mr__join_format(scan->format, scan->side);
     int rc = mr__split_open(file->path, file->size, file->mtime_ns, offset, length, &r->format, &r->in, scan->why);
     if (rc < 0) return rc;
     r->dialect = mr__input_dialect(mr__split_format(r->in));
-    if (!header_of(r, &header) && r->format.text.header) return 0;
-    return mr__selection_open_for("--on", &r->keys, r->dialect, r->format.table.columns, header, r->name, scan->why);
+    if (!mr__split_header_text(r->in, &header) && r->format.text.header) return 0;
+    return mr__selection_open("--on", r->keys, r->dialect, r->format.table.columns, header, r->name, scan->why);
 }
 
 static void close_rows(struct rows *r)
 {
     if (r->in) mr__warnings_merge(r->scan->warnings, mr__split_warnings(r->in));
     mr__split_close(r->in);
-    mr__selection_free(&r->keys);
+    mr__selection_free(r->keys);
+    free(r->keys);
     free(r->is_key);
     free(r->starts);
     buf_free(&r->text);
@@ -70,11 +66,11 @@ static void close_rows(struct rows *r)
 
 static void set_width(struct rows *r, size_t width)
 {
-    check(!r->starts && r->keys.highest <= width);
+    check(!r->starts && r->keys->highest <= width);
     r->width = width;
     r->starts = xcalloc(width + 1, sizeof *r->starts);
     r->is_key = xcalloc(width, sizeof *r->is_key);
-    for (size_t i = 0; i < r->keys.count; i++) r->is_key[r->keys.columns[i] - 1] = true;
+    for (size_t i = 0; i < r->keys->count; i++) r->is_key[r->keys->columns[i] - 1] = true;
 }
 
 static const char *model_of(const struct rows *r) { return r->format.text.header ? "the header" : "the first row"; }
@@ -123,18 +119,6 @@ static struct slice unquote(struct rows *r, struct slice field)
     return is_simple ? inside : mr__fields_unquote(r->dialect, field, &r->space);
 }
 
-/* Returns false if the value needs quotes, but the join has none. */
-static bool put_field(struct rows *r, struct slice value)
-{
-    bool has_break = contains(value, '\t') || contains(value, '\n');
-    if (!r->join->quotes || !(has_break || contains(value, '\r') || (value.n && value.p[0] == '"'))) {
-        put_bytes(&r->text, value);
-        return !has_break;
-    }
-    mr__put_quoted(MR_TABS, "", value, &r->text);
-    return true;
-}
-
 /* Most rows need only their separators replaced. */
 static bool is_plain(const struct rows *r)
 {
@@ -142,7 +126,7 @@ static bool is_plain(const struct rows *r)
     return !(r->join->quotes || r->dialect.csv) || !(contains(r->record, '"') || contains(r->record, '\r'));
 }
 
-/* Fills `text`. Returns false as put_field() does. */
+/* Fills `text`. Returns false if a field needs quotes, but the join has none. */
 static bool convert(struct rows *r)
 {
     bool ok = true;
@@ -155,7 +139,8 @@ static bool convert(struct rows *r)
     } else {
         for (size_t i = 0, start = 0; i < r->fields; i++) {
             if (i) put_u8(&r->text, '\t');
-            ok &= put_field(r, unquote(r, slice_sub(r->record, start, r->starts[i + 1] - start - 1)));
+            ok &= mr__put_between_tabs(&r->text, unquote(r, slice_sub(r->record, start, r->starts[i + 1] - start - 1)),
+                                       r->join->quotes);
             start = r->starts[i + 1];
             r->starts[i + 1] = r->text.n + 1;
         }
@@ -182,10 +167,10 @@ static void check_padding(struct rows *r, struct slice key)
 static struct slice key_of(struct rows *r)
 {
     buf_clear(&r->key);
-    for (size_t i = 0; i < r->keys.count; i++) {
-        struct slice field = field_of(r, r->keys.columns[i] - 1);
+    for (size_t i = 0; i < r->keys->count; i++) {
+        struct slice field = field_of(r, r->keys->columns[i] - 1);
         check_padding(r, field);
-        if (field.n == 0 || r->keys.count == 1) return field;
+        if (field.n == 0 || r->keys->count == 1) return field;
         if (i) put_u8(&r->key, '\t');
         put_bytes(&r->key, field);
     }
@@ -213,25 +198,28 @@ static struct slice printed_text(struct rows *r)
 
 #define NEEDS_QUOTES "has a TAB inside a field, which only --input-format csv or --output-format csv can quote"
 
-/* Counting the lines for each of many skipped rows would take too long. */
+static int skip_or_fail(struct rows *r)
+{
+    size_t error_at = r->scan->why->n;
+    mr__rows_explain(r->common, r->scan->why);
+    bool may_skip = r->scan->skip && !r->common->is_ambiguous;
+    return may_skip && r->scan->skip(r->scan->arg, r->offset, r->length, error_at) ? 0 : -ECANCELED;
+}
+
 static int refuse_row(struct rows *r)
 {
-    struct buf *why = r->scan->why;
-    size_t error_at = why->n;
-    if (r->scan->skip)
-        buf_printf(why, "%s, byte %llu", r->name, (unsigned long long)r->offset);
-    else
-        mr__split_locate(r->in, r->name, r->offset, why);
+    struct buf *why = &r->common->problem;
+    buf_clear(why);
     if (r->fields > r->width)
-        buf_printf(why, ": the row has %zu fields, but %s has %zu", r->fields, model_of(r), r->width);
-    else if (r->fields < r->keys.highest)
-        buf_printf(why, ": the row has no column %u", r->keys.highest);
+        buf_printf(why, "the row has %zu fields, but %s has %zu", r->fields, model_of(r), r->width);
+    else if (r->fields < r->keys->highest)
+        buf_printf(why, "the row has no column %u", r->keys->highest);
     else
-        buf_printf(why, ": the row " NEEDS_QUOTES);
+        buf_printf(why, "the row " NEEDS_QUOTES);
     bool is_cut = !r->dialect.csv && mr__fields_find_cut(r->dialect.separator, r->record, true) < r->record.n;
     buf_printf(why, ": '%s'; %s", text_show(r->record).text,
                is_cut ? "use --input-format csv to keep its quoted field whole" : "correct it, or use --skip-bad");
-    return r->scan->skip && r->scan->skip(r->scan->arg, r->offset, r->length, error_at) ? 0 : -ECANCELED;
+    return skip_or_fail(r);
 }
 
 /* Some programs omit empty cells at the end of a row, so this is no error. */
@@ -247,29 +235,38 @@ static void warn_of_short_row(struct rows *r)
 
 /* ---- a split ---- */
 
-/* It warns only if the row would have reached the result. */
-static bool ignores_empty_row(struct rows *r)
+static bool is_blank(const struct rows *r)
 {
-    if (!r->format.text.header || !mr__fields_are_empty(r->dialect, r->record)) return false;
-    if (!r->saw_empty_row && r->scan->side == MR_JOIN_INPUT && r->join->kind != MR_JOIN_INNER)
-        mr__warn(r->scan->warnings, MR_EMPTY_ROWS, r->name);
-    r->saw_empty_row = true;
-    return true;
+    if (r->fields == 1) return (r->width > 1 ? text_trim(r->record) : r->record).n == 0;
+    return r->format.text.header && mr__fields_are_empty(r->dialect, r->record);
 }
 
 static int give_row(struct rows *r)
 {
-    if (r->fields == 1 && (r->width > 1 ? text_trim(r->record) : r->record).n == 0) return 0; /* a blank line */
-    if (ignores_empty_row(r)) return 0;
-    if (r->fields > r->width || r->fields < r->keys.highest || !convert(r)) return refuse_row(r);
+    struct mr_rows *common = r->common;
+    const struct mr_query *query = r->scan->format->table.query;
+    common->account->read++;
+    common->place.offset = r->offset;
+    if (is_blank(r)) {
+        mr__rows_note(common, MR_ROWS_BLANK);
+        return 0;
+    }
+    if (r->fields > r->width) divide(r, mr__rows_trim(common, r->record));
+    if (r->fields > r->width || r->fields < r->keys->highest) return refuse_row(r);
+    if (query) {
+        enum mr_verdict verdict = mr__rows_filter(common, (struct mr_line){r->record.p, r->starts, r->fields});
+        if (verdict != MR_ROW_KEPT) return verdict == MR_ROW_BAD ? skip_or_fail(r) : 0;
+        if (query->missing) divide(r, mr__rows_empty_missing(common, r->record));
+    }
+    if (!convert(r)) return refuse_row(r);
     if (r->fields < r->width && !r->saw_short_row) warn_of_short_row(r);
-    return r->scan->row(r->scan->arg, key_of(r), printed_text(r));
+    return r->scan->row(r->scan->arg, key_of(r), printed_text(r), common->place);
 }
 
 static int check_header(struct rows *r, const struct mr_join_table *table)
 {
     struct slice header;
-    if (!header_of(r, &header)) return 0;
+    if (!mr__split_header_text(r->in, &header)) return 0;
     struct dialect printed = {.separator = '\t', .csv = r->join->quotes};
     divide(r, header);
     if (r->fields == r->width && convert(r) &&
@@ -284,7 +281,7 @@ static int check_header(struct rows *r, const struct mr_join_table *table)
 static int scan_rows(struct rows *r, const struct mr_join_table *table)
 {
     struct slice chunk;
-    if (r->keys.highest > table->width) {
+    if (r->keys->highest > table->width) {
         buf_printf(r->scan->why, "%s has other columns than the table's first file; correct the file", r->name);
         return -EINVAL;
     }
@@ -303,7 +300,17 @@ int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file
     const struct mr_join_table *table = &scan->format->table.join.tables[scan->side];
     struct rows r;
     int rc = open_rows(&r, scan, file, offset, length);
-    if (rc == 0 && r.keys.count && table->width) rc = scan_rows(&r, table);
+    struct program_context planner = {
+        .format = scan->format, .path = r.name, .touch = scan->progress, .arg = scan->arg};
+    struct mr_account unused = {0};
+    struct mr_rows common = {
+        .in = r.in, .task = scan->task ? scan->task : &planner, .account = &unused, .is_first = !offset};
+    common.place = (struct mr_place){.task = common.task->task, .file = common.task->file};
+    if (scan->task && scan->side == MR_JOIN_INPUT) common.account = mr__account_of(scan->task->counters, scan->format);
+    r.common = &common;
+    if (rc == 0) rc = mr__rows_open(&common, scan->why);
+    if (rc == 0 && r.keys->count && table->width) rc = scan_rows(&r, table);
+    rc = mr__rows_close(&common, rc, scan->why);
     close_rows(&r);
     return rc;
 }
@@ -315,7 +322,7 @@ static int first_record(struct rows *r, struct slice *text)
 {
     struct slice chunk;
     int rc = 0;
-    if (r->format.text.header) return header_of(r, text);
+    if (r->format.text.header) return mr__split_header_text(r->in, text);
     while ((rc = mr__split_next(r->in, &chunk, &r->offset, r->scan->why)) > 0) {
         for (struct format_record record; mr__format_record(mr__split_format(r->in), &chunk, &record);) {
             *text = record.text;
@@ -344,7 +351,7 @@ static int learn_from(struct rows *r, struct slice text, struct mr_join_table *t
     size_t width = mr__fields_count(r->dialect, text);
     if (is_result_with_tabs(r, text))
         return refuse_first(r, text, "has a TAB in its first field; give the job before the join --output-format csv");
-    if (width < r->keys.highest) return refuse_first(r, text, "lacks a column of --on; check --field-separator");
+    if (width < r->keys->highest) return refuse_first(r, text, "lacks a column of --on; check --field-separator");
     if ((r->format.text.header ? text.n : width) >= MR_JOIN_COLUMNS_MAX)
         return refuse_first(r, text, "is too long for a join; check the file's line ends");
     if (width == 1 && !r->dialect.csv && (contains(text, ',') || contains(text, ';')))
@@ -352,6 +359,8 @@ static int learn_from(struct rows *r, struct slice text, struct mr_join_table *t
                  "%s of %s has only one field, so whole lines are joined; the file may need --input-format csv or "
                  "--field-separator",
                  model_of(r), r->name);
+    if (r->keys->columns[0] == 1)
+        mr__diagnose_grep_prefix(r->name, slice_of(text.p, mr__fields_length(r->dialect, text, 1)), r->scan->warnings);
     set_width(r, width);
     table->width = (uint32_t)width;
     for (size_t column = 0; column < width; column++) table->printed += is_printed(r, column);

@@ -6,18 +6,20 @@
 #define QFS_MR_TABLES_JOIN_ROWS_H
 
 #include "mr/job/split.h"
+#include "mr/tables/account.h"
 
 struct mr_join_scan {
     const struct format *format; /* of the job */
     enum mr_join_side side;
     /* `key` is empty if any of its fields is. For the input, `text` is the whole row. For the other table it is what a
      * match appends to that: each field outside the key, after a TAB. A result other than 0 ends the scan. */
-    int (*row)(void *arg, struct slice key, struct slice text);
+    int (*row)(void *arg, struct slice key, struct slice text, struct mr_place place);
     /* Offers to skip a bad row, whose error starts at `error_at` of `why`. Returns false to fail. May be NULL. */
     bool (*skip)(void *arg, uint64_t offset, uint64_t length, size_t error_at);
     void (*progress)(void *arg, uint64_t bytes);
     void *arg;
     struct buf *warnings, *why;
+    const struct program_context *task; /* The rows of the input enter its account. NULL in the planner. */
 };
 
 /* Reads a split. Returns 0, what `row` has returned, or a negative error and `why`. */

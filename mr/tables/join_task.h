@@ -9,6 +9,9 @@
 #include "mr/tables/lookup.h"
 #include "mr/task/task.h"
 
+/* The byte for a row of the input whose place follows as three varints. Release 0.8.0 sent no places. */
+#define MR_JOIN_PLACED_INPUT MR_JOIN_SIDES
+
 /* A join in memory loads `lookup` unless an earlier task has. Returns 0, or a negative error and `why`. */
 int mr__join_map(const struct program_context *c, const struct task *t, struct mr_lookup *lookup, struct collect *out,
                  struct buf *why);

@@ -1,17 +1,16 @@
 /* layout.c - see layout.h. */
 #include "mr/tables/layout.h"
 
-#include <ctype.h>
 #include <strings.h>
 
 #include "mr/tables/columns.h"
 #include "mr/job/warning.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 #define SEPARATORS_MAX 3U
 #define LINES_MAX      1000U /* The header is one of these first lines. */
 #define RIVAL_LINES    20U   /* So many lines below the header are searched for a second one. */
-#define SAMPLE_ROWS    100U
 
 /* A line, divided at one separator. */
 struct reading {
@@ -38,7 +37,7 @@ struct search {
     bool reads_comments; /* a line that starts with # may be the header */
     struct walk walks[SEPARATORS_MAX];
     size_t walks_n;
-    struct reading best, rival; /* There is none if its line is 0. */
+    struct reading *best, *rival; /* There is none if its line is 0. */
 };
 
 static bool is_named_key(const char *text)
@@ -53,7 +52,8 @@ static bool is_named_key(const char *text)
 static struct name_count count_names(const struct format *f, struct dialect d, struct slice header)
 {
     struct name_count count = {0};
-    if (f->table.columns) count = mr__columns_count(d, f->table.columns, header);
+    if (f->table.columns) mr__columns_count(d, f->table.columns, header, &count);
+    if (mr__filters(f)) mr__columns_count(d, f->table.query->tested, header, &count);
     for (uint32_t i = 0; i < f->order.keys_n; i++) {
         struct named_key key;
         if (!is_named_key(f->table.key_texts[i])) continue;
@@ -131,10 +131,10 @@ static void consider(struct search *s, struct walk *w, uint32_t line)
         w->widest = line;
         w->widest_cells = r.cells;
     }
-    if (fits(&s->best)) {
-        if (!s->rival.layout.line && is_rival(&s->best, &r)) s->rival = r;
-    } else if (r.names.found > s->best.names.found) {
-        s->best = r;
+    if (fits(s->best)) {
+        if (!s->rival->layout.line && is_rival(s->best, &r)) *s->rival = r;
+    } else if (r.names.found > s->best->names.found) {
+        *s->best = r;
     }
 }
 
@@ -167,7 +167,7 @@ static void search_lines(struct search *s)
     for (const char *other = ",;\t"; finds && !declared && *other; other++) add_walk(s, (uint8_t)*other, 0);
     size_t at = 0;
     for (uint32_t line = 1; at < s->text.n; line++) {
-        if (line > (fits(&s->best) ? s->best.layout.line + RIVAL_LINES : LINES_MAX)) break;
+        if (line > (fits(s->best) ? s->best->layout.line + RIVAL_LINES : LINES_MAX)) break;
         for (size_t i = 0; i < s->walks_n; i++)
             if (s->walks[i].at == at) consider(s, &s->walks[i], line);
         at += mr__find(slice_after(s->text, at), '\n') + 1;
@@ -176,38 +176,38 @@ static void search_lines(struct search *s)
 
 static int refuse_doubt(const struct search *s, const char *path, struct buf *why)
 {
-    const struct layout *best = &s->best.layout, *rival = &s->rival.layout;
+    const struct layout *best = &s->best->layout, *rival = &s->rival->layout;
     if (rival->line == best->line)
         buf_printf(why,
                    "%s has two readings: its header '%s' has the named columns with the separator '%s' and with '%s'; "
                    "choose one with --field-separator",
-                   path, text_show(s->best.text).text, text_show(slice_of(&best->separator, 1)).text,
+                   path, text_show(s->best->text).text, text_show(slice_of(&best->separator, 1)).text,
                    text_show(slice_of(&rival->separator, 1)).text);
     else if (rival->line)
         buf_printf(
             why,
             "%s has two readings: line %u, '%s', and line %u, '%s', both have the named columns; make the header "
             "the first line, write the names as it does, and give --field-separator",
-            path, best->line, text_show(s->best.text).text, rival->line, text_show(s->rival.text).text);
+            path, best->line, text_show(s->best->text).text, rival->line, text_show(s->rival->text).text);
     else
         buf_printf(why,
                    "%s has two readings: line %u, '%s', has the named columns, but line %u above it has as many cells "
                    "and may belong to the table; check the names, or remove the lines above the header",
-                   path, best->line, text_show(s->best.text).text, s->best.widest_above);
+                   path, best->line, text_show(s->best->text).text, s->best->widest_above);
     return -EINVAL;
 }
 
 /* A title or a comment may have the names by chance, above all if the job names only one column. */
 static void search_below_title(struct search *s, uint8_t separator)
 {
-    struct walk w = {.dialect = dialect_with(s->format, separator), .at = s->best.layout.end};
+    struct walk w = {.dialect = dialect_with(s->format, separator), .at = s->best->layout.end};
     bool is_comment = s->text.p[0] == '#';
     struct slice text;
-    for (uint32_t line = 2; line <= RIVAL_LINES + 1 && w.at < s->text.n && !s->rival.layout.line; line++) {
+    for (uint32_t line = 2; line <= RIVAL_LINES + 1 && w.at < s->text.n && !s->rival->layout.line; line++) {
         if (!next_record(s, &w, true, &text)) return;
-        if (!is_comment && count_cells(w.dialect, text) <= s->best.cells) continue;
+        if (!is_comment && count_cells(w.dialect, text) <= s->best->cells) continue;
         struct name_count names = count_names(s->format, w.dialect, text);
-        if (names.exact == names.wanted) s->rival = (struct reading){.layout.line = line, .text = text};
+        if (names.exact == names.wanted) *s->rival = (struct reading){.layout.line = line, .text = text};
     }
 }
 
@@ -217,21 +217,22 @@ static int accept_first_line(struct search *s, const char *path, struct buf *war
     const struct format *f = s->format;
     bool finds = f->table.layout.finds_separator;
     if (f->chain.exact_csv || f->chain.exact_lines) return 1;
-    s->best.cells = count_cells(dialect_with(f, usual_separator(f)), s->best.text);
+    s->best->cells = count_cells(dialect_with(f, usual_separator(f)), s->best->text);
     search_below_title(s, usual_separator(f));
     for (const char *other = ",;\t"; finds && *other; other++)
         if ((uint8_t)*other != usual_separator(f)) search_below_title(s, (uint8_t)*other);
-    if (!s->rival.layout.line) return 1;
-    if (finds && (f->table.join.kind || f->table.summary)) return refuse_doubt(s, path, why);
+    if (!s->rival->layout.line) return 1;
+    if (finds && (f->table.join.kind || f->table.summary || f->table.query)) return refuse_doubt(s, path, why);
     mr__warn(warnings, "%s, line %u has the named columns too, but is read as data; remove any lines above the header",
-             path, s->rival.layout.line);
+             path, s->rival->layout.line);
     return 1;
 }
 
 int mr__layout_find(const struct format *f, const char *path, struct slice text, bool whole, struct layout *out,
                     struct buf *warnings, struct buf *why)
 {
-    struct search s = {.format = f, .text = text, .whole = whole};
+    struct reading best = {0}, rival = {0};
+    struct search s = {.format = f, .text = text, .whole = whole, .best = &best, .rival = &rival};
     struct walk first = {.dialect = dialect_with(f, usual_separator(f))};
     struct slice record = {0};
     bool complete = next_record(&s, &first, true, &record);
@@ -239,21 +240,20 @@ int mr__layout_find(const struct format *f, const char *path, struct slice text,
     check(names.wanted > 0);
     *out = (struct layout){.separator = first.dialect.separator, .line = 1, .end = first.at};
     if (names.exact == names.wanted) {
-        s.best = (struct reading){.layout = *out, .text = record};
+        *s.best = (struct reading){.layout = *out, .text = record};
         return accept_first_line(&s, path, warnings, why);
     }
     if (!complete && !whole && mr__find(text, '\n') == text.n) return 0;
     search_lines(&s);
     s.reads_comments = true;
-    if (!fits(&s.best) && mr__find(text, '#') < text.n) search_lines(&s);
-    if (!s.best.layout.line) return 0;
-    if (fits(&s.best) && (s.rival.layout.line || s.best.cells_above >= s.best.cells))
+    if (!fits(s.best) && mr__find(text, '#') < text.n) search_lines(&s);
+    if (!s.best->layout.line) return 0;
+    if (fits(s.best) && (s.rival->layout.line || s.best->cells_above >= s.best->cells))
         return refuse_doubt(&s, path, why);
-    *out = s.best.layout;
-    out->assumed = true;
+    *out = s.best->layout;
     out->other_separator = out->separator != first.dialect.separator;
-    out->other_case = s.best.names.exact < s.best.names.found;
-    return fits(&s.best);
+    out->other_case = s.best->names.exact < s.best->names.found;
+    return fits(s.best);
 }
 
 static void put_separator_kind(struct buf *kind, uint8_t separator)
@@ -285,53 +285,4 @@ void mr__layout_report(const struct layout *layout, const char *path, struct buf
         mr__warn(warnings, "%s is assumed to have the named columns, although their letter case differs", path);
     buf_free(&text);
     buf_free(&kind);
-}
-
-static struct number_evidence sample_numbers(const struct format *file, struct slice rows, const uint32_t *columns,
-                                             size_t count)
-{
-    struct dialect d = mr__input_dialect(file);
-    struct number_evidence evidence = {0};
-    struct format_record row;
-    struct buf space = {0};
-    for (unsigned n = 0; n < SAMPLE_ROWS && mr__format_record(file, &rows, &row); n++) {
-        for (size_t i = 0; i < count; i++) {
-            size_t start = columns[i] > 1 ? mr__fields_length(d, row.text, columns[i] - 1) + 1 : 0;
-            if (start >= row.text.n) continue;
-            struct slice field = slice_after(row.text, start);
-            field.n = mr__fields_length(d, field, 1);
-            mr__number_observe(&evidence, mr__fields_unquote(d, field, &space));
-        }
-    }
-    buf_free(&space);
-    return evidence;
-}
-
-/* A quick test that spares most files the sample. Between separators that are commas, such a number needs quotes. */
-static bool may_have_number_with_comma(uint8_t separator, struct slice rows)
-{
-    uint8_t wanted = separator == ',' ? '"' : ',';
-    for (size_t at = 0; (at += mr__find(slice_after(rows, at), wanted) + 1) < rows.n;) {
-        if (wanted == ',' && (isdigit(rows.p[at]) || (at > 1 && isdigit(rows.p[at - 2])))) return true;
-        if (wanted == ',' || (at > 1 && rows.p[at - 2] != ',' && rows.p[at - 2] != '\n')) continue;
-        bool comma = false;
-        for (; at < rows.n && rows.p[at] != '"' && (!isalpha(rows.p[at]) || tolower(rows.p[at]) == 'e'); at++)
-            comma |= rows.p[at] == ',';
-        if (comma && at < rows.n && rows.p[at] == '"') return true;
-    }
-    return false;
-}
-
-/* A file that fits as it is keeps its reading unless a number with a comma would fail the job. Spreadsheets write
- * semicolons where the comma is the decimal mark, so 1.234 may be a thousand there. */
-enum number_style mr__layout_numbers(const struct format *file, const struct layout *layout, struct slice rows,
-                                     const uint32_t *columns, size_t count)
-{
-    bool comma_fails = file->sums && !file->order.by_mapper && !file->skip_bad;
-    if (!layout->assumed && !(comma_fails && may_have_number_with_comma(file->separator, rows)))
-        return NUMBERS_UNCHANGED;
-    struct number_evidence evidence = sample_numbers(file, rows, columns, count);
-    if (evidence.comma) return NUMBERS_EITHER;
-    if (!layout->assumed) return NUMBERS_UNCHANGED;
-    return layout->separator == ';' && !evidence.decimal_point ? NUMBERS_EITHER : NUMBERS_PLAIN;
 }

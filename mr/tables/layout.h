@@ -10,7 +10,6 @@
 
 struct layout {
     uint8_t separator;
-    bool assumed;         /* the first line does not fit as it is */
     bool other_separator; /* it is neither the default nor the given one */
     bool other_case;      /* some name differs in its letter case */
     uint32_t line;        /* of the header, from 1 */
@@ -29,10 +28,5 @@ int mr__layout_find(const struct format *f, const char *path, struct slice text,
 void mr__layout_report(const struct layout *layout, const char *path, struct buf *warnings);
 /* Returns true if the warnings say that some file was found to have this separator. */
 bool mr__layout_reported(struct slice warnings, uint8_t separator);
-
-/* Chooses how to read the numbers in some columns (from 1) of a file that starts with `rows`. `file` has that file's
- * separator. */
-enum number_style mr__layout_numbers(const struct format *file, const struct layout *layout, struct slice rows,
-                                     const uint32_t *columns, size_t count);
 
 #endif

@@ -4,6 +4,7 @@
 #include "mr/tables/columns.h"
 #include "mr/tables/layout.h"
 #include "mr/job/warning.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 #define KEYS_MAX      1000U
@@ -11,7 +12,7 @@
 
 void mr__lookalikes_begin(struct lookalikes *l, const struct format *f, struct buf *warnings)
 {
-    bool summarizes = (f->sums || f->table.summary) && mr__layout_applies(f);
+    bool summarizes = (f->sums || f->table.summary || mr__summarizes(f)) && mr__layout_applies(f);
     *l = (struct lookalikes){.seen = summarizes ? omap_new() : NULL, .warnings = warnings};
 }
 

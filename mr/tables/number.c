@@ -1,6 +1,8 @@
 /* number.c - see number.h. */
 #include "mr/tables/number.h"
 
+#include <utf8proc.h>
+
 #include "mr/util.h"
 
 #define GROUP_DIGITS 3U
@@ -69,26 +71,20 @@ static struct slice print_plain(const struct written *number, struct buf *out)
     return buf_slice(out);
 }
 
-static bool has_comma(struct slice text) { return mr__find(text, ',') < text.n; }
-
-bool mr__number_read(enum number_style style, struct slice *text, struct buf *space)
+bool mr__number_read(enum number_style style, struct slice *text, struct buf *space, unsigned *shows)
 {
     struct written point, comma;
+    *shows = 0;
     if (style == NUMBERS_UNCHANGED) return true;
-    if (style == NUMBERS_PLAIN) return !has_comma(*text) || !mr__is_number(*text);
     bool fits_point = parse_written(*text, '.', &point), fits_comma = parse_written(*text, ',', &comma);
     if (!fits_point && !fits_comma) return true;
-    if (style == NUMBERS_EITHER && fits_point && fits_comma && (point.has_mark || comma.has_mark)) return false;
+    if (fits_point != fits_comma) *shows = fits_point ? MR_SHOWS_POINT : MR_SHOWS_COMMA;
+    if (fits_point && fits_comma && (point.has_mark || comma.has_mark)) *shows = MR_SHOWS_BOTH;
+    bool must_choose = style == NUMBERS_EITHER || (style == NUMBERS_FOUND && !point.has_mark);
+    if (*shows == MR_SHOWS_BOTH && must_choose) return false;
     if ((style == NUMBERS_POINT && !fits_point) || (style == NUMBERS_COMMA && !fits_comma)) return false;
     *text = print_plain(style != NUMBERS_COMMA && fits_point ? &point : &comma, space);
     return true;
-}
-
-bool mr__number_is_ambiguous(enum number_style style, struct slice text)
-{
-    struct written point, comma;
-    if (style != NUMBERS_EITHER && !(style == NUMBERS_PLAIN && has_comma(text))) return false;
-    return parse_written(text, '.', &point) && parse_written(text, ',', &comma) && (point.has_mark || comma.has_mark);
 }
 
 void mr__number_complain(enum number_style style, struct slice text, struct buf *why)
@@ -100,12 +96,9 @@ void mr__number_complain(enum number_style style, struct slice text, struct buf 
     buf_printf(why, "the number '%s' ", text_show(text).text);
     if (style == NUMBERS_POINT || style == NUMBERS_COMMA)
         buf_printf(why, "does not fit --decimal-mark '%c'; correct it", style == NUMBERS_POINT ? '.' : ',');
-    else if (fits_point && fits_comma)
+    else
         buf_printf(why, "is ambiguous: it is %s with --decimal-mark '.', and %s with --decimal-mark ','; give one",
                    text_show(print_plain(&point, &first)).text, text_show(print_plain(&comma, &second)).text);
-    else
-        buf_printf(why, "has a comma; give --decimal-mark '%c' to read it as %s", fits_point ? '.' : ',',
-                   text_show(print_plain(fits_point ? &point : &comma, &first)).text);
     buf_free(&first);
     buf_free(&second);
 }
@@ -116,11 +109,41 @@ bool mr__is_number(struct slice text)
     return parse_written(text, '.', &unused) || parse_written(text, ',', &unused);
 }
 
-void mr__number_observe(struct number_evidence *evidence, struct slice text)
+/* Returns the character at one end of the text and sets its length, or returns 0. */
+static int32_t character_at(struct slice text, bool at_end, size_t *length)
 {
-    struct written number;
-    if (has_comma(text))
-        evidence->comma |= mr__is_number(text);
-    else if (!evidence->decimal_point && mr__find(text, '.') < text.n)
-        evidence->decimal_point = parse_written(text, '.', &number) && !parse_written(text, ',', &number);
+    int32_t character = 0;
+    size_t at = at_end && text.n ? text.n - 1 : 0;
+    while (at && (text.p[at] & 0xc0) == 0x80) at--;
+    if (text.n == 0 || is_digit(text.p[at])) return 0;
+    utf8proc_ssize_t n = utf8proc_iterate(text.p + at, (utf8proc_ssize_t)(text.n - at), &character);
+    *length = (size_t)n;
+    return n > 0 ? character : 0;
+}
+
+/* It also takes the spaces between the sign and the number. */
+static uint32_t take_sign_at(struct slice *text, bool at_end)
+{
+    size_t length = 0;
+    int32_t sign = character_at(*text, at_end, &length);
+    if (!sign || (sign != '%' && utf8proc_category(sign) != UTF8PROC_CATEGORY_SC)) return 0;
+    do {
+        *text = slice_sub(*text, at_end ? 0 : length, text->n - length);
+    } while (utf8proc_category(character_at(*text, at_end, &length)) == UTF8PROC_CATEGORY_ZS);
+    return (uint32_t)sign;
+}
+
+uint32_t mr__number_take_sign(struct slice *text, struct buf *space)
+{
+    struct slice rest = text_trim(*text);
+    bool negative = take_prefix(&rest, "-") || take_prefix(&rest, "\u2212");
+    if (!negative) take_prefix(&rest, "+");
+    uint32_t sign = take_sign_at(&rest, false);
+    if (!sign) sign = take_sign_at(&rest, true);
+    if (!sign) return 0;
+    buf_clear(space);
+    if (negative) put_u8(space, '-');
+    put_bytes(space, rest);
+    *text = buf_slice(space);
+    return sign;
 }

@@ -44,14 +44,6 @@ static int count_reduce(struct mr_ctx *c, struct mr_bytes key, struct mr_values 
 
 /* ---- min and max ---- */
 
-/* Of equal numbers the more precise one wins, so that the order of the values does not matter. */
-static bool beats(enum mr_summary summary, const struct decimal *number, const struct decimal *best)
-{
-    int order = mr__decimal_compare(number, best);
-    if (order == 0) return number->scale > best->scale;
-    return (order < 0) == (summary == MR_SUMMARY_MIN);
-}
-
 /* Copies the text of the winner to `text`, which stays empty if all values are. */
 static int find_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_bytes key, struct mr_values *values,
                         struct buf *text)
@@ -61,7 +53,7 @@ static int find_extreme(struct mr_ctx *c, enum mr_summary summary, struct mr_byt
     for (struct mr_bytes value; values->next(values, &value);) {
         if (text_trim(text_of(value)).n == 0) continue;
         if (!mr__decimal_parse(text_of(value), &number)) return refuse(c, summary, key, value);
-        if (text->n && !beats(summary, &number, &best)) continue;
+        if (text->n && !mr__decimal_beats(&number, &best, summary == MR_SUMMARY_MIN)) continue;
         buf_clear(text);
         put_bytes(text, text_of(value));
         check(mr__decimal_parse(buf_slice(text), &best));

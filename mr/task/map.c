@@ -18,8 +18,9 @@
 #include "mr/task/skip.h"
 #include "mr/job/split.h"
 #include "mr/task/stream.h"
-#include "mr/tables/sum_rows.h"
+#include "mr/tables/fast_rows.h"
 #include "mr/task/survey.h"
+#include "mr/input/diagnose.h"
 #include "mr/util.h"
 
 #define SKIP_ADVICE "; --skip-bad N leaves such records out"
@@ -90,12 +91,12 @@ struct mapping {
     struct selection *selection; /* NULL: the application gets all columns */
     size_t width;                /* as in struct selection */
     bool identity;               /* it is the mapper */
-    bool sums_rows;              /* sum_rows.h applies */
-    bool counts_rows;            /* of a table with a header */
-    bool saw_empty_row;
+    bool totals;                 /* the rows go straight to a summary or to a reducer such as sum */
+    struct mr_fast_rows *fast;   /* may be NULL */
+    struct mr_column *summand;   /* of the mapper identity; may be NULL */
     const struct split_reader *in;
     const struct format *file; /* the job's format with the separator of this file */
-    struct buf converted, number;
+    struct buf converted;
     const struct mr_record *record; /* the current one; NULL if the application has no single record */
     struct {
         uint64_t offset;
@@ -110,40 +111,20 @@ static void emit(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
     mr__collect_pair(x->arg, slice_of(key.p, key.n), slice_of(value.p, value.n));
 }
 
-/* Returns true for a number with a typographic minus, or with spaces or apostrophes between its thousands. */
-static bool needs_decimal_mark(struct slice value)
-{
-    struct decimal unused;
-    struct buf plain = {0};
-    bool helps = mr__find(value, ',') == value.n && mr__number_read(NUMBERS_POINT, &value, &plain) &&
-                 mr__decimal_parse(value, &unused);
-    buf_free(&plain);
-    return helps;
-}
-
-/* The search for bad records fails many times, and lists their offsets instead of lines. */
-static void refuse_summand(struct mapping *m, struct slice key, struct slice value, const char *complaint)
+static void refuse_summand(struct mapping *m, struct slice key, struct slice value)
 {
     const struct program_context *c = m->x.c;
-    struct buf text = {0};
-    if (m->x.failed) return;
-    if (m->record && (!c->skip || m->x.is_ambiguous))
-        mr__split_locate(m->in, c->path, m->record->offset, &text);
+    struct buf *text = &m->x.rows->problem;
+    buf_clear(text);
+    mr__decimal_complain_as(text, mr__summary_verb(c->format->table.summary), key, value);
+    if (m->summand && mr__reads_table(c->format))
+        mr__rows_advise(m->x.rows, m->summand, value, text);
+    else if (!c->skip)
+        buf_printf(text, SKIP_ADVICE);
+    if (m->record)
+        mr__context_refuse_row(&m->x);
     else
-        buf_printf(&text, "%s", c->path);
-    buf_printf(&text, ": ");
-    if (m->x.numbers == NUMBERS_UNCHANGED && m->identity && !mr__number_read(NUMBERS_PLAIN, &value, &m->number))
-        mr__number_complain(NUMBERS_PLAIN, value, &text);
-    else if (complaint)
-        buf_printf(&text, "%s", complaint);
-    else
-        mr__decimal_complain_as(&text, mr__summary_verb(c->format->table.summary), key, value);
-    bool quoted = mr__reads_lines(c->format) && mr__starts_with(value, slice_str("\""));
-    const char *advice = c->skip || m->x.is_ambiguous ? "" : SKIP_ADVICE;
-    if (m->identity && !complaint && needs_decimal_mark(value)) advice = "; --decimal-mark '.' reads this number";
-    if (quoted) advice = "; --input-format csv removes the quotes";
-    m->x.pub.fail(&m->x.pub, "%s%s", (const char *)text.p, advice);
-    buf_free(&text);
+        m->x.pub.fail(&m->x.pub, "%s: %s", c->path, (const char *)text->p);
 }
 
 static void emit_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
@@ -153,17 +134,20 @@ static void emit_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes 
     if (is_plain_number(number) || is_left_out(m->x.c->format, number) || is_summable(name, number = summand(name, number)))
         mr__collect_pair(m->x.arg, name, number);
     else
-        refuse_summand(m, name, number, NULL);
+        refuse_summand(m, name, number);
 }
 
 static void emit_styled_summand(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
 {
     struct mapping *m = container_of(c, struct mapping, x.pub);
     struct slice number = slice_of(value.p, value.n);
-    if (mr__context_number(&m->x, &number, &m->number))
-        emit_summand(c, key, mr__bytes(number));
+    struct mr_groups *groups = m->x.c->groups;
+    if (!mr__rows_number(m->x.rows, m->summand, &number, true))
+        mr__context_refuse_row(&m->x);
+    else if (groups && mr__term_parse(number, mr__groups_terms(groups)))
+        mr__groups_add(groups, slice_of(key.p, key.n));
     else
-        refuse_summand(m, slice_of(key.p, key.n), number, (const char *)m->number.p);
+        emit_summand(c, key, mr__bytes(number));
 }
 
 static void emit_number(struct mr_ctx *c, struct mr_bytes key, int64_t n)
@@ -210,17 +194,11 @@ static struct slice record_text(const struct format *f, const struct format_reco
     return text;
 }
 
-/* Outside the search for bad records, which fails many times, the message has the line of the record. */
 static void refuse_record(struct mapping *m, const struct mr_record *r, const char *problem, const char *advice)
 {
-    struct buf place = {0};
-    if (m->x.c->skip)
-        buf_printf(&place, "%s, byte %llu", r->path, (unsigned long long)r->offset);
-    else
-        mr__split_locate(m->in, r->path, r->offset, &place);
-    m->x.pub.fail(&m->x.pub, "%s: the record %s: '%s'; %s", (const char *)place.p, problem,
-                  text_show(slice_of(r->text.p, r->text.n)).text, advice);
-    buf_free(&place);
+    buf_clear(&m->x.rows->problem);
+    buf_printf(&m->x.rows->problem, "the record %s: '%s'; %s", problem, text_show(slice_of(r->text.p, r->text.n)).text, advice);
+    mr__context_refuse_row(&m->x);
 }
 
 /* A separator that should have been quoted moves the later fields away from their names. */
@@ -261,7 +239,8 @@ static void warn_of_short_row(const struct mapping *m)
 static bool convert_record(struct mapping *m, const struct mr_record *r, struct slice *text)
 {
     uint8_t separator = m->x.c->format->separator;
-    if (m->file->separator == separator || (m->selection && m->selection->unquote)) return true;
+    if (m->file->separator == separator || (m->selection && m->selection->unquote) || mr__summarizes(m->file))
+        return true;
     buf_clear(&m->converted);
     buf_reserve(&m->converted, 1);
     bool converted = mr__fields_convert(mr__input_dialect(m->file), *text, separator, &m->converted);
@@ -271,51 +250,67 @@ static bool convert_record(struct mapping *m, const struct mr_record *r, struct 
 }
 
 /* The shuffle compares the keys of the mapper identity, and it knows only plain numbers. */
-static bool checks_keys(const struct mapping *m) { return m->identity && m->x.numbers && !m->x.c->format->sums; }
+static bool checks_keys(const struct mapping *m)
+{
+    return m->identity && !m->x.c->format->sums && m->x.rows->columns_n > m->x.rows->conditions_n;
+}
 
 static bool has_certain_keys(struct mapping *m, const struct mr_record *r)
 {
-    const struct format *f = m->x.c->format;
-    for (const struct sort_key *k = f->order.keys; k < f->order.keys + f->order.keys_n; k++) {
-        struct slice rest = slice_of(r->text.p, r->text.n), field = {0};
-        uint32_t column = 0;
-        if (!mr__sorts_numbers(k->flags, false)) continue;
-        for (bool more = true; more && column < k->from.field; column++)
-            field = mr__fields_take(mr__input_dialect(f), &rest, &more, &m->number);
-        if (column < k->from.field || !mr__number_is_ambiguous(m->x.numbers, field)) continue;
-        m->x.is_ambiguous = true;
+    struct mr_rows *rows = m->x.rows;
+    struct mr_line line = mr__rows_divide(rows, slice_of(r->text.p, r->text.n));
+    for (struct mr_column *column = rows->columns + rows->conditions_n; column < rows->columns + rows->columns_n; column++) {
+        struct slice cell = column->evidence.column <= line.fields ? mr__rows_cell(rows, line, column) : slice_str("");
+        if (mr__rows_number(rows, column, &cell, false) || !rows->is_ambiguous) continue;
         refuse_record(m, r, "has a sort key that is ambiguous as a number", "use --app sort with --decimal-mark");
         return false;
     }
     return true;
 }
 
-static bool ignores_empty_row(struct mapping *m, struct slice text)
+/* Other jobs copy a blank row. To count, a line of white space is a key. */
+static bool ignores_row(const struct mapping *m, struct slice text)
 {
-    if (!m->counts_rows || !mr__fields_are_empty(mr__input_dialect(m->file), text)) return false;
-    if (!m->saw_empty_row) mr__warn(&m->x.c->counters->warnings, MR_EMPTY_ROWS, m->x.c->path);
-    m->saw_empty_row = true;
+    const struct mr_rows *rows = m->x.rows;
+    if (!(m->totals || m->selection || rows->conditions_n) || !mr__rows_is_blank(rows, text)) return false;
+    if (rows->conditions_n || (counts(m->file) ? text.n == 0 : m->totals)) return true;
+    if (m->totals && rows->width && mr__fields_are_empty(rows->dialect, text)) return true;
+    return m->selection && text_trim(text).n == 0 && mr__fields_count(rows->dialect, text) < m->selection->highest;
+}
+
+/* --missing leaves out the columns that are not selected, unless the fields can no longer be told apart by then. */
+static bool select_cells(struct mapping *m, const struct mr_record *r, struct slice *text)
+{
+    bool unquotes = m->selection && m->selection->unquote;
+    if (unquotes) *text = mr__rows_empty_missing(m->x.rows, *text);
+    if (m->selection && !mr__selection_apply(m->selection, text)) {
+        char *problem = str_printf("has no column %u", m->selection->highest);
+        refuse_record(m, r, problem, m->file->separator == '\t' && mr__find(*text, '\t') == text->n
+                                         ? "check --input-format and --field-separator, correct it, or use --skip-bad"
+                                         : "correct it, or use --skip-bad");
+        free(problem);
+        return false;
+    }
+    if (!unquotes && (m->selection || !mr__summarizes(m->file))) *text = mr__rows_empty_missing(m->x.rows, *text);
     return true;
 }
 
 static int map_columns(const struct mr_app *app, struct context *x, struct mr_record *r)
 {
     struct mapping *m = container_of(x, struct mapping, x);
-    struct selection *selection = m->selection;
+    struct mr_rows *rows = x->rows;
     struct slice text = slice_of(r->text.p, r->text.n);
-    if (selection && text.n == 0 && counts(x->c->format)) return 0; /* a blank line */
-    if (ignores_empty_row(m, text)) return 0;
-    if (!fits_header(m, r)) return 1;
-    if (selection && !mr__selection_apply(selection, &text)) {
-        if (text_trim(text).n == 0) return 0; /* a blank line */
-        char *problem = str_printf("has no column %u", selection->highest);
-        refuse_record(m, r, problem, "correct it, or use --skip-bad");
-        free(problem);
-        return 1;
+    if (ignores_row(m, text)) {
+        mr__rows_note(rows, MR_ROWS_BLANK);
+        return 0;
     }
-    if (!convert_record(m, r, &text)) return 1;
-    r->text = mr__bytes(text);
+    if (m->width || (m->totals && !m->selection)) r->text = mr__bytes(text = mr__rows_trim(rows, text));
+    if (!fits_header(m, r)) return 1;
+    enum mr_verdict verdict = rows->conditions_n ? mr__rows_filter(rows, mr__rows_divide(rows, text)) : MR_ROW_KEPT;
+    if (verdict != MR_ROW_KEPT) return verdict == MR_ROW_BAD ? mr__context_refuse_row(x) : 0;
     if (checks_keys(m) && !has_certain_keys(m, r)) return 1;
+    if (!select_cells(m, r, &text) || !convert_record(m, r, &text)) return 1;
+    r->text = mr__bytes(text);
     return app->map(&x->pub, r);
 }
 
@@ -340,6 +335,8 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
 {
     struct skip *s = x->c->skip;
 
+    x->rows->account->read++;
+    x->rows->place.offset = r->offset;
     if (!admit(s, r->offset, record->raw.n)) return 0;
     bool whole_line = x->cleaned && app->unit == MR_BLOCK && !mr__app_scans_text(app);
     r->text = mr__bytes(whole_line ? mr__format_clean(container_of(x, struct mapping, x)->file, record->raw, x->cleaned)
@@ -347,8 +344,12 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
     r->key = (struct mr_bytes){(const char *)record->key.p, record->key.n};
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
     size_t error_at = x->why->n;
+    uint64_t counted[MR_CAUSES]; /* The cells of a skipped row do not count as altered. */
+    memcpy(counted, x->rows->account->counts, sizeof counted);
     int result = s && s->survey ? map_surveyed(app, x, r) : map_columns(app, x, r);
     if (x->failed && !x->is_ambiguous && s && s->in_place && mr__skip_in_place(x->c, x->why, error_at)) {
+        memcpy(x->rows->account->counts, counted, sizeof counted);
+        mr__rows_observe(x->rows, mr__rows_divide(x->rows, record->text));
         x->failed = false;
         result = 0;
     }
@@ -367,8 +368,9 @@ static int map_records(const struct mr_app *app, struct context *x, struct mr_re
     int result = 0;
 
     if (f->input == MR_IN_FILES) return map_record(app, x, r, &record); /* an empty one, too */
+    if (m->fast) mr__fast_rows_begin(m->fast, chunk, base);
     while (result == 0 && !x->failed) {
-        if (m->sums_rows) rest = mr__sum_rows(f, m->selection, x->numbers, rest, x->arg);
+        if (m->fast) rest = mr__fast_rows_take(m->fast, rest);
         if (!mr__format_record(f, &rest, &record)) break;
         r->offset = base + (uint64_t)(record.raw.p - chunk.p);
         result = map_record(app, x, r, &record);
@@ -385,7 +387,8 @@ static int map_lines(const struct mr_app *app, struct context *x, struct mr_reco
 
     while (p < end && result == 0 && !x->failed) {
         const uint8_t *lf = memchr(p, '\n', (size_t)(end - p)), *stop = lf ? lf : end;
-        r->offset = base + (uint64_t)(p - chunk.p);
+        x->rows->account->read++;
+        x->rows->place.offset = r->offset = base + (uint64_t)(p - chunk.p);
         r->text = (struct mr_bytes){(const char *)p, (size_t)(stop - p)};
         if (r->text.n && stop[-1] == '\r' && !x->c->format->text.untouched) r->text.n--;
         result = app->map(&x->pub, r);
@@ -399,19 +402,31 @@ static int map_chunk(const struct mr_app *app, struct context *x, struct mr_reco
 {
     const struct format *f = x->c->format;
     const struct mapping *m = container_of(x, struct mapping, x);
-    bool lines = mr__reads_lines(f) && !f->table.columns && !m->width && !checks_keys(m) && !m->counts_rows;
+    bool lines = mr__reads_lines(f) && !f->table.columns && !m->width && !checks_keys(m) && !m->totals && !f->table.query;
     bool block = app->unit == MR_BLOCK && (lines || f->input == MR_IN_RECORDS);
 
     r->text = (struct mr_bytes){(const char *)chunk.p, chunk.n};
     /* Where line ends have to change, each line is its own block, so that its offset stays right. */
     if (block && x->cleaned && mr__format_clean(f, chunk, x->cleaned).p != chunk.p) return map_records(app, x, r, chunk);
-    if (block && !(x->c->skip && x->c->skip->one_by_one)) return app->map(&x->pub, r);
-    if (lines && !x->c->skip && !m->sums_rows) return map_lines(app, x, r, chunk);
+    if (block && !(x->c->skip && x->c->skip->one_by_one)) {
+        mr__rows_count(x->rows, chunk);
+        return app->map(&x->pub, r);
+    }
+    if (lines && !x->c->skip) return map_lines(app, x, r, chunk);
     return map_records(app, x, r, chunk);
 }
 
+/* Sorting or copying the lines of grep is no mistake. */
+static void check_first_column(const struct mapping *m, struct slice chunk)
+{
+    bool groups_by_it = m->totals && !m->selection && m->identity;
+    for (size_t i = 0; m->totals && m->selection && i < m->selection->count; i++) groups_by_it |= m->selection->columns[i] == 1;
+    chunk.n = min_u64(mr__find(chunk, m->file->separator), mr__find(chunk, '\n'));
+    if (groups_by_it) mr__diagnose_grep_prefix(m->x.c->path, chunk, &m->x.c->counters->warnings);
+}
+
 static int map_app(const struct mr_app *app, const struct program_context *c, struct split_reader *in,
-                   struct selection *selection, struct collect *out, struct buf *why)
+                   struct selection *selection, struct mr_rows *rows, struct collect *out, struct buf *why)
 {
     const struct format *f = c->format;
     struct mapping m = {.selection = selection->count ? selection : NULL, .width = selection->width, .in = in};
@@ -423,10 +438,12 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     mr__context_init(&m.x, c, why);
     m.file = mr__split_format(in);
     m.identity = app == &mr__app_identity;
-    m.counts_rows = m.identity && counts(f) && f->text.header;
-    m.x.numbers = mr__header_numbers(app, c, in, selection);
+    m.totals = mr__summarizes(f) || (m.identity && (f->sums || counts(f)) && mr__reads_table(f));
+    m.x.rows = rows;
+    mr__header_numbers(app, selection, rows);
+    if (f->sums && m.identity) m.summand = mr__rows_column(rows, f->key_fields + 1);
     m.x.pub.emit = counts(f) ? count_pair : f->sums ? emit_summand : emit;
-    if (f->sums && m.identity && m.x.numbers) m.x.pub.emit = emit_styled_summand;
+    if (m.summand) m.x.pub.emit = emit_styled_summand;
     m.x.pub.emit_number = counts(f) ? count_number : emit_number;
     if (c->given_path && c->given_path != c->path) {
         r.path = c->given_path;
@@ -434,7 +451,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
         m.x.pub.emit_number = emit_number_checked;
     }
     m.x.arg = out;
-    m.sums_rows = m.identity && (!c->skip || c->skip->in_place) && mr__sum_rows_applies(f, m.selection);
+    if (m.totals && (!c->skip || c->skip->in_place)) m.fast = mr__fast_rows_new(rows, selection, out);
     if (mr__split_is_text(in) && (!mr__app_scans_text(app) || f->input == MR_IN_CSV || f->record_lines)) m.x.cleaned = &cleaned;
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     if (app->unit == MR_LINE) m.record = &r;
@@ -442,6 +459,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
         checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, r.offset);
+        if (r.offset == mr__split_header(in).n) check_first_column(&m, chunk);
         rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");
         if (rc == 0) rc = mr__collect_result(out, why);
         c->counters->built_in[MR_INPUT_BYTES] += taken;
@@ -452,7 +470,8 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     if (rc == 0 && app->end) rc = mr__context_result(&m.x, app->end(&m.x.pub), "end");
     buf_free(&cleaned);
     buf_free(&m.converted);
-    buf_free(&m.number);
+    mr__fast_rows_free(m.fast);
+    if (m.x.pub.user && app == &mr__app_summary) app->end(&m.x.pub);
     return rc == 0 ? mr__collect_result(out, why) : rc;
 }
 
@@ -578,7 +597,7 @@ static int feed_chunk(struct feed *feed, struct skip *skip, struct slice chunk, 
 }
 
 static int map_command(const struct program *p, const struct program_context *c, struct split_reader *in,
-                       struct collect *out, struct buf *why)
+                       struct mr_rows *rows, struct collect *out, struct buf *why)
 {
     struct environment env = {0};
     struct reporter reporter = {.c = c};
@@ -602,6 +621,7 @@ static int map_command(const struct program *p, const struct program_context *c,
     if (rc == 0 && c->format->text.header) rc = feed_chunk(&feed, NULL, mr__split_header(in), 0, why);
     while (rc == 0 && !mr__skip_is_full(c->skip) && (rc = mr__split_next(in, &chunk, &off, why)) > 0) {
         checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, off);
+        if (!c->skip || !c->skip->trial) mr__rows_count(rows, chunk);
         rc = feed_chunk(&feed, c->skip, chunk, off, why);
         if (rc == 0) rc = output_result(&output, c, why);
         c->counters->built_in[MR_INPUT_BYTES] += mr__split_taken(in);
@@ -625,8 +645,13 @@ int mr__program_map(const struct program *p, const struct program_context *c, st
                     struct collect *out, struct buf *why)
 {
     struct selection selection = {0};
+    struct mr_account unused = {0}, *account = mr__account_of(c->counters, c->format);
+    struct mr_rows rows = {
+        .in = in, .task = c, .account = account ? account : &unused, .place = {c->task, c->file, 0}, .is_first = c->off == 0};
     int rc = mr__header_check(p, c, in, &selection, why);
-    if (rc == 0) rc = p->app ? map_app(p->app, c, in, &selection, out, why) : map_command(p, c, in, out, why);
+    if (rc == 0) rc = mr__rows_open(&rows, why);
+    if (rc == 0) rc = p->app ? map_app(p->app, c, in, &selection, &rows, out, why) : map_command(p, c, in, &rows, out, why);
+    rc = mr__rows_close(&rows, rc, why);
     mr__selection_free(&selection);
     mr__warnings_merge(&c->counters->warnings, mr__split_warnings(in));
     return rc;

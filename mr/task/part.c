@@ -6,6 +6,7 @@
 
 #include "mr/job/warning.h"
 #include "mr/task/compress.h"
+#include "mr/tables/account.h"
 #include "mr/util.h"
 
 #define FLUSH_BYTES ((size_t)MIB)
@@ -155,6 +156,9 @@ int mr__part_close(struct part *p, int rc, struct counters *counters)
     if (!p->to_stdout && close(p->fd) < 0) keep_error(p, -errno);
     mr__compressor_free(p->compressor);
     buf_free(&p->pending);
+    if (mr__account_of(counters, p->format))
+        mr__account_note(counters->account, MR_CELLS_FORMULA, p->rows.formulas,
+                         (struct mr_place){.offset = p->rows.formula_line}, buf_slice(&p->rows.formula));
     mr__row_writer_free(&p->rows);
     if (p->has_undivided_row)
         mr__warn(&counters->warnings, "--output-format csv divides a program's lines at TABs, so a line without one is "

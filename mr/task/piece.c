@@ -12,6 +12,7 @@
 #include "mr/job/warning.h"
 #include "mr/task/part.h"
 #include "mr/task/space.h"
+#include "mr/tables/account.h"
 #include "mr/util.h"
 
 #define PREFIX    "piece-"
@@ -103,6 +104,7 @@ static void write_piece(const struct piece_work *w, const struct run_source *run
     piece.records = written.built_in[MR_OUTPUT_LINES];
     if (rc == 0 && piece.bytes) {
         w->result->piece = piece;
+        if (written.account) mr__account_add(mr__account_of(&w->result->counters, &format), written.account);
         mr__warnings_merge(&w->result->counters.warnings, buf_slice(&written.warnings));
     } else {
         discard(path);

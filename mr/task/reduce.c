@@ -10,6 +10,7 @@
 #include "mr/tables/lookalike.h"
 #include "mr/task/reporter.h"
 #include "mr/task/stream.h"
+#include "mr/apps/apps.h"
 #include "mr/util.h"
 
 #define FEED_BYTES  (64u * 1024)
@@ -106,6 +107,8 @@ static int reduce_app(const struct mr_app *app, enum program_role role, const st
     if (whole && app->begin) rc = mr__context_result(&x, app->begin(&x.pub), "begin");
     if (rc == 0) rc = each_group(whole ? app->reduce : app->combine, &g, out, role);
     if (rc == 0 && whole && app->end) rc = mr__context_result(&x, app->end(&x.pub), "end");
+    x.failed = true;
+    if (x.pub.user && app == &mr__app_summary) app->end(&x.pub);
     buf_free(&g.key);
     mr__lookalikes_end(&g.lookalikes);
     return rc == 0 ? out->err : rc;

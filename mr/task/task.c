@@ -32,6 +32,8 @@
 #include "mr/task/space.h"
 #include "mr/task/unkey.h"
 #include "mr/job/split.h"
+#include "mr/tables/account.h"
+#include "mr/tables/groups.h"
 #include "mr/util.h"
 #include "util/fatal.h"
 
@@ -135,13 +137,16 @@ static int map_split(struct running *r, struct collect *out, struct skip *skip)
     uint32_t start = skip ? skip->start.file : 0;
     if (skip) skip->file = 0;
     struct input_file first = mr__task_file(t, 0);
+    if (mr__groups_memory(r->job)) c.groups = mr__groups_new(c.format, mr__groups_memory(r->job), out);
     int rc = start ? 0 : map_file(r, &c, &first, out);
     for (uint32_t i = start ? start - 1 : 0; i < t->more_n && rc == 0 && !mr__skip_is_full(skip); i++) {
         if (skip) skip->file = i + 1;
+        c.file = i + 1;
         c.off = 0;
         c.len = t->more[i].size;
         if (c.len) rc = map_file(r, &c, &t->more[i], out);
     }
+    mr__groups_finish(c.groups);
     return rc;
 }
 
@@ -163,6 +168,7 @@ static int map_once(struct running *r, struct skip *skip, bool keep)
                                 .arg = r};
     uint64_t pairs = 0;
 
+    o.memory -= mr__groups_memory(r->job);
     if (skip) skip->trial = !keep;
     if (r->programs->combines && (comb->command || (comb->app && comb->app->combine))) o.combine = combine;
     if (comb->command && mr__has_internal_keys(r->job)) o.combine = NULL;
@@ -426,6 +432,30 @@ static int judge_space(const struct running *r, const char *temporary, uint64_t 
     return rc ? rc : lack;
 }
 
+/* Every way of skipping rows lists them, so the first line of that list is their example. */
+static struct mr_place first_skipped(const struct task *t, struct slice list)
+{
+    for (uint32_t i = 0; i <= t->more_n; i++) {
+        struct input_file file = mr__task_file(t, i);
+        struct slice name = slice_str(mr__input_name(&file));
+        int64_t offset;
+        if (list.n <= name.n || !mr__starts_with(list, name) || list.p[name.n] != '\t') continue;
+        struct slice rest = slice_after(list, name.n + 1);
+        if (mr__number(slice_of(rest.p, mr__find(rest, '\t')), &offset)) return (struct mr_place){t->no, i, (uint64_t)offset};
+    }
+    return (struct mr_place){.task = t->no};
+}
+
+static void complete_account(const struct job *j, const struct task *t, struct counters *c)
+{
+    struct mr_account *account = mr__account_of(c, &j->format);
+    if (!account) return;
+    account->examples[MR_CELLS_FORMULA].place.task = t->no;
+    if (c->built_in[MR_SKIPPED])
+        mr__account_note(account, t->no < j->format.table.join.other.maps ? MR_OTHER_SKIPPED : MR_ROWS_SKIPPED,
+                         c->built_in[MR_SKIPPED], first_skipped(t, buf_slice(&c->skipped)), (struct slice){0});
+}
+
 static int run_task(struct running r)
 {
     const struct task *t = r.task;
@@ -477,7 +507,10 @@ void mr__task_run(const struct job *j, const struct programs *p, const struct ta
     struct piece_work piece = piece_work_of(&r);
     int rc = run_naming_input(r);
     if (rc == 0 && t->phase == SCHED_MAP && t->uses_pieces) mr__piece_write(&piece);
-    if (rc == 0) return;
+    if (rc == 0) {
+        complete_account(j, t, &out->counters);
+        return;
+    }
     if (out->outcome == TASK_DONE) out->outcome = TASK_FAILED;
     if (out->why.n == 0) buf_printf(&out->why, "%s", err_text(rc));
     struct buf shown = {0}, lines = {0}; /* Warnings often explain the failure. */

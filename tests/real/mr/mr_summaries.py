@@ -64,8 +64,8 @@ class Summaries(JobCase):
         self.assertEqual(list(self.check(pairs)), [100] * len(REDUCERS))
 
     def test_spills(self):
-        pairs = [(f"user{i % 9000}", f"{i % 977}.25") for i in range(150000)]
-        self.assertGreater(max(self.check(pairs, "--memory=8M")), 9000)
+        pairs = [(f"user{i % 50000}", f"{i % 977}.25") for i in range(100000)]
+        self.assertGreater(max(self.check(pairs, "--memory=8M")), 50000)
 
     def test_columns_and_headers(self):
         write("in", 'town,units\nOslo,2\n"Lee, Bo",\n,4\n\nOslo,5\nOslo,\n')
@@ -114,4 +114,5 @@ class Summaries(JobCase):
         self.assertEqual(parts(), b"k\t1\n")
 
 
-unittest.main()
+if __name__ == "__main__":
+    unittest.main()

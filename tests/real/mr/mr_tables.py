@@ -9,7 +9,7 @@ import random
 import unittest
 from pathlib import Path
 
-from mr_case import JobCase, counters, write
+from mr_case import JobCase, write
 
 CSV = ("--input-format=csv", "--header")
 SUM = ("--map=identity", "--reduce=sum", "--columns=town,units")
@@ -159,19 +159,23 @@ class Layouts(JobCase):
         write("other", "town,land\nOslo,NO\n,,,\n")
         write("in", 'town,units\r\nOslo,1\r\n,\r\n"",""\r\n,2\r\n,,,\r\n')
         for columns in [], ["--columns=town"]:
-            self.assertEqual(self.job(*count, *CSV, *columns, warning="all empty"), b"\t1\nOslo\t1\n")
+            self.assertEqual(self.job(*count, *CSV, *columns), b"\t1\nOslo\t1\n")
+            self.assertRegex(self.said, "ignored as blank.* line 3")
         join = "--app=join", "--with=other", "--on=town", *CSV
         self.assertEqual(self.job(*join), b"Oslo\t1\tNO\n")
-        self.assertEqual(self.job(*join, "--join=left", warning="all empty"), b"Oslo\t1\tNO\n\t2\t\n")
-        self.assertEqual(self.job(*join, "--join=anti", warning="all empty"), b"\t2\n")
+        self.assertEqual(self.job(*join, "--join=left"), b"Oslo\t1\tNO\n\t2\t\n")
+        self.assertRegex(self.said, "ignored as blank.* line 3")
+        self.assertEqual(self.job(*join, "--join=anti"), b"\t2\n")
+        self.assertRegex(self.said, "ignored as blank.* line 3")
         write("in", "town\tunits\nOslo\t1\n\t\n")
-        self.assertEqual(self.job(*count, "--header", warning="all empty"), b"Oslo\t1\n")
+        self.assertEqual(self.job(*count, "--header"), b"Oslo\t1\n")
+        self.assertRegex(self.said, "ignored as blank.* line 3")
 
-    def test_a_formatted_number_gets_advice_that_keeps_it(self):
+    def test_a_formatted_number_is_read(self):
         for value, total in ("\u22122.25", b"-2.25"), ("1 200", b"1200"), ("1'200.5", b"1200.5"):
             write("in", units(",", value))
             for job in SUM, SUM[:2]:
-                self.refused("--decimal-mark '.' reads this number", *job, *CSV)
+                self.assertEqual(self.job(*job, *CSV), b"a\t" + total + b"\n")
                 self.assertEqual(self.job(*job, *CSV, "--decimal-mark=."), b"a\t" + total + b"\n")
 
     def test_quotes_need_csv(self):
@@ -185,7 +189,8 @@ class Numbers(JobCase):
         values = "2,5", "1.000,25", "1\u00a0000", "0,125", "\u22121,0", "1,000,000", "1,5e1", "0.5"
         for separator in ";,\t":
             write("in", units(separator, *values))
-            self.assertEqual(self.job(*SUM, *CSV, warning="'2,5' is read as 2.5"), b"a\t1002017.375\n")
+            self.assertEqual(self.job(*SUM, *CSV, warning=separator != "," and "separator"), b"a\t1002017.375\n")
+            self.assertRegex(self.said, "7 cells converted .* line 2: '2,5'")
 
     def test_a_number_with_two_meanings_is_refused_until_the_user_decides(self):
         cases = (",", "1,234", 1234, 1.234), (";", "1,234", 1234, 1.234), (";", "1.234", 1.234, 1234)
@@ -215,7 +220,7 @@ class Numbers(JobCase):
         write("in", units(";", "2.5", "1.234"))
         self.assertEqual(self.job(*SUM, *CSV, warning="';'"), b"a\t3.734\n")
         write("in", units(";", "2.5", "1.234", *[0] * 200, "2,5"))
-        self.refused("'2,5' has a comma; give --decimal-mark ','", *SUM, *CSV)
+        self.refused("line 3: the number '1.234' is ambiguous", *SUM, *CSV)
         self.refused("line 2: the number '2.5' does not fit --decimal-mark ','", *SUM, *CSV, "--decimal-mark=,")
 
     def test_a_numeric_sort_key_ends_with_its_first_field(self):
@@ -225,21 +230,16 @@ class Numbers(JobCase):
                 out = self.job(*CSV, "--app=sort", key, f"--field-separator={separator}", f"--decimal-mark={mark}")
                 self.assertEqual(out.decode().split(), rows)
 
-    def test_runs_that_release_0_7_accepted_do_not_change(self):
+    def test_named_semicolons_keep_the_reading_of_release_0_7(self):
         write("in", units(";", "1.234"))
-        self.assertEqual(self.job(*SUM, *CSV, "--field-separator=;"), b"a\t1.234\n")
-        write("in", units(",", "2,5", "1.234"))
-        self.assertEqual(self.job(*SUM, *CSV, "--skip-bad=1"), b"a\t1.234\n")
-        self.assertEqual(counters()["skipped_records"], 1)
-        out = self.job("--app=sort", "--sort-key=units:n", *CSV, warning="'2,5' is not a plain number")
-        self.assertEqual(out, b'a,"1.234"\na,"2,5"\n')
+        self.assertEqual(self.job(*SUM, *CSV, "--field-separator=;", warning="ambiguous"), b"a\t1.234\n")
 
     def test_the_other_reducers_and_sort_read_the_same_numbers(self):
         write("in", "town;units\na;2,5\na;2,25\na;-1.000,0\n")
         for reducer, result in ("min", "-1000.0"), ("max", "2.5"):
-            out = self.job(*SUM, *CSV, f"--reduce={reducer}", warning="commas")
+            out = self.job(*SUM, *CSV, f"--reduce={reducer}", warning="';'")
             self.assertEqual(float(out.split()[1]), float(result))
-        out = self.job("--app=sort", "--sort-key=units:n", *CSV, warning="commas")
+        out = self.job("--app=sort", "--sort-key=units:n", *CSV, warning="';'")
         self.assertEqual(out, b"a;-1.000,0\na;2,25\na;2,5\n")
         write("in", "town;units\na;1,234\na;2\n")
         self.refused("'1,234' is ambiguous", "--app=sort", "--sort-key=units:n", *CSV)
@@ -273,9 +273,9 @@ class Numbers(JobCase):
         self.assertEqual(self.job(*by_identity, warning="';'"), b'a;"1.5"\na;"900"\n')
 
     def test_the_mark_needs_no_header(self):
-        write("in", "a\t2,5\n")
-        self.refused("give --decimal-mark ','", *SUM[:2])
-        self.assertEqual(self.job(*SUM[:2], "--decimal-mark=,", how="--workers=1"), b"a\t2.5\n")
+        write("in", "a\t2,500\n")
+        self.refused("2.500 with --decimal-mark ','", *SUM[:2])
+        self.assertEqual(self.job(*SUM[:2], "--decimal-mark=,", how="--workers=1"), b"a\t2.500\n")
         self.refused("--decimal-mark applies only", "--app=wc", "--decimal-mark=,")
 
 

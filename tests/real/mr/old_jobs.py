@@ -54,6 +54,17 @@ class OldJobs(JobCase):
 
     def test_jobs_of_release_0_7_0(self):
         self.resume_jobs_of("0.7.0")
+        self.resume_updates()
+
+    def test_jobs_of_release_0_8_0(self):
+        self.resume_jobs_of("0.8.0")
+        self.mr("each", "--resume=interrupted", "--local")
+        self.assertEqual(tool("cat", "converted", "interrupted/added", "interrupted/c"), b"c\nADDED\nC\n")
+        self.assertIn("1 of 2 reduce tasks are done", self.mr("run", "--resume=joined", "--local"))
+        self.assertEqual(parts("joined"), b"a\t1.5\nb\t2\n")
+        self.assertIn("203 rows read: 1 header, 1 unmatched, 201 matched", self.said)
+
+    def resume_updates(self):
         self.mr("each", "--resume=interrupted", "--local")
         self.assertEqual(tool("cat", "converted"), b"c\n")
         for output in "interrupted", "updated":

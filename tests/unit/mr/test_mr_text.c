@@ -185,13 +185,14 @@ static void numbers_are_read_only_with_certainty(void **state)
         {NUMBERS_POINT, "2,5", NULL},
         {NUMBERS_COMMA, "1,234", "1.234"},
         {NUMBERS_COMMA, "1.234", "1234"},
-        {NUMBERS_PLAIN, "1.234", "1.234"},
-        {NUMBERS_PLAIN, "2,5", NULL},
+        {NUMBERS_FOUND, "1.234", "1.234"},
+        {NUMBERS_FOUND, "2,5", "2.5"},
+        {NUMBERS_FOUND, "1,234", NULL},
     };
     struct buf space = {0};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct slice text = slice_str(cases[i].text);
-        assert_int_equal(mr__number_read(cases[i].style, &text, &space), cases[i].plain != NULL);
+        assert_int_equal(mr__number_read(cases[i].style, &text, &space, &(unsigned){0}), cases[i].plain != NULL);
         if (cases[i].plain) assert_string_equal(text_show(text).text, cases[i].plain);
     }
     buf_free(&space);

@@ -1,0 +1,184 @@
+/* account.c - see account.h. */
+#include "mr/tables/account.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "mr/util.h"
+
+enum { READ = MR_CAUSES, USED, ALTERED, COUNTERS };
+
+static const struct {
+    const char *counter, *phrase;
+} names[COUNTERS] = {
+    [MR_ROWS_HEADER] = {"table_rows_header", "taken for a header or title"},
+    [MR_ROWS_BLANK] = {"table_rows_blank", "ignored as blank"},
+    [MR_ROWS_FILTERED] = {"table_rows_filtered", "filtered out by --where"},
+    [MR_ROWS_UNMATCHED] = {"table_rows_unmatched", "without a match"},
+    [MR_ROWS_SKIPPED] = {"table_rows_skipped", "skipped as bad"},
+    [MR_OTHER_SKIPPED] = {"table_other_skipped", "of --with skipped as bad"},
+    [MR_CELLS_MISSING] = {"table_cells_missing", "emptied by --missing"},
+    [MR_CELLS_NUMBER] = {"table_cells_number", "converted to a plain number"},
+    [MR_CELLS_SIGN] = {"table_cells_sign", "read without the currency or percent sign"},
+    [MR_CELLS_FORMULA] = {"table_cells_formula", "marked as text with an apostrophe"},
+    [READ] = {.counter = "table_rows_read"},
+    [USED] = {.counter = "table_rows_used"},
+    [ALTERED] = {.counter = "table_cells_altered"},
+};
+
+bool mr__reads_table(const struct format *f)
+{
+    const struct table_format *t = &f->table;
+    if (!mr__reads_lines(f)) return f->input == MR_IN_CSV;
+    return f->text.header || f->separator != '\t' || f->sums || f->order.keys_n || t->columns || t->summary ||
+           t->query || t->join.kind || mr__writes_csv(f);
+}
+
+/* With --skip-bad, other jobs count their lines too, to notice that none was left. */
+struct mr_account *mr__account_of(struct counters *c, const struct format *f)
+{
+    bool counts = mr__reads_table(f) || (f->skip_bad && mr__reads_lines(f));
+    if (counts && !c->account) c->account = xcalloc(1, sizeof *c->account);
+    return c->account;
+}
+
+void mr__account_free(struct mr_account *a)
+{
+    if (a) buf_free(&a->evidence);
+    free(a);
+}
+
+struct mr_example mr__example(struct mr_place place, struct slice cell)
+{
+    struct mr_example example = {.place = place};
+    if (cell.n) memcpy(example.cell, cell.p, min_u64(cell.n, sizeof example.cell - 1));
+    return example;
+}
+
+static bool precedes(struct mr_place a, struct mr_place b)
+{
+    if (a.task != b.task) return a.task < b.task;
+    return a.file != b.file ? a.file < b.file : a.offset < b.offset;
+}
+
+void mr__account_note(struct mr_account *a, enum mr_cause cause, uint64_t count, struct mr_place place,
+                      struct slice cell)
+{
+    check(cause < MR_CAUSES);
+    if (count && (!a->counts[cause] || precedes(place, a->examples[cause].place)))
+        a->examples[cause] = mr__example(place, cell);
+    a->counts[cause] += count;
+}
+
+void mr__account_add(struct mr_account *into, const struct mr_account *from)
+{
+    into->read += from->read;
+    into->other_used += from->other_used;
+    for (enum mr_cause c = 0; c < MR_CAUSES; c++)
+        mr__account_note(into, c, from->counts[c], from->examples[c].place, slice_str(from->examples[c].cell));
+}
+
+static uint64_t total(const struct mr_account *a, enum mr_cause first, enum mr_cause last)
+{
+    uint64_t sum = 0;
+    for (enum mr_cause c = first; c <= last; c++) sum += a->counts[c];
+    return sum;
+}
+
+uint64_t mr__account_used(const struct mr_account *a) { return a->read - total(a, MR_ROWS_HEADER, MR_ROWS_SKIPPED); }
+
+static uint64_t altered(const struct mr_account *a) { return total(a, MR_CELLS_MISSING, MR_CELLS_FORMULA); }
+
+/* ---- as bytes ---- */
+
+static void put_example(struct buf *b, const struct mr_example *example)
+{
+    put_u32(b, example->place.task);
+    put_u32(b, example->place.file);
+    put_u64(b, example->place.offset);
+    put_slice16(b, slice_str(example->cell));
+}
+
+static struct mr_example get_example(struct reader *r)
+{
+    struct mr_place place = {.task = get_u32(r)};
+    place.file = get_u32(r);
+    place.offset = get_u64(r);
+    return mr__example(place, get_slice16(r));
+}
+
+void mr__account_encode(struct buf *b, const struct mr_account *a)
+{
+    const struct mr_evidence *evidence = (const struct mr_evidence *)a->evidence.p;
+    put_u64(b, a->read);
+    put_u64(b, a->other_used);
+    for (enum mr_cause c = 0; c < MR_CAUSES; c++) {
+        put_u64(b, a->counts[c]);
+        if (a->counts[c]) put_example(b, &a->examples[c]);
+    }
+    for (size_t i = 0; i < a->evidence.n / sizeof *evidence; i++) {
+        put_u32(b, evidence[i].column);
+        put_u32(b, evidence[i].role);
+        put_u32(b, evidence[i].sign);
+        put_u8(b, evidence[i].shows);
+        put_example(b, &evidence[i].example);
+    }
+}
+
+struct mr_account *mr__account_decode(struct reader *r)
+{
+    struct mr_account *a = xcalloc(1, sizeof *a);
+    a->read = get_u64(r);
+    a->other_used = get_u64(r);
+    for (enum mr_cause c = 0; c < MR_CAUSES; c++) {
+        a->counts[c] = get_u64(r);
+        if (a->counts[c]) a->examples[c] = get_example(r);
+    }
+    while (!r->bad && reader_left(r)) {
+        struct mr_evidence e = {.column = get_u32(r)};
+        e.role = get_u32(r);
+        e.sign = get_u32(r);
+        e.shows = get_u8(r);
+        e.example = get_example(r);
+        if (e.shows & MR_SHOWS_BOTH && !mr__is_number(slice_str(e.example.cell))) r->bad = true;
+        buf_append(&a->evidence, &e, sizeof e);
+    }
+    return a;
+}
+
+/* ---- as text ---- */
+
+void mr__account_json(struct buf *b, const struct mr_account *a, const char *separator)
+{
+    uint64_t values[COUNTERS] = {[READ] = a->read, [USED] = mr__account_used(a), [ALTERED] = altered(a)};
+    memcpy(values, a->counts, sizeof a->counts);
+    for (size_t i = READ; i < READ + COUNTERS; i++)
+        buf_printf(b, "%s\"%s\": %" PRIu64, separator, names[i % COUNTERS].counter, values[i % COUNTERS]);
+}
+
+bool mr__account_has_counter(const char *name)
+{
+    for (size_t i = 0; i < COUNTERS; i++)
+        if (strcmp(name, names[i].counter) == 0) return true;
+    return false;
+}
+
+static void put_amount(struct buf *b, uint64_t count, const char *noun, const char *rest)
+{
+    buf_printf(b, "%" PRIu64 " %s%s %s", count, noun, count == 1 ? "" : "s", rest);
+}
+
+void mr__account_summary(struct buf *b, const struct mr_account *a, bool is_join)
+{
+    buf_printf(b, "; ");
+    put_amount(b, a->read, "row", "read: ");
+    for (enum mr_cause c = 0; c <= MR_ROWS_SKIPPED; c++)
+        if (a->counts[c]) buf_printf(b, "%" PRIu64 " %s, ", a->counts[c], names[c].counter + strlen("table_rows_"));
+    buf_printf(b, "%" PRIu64 " %s%s", mr__account_used(a), is_join ? "matched" : "used", altered(a) ? "; " : "");
+    if (altered(a)) put_amount(b, altered(a), "cell", "altered");
+}
+
+void mr__account_describe(struct buf *b, const struct mr_account *a, enum mr_cause cause)
+{
+    put_amount(b, a->counts[cause], cause < MR_CELLS_MISSING ? "row" : "cell", names[cause].phrase);
+}

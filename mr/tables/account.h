@@ -1,0 +1,78 @@
+/* account.h - what became of the rows of a table.
+ *
+ * A row that was read is either used or has exactly one of the causes up to MR_ROWS_SKIPPED. A task's account is part
+ * of its counters, so only the attempt that counts adds to the job's. */
+#ifndef QFS_MR_TABLES_ACCOUNT_H
+#define QFS_MR_TABLES_ACCOUNT_H
+
+#include "mr/job/counters.h"
+#include "mr/job/format.h"
+
+/* Journals store the causes in this order. */
+enum mr_cause {
+    MR_ROWS_HEADER,
+    MR_ROWS_BLANK,
+    MR_ROWS_FILTERED,
+    MR_ROWS_UNMATCHED,
+    MR_ROWS_SKIPPED,
+    MR_OTHER_SKIPPED, /* in the other table of a join */
+    MR_CELLS_MISSING,
+    MR_CELLS_NUMBER,
+    MR_CELLS_SIGN,
+    MR_CELLS_FORMULA,
+    MR_CAUSES
+};
+
+/* The start of a row in one of the files of a map task. For MR_CELLS_FORMULA, `offset` is a line of the part. */
+struct mr_place {
+    uint32_t task, file;
+    uint64_t offset;
+};
+
+struct mr_example {
+    struct mr_place place;
+    char cell[48]; /* its start; empty if the whole row is meant */
+};
+
+/* What a task has seen of the numbers in one column of a file. Only all splits together decide what 1.234 means. */
+struct mr_evidence {
+    uint32_t column;           /* of the file */
+    uint32_t role;             /* is the same for the columns of all files that are read as one */
+    uint32_t sign;             /* the code point that all its numbers have, or 0 */
+    uint8_t shows;             /* enum mr_shows */
+    struct mr_example example; /* for MR_SHOWS_BOTH */
+};
+
+struct mr_account {
+    uint64_t read;
+    uint64_t other_used; /* rows of the other table, in a join that shuffles */
+    uint64_t counts[MR_CAUSES];
+    struct mr_example examples[MR_CAUSES]; /* the first in the order of the input */
+    struct buf evidence;                   /* struct mr_evidence */
+};
+
+/* Returns true if the job reports an account. */
+bool mr__reads_table(const struct format *f);
+/* Returns the task's account, which it adds if necessary, or NULL if the job does not count rows. */
+struct mr_account *mr__account_of(struct counters *c, const struct format *f);
+void mr__account_free(struct mr_account *a);
+
+struct mr_example mr__example(struct mr_place place, struct slice cell);
+void mr__account_note(struct mr_account *a, enum mr_cause cause, uint64_t count, struct mr_place place,
+                      struct slice cell);
+/* Adds everything but the evidence. */
+void mr__account_add(struct mr_account *into, const struct mr_account *from);
+uint64_t mr__account_used(const struct mr_account *a);
+
+void mr__account_encode(struct buf *b, const struct mr_account *a);
+struct mr_account *mr__account_decode(struct reader *r);
+
+/* Appends each counter as a member of a JSON object, after `separator`. */
+void mr__account_json(struct buf *b, const struct mr_account *a, const char *separator);
+bool mr__account_has_counter(const char *name);
+/* Appends the counts for a job's summary, such as "; 5 rows read: 1 header, 4 used". */
+void mr__account_summary(struct buf *b, const struct mr_account *a, bool is_join);
+/* Appends a phrase such as "2 rows without a match". */
+void mr__account_describe(struct buf *b, const struct mr_account *a, enum mr_cause cause);
+
+#endif

@@ -1,0 +1,179 @@
+/* audit.c - see audit.h. */
+#include "mr/tables/audit.h"
+
+#include <inttypes.h>
+
+#include "mr/job/name_map.h"
+#include "mr/job/warning.h"
+#include "mr/tables/join.h"
+#include "mr/tables/query.h"
+#include "mr/util.h"
+
+bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total)
+{
+    *total = (struct mr_account){0};
+    for (size_t i = 0; i < audit->plan->splits_n; i++) {
+        if (!audit->of_maps[i].account) return false;
+        struct mr_account own = *audit->of_maps[i].account;
+        if (!audit->pieces || !audit->pieces[i].bytes)
+            own.counts[MR_CELLS_FORMULA] = 0; /* Its part has counted them. */
+        mr__account_add(total, &own);
+    }
+    for (size_t i = 0; i < audit->job->reducers; i++) {
+        if (!audit->of_reduces[i].account) return false;
+        mr__account_add(total, audit->of_reduces[i].account);
+    }
+    return audit->job->reducers > 0;
+}
+
+/* The place comes from a worker, so it may be invalid. The plan must have a task. */
+static uint32_t file_of(const struct plan *plan, struct mr_place place)
+{
+    const struct split *s = &plan->splits[min_u64(place.task, plan->splits_n - 1)];
+    return s->file + (uint32_t)min_u64(place.file, s->more);
+}
+
+/* Appends "FILE, line N", and with `shows_row` also that line. */
+static void put_place(const struct mr_audit *audit, struct mr_place place, bool shows_row, struct buf *out)
+{
+    uint32_t index = file_of(audit->plan, place);
+    struct format f = audit->job->format;
+    struct buf row = {0};
+    if (f.table.join.kind) f = mr__join_format(&f, index < f.table.join.other.files ? MR_JOIN_OTHER : MR_JOIN_INPUT);
+    mr__input_locate(&audit->plan->files[index], &f, place.offset, out, &row);
+    if (shows_row && row.n) buf_printf(out, ": '%s'", text_show(text_skip_bom(buf_slice(&row))).text);
+    buf_free(&row);
+}
+
+/* ---- numbers ---- */
+
+struct cursor {
+    size_t task, at;
+};
+
+static const struct mr_evidence *next_evidence(const struct mr_audit *audit, struct cursor *c)
+{
+    for (; c->task < audit->plan->splits_n; *c = (struct cursor){.task = c->task + 1}) {
+        const struct mr_account *a = audit->of_maps[c->task].account;
+        if (a && c->at < a->evidence.n / sizeof(struct mr_evidence))
+            return (const struct mr_evidence *)a->evidence.p + c->at++;
+    }
+    return NULL;
+}
+
+/* Adds the evidence to that of its file's column, and returns all that is known about it. */
+static uint64_t gather(const struct mr_audit *audit, struct omap *columns, const struct mr_evidence *e)
+{
+    uint32_t key[] = {file_of(audit->plan, e->example.place), e->column};
+    uint64_t shows = 0;
+    mr__name_get(columns, slice_of(key, sizeof key), &shows);
+    mr__name_put(columns, slice_of(key, sizeof key), shows | e->shows);
+    return shows | e->shows;
+}
+
+/* 1.234 is ambiguous beside a decimal comma, and with one of `semicolons` unless the column has a decimal point. */
+static bool explain_ambiguity(const struct mr_audit *audit, unsigned semicolons, struct buf *why)
+{
+    struct omap *columns = omap_new();
+    const struct mr_evidence *e;
+    for (struct cursor c = {0}; (e = next_evidence(audit, &c));) gather(audit, columns, e);
+    for (struct cursor c = {0}; (e = next_evidence(audit, &c));) {
+        uint64_t shows = e->shows & MR_SHOWS_BOTH ? gather(audit, columns, e) : 0;
+        if (shows & MR_SHOWS_COMMA || (shows & semicolons && !(shows & MR_SHOWS_POINT))) break;
+    }
+    omap_free(columns);
+    if (!e) return false;
+    const struct format *f = &audit->job->format;
+    put_place(audit, e->example.place, false, why);
+    buf_printf(why, ": ");
+    mr__number_complain(NUMBERS_EITHER, slice_str(e->example.cell), why);
+    if (f->order.keys_n && !f->order.by_mapper && !f->sums) buf_printf(why, " to --app sort");
+    return true;
+}
+
+static bool explain_signs(const struct mr_audit *audit, struct buf *why)
+{
+    enum { ROLES = 2 * MR_QUERY_ITEMS_MAX };
+    const struct mr_evidence *first[ROLES] = {0}, *e;
+    for (struct cursor c = {0}; (e = next_evidence(audit, &c));) {
+        if (!e->sign || e->role >= ROLES) continue;
+        if (!first[e->role]) first[e->role] = e;
+        if (first[e->role]->sign == e->sign) continue;
+        buf_printf(why,
+                   "the numbers in column %u of %s have another currency or percent sign than those of %s; give "
+                   "these files to separate jobs",
+                   e->column, mr__input_name(&audit->plan->files[file_of(audit->plan, e->example.place)]),
+                   mr__input_name(&audit->plan->files[file_of(audit->plan, first[e->role]->example.place)]));
+        return true;
+    }
+    return false;
+}
+
+/* ---- rows ---- */
+
+static bool explain_no_rows(const struct mr_audit *audit, const struct mr_account *total, struct buf *why)
+{
+    const uint64_t *n = total->counts;
+    enum mr_cause cause = n[MR_OTHER_SKIPPED] && !total->other_used ? MR_OTHER_SKIPPED : MR_ROWS_SKIPPED;
+    if (cause == MR_ROWS_SKIPPED && (!n[cause] || mr__account_used(total) || n[MR_ROWS_UNMATCHED])) return false;
+    struct mr_place place = total->examples[cause].place;
+    if (place.task >= audit->plan->splits_n) return false;
+    struct slice listed = buf_slice(&audit->of_maps[place.task].skipped);
+    buf_printf(why,
+               "every row%s had to be skipped, so nothing was published; check the options and the program\n  the "
+               "first of %" PRIu64 " is ",
+               cause == MR_OTHER_SKIPPED ? " of --with"
+               : n[MR_ROWS_FILTERED]     ? " that --where left"
+                                         : "",
+               n[cause]);
+    put_place(audit, place, true, why);
+    listed.n = mr__find(listed, '\n');
+    listed = slice_after(listed, min_u64(mr__fields_length(MR_TABS, listed, 3) + 1, listed.n));
+    if (listed.n) buf_printf(why, "\n  its error: %.*s", (int)listed.n, listed.p);
+    return true;
+}
+
+/* The tasks of an earlier release have left no evidence of decimal points, so semicolons then cause only a warning. */
+int mr__audit_check(const struct mr_audit *audit, struct buf *why)
+{
+    struct mr_account total;
+    bool is_complete = mr__audit_total(audit, &total);
+    if (is_complete && explain_no_rows(audit, &total, why)) return -ECANCELED;
+    if (explain_ambiguity(audit, is_complete ? MR_SHOWS_SEMICOLONS : 0, why)) return -ECANCELED;
+    return explain_signs(audit, why) ? -ECANCELED : 0;
+}
+
+static void put_example(const struct mr_audit *audit, const struct mr_account *total, enum mr_cause cause,
+                        struct buf *out)
+{
+    const struct mr_example *example = &total->examples[cause];
+    mr__account_describe(out, total, cause);
+    buf_printf(out, total->counts[cause] == 1 ? ", in " : ", as in ");
+    if (cause == MR_CELLS_FORMULA && audit->pieces)
+        buf_printf(out, "the output"); /* A piece does not know where it will lie in its part. */
+    else if (cause == MR_CELLS_FORMULA)
+        buf_printf(out, "part-%05u, line %" PRIu64, example->place.task, example->place.offset);
+    else if (audit->plan->splits_n)
+        put_place(audit, example->place, !*example->cell, out);
+    if (*example->cell) buf_printf(out, ": '%s'", text_show(slice_str(example->cell)).text);
+    put_u8(out, '\n');
+}
+
+void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warnings, struct buf *summary,
+                      struct buf *lines)
+{
+    struct mr_account total;
+    struct buf doubt = {0};
+    if (explain_ambiguity(audit, MR_SHOWS_SEMICOLONS | MR_SHOWS_NAMED_SEMICOLONS, &doubt))
+        mr__warn(warnings, "a point was read as the decimal mark in %s", (const char *)doubt.p);
+    buf_free(&doubt);
+    if (!mr__reads_table(&audit->job->format) || !mr__audit_total(audit, &total)) return;
+    if (total.counts[MR_ROWS_FILTERED] && !mr__account_used(&total) && !total.counts[MR_ROWS_UNMATCHED])
+        mr__warn(warnings, "no row passes --where; = compares the exact text, and all conditions must hold");
+    if (json)
+        mr__account_json(summary, &total, ", ");
+    else
+        mr__account_summary(summary, &total, audit->job->format.table.join.kind);
+    for (enum mr_cause cause = 0; cause < MR_CAUSES; cause++)
+        if (total.counts[cause]) put_example(audit, &total, cause, lines);
+}

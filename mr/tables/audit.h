@@ -1,0 +1,28 @@
+/* audit.h - joins the accounts of a job's tasks, decides whether its result may be published, and reports on it. */
+#ifndef QFS_MR_TABLES_AUDIT_H
+#define QFS_MR_TABLES_AUDIT_H
+
+#include "mr/job/job.h"
+#include "mr/job/journal.h"
+#include "mr/job/split.h"
+#include "mr/tables/account.h"
+
+struct mr_audit {
+    const struct job *job;
+    const struct plan *plan;
+    const struct counters *of_maps, *of_reduces;
+    const struct piece *pieces; /* by map task; NULL: the job uses none */
+};
+
+/* Returns false if the job does not count rows, or if release 0.8.0 or earlier has finished one of its tasks. */
+bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total);
+
+/* Fails if every row was skipped, or if a column has two readings. Returns 0, or -ECANCELED and `why`. */
+int mr__audit_check(const struct mr_audit *audit, struct buf *why);
+
+/* Adds warnings, the counts for the summary, and a line with an example for each cause. It reads the input to find
+ * their lines. */
+void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warnings, struct buf *summary,
+                      struct buf *lines);
+
+#endif

@@ -1,0 +1,252 @@
+/* query.c - see query.h. The parsers return what they expected, or NULL if they succeed. */
+#include "mr/tables/query.h"
+
+#include <stdlib.h>
+
+#include "mr/apps/pattern.h"
+#include "mr/tables/columns.h"
+#include "mr/tables/date.h"
+#include "mr/util.h"
+
+#define TOO_MANY "at most 1000 items"
+_Static_assert(MR_QUERY_ITEMS_MAX == 1000, "TOO_MANY names the limit");
+
+const char *mr__function_name(enum mr_function function)
+{
+    static const char *const names[] = {"count", "sum", "min", "max", "mean", "count"};
+    return names[function];
+}
+
+/* ---- parsing ---- */
+
+/* Returns false unless the name remains one item of the list, which a stray quote prevents. */
+static bool add_name(struct buf *list, struct slice name)
+{
+    if (name.n == 0) return false;
+    if (name.p[0] == '"' ? mr__closing_quote(MR_COMMAS, name, 0) != name.n - 1 : mr__find(name, ',') < name.n)
+        return false;
+    if (list->n) put_u8(list, ',');
+    put_bytes(list, name);
+    return true;
+}
+
+static const char *parse_keys(struct mr_query *q, struct buf *columns)
+{
+    const char *text = q->by;
+    for (bool more = text != NULL; more; q->keys_n++) {
+        struct slice name;
+        more = mr__take_name(&text, ",", &name);
+        if (!add_name(columns, name)) return "names or numbers of columns, with commas between them";
+    }
+    return q->keys_n > MR_QUERY_ITEMS_MAX ? TOO_MANY : NULL;
+}
+
+/* Figures that name the same column share one value. `names` has those of the values so far. */
+static bool parse_figure(struct mr_query *q, struct slice item, struct slice *names, struct buf *columns)
+{
+    static const enum mr_demand demands[] = {MR_ANY_TEXT, MR_NUMBER, MR_NUMBER_OR_DATE, MR_NUMBER_OR_DATE, MR_NUMBER};
+    struct mr_figure *f = &q->figures[q->figures_n++];
+    size_t colon = mr__find(item, ':');
+    struct slice function = text_trim(slice_of(item.p, colon));
+    if (colon == item.n) {
+        f->function = MR_ROW_COUNT;
+        return slice_eq(item, slice_str("count"));
+    }
+    while (!slice_eq(function, slice_str(mr__function_name(f->function))))
+        if (++f->function == MR_ROW_COUNT) return false;
+    names[q->values_n] = text_trim(slice_after(item, colon + 1));
+    while (!slice_eq(names[f->value], names[q->values_n])) f->value++;
+    if (demands[f->function] > q->demands[f->value]) q->demands[f->value] = demands[f->function];
+    return f->value < q->values_n || add_name(columns, names[q->values_n++]);
+}
+
+static const char *parse_figures(struct mr_query *q, struct buf *columns)
+{
+    struct slice names[MR_QUERY_ITEMS_MAX] = {0}, item;
+    const char *text = q->compute;
+    q->figures = xcalloc(MR_QUERY_ITEMS_MAX, sizeof *q->figures);
+    q->demands = xcalloc(MR_QUERY_ITEMS_MAX, sizeof *q->demands);
+    for (bool more = true; more;) {
+        if (q->figures_n == MR_QUERY_ITEMS_MAX) return TOO_MANY;
+        more = mr__take_name(&text, ",", &item);
+        if (!parse_figure(q, item, names, columns))
+            return "count, count:COLUMN, sum:COLUMN, min:COLUMN, max:COLUMN or mean:COLUMN, with commas between them";
+    }
+    return NULL;
+}
+
+static const char *parse_bound(struct mr_condition *c, enum number_style style)
+{
+    struct slice plain = c->value;
+    if (style == NUMBERS_POINT || style == NUMBERS_COMMA) mr__number_read(style, &plain, &c->digits, &(unsigned){0});
+    if (mr__decimal_parse(plain, &c->number)) return NULL;
+    c->test = MR_TEST_DATE;
+    if (mr__date_parse(c->value, &c->instant)) return NULL;
+    return "a number such as 1234.5 or a date such as 2024-05-31 after < or >; other text takes =, != or ~";
+}
+
+static const char *parse_condition(struct mr_condition *c, const char *text, enum number_style style,
+                                   struct buf *tested)
+{
+    static const struct {
+        const char *text;
+        enum mr_test test;
+        unsigned accepts;
+    } operators[] = {
+        {"<=", MR_TEST_NUMBER, MR_BELOW | MR_EQUAL}, {"<", MR_TEST_NUMBER, MR_BELOW},
+        {">=", MR_TEST_NUMBER, MR_ABOVE | MR_EQUAL}, {">", MR_TEST_NUMBER, MR_ABOVE},
+        {"!=", MR_TEST_TEXT, MR_BELOW | MR_ABOVE},   {"=", MR_TEST_TEXT, MR_EQUAL},
+        {"!~", MR_TEST_PATTERN, MR_ABOVE},           {"~", MR_TEST_PATTERN, MR_EQUAL},
+    };
+    struct slice name;
+    bool has_column = mr__take_name(&text, "<>!=~", &name) && add_name(tested, name);
+    for (size_t i = 0; has_column && i < sizeof operators / sizeof *operators; i++) {
+        if (!mr__starts_with(slice_str(text - 1), slice_str(operators[i].text))) continue;
+        const char *value = text - 1 + strlen(operators[i].text);
+        if (text[-2] == ' ') value += strspn(value, " ");
+        *c = (struct mr_condition){
+            .test = operators[i].test, .accepts = operators[i].accepts, .value = slice_str(value)};
+        if (c->test == MR_TEST_TEXT && *value && strchr("=<>~", *value))
+            return "one of =, !=, <, <=, >, >=, ~ and !~; for text that starts with such a character, use ~";
+        return c->test == MR_TEST_NUMBER ? parse_bound(c, style) : NULL;
+    }
+    return "a column, one of =, !=, <, <=, >, >=, ~ and !~, and a value, in quotes for the shell: 'price>10'";
+}
+
+static const char *parse_markers(struct mr_query *q)
+{
+    struct slice list = slice_str(q->missing);
+    struct buf space = {0};
+    if (mr__fields_count(MR_COMMAS, list) > MR_QUERY_ITEMS_MAX) return TOO_MANY;
+    for (bool more = true; more;) put_slice32(&q->markers, text_trim(mr__fields_take(MR_COMMAS, &list, &more, &space)));
+    buf_free(&space);
+    return NULL;
+}
+
+static int verdict(const char *option, const char *text, const char *expected, struct buf *why)
+{
+    if (expected) buf_printf(why, "invalid %s '%s': expected %s", option, text_show(slice_str(text)).text, expected);
+    return expected ? -EINVAL : 0;
+}
+
+static int parse_conditions(struct mr_query *q, enum number_style style, struct buf *why)
+{
+    struct buf tested = {0};
+    const char *text = (const char *)q->where.p;
+    size_t count = mr__count(buf_slice(&q->where), 0);
+    if (count > MR_QUERY_ITEMS_MAX) return verdict("--where", text, TOO_MANY, why);
+    int rc = 0;
+    q->conditions = xcalloc(count, sizeof *q->conditions);
+    for (; rc == 0 && q->conditions_n < count; text += strlen(text) + 1)
+        rc = verdict("--where", text, parse_condition(&q->conditions[q->conditions_n++], text, style, &tested), why);
+    q->tested = mr__str(buf_slice(&tested));
+    buf_free(&tested);
+    return rc;
+}
+
+static int parse(struct format *f, struct buf *why)
+{
+    struct mr_query *q = f->table.query;
+    struct buf columns = {0};
+    int rc = q->where.n ? parse_conditions(q, f->table.layout.numbers, why) : 0;
+    if (rc == 0 && q->missing) rc = verdict("--missing", q->missing, parse_markers(q), why);
+    if (rc < 0 || !q->compute) return rc;
+    if (q->by) rc = verdict("--by", q->by, parse_keys(q, &columns), why);
+    if (rc == 0) rc = verdict("--compute", q->compute, parse_figures(q, &columns), why);
+    free(f->table.columns);
+    f->table.columns = columns.n ? mr__str(buf_slice(&columns)) : NULL;
+    f->table.join.quotes = f->input == MR_IN_CSV || mr__writes_csv(f);
+    buf_free(&columns);
+    return rc;
+}
+
+/* ---- the query of a job ---- */
+
+static char *copy_of(const char *text) { return text ? mr__str(slice_str(text)) : NULL; }
+
+int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why)
+{
+    const struct mr_query_settings *given = s->query ? s->query : &(struct mr_query_settings){0};
+    bool summarizes = strcmp(j->map, MR_SUMMARY_PROGRAM) == 0;
+    if (!summarizes && !given->where_n && !given->missing && !given->limit) return 0;
+    struct mr_query *q = j->format.table.query = xmalloc(sizeof *q);
+    *q = (struct mr_query){.by = copy_of(given->by), .missing = copy_of(given->missing), .limit = given->limit};
+    if (summarizes) q->compute = copy_of(given->compute ? given->compute : "count");
+    for (size_t i = 0; i < given->where_n; i++) buf_append(&q->where, given->where[i], strlen(given->where[i]) + 1);
+    int rc = parse(&j->format, why);
+    return rc < 0 ? rc : mr__query_compile(q, why);
+}
+
+int mr__query_compile(struct mr_query *q, struct buf *why)
+{
+    for (size_t i = 0; i < q->conditions_n; i++) {
+        struct mr_condition *c = &q->conditions[i];
+        if (c->test != MR_TEST_PATTERN || c->pattern) continue;
+        c->pattern = mr__pattern_new((const char *)c->value.p, why);
+        if (!c->pattern) return -EINVAL;
+        if (!mr__pattern_mistake(c->pattern)) continue;
+        buf_printf(why, "invalid --where: %s", mr__pattern_mistake(c->pattern));
+        return -EINVAL;
+    }
+    return 0;
+}
+
+void mr__query_free(struct mr_query *q)
+{
+    if (!q) return;
+    for (size_t i = 0; i < q->conditions_n; i++) {
+        mr__pattern_free(q->conditions[i].pattern);
+        buf_free(&q->conditions[i].digits);
+    }
+    free(q->by);
+    free(q->compute);
+    free(q->missing);
+    free(q->conditions);
+    free(q->tested);
+    free(q->figures);
+    free(q->demands);
+    buf_free(&q->where);
+    buf_free(&q->markers);
+    free(q);
+}
+
+void mr__query_encode(struct buf *b, const struct mr_query *q)
+{
+    if (!q) return;
+    mr__put_text(b, q->by);
+    mr__put_text(b, q->compute);
+    mr__put_text(b, q->missing);
+    put_slice32(b, buf_slice(&q->where));
+    put_u64(b, q->limit);
+}
+
+void mr__query_decode(struct reader *r, struct format *f)
+{
+    struct mr_query *q = f->table.query = xcalloc(1, sizeof *q);
+    struct buf unused = {0};
+    q->by = mr__get_text(r);
+    q->compute = mr__get_text(r);
+    q->missing = mr__get_text(r);
+    put_bytes(&q->where, get_slice32(r));
+    q->limit = get_u64(r);
+    if (r->bad || (q->where.n && q->where.p[q->where.n - 1]) || parse(f, &unused) < 0) r->bad = true;
+    buf_free(&unused);
+}
+
+bool mr__query_reads_numbers(const struct mr_query *q)
+{
+    for (size_t i = 0; q && i < q->conditions_n; i++)
+        if (q->conditions[i].test == MR_TEST_NUMBER) return true;
+    for (size_t i = 0; q && i < q->values_n; i++)
+        if (q->demands[i] != MR_ANY_TEXT) return true;
+    return false;
+}
+
+bool mr__query_is_missing(const struct mr_query *q, struct slice cell)
+{
+    if (!q || !q->missing) return false;
+    cell = text_trim(cell);
+    for (struct reader markers = reader_of(buf_slice(&q->markers)); cell.n && reader_left(&markers);)
+        if (slice_eq(get_slice32(&markers), cell)) return true;
+    return false;
+}

@@ -1,0 +1,78 @@
+/* query.h - the options --by, --compute, --where, --missing and --limit. A job stores them as the user wrote them. */
+#ifndef QFS_MR_TABLES_QUERY_H
+#define QFS_MR_TABLES_QUERY_H
+
+#include "mr/decimal.h"
+#include "mr/job/job.h"
+
+#define MR_QUERY_ITEMS_MAX 1000U /* in each of its lists */
+
+/* The outcomes of a comparison. A pattern that does not match is MR_ABOVE. */
+enum mr_outcome { MR_BELOW = 1, MR_EQUAL = 2, MR_ABOVE = 4 };
+
+struct mr_condition {
+    enum mr_test { MR_TEST_TEXT, MR_TEST_PATTERN, MR_TEST_NUMBER, MR_TEST_DATE } test;
+    unsigned accepts;        /* enum mr_outcome */
+    struct slice value;      /* A NUL follows it. */
+    struct pattern *pattern; /* after mr__query_compile() */
+    struct decimal number;
+    struct buf digits; /* of that number */
+    __int128 instant;
+};
+
+enum mr_function { MR_COUNT, MR_SUM, MR_MIN, MR_MAX, MR_MEAN, MR_ROW_COUNT };
+
+/* One item of --compute. */
+struct mr_figure {
+    enum mr_function function;
+    size_t value; /* its column, among those that --compute names */
+};
+
+/* What the cells of such a column must be, from the weakest demand to the strongest. */
+enum mr_demand { MR_ANY_TEXT, MR_NUMBER_OR_DATE, MR_NUMBER };
+
+struct mr_query {
+    char *by, *compute, *missing; /* `compute` is NULL unless the job is a summary */
+    struct buf where;             /* each condition with a NUL */
+    uint64_t limit;               /* 0: none */
+
+    struct mr_condition *conditions;
+    size_t conditions_n;
+    char *tested;       /* their columns, written like --columns */
+    struct buf markers; /* each item of --missing as a slice32 */
+
+    /* The columns of a summary's format are its keys and then its values. */
+    size_t keys_n, values_n, figures_n;
+    struct mr_figure *figures;
+    enum mr_demand *demands; /* for each value */
+};
+
+static inline bool mr__summarizes(const struct format *f) { return f->table.query && f->table.query->compute; }
+static inline bool mr__filters(const struct format *f) { return f->table.query && f->table.query->conditions_n; }
+static inline uint64_t mr__limit(const struct format *f)
+{
+    return f->table.query && f->table.query->limit ? f->table.query->limit : UINT64_MAX;
+}
+
+const char *mr__function_name(enum mr_function function);
+
+/* Replaces the programs of `o` with the built-in summary if the options ask for it, and checks that they suit the
+ * programs. Returns 0, or -EINVAL and `why`. */
+int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct buf *why);
+/* Sets the query of a job whose format is otherwise complete, if it has one. Returns 0, or -EINVAL and `why`. */
+int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why);
+/* Compiles the patterns, once in each process. Returns 0, or -EINVAL and `why`. */
+int mr__query_compile(struct mr_query *q, struct buf *why);
+void mr__query_free(struct mr_query *q);
+
+void mr__query_encode(struct buf *b, const struct mr_query *q);
+/* Marks the reader as bad if a field is invalid. The format's other fields must have been decoded. */
+void mr__query_decode(struct reader *r, struct format *f);
+/* Returns true if the programs of a decoded job agree with its query. */
+bool mr__query_is_sane(const struct job *j);
+
+/* In both functions, `q` may be NULL. */
+bool mr__query_reads_numbers(const struct mr_query *q);
+bool mr__query_is_missing(const struct mr_query *q, struct slice cell);
+
+#endif

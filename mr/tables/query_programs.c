@@ -1,0 +1,70 @@
+/* query_programs.c - checks that a query (query.h) suits the programs and the other options of its job. */
+#include <stdlib.h>
+
+#include "mr/tables/query.h"
+#include "mr/util.h"
+
+static bool is_named(const char *program, const char *name) { return program && strcmp(program, name) == 0; }
+
+static bool names_summary(const char *program)
+{
+    return is_named(program, "summary") || is_named(program, MR_SUMMARY_PROGRAM);
+}
+
+static bool asks_for_summary(const struct mr_options *o, const struct mr_settings *s, const struct mr_query_settings *q)
+{
+    if (q->by || q->compute || is_named(o->map, MR_SUMMARY_PROGRAM) || is_named(o->reduce, MR_SUMMARY_PROGRAM))
+        return true;
+    if (s->command || !names_summary(o->map)) return false;
+    char *own = mr__program_find(o->map, s->files, s->files_n);
+    bool is_built_in = !own;
+    free(own);
+    return is_built_in;
+}
+
+static bool combines(const struct mr_options *o) { return o->combine && !is_named(o->combine, "none"); }
+
+static const char *check_summary(const struct mr_options *o, const struct mr_settings *s,
+                                 const struct mr_query_settings *q)
+{
+    if (!names_summary(o->map)) return "--by and --compute apply only to --app summary";
+    if (!names_summary(o->reduce) || combines(o))
+        return "a summary takes no other reducer or combiner; write --app summary, and process its result after --then";
+    if (o->output_format != MR_OUT_LINES) return "a summary writes a table; use --output-format lines or csv";
+    if (s->columns || o->key_fields > 1)
+        return "a summary takes its columns from --by and --compute; omit --columns and --key-fields";
+    if (o->partition || o->sort_values || s->extras.sort_keys_n)
+        return "a summary takes no --sort-key, --sort-values or --partition; sort its result with --then --app sort";
+    return !q->by && o->reducers > 1 ? "without --by, a summary has only one row; omit --reducers" : NULL;
+}
+
+static const char *check_limit(const struct mr_options *o)
+{
+    if (!is_named(o->map, "sort") || !is_named(o->reduce, "sort") || combines(o))
+        return "--limit applies only to --app sort, as in --then --app sort --sort-key 2,2nr --limit 10";
+    return o->reducers > 1 ? "--limit writes one part; omit --reducers" : NULL;
+}
+
+int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct buf *why)
+{
+    const struct mr_query_settings *q = s->query ? s->query : &(struct mr_query_settings){0};
+    bool summarizes = asks_for_summary(o, s, q), reads_cells = summarizes || q->where_n || q->missing;
+    const char *problem = summarizes ? check_summary(o, s, q) : NULL;
+    if (summarizes) o->map = o->reduce = MR_SUMMARY_PROGRAM;
+    if (!problem && q->limit) problem = check_limit(o);
+    if (!problem && reads_cells && o->map && !mr__program_is_built_in(o->map))
+        problem = "--where and --missing apply only to the built-in mappers; give them to a first job with --map "
+                  "identity --reducers 0, and start this one with --then";
+    if (reads_cells && ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1))
+        problem = "a summary, --where and --missing read tables; use --input-format lines or csv, without "
+                  "--record-lines";
+    if (problem) buf_printf(why, "%s", problem);
+    return problem ? -EINVAL : 0;
+}
+
+bool mr__query_is_sane(const struct job *j)
+{
+    bool maps = is_named(j->map, MR_SUMMARY_PROGRAM), reduces = is_named(j->reduce, MR_SUMMARY_PROGRAM);
+    if (!mr__summarizes(&j->format)) return !maps && !reduces;
+    return maps && reduces && !j->combine && (mr__reads_lines(&j->format) || j->format.input == MR_IN_CSV);
+}

@@ -1,0 +1,313 @@
+/* rows.c - see rows.h. */
+#include "mr/tables/rows.h"
+
+#include <stdlib.h>
+
+#include "mr/apps/pattern.h"
+#include "mr/tables/date.h"
+#include "mr/tables/layout.h"
+#include "mr/tables/uniform.h"
+#include "mr/util.h"
+
+static const struct mr_query *query_of(const struct mr_rows *r) { return r->task->format->table.query; }
+
+/* Spreadsheets write semicolons where the comma is the decimal mark. A job that names that separator has always read
+ * 1.234 as a plain number, so it gets only a warning. */
+static uint8_t shown_by_separator(const struct mr_rows *r)
+{
+    if (r->dialect.separator != ';' || r->style != NUMBERS_FOUND) return 0;
+    bool is_strict = mr__split_layout(r->in)->other_separator || mr__summarizes(r->task->format);
+    return is_strict ? MR_SHOWS_SEMICOLONS : MR_SHOWS_NAMED_SEMICOLONS;
+}
+
+void mr__rows_add_column(struct mr_rows *r, const struct selection *selection, uint32_t field)
+{
+    check(field > 0);
+    if (selection->count && field > selection->count) return;
+    struct mr_column c = {.field = field,
+                          .evidence = {.column = selection->count ? selection->columns[field - 1] : field,
+                                       .role = (uint32_t)r->columns_n,
+                                       .shows = shown_by_separator(r),
+                                       .example.place = r->place}};
+    if (r->style != NUMBERS_COMMA && !c.evidence.shows) c.settled = MR_SHOWS_POINT;
+    r->columns = xrealloc(r->columns, (r->columns_n + 1) * sizeof c);
+    r->columns[r->columns_n++] = c;
+}
+
+struct mr_column *mr__rows_column(const struct mr_rows *r, uint32_t field)
+{
+    for (size_t i = r->conditions_n; i < r->columns_n; i++)
+        if (r->columns[i].field == field) return &r->columns[i];
+    return NULL;
+}
+
+static int open_conditions(struct mr_rows *r, struct mr_query *q, struct slice header, struct buf *why)
+{
+    struct selection tested;
+    int rc = mr__selection_open("--where", &tested, r->dialect, q->tested, header, r->task->path, why);
+    check(rc < 0 || tested.count == q->conditions_n);
+    while (rc == 0 && r->conditions_n < tested.count) mr__rows_add_column(r, &tested, (uint32_t)++r->conditions_n);
+    mr__selection_free(&tested);
+    return rc < 0 ? rc : mr__query_compile(q, why);
+}
+
+int mr__rows_open(struct mr_rows *r, struct buf *why)
+{
+    const struct format *f = mr__split_format(r->in);
+    struct slice header;
+    r->dialect = mr__input_dialect(f);
+    r->style = f->table.layout.numbers || !mr__reads_table(f) ? f->table.layout.numbers : NUMBERS_FOUND;
+    if (mr__split_header_text(r->in, &header)) r->width = mr__fields_count(r->dialect, header);
+    if (r->width && r->is_first) {
+        uint64_t rows = max_u64(1, mr__split_layout(r->in)->line);
+        r->place.offset = mr__split_header_offset(r->in);
+        r->account->read += rows;
+        mr__account_note(r->account, MR_ROWS_HEADER, rows, r->place, (struct slice){0});
+    }
+    return mr__filters(f) && (r->width || !f->text.header) ? open_conditions(r, f->table.query, header, why) : 0;
+}
+
+int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
+{
+    struct buf *buffers[] = {&r->starts, &r->cell, &r->bare, &r->number, &r->emptied, &r->problem, &r->failure};
+    for (size_t i = 0; i < r->columns_n; i++) {
+        const struct mr_evidence *e = &r->columns[i].evidence;
+        if (e->shows || e->sign) buf_append(&r->account->evidence, e, sizeof *e);
+    }
+    if (r->error) {
+        buf_clear(why);
+        put_bytes(why, buf_slice(&r->failure));
+    }
+    free(r->columns);
+    for (size_t i = 0; i < sizeof buffers / sizeof *buffers; i++) buf_free(buffers[i]);
+    return r->error ? r->error : rc;
+}
+
+/* ---- whole rows ---- */
+
+/* Counting the lines for each of many skipped rows would take too long. */
+void mr__rows_explain(const struct mr_rows *r, struct buf *why)
+{
+    if (r->task->skip && !r->is_ambiguous)
+        buf_printf(why, "%s, byte %llu", r->task->path, (unsigned long long)r->place.offset);
+    else
+        mr__split_locate(r->in, r->task->path, r->place.offset, why);
+    buf_printf(why, ": %.*s", (int)r->problem.n, r->problem.p);
+}
+
+void mr__rows_count(struct mr_rows *r, struct slice chunk)
+{
+    if (!r->task->counters->account || chunk.n == 0) return;
+    if (r->dialect.csv && mr__find(chunk, '"') < chunk.n)
+        for (struct format_record row; mr__format_record(mr__split_format(r->in), &chunk, &row);) r->account->read++;
+    else
+        r->account->read += mr__count(chunk, '\n') + (chunk.p[chunk.n - 1] != '\n');
+}
+
+bool mr__rows_is_blank(const struct mr_rows *r, struct slice record)
+{
+    if (record.n && record.p[0] > '"' && record.p[0] != r->dialect.separator) return false;
+    return text_trim(record).n == 0 || (r->width && mr__fields_are_empty(r->dialect, record));
+}
+
+static uint64_t find_exception(struct mr_rows *r, uint32_t column, uint32_t sign)
+{
+    struct mr_habit habit = {column, sign, query_of(r), r->task->touch, r->task->arg};
+    uint64_t offset = 0;
+    if (!r->error) r->error = mr__find_exception(r->in, &habit, &offset, &r->failure);
+    return r->error ? 0 : offset;
+}
+
+struct slice mr__rows_trim(struct mr_rows *r, struct slice record)
+{
+    if (!r->width || !record.n || record.p[record.n - 1] != r->dialect.separator) return record;
+    if (r->trailing == MR_TRAILS_NOT || mr__fields_count(r->dialect, record) != r->width + 1) return record;
+    if (r->trailing == MR_TRAILS_UNKNOWN)
+        r->trailing = find_exception(r, (uint32_t)r->width, 0) == MR_NO_EXCEPTION ? MR_TRAILS : MR_TRAILS_NOT;
+    return slice_of(record.p, record.n - (r->trailing == MR_TRAILS));
+}
+
+struct mr_line mr__rows_divide(struct mr_rows *r, struct slice record)
+{
+    size_t at = 0, highest = 0, fields = 0;
+    for (size_t i = 0; i < r->columns_n; i++) highest = max_u64(highest, r->columns[i].evidence.column);
+    buf_clear(&r->starts);
+    buf_append(&r->starts, &at, sizeof at);
+    for (; at <= record.n && fields < highest; fields++) {
+        at += mr__fields_length(r->dialect, slice_after(record, at), 1) + 1;
+        buf_append(&r->starts, &at, sizeof at);
+    }
+    return (struct mr_line){record.p, (const size_t *)r->starts.p, fields};
+}
+
+struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record)
+{
+    if (!query_of(r) || !query_of(r)->missing) return record;
+    buf_clear(&r->emptied);
+    buf_reserve(&r->emptied, 1);
+    for (bool more = true; more;) {
+        struct slice field = record, cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
+        if (mr__query_is_missing(query_of(r), cell))
+            mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
+        else
+            put_bytes(&r->emptied, slice_of(field.p, field.n - record.n - more));
+        if (more) put_u8(&r->emptied, r->dialect.separator);
+    }
+    return buf_slice(&r->emptied);
+}
+
+/* ---- numbers ---- */
+
+static bool needs_look(const struct mr_rows *r, const struct mr_column *column, struct slice cell)
+{
+    size_t points = 0;
+    if (!r->style || cell.n == 0) return false;
+    for (size_t i = 0; i < cell.n; i++)
+        if ((cell.p[i] < '0' || cell.p[i] > '9') && cell.p[i] != '-' && (cell.p[i] != '.' || points++)) return true;
+    return !mr__column_is_settled(column, cell);
+}
+
+/* Removes a sign that all numbers of the column have. */
+static bool drop_sign(struct mr_rows *r, struct mr_column *column, struct slice *cell)
+{
+    struct slice bare = *cell;
+    uint32_t sign = mr__number_take_sign(&bare, &r->bare);
+    if (!sign || !mr__is_number(bare) || !mr__reads_table(r->task->format)) return false;
+    if (!column->asked) {
+        column->asked = sign;
+        column->exception = find_exception(r, column->evidence.column, sign);
+        if (column->exception == MR_NO_EXCEPTION) column->evidence.sign = sign;
+    }
+    if (sign == column->evidence.sign) *cell = bare;
+    return sign == column->evidence.sign;
+}
+
+static void add_evidence(struct mr_rows *r, struct mr_column *column, unsigned shows, struct slice cell)
+{
+    if (column->settled & shows) return;
+    column->settled |= shows;
+    if (r->style != NUMBERS_FOUND) return;
+    column->evidence.shows |= (uint8_t)shows;
+    if (shows == MR_SHOWS_BOTH) column->evidence.example = mr__example(r->place, cell);
+}
+
+bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *cell, bool is_used)
+{
+    if (!needs_look(r, column, *cell)) return true;
+    struct slice original = *cell;
+    bool had_sign = drop_sign(r, column, cell);
+    struct slice written = text_trim(*cell);
+    unsigned shows = 0;
+    if (!mr__number_read(r->style, cell, &r->number, &shows)) {
+        r->is_ambiguous = shows == MR_SHOWS_BOTH;
+        buf_clear(&r->problem);
+        mr__number_complain(r->style, written, &r->problem);
+        return false;
+    }
+    if (r->style != NUMBERS_COMMA) add_evidence(r, column, shows, written);
+    if (written.n && written.p[0] == '+') written = slice_after(written, 1);
+    if (is_used && (had_sign || (cell->p != original.p && !slice_eq(*cell, written))))
+        mr__account_note(r->account, had_sign ? MR_CELLS_SIGN : MR_CELLS_NUMBER, 1, r->place, original);
+    return true;
+}
+
+void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out)
+{
+    struct slice bare = cell;
+    if (!r->dialect.csv && mr__starts_with(cell, slice_str("\""))) {
+        buf_printf(out, "; --input-format csv removes the quotes");
+    } else if (column->asked && mr__number_take_sign(&bare, &r->bare) && mr__is_number(bare)) {
+        buf_printf(out, "; a currency or percent sign is read only if every number of the column has it");
+        if (r->task->skip) return; /* Counting lines for each skipped row would take too long. */
+        buf_printf(out, ", so compare ");
+        mr__split_locate(r->in, r->task->path, column->exception, out);
+    } else if (!r->task->skip) {
+        char *text = mr__str(text_trim(cell));
+        if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\""))
+            buf_printf(out, "; --missing %s reads such cells as empty", text_word(text).text);
+        buf_printf(out, "; --skip-bad N leaves such records out");
+        free(text);
+    }
+}
+
+struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
+{
+    const size_t *start = &line.starts[column->evidence.column - 1];
+    struct slice cell = slice_of(line.text + start[0], start[1] - start[0] - 1);
+    if (cell.n && cell.p[0] == '"') cell = mr__fields_unquote(r->dialect, cell, &r->cell);
+    return mr__query_is_missing(query_of(r), cell) ? slice_str("") : cell;
+}
+
+void mr__rows_observe(struct mr_rows *r, struct mr_line line)
+{
+    for (size_t i = 0; r->style == NUMBERS_FOUND && i < r->columns_n; i++) {
+        struct mr_column *column = &r->columns[i];
+        if (column->evidence.column > line.fields) continue;
+        if (i < r->conditions_n && query_of(r)->conditions[i].test != MR_TEST_NUMBER) continue;
+        struct slice cell = mr__rows_cell(r, line, column);
+        unsigned shows = 0;
+        if (!needs_look(r, column, cell)) continue;
+        drop_sign(r, column, &cell);
+        mr__number_read(r->style, &cell, &r->number, &shows);
+        if (shows != MR_SHOWS_BOTH) add_evidence(r, column, shows, cell);
+    }
+}
+
+/* ---- --where ---- */
+
+static enum mr_verdict verdict_of(const struct mr_condition *c, __int128 order)
+{
+    return c->accepts & (order < 0 ? MR_BELOW : order > 0 ? MR_ABOVE : MR_EQUAL) ? MR_ROW_KEPT : MR_ROW_DROPPED;
+}
+
+static enum mr_verdict test_cell(struct mr_rows *r, const struct mr_condition *c, struct mr_column *column,
+                                 struct slice *cell)
+{
+    struct decimal number;
+    __int128 instant;
+    if (c->test == MR_TEST_TEXT) return verdict_of(c, !slice_eq(*cell, c->value));
+    if (c->test == MR_TEST_PATTERN) return verdict_of(c, !mr__pattern_matches(c->pattern, *cell));
+    if (text_trim(*cell).n == 0) return MR_ROW_DROPPED;
+    if (c->test == MR_TEST_DATE)
+        return mr__date_parse(*cell, &instant) ? verdict_of(c, instant - c->instant) : MR_ROW_BAD;
+    if (!mr__rows_number(r, column, cell, false) || !mr__decimal_parse(*cell, &number)) return MR_ROW_BAD;
+    return verdict_of(c, mr__decimal_compare(&number, &c->number));
+}
+
+static void explain_test(struct mr_rows *r, struct mr_line line, size_t index)
+{
+    const struct mr_condition *c = &query_of(r)->conditions[index];
+    const struct mr_column *column = &r->columns[index];
+    if (column->evidence.column > line.fields) {
+        buf_printf(&r->problem, "the row has no column %u for --where; check --field-separator, or use --skip-bad",
+                   column->evidence.column);
+        return;
+    }
+    struct slice cell = mr__rows_cell(r, line, column);
+    buf_printf(&r->problem, "--where cannot compare '%s' with the %s %s", text_show(cell).text,
+               c->test == MR_TEST_DATE ? "date" : "number", text_show(c->value).text);
+    mr__rows_advise(r, column, cell, &r->problem);
+}
+
+/* A row that fails one condition is dropped even if another cannot be tested, so their order does not matter. */
+enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line)
+{
+    size_t bad = SIZE_MAX;
+    buf_clear(&r->problem);
+    for (size_t i = 0; i < r->conditions_n; i++) {
+        enum mr_verdict verdict = MR_ROW_BAD;
+        if (r->columns[i].evidence.column <= line.fields) {
+            struct slice cell = mr__rows_cell(r, line, &r->columns[i]);
+            verdict = test_cell(r, &query_of(r)->conditions[i], &r->columns[i], &cell);
+        }
+        if (verdict == MR_ROW_BAD) bad = i;
+        if (verdict != MR_ROW_DROPPED) continue;
+        r->is_ambiguous = false;
+        mr__rows_note(r, MR_ROWS_FILTERED);
+        mr__rows_observe(r, line);
+        return MR_ROW_DROPPED;
+    }
+    if (bad == SIZE_MAX) return MR_ROW_KEPT;
+    if (r->problem.n == 0) explain_test(r, line, bad);
+    return MR_ROW_BAD;
+}

@@ -1,0 +1,105 @@
+/* rows.h - what every built-in mapper does with the rows of one split: it applies --where and --missing, reads numbers,
+ * and keeps the account. */
+#ifndef QFS_MR_TABLES_ROWS_H
+#define QFS_MR_TABLES_ROWS_H
+
+#include "mr/job/split.h"
+#include "mr/tables/account.h"
+#include "mr/tables/columns.h"
+#include "mr/tables/query.h"
+
+/* A column whose cells may be read as numbers. */
+struct mr_column {
+    uint32_t field;     /* its position after --columns, from 1 */
+    unsigned settled;   /* enum mr_shows: plain numbers of these kinds need no further look */
+    uint32_t asked;     /* the first sign that it had */
+    uint64_t exception; /* the offset of a number without that sign */
+    struct mr_evidence evidence;
+};
+
+/* The caller sets the first five fields, and keeps the offset of `place` at the current row. */
+struct mr_rows {
+    const struct split_reader *in;
+    const struct program_context *task; /* Its format has --missing, while that of `in` has --where. */
+    struct mr_account *account;
+    struct mr_place place;
+    bool is_first; /* the split starts the file */
+
+    struct dialect dialect;
+    enum number_style style;
+    size_t width; /* of the header; 0: there is none */
+    enum { MR_TRAILS_UNKNOWN, MR_TRAILS, MR_TRAILS_NOT } trailing;
+    struct mr_column *columns; /* one for each condition, and then those of the mapper */
+    size_t columns_n, conditions_n;
+    struct buf starts, cell, bare, number, emptied;
+    struct buf problem; /* why a row was refused */
+    bool is_ambiguous;  /* --skip-bad must not hide that problem */
+    int error;          /* of a look at the rest of the file */
+    struct buf failure; /* describes it */
+};
+
+/* A record and the starts of its fields, as in struct mr_row. */
+struct mr_line {
+    const uint8_t *text;
+    const size_t *starts;
+    size_t fields;
+};
+
+/* Counts the header and resolves --where. Returns 0, or -EINVAL and `why`. Close the rows in either case. */
+int mr__rows_open(struct mr_rows *r, struct buf *why);
+/* Returns `rc`, or a negative error and `why` if a look at the rest of the file has failed. */
+int mr__rows_close(struct mr_rows *r, int rc, struct buf *why);
+
+/* Declares that the mapper may read numbers from a field. */
+void mr__rows_add_column(struct mr_rows *r, const struct selection *selection, uint32_t field);
+/* Returns NULL unless the field was declared. */
+struct mr_column *mr__rows_column(const struct mr_rows *r, uint32_t field);
+
+static inline void mr__rows_note(struct mr_rows *r, enum mr_cause cause)
+{
+    mr__account_note(r->account, cause, 1, r->place, (struct slice){0});
+}
+
+/* Appends the place of the current row and its `problem`. */
+void mr__rows_explain(const struct mr_rows *r, struct buf *why);
+
+/* Counts the rows of a chunk that the mapper does not take one by one. */
+void mr__rows_count(struct mr_rows *r, struct slice chunk);
+
+/* Returns true for white space, and below a header also for an empty row of a spreadsheet. */
+bool mr__rows_is_blank(const struct mr_rows *r, struct slice record);
+/* Removes a separator that follows the header's last column, if all rows of the file have one. */
+struct slice mr__rows_trim(struct mr_rows *r, struct slice record);
+/* Finds the fields up to the last declared column. The result is valid until the next call. */
+struct mr_line mr__rows_divide(struct mr_rows *r, struct slice record);
+/* Returns a cell that the line has, without its quotes and after --missing. It is valid until the next call. */
+struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column);
+
+/* Applies --where, and counts a row that it drops. A bad row has a `problem`. */
+enum mr_verdict { MR_ROW_KEPT, MR_ROW_DROPPED, MR_ROW_BAD };
+enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line);
+
+/* Takes the evidence from a row that is left out, so that leaving it out does not change how others are read. */
+void mr__rows_observe(struct mr_rows *r, struct mr_line line);
+
+/* Returns the record with the cells of --missing emptied. The result is valid until the next call. */
+struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record);
+
+/* Replaces a number with its plain form, which is valid until the next call, and leaves other text alone. Returns false
+ * and a `problem` if the number has no certain meaning. With `is_used`, it counts a cell that it alters. */
+bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *cell, bool is_used);
+/* Appends the remedy for a cell that has remained something other than a number. */
+void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out);
+
+/* Returns true if mr__rows_number() would do nothing, provided that the cell has only digits, a point and a minus. */
+static inline bool mr__column_is_settled(const struct mr_column *column, struct slice cell)
+{
+    const size_t group = sizeof ".234" - 1;
+    if (cell.n > group && cell.p[cell.n - group] == '.') {
+        size_t first = cell.p[0] == '-';
+        if (cell.n - first < 2 * group && cell.p[first] > '0') return column->settled & MR_SHOWS_BOTH;
+    }
+    return column->settled & MR_SHOWS_POINT || !memchr(cell.p, '.', cell.n);
+}
+
+#endif
