@@ -43,6 +43,7 @@ mr_sources = files(
   'each/origin.c',
   'each/own_path.c',
   'each/results.c',
+  'each/series.c',
   'each/update_absent.c',
   'each/update_files.c',
   'each/update_plan.c',

@@ -35,6 +35,7 @@ void mr__origin_put(struct buf *out, const struct mr_origin *origin)
     put_string(out, origin->mount);
     put_u64(out, origin->root_id);
     put_u64(out, origin->filesystem);
+    if (origin->left_in) put_string(out, origin->left_in);
 }
 
 bool mr__origin_get(struct slice encoded, struct mr_origin *out)
@@ -44,12 +45,13 @@ bool mr__origin_get(struct slice encoded, struct mr_origin *out)
     out->mount = get_string(&r);
     out->root_id = get_u64(&r);
     out->filesystem = get_u64(&r);
+    out->left_in = !r.bad && reader_left(&r) ? get_string(&r) : NULL;
     return reader_done(&r);
 }
 
 bool mr__origin_has(const struct mr_origin *origin, const char *name)
 {
-    char *path = str_printf("%s/%s", origin->root, name);
+    char *path = str_printf("%s/%s", origin->left_in ? origin->left_in : origin->root, name);
     struct stat st;
     bool has = lstat(path, &st) == 0 && !S_ISDIR(st.st_mode);
     free(path);

@@ -10,6 +10,7 @@ struct mr_origin {
     const char *mount;   /* the mount point above the input */
     uint64_t root_id;    /* It survives a rename, and is the same through every mount. 0 if it is not known. */
     uint64_t filesystem; /* identifies what is mounted there, and its place below the root; 0 if it is not known */
+    const char *left_in; /* an earlier root that still had the input when the others moved here; may be NULL */
 };
 
 void mr__origin_put(struct buf *out, const struct mr_origin *origin);

@@ -8,12 +8,15 @@
 #include "mr/job/name_map.h"
 #include "mr/each/naming.h"
 #include "mr/job/warning.h"
+#include "mr/each/series.h"
 #include "mr/util.h"
 
 /* The entries that share an origin. */
 struct group {
-    size_t entries_n, absent_n, unchanged_n;
-    struct mr_origin now; /* of those that were found unchanged */
+    size_t entries_n, found_n, unchanged_n;
+    struct mr_origin now; /* of those that were found, and preferably unchanged */
+    bool is_traced;
+    const char *successor; /* the root that continues their series; may be NULL */
 };
 
 struct inquiry {
@@ -62,6 +65,8 @@ static struct sighting look_up(const char *root, const char *name)
 static struct group *group_of(struct inquiry *q, struct slice origin)
 {
     uint64_t at = q->groups_n;
+    struct mr_origin then;
+    if (mr__origin_get(origin, &then) && then.left_in) origin.n -= sizeof(uint32_t) + strlen(then.left_in) + 1;
     if (mr__name_get(q->by_origin, origin, &at)) return &q->groups[at];
     if ((at & (at + 1)) == 0) q->groups = xrealloc(q->groups, 2 * (at + 1) * sizeof *q->groups);
     check(q->groups);
@@ -80,10 +85,11 @@ static void move_entry(struct inquiry *q, struct mr_manifest_entry e, const stru
     buf_free(&origin);
 }
 
-static void note_unchanged(struct group *g, struct mr_origin now)
+static void note_found(struct group *g, bool is_unchanged, struct mr_origin now)
 {
-    g->unchanged_n++;
-    g->now = now;
+    if (is_unchanged || !g->unchanged_n) g->now = now;
+    g->found_n++;
+    g->unchanged_n += is_unchanged;
 }
 
 static void look_for(struct inquiry *q, const struct mr_manifest_entry *e)
@@ -93,19 +99,18 @@ static void look_for(struct inquiry *q, const struct mr_manifest_entry *e)
     g->entries_n++;
     if (mr__name_get(q->selected, slice_str(e->input), &at)) {
         const struct input_file *file = &q->run->plan.files[at];
-        if (mr__each_version(file) == e->version) note_unchanged(g, mr__origins_of_input(q->origins, file));
+        note_found(g, mr__each_version(file) == e->version, mr__origins_of_input(q->origins, file));
         return;
     }
     for (size_t i = 0; q->roots[i]; i++) {
         struct sighting t = look_up(q->roots[i], e->input);
         struct input_file file = {.size = (uint64_t)t.st.st_size, .mtime_ns = mr__mtime(&t.st)};
         if (t.state == PRESENT && mr__each_version(&file) == e->version) {
-            note_unchanged(g, mr__origins_find(q->origins, q->roots[i], mr__parent(e->input)));
+            note_found(g, true, mr__origins_find(q->origins, q->roots[i], mr__parent(e->input)));
             move_entry(q, *e, &g->now);
         }
         if (t.state != ABSENT) return;
     }
-    g->absent_n++;
     buf_append(&q->absent, e->input, strlen(e->input) + 1);
 }
 
@@ -163,7 +168,7 @@ static int64_t time_of_results(struct slice results)
 /* ---- judging ---- */
 
 struct verdict {
-    enum { DELETED, UNMOUNTED, FOREIGN, DOUBTFUL } kind;
+    enum { DELETED, UNMOUNTED, FOREIGN, LEFT_BEHIND, DOUBTFUL } kind;
     const char *root; /* of this run, if the input may have come from it */
     struct mr_origin then, now;
 };
@@ -184,6 +189,18 @@ static bool is_uncovered(const struct mr_origin *then, const struct mr_origin *n
            mr__starts_with(slice_str(then->mount), slice_str(now->mount));
 }
 
+/* An export writes all its files anew, so their names are enough. A folder of each day's new files has other names. */
+static const char *find_successor(const struct inquiry *q, const struct group *g, const char *then)
+{
+    bool overlaps = 2 * g->found_n > g->entries_n || 2 * g->unchanged_n > q->run->plan.files_n;
+    for (size_t i = 0; q->roots[i]; i++) {
+        enum mr_series series = mr__series_of(then, q->roots[i]);
+        if (series == MR_SERIES_CERTAIN || (series && overlaps && strcmp(g->now.root, q->roots[i]) == 0))
+            return q->roots[i];
+    }
+    return NULL;
+}
+
 static struct verdict judge(struct inquiry *q, const struct mr_manifest_entry *e)
 {
     struct verdict v = {.kind = FOREIGN};
@@ -191,13 +208,22 @@ static struct verdict judge(struct inquiry *q, const struct mr_manifest_entry *e
         if (!e->recipe || e->recipe == q->run->job.update.recipe) v.kind = DOUBTFUL;
         return v;
     }
-    const struct group *g = group_of(q, e->origin);
-    bool followed = 2 * g->unchanged_n > g->entries_n;
-    v.root = find_root(q, &v.then);
+    struct group *g = group_of(q, e->origin);
+    if (!g->is_traced && !mr__plan_has_root(&q->run->plan.roots, v.then.root))
+        g->successor = find_successor(q, g, v.then.root);
+    g->is_traced = true;
+    bool followed = 2 * g->unchanged_n > g->entries_n || (g->successor && g->found_n);
+    v.root = g->successor ? g->successor : find_root(q, &v.then);
     if (!v.root && followed) v.root = g->now.root;
-    if (!v.root || mr__origin_has(&v.then, e->input)) return v;
+    if (!v.root) return v;
     struct sighting t = look_up(v.root, e->input);
     v.now = mr__origins_find(q->origins, v.root, t.directory);
+    if ((!g->successor || v.then.left_in) && mr__origin_has(&v.then, e->input)) {
+        /* On another filesystem, the file could later vanish with its disk. */
+        if (v.now.filesystem && v.now.filesystem == v.then.filesystem) v.kind = LEFT_BEHIND;
+        v.now.left_in = v.then.left_in ? v.then.left_in : v.then.root;
+        return v;
+    }
     if (!v.then.filesystem) {
         v.kind = is_in_use(q, &t, time_of_results(e->results)) ? DELETED : DOUBTFUL;
         return v;
@@ -225,7 +251,7 @@ static void keep(struct inquiry *q, const struct mr_manifest_entry *e, const str
     struct plan *p = &q->run->plan;
     if (has_lost_results(q->run, e->results) || (e->recipe == MR_PLAIN_RECIPE && !q->adopted.n))
         mr__manifest_put(q->records, &(struct mr_manifest_entry){.input = e->input});
-    else if (v->kind == FOREIGN)
+    else if (v->kind == FOREIGN || v->kind == LEFT_BEHIND)
         p->update.foreign_n++;
     else if (v->kind == UNMOUNTED)
         mr__warn(&p->warnings,
@@ -274,7 +300,7 @@ static void note_deleted(struct run *r, const struct mr_manifest_entry *e)
 static int check_input(struct run *r, const struct mr_manifest_entry *e, const struct verdict *v)
 {
     const struct plan *p = &r->plan;
-    if (!r->job.update.deletes || v->kind == FOREIGN || !p->empty_roots.n) return 0;
+    if (!r->job.update.deletes || v->kind == FOREIGN || v->kind == LEFT_BEHIND || !p->empty_roots.n) return 0;
     const char *root = e->origin.n ? v->root : NULL;
     if (root && !mr__plan_has_root(&p->empty_roots, root)) return 0;
     mr__plan_explain_lack(p, root ? root : p->empty_input, r->update->output, &r->why);
@@ -298,6 +324,7 @@ static int judge_entries(struct inquiry *q)
             else
                 note_deleted(q->run, &e);
         } else {
+            if (v.kind == LEFT_BEHIND) move_entry(q, e, &v.now); /* It follows the others from root to root. */
             keep(q, &e, &v);
         }
     }

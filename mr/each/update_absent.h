@@ -2,7 +2,8 @@
  *
  * A name must be absent below every --input, the run must have the --input that it came from, and the same filesystem
  * must be mounted there (mr/each/origin.h). An input that has another path or disk by now counts as the same if most of
- * its files are found unchanged. All other results stay.
+ * its files are found unchanged. While its former directory still has a file, that may be the input of a second job,
+ * unless the paths show a series (series.h). All other results stay.
  *
  * Plain jobs and release 0.7.0 recorded no origins. Their results stay unless the job's directory has supplied the
  * --input, and the input's directory is still in use. */

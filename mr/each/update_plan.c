@@ -13,6 +13,7 @@
 #include "mr/job/omitted.h"
 #include "mr/each/results.h"
 #include "mr/job/warning.h"
+#include "mr/each/series.h"
 #include "mr/util.h"
 
 #define CLOCK_SLACK_S 2 /* between the mtimes of files that were written one after the other */
@@ -186,11 +187,11 @@ static void warn_of_namesake(struct comparison *c, const struct input_file *file
     struct mr_origin then;
     if (!mr__manifest_find(c->run->update->manifest, name, &e) || !mr__origin_get(e.origin, &then)) return;
     if (strcmp(then.root, now->root) == 0 || (then.root_id && then.root_id == now->root_id)) return;
-    if (mr__origin_has(&then, name))
+    if (mr__origin_has(&then, name) && !mr__series_of(then.root, now->root))
         mr__warn(&c->run->plan.warnings,
                  "the results of %s replace those of %s/%s, which has the same name; to keep both, give each its own "
                  "--output",
-                 file->path, then.root, name);
+                 file->path, then.left_in ? then.left_in : then.root, name);
 }
 
 /* The manifest knows an input only by its name, so --skip-bad cannot choose between two. */

@@ -1,5 +1,6 @@
 """Runs the same line of a crontab on input that changes, is absent or does not fit. Needs its own mount namespace."""
 import glob
+import itertools
 import json
 import os
 import re
@@ -283,6 +284,51 @@ class Evidence(NightlyCase):
         self.assertEqual(len(glob.glob(".out.mr-*")), 1)
         tool("rm", "in/a", "in/b")
         self.assertEqual(self.night("--files-from=list", status=1), "a b")
+
+
+class Series(NightlyCase):
+    def test_dated_folders_and_snapshots_that_are_kept(self):
+        forms = "export-2024-05-0{}", "x/2024/05/0{}/photos", "2024050{0}T020{0}", "pool/.zfs/snapshot/n{}/photos"
+        for form, copy in itertools.product(forms, (shutil.copy2, shutil.copy)):
+            self.setUp()
+            create(*(f"live/{name}" for name in "abcde"))
+            for night, gone in enumerate("edc", 1):
+                os.remove(f"live/{gone}")
+                shutil.copytree("live", form.format(night), copy_function=copy)
+                self.assertEqual(self.exact_night(source=form.format(night)), results("live"), form)
+                self.assertNotIn("warning", self.said)
+
+    def test_other_copies_count_once_the_earlier_one_is_gone(self):
+        create(*(f"monday/{name}" for name in "abcde"))
+        self.night(source="monday")
+        for day in "tuesday", "wednesday", "thursday":
+            shutil.copytree("monday", day, ignore=shutil.ignore_patterns("e"))
+            self.assertEqual(self.exact_night(source=day), "a b c d e")
+        shutil.copytree("thursday", "friday")
+        shutil.rmtree("monday")
+        self.assertEqual(self.exact_night(source="friday"), "a b c d")
+
+    def test_a_second_job_on_a_partial_copy(self):
+        self.mount("disk1")
+        create(*(f"disk1/{name}" for name in "abcde"))
+        shutil.copytree("disk1", "disk2", ignore=shutil.ignore_patterns("e"))
+        for source in "disk1", "disk2", "disk1", "disk2":
+            self.assertEqual(self.night(source=source), "a b c d e")
+        tool("umount", "disk1")
+        self.assertEqual(self.night(source="disk2"), "a b c d e")
+
+    def test_folders_of_the_new_files_of_each_day(self):
+        create("2024-05-01/a", "2024-05-01/b", "2024-05-01/index", "2024-05-02/c", "2024-05-02/index")
+        self.night(source="2024-05-01")
+        self.assertEqual(self.night(source="2024-05-02"), "a b c index")
+
+    def test_a_disk_that_is_not_mounted_in_the_next_folder(self):
+        self.mount("2024-05-01/disk")
+        create("2024-05-01/disk/x", *(f"2024-05-01/{name}" for name in "abc"))
+        self.night(source="2024-05-01")
+        tool("umount", "2024-05-01/disk")
+        shutil.copytree("2024-05-01", "2024-05-02", ignore=shutil.ignore_patterns("c"))
+        self.assertEqual(self.night(source="2024-05-02"), "a b disk/x")
 
 
 class Adoption(NightlyCase):

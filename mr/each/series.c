@@ -1,0 +1,53 @@
+/* series.c - see series.h. */
+#include "mr/each/series.h"
+
+#include <regex.h>
+#include <stdlib.h>
+
+#include "mr/task/space.h"
+#include "mr/util.h"
+#include "util/fatal.h"
+
+#define SNAPSHOT "/\\.(snapshots?|zfs/snapshot)/[^/]+"
+#define DATE     "(19|20)[0-9]{2}[-_./]?[01][0-9][-_./]?[0-3][0-9]([-_.T ]?[0-9]{2}([-_.:]?[0-9]{2}){1,2})?"
+
+static void put_without(struct buf *out, const regex_t *part, const char *path)
+{
+    for (regmatch_t found; regexec(part, path, 1, &found, 0) == 0; path += found.rm_eo)
+        buf_append(out, path, (size_t)found.rm_so);
+    put_bytes(out, slice_str(path));
+}
+
+static bool differ_only_in(const char *pattern, const char *then, const char *now)
+{
+    struct buf a = {0}, b = {0};
+    regex_t part;
+    fatal_unless(regcomp(&part, pattern, REG_EXTENDED) == 0, "compile a pattern");
+    put_without(&a, &part, then);
+    put_without(&b, &part, now);
+    bool alike = a.n < strlen(then) && slice_eq(buf_slice(&a), buf_slice(&b));
+    regfree(&part);
+    buf_free(&a);
+    buf_free(&b);
+    return alike;
+}
+
+/* Anyone can make a directory with that name, but the real one belongs to the top of a mount. */
+static bool is_snapshot_of_quorumfs(const char *path)
+{
+    const char *name = strstr(path, "/.snapshots/");
+    if (!name) return false;
+    char *top = mr__str(slice_of(path, (size_t)(name - path))), *above = str_printf("%s/..", top);
+    bool is_real = mr__space_is_quorumfs(top) && !mr__space_is_quorumfs(above);
+    free(above);
+    free(top);
+    return is_real;
+}
+
+enum mr_series mr__series_of(const char *then, const char *now)
+{
+    if (strcmp(then, now) == 0) return MR_SERIES_NONE;
+    if (differ_only_in(SNAPSHOT, then, now))
+        return is_snapshot_of_quorumfs(then) ? MR_SERIES_CERTAIN : MR_SERIES_LIKELY;
+    return strcmp(then, now) < 0 && differ_only_in(DATE, then, now) ? MR_SERIES_LIKELY : MR_SERIES_NONE;
+}
