@@ -9,7 +9,8 @@ python3 - "$TOP/docs/MAPREDUCE.md" "$WORK" <<'P'
 import re, sys
 text = open(sys.argv[1]).read()
 examples = re.findall(r"^```sh\n((?:(?!^```).)*)^```\n\n```text\n(.*?)^```$", text, re.M | re.S)
-assert len(examples) == 14 and text.index("```sh") < 400, len(examples)
+assert len(examples) == 17 and text.index("```sh") < 400, len(examples)
+examples = [e for e in examples if not re.search("duckdb|datamash", e[0])]  # mr-recipes runs these.
 for n, (script, want) in enumerate(examples, 1):
     assert "quorumfs mr " in script and want.strip()
     open(f"{sys.argv[2]}/{n}.sh", "w").write(script)
@@ -24,7 +25,7 @@ run() {
     cd "$WORK"
 }
 up
-for n in {1..14}; do run $n "$M/$n"; echo "example $n ... ok"; done
+for n in {1..15}; do run $n "$M/$n"; echo "example $n ... ok"; done
 agree; down
 sed -i 's/^ *\(quorumfs mr [a-z]*\) /\1 --local /' "$WORK"/[1-9]*.sh
-for n in {1..14}; do grep -q 'mr [a-z]* --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
+for n in {1..15}; do grep -q 'mr [a-z]* --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
