@@ -41,6 +41,7 @@ MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admi
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/format.h cache/kept.h cache/loans.h "
+          "base/contention.h "
           "fs/delta.h fs/edits.h io/authority.h io/library.h io/sha256.h io/store.h kv/proto/standby.h "
           "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
           "fs/entry.h fs/entry_name.h kv/proto/kept.h kv/space/shortage.h "
