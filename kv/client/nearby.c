@@ -7,6 +7,7 @@
 
 #define DIAL_NS  (4 * NS_PER_S) /* No read waits for a dial. */
 #define RETRY_NS (1 * NS_PER_S)
+#define LAG_NS   (250 * NS_PER_MS) /* replaces RETRY_NS for a node that is catching up */
 #define HANG_NS  (1 * NS_PER_S)
 
 #define for_each_source(s, c)                                                                                          \
@@ -160,9 +161,10 @@ static void on_reply(struct kv__source *s, struct slice payload)
     bool stuck = container_of(s->flight.next, struct kv__ccall, link)->sent_at + HANG_NS < q->sent_at;
     if (stuck) {
         kv__nearby_give_up(s);
-    } else if (!kv__any_node_op(code) || kv_reply_decode(code, get_bytes(&in, reader_left(&in)), &reply) ||
-               reply.status == QE_NOT_LEADER) {
+    } else if (!kv__any_node_op(code) || kv_reply_decode(code, get_bytes(&in, reader_left(&in)), &reply)) {
         fail(s, RETRY_NS);
+    } else if (reply.status == QE_NOT_LEADER) {
+        fail(s, LAG_NS);
     } else {
         kv__nearby_source_replied(s, q, &reply);
     }

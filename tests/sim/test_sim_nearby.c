@@ -166,8 +166,12 @@ static void a_node_that_cannot_follow_its_leader_stops_serving(void **state)
     kv__any_node_query(follower->kv, &op, &result);
     assert_int_equal(result.reply.status, QE_NOT_LEADER);
     kv__result_free(&result);
+    assert_int_equal(read_expecting(&r->kv, read_op(s), 'a').fallbacks, 1);
     sim_disk_hang(follower->disk, false);
-    expect_return_to_local_reads(s);
+    for (unsigned ms = 0; !read_expecting(&r->kv, read_op(s), 'a').local_bytes; ms += 50) {
+        assert_true(ms < 700);
+        sim_sleep(r->cluster, 50);
+    }
 }
 
 static void a_frozen_node_delays_one_read(void **state)
