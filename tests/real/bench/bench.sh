@@ -29,3 +29,7 @@ expect 1 "failed: tree on ext4" bench --systems ext4 --rows tree_untar --tree mi
 say "the everyday commands print the same on a mount as on the local filesystem"
 expect 0 'git status' "$TOP/bench/run" everyday "$WORK/out" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" \
     --keep-caches --scale 0.02 --rounds 1 --systems pagecache,ext4 --rows ls-l,git,cc
+say "the watched suite checks the result of each row, and its links have their delay"
+"$TOP/bench/run" watched "$WORK/out" --build-dir "$(dirname "$QFS")" --data-dir "$WORK" --scale 0.02 --rounds 1 \
+    --systems writeback --delay 2 >table
+awk -F '|' '/rm -r/ && $3 + 0 >= 8 { found++ } END { exit found != 2 }' <(tr -d , <table) || die "$(cat table)"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # limit: 300
 # A word count on three hosts with limited links survives the loss of the leader's host, and reads its input locally.
+# One host follows the job with `ls -lR`.
 # shellcheck source=tests/real/lib/hosts.sh
 . "$TOP/tests/real/lib/hosts.sh"
 ELECTION=1s # This case tests elections.
@@ -21,6 +22,12 @@ nsenter --net=/run/netns/host2 "$QFS" mr coordinator --app wc --input m2/books -
     --listen 10.77.0.2:7070 --worker-timeout 10s 2>"$D/log/job" &
 job=$!
 logged job "waiting for workers"
+until [ -e finished ]; do
+    ls -lRA m3 || true # The job removes files meanwhile.
+    sleep 0.2
+done >listings 2>&1 &
+watcher=$!
+until_ok 30 grep -q '^m3/.counts' listings
 worker=()
 start_worker() {
     mkdir "tmp$1"
@@ -47,6 +54,8 @@ start_worker 3
 ip netns pids host1 | xargs kill -9
 wait $job || die "the job failed"
 wait "${worker[2]}" "${worker[3]}"
+touch finished
+wait $watcher
 [ "$(leader)" != 1 ] || die "the leader has not changed"
 
 near=$(($(local_bytes 2) + $(local_bytes 3))) remote=$(($(remote_bytes 2) + $(remote_bytes 3)))
