@@ -101,7 +101,7 @@ def make_inputs(top: Path, scale: float) -> None:
         write(top / f"tree/{index // 50}/{index // 5}/file{index}")
     make_repository(top / "repo", max(1, round(500 * scale)))
     for path in top.glob("repo/src/*/*/*[05].txt"):
-        write(path, "a changed line\n" * 200)
+        write(path, "a changed line\n" * 199)
     run("git", "-C", top / "repo", "-c", "user.name=bench", "-c", "user.email=bench@example.org", "commit", "-am", "two")
     run("git", "-C", top / "repo", "gc")
     write(top / "log")
