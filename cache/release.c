@@ -8,13 +8,14 @@
 
 #define SWEEP_RECALLS   3u /* So many recalls below a directory within SWEEP_NS suggest that more will follow. */
 #define SWEEP_NS        (1 * NS_PER_S)
-#define SWEEP_COMMITS   32u             /* On a slow link, that time is as long as so many commits. */
+#define SWEEP_COMMITS   128u            /* On a slow link, that time is as long as so many commits. */
 #define SWEEP_RETURN_NS (2 * NS_PER_US) /* A sweep makes one return for each such part of the time of a commit. */
 #define SWEEP_MIN       (KV_LEASE_BATCH_MAX - FOOTPRINT_MAX)
 #define SWEEP_MAX       4096u
 #define SWEEP_DEPTH     64u
 #define SWEEP_SKIPS     8192u
-#define SWEEP_FILE_MAX  ((uint64_t)1 * MIB) /* Fetching more data again would cost more than a recall. */
+#define SWEEP_FILE_COST ((uint64_t)16 * KIB) /* Fetching a file again costs as much as so many further bytes. */
+#define SWEEP_DOUBLINGS 10u
 #define SUBTREE_IDLE_NS (CACHE_KERNEL_NS + SIBLING_IDLE_NS) /* The kernel uses a lent directory without asking. */
 
 static void set_held(struct cache *c, struct entry *e, enum kv_lease held)
@@ -90,11 +91,13 @@ void cache__share_unchanged(struct cache *c, uint64_t idle)
  *
  * Another client that works through a tree would pay for one recall per file. After a few recalls, the mount therefore
  * *sweeps* the directory that they have in common: it returns the idle leases below it, the nearest first. A sweep is
- * about as much work as one recall. Nobody asks or waits for it, so a wrong guess costs only this mount. */
+ * about as much work as one recall. Nobody asks or waits for it, so a wrong guess costs only this mount. Cached
+ * data is expensive to replace, so the amount that a sweep may discard starts small and doubles with each recall. */
 
 struct sweep {
     struct entry *from, *top; /* a recalled inode, and the directory that is swept */
     uint64_t returns, skips;  /* how many more it may make */
+    uint64_t bytes;           /* of data that it may still discard */
 };
 
 static void note_recall(struct cache *c, struct entry *e, struct sweep *sweep)
@@ -110,13 +113,17 @@ static void note_recall(struct cache *c, struct entry *e, struct sweep *sweep)
     }
 }
 
-static bool is_worth_keeping(const struct cache *c, const struct entry *e)
+static bool is_in_use(const struct cache *c, const struct entry *e)
+{
+    if (e->level == KV_LEASE_EXCLUSIVE || e->pins) return true;
+    return c->now - e->used < (list_empty(&e->children) ? SIBLING_IDLE_NS : SUBTREE_IDLE_NS);
+}
+
+static uint64_t data_cost(const struct cache *c, const struct entry *e)
 {
     struct fs_attr attr;
-    if (e->level == KV_LEASE_EXCLUSIVE || e->pins) return true;
-    if (c->now - e->used < (list_empty(&e->children) ? SIBLING_IDLE_NS : SUBTREE_IDLE_NS)) return true;
-    return cache__pattern_find(&c->patterns, e->ino) && fs_getattr(c->fs, e->ino, &attr) == 0 &&
-           attr.size > SWEEP_FILE_MAX;
+    bool cached = cache__ranges_gap(&c->data, e->ino, 0, 1) || cache__pattern_find(&c->patterns, e->ino);
+    return cached && fs_getattr(c->fs, e->ino, &attr) == 0 ? SWEEP_FILE_COST + attr.size : 0;
 }
 
 /* Parents can be out of date and form a cycle, so the children are out of the list while they are visited. */
@@ -126,7 +133,9 @@ static void sweep_below(struct cache *c, struct entry *dir, struct sweep *sweep,
     list_init(&staying);
     while (depth < SWEEP_DEPTH && sweep->returns && sweep->skips && !list_empty(&dir->children)) {
         struct entry *e = container_of(list_pop_front(&dir->children), struct entry, sibling);
-        bool keeps = is_worth_keeping(c, e);
+        uint64_t bytes = data_cost(c, e);
+        bool keeps = is_in_use(c, e) || bytes > sweep->bytes;
+        if (!keeps) sweep->bytes -= bytes;
         bool returns = !keeps && e->level != KV_LEASE_NONE;
         --*(returns ? &sweep->returns : &sweep->skips);
         if (returns) cache__release(c, e, KV_LEASE_NONE);
@@ -140,6 +149,7 @@ static void run_sweep(struct cache *c, struct sweep *sweep)
 {
     sweep->returns = min_u64(max_u64(c->leases.commit_ns / SWEEP_RETURN_NS, SWEEP_MIN), SWEEP_MAX);
     sweep->skips = SWEEP_SKIPS;
+    sweep->bytes = SWEEP_FILE_COST << min_u64(sweep->top->demand.recalls.count, SWEEP_DOUBLINGS);
     for (struct entry *dir = sweep->from; dir != sweep->top; dir = cache__find(c, dir->parent))
         sweep_below(c, dir, sweep, 0);
     sweep_below(c, sweep->top, sweep, 0);

@@ -22,14 +22,12 @@ static enum scan_kind kind_of(const struct kv_op *op) { return kv_is_change(op->
 
 static enum kv_lease level_of(enum scan_kind kind) { return kind == SCAN_CHANGES ? KV_LEASE_EXCLUSIVE : KV_LEASE_ATTR; }
 
-static bool is_removal(const struct kv_op *op) { return op->code == KV_UNLINK || op->code == KV_RMDIR; }
-
 /* Whether programs make this change to every file of a tree, as rm -r, chmod -R and cp -al do. */
 static bool changes_trees(const struct kv_op *op)
 {
     if (op->code == KV_SETATTR) return !(op->flags & FS_SET_SIZE);
-    return is_removal(op) || op->code == KV_LINK || op->code == KV_RENAME || op->code == KV_SETXATTR ||
-           op->code == KV_REMOVEXATTR;
+    return op->code == KV_UNLINK || op->code == KV_RMDIR || op->code == KV_LINK || op->code == KV_RENAME ||
+           op->code == KV_SETXATTR || op->code == KV_REMOVEXATTR;
 }
 
 static struct slice name_of(const struct entry *e) { return slice_str(e && e->name ? e->name : ""); }
@@ -213,12 +211,21 @@ static void visit_directory(struct lookahead *a, struct entry *dir, const struct
 /* The program will come back to the directories above its position, so they must stay. */
 static void keep(struct cache *c, struct entry *dir) { list_remove(&cache__entry(c, dir->ino)->scan.link); }
 
-static void visit_tree(struct lookahead *a, struct entry *e)
+/* Counts the directories from `dir` up to the highest spanned one of its walk. */
+static unsigned spanned_levels(const struct cache *c, const struct entry *dir)
+{
+    unsigned levels = dir->scan.spanned;
+    for (unsigned up = 1; up <= DEPTH_MAX && is_walked(c, dir); up++, dir = cache__find(c, dir->parent))
+        if (dir->scan.spanned) levels = up;
+    return levels;
+}
+
+static void visit_tree(struct lookahead *a, struct entry *e, unsigned levels)
 {
     struct cache *c = a->cache;
     a->depth = DEPTH_MAX;
     visit_directory(a, e, NULL);
-    for (unsigned up = 0; up < DEPTH_MAX; up++) {
+    for (unsigned up = 0; up < levels; up++) {
         struct entry *dir = cache__find(c, e->parent);
         if (!is_walked(c, dir)) break;
         keep(c, dir);
@@ -239,6 +246,8 @@ static void look_ahead(struct cache *c, enum scan_kind kind, bool wraps)
     s->used = 0;
     s->backlog = SCAN_COMPLETE;
     if (!dir) return;
+    unsigned levels = kind == SCAN_CHANGES ? spanned_levels(c, dir) : DEPTH_MAX;
+    if (levels == 0) return;
     all->looked_at = c->now;
     while (!list_empty(&all->passing)) list_push_back(&all->passed, list_pop_front(&all->passing));
     keep(c, dir);
@@ -251,7 +260,7 @@ static void look_ahead(struct cache *c, enum scan_kind kind, bool wraps)
                              .unblocked = unblocked,
                              .looks = (int64_t)s->window * LOOKS_PER_GUESS};
     struct lookahead siblings = tree;
-    if (walks) visit_tree(&tree, e);
+    if (walks) visit_tree(&tree, e, levels);
     if (walks && kind == SCAN_CHANGES) return;
     /* rsync uses all entries of a directory before it enters the first. */
     visit_directory(&siblings, dir, e);
@@ -286,12 +295,24 @@ static void note_visit(struct cache *c, struct entry *dir)
     if (is_walked(c, parent)) dir->scan.walked_period = c->scans.period;
 }
 
+static void note_change(const struct cache *c, struct entry *dir, uint64_t child)
+{
+    for (unsigned up = 0; dir && up < DEPTH_MAX; up++, child = dir->ino, dir = cache__find(c, dir->parent)) {
+        struct scan_marks *marks = &dir->scan;
+        bool continues = marks->changed_child && c->now - marks->changed_at < PAUSE_NS / 2;
+        marks->spanned = continues && (marks->spanned || marks->changed_child != child);
+        marks->changed_at = c->now;
+        marks->changed_child = child;
+    }
+}
+
 static void move_to(struct cache *c, const struct kv_op *op, struct entry *dir, const struct entry *e)
 {
     struct scan *s = &c->scans.of[kind_of(op)];
     uint32_t type = 0;
     note_activity(c);
     note_order(c, dir, e);
+    if (kv_is_change(op->code)) note_change(c, dir, e->ino);
     if (op->code == KV_LOOKUP) note_visit(c, dir);
     if (!s->files && op->code == KV_LOOKUP) fs_child(c->fs, op->ino, op->name, &type);
     s->files |= !S_ISDIR(type);
@@ -338,13 +359,11 @@ void cache__scan_note(const struct footprint *f, const struct kv_op *op)
 void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *dir, struct entry *e)
 {
     bool follows_listing = (op->code == KV_LOOKUP || changes_trees(op)) && is_listed(c, dir);
-    bool isolated = kv_is_change(op->code) && !is_removal(op) && !is_recent(c, c->scans.of[SCAN_CHANGES].moved_at);
     bool bursts = cache__burst(&dir->demand.child_misses, c->now, SCAN_NS) >= SCAN_MISSES;
     if (op->code != KV_LOOKUP && !kv_is_change(op->code)) return;
     if (!bursts && !follows_listing) return;
     cache__listing(c, dir); /* A directory that has grown on this mount gets its record of the order. */
     move_to(c, op, dir, e);
-    if (isolated && !bursts) return;
     dir->scan.scanned_period = c->scans.period;
     if (!kv_is_change(op->code) || !e->scan.refused) look_ahead(c, kind_of(op), true);
 }

@@ -7,7 +7,8 @@
  *
  * A directory is *walked* once a program has listed it and two of its subdirectories, and so is every directory that is
  * then listed below it. Looking up several children of a directory counts as listing it. Looking ahead crosses only
- * walked directories, so it stays within the program's tree.
+ * walked directories, so it stays within the program's tree. A wrong exclusive guess could make readers wait, so a
+ * scan of changes also stays below a *spanned* directory: one with changes in or below two of its children.
  *
  * An exclusive guess is *refused* if another mount has the inode. That mount returns whole subtrees after a few recalls
  * (release.c), so the scan repeats its refused guesses when the program is granted one of those leases after all. */
@@ -46,12 +47,13 @@ struct scans {
 
 /* What scans know of one inode. */
 struct scan_marks {
-    struct list link;    /* in scans.passing or scans.passed */
-    uint64_t last_child; /* the subdirectory that was listed last */
+    struct list link;                   /* in scans.passing or scans.passed */
+    uint64_t last_child;                /* the subdirectory that was listed last */
+    uint64_t changed_child, changed_at; /* of the last change below it */
     uint32_t child_period, walked_period, scanned_period;
     uint8_t visits; /* of children, without a listing; it wraps around */
     bool guessed[SCAN_KINDS];
-    bool refused;
+    bool refused, spanned;
     bool transient; /* It was guessed when the cache was nearly full. */
 };
 

@@ -179,19 +179,44 @@ static void a_seen_tree_is_returned_in_batches(void **state)
     change_seen_tree(KV_UNLINK, false);
 }
 
-static void a_sweep_keeps_large_files(void **state)
+static void only_many_recalls_discard_cached_data(void **state)
 {
+    enum { FILES = 200 };
     struct rig r;
+    uint64_t files[FILES];
     rig_start(&r, true, ROOMY);
-    uint64_t top = make_seen_tree(&r, "top", 2);
-    uint64_t file = make_large_file(&r, top, 2ULL * MIB);
-    sim_sleep(r.cluster, 1000);
-    succeed(&r.b, read_op(rig_warm(&r.b, top, "large"), 0));
+    uint64_t dir = rig_make(&r.kv, FS_ROOT_INO, "data", S_IFDIR);
+    for (unsigned i = 0; i < FILES; i++) rig_append(&r.kv, files[i] = rig_make(&r.kv, dir, numbered(i), S_IFREG), "x");
+    for (unsigned i = 0; i < FILES; i++) rig_read(&r.b, rig_warm(&r.b, dir, numbered(i)));
     sim_sleep(r.cluster, 500);
-    walk(&r.a, top, KV_WRITE);
-    assert_in_range(cache_stats(r.b.cache).leases, 1, 3);
-    locally(&r.b, read_op(file, 0));
+    for (unsigned i = 0; i < 3; i++) rig_append(&r.a, files[i], "y");
+    uint64_t misses = cache_stats(r.b.cache).misses;
+    for (unsigned i = 0; i < FILES; i++) rig_read(&r.b, files[i]);
+    assert_in_range(cache_stats(r.b.cache).misses - misses, 3, 12);
+    sim_sleep(r.cluster, 100);
+    for (unsigned i = 0; i < FILES; i++) rig_append(&r.a, files[i], "z");
+    assert_in_range(cache_stats(r.a.cache).conflicts, 4, FILES / 10);
     rig_stop(&r);
+}
+
+static void a_silent_writer_has_no_guesses_beside_its_tree(void **state)
+{
+    for (unsigned removes = 0; removes < 2; removes++) {
+        struct rig r;
+        rig_start(&r, true, ROOMY);
+        uint64_t top = make_tree(&r, FS_ROOT_INO, "top", 3);
+        walk(&r.a, top, KV_LOOKUP);
+        uint64_t neighbour = rig_warm(&r.a, top, "1");
+        walk(&r.a, rig_warm(&r.a, top, "0"), removes ? KV_UNLINK : KV_SETATTR);
+        if (removes) succeed(&r.a, named(KV_RMDIR, top, "0"));
+        succeed(&r.a, SYNC);
+        assert_true(cache_stats(r.a.cache).exclusive_leases > 0);
+        rig_pause(&r.a, true);
+        uint64_t started = sim_now(r.cluster->world);
+        walk(&r.b, neighbour, KV_LOOKUP);
+        assert_in_range(sim_now(r.cluster->world) - started, 0, PROMPT_NS);
+        rig_stop(&r);
+    }
 }
 
 static void a_wrong_guess_ignores_a_silent_mount(void **state)
@@ -288,7 +313,8 @@ int main(void)
         cmocka_unit_test(a_distant_writer_gets_its_turn),
         cmocka_unit_test(nobody_waits_for_a_writer_that_misses_its_turn),
         cmocka_unit_test(a_seen_tree_is_returned_in_batches),
-        cmocka_unit_test(a_sweep_keeps_large_files),
+        cmocka_unit_test(only_many_recalls_discard_cached_data),
+        cmocka_unit_test(a_silent_writer_has_no_guesses_beside_its_tree),
         cmocka_unit_test(a_wrong_guess_ignores_a_silent_mount),
         cmocka_unit_test(a_growing_log_is_read_ahead),
         cmocka_unit_test(a_read_waits_only_for_changes_of_its_range),
