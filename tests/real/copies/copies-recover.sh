@@ -46,7 +46,7 @@ expect 1 "node 1 has the most recent log" recover --from-survivor "$D/n2"
 (($(listed | wc -l) <= $(wc -l <<<"$lost") && $(wc -l <<<"$lost") < $(wc -l <<<"$alone"))) || die "$said"
 lost=$(listed)
 cp -a "$D/n2" unusable
-shred -n 0 -z -x unusable/meta
+rm -f unusable/{ckpt,tmp,twin}-* "$(printf '%s\n' unusable/seg-* | head -1)"
 expect 1 "unusable cannot rejoin, but may have the only copy" recover --from-survivor unusable
 expect 1 "--survivor 1 is not one of the other members" recover --survivor 1
 expect 2 "one survivor at a time" recover --survivor 2 --rejoin "$(addr 1)"

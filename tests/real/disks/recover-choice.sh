@@ -26,7 +26,8 @@ cat "$WORK/out"
 grep -q "node $l has the most recent log" "$WORK/out" || die "the wrong copy"
 
 say "a copy whose checkpoint has rotted is left out: no node could start on it"
-for k in "$D/n$l"/ckpt-*; do printf rot | dd of="$k" bs=1 seek=4396 conv=notrunc status=none; done
+for k in "$D/n$l"/{ckpt,tmp}-*; do [ ! -e "$k" ] || shred -n 0 -z -x "$k"; done
+rm "$(printf '%s\n' "$D/n$l"/seg-* | head -1)"         # or its whole log would replace the checkpoint
 q recover --from-survivor "$D/n$f" --from-survivor "$D/n$l" --address "$(addr "$l")" > "$WORK/out" 2>&1 & exits_with 1 $!
 cat "$WORK/out"
 grep -q "unusable, no node can start from it" "$WORK/out" && grep -q "node $f has the most recent log" "$WORK/out" || die "it chose a copy that cannot start"
