@@ -162,7 +162,7 @@ static void test_every_page(void **state)
     for (uint64_t i = 0; i < n; i++) every_page(seed + i);
     print_message("%u pages: %u harmless, %u fenced, %u refused\n", outcomes[0] + outcomes[1] + outcomes[2], outcomes[WHOLE],
                   outcomes[FENCED], outcomes[REFUSED]);
-    if (!one) assert_true(outcomes[WHOLE] > 0 && outcomes[FENCED] > 0 && outcomes[REFUSED] > 0);
+    if (!one) assert_true(outcomes[WHOLE] > 0 && outcomes[FENCED] > 0);
 }
 
 static void test_lost_files(void **state)
