@@ -87,13 +87,13 @@ bool raft__log_term_at(const struct log *log, uint64_t index, uint64_t *term)
 
 void raft__log_release(struct log *log, struct blob *b)
 {
-    struct held *h = &log->held;
-    if (!b) return;
-    if (h->n == h->cap) {
-        h->cap = h->cap ? h->cap * 2 : 64;
-        h->v = xrealloc(h->v, h->cap * sizeof(struct blob *));
-    }
-    h->v[h->n++] = b;
+    if (b) buf_append(&log->held, &b, sizeof(struct blob *));
+}
+
+void raft__log_free_released(struct log *log)
+{
+    for (size_t i = 0; i < log->held.n / sizeof(struct blob *); i++) blob_unref(((struct blob **)log->held.p)[i]);
+    buf_clear(&log->held);
 }
 
 static void ring_grow(struct log *log)
@@ -272,8 +272,7 @@ static void turn_fired(struct timer *t)
     raft__pay_turn(log);
     raft__ckpt_turn(log);
     evict(log);
-    for (size_t i = 0; i < log->held.n; i++) blob_unref(log->held.v[i]);
-    log->held.n = 0;
+    raft__log_free_released(log);
     answer_late(log);
 }
 
@@ -320,7 +319,7 @@ static int cmp_u32(const void *a, const void *b)
 
 void log_stats(const struct log *log, struct log_stats *out)
 {
-    uint32_t ns[SYNC_RING], n = (uint32_t)min_u64(log->syncs, SYNC_RING);
+    uint32_t ns[SYNC_RING], n = (uint32_t)min_u64(log->batches, SYNC_RING);
     *out = (struct log_stats){.disk_bytes = log->file_bytes + raft__reserve_bytes(log),
                               .live_bytes = log->live_total, .log_bytes = log->behind_bytes,
                               .batches = log->batches, .entries = log->entries, .bytes_written = log->bytes_written,

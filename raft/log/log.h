@@ -57,6 +57,12 @@ struct log_callbacks {
 
 #define LOG_ZERO_AHEAD_BYTES (256u * KIB)
 
+/* Reports the parts of a command that applying it does not read. They ascend, and point into the command. */
+typedef void thin_omit_fn(void *ctx, struct slice part);
+typedef void thin_parts_fn(struct slice command, thin_omit_fn *omit, void *ctx);
+
+struct log_rescue;
+
 struct log_config {
     uint64_t cluster_id;                /* 0 while not known; see log_set_identity */
     uint64_t node_id;
@@ -72,6 +78,8 @@ struct log_config {
     uint32_t compact_live_percent;      /* segments with less live payload are compacted (see log_victim.c), */
     uint64_t compact_slack_bytes;       /* once so many dead bytes lie in them, or space is tight: what waits dies */
     uint32_t tight_bytes;               /* log_tight() is true with less room than this; 0: LOG_ENTRY_MAX */
+    thin_parts_fn *file_data;           /* NULL: commands have none */
+    struct log_rescue *rescue;          /* NULL for a node; see rescue.h */
     struct log_stores_config stores;
     struct log_callbacks cb;
     const struct trace *trace;

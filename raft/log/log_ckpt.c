@@ -10,9 +10,12 @@
  *
  * No space: the commit fails with -ENOSPC and nothing has changed. Other write errors are fatal. */
 #include "raft/log/log_priv.h"
+#include "raft/log/parity.h"
 
 #define CHUNK_PAGES 64u
 #define PIECE_BYTES 28u
+
+static const uint8_t zeros[PAGE_DATA];
 
 enum phase { OPEN, WAIT, COVERED, LOCAL, STAGED, PADDING, SYNCING, RENAMING };
 
@@ -27,6 +30,7 @@ struct log_ckpt {
     uint64_t pos;                       /* of the stream's end */
     uint64_t page0;                     /* page number of buf's first */
     struct pages buf;
+    struct buf parity;                  /* see raft__parity_add() */
     struct list ios;
     uint32_t nios, unwritten;
     uint64_t trail_to, trim_to;         /* see log_ckpt_trail(); 0: nobody asked */
@@ -54,7 +58,7 @@ struct ckpt_io {
 uint64_t raft__ckpt_written(const struct log *log, bool of_twin)
 {
     const struct log_ckpt *ck = log->ckpt;
-    return ck && (!of_twin || ck->im.has_twin) ? ck->page0 * PAGE_BYTES - ck->unwritten : 0;
+    return ck && (!of_twin || ck->im.has_twin) ? ck->page0 * PAGE_BYTES - min_u64(ck->page0 * PAGE_BYTES, ck->unwritten) : 0;
 }
 
 bool raft__ckpt_listing(const struct log *log) { return log->ckpt && log->ckpt->phase > WAIT; }
@@ -69,6 +73,7 @@ static void ckpt_free(struct log_ckpt *ck)
         free(w);
     }
     raft__pages_free(&ck->buf);
+    buf_free(&ck->parity);
     free(ck->im.blocks);
     list_remove(&ck->link);
     free(ck);
@@ -130,10 +135,23 @@ static void page_written(struct disk_io *io, int64_t result)
     if (ck->room) ck->room(ck->room_arg);
 }
 
+/* Takes over `mem`, whose pages are sealed. */
+static void write_pages(struct log_ckpt *ck, struct pages mem, uint64_t first)
+{
+    struct ckpt_io *w = xcalloc(1, sizeof *w);
+    w->ck = ck;
+    w->mem = mem;
+    w->io = (struct disk_io){.op = DISK_WRITE, .lane = DISK_LANE_BULK, .name = CKPT_TMP, .off = first * PAGE_BYTES, .p = mem.p,
+                             .n = mem.n * PAGE_BYTES, .done = page_written};
+    list_push_back(&ck->ios, &w->link);
+    ck->nios++;
+    ck->unwritten += w->io.n;
+    raft__submit(ck->log, &w->io);
+}
+
 /* Writes the pages of buf; they are full but the last. */
 static void emit(struct log_ckpt *ck)
 {
-    struct log *log = ck->log;
     uint32_t n = ck->buf.n;
     for (uint32_t i = 0; i < n; i++) {
         uint64_t begin = (ck->page0 + i) * PAGE_DATA;
@@ -141,22 +159,15 @@ static void emit(struct log_ckpt *ck)
         struct page_tag tag = {.kind = PAGE_CKPT};
         raft__page_seal(ck->buf.p + (size_t)i * PAGE_BYTES, tag, ck->im.index, (uint32_t)(ck->page0 + i), used);
     }
-    struct ckpt_io *w = xcalloc(1, sizeof *w);
-    w->ck = ck;
-    w->mem = ck->buf;
-    w->io = (struct disk_io){.op = DISK_WRITE, .lane = DISK_LANE_BULK, .name = CKPT_TMP, .off = ck->page0 * PAGE_BYTES, .p = w->mem.p,
-                             .n = n * PAGE_BYTES, .done = page_written};
-    list_push_back(&ck->ios, &w->link);
-    ck->nios++;
-    ck->unwritten += n * PAGE_BYTES;
+    write_pages(ck, ck->buf, ck->page0);
     ck->buf = (struct pages){0};
     ck->page0 += n;
-    raft__submit(log, &w->io);
 }
 
 static void put(struct log_ckpt *ck, const void *p, size_t n)
 {
     const uint8_t *from = p;
+    if (ck->phase < PADDING) raft__parity_add(&ck->parity, ck->pos, slice_of(p, n));
     while (n) {
         uint64_t at = ck->pos - ck->page0 * PAGE_DATA;
         if (at == CHUNK_PAGES * PAGE_DATA) {
@@ -171,20 +182,6 @@ static void put(struct log_ckpt *ck, const void *p, size_t n)
         from += step;
         n -= step;
     }
-}
-
-static void put_head(struct log_ckpt *ck)
-{
-    static const uint8_t zeros[PAGE_DATA];
-    uint8_t head[48] = {0};
-    store_u32(head, CKPT_HEAD_MAGIC);
-    store_u16(head + 4, LOG_FORMAT);
-    store_u64(head + 8, ck->log->meta.cluster);
-    store_u64(head + 16, ck->log->meta.node);
-    store_u64(head + 24, ck->im.index);
-    store_u64(head + 32, ck->im.term);
-    put(ck, head, sizeof head);
-    put(ck, zeros, PAGE_DATA - sizeof head);
 }
 
 bool log_ckpt_ready(const struct log *log) { return !log->ckpt && !log->failed && log->meta.exists; }
@@ -204,7 +201,7 @@ struct log_ckpt *log_ckpt_begin(struct log *log, uint64_t index, uint64_t term, 
     list_init(&ck->link);
     list_init(&ck->ios);
     log->ckpt = ck;
-    put_head(ck);
+    put(ck, zeros, PAGE_DATA);      /* see put_header() */
     return ck;
 }
 
@@ -425,6 +422,34 @@ static uint64_t scan_from(const struct log *log, uint64_t first, uint64_t index)
 
 static void ckpt_synced(struct disk_io *io, int64_t result);
 
+static struct pages one_page(void)
+{
+    struct pages mem = {0};
+    raft__pages_reserve(&mem, 1);
+    mem.n = 1;
+    return mem;
+}
+
+/* The header repeats the footer, so it is written last. */
+static void put_header(struct log_ckpt *ck)
+{
+    struct pages mem = ck->page0 ? one_page() : ck->buf;
+    raft__image_head_put(mem.p, &ck->im, ck->log->meta.node);
+    if (ck->page0) write_pages(ck, mem, 0);
+}
+
+/* The parity normally fits into the padding. On a full disk it must, because only a checkpoint frees the log. */
+static void choose_size(const struct log *log, struct image *im)
+{
+    uint64_t content = raft__image_stream_end(im) + 1;
+    /* The twin may directly follow the checkpoint on the disk. */
+    uint64_t least = im->has_twin && raft__keeps_apart(log) ? APART_PAGES + 2 : 0;
+    im->pages = raft__reserve_padded(log, max_u64(content, least) * PAGE_BYTES, log_tight(log)) / PAGE_BYTES;
+    im->columns = raft__parity_columns(content, raft__affords_distance(log) ? APART_PAGES : 1);
+    while (log_tight(log) && content + im->columns > im->pages) im->columns /= 2;
+    im->pages = max_u64(im->pages, content + im->columns);
+}
+
 static void finish_stream(struct log_ckpt *ck)
 {
     struct log *log = ck->log;
@@ -437,8 +462,7 @@ static void finish_stream(struct log_ckpt *ck)
         store_u32(row + 8, im->blocks[i].len);
         put(ck, row, 12);
     }
-    /* The twin may directly follow the checkpoint on the disk. */
-    while (im->has_twin && raft__keeps_apart(log) && ck->pos < APART_PAGES * PAGE_DATA) put(ck, (uint8_t[256]){0}, 256);
+    put(ck, zeros, raft__image_stream_end(im) * PAGE_DATA - ck->pos);
     ck->trim_to = ck->reset ? im->index + 1 : trail_first(ck);
     im->scan_seg = ck->reset ? log->next_no : scan_from(log, ck->trim_to, im->index);
     im->next_seg = log->next_no;
@@ -446,16 +470,21 @@ static void finish_stream(struct log_ckpt *ck)
     im->dur_seq = log->w.dur_seq;
     im->reset = ck->reset;
     im->cluster = log->meta.cluster;
-    im->pages = raft__reserve_padded(log, (raft__stream_pages(ck->pos) + UINT64_C(1)) * PAGE_BYTES, log_tight(log)) / PAGE_BYTES;
+    choose_size(log, im);
+    put_header(ck);
     ck->phase = PADDING;
 }
 
 /* Returns true when only the footer is missing. */
 static bool pad_step(struct log_ckpt *ck)
 {
-    static const uint8_t zeros[PAGE_DATA];
+    uint8_t parity[PAGE_DATA];
     uint64_t end = (ck->im.pages - 1) * PAGE_DATA;
-    while (ck->pos < end && ck->unwritten <= CKPT_UNWRITTEN_MAX) put(ck, zeros, min_u64(end - ck->pos, PAGE_DATA));
+    for (uint64_t page = ck->pos / PAGE_DATA; ck->pos < end && ck->unwritten <= CKPT_UNWRITTEN_MAX; page++) {
+        bool is_parity = page < raft__image_stream_end(&ck->im) + ck->im.columns;
+        if (is_parity) raft__parity_page(&ck->parity, ck->im.columns, page, parity);
+        put(ck, is_parity ? parity : zeros, PAGE_DATA);
+    }
     return ck->pos == end;
 }
 
@@ -465,20 +494,9 @@ static void put_footer(struct log_ckpt *ck)
     struct image *im = &ck->im;
     emit(ck);
     check(im->pages == ck->page0 + 1);
-    raft__pages_reserve(&ck->buf, 1);
-    ck->buf.n = 1;
-    raft__image_foot_put(ck->buf.p, im, log->meta.node);
-    struct ckpt_io *w = xcalloc(1, sizeof *w);
-    w->ck = ck;
-    w->mem = ck->buf;
-    ck->buf = (struct pages){0};
-    w->io = (struct disk_io){.op = DISK_WRITE, .lane = DISK_LANE_BULK, .name = CKPT_TMP, .off = ck->page0 * PAGE_BYTES, .p = w->mem.p,
-                             .n = PAGE_BYTES, .done = page_written};
-    list_push_back(&ck->ios, &w->link);
-    ck->nios++;
-    ck->unwritten += PAGE_BYTES;
-    ck->page0 = im->pages;
-    raft__submit(log, &w->io);
+    struct pages mem = one_page();
+    raft__image_foot_put(mem.p, im, log->meta.node);
+    write_pages(ck, mem, ck->page0++);
     ck->phase = SYNCING;
 }
 

@@ -6,8 +6,10 @@
 #include <stdio.h>
 
 #include "raft/log/log_priv.h"
+#include "raft/log/parity.h"
 
-#define FOOT_BYTES 120u
+#define FOOT_BYTES 124u
+#define HEAD_BYTES 40u                  /* They are followed by a copy of the footer. */
 #define PIECE_BYTES 28u
 #define LOAD_PAGES 256u
 
@@ -64,9 +66,8 @@ uint64_t log_ckpt_file_bytes(const struct log *log)
 
 /* ---- footer ---- */
 
-void raft__image_foot_put(uint8_t *page, const struct image *im, uint64_t node)
+static void foot_put(uint8_t *d, const struct image *im, uint64_t node)
 {
-    uint8_t *d = page + 8;
     store_u32(d, CKPT_FOOT_MAGIC);
     store_u16(d + 4, LOG_FORMAT);
     store_u16(d + 6, 0);            /* group */
@@ -85,24 +86,38 @@ void raft__image_foot_put(uint8_t *page, const struct image *im, uint64_t node)
     store_u64(d + 96, im->dur_seq);
     store_u64(d + 104, im->pages);
     store_u64(d + 112, im->payload_bytes);
+    store_u32(d + 120, im->columns);
+}
+
+void raft__image_head_put(uint8_t *page, const struct image *im, uint64_t node)
+{
+    uint8_t *d = page + 8;
+    foot_put(d + HEAD_BYTES, im, node);
+    memcpy(d, d + HEAD_BYTES, HEAD_BYTES);
+    store_u32(d, CKPT_HEAD_MAGIC);
+    raft__page_seal(page, (struct page_tag){.kind = PAGE_CKPT}, im->index, 0, HEAD_BYTES + FOOT_BYTES);
+}
+
+void raft__image_foot_put(uint8_t *page, const struct image *im, uint64_t node)
+{
+    foot_put(page + 8, im, node);
     raft__page_seal(page, (struct page_tag){.kind = PAGE_CKPT, .head = true}, im->index, (uint32_t)(im->pages - 1), FOOT_BYTES);
 }
 
-static int foot_get(const uint8_t *page, uint64_t index, uint64_t pages, struct image *im)
+static int foot_get(const uint8_t *d, uint64_t index, struct image *im)
 {
-    struct page_tag tag;
-    const uint8_t *d = page + 8;
-    if (!raft__page_check(page, PAGE_CKPT, index, (uint32_t)(pages - 1), &tag) || load_u32(d) != CKPT_FOOT_MAGIC) return QE_CORRUPT;
+    if (load_u32(d) != CKPT_FOOT_MAGIC) return QE_CORRUPT;
     if (load_u16(d + 4) != LOG_FORMAT) return QE_VERSION;
     *im = (struct image){.cluster = load_u64(d + 8), .index = load_u64(d + 24), .term = load_u64(d + 32), .nblocks = load_u32(d + 40),
                          .reset = load_u32(d + 44) != 0, .table_pos = load_u64(d + 48), .local_pos = load_u64(d + 56),
                          .local_len = load_u64(d + 64), .scan_seg = load_u64(d + 72), .next_seg = load_u64(d + 80),
                          .dur_seg = load_u64(d + 88), .dur_seq = load_u64(d + 96), .pages = load_u64(d + 104),
-                         .payload_bytes = load_u64(d + 112)};
-    uint64_t end = (pages - 1) * PAGE_DATA;
-    bool sane = im->index == index && im->pages == pages && im->local_pos >= PAGE_DATA && im->local_pos <= end &&
+                         .payload_bytes = load_u64(d + 112), .columns = load_u32(d + 120), .damaged = im->damaged,
+                         .found_as = im->found_as};
+    uint64_t end = (im->pages - 1) * PAGE_DATA;
+    bool sane = im->index == index && im->pages >= 2 && im->pages <= UINT32_MAX && im->local_pos >= PAGE_DATA && im->local_pos <= end &&
                 im->local_len <= end - im->local_pos && im->table_pos == im->local_pos + im->local_len &&
-                im->nblocks <= (end - im->table_pos) / 12;
+                im->nblocks <= (end - im->table_pos) / 12 && raft__image_stream_end(im) + im->columns < im->pages;
     uint64_t most = max_u64(max_u64(im->index, im->term), max_u64(im->next_seg, im->dur_seq));
     bool ordered = im->scan_seg <= im->next_seg && im->dur_seg <= im->next_seg;
     return sane && ordered && most < NUMBER_MAX ? 0 : QE_CORRUPT;
@@ -110,30 +125,58 @@ static int foot_get(const uint8_t *page, uint64_t index, uint64_t pages, struct 
 
 /* ---- blocking reads, for recovery ---- */
 
-static bool load_from_twin(struct log *log, struct image *im, uint64_t page, uint8_t *to)
+static bool load_page(struct log *log, const struct image *im, const char *name, uint64_t page, uint8_t *to)
 {
-    char name[DISK_NAME_MAX];
     struct page_tag tag;
-    raft__twin_name(name, im->index);
-    if (disk_load(log->disk, name, page * PAGE_BYTES, to, PAGE_BYTES) != PAGE_BYTES) return false;
-    if (!im->damaged) {
-        trace_warn(log->trace, "log: checkpoint %llu is damaged; using its second copy", (unsigned long long)im->index);
-        log->damage.errors.checksum++;
+    return disk_load(log->disk, name, page * PAGE_BYTES, to, PAGE_BYTES) == PAGE_BYTES &&
+           raft__page_check(to, PAGE_CKPT, im->index, (uint32_t)page, &tag);
+}
+
+/* A checkpoint that was found in a reserved file may be getting its own name back at this moment. */
+static void names_of(const struct image *im, char first[DISK_NAME_MAX], char second[DISK_NAME_MAX])
+{
+    raft__image_name(im->found_as ? second : first, im->index);
+    if (im->found_as)
+        snprintf(first, DISK_NAME_MAX, "%s", im->found_as);
+    else
+        raft__twin_name(second, im->index);
+}
+
+static bool rebuild_page(struct log *log, const struct image *im, uint64_t page, uint8_t *to)
+{
+    char first[DISK_NAME_MAX], second[DISK_NAME_MAX];
+    uint8_t other[PAGE_BYTES];
+    uint64_t end = raft__image_stream_end(im) + im->columns;
+    if (!im->columns || page == 0 || page >= end) return false;
+    names_of(im, first, second);
+    memset(to, 0, PAGE_BYTES);
+    for (uint64_t at = page % im->columns; at < end; at += im->columns) {
+        if (at == 0 || at == page) continue;
+        if (!load_page(log, im, first, at, other) && !load_page(log, im, second, at, other)) return false;
+        raft__parity_xor(to + 8, other + 8, PAGE_DATA);
     }
+    return true;
+}
+
+static void note_damage(struct log *log, struct image *im)
+{
+    if (im->damaged) return;
+    trace_warn(log->trace, "log: checkpoint %llu is damaged; using its second copy or its parity", (unsigned long long)im->index);
+    log->damage.errors.checksum++;
     im->damaged = true;
-    return raft__page_check(to, PAGE_CKPT, im->index, (uint32_t)page, &tag);
 }
 
 static int load_pages(struct log *log, struct image *im, uint64_t page0, uint32_t n)
 {
-    char name[DISK_NAME_MAX];
-    raft__image_name(name, im->index);
-    int err = raft__pages_load(log->disk, name, (uint32_t)page0, n, &log->scratch);
+    char first[DISK_NAME_MAX], second[DISK_NAME_MAX];
+    names_of(im, first, second);
+    int err = raft__pages_load(log->disk, first, (uint32_t)page0, n, &log->scratch);
     for (uint32_t i = 0; i < n && !err; i++) {
         struct page_tag tag;
         uint8_t *page = log->scratch.p + (size_t)i * PAGE_BYTES;
-        if (!raft__page_check(page, PAGE_CKPT, im->index, (uint32_t)page0 + i, &tag) && !load_from_twin(log, im, page0 + i, page))
-            err = QE_CORRUPT;
+        if (raft__page_check(page, PAGE_CKPT, im->index, (uint32_t)page0 + i, &tag)) continue;
+        if (!load_page(log, im, second, page0 + i, page) && !rebuild_page(log, im, page0 + i, page)) return QE_CORRUPT;
+        note_damage(log, im);
     }
     return err;
 }
@@ -170,16 +213,28 @@ static int load_table(struct log *log, struct image *im)
     return err;
 }
 
-int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct image **out)
+/* A file that was cut short ends with a page of its stream, which could imitate a footer but not its tag. */
+static int load_footer(struct log *log, struct image *im, uint64_t pages)
 {
-    uint64_t pages = size / PAGE_BYTES;
-    if (pages < 2 || size % PAGE_BYTES || pages > UINT32_MAX) return QE_CORRUPT;
-    struct image footer = {.index = index};
-    int err = load_pages(log, &footer, pages - 1, 1);
-    if (err) return err;
-    struct image *im = xcalloc(1, sizeof *im);
-    err = foot_get(log->scratch.p, index, pages, im);
-    im->damaged = footer.damaged;
+    struct image found = *im;
+    struct page_tag tag;
+    int err = pages < 2 || pages > UINT32_MAX ? QE_CORRUPT : load_pages(log, &found, pages - 1, 1);
+    if (!err && !(raft__page_check(log->scratch.p, PAGE_CKPT, im->index, (uint32_t)pages - 1, &tag) && tag.head)) err = QE_CORRUPT;
+    if (!err) err = foot_get(log->scratch.p + 8, im->index, &found);
+    if (!err && found.pages != pages) err = QE_CORRUPT;
+    if (!err) *im = found;
+    if (err != QE_CORRUPT) return err;
+    err = load_pages(log, im, 0, 1);
+    if (!err) err = foot_get(log->scratch.p + 8 + HEAD_BYTES, im->index, im);
+    if (!err) note_damage(log, im);
+    return err;
+}
+
+static int open_file(struct log *log, const char *found_as, uint64_t index, uint64_t size, struct image **out)
+{
+    struct image *im = xmalloc(sizeof *im);
+    *im = (struct image){.index = index, .found_as = found_as};
+    int err = load_footer(log, im, size / PAGE_BYTES);
     list_init(&im->link);
     if (!err) err = load_table(log, im);
     if (err)
@@ -189,10 +244,24 @@ int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct imag
     return err;
 }
 
+int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct image **out)
+{
+    return open_file(log, NULL, index, size, out);
+}
+
+struct image *raft__image_find(struct log *log, const char *name, uint64_t size)
+{
+    struct image *im = NULL;
+    if (raft__pages_load(log->disk, name, 0, 1, &log->scratch)) return NULL;
+    if (open_file(log, name, load_u64(log->scratch.p + 8 + 24), size, &im) == 0 && raft__image_verify(log, im) == 0) return im;
+    raft__image_free(im);
+    return NULL;
+}
+
 int raft__image_verify(struct log *log, struct image *im)
 {
-    for (uint64_t at = 0; at < im->pages; at += LOAD_PAGES) {
-        int err = load_pages(log, im, at, (uint32_t)min_u64(LOAD_PAGES, im->pages - at));
+    for (uint64_t at = 1, end = raft__image_stream_end(im); at < end; at += LOAD_PAGES) {
+        int err = load_pages(log, im, at, (uint32_t)min_u64(LOAD_PAGES, end - at));
         if (err) return err;
     }
     return 0;
@@ -418,6 +487,19 @@ void raft__reserve_recycle(struct log *log, const char *name, uint64_t bytes)
     raft__reserve_promote(log);
     if (log->gc.ready && !r->growing && r->second && raft__reserve_second_is_spare(log))
         cut(log, CKPT_NEXT, 0);
+}
+
+static void taken_back(struct log *log, const struct disk_io *io, int64_t result)
+{
+    if (result < 0) raft__log_fail(log, (int)result, "renaming the previous checkpoint");
+}
+
+void raft__reserve_take_back(struct log *log, const struct image *im)
+{
+    struct disk_io io = {.op = DISK_RENAME};
+    names_of(im, io.name, io.to);
+    *size_of(log, io.name) = 0;
+    raft__background(log, &io, taken_back);
 }
 
 void raft__reserve_restore(struct log *log)

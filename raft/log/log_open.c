@@ -97,10 +97,23 @@ static void add_files(struct log *log, const struct listing *ls)
 
 /* ---- identity ---- */
 
+static void note_store(void *meta, const char *path) { ((struct meta *)meta)->stores = true; }
+
+/* The file counts as absent, so all of its copies are written anew. */
+static int derive_meta(struct log *log, bool *lost)
+{
+    log->meta.cluster = log->cfg.rescue->cluster;
+    if (!log->meta.cluster) return QE_CORRUPT;
+    log_store_paths(log->disk, note_store, &log->meta);
+    log->cfg.rescue->lacks_meta = *lost = true;
+    return 0;
+}
+
 static int open_meta(struct log *log, const struct listing *ls, bool *lost, struct buf *why)
 {
     struct meta *m = &log->meta;
     int err = raft__meta_load(log, ls->n > 0, lost);
+    if (err == QE_CORRUPT && log->cfg.rescue) err = derive_meta(log, lost);
     if (err == QE_CORRUPT)
         say(why, "meta: no copy of the node's term and vote can be read, so the node cannot start safely; " LOG_EMPTY_IT);
     else if (err)
@@ -138,7 +151,7 @@ static int open_image(struct log *log, const struct listing *ls, struct image **
     for (size_t i = 0; i < ls->n; i++) {
         if (ls->v[i].kind != FOUND_CKPT) continue;
         int err = raft__image_open(log, ls->v[i].no, ls->v[i].size, im);
-        if (!err && more_ckpts(ls, i)) err = raft__image_verify(log, *im);      /* there is a choice: look closely */
+        if (!err && (more_ckpts(ls, i) || log->cfg.rescue)) err = raft__image_verify(log, *im);      /* there is a choice: look closely */
         if (!err) {
             (*im)->has_twin = ls->v[i].twin || twin_follows(ls, i);
             return 0;
@@ -156,12 +169,37 @@ static int open_image(struct log *log, const struct listing *ls, struct image **
     return 0;
 }
 
+static struct image *find_previous_image(struct log *log, const struct listing *ls)
+{
+    struct image *im = raft__image_find(log, CKPT_NEXT, ls->reserve.second);
+    return im ? im : raft__image_find(log, CKPT_TMP, ls->reserve.first);
+}
+
+/* `damaged` is the index of a checkpoint that cannot be used, or 0. */
+static int conclude_rescue(struct log *log, struct scan_result *found, uint64_t damaged, struct buf *why)
+{
+    struct log_rescue *rescue = log->cfg.rescue;
+    const struct image *im = raft__image_newest(log);
+    uint64_t known = max_u64(max_u64(rescue->reached, log->meta.committed), damaged);
+    rescue->has_older_checkpoint = damaged || (im && im->found_as);
+    found->damaged |= log->last < damaged;
+    rescue->reached = found->damaged ? max_u64(known, log->last + 1) : 0;
+    rescue->patched = min_u64(rescue->patched, log->last);
+    if (rescue->lacks_meta) log->meta.hard.term = log_term_of(log, log->last);
+    if (!found->damaged || (log->last && (rescue->only_reads || !rescue->has_older_checkpoint))) return 0;
+    say(why, "its checkpoint is %s, and the log %s", damaged ? "damaged beyond repair" : "missing",
+        log->last ? "has a gap before it; `quorumfs backup --from-survivor` can still save an earlier state"
+                  : "does not reach back to its first entry");
+    return QE_CORRUPT;
+}
+
 static int open_log(struct log *log, const struct listing *ls, struct scan_result *found, struct buf *why)
 {
     struct image *im;
     uint64_t damaged;
     int err = open_image(log, ls, &im, &damaged, why);
     if (err) return err;
+    if (!im && log->cfg.rescue) im = find_previous_image(log, ls);
     if (im) list_push_front(&log->images, &im->link);
     log->next_no = 1 + max_u64(ls->most, max_u64(log->meta.dur_seg, im ? im->next_seg : 0));
     if (log->next_no >= NUMBER_MAX / 2) { /* New segments would soon get the numbers of a store. */
@@ -170,6 +208,7 @@ static int open_log(struct log *log, const struct listing *ls, struct scan_resul
         return QE_CORRUPT;
     }
     err = raft__scan(log, im, found);
+    if (err == 0 && log->cfg.rescue) return conclude_rescue(log, found, damaged, why);
     if (err == 0 && damaged && (found->damaged || log->last < damaged)) err = QE_CORRUPT;
     if (err == QE_CORRUPT && !damaged && im) damaged = im->index; /* its list of places cannot be read */
     if (err && damaged)
@@ -224,7 +263,9 @@ static int settle(struct log *log, struct buf *why)
 static void tidy_up(struct log *log, const struct listing *ls)
 {
     char name[DISK_NAME_MAX];
+    const struct image *im = raft__image_newest(log);
     log->reserve = ls->reserve;
+    if (im && im->found_as) raft__reserve_take_back(log, im);
     if (ls->tmp_twin) raft__remove_file(log, TWIN_TMP, 0);
     for (size_t i = 0; i < ls->n; i++) {
         if (ls->v[i].kind != FOUND_CKPT || (!list_empty(&log->images) && ls->v[i].no == raft__ckpt_index(log))) continue;
@@ -247,8 +288,8 @@ static void report(struct log *log, const struct scan_result *found, bool lost, 
     }
     *out = (struct log_recovered){.raft = {.hard = log->meta.hard, .first = log->first, .last = log->last,
                                            .runs = log->runs ? log->runs + log->run0 : NULL, .nruns = log->nruns - log->run0},
-                                  .cluster_id = log->meta.exists ? log->meta.cluster : 0,
-                                  .node_id = log->meta.exists ? log->meta.node : 0,
+                                  .cluster_id = log->meta.exists || lost ? log->meta.cluster : 0,
+                                  .node_id = log->meta.exists || lost ? log->meta.node : 0,
                                   .damaged = damaged, .torn_bytes = found->torn_bytes};
     if (im) {
         out->raft.snapshot_index = im->index;
@@ -344,7 +385,7 @@ void log_close(struct log *log)
     raft__stores_free(log);
     while (!list_empty(&log->images)) raft__image_free(container_of(list_pop_front(&log->images), struct image, link));
     for (uint64_t i = log->first; i <= log->last; i++) blob_unref(raft__ent(log, i)->data);
-    for (size_t i = 0; i < log->held.n; i++) blob_unref(log->held.v[i]);
+    raft__log_free_released(log);
     raft__pages_free(&log->w.batch.mem);
     raft__pages_free(&log->meta.mem);
     raft__pages_free(&log->meta.twin.mem);
@@ -352,7 +393,8 @@ void log_close(struct log *log)
     free(log->w.v);
     free(log->gc.moved);
     buf_free(&log->gc.hints);
-    free(log->held.v);
+    buf_free(&log->held);
+    buf_free(&log->redundancy.recent);
     free(log->ring);
     free(log->runs);
     free(log);

@@ -156,6 +156,12 @@ uint32_t raft__batch_add(struct batch *b, const struct record *r, const void *by
 
 void raft__batch_seal(struct batch *b, enum page_kind kind, uint64_t number, uint32_t first, struct batch_head *h)
 {
+    raft__batch_seal_padded(b, 0, kind, number, first, h);
+}
+
+void raft__batch_seal_padded(struct batch *b, uint32_t padded, enum page_kind kind, uint64_t number, uint32_t first,
+                             struct batch_head *h)
+{
     uint8_t head[BATCH_HEAD] = {0};
     h->npages = raft__stream_pages(b->bytes);
     h->bytes = b->bytes;
@@ -170,7 +176,7 @@ void raft__batch_seal(struct batch *b, enum page_kind kind, uint64_t number, uin
     store_u64(head + 40, h->committed);
     raft__stream_put(batch_pages(b), 0, head, BATCH_HEAD);
     for (uint32_t i = 0; i < h->npages; i++) {
-        uint32_t used = i + 1 < h->npages ? PAGE_DATA : h->bytes - i * PAGE_DATA;
+        uint32_t used = i + 1 < h->npages ? PAGE_DATA : h->bytes + padded - i * PAGE_DATA;
         struct page_tag tag = {.seq = h->seq, .kind = kind, .head = i == 0};
         raft__page_seal(batch_pages(b) + (size_t)i * PAGE_BYTES, tag, number, first + i, used);
     }

@@ -143,7 +143,7 @@ static bool deserves_outline(const struct log *log)
 {
     uint64_t bytes = 0, rows = 0;
     if (log->redundancy.on && room(log) > 3 * PAGE_DATA) return true;
-    if (!log->pay.in_store || room(log) < OUTLINED_BYTES) return false;
+    if (room(log) < OUTLINED_BYTES) return false;
     list_for_each(l, &log->pay.queue) {
         const struct pay_item *it = container_of(l, struct pay_item, link);
         bytes += it->data->n - it->at;

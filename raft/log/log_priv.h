@@ -16,6 +16,7 @@
 #include "raft/log/lineage.h"
 #include "raft/log/log.h"
 #include "raft/log/redundancy.h"
+#include "raft/log/rescue.h"
 #include "raft/log/store_priv.h"
 #include "raft/log/thin.h"
 #include "raft/log/verify.h"
@@ -96,6 +97,9 @@ struct batch_head {
 };
 /* Closes it; h->npages, bytes and records are filled in. */
 void raft__batch_seal(struct batch *b, enum page_kind kind, uint64_t number, uint32_t first, struct batch_head *h);
+/* The same, but it keeps `padded` bytes after the stream (patch.h). */
+void raft__batch_seal_padded(struct batch *b, uint32_t padded, enum page_kind kind, uint64_t number, uint32_t first,
+                             struct batch_head *h);
 
 /* An outline is a batch of one page without records. It repeats the record headers of the PAYLOAD batch after it. */
 #define OUTLINE_ROW  16u
@@ -263,6 +267,7 @@ bool raft__reserve_due(const struct log *log);          /* raft__reserve_houseke
 void raft__reserve_housekeep(struct log *log);
 void raft__reserve_promote(struct log *log);            /* makes the better file the first */
 void raft__reserve_recycle(struct log *log, const char *name, uint64_t bytes);  /* takes or removes an old checkpoint */
+void raft__reserve_take_back(struct log *log, const struct image *im);  /* undoes that for a result of raft__image_find() */
 void raft__reserve_restore(struct log *log);            /* A checkpoint has been given up. */
 
 /* ---- the table of segments: log_table.c ---- */
@@ -436,19 +441,25 @@ struct image {                          /* a checkpoint on disk */
     uint64_t state;                     /* log->state when it was made; 0: not known yet */
     uint32_t holds, readers;
     bool has_twin;                      /* see redundancy.h */
-    bool damaged;                       /* Some page could be read only from the twin. */
+    uint32_t columns;                   /* of its parity (parity.h); 0: it has none */
+    bool damaged;                       /* Some page could be read only from the twin or the parity. */
+    const char *found_as;               /* the reserved file in which a rescue has found it, or NULL */
 };
 void raft__image_name(char *out, uint64_t index);
 void raft__twin_name(char *out, uint64_t index);
 static inline uint64_t raft__image_disk_bytes(const struct image *im) { return im->pages * PAGE_BYTES * (1u + im->has_twin); }
-/* Returns the size that its file would have without padding. */
-static inline uint64_t raft__image_content_bytes(const struct image *im)
+/* Returns the first page after its stream. */
+static inline uint64_t raft__image_stream_end(const struct image *im)
 {
-    return (raft__stream_pages(im->table_pos + 12 * (uint64_t)im->nblocks) + UINT64_C(1)) * PAGE_BYTES;
+    return raft__stream_pages(im->table_pos + 12 * (uint64_t)im->nblocks);
 }
+/* Returns the size that its file would have without padding, which includes the parity. */
+static inline uint64_t raft__image_content_bytes(const struct image *im) { return (raft__image_stream_end(im) + 1) * PAGE_BYTES; }
 /* Blocking. QE_CORRUPT, QE_VERSION, QE_CLUSTER, -errno. */
 int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct image **out);
-int raft__image_verify(struct log *log, struct image *im);     /* reads every page */
+/* Returns the intact checkpoint that a reserved file still holds, or NULL. */
+struct image *raft__image_find(struct log *log, const char *name, uint64_t size);
+int raft__image_verify(struct log *log, struct image *im);     /* reads every page of the stream */
 /* Blocking: hands out the local section's parts. */
 struct image_local {
     void (*covered)(void *arg, uint64_t seg, uint32_t pages);
@@ -456,6 +467,7 @@ struct image_local {
     void *arg;
 };
 int raft__image_local(struct log *log, struct image *im, const struct image_local *cb);
+void raft__image_head_put(uint8_t *page, const struct image *im, uint64_t node);
 void raft__image_foot_put(uint8_t *page, const struct image *im, uint64_t node);
 void raft__image_piece_put(uint8_t *to, const struct piece *p, uint64_t seg);
 void raft__image_reads_drop(struct log *log);
@@ -616,14 +628,9 @@ struct far_skeletons {
 struct redundancy {
     struct far_skeletons far;
     bool on;
-    thin_parts_fn *file_data;
+    struct buf recent;                  /* the newest skeletons, while it is not on; see patch.h */
     uint64_t exposed;                   /* the last entry that is not stored twice */
     bool restored;                      /* see log_was_restored() */
-};
-
-struct held {                           /* blobs to let go at the end of the turn */
-    struct blob **v;
-    size_t n, cap;
 };
 
 struct log {
@@ -650,7 +657,7 @@ struct log {
     struct seg_table table;
     uint64_t next_no;
     struct spare *spares;
-    size_t nspares, spares_cap;
+    size_t nspares;
     struct seg_op *making;              /* the next spare; NULL: none under way */
     struct list ops;                    /* struct seg_op of log_seg.c: under way, or, before `started`, to be done first */
     uint64_t room;                      /* see log_room() */
@@ -683,11 +690,10 @@ struct log {
     struct redundancy redundancy;
 
     struct timer turn, mark, retry, local;
-    struct held held;
+    struct buf held;                    /* pointers to the blobs to let go at the end of the turn */
 
     uint64_t batches, entries, logged_bytes, bytes_written, compactions, moved_bytes;
-    uint32_t sync_ns[SYNC_RING];
-    uint64_t syncs;
+    uint32_t sync_ns[SYNC_RING];        /* of the last batches */
 };
 
 static inline struct seg *raft__seg_at(const struct log *log, uint32_t slot)
@@ -729,6 +735,11 @@ static inline bool raft__is_full(const struct log *log, uint64_t index)
     if (index < log->first || index > log->last) return false;
     return raft__ent(log, index)->kind != RAFT_THIN && !raft__ent(log, index)->restored;
 }
+/* Whether the log has the entry, but its file data may be in payload segments. */
+static inline bool raft__is_partial(const struct log *log, uint64_t index)
+{
+    return index >= log->first && index <= log->last && !raft__is_full(log, index);
+}
 /* Returns the address of the first byte of an entry's body. */
 static inline uint32_t raft__body_offset(uint8_t kind) { return kind == RAFT_THIN ? THIN_OFFSET : 0; }
 struct blob *raft__thin_wrap(struct slice command);     /* returns a thin body that omits nothing */
@@ -744,6 +755,7 @@ void raft__log_timers(struct log *log);
 bool raft__log_term_at(const struct log *log, uint64_t index, uint64_t *term);
 void raft__log_put(struct log *log, const struct log_entry *e, uint32_t len);   /* appends to memory only */
 void raft__log_release(struct log *log, struct blob *b);
+void raft__log_free_released(struct log *log);
 void raft__log_trim(struct log *log, uint64_t first);       /* memory only, as are these two */
 void raft__log_cut(struct log *log, uint64_t from);
 void raft__log_reset(struct log *log, uint64_t index);      /* entries: none, the next is index + 1 */

@@ -145,10 +145,12 @@ static int report(struct salvage *s, struct batch_walk *walk)
     while (!err && raft__walk_next(walk, &r, &at)) {
         bool in_log = walk->kind == PAGE_LOG;
         if ((in_log ? r.kind == RAFT_THIN : r.kind != KIND_PIECE) || r.len == 0) continue;
+        const struct log_salvage_location location = {walk->number, walk->kind, walk->page * PAGE_DATA + at};
         err = s->emit(s->ctx, &(struct log_salvaged){.index = r.index,
                                                      .term = in_log ? r.term : 0,
                                                      .committed = !in_log || r.index <= proven_upto(s, r.term),
                                                      .off = r.off,
+                                                     .location = location,
                                                      .bytes = bytes_of(s, walk, &r, at)});
     }
     return err;
@@ -199,4 +201,36 @@ int log_salvage_cluster(struct disk *disk, uint64_t *cluster)
     }
     end(&s);
     return err ? err : *cluster ? 0 : -ENOENT;
+}
+
+int log_salvage_node(struct disk *disk, uint64_t *node)
+{
+    struct salvage s;
+    struct seg_head head;
+    int err = begin(&s, disk);
+    *node = 0;
+    for (size_t i = count_files(&s); i-- > 0 && !err && !*node;) {
+        const struct file *f = file_at(&s, i);
+        if (f->no >= NUMBER_MAX) continue;
+        err = load(&s, f, 1);
+        if (!err && raft__seg_head_get(s.mem.p, f->kind, f->no, &head) == 0) *node = head.node;
+    }
+    end(&s);
+    return err ? err : *node ? 0 : -ENOENT;
+}
+
+int log_salvage_read(struct disk *disk, struct log_salvage_location from, uint32_t n, uint8_t *to)
+{
+    char name[DISK_NAME_MAX];
+    struct pages mem = {0};
+    struct page_tag tag;
+    uint32_t first = from.pos / PAGE_DATA, pages = raft__stream_pages((uint64_t)from.pos + n) - first;
+    raft__seg_name(name, from.kind, from.segment);
+    int err = raft__pages_load(disk, name, first, pages, &mem);
+    for (uint32_t i = 0; i < pages && !err; i++)
+        if (!raft__page_check(mem.p + (size_t)i * PAGE_BYTES, from.kind, from.segment, first + i, &tag))
+            err = QE_CORRUPT;
+    if (!err) raft__stream_get(mem.p, from.pos % PAGE_DATA, to, n);
+    raft__pages_free(&mem);
+    return err;
 }

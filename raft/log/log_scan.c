@@ -12,7 +12,7 @@
  *
  * PAYLOAD segments are read as far as the checkpoint's local section does not cover them; a bad batch there is passed over,
  * its bytes are found missing or come from a peer. */
-#include "raft/log/log_priv.h"
+#include "raft/log/patch.h"
 
 struct chain_seg {
     struct seg *s;
@@ -46,6 +46,8 @@ struct scan {
     struct blob *part_data;
     bool restored, part_restored;       /* A skeleton has restored the current batch, or one with a record of `part`. */
     struct log_skeletons skeletons;     /* of the segment in `mem` */
+    struct log_patcher patcher;         /* likewise; it has no skeletons until a batch has needed it */
+    uint64_t patched_seq;               /* the last batch that it has patched */
     struct piece *rec;                  /* the records of the entries so far, ascending (len 0 possible) */
     size_t nrec, rec_cap;
 };
@@ -260,7 +262,7 @@ static void end_entry(struct scan *sc)
     struct log_entry e = {.index = sc->part.index, .term = sc->part.term, .kind = sc->part.kind, .data = sc->part_data};
     raft__log_put(sc->log, &e, sc->part.total);
     if (sc->part_restored) raft__entry_restored(sc->log, e.index);
-    if (e.kind == RAFT_THIN || sc->part_restored) sc->committed = max_u64(sc->committed, e.index);
+    if (e.kind == RAFT_THIN || (sc->part_restored && !sc->patched_seq)) sc->committed = max_u64(sc->committed, e.index);
     sc->part_data = NULL;       /* the log has it now */
     part_drop(sc);
 }
@@ -290,6 +292,27 @@ static bool records_sane(const uint8_t *batch, const struct batch_head *h)
     return pos == h->bytes;
 }
 
+/* `recover` has taken over the entries below this one. It may have patched them, and no peer can rebuild the node. */
+static uint64_t recovered_end(const struct log *log)
+{
+    return log->meta.hard.standing == RAFT_VOTER ? log->meta.lineage.former[0].horizon : 0;
+}
+
+static void note_for_rescue(const struct scan *sc, const struct batch_head *h, const struct record *r, const uint8_t *batch,
+                            uint32_t at)
+{
+    struct log_rescue *rescue = sc->log->cfg.rescue;
+    uint32_t skip = r->kind == RAFT_THIN ? 2 * sizeof(uint32_t) : 0;
+    bool begins_command = (r->kind == RAFT_COMMAND || r->kind == RAFT_THIN) && !r->off && r->len > skip;
+    rescue->reached = r->index;
+    if (h->seq == sc->patched_seq && r->index > sc->base) {
+        rescue->patched = max_u64(rescue->patched, r->index);
+        rescue->needs_recovery |= h->base_index + 1 >= recovered_end(sc->log);
+    }
+    if (sc->gap && begins_command) raft__stream_get(batch, at + skip, rescue->command, min_u64(r->len - skip, sizeof rescue->command));
+    if (!sc->gap) memset(rescue->command, 0, sizeof rescue->command);
+}
+
 static void replay_batch(struct scan *sc, const struct chain_seg *c, uint32_t page, const struct batch_head *h)
 {
     const uint8_t *batch = sc->mem.p + (size_t)page * PAGE_BYTES;
@@ -300,6 +323,7 @@ static void replay_batch(struct scan *sc, const struct chain_seg *c, uint32_t pa
         raft__record_get(batch, h, &pos, &r, &at);
         if (c->s->begin == 0) c->s->begin = r.index + (r.off > 0);
         if (r.index > sc->log->last + 1) sc->gap = true;        /* what the checkpoint covers was given up once */
+        if (sc->log->cfg.rescue) note_for_rescue(sc, h, &r, batch, at);
         if (sc->gap) {
             bool fits = resume(sc, h, &r, i == 0);
             sc->skipped |= !fits;
@@ -330,6 +354,36 @@ static uint64_t durable_in(const struct scan *sc, const struct chain_seg *c)
     return sc->im && sc->im->dur_seg == c->s->no ? max_u64(seq, sc->im->dur_seq) : seq;
 }
 
+/* The skeletons of a segment's last batches are in the next one that has any padding. */
+static void survey_successor(struct scan *sc, const struct chain_seg *c)
+{
+    char name[DISK_NAME_MAX];
+    struct pages mem = {0};
+    for (bool found = false; !found && ++c < sc->v + sc->n;) {
+        raft__seg_name(name, PAGE_LOG, c->s->no);
+        if (!c->in || raft__pages_load(sc->log->disk, name, 0, c->s->pages, &mem)) continue;
+        found = raft__patcher_survey(&sc->patcher, c->s, mem.p, 1);
+    }
+    raft__pages_free(&mem);
+}
+
+static bool patch(struct scan *sc, const struct chain_seg *c, uint32_t page)
+{
+    struct batch_head h;
+    uint64_t end = sc->log->cfg.rescue ? UINT64_MAX : recovered_end(sc->log);
+    if (end <= sc->base + 1 || (c->limit && sc->next > c->limit)) return false;
+    if (sc->patcher.seg != c->s) {
+        omap_free(sc->patcher.skeletons);
+        sc->patcher = (struct log_patcher){c->s, sc->mem.p, sc->log->cfg.file_data, durable_in(sc, c), end, omap_new()};
+        raft__patcher_survey(&sc->patcher, c->s, sc->mem.p, page);
+        if (c->limit) survey_successor(sc, c);
+    }
+    if (!raft__patch(&sc->patcher, page, &sc->part, sc->part_data)) return false;
+    check(raft__batch_head_at(sc->mem.p + (size_t)page * PAGE_BYTES, c->s->pages, PAGE_LOG, c->s->no, page, &h) == 0);
+    sc->patched_seq = h.seq;
+    return true;
+}
+
 static bool get_or_restore(struct scan *sc, const struct chain_seg *c, uint32_t page, struct batch_head *h)
 {
     const struct seg *s = c->s;
@@ -337,6 +391,7 @@ static bool get_or_restore(struct scan *sc, const struct chain_seg *c, uint32_t 
     if (raft__batch_get(sc->mem.p, s->pages, PAGE_LOG, s->no, page, h) == 0) return true;
     uint32_t skeleton = sc->skeletons.of_batch[page];
     sc->restored = skeleton && raft__skeleton_restore(sc->log, s, sc->mem.p, skeleton, durable_in(sc, c));
+    if (!sc->restored) sc->restored = patch(sc, c, page);
     return sc->restored && raft__batch_get(sc->mem.p, s->pages, PAGE_LOG, s->no, page, h) == 0;
 }
 
@@ -502,7 +557,7 @@ static void payload_batch(struct scan *sc, struct seg *s, uint32_t page, struct 
     uint32_t at;
     struct record r;
     while (raft__walk_next(walk, &r, &at)) {
-        if (r.kind != KIND_PIECE || r.len == 0 || (r.index > sc->base && !log_is_thin(log, r.index))) continue;
+        if (r.kind != KIND_PIECE || r.len == 0 || (r.index > sc->base && !raft__is_partial(log, r.index))) continue;
         if (raft__is_full(log, r.index)) continue;     /* the log has it, checked */
         struct piece p = {.off = r.off, .len = r.len, .seg = s->slot, .pos = page * PAGE_DATA + at};
         raft__place_put(log, &log->places, r.index, &p, 1, SEG_NONE);
@@ -596,6 +651,7 @@ int raft__scan(struct log *log, struct image *im, struct scan_result *out)
 out:
     raft__pages_free(&sc.mem);
     free(sc.skeletons.of_batch);
+    omap_free(sc.patcher.skeletons);
     free(sc.rec);
     free(sc.v);
     return err;

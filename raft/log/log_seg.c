@@ -185,10 +185,7 @@ bool raft__payload_must_borrow(const struct log *log)
 
 void raft__spare_add(struct log *log, uint64_t no, uint32_t pages, bool ready)
 {
-    if (log->nspares == log->spares_cap) {
-        log->spares_cap = log->spares_cap ? log->spares_cap * 2 : 8;
-        log->spares = xrealloc(log->spares, log->spares_cap * sizeof *log->spares);
-    }
+    log->spares = xrealloc(log->spares, (log->nspares + 1) * sizeof *log->spares);
     log->spares[log->nspares++] = (struct spare){.no = no, .pages = pages, .ready = ready};
 }
 

@@ -7,7 +7,7 @@
  *
  * No space for a segment: the entries wait, and so does the cluster for this node; deletions of others or compaction make
  * room. A write that finds no space is repeated (log_lane.c); any other failed write is fatal. */
-#include "raft/log/log_priv.h"
+#include "raft/log/patch.h"
 
 static uint64_t room_in(const struct log *log, uint64_t pages)
 {
@@ -122,7 +122,7 @@ static void written(struct disk_io *io, int64_t result)
     w->seq++;
     w->mean_bytes = (7 * w->mean_bytes + bytes) / 8;
     w->busy = false;
-    log->sync_ns[log->syncs++ % SYNC_RING] = (uint32_t)min_u64(now - w->started, UINT32_MAX);
+    log->sync_ns[log->batches % SYNC_RING] = (uint32_t)min_u64(now - w->started, UINT32_MAX);
     log->batches++;
     log->logged_bytes += bytes;
     log->bytes_written += io->n;
@@ -154,7 +154,8 @@ static void write_batch(struct log *log, uint32_t first)
     check(raft__log_term_at(log, base, &term));
     w->head = (struct batch_head){.seq = w->seq, .base_index = base, .base_term = term, .prev_seg = w->prev_seg};
     w->head.committed = raft__sure_on_disk(log);
-    raft__batch_seal(&w->batch, PAGE_LOG, s->no, first, &w->head);
+    uint32_t padded = raft__patch_pad(&w->batch, buf_slice(&log->redundancy.recent));
+    raft__batch_seal_padded(&w->batch, padded, PAGE_LOG, s->no, first, &w->head);
     uint32_t skeleton_pages = raft__skeleton_append(log, s->no, first);
     if (w->batch.lead) {
         s->begin = base + 1 + (w->v[0].off > 0);

@@ -8,7 +8,7 @@
  * next start covers its batch with a checkpoint. */
 #include <inttypes.h>
 
-#include "raft/log/log_priv.h"
+#include "raft/log/patch.h"
 
 #define UNSYNCED_MAX 256u
 
@@ -23,20 +23,21 @@ struct run {
     uint32_t pos, len;
 };
 
-void log_set_redundant(struct log *log, bool on, thin_parts_fn *file_data)
+void log_set_redundant(struct log *log, bool on)
 {
     if (on && !log->redundancy.on && !raft__affords_distance(log))
         trace_warn(
             log->trace,
             "log: this node is the only voter, and needs a --segment of at least 4M to survive adjacent bad blocks");
     log->redundancy.on = on;
-    log->redundancy.file_data = file_data;
+    if (on) buf_free(&log->redundancy.recent);
 }
 
 uint64_t log_exposed_index(const struct log *log)
 {
     const struct image *im = raft__image_newest(log);
-    if (!log->redundancy.on || log_tight(log)) return 0;
+    if (log_tight(log)) return 0;
+    if (!log->redundancy.on) return im && (im->damaged || !im->columns) ? im->index : 0;
     if (im && (!im->has_twin || im->damaged)) return max_u64(im->index, log->redundancy.exposed);
     return log->redundancy.exposed >= raft__ckpt_index(log) ? log->redundancy.exposed : 0;
 }
@@ -66,9 +67,9 @@ static void omit(void *ctx, struct slice part)
 
 static void find_file_data(const struct log *log, const struct ent *e, uint32_t off, uint32_t len, struct search *s)
 {
-    if (!len || e->kind != RAFT_COMMAND || !log->redundancy.file_data) return;
+    if (!len || e->kind != RAFT_COMMAND || !log->cfg.file_data) return;
     s->record = slice_sub(blob_slice(e->data), off, len);
-    log->redundancy.file_data(blob_slice(e->data), omit, s);
+    log->cfg.file_data(blob_slice(e->data), omit, s);
 }
 
 uint64_t raft__skeleton_cost(const struct log *log, const struct ent *e, uint32_t off)
@@ -90,7 +91,8 @@ static void list_omitted(const struct log *log, uint32_t first, struct buf *runs
     buf_append(runs, &(struct run){.pos = w->head.bytes}, sizeof(struct run));
 }
 
-static void encode_runs(const struct log *log, uint32_t first, struct buf *out)
+/* Leaves `out` empty if the runs take more than `most` bytes. */
+static void encode_runs(const struct log *log, uint32_t first, size_t most, struct buf *out)
 {
     const uint8_t *batch = log->w.batch.mem.p + (size_t)log->w.batch.lead * PAGE_BYTES;
     struct buf runs = {0};
@@ -100,6 +102,10 @@ static void encode_runs(const struct log *log, uint32_t first, struct buf *out)
         const struct run *omitted = (const struct run *)runs.p + i;
         check(omitted->pos >= pos);
         uint32_t len = omitted->pos - pos;
+        if (out->n + SKELETON_RUN_HEAD + len > most) {
+            buf_clear(out);
+            break;
+        }
         put_u32(out, pos);
         put_u32(out, len);
         raft__stream_get(batch, pos, buf_extend(out, len), len);
@@ -152,7 +158,7 @@ void raft__skeletons_drop(struct log *log)
 static struct batch build(const struct log *log, uint32_t first, struct pages *mem)
 {
     struct buf runs = {0};
-    encode_runs(log, first, &runs);
+    encode_runs(log, first, SIZE_MAX, &runs);
     uint32_t bytes = BATCH_HEAD + (uint32_t)runs.n;
     raft__pages_reserve(mem, mem->n + raft__stream_pages(bytes));
     struct batch skeleton = {.mem.p = mem->p + (size_t)mem->n * PAGE_BYTES, .bytes = bytes};
@@ -187,14 +193,24 @@ static void far_write_submit(struct log *log, struct far_write *write, uint32_t 
     raft__submit(log, &write->io);
 }
 
+static void keep_for_padding(struct log *log, uint64_t segment, uint32_t first)
+{
+    struct buf runs = {0};
+    const struct log_batch_extent batch = {segment, log->w.head.seq, first, log->w.head.npages};
+    encode_runs(log, first, PATCH_SKELETON_MAX, &runs);
+    if (runs.n) raft__patch_remember(&log->redundancy.recent, batch, buf_slice(&runs));
+    buf_free(&runs);
+}
+
 void raft__skeleton_submit(struct log *log)
 {
     const struct writer *w = &log->w;
     const struct seg *s = raft__seg_at(log, w->seg);
     struct far_skeletons *far = &log->redundancy.far;
     if (far->unsynced == UNSYNCED_MAX || far->unsynced_seg != s->no) raft__skeletons_sync(log);
-    if (!raft__keeps_apart(log)) return;
     uint32_t first = w->page - w->head.npages;
+    if (!log->redundancy.on) keep_for_padding(log, s->no, first);
+    if (!raft__keeps_apart(log)) return;
     far->unsynced++;
     far->unsynced_seg = s->no;
     struct far_write *write = far_write_new(log, DISK_WRITE);
@@ -251,22 +267,13 @@ static bool has_successor(const struct seg *s, const uint8_t *pages, uint32_t pa
     return false;
 }
 
-/* Returns the batch's unsealed pages with zeros in place of file data, or NULL if the skeleton is invalid. */
 static uint8_t *expand(const uint8_t *skeleton, const struct batch_head *head, uint32_t npages)
 {
-    uint8_t *stream = xmalloc(head->bytes), *batch = xcalloc(npages, PAGE_BYTES);
+    uint8_t *stream = xmalloc(head->bytes);
     raft__stream_get(skeleton, 0, stream, head->bytes);
-    struct reader in = reader_of(slice_of(stream + BATCH_HEAD, head->bytes - BATCH_HEAD));
-    while (!in.bad && reader_left(&in)) {
-        uint64_t pos = get_u32(&in);
-        struct slice run = get_slice32(&in);
-        in.bad |= pos + run.n > (uint64_t)npages * PAGE_DATA;
-        if (!in.bad) raft__stream_put(batch, pos, run.p, run.n);
-    }
+    uint8_t *batch = raft__skeleton_expand(slice_of(stream + BATCH_HEAD, head->bytes - BATCH_HEAD), npages);
     free(stream);
-    if (!in.bad) return batch;
-    free(batch);
-    return NULL;
+    return batch;
 }
 
 bool raft__skeleton_restore(struct log *log, const struct seg *s, uint8_t *pages, uint32_t at, uint64_t durable_seq)

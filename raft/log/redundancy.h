@@ -9,10 +9,10 @@
 #include "raft/log/thin.h"
 
 /* Applies to later writes. Only a sole voter may turn it on, because recovery takes an entry that it restores for
- * committed. If `file_data` is NULL, skeletons omit nothing. */
-void log_set_redundant(struct log *log, bool on, thin_parts_fn *file_data);
+ * committed. */
+void log_set_redundant(struct log *log, bool on);
 /* Returns the index that a new checkpoint must exceed so that a restart needs nothing that is stored only once.
- * Returns 0 if that is already so, if the log is not redundant, or if space is short. */
+ * Returns 0 if that is already so, or if space is short. A log that is not redundant needs only intact parity. */
 uint64_t log_exposed_index(const struct log *log);
 /* Returns whether recovery has needed a skeleton for an entry after the checkpoint, so that file data may be lost. */
 bool log_was_restored(const struct log *log);

@@ -199,6 +199,8 @@ void raft__store_match(struct store_dir *d)
     bool is_data_dir;
     struct store *former = raft__store_absent_from(d->log, d->path);
     uint32_t number = inspect_files(d, &is_data_dir);
+    struct store *owner = raft__store_of(d->log, (uint64_t)number << STORE_NUMBER_SHIFT);
+    bool needs_marker = !d->log->cfg.rescue || !d->log->cfg.rescue->only_reads;
     bool is_former = former && former->number == number;
     if (d->marker_err == 0) {
         match_marked(d);
@@ -206,6 +208,8 @@ void raft__store_match(struct store_dir *d)
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "it is the data directory of a node; correct --store");
     } else if (d->marker_err == QE_VERSION) {
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "a newer release has written it; upgrade this node");
+    } else if (!needs_marker && owner && !owner->dir) {
+        attach(d, owner);
     } else if (is_former && d->has_new) {
         if (d->log->stores.adopting) adopt(d, former);
     } else if (is_former) {

@@ -171,7 +171,7 @@ struct seg *raft__store_scanning(const struct store_dir *d) { return raft__seg_a
 static bool is_wanted(const struct store_dir *d, const struct record *r)
 {
     const struct log *log = d->log;
-    bool thin = log_is_thin(log, r->index); /* It may not have been applied yet. */
+    bool thin = raft__is_partial(log, r->index); /* It may not have been applied yet. */
     if (r->kind != KIND_PIECE || r->len == 0 || (r->index >= log->first && !thin)) return false;
     if (log->gc.ready && !thin && raft__place_live_of(&log->places, r->index) == 0) return false;
     return (log->stores.opening && d->store->trusted) || !raft__place_present(log, r->index, r->off, r->len);

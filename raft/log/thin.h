@@ -10,10 +10,6 @@
 
 #define THIN_OFFSET LOG_ENTRY_MAX
 
-/* Reports the parts of a command that applying it does not read. They ascend, and point into the command. */
-typedef void thin_omit_fn(void *ctx, struct slice part);
-typedef void thin_parts_fn(struct slice command, thin_omit_fn *omit, void *ctx);
-
 /* Returns the body, or NULL if it would not be shorter than the command. */
 struct blob *thin_encode(struct slice command, thin_parts_fn *parts);
 bool thin_is_valid(struct slice body);

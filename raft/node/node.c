@@ -105,7 +105,7 @@ static void set_redundancy(struct node *n)
     const struct raft_members *members = raft_members_now(n->core);
     bool alone = !members->joint && raft_members_find(members, n->cfg.id) >= 0;
     for (uint32_t i = 0; i < members->n; i++) alone &= (members->seat[i] == RAFT_VOTING) == (members->m[i].id == n->cfg.id);
-    log_set_redundant(n->log, alone, n->sm.file_data);
+    log_set_redundant(n->log, alone);
 }
 
 /* kind, proposal: of the entry that was proposed, if any. */
@@ -643,6 +643,7 @@ int node_new(struct disk *disk, struct net *net, struct clock *clock, const stru
                                            .stores_changed = log_stores_changed};
     n->cfg.log.stores.seed = config->seed;
     n->cfg.log.trace = n->trace;
+    n->cfg.log.file_data = n->sm.file_data;
     *out = n; /* restore_end() reports live payload through the caller's pointer */
     struct log_recovered rec;
     int err = log_open(disk, clock, &n->cfg.log, &n->log, &rec, why);

@@ -106,7 +106,7 @@ static void test_room_behind_checkpoint(void **state)
     rig_free(r);
 }
 
-/* A rotten block is not handed out, also not at a restart. */
+/* A rotten block is not handed out. A restart rebuilds it from the parity, unless that is damaged too. */
 static void test_rotten_block(void **state)
 {
     struct rig *r = rig_new(22);
@@ -122,9 +122,57 @@ static void test_rotten_block(void **state)
     assert_true(sim_disk_flip(r->disk, name, PAGE_BYTES + 700, 1));
     assert_int_equal(read_block(r, index, 0, &out), QE_CORRUPT);
     assert_int_equal(out.n, 0);
+    assert_int_equal(log_exposed_index(r->log), 0);
+    assert_int_equal(log_ckpt_load(r->log, append_block, &out), 0);
+    assert_int_equal(log_exposed_index(r->log), index);
+    assert_true(sim_disk_flip(r->disk, name, (1 + raft__image_newest(r->log)->columns) * PAGE_BYTES, 1));
     assert_int_equal(log_ckpt_load(r->log, append_block, &out), QE_CORRUPT);
     buf_free(&out);
     rig_free(r);
+}
+
+static void committed(void *result, int err) { *(int *)result = err; }
+
+/* The sizes lie on both sides of the largest number of columns. Each run begins before, in or after the stream. */
+static void test_parity(void **state)
+{
+    static uint8_t block[LOG_BLOCK_MAX];
+    for (unsigned blocks = 1; blocks < 40; blocks += 19) {
+        struct rig *r = rig_new(29);
+        struct buf written = {0}, why = {0};
+        char name[DISK_NAME_MAX];
+        int result = -EAGAIN;
+        r->cfg.segment_bytes = 4 * MIB;
+        r->cfg.spare_segments = 0;
+        assert_int_equal(rig_open(r), 0);
+        grow(r, 10);
+        struct log_ckpt *ck = log_ckpt_begin(r->log, r->applied_most, r->terms[r->applied_most], false);
+        for (unsigned i = 0; i < blocks; i++) {
+            for (size_t at = 0; at < sizeof block; at += 8) store_u64(block + at, prng_u64(&r->rng));
+            while (log_ckpt_write(ck, slice_of(block, sizeof block - i))) rig_step(r);
+            buf_append(&written, block, sizeof block - i);
+        }
+        log_ckpt_commit(ck, true, committed, &result);
+        while (result == -EAGAIN) rig_step(r);
+        raft__image_name(name, r->applied_most);
+        uint64_t pages = sim_disk_size(r->disk, name) / PAGE_BYTES, bare = log_ckpt_file_bytes(r->log) / PAGE_BYTES;
+        assert_in_range(pages - bare, APART_PAGES, max_u64(APART_PAGES, bare / 32));
+        const uint64_t runs[] = {0, bare / 2, bare - APART_PAGES / 2, pages - APART_PAGES};
+        for (size_t i = 0; i < sizeof runs / sizeof *runs; i++) {
+            struct sim_disk *copy = sim_disk_clone(r->disk, &r->clock.c, 1);
+            struct buf loaded = {0};
+            struct log *log;
+            for (unsigned n = 0; n < APART_PAGES; n++) assert_true(sim_disk_unreadable(copy, name, runs[i] + n));
+            assert_int_equal(log_open(sim_disk_door(copy), &r->clock.c, &r->cfg, &log, &r->rec, &why), 0);
+            assert_int_equal(log_ckpt_load(log, append_block, &loaded), 0);
+            assert_true(slice_eq(buf_slice(&loaded), buf_slice(&written)));
+            log_close(log);
+            sim_disk_free(copy);
+            buf_free(&loaded);
+        }
+        buf_free(&written);
+        rig_free(r);
+    }
 }
 
 /* A start that fails after the log was opened frees it at once, while a disk thread might be at work for it: until the loop
@@ -180,7 +228,7 @@ static void test_older_checkpoint(void **state)
     log_close(r->log);
     char name[DISK_NAME_MAX];
     raft__image_name(name, newest);
-    assert_true(sim_disk_flip(r->disk, name, PAGE_BYTES + 1, 1));
+    for (uint64_t at = PAGE_BYTES; at < sim_disk_size(r->disk, name) - PAGE_BYTES; at += PAGE_BYTES) sim_disk_flip(r->disk, name, at, 1);
     r->ckpt_index = older;
     assert_int_equal(rig_open(r), 0);
     assert_int_equal(r->rec.raft.snapshot_index, older);
@@ -539,7 +587,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_blocks), cmocka_unit_test(test_room_behind_checkpoint),
-        cmocka_unit_test(test_rotten_block), cmocka_unit_test(test_older_checkpoint),
+        cmocka_unit_test(test_rotten_block), cmocka_unit_test(test_parity), cmocka_unit_test(test_older_checkpoint),
         cmocka_unit_test(test_space_follows_live), cmocka_unit_test(test_compaction_waits), cmocka_unit_test(test_rot_and_repair),
         cmocka_unit_test(test_recycled), cmocka_unit_test(test_mended_is_compacted),
         cmocka_unit_test(test_one_at_a_time),  cmocka_unit_test(test_compaction_ends),

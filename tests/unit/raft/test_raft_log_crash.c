@@ -247,7 +247,7 @@ static void scene_zeros(uint64_t seed)
 {
     struct rig *r = begin(seed, 11, 0, 30000);
     r->log->cfg.zero_ahead_bytes = r->cfg.zero_ahead_bytes = 3 * PAGE_BYTES;
-    log_set_redundant(r->log, seed % 2, NULL);
+    log_set_redundant(r->log, seed % 2);
     r->each_step = each_step;
     for (unsigned i = 0; i < 16; i++) {
         append(r, i % 3 ? 100 : 5000);

@@ -146,7 +146,7 @@ static void every_page(uint64_t seed)
         for (uint64_t page = 0; page < ns.v[i].size / PAGE_BYTES; page++, tried++) {
             enum outcome o = with_damage(r, m, &ns.v[i], page, (int)(tried % 3), tried % 5 == 0);
             outcomes[o]++;
-            if (is(&ns.v[i], "meta") || is(&ns.v[i], "free-") || is(&ns.v[i], "pay-")) assert_int_equal(o, WHOLE);
+            if (!is(&ns.v[i], "seg-")) assert_int_equal(o, WHOLE);
             if (is(&ns.v[i], "seg-")) assert_int_not_equal(o, REFUSED);
             if (is(&ns.v[i], "seg-") && page == 0) assert_int_equal(o, WHOLE);     /* its first batch tells as much */
         }

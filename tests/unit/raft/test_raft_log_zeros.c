@@ -99,7 +99,7 @@ static void test_sole_voter(void **state)
     struct rig *r = begin(LOG_ZERO_AHEAD_BYTES, 0);
     r->whatif_permille = 5;
     for (unsigned life = 0; life < 12; life++) {
-        log_set_redundant(r->log, life % 4 != 3, NULL);
+        log_set_redundant(r->log, life % 4 != 3);
         commit(r, 160, 100);
         rig_settle(r);
         sim_disk_crash(r->disk);
