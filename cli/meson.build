@@ -27,6 +27,7 @@ cli_sources = files(
   'backup/resolve.c',
   'backup/snapshot.c',
   'backup/undelete.c',
+  'backup/undelete_check.c',
   'backup/undelete_text.c',
   'backup/undelete_user.c',
   'examples.c',

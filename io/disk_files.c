@@ -645,7 +645,7 @@ static struct io__files *files_new(int fd, int lock, const struct io__cow *cow)
     return f;
 }
 
-int io__files_open_store(const char *dir, bool create, struct io__files **out)
+int io__files_open_store(const char *dir, bool create, bool read_only, struct io__files **out)
 {
     struct io__cow cow;
     int fd = create ? open_dir(dir, NULL) : open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -657,6 +657,7 @@ int io__files_open_store(const char *dir, bool create, struct io__files **out)
     }
     io__cow_init(&cow, fd);
     *out = files_new(fd, -1, &cow);
+    (*out)->read_only = read_only;
     return 0;
 }
 
@@ -673,6 +674,8 @@ int io__files_inspect(const char *dir, struct io__files **out, struct buf *why)
     io__files_close(f);
     return err;
 }
+
+bool io__files_read_only(const struct io__files *f) { return f->read_only; }
 
 int io__files_dir(const struct io__files *f) { return f->dir; }
 

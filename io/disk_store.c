@@ -33,6 +33,7 @@ struct io__store *io__store_new(const char *path, const struct io__files *data)
     memcpy(store->path, path, strlen(path) + 1);
     store->data_filesystem = io__filesystem_of(io__files_dir(data));
     store->marked_ns = modified_ns(data, LIST);
+    store->read_only = io__files_read_only(data);
     return store;
 }
 
@@ -60,7 +61,7 @@ static void find_device(struct io__store *store)
 static int open_store(struct io__store *store, bool create)
 {
     create = create && !io__site_doubt(store->path, store->data_filesystem);
-    int err = io__files_open_store(store->path, create, &store->files);
+    int err = io__files_open_store(store->path, create, store->read_only, &store->files);
     if (err) return err;
     store->filesystem = io__filesystem_of(io__files_dir(store->files));
     find_device(store);
@@ -117,6 +118,7 @@ static int64_t read_request(struct io__store *store, const struct disk_io *io)
 static int64_t run_on_file(struct io__store *store, const struct disk_io *io)
 {
     bool is_marker = strcmp(io->name, MARKER) == 0;
+    if (store->read_only && io->op != DISK_READ) return io->op == DISK_SYNC ? 0 : -EROFS;
     if (io->op == DISK_READ && is_marker) return read_marker(store, io);
     if (io->op == DISK_READ && is_request(io->name)) return read_request(store, io);
     if (io->op == DISK_READ && !io->uncached && io->n >= EXACT_READ_MIN)

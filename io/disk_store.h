@@ -13,6 +13,7 @@ struct io__store {
     const char *doubt;
     char device[48];    /* its directory in /sys, or "" */
     uint64_t marked_ns; /* when a store was last taken into use here, at the latest */
+    bool read_only;     /* like its data directory */
     atomic_bool idle;   /* The disk has returned the marker, and has had no work since. */
     char path[];
 };
@@ -22,10 +23,11 @@ void io__store_free(struct io__store *store);
 int64_t io__store_run(struct io__store *store, const struct disk_io *io);
 
 /* In disk_files.c. The directory itself is locked, so opening it writes nothing to an unused mount point. */
-int io__files_open_store(const char *dir, bool create, struct io__files **out);
+int io__files_open_store(const char *dir, bool create, bool read_only, struct io__files **out);
 int io__files_inspect(const char *dir, struct io__files **out, struct buf *why);
 /* Starts to read exactly these bytes. A read of them then causes no read-ahead, which may be data of other files. */
 void io__files_prefetch(struct io__files *f, const char *name, uint64_t off, uint32_t n);
+bool io__files_read_only(const struct io__files *f);
 int io__files_dir(const struct io__files *f); /* its descriptor */
 
 #endif

@@ -516,8 +516,10 @@ otherwise 3 if a member does not answer.
 	Give up on a member that stops answering or is catching up for this long. The default is 60s.
 
 *--list-damaged*
-	After the pass, name every file and snapshot that refers to lost data, and the next steps. With *--json*, the
-	array *damaged* has the *type* and *name* of each, and the *lost_bytes* of a file.
+	After the pass, name every file and snapshot that refers to lost data, and the next steps. For a file with an
+	intact version at the same path, it names the newest such snapshot and prints the *undelete* command. It advises
+	deleting snapshots only when no such file is left. With *--json*, the array *damaged* has the *type* and *name* of
+	each, and the *lost_bytes* and any *intact_snapshot* of a file.
 
 The first scheduled pass is due one interval after the node's first start. After a pass that leaves
 damage, the next is due after a day or a restart. A restarted node continues its pass, unless the
@@ -534,8 +536,9 @@ applied its log, because a node that has just started may need seconds before it
 ## recover
 
 Turns the most complete surviving data directory into a new cluster with one voter, and lists the
-files that have lost data. Use it only when a majority is permanently lost, because it can lose
-acknowledged writes.
+files that have lost data, with the commands that restore intact versions from snapshots. Use it only
+when a majority is permanently lost, because it can lose acknowledged writes. To get only the files,
+use *backup --from-survivor*.
 
 *--from-survivor* _DIR_
 	The data directory of a stopped member. Repeat the option for each survivor.
@@ -680,7 +683,7 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
 
 ## undelete
 
-*undelete* [*--from* _NAME_] [*--to* _PATH_] [*--timeout* _TIME_] _PATH_...
+*undelete* [*--from* _NAME_] [*--to* _PATH_] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
 	Restore each file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
 	directory that still exists gets only the entries that it lacks. A file is restored whole or not at all, and
 	repeating the command completes an interrupted one. It exits with 4 if no snapshot has a _PATH_, and with 1 if
@@ -688,7 +691,12 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
 
 	The command restores nothing into a directory whose owner is now neither its owner in the snapshot nor the
 	caller, and then exits with 1. It warns if a restored entry becomes visible to more users than in the snapshot.
-	With *--to*, it refuses such an entry if the new parent directory belongs to another user.
+	With *--to*, it refuses such an entry if the new parent directory belongs to another user. It does complete
+	a directory that another user has restored, if that user could list the original. Such a directory has the
+	attribute *user.quorumfs.stand-in*.
+
+	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single
+	file without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
 
 	Without *--to*, a deleted hard link is restored as a link if the file still has another name, with the same
 	contents and permissions.
@@ -715,7 +723,8 @@ direct method. Copying through a mount differs in these ways:
 These rules apply to *--replace*:
 
 - Each attempt first takes a snapshot, but the printed undo command always leads to the state before the first
-  one.
+  one. An attempt that fails without a change deletes its snapshot again.
+- The command changes nothing if a version that it would restore has lost data, unless *--no-verify* is given.
 - The command changes nothing if the tree has a volume that the snapshot lacks, or an immutable or
   append-only file that differs.
 - It stops at a file that has been written or locked since it took its snapshot. Repeat it to save the new
@@ -737,6 +746,20 @@ A confined identity cannot take snapshots, so it can use *--replace* only with *
 
 *--snapshot* _NAME_ [*--since* _OLDER_]
 	Archive a named snapshot. With *--since*, write only what changed after the snapshot _OLDER_.
+
+*--from-survivor* _DIR_
+	Read the data directory of a stopped node instead of a cluster. Repeat the option for each survivor. The command
+	needs no identity, opens no port and changes nothing in _DIR_, which may be read-only or a copy. It checks the
+	structure of the tree, names every file that it cannot read, and prints the time of the state. Without *--path* and
+	*--snapshot*, it also checks the data of the snapshots, and exits with 7 if only that is damaged. If files or the
+	latest changes are lost, it writes an archive only with *--skip-damaged*. It cannot be combined with *--since*.
+
+*--store* _DIR_
+	With *--from-survivor*, a data disk that is not at its recorded path, or whose own data directory is lost. Repeat
+	the option for each disk.
+
+*--newest*
+	With *--from-survivor*, take the newest state of a member that was catching up, instead of its last complete one.
 
 *--verify*
 	Check the backup in _FILE_, without a cluster. Here - means standard input.
@@ -1210,6 +1233,7 @@ replays it.
 
 *7*
 	*backup --skip-damaged* wrote an archive that lacks some files, or *backup --verify* or *restore* has read one.
+	*backup --from-survivor* wrote an archive, but found damage.
 
 # SEE ALSO
 

@@ -16,19 +16,32 @@ struct backup_progress {
     bool verifying;
 };
 
+/* Stands in for the cluster while a job reads the directories of stopped nodes. */
+struct backup_offline {
+    enum format_level level;
+    uint64_t index; /* of the last entry */
+    /* Begins a query, and takes over the memory of `data` until finish() has waited for the reply. */
+    void *(*start)(struct backup_offline *self, const struct kv_op *op, struct buf *data);
+    void (*finish)(void *query, struct kv_reply *reply, struct buf *data);
+    /* Gets each path that backup_create() leaves out. */
+    void (*left_out)(struct backup_offline *self, struct slice path);
+};
+
 struct backup_job {
     /* The caller sets these fields and zeroes the rest. */
     struct io_loop *loop;               /* not needed in a mount (mounted.h) */
     struct kv_client *kv;               /* not needed for backup_verify() */
+    struct backup_offline *offline;     /* in place of `kv`; usually NULL */
     uint64_t timeout_ms;                /* for each request; 0: no limit */
     uint64_t stall_ms;                  /* for output that accepts nothing; 0: no limit */
     const struct fs_snapshot *snapshot; /* the tree to read; NULL: the current one */
     const struct fs_snapshot *since;    /* the older tree of an increment or a comparison */
     /* A restore reports each volume that it cannot recreate as it was. */
     void (*warn)(struct backup_job *job, const char *text);
-    uint32_t caller;    /* the user who runs undelete */
-    bool despite_locks; /* backup_replace() also replaces locked files. */
-    bool skip_damaged;  /* backup_create() leaves out the files that have lost data, and warns of each. */
+    uint32_t caller;     /* the user who runs undelete */
+    bool despite_locks;  /* backup_replace() also replaces locked files. */
+    bool skip_damaged;   /* backup_create() leaves out the files that have lost data, and warns of each. */
+    struct omap *copied; /* Unless NULL, it gets the u64 numbers of the files that undelete takes, or would take. */
 
     struct backup_progress progress;
     uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
@@ -58,6 +71,18 @@ struct backup_input {
 };
 int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir);
 
+/* A search for the files whose data is lost. */
+struct backup_check {
+    const struct omap *only; /* the files to read, as in backup_job.copied; NULL: all */
+    /* Both may be NULL. The path is relative to the top of the search. */
+    void (*report)(struct backup_check *check, struct slice path);
+    void (*progress)(struct backup_check *check, uint64_t bytes);
+    uint64_t unreadable;
+};
+/* Reads the file or tree at a path of the snapshot, or of the current tree if that is NULL. */
+int backup_find_unreadable(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path,
+                           struct backup_check *check);
+
 /* Reports the differences from job->since to job->snapshot. The paths are relative to `dir`, of any type. */
 enum backup_difference { BACKUP_ADDED, BACKUP_CHANGED, BACKUP_REMOVED };
 typedef void backup_diff_fn(void *ctx, enum backup_difference kind, struct slice path, const struct fs_attr *attr);
@@ -74,6 +99,8 @@ int backup_replace(struct backup_job *job, const char *path);
  * first attempt. The id 0 stands for no record. A record that cannot be written only causes a warning. */
 uint32_t backup_undo_point(struct backup_job *job, const char *path);
 void backup_set_undo_point(struct backup_job *job, const char *path, uint32_t id);
+/* Returns whether a failed backup_replace() has left the path as job->since has it. It then also removes its mark. */
+bool backup_replace_withdraw(struct backup_job *job, const char *path);
 
 /* Looks up a path in a snapshot, or in the current tree if that is NULL. `link` may be NULL; it gets the target of a
  * symbolic link. A result of -ENOENT does not make the job fail. */

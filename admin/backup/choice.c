@@ -48,6 +48,23 @@ bool backup_next_version(struct backup_history *h, struct backup_version *versio
     return false;
 }
 
+int backup_find_readable(struct backup_history *h, bool replaces, struct backup_check *check,
+                         struct backup_version *version)
+{
+    struct fs_attr unreadable = {0};
+    for (size_t age = version->age; age < h->count; age++) {
+        struct backup_version v;
+        if (!backup_version_at(h, age, &v) || !S_ISREG(v.attr.mode) || is_same_version(&v.attr, &unreadable)) continue;
+        if (replaces && is_saved_state(v.snapshot)) continue;
+        check->unreadable = 0;
+        int err = h->ops->find_unreadable(h, &v, check);
+        if (!err && !check->unreadable) *version = v;
+        if (err || !check->unreadable) return err;
+        unreadable = v.attr;
+    }
+    return -ENOENT;
+}
+
 struct backup_fuller backup_find_fuller(struct backup_history *h, const struct backup_version *chosen)
 {
     struct backup_fuller fuller = {.complete = true};

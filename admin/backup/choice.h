@@ -39,6 +39,8 @@ struct backup_history_ops {
      * has not finished. */
     bool (*compare)(struct backup_history *h, const struct backup_version *older, const struct backup_version *newer,
                     struct backup_count *out);
+    /* Reads the version's files. Returns 0, or the error that has kept it from finishing. */
+    int (*find_unreadable)(struct backup_history *h, const struct backup_version *version, struct backup_check *check);
 };
 
 /* Returns false if there is no snapshot of this age, or if it lacks the path. */
@@ -55,6 +57,11 @@ enum backup_choice backup_choose(struct backup_history *h, const char *target, b
 
 /* Replaces *version, which starts zeroed, with the next older one that differs from it. Returns false at the end. */
 bool backup_next_version(struct backup_history *h, struct backup_version *version);
+
+/* Leaves a version that is a readable regular file, and otherwise replaces it with the next older one that is. With
+ * `replaces`, it passes over saved states. Returns 0, -ENOENT if there is none, or the error of a check. */
+int backup_find_readable(struct backup_history *h, bool replaces, struct backup_check *check,
+                         struct backup_version *version);
 
 /* The older versions that have more entries than the chosen one, and than each other. */
 enum { BACKUP_FULLER_MAX = 3 };

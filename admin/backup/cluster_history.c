@@ -83,9 +83,17 @@ static bool compare_versions(struct backup_history *history, const struct backup
     return !err || err == -ESTALE; /* The snapshot has just been deleted. */
 }
 
+static int find_unreadable(struct backup_history *history, const struct backup_version *version,
+                           struct backup_check *check)
+{
+    const struct backup_cluster_history *h = cluster_of(history);
+    return backup_find_unreadable(h->job, backup_snapshot_of(h, version->age), h->path, check);
+}
+
 struct backup_cluster_history backup_cluster_history(struct backup_job *job, const struct fs_snapshot *snapshots,
                                                      size_t count, const char *path)
 {
-    static const struct backup_history_ops ops = {find_version, is_unfinished, find_interrupted, compare_versions};
+    static const struct backup_history_ops ops = {find_version, is_unfinished, find_interrupted, compare_versions,
+                                                  find_unreadable};
     return (struct backup_cluster_history){{&ops, count, COMPARED_MAX}, job, snapshots, path};
 }

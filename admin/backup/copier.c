@@ -224,6 +224,7 @@ void backup__copier_copy(struct backup__copier *c, struct backup__member *member
     member->hard_link = omap_get(c->copies, key, &copy);
     if (S_ISDIR(attr->mode)) return copy_directory(c, member, name);
     c->job->progress.entries++;
+    backup__note_copied(c->job, attr);
     if (!member->hard_link && !replaces && links_again(c, member, name)) return;
     if (member->hard_link) {
         if (replaces) backup__file_remove(backup__copier_current(c)->inode, name, buf_slice(&c->shown), replaces);

@@ -8,13 +8,20 @@ struct backup__guard backup__member_guard(const struct backup__member *member)
     return backup__guard_of(member->attr.uid, member->attr.gid, member->attr.mode, acl);
 }
 
+static bool read_xattr(struct backup_job *job, const struct fs_attr *attr, const char *name,
+                       struct backup__request *request)
+{
+    if (!attr->has_xattr || job->err) return false;
+    backup__start(job, request, &(struct kv_op){.code = KV_GETXATTR, .ino = attr->ino, .name = slice_str(name)});
+    return backup__finish(job, request) >= 0;
+}
+
 struct backup__guard backup__read_guard(struct backup_job *job, const struct fs_attr *attr)
 {
-    struct backup__request request = {.reply.status = -ENODATA};
-    const struct kv_op op = {.code = KV_GETXATTR, .ino = attr->ino, .name = slice_str(FS_XATTR_ACL_ACCESS)};
-    if (attr->has_xattr && !job->err) backup__start(job, &request, &op);
-    struct slice acl = backup__finish(job, &request) < 0 ? slice_str("") : request.reply.data;
-    const struct backup__guard guard = backup__guard_of(attr->uid, attr->gid, attr->mode, acl);
+    struct backup__request request = {0};
+    struct slice acl = read_xattr(job, attr, FS_XATTR_ACL_ACCESS, &request) ? request.reply.data : slice_str("");
+    struct backup__guard guard = backup__guard_of(attr->uid, attr->gid, attr->mode, acl);
+    guard.is_stand_in = S_ISDIR(attr->mode) && read_xattr(job, attr, STAND_IN_XATTR, &request);
     buf_free(&request.data);
     return guard;
 }

@@ -2,6 +2,7 @@
 #include "admin/backup/fetch.h"
 #include "admin/backup/increment.h"
 #include "admin/backup/quotas.h"
+#include "admin/backup/unreadable.h"
 #include "admin/backup/writer.h"
 #include "kv/proto/kept.h"
 
@@ -33,7 +34,7 @@ static uint64_t id_of(const struct creation *c, const struct fs_snapshot *snapsh
 static int open_trees(struct creation *c)
 {
     struct backup_job *job = c->job;
-    kv_client_read_nearby(job->kv, KV_SMALL_READ);
+    if (!job->offline) kv_client_read_nearby(job->kv, KV_SMALL_READ);
     int err = backup__tree_open(job, job->snapshot, &c->trees[1]);
     if (err) return backup__read_failed(job, err, &c->dir);
     job->index = c->trees[1].index;
@@ -95,56 +96,19 @@ static void take_member(struct creation *c, struct backup__member *member)
 
 /* ---- damaged files ---- */
 
-static int read_through(struct backup__fetch *fetch, const struct backup__member *member)
-{
-    const struct kv_file_range *ranges = (const struct kv_file_range *)member->ranges.p;
-    struct slice bytes = {0};
-    int err = 0;
-    for (size_t i = 0; i < member->ranges.n / sizeof *ranges; i++)
-        for (uint64_t left = ranges[i].len; left && !err; left -= bytes.n)
-            err = backup__fetch_next(fetch, left, &bytes);
-    return err;
-}
-
-/* Returns how many members were read before a request failed. That request may also cover later members. */
-static size_t count_readable(struct creation *c, struct backup__member *members, size_t count)
-{
-    struct backup__fetch fetch = {.job = c->job, .session = c->fetch.session};
-    size_t done = 0;
-    int err = 0;
-    for (size_t i = 0; i < count; i++) backup__fetch_add(&fetch, buf_slice(&members[i].ranges));
-    while (done < count && (err = read_through(&fetch, &members[done])) == 0) done++;
-    if (err && err != -EIO) backup__read_failed(c->job, err, &members[done].path);
-    backup__fetch_free(&fetch);
-    return done;
-}
-
-static struct slice inode_of(const struct backup__member *member)
-{
-    return slice_of(&member->attr.ino, sizeof member->attr.ino);
-}
-
 /* A stream cannot take back a member that it has begun, so the files are read once beforehand. */
-static void find_damaged(struct creation *c, struct backup__member *members, size_t count)
-{
-    for (size_t at = 0, batch = count; at < count && !c->job->err;) {
-        size_t tried = min_u64(batch, count - at), readable = count_readable(c, members + at, tried);
-        at += readable;
-        if (tried == 1 && !readable) omap_put(c->damaged, inode_of(&members[at++]), slice_str(""));
-        batch = readable == tried ? 2 * tried : 1;
-    }
-}
+static void find_damaged(struct creation *c) { backup__find_damaged(c->job, c->trees[1], &c->members, c->damaged); }
 
 static bool is_damaged(const struct creation *c, const struct backup__member *member)
 {
-    return omap_get(c->damaged, inode_of(member), &(struct slice){0});
+    return backup__has_inode(c->damaged, member);
 }
 
 static void check_members(struct creation *c)
 {
     struct backup__member *members = (struct backup__member *)c->members.p;
     size_t count = c->members.n / sizeof *members;
-    find_damaged(c, members, count);
+    find_damaged(c);
     for (size_t i = 0; i < count; i++) backup__member_free(&members[i]);
     buf_clear(&c->members);
 }
@@ -181,8 +145,10 @@ static void mark_for_next_increment(struct creation *c, struct backup__member *m
 static void leave_out(struct creation *c, struct backup__member *member)
 {
     c->job->damaged++;
-    if (!c->job->err) backup__warn(c->job, "left out, because it has lost data: %s", backup__text(&member->path));
-    if (!c->job->err && c->job->snapshot && !member->hard_link) mark_for_next_increment(c, member);
+    if (c->job->err) return;
+    if (c->job->offline) return c->job->offline->left_out(c->job->offline, buf_slice(&member->path));
+    backup__warn(c->job, "left out, because it has lost data: %s", backup__text(&member->path));
+    if (c->job->snapshot && !member->hard_link) mark_for_next_increment(c, member);
 }
 
 /* ---- writing ---- */
@@ -207,7 +173,7 @@ static void write_members(struct creation *c)
 {
     struct backup__member *members = (struct backup__member *)c->members.p;
     size_t count = c->members.n / sizeof *members;
-    if (c->job->skip_damaged && !c->job->since) find_damaged(c, members, count);
+    if (c->job->skip_damaged && !c->job->since) find_damaged(c);
     for (size_t i = 0; i < count; i++)
         if (!is_damaged(c, &members[i])) backup__fetch_add(&c->fetch, buf_slice(&members[i].ranges));
     for (size_t i = 0; i < count; i++) {

@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 static void replace_controls(char *text)
 {
@@ -36,7 +37,18 @@ void backup__warn(struct backup_job *job, const char *format, ...)
     job->warn(job, text);
 }
 
+void backup__note_copied(struct backup_job *job, const struct fs_attr *attr)
+{
+    if (job->copied && S_ISREG(attr->mode) && attr->size)
+        omap_put(job->copied, slice_of(&attr->ino, sizeof attr->ino), slice_str(""));
+}
+
 /* ---- requests ---- */
+
+enum format_level backup__level(const struct backup_job *job)
+{
+    return job->offline ? job->offline->level : kv_client_level(job->kv);
+}
 
 void backup__send(struct backup_job *job, struct kv_call *call) { kv_call_patiently(job->kv, call, job->timeout_ms); }
 
@@ -55,11 +67,19 @@ void backup__start(struct backup_job *job, struct backup__request *request, cons
 {
     request->call = (struct kv_call){.op = *op, .done = keep_reply, .arg = job->loop};
     request->pending = true;
-    backup__send(job, &request->call);
+    if (job->offline)
+        request->query = job->offline->start(job->offline, op, &request->data);
+    else
+        backup__send(job, &request->call);
 }
 
 int backup__finish(struct backup_job *job, struct backup__request *request)
 {
+    if (job->offline && request->pending) {
+        job->offline->finish(request->query, &request->reply, &request->data);
+        request->pending = false;
+        if (job->err) request->reply.status = -ECANCELED;
+    }
     while (request->pending && !job->err) io_loop_run(job->loop);
     if (request->pending) kv_cancel(job->kv, &request->call);
     return request->reply.status;

@@ -13,11 +13,16 @@ struct backup__request {
     struct kv_call call;
     struct kv_reply reply;
     struct buf data;
+    void *query; /* of job->offline */
     bool pending;
 };
 
 /* Passes a message to job->warn, with its control characters replaced. */
 __attribute__((format(printf, 2, 3))) void backup__warn(struct backup_job *job, const char *format, ...);
+
+enum format_level backup__level(const struct backup_job *job);
+/* Adds a file of the snapshot to job->copied. */
+void backup__note_copied(struct backup_job *job, const struct fs_attr *attr);
 
 /* Sends a call with the job's timeout. */
 void backup__send(struct backup_job *job, struct kv_call *call);

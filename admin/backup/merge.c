@@ -111,6 +111,43 @@ static bool exposes(const struct backup__merge *m, struct backup__guard entry)
     return false;
 }
 
+/* ---- stand-ins ---- */
+
+/* The owner of the innermost directory has written to the nearest one above it that is another's. The owner is also in
+ * the directory's own group, unless that may have been inherited or is an ACL. */
+static struct visitor owner_with_proven_groups(const struct backup__merge *m)
+{
+    const struct backup__guard own = innermost(m)->present;
+    struct visitor owner = {own.uid, {NO_GROUP, NO_GROUP}};
+    for (size_t i = depth(m); i-- > 0;) {
+        const struct backup__guard above = first_level(m)[i].present;
+        if (!above.mode || above.uid == own.uid) continue;
+        if ((above.mode & (S_IWGRP | S_IWOTH)) == S_IWGRP) owner.groups[0] = above.group;
+        if (own.group >> ACL_SHIFT == 0 && !(above.mode & S_ISGID && own.group == (uint32_t)above.group))
+            owner.groups[1] = own.group;
+        break;
+    }
+    return owner;
+}
+
+static bool still_guards(const struct backup__merge *m, struct backup__guard past)
+{
+    for (size_t i = 0; i < depth(m); i++)
+        if (backup__same_guard(first_level(m)[i].present, past)) return true;
+    return false;
+}
+
+static bool is_safe_stand_in(const struct backup__merge *m)
+{
+    const struct level *dir = innermost(m);
+    const struct visitor owner = owner_with_proven_groups(m);
+    bool is_safe =
+        dir->present.is_stand_in && dir->present.mode & (S_IXGRP | S_IXOTH) && permits(m, dir->past, &owner, S_IROTH);
+    for (size_t i = 0; is_safe && i < depth(m); i++)
+        is_safe = permits(m, first_level(m)[i].past, &owner, S_IXOTH) || still_guards(m, first_level(m)[i].past);
+    return is_safe;
+}
+
 /* ---- entries ---- */
 
 /* Returns false. */
@@ -131,7 +168,8 @@ bool backup__merge_may_fill(struct backup__merge *m, const char *path)
 {
     const struct level *dir = innermost(m);
     if (dir->is_chosen || !dir->past.mode || !dir->present.mode) return true;
-    return dir->present.uid == dir->past.uid || dir->present.uid == m->job->caller || refuse(m, path);
+    if (dir->present.uid == dir->past.uid || dir->present.uid == m->job->caller) return true;
+    return is_safe_stand_in(m) || refuse(m, path);
 }
 
 bool backup__merge_admits(struct backup__merge *m, const char *path, struct backup__guard entry)

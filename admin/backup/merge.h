@@ -2,16 +2,22 @@
  *
  * A directory gets nothing if it belongs neither to its owner in the snapshot nor to the caller. Otherwise it keeps its
  * own permissions, and the job warns once if those let more users read an entry than the snapshot did. The copier
- * (copier.h) and the copy through a mount (mounted.h) both report the directories above each entry. */
+ * (copier.h) and the copy through a mount (mounted.h) both report the directories above each entry.
+ *
+ * A user who restores another's directory becomes its owner, and marks it as a *stand-in*. That may be completed if its
+ * owner could enter the original, so nobody gains access by forging the mark. */
 #ifndef QFS_BACKUP_MERGE_H
 #define QFS_BACKUP_MERGE_H
 
 #include "admin/backup/job.h"
 
+#define STAND_IN_XATTR "user.quorumfs.stand-in"
+
 /* Who may use an object. An ACL counts as a group of its own, which has the permissions of the mask. */
 struct backup__guard {
     uint32_t uid, mode; /* The mode 0 stands for no object. */
     uint64_t group;
+    bool is_stand_in;
 };
 struct backup__guard backup__guard_of(uint32_t uid, uint32_t gid, uint32_t mode, struct slice acl);
 bool backup__same_guard(struct backup__guard a, struct backup__guard b);

@@ -33,6 +33,7 @@ backup_sources = files(
   'survivors.c',
   'undelete.c',
   'undo_point.c',
+  'unreadable.c',
   'versions.c',
   'volumes.c',
   'writer.c',

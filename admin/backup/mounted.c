@@ -2,6 +2,7 @@
 #include "admin/backup/mounted.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <fts.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -173,9 +174,28 @@ static bool compare_versions(struct backup_history *h, const struct backup_versi
     return out->compared < h->compared_max;
 }
 
+static int find_unreadable(struct backup_history *h, const struct backup_version *version, struct backup_check *check)
+{
+    char *top = mounted_version_path(versions_of(h), &versions_of(h)->v[version->age]);
+    FTS *walk = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    int err = walk ? 0 : -errno;
+    for (const FTSENT *entry; walk && (entry = fts_read(walk));) {
+        if (entry->fts_info != FTS_F) continue;
+        uint64_t ino = fs_untagged(entry->fts_statp->st_ino);
+        if (check->only && !omap_get(check->only, slice_of(&ino, sizeof ino), &(struct slice){0})) continue;
+        if (!mounted__is_unreadable(AT_FDCWD, entry->fts_path, check)) continue;
+        check->unreadable++;
+        if (check->report) check->report(check, slice_str(entry->fts_path + strlen(top) + (entry->fts_level > 0)));
+    }
+    if (walk) fts_close(walk);
+    free(top);
+    return err;
+}
+
 int mounted_versions_find(struct mounted_versions *all)
 {
-    static const struct backup_history_ops ops = {find_version, is_unfinished, find_interrupted, compare_versions};
+    static const struct backup_history_ops ops = {find_version, is_unfinished, find_interrupted, compare_versions,
+                                                  find_unreadable};
     struct stat st;
     struct dirent **names;
     all->history = (struct backup_history){.ops = &ops, .compared_max = COMPARED_MAX};

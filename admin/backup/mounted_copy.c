@@ -28,6 +28,7 @@ struct copy {
     struct omap *links;               /* the place of the copy, for each inode with several names */
     int top;                          /* the target if it is an open directory, and otherwise -1 */
     bool marked;
+    bool resuming; /* An earlier run has left its mark on the target. */
 };
 
 /* One object. The names are relative to the two directories. */
@@ -180,9 +181,16 @@ static void remember_link(struct copy *c, const struct entry *e)
     buf_free(&place);
 }
 
+static void note_copied(struct copy *c, const struct entry *e)
+{
+    const struct fs_attr attr = mounted__attributes_of(&e->st);
+    backup__note_copied(c->job, &attr);
+}
+
 static int copy_leaf(struct copy *c, const struct entry *e)
 {
     struct slice first;
+    note_copied(c, e);
     if ((c->survivors && e->st.st_nlink > 1 && mounted__link_again(c->survivors, &e->st, e->to_dir, e->to)) ||
         (omap_get(c->links, link_key(e), &first) && mounted__link_from(first, e->to_dir, e->to))) {
         c->job->progress.entries++;
@@ -198,6 +206,7 @@ static int keep(struct copy *c, const struct entry *e, const struct stat *found)
     bool equal = looks_equal(&e->st, found);
     if (e->route && !equal) return e->route[0] ? -ENOTDIR : -EEXIST;
     if (equal && found->st_ino != fs_untagged(e->st.st_ino)) remember_link(c, e);
+    if (equal && c->resuming) note_copied(c, e);
     c->job->kept++;
     return 0;
 }
@@ -245,10 +254,15 @@ static int fill_directory(struct copy *c, const struct entry *e, DIR *from, bool
     const struct backup__guard past = mounted__guard_of(dirfd(from));
     backup__merge_enter(&c->merge, past, unfinished ? past : mounted__guard_of(to));
     if (is_top) c->top = to;
+    if (is_top) c->resuming = fgetxattr(to, FS_USER_MARK, NULL, 0) >= 0;
     if (unfinished) mark(c);
+    bool stands_in = unfinished && c->survivors && e->st.st_uid != geteuid();
+    if (stands_in) fsetxattr(to, STAND_IN_XATTR, "", 0, 0);
     int err = visit_children(c, e, from, to);
     backup__merge_leave(&c->merge);
     if (!err && is_top && fgetxattr(to, FS_USER_MARK, NULL, 0) >= 0) fremovexattr(to, FS_USER_MARK);
+    if (err && stands_in && e->st.st_mode & S_IWUSR)
+        copy_attributes(c, dirfd(from), to, &e->st); /* for its real owner */
     if (!err && unfinished) err = copy_attributes(c, dirfd(from), to, &e->st);
     if (is_top) c->top = -1;
     close(to);
@@ -295,10 +309,13 @@ static int visit(struct copy *c, struct entry *e)
 {
     int err = copy_entry(c, e);
     if (!err || c->job->err) return err;
+    bool is_lost = err == -EIO && S_ISREG(e->st.st_mode) &&
+                   mounted__is_unreadable(e->from_dir, e->from, &(struct backup_check){0});
     if (err == -EEXIST && !e->route) return 0; /* Below the target, a program has just created it. */
-    if (err != -EACCES && err != -EPERM) return fail_at(c, e->path, err);
+    if (err != -EACCES && err != -EPERM && !is_lost) return fail_at(c, e->path, err);
     backup__warn(c->job, "cannot restore " PATH_FORMAT ": %s", e->path, strerror(-err));
-    c->job->denied++;
+    c->job->denied += !is_lost;
+    c->job->damaged += is_lost;
     return 0;
 }
 

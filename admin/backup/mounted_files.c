@@ -38,7 +38,10 @@ struct backup__guard mounted__guard_of(int fd)
     struct stat st;
     if (fstat(fd, &st)) return (struct backup__guard){0};
     ssize_t size = S_ISLNK(st.st_mode) ? 0 : getxattr(path_of(fd, path), FS_XATTR_ACL_ACCESS, acl, sizeof acl);
-    return backup__guard_of(st.st_uid, st.st_gid, st.st_mode, slice_of(acl, size > 0 ? (size_t)size : 0));
+    struct backup__guard guard =
+        backup__guard_of(st.st_uid, st.st_gid, st.st_mode, slice_of(acl, size > 0 ? (size_t)size : 0));
+    guard.is_stand_in = S_ISDIR(st.st_mode) && st.st_uid != geteuid() && getxattr(path, STAND_IN_XATTR, NULL, 0) >= 0;
+    return guard;
 }
 
 struct backup__guard mounted__guard_at(const char *path)
@@ -133,4 +136,21 @@ bool mounted__same_contents(int a, int b, off_t size)
         if (fds[i] >= 0) close(fds[i]);
     free(blocks);
     return same;
+}
+
+bool mounted__is_unreadable(int dir, const char *name, struct backup_check *check)
+{
+    int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) return false;
+    uint8_t *block = xmalloc(COMPARED_BYTES);
+    ssize_t got = 1;
+    for (off_t at = 0, size = lseek(fd, 0, SEEK_END); got > 0 && at < size; at += got) {
+        at = size - at > COMPARED_BYTES ? next_data(fd, at, size) : at;
+        got = at < 0 ? -1 : pread(fd, block, COMPARED_BYTES, at);
+        if (got > 0 && check->progress) check->progress(check, (uint64_t)got);
+    }
+    bool is_lost = got < 0 && errno == EIO;
+    free(block);
+    close(fd);
+    return is_lost;
 }

@@ -25,5 +25,7 @@ bool mounted__link_from(struct slice place, int dir, const char *name);
 int mounted__copy_contents(int from, int to, off_t size);
 /* Compares two regular files of this size, which may have been opened with O_PATH. It reads no holes that both have. */
 bool mounted__same_contents(int a, int b, off_t size);
+/* Reads a regular file, and returns whether that fails for lost data. */
+bool mounted__is_unreadable(int dir, const char *name, struct backup_check *check);
 
 #endif

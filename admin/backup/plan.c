@@ -174,6 +174,7 @@ static bool plan_path(struct planner *p, const struct backup__member *wanted, co
         count_turnover(p->plan->owners, wanted, true);
         p->plan->needed.bytes += wanted->attr.blocks * BLOCK_BYTES;
         p->plan->needed.files++;
+        backup__note_copied(p->job, &wanted->attr);
     }
     return true;
 }

@@ -66,7 +66,7 @@ void backup__quotas_describe(struct backup_job *job, struct backup__member *memb
     struct buf entries = {0};
     struct kv_quota entry;
     if (member->path.n == 0 || is_volume) remove_settings(member);
-    if ((!is_root && !is_volume) || kv_client_level(job->kv) < LEVEL_0_7) return;
+    if ((!is_root && !is_volume) || backup__level(job) < LEVEL_0_7) return;
     int err = is_root ? kv_quota_list(ask, job, KV_QUOTA_SETTINGS, &entries) : ask(job, &get, &entries);
     if (err && err != -ENOENT) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));
     for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);)

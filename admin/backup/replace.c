@@ -204,3 +204,23 @@ int backup_replace(struct backup_job *job, const char *path)
     backup__plan_free(&r.plan);
     return job->err;
 }
+
+bool backup_replace_withdraw(struct backup_job *job, const char *path)
+{
+    struct fs_attr before, now;
+    struct kv_reply reply;
+    struct backup__plan plan = {0};
+    struct buf key = {0};
+    int was_absent = backup_find(job, job->since, path, &before, NULL),
+        is_absent = backup_find(job, NULL, path, &now, NULL);
+    if (was_absent || is_absent) return was_absent == -ENOENT && is_absent == -ENOENT;
+    job->snapshot = job->since;
+    bool is_unchanged = !backup__path_argument(job, path, &key) &&
+                        !backup__plan_make(&plan, job, NULL, &key, NULL, NULL) && !plan.changes;
+    if (is_unchanged && backup_unfinished(job, NULL, &now) && !backup_unfinished(job, job->since, &before))
+        backup__call(job, &(struct kv_op){.code = KV_REMOVEXATTR, .ino = now.ino, .name = slice_str(UNFINISHED_XATTR)},
+                     &reply);
+    backup__plan_free(&plan);
+    buf_free(&key);
+    return is_unchanged;
+}

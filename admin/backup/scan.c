@@ -11,7 +11,7 @@ int backup__read_failed(struct backup_job *job, int err, struct buf *path)
     if (err == -EOPNOTSUPP) cause = "every node must be upgraded from 0.1.0 first";
     if (err == -EUSERS) cause = "too many backups are running; wait for one to finish";
     if (err == -ENOENT) cause = "no such directory; give the path from the root of the cluster, not of this machine";
-    if (err == -ENOENT && job->snapshot)
+    if (err == -ENOENT && job->snapshot && !job->offline)
         cause = "the snapshot has no such directory; see `quorumfs undelete --list PATH`";
     if (err == -EIO)
         cause = "no node can read this file or one shortly after it; `quorumfs scrub --list-damaged` names it, and "
@@ -30,6 +30,10 @@ int backup__tree_open(struct backup_job *job, const struct fs_snapshot *snapshot
         *out = (struct backup__tree){.handle = KV_SNAPSHOT_NAMED | snapshot->id, .index = snapshot->index};
         return 0;
     }
+    if (job->offline) {
+        *out = (struct backup__tree){.index = job->offline->index};
+        return 0;
+    }
     int err = backup__call(job, &(struct kv_op){.code = KV_SNAPSHOT_PREPARE}, &reply);
     if (!err) err = backup__call(job, &(struct kv_op){.code = KV_SNAPSHOT_OPEN}, &reply);
     *out = (struct backup__tree){.handle = kv_client_session(job->kv), .index = reply.index};
@@ -39,7 +43,7 @@ int backup__tree_open(struct backup_job *job, const struct fs_snapshot *snapshot
 
 void backup__tree_follow(const struct backup_job *job, struct backup__tree *tree)
 {
-    if (tree->handle & KV_SNAPSHOT_NAMED && kv_client_level(job->kv) >= LEVEL_0_4) tree->handle |= KV_SCAN_FOLLOW;
+    if (tree->handle & KV_SNAPSHOT_NAMED && backup__level(job) >= LEVEL_0_4) tree->handle |= KV_SCAN_FOLLOW;
 }
 
 /* ---- one tree ---- */

@@ -40,6 +40,7 @@ static void keep(struct backup__copier *c, const struct backup__member *member, 
     bool is_ours = bare || is_copy(c, wanted, found);
     if (is_ours && wanted->nlink > 1 && !(found->flags & FS_FLAGS_PROTECTING))
         omap_put(c->copies, slice_of(&wanted->ino, sizeof wanted->ino), slice_of(&found->ino, sizeof found->ino));
+    if (is_ours && c->resuming) backup__note_copied(c->job, wanted); /* The interrupted run has not verified it. */
     bool is_unchanged = found->ino == wanted->ino && found->version == wanted->version;
     if (member->path.n == 0 && !is_ours && !is_unchanged)
         backup_fail(

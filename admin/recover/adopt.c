@@ -32,7 +32,7 @@ static int take_stores(const struct survivor *s, struct machine *m)
 
 static int examine(const struct survivor *s, struct machine *m)
 {
-    if (!s->log || !survivor_is_usable(s) || s->rec.damaged || s->rec.raft.hard.standing != RAFT_VOTER)
+    if (!survivor_is_intact(s))
         return fail(EXIT_FAILED,
                     "%s is not intact, and was left unchanged; run `quorumfs recover --from-survivor` with it first",
                     s->dir);

@@ -10,12 +10,13 @@
  * configuration: it cannot lead then, and the command is repeated. */
 #include "base/format.h"
 #include "admin/client/address.h"
-#include "admin/recover/recover_data.h"
 #include "admin/recover/recover_host.h"
+#include "admin/recover/recover_reader.h"
 #include "admin/recover/recover_return.h"
 #include "admin/recover/recover.h"
 #include "admin/client/words.h"
 #include "admin/setup/recovered.h"
+#include "kv/offline.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,6 +40,7 @@ static bool better(const struct survivor *a, const struct survivor *b)
     if (a->read_only != b->read_only) return b->read_only;
     bool a_votes = a->rec.raft.hard.standing == RAFT_VOTER, b_votes = b->rec.raft.hard.standing == RAFT_VOTER;
     if (a_votes != b_votes) return a_votes;
+    if (survivor_is_intact(a) != survivor_is_intact(b)) return survivor_is_intact(a);
     return lacks_all_stores(b) && !lacks_all_stores(a);
 }
 
@@ -51,6 +53,25 @@ struct survivor *recover_best(struct survivors *all)
     return best;
 }
 
+bool recover_show_dropped(const struct survivor *best)
+{
+    char from[IO_DATE_MAX], until[IO_DATE_MAX];
+    const struct survivor *cut = best;
+    for (const struct survivor *c = best->all->v; c < best->all->v + best->all->n; c++)
+        if (c->config.rescue && c->config.rescue->reached > cut->config.rescue->reached) cut = c;
+    const struct log_rescue *rescue = cut->config.rescue;
+    if (rescue->reached <= best->last) return false;
+    int64_t newest = kv_command_time(slice_of(rescue->command, sizeof rescue->command));
+    int64_t kept = kv_offline_time(best->state);
+    fprintf(survivors_output(best->all),
+            "\nDamage in %s drops at least %s (%" PRIu64 " to %" PRIu64 ").\n"
+            "All changes from %s until %s are lost, and their files cannot be named.\n",
+            cut->dir, counted(rescue->reached - best->last, "later entry", "later entries").text, best->last + 1, rescue->reached,
+            kept ? io_date(kept / (int64_t)NS_PER_S, from) : "the start of the cluster",
+            newest ? io_date(newest / (int64_t)NS_PER_S, until) : "the node stopped");
+    return true;
+}
+
 static void show_loss(const struct survivor *best)
 {
     printf("\nnode %llu has the most recent log. Everything up to entry %llu is kept, including unacknowledged writes.\n"
@@ -58,9 +79,21 @@ static void show_loss(const struct survivor *best)
            "whether there were any. Sessions, locks and mounts of the old cluster end. Revisions after %llu will be reused:\n"
            "restart watches, and do not pass one of those revisions to --from.\n",
            (unsigned long long)survivor_id(best), (unsigned long long)best->fork.last, (unsigned long long)best->last);
-    if (best->rec.raft.hard.standing != RAFT_VOTER)
+    if (!recover_show_dropped(best) && !best->config.rescue->lacks_meta && best->rec.raft.hard.standing != RAFT_VOTER)
         printf("This copy was being repaired (%s): acknowledged writes before that entry may also be missing.\n",
                raft_standing_name(best->rec.raft.hard.standing));
+}
+
+static void show_restorable(struct recover_data *d, const struct at_risk *lost)
+{
+    struct restorable intact;
+    recover_find_restorable(d, lost, &intact);
+    if (intact.count) {
+        restorable_print(stdout, &intact);
+        printf("When the cluster runs again, restore them before you delete any snapshot:\n");
+        restorable_print_commands(stdout, &intact);
+    }
+    restorable_free(&intact);
 }
 
 static void show_lost_files(struct recover_data *d)
@@ -73,36 +106,46 @@ static void show_lost_files(struct recover_data *d)
         at_risk_print(stdout, &lost);
         printf("If another member's directory still exists, name it too%s.\n",
                kv_offline_has_bands(d->target->state) ? ", or give its id to --survivor" : "");
+        show_restorable(d, &lost);
     }
     at_risk_free(&lost);
 }
 
-static void add_sources(const struct recovery *r, struct recover_data *d)
+static void add_sources(struct recover_data *d)
 {
-    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
+    const struct survivors *all = d->target->all;
+    for (const struct survivor *c = all->v; c < all->v + all->n; c++) {
         int err = c != d->target && c->disk ? recover_add_source(d, c) : 0;
         if (err && err != -ENOENT)
-            printf("%s: its file data is not used: %s\n", c->dir, err == -EXDEV ? "it is of another cluster" : err_text(err));
+            fprintf(survivors_output(all), "%s: its file data is not used: %s\n", c->dir,
+                    err == -EXDEV ? "it is of another cluster" : err_text(err));
     }
 }
 
 static int go_back(struct survivor *best, uint64_t index, struct at_risk *lost)
 {
+    FILE *out = survivors_output(best->all);
     int64_t newest = kv_offline_time(best->state);
     if (survivor_go_back(best, index)) return EXIT_FAILED;
-    printf("\nnode %" PRIu64 " was catching up, and never received the newest contents of:\n", survivor_id(best));
-    at_risk_print(stdout, lost);
-    printf("The recovery therefore uses its last complete state, and leaves out all changes of its last %.0f seconds\n"
+    fprintf(out, "\nnode %" PRIu64 " was catching up, and never received the newest contents of:\n", survivor_id(best));
+    at_risk_print(out, lost);
+    fprintf(out, "The %s therefore uses its last complete state, and leaves out all changes of its last %.0f seconds\n"
            "(entries %" PRIu64 " to %" PRIu64 "). To keep them, and leave these files unreadable, use --newest.\n",
+           best->all->export ? "backup" : "recovery",
            (double)(newest - kv_offline_time(best->state)) / NS_PER_S, index + 1, best->last);
     return EXIT_OK;
 }
 
-/* A survivor on another machine may have the missing data, and could not rejoin an earlier state. */
-static int choose_state(const struct recovery *r, struct recover_data *d)
+int recover_prepare(struct recover_data *d, bool newest)
 {
     struct at_risk lost = {0};
-    uint64_t index = r->newest || r->elsewhere.n ? d->target->last : recover_complete_index(d);
+    if (survivor_replay(d->target, d->target->last)) return EXIT_FAILED;
+    add_sources(d);
+    if (newest || !recover_may_go_back(d->target->log)) return EXIT_OK;
+    kv_offline_free(d->target->state);      /* The search needs as much memory. */
+    d->target->state = NULL;
+    uint64_t index = recover_complete_index(d);
+    if (survivor_replay(d->target, d->target->last)) return EXIT_FAILED;
     if (index == d->target->last) return EXIT_OK;
     int code = recover_data(d, false); /* This also searches the directories that have no usable log. */
     if (!code && recover_lost(d, &lost)) code = go_back(d->target, index, &lost);
@@ -194,12 +237,13 @@ static int show_steps(const struct recovery *r, const struct survivor *c, uint64
     return EXIT_OK;
 }
 
-/* A damaged log is sure only of its checkpoint, but an entry is never stored thin before it is committed. */
+/* A damaged log is sure only of its checkpoint, but an entry is never stored thin before it is committed.
+ * The node will patch only those batches again that the result covers (raft/log/patch.h). */
 static uint64_t last_committed(const struct survivor *c)
 {
     uint64_t index = c->last;
     while (index > c->sure && !log_is_thin(c->log, index)) index--;
-    return index;
+    return max_u64(index, c->config.rescue->patched);
 }
 
 static int write_new(struct recovery *r, struct survivor *c)
@@ -221,32 +265,45 @@ static int write_new(struct recovery *r, struct survivor *c)
     return survivor_sync(c);
 }
 
-int recover_continue(struct recovery *r)
+static int check_clusters(const struct survivors *all)
 {
     const struct survivor *first = NULL;
-    bool broken = false;
-    for (const struct survivor *c = r->all.v; c < r->all.v + r->all.n; c++) {
-        broken |= !c->log || c->ckpt_err;
+    for (const struct survivor *c = all->v; c < all->v + all->n; c++) {
         if (!c->rec.cluster_id) continue;
         if (!first) first = c;
         if (c->rec.cluster_id != first->rec.cluster_id)
-            return fail(EXIT_FAILED,
-                        "%s and %s belong to different clusters. If `recover` was interrupted, the copy that it chose\n"
-                        "already belongs to a new cluster: repeat the command with only that copy, and give the ids of\n"
-                        "the others to --survivor",
-                        first->dir, c->dir);
+            return fail(EXIT_FAILED, "%s and %s belong to different clusters. %s", first->dir, c->dir,
+                        all->export ? "Back up each of them by itself"
+                                    : "If `recover` was interrupted, the copy that it chose\n"
+                                      "already belongs to a new cluster: repeat the command with only that copy, and give the ids of\n"
+                                      "the others to --survivor");
     }
-    struct survivor *best = r->chosen = recover_best(&r->all);
-    if (!best && broken) return fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
-    if (!best) return fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
+    return EXIT_OK;
+}
+
+struct survivor *recover_choose(struct survivors *all)
+{
+    bool broken = false;
+    if (check_clusters(all)) return NULL;
+    for (const struct survivor *c = all->v; c < all->v + all->n; c++) broken |= !c->log || c->ckpt_err;
+    struct survivor *best = recover_best(all);
+    fflush(stdout);
+    if (!best && broken) fail(EXIT_FAILED, "none of these copies can be used; try another member's data directory");
+    if (!best && !broken) fail(EXIT_FAILED, "none of these copies has ever been part of a cluster");
+    return best;
+}
+
+int recover_continue(struct recovery *r)
+{
+    struct survivor *best = r->chosen = recover_choose(&r->all);
+    if (!best) return EXIT_FAILED;
     if (survivor_check_writable(best)) return EXIT_FAILED;
     if (!r->address && recovered_find_machine(best->dir, &r->machine)) r->address = r->machine.node.addr;
     if (!r->address && r->yes)
         return fail(EXIT_FAILED, "%s is not this machine's data directory; repeat the command on its machine, or give --address", best->dir);
     struct recover_data data = {.target = best, .elsewhere = r->elsewhere};
-    if (survivor_replay(best, best->last)) return EXIT_FAILED;
-    add_sources(r, &data);
-    if (choose_state(r, &data)) return EXIT_FAILED;
+    /* A survivor on another machine may have the missing data, and could not rejoin an earlier state. */
+    if (recover_prepare(&data, r->newest || r->elsewhere.n)) return EXIT_FAILED;
     show_loss(best);
     if (choose_members(r, best) || complete_data(r, &data)) return EXIT_FAILED;
     show_learners(r);

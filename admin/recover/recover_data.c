@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "kv/offline.h"
+
 #define RUN_BYTES     (1u * MIB)
 #define STORING_BYTES (16u * MIB)
 
@@ -17,7 +19,10 @@ struct transfer {
     bool writing; /* the target's stores are in use */
 };
 
-static bool has_failed(const struct transfer *t) { return t->err || t->all->err; }
+static bool has_failed(const struct transfer *t)
+{
+    return t->err || t->all->err || (t->r->cancelled && *t->r->cancelled);
+}
 
 static void was_read(struct log_read *read, int err)
 {
@@ -120,11 +125,20 @@ static bool find_missing(const struct recover_data *r, uint64_t index, uint32_t 
 
 /* ---- sources with a log ---- */
 
-/* The target's disk need not be large enough for the bands of other members. */
+/* The target's disk need not be large enough for the bands of other members, but a backup needs them. */
 static bool is_wanted(const struct survivor *target, uint64_t index)
 {
     struct band band;
+    if (target->all->export) return true;
     return !kv_offline_band(target->state, index, &band) || band_wanted_by(&band, survivor_id(target));
+}
+
+static struct blob *read_from_sources(struct transfer *t, struct node_range *range)
+{
+    struct blob *copy = NULL;
+    for (const struct recover_source *s = t->r->sources; s < t->r->sources + t->r->nsources && !copy; s++)
+        if (s->log && range->index <= s->last) copy = read_prefix(t, s->log, range);
+    return copy;
 }
 
 static void complete_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
@@ -135,9 +149,7 @@ static void complete_range(void *ctx, uint64_t index, uint32_t off, uint32_t len
     if (!is_wanted(r->target, index)) return;
     for (uint32_t end = off + len; off < end && !has_failed(t); off += range.n) {
         range = (struct node_range){index, off, (uint32_t)min_u64(end - off, RUN_BYTES)};
-        struct blob *own = read_prefix(t, r->target->log, &range), *copy = NULL;
-        for (const struct recover_source *s = r->sources; s < r->sources + r->nsources && !own && !copy; s++)
-            if (s->log && index <= s->last) copy = read_prefix(t, s->log, &range);
+        struct blob *own = read_prefix(t, r->target->log, &range), *copy = own ? NULL : read_from_sources(t, &range);
         if (copy) store_range(t, range, copy);
         if (!own && !copy) add_missing(r, range);
         blob_unref(own);
@@ -150,6 +162,28 @@ static bool is_shared(const struct recover_source *source, const struct log_salv
 {
     return (part->committed && part->index <= source->last) ||
            kv_fork_includes(&source->terms, part->index, part->term);
+}
+
+struct salvaged {
+    struct node_range range;
+    struct disk *disk;
+    struct log_salvage_location location;
+};
+
+static struct blob *read_salvaged(const struct recover_data *r, struct node_range *range)
+{
+    uint8_t key[2 * ORDERED_MAX];
+    struct omap_iter it;
+    struct salvaged found;
+    if (!r->salvaged || !omap_seek(&it, r->salvaged, key_of(key, range->index, range->off + 1))) return NULL;
+    memcpy(&found, omap_iter_value(&it).p, sizeof found);
+    if (found.range.index != range->index || found.range.off > range->off) return NULL;
+    found.location.pos += range->off - found.range.off;
+    range->n = (uint32_t)min_u64(range->n, found.range.off + found.range.n - range->off);
+    struct blob *data = blob_new(range->n);
+    if (log_salvage_read(found.disk, found.location, range->n, data->p) == 0) return data;
+    blob_unref(data);
+    return NULL;
 }
 
 static int take_record(void *transfer, const struct log_salvaged *part)
@@ -168,7 +202,10 @@ static int take_record(void *transfer, const struct log_salvaged *part)
         t->r->absent -= gap.n;
         add_missing(t->r, (struct node_range){index, gap.off, from - gap.off});
         add_missing(t->r, (struct node_range){index, to, gap.off + gap.n - to});
-        store_range(t, (struct node_range){index, from, to - from}, data);
+        struct salvaged found = {{index, from, to - from}, t->source->disk, part->location};
+        found.location.pos += from - off;
+        if (!t->copy) omap_put(t->r->salvaged, key_of(key, index, to), slice_of(&found, sizeof found));
+        store_range(t, found.range, data);
     }
     return t->err ? t->err : t->all->err;
 }
@@ -200,7 +237,8 @@ int recover_add_source(struct recover_data *r, const struct survivor *s)
 void recover_data_free(struct recover_data *r)
 {
     omap_free(r->missing);
-    r->missing = NULL;
+    omap_free(r->salvaged);
+    r->missing = r->salvaged = NULL;
 }
 
 int recover_data(struct recover_data *r, bool copy)
@@ -208,6 +246,7 @@ int recover_data(struct recover_data *r, bool copy)
     struct transfer t = {.r = r, .all = r->target->all, .copy = copy};
     r->found = r->absent = 0;
     r->missing = omap_new();
+    r->salvaged = omap_new();
     kv_offline_ranges(r->target->state, complete_range, &t);
     salvage_sources(&t);
     await_stores(&t, 0);
@@ -222,6 +261,28 @@ int recover_data(struct recover_data *r, bool copy)
     return fail(EXIT_FAILED,
                 "%s: cannot complete its file data: %s. No copy has lost anything; correct this and repeat the command",
                 r->target->dir, err_text(t.err ? t.err : t.all->err));
+}
+
+void recover_retained_data(struct recover_data *r)
+{
+    if (r->missing) return;
+    r->missing = omap_new();
+    kv_offline_retained(r->target->state, complete_range, &(struct transfer){.r = r, .all = r->target->all});
+}
+
+bool recover_read(struct recover_data *r, struct node_range range, uint8_t *to)
+{
+    struct transfer t = {.r = r, .all = r->target->all};
+    for (uint32_t end = range.off + range.n; range.off < end; range.off += range.n, to += range.n) {
+        range.n = end - range.off;
+        struct blob *data = read_prefix(&t, r->target->log, &range);
+        if (!data) data = read_from_sources(&t, &range);
+        if (!data) data = read_salvaged(r, &range);
+        if (!data) return false;
+        memcpy(to, data->p, range.n);
+        blob_unref(data);
+    }
+    return true;
 }
 
 /* ---- what is lost ---- */

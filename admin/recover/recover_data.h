@@ -20,6 +20,8 @@ struct recover_data {
     struct band_members elsewhere; /* survivors whose directories are not here */
     uint64_t found, absent;        /* the result of recover_data(): bytes that a source has, and that none has */
     struct omap *missing;          /* the absent ranges */
+    struct omap *salvaged;         /* the ranges that a search has found, with their locations */
+    const int *cancelled;          /* Unless it is NULL, a value other than 0 ends all reading. */
 };
 
 /* Lets the target take data from the survivor. Returns 0, -ENOENT if that has none, -EXDEV if it is neither of the
@@ -28,6 +30,10 @@ int recover_add_source(struct recover_data *r, const struct survivor *s);
 /* Looks for the data that the target should have and cannot read. With `copy`, it also stores it there, durably. It
  * returns an exit code and has printed any error. */
 int recover_data(struct recover_data *r, bool copy);
+/* The same for the data that only snapshots refer to, unless recover_data() has run. It copies nothing. */
+void recover_retained_data(struct recover_data *r);
+/* Reads a range from any of the directories. Those without a log count only after recover_data(). */
+bool recover_read(struct recover_data *r, struct node_range range, uint8_t *to);
 /* Returns the newest entry of the target whose state the directories can complete. */
 uint64_t recover_complete_index(struct recover_data *r);
 /* Lists what has data on no survivor. Returns the bytes of that data. */

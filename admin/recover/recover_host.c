@@ -1,6 +1,7 @@
 /* recover_host.c - see recover_host.h. */
 #include "admin/recover/recover_host.h"
 
+#include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,7 +12,17 @@
 static int find_meta(const char *dir)
 {
     struct stat st;
-    return stat(machine_path(dir, "meta").text, &st) ? -errno : 0;
+    if (stat(machine_path(dir, "meta").text, &st) == 0) return 0;
+    int err = -errno;
+    DIR *files = opendir(dir);
+    if (!files) return err;
+    for (const struct dirent *file; err && (file = readdir(files));) {
+        if (strncmp(file->d_name, "pay-", strlen("pay-")) == 0 || strcmp(file->d_name, LOG_STORE_MARKER) == 0)
+            err = -EMEDIUMTYPE;
+        if (strncmp(file->d_name, "seg-", strlen("seg-")) == 0) err = 0;
+    }
+    closedir(files);
+    return err;
 }
 
 static int open_disk(struct survivor *s, struct buf *why)
@@ -24,7 +35,13 @@ static int open_disk(struct survivor *s, struct buf *why)
     return io_disk_inspect(s->all->loop, s->dir, &s->disk, why);
 }
 
-static void open_stores(struct survivor *s) { stores_open_recorded(s->all->loop, s->disk, &s->config.stores); }
+static void open_stores(struct survivor *s)
+{
+    const struct survivors_export *export = s->all->export;
+    for (uint32_t i = 0; export && i < export->stores.n; i++)
+        stores_add(&s->config.stores, export->stores.dirs[i].path);
+    stores_open_recorded(s->all->loop, s->disk, &s->config.stores);
+}
 
 /* A disk's thread may still write from the log's buffers, so the disk is closed first. */
 static void close_survivor(struct survivor *s)

@@ -74,24 +74,28 @@ static int find_candidate(const struct recover_log *r, struct kv_offline *state,
     return 0;
 }
 
-/* The node may have freed data of the earlier state, have given it to other members since, or never have held it. */
-static bool is_better(const struct recover_log *r, struct kv_offline *earlier, struct kv_offline *newest,
-                      uint64_t index)
+bool recover_may_go_back(const struct log *log)
 {
-    struct shortfall then = shortfall_of(r, earlier, index), now = shortfall_of(r, newest, index);
-    if (then.assigned_elsewhere || now.assigned_elsewhere) return false;
-    return !kv_offline_is_witness(newest, r->node_id) && then.bytes <= now.bytes;
+    for (uint64_t index = checkpoint_of(log) + 1; index <= log_last(log); index++)
+        if (log_is_thin(log, index)) return true;
+    return false;
 }
 
+/* The node may have freed data of the earlier state, have given it to other members since, or never have held it. Only
+ * one state is in memory at a time. */
 int recover_point(const struct recover_log *r, uint64_t *out)
 {
-    struct kv_offline *newest = NULL, *earlier = NULL;
+    struct kv_offline *state = NULL;
     uint64_t candidate = *out = log_last(r->log);
-    int err = kv_offline_open(r->log, &newest);
-    if (!err) err = find_candidate(r, newest, &candidate);
-    if (!err && candidate < *out) err = recover_replay(r, candidate, &earlier);
-    if (!err && earlier && is_better(r, earlier, newest, candidate)) *out = candidate;
-    kv_offline_free(earlier);
-    kv_offline_free(newest);
+    int err = kv_offline_open(r->log, &state);
+    if (!err) err = find_candidate(r, state, &candidate);
+    bool may_help = !err && candidate < *out && !kv_offline_is_witness(state, r->node_id);
+    const struct shortfall now = may_help ? shortfall_of(r, state, candidate) : (struct shortfall){0};
+    kv_offline_free(state);
+    if (!may_help || now.assigned_elsewhere) return err;
+    err = recover_replay(r, candidate, &state);
+    const struct shortfall then = err ? now : shortfall_of(r, state, candidate);
+    if (!err && !then.assigned_elsewhere && then.bytes <= now.bytes) *out = candidate;
+    kv_offline_free(state);
     return err;
 }

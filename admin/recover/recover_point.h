@@ -24,6 +24,8 @@ struct recover_log {
 
 /* Builds the state after the entry `last`. The caller frees *out, also after an error. */
 int recover_replay(const struct recover_log *r, uint64_t last, struct kv_offline **out);
+/* Returns whether there is a thin entry after the checkpoint, without which the last entry is the best. */
+bool recover_may_go_back(const struct log *log);
 /* Finds the newest entry whose state is complete. That is the log's last entry if going back would not help. */
 int recover_point(const struct recover_log *r, uint64_t *out);
 

@@ -45,7 +45,7 @@ static int ask_fork(const struct admin *j, const struct survivor *s, struct kv_f
 
 int recover_check_rejoin(const struct survivor *s, const struct kv_fork *fork, const struct node_facts *member)
 {
-    if (!kv_fork_includes(fork, s->sure, s->sure_term) || s->rec.raft.hard.term >= fork->next_term)
+    if (!kv_fork_includes(fork, s->sure, survivor_sure_term(s)) || s->rec.raft.hard.term >= fork->next_term)
         return fail(EXIT_FAILED,
                     "%s has committed entries that the recovered cluster lacks, so it cannot rejoin. To get those "
                     "writes, recover it as a cluster of its own and copy the files. " COPY_INSTEAD,

@@ -2,8 +2,10 @@
 #include "admin/recover/recover_survivor.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/format.h"
+#include "kv/offline.h"
 #include "util/text.h"
 
 /* ---- what the log reports ---- */
@@ -64,10 +66,22 @@ static void describe(struct survivor *s)
     s->last = s->durable = max_u64(raft->last, raft->snapshot_index);
     s->last_term = term_at(raft, s->last);
     s->sure = min_u64(log_sure(s->log), s->last);
-    s->sure_term = term_at(raft, s->sure);
     s->fork = (struct kv_fork){.cluster = s->rec.cluster_id, .committed = s->sure, .last = s->last};
     list_terms(raft, &s->fork);
     s->ckpt_err = node_stored_members(s->log, &s->members, &s->fork.cluster);
+    if (s->config.rescue && s->config.rescue->lacks_meta) { /* A segment's header may be older than a recovery. */
+        s->rec.cluster_id = s->fork.cluster;
+        log_set_identity(s->log, s->fork.cluster);
+    }
+}
+
+uint64_t survivor_sure_term(const struct survivor *s) { return term_at(&s->rec.raft, s->sure); }
+
+bool survivor_is_intact(const struct survivor *s)
+{
+    const struct log_rescue *rescue = s->config.rescue;
+    if (rescue && (rescue->needs_recovery || rescue->has_older_checkpoint)) return false;
+    return survivor_is_usable(s) && !s->rec.damaged && s->rec.raft.hard.standing == RAFT_VOTER;
 }
 
 static void show_absent_stores(const struct survivor *s)
@@ -81,21 +95,39 @@ static void show_absent_stores(const struct survivor *s)
                    disk->path, log_disk_state_name(disk->state));
 }
 
+static void show_rescue(FILE *out, const struct log_rescue *rescue)
+{
+    if (rescue->lacks_meta) fputs("  its file `meta` is missing or damaged, which costs no data\n", out);
+    if (rescue->has_older_checkpoint)
+        fputs("  its checkpoint is missing or damaged, so the log is replayed from an earlier point\n", out);
+    if (rescue->patched) fputs("  its log has bad pages that cost only the file data in them\n", out);
+}
+
 static void show(const struct survivor *s)
 {
+    FILE *out = survivors_output(s->all);
+    const struct log_rescue *rescue = s->config.rescue;
     if (!s->rec.cluster_id) {
-        printf("%s: node %" PRIu64 ", was never part of a cluster, or was emptied: unusable\n", s->dir, survivor_id(s));
+        fprintf(out, "%s: node %" PRIu64 ", was never part of a cluster, or was emptied: unusable\n", s->dir,
+                survivor_id(s));
         return;
     }
+    if (s->all->export && s->all->export->quiet && survivor_is_intact(s)) return;
     enum raft_standing standing = s->rec.raft.hard.standing;
-    printf("%s: node %" PRIu64 " of cluster %016" PRIx64 ", entries up to %" PRIu64 " (term %" PRIu64
-           "), checkpoint at %" PRIu64 ", %s%s\n",
-           s->dir, survivor_id(s), s->rec.cluster_id, s->last, s->last_term, s->rec.raft.snapshot_index,
-           standing == RAFT_VOTER ? "intact" : raft_standing_name(standing),
-           s->rec.damaged ? ", DAMAGED: later entries are lost" : "");
-    show_absent_stores(s);
+    const char *condition = standing != RAFT_VOTER  ? raft_standing_name(standing)
+                            : survivor_is_intact(s) ? "intact"
+                                                    : "damaged";
+    bool is_cut = rescue ? rescue->reached > 0 : s->rec.damaged;
+    fprintf(out,
+            "%s: node %" PRIu64 " of cluster %016" PRIx64 ", entries up to %" PRIu64 " (term %" PRIu64
+            "), checkpoint at %" PRIu64 ", %s%s\n",
+            s->dir, survivor_id(s), s->rec.cluster_id, s->last, s->last_term, s->rec.raft.snapshot_index, condition,
+            is_cut ? ", DAMAGED: later entries are lost" : "");
+    if (rescue) show_rescue(out, rescue);
+    if (!s->all->export) show_absent_stores(s);
     if (s->ckpt_err)
-        printf("  unusable, no node can start from it: its checkpoint cannot be read: %s\n", err_text(s->ckpt_err));
+        fprintf(out, "  unusable, no node can start from it: its checkpoint cannot be read: %s\n",
+                err_text(s->ckpt_err));
 }
 
 int survivor_check_writable(const struct survivor *s)
@@ -105,7 +137,7 @@ int survivor_check_writable(const struct survivor *s)
                 s->dir);
 }
 
-static int open_log(struct survivor *s, struct buf *why)
+static int open_log(struct survivor *s, bool rescues, struct buf *why)
 {
     s->config = (struct log_config){.cb = {.arg = s,
                                            .persisted = persisted,
@@ -113,13 +145,29 @@ static int open_log(struct survivor *s, struct buf *why)
                                            .failed = failed,
                                            .trimmed = trimmed,
                                            .live_ranges = live_ranges},
+                                    .file_data = kv_command_file_data,
+                                    .rescue = rescues ? xcalloc(1, sizeof(struct log_rescue)) : NULL,
                                     .trace = &s->all->trace};
+    if (rescues) s->config.rescue->only_reads = s->all->export != NULL;
     int err = s->all->host->open_disk(s, why);
     if (!err) err = log_owner(s->disk, &s->config.node_id);
+    if (err == QE_CORRUPT && rescues && log_salvage_node(s->disk, &s->config.node_id) == 0)
+        err = log_salvage_cluster(s->disk, &s->config.rescue->cluster) ? QE_CORRUPT : 0;
     if (!err) s->all->host->open_stores(s);
     if (!err) err = log_open(s->disk, s->clock, &s->config, &s->log, &s->rec, why);
     if (err && why->n == 0) put_bytes(why, slice_str(err_text(err)));
     return err;
+}
+
+static int refuse(const struct survivors *all, const char *dir, int err)
+{
+    if (err == -EMEDIUMTYPE)
+        return fail(EXIT_FAILED,
+                    "%s is not a node's data directory, but a data disk. It has file contents without their names, "
+                    "which only a data directory has. Give that to --from-survivor%s",
+                    dir, all->export ? ", and this disk to --store" : "");
+    return fail(EXIT_FAILED, "%s is not a node's data directory: %s%s", dir, err_text(err),
+                err == -ENOENT ? ". Name the directory that has the files `meta` and `seg-*`" : "");
 }
 
 int survivors_add(struct survivors *all, const char *dir, bool is_source)
@@ -128,15 +176,17 @@ int survivors_add(struct survivors *all, const char *dir, bool is_source)
     check(all->n <= RAFT_PEERS_MAX);
     int meta_err = all->host->find_meta(dir);
     bool is_store = meta_err != 0;
-    if (is_store && !is_source)
-        return fail(EXIT_FAILED, "%s is not a node's data directory: %s", dir, err_text(meta_err));
+    if (is_store && !is_source) return refuse(all, dir, meta_err);
     struct survivor *s = &all->v[all->n++];
     *s = (struct survivor){.all = all, .dir = dir, .read_only = is_source || all->dry_run};
-    int err = is_store ? s->all->host->open_disk(s, &why) : open_log(s, &why);
+    int err = is_store ? s->all->host->open_disk(s, &why) : open_log(s, !is_source, &why);
     if (s->disk && (err == -EIO || (is_source && err == -ENOENT))) err = QE_CORRUPT;
     if (err == QE_CORRUPT) {
-        printf("%s: unusable, no node can start from it: %.*s\n", dir, (int)why.n, (const char *)why.p);
+        fprintf(survivors_output(all), "%s: unusable, no node can start from it: %.*s\n", dir, (int)why.n,
+                (const char *)why.p);
     } else if (err) {
+        if (all->export && err == QE_BUSY)
+            buf_printf(&why, ". Stop that node, or back up its cluster without --from-survivor");
         fail(EXIT_FAILED, "%s: %.*s", dir, (int)why.n, (const char *)why.p);
     } else if (!is_store) {
         describe(s);
@@ -151,6 +201,7 @@ void survivors_close(struct survivors *all)
     for (struct survivor *s = all->v; s < all->v + all->n; s++) {
         kv_offline_free(s->state);
         all->host->close(s);
+        free(s->config.rescue);
     }
     all->n = 0;
 }
@@ -161,7 +212,7 @@ uint64_t survivor_last_shared(const struct survivor *s, const struct kv_fork *ot
     by_term.committed = 0;
     for (uint64_t index = min_u64(s->last, other->last); index > s->sure; index--)
         if (kv_fork_includes(&by_term, index, term_at(&s->rec.raft, index))) return index;
-    return kv_fork_includes(other, s->sure, s->sure_term) ? s->sure : other->committed;
+    return kv_fork_includes(other, s->sure, survivor_sure_term(s)) ? s->sure : other->committed;
 }
 
 const char *survivor_address_of(const struct survivor *s, uint64_t id)
@@ -201,6 +252,7 @@ static void fetched(struct log_fetch *fetch, int err)
 {
     struct replay *r = fetch->arg;
     r->err = err ? err : kv_offline_apply_cached(r->state, r->survivor->log, fetch->first);
+    if (!err) log_uncache(r->survivor->log, fetch->first);
     r->done = true;
     survivors_wake(r->survivor->all);
 }

@@ -5,6 +5,7 @@
 
 #include "admin/client/cluster.h"
 #include "admin/recover/recover_point.h"
+#include "raft/log/rescue.h"
 
 struct survivors;
 
@@ -14,12 +15,12 @@ struct survivor {
     struct disk *disk;
     struct clock *clock;
     bool read_only;
-    struct log_config config;
-    struct log *log; /* NULL if the directory is too damaged to open */
+    struct log_config config; /* It has no `rescue` if the directory is a mere source of file data. */
+    struct log *log;          /* NULL if the directory is too damaged to open */
     struct log_recovered rec;
     int ckpt_err;                /* its checkpoint cannot be read, so a node would not start on it */
     uint64_t last, last_term;    /* its newest entry */
-    uint64_t sure, sure_term;    /* the newest entry that it knows to be committed */
+    uint64_t sure;               /* the newest entry that it knows to be committed */
     struct kv_fork fork;         /* what a cluster that continues this log records, except for `next_term` */
     struct raft_members members; /* its newest configuration, which may be empty */
     struct kv_offline *state;    /* NULL until survivor_replay() */
@@ -29,7 +30,8 @@ struct survivor {
 
 /* The machine on which the command runs, which is real (recover_host.h) or simulated. */
 struct survivor_host {
-    int (*find_meta)(const char *dir);                     /* Returns 0 for a data directory, and otherwise an error. */
+    /* Returns 0 for a data directory, even a damaged one, -EMEDIUMTYPE for a data disk, and otherwise an error. */
+    int (*find_meta)(const char *dir);
     int (*open_disk)(struct survivor *s, struct buf *why); /* Sets `disk` and `clock`, and may set `read_only`. */
     void (*open_stores)(struct survivor *s);               /* those that the directory records */
     void (*close)(struct survivor *s);                     /* Closes the disks and the log, as far as they are open. */
@@ -37,7 +39,15 @@ struct survivor_host {
     void (*wake)(void *loop);
 };
 
+/* What differs when `backup` opens the directories. */
+struct survivors_export {
+    struct log_stores_config
+        stores; /* Only the paths are set. Each directory tries them before those that it records. */
+    bool quiet;
+};
+
 struct survivors {
+    const struct survivors_export *export; /* NULL for `recover` */
     const struct survivor_host *host;
     void *loop;
     struct trace trace;
@@ -50,6 +60,8 @@ struct survivors {
 
 static inline void survivors_wait(struct survivors *all) { all->host->wait(all->loop); }
 static inline void survivors_wake(struct survivors *all) { all->host->wake(all->loop); }
+/* The stdout of a backup may be its archive. */
+static inline FILE *survivors_output(const struct survivors *all) { return all->export ? stderr : stdout; }
 void survivors_close(struct survivors *all);
 /* Opens the next directory, and prints what it holds. A damaged one is not an error. A mere source of file data
  * is only read, and may be any directory with segments, such as a store on its own. */
@@ -60,6 +72,9 @@ int survivor_check_writable(const struct survivor *s);
 static inline uint64_t survivor_id(const struct survivor *s) { return s->config.node_id; }
 /* Returns whether a node of some cluster could start on it. */
 static inline bool survivor_is_usable(const struct survivor *s) { return s->rec.cluster_id && !s->ckpt_err; }
+uint64_t survivor_sure_term(const struct survivor *s);
+/* Returns whether a node would start on it with all its entries, without `recover`. */
+bool survivor_is_intact(const struct survivor *s);
 /* Returns its newest entry that the other log is known to have too, whether or not it is known to be committed. */
 uint64_t survivor_last_shared(const struct survivor *s, const struct kv_fork *other);
 /* Returns the address that its configuration has for a member, or "". */

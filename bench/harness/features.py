@@ -11,7 +11,7 @@ from pathlib import Path
 
 from .quorumfs import Quorumfs, TcpQuorumfs
 from .report import markdown, number
-from .system import Settings, run
+from .system import Settings, run, stop
 from .workloads import rate
 
 MIB = 1 << 20
@@ -40,7 +40,9 @@ def tls(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[st
 
 
 def backup_round(root: Path, settings: Settings, mode: str, write: list[object]) -> dict[str, tuple[float, float]]:
-    """Returns the seconds and the peak MiB of each step. Backups and reads discard their output."""
+    """Returns the seconds and the peak MiB of each step. Backups and reads discard their output.
+
+    The memory of the step `survivor` is a share of its node's."""
     def timed(*command: object) -> tuple[float, float]:
         run("sync", "-f", root)
         start = time.monotonic()
@@ -57,6 +59,13 @@ def backup_round(root: Path, settings: Settings, mode: str, write: list[object])
         # GNU tar does not read the files if the archive is /dev/null.
         steps["read"] = timed("tar", "-b", 2048, "-cf", "/dev/zero", "-C", system.point, ".")
         steps["backup"] = timed(system.program, "backup", "-q", "-C", system.members, "/dev/null")
+        system.unmount(system.point)
+        system.wait_for("all voters", system.healthy)
+        peak_kib = Path(f"/proc/{system.nodes[1].pid}/status").read_text().split("VmHWM:")[1].split()[0]
+        for node in system.nodes.values():
+            stop(node)
+        seconds, mib = timed(system.program, "backup", "-q", "--from-survivor", system.root / "n1", "/dev/null")
+        steps["survivor"] = seconds, mib * 1024 / int(peak_kib)
     with system.running():
         steps["restore"] = timed(system.program, "restore", "-q", "-C", system.members, archive)
     archive.unlink()
@@ -74,13 +83,17 @@ def backup(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator
         ("one large file, MiB/s", mib, ["dd", f"if={root}/large", "of=large", "bs=1M"]),
         ("4 KiB files, per second", files, ["tar", "-xf", root / "small.tar"])]
     table = [["Workload", "Command", "Through a mount", "Ratio", "Peak memory, MiB"]]
+    offline = [["Workload", "From a survivor", "From the cluster", "Ratio", "Share of the node's peak memory"]]
     for label, amount, write in workloads:
         rounds = [backup_round(root, settings, args.systems[0], write) for _ in range(args.rounds or 3)]
         samples = {step: [amount / steps[step][0] for steps in rounds] for step in rounds[0]}
         for verb, step, other in (("Back up", "backup", "read"), ("Restore", "restore", "write")):
             memory = statistics.median(steps[step][1] for steps in rounds)
             table.append([f"{verb} {label}", *comparison(samples, step, other, step), f"{memory:.0f}"])
+        share = statistics.median(steps["survivor"][1] for steps in rounds)
+        offline.append([f"Back up {label}", *comparison(samples, "survivor", "backup", "survivor"), f"{share:.2f}"])
     yield markdown(table)
+    yield markdown(offline)
 
 
 def lock_rate(paths: list[Path], seconds: float) -> float:

@@ -7,6 +7,7 @@
 
 #include "admin/client/diagnose.h"
 #include "admin/client/member_name.h"
+#include "admin/monitor/standby.h"
 #include "cli/admin/scrub_damage.h"
 #include "cli/options.h"
 #include "util/json.h"
@@ -39,6 +40,7 @@ struct run {
     bool json, list;
     struct cluster members;
     struct at_risk damaged;
+    struct restorable intact;
     struct io_loop *loop;
     struct target targets[2 * RAFT_PEERS_MAX];
     unsigned count;
@@ -158,7 +160,7 @@ static void print_json(const struct run *r)
     json_t *members = json_array();
     for (unsigned i = 0; i < r->count; i++) json_array_append_new(members, target_json(&r->targets[i]));
     json_t *object = json_pack("{so}", "members", members);
-    if (r->list) json_object_set_new(object, "damaged", scrub_damage_json(&r->damaged));
+    if (r->list) json_object_set_new(object, "damaged", scrub_damage_json(&r->damaged, &r->intact));
     put_json(object, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
 }
 
@@ -172,7 +174,7 @@ static void print_summary(const struct run *r, const struct cluster_facts *f)
             scrub_print_result(t->node);
         putchar('\n');
     }
-    if (r->damaged.records.n) scrub_damage_print(&r->damaged, f);
+    if (r->damaged.records.n) scrub_damage_print(&r->damaged, &r->intact, f);
 }
 
 static int verdict(const struct run *r)
@@ -242,10 +244,13 @@ static int scrub_members(struct run *r, struct cluster_facts *f)
     for (unsigned i = 0; i < r->count; i++) start(&r->targets[i], r->rate);
     follow(r);
     if (r->list) find_damaged(r);
+    if (r->damaged.records.n && !standby_is_site(f))
+        scrub_damage_search(&r->members, r->timeout_ms, &r->damaged, &r->intact);
     if (r->json)
         print_json(r);
     else
         print_summary(r, f);
+    restorable_free(&r->intact);
     return verdict(r);
 }
 

@@ -5,6 +5,7 @@
 
 #include "admin/monitor/report.h"
 #include "admin/monitor/standby.h"
+#include "cli/backup/catalog.h"
 #include "util/json.h"
 #include "util/text.h"
 
@@ -41,10 +42,24 @@ int scrub_damage_ask(struct io_loop *loop, const char addr[ADDR_MAX], struct buf
     return err;
 }
 
-static void print_deletion(void *unused, const struct kv_at_risk *record)
+void scrub_damage_search(const struct cluster *cluster, uint64_t timeout_ms, const struct at_risk *list,
+                         struct restorable *out)
+{
+    struct cli_client client;
+    struct catalog catalog;
+    cli_client_open(&client, cluster, "scrub");
+    struct backup_job job = {.loop = client.loop, .kv = client.kv, .timeout_ms = timeout_ms};
+    *out = (struct restorable){.incomplete = catalog_load(&catalog, &client, timeout_ms, 0) != EXIT_OK};
+    if (!out->incomplete) restorable_find(&job, catalog.snapshots, catalog.count, list, out);
+    catalog_free(&catalog);
+    cli_client_close(&client);
+}
+
+static void print_deletion(void *count, const struct kv_at_risk *record)
 {
     struct buf name = {0}, quoted = {0};
     if (!record->is_snapshot) return;
+    ++*(unsigned *)count;
     put_bytes(&name, record->name);
     put_u8(&name, 0);
     text_shell_quote(&quoted, (const char *)name.p);
@@ -60,7 +75,30 @@ static void find_unlinked(void *found, const struct kv_at_risk *record)
     *(bool *)found |= !record->is_snapshot && slice_eq(record->name, slice_str(name));
 }
 
-void scrub_damage_print(const struct at_risk *list, const struct cluster_facts *f)
+/* No deletion is printed while a snapshot may have the last intact version of a damaged file. */
+static void print_steps(const struct at_risk *list, const struct restorable *intact)
+{
+    unsigned snapshots = 0;
+    if (intact->count) restorable_print(stdout, intact);
+    printf("\nIf a disk is absent, mount it. If an old disk or data directory still exists, copy the data back with\n"
+           "`quorumfs recover --copy-to`. ");
+    if (intact->count) {
+        printf("Otherwise restore those versions, and delete no snapshot until then:\n");
+        restorable_print_commands(stdout, intact);
+    } else if (intact->incomplete) {
+        printf("Delete no snapshot, because it may have intact versions. Search again:\n");
+    } else {
+        printf("Otherwise delete these files or replace them from a backup, and then run:\n");
+        at_risk_each(list, print_deletion, &snapshots);
+    }
+    printf("  quorumfs scrub --list-damaged\n");
+    if (snapshots)
+        printf("A snapshot is deleted with its intact files, so first undelete any renamed or deleted ones that you "
+               "need.\n");
+    printf("Until then, `quorumfs backup --skip-damaged` saves everything else.\n");
+}
+
+void scrub_damage_print(const struct at_risk *list, const struct restorable *intact, const struct cluster_facts *f)
 {
     bool unlinked = false;
     at_risk_each(list, find_unlinked, &unlinked);
@@ -81,28 +119,37 @@ void scrub_damage_print(const struct at_risk *list, const struct cluster_facts *
     if (unlinked)
         printf("\nAn inode without a name is a deleted file. It is freed when all programs have closed it, and every\n"
                "disconnected mount has returned or expired.\n");
-    printf("\nIf a disk is absent, mount it. If an old disk or data directory still exists, copy the data back with\n"
-           "`quorumfs recover --copy-to`. Otherwise delete these files or replace them from a backup, and then run:\n");
-    at_risk_each(list, print_deletion, NULL);
-    printf("  quorumfs scrub --list-damaged\n"
-           "Until then, `quorumfs backup --skip-damaged` saves everything else.\n");
+    print_steps(list, intact);
 }
 
-static void add_record(void *array, const struct kv_at_risk *record)
+struct listing {
+    json_t *array;
+    const struct restorable *intact;
+};
+
+static void set_name(json_t *object, const char *key, struct slice name)
 {
+    struct buf text = {0};
+    put_bytes(&text, name);
+    put_u8(&text, 0);
+    json_object_set_new(object, key, report_string((const char *)text.p));
+    buf_free(&text);
+}
+
+static void add_record(void *listing, const struct kv_at_risk *record)
+{
+    const struct listing *l = listing;
     json_t *object = json_pack("{ss}", "type", record->is_snapshot ? "snapshot" : "file");
-    struct buf name = {0};
-    put_bytes(&name, record->name);
-    put_u8(&name, 0);
-    json_object_set_new(object, "name", report_string((const char *)name.p));
-    buf_free(&name);
+    struct slice snapshot = restorable_snapshot(l->intact, record->name);
+    set_name(object, "name", record->name);
     if (!record->is_snapshot) json_set_number(object, "lost_bytes", record->bytes);
-    json_array_append_new(array, object);
+    if (!record->is_snapshot && snapshot.n) set_name(object, "intact_snapshot", snapshot);
+    json_array_append_new(l->array, object);
 }
 
-json_t *scrub_damage_json(const struct at_risk *list)
+json_t *scrub_damage_json(const struct at_risk *list, const struct restorable *intact)
 {
-    json_t *array = json_array();
-    at_risk_each(list, add_record, array);
-    return array;
+    struct listing l = {json_array(), intact};
+    at_risk_each(list, add_record, &l);
+    return l.array;
 }

@@ -4,12 +4,15 @@
 
 #include <jansson.h>
 
-#include "admin/client/at_risk.h"
+#include "admin/recover/restorable.h"
 
 /* Appends each struct node_range that the node's last pass has found lost. Returns 0 or an error. */
 int scrub_damage_ask(struct io_loop *loop, const char addr[ADDR_MAX], struct buf *ranges);
+/* Searches the snapshots for intact versions of the listed files. */
+void scrub_damage_search(const struct cluster *cluster, uint64_t timeout_ms, const struct at_risk *list,
+                         struct restorable *out);
 /* Prints a list that is not empty, and the steps that end the damage. */
-void scrub_damage_print(const struct at_risk *list, const struct cluster_facts *f);
-json_t *scrub_damage_json(const struct at_risk *list);
+void scrub_damage_print(const struct at_risk *list, const struct restorable *intact, const struct cluster_facts *f);
+json_t *scrub_damage_json(const struct at_risk *list, const struct restorable *intact);
 
 #endif

@@ -17,6 +17,7 @@ static void put_command(struct buf *line, const struct rollback_advice *advice, 
 {
     char *name = str_printf("%.*s", (int)from->name.n, (const char *)from->name.p);
     buf_printf(line, "%squorumfs undelete --replace%s", line->n ? " && " : "", advice->force ? " --force" : "");
+    if (advice->no_verify) buf_printf(line, " --no-verify");
     put_option(line, "-C", advice->cluster);
     put_option(line, "--identity", advice->identity);
     put_option(line, "--from", name);
@@ -71,4 +72,15 @@ void advice_undo(const struct rollback_advice *advice, const struct fs_snapshot 
     }
     print("  to undo it: ", &line);
     print("  to undo it, remove what did not exist before:", &created);
+}
+
+void advice_free_space(const struct rollback_advice *advice, const struct fs_snapshot *saved)
+{
+    struct buf line = {0};
+    char *name = str_printf("%.*s", (int)saved->name.n, (const char *)saved->name.p);
+    put_option(&line, "quorumfs snapshot delete", name);
+    put_option(&line, "-C", advice->cluster);
+    put_option(&line, "--identity", advice->identity);
+    print("  to free the space of replaced and deleted files, and give up undoing it:", &line);
+    free(name);
 }

@@ -10,17 +10,20 @@
 #include "cli/backup/backup_meter.h"
 #include "cli/backup/catalog.h"
 #include "admin/client/scope.h"
+#include "admin/recover/export.h"
 #include "kv/path.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30 * 1000, DEFAULT_STALL_MS = 10 * 60 * 1000 };
 
 static const char backup_usage[] =
     "usage: quorumfs backup [-C CLUSTER] [--path DIR] [--snapshot NAME [--since OLDER]] [OPTIONS] FILE\n"
+    "       quorumfs backup --from-survivor DIR [--store DIR]... [OPTIONS] FILE\n"
     "       quorumfs backup --verify FILE\n"
     "\n"
     "Writes a consistent snapshot of the tree to a tar archive while the cluster stays in use.\n"
     "A FILE that ends in .zst is compressed, and - means stdout. An existing FILE is replaced\n"
-    "when the new backup is complete.\n";
+    "when the new backup is complete. With --from-survivor it needs no cluster: it checks and reads\n"
+    "the data directories of stopped nodes, and does not change them.\n";
 
 static const char restore_usage[] =
     "usage: quorumfs restore [-C CLUSTER] [--to DIR] [OPTIONS] FILE [INCREMENT...]\n"
@@ -33,6 +36,7 @@ struct command {
     const char *name, *spec, *dir, *file, *snapshot, *since;
     struct parsed_line parsed;
     struct catalog catalog;
+    struct export_request export;
     bool quiet, verify;
     bool has_online_option; /* one that --verify cannot use */
     struct scope scope;
@@ -62,6 +66,12 @@ static const struct option_row backup_options[] = {
      "fail if the output accepts nothing for this long (default 10m; 0: no limit)"},
     {"--skip-damaged", OPTION_ON, FIELD(job.skip_damaged),
      "leave out and list the files that have lost data; the exit code is then 7"},
+    {"--from-survivor DIR", OPTION_CALL, FIELD(export),
+     "read this data directory of a stopped node instead of a cluster; repeatable", .call = export_add_survivor},
+    {"--store DIR", OPTION_CALL, FIELD(export),
+     "with --from-survivor: a data disk that is not at its recorded path; repeatable", .call = export_add_store},
+    {"--newest", OPTION_ON, FIELD(export.newest),
+     "with --from-survivor: take the newest state, even if an earlier one has all its data"},
     {"--verify", OPTION_ON, FIELD(verify), "check the backup in FILE (- means stdin), without a cluster",
      .tag = OFFLINE},
     {"-q, --quiet", OPTION_ON, FIELD(quiet), "print only errors and warnings", .tag = OFFLINE},
@@ -102,6 +112,11 @@ static int parse(struct command *c, int argc, char **argv, const struct command_
     if (code) return code;
     if (!c->parsed.count) return usage_error(c->name, "name the archive FILE, or - for a pipe");
     c->file = c->parsed.operands[0];
+    if (!c->export.ndirs && (c->export.nstores || c->export.newest))
+        return usage_error(c->name, "--store and --newest need --from-survivor");
+    if (c->export.ndirs && (c->spec || c->since || c->verify || c->job.timeout_ms != DEFAULT_TIMEOUT_MS))
+        return usage_error(c->name, "--from-survivor cannot be combined with -C, --since, --timeout or --verify");
+    if (c->export.ndirs) return 0;
     if (c->since && !c->snapshot && !c->dir) return since_needs_snapshot(c);
     if (!c->verify) return scope_parse(&c->scope, c->name, c->spec, c->dir);
     return c->has_online_option ? usage_error(c->name, "--verify works offline and takes no option but --quiet") : 0;
@@ -182,6 +197,26 @@ static int report_omitted(const struct backup_job *job)
 
 static void exit_now(void *code) { _exit(*(int *)code); }
 
+static int open_survivors(struct command *c, struct exporter **exporter)
+{
+    c->export.path = c->dir;
+    c->export.snapshot = c->snapshot;
+    c->export.file = c->file;
+    c->export.quiet = c->quiet;
+    return export_open(&c->export, &c->job, exporter);
+}
+
+static int finish_export(struct command *c, struct exporter *exporter)
+{
+    backup_meter_stop(&c->meter);
+    signal(SIGINT, SIG_DFL); /* The search of the snapshots can take long, and leaves nothing to clean up. */
+    signal(SIGTERM, SIG_DFL);
+    int code = export_conclude(exporter);
+    if (c->job.stuck) _exit(code);
+    export_close(exporter);
+    return code;
+}
+
 static int finish_job(struct command *c)
 {
     backup_meter_stop(&c->meter);
@@ -253,19 +288,23 @@ static int write_archive(struct command *c)
     if (implies_other_compression(suffix))
         return usage_error(c->name, "cannot write %s files; end the name in .zst or .tar, or pipe - to a compressor",
                            suffix);
+    struct exporter *exporter = NULL;
     int code = confirm_replacement(c->file);
-    if (!code) code = connect_and_locate(c, false);
+    if (!code) code = c->export.ndirs ? open_survivors(c, &exporter) : connect_and_locate(c, false);
+    if (code && exporter) export_close(exporter);
     if (code) return code;
-    warn_if_in_cluster(c);
+    if (!exporter) warn_if_in_cluster(c);
     signal(SIGXFSZ, SIG_IGN);
     int err = backup_file_open(&file, c->file);
     start_job(c, "backed up");
-    if (!err) err = backup_create(&c->job, c->dir, file.fd, suffix && strcmp(suffix, ".zst") == 0);
+    bool compress = suffix && strcmp(suffix, ".zst") == 0;
+    if (!err)
+        err = exporter ? export_write(exporter, file.fd, compress) : backup_create(&c->job, c->dir, file.fd, compress);
     if (!err) err = backup_file_commit(&file);
     if (err) backup_fail(&c->job, -EIO, "cannot write '%s': %s", c->file, err_text(err));
     if (c->job.stuck) file.fd = -1; /* The blocked thread still uses it. */
     backup_file_close(&file);
-    return finish_job(c);
+    return exporter ? finish_export(c, exporter) : finish_job(c);
 }
 
 static int open_input(const struct command *c, const char *name, struct backup_input *input)
@@ -301,8 +340,7 @@ int cmd_backup(int argc, char **argv)
 {
     struct command c;
     int code = parse(&c, argc, argv, &backup_line);
-    if (code) return code;
-    code = c.verify ? read_archive(&c) : write_archive(&c);
+    if (!code) code = c.verify ? read_archive(&c) : write_archive(&c);
     catalog_free(&c.catalog);
     return code;
 }

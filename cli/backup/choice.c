@@ -1,6 +1,7 @@
 /* choice.c - see choice.h. */
 #include "cli/backup/choice.h"
 
+#include "cli/backup/undelete_check.h"
 #include "cli/backup/undelete_text.h"
 #include "util/text.h"
 
@@ -57,8 +58,18 @@ int choice_make(const struct resolver *r, struct choice *choice, bool replaces)
     if (made == BACKUP_ONLY_SAVED)
         return fail(EXIT_ABSENT, "only states saved by --replace have %s; name one, as in --from %s", choice->path,
                     quoted_name(choice->version.snapshot).text);
+    if (choice->needs_check && undelete_prefer_readable(&h.history, choice->path, replaces, &choice->version))
+        choice->needs_check = false;
+    if (r->job->err)
+        return fail(catalog_job_failed(r->job, r->client), "--no-verify restores %s without reading it", choice->path);
     choice->snapshot = backup_snapshot_of(&h, choice->version.age);
     return 0;
+}
+
+int choice_verify(const struct resolver *r, const struct choice *choice, bool replaces)
+{
+    struct backup_cluster_history h = history_of(r, choice);
+    return undelete_verify(&h.history, &choice->version, choice->path, replaces, r->job);
 }
 
 void choice_mention_older(const struct resolver *r, const struct choice *choice, bool replaces)

@@ -12,6 +12,7 @@ struct choice {
     char from[FS_NAME_MAX + 1]; /* the name of the snapshot; "": the newest suitable one */
     const char *given;          /* the operand */
     bool in_snapshots;          /* The operand leads through .snapshots. */
+    bool needs_check;           /* The data has yet to be read. choice_make() clears it if it has done so. */
     bool was_absent;            /* before the first attempt of a rollback */
 
     const struct fs_snapshot *snapshot;
@@ -20,6 +21,8 @@ struct choice {
 
 /* With `replaces`, the states that earlier replacements have saved are used only by name. */
 int choice_make(const struct resolver *r, struct choice *choice, bool replaces);
+/* See undelete_verify(). */
+int choice_verify(const struct resolver *r, const struct choice *choice, bool replaces);
 /* Prints the distinct versions, below the path if `with_path` is set. */
 int choice_list(const struct resolver *r, const struct choice *choice, bool with_path);
 /* Prints a note if older snapshots have entries that the chosen one lacks. */

@@ -31,7 +31,7 @@ static const char usage[] = "usage: quorumfs undelete [--from NAME] [--to PATH] 
 
 struct command {
     const char *spec, *identity, *from, *to;
-    bool list, replace, dry_run;
+    bool list, replace, dry_run, no_verify;
     struct choice *choices; /* one for each operand */
     size_t count;
     struct buf files; /* --replace: the u64 inode numbers at all paths */
@@ -54,6 +54,7 @@ static const struct option_row options[] = {
      "make PATH equal to the snapshot, after taking a snapshot of the present state"},
     {"--dry-run", OPTION_ON, FIELD(dry_run), "with --replace: only list the changes"},
     {"--force", OPTION_ON, FIELD(job.despite_locks), "with --replace: continue although programs hold locks there"},
+    {"--no-verify", OPTION_ON, FIELD(no_verify), "do not read the files to check that none of their data is lost"},
     {"--timeout TIME", OPTION_TIME, FIELD(job.timeout_ms),
      "how long to wait for each reply of the cluster (default 30s)"},
     {0},
@@ -83,8 +84,11 @@ static int locate(struct command *c, const char *given, struct choice *choice)
 
 static int choose(struct command *c, struct choice *choice)
 {
+    choice->needs_check = !c->no_verify;
     int code = choice_make(&c->resolver, choice, c->replace);
     if (code) return code;
+    omap_free(c->job.copied);
+    c->job.copied = choice->needs_check ? omap_new() : NULL;
     return backup_hold(&c->job, choice->snapshot) ? catalog_job_failed(&c->job, &c->client) : 0;
 }
 
@@ -107,8 +111,9 @@ static int restore(struct command *c, struct choice *choice, bool *restored)
         return undelete_print_incomplete(job, choice->target, catalog_job_failed(job, &c->client));
     *restored |= job->progress.entries > 0;
     undelete_print_result(job, choice->target, &choice->version);
-    if (!choice->from[0]) choice_mention_older(&c->resolver, choice, false);
-    return 0;
+    code = choice_verify(&c->resolver, choice, false);
+    if (!code && !choice->from[0]) choice_mention_older(&c->resolver, choice, false);
+    return code;
 }
 
 /* As with rm, a failure of one path does not stop the others. */
@@ -164,7 +169,7 @@ static int check_replacement(struct command *c, size_t at, const char *given)
     if (backup_replace_check(&c->job, choice->path, c->dry_run ? print_change : NULL, choice, &c->files))
         return catalog_job_failed(&c->job, &c->client);
     c->changes += c->job.progress.entries;
-    return 0;
+    return choice_verify(&c->resolver, choice, true);
 }
 
 /* A file that stays as it is counts too, because many databases guard their data with a separate lock file. A confined
@@ -217,18 +222,17 @@ static int save_present(struct command *c, struct catalog *saved)
 static int replace(struct command *c, const struct choice *choice)
 {
     start(c, choice);
-    if (backup_replace(&c->job, choice->path))
-        return fail(catalog_job_failed(&c->job, &c->client), "%s is incomplete", choice->target);
+    if (backup_replace(&c->job, choice->path)) return catalog_job_failed(&c->job, &c->client);
     undelete_print_replaced(choice->target, choice->snapshot->name, c->job.progress.entries);
     return 0;
 }
 
 /* At every moment, one of the paths has the undo point. */
-static int replace_each(struct command *c, uint32_t undo_point)
+static int replace_each(struct command *c, uint32_t undo_point, const struct choice **current)
 {
     backup_set_undo_point(&c->job, c->choices[0].target, undo_point);
     for (size_t i = 0; i < c->count; i++) {
-        int code = replace(c, &c->choices[i]);
+        int code = replace(c, *current = &c->choices[i]);
         if (code) return code;
         if (i + 1 < c->count) backup_set_undo_point(&c->job, c->choices[i + 1].target, undo_point);
         backup_set_undo_point(&c->job, c->choices[i].target, 0);
@@ -236,9 +240,24 @@ static int replace_each(struct command *c, uint32_t undo_point)
     return 0;
 }
 
+/* The new snapshot would retain whatever is deleted to make space. Returns whether it has been deleted. */
+static bool withdraw(struct command *c, const struct choice *failed, uint32_t earlier)
+{
+    struct kv_reply reply;
+    struct backup_job job = c->job;
+    if (job.err == -ETIMEDOUT || job.err == -EINTR) return false;
+    job.err = 0;
+    for (const struct choice *choice = c->choices; choice <= failed; choice++)
+        if (!backup_replace_withdraw(&job, choice->path)) return false;
+    if (!earlier) backup_set_undo_point(&job, failed->target, 0);
+    return cli_call(&c->client, &(struct kv_op){.code = KV_SNAPSHOT_DELETE, .name = job.since->name}, job.timeout_ms,
+                    &reply, NULL) == 0;
+}
+
 static int replace_and_advise(struct command *c, uint32_t earlier)
 {
-    const struct rollback_advice advice = {c->spec, c->identity, c->job.despite_locks, c->choices, c->count};
+    const struct rollback_advice advice = {c->spec,      c->identity, c->job.despite_locks,
+                                           c->no_verify, c->choices,  c->count};
     const struct fs_snapshot *before = earlier ? catalog_by_id(&c->catalog, earlier) : c->job.since;
     struct fs_attr attr;
     if (earlier && before)
@@ -250,10 +269,18 @@ static int replace_and_advise(struct command *c, uint32_t earlier)
         fail(0, "note: an earlier rollback did not finish, and the snapshot of the state before it has been deleted");
     for (size_t i = 0; before && i < c->count; i++)
         c->choices[i].was_absent = backup_find(&c->job, before, c->choices[i].target, &attr, NULL) == -ENOENT;
-    int code = replace_each(c, earlier ? earlier : c->job.since->id);
+    const struct choice *failed = c->choices;
+    int code = replace_each(c, earlier ? earlier : c->job.since->id, &failed);
     fflush(stdout);
+    bool is_withdrawn = code && withdraw(c, failed, earlier);
+    if (is_withdrawn) fail(code, "this attempt has changed nothing, so its new snapshot has been deleted");
+    if (code && (earlier || !is_withdrawn)) fail(code, "%s is incomplete", failed->target);
+    if (is_withdrawn && !earlier) before = NULL;
     if (code && c->job.err != -ESTALE) advice_complete(&advice); /* ESTALE: the snapshot has been deleted. */
     if (before && before != c->choices[0].snapshot && (code || earlier || c->changes)) advice_undo(&advice, before);
+    if (c->job.err != -ENOSPC) return code;
+    if (before && before != c->choices[0].snapshot) advice_free_space(&advice, before);
+    if (earlier && !is_withdrawn) advice_free_space(&advice, c->job.since);
     return code;
 }
 
@@ -326,7 +353,8 @@ static int run_as_user(const struct command *c, const struct parsed_line *parsed
                     "the old version under another name with --to");
     if (c->job.timeout_ms != DEFAULT_TIMEOUT_MS)
         fail(0, "warning: --timeout has no effect, because this command waits as long as your mount does");
-    return undelete_through_mount(&(struct undelete_request){c->from, c->to, c->list, parsed->operands, parsed->count});
+    return undelete_through_mount(
+        &(struct undelete_request){c->from, c->to, c->list, !c->no_verify, parsed->operands, parsed->count});
 }
 
 int cmd_undelete(int argc, char **argv)
@@ -353,6 +381,7 @@ int cmd_undelete(int argc, char **argv)
     if (!code) code = c.replace ? replace_all(&c, parsed.operands) : restore_or_list_all(&c, parsed.operands);
     cli_client_close(&c.client);
     catalog_free(&c.catalog);
+    omap_free(c.job.copied);
     free(c.choices);
     buf_free(&c.files);
     int flushed = kv_flush();

@@ -9,6 +9,7 @@
 #include "admin/client/machine.h"
 #include "admin/client/words.h"
 #include "cli/backup/resolve.h"
+#include "cli/backup/undelete_check.h"
 #include "cli/backup/undelete_text.h"
 #include "cli/kv.h"
 #include "kv/path.h"
@@ -119,20 +120,19 @@ static int list(const struct undelete_request *request, struct mounted_versions 
     return undelete_print_versions(&all->history, request->count > 1 ? all->current : NULL) ? 0 : not_found(all, NULL);
 }
 
-static int copy(const struct mounted_versions *all, const struct backup_version *version, const char *target,
-                bool *restored)
+static int copy(struct backup_job *job, struct mounted_versions *all, const struct backup_version *version,
+                const char *target)
 {
-    struct backup_job job = {.warn = undelete_warn, .caller = geteuid()};
-    if (mounted_undelete(&job, all, &all->v[version->age], target))
-        return undelete_print_incomplete(&job, target, fail(EXIT_FAILED, "%s", job.message));
-    *restored |= job.progress.entries > 0;
-    if (job.progress.entries || !job.denied) undelete_print_result(&job, target, version);
-    if (job.adopted)
-        fail(0, "note: %s you or your group as the new owner", counted(job.adopted, "entry has", "entries have").text);
-    if (!job.denied) return 0;
+    if (mounted_undelete(job, all, &all->v[version->age], target))
+        return undelete_print_incomplete(job, target, fail(EXIT_FAILED, "%s", job->message));
+    if (job->progress.entries || !(job->denied || job->damaged)) undelete_print_result(job, target, version);
+    if (job->adopted)
+        fail(0, "note: %s you or your group as the new owner", counted(job->adopted, "entry has", "entries have").text);
+    int code = undelete_verify(&all->history, version, all->current, false, job);
+    if (!job->denied) return job->damaged ? EXIT_FAILED : code;
     return fail(EXIT_FAILED,
                 "you may not read or create %s; restore to a directory of yours with --to, ask the owner, or use sudo",
-                counted(job.denied, "entry", "entries").text);
+                counted(job->denied, "entry", "entries").text);
 }
 
 static int restore(const struct undelete_request *request, struct mounted_versions *all, bool *restored)
@@ -148,7 +148,12 @@ static int restore(const struct undelete_request *request, struct mounted_versio
     bool found = from ? backup_version_at(&all->history, mounted_versions_named(all, from), &version)
                       : undelete_choose(&all->history, target, false, &version) != BACKUP_NO_VERSION;
     if (!found) return not_found(all, from);
-    code = copy(all, &version, target, restored);
+    bool needs_check =
+        request->verifies && (from || !undelete_prefer_readable(&all->history, all->current, false, &version));
+    struct backup_job job = {.warn = undelete_warn, .caller = geteuid(), .copied = needs_check ? omap_new() : NULL};
+    code = copy(&job, all, &version, target);
+    omap_free(job.copied);
+    *restored |= job.progress.entries > 0;
     if (!code && !from) undelete_mention_older(&all->history, &version, all->current, false);
     return code;
 }

@@ -6,7 +6,7 @@
 
 struct undelete_request {
     const char *from, *to; /* may be NULL */
-    bool list;
+    bool list, verifies;
     char **paths;
     int count;
 };

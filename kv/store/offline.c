@@ -1,10 +1,16 @@
-/* offline.c - the state of a node that is not running. See kv/proto/recovery.h. */
+/* offline.c - the state of a node that is not running. See kv/proto/recovery.h and kv/offline.h. */
+#include "kv/offline.h"
+
 #include <stdlib.h>
 
+#include "kv/proto/quota.h"
 #include "kv/store/at_risk.h"
 #include "kv/store/copies.h"
+#include "kv/store/file_data.h"
 #include "kv/store/forks.h"
-#include "kv/store/store.h"
+#include "kv/store/kept.h"
+#include "kv/store/query.h"
+#include "kv/store/site.h"
 
 struct kv_offline {
     struct kv__store *store;
@@ -88,4 +94,89 @@ void kv_offline_at_risk(const struct kv_offline *state, uint32_t (*lost)(void *c
     struct buf position = {0};
     while (kv__at_risk_step(&state->store->fs, lost, ctx, &position, records) == 0) continue;
     buf_free(&position);
+}
+
+/* ---- reading the tree ---- */
+
+static void put_settings(const struct fs *fs, uint64_t account, struct buf *out)
+{
+    struct kv_quota entry = {0};
+    if (fs_account_get(fs, account, &entry.account) && entry.account.limit.given) kv_quota_encode(&entry, out);
+}
+
+static void answer(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    const struct fs *fs = &st->fs;
+    kv__query_blank(st, res);
+    if (op->code == KV_QUOTA_GET) {
+        put_settings(fs, fs_volume_of(fs, op->ino), &res->data);
+    } else if (op->code == KV_KEPT_LIST) {
+        kv__kept_query(st, 0, op, res);
+    } else if (op->code == KV_QUOTA_LIST) {
+        for (uint64_t id = op->off; (id = fs_account_next(fs, id));) put_settings(fs, id, &res->data);
+    } else if ((op->code == KV_SNAPSHOT_SCAN || op->code == KV_SNAPSHOT_READ) && !(op->off & KV_SNAPSHOT_NAMED)) {
+        int status = kv__tree_query(st, fs, op, res);
+        res->reply.status = status;
+    } else {
+        do kv__query(st, op, &(struct kv_statfs){0}, res);
+        while (res->more);
+    }
+}
+
+void kv_offline_query(const struct kv_offline *state, const struct kv_op *op, struct kv_offline_answer *out)
+{
+    struct kv__result res = {.data = out->data};
+    answer(state->store, op, &res);
+    res.reply.data = buf_slice(&res.data);
+    *out =
+        (struct kv_offline_answer){res.reply, res.data, kv__piece_reads(&res, 0, res.npieces, NULL, NULL), res.npieces};
+    free(res.pieces);
+}
+
+void kv_offline_snapshots(const struct kv_offline *state, struct buf *out)
+{
+    for (struct fs_snapshot s = {0}; fs_snapshot_next(&state->store->fs, s.id, &s);)
+        if (s.kind != KV_SNAPSHOT_HIDDEN) buf_append(out, &s, sizeof s);
+}
+
+bool kv_offline_is_standby(const struct kv_offline *state, uint32_t *latest)
+{
+    *latest = kv__site_state(state->store).base.id;
+    return state->store->site == KV_SITE_STANDBY;
+}
+
+struct range_sink {
+    log_range_fn *emit;
+    void *ctx;
+};
+
+static bool pass_extent(void *sink, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+{
+    const struct range_sink *s = sink;
+    s->emit(s->ctx, loc.index, loc.off, len);
+    return true;
+}
+
+void kv_offline_retained(const struct kv_offline *state, log_range_fn *emit, void *ctx)
+{
+    struct fs_extent_at at = {.ino = FS_INO_RETAINED};
+    while (fs_some_extents(&state->store->fs, &at, UINT32_MAX, pass_extent, &(struct range_sink){emit, ctx})) continue;
+}
+
+int kv_offline_check(const struct kv_offline *state, struct buf *why) { return fs_check(&state->store->fs, why); }
+
+/* ---- commands ---- */
+
+void kv_command_file_data(struct slice command, thin_omit_fn *omit, void *ctx)
+{
+    kv__batch_file_data(command, omit, ctx);
+}
+
+int64_t kv_command_time(struct slice start)
+{
+    struct reader records;
+    int64_t wall;
+    uint64_t cluster;
+    uint32_t count;
+    return kv__batch_open(start, &wall, &cluster, &count, &records) ? 0 : wall;
 }

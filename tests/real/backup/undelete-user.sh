@@ -111,3 +111,32 @@ expect 1 "may not read or create 2 entries" undelete bob "$M/shared/tree"
 [[ $said != *hidden* ]]
 [ "$(ls "$M/shared/tree") $(stat -c '%a %u' "$M/shared/tree/tool")" = "tool 755 2002" ]
 expect 1 "permission denied" undelete bob --list "$M/shared/tree/secret"
+
+say "root or the owner completes what another user has begun"
+undelete env "$M/shared/tree"
+[ "$(stat -c '%a %u' "$M/shared/tree/secret")" = "700 2001" ]
+colleague() { setpriv --reuid 2003 --regid 2003 --groups 3000 "$@"; }
+install -d -m 2770 -g 3000 "$M/lab"
+(cd "$M/lab" && ann sh -ec 'umask 007; mkdir -p paper/part; seq 9 >paper/text; umask 077; seq 9 | tee paper/notes >paper/part/notes')
+snapshot lab
+for who in ann env; do
+    for begun in paper paper/text; do
+        rm -r "$M/lab/paper"
+        expect '[01]' "restored" undelete colleague "$M/lab/$begun"
+        undelete $who "$M/lab/paper/part/notes"
+        undelete $who "$M/lab/paper"
+        [ "$(ann cat "$M/lab/paper"/{text,notes,part/notes} | wc -l)" = 27 ]
+    done
+done
+
+say "the mark of such a directory gives nothing to a user who could not enter the original"
+install -d -m 3777 -g 3000 "$M/open"
+(cd "$M/open" && ann sh -ec 'mkdir -m 700 private; mkdir -m 770 group; mkdir private/in group/in; touch private/in/file group/in/file')
+snapshot open
+for dir in "$M"/open/{private,group}; do
+    rm -r "$dir"
+    bob mkdir -m 770 "$dir" "$dir/in"
+    bob setfattr -n user.quorumfs.stand-in "$dir" "$dir/in"
+    for who in ann env; do expect 1 "belongs to another user" undelete $who "$dir"; done
+    refute test -e "$dir/in/file"
+done

@@ -28,6 +28,10 @@ sleep 2
 for n in 1 2 3; do end $n; done
 tc qdisc del dev lo root
 
+expect 7 'last complete state' q backup --from-survivor "$D/n3" --skip-damaged complete.tar
+tar -xOf complete.tar 24 | cmp - old
+expect 7 'lost data: 24' q backup --from-survivor "$D/n3" --skip-damaged --newest /dev/null
+
 recover() { q recover --from-survivor "$D/n3" --address "$(addr 3)" "$@"; }
 expect 1 'Reading it will fail in' recover --newest
 expect 1 'last complete state' recover

@@ -1,0 +1,26 @@
+/* restorable.h - finds the newest snapshot with an intact version of each damaged file, by reading the versions. */
+#ifndef QFS_RECOVER_RESTORABLE_H
+#define QFS_RECOVER_RESTORABLE_H
+
+#include "admin/backup/backup.h"
+#include "admin/client/at_risk.h"
+
+/* A zeroed list is empty. */
+struct restorable {
+    struct omap *by_path;     /* from the hash of a path to the name of its snapshot */
+    struct omap *by_snapshot; /* from the snapshot's id and a serial number to the path */
+    uint64_t count;
+    bool incomplete; /* The search has failed, so further files may have an intact version. */
+};
+
+void restorable_find(struct backup_job *job, const struct fs_snapshot *snapshots, size_t count,
+                     const struct at_risk *damaged, struct restorable *out);
+/* Returns the name of the snapshot for a path of the damaged list, which is empty if there is none. */
+struct slice restorable_snapshot(const struct restorable *list, struct slice path);
+/* Prints a heading, and a line for each file with its snapshot. The list must not be empty. */
+void restorable_print(FILE *to, const struct restorable *list);
+/* Prints the `undelete` commands. Each takes a snapshot, so it names many files. */
+void restorable_print_commands(FILE *to, const struct restorable *list);
+void restorable_free(struct restorable *list);
+
+#endif

@@ -1,0 +1,30 @@
+/* offline.h - reads the tree of a node that is not running. kv/proto/recovery.h builds that state. */
+#ifndef QFS_KV_OFFLINE_H
+#define QFS_KV_OFFLINE_H
+
+#include "kv/kv.h"
+
+struct kv_offline_answer {
+    struct kv_reply reply;
+    struct buf data;        /* that of the reply, with gaps for the bytes that are in the log */
+    struct log_read *reads; /* They fill the gaps, and have no callback yet. The caller frees them. */
+    uint32_t nreads;
+};
+
+/* Answers a query of a backup, and reuses out->data. A scan or read of any session refers to the current tree. */
+void kv_offline_query(const struct kv_offline *state, const struct kv_op *op, struct kv_offline_answer *out);
+/* Appends a struct fs_snapshot for each named snapshot, oldest first. Their names borrow from the state. */
+void kv_offline_snapshots(const struct kv_offline *state, struct buf *out);
+/* The current tree of a standby may be inconsistent. *latest gets the id of its newest copy, or 0. */
+bool kv_offline_is_standby(const struct kv_offline *state, uint32_t *latest);
+/* Lists the file data that only snapshots refer to. */
+void kv_offline_retained(const struct kv_offline *state, log_range_fn *emit, void *ctx);
+/* See fs_check(). */
+int kv_offline_check(const struct kv_offline *state, struct buf *why);
+
+/* A function for log_config.file_data. */
+void kv_command_file_data(struct slice command, thin_omit_fn *omit, void *ctx);
+/* Takes the first bytes of a command. Returns its time in nanoseconds since 1970, or 0. */
+int64_t kv_command_time(struct slice start);
+
+#endif
