@@ -20,7 +20,7 @@ FOLDERS = {
     "admin/monitor": "base raft fs kv util io admin/client",
     "admin/change": "base raft kv admin/client admin/monitor",
     "admin/setup": "base raft fs kv util io mount admin/change admin/client admin/monitor",
-    "admin/recover": "base raft fs kv util io admin/client admin/setup",
+    "admin/recover": "base raft fs kv util io admin/backup admin/client admin/setup",
     "admin/standby": "base raft fs kv standby util io admin/client admin/setup",
     "daemon": "base raft fs kv util io mount admin/client admin/monitor",
     "cli": "base raft fs kv cache util io mount mr sim daemon "
@@ -49,7 +49,7 @@ PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/f
           "fs/account.h fs/padding.h kv/proto/limits.h kv/proto/quota.h kv/proto/tight.h mount/ops/ops_quota.h "
           "fs/dry_run.h fs/du.h fs/marks.h fs/owners.h fs/varint.h kv/proto/scan.h mount/activity.h "
           "mount/lock_lease.h mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
-          "raft/log/grouping.h raft/log/margin.h raft/log/store_change.h admin/change/run.h "
+          "raft/log/grouping.h raft/log/margin.h raft/log/rescue.h kv/offline.h raft/log/store_change.h admin/change/run.h "
           "admin/backup/choice.h admin/backup/mounted.h base/base64.h base/utf8.h base/version.h kv/gateway/gateway.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
@@ -89,7 +89,7 @@ SUBFOLDERS = {
     "mr/coordinator": ". job sched shuffle task worker each tables/audit.h tables/header.h tables/join.h "
                       "tables/query.h",
     "mr/lab": ". job shuffle task worker",
-    "cli/admin": ".",
+    "cli/admin": ". backup/catalog.h",
     "cli/backup": ".",
     "cli/kv": ".",
     "cli/lock": ".",
