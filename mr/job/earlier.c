@@ -8,6 +8,7 @@
 #include "mr/job/name_map.h"
 #include "mr/each/results.h"
 #include "mr/util.h"
+#include "util/path.h"
 
 struct mr_earlier {
     const struct mr_selection *selection;
@@ -20,12 +21,6 @@ struct mr_earlier {
     struct slice directory; /* that `find` is searching */
     struct omap *searched, *outputs;
 };
-
-static bool lies_in(const char *path, const char *root)
-{
-    return strcmp(root, "/") == 0 ||
-           (mr__starts_with(slice_str(path), slice_str(root)) && strchr("/", path[strlen(root)]));
-}
 
 static char *real_directory_above(const char *output)
 {
@@ -75,7 +70,7 @@ static void use_root(struct mr_earlier *e, struct slice written)
     e->written = mr__str(written);
     e->root = mr__path_tidy(written.n ? e->written : ".");
     char *real = realpath(*e->root ? e->root : "/", NULL);
-    e->holds_output = real && lies_in(e->site, real);
+    e->holds_output = real && path_is_within(e->site, real);
     free(real);
 }
 
@@ -107,7 +102,7 @@ char *mr__earlier_find(struct mr_earlier *e, const char *path, size_t root_bytes
 
 bool mr__earlier_covers(const struct mr_earlier *e, const char *path, bool is_file)
 {
-    if (!lies_in(path, e->root)) return false;
+    if (!path_is_within(path, *e->root ? e->root : "/")) return false;
     const char *name = path + strlen(e->root);
     name += strspn(name, "/");
     bool can_match = *e->pattern && !strchr(e->pattern, '{'); /* fnmatch(3) has no braces. */

@@ -7,7 +7,6 @@
 
 #include <fcntl.h>
 #include <limits.h>
-#include <mntent.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -18,6 +17,7 @@
 
 #include "mr/util.h"
 #include "mr/worker/session.h"
+#include "util/mounts.h"
 
 #define HEAD_START_NS NS_PER_S
 #define GIVE_UP_NS    (30 * NS_PER_S)
@@ -129,10 +129,10 @@ char *mr__locate_job(const char *path)
 {
     struct search s = {.path = path};
     try_mount(&s, "");
-    FILE *mounts = setmntent("/proc/self/mounts", "re");
-    for (const struct mntent *m; mounts && !s.found && (m = getmntent(mounts));)
-        if (strcmp(m->mnt_type, "fuse.quorumfs") == 0) try_mount(&s, m->mnt_dir);
-    if (mounts) endmntent(mounts);
+    struct mounts mounts = mounts_read(0);
+    for (size_t i = 0; i < mounts.n && !s.found; i++)
+        if (mounts.v[i].is_quorumfs) try_mount(&s, mounts.v[i].point);
+    mounts_free(&mounts);
     await_probes(&s, 0, GIVE_UP_NS);
     if (!s.found) report_missing(&s);
     for (size_t i = 0; i < s.n; i++) {
