@@ -8,13 +8,16 @@
 #include "mr/util.h"
 #include "util/fatal.h"
 
-#define SNAPSHOT "/\\.(snapshots?|zfs/snapshot)/[^/]+"
-#define DATE     "(19|20)[0-9]{2}[-_./]?[01][0-9][-_./]?[0-3][0-9]([-_.T ]?[0-9]{2}([-_.:]?[0-9]{2}){1,2})?"
+/* In each pattern, the second group is the part that may differ. */
+#define SNAPSHOT "()(/\\.(snapshots?|zfs/snapshot)/[^/]+)"
+#define DAY      "(19|20)[0-9]{2}[-_./]?(0[1-9]|1[0-2])[-_./]?(0[1-9]|[12][0-9]|3[01])"
+#define TIME     "[-_.T ]?([01][0-9]|2[0-3])([-_.:]?[0-5][0-9]){1,2}"
+#define DATE     "([^0-9])(" DAY "(" TIME ")?)([^0-9]|$)"
 
 static void put_without(struct buf *out, const regex_t *part, const char *path)
 {
-    for (regmatch_t found; regexec(part, path, 1, &found, 0) == 0; path += found.rm_eo)
-        buf_append(out, path, (size_t)found.rm_so);
+    for (regmatch_t found[3]; regexec(part, path, 3, found, 0) == 0; path += found[2].rm_eo)
+        buf_append(out, path, (size_t)found[2].rm_so);
     put_bytes(out, slice_str(path));
 }
 

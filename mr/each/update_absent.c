@@ -9,14 +9,19 @@
 #include "mr/each/naming.h"
 #include "mr/job/warning.h"
 #include "mr/each/series.h"
+#include "mr/each/update_files.h"
 #include "mr/util.h"
+
+#define SAMPLE_FILES 32U
 
 /* The entries that share an origin. */
 struct group {
     size_t entries_n, found_n, unchanged_n;
-    struct mr_origin now; /* of those that were found, and preferably unchanged */
-    bool is_traced;
-    const char *successor; /* the root that continues their series; may be NULL */
+    struct mr_origin now;     /* of those that were found, and preferably unchanged */
+    size_t sampled_n, same_n; /* of the found ones; their bytes were compared unless they are unchanged */
+    const char *root;         /* NULL: not recorded */
+    const char *successor;    /* the root that continues their series; may be NULL */
+    bool is_superseded;       /* It holds a later version of the same files, so the old root no longer counts. */
 };
 
 struct inquiry {
@@ -66,11 +71,12 @@ static struct group *group_of(struct inquiry *q, struct slice origin)
 {
     uint64_t at = q->groups_n;
     struct mr_origin then;
-    if (mr__origin_get(origin, &then) && then.left_in) origin.n -= sizeof(uint32_t) + strlen(then.left_in) + 1;
+    bool is_known = mr__origin_get(origin, &then);
+    if (is_known && then.left_in) origin.n -= sizeof(uint32_t) + strlen(then.left_in) + 1;
     if (mr__name_get(q->by_origin, origin, &at)) return &q->groups[at];
     if ((at & (at + 1)) == 0) q->groups = xrealloc(q->groups, 2 * (at + 1) * sizeof *q->groups);
     check(q->groups);
-    q->groups[q->groups_n++] = (struct group){0};
+    q->groups[q->groups_n++] = (struct group){.root = is_known ? then.root : NULL};
     mr__name_put(q->by_origin, origin, at);
     return &q->groups[at];
 }
@@ -92,6 +98,17 @@ static void note_found(struct group *g, bool is_unchanged, struct mr_origin now)
     g->unchanged_n += is_unchanged;
 }
 
+/* An export gives all files a new mtime, and a camera reuses names, so only the bytes tell the two apart. */
+static void sample(const struct inquiry *q, struct group *g, const struct mr_manifest_entry *e,
+                   const struct input_file *file)
+{
+    if (g->sampled_n == SAMPLE_FILES || !g->root || mr__plan_has_root(&q->run->plan.roots, g->root)) return;
+    char *earlier = str_printf("%s/%s", g->root, e->input);
+    g->sampled_n++;
+    g->same_n += mr__each_version(file) == e->version || (file->size && mr__have_same_bytes(earlier, file->path));
+    free(earlier);
+}
+
 static void look_for(struct inquiry *q, const struct mr_manifest_entry *e)
 {
     struct group *g = group_of(q, e->origin);
@@ -100,6 +117,7 @@ static void look_for(struct inquiry *q, const struct mr_manifest_entry *e)
     if (mr__name_get(q->selected, slice_str(e->input), &at)) {
         const struct input_file *file = &q->run->plan.files[at];
         note_found(g, mr__each_version(file) == e->version, mr__origins_of_input(q->origins, file));
+        sample(q, g, e, file);
         return;
     }
     for (size_t i = 0; q->roots[i]; i++) {
@@ -189,16 +207,20 @@ static bool is_uncovered(const struct mr_origin *then, const struct mr_origin *n
            mr__starts_with(slice_str(then->mount), slice_str(now->mount));
 }
 
-/* An export writes all its files anew, so their names are enough. A folder of each day's new files has other names. */
-static const char *find_successor(const struct inquiry *q, const struct group *g, const char *then)
+/* A folder of each day's new files has other names than the one before it. */
+static void find_successor(const struct inquiry *q, struct group *g, struct buf *superseded)
 {
-    bool overlaps = 2 * g->found_n > g->entries_n || 2 * g->unchanged_n > q->run->plan.files_n;
-    for (size_t i = 0; q->roots[i]; i++) {
-        enum mr_series series = mr__series_of(then, q->roots[i]);
-        if (series == MR_SERIES_CERTAIN || (series && overlaps && strcmp(g->now.root, q->roots[i]) == 0))
-            return q->roots[i];
+    const struct plan *p = &q->run->plan;
+    bool overlaps = 2 * g->found_n > min_u64(g->entries_n, p->files_n + p->excluded_n);
+    if (!g->root || mr__plan_has_root(&p->roots, g->root)) return;
+    for (size_t i = 0; q->roots[i] && !g->successor; i++) {
+        enum mr_series series = mr__series_of(g->root, q->roots[i]);
+        if (series != MR_SERIES_CERTAIN && !(series && overlaps && strcmp(g->now.root, q->roots[i]) == 0)) continue;
+        g->successor = q->roots[i];
+        g->is_superseded =
+            series == MR_SERIES_CERTAIN || 2 * g->unchanged_n > g->found_n || 2 * g->same_n > g->sampled_n;
     }
-    return NULL;
+    if (g->is_superseded) buf_append(superseded, g->root, strlen(g->root) + 1);
 }
 
 static struct verdict judge(struct inquiry *q, const struct mr_manifest_entry *e)
@@ -208,17 +230,14 @@ static struct verdict judge(struct inquiry *q, const struct mr_manifest_entry *e
         if (!e->recipe || e->recipe == q->run->job.update.recipe) v.kind = DOUBTFUL;
         return v;
     }
-    struct group *g = group_of(q, e->origin);
-    if (!g->is_traced && !mr__plan_has_root(&q->run->plan.roots, v.then.root))
-        g->successor = find_successor(q, g, v.then.root);
-    g->is_traced = true;
-    bool followed = 2 * g->unchanged_n > g->entries_n || (g->successor && g->found_n);
+    const struct group *g = group_of(q, e->origin);
+    bool followed = 2 * g->unchanged_n > g->entries_n || (g->is_superseded && g->found_n);
     v.root = g->successor ? g->successor : find_root(q, &v.then);
     if (!v.root && followed) v.root = g->now.root;
     if (!v.root) return v;
     struct sighting t = look_up(v.root, e->input);
     v.now = mr__origins_find(q->origins, v.root, t.directory);
-    if ((!g->successor || v.then.left_in) && mr__origin_has(&v.then, e->input)) {
+    if ((!g->is_superseded || v.then.left_in) && mr__origin_has(&v.then, e->input)) {
         /* On another filesystem, the file could later vanish with its disk. */
         if (v.now.filesystem && v.now.filesystem == v.then.filesystem) v.kind = LEFT_BEHIND;
         v.now.left_in = v.then.left_in ? v.then.left_in : v.then.root;
@@ -393,7 +412,8 @@ static void judge_adopted(struct inquiry *q)
     omap_free(m.added);
 }
 
-int mr__update_judge_absent(struct run *r, const struct omap *selected, struct mr_origins *origins, struct buf *records)
+int mr__update_judge_absent(struct run *r, const struct omap *selected, struct mr_origins *origins, struct buf *records,
+                            struct buf *superseded)
 {
     struct inquiry q = {.run = r,
                         .selected = selected,
@@ -407,6 +427,7 @@ int mr__update_judge_absent(struct run *r, const struct omap *selected, struct m
     r->plan.update.deletions_left = r->settings->limits_deletions ? r->settings->max_delete : UINT64_MAX;
     for (size_t cursor = 0; mr__manifest_next(r->update->manifest, &cursor, &e);)
         if (*e.input) look_for(&q, &e);
+    for (size_t i = 0; i < q.groups_n; i++) find_successor(&q, &q.groups[i], superseded);
     int rc = judge_entries(&q);
     if (rc == 0 && r->job.update.deletes && !r->plan.empty_roots.n && plain.origin.n) judge_adopted(&q);
     omap_free(q.occupied);

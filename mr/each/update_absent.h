@@ -14,9 +14,10 @@
 #include "mr/each/origin.h"
 
 /* Fills the plan's `deleted` and `update`, apart from the origins, and adds to `records` what the manifest should
- * learn. `selected` maps the names of the plan's files to their positions. Returns 0, or a negative error and the run's
- * `why` if --delete is refused. */
-int mr__update_judge_absent(struct run *r, const struct omap *selected, struct mr_origins *origins,
-                            struct buf *records);
+ * learn. `selected` maps the names of the plan's files to their positions. `superseded` gets the earlier roots of which
+ * this run has a later version, each with a NUL. Returns 0, or a negative error and the run's `why` if --delete is
+ * refused. */
+int mr__update_judge_absent(struct run *r, const struct omap *selected, struct mr_origins *origins, struct buf *records,
+                            struct buf *superseded);
 
 #endif

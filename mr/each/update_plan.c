@@ -13,7 +13,6 @@
 #include "mr/job/omitted.h"
 #include "mr/each/results.h"
 #include "mr/job/warning.h"
-#include "mr/each/series.h"
 #include "mr/util.h"
 
 #define CLOCK_SLACK_S 2 /* between the mtimes of files that were written one after the other */
@@ -26,6 +25,7 @@ struct comparison {
     struct buf records;   /* for the manifest */
     struct slice adopted; /* the results of a plain job, while they are being recorded */
     struct mr_origins *origins;
+    struct buf superseded; /* update_absent.h */
     size_t of_old_scripts;
 };
 
@@ -187,7 +187,7 @@ static void warn_of_namesake(struct comparison *c, const struct input_file *file
     struct mr_origin then;
     if (!mr__manifest_find(c->run->update->manifest, name, &e) || !mr__origin_get(e.origin, &then)) return;
     if (strcmp(then.root, now->root) == 0 || (then.root_id && then.root_id == now->root_id)) return;
-    if (mr__origin_has(&then, name) && !mr__series_of(then.root, now->root))
+    if (mr__origin_has(&then, name) && (then.left_in || !mr__plan_has_root(&c->superseded, then.root)))
         mr__warn(&c->run->plan.warnings,
                  "the results of %s replace those of %s/%s, which has the same name; to keep both, give each its own "
                  "--output",
@@ -286,7 +286,7 @@ static int compare(struct comparison *c, struct mr_ticker *ticker)
     if (listed && !mr__manifest_next(r->update->manifest, &(size_t){0}, &first) && !inherit(c, true)) inherit(c, false);
     if (lacks_origins(r->update->manifest)) learn_origins(c);
     rc = mr__update_append(r->update, &c->records, &r->why);
-    if (rc == 0) rc = mr__update_judge_absent(r, c->inputs, c->origins, &c->records);
+    if (rc == 0) rc = mr__update_judge_absent(r, c->inputs, c->origins, &c->records, &c->superseded);
     if (rc < 0) return rc;
     drop_unchanged(c, ticker);
     make_space(r);
@@ -309,6 +309,7 @@ int mr__update_plan(struct run *r)
     mr__origins_free(c.origins);
     buf_free(&c.listing);
     buf_free(&c.records);
+    buf_free(&c.superseded);
     free(valid);
     return rc;
 }

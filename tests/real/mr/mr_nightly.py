@@ -321,6 +321,27 @@ class Series(NightlyCase):
         create("2024-05-01/a", "2024-05-01/b", "2024-05-01/index", "2024-05-02/c", "2024-05-02/index")
         self.night(source="2024-05-01")
         self.assertEqual(self.night(source="2024-05-02"), "a b c index")
+        self.assertIn("which has the same name", self.said)
+
+    def test_other_files_with_the_same_names(self):
+        create(*(f"2024-05-01/{name}" for name in "abc"), "2024-05-02/a", "2024-05-02/b")
+        self.night(source="2024-05-01")
+        self.assertEqual(self.night(source="2024-05-02"), "a b c")
+        self.assertIn("which has the same name", self.said)
+
+    def test_a_number_is_not_a_date(self):
+        for first, second in ("c20010017", "c20010023"), ("c720240501", "c720240502"):
+            create(*(f"{first}/{name}" for name in "abc"))
+            shutil.copytree(first, second, ignore=shutil.ignore_patterns("c"))
+            self.night(source=first)
+            self.assertEqual(self.night(source=second), "a b c")
+
+    def test_a_rewritten_export_that_shrinks(self):
+        create(*(f"2024-05-01/{name}" for name in "abcde"), "2024-05-02/a", "2024-05-03/a")
+        self.night(source="2024-05-01")
+        self.night(source="2024-05-02")
+        shutil.rmtree("2024-05-01")
+        self.assertEqual(self.night(source="2024-05-03"), "a")
 
     def test_a_disk_that_is_not_mounted_in_the_next_folder(self):
         self.mount("2024-05-01/disk")
