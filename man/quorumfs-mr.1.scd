@@ -169,7 +169,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 
 *--skip-bad* _N_
 	Skip up to _N_ records on which the mapper fails, or whose value sum, min, max or mean cannot read. A dangling link or a
-	special file counts as one. A job on lines or CSV that has to skip every row fails.
+	special file counts as one. A job on lines or CSV that has to skip every row fails. Blank rows, and rows whose
+	values are all empty, do not prevent that.
 
 *--stateful*
 	The mapper may need any earlier record. See *The search for bad records*.
@@ -417,7 +418,8 @@ if the paths show that the new directory succeeds the old one:
 
 - The old one is in a snapshot of quorumfs, and the new one is the same directory in another snapshot or in the live tree.
 - The paths differ only in a later date, such as 2024-05-31 or 20240531T0200, or in the name below .snapshot, .snapshots
-  or .zfs/snapshot. The new directory must also have most of the old names, or consist mostly of unchanged files.
+  or .zfs/snapshot. The new directory must also share most names with the old one, or most of its own if it
+  is smaller. Of those files, most must be unchanged, or most of the first 32 must have the same bytes.
 
 Obsolete results are normally removed when the new ones are published. They are removed before any command runs
 in these cases:
@@ -593,7 +595,7 @@ line is dropped if it repeats that header.
 
 If *--columns* has only names, the files may order their columns differently. With names, a row with
 more fields than the header is bad, and one with fewer causes a warning with its file and line.
-A separator after the header's last column is ignored if no row of the file ends without one.
+A separator after the header's last column is ignored, with a warning, if no row of the file ends without one.
 
 A spreadsheet saves an empty row as several empty fields. With *--header*, it counts as a blank line in a join, in a
 summary, with *--where*, and where the mapper identity feeds a reducer such as count.
@@ -608,7 +610,7 @@ _COLUMN_=_TEXT_, _COLUMN_!=_TEXT_
 
 _COLUMN_<_VALUE_, and likewise <=, > and >=
 	Compare numbers, or dates as a summary does. An empty cell fails the condition. Any other text makes the row bad,
-	unless it fails another condition.
+	unless it fails another condition. A date alone is midnight, so write day<2024-06-01 to include all times of May.
 
 _COLUMN_~_REGEX_, _COLUMN_!~_REGEX_
 	Search the cell for a pattern, as the application grep does.
@@ -656,12 +658,13 @@ the job, even with *--skip-bad*:
 The last two rules need every split, so such a job fails only after its tasks have run.
 
 A currency or percent sign is dropped if every number of the column has it, so 5% is read as 5. Otherwise a cell with a
-sign is not a number. A job fails if its files have different signs in one column. To check a sign, or a separator at the
+sign is not a number. A job fails if its files differ in the sign of one column. To check a sign, or a separator at the
 end of each row, each worker reads that file once more.
 
 A join and CSV output replace semicolons, and warn if they copy a number such as 1.234. In a chain, that number stays
 ambiguous after a job that found semicolons, joined tables with them, or had *--decimal-mark ,*. This lasts until a
-summary or a reducer such as sum has written plain numbers. If stock.csv has the row Bonn;1.200, the second job here fails
+summary or a reducer such as sum has written plain numbers; a summary warns of such a number in a key.
+If stock.csv has the row Bonn;1.200, the second job here fails
 without its last option:
 
 ```

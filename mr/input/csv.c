@@ -28,17 +28,20 @@ static bool ends_field(const struct csv_scan *s, size_t at)
 
 size_t mr__csv_scan(struct csv_scan *s)
 {
-    size_t complete = 0;
+    size_t complete = 0, next_lf = 0;
     s->fault = CSV_VALID;
     for (size_t at = 0; s->length; at = s->closed + 1) {
         s->opened = opening_quote(s, at);
         size_t last_line = max_u64(at, s->limit - 1);
         size_t end = last_line < s->opened ? find(s, last_line, s->opened, '\n') : s->opened;
         if (end < s->opened) return end + 1;
-        const uint8_t *lf = memrchr(s->text + at, '\n', s->opened - at);
+        const uint8_t *lf =
+            s->opened == at + 1 && s->text[at] != '\n' ? NULL : memrchr(s->text + at, '\n', s->opened - at);
         if (lf) complete = (size_t)(lf - s->text) + 1;
         if (s->opened == s->length) return s->at_end ? s->length : complete;
         s->closed = mr__closing_quote(s->dialect, slice_of(s->text, s->length), s->opened);
+        if (next_lf <= s->opened) next_lf = find(s, s->opened, s->length, '\n');
+        s->quotes_line_end |= next_lf < s->closed;
         if (s->closed == s->length) {
             if (s->at_end) s->fault = CSV_UNCLOSED;
             break;

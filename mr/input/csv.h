@@ -17,6 +17,7 @@ struct csv_scan {
     bool at_end;  /* no text follows */
     bool lone_cr; /* Outside quotes, a CR without LF ends a record. It is replaced with LF. */
 
+    bool quotes_line_end; /* some quoted field has a LF */
     enum csv_fault fault;
     size_t opened, closed; /* the quotes of the faulty field */
 };

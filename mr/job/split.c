@@ -561,6 +561,11 @@ struct slice mr__split_warnings(const struct split_reader *r) { return buf_slice
 const struct layout *mr__split_layout(const struct split_reader *r) { return &r->table.layout; }
 uint64_t mr__split_header_offset(const struct split_reader *r) { return r->table.header_at; }
 
+bool mr__split_may_quote_lines(const struct split_reader *r)
+{
+    return mr__reads_exact_csv(r->format) ? r->csv.quotes_line_end : r->format->input == MR_IN_CSV;
+}
+
 struct input_file mr__split_file(const struct split_reader *r)
 {
     return (struct input_file){.path = r->file.path, .size = r->size, .mtime_ns = r->mtime_ns};

@@ -133,6 +133,8 @@ bool mr__split_is_compressed(const struct split_reader *r);
 bool mr__split_is_text(const struct split_reader *r);
 /* Returns the job's format with the separator of this file (tables/layout.h). It lives as long as the reader. */
 const struct format *mr__split_format(const struct split_reader *r);
+/* Returns false if each line of the last chunk is known to be one row. */
+bool mr__split_may_quote_lines(const struct split_reader *r);
 /* Returns how the file's header was found. It is zeroed if the job names no columns. */
 const struct layout *mr__split_layout(const struct split_reader *r);
 /* Returns the file. Its path lives as long as the reader. */

@@ -73,6 +73,7 @@ void mr__account_note(struct mr_account *a, enum mr_cause cause, uint64_t count,
 void mr__account_add(struct mr_account *into, const struct mr_account *from)
 {
     into->read += from->read;
+    into->has_data |= from->has_data;
     into->other_used += from->other_used;
     for (enum mr_cause c = 0; c < MR_CAUSES; c++)
         mr__account_note(into, c, from->counts[c], from->examples[c].place, slice_str(from->examples[c].cell));
@@ -111,6 +112,7 @@ void mr__account_encode(struct buf *b, const struct mr_account *a)
 {
     const struct mr_evidence *evidence = (const struct mr_evidence *)a->evidence.p;
     put_u64(b, a->read);
+    put_u8(b, a->has_data);
     put_u64(b, a->other_used);
     for (enum mr_cause c = 0; c < MR_CAUSES; c++) {
         put_u64(b, a->counts[c]);
@@ -129,6 +131,7 @@ struct mr_account *mr__account_decode(struct reader *r)
 {
     struct mr_account *a = xcalloc(1, sizeof *a);
     a->read = get_u64(r);
+    a->has_data = get_u8(r);
     a->other_used = get_u64(r);
     for (enum mr_cause c = 0; c < MR_CAUSES; c++) {
         a->counts[c] = get_u64(r);

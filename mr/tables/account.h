@@ -45,6 +45,7 @@ struct mr_evidence {
 
 struct mr_account {
     uint64_t read;
+    bool has_data;       /* With --skip-bad, some row was taken that is neither blank nor without any value to sum. */
     uint64_t other_used; /* rows of the other table, in a join that shuffles */
     uint64_t counts[MR_CAUSES];
     struct mr_example examples[MR_CAUSES]; /* the first in the order of the input */

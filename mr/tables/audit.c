@@ -96,11 +96,11 @@ static bool explain_signs(const struct mr_audit *audit, struct buf *why)
     enum { ROLES = 2 * MR_QUERY_ITEMS_MAX };
     const struct mr_evidence *first[ROLES] = {0}, *e;
     for (struct cursor c = {0}; (e = next_evidence(audit, &c));) {
-        if (!e->sign || e->role >= ROLES) continue;
+        if (!(e->shows & MR_SHOWS_NUMBER) || e->role >= ROLES) continue;
         if (!first[e->role]) first[e->role] = e;
         if (first[e->role]->sign == e->sign) continue;
         buf_printf(why,
-                   "the numbers in column %u of %s have another currency or percent sign than those of %s; give "
+                   "the numbers in column %u of %s and those of %s differ in a currency or percent sign; give "
                    "these files to separate jobs",
                    e->column, mr__input_name(&audit->plan->files[file_of(audit->plan, e->example.place)]),
                    mr__input_name(&audit->plan->files[file_of(audit->plan, first[e->role]->example.place)]));
@@ -115,15 +115,17 @@ static bool explain_no_rows(const struct mr_audit *audit, const struct mr_accoun
 {
     const uint64_t *n = total->counts;
     enum mr_cause cause = n[MR_OTHER_SKIPPED] && !total->other_used ? MR_OTHER_SKIPPED : MR_ROWS_SKIPPED;
-    if (cause == MR_ROWS_SKIPPED && (!n[cause] || mr__account_used(total) || n[MR_ROWS_UNMATCHED])) return false;
+    if (cause == MR_ROWS_SKIPPED && (!n[cause] || (mr__account_used(total) && total->has_data) || n[MR_ROWS_UNMATCHED]))
+        return false;
     struct mr_place place = total->examples[cause].place;
     if (place.task >= audit->plan->splits_n) return false;
     struct slice listed = buf_slice(&audit->of_maps[place.task].skipped);
     buf_printf(why,
-               "every row%s had to be skipped, so nothing was published; check the options and the program\n  the "
+               "every row%s that has data had to be skipped, so nothing was published; check the options and the "
+               "program\n  the "
                "first of %" PRIu64 " is ",
                cause == MR_OTHER_SKIPPED ? " of --with"
-               : n[MR_ROWS_FILTERED]     ? " that --where left"
+               : n[MR_ROWS_FILTERED]     ? " after --where"
                                          : "",
                n[cause]);
     put_place(audit, place, true, why);

@@ -6,6 +6,8 @@
 #include "mr/tables/row.h"
 #include "mr/util.h"
 
+#define INLINE static inline __attribute__((always_inline))
+
 struct source_field {
     size_t index;                   /* in the row */
     const struct mr_column *column; /* NULL: it is not read as a number */
@@ -97,7 +99,7 @@ static bool remove_quotes(const struct mr_fast_rows *fast, struct slice *field)
 }
 
 /* Removes the field's quotes. Returns false if it is empty, padded or missing, or has an escape. */
-static inline __attribute__((always_inline)) bool make_plain(const struct mr_fast_rows *fast, struct slice *field)
+INLINE bool make_plain(const struct mr_fast_rows *fast, struct slice *field)
 {
     if (field->n == 0 || field->p[0] <= ' ' || field->p[field->n - 1] <= ' ') return false;
     if (field->p[0] == '"') {
@@ -108,13 +110,19 @@ static inline __attribute__((always_inline)) bool make_plain(const struct mr_fas
     return !fast->missing || !mr__query_is_missing(fast->missing, *field);
 }
 
-static inline bool find_key(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, struct slice *key)
+INLINE bool find_key_field(const struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, size_t i,
+                           struct slice *field)
 {
+    *field = mr__row_field(row, text, fast->fields[i].index);
+    return make_plain(fast, field) && !(fast->may_break && has_break(*field));
+}
+
+INLINE bool find_key(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, struct slice *key)
+{
+    if (__builtin_expect(fast->keys_n == 1, true)) return find_key_field(fast, row, text, 0, key);
     buf_clear(&fast->key);
     for (size_t i = 0; i < fast->keys_n; i++) {
-        *key = mr__row_field(row, text, fast->fields[i].index);
-        if (!make_plain(fast, key) || (fast->may_break && has_break(*key))) return false;
-        if (fast->keys_n == 1) return true;
+        if (!find_key_field(fast, row, text, i, key)) return false;
         if (i) put_u8(&fast->key, '\t');
         put_bytes(&fast->key, *key);
     }
@@ -122,8 +130,8 @@ static inline bool find_key(struct mr_fast_rows *fast, const struct mr_row *row,
     return true;
 }
 
-static inline bool find_terms(const struct mr_fast_rows *fast, const struct mr_row *row, struct slice text,
-                              struct mr_term *term)
+INLINE bool find_terms(const struct mr_fast_rows *fast, const struct mr_row *row, struct slice text,
+                       struct mr_term *term)
 {
     const struct source_field *field = fast->fields + fast->keys_n, *end = field + fast->values_n;
     for (; field < end; field++, term++) {
@@ -136,8 +144,7 @@ static inline bool find_terms(const struct mr_fast_rows *fast, const struct mr_r
     return true;
 }
 
-static inline bool add_row(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text,
-                           struct mr_term **terms)
+INLINE bool add_row(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, struct mr_term **terms)
 {
     struct slice key;
     if (!find_key(fast, row, text, &key)) return false;
@@ -156,7 +163,7 @@ static inline bool add_row(struct mr_fast_rows *fast, const struct mr_row *row, 
            mr__collect_short(fast->out, key, cell);
 }
 
-static inline bool has_ordinary_shape(const struct mr_fast_rows *fast, struct mr_row *row, struct slice text)
+INLINE bool has_ordinary_shape(const struct mr_fast_rows *fast, struct mr_row *row, struct slice text)
 {
     const struct mr_rows *rows = fast->rows;
     if (fast->keeps_cr && row->starts[row->fields] != row->length) return false;

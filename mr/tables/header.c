@@ -205,6 +205,14 @@ static bool sorts_by_name(const struct format *f)
     return false;
 }
 
+static bool filters_by_number(const struct format *f)
+{
+    struct name_count names = {0};
+    if (!mr__filters(f)) return false;
+    mr__columns_count(MR_TABS, f->table.query->tested, slice_str(""), &names);
+    return names.wanted < f->table.query->conditions_n;
+}
+
 int mr__header_check(const struct program *map, const struct program_context *c, const struct split_reader *in,
                      struct selection *selection, struct buf *why)
 {
@@ -218,7 +226,7 @@ int mr__header_check(const struct program *map, const struct program_context *c,
         selection->width = mr__fields_count(dialect, header);
     selection->unquote = mr__app_scans_text(map->app);
     header.n = min_u64(header.n, HEADER_BYTES_MAX);
-    if (rc < 0 || !t->source || selection->by_name) return rc;
+    if (rc < 0 || !t->source || (selection->by_name && !filters_by_number(f))) return rc;
     if (mr__layout_applies(f) ? mr__headers_alike(mr__input_dialect(f), first, dialect, header)
                               : mr__headers_equal(dialect, header, first))
         return 0;
@@ -229,7 +237,8 @@ int mr__header_check(const struct program *map, const struct program_context *c,
         return 0;
     }
     buf_printf(why, DIFFERENT_HEADERS "; correct the file, or select the columns by name with %s", c->path,
-               text_show(header).text, t->source, text_show(first).text, option_of(f));
+               text_show(header).text, t->source, text_show(first).text,
+               filters_by_number(f) ? "--where" : option_of(f));
     return -EINVAL;
 }
 

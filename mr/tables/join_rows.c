@@ -260,6 +260,7 @@ static int give_row(struct rows *r)
     }
     if (!convert(r)) return refuse_row(r);
     if (r->fields < r->width && !r->saw_short_row) warn_of_short_row(r);
+    common->account->has_data = true;
     return r->scan->row(r->scan->arg, key_of(r), printed_text(r), common->place);
 }
 

@@ -20,6 +20,7 @@ enum mr_shows {
     MR_SHOWS_BOTH = 4,  /* 1.234 or 1,234 */
     MR_SHOWS_SEMICOLONS = 8,
     MR_SHOWS_NAMED_SEMICOLONS = 16,
+    MR_SHOWS_NUMBER = 32, /* any */
 };
 
 /* Replaces a number with its plain form, which lies in `space`, and leaves other text alone. Returns false if `text` is

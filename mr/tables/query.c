@@ -129,16 +129,31 @@ static int verdict(const char *option, const char *text, const char *expected, s
     return expected ? -EINVAL : 0;
 }
 
-static int parse_conditions(struct mr_query *q, enum number_style style, struct buf *why)
+/* With !=, a text that no cell has would keep every row. */
+static const char *check_text(const struct format *f, const struct mr_condition *c)
 {
+    struct slice v = c->value;
+    if (c->test != MR_TEST_TEXT) return NULL;
+    if (mr__query_is_missing(f->table.query, v))
+        return "no text after the =, because --missing makes such a cell empty";
+    bool is_quoted = v.n > 1 && strchr("\"'", v.p[0]) && v.p[v.n - 1] == v.p[0];
+    return is_quoted && f->input == MR_IN_CSV ? "the text without quotes around it; if they are data, use ~" : NULL;
+}
+
+static int parse_conditions(const struct format *f, struct buf *why)
+{
+    struct mr_query *q = f->table.query;
     struct buf tested = {0};
     const char *text = (const char *)q->where.p;
     size_t count = mr__count(buf_slice(&q->where), 0);
     if (count > MR_QUERY_ITEMS_MAX) return verdict("--where", text, TOO_MANY, why);
     int rc = 0;
     q->conditions = xcalloc(count, sizeof *q->conditions);
-    for (; rc == 0 && q->conditions_n < count; text += strlen(text) + 1)
-        rc = verdict("--where", text, parse_condition(&q->conditions[q->conditions_n++], text, style, &tested), why);
+    for (; rc == 0 && q->conditions_n < count; text += strlen(text) + 1) {
+        struct mr_condition *c = &q->conditions[q->conditions_n++];
+        const char *expected = parse_condition(c, text, f->table.layout.numbers, &tested);
+        rc = verdict("--where", text, expected, why);
+    }
     q->tested = mr__str(buf_slice(&tested));
     buf_free(&tested);
     return rc;
@@ -148,7 +163,7 @@ static int parse(struct format *f, struct buf *why)
 {
     struct mr_query *q = f->table.query;
     struct buf columns = {0};
-    int rc = q->where.n ? parse_conditions(q, f->table.layout.numbers, why) : 0;
+    int rc = q->where.n ? parse_conditions(f, why) : 0;
     if (rc == 0 && q->missing) rc = verdict("--missing", q->missing, parse_markers(q), why);
     if (rc < 0 || !q->compute) return rc;
     if (q->by) rc = verdict("--by", q->by, parse_keys(q, &columns), why);
@@ -174,6 +189,8 @@ int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why
     if (summarizes) q->compute = copy_of(given->compute ? given->compute : "count");
     for (size_t i = 0; i < given->where_n; i++) buf_append(&q->where, given->where[i], strlen(given->where[i]) + 1);
     int rc = parse(&j->format, why);
+    for (size_t i = 0; rc == 0 && i < q->conditions_n; i++)
+        rc = verdict("--where", given->where[i], check_text(&j->format, &q->conditions[i]), why);
     return rc < 0 ? rc : mr__query_compile(q, why);
 }
 

@@ -54,7 +54,7 @@ int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct 
     if (!problem && q->limit) problem = check_limit(o);
     if (!problem && reads_cells && o->map && !mr__program_is_built_in(o->map))
         problem = "--where and --missing apply only to the built-in mappers; give them to a first job with --map "
-                  "identity --reducers 0, and start this one with --then";
+                  "identity --reducers 0, and --output-header if it has --header; start this one with --then";
     if (reads_cells && ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1))
         problem = "a summary, --where and --missing read tables; use --input-format lines or csv, without "
                   "--record-lines";

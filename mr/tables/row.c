@@ -30,6 +30,7 @@ struct block {
     uint64_t separators, stops; /* A stop is a LF or a quote. */
 };
 
+/* A short row ends in the first half, and nothing after a stop is used. */
 static inline struct block scan_block(const uint8_t *bytes, uint8_t separator)
 {
     struct block block = {0};
@@ -39,6 +40,7 @@ static inline struct block scan_block(const uint8_t *bytes, uint8_t separator)
         memcpy(&vector, bytes + at, sizeof vector);
         block.separators |= bits_of((byte_vector)(vector == separator)) << at;
         block.stops |= bits_of((byte_vector)((vector == '\n') | (vector == '"'))) << at;
+        if (at == VECTOR_BYTES && block.stops) break;
     }
     return block;
 }

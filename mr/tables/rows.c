@@ -7,6 +7,7 @@
 #include "mr/tables/date.h"
 #include "mr/tables/layout.h"
 #include "mr/tables/uniform.h"
+#include "mr/job/warning.h"
 #include "mr/util.h"
 
 static const struct mr_query *query_of(const struct mr_rows *r) { return r->task->format->table.query; }
@@ -72,7 +73,8 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
     struct buf *buffers[] = {&r->starts, &r->cell, &r->bare, &r->number, &r->emptied, &r->problem, &r->failure};
     for (size_t i = 0; i < r->columns_n; i++) {
         const struct mr_evidence *e = &r->columns[i].evidence;
-        if (e->shows || e->sign) buf_append(&r->account->evidence, e, sizeof *e);
+        if (e->shows & MR_SHOWS_NUMBER && mr__reads_table(r->task->format))
+            buf_append(&r->account->evidence, e, sizeof *e);
     }
     if (r->error) {
         buf_clear(why);
@@ -98,7 +100,7 @@ void mr__rows_explain(const struct mr_rows *r, struct buf *why)
 void mr__rows_count(struct mr_rows *r, struct slice chunk)
 {
     if (!r->task->counters->account || chunk.n == 0) return;
-    if (r->dialect.csv && mr__find(chunk, '"') < chunk.n)
+    if (mr__split_may_quote_lines(r->in))
         for (struct format_record row; mr__format_record(mr__split_format(r->in), &chunk, &row);) r->account->read++;
     else
         r->account->read += mr__count(chunk, '\n') + (chunk.p[chunk.n - 1] != '\n');
@@ -122,8 +124,12 @@ struct slice mr__rows_trim(struct mr_rows *r, struct slice record)
 {
     if (!r->width || !record.n || record.p[record.n - 1] != r->dialect.separator) return record;
     if (r->trailing == MR_TRAILS_NOT || mr__fields_count(r->dialect, record) != r->width + 1) return record;
-    if (r->trailing == MR_TRAILS_UNKNOWN)
+    if (r->trailing == MR_TRAILS_UNKNOWN) {
         r->trailing = find_exception(r, (uint32_t)r->width, 0) == MR_NO_EXCEPTION ? MR_TRAILS : MR_TRAILS_NOT;
+        if (r->trailing == MR_TRAILS && r->task->counters)
+            mr__warn(&r->task->counters->warnings, "%s is assumed to have a spare separator at the end of each row",
+                     r->task->path);
+    }
     return slice_of(record.p, record.n - (r->trailing == MR_TRAILS));
 }
 
@@ -184,7 +190,8 @@ static bool drop_sign(struct mr_rows *r, struct mr_column *column, struct slice 
 
 static void add_evidence(struct mr_rows *r, struct mr_column *column, unsigned shows, struct slice cell)
 {
-    if (column->settled & shows) return;
+    if (!(column->evidence.shows & MR_SHOWS_NUMBER) && mr__is_number(cell)) column->evidence.shows |= MR_SHOWS_NUMBER;
+    if (column->settled & shows || r->style == NUMBERS_COMMA) return;
     column->settled |= shows;
     if (r->style != NUMBERS_FOUND) return;
     column->evidence.shows |= (uint8_t)shows;
@@ -204,7 +211,7 @@ bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *
         mr__number_complain(r->style, written, &r->problem);
         return false;
     }
-    if (r->style != NUMBERS_COMMA) add_evidence(r, column, shows, written);
+    add_evidence(r, column, shows, written);
     if (written.n && written.p[0] == '+') written = slice_after(written, 1);
     if (is_used && (had_sign || (cell->p != original.p && !slice_eq(*cell, written))))
         mr__account_note(r->account, had_sign ? MR_CELLS_SIGN : MR_CELLS_NUMBER, 1, r->place, original);
@@ -218,7 +225,13 @@ void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct s
         buf_printf(out, "; --input-format csv removes the quotes");
     } else if (column->asked && mr__number_take_sign(&bare, &r->bare) && mr__is_number(bare)) {
         buf_printf(out, "; a currency or percent sign is read only if every number of the column has it");
-        if (r->task->skip) return; /* Counting lines for each skipped row would take too long. */
+        if (r->task->skip) {
+            mr__warn(&r->task->counters->warnings,
+                     "%s has numbers that are skipped for a currency or percent sign, "
+                     "because others in their column lack it; run without --skip-bad to find one of those",
+                     r->task->path);
+            return;
+        }
         buf_printf(out, ", so compare ");
         mr__split_locate(r->in, r->task->path, column->exception, out);
     } else if (!r->task->skip) {

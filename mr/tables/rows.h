@@ -95,6 +95,7 @@ void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct s
 static inline bool mr__column_is_settled(const struct mr_column *column, struct slice cell)
 {
     const size_t group = sizeof ".234" - 1;
+    if (!(column->evidence.shows & MR_SHOWS_NUMBER)) return false;
     if (cell.n > group && cell.p[cell.n - group] == '.') {
         size_t first = cell.p[0] == '-';
         if (cell.n - first < 2 * group && cell.p[first] > '0') return column->settled & MR_SHOWS_BOTH;

@@ -291,8 +291,18 @@ static bool select_cells(struct mapping *m, const struct mr_record *r, struct sl
         free(problem);
         return false;
     }
-    if (!unquotes && (m->selection || !mr__summarizes(m->file))) *text = mr__rows_empty_missing(m->x.rows, *text);
+    if (m->file->table.query && !unquotes && (m->selection || !mr__summarizes(m->file))) *text = mr__rows_empty_missing(m->x.rows, *text);
     return true;
+}
+
+static bool has_data(const struct mapping *m, struct slice text)
+{
+    struct mr_rows *rows = m->x.rows;
+    if (!m->totals || rows->columns_n == rows->conditions_n) return !mr__rows_is_blank(rows, text);
+    struct mr_line line = mr__rows_divide(rows, text);
+    for (const struct mr_column *c = rows->columns + rows->conditions_n; c < rows->columns + rows->columns_n; c++)
+        if (c->evidence.column <= line.fields && text_trim(mr__rows_cell(rows, line, c)).n) return true;
+    return false;
 }
 
 static int map_columns(const struct mr_app *app, struct context *x, struct mr_record *r)
@@ -310,8 +320,11 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
     if (verdict != MR_ROW_KEPT) return verdict == MR_ROW_BAD ? mr__context_refuse_row(x) : 0;
     if (checks_keys(m) && !has_certain_keys(m, r)) return 1;
     if (!select_cells(m, r, &text) || !convert_record(m, r, &text)) return 1;
+    struct slice whole = slice_of(r->text.p, r->text.n);
     r->text = mr__bytes(text);
-    return app->map(&x->pub, r);
+    int result = app->map(&x->pub, r);
+    if (x->c->skip && !rows->account->has_data && result == 0 && !x->failed) rows->account->has_data = has_data(m, whole);
+    return result;
 }
 
 /* A record must fail twice, so that a failure by chance costs no record. */
@@ -345,7 +358,7 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
     size_t error_at = x->why->n;
     uint64_t counted[MR_CAUSES]; /* The cells of a skipped row do not count as altered. */
-    memcpy(counted, x->rows->account->counts, sizeof counted);
+    if (s) memcpy(counted, x->rows->account->counts, sizeof counted);
     int result = s && s->survey ? map_surveyed(app, x, r) : map_columns(app, x, r);
     if (x->failed && !x->is_ambiguous && s && s->in_place && mr__skip_in_place(x->c, x->why, error_at)) {
         memcpy(x->rows->account->counts, counted, sizeof counted);
@@ -370,7 +383,7 @@ static int map_records(const struct mr_app *app, struct context *x, struct mr_re
     if (f->input == MR_IN_FILES) return map_record(app, x, r, &record); /* an empty one, too */
     if (m->fast) mr__fast_rows_begin(m->fast, chunk, base);
     while (result == 0 && !x->failed) {
-        if (m->fast) rest = mr__fast_rows_take(m->fast, rest);
+        if (m->fast && (!x->c->skip || x->rows->account->has_data)) rest = mr__fast_rows_take(m->fast, rest);
         if (!mr__format_record(f, &rest, &record)) break;
         r->offset = base + (uint64_t)(record.raw.p - chunk.p);
         result = map_record(app, x, r, &record);
@@ -410,6 +423,7 @@ static int map_chunk(const struct mr_app *app, struct context *x, struct mr_reco
     if (block && x->cleaned && mr__format_clean(f, chunk, x->cleaned).p != chunk.p) return map_records(app, x, r, chunk);
     if (block && !(x->c->skip && x->c->skip->one_by_one)) {
         mr__rows_count(x->rows, chunk);
+        x->rows->account->has_data |= text_trim(chunk).n > 0;
         return app->map(&x->pub, r);
     }
     if (lines && !x->c->skip) return map_lines(app, x, r, chunk);
@@ -552,12 +566,14 @@ struct feed {
     const struct format *format;
     struct stream *stream;
     bool text;
+    bool has_data; /* a record that was put one by one is not blank */
     struct buf records, cleaned;
 };
 
 static int put_record(struct feed *feed, const struct format_record *r, struct buf *why)
 {
     const struct format *f = feed->format;
+    feed->has_data = feed->has_data || text_trim(r->text).n;
     if (f->pipe == MR_PIPE_PAIRS)
         mr__format_put_pair(&feed->records, r->key, record_text(f, r, feed->text ? &feed->cleaned : NULL));
     else if (f->input == MR_IN_PAIRS)
@@ -633,6 +649,7 @@ static int map_command(const struct program *p, const struct program_context *c,
         mr__stream_kill(feed.stream);
     rc = mr__reporter_end(&reporter, rc, why);
     mr__environment_free(&env);
+    rows->account->has_data |= feed.has_data;
     buf_free(&feed.records);
     buf_free(&feed.cleaned);
     if (rc == 0) rc = output_result(&output, c, why);

@@ -30,8 +30,8 @@ static inline void fallback_note_drop(struct fallback *f, uint64_t applied)
 void data__fallback_review(struct node_data *nd);
 /* Returns whether the node lacks data, and has no earlier state that is complete either. */
 bool data__lacks_complete_state(const struct node_data *nd);
-/* Advances node_report.whole_index, by which the schedule keeps a named snapshot that outlasts the fallback. A node that
- * has space and lacks nothing that is assigned to it reports its newest entry without a search. */
+/* Advances node_report.whole_index, by which the schedule keeps a named snapshot that outlasts the fallback. A node
+ * that has space and lacks nothing that is assigned to it reports its newest entry without a search. */
 void data__advance_whole_index(struct node_data *nd, bool lacks_nothing);
 
 #endif

@@ -109,6 +109,11 @@ class Account(JobCase):
         for job in SUM, SUMMARY, JOIN, (*SUM, "--then", "--app=sort"), ("--map=awk '{ exit 1 }'", "--reducers=0"):
             self.refused("every row.* had to be skipped", "--skip-bad=9", "--task-records=1", *job)
             self.assertEqual(parts(), b"a\t1\n")
+        write("in", "key,n\n" + "a,\n\na,5 kg\n" * 20)
+        for job in SUM, SUMMARY:
+            self.refused("every row.* had to be skipped", "--skip-bad=99", *job)
+        write("in", "x\n\n")
+        self.refused("every row.* had to be skipped", "--skip-bad=9", "--map=awk 'NF { exit 1 }'", "--reducers=0")
 
     def test_likely_mistakes_cause_warnings(self):
         write("in", "key,n\na,1\na,2\n")
@@ -121,6 +126,8 @@ class Account(JobCase):
         self.assertEqual(self.job(*count, "--key-fields=2"), b"a\t1\t1\na\t2\t1\n")
         write("other", "key;m\na;1.200\n")
         self.job(*JOIN, "--output-format=csv", warning="'1.200' may separate thousands")
+        write("in", "key;m\na;1.200\n")
+        self.job("--app=summary", "--by=m", *CSV, warning="the key '1.200' is copied as text")
 
 
 class Reading(JobCase):
@@ -149,7 +156,7 @@ class Reading(JobCase):
     def test_each_file_has_its_own_reading(self):
         write("in/1", "key,n\na,1.234\n")
         write("in/2", 'key,n\na,"2,5",\n')
-        self.assertEqual(self.job(*SUM), b"a\t3.734\n")
+        self.assertEqual(self.job(*SUM, warning="in/2 .* spare"), b"a\t3.734\n")
 
     def test_a_sign_that_the_column_shares(self):
         for form in "${}", "{}\u00a0€", "{}%", "₹ {}":
@@ -161,18 +168,19 @@ class Reading(JobCase):
     def test_a_sign_that_it_does_not_share(self):
         for job in self.every_way(["a,5%", "a,7"], "a,"):
             if "--skip-bad=9" in job:
-                self.assertEqual(self.job(*job), b"a\t7\n")
+                self.assertEqual(self.job(*job, warning="skipped for a currency"), b"a\t7\n")
             else:
                 self.refused("'5%'.* only if every number", *job)
         write("in", "key,n\na,$1\n")
-        write("euros", "key,n\na,€1\n")
-        self.refused("another currency", *SUM, "--input=euros")
+        for cell in "€1", "1":
+            write("second", f"key,n\na,{cell}\n")
+            self.refused("differ in a currency", *SUM, "--input=second")
 
     def test_a_separator_after_each_row(self):
         for job in self.every_way(["a,1.5,", "a,,"], "a,0,"):
-            self.assertEqual(self.job(*job), b"a\t1.5\n")
+            self.assertEqual(self.job(*job, warning="spare separator"), b"a\t1.5\n")
         write("other", "key,m\na,x,\n")
-        self.assertIn(b"\na\t1.5\tx\n", self.job(*JOIN))
+        self.assertIn(b"\na\t1.5\tx\n", self.job(*JOIN, warning="spare separator"))
 
     def test_a_separator_after_one_row_is_damage(self):
         for job in self.every_way(["a,1,200,", "a,5,"], "", "key,n,note"):

@@ -168,6 +168,11 @@ class Options(JobCase):
                     "--compute=sum:day": "not a number", "--compute=count" + ",count" * 1000: "at most 1000"}
         for option, message in mistakes.items():
             self.refused(message, *SUMMARY, option)
+        self.refused("makes such a cell empty", *SUMMARY, "--missing=NA", "--where=units!=NA")
+        self.assertEqual(self.job(*SUMMARY, "--missing=NA", "--where=units!="), b"3\n")
+        self.refused("without quotes", *SUMMARY, '--where=town!="Oslo"')
+        write("second", "units,town,day\n1,Oslo,\n")
+        self.refused("differs from .* with --where", *SUMMARY, "--input=second", "--by=town", "--where=2=1")
         self.refused("only to the built-in", "--map=cat", "--reducers=0", "--where=1=x")
         self.refused("only to --app summary", "--app=sort", "--by=1")
         self.refused("built-in reducers are .*mean", "--map=identity", "--reduce=avg")
