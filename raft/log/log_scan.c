@@ -14,6 +14,8 @@
  * its bytes are found missing or come from a peer. */
 #include "raft/log/patch.h"
 
+enum { RECALLED_BATCHES = 4 };          /* No padding may have repeated the skeletons of the last few yet. */
+
 struct chain_seg {
     struct seg *s;
     bool info, in;                      /* a header or first batch tells the next two; on the chain */
@@ -399,6 +401,7 @@ static int replay_seg(struct scan *sc, size_t i)
 {
     const struct chain_seg *c = &sc->v[i];
     struct batch_head h;
+    uint32_t recent[RECALLED_BATCHES], intact = 0;
     int err = load_whole(sc, c->s);
     if (err) return err;
     if (c->info) sc->proven = max_u64(sc->proven, c->first_seq - 1);
@@ -417,6 +420,7 @@ static int replay_seg(struct scan *sc, size_t i)
         if (sc->stop) break;
         uint32_t safe_from = page + h.npages + (raft__affords_distance(sc->log) ? APART_PAGES : 0);
         if (sc->skeletons.of_batch[page] < safe_from || sc->restored) sc->log->redundancy.exposed = sc->log->last;
+        if (!sc->restored && !sc->skipped) recent[intact++ % RECALLED_BATCHES] = page;
         page += h.npages;
         page += raft__skeleton_pages(c->s, sc->mem.p, page, h.seq);
         sc->next = h.seq + 1;
@@ -429,6 +433,8 @@ static int replay_seg(struct scan *sc, size_t i)
         sc->tail_clean = true;
         sc->torn = 0;
     }
+    for (uint32_t back = (uint32_t)min_u64(intact, RECALLED_BATCHES); back && i == sc->head; back--)
+        raft__skeleton_recall(sc->log, c->s, sc->mem.p, recent[(intact - back) % RECALLED_BATCHES]);
     return 0;
 }
 

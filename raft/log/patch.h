@@ -21,6 +21,8 @@ struct log_batch_extent {
 
 /* Adds a skeleton's runs to `recent`, which starts empty and keeps only the newest. */
 void raft__patch_remember(struct buf *recent, struct log_batch_extent batch, struct slice runs);
+/* Remembers the skeleton of a batch that recovery has found intact in the pages of a segment (redundancy.c). */
+void raft__skeleton_recall(struct log *log, const struct seg *s, const uint8_t *pages, uint32_t first);
 /* Fills the padding of a batch that has all its records and is not sealed yet. Returns the bytes used. */
 uint32_t raft__patch_pad(struct batch *b, struct slice recent);
 

@@ -91,13 +91,10 @@ static void list_omitted(const struct log *log, uint32_t first, struct buf *runs
     buf_append(runs, &(struct run){.pos = w->head.bytes}, sizeof(struct run));
 }
 
-/* Leaves `out` empty if the runs take more than `most` bytes. */
-static void encode_runs(const struct log *log, uint32_t first, size_t most, struct buf *out)
+/* Leaves `out` empty if what lies between the omitted runs takes more than `most` bytes. */
+static void encode_rest(const uint8_t *batch, struct slice runs, size_t most, struct buf *out)
 {
-    const uint8_t *batch = log->w.batch.mem.p + (size_t)log->w.batch.lead * PAGE_BYTES;
-    struct buf runs = {0};
     uint32_t pos = 0;
-    list_omitted(log, first, &runs);
     for (size_t i = 0; i < runs.n / sizeof(struct run); i++) {
         const struct run *omitted = (const struct run *)runs.p + i;
         check(omitted->pos >= pos);
@@ -111,6 +108,45 @@ static void encode_runs(const struct log *log, uint32_t first, size_t most, stru
         raft__stream_get(batch, pos, buf_extend(out, len), len);
         pos = omitted->pos + omitted->len;
     }
+}
+
+static void encode_runs(const struct log *log, uint32_t first, size_t most, struct buf *out)
+{
+    struct buf runs = {0};
+    list_omitted(log, first, &runs);
+    encode_rest(log->w.batch.mem.p + (size_t)log->w.batch.lead * PAGE_BYTES, buf_slice(&runs), most, out);
+    buf_free(&runs);
+}
+
+/* A part of an entry can be parsed only if the whole entry is cached. */
+static void find_stored_data(const struct log *log, const uint8_t *batch, const struct record *r, struct search *s)
+{
+    if (r->len == r->total) {
+        const struct ent whole = {.kind = r->kind, .data = blob_new(r->len)};
+        raft__stream_get(batch, s->pos, whole.data->p, r->len);
+        find_file_data(log, &whole, 0, r->len, s);
+        blob_unref(whole.data);
+    } else if (r->index >= log->first && r->index <= log->last && log_term_of(log, r->index) == r->term) {
+        const struct ent *e = raft__ent(log, r->index);
+        if (e->data && e->kind == r->kind && e->data->n == r->total) find_file_data(log, e, r->off, r->len, s);
+    }
+}
+
+void raft__skeleton_recall(struct log *log, const struct seg *s, const uint8_t *pages, uint32_t first)
+{
+    const uint8_t *batch = pages + (size_t)first * PAGE_BYTES;
+    struct buf omitted = {0}, runs = {0};
+    struct search search = {.runs = &omitted};
+    struct batch_head h;
+    struct record r;
+    if (raft__batch_head_at(batch, s->pages, PAGE_LOG, s->no, first, &h)) return;
+    for (uint32_t i = 0, pos = BATCH_HEAD; i < h.records && !raft__record_get(batch, &h, &pos, &r, &search.pos); i++)
+        if (r.len) find_stored_data(log, batch, &r, &search);
+    buf_append(&omitted, &(struct run){.pos = h.bytes}, sizeof(struct run));
+    encode_rest(batch, buf_slice(&omitted), PATCH_SKELETON_MAX, &runs);
+    const struct log_batch_extent extent = {s->no, h.seq, first, h.npages};
+    if (runs.n) raft__patch_remember(&log->redundancy.recent, extent, buf_slice(&runs));
+    buf_free(&omitted);
     buf_free(&runs);
 }
 

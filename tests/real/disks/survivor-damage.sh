@@ -28,6 +28,9 @@ until_ok 60 compgen -G "store/pay-*"
 stop
 start
 for i in $(seq 10 19); do put "new$i" $((i % 3 * 900 + 1)); done
+put paused 300
+stop
+start
 put split 25000
 put last 1
 stop
