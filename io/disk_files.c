@@ -584,6 +584,8 @@ static int open_dir(const char *dir, struct buf *why)
 static int held_by(int fd, const char *dir, struct buf *why)
 {
     char pid[16] = "";
+    if (flock(fd, LOCK_SH | LOCK_NB) == 0) /* A reader records no pid. */
+        return explain(why, QE_BUSY, "the directory %s is in use by a reader, such as `backup --from-survivor`", dir);
     ssize_t n = pread(fd, pid, sizeof(pid) - 1, 0);
     if (n > 0) pid[strcspn(pid, "\n")] = '\0';
     return explain(why, QE_BUSY, "the directory %s is in use by process %s", dir, *pid ? pid : "(unknown)");
@@ -669,7 +671,8 @@ int io__files_inspect(const char *dir, struct io__files **out, struct buf *why)
     io__cow_init(&cow, fd);
     struct io__files *f = *out = files_new(fd, openat(fd, LOCK_NAME, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), &cow);
     f->read_only = true;
-    if (f->lock < 0 || flock(f->lock, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return 0;
+    /* An exclusive lock would make `down` signal the pid that the last node has left in the file. */
+    if (f->lock < 0 || flock(f->lock, LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK) return 0;
     int err = held_by(f->lock, dir, why);
     io__files_close(f);
     return err;
