@@ -42,6 +42,7 @@ struct backup_job {
     bool despite_locks;  /* backup_replace() also replaces locked files. */
     bool skip_damaged;   /* backup_create() leaves out the files that have lost data, and warns of each. */
     struct omap *copied; /* Unless NULL, it gets the u64 numbers of the files that undelete takes, or would take. */
+    struct omap *links;  /* Unless NULL, it lets several calls of backup_replace() restore the names of one file. */
 
     struct backup_progress progress;
     uint64_t index;       /* the log index of the snapshot; 0: the archive is an ordinary one, without checksums */
@@ -82,6 +83,12 @@ struct backup_check {
 /* Reads the file or tree at a path of the snapshot, or of the current tree if that is NULL. */
 int backup_find_unreadable(struct backup_job *job, const struct fs_snapshot *snapshot, const char *path,
                            struct backup_check *check);
+/* Reports the regular files of a snapshot whose u64 inode numbers are keys of `inodes`, with their paths. */
+typedef void backup_name_fn(void *ctx, uint64_t ino, const char *path);
+void backup_find_names(struct backup_job *job, const struct fs_snapshot *snapshot, const struct omap *inodes,
+                       backup_name_fn *report, void *ctx);
+/* Returns whether the snapshot has this inode, but not at this path. */
+bool backup_has_moved(struct backup_job *job, const struct fs_snapshot *snapshot, uint64_t ino, const char *path);
 
 /* Reports the differences from job->since to job->snapshot. The paths are relative to `dir`, of any type. */
 enum backup_difference { BACKUP_ADDED, BACKUP_CHANGED, BACKUP_REMOVED };

@@ -221,7 +221,10 @@ void backup__copier_copy(struct backup__copier *c, struct backup__member *member
     struct backup__inode *inode;
     if (!is_admitted(c, member)) return backup__copier_skip(c, member);
     backup__copier_begin_change(c);
-    member->hard_link = omap_get(c->copies, key, &copy);
+    const uint64_t tagged = attr->ino | fs_snapshot_tag(c->job->snapshot->id);
+    struct omap *shared = attr->flags & FS_FLAGS_PROTECTING ? NULL : c->job->links; /* Such a file takes no new name. */
+    member->hard_link = omap_get(c->copies, key, &copy) ||
+                        (replaces && shared && omap_get(shared, slice_of(&tagged, sizeof tagged), &copy));
     if (S_ISDIR(attr->mode)) return copy_directory(c, member, name);
     c->job->progress.entries++;
     backup__note_copied(c->job, attr);
@@ -238,6 +241,7 @@ void backup__copier_copy(struct backup__copier *c, struct backup__member *member
     if (!member->hard_link && attr->nlink > 1 && backup__pipeline_drain(&c->pipeline) == 0) {
         uint64_t ino = backup__inode_number(inode);
         omap_put(c->copies, key, slice_of(&ino, sizeof ino));
+        if (shared) omap_put(shared, slice_of(&tagged, sizeof tagged), slice_of(&ino, sizeof ino));
     }
     backup__inode_release(inode);
 }

@@ -342,6 +342,24 @@ static void make_parents(char *target)
     }
 }
 
+/* Returns the length of the longest part of a path that exists. */
+static size_t existing_length(const char *target)
+{
+    struct stat st;
+    char *path = str_printf("%s", target);
+    for (char *slash; lstat(path, &st) && errno == ENOENT && (slash = strrchr(path, '/'));) *slash = '\0';
+    size_t length = strlen(path);
+    free(path);
+    return length;
+}
+
+static void remove_empty_directories(const char *target, size_t existed)
+{
+    char *path = str_printf("%s", target);
+    for (char *slash; strlen(path) > existed && (slash = strrchr(path, '/')); *slash = '\0') rmdir(path);
+    free(path);
+}
+
 /* Enters the directories above a path by themselves, except its parent, which it returns. */
 static struct backup__guard enter_parents(struct copy *c, const char *path, bool is_past)
 {
@@ -382,6 +400,7 @@ int mounted_undelete(struct backup_job *job, const struct mounted_versions *all,
     bool in_place = strcmp(target, all->current) == 0;
     size_t route = in_place ? route_length(to, min_u64(strlen(to), version->unchanged)) : 0;
     if (in_place) c.survivors = mounted__links_new(all, version);
+    size_t existed = existing_length(target);
     mode_t mask = umask(0);
     umask(mask & ~(mode_t)S_IRWXU); /* The user must be able to fill what this copy creates. */
     if (!in_place) make_parents(to);
@@ -390,7 +409,8 @@ int mounted_undelete(struct backup_job *job, const struct mounted_versions *all,
     visit_first(&c, from, to, target + strlen(to), in_place);
     umask(mask);
     backup__merge_finish(&c.merge);
-    job->changed = job->progress.entries > 0;
+    if (job->err && !job->progress.entries) remove_empty_directories(target, existed);
+    job->changed = job->progress.entries > 0 || existing_length(target) > existed;
     mounted__links_free(c.survivors);
     omap_free(c.links);
     free(from);

@@ -49,6 +49,31 @@ int backup_find(struct backup_job *job, const struct fs_snapshot *snapshot, cons
     return err;
 }
 
+bool backup_has_moved(struct backup_job *job, const struct fs_snapshot *snapshot, uint64_t ino, const char *path)
+{
+    struct kv_reply reply;
+    struct fs_attr there;
+    const struct kv_op op = {.code = KV_GETATTR, .ino = ino | fs_snapshot_tag(snapshot->id)};
+    if (backup__call(job, &op, &reply) || !reply.attr.nlink) return false;
+    return backup_find(job, snapshot, path, &there, NULL) || there.ino != ino;
+}
+
+void backup_find_names(struct backup_job *job, const struct fs_snapshot *snapshot, const struct omap *inodes,
+                       backup_name_fn *report, void *ctx)
+{
+    struct backup__tree tree;
+    struct backup__scan scan;
+    struct buf root = {0};
+    const struct fs_attr *attr = &scan.member.attr;
+    backup__tree_open(job, snapshot, &tree);
+    backup__scan_open(&scan, job, tree, &root);
+    while (omap_count(inodes) && backup__scan_next(&scan))
+        if (S_ISREG(attr->mode) && omap_get(inodes, slice_of(&attr->ino, sizeof attr->ino), &(struct slice){0}))
+            report(ctx, attr->ino, backup__text(&scan.member.path));
+    backup__scan_close(&scan);
+    buf_free(&root);
+}
+
 /* A cluster before 0.4.0 has no holds, so the job runs without one. */
 int backup_hold(struct backup_job *job, const struct fs_snapshot *snapshot)
 {

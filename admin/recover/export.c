@@ -89,6 +89,17 @@ static int open_directories(struct exporter *e, const struct export_request *req
     return EXIT_OK;
 }
 
+/* Another disk may be mounted below `top`, so the search ends with the filesystem. */
+static bool lies_in(const char *dir, const char *top)
+{
+    char path[PATH_MAX];
+    struct stat first, st;
+    if (!realpath(dir, path) || stat(path, &first)) return false;
+    for (char *at = path; at[1] && stat(at, &st) == 0 && st.st_dev == first.st_dev; at = dirname(at))
+        if (is_same_file(at, top)) return true;
+    return false;
+}
+
 static int check_output(const struct survivors *all, const char *file)
 {
     char resolved[PATH_MAX];
@@ -97,9 +108,8 @@ static int check_output(const struct survivors *all, const char *file)
     if (!realpath(file, resolved)) snprintf(resolved, sizeof resolved, "%s", file);
     const char *parent = dirname(resolved);
     for (const struct survivor *s = all->v; s < all->v + all->n; s++) {
-        is_inside |= is_same_file(parent, s->dir);
-        for (uint32_t i = 0; i < s->config.stores.n; i++)
-            is_inside |= is_same_file(parent, s->config.stores.dirs[i].path);
+        is_inside |= lies_in(parent, s->dir);
+        for (uint32_t i = 0; i < s->config.stores.n; i++) is_inside |= lies_in(parent, s->config.stores.dirs[i].path);
     }
     return is_inside
                ? usage_error("backup", "'%s' is in a directory that is being read; write it to another disk", file)
@@ -147,8 +157,8 @@ static int choose_snapshot(struct exporter *e)
     const struct kv_offline *state = e->data.target->state;
     bool wants_latest =
         kv_offline_is_standby(state, &latest) && (!e->snapshot || strcmp(e->snapshot, KV_STANDBY_LATEST) == 0);
-    if (!e->snapshot && !wants_latest) return EXIT_OK;
     kv_offline_snapshots(state, &e->snapshots);
+    if (!e->snapshot && !wants_latest) return EXIT_OK;
     const struct fs_snapshot *all = (const struct fs_snapshot *)e->snapshots.p;
     size_t count = e->snapshots.n / sizeof *all;
     for (size_t i = 0; i < count; i++)
@@ -271,6 +281,13 @@ static void count_progress(struct backup_check *check, uint64_t bytes)
     container_of(check, struct exporter, check)->job->progress.bytes += bytes;
 }
 
+static bool checks_snapshots(const struct exporter *e) { return !e->path[0] && !e->snapshot && e->snapshots.n; }
+
+static void check_snapshots(struct exporter *e)
+{
+    if (!e->job->err && checks_snapshots(e)) recover_retained_data(&e->data, e->reader.met_loss);
+}
+
 /* Makes the job fail, after it has named every damaged file. */
 static void refuse_loss(struct exporter *e)
 {
@@ -279,13 +296,12 @@ static void refuse_loss(struct exporter *e)
     job->progress = (struct backup_progress){.total_bytes = job->progress.total_bytes, .verifying = true};
     e->check = (struct backup_check){.report = found_unreadable, .progress = count_progress};
     backup_find_unreadable(job, job->snapshot, e->path, &e->check);
+    check_snapshots(e);
     backup_fail(job, -EIO, "no backup was made, because %s cannot be read; --skip-damaged saves the rest",
                 e->check.unreadable ? counted(e->check.unreadable, "file", "files").text
                 : e->lacks_changes  ? "the latest changes"
                                     : "some data");
 }
-
-static bool checks_snapshots(const struct exporter *e) { return !e->path[0] && !e->snapshot; }
 
 int export_write(struct exporter *e, int fd, bool compress)
 {
@@ -294,7 +310,7 @@ int export_write(struct exporter *e, int fd, bool compress)
     e->data.cancelled = &job->err;
     if (!is_refused) backup_create(job, e->path, fd, compress);
     if (is_refused || (job->err == -EIO && e->reader.met_loss && !job->skip_damaged && !job->stuck)) refuse_loss(e);
-    if (!job->err && checks_snapshots(e)) recover_retained_data(&e->data);
+    check_snapshots(e);
     e->data.cancelled = NULL;
     return job->err;
 }
@@ -311,10 +327,9 @@ static void explain_damage(struct exporter *e)
             "%s is the directory of a witness, which has all names, but only the contents of tiny or recent files.\n",
             s->dir);
     if (kv_offline_has_bands(s->state))
-        fputs(
-            "The members stored different data. Give every data directory that is left to --from-survivor, and every\n"
-            "data disk to --store.\n",
-            stderr);
+        fputs("Other members may have that data. Give every data directory that is left to --from-survivor, and every\n"
+              "data disk to --store.\n",
+              stderr);
     recover_find_restorable(&e->data, &e->damaged, &intact);
     if (intact.count) {
         restorable_print(stderr, &intact);
@@ -336,7 +351,7 @@ static uint64_t show_damaged_snapshots(struct exporter *e)
 {
     struct at_risk lost = {0};
     uint64_t count = 0;
-    if (checks_snapshots(e) && omap_count(e->data.missing)) recover_lost(&e->data, &lost);
+    if (checks_snapshots(e) && e->data.missing && omap_count(e->data.missing)) recover_lost(&e->data, &lost);
     at_risk_each(&lost, warn_of_snapshot, &count);
     at_risk_free(&lost);
     return count;
@@ -345,7 +360,7 @@ static uint64_t show_damaged_snapshots(struct exporter *e)
 int export_conclude(struct exporter *e)
 {
     const struct backup_job *job = e->job;
-    uint64_t snapshots = job->err ? 0 : show_damaged_snapshots(e);
+    uint64_t snapshots = job->err == -EINTR ? 0 : show_damaged_snapshots(e);
     if (e->damaged.records.n && job->err != -EINTR) explain_damage(e);
     if (job->err) return fail(EXIT_FAILED, "%s", job->message);
     if (job->damaged)

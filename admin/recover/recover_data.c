@@ -263,11 +263,12 @@ int recover_data(struct recover_data *r, bool copy)
                 r->target->dir, err_text(t.err ? t.err : t.all->err));
 }
 
-void recover_retained_data(struct recover_data *r)
+void recover_retained_data(struct recover_data *r, bool shared)
 {
+    struct transfer t = {.r = r, .all = r->target->all};
     if (r->missing) return;
     r->missing = omap_new();
-    kv_offline_retained(r->target->state, complete_range, &(struct transfer){.r = r, .all = r->target->all});
+    (shared ? kv_offline_ranges : kv_offline_retained)(r->target->state, complete_range, &t);
 }
 
 bool recover_read(struct recover_data *r, struct node_range range, uint8_t *to)

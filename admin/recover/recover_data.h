@@ -30,8 +30,9 @@ int recover_add_source(struct recover_data *r, const struct survivor *s);
 /* Looks for the data that the target should have and cannot read. With `copy`, it also stores it there, durably. It
  * returns an exit code and has printed any error. */
 int recover_data(struct recover_data *r, bool copy);
-/* The same for the data that only snapshots refer to, unless recover_data() has run. It copies nothing. */
-void recover_retained_data(struct recover_data *r);
+/* The same for the data that only snapshots refer to, unless recover_data() has run. It copies nothing.
+ * `shared` adds the data of the present tree. */
+void recover_retained_data(struct recover_data *r, bool shared);
 /* Reads a range from any of the directories. Those without a log count only after recover_data(). */
 bool recover_read(struct recover_data *r, struct node_range range, uint8_t *to);
 /* Returns the newest entry of the target whose state the directories can complete. */

@@ -97,10 +97,15 @@ static void show_absent_stores(const struct survivor *s)
 
 static void show_rescue(FILE *out, const struct log_rescue *rescue)
 {
-    if (rescue->lacks_meta) fputs("  its file `meta` is missing or damaged, which costs no data\n", out);
+    if (rescue->lacks_meta)
+        fputs(
+            "  its file `meta` is missing or damaged. That costs no data, but the end of the log cannot be confirmed:\n"
+            "  if this copy also lacks its newest `seg-*` files, the latest changes are missing\n",
+            out);
     if (rescue->has_older_checkpoint)
         fputs("  its checkpoint is missing or damaged, so the log is replayed from an earlier point\n", out);
-    if (rescue->patched) fputs("  its log has bad pages that cost only the file data in them\n", out);
+    if (rescue->patched && !rescue->reached)
+        fputs("  its log has bad pages that cost only the file data in them\n", out);
 }
 
 static void show(const struct survivor *s)
@@ -114,8 +119,9 @@ static void show(const struct survivor *s)
     }
     if (s->all->export && s->all->export->quiet && survivor_is_intact(s)) return;
     enum raft_standing standing = s->rec.raft.hard.standing;
+    const char *intact = s->all->export ? "complete log" : "intact"; /* The export reads the file data later. */
     const char *condition = standing != RAFT_VOTER  ? raft_standing_name(standing)
-                            : survivor_is_intact(s) ? "intact"
+                            : survivor_is_intact(s) ? intact
                                                     : "damaged";
     bool is_cut = rescue ? rescue->reached > 0 : s->rec.damaged;
     fprintf(out,
@@ -166,6 +172,8 @@ static int refuse(const struct survivors *all, const char *dir, int err)
                     "%s is not a node's data directory, but a data disk. It has file contents without their names, "
                     "which only a data directory has. Give that to --from-survivor%s",
                     dir, all->export ? ", and this disk to --store" : "");
+    if (err == -EACCES)
+        return fail(EXIT_FAILED, "cannot read %s: %s. Repeat the command with sudo", dir, err_text(err));
     return fail(EXIT_FAILED, "%s is not a node's data directory: %s%s", dir, err_text(err),
                 err == -ENOENT ? ". Name the directory that has the files `meta` and `seg-*`" : "");
 }

@@ -9,6 +9,7 @@
 struct restorable {
     struct omap *by_path;     /* from the hash of a path to the name of its snapshot */
     struct omap *by_snapshot; /* from the snapshot's id and a serial number to the path */
+    struct omap *former;      /* from the hash of a path to that in the snapshot, if the file has been renamed */
     uint64_t count;
     bool incomplete; /* The search has failed, so further files may have an intact version. */
 };

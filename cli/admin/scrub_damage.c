@@ -93,7 +93,7 @@ static void print_steps(const struct at_risk *list, const struct restorable *int
     }
     printf("  quorumfs scrub --list-damaged\n");
     if (snapshots)
-        printf("A snapshot is deleted with its intact files, so first undelete any renamed or deleted ones that you "
+        printf("A snapshot is deleted with its intact files, so first undelete any deleted ones that you "
                "need.\n");
     printf("Until then, `quorumfs backup --skip-damaged` saves everything else.\n");
 }

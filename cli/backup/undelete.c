@@ -230,6 +230,7 @@ static int replace(struct command *c, const struct choice *choice)
 /* At every moment, one of the paths has the undo point. */
 static int replace_each(struct command *c, uint32_t undo_point, const struct choice **current)
 {
+    c->job.links = omap_new();
     backup_set_undo_point(&c->job, c->choices[0].target, undo_point);
     for (size_t i = 0; i < c->count; i++) {
         int code = replace(c, *current = &c->choices[i]);
@@ -382,6 +383,7 @@ int cmd_undelete(int argc, char **argv)
     cli_client_close(&c.client);
     catalog_free(&c.catalog);
     omap_free(c.job.copied);
+    omap_free(c.job.links);
     free(c.choices);
     buf_free(&c.files);
     int flushed = kv_flush();

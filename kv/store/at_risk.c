@@ -75,7 +75,8 @@ static int list_some(struct listing *l, struct buf *position)
 int kv__at_risk_step(const struct fs *fs, uint32_t (*lost)(void *ctx, struct fs_loc loc, uint32_t len), void *ctx,
                      struct buf *position, struct buf *records)
 {
-    return list_some(&(struct listing){.fs = fs, .lost = lost, .ctx = ctx, .records = records}, position);
+    return list_some(&(struct listing){.fs = fs, .lost = lost, .ctx = ctx, .records = records, .all_names = true},
+                     position);
 }
 
 /* ---- the query ---- */

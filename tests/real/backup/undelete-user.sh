@@ -140,3 +140,13 @@ for dir in "$M"/open/{private,group}; do
     for who in ann env; do expect 1 "belongs to another user" undelete $who "$dir"; done
     refute test -e "$dir/in/file"
 done
+
+say "a run that restores nothing leaves no directory"
+q volume create /tight -C "$C"
+chown 2001 "$M/tight"
+(cd "$M/tight" && ann sh -ec 'mkdir -p d/e; seq 300000 >d/e/big')
+snapshot tight
+rm -r "$M/tight/d"
+q volume set /tight --size 1M -C "$C"
+expect 1 "quota exceeded" undelete ann "$M/tight/d/e/big"
+refute test -e "$M/tight/d"

@@ -20,8 +20,12 @@ make_cluster --by-hand node,store=100M node node
 mkdir -m 777 "$M/docs"
 for name in report "$odd"; do text first >"$M/docs/$name"; done
 text doomed >"$M/log"
+text first >"$M/draft"
+ln "$M/docs/report" "$M/twin"
 q snapshot create -C "$C" noon
 for name in report "$odd"; do text doomed >"$M/docs/$name"; done
+mv "$M/draft" "$M/final"
+text doomed >"$M/final"
 head -c 5M /dev/urandom >"$M/large"
 ln "$M/large" "$M/docs/link"
 q snapshot create -C "$C" evening
@@ -56,7 +60,15 @@ expect 1 "^  20.* evening" export_old --snapshot never out.tar
 expect 1 "no such directory" export_old --path never out.tar
 expect 1 "--store .*home: .*pay-" export_old --store home out.tar
 expect 2 "given twice" export_old --from-survivor copy out.tar
-expect 2 "being read" export_old moved/out.tar
+mkdir moved/below
+for file in moved/{,below/}out.tar; do expect 2 "being read" export_old "$file"; done
+rmdir moved/below
+expect 1 "with sudo" as_user quorumfs backup --from-survivor "$D/n2" out.tar
+export_old --quiet - | {
+    head -c 1 >/dev/null
+    expect 1 "in use by a reader" q node --id 1 --data copy --listen "unix:$WORK/unused"
+    cat >/dev/null
+}
 expect 2 "cannot be combined" export_old -C "$C" out.tar
 expect 2 "need --from-survivor" q backup --store disk out.tar
 refute test -e out.tar
@@ -65,7 +77,8 @@ say "damaged files are named with their intact versions"
 grep -abHo 'doomed-00151[01]' copy/{seg,pay}-* moved/pay-* 2>/dev/null | while IFS=: read -r file offset _; do
     printf X | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
 done
-expect 1 "3 files cannot be read; --skip-damaged" follow "Check a stopped node"
+expect 1 "5 files cannot be read; --skip-damaged" follow "Check a stopped node"
+[[ $said = *"'noon' has lost"*"'evening' has lost"*"/final: noon, as /draft"* ]] || die "$said"
 rm -r home/files
 expect 0 "^  /docs/report: noon" follow "Save the files"
 [ "$(cd home/files && echo * docs/*)" = "docs large docs/later docs/link" ]
@@ -74,7 +87,7 @@ tar -xOf home/earlier.tar docs/report | cmp - <(text first)
 
 say "a new cluster takes the archive"
 q init --dir fresh --address "$(addr 4)" >/dev/null
-(cd home && QUORUMFS_CLUSTER=$WORK/fresh expect 7 "lacks 3 damaged" sh -c "$(manual_example LAST-DISK "Start a new cluster")")
+(cd home && QUORUMFS_CLUSTER=$WORK/fresh expect 7 "lacks 5 damaged" sh -c "$(manual_example LAST-DISK "Start a new cluster")")
 cmp fresh/mnt/large home/files/large
 halt fresh
 
@@ -102,6 +115,8 @@ expect 1 '"intact_snapshot": "noon"' q scrub --list-damaged --json
 expect 1 "^  /docs/report: noon" q scrub --list-damaged
 commands <<<"$said" | diff <(commands <recovered) -
 commands <<<"$said" | sh -e
+mv "$M/final.intact" "$M/final"
+test "$M/twin" -ef "$M/docs/report"
 expect 1 "nothing has been changed" q undelete --replace --from evening /docs
 expect 1 "snapshot delete noon" q scrub --list-damaged
 deletions=$(commands <<<"$said")
@@ -111,4 +126,4 @@ expect 7 "the backup is complete, but . snapshots have lost data" q backup --fro
 q up --dir m1 >/dev/null
 sh -e <<<"$deletions"
 until_ok 60 q scrub --list-damaged
-for name in report "$odd"; do cmp "$M/docs/$name" <(text first); done
+for name in report "$odd" ../final; do cmp "$M/docs/$name" <(text first); done

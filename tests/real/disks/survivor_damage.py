@@ -44,7 +44,7 @@ def export(*more, **env):
     named, dropped = set(re.findall("has lost data: (.*)", said)), bool(re.search(DROPPED, said))
     assert named <= lost if dropped else named == lost, said
     assert result.returncode == (7 if lost or dropped else 0), said
-    seen.update(word for word in ("bad sector", "bad pages", "`meta`", "earlier point", "drops") if word in said)
+    seen.update(word for word in ("bad sector", "bad pages", "cannot be confirmed", "earlier point", "drops") if word in said)
     return lost, dropped
 
 
