@@ -182,7 +182,8 @@ int gateway_process_run(const struct gateway_args *args, int listener)
                                              .seed = io_random(),
                                              .machine = args->machine,
                                              .trace = &s.trace,
-                                             .respond = respond};
+                                             .respond = respond,
+                                             .is_public = args->is_public};
     s.gateway = kv_gateway_new(io_clock(s.loop), &config);
     connect_clients(&s, &args->cluster);
     struct http *http = start_http(&s, listener);

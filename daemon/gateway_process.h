@@ -9,7 +9,7 @@ struct gateway_args {
     const char *path; /* of the volume, such as "/services" */
     const char *node, *token;
     uint64_t machine; /* see kv_gateway_config */
-    bool read_only;
+    bool read_only, is_public;
     const char *announcement; /* goes to stdout once the gateway serves */
 };
 

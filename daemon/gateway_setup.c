@@ -49,12 +49,12 @@ static int create_volume(struct volumes *v, const char *path)
     return err == -EEXIST ? 0 : err;
 }
 
-static void warn_if_open(struct volumes *v, const char *path)
+bool gateway_warn_if_public(struct volumes *v, const char *path)
 {
     struct fs_attr root;
-    if (volumes_find(v, path, &root) == 0 && root.mode & S_IXOTH)
-        fail(EXIT_OK, "warning: every user of a mount can read the keys in %s; to prevent that, run `chmod o=` on it",
-             path);
+    bool is_public = volumes_find(v, path, &root) == 0 && root.mode & S_IXOTH;
+    if (is_public) fail(EXIT_OK, "warning: " KV_GATEWAY_PUBLIC_FORMAT, path + 1);
+    return is_public;
 }
 
 /* A failure is ignored, because a gateway with --token-file needs no right to write in the cluster's directory. */
@@ -91,7 +91,6 @@ static int prepare_volume(struct volumes *v, const char *path, const char *marke
                     is_missing ? "create the volume" : "serve", path, volumes_explain(err));
     if (is_missing) fail(EXIT_OK, "created the volume %s, which has no keys yet", path);
     if (marker) mark_served(marker);
-    warn_if_open(v, path);
     return EXIT_OK;
 }
 

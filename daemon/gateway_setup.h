@@ -9,6 +9,8 @@
  * in the cluster's directory `dir`, unless that is "". If a recorded volume is missing, it fails instead, because
  * programs expect their earlier keys. */
 int gateway_prepare_volume(struct volumes *v, const char *path, const char *dir);
+/* Returns whether it has warned that every user can enter the volume. */
+bool gateway_warn_if_public(struct volumes *v, const char *path);
 
 /* Returns the default token file of a volume, which the caller frees. Each volume has its own. */
 char *gateway_token_path(const char *dir, const char *volume_path);

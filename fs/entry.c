@@ -48,6 +48,7 @@ static struct fs_entry entry_of(const struct fs *fs, const struct inode *n, uint
                              .label = label_of(fs, n),
                              .named = named,
                              .created = created,
+                             .changed = n->changed,
                              .modified = max_u64(created, n->changed)};
 }
 
@@ -90,6 +91,13 @@ static void join(struct buf *path, struct slice root, struct slice key)
     put_bytes(path, key);
 }
 
+void fs_entry_path(const struct fs *fs, struct slice root, struct slice prefix, struct buf *path)
+{
+    if (fs->level < LEVEL_0_9) return join(path, root, prefix);
+    join(path, root, (struct slice){0});
+    fs_entry_key_spread(prefix, path);
+}
+
 int fs_entry_find(const struct fs *fs, struct slice root, struct slice key, struct buf *path, struct fs_entry *out)
 {
     struct descent d = {.dir = FS_ROOT_INO, .named = STAMP_NONE};
@@ -97,7 +105,7 @@ int fs_entry_find(const struct fs *fs, struct slice root, struct slice key, stru
     check(key.n > 0);
     bool is_folder = key.p[key.n - 1] == '/';
     *out = (struct fs_entry){0};
-    join(path, root, key);
+    fs_entry_path(fs, root, key, path);
     if (is_folder) put_bytes(path, slice_str(FS_ENTRY_FOLDER));
     int err = descend(fs, root, buf_slice(path), &d);
     if (!err && S_ISDIR(d.next.type) && !is_folder) {
@@ -117,8 +125,9 @@ int fs_entry_find(const struct fs *fs, struct slice root, struct slice key, stru
 
 struct listing {
     const struct fs *fs;
-    struct slice prefix, from; /* as paths */
-    size_t key_at;             /* in a path */
+    struct slice root;
+    struct slice prefix, from; /* They start with the root, like the key of a stop. */
+    size_t key_at;
     fs_entry_fn *visit;
     void *ctx;
     struct buf path;
@@ -126,17 +135,20 @@ struct listing {
     int err;
 };
 
-static bool offer(struct listing *l, struct slice key, struct slice path, const struct inode *n, uint64_t named)
+/* `tail` follows the key in the path of the file. */
+static bool offer(struct listing *l, struct slice key, const char *tail, const struct inode *n, uint64_t named)
 {
     const struct fs_entry entry = entry_of(l->fs, n, l->root_named, named);
     l->index = max_u64(l->index, entry.modified);
-    return l->visit(l->ctx, key, path, &entry);
+    fs_entry_path(l->fs, l->root, key, &l->path);
+    put_bytes(&l->path, slice_str(tail));
+    return l->visit(l->ctx, key, buf_slice(&l->path), &entry);
 }
 
 static bool pass(struct listing *l, const struct stop *stop)
 {
     if (slice_eq(stop->key, l->from)) return true;
-    return l->visit(l->ctx, slice_after(stop->key, l->key_at), stop->key, NULL);
+    return l->visit(l->ctx, slice_after(stop->key, l->key_at), (struct slice){0}, NULL);
 }
 
 /* The key of a directory, with or without its slash, is a file inside it. */
@@ -148,11 +160,7 @@ static bool offer_inner_file(struct listing *l, const struct stop *stop, struct 
     int err = fs__dirent_get(l->fs->map, stop->ino, slice_str(tail + (stop->kind == STOP_NAME)), &inner);
     if (err == -ENOENT || (!err && !S_ISREG(inner.type))) return pass(l, stop);
     l->err = err ? err : fs__dirent_inode(l->fs->map, stop->ino, &inner, &file);
-    if (l->err) return false;
-    buf_clear(&l->path);
-    put_bytes(&l->path, stop->key);
-    put_bytes(&l->path, slice_str(tail));
-    return offer(l, key, buf_slice(&l->path), &file, max_u64(stop->named, inner.named));
+    return !l->err && offer(l, key, tail, &file, max_u64(stop->named, inner.named));
 }
 
 static bool on_stop(void *ctx, const struct stop *stop)
@@ -160,11 +168,11 @@ static bool on_stop(void *ctx, const struct stop *stop)
     struct listing *l = ctx;
     if (stop->key.n < l->prefix.n || memcmp(stop->key.p, l->prefix.p, l->prefix.n) != 0) return true;
     if (stop->kind == STOP_DIRECTORY) l->index = max_u64(l->index, max_u64(stop->named, stop->inode->changed));
-    if (stop->kind == STOP_PAUSE || slice_cmp(stop->key, l->from) < 0) return true;
+    if (slice_cmp(stop->key, l->from) < 0) return true;
+    if (stop->kind == STOP_PAUSE) return l->fs->level < LEVEL_0_9 || pass(l, stop);
     struct slice key = slice_after(stop->key, l->key_at);
     if (fs_entry_key_fault(key)) return pass(l, stop);
-    return stop->kind == STOP_FILE ? offer(l, key, stop->key, stop->inode, stop->named)
-                                   : offer_inner_file(l, stop, key);
+    return stop->kind == STOP_FILE ? offer(l, key, "", stop->inode, stop->named) : offer_inner_file(l, stop, key);
 }
 
 int fs_entry_list(const struct fs *fs, struct slice root, struct slice prefix, struct slice from, fs_entry_fn *visit,
@@ -172,15 +180,16 @@ int fs_entry_list(const struct fs *fs, struct slice root, struct slice prefix, s
 {
     struct buf prefix_path = {0}, from_path = {0};
     struct descent d = {.dir = FS_ROOT_INO, .named = STAMP_NONE};
-    struct listing l = {.fs = fs, .key_at = root.n + 1, .visit = visit, .ctx = ctx};
+    struct listing l = {.fs = fs, .root = root, .key_at = root.n + 1, .visit = visit, .ctx = ctx};
     join(&prefix_path, root, prefix);
     join(&from_path, root, slice_cmp(from, prefix) > 0 ? from : prefix);
     l.prefix = buf_slice(&prefix_path);
     l.from = buf_slice(&from_path);
-    int err = descend(fs, root, l.prefix, &d);
+    fs_entry_path(fs, root, prefix, &l.path);
+    int err = descend(fs, root, buf_slice(&l.path), &d);
     l.root_named = d.root_named;
     if (!err) err = index_of_directory(fs, &d, &l.index);
-    if (!err) err = fs__traverse(fs, l.prefix, l.from, on_stop, &l);
+    if (!err) err = fs__traverse(fs, l.prefix, l.from, fs->level >= LEVEL_0_9 ? l.key_at : 0, on_stop, &l);
     *index = l.index;
     buf_free(&prefix_path);
     buf_free(&from_path);

@@ -29,10 +29,13 @@ struct fs_entry {
     struct fs_entry_label label;
     uint64_t named;    /* the highest such stamp on the path below the volume's root */
     uint64_t created;  /* the same on the whole path */
+    uint64_t changed;  /* the stamp of the file itself */
     uint64_t modified; /* also the `changed` of the file, or else that of the deepest directory on the path */
     size_t obstacle;   /* If the path needs a directory in place of a file, the length of that file's path. */
 };
 
+/* Sets `path` to what the paths of all keys with this prefix start with. */
+void fs_entry_path(const struct fs *fs, struct slice root, struct slice prefix, struct buf *path);
 /* Looks up a valid key, and sets `path` to where its file is or belongs. Returns 0 or -EUCLEAN. */
 int fs_entry_find(const struct fs *fs, struct slice root, struct slice key, struct buf *path, struct fs_entry *out);
 

@@ -1,6 +1,7 @@
 /* entry_name.c - see entry_name.h. */
 #include "fs/entry_name.h"
 
+#include "base/format.h"
 #include "base/utf8.h"
 #include "fs/fs.h"
 
@@ -10,7 +11,6 @@ static const char *name_fault(struct slice name)
 {
     const size_t reserved = strlen(FS_ENTRY_RESERVED);
     if (name.n == 0) return "the key has an empty component";
-    if (name.n > FS_NAME_MAX) return "the key has a component of more than 255 bytes";
     if (slice_eq(name, slice_str(".")) || slice_eq(name, slice_str(".."))) return "the key has a component . or ..";
     if (name.n >= reserved && memcmp(name.p, FS_ENTRY_RESERVED, reserved) == 0)
         return "the key has a component that starts with " FS_ENTRY_RESERVED;
@@ -21,8 +21,6 @@ static const char *name_fault(struct slice name)
     }
     return NULL;
 }
-
-bool fs_entry_name_valid(struct slice name) { return !name_fault(name); }
 
 const char *fs_entry_key_fault(struct slice key)
 {
@@ -37,16 +35,49 @@ const char *fs_entry_key_fault(struct slice key)
     return NULL;
 }
 
+bool fs_entry_key_is_long(struct slice key)
+{
+    size_t length = 0;
+    for (size_t i = 0; i < key.n && length <= FS_NAME_MAX; i++) length = key.p[i] == '/' ? 0 : length + 1;
+    return length > FS_NAME_MAX;
+}
+
+void fs_entry_key_spread(struct slice key, struct buf *path)
+{
+    size_t copied = 0;
+    for (size_t i = 0, length = 0; key.n > FS_NAME_MAX && i < key.n; i++) {
+        length = key.p[i] == '/' ? 0 : length + 1;
+        if (length <= FS_NAME_MAX) continue;
+        put_bytes(path, slice_sub(key, copied, i - copied));
+        put_bytes(path, slice_str("/" FS_ENTRY_MORE));
+        copied = i;
+        length = strlen(FS_ENTRY_MORE) + 1;
+    }
+    put_bytes(path, slice_after(key, copied));
+}
+
 static bool ends_with(struct slice text, const char *end)
 {
     size_t length = strlen(end);
     return text.n >= length && memcmp(text.p + text.n - length, end, length) == 0;
 }
 
-bool fs_entry_key_of(struct slice path, struct slice *key)
+bool fs_entry_key_of(struct slice path, struct buf *key)
 {
-    *key = path;
-    if (ends_with(path, "/" FS_ENTRY_VALUE)) key->n -= strlen("/" FS_ENTRY_VALUE);
-    if (ends_with(path, "/" FS_ENTRY_FOLDER)) key->n -= strlen(FS_ENTRY_FOLDER);
-    return !fs_entry_key_fault(*key);
+    const struct slice joint = slice_str("/" FS_ENTRY_MORE);
+    size_t copied = 0;
+    if (ends_with(path, "/" FS_ENTRY_VALUE))
+        path.n -= strlen("/" FS_ENTRY_VALUE);
+    else if (ends_with(path, "/" FS_ENTRY_FOLDER))
+        path.n -= strlen(FS_ENTRY_FOLDER);
+    buf_clear(key);
+    for (size_t i = 0, length = 0; i + joint.n < path.n; i++) {
+        if (length == FS_NAME_MAX && slice_eq(slice_sub(path, i, joint.n), joint)) {
+            put_bytes(key, slice_sub(path, copied, i - copied));
+            copied = i + joint.n;
+        }
+        length = path.p[i] == '/' ? 0 : length + 1;
+    }
+    put_bytes(key, slice_after(path, copied));
+    return !fs_entry_key_fault(buf_slice(key));
 }

@@ -19,8 +19,11 @@ struct stop {
     uint64_t named;            /* the highest such stamp on the path; in a volume, below its root */
 };
 
-/* The range is that of fs_list(). It ends when `visit` returns false. Returns 0 or an error. */
-int fs__traverse(const struct fs *fs, struct slice prefix, struct slice from,
+/* The range is that of fs_list(). It ends when `visit` returns false. Returns 0 or an error.
+ *
+ * Unless `entries_at` is 0, the keys of entries start at that offset. Their spread components (entry_name.h) are then
+ * joined, and everything but a regular file or a directory is a STOP_PAUSE. */
+int fs__traverse(const struct fs *fs, struct slice prefix, struct slice from, size_t entries_at,
                  bool (*visit)(void *ctx, const struct stop *stop), void *ctx);
 
 #endif

@@ -58,13 +58,15 @@ static int find_volume(struct scope *scope, const char *given, char path[PATH_MA
     return scope_refuse_snapshots(scope, path);
 }
 
-static int prepare_volume(const struct kv_args *a, struct scope *scope, const char *given, char path[PATH_MAX])
+static int prepare_volume(const struct kv_args *a, struct scope *scope, const char *given, char path[PATH_MAX],
+                          bool *is_public)
 {
     struct volumes v = {.timeout_ms = a->timeout_ms};
     cli_client_open(&v.client, &scope->cluster, "kv");
     int code = scope_open(scope, &v.client, a->timeout_ms);
     if (!code) code = find_volume(scope, given, path);
     if (!code) code = gateway_prepare_volume(&v, path, scope->cluster.dir);
+    *is_public = !code && gateway_warn_if_public(&v, path);
     cli_client_close(&v.client);
     return code;
 }
@@ -109,8 +111,9 @@ static int serve(const struct kv_args *a, struct scope *scope, const char *given
 {
     char path[PATH_MAX], host[HOST_NAME_MAX + 1] = "", *token = NULL;
     struct identity identity;
+    bool is_public = false;
     int code = cli_identity(&identity);
-    if (!code) code = prepare_volume(a, scope, given, path);
+    if (!code) code = prepare_volume(a, scope, given, path, &is_public);
     if (code) return code;
     char *token_file = a->token_file ? file_absolute(a->token_file) : gateway_token_path(scope->cluster.dir, path);
     code = gateway_load_token(token_file, &token);
@@ -125,6 +128,7 @@ static int serve(const struct kv_args *a, struct scope *scope, const char *given
                                           .token = token,
                                           .machine = identify_machine(a),
                                           .read_only = identity.role == ROLE_READ_ONLY,
+                                          .is_public = is_public,
                                           .announcement = announcement};
         code = gateway_process_run(&args, listener);
         free(announcement);

@@ -3,6 +3,7 @@
 
 #include "base/format.h"
 #include "kv/enroll.h"
+#include "kv/gateway/change.h"
 #include "kv/gateway/json.h"
 #include "kv/gateway/render.h"
 #include "kv/gateway/syntax.h"
@@ -30,7 +31,10 @@ static void send_call(struct kv_gateway_request *r, struct kv_client *client, in
     r->client = client;
     uint64_t limit = client == g->renewals ? RENEWAL_NS : KV_GATEWAY_CALL_NS;
     r->call = (struct kv_call){.op = r->call.op, .deadline = clock_now(g->clock) + limit, .done = on_reply, .arg = r};
-    kv_call(client, &r->call);
+    if (is_change && client == g->client)
+        kv__change_start(g, &r->call);
+    else
+        kv_call(client, &r->call);
     buf_free(&r->upload); /* The client has a copy, for which the request stays charged. */
 }
 
@@ -126,7 +130,7 @@ static void start_session(struct kv_gateway_request *r, enum kv_sessions_action 
         session.machine = g->config.machine;
     }
     session.id = r->command.step.session;
-    send_call(r, action == KV_SESSIONS_RENEW ? g->renewals : g->client,
+    send_call(r, action == KV_SESSIONS_RENEW || r->command.route == KV_ROUTE_PEERS ? g->renewals : g->client,
               kv_op_entry_session(g->volume, action, &session, &g->encoded, &r->call.op));
 }
 
@@ -141,7 +145,7 @@ static void finish_session(struct kv_gateway_request *r, const struct kv_reply *
     struct buf body = {0};
     struct kv_gateway_response response = JSON_OK;
     char id[KV_UUID_TEXT];
-    kv__format_uuid(r->command.step.session, id);
+    kv_uuid_format(r->command.step.session, id);
     if (r->command.action == KV_SESSIONS_DESTROY) return respond_text(r, "true");
     if (r->command.action == KV_SESSIONS_CREATE) {
         buf_printf(&body, "{\"ID\":\"%s\"}", id);
@@ -153,13 +157,18 @@ static void finish_session(struct kv_gateway_request *r, const struct kv_reply *
     }
     response.is_read = !r->is_change;
     response.index = r->is_change ? 0 : kv_stamp_limit(reply->index);
-    respond_rendered(r, response, &body, kv__render_sessions(&body, reply->data));
+    respond_rendered(r, response, &body, kv__render_sessions(&body, reply->data, r->command.step.key));
 }
 
-static void finish_leader(struct kv_gateway_request *r)
+static bool is_status(enum kv__route route) { return route == KV_ROUTE_LEADER || route == KV_ROUTE_PEERS; }
+
+static void finish_status(struct kv_gateway_request *r)
 {
     struct buf body = {0};
-    kv__json_put_string(&body, slice_str(kv_client_address(r->gateway->client)));
+    if (r->command.route == KV_ROUTE_PEERS)
+        put_bytes(&body, buf_slice(&r->gateway->peers));
+    else
+        kv__json_put_string(&body, slice_str(kv_client_address(r->gateway->client)));
     kv__respond_with(r, JSON_OK, &body);
 }
 
@@ -177,8 +186,8 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
         kv__refuse_error(r, reply->status);
     else if (r->command.route == KV_ROUTE_SESSION)
         finish_session(r, reply);
-    else if (r->command.route == KV_ROUTE_LEADER)
-        finish_leader(r);
+    else if (is_status(r->command.route))
+        finish_status(r);
     else if (kv_entries_reply_decode(reply, &entries))
         kv__refuse_error(r, QE_FRAME);
     else if (r->command.route == KV_ROUTE_TXN)
@@ -193,7 +202,7 @@ void kv__calls_start(struct kv_gateway_request *r)
     check(command->route != KV_ROUTE_READ && command->route != KV_ROUTE_SELF);
     if (command->route == KV_ROUTE_WRITE) return start_write(r, (struct slice){0});
     if (command->route == KV_ROUTE_TXN) return start_txn(r);
-    if (command->route == KV_ROUTE_LEADER) return start_session(r, KV_SESSIONS_INFO); /* Only a leader answers. */
+    if (is_status(command->route)) return start_session(r, KV_SESSIONS_INFO); /* Only a leader answers. */
     bool is_read = command->action == KV_SESSIONS_INFO || command->action == KV_SESSIONS_LIST;
     if (!is_read || !command->index) return start_session(r, command->action);
     r->timer = (struct timer){.fire = on_poll_over, .arg = r};
@@ -204,5 +213,8 @@ void kv__calls_cancel(struct kv_gateway_request *r)
 {
     struct kv_client *client = r->client;
     r->client = NULL;
-    if (client) kv_cancel(client, &r->call);
+    if (client && client == r->gateway->client && r->is_change)
+        kv__change_cancel(&r->call);
+    else if (client)
+        kv_cancel(client, &r->call);
 }

@@ -6,7 +6,7 @@
 
 #define BAD_ENCODING "the URL has an invalid % escape; write a literal % as %25"
 #define NO_ROUTE                                                                                                       \
-    "quorumfs serves only /v1/kv/, /v1/txn, /v1/session/, /v1/agent/self and /v1/status/leader; it has no service "    \
+    "quorumfs serves only /v1/kv/, /v1/txn, /v1/session/, /v1/agent/self and /v1/status/; it has no service "          \
     "catalog, health checks or ACLs"
 
 #define PARAMETERS(X)                                                                                                  \
@@ -19,6 +19,7 @@
     X(keys)                                                                                                            \
     X(ns)                                                                                                              \
     X(partition)                                                                                                       \
+    X(pretty)                                                                                                          \
     X(raw)                                                                                                             \
     X(recurse)                                                                                                         \
     X(release)                                                                                                         \
@@ -160,7 +161,7 @@ static struct kv__refusal parse_key_route(const char *method, struct slice key, 
 static struct kv__refusal parse_other_route(const char *method, struct slice path, struct kv__command *out)
 {
     static const struct {
-        char path[20]; /* A session's id follows a final slash. */
+        char path[20]; /* A session's id or a machine's name follows a final slash. */
         char method[4];
         enum kv__route route;
         enum kv_sessions_action action;
@@ -171,8 +172,10 @@ static struct kv__refusal parse_other_route(const char *method, struct slice pat
         {"session/destroy/", "PUT", KV_ROUTE_SESSION, KV_SESSIONS_DESTROY},
         {"session/info/", "GET", KV_ROUTE_SESSION, KV_SESSIONS_INFO},
         {"session/list", "GET", KV_ROUTE_SESSION, KV_SESSIONS_LIST},
+        {"session/node/", "GET", KV_ROUTE_SESSION, KV_SESSIONS_LIST},
         {"agent/self", "GET", KV_ROUTE_SELF, 0},
         {"status/leader", "GET", KV_ROUTE_LEADER, 0},
+        {"status/peers", "GET", KV_ROUTE_PEERS, 0},
     };
     for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
         struct slice rest = path;
@@ -181,6 +184,10 @@ static struct kv__refusal parse_other_route(const char *method, struct slice pat
         if (strcmp(method, routes[i].method) != 0) return refuse_method(routes[i].method, out);
         out->route = routes[i].route;
         out->action = routes[i].action;
+        if (has_id && out->action == KV_SESSIONS_LIST) {
+            out->step.key = rest;
+            return kv__refuse_input(rest.n ? NULL : "the path must end with a NodeName, as in /v1/agent/self");
+        }
         if (!has_id || kv__parse_uuid(rest, &out->step.session)) return ACCEPTED;
         return kv__refuse_input("the path must end with the ID from /v1/session/create");
     }
@@ -203,7 +210,7 @@ struct kv__refusal kv__command_parse(const char *method, struct buf *target, str
     struct slice rest = buf_slice(target), path = take_until(&rest, '?');
     bool has_semicolon = rest.n && memchr(rest.p, ';', rest.n); /* Some servers take it for an ampersand. */
     bool is_decoded = parse_query(rest, &query);
-    *out = (struct kv__command){.token = query.token};
+    *out = (struct kv__command){.token = query.token, .pretty = query.pretty.p != NULL};
     if (has_semicolon) return kv__refuse_input("separate parameters with &, and write a literal semicolon as %3B");
     if (!is_decoded || !kv__percent_decode(&path, false)) return kv__refuse_input(BAD_ENCODING);
     if (!kv__skip_prefix(&path, "/v1/")) return (struct kv__refusal){KV_HTTP_NOT_FOUND, NO_ROUTE};

@@ -36,15 +36,16 @@ enum kv__route {
     KV_ROUTE_SESSION,
     KV_ROUTE_SELF,
     KV_ROUTE_LEADER,
+    KV_ROUTE_PEERS,
 };
 
 struct kv__command {
     enum kv__route route;
-    enum kv_sessions_action action; /* of KV_ROUTE_SESSION; the id is step.session */
+    enum kv_sessions_action action; /* of KV_ROUTE_SESSION; the id is step.session, and a list's machine step.key */
     struct kv_entry_step step;      /* without its value */
     struct slice token;             /* from the query. It is set even if the request is refused. */
     const char *allowed;            /* the methods of the route, for a 405 */
-    bool raw;
+    bool raw, pretty;
     uint64_t index, wait_ns; /* A read waits while its index is at most `index`. */
 };
 

@@ -7,8 +7,7 @@
 #include "kv/gateway/json.h"
 #include "kv/gateway/syntax.h"
 
-#define LOCK_DELAY_DEFAULT_NS (15 * NS_PER_S)
-#define SECONDS_BELOW         1000U /* A smaller LockDelay is in seconds, and any other in nanoseconds. */
+#define SECONDS_BELOW 1000U /* A smaller LockDelay is in seconds, and any other in nanoseconds. */
 
 static bool is_namespace_field(struct slice name)
 {
@@ -100,7 +99,8 @@ static struct kv__refusal refuse_step(const char *text) { return (struct kv__ref
 static struct kv__refusal complete_step(struct kv_entry_step *step, const struct step_texts *texts)
 {
     if (texts->fault) return kv__refuse_input(texts->fault);
-    step->verb = verb_named(texts->verb);
+    step->or_empty = slice_eq(texts->verb, slice_str("get-or-empty"));
+    step->verb = step->or_empty ? KV_VERB_GET : verb_named(texts->verb);
     if (!step->verb) return refuse_step("unknown Verb");
     if (!step->key.n && !kv_verb_takes_prefix(step->verb)) return refuse_step("the Key is missing");
     if (!kv_verb_stores(step->verb)) step->value.n = 0;
@@ -209,7 +209,7 @@ static const char *read_session_field(struct kv__json *in, struct slice name, st
 
 struct kv__refusal kv__session_parse(struct buf *body, struct slice node, struct kv_entry_session *out)
 {
-    *out = (struct kv_entry_session){.lock_delay_ns = LOCK_DELAY_DEFAULT_NS, .has_check = true, .node = node};
+    *out = (struct kv_entry_session){.lock_delay_ns = KV_LOCK_DELAY_NS, .has_check = true, .node = node};
     struct kv__json in = kv__json_of(body);
     bool is_object = body->n && kv__json_object(&in);
     for (struct slice name; is_object && kv__json_next_member(&in, &name);) {

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "kv/gateway/change.h"
 #include "kv/gateway/readers.h"
 #include "kv/gateway/render.h"
 
@@ -15,21 +16,32 @@ struct kv__expiry {
     struct kv_call query;
     uint64_t watched; /* the revision of the watch when the query was sent */
     struct kv_call bypass;
-    bool is_querying, is_bypassing;
+    bool is_querying, is_bypassing, is_renewing;
     struct kv_call renewal;
-    struct kv_client *renewing; /* the client of `renewal` while it is in flight */
-    struct kv_call *endings;    /* one for each session that was due */
-    unsigned endings_sent, endings_done;
+    struct list endings;
     int query_error, change_error; /* the last ones, so that each is logged once */
 };
 
-static void send_action(struct kv__expiry *e, struct kv_client *client, struct kv_call *call,
-                        enum kv_sessions_action action, struct kv_uuid id)
+/* The end of a session may wait for a mount, which must not delay that of the others. */
+struct ending {
+    struct list link;
+    struct kv_uuid id;
+    struct kv_call call;
+};
+
+static void prepare(struct kv__expiry *e, struct kv_call *call, enum kv_sessions_action action, struct kv_uuid id)
 {
     struct kv_gateway *g = e->gateway;
     const struct kv_entry_session session = {.id = id, .node = g->node, .machine = g->config.machine};
     call->arg = e;
     check(kv_op_entry_session(g->volume, action, &session, &g->encoded, &call->op) == 0);
+}
+
+static void send_action(struct kv__expiry *e, struct kv_client *client, struct kv_call *call,
+                        enum kv_sessions_action action)
+{
+    prepare(e, call, action, (struct kv_uuid){0});
+    if (call == &e->query && kv_client_level(client) >= LEVEL_0_9) call->op.mode |= KV_SESSIONS_EXTENDED;
     kv_call(client, call);
 }
 
@@ -47,48 +59,50 @@ static void log_new_error(struct kv__expiry *e, int *last, int status, const cha
 static void on_renewed(struct kv_call *call, const struct kv_reply *reply)
 {
     struct kv__expiry *e = call->arg;
-    e->renewing = NULL;
+    e->is_renewing = false;
     log_new_error(e, &e->change_error, reply->status, "renew the sessions of this machine");
 }
 
 static void on_ended(struct kv_call *call, const struct kv_reply *reply)
 {
     struct kv__expiry *e = call->arg;
-    e->endings_done++;
+    struct ending *ending = container_of(call, struct ending, call);
+    list_remove(&ending->link);
+    free(ending);
     log_new_error(e, &e->change_error, reply->status, "end an expired session");
 }
 
-/* Returns whether one of the sessions relied on this machine's renewals. */
-static bool end_sessions(struct kv__expiry *e, struct slice sessions)
+static void end_session(struct kv__expiry *e, struct kv_uuid id)
 {
-    struct kv_entry_session session;
-    unsigned count = 0;
-    bool has_own = false;
-    for (struct reader in = reader_of(sessions); kv_entry_session_next(&in, &session); count++)
-        has_own |= !session.ttl_ns && slice_eq(session.node, e->gateway->node) &&
-                   session.machine == e->gateway->config.machine;
-    if (!count || e->endings_done < e->endings_sent) return has_own;
-    free(e->endings);
-    e->endings = xcalloc(count, sizeof *e->endings);
-    e->endings_sent = e->endings_done = 0;
-    for (struct reader in = reader_of(sessions); kv_entry_session_next(&in, &session);) {
-        struct kv_call *call = &e->endings[e->endings_sent++];
-        call->done = on_ended;
-        send_action(e, e->gateway->client, call, KV_SESSIONS_EXPIRE, session.id);
-    }
-    return has_own;
+    list_for_each(link, &e->endings) if (kv_uuid_eq(container_of(link, struct ending, link)->id, id)) return;
+    struct ending *ending = xmalloc(sizeof *ending);
+    *ending = (struct ending){.id = id, .call.done = on_ended};
+    list_push_back(&e->endings, &ending->link);
+    prepare(e, &ending->call, KV_SESSIONS_EXPIRE, id);
+    kv__change_start(e->gateway, &ending->call);
 }
 
-/* After a long absence of this machine, the renewal follows the endings on their client. It would otherwise revive
+/* After a long absence of this machine, the renewal waits until its due sessions have ended. It would otherwise revive
  * the locks of programs that have died with the machine. */
 static void act_on(struct kv__expiry *e, const struct kv_reply *reply)
 {
     struct kv_gateway *g = e->gateway;
-    bool was_absent = end_sessions(e, reply->data);
-    if (!reply->off || e->renewing) return;
-    e->renewing = was_absent ? g->client : g->renewals;
+    struct kv_entry_session session;
+    bool was_absent = false;
+    for (struct reader in = reader_of(reply->data); kv_entry_session_next(&in, &session);) {
+        was_absent |= !session.ttl_ns && slice_eq(session.node, g->node) && session.machine == g->config.machine;
+        end_session(e, session.id);
+    }
+    if (!(reply->off & KV_DUE_RENEW_NODE) || e->is_renewing || was_absent) return;
+    e->is_renewing = true;
     e->renewal = (struct kv_call){.done = on_renewed};
-    send_action(e, e->renewing, &e->renewal, KV_SESSIONS_RENEW_NODE, (struct kv_uuid){0});
+    send_action(e, g->renewals, &e->renewal, KV_SESSIONS_RENEW_NODE);
+}
+
+static void note_access(struct kv_gateway *g, bool is_public)
+{
+    if (is_public && !g->config.is_public) trace_warn(g->config.trace, KV_GATEWAY_PUBLIC_FORMAT, g->config.volume);
+    g->config.is_public = is_public;
 }
 
 static void on_due(struct kv_call *call, const struct kv_reply *reply)
@@ -103,6 +117,7 @@ static void on_due(struct kv_call *call, const struct kv_reply *reply)
     /* A demotion or the loss of the volume has no events, and a log that was rolled back has none for a long time. */
     if (reply->status < 0) return kv__readers_wake_all(g->readers);
     kv__readers_watch(g->readers, e->watched > reply->index + 1);
+    if (call->op.mode & KV_SESSIONS_EXTENDED) note_access(g, reply->off & KV_DUE_PUBLIC);
     if (!g->config.read_only) act_on(e, reply);
 }
 
@@ -124,7 +139,7 @@ static void bypass_transfer(struct kv__expiry *e)
     if (e->is_bypassing || !passed || clock_now(g->clock) > passed + PASSING_NS) return;
     e->is_bypassing = true;
     e->bypass = (struct kv_call){.done = on_bypassed};
-    send_action(e, g->renewals, &e->bypass, KV_SESSIONS_DUE, (struct kv_uuid){0});
+    send_action(e, g->renewals, &e->bypass, KV_SESSIONS_DUE);
 }
 
 static void start_round(struct timer *timer)
@@ -135,13 +150,14 @@ static void start_round(struct timer *timer)
     e->is_querying = true;
     e->watched = kv__readers_revision(e->gateway->readers);
     e->query = (struct kv_call){.done = on_due};
-    send_action(e, e->gateway->client, &e->query, KV_SESSIONS_DUE, (struct kv_uuid){0});
+    send_action(e, e->gateway->client, &e->query, KV_SESSIONS_DUE);
 }
 
 struct kv__expiry *kv__expiry_new(struct kv_gateway *g)
 {
     struct kv__expiry *e = xmalloc(sizeof *e);
     *e = (struct kv__expiry){.gateway = g, .timer = {.fire = start_round, .arg = e}};
+    list_init(&e->endings);
     start_round(&e->timer);
     return e;
 }
@@ -151,9 +167,12 @@ void kv__expiry_free(struct kv__expiry *e)
     struct kv_gateway *g = e->gateway;
     kv_cancel(g->client, &e->query);
     if (e->is_bypassing) kv_cancel(g->renewals, &e->bypass);
-    if (e->renewing) kv_cancel(e->renewing, &e->renewal);
-    for (unsigned i = 0; i < e->endings_sent; i++) kv_cancel(g->client, &e->endings[i]);
+    if (e->is_renewing) kv_cancel(g->renewals, &e->renewal);
+    for (struct list *link; (link = list_pop_front(&e->endings));) {
+        struct ending *ending = container_of(link, struct ending, link);
+        kv__change_cancel(&ending->call);
+        free(ending);
+    }
     clock_disarm(g->clock, &e->timer);
-    free(e->endings);
     free(e);
 }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "kv/enroll.h"
 #include "kv/gateway/calls.h"
 #include "kv/gateway/expiry.h"
 #include "kv/gateway/readers.h"
@@ -152,11 +153,19 @@ static void check_silence(struct timer *timer)
     fail_running(g, now - GRACE_NS, NO_LEADER_TEXT);
 }
 
+static void on_members(void *gateway, const struct raft_member *members, uint32_t count)
+{
+    struct kv_gateway *g = gateway;
+    buf_clear(&g->peers);
+    kv__render_peers(&g->peers, members, count);
+}
+
 void kv_gateway_attach(struct kv_gateway *g, struct kv_client *client, struct kv_client *renewals)
 {
     check(!g->client && client != renewals);
     g->client = client;
     g->renewals = renewals;
+    kv_client_on_members(renewals, on_members, g);
     g->readers = kv__readers_new(g);
     g->expiry = kv__expiry_new(g);
     clock_arm(g->clock, &g->silence_check, 0);
@@ -169,6 +178,7 @@ void kv_gateway_detach(struct kv_gateway *g)
     kv__expiry_free(g->expiry);
     kv__readers_free(g->readers);
     clock_disarm(g->clock, &g->silence_check);
+    kv_client_on_members(g->renewals, NULL, NULL);
     g->client = g->renewals = NULL;
 }
 
@@ -191,5 +201,6 @@ void kv_gateway_free(struct kv_gateway *g)
 {
     check(!g->client && g->memory == 0);
     buf_free(&g->encoded);
+    buf_free(&g->peers);
     free(g);
 }

@@ -13,6 +13,8 @@
 
 #define KV_GATEWAY_SILENCE_NS (5 * NS_PER_S)
 #define KV_GATEWAY_MEMORY     ((size_t)128 * MIB)
+/* It takes the key of the volume's root. */
+#define KV_GATEWAY_PUBLIC_FORMAT "every user of a mount can read the keys in /%s; to prevent that, run `chmod o=` on it"
 
 struct kv_gateway_response {
     unsigned status;
@@ -38,6 +40,7 @@ struct kv_gateway_config {
     /* It is called at most once for each request, possibly from within its own functions, and must not call the
      * gateway. */
     void (*respond)(void *request_arg, const struct kv_gateway_response *response);
+    bool is_public; /* The caller has already warned with KV_GATEWAY_PUBLIC_FORMAT. */
 };
 
 struct kv_gateway;
@@ -46,7 +49,8 @@ struct kv_gateway_request;
 struct kv_gateway *kv_gateway_new(struct clock *clock, const struct kv_gateway_config *config);
 /* It must be detached, and all requests must have ended. */
 void kv_gateway_free(struct kv_gateway *g);
-/* Renewals have their own client, because a change that waits for a mount delays the later changes of its client. */
+/* Renewals have their own client, so that they never wait behind other changes. The gateway takes over its
+ * kv_client_on_members(). */
 void kv_gateway_attach(struct kv_gateway *g, struct kv_client *client, struct kv_client *renewals);
 /* Fails the requests that are running, and stops using the clients. */
 void kv_gateway_detach(struct kv_gateway *g);

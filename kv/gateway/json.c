@@ -195,3 +195,25 @@ void kv__json_skip(struct kv__json *in)
         while (depth && !(is_object[depth - 1] ? kv__json_next_member(in, &name) : kv__json_next_element(in))) depth--;
     } while (depth);
 }
+
+void kv__json_indent(struct buf *json)
+{
+    enum { INDENT = 4 };
+    struct buf out = {0};
+    size_t depth = 0;
+    uint8_t previous = 0;
+    for (size_t at = 0, end; at < json->n; at = end + 1) {
+        uint8_t c = json->p[at];
+        bool was_opened = previous == '[' || previous == '{', closes = c == ']' || c == '}';
+        depth = depth + was_opened - closes;
+        if (previous == ':') put_u8(&out, ' ');
+        if (previous == ',' || was_opened != closes) buf_printf(&out, "\n%*s", (int)(depth * INDENT), "");
+        end = at + (c == '"');
+        while (c == '"' && json->p[end] != '"') end += json->p[end] == '\\' ? 2 : 1;
+        put_bytes(&out, slice_sub(buf_slice(json), at, end + 1 - at));
+        previous = c;
+    }
+    put_u8(&out, '\n');
+    buf_free(json);
+    *json = out;
+}

@@ -33,5 +33,7 @@ void kv__json_skip(struct kv__json *in);
 
 /* Appends a string with its quotes. Invalid UTF-8 becomes the replacement character. */
 void kv__json_put_string(struct buf *out, struct slice text);
+/* Rewrites JSON that has no spaces between its tokens with one element on each line, as Go does. */
+void kv__json_indent(struct buf *json);
 
 #endif

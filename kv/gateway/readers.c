@@ -22,6 +22,9 @@ struct kv__readers {
     uint64_t hash_seed;
     /* The query of a key is filed under the key, and that of a prefix under its directory. */
     struct list buckets[BUCKETS];
+    uint64_t changed[BUCKETS]; /* the revision of the last event below a directory of that bucket */
+    uint64_t unwatched;        /* Any key may have changed up to this revision. */
+    struct buf key;            /* of the event at hand */
 };
 
 struct kv__query {
@@ -30,7 +33,8 @@ struct kv__query {
     struct list requests;
     struct buf texts; /* `step` borrows from it */
     struct kv_entry_step step;
-    bool raw;
+    size_t bucket;
+    bool raw, pretty;
     bool is_outdated; /* It needs a read after the one in flight. */
     uint64_t reads;   /* how many have been started */
     struct kv_call call;
@@ -46,9 +50,9 @@ static struct kv_gateway_request *request_of(struct list *link)
 
 /* ---- queries ---- */
 
-static struct list *bucket_of(struct kv__readers *readers, struct slice name)
+static size_t bucket_of(const struct kv__readers *readers, struct slice name)
 {
-    return &readers->buckets[hash64(readers->hash_seed, name.p, name.n) % BUCKETS];
+    return hash64(readers->hash_seed, name.p, name.n) % BUCKETS;
 }
 
 static struct kv__query *find_query(struct kv__readers *readers, const struct kv__command *command)
@@ -56,16 +60,17 @@ static struct kv__query *find_query(struct kv__readers *readers, const struct kv
     const struct kv_entry_step *step = &command->step;
     struct slice name = step->key;
     while (step->verb != KV_VERB_GET && name.n && name.p[name.n - 1] != '/') name.n--;
-    struct list *bucket = bucket_of(readers, name);
-    list_for_each(link, bucket)
+    size_t bucket = bucket_of(readers, name);
+    list_for_each(link, &readers->buckets[bucket])
     {
         struct kv__query *q = container_of(link, struct kv__query, bucket_link);
-        if (q->step.verb == step->verb && q->raw == command->raw && slice_eq(q->step.key, step->key) &&
-            slice_eq(q->step.separator, step->separator))
+        if (q->step.verb == step->verb && q->raw == command->raw && q->pretty == command->pretty &&
+            slice_eq(q->step.key, step->key) && slice_eq(q->step.separator, step->separator))
             return q;
     }
     struct kv__query *q = xmalloc(sizeof *q);
-    *q = (struct kv__query){.readers = readers, .step.verb = step->verb, .raw = command->raw};
+    *q = (struct kv__query){
+        .readers = readers, .step.verb = step->verb, .bucket = bucket, .raw = command->raw, .pretty = command->pretty};
     buf_reserve(&q->texts, step->key.n + step->separator.n + 1);
     put_bytes(&q->texts, step->key);
     put_bytes(&q->texts, step->separator);
@@ -73,7 +78,7 @@ static struct kv__query *find_query(struct kv__readers *readers, const struct kv
     q->step.separator = slice_after(buf_slice(&q->texts), step->key.n);
     list_init(&q->requests);
     list_init(&q->due_link);
-    list_push_back(bucket, &q->bucket_link);
+    list_push_back(&readers->buckets[bucket], &q->bucket_link);
     return q;
 }
 
@@ -146,6 +151,7 @@ static void read_page(struct kv__query *q, struct slice cursor)
     step.cursor = cursor;
     q->call = (struct kv_call){.deadline = clock_now(g->clock) + KV_GATEWAY_CALL_NS, .done = on_page, .arg = q};
     uint32_t flags = step.verb == KV_VERB_GET ? 0 : KV_ENTRIES_IN_PARTS;
+    if (step.separator.n && kv_client_level(g->client) >= LEVEL_0_9) flags |= KV_ENTRIES_SKIPS;
     check(kv_op_entries(g->volume, &step, 1, flags, &g->encoded, &q->call.op) == 0);
     kv_call(g->client, &q->call);
 }
@@ -244,7 +250,20 @@ static void on_last_page(struct kv__query *q)
     struct buf *out = &q->body->bytes;
     bool is_found = q->raw || out->n || (q->step.verb == KV_VERB_LIST && !q->step.key.n);
     if (is_found && !q->raw) kv__render_array_end(out, 0);
+    if (is_found && !q->raw && q->pretty) {
+        kv__json_indent(out);
+        if (!kv__gateway_charge(q->readers->gateway, &q->body->charged, out->n))
+            return refuse_read(q, KV_HTTP_TOO_MANY, KV_NO_MEMORY_TEXT);
+    }
     answer_read(q, is_found);
+}
+
+/* It is the first stamp of a revision, so an event that arrives after a read has seen its change raises no index. */
+static uint64_t index_of_skipped(const struct kv__query *q, const struct kv_reply *reply)
+{
+    const struct kv__readers *readers = q->readers;
+    if (readers->watch_state != WATCH_RUNNING) return kv_stamp_of(reply->index, 0);
+    return kv_stamp_of(max_u64(readers->unwatched, readers->changed[q->bucket]), 0);
 }
 
 static void on_page(struct kv_call *call, const struct kv_reply *reply)
@@ -258,6 +277,7 @@ static void on_page(struct kv_call *call, const struct kv_reply *reply)
     if (err) return fail_read(q, err);
     if (!q->index_limit) q->index_limit = kv_stamp_limit(reply->index);
     q->index = max_u64(q->index, page.index);
+    if (page.has_skipped) q->index = max_u64(q->index, index_of_skipped(q, reply));
     if (page.outcome == KV_ENTRIES_FAILED) return on_failed_step(q, &page.items);
     render_page(q, &page.items);
     if (page.items.bad || page.cursor.n > UINT16_MAX)
@@ -287,10 +307,15 @@ static void wake_matching(struct list *bucket, struct slice key)
 static void on_event(struct kv_watch *watch, const struct kv_event *event)
 {
     struct kv__readers *readers = watch->arg;
-    struct slice key;
-    if (!kv_entry_of_event(readers->gateway->volume, event, &key)) return;
-    for (size_t n = 0; n <= key.n; n++)
-        if (n == 0 || n == key.n || key.p[n - 1] == '/') wake_matching(bucket_of(readers, slice_of(key.p, n)), key);
+    if (!kv_entry_of_event(readers->gateway->volume, event, &readers->key)) return;
+    const struct slice key = buf_slice(&readers->key);
+    for (size_t n = 0; n <= key.n; n++) {
+        bool is_directory = n == 0 || key.p[n - 1] == '/';
+        if (!is_directory && n < key.n) continue;
+        size_t bucket = bucket_of(readers, slice_of(key.p, n));
+        if (is_directory) readers->changed[bucket] = event->revision;
+        wake_matching(&readers->buckets[bucket], key);
+    }
 }
 
 void kv__readers_wake_all(struct kv__readers *readers)
@@ -303,6 +328,7 @@ void kv__readers_wake_all(struct kv__readers *readers)
 static void on_watch_moved(struct kv_watch *watch)
 {
     struct kv__readers *readers = watch->arg;
+    if (readers->watch_state == WATCH_STARTING) readers->unwatched = watch->revision - !watch->position;
     if (readers->watch_state == WATCH_STARTING) kv__readers_wake_all(readers);
     readers->watch_state = WATCH_RUNNING;
 }
@@ -332,6 +358,7 @@ void kv__readers_watch(struct kv__readers *readers, bool restart)
                                        .moved = on_watch_moved,
                                        .ended = on_watch_ended,
                                        .arg = readers};
+    memset(readers->changed, 0, sizeof readers->changed);
     readers->watch_state = WATCH_STARTING;
     kv_watch(g->client, &readers->watch);
     free(prefix);
@@ -356,5 +383,6 @@ void kv__readers_free(struct kv__readers *readers)
     for (unsigned i = 0; i < BUCKETS; i++) check(list_empty(&readers->buckets[i]));
     kv_watch_cancel(readers->gateway->client, &readers->watch);
     clock_disarm(readers->gateway->clock, &readers->send);
+    buf_free(&readers->key);
     free(readers);
 }

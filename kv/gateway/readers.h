@@ -3,7 +3,10 @@
  * Requests that ask the same question form one *query*, which has at most one read in flight and shares its response.
  * A request uses only reads that were sent after its arrival, so each is linearizable. It stays in the query while the
  * index of those reads is at most its own, and each event of the volume's watch makes the matching queries read again.
- * A request joins before its first read, so it cannot miss an event. */
+ * A request joins before its first read, so it cannot miss an event.
+ *
+ * A listing with a separator skips the keys of large folders. Its index then also counts the last event below its
+ * directory, so a change of a skipped key still ends the wait. */
 #ifndef QFS_KV_GATEWAY_READERS_H
 #define QFS_KV_GATEWAY_READERS_H
 

@@ -2,6 +2,7 @@
 #include "kv/gateway/render.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/base64.h"
 #include "base/format.h"
@@ -22,7 +23,7 @@ void kv__render_entry(struct buf *out, const struct kv_entry *entry)
     buf_printf(out, ",\"Flags\":%" PRIu64 ",\"Value\":%s", entry->flags, entry->value.n ? "\"" : "null");
     base64_encode(entry->value, out);
     if (entry->value.n) put_u8(out, '"');
-    if (kv_uuid_is_set(entry->session)) buf_printf(out, ",\"Session\":\"%s\"", kv__format_uuid(entry->session, id));
+    if (kv_uuid_is_set(entry->session)) buf_printf(out, ",\"Session\":\"%s\"", kv_uuid_format(entry->session, id));
     buf_printf(out, ",\"CreateIndex\":%" PRIu64 ",\"ModifyIndex\":%" PRIu64 "}", entry->create_index,
                entry->modify_index);
 }
@@ -30,7 +31,7 @@ void kv__render_entry(struct buf *out, const struct kv_entry *entry)
 static void render_session(struct buf *out, const struct kv_entry_session *session)
 {
     char id[KV_UUID_TEXT];
-    buf_printf(out, "{\"ID\":\"%s\",\"Name\":", kv__format_uuid(session->id, id));
+    buf_printf(out, "{\"ID\":\"%s\",\"Name\":", kv_uuid_format(session->id, id));
     kv__json_put_string(out, session->name);
     put_text(out, ",\"Node\":");
     kv__json_put_string(out, session->node);
@@ -42,11 +43,21 @@ static void render_session(struct buf *out, const struct kv_entry_session *sessi
                session->create_index);
 }
 
-bool kv__render_sessions(struct buf *out, struct slice sessions)
+/* Consul ignores the case of a node's name. */
+static bool is_same_node(struct slice a, struct slice b)
+{
+    char *name = str_printf("%.*s", (int)b.n, (const char *)b.p);
+    bool is_same = a.n == b.n && kv__is_word(a, name);
+    free(name);
+    return is_same;
+}
+
+bool kv__render_sessions(struct buf *out, struct slice sessions, struct slice node)
 {
     size_t start = out->n;
     struct reader in = reader_of(sessions);
     for (struct kv_entry_session session; kv_entry_session_next(&in, &session);) {
+        if (node.n && !is_same_node(session.node, node)) continue;
         kv__render_element(out, start);
         render_session(out, &session);
     }
@@ -61,6 +72,16 @@ void kv__render_self(struct buf *out, struct slice node)
     put_text(out, ",\"Server\":false},\"Member\":{\"Name\":");
     kv__json_put_string(out, node);
     put_text(out, "}}");
+}
+
+void kv__render_peers(struct buf *out, const struct raft_member *members, uint32_t count)
+{
+    size_t start = out->n;
+    for (uint32_t i = 0; i < count; i++) {
+        kv__render_element(out, start);
+        kv__json_put_string(out, slice_str(members[i].addr));
+    }
+    kv__render_array_end(out, start);
 }
 
 /* ---- transactions ---- */
@@ -188,6 +209,9 @@ static struct kv__refusal explain_error(int err)
                                                     "undelete --replace`, or start the gateway with its present path"};
     case -EOPNOTSUPP:
         return (struct kv__refusal){KV_HTTP_FAILED, "the HTTP API needs release 0.8.0 on all nodes; upgrade them"};
+    case -EINVAL: /* The gateway has checked everything else. */
+        return (struct kv__refusal){KV_HTTP_BAD_REQUEST, "get-or-empty and keys with a component of more than 255 "
+                                                         "bytes need release 0.9.0 on all nodes; upgrade them"};
     case QE_STANDBY:
         return (struct kv__refusal){KV_HTTP_FAILED, "this cluster is a standby; use the primary cluster, or run "
                                                     "`quorumfs standby promote`"};

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "kv/gateway/json.h"
 #include "kv/gateway/render.h"
 
 #define EXEMPT_BYTES ((size_t)4 * KIB)
@@ -59,6 +60,7 @@ void kv__respond(struct kv_gateway_request *r, struct kv_gateway_response respon
 void kv__respond_with(struct kv_gateway_request *r, struct kv_gateway_response response, struct buf *bytes)
 {
     struct kv__body *body = kv__body_new();
+    if (response.is_json && r->command.pretty) kv__json_indent(bytes);
     body->bytes = *bytes;
     *bytes = (struct buf){0};
     if (!kv__gateway_charge(r->gateway, &body->charged, body->bytes.n) && !r->is_change) {

@@ -18,6 +18,7 @@ struct kv_gateway {
     struct list running; /* requests, the oldest first */
     struct timer silence_check;
     struct buf encoded; /* the data of the operation that is being sent */
+    struct buf peers;   /* the addresses of the members, as JSON */
     struct prng prng;
     size_t memory;  /* in use */
     uint64_t heard; /* when the cluster last answered */

@@ -90,8 +90,6 @@ bool kv__parse_duration(struct slice text, uint64_t *ns)
 
 /* ---- ids and URLs ---- */
 
-static bool follows_dash(size_t byte) { return byte == 4 || byte == 6 || byte == 8 || byte == 10; }
-
 static bool take_hex_byte(struct slice *text, uint8_t *out)
 {
     if (text->n < 2) return false;
@@ -105,21 +103,9 @@ static bool take_hex_byte(struct slice *text, uint8_t *out)
 bool kv__parse_uuid(struct slice text, struct kv_uuid *out)
 {
     for (size_t i = 0; i < sizeof out->bytes; i++)
-        if ((follows_dash(i) && !kv__skip_prefix(&text, "-")) || !take_hex_byte(&text, &out->bytes[i])) return false;
+        if ((kv_uuid_follows_dash(i) && !kv__skip_prefix(&text, "-")) || !take_hex_byte(&text, &out->bytes[i]))
+            return false;
     return text.n == 0;
-}
-
-const char *kv__format_uuid(struct kv_uuid id, char out[KV_UUID_TEXT])
-{
-    static const char digits[] = "0123456789abcdef";
-    char *to = out;
-    for (size_t i = 0; i < sizeof id.bytes; i++) {
-        if (follows_dash(i)) *to++ = '-';
-        *to++ = digits[id.bytes[i] >> 4];
-        *to++ = digits[id.bytes[i] & 15];
-    }
-    *to = '\0';
-    return out;
 }
 
 bool kv__percent_decode(struct slice *text, bool plus_is_space)

@@ -2,9 +2,7 @@
 #ifndef QFS_KV_GATEWAY_SYNTAX_H
 #define QFS_KV_GATEWAY_SYNTAX_H
 
-#include "kv/proto/entries.h"
-
-#define KV_UUID_TEXT sizeof "01234567-89ab-cdef-0123-456789abcdef"
+#include "kv/proto/entry_sessions.h"
 
 /* Returns the value of a hexadecimal digit, or -1. */
 int kv__hex_value(uint8_t digit);
@@ -20,8 +18,6 @@ bool kv__parse_u64(struct slice text, uint64_t *out);
 /* Takes the durations of Go, such as "15.0s", "10m30s" and "0". A negative one counts as 0. */
 bool kv__parse_duration(struct slice text, uint64_t *ns);
 bool kv__parse_uuid(struct slice text, struct kv_uuid *out);
-/* Returns `out`. */
-const char *kv__format_uuid(struct kv_uuid id, char out[KV_UUID_TEXT]);
 /* Decodes the text in place, so it must point to writable memory. */
 bool kv__percent_decode(struct slice *text, bool plus_is_space);
 

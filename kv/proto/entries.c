@@ -1,7 +1,8 @@
 /* entries.c - the wire form of entries.
  *
  * A step is u8 verb and text16 key, followed by those of these fields that its verb uses: u64 index, the session,
- * text16 cursor, text16 separator, u16 keys_max, u64 flags, and bytes32 value.
+ * text16 cursor, text16 separator, u16 keys_max, u64 flags, and bytes32 value. The verb may have the bits VERB_OR_EMPTY
+ * and VERB_EQUAL_AT. With the latter, u64 equal_at follows the key.
  *
  * A reply is u64 index, u16 length of the cursor, the items, and the cursor. An entry is u8 step, text16 key and u8
  * form. Unless the form is FORM_NAME, u64 create index, modify index, lock index and flags follow, then the session for
@@ -12,6 +13,7 @@
 
 enum { FORM_NAME, FORM_FREE, FORM_HELD };
 enum { REPLY_HEAD = 10 };
+enum { VERB_OR_EMPTY = 0x40, VERB_EQUAL_AT = 0x80 };
 
 /* ---- requests ---- */
 
@@ -34,8 +36,9 @@ static bool is_valid(const struct kv_entry_step *step)
 
 static void put_step(struct buf *out, const struct kv_entry_step *step)
 {
-    put_u8(out, (uint8_t)step->verb);
+    put_u8(out, (uint8_t)(step->verb | (step->or_empty ? VERB_OR_EMPTY : 0) | (step->equal_at ? VERB_EQUAL_AT : 0)));
     put_slice16(out, step->key);
+    if (step->equal_at) put_u64(out, step->equal_at);
     if (has_index(step->verb)) put_u64(out, step->index);
     if (has_session(step->verb)) kv_uuid_put(out, step->session);
     if (kv_verb_takes_prefix(step->verb)) put_slice16(out, step->cursor);
@@ -67,8 +70,11 @@ int kv_op_entries(struct slice volume, const struct kv_entry_step *steps, unsign
 bool kv_entry_step_next(struct reader *in, struct kv_entry_step *out)
 {
     if (in->bad || reader_left(in) == 0) return false;
-    *out = (struct kv_entry_step){.verb = (enum kv_verb)get_u8(in)};
+    unsigned verb = get_u8(in);
+    *out = (struct kv_entry_step){.verb = (enum kv_verb)(verb % VERB_OR_EMPTY), .or_empty = verb & VERB_OR_EMPTY};
     out->key = get_slice16(in);
+    if (verb & VERB_EQUAL_AT) out->equal_at = get_u64(in);
+    in->bad |= verb & VERB_EQUAL_AT && !out->equal_at;
     if (has_index(out->verb)) out->index = get_u64(in);
     if (has_session(out->verb)) out->session = kv_uuid_get(in);
     if (kv_verb_takes_prefix(out->verb)) out->cursor = get_slice16(in);
@@ -79,6 +85,14 @@ bool kv_entry_step_next(struct reader *in, struct kv_entry_step *out)
         out->value = get_slice32(in);
     }
     in->bad |= !is_valid(out);
+    return !in->bad;
+}
+
+bool kv_entry_step_next_at(enum format_level level, struct reader *in, struct kv_entry_step *out)
+{
+    if (!kv_entry_step_next(in, out)) return false;
+    if (level >= LEVEL_0_9) return true;
+    in->bad = out->or_empty || out->equal_at || (!kv_verb_takes_prefix(out->verb) && fs_entry_key_is_long(out->key));
     return !in->bad;
 }
 
@@ -101,9 +115,11 @@ void kv_entries_reply_end(uint64_t index, struct slice cursor, struct buf *out)
 int kv_entries_reply_decode(const struct kv_reply *reply, struct kv_entries_reply *out)
 {
     struct reader in = reader_of(reply->data);
-    *out = (struct kv_entries_reply){.outcome = (enum kv_entries_outcome)reply->off, .index = get_u64(&in)};
+    uint64_t outcome = reply->off & ~(uint64_t)KV_ENTRIES_SKIPPED;
+    *out = (struct kv_entries_reply){
+        .outcome = (enum kv_entries_outcome)outcome, .index = get_u64(&in), .has_skipped = outcome != reply->off};
     size_t cursor = get_u16(&in);
-    if (in.bad || cursor > reader_left(&in) || reply->off < KV_ENTRIES_DONE || reply->off > KV_ENTRIES_FAILED)
+    if (in.bad || cursor > reader_left(&in) || outcome < KV_ENTRIES_DONE || outcome > KV_ENTRIES_FAILED)
         return QE_FRAME;
     out->items = reader_of(get_bytes(&in, reader_left(&in) - cursor));
     out->cursor = get_bytes(&in, cursor);
@@ -161,7 +177,7 @@ bool kv_entry_failure_next(struct reader *in, struct kv_entry_failure *out)
     return !in->bad;
 }
 
-bool kv_entry_of_event(struct slice volume, const struct kv_event *event, struct slice *key)
+bool kv_entry_of_event(struct slice volume, const struct kv_event *event, struct buf *key)
 {
     struct slice path = event->key;
     if (path.n <= volume.n || memcmp(path.p, volume.p, volume.n) != 0 || path.p[volume.n] != '/') return false;

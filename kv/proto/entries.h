@@ -26,10 +26,11 @@
 #include "fs/entry_name.h"
 #include "kv/kv.h"
 
-#define KV_ENTRY_STEPS_MAX   128U
-#define KV_ENTRY_RESULTS_MAX (64U * KIB) /* the results of a change, values included */
-#define KV_ENTRY_DELETE_MAX  4096U       /* keys that one request deletes by prefix */
-#define KV_ENTRY_HOLDS_MAX   1024U       /* locks of one session */
+#define KV_ENTRY_STEPS_MAX    128U
+#define KV_ENTRY_RESULTS_MAX  (64U * KIB)  /* the results of a change, values included */
+#define KV_ENTRY_DELETE_MAX   4096U        /* keys that one request deletes by prefix */
+#define KV_ENTRY_HOLDS_MAX    1024U        /* locks of one session */
+#define KV_ENTRY_COMPARED_MAX (512U * KIB) /* A larger value always counts as a change. */
 
 /* The id of a session. All zeros stand for none. */
 struct kv_uuid {
@@ -50,7 +51,7 @@ static inline uint64_t kv_stamp_limit(uint64_t log_index) { return kv_stamp_of(l
 
 /* Each comment names the fields of struct kv_entry_step that the verb uses besides `key`, and then its results. */
 enum kv_verb {
-    KV_VERB_GET = 1,     /* The entry with its value. It fails if the key is absent. */
+    KV_VERB_GET = 1,     /* or_empty; the entry with its value. It fails if the key is absent. */
     KV_VERB_GET_TREE,    /* cursor; the entries with the prefix `key` and their values, in the order of the keys */
     KV_VERB_LIST,        /* cursor, separator; the same with only `key` set, cut after a separator behind the prefix */
     KV_VERB_CHECK_INDEX, /* index; the entry */
@@ -81,13 +82,34 @@ struct kv_entry_step {
     uint64_t flags, index;
     struct kv_uuid session;
     uint16_t keys_max; /* It lowers KV_ENTRY_DELETE_MAX, unless it is 0. */
+    /* From LEVEL_0_9: */
+    bool or_empty;     /* A GET of an absent key succeeds, and returns only the key. */
+    uint64_t equal_at; /* A modify index at which the client has seen `value` in the key, or 0. */
 };
 
-/* The FLAGS of both operations. */
+/* Returns whether the step needs `equal_at` to leave an equal value alone. The store compares only inline values,
+ * because a witness applies a change without the bytes of the others. */
+static inline bool kv_entry_step_is_compared(const struct kv_entry_step *step)
+{
+    return kv_verb_stores(step->verb) && step->value.n > FS_INLINE_MAX && step->value.n <= KV_ENTRY_COMPARED_MAX;
+}
+
+/* The FLAGS of both operations. All but the first need LEVEL_0_9. */
 enum {
     /* The only step is a GET_TREE, LIST or DELETE_TREE, which may end with KV_ENTRIES_MORE instead of failing as too
      * large. */
     KV_ENTRIES_IN_PARTS = 1,
+    /* The client repeats the change, which therefore never holds up its later ones. Instead of waiting for a mount or
+     * for space, it fails with QE_LEASED, and LEASE_WAIT waits in its place. -EAGAIN asks the client to try a little
+     * later. */
+    KV_ENTRIES_RETRIES = 2,
+    /* The change fails with QE_MISMATCH if a compared step may have the key's present value. */
+    KV_ENTRIES_COMPARES = 4,
+    /* A LIST may skip the further keys of a name that it has returned; see kv_entries_reply.has_skipped. */
+    KV_ENTRIES_SKIPS = 8,
+    /* Only the leader sets this. The change uses the reserve (kv/store/entry_reserve.h). */
+    KV_ENTRIES_RESERVE = 16,
+    KV_ENTRIES_FLAGS = 2 * KV_ENTRIES_RESERVE - 1,
 };
 
 /* Builds the ENTRY_READ or ENTRY_CHANGE for these steps. It borrows from `volume` and from `data`, which is cleared
@@ -96,6 +118,8 @@ int kv_op_entries(struct slice volume, const struct kv_entry_step *steps, unsign
                   struct buf *data, struct kv_op *out);
 /* Reads the next step of a request's DATA. Returns false at the end, or with in->bad set if it is malformed. */
 bool kv_entry_step_next(struct reader *in, struct kv_entry_step *out);
+/* The same, but a step that needs a higher level is malformed. */
+bool kv_entry_step_next_at(enum format_level level, struct reader *in, struct kv_entry_step *out);
 
 /* ---- replies ---- */
 
@@ -105,12 +129,14 @@ enum kv_entries_outcome {
     KV_ENTRIES_MORE,     /* The same, but the request must be repeated with `cursor` for the rest. */
     KV_ENTRIES_FAILED,   /* Nothing has changed, and the items are failures. */
 };
+#define KV_ENTRIES_SKIPPED 0x80U /* is added to the outcome */
 
 struct kv_entries_reply {
     enum kv_entries_outcome outcome;
     /* For an ENTRY_READ with one step, the index of its key or prefix. It is at least 1, also if the step has failed.
      * That of a listing in parts is the highest of its pages, but at most the kv_stamp_limit() of the first. */
     uint64_t index;
+    bool has_skipped; /* The index misses the changes of skipped keys. */
     struct slice cursor;
     struct reader items;
 };
@@ -158,7 +184,7 @@ void kv_entry_encode(const struct kv_entry *entry, struct buf *out);
 void kv_entry_failure_encode(const struct kv_entry_failure *failure, struct buf *out);
 void kv_entries_reply_end(uint64_t index, struct slice cursor, struct buf *out);
 
-/* Finds the entry that an event concerns, and borrows from the event. Returns false if it concerns none. */
-bool kv_entry_of_event(struct slice volume, const struct kv_event *event, struct slice *key);
+/* Sets `key` to the entry that an event concerns. Returns false if it concerns none. */
+bool kv_entry_of_event(struct slice volume, const struct kv_event *event, struct buf *key);
 
 #endif

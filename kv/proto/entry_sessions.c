@@ -1,5 +1,6 @@
 /* entry_sessions.c - the wire form of a session: its id, u64 create index, TTL, lock delay and machine, u8 options,
- * and the name, the TTL's text and the node, each as a text16. The DATA of a request is one session. */
+ * and the name, the TTL's text and the node, each as a text16. The DATA of a request is one session. A lock is
+ * text16 volume, text16 path, u64 inode and its session. */
 #include "kv/proto/entry_sessions.h"
 
 enum { OPTION_DELETES = 1, OPTION_HAS_CHECK = 2 };
@@ -12,6 +13,19 @@ struct kv_uuid kv_uuid_get(struct reader *in)
     struct slice bytes = get_bytes(in, sizeof id.bytes);
     if (!in->bad) memcpy(id.bytes, bytes.p, sizeof id.bytes);
     return id;
+}
+
+const char *kv_uuid_format(struct kv_uuid id, char out[KV_UUID_TEXT])
+{
+    static const char digits[] = "0123456789abcdef";
+    char *to = out;
+    for (size_t i = 0; i < sizeof id.bytes; i++) {
+        if (kv_uuid_follows_dash(i)) *to++ = '-';
+        *to++ = digits[id.bytes[i] >> 4];
+        *to++ = digits[id.bytes[i] & 15];
+    }
+    *to = '\0';
+    return out;
 }
 
 static bool is_within_limits(const struct kv_entry_session *s)
@@ -48,6 +62,24 @@ bool kv_entry_session_next(struct reader *in, struct kv_entry_session *out)
     out->ttl_text = get_slice16(in);
     out->node = get_slice16(in);
     in->bad |= options > (OPTION_DELETES | OPTION_HAS_CHECK) || !is_within_limits(out);
+    return !in->bad;
+}
+
+void kv_entry_lock_encode(const struct kv_entry_lock *lock, struct buf *out)
+{
+    put_slice16(out, lock->volume);
+    put_slice16(out, lock->path);
+    put_u64(out, lock->ino);
+    kv_entry_session_encode(&lock->holder, out);
+}
+
+bool kv_entry_lock_next(struct reader *in, struct kv_entry_lock *out)
+{
+    if (in->bad || reader_left(in) == 0) return false;
+    out->volume = get_slice16(in);
+    out->path = get_slice16(in);
+    out->ino = get_u64(in);
+    in->bad = !kv_entry_session_next(in, &out->holder) || out->path.n <= out->volume.n;
     return !in->bad;
 }
 

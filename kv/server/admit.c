@@ -48,6 +48,7 @@ static uint64_t identity_of(const struct applicant *a)
     const struct kv_op *op = a->op;
     const uint64_t fields[] = {a->session, op->code, op->ino, op->ino2, op->off, op->off2, op->len, op->data.n};
     uint64_t hash = hash64(0, fields, sizeof fields);
+    if (op->code == KV_ENTRY_CHANGE) hash = hash64(hash, op->data.p, min_u64(op->data.n, FS_KEY_MAX));
     return op->name.n ? hash64(hash, op->name.p, op->name.n) : hash;
 }
 

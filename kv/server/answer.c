@@ -11,6 +11,7 @@
 #include "kv/server/advice.h"
 #include "kv/server/any_node.h"
 #include "kv/server/feed.h"
+#include "kv/server/listings.h"
 #include "kv/server/locks.h"
 #include "kv/server/quotas.h"
 #include "kv/server/scans.h"
@@ -35,6 +36,7 @@ struct kv__queries {
     uint64_t count;
     uint64_t snapshot_read_at;
     struct kv__result scratch;
+    struct kv__listings *listings;
 };
 
 void kv__query_init(struct kv_server *s)
@@ -42,6 +44,7 @@ void kv__query_init(struct kv_server *s)
     s->queries = xcalloc(1, sizeof *s->queries);
     list_init(&s->queries->active);
     list_init(&s->queries->unused);
+    s->queries->listings = kv__listings_new(s->clock, kv__query_again);
 }
 
 uint64_t kv__query_count(const struct kv_server *s) { return s->queries->count; }
@@ -121,6 +124,7 @@ void kv__query_drop(struct kv__query *q)
     struct kv__conn *c = q->conn;
     size_t nbytes = q->nbytes;
     check(q->reading == 0);
+    kv__listings_forget(q->server->queries->listings, q);
     kv__propose_yield(q);
     kv__query_pause(q);
     destroy(q);
@@ -240,11 +244,16 @@ static void read_entry_sessions(struct kv_server *s, const struct kv_op *op, str
     res->reply.status = kv__entry_sessions_read(s->store, op, kv__cluster_now(s), res);
 }
 
-static void read_store(const struct kv__query *q, const struct kv_statfs *disk, struct kv__result *res)
+static void read_store(struct kv__query *q, const struct kv_statfs *disk, struct kv__result *res)
 {
     const struct kv__store *st = q->server->store;
+    struct kv__listings *listings = q->server->queries->listings;
+    if (kv__listings_have(listings, q)) return kv__listings_collect(listings, q, res);
     kv__query_blank(st, res);
-    if (!kv__kept_query(st, q->call.session, &q->op, res)) kv__query(st, &q->op, disk, res);
+    if (!kv__kept_query(st, q->call.session, &q->op, res)) {
+        if (q->op.code == KV_ENTRY_READ) kv__listings_start(listings, q, res);
+        else kv__query(st, &q->op, disk, res);
+    }
     kv__kept_hide_holes(st, q->call.session, &res->reply.attr);
 }
 
@@ -265,9 +274,11 @@ static void execute(struct kv__query *q, bool lease)
     else if (q->op.code == KV_ENTRY_SESSION_READ) read_entry_sessions(s, &q->op, res);
     else read_store(q, &disk, res);
     if (lease && !node_read_valid(s->node)) {
+        kv__listings_forget(s->queries->listings, q);
         node_read(s->node, &q->read);
         return;
     }
+    if (kv__listings_have(s->queries->listings, q)) return;
     if (q->op.code == KV_LOCK_POLL && kv__locks_park(q, &res->reply)) return;
     if (q->op.code == KV_FEED_POLL && kv__feed_park(q, &res->reply)) return;
     if (q->op.code == KV_LOCK_QUERY) kv__locks_review_query(s, &res->reply);
@@ -314,7 +325,7 @@ static void may_read(struct node_read *r, int err, bool lease)
     struct kv__query *q = r->arg;
     if (!q->conn->conn) kv__query_drop(q);
     else if (err) send_away(q);
-    else if (denies(q, lease) || kv__blocked_take_query(q)) return;
+    else if (denies(q, lease) || (!kv__listings_have(q->server->queries->listings, q) && kv__blocked_take_query(q))) return;
     else if (!has_turn(q)) wait_for_turn(q);
     else if (q->op.code == KV_CAS) kv__cas_compare(q, lease);
     else if (q->applied) kv__txn_fill(q);
@@ -514,5 +525,6 @@ void kv__query_free_all(struct kv_server *s)
     }
     for (struct list *l; (l = list_pop_front(&s->queries->unused));) free(container_of(l, struct kv__query, link));
     kv__result_free(&s->queries->scratch);
+    kv__listings_free(s->queries->listings);
     free(s->queries);
 }

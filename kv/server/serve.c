@@ -13,6 +13,7 @@
 #include "kv/server/admin.h"
 #include "kv/server/advice.h"
 #include "kv/server/clients.h"
+#include "kv/server/entry_admit.h"
 #include "kv/server/memory.h"
 #include "kv/server/scans.h"
 #include "kv/server/server.h"
@@ -173,15 +174,34 @@ static void refuse_call(struct kv__conn *c, const struct kv__call *call, enum kv
     else kv__send_reply(c, call->id, code, &(struct kv_reply){.status = err, .index = c->server->store->local.as_of});
 }
 
+static void on_change(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes);
+
+/* Returns true if a change that lacks space has gone to the reserve for keys. */
+static bool use_reserve(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op)
+{
+    struct buf bytes = {0};
+    struct kv_op tagged;
+    if (!kv__entries_to_reserve(c->server, op, &bytes)) return false;
+    check(kv_op_decode(buf_slice(&bytes), &tagged) == 0);
+    on_change(c, call, &tagged, buf_slice(&bytes));
+    buf_free(&bytes);
+    return true;
+}
+
 static void on_change(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes)
 {
     struct kv_server *s = c->server;
     if (op->code != KV_SESSION_KEEP && answered_before(c, call, op->code, bytes)) return; /* a KEEP is for what the log does */
     bool reads_log = op->code == KV_CAS || op->code == KV_TXN || kv__entries_return_values(op);
+    if (kv__entries_need_releases(s, op)) kv__orphans_ask(s);
     int refusal = kv__space_admit(s, op, bytes.n);
+    if (refusal && use_reserve(c, call, op)) return;
     if (refusal == -ENOSPC && kv__space_hand_over(s)) return kv__send_redirect(c, call->id);
-    struct kv__query *q = reads_log ? kv__query_new(c, call, bytes) : NULL;
     refusal = kv__admit(c, call->session, op, refusal);
+    if (refusal && use_reserve(c, call, op)) return;
+    if (refusal == KV__ADMIT_WAIT && kv_entries_are_retried(s->store->level, op)) refusal = QE_LEASED;
+    if (!refusal && kv__entries_may_be_equal(s, call->session, op)) refusal = QE_MISMATCH;
+    struct kv__query *q = reads_log ? kv__query_new(c, call, bytes) : NULL;
     if (refusal && op->code == KV_SESSION_OPEN) return refuse_call(c, call, op->code, refusal);
     if (refusal == KV__ADMIT_WAIT) {
         if (!q) q = kv__query_new(c, call, bytes);
@@ -202,6 +222,7 @@ static bool forbidden(const struct kv_op *op)
     struct kv_txn t;
     if (kv__op_info(op->code)->sender != KV_SENDER_CLIENT) return true;
     if (op->code == KV_TXN) return kv_txn_decode(op->data, &t) || !kv__txn_plain(&t);
+    if (op->code == KV_ENTRY_CHANGE) return op->flags & KV_ENTRIES_RESERVE;
     if (op->code == KV_RELEASE) return op->data.n > 8 * KV_RELEASE_MAX;
     return op->code == KV_CAS && (op->flags & ~(uint32_t)KV_CAS_REPLACES) > 1;
 }

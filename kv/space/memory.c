@@ -3,6 +3,7 @@
 
 #include "kv/space/budget.h"
 #include "kv/proto/entries.h"
+#include "kv/store/entry_reserve.h"
 #include "kv/store/lease_table.h"
 #include "kv/store/locks.h"
 
@@ -121,6 +122,8 @@ static bool enlarges_map(const struct kv__store *st, uint64_t session, const str
     struct kv__holder holder;
     bool saves_rows = st->fs.newest.id != 0;
     switch (op->code) {
+    case KV_ENTRY_CHANGE: /* Only an election may still use the reserve. */
+        return op->flags & KV_ENTRIES_RESERVE && kv__reserve_admit(st, op) == KV_RESERVE_PUT;
     case KV_FALLOCATE: /* A hole splits an extent. */
         return true;
     case KV_RENAME:

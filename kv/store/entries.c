@@ -5,7 +5,11 @@
  */
 #include "kv/store/entries.h"
 
+#include <stdlib.h>
+
 #include "base/format.h"
+#include "kv/store/entry_locks.h"
+#include "kv/store/entry_reserve.h"
 
 enum {
     READ_LOOKS = 128 * 1024, /* the files and directories that the listings of one request may visit */
@@ -17,12 +21,22 @@ enum {
 };
 _Static_assert(KV_ENTRY_RESULTS_MAX + DRAFT_PIECES_MAX * PIECE_BYTES < OMAP_VALUE_MAX - KIB, "a draft fits into a row");
 
+/* A unit of work is about a microsecond: a look at a short key, or one extent of a value. */
+enum { FIRST_SLICE_WORK = 512, SLICE_WORK = 1536, SEEK_WORK = 8, KEY_BYTES_PER_WORK = 64, PATH_BYTES_PER_WORK = 16 };
+/* A listing with a separator visits this many of the keys that it hides, so that a small tree has an exact index. */
+enum { HIDDEN_PER_NAME = 64, HIDDEN_PER_REQUEST = 2048 };
+
 struct run {
     const struct kv__store *st;
     const struct kv__entry_writer *writer; /* NULL in a read */
     struct kv__entries entries;
     struct kv__result *res;
-    bool in_parts, more, overflowed, pruned;
+    bool in_parts, uses_reserve, may_skip;
+    bool more, overflowed, pruned, has_skipped;
+    struct reader steps; /* those after `step` */
+    int64_t work_left;   /* in this slice */
+    struct buf resume;   /* If the listing of `step` has been interrupted, the key at which it continues. */
+    unsigned hidden, hidden_in_name;
     unsigned at, results;
     struct kv_entry_step step;
     struct kv__found found;
@@ -80,7 +94,10 @@ static uint64_t result_bytes(const struct run *r, struct slice key, const struct
 
 static bool add_value(struct run *r, struct slice key, const struct fs_entry *file)
 {
-    if (!succeeded(r, kv__query_contents(r->st, file->attr.ino, (uint32_t)file->attr.size, r->res), key)) return false;
+    uint32_t pieces = r->res->npieces;
+    if (!succeeded(r, kv__query_range(r->entries.fs, file->attr.ino, 0, (uint32_t)file->attr.size, r->res), key))
+        return false;
+    r->work_left -= 1 + r->res->npieces - pieces;
     if (!r->writer || r->res->npieces <= DRAFT_PIECES_MAX) return true;
     fail_at(r, KV_CAUSE_VALUE_TOO_BIG, 0, key);
     return false;
@@ -111,7 +128,10 @@ static bool add_result(struct run *r, struct slice key, const struct fs_entry *f
     return !size || add_value(r, key, file);
 }
 
-static void return_entry(struct run *r) { add_result(r, r->found.key, &r->found.file, r->found.holder); }
+static void return_entry(struct run *r)
+{
+    add_result(r, r->found.key, r->found.present ? &r->found.file : &(struct fs_entry){0}, r->found.holder);
+}
 
 /* ---- listings ---- */
 
@@ -127,18 +147,42 @@ static bool end_page(struct run *r, struct slice next)
     return false;
 }
 
-static struct slice listed_name(const struct kv_entry_step *step, struct slice key)
+static const uint8_t *find_separator(const struct kv_entry_step *step, struct slice key)
 {
     struct slice rest = slice_after(key, step->key.n), separator = step->separator;
-    const uint8_t *found = separator.n ? memmem(rest.p, rest.n, separator.p, separator.n) : NULL;
-    return found ? slice_of(key.p, (size_t)(found - key.p) + separator.n) : key;
+    return separator.n ? memmem(rest.p, rest.n, separator.p, separator.n) : NULL;
+}
+
+static struct slice listed_name(const struct kv_entry_step *step, struct slice key)
+{
+    const uint8_t *found = find_separator(step, key);
+    return found ? slice_of(key.p, (size_t)(found - key.p) + step->separator.n) : key;
+}
+
+/* Returns true if the listing continues after the last name instead of at this key. That name is from a valid key, so
+ * its last byte can be raised. */
+static bool skips(struct run *r, struct slice key)
+{
+    if (!r->may_skip || !r->results || !find_separator(&r->step, key)) return false;
+    if (!slice_eq(listed_name(&r->step, key), buf_slice(&r->last_name))) return false;
+    if (!r->has_skipped && ++r->hidden <= HIDDEN_PER_REQUEST && ++r->hidden_in_name <= HIDDEN_PER_NAME) return false;
+    r->has_skipped = true;
+    put_bytes(&r->resume, buf_slice(&r->last_name));
+    r->resume.p[r->resume.n - 1]++;
+    return true;
 }
 
 static bool list_entry(void *ctx, struct slice key, struct slice path, const struct fs_entry *file)
 {
     struct run *r = ctx;
     if (r->looks == 0) return end_page(r, key);
+    if (r->work_left <= 0 && key.n) {
+        put_bytes(&r->resume, key);
+        return false;
+    }
     r->looks--;
+    r->work_left -= 1 + (int64_t)(key.n / KEY_BYTES_PER_WORK);
+    if (skips(r, key)) return false;
     if (!file) return true;
     bool needs_holder = returns_values(r) || file->label.ephemeral;
     const struct kv_uuid holder = needs_holder ? kv__entry_holder(&r->entries, key, file) : (struct kv_uuid){0};
@@ -147,7 +191,26 @@ static bool list_entry(void *ctx, struct slice key, struct slice path, const str
     if (r->in_parts && !has_room(r, result_bytes(r, name, file))) return end_page(r, key);
     buf_clear(&r->last_name);
     put_bytes(&r->last_name, name);
+    r->hidden_in_name = 0;
     return add_result(r, name, file, holder);
+}
+
+/* Returns the index of what it has visited. */
+static uint64_t list_from(struct run *r, struct slice from)
+{
+    const struct kv__entries *v = &r->entries;
+    uint64_t index;
+    succeeded(r, fs_entry_list(v->fs, v->root, r->step.key, from, list_entry, r, &index), (struct slice){0});
+    r->work_left -= SEEK_WORK;
+    return index;
+}
+
+static void resume_listing(struct run *r)
+{
+    struct buf from = r->resume;
+    r->resume = (struct buf){0};
+    r->index = max_u64(r->index, list_from(r, buf_slice(&from)));
+    buf_free(&from);
 }
 
 static void list(struct run *r)
@@ -160,8 +223,7 @@ static void list(struct run *r)
     }
     buf_clear(&r->last_name);
     put_bytes(&r->last_name, get_bytes(&cursor, reader_left(&cursor)));
-    const struct kv__entries *v = &r->entries;
-    succeeded(r, fs_entry_list(v->fs, v->root, r->step.key, from, list_entry, r, &r->index), (struct slice){0});
+    r->index = list_from(r, from);
 }
 
 /* ---- changes ---- */
@@ -190,10 +252,17 @@ static void delete_key(struct run *r)
 static void store(struct run *r, struct fs_entry_label label, struct kv_uuid holder)
 {
     struct kv__entry_writer w = *r->writer;
-    w.ctx.overdraws = !kv__entry_step_needs_space(&r->entries, &r->step, &r->found);
+    const struct fs_entry before = r->found.file;
+    w.ctx.overdraws =
+        r->st->level >= LEVEL_0_9 ? r->uses_reserve : !kv__entry_step_needs_space(&r->entries, &r->step, &r->found);
     label.flags = r->step.flags;
-    const struct kv__entry_state state = {r->step.value, label, holder};
-    if (succeeded(r, kv__entry_store(&w, &r->entries, &r->found, &state), r->step.key)) return_entry(r);
+    const struct kv__entry_state state = {r->step.value, label, holder, r->step.equal_at};
+    if (!succeeded(r, kv__entry_store(&w, &r->entries, &r->found, &state), r->step.key)) return;
+    /* A new label takes space too, but only a new file shows that the quotas have some. */
+    bool has_new_file = r->found.file.attr.ino != before.attr.ino;
+    if (has_new_file || (r->uses_reserve && r->found.file.changed != before.changed))
+        kv__reserve_note_put(&r->entries, &r->step, &before, r->uses_reserve);
+    return_entry(r);
 }
 
 static void set(struct run *r)
@@ -208,9 +277,11 @@ static void drop_void_holds(struct run *r)
     struct buf keys = {0};
     struct kv__found other = {0};
     kv__entry_holds(&r->entries, r->step.session, &keys);
-    for (struct reader in = reader_of(buf_slice(&keys)); reader_left(&in);)
-        if (kv__entry_find(&r->entries, get_slice16(&in), &other) == 0 && !kv_uuid_is_set(other.holder))
-            kv__entry_unhold(&r->entries, other.key);
+    for (struct reader in = reader_of(buf_slice(&keys)); reader_left(&in);) {
+        if (kv__entry_find(&r->entries, get_slice16(&in), &other) || kv_uuid_is_set(other.holder)) continue;
+        kv__entry_retire_hold(&r->entries, other.key, r->st->cluster);
+        kv__entry_unhold(&r->entries, other.key);
+    }
     r->pruned = true;
     buf_free(&other.path);
     buf_free(&keys);
@@ -249,7 +320,7 @@ static enum kv_cause unmet_condition(const struct kv_entry_step *step, const str
     bool by_holder = kv_uuid_eq(step->session, found->holder);
     switch (step->verb) {
     case KV_VERB_GET:
-        return found->present ? 0 : KV_CAUSE_ABSENT;
+        return found->present || step->or_empty ? 0 : KV_CAUSE_ABSENT;
     case KV_VERB_CHECK_ABSENT:
         return found->present ? KV_CAUSE_PRESENT : 0;
     case KV_VERB_CAS:
@@ -274,6 +345,7 @@ static void run_step(struct run *r)
     if (kv_verb_takes_prefix(r->step.verb)) return list(r);
     if (!succeeded(r, kv__entry_find(&r->entries, r->step.key, &r->found), r->step.key)) return;
     r->index = r->found.file.modified;
+    r->work_left -= 1 + (int64_t)(r->step.key.n / PATH_BYTES_PER_WORK);
     enum kv_cause cause = unmet_condition(&r->step, &r->found);
     if (cause) return fail(r, cause);
     switch (r->step.verb) {
@@ -295,24 +367,26 @@ static void run_step(struct run *r)
 }
 
 /* Returns the number of steps, or -EINVAL. */
-static int count_steps(const struct kv_op *op)
+static int count_steps(enum format_level level, const struct kv_op *op)
 {
+    uint32_t flags = level >= LEVEL_0_9 || op->code == KV_ENTRY_READ ? KV_ENTRIES_FLAGS : KV_ENTRIES_IN_PARTS;
     struct reader in = reader_of(op->data);
     struct kv_entry_step step = {0};
     unsigned count = 0;
-    for (; count <= KV_ENTRY_STEPS_MAX && kv_entry_step_next(&in, &step); count++)
+    for (; count <= KV_ENTRY_STEPS_MAX && kv_entry_step_next_at(level, &in, &step); count++)
         if (kv_verb_writes(step.verb) && op->code == KV_ENTRY_READ) return -EINVAL;
-    if (in.bad || count > KV_ENTRY_STEPS_MAX || op->flags > KV_ENTRIES_IN_PARTS) return -EINVAL;
+    if (in.bad || count > KV_ENTRY_STEPS_MAX || op->flags & ~flags) return -EINVAL;
     bool has_parts =
         count == 1 && kv_verb_takes_prefix(step.verb) && kv_verb_writes(step.verb) == (op->code == KV_ENTRY_CHANGE);
-    return op->flags && !has_parts ? -EINVAL : (int)count;
+    return op->flags & KV_ENTRIES_IN_PARTS && !has_parts ? -EINVAL : (int)count;
 }
 
 static void check_delays(struct run *r, const struct kv_op *op)
 {
     struct reader in = reader_of(op->data);
     for (r->at = 0; kv_entry_step_next(&in, &r->step); r->at++)
-        if (r->step.verb == KV_VERB_LOCK && kv__entry_is_delayed(&r->entries, r->step.key, r->st->cluster))
+        if (r->step.verb == KV_VERB_LOCK && (kv__entry_is_delayed(&r->entries, r->step.key, r->st->cluster) ||
+                                             kv__entry_is_in_grace(&r->entries, r->step.key, r->st->cluster)))
             fail(r, KV_CAUSE_LOCK_DELAY);
 }
 
@@ -336,49 +410,125 @@ int kv__entries_begin(const struct kv__store *st, const struct kv_op *op, struct
     return st->site == KV_SITE_PRIMARY ? kv__entries_open(&st->fs, op->name, out) : QE_STANDBY;
 }
 
-static void run_steps(struct run *r, const struct kv_op *op, int count)
+/* ---- requests ---- */
+
+static void begin_run(struct run *r, const struct kv__store *st, const struct kv__entry_writer *writer,
+                      const struct kv_op *op, struct kv__result *res)
 {
-    struct reader in = reader_of(op->data);
-    if (r->writer) check_delays(r, op);
-    if (r->writer && count > 1) check_trees(r, op);
-    if (r->failures.n) return;
-    for (r->at = 0; !r->refusal && kv_entry_step_next(&in, &r->step); r->at++) run_step(r);
+    int count = count_steps(st->level, op);
+    *r = (struct run){.st = st,
+                      .writer = writer,
+                      .res = res,
+                      .in_parts = op->flags & KV_ENTRIES_IN_PARTS,
+                      .uses_reserve = op->flags & KV_ENTRIES_RESERVE,
+                      .may_skip = op->flags & KV_ENTRIES_SKIPS && !writer && count == 1,
+                      .looks = writer ? CHANGE_LOOKS : READ_LOOKS,
+                      .trees = KV__TREE_BUDGET,
+                      .index = 1};
+    r->refusal = count < 0 ? count : kv__entries_begin(st, op, &r->entries);
+    kv_entries_reply_begin(&res->data);
+    if (!r->refusal && writer) check_delays(r, op);
+    if (!r->refusal && writer && count > 1) check_trees(r, op);
+    r->steps = reader_of(r->failures.n ? slice_str("") : op->data);
+    r->at = 0;
 }
 
-/* Fills res->data, res->pieces and the reply's OFF. */
+/* Fills in the reply, except for its index. */
+static void end_run(struct run *r)
+{
+    struct kv__result *res = r->res;
+    res->reply.off = r->failures.n ? KV_ENTRIES_FAILED : r->more ? KV_ENTRIES_MORE : KV_ENTRIES_DONE;
+    if (r->has_skipped) res->reply.off |= KV_ENTRIES_SKIPPED;
+    if (r->failures.n || r->refusal) {
+        res->npieces = 0;
+        kv_entries_reply_begin(&res->data);
+        put_bytes(&res->data, buf_slice(&r->failures));
+    }
+    kv_entries_reply_end(r->index, buf_slice(&r->cursor), &res->data);
+    res->reply.data = buf_slice(&res->data);
+    res->reply.status = r->refusal;
+}
+
+/* Returns false if the request needs more work. */
+static bool run_slice(struct run *r, int64_t work)
+{
+    for (r->work_left = work; !r->refusal && (r->resume.n || reader_left(&r->steps)); r->at += !r->resume.n) {
+        if (r->work_left <= 0) return false;
+        if (r->resume.n) {
+            resume_listing(r);
+        } else {
+            check(kv_entry_step_next(&r->steps, &r->step));
+            run_step(r);
+        }
+    }
+    end_run(r);
+    return true;
+}
+
+static void free_run(struct run *r)
+{
+    buf_free(&r->found.path);
+    buf_free(&r->resume);
+    buf_free(&r->failures);
+    buf_free(&r->last_name);
+    buf_free(&r->cursor);
+}
+
 static int run_request(const struct kv__store *st, const struct kv__entry_writer *writer, const struct kv_op *op,
                        struct kv__result *res)
 {
-    struct run r = {.st = st,
-                    .writer = writer,
-                    .res = res,
-                    .in_parts = op->flags & KV_ENTRIES_IN_PARTS,
-                    .looks = writer ? CHANGE_LOOKS : READ_LOOKS,
-                    .trees = KV__TREE_BUDGET,
-                    .index = 1};
-    int count = count_steps(op);
-    r.refusal = count < 0 ? count : kv__entries_begin(st, op, &r.entries);
-    kv_entries_reply_begin(&res->data);
-    if (!r.refusal) run_steps(&r, op, count);
-    res->reply.off = r.failures.n ? KV_ENTRIES_FAILED : r.more ? KV_ENTRIES_MORE : KV_ENTRIES_DONE;
-    if (r.failures.n || r.refusal) {
-        res->npieces = 0;
-        kv_entries_reply_begin(&res->data);
-        put_bytes(&res->data, buf_slice(&r.failures));
-    }
-    kv_entries_reply_end(r.index, buf_slice(&r.cursor), &res->data);
-    buf_free(&r.found.path);
-    buf_free(&r.failures);
-    buf_free(&r.last_name);
-    buf_free(&r.cursor);
+    struct run r;
+    begin_run(&r, st, writer, op, res);
+    check(run_slice(&r, INT64_MAX));
+    free_run(&r);
     return r.refusal;
 }
 
 int kv__entries_read(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
-    int err = run_request(st, NULL, op, res);
-    res->reply.data = buf_slice(&res->data);
-    return err;
+    return run_request(st, NULL, op, res);
+}
+
+/* ---- reads in slices ---- */
+
+struct kv__reading {
+    struct run run;
+    struct fs fs;
+    struct kv__result res;
+};
+
+struct kv__reading *kv__reading_start(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct run r;
+    begin_run(&r, st, NULL, op, res);
+    if (run_slice(&r, FIRST_SLICE_WORK)) {
+        free_run(&r);
+        return NULL;
+    }
+    struct kv__reading *reading = xmalloc(sizeof *reading);
+    *reading = (struct kv__reading){r, {.map = omap_snapshot(st->map), .level = st->level, .extended = true}, *res};
+    *res = (struct kv__result){0};
+    reading->run.st = NULL;
+    reading->run.entries.fs = &reading->fs;
+    reading->run.res = &reading->res;
+    return reading;
+}
+
+struct kv__result *kv__reading_continue(struct kv__reading *reading)
+{
+    check(reading->fs.map);
+    if (!run_slice(&reading->run, SLICE_WORK)) return NULL;
+    omap_free(reading->fs.map);
+    reading->fs.map = NULL;
+    return &reading->res;
+}
+
+void kv__reading_free(struct kv__reading *reading)
+{
+    omap_free(reading->fs.map);
+    kv__result_free(&reading->res);
+    free_run(&reading->run);
+    free(reading);
 }
 
 /* ---- drafts ---- */

@@ -22,23 +22,11 @@ struct kv__entry_writer {
     void (*after)(struct kv__store *st, const struct kv_op *op, const struct kv_reply *reply, struct buf *before);
 };
 
-/* A key, with all that is stored for it. */
-struct kv__found {
-    struct slice key;
-    struct buf path;
-    struct fs_entry file;
-    struct kv_uuid holder;
-    bool present; /* An ephemeral file without a holder is absent. */
-};
-
-/* Reuses out->path, which the caller frees. Returns 0 or -EUCLEAN. */
-int kv__entry_find(const struct kv__entries *v, struct slice key, struct kv__found *out);
-bool kv__entry_is_present(const struct fs_entry *file, struct kv_uuid holder);
-
 struct kv__entry_state {
     struct slice value;
     struct fs_entry_label label;
     struct kv_uuid holder;
+    uint64_t equal_at; /* as in a step */
 };
 /* Gives the key this state, and updates *found. After an error, the caller must undo the change. */
 int kv__entry_store(const struct kv__entry_writer *w, const struct kv__entries *v, struct kv__found *found,
@@ -57,6 +45,14 @@ int kv__entries_read(const struct kv__store *st, const struct kv_op *op, struct 
 /* The reply's data is in st->draft. Returns false if the caller must undo the change. */
 bool kv__entries_change(const struct kv__entry_writer *w, const struct kv_op *op, struct kv_reply *reply);
 
+/* A read that runs in slices of a few milliseconds, on the state at its start. It borrows from its operation. */
+struct kv__reading;
+/* Takes a blank result. Returns NULL if the read has been short, and `res` has its reply. */
+struct kv__reading *kv__reading_start(const struct kv__store *st, const struct kv_op *op, struct kv__result *res);
+/* Runs one slice. After the last, it returns the result, whose contents the caller may take; otherwise NULL. */
+struct kv__result *kv__reading_continue(struct kv__reading *reading);
+void kv__reading_free(struct kv__reading *reading);
+
 /* If values in the reply to a change are in the log, the store keeps a draft, as for a transaction (txn.h). Its OFF has
  * this flag. Its DATA has gaps, and ends with u64 index and u32 offset, length and place of each, and their u32 number.
  */
@@ -74,8 +70,6 @@ int kv__entries_reply(const struct kv_reply *draft, struct kv__result *res);
 int kv__entry_sessions_read(const struct kv__store *st, const struct kv_op *op, uint64_t now, struct kv__result *res);
 /* The reply's data is in st->draft. */
 int kv__entry_sessions_change(const struct kv__entry_writer *w, const struct kv_op *op, struct kv_reply *reply);
-/* Ends all sessions of all volumes without changing a file, when the cluster stops being the primary. */
-void kv__entry_sessions_drop(struct kv__store *st);
 
 /* ---- entries_plan.c: what a request will need, judged by the state before it ---- */
 
@@ -97,7 +91,7 @@ void kv__entries_paths(const struct fs *fs, const struct kv_op *op, kv__path_fn 
 bool kv__entries_may_need_undo(const struct fs *fs, const struct kv_op *op);
 /* Returns false for the changes that must work on a full cluster. */
 bool kv__entries_need_space(const struct fs *fs, const struct kv_op *op);
-/* The same for a step on one key. No quota refuses a step that needs no space. */
+/* The same for a step on one key, below LEVEL_0_9. No quota refuses a step that needs no space. */
 bool kv__entry_step_needs_space(const struct kv__entries *v, const struct kv_entry_step *step,
                                 const struct kv__found *found);
 /* Returns whether the change has a GET or a GET_TREE. */

@@ -1,7 +1,8 @@
 /* entries_plan.c - finds out which files and how much space a request for entries needs. See entries.h. */
 #include "kv/store/entries.h"
+#include "kv/store/entry_reserve.h"
 
-enum { SMALL_VALUE = 1024, FEW_COMPONENTS = 8 };
+enum { SMALL_VALUE = 1024 };
 
 /* ---- trees ---- */
 
@@ -69,7 +70,7 @@ static void visit_steps(struct survey *s, struct slice request)
     struct reader in = reader_of(request);
     struct kv__tree_budget budget = KV__TREE_BUDGET;
     struct kv_entry_step step;
-    for (unsigned n = 0; n < KV_ENTRY_STEPS_MAX && kv_entry_step_next(&in, &step); n++) {
+    for (unsigned n = 0; n < KV_ENTRY_STEPS_MAX && kv_entry_step_next_at(s->entries.fs->level, &in, &step); n++) {
         enum kv_code code = kv_verb_stores(step.verb) ? KV_REPLACE : kv_verb_writes(step.verb) ? KV_DELETE : KV_GET;
         if (step.verb == KV_VERB_DELETE_TREE) visit_tree(s, &step, &budget);
         if (!kv_verb_takes_prefix(step.verb)) visit_key(s, code, step.key, n == 0 && reader_left(&in) == 0);
@@ -90,7 +91,8 @@ static void visit_holds(struct survey *s, struct slice request)
 void kv__entries_paths(const struct fs *fs, const struct kv_op *op, kv__path_fn *visit, const void *ctx)
 {
     struct survey s = {.visit = visit, .ctx = ctx};
-    bool ends_session = op->code == KV_ENTRY_SESSION_CHANGE && op->mode >= KV_SESSIONS_DESTROY;
+    bool ends_session =
+        op->code == KV_ENTRY_SESSION_CHANGE && kv_sessions_action_of(fs->level, op) >= KV_SESSIONS_DESTROY;
     bool has_steps = op->code == KV_ENTRY_READ || op->code == KV_ENTRY_CHANGE;
     if ((!ends_session && !has_steps) || kv__entries_open(fs, op->name, &s.entries)) return;
     (has_steps ? visit_steps : visit_holds)(&s, op->data);
@@ -114,15 +116,7 @@ bool kv__entries_may_need_undo(const struct fs *fs, const struct kv_op *op)
     return err || file.obstacle || file.attr.has_xattr;
 }
 
-/* ---- space ---- */
-
-/* A new key may need a directory for each of its slashes. */
-static bool is_shallow(struct slice key)
-{
-    unsigned components = 1;
-    for (size_t i = 0; i < key.n; i++) components += key.p[i] == '/';
-    return components <= FEW_COMPONENTS;
-}
+/* ---- space below LEVEL_0_9, which has exceptions in place of the reserve ---- */
 
 /* A database must keep or regain its leader on a full cluster, so a few small locks need no space, unless they would
  * leave a new file behind. A lock that is going to fail needs none either. */
@@ -132,7 +126,7 @@ static bool lock_needs_space(const struct kv__entries *v, const struct kv_entry_
     struct kv__entry_session session;
     if (step->value.n > SMALL_VALUE) return true;
     if (kv_uuid_is_set(found->holder) || !kv__entry_session_load(v, step->session, &session)) return false;
-    bool may_create = session.is.deletes && is_shallow(step->key) && kv__entry_lock_files_are_few(v);
+    bool may_create = session.is.deletes && kv__entry_key_is_shallow(step->key) && kv__entry_lock_files_are_few(v);
     return !(found->file.exists || may_create) || !kv__entry_locks_are_few(v);
 }
 
@@ -149,10 +143,13 @@ bool kv__entry_step_needs_space(const struct kv__entries *v, const struct kv_ent
     return step->verb == KV_VERB_UNLOCK ? unlock_needs_space(step, found) : kv_verb_stores(step->verb);
 }
 
+/* ---- space ---- */
+
 static bool step_needs_space(const struct kv__entries *v, const struct kv_entry_step *step)
 {
     struct kv__found found = {0};
-    if (step->verb != KV_VERB_LOCK && step->verb != KV_VERB_UNLOCK) return kv_verb_stores(step->verb);
+    if (v->fs->level >= LEVEL_0_9 || (step->verb != KV_VERB_LOCK && step->verb != KV_VERB_UNLOCK))
+        return kv_verb_stores(step->verb);
     int err = kv__entry_find(v, step->key, &found);
     buf_free(&found.path);
     return err || kv__entry_step_needs_space(v, step, &found);
@@ -162,9 +159,10 @@ bool kv__entries_need_space(const struct fs *fs, const struct kv_op *op)
 {
     struct kv__entries v;
     struct kv_entry_step step;
-    if (op->code == KV_ENTRY_SESSION_CHANGE && op->mode != KV_SESSIONS_CREATE) return false;
+    if (op->code == KV_ENTRY_SESSION_CHANGE && kv_sessions_action_of(fs->level, op) != KV_SESSIONS_CREATE) return false;
     if (kv__entries_open(fs, op->name, &v)) return op->data.n > SMALL_VALUE;
     if (op->code == KV_ENTRY_SESSION_CHANGE) return !kv__entry_locks_are_few(&v);
+    if (op->flags & KV_ENTRIES_RESERVE) return false;
     struct reader in = reader_of(op->data);
     for (unsigned n = 0; kv_entry_step_next(&in, &step); n++)
         if (n == KV_ENTRY_STEPS_MAX || step_needs_space(&v, &step)) return true;

@@ -1,25 +1,17 @@
-/* entry_change.c - finds and changes one entry. See entries.h. */
+/* entry_change.c - changes one entry. See entries.h. */
 #include "kv/store/changes.h"
 #include "kv/store/entries.h"
+#include "kv/store/entry_locks.h"
+#include "kv/store/entry_reserve.h"
+#include "kv/store/kept_rows.h"
 
-bool kv__entry_is_present(const struct fs_entry *file, struct kv_uuid holder)
+/* See kv_entry_step_is_compared(). */
+static bool has_value(const struct kv__store *st, const struct kv__found *found, const struct kv__entry_state *state)
 {
-    return file->exists && (!file->label.ephemeral || kv_uuid_is_set(holder));
-}
-
-int kv__entry_find(const struct kv__entries *v, struct slice key, struct kv__found *out)
-{
-    int err = fs_entry_find(v->fs, v->root, key, &out->path, &out->file);
-    out->key = key;
-    out->holder = kv__entry_holder(v, key, &out->file);
-    out->present = kv__entry_is_present(&out->file, out->holder);
-    return err;
-}
-
-/* Longer values are not compared, because a witness applies the change without their bytes. */
-static bool has_value(const struct kv__store *st, const struct kv__found *found, struct slice value)
-{
-    return found->present && value.n <= FS_INLINE_MAX && kv__contents_are(st, &found->file.attr, value) == 1;
+    if (!found->present || found->file.attr.size != state->value.n) return false;
+    if (kv__marked_by_others(st->map, found->file.attr.ino, 0)) return false; /* A mount keeps newer pages. */
+    if (state->value.n > FS_INLINE_MAX) return state->equal_at == found->file.modified;
+    return kv__contents_are(st, &found->file.attr, state->value) == 1;
 }
 
 /* ---- reports ---- */
@@ -46,12 +38,17 @@ int kv__entry_delete(const struct kv__entry_writer *w, const struct kv__entries 
 {
     const struct kv_op op = {.code = KV_DELETE, .name = path};
     struct buf before = {0};
+    struct kv__found old = {0};
+    kv__entry_retire_hold(v, key, w->st->cluster);
+    if (kv__entry_reserve_load(v).keys) kv__entry_find(v, key, &old);
+    buf_free(&old.path);
     feed_before(w, &op, &before);
     int err = fs_delete(&w->st->fs, &w->ctx, path);
     feed_after(w, &op, err, &before);
     if (err) return err;
     kv__entry_unhold(v, key);
     kv__entry_count_file(v, false);
+    if (old.file.exists) kv__reserve_note_deletion(v, &old.file);
     announce(w, KV_EVENT_DELETE, path, NULL);
     return 0;
 }
@@ -109,9 +106,10 @@ int kv__entry_store(const struct kv__entry_writer *w, const struct kv__entries *
                     const struct kv__entry_state *state)
 {
     check(kv_uuid_is_set(state->holder) || !state->label.ephemeral);
+    if (!kv_uuid_is_set(found->holder)) kv__entry_retire_hold(v, found->key, w->st->cluster);
     int err = remove_leftover(w, v, found);
     if (err) return err;
-    bool same_value = has_value(w->st, found, state->value);
+    bool same_value = has_value(w->st, found, state);
     bool same_label = fs_entry_label_eq(found->file.label, state->label);
     bool same_holder = kv_uuid_eq(found->holder, state->holder);
     if (same_value && same_label && same_holder) return 0;

@@ -3,7 +3,7 @@
 
 #include "base/format.h"
 
-enum table { SESSIONS = 1, HOLDS, HOLDS_BY_SESSION, DELAYS, DELAYS_BY_END, LOCK_FILES };
+enum table { SESSIONS = 1, HOLDS, HOLDS_BY_SESSION, DELAYS, DELAYS_BY_END, LOCK_FILES, SERVICE, RESERVE };
 enum { VOLUME_BYTES = 1 + sizeof(uint64_t), HEAD_BYTES = VOLUME_BYTES + 1, PART_BYTES = 16 };
 enum { SWEPT_DELAYS = 2 * KV_ENTRY_HOLDS_MAX, FEW_ROWS = 1024 };
 
@@ -137,6 +137,20 @@ struct kv_uuid kv__entry_holder(const struct kv__entries *v, struct slice key, c
     return holds && slice_eq(hold.key, key) ? hold.session : (struct kv_uuid){0};
 }
 
+bool kv__entry_is_present(const struct fs_entry *file, struct kv_uuid holder)
+{
+    return file->exists && (!file->label.ephemeral || kv_uuid_is_set(holder));
+}
+
+int kv__entry_find(const struct kv__entries *v, struct slice key, struct kv__found *out)
+{
+    int err = fs_entry_find(v->fs, v->root, key, &out->path, &out->file);
+    out->key = key;
+    out->holder = kv__entry_holder(v, key, &out->file);
+    out->present = kv__entry_is_present(&out->file, out->holder);
+    return err;
+}
+
 void kv__entry_unhold(const struct kv__entries *v, struct slice key)
 {
     struct row_key row_key;
@@ -173,6 +187,29 @@ unsigned kv__entry_holds(const struct kv__entries *v, struct kv_uuid session, st
         if (keys && hash.n == PART_BYTES && load_hold(v, hash.p, &hold)) put_slice16(keys, hold.key);
     }
     return count;
+}
+
+struct kv_uuid kv__entry_claimant(const struct kv__entries *v, struct slice key)
+{
+    struct hold hold;
+    const struct hash hash = hash_of(key);
+    return load_hold(v, hash.bytes, &hold) && slice_eq(hold.key, key) ? hold.session : (struct kv_uuid){0};
+}
+
+bool kv__entry_hold_next(const struct kv__entries *v, struct kv__hold_cursor *cursor, struct buf *key)
+{
+    struct row_key row_key;
+    struct omap_iter it;
+    struct hold hold;
+    key_of(&row_key, v, HOLDS, cursor->hash);
+    omap_seek(&it, v->fs->map, extend(&row_key, "", 1));
+    if (!is_within(&it, slice_of(row_key.bytes, HEAD_BYTES)) || omap_iter_key(&it).n != HEAD_BYTES + PART_BYTES)
+        return false;
+    memcpy(cursor->hash, omap_iter_key(&it).p + HEAD_BYTES, PART_BYTES);
+    if (!load_hold(v, cursor->hash, &hold)) return false;
+    buf_clear(key);
+    put_bytes(key, hold.key);
+    return true;
 }
 
 /* ---- lock delays ---- */
@@ -249,7 +286,7 @@ void kv__entry_count_file(const struct kv__entries *v, bool is_new)
     struct row_key key;
     uint8_t row[sizeof(uint32_t)];
     uint32_t count = count_of_lock_files(v);
-    if (count == (is_new ? FEW_ROWS : 0)) return;
+    if (v->fs->level >= LEVEL_0_9 || count == (is_new ? FEW_ROWS : 0)) return;
     count = is_new ? count + 1 : count - 1;
     store_u32(row, count);
     if (count)
@@ -260,11 +297,58 @@ void kv__entry_count_file(const struct kv__entries *v, bool is_new)
 
 bool kv__entry_lock_files_are_few(const struct kv__entries *v) { return count_of_lock_files(v) < FEW_ROWS; }
 
-uint64_t kv__entry_rows_first(const struct fs *fs)
+/* An absent row reads as zeros. */
+static struct reader read_row(const struct fs *fs, uint64_t volume, enum table table)
+{
+    struct row_key key;
+    struct slice row;
+    return reader_of(omap_get(fs->map, table_key(&key, volume, table), &row) ? row : slice_str(""));
+}
+
+bool kv__entry_service_load(const struct fs *fs, uint64_t volume, struct kv__entry_service *out)
+{
+    struct reader in = read_row(fs, volume, SERVICE);
+    out->stamp = get_u64(&in);
+    out->began_at = get_u64(&in);
+    out->opens_at = get_u64(&in);
+    return !in.bad;
+}
+
+void kv__entry_service_save(const struct fs *fs, uint64_t volume, const struct kv__entry_service *service)
+{
+    struct row_key key;
+    uint8_t row[3 * sizeof(uint64_t)];
+    store_u64(row, service->stamp);
+    store_u64(row + 8, service->began_at);
+    store_u64(row + 16, service->opens_at);
+    omap_put(fs->map, table_key(&key, volume, SERVICE), slice_of(row, sizeof row));
+}
+
+struct kv__entry_reserve kv__entry_reserve_load(const struct kv__entries *v)
+{
+    struct reader in = read_row(v->fs, v->volume, RESERVE);
+    struct kv__entry_reserve reserve = {.keys = get_u64(&in)};
+    reserve.stamp = get_u64(&in);
+    return reserve;
+}
+
+void kv__entry_reserve_save(const struct kv__entries *v, struct kv__entry_reserve reserve)
+{
+    struct row_key key;
+    uint8_t row[2 * sizeof(uint64_t)];
+    store_u64(row, reserve.keys);
+    store_u64(row + 8, reserve.stamp);
+    if (reserve.keys)
+        omap_put(v->fs->map, table_key(&key, v->volume, RESERVE), slice_of(row, sizeof row));
+    else
+        omap_del(v->fs->map, table_key(&key, v->volume, RESERVE));
+}
+
+uint64_t kv__entry_rows_after(const struct fs *fs, uint64_t volume)
 {
     struct row_key key;
     struct omap_iter it;
-    omap_seek(&it, fs->map, table_key(&key, 1, SESSIONS));
+    omap_seek(&it, fs->map, table_key(&key, volume + 1, SESSIONS));
     bool found = is_within(&it, slice_of(key.bytes, 1)) && omap_iter_key(&it).n > VOLUME_BYTES;
     return found ? load_be64(omap_iter_key(&it).p + 1) : 0;
 }

@@ -8,7 +8,9 @@
  *   3 | session | hash   empty: the hold, found by session
  *   4 | hash             u64 cluster time at which the lock delay ends
  *   5 | time | hash      empty: the lock delay, found by its end
- *   6                    u32 the count of kv__entry_count_file(); absent if it is 0 */
+ *   6                    u32 the count of kv__entry_count_file(); absent if it is 0, and unused from LEVEL_0_9
+ *   7                    the fields of struct kv__entry_service, each as a u64
+ *   8                    the same for struct kv__entry_reserve; absent if the reserve is unused */
 #ifndef QFS_KV_STORE_ENTRY_ROWS_H
 #define QFS_KV_STORE_ENTRY_ROWS_H
 
@@ -24,6 +26,19 @@ struct kv__entries {
 
 /* Returns 0, -ENODEV or -ENAMETOOLONG. */
 int kv__entries_open(const struct fs *fs, struct slice root, struct kv__entries *out);
+
+/* A key, with all that is stored for it. */
+struct kv__found {
+    struct slice key;
+    struct buf path;
+    struct fs_entry file;
+    struct kv_uuid holder;
+    bool present; /* An ephemeral file without a holder is absent. */
+};
+
+/* Reuses out->path, which the caller frees. Returns 0 or -EUCLEAN. */
+int kv__entry_find(const struct kv__entries *v, struct slice key, struct kv__found *out);
+bool kv__entry_is_present(const struct fs_entry *file, struct kv_uuid holder);
 
 /* What these functions load borrows from the map. */
 struct kv__entry_session {
@@ -43,6 +58,15 @@ void kv__entry_hold(const struct kv__entries *v, struct slice key, uint64_t name
 void kv__entry_unhold(const struct kv__entries *v, struct slice key);
 /* Counts a session's holds, void ones included. Unless `keys` is NULL, it appends each key as a text16. */
 unsigned kv__entry_holds(const struct kv__entries *v, struct kv_uuid session, struct buf *keys);
+/* Returns the session of the key's hold, even if that is void. */
+struct kv_uuid kv__entry_claimant(const struct kv__entries *v, struct slice key);
+
+/* A position among the holds of a volume. A zeroed one precedes them all. */
+struct kv__hold_cursor {
+    uint8_t hash[16];
+};
+/* Moves on to the next hold, and sets `key` to its key. */
+bool kv__entry_hold_next(const struct kv__entries *v, struct kv__hold_cursor *cursor, struct buf *key);
 
 void kv__entry_delay(const struct kv__entries *v, struct slice key, uint64_t until);
 bool kv__entry_is_delayed(const struct kv__entries *v, struct slice key, uint64_t now);
@@ -56,8 +80,26 @@ bool kv__entry_locks_are_few(const struct kv__entries *v);
 void kv__entry_count_file(const struct kv__entries *v, bool is_new);
 /* Returns whether that count is below 1,024. */
 bool kv__entry_lock_files_are_few(const struct kv__entries *v);
-/* Returns the lowest volume that has rows, or 0. */
-uint64_t kv__entry_rows_first(const struct fs *fs);
+
+/* Marks a volume of keys; see entry_locks.h. The row of the volume 0 has only `opens_at`, for volumes without a row. */
+struct kv__entry_service {
+    uint64_t stamp, began_at; /* of the first change of its sessions in this cluster */
+    uint64_t opens_at;        /* No key can be locked before this cluster time. */
+};
+/* Returns false, and zeroes *out, if the volume has no such row. */
+bool kv__entry_service_load(const struct fs *fs, uint64_t volume, struct kv__entry_service *out);
+void kv__entry_service_save(const struct fs *fs, uint64_t volume, const struct kv__entry_service *service);
+
+/* See entry_reserve.h. */
+struct kv__entry_reserve {
+    uint64_t keys;
+    uint64_t stamp; /* of the change that has put the first of them */
+};
+struct kv__entry_reserve kv__entry_reserve_load(const struct kv__entries *v);
+void kv__entry_reserve_save(const struct kv__entries *v, struct kv__entry_reserve reserve);
+
+/* Returns the next volume that has rows, or 0. */
+uint64_t kv__entry_rows_after(const struct fs *fs, uint64_t volume);
 void kv__entry_rows_drop(const struct fs *fs, uint64_t volume);
 
 #endif

@@ -1,5 +1,6 @@
 /* entry_sessions.c - creates, renews and ends the sessions that lock entries. See kv/proto/entry_sessions.h. */
 #include "kv/store/entries.h"
+#include "kv/store/entry_locks.h"
 
 static bool is_due(const struct kv__entry_session *s, uint64_t now)
 {
@@ -24,15 +25,19 @@ int kv__entry_sessions_read(const struct kv__store *st, const struct kv_op *op, 
     struct kv__entries v;
     struct kv_entry_session request;
     struct kv__entry_session s = {0};
-    int err = op->mode < KV_SESSIONS_INFO || op->mode > KV_SESSIONS_DUE ? -EINVAL : begin(st, op, &v, &request);
+    uint32_t action = kv_sessions_action_of(LEVEL_NEWEST, op);
+    if (action == KV_SESSIONS_LOCKS) return kv__entry_locks_list(&st->fs, op, res);
+    int err = action < KV_SESSIONS_INFO || action > KV_SESSIONS_DUE ? -EINVAL : begin(st, op, &v, &request);
     if (err) return err;
-    if (op->mode == KV_SESSIONS_INFO && kv__entry_session_load(&v, request.id, &s))
+    if (action == KV_SESSIONS_INFO && kv__entry_session_load(&v, request.id, &s))
         kv_entry_session_encode(&s.is, &res->data);
-    while (op->mode != KV_SESSIONS_INFO && kv__entry_session_next(&v, &s)) {
-        if (op->mode == KV_SESSIONS_LIST || is_due(&s, now)) kv_entry_session_encode(&s.is, &res->data);
-        if (op->mode == KV_SESSIONS_DUE && depends_on_node(&s, &request) && now > s.renewed + KV_UNTIMED_RENEW_NS)
-            res->reply.off = 1;
+    while (action != KV_SESSIONS_INFO && kv__entry_session_next(&v, &s)) {
+        if (action == KV_SESSIONS_LIST || is_due(&s, now)) kv_entry_session_encode(&s.is, &res->data);
+        if (action == KV_SESSIONS_DUE && depends_on_node(&s, &request) && now > s.renewed + KV_UNTIMED_RENEW_NS)
+            res->reply.off = KV_DUE_RENEW_NODE;
     }
+    if (action == KV_SESSIONS_DUE && kv__entry_locks_need_maintenance(&v)) res->reply.off = KV_DUE_RENEW_NODE;
+    if (op->mode & KV_SESSIONS_EXTENDED && kv__entry_root_is_public(v.fs, v.volume)) res->reply.off |= KV_DUE_PUBLIC;
     res->reply.data = buf_slice(&res->data);
     return 0;
 }
@@ -76,7 +81,9 @@ static void end_session(const struct kv__entry_writer *w, const struct kv__entri
     struct kv__found found = {0};
     kv__entry_holds(v, s->id, &keys);
     for (struct reader in = reader_of(buf_slice(&keys)); reader_left(&in);) {
-        if (kv__entry_find(v, get_slice16(&in), &found) == 0 && kv_uuid_is_set(found.holder))
+        const struct slice key = get_slice16(&in);
+        kv__entry_retire_hold(v, key, w->st->cluster);
+        if (kv__entry_find(v, key, &found) == 0 && kv_uuid_is_set(found.holder))
             end_hold(w, v, s, &found);
         else
             kv__entry_unhold(v, found.key);
@@ -100,6 +107,7 @@ static int act(const struct kv__entry_writer *w, const struct kv__entries *v, ui
         renew(st, v, &s);
         return 0;
     case KV_SESSIONS_RENEW_NODE:
+        kv__entry_locks_maintain(v, st->cluster);
         while (kv__entry_session_next(v, &s))
             if (depends_on_node(&s, request)) renew(st, v, &s);
         return 0;
@@ -119,37 +127,9 @@ int kv__entry_sessions_change(const struct kv__entry_writer *w, const struct kv_
     struct kv_entry_session request;
     buf_clear(&w->st->draft);
     int err = begin(w->st, op, &v, &request);
-    if (!err) err = act(w, &v, op->mode, &request);
+    if (!err) kv__entry_service_begin(&v, w->st->cluster);
+    if (!err) err = act(w, &v, kv_sessions_action_of(w->st->level, op), &request);
     if (!err) kv__entry_delays_sweep(&v, w->st->cluster);
     reply->data = buf_slice(&w->st->draft);
     return err;
-}
-
-/* ---- a demotion ---- */
-
-static void touch_held_files(struct kv__store *st, const struct kv__entries *v)
-{
-    struct buf keys = {0};
-    struct kv__found found = {0};
-    for (struct kv__entry_session s = {0}; kv__entry_session_next(v, &s); buf_clear(&keys)) {
-        kv__entry_holds(v, s.is.id, &keys);
-        for (struct reader in = reader_of(buf_slice(&keys)); reader_left(&in);)
-            if (kv__entry_find(v, get_slice16(&in), &found) == 0 && kv_uuid_is_set(found.holder))
-                fs_entry_touch(&st->fs, found.file.attr.ino);
-    }
-    buf_free(&found.path);
-    buf_free(&keys);
-}
-
-void kv__entry_sessions_drop(struct kv__store *st)
-{
-    struct buf root = {0};
-    for (uint64_t volume; (volume = kv__entry_rows_first(&st->fs)); buf_clear(&root)) {
-        struct kv__entries v;
-        if (fs_volume_key(&st->fs, volume, &root) == 0 && kv__entries_open(&st->fs, buf_slice(&root), &v) == 0)
-            touch_held_files(st, &v);
-        kv__entry_rows_drop(&st->fs, volume);
-        kv__history_cut(&st->local.history);
-    }
-    buf_free(&root);
 }

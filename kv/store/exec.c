@@ -9,7 +9,10 @@
 #include "kv/store/cleared.h"
 #include "kv/store/copies.h"
 #include "kv/store/entries.h"
+#include "kv/store/entry_locks.h"
+#include "kv/store/entry_reserve.h"
 #include "kv/store/kept.h"
+#include "kv/store/lease_conflict.h"
 #include "kv/store/locks.h"
 #include "kv/store/named.h"
 #include "kv/store/txn.h"
@@ -118,19 +121,43 @@ static int write_op(struct kv__store *st, struct fs_ctx *ctx, const struct kv_op
     return err;
 }
 
+static void run_entry_steps(const struct kv__entry_writer *w, const struct kv_op *op, struct kv_reply *reply)
+{
+    struct kv__store *st = w->st;
+    const struct kv__undo undo = kv__entries_may_need_undo(&st->fs, op) ? kv__undo_begin(st) : (struct kv__undo){0};
+    bool succeeded = kv__entries_change(w, op, reply);
+    if (undo.map) kv__undo_end(st, undo, succeeded);
+}
+
+/* Changes in flight may have filled the reserve since the leader has chosen it. */
+static int entry_obstacle(const struct kv__entry_writer *w, const struct kv_op *op)
+{
+    const struct kv__store *st = w->st;
+    bool is_retried = kv_entries_are_retried(st->level, op), is_trial = !w->after;
+    if (is_retried && !is_trial && kv__conflicts(st, st->cur.id, op, NULL, NULL)) return QE_LEASED;
+    if (op->code != KV_ENTRY_CHANGE || st->level < LEVEL_0_9) return 0;
+    if (kv__entry_locks_prepare(st, op) && is_retried) return -EAGAIN;
+    if (op->flags & KV_ENTRIES_RESERVE && !kv__reserve_admit(st, op)) return is_retried ? QE_LEASED : -ENOSPC;
+    return 0;
+}
+
 /* It reports its own events, unless it is only tried out. */
 static void change_entries(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,
                            bool watched, struct kv_reply *r)
 {
     const struct kv__entry_writer w = {st, context(st, op), index, entry, watched ? kv__feed_before : NULL,
                                        watched ? kv__feed_after : NULL};
+    r->status = entry_obstacle(&w, op);
+    if (r->status) return;
     if (op->code == KV_ENTRY_SESSION_CHANGE) {
         r->status = kv__entry_sessions_change(&w, op, r);
         return;
     }
-    const struct kv__undo undo = kv__entries_may_need_undo(&st->fs, op) ? kv__undo_begin(st) : (struct kv__undo){0};
-    bool succeeded = kv__entries_change(&w, op, r);
-    if (undo.map) kv__undo_end(st, undo, succeeded);
+    run_entry_steps(&w, op, r);
+    if (r->status != -EDQUOT || !kv__reserve_admit(st, op)) return;
+    struct kv_op in_reserve = *op;
+    in_reserve.flags |= KV_ENTRIES_RESERVE;
+    run_entry_steps(&w, &in_reserve, r);
 }
 
 bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t index, const uint8_t *entry,

@@ -2,6 +2,7 @@
 #include "kv/store/forks.h"
 
 #include "kv/store/copies.h"
+#include "kv/store/entry_locks.h"
 #include "kv/store/store.h"
 
 enum { FORK_KEY_MAX = 1 + ORDERED_MAX };
@@ -20,6 +21,7 @@ void kv__fork_exec(struct kv__store *st, const struct kv_op *op, uint64_t index)
     if (st->level < LEVEL_0_4 || !kv_fork_decode(op->data, &fork)) return;
     omap_put(st->map, key_of(key, fork.cluster), op->data);
     kv__bands_review(st, index);
+    if (st->level >= LEVEL_0_9) kv__entry_sessions_drop(st); /* The lost entries may have passed their locks on. */
     for (uint64_t id = 0; (id = kv__member_flagged_after(st->map, id));) {
         const struct kv_op clear = kv__op_member_mark(id, MEMBER_OUT | MEMBER_DRAINING, 0);
         kv__copies_exec(st->map, &clear);

@@ -71,13 +71,10 @@ static void use_transaction(struct uses *u, struct slice request)
     }
 }
 
-/* The path of an entry starts with every prefix of its key. */
 static void use_tree(struct uses *u, struct slice volume, struct slice key)
 {
     struct buf prefix = {0};
-    put_bytes(&prefix, volume);
-    put_u8(&prefix, '/');
-    put_bytes(&prefix, key);
+    fs_entry_path(u->fs, volume, key, &prefix);
     struct name_search search = {.prefix = buf_slice(&prefix)};
     for (struct kv__mark mark = {0}; kv__mark_next(u->fs->map, &mark);)
         if (find_name(u->fs, &mark, &search)) use_file(u, mark.ino);

@@ -3,7 +3,7 @@
 
 #include <sys/stat.h>
 
-#include "kv/proto/entries.h"
+#include "kv/store/entries.h"
 #include "kv/store/volumes.h"
 
 #define DIRENT_BYTES_MIN 24u   /* A READDIR entry takes at least this much of a page. */
@@ -16,6 +16,7 @@ struct search {
     void *ctx;
     bool found;
     uint64_t entries_left; /* READDIR */
+    bool reads_leased;     /* A request for entries passes an inode with an exclusive lease. */
 };
 
 static void check_inode(void *ctx, uint64_t ino, enum kv_access access)
@@ -63,48 +64,87 @@ static bool match_key(void *ctx, struct slice key)
     return !m->matches;
 }
 
-/* Whether a change of the inode can alter the keys that start with `prefix`. */
-static bool affects_prefix(const struct fs *fs, uint64_t ino, struct slice prefix)
+/* Whether a change of the inode can alter the keys that start with `prefix`. Unless `volume` is 0, only inodes of that
+ * volume count, and no directories above the prefix. */
+static bool affects_prefix(const struct fs *fs, uint64_t ino, struct slice prefix, uint64_t volume)
 {
     struct fs_attr attr;
     struct key_match m = {.prefix = prefix};
     struct buf path = {0};
-    if (fs_getattr(fs, ino, &attr)) return false;
+    if ((volume && fs_volume_of(fs, ino) != volume) || fs_getattr(fs, ino, &attr)) return false;
     if (!S_ISDIR(attr.mode)) {
         fs_keys(fs, ino, match_key, &m);
     } else if (fs_path(fs, ino, slice_str("x"), &path) == 0) {
         struct slice dir = slice_of(path.p, path.n - 1);
-        m.matches = starts_with(dir, prefix) || starts_with(prefix, dir);
+        m.matches = starts_with(dir, prefix) || (!volume && starts_with(prefix, dir));
     }
     buf_free(&path);
     return m.matches;
 }
 
 /* Exclusive leases are few and short-lived, so they are searched instead of the listed tree. */
-static void check_list(struct search *s, struct slice prefix)
+static void check_list(struct search *s, struct slice prefix, uint64_t volume)
 {
     const struct omap *map = s->st->map;
     struct kv__holder holder = {0};
     while (kv__holder_next(map, holder.session, &holder)) {
         uint64_t ino = kv__lease_next_exclusive(map, &holder, 0);
         for (; ino; ino = kv__lease_next_exclusive(map, &holder, ino))
-            if (affects_prefix(&s->st->fs, ino, prefix)) check_inode(s, ino, KV_ACCESS_READ);
+            if (affects_prefix(&s->st->fs, ino, prefix, volume)) check_inode(s, ino, KV_ACCESS_READ);
     }
 }
 
-/* The path of an entry starts with every prefix of its key. */
+static bool is_exclusive(const struct search *s, uint64_t ino)
+{
+    return kv__leased_above(s->st->map, ino, s->session, KV_LEASE_SHARED, NULL, NULL);
+}
+
+/* A mount can remove or replace a name locally only if it has exclusive leases on both the directory and the inode.
+ * Other changes of a directory on the path do not concern the entry, and neither do those outside its volume. */
+static void check_entry_path(const void *search, enum kv_code code, struct slice path, bool alone)
+{
+    struct search *s = *(struct search *const *)search;
+    uint64_t at = FS_ROOT_INO;
+    uint32_t type = S_IFDIR;
+    for (size_t start = 0, end; S_ISDIR(type) && start < path.n; start = end + 1) {
+        const uint8_t *slash = memchr(path.p + start, '/', path.n - start);
+        end = slash ? (size_t)(slash - path.p) : path.n;
+        uint64_t child = fs_child(&s->st->fs, at, slice_sub(path, start, end - start), &type);
+        if (!child) break;
+        if (is_exclusive(s, at) && fs_volume_of(&s->st->fs, child)) check_inode(s, child, KV_ACCESS_READ);
+        at = child;
+    }
+    check_inode(s, at, KV_ACCESS_READ);
+}
+
+static void check_entry_inode(void *search, uint64_t ino, enum kv_access access)
+{
+    struct search *s = search;
+    if (access >= KV_ACCESS_WRITE)
+        check_inode(s, ino, access);
+    else
+        s->reads_leased |= is_exclusive(s, ino);
+}
+
+static void check_entry_prefix(struct search *s, struct slice root, struct slice prefix)
+{
+    if (s->st->level < LEVEL_0_9) return check_list(s, prefix, 0);
+    uint64_t volume = fs_volume_at(&s->st->fs, root);
+    if (!volume) return;
+    check_list(s, prefix, volume);
+    while (prefix.p[prefix.n - 1] != '/') prefix.n--;
+    check_entry_path(&s, KV_GET, prefix, false);
+}
+
 static void check_entry_lists(struct search *s, const struct kv_op *op)
 {
     struct reader in = reader_of(op->data);
     struct kv_entry_step step;
     struct buf prefix = {0};
-    for (unsigned n = 0; n < KV_ENTRY_STEPS_MAX && kv_entry_step_next(&in, &step); n++) {
+    for (unsigned n = 0; n < KV_ENTRY_STEPS_MAX && kv_entry_step_next_at(s->st->level, &in, &step); n++) {
         if (!kv_verb_takes_prefix(step.verb)) continue;
-        buf_clear(&prefix);
-        put_bytes(&prefix, op->name);
-        put_u8(&prefix, '/');
-        put_bytes(&prefix, step.key);
-        check_list(s, buf_slice(&prefix));
+        fs_entry_path(&s->st->fs, op->name, step.key, &prefix);
+        check_entry_prefix(s, op->name, buf_slice(&prefix));
     }
     buf_free(&prefix);
 }
@@ -138,9 +178,11 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
 {
     struct search s = {.st = st, .session = session, .report = report, .ctx = ctx};
     if (!st->leases.present || (!kv_is_change(op->code) && st->leases.writers == 0)) return false;
-    kv_footprint(&st->fs, op, check_inode, &s);
+    bool has_entries = st->level >= LEVEL_0_9 && (op->code == KV_ENTRY_READ || kv__changes_entries(op->code));
+    kv_footprint(&st->fs, op, has_entries ? check_entry_inode : check_inode, &s);
+    if (s.reads_leased) kv__entries_paths(&st->fs, op, check_entry_path, &(struct search *){&s});
     if (op->code == KV_READDIR) check_readdir(&s, op);
-    if (op->code == KV_LIST) check_list(&s, op->name);
+    if (op->code == KV_LIST) check_list(&s, op->name, 0);
     if (op->code == KV_ENTRY_READ || op->code == KV_ENTRY_CHANGE) check_entry_lists(&s, op);
     if (kv__pins_opens(op) || op->code == KV_SNAPSHOT_CREATE || op->code == KV_SNAPSHOT_TAKE)
         check_snapshot(&s, kv__pins_volume(st, session, op));
@@ -177,7 +219,8 @@ bool kv__lease_blocks(struct kv__store *st, uint64_t seq, const struct kv_op *op
     bool waiting = stored && advance(st->map, &st->cur, &barrier);
     bool blocked = waiting && seq > barrier.next;
     bool may_wait = op->code == KV_LEASE_RESUME || !kv__holder_load(st->map, session, &holder);
-    if (!blocked && may_wait) blocked = kv__conflicts(st, session, op, NULL, NULL);
+    if (!blocked && may_wait && !kv_entries_are_retried(st->level, op))
+        blocked = kv__conflicts(st, session, op, NULL, NULL);
     if (blocked) {
         barrier.next = waiting ? min_u64(barrier.next, seq) : seq;
         barrier.last = waiting ? max_u64(barrier.last, seq) : seq;

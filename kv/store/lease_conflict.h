@@ -13,7 +13,8 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
 bool kv__behind_barrier(const struct kv__store *st, const struct kv__session *session, uint64_t seq);
 
 /* Whether change `seq` of the current session must be proposed again later. This keeps the changes of a session in
- * order. A lease holder is never blocked: its change fails with QE_LEASED, so that its other changes can proceed. */
+ * order. A lease holder is never blocked: its change fails with QE_LEASED, so that its other changes can proceed. The
+ * same holds for a change with KV_ENTRIES_RETRIES. */
 bool kv__lease_blocks(struct kv__store *st, uint64_t seq, const struct kv_op *op);
 
 #endif

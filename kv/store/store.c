@@ -14,7 +14,7 @@
 #include "kv/store/confine.h"
 #include "kv/store/copies.h"
 #include "kv/store/dormant.h"
-#include "kv/store/entries.h"
+#include "kv/store/entry_locks.h"
 #include "kv/store/eras.h"
 #include "kv/store/forks.h"
 #include "kv/store/lease_conflict.h"
@@ -483,7 +483,7 @@ int kv__store_apply(struct kv__store *st, uint64_t index, struct slice entry)
         st->fs.stamp = st->level >= LEVEL_0_8 ? kv_stamp_of(index, pos) : 0;
         bool was_primary = st->site == KV_SITE_PRIMARY, was_standby = st->site == KV_SITE_STANDBY;
         if (!err) err = apply_record(st, &rec, index, pos, entry.p);
-        if (was_primary && st->site != KV_SITE_PRIMARY) kv__entry_sessions_drop(st);
+        if (was_primary != (st->site == KV_SITE_PRIMARY)) kv__entry_sessions_drop(st);
         if (!was_standby && st->site == KV_SITE_STANDBY) end_other_sessions(st, rec.session);
         st->record = NULL;
     }

@@ -3,7 +3,7 @@
 
 #include "fs/account.h"
 #include "kv/store/alias.h"
-#include "kv/store/entry_rows.h"
+#include "kv/store/entry_locks.h"
 
 static int set_limits(struct fs *fs, const struct kv_op *op)
 {
@@ -33,12 +33,13 @@ static int create(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *o
     return err;
 }
 
-static int remove_volume(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *op)
+static int remove_volume(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op)
 {
+    struct fs *fs = &st->fs;
     uint64_t volume = fs_child(fs, op->ino, op->name, NULL);
     int err = fs_volume_delete(fs, ctx, op->ino, op->name);
     if (!err) kv__alias_remove(fs, volume);
-    if (!err) kv__entry_rows_drop(fs, volume);
+    if (!err) kv__entry_sessions_drop_volume(st, volume);
     return err;
 }
 
@@ -49,7 +50,7 @@ int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struc
     if (op->code == KV_QUOTA_IMPORT && st->site != KV_SITE_STANDBY) return QE_MISMATCH;
     if (op->code == KV_QUOTA_SET || op->code == KV_QUOTA_IMPORT) return set_account(&st->fs, op);
     if (op->code == KV_VOLUME_SET) return set_limits(&st->fs, op);
-    return op->code == KV_VOLUME_DELETE ? remove_volume(&st->fs, ctx, op) : create(&st->fs, ctx, op, &reply->attr);
+    return op->code == KV_VOLUME_DELETE ? remove_volume(st, ctx, op) : create(&st->fs, ctx, op, &reply->attr);
 }
 
 int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)

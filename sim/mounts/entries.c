@@ -86,10 +86,11 @@ static bool is_woken(const struct checker *k, const struct query *query)
     const struct slice wanted = slice_str(query->key);
     struct kv__cursor cursor;
     struct kv_event event;
-    struct slice raw, key;
+    struct slice raw;
     if (kv__history_seek(history, k->index, 0, &cursor)) return true;
     while (kv__history_next(history, &cursor, &event, &raw) > 0) {
-        if (!kv_entry_of_event(slice_str(TOP_NAME), &event, &key)) continue;
+        if (!kv_entry_of_event(slice_str(TOP_NAME), &event, &k->entries->path)) continue;
+        struct slice key = buf_slice(&k->entries->path);
         if (query->verb == KV_VERB_GET_TREE) key.n = min_u64(key.n, wanted.n);
         if (slice_eq(key, wanted)) return true;
     }

@@ -122,8 +122,8 @@ static void take_reply(struct slice bytes)
     struct kv_entries_reply entries;
     struct kv__result result = {0};
     struct buf out = {0};
-    struct slice key;
-    check_rendered(kv__render_sessions(&out, bytes), &out);
+    struct buf key = {0};
+    check_rendered(kv__render_sessions(&out, bytes, (struct slice){0}), &out);
     if (kv_entries_reply_decode(&reply, &entries) == 0) {
         check_rendered(kv__render_txn_results(&out, entries.items), &out);
         check_rendered(kv__render_txn_failures(&out, entries.items), &out);
@@ -131,6 +131,7 @@ static void take_reply(struct slice bytes)
     if (kv__entries_reply(&reply, &result) == 0) check(result.reply.data.n < bytes.n);
     kv__result_free(&result);
     if (kv_entry_of_event(slice_str("v"), &(struct kv_event){.key = bytes}, &key)) check(key.n < bytes.n);
+    buf_free(&key);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "kv/proto/entry_sessions.h"
+#include "kv/store/entry_reserve.h"
 
 #define VOLUME slice_str("v")
 #define TTL_MS (KV_ENTRY_TTL_MIN_NS / NS_PER_MS)
@@ -200,7 +200,7 @@ static void assert_leaders_change_when_full(size_t value_bytes, void (*worsen)(v
     act(KV_SESSIONS_DESTROY, 1);
     assert_true(act(KV_SESSIONS_CREATE, 2));
     succeed(KV_VERB_LOCK, "leader", "two", 2);
-    assert_int_equal(run(KV_VERB_SET, "small", slice_str(""), 0), -ENOSPC);
+    assert_int_equal(run(KV_VERB_SET, "large", slice_of(FILLER, KV_RESERVE_VALUE_MAX + 1), 0), -ENOSPC);
     delete_recursively("filler/");
     sim_sleep(rig.cluster, 10000);
     assert_int_equal(run(KV_VERB_SET, key, slice_of(FILLER, value_bytes), 0), KV_ENTRIES_DONE);

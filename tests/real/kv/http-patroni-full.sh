@@ -8,7 +8,8 @@
 serve_machines node,size=300M
 start_database
 
-put() { api 2 "kv/probe/$RANDOM" -X PUT -d value --fail-with-body; }
+# The value is too large for the reserve.
+put() { api 2 "kv/probe/$RANDOM" -X PUT -d "$(printf %04097d 0)" --fail-with-body; }
 refuses_puts() { put 2>&1 | grep -Eqi "space|full"; }
 # The space of overwritten data returns late, so it takes several passes.
 fills_up() {

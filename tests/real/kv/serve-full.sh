@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# On a full volume and a full cluster, puts fail with the remedy, while renewing, releasing, destroying, deleting
+# On a full volume and a full cluster, large puts fail with the remedy, while small puts, renewing, releasing, destroying, deleting
 # and the election of a new leader work.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
@@ -33,6 +33,7 @@ survives() {
     woken '^ 404$'
     puts a "db/leader?acquire=$(new_session a '{"TTL": "1h", "Behavior": "delete"}')" successor
     gets '^true 200$' a DELETE kv/db/leader
+    puts a db/address "$(printf %04096d $RANDOM)"
     gets '^true 200$' a DELETE "kv/old/?recurse"
     $3
     until_ok 10 answers '^true 200$' a PUT kv/kept --data-binary @value

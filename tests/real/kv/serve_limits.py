@@ -162,7 +162,8 @@ class Limits(unittest.TestCase):
         longest = "/".join(["%C3%BC" * 127 + "x"] * 12)
         self.expect(call("PUT", f"kv/{longest}/", b"v"), 200, b"true")
         self.expect(call("PUT", f"kv/{longest}/x", b"v"), 400, b"3072 bytes")
-        self.expect(call("PUT", "kv/" + "x" * 256), 400, b"255 bytes")
+        self.expect(call("PUT", "kv/" + "x" * 3072), 200, b"true")
+        self.expect(call("PUT", "kv/" + "x" * 3073), 400, b"3072 bytes")
         self.expect(call("GET", "kv/" + "x" * 17000), 414)
 
     def test_stalled_bodies(self):

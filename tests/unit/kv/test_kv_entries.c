@@ -6,6 +6,7 @@
 
 #include "fs/delta.h"
 #include "kv/store/entries.h"
+#include "kv/store/entry_reserve.h"
 
 #define TTL KV_ENTRY_TTL_MIN_NS
 
@@ -79,14 +80,17 @@ static unsigned events_of(const char *key)
     const struct kv__history *history = &rig_store(&rig)->local.history;
     struct kv__cursor cursor;
     struct kv_event event;
-    struct slice raw, changed;
+    struct slice raw;
+    struct buf changed = {0};
     unsigned count = 0;
     assert_int_equal(kv__history_seek(history, rig.sync.reply.index, 0, &cursor), 0);
     while (kv__history_next(history, &cursor, &event, &raw) > 0)
-        count += kv_entry_of_event(VOLUME, &event, &changed) && slice_eq(changed, slice_str(key));
+        count += kv_entry_of_event(VOLUME, &event, &changed) && slice_eq(buf_slice(&changed), slice_str(key));
+    buf_free(&changed);
     return count;
 }
 
+/* The marks of volumes do not count. */
 static unsigned session_rows(void)
 {
     const uint8_t kind = ROW_ENTRY_SESSIONS;
@@ -94,7 +98,9 @@ static unsigned session_rows(void)
     unsigned count = 0;
     for (omap_seek(&it, rig_store(&rig)->map, slice_of(&kind, 1)); it.valid; omap_next(&it))
         count += omap_iter_key(&it).p[0] == kind;
-    return count;
+    struct kv__entry_service mark;
+    const struct fs *fs = &rig_store(&rig)->fs;
+    return count - kv__entry_service_load(fs, 0, &mark) - kv__entry_service_load(fs, rig.volume, &mark);
 }
 
 /* Runs the step on the keys PREFIX0, PREFIX1 and so on. */
@@ -248,6 +254,8 @@ static void a_lock_ends_with_its_name_but_not_with_a_write_or_a_link(void **stat
     succeed(renaming(rig.volume, "e", "d"));
     assert_false(kv_uuid_is_set(get("d/k").session));
     assert_int_equal(rig_act(&rig, KV_SESSIONS_DESTROY, id), 0);
+    let_pass(TTL);
+    assert_int_equal(rig_act(&rig, KV_SESSIONS_RENEW_NODE, NO_SESSION), 0);
     assert_int_equal(session_rows(), 0);
 }
 
@@ -343,7 +351,6 @@ static void a_key_that_cannot_be_deleted_still_ends_with_its_session(void **stat
     assert_int_equal(events_of("leader"), 1);
     const struct kv_entry absent = get("leader");
     assert_true(absent.create_index == 0 && absent.modify_index > index);
-    assert_int_equal(session_rows(), 1); /* The file still counts as one that a lock has created. */
     succeed((struct kv_op){.code = KV_SETFLAGS, .ino = inode_of("v/leader"), .mode = FS_FLAGS_ALL});
     assert_int_equal(run(step_of(KV_VERB_DELETE, "leader")), 0);
     assert_int_equal(session_rows(), 0);
@@ -501,6 +508,58 @@ static void a_session_without_a_ttl_lives_while_its_machine_renews_it(void **sta
     assert_int_equal(rig_act(&rig, KV_SESSIONS_INFO, other), 0);
 }
 
+/* ---- locks that end without consent ---- */
+
+static void assert_delayed(const char *key, uint64_t ns)
+{
+    struct kv_uuid next = rig_create(&rig, (struct kv_entry_session){0});
+    assert_int_equal(lock(key, next), KV_CAUSE_LOCK_DELAY);
+    let_pass(ns - S / 2);
+    assert_int_equal(lock(key, next), KV_CAUSE_LOCK_DELAY);
+    let_pass(S);
+    assert_int_equal(lock(key, next), 0);
+    assert_int_equal(rig_act(&rig, KV_SESSIONS_DESTROY, next), 0);
+}
+
+static void a_lock_that_loses_its_file_has_a_delay(void **state)
+{
+    enum { NOTHING, PUT, DELETION, DESTRUCTION, MAINTENANCE };
+    for (unsigned first = NOTHING; first <= MAINTENANCE; first++) {
+        struct kv_uuid id = rig_create(&rig, (struct kv_entry_session){.lock_delay_ns = 3 * S});
+        assert_int_equal(lock("k", id), 0);
+        succeed(op_put("v/edited", "x"));
+        succeed(renaming(rig.volume, "edited", "k"));
+        if (first == PUT) set("k");
+        if (first == DELETION) assert_int_equal(run(step_of(KV_VERB_DELETE_TREE, "")), 0);
+        if (first == DESTRUCTION) assert_int_equal(rig_act(&rig, KV_SESSIONS_DESTROY, id), 0);
+        if (first == MAINTENANCE) assert_int_equal(rig_act(&rig, KV_SESSIONS_RENEW_NODE, NO_SESSION), 0);
+        let_pass(S);
+        assert_delayed("k", first == NOTHING ? 3 * S : 2 * S);
+    }
+}
+
+static void a_new_volume_respects_the_locks_of_a_deleted_one(void **state)
+{
+    assert_int_equal(lock("k", rig_create(&rig, (struct kv_entry_session){.lock_delay_ns = 3 * S})), 0);
+    succeed((struct kv_op){.code = KV_DELETE, .name = slice_str("v/k")});
+    succeed((struct kv_op){.code = KV_VOLUME_DELETE, .ino = FS_ROOT_INO, .name = VOLUME});
+    succeed(kv_op_volume_create(FS_ROOT_INO, VOLUME, &(struct fs_volume){0}, 0, 0));
+    assert_delayed("k", 3 * S);
+}
+
+static void a_restored_lock_has_a_grace_period(void **state)
+{
+    const uint8_t locked_once[17] = {[8] = 1};
+    succeed(op_put("v/plain", "x"));
+    succeed(op_put("v/k", "x"));
+    succeed((struct kv_op){.code = KV_SETXATTR,
+                           .ino = inode_of("v/k"),
+                           .name = slice_str(FS_ENTRY_XATTR),
+                           .data = {locked_once, sizeof locked_once}});
+    assert_int_equal(lock("plain", rig_create(&rig, (struct kv_entry_session){0})), 0);
+    assert_delayed("k", KV_LOCK_DELAY_NS);
+}
+
 /* ---- limits ---- */
 
 static void sessions_and_their_holds_are_limited(void **state)
@@ -614,9 +673,91 @@ static void a_name_is_not_repeated_on_the_next_page(void **state)
     assert_true(reader_done(&rig.reply.items));
 }
 
+static void a_long_listing_shows_one_moment(void **state)
+{
+    struct kv__result first = {0}, *result;
+    struct buf request = {0};
+    struct kv_entry entry;
+    struct kv_op op;
+    unsigned slices = 0, keys = 0;
+    run_many(step_of(KV_VERB_SET, ""), "k", 4000);
+    assert_int_equal(kv_op_entries(VOLUME, &(struct kv_entry_step){.verb = KV_VERB_GET_TREE}, 1, 0, &request, &op), 0);
+    struct kv__reading *reading = kv__reading_start(rig_store(&rig), &op, &first);
+    assert_non_null(reading);
+    assert_int_equal(run(step_of(KV_VERB_DELETE_TREE, "k")), 0);
+    while (!(result = kv__reading_continue(reading))) slices++;
+    assert_int_equal(kv_entries_reply_decode(&result->reply, &rig.reply), 0);
+    while (kv_entry_next(&rig.reply.items, &entry)) keys += slice_eq(entry.value, slice_str("value"));
+    assert_true(keys == 4000 && slices >= 2);
+    kv__reading_free(reading);
+    buf_free(&request);
+}
+
+/* ---- long components ---- */
+
+/* Stems end around the end of a file name, and the other pieces sort around the slash. */
+static void draw_long_key(struct prng *rng, struct buf *key)
+{
+    static const char *const pieces[] = {"-", ".", "/", "0", "x", "\xc3\xbc", FS_ENTRY_MORE, FS_ENTRY_VALUE};
+    const size_t stems[] = {FS_NAME_MAX - 1, FS_NAME_MAX, FS_NAME_MAX, 2 * (size_t)FS_NAME_MAX - strlen(FS_ENTRY_MORE)};
+    do {
+        buf_clear(key);
+        for (uint64_t parts = 1 + prng_below(rng, 2); parts--;) {
+            size_t length = stems[prng_below(rng, 4)];
+            memset(buf_extend(key, length), 'x', length);
+            for (uint64_t n = prng_below(rng, 4); n--;) put_bytes(key, slice_str(pieces[prng_below(rng, 8)]));
+        }
+    } while (fs_entry_key_fault(buf_slice(key)));
+}
+
+static int by_bytes(const void *a, const void *b) { return slice_cmp(buf_slice(a), buf_slice(b)); }
+
+/* The keys are sorted, and may repeat. */
+static void assert_lists(const struct buf *keys, size_t count, struct slice prefix, struct slice from)
+{
+    struct buf cursor = {0};
+    struct kv_entry entry = {0};
+    put_slice16(&cursor, from);
+    assert_int_equal(run((struct kv_entry_step){.verb = KV_VERB_LIST, .key = prefix, .cursor = buf_slice(&cursor)}), 0);
+    for (size_t i = 0; i < count; i++) {
+        const struct slice key = buf_slice(&keys[i]), start = slice_of(key.p, min_u64(key.n, prefix.n));
+        if (!slice_eq(start, prefix) || slice_cmp(key, from) < 0 || slice_eq(key, entry.key)) continue;
+        assert_true(kv_entry_next(&rig.reply.items, &entry) && slice_eq(entry.key, key));
+    }
+    assert_true(reader_done(&rig.reply.items));
+    buf_free(&cursor);
+}
+
+static void long_components_are_listed_in_order(void **state)
+{
+    enum { ROUNDS = 250 };
+    struct buf keys[ROUNDS] = {0}, key = {0};
+    struct prng rng;
+    struct fs_attr root;
+    prng_seed(&rng, 1);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        draw_long_key(&rng, &key);
+        const struct slice value = slice_of(&round, sizeof round);
+        put_bytes(&keys[round], buf_slice(&key));
+        qsort(keys, round + 1, sizeof *keys, by_bytes);
+        put_u8(&key, 0);
+        const char *text = (const char *)key.p;
+        assert_int_equal(with_session(KV_VERB_SET, text, NO_SESSION, value), 0);
+        assert_int_equal(events_of(text), 1);
+        assert_true(slice_eq(get(text).value, value));
+        draw_long_key(&rng, &key);
+        assert_lists(keys, round + 1, slice_of(key.p, key.n - prng_below(&rng, 2)), slice_str(""));
+        assert_lists(keys, round + 1, slice_str(""), buf_slice(&key));
+    }
+    assert_int_equal(run(step_of(KV_VERB_DELETE_TREE, "x")), 0);
+    assert_true(fs_getattr(&rig_store(&rig)->fs, rig.volume, &root) == 0 && root.size == 0);
+    for (unsigned i = 0; i < ROUNDS; i++) buf_free(&keys[i]);
+    buf_free(&key);
+}
+
 /* ---- shortages ---- */
 
-static void assert_only_puts_fail(void (*exhaust)(void), int error)
+static void assert_only_large_puts_fail(void (*exhaust)(void), int error)
 {
     const struct slice large = slice_of(BYTES, 5000);
     struct kv_uuid id = rig_create(&rig, (struct kv_entry_session){.ttl_ns = TTL});
@@ -625,8 +766,8 @@ static void assert_only_puts_fail(void (*exhaust)(void), int error)
     assert_int_equal(lock("kept", id), 0);
     set("tree/k");
     exhaust();
-    assert_int_equal(run(step_of(KV_VERB_SET, "new")), error);
-    assert_int_equal(lock("new", id), error);
+    assert_int_equal(with_session(KV_VERB_SET, "new", id, large), error);
+    assert_int_equal(with_session(KV_VERB_LOCK, "new", id, large), error);
     assert_int_equal(with_session(KV_VERB_UNLOCK, "empty", id, large), error);
     assert_int_equal(rig_act(&rig, KV_SESSIONS_RENEW, id), 1);
     assert_int_equal(lock("kept", id), 0);
@@ -647,15 +788,15 @@ static void lower_quota(void)
         .code = KV_VOLUME_SET, .ino = rig.volume, .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES, .len = 1, .off = 1});
 }
 
-static void full_disks_refuse_only_puts(void **state)
+static void full_disks_refuse_only_large_puts(void **state)
 {
-    assert_only_puts_fail(fill_disks, -ENOSPC);
+    assert_only_large_puts_fail(fill_disks, -ENOSPC);
     assert_int_equal(lock("leader", rig_create(&rig, (struct kv_entry_session){.deletes = true})), 0);
 }
 
-static void a_full_volume_refuses_only_puts(void **state)
+static void a_full_volume_refuses_only_large_puts(void **state)
 {
-    assert_only_puts_fail(lower_quota, -EDQUOT);
+    assert_only_large_puts_fail(lower_quota, -EDQUOT);
     struct kv_uuid id = rig_create(&rig, (struct kv_entry_session){.deletes = true});
     assert_int_equal(lock("db/leader", id), 0);
     assert_int_equal(with_session(KV_VERB_LOCK, "db/leader", id, slice_of(BYTES, 1024)), 0);
@@ -672,9 +813,10 @@ static void assert_locks_add_few_files(void (*exhaust)(void), int error)
     step.session = rig_create(&rig, (struct kv_entry_session){.deletes = true});
     assert_int_equal(lock("leader", leader), 0);
     exhaust();
-    run_many(step, "job", 1023);
-    step.verb = KV_VERB_UNLOCK;
-    run_many(step, "job", 1023);
+    for (unsigned round = 0; round < 4; round++) {
+        step.verb = round % 2 ? KV_VERB_UNLOCK : KV_VERB_LOCK;
+        run_many(step, round < 2 ? "job" : "task", KV_RESERVE_LOCK / 2);
+    }
     assert_int_equal(lock("more", step.session), error);
     assert_int_equal(rig_act(&rig, KV_SESSIONS_DESTROY, leader), 0);
     assert_int_equal(lock("leader", step.session), 0);
@@ -684,12 +826,52 @@ static void assert_locks_add_few_files(void (*exhaust)(void), int error)
 static void locks_add_few_files_to_full_disks(void **state) { assert_locks_add_few_files(fill_disks, -ENOSPC); }
 static void locks_add_few_files_to_a_full_volume(void **state) { assert_locks_add_few_files(lower_quota, -EDQUOT); }
 
+static int set_as_holder(const char *key, struct kv_uuid id)
+{
+    const struct kv_entry_step steps[] = {{.verb = KV_VERB_CHECK_SESSION, .key = slice_str("lock"), .session = id},
+                                          {.verb = KV_VERB_SET, .key = slice_str(key), .value = {BYTES, 1500}}};
+    return run_all(steps, 2);
+}
+
+static void assert_reserve_outlasts_busy_programs(void (*exhaust)(void), int error)
+{
+    struct kv_uuid active = rig_create(&rig, (struct kv_entry_session){0});
+    assert_int_equal(lock("lock", active), 0);
+    set("old");
+    let_pass(KV_RESERVE_TAKEOVER_NS + S);
+    exhaust();
+    for (size_t n = 0; n <= KV_RESERVE_PUT; n++)
+        assert_int_equal(with_session(KV_VERB_SET, "k0", NO_SESSION, slice_of(BYTES, KV_RESERVE_VALUE_MAX - n)), 0);
+    run_many(step_of(KV_VERB_SET, ""), "k", KV_RESERVE_PUT);
+    assert_int_equal(run(step_of(KV_VERB_SET, "more")), error);
+    assert_int_equal(set_as_holder("old", active), error);
+    assert_int_equal(run(step_of(KV_VERB_DELETE, "k1")), 0);
+    assert_int_equal(rig_op(&rig, op_put("v/file", "x")), error);
+    set("more");
+    assert_int_equal(run(step_of(KV_VERB_SET, "k1")), error);
+
+    assert_int_equal(rig_act(&rig, KV_SESSIONS_DESTROY, active), 0);
+    active = rig_create(&rig, (struct kv_entry_session){0});
+    assert_int_equal(lock("lock", active), 0);
+    assert_int_equal(set_as_holder("leader/address", active), 0);
+
+    rig.world->c->disk_full = false;
+    succeed((struct kv_op){.code = KV_VOLUME_SET, .ino = rig.volume, .flags = KV_VOLUME_BYTES | KV_VOLUME_FILES});
+    let_pass(2 * S);
+    set("between");
+    exhaust();
+    run_many(step_of(KV_VERB_SET, ""), "again", KV_RESERVE_PUT);
+}
+
+static void full_disks_have_a_reserve(void **state) { assert_reserve_outlasts_busy_programs(fill_disks, -ENOSPC); }
+static void a_full_volume_has_a_reserve(void **state) { assert_reserve_outlasts_busy_programs(lower_quota, -EDQUOT); }
+
 static void a_refused_put_moves_no_file(void **state)
 {
     set("k");
     uint64_t ino = inode_of("v/k");
     succeed((struct kv_op){.code = KV_VOLUME_SET, .ino = rig.volume, .flags = KV_VOLUME_FILES, .off = 2});
-    assert_int_equal(run(step_of(KV_VERB_SET, "k/inner")), -EDQUOT);
+    assert_int_equal(with_session(KV_VERB_SET, "k/inner", NO_SESSION, slice_of(BYTES, 5000)), -EDQUOT);
     assert_int_equal(events_of("k"), 0);
     assert_int_equal(inode_of("v/k"), ino);
 }
@@ -713,6 +895,7 @@ static void a_demotion_ends_all_locks(void **state)
     assert_int_equal(get("leader").create_index, 0);
     const struct kv_entry freed = get("lock");
     assert_true(freed.create_index && !kv_uuid_is_set(freed.session) && freed.modify_index > index);
+    assert_delayed("leader", KV_LOCK_DELAY_NS);
 }
 
 static struct fs_entry file_in(const struct fs *fs, const char *key)
@@ -784,6 +967,25 @@ static void files_of_earlier_levels_have_the_index_1(void **state)
     kv__store_free(st);
 }
 
+static void a_long_component_needs_its_level(void **state)
+{
+    char key[FS_NAME_MAX + 1];
+    const struct kv_entry_step step = {.verb = KV_VERB_SET, .key = slice_of(memset(key, 'x', sizeof key), sizeof key)};
+    struct kv__store *st = kv__store_new(&(struct kv__store_cb){0});
+    struct buf request = {0};
+    struct fs_attr root;
+    struct kv_op op;
+    assert_int_equal(kv_op_entries(VOLUME, &step, 1, 0, &request, &op), 0);
+    apply_at(st, LEVEL_0_8, 1, (struct kv_op){.code = KV_SESSION_OPEN});
+    apply_at(st, LEVEL_0_8, 2, kv_op_volume_create(FS_ROOT_INO, VOLUME, &(struct fs_volume){0}, 0, 0));
+    for (unsigned is_new = 0; is_new < 2; is_new++) {
+        apply_at(st, is_new ? LEVEL_0_9 : LEVEL_0_8, 3 + is_new, op);
+        assert_true(fs_walk(&st->fs, VOLUME, &root) == 0 && root.size == is_new);
+    }
+    buf_free(&request);
+    kv__store_free(st);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -812,14 +1014,22 @@ int main(void)
         TEST(a_deletion_in_parts_passes_many_empty_directories),
         TEST(a_listing_continues_at_every_key),
         TEST(a_name_is_not_repeated_on_the_next_page),
-        TEST(full_disks_refuse_only_puts),
-        TEST(a_full_volume_refuses_only_puts),
+        TEST(full_disks_refuse_only_large_puts),
+        TEST(a_full_volume_refuses_only_large_puts),
         TEST(locks_add_few_files_to_full_disks),
         TEST(locks_add_few_files_to_a_full_volume),
+        TEST(full_disks_have_a_reserve),
+        TEST(a_full_volume_has_a_reserve),
+        TEST(a_lock_that_loses_its_file_has_a_delay),
+        TEST(a_new_volume_respects_the_locks_of_a_deleted_one),
+        TEST(a_restored_lock_has_a_grace_period),
+        TEST(a_long_listing_shows_one_moment),
+        TEST(long_components_are_listed_in_order),
         TEST(a_refused_put_moves_no_file),
         TEST(a_demotion_ends_all_locks),
         TEST(stamps_stay_in_their_cluster),
         cmocka_unit_test(files_of_earlier_levels_have_the_index_1),
+        cmocka_unit_test(a_long_component_needs_its_level),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -329,6 +329,101 @@ static void test_waiters_learn_that_the_volume_is_gone(void **state)
     finish(&s->a, &x, 2 * S, 500, "/v: the volume has been deleted");
 }
 
+/* Puts PREFIX0-0, PREFIX0-1 and so on. */
+static void put_hundreds(struct site *s, const char *prefix, unsigned hundreds)
+{
+    for (unsigned group = 0; group < hundreds; group++) {
+        struct buf txn = {0};
+        for (unsigned n = 0; n < 100; n++)
+            buf_printf(&txn, "%c{\"KV\": {\"Verb\": \"set\", \"Key\": \"%s%u-%u\"}}", n ? ',' : '[', prefix, group, n);
+        buf_printf(&txn, "]");
+        ask(s, "PUT txn", (const char *)txn.p, 200, "");
+        buf_free(&txn);
+    }
+}
+
+static void test_a_listing_skips_keys_but_not_their_changes(void **state)
+{
+    struct scene *s = *state;
+    static const char names[] = "[\"app/data/\",\"app/data0\"]";
+    struct exchange x;
+    put_hundreds(&s->a, "app/data/", 3);
+    put(&s->a, "app/data0", "");
+    watch(&s->b, &x, "app/?keys&separator=/");
+    put(&s->a, "other", "");
+    pass(s, 2 * S);
+    assert_false(is_answered(&x));
+    put(&s->a, "app/data/2-99", "changed");
+    uint64_t index = finish(&s->b, &x, 50 * MS, 200, names);
+    put(&s->a, "other", "changed");
+    assert_int_equal(ask(&s->b, "GET kv/app/?keys&separator=/", "", 200, names), index);
+
+    /* A new gateway has no event of this change. Its index is too high only because it has skipped the key. */
+    close_site(&s->b);
+    put(&s->a, "app/data/2-99", "again");
+    put(&s->a, "other", "again");
+    open_site(&s->b, s->w, "b", false);
+    pass(s, 2 * S);
+    index = ask(&s->b, "GET kv/app/?keys", "", 200, "2-99");
+    assert_true(ask(&s->b, "GET kv/app/?keys&separator=/", "", 200, names) > index);
+}
+
+static void test_a_long_listing_lets_other_reads_pass(void **state)
+{
+    struct scene *s = *state;
+    struct exchange all, one;
+    put_hundreds(&s->a, "k", 60);
+    submit(&s->a, &all, "GET kv/?keys", "");
+    submit(&s->a, &one, "GET kv/k0-0", "");
+    s->w->f.delay_min = s->w->f.delay_max;
+    finish(&s->a, &one, S, 200, "k0-0");
+    assert_false(is_answered(&all));
+    finish(&s->a, &all, S, 200, "\"k9-98\",\"k9-99\"]");
+}
+
+static void test_an_equal_put_wakes_no_waiter(void **state)
+{
+    struct scene *s = *state;
+    static const size_t sizes[] = {FS_INLINE_MAX + 1, 2000, (size_t)KV_ENTRY_COMPARED_MAX};
+    struct exchange x;
+    for (unsigned round = 0; round < 6; round++) {
+        size_t size = sizes[round / 2];
+        char *value = memset(xcalloc(1, size + 1), 'x', size);
+        s->w->c->payload_late = round % 2 * 100;
+        assert_int_equal(native(s, op_put("v/k", value)), 0);
+        watch(&s->b, &x, "k?raw");
+        put(&s->a, "k", value);
+        pass(s, S);
+        assert_false(is_answered(&x));
+        value[size - 1] = 'y';
+        put(&s->a, "k", value);
+        finish(&s->b, &x, S, 200, "xy");
+        put(&s->a, "k?flags=3", value);
+        ask(&s->a, "PUT txn", "[{\"KV\": {\"Verb\": \"check-session\", \"Key\": \"k\"}}]", 200, "\"Flags\":3");
+        free(value);
+        ask(&s->a, "DELETE kv/k", "", 200, "true");
+    }
+}
+
+/* ---- routes ---- */
+
+static void test_the_smaller_routes_and_parameters(void **state)
+{
+    struct scene *s = *state;
+    char *id = hold(&s->a, "a%22,[b%5C", "{\"Checks\": []}");
+    ask(&s->b, "GET session/node/A", "", 200, id);
+    ask(&s->b, "GET session/node/b?pretty", "", 200, "[]\n");
+    ask(&s->b, "GET session/node/", "", 400, "NodeName");
+    ask(&s->b, "GET session/list?pretty", "", 200, ",\n        \"NodeChecks\": [],\n");
+    ask(&s->b, "GET kv/?keys&pretty", "", 200, "[\n    \"a\\\",[b\\\\\"\n]\n");
+    for (unsigned node = 1; node <= 3; node++) ask(&s->b, "GET status/peers", "", 200, ADDR[node]);
+    static const char get[] = "[{\"KV\": {\"Verb\": \"get-or-empty\", \"Key\": \"k\"}}]";
+    ask(&s->b, "PUT txn", get, 200, "\"Key\":\"k\",\"Flags\":0,\"Value\":null,\"CreateIndex\":0,");
+    put(&s->a, "k", "v");
+    ask(&s->b, "PUT txn", get, 200, "\"Value\":\"dg==\"");
+    free(id);
+}
+
 /* ---- outages ---- */
 
 static void test_requests_outlast_an_election(void **state)
@@ -417,6 +512,15 @@ static void test_a_session_without_a_ttl_lives_as_long_as_its_machine(void **sta
     pass(s, 60 * S);
     assert_false(is_answered(&waiter));
     finish(&s->b, &waiter, 10 * S, 404, "");
+}
+
+static void test_the_delay_of_a_deleted_lock_starts_by_itself(void **state)
+{
+    struct scene *s = *state;
+    free(hold(&s->a, "lock", "{\"TTL\": \"1h\"}"));
+    assert_int_equal(native(s, (struct kv_op){.code = KV_DELETE, .name = slice_str("v/lock")}), 0);
+    pass(s, KV_LOCK_DELAY_NS + 2 * S);
+    free(hold(&s->b, "lock", ""));
 }
 
 static void test_a_machine_of_the_same_name_renews_no_session(void **state)
@@ -516,6 +620,11 @@ int main(void)
         SCENE(test_a_read_does_not_share_an_earlier_one),
         SCENE(test_the_end_of_a_wait),
         SCENE(test_waiters_learn_that_the_volume_is_gone),
+        SCENE(test_a_listing_skips_keys_but_not_their_changes),
+        SCENE(test_a_long_listing_lets_other_reads_pass),
+        SCENE(test_an_equal_put_wakes_no_waiter),
+        SCENE(test_the_smaller_routes_and_parameters),
+        SCENE(test_the_delay_of_a_deleted_lock_starts_by_itself),
         SCENE(test_requests_outlast_an_election),
         SCENE(test_silence_fails_all_requests),
         SCENE(test_a_renewal_fails_in_time_if_nothing_commits),

@@ -128,7 +128,7 @@ static void test_targets(void **state)
     assert_text(c.step.separator, "/");
     c = accepted("PUT", "/v1/kv/a/?flags=18446744073709551615&release=" ID);
     assert_true(c.step.verb == KV_VERB_UNLOCK && c.step.flags == UINT64_MAX);
-    assert_string_equal(kv__format_uuid(c.step.session, id), ID);
+    assert_string_equal(kv_uuid_format(c.step.session, id), ID);
     c = accepted("DELETE", "/v1/kv/a?cas=9");
     assert_true(c.step.verb == KV_VERB_DELETE_CAS && c.step.index == 9);
     assert_int_equal(accepted("PUT", "/v1/session/renew/" ID).action, KV_SESSIONS_RENEW);
