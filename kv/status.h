@@ -86,12 +86,14 @@ struct status_client {
     const char *version, *host, *identity, *name;
 };
 
-/* volume.ID BYTES MAX_BYTES FILES MAX_FILES PATH, and standby_omits.ID if standbys lack its files */
+/* volume.ID BYTES MAX_BYTES FILES MAX_FILES PATH, standby_omits.ID if standbys lack its files, and
+ * volume_public.ID if it has keys that every user can read */
 struct status_volume {
     struct fs_volume volume;
     const char *path;
     /* `path` may be cut short, and has ? for control characters. A following line volume_path.ID HEX then has this. */
     const char *exact_path;
+    bool has_public_keys;
 };
 
 /* lost.N OFFSET LENGTH NAME */

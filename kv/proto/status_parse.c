@@ -233,6 +233,11 @@ static void take_volume_path(struct parser *p, uint64_t id)
     if (p->out->volumes.n) p->out->volumes.v[p->out->volumes.n - 1].exact_path = hex_text(p);
 }
 
+static void take_volume_public(struct parser *p, uint64_t id)
+{
+    if (p->out->volumes.n) p->out->volumes.v[p->out->volumes.n - 1].has_public_keys = true;
+}
+
 /* account.ID BYTES MAX_BYTES FILES MAX_FILES RETAINED MAX_RETAINED REFUSED */
 static void take_account(struct parser *p, uint64_t id)
 {
@@ -327,6 +332,7 @@ static const struct {
     {"standby_omits", take_standby_omits},
     {"volume", take_volume},
     {"volume_path", take_volume_path},
+    {"volume_public", take_volume_public},
 };
 
 static void take_numbered(struct parser *p, char *key)

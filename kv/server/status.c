@@ -12,6 +12,7 @@
 #include "kv/store/cleared.h"
 #include "kv/store/named.h"
 #include "kv/server/upgrade.h"
+#include "kv/store/entry_locks.h"
 #include "kv/store/interrupted.h"
 #include "kv/status.h"
 #include "raft/links.h"
@@ -260,6 +261,8 @@ static void volumes(const struct fs *fs, struct buf *out)
         line(out, "volume.%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " /%.*s", v.id, v.used.bytes,
              v.limit.bytes, v.used.files, v.limit.files, (int)key.n, key.n ? (const char *)key.p : "");
         exact_path(out, "volume_path", v.id, buf_slice(&path));
+        bool has_keys = kv__entry_service_load(fs, v.id, &(struct kv__entry_service){0});
+        if (has_keys && kv__entry_root_is_public(fs, v.id)) line(out, "volume_public.%" PRIu64 " 1", v.id);
     }
     buf_free(&path);
     buf_free(&key);
