@@ -39,3 +39,24 @@ int lock_list_fetch(struct cli_client *client, uint64_t timeout_ms, struct buf *
     }
     return status;
 }
+
+int lock_list_fetch_keys(struct cli_client *client, uint64_t timeout_ms, struct buf *locks)
+{
+    struct buf page = {0}, cursor = {0};
+    int status;
+    buf_clear(locks);
+    do {
+        const struct kv_op op = {.code = KV_ENTRY_SESSION_READ, .mode = KV_SESSIONS_LOCKS, .data = buf_slice(&cursor)};
+        buf_clear(&page);
+        status = cli_call(client, &op, timeout_ms, NULL, &page);
+        if (status < 0) break;
+        struct reader in = reader_of(buf_slice(&page));
+        buf_clear(&cursor);
+        put_bytes(&cursor, get_slice16(&in));
+        put_bytes(locks, get_bytes(&in, reader_left(&in)));
+        if (in.bad) status = QE_FRAME;
+    } while (cursor.n);
+    buf_free(&page);
+    buf_free(&cursor);
+    return status == -EOPNOTSUPP || status == -EINVAL ? 0 : status;
+}

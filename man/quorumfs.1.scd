@@ -703,8 +703,8 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
 
 *undelete --replace* [*--from* _NAME_] [*--dry-run*] [*--force*] _PATH_...
 	Make each file, tree or volume equal to the snapshot. With *--dry-run*, it only lists the paths that it would
-	add (A), modify (M) and delete (D). If a file there is locked, it names the lock holders and changes nothing,
-	unless *--force* is given.
+	add (A), modify (M) and delete (D). If a file or key there is locked, it names the lock holders and changes nothing,
+	unless *--force* is given. It ends the sessions that hold keys there, before and after the rollback.
 
 *undelete --list* _PATH_...
 	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
@@ -1134,7 +1134,9 @@ the lock was lost, and 5 if *--wait* expired.
 
 ## locks
 
-Lists the holders of file locks on all mounts, and the waiters in queue order.
+Lists the holders of file locks on all mounts, and the waiters in queue order. Locks that sessions of *kv serve* hold
+have the kind *key*, and the session's machine in place of the mount. In JSON, their *pid* is 0, and *name* is that of
+the session.
 
 *--timeout* _TIME_
 	Wait this long for the cluster. The default is 10s.

@@ -1,4 +1,4 @@
-/* locks.c - `quorumfs locks`: lists the holders of file locks and their waiters. */
+/* locks.c - `quorumfs locks`: lists the holders of file locks and their waiters, and the locks on keys. */
 #include "cli/kv.h"
 #include "cli/lock_list.h"
 #include "cli/options.h"
@@ -12,6 +12,7 @@ static const char usage[] =
     "usage: quorumfs locks [-C CLUSTER] [--json] [--timeout TIME]\n"
     "\n"
     "Lists the file locks of all mounts. The waiters for a file appear in queue order.\n"
+    "The kind `key` is a lock that a session holds through `kv serve`.\n"
     "The state `unknown` means that a mount manages the file's locks and has not reported them.\n";
 
 struct locks_args {
@@ -90,7 +91,28 @@ static json_t *entry_json(const struct kv_lock_entry *entry)
     return object;
 }
 
-static int print_entries(struct slice entries, bool json)
+static void print_key(const struct kv_entry_lock *lock)
+{
+    printf(COLUMNS, "held", "key", "write", "-", "-", "-");
+    kv_print_word(lock->holder.node, false);
+    fputs("  ", stdout);
+    kv_print_word(lock->path, false);
+    putchar('\n');
+}
+
+/* It has all fields of a file lock, so that a script need not distinguish the kinds. */
+static json_t *key_json(const struct kv_entry_lock *lock)
+{
+    json_t *object = json_pack("{ss sI ss ss ss si sn si}", "state", "held", "inode", (json_int_t)lock->ino, "session",
+                               kv_uuid_format(lock->holder.id, (char[KV_UUID_TEXT]){0}), "kind", "key", "mode", "write",
+                               "start", 0, "end", "pid", 0);
+    set_text(object, "path", "path_base64", lock->path);
+    set_text(object, "mount", "mount_base64", lock->holder.node);
+    set_text(object, "name", "name_base64", lock->holder.name);
+    return object;
+}
+
+static int print_entries(struct slice entries, struct slice keys, bool json)
 {
     struct reader r = reader_of(entries);
     json_t *list = json ? json_array() : NULL;
@@ -101,6 +123,13 @@ static int print_entries(struct slice entries, bool json)
             json_array_append_new(list, entry_json(&entry));
         else
             print_entry(&entry);
+    }
+    r = reader_of(keys);
+    for (struct kv_entry_lock lock; kv_entry_lock_next(&r, &lock);) {
+        if (json)
+            json_array_append_new(list, key_json(&lock));
+        else
+            print_key(&lock);
     }
     if (json) put_json(json_pack("{so}", "locks", list), JSON_INDENT(2));
     return kv_flush();
@@ -119,11 +148,13 @@ static int explain(int err)
 static int list_locks(const struct cluster *cluster, uint64_t timeout_ms, bool json)
 {
     struct cli_client client;
-    struct buf entries = {0};
+    struct buf entries = {0}, keys = {0};
     cli_client_open(&client, cluster, "locks");
     int status = lock_list_fetch(&client, timeout_ms, &entries);
+    if (status >= 0) status = lock_list_fetch_keys(&client, timeout_ms, &keys);
     cli_client_close(&client);
-    int code = status < 0 ? explain(status) : print_entries(buf_slice(&entries), json);
+    int code = status < 0 ? explain(status) : print_entries(buf_slice(&entries), buf_slice(&keys), json);
+    buf_free(&keys);
     buf_free(&entries);
     return code;
 }

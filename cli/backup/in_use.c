@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
+#include "base/format.h"
 #include "cli/lock_list.h"
+#include "kv/path.h"
 
 enum { SHOWN_MAX = 10 };
 
@@ -49,4 +51,62 @@ int in_use_report(struct cli_client *client, uint64_t timeout_ms, struct buf *fi
     if (holders > SHOWN_MAX) fail(0, "%s`quorumfs locks` lists %d more", prefix, holders - SHOWN_MAX);
     buf_free(&entries);
     return status < 0 ? status : holders;
+}
+
+/* ---- keys ---- */
+
+static void print_key(const struct kv_entry_lock *lock, const char *before, const char *after)
+{
+    const struct kv_entry_session *s = &lock->holder;
+    fail(0, "%s/%.*s is locked by the session %s ('%.*s') on %.*s%s", before, (int)lock->path.n,
+         (const char *)lock->path.p, kv_uuid_format(s->id, (char[KV_UUID_TEXT]){0}), (int)s->name.n,
+         (const char *)s->name.p, (int)s->node.n, (const char *)s->node.p, after);
+}
+
+static struct slice top_directory_of(const struct kv_entry_lock *lock)
+{
+    const struct slice key = slice_after(lock->path, lock->volume.n + 1);
+    const uint8_t *slash = memchr(key.p, '/', key.n);
+    return slash ? slice_of(lock->path.p, (size_t)(slash - lock->path.p)) : lock->path;
+}
+
+int in_use_report_keys(struct cli_client *client, uint64_t timeout_ms, const char *path, const char *prefix)
+{
+    const struct slice tree = slice_str(path + 1);
+    struct buf locks = {0};
+    struct kv_entry_lock lock;
+    int holders = 0, neighbors = 0, err = lock_list_fetch_keys(client, timeout_ms, &locks);
+    for (struct reader in = reader_of(buf_slice(&locks)); !err && kv_entry_lock_next(&in, &lock);) {
+        if (kv_path_contains(tree, lock.path)) {
+            if (++holders <= SHOWN_MAX) print_key(&lock, prefix, "");
+        } else if (kv_path_contains(top_directory_of(&lock), tree) && ++neighbors <= SHOWN_MAX) {
+            print_key(&lock, "warning: ", "; restart that program if it also uses the replaced keys");
+        }
+    }
+    if (holders > SHOWN_MAX) fail(0, "%s`quorumfs locks` lists %d more", prefix, holders - SHOWN_MAX);
+    buf_free(&locks);
+    return err ? err : holders;
+}
+
+int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const char *path)
+{
+    struct buf locks = {0}, request = {0};
+    struct omap *ended = omap_new();
+    struct kv_entry_lock lock;
+    struct kv_op op;
+    int err = lock_list_fetch_keys(client, timeout_ms, &locks);
+    for (struct reader in = reader_of(buf_slice(&locks)); !err && kv_entry_lock_next(&in, &lock);) {
+        const struct slice id = slice_of(lock.holder.id.bytes, sizeof lock.holder.id.bytes);
+        if (!kv_path_contains(slice_str(path + 1), lock.path) || omap_get(ended, id, &(struct slice){0})) continue;
+        omap_put(ended, id, (struct slice){0});
+        err = kv_op_entry_session(lock.volume, KV_SESSIONS_DESTROY, &lock.holder, &request, &op);
+        if (!err) err = cli_call(client, &op, timeout_ms, NULL, NULL);
+        if (!err)
+            fail(0, "ended the session %s, which held /%.*s, so that its program reads its keys again",
+                 kv_uuid_format(lock.holder.id, (char[KV_UUID_TEXT]){0}), (int)lock.path.n, (const char *)lock.path.p);
+    }
+    omap_free(ended);
+    buf_free(&request);
+    buf_free(&locks);
+    return err;
 }

@@ -178,12 +178,28 @@ static int check_locks(struct command *c)
 {
     bool refuses = !c->job.despite_locks && !c->dry_run;
     if (!c->changes || cli_identity_volume()[0]) return 0;
-    int holders = in_use_report(&c->client, c->job.timeout_ms, &c->files, refuses ? "" : "warning: ");
+    const char *prefix = refuses ? "" : "warning: ";
+    int holders = in_use_report(&c->client, c->job.timeout_ms, &c->files, prefix);
+    for (size_t i = 0; i < c->count && holders >= 0; i++) {
+        int keys = in_use_report_keys(&c->client, c->job.timeout_ms, c->choices[i].target, prefix);
+        holders = keys < 0 ? keys : holders + keys;
+    }
     if (!holders || !refuses) return 0;
     if (holders < 0) return catalog_failed(holders, "list the locks");
     return fail(EXIT_FAILED,
                 "nothing has been changed, because a running program would lose what it writes to a replaced "
                 "file; stop those programs and repeat the command, or add --force");
+}
+
+/* The holder of a key caches what the lock guards. It must stop before the rollback, and a successor that has started
+ * during the rollback must start again. */
+static int end_key_sessions(struct command *c)
+{
+    int err = 0;
+    for (size_t i = 0; i < c->count && c->changes && !err; i++)
+        err = in_use_end_sessions(&c->client, c->job.timeout_ms, c->choices[i].target);
+    if (!err) return 0;
+    return fail(catalog_failed(err, "end the locks on keys"), "restart the programs that `quorumfs locks` shows there");
 }
 
 /* Returns the id of the snapshot that the first of several attempts has saved, or 0 if this is the first. A rollback to
@@ -274,12 +290,13 @@ static int replace_and_advise(struct command *c, uint32_t earlier)
     int code = replace_each(c, earlier ? earlier : c->job.since->id, &failed);
     fflush(stdout);
     bool is_withdrawn = code && withdraw(c, failed, earlier);
+    int ending = is_withdrawn ? 0 : end_key_sessions(c);
     if (is_withdrawn) fail(code, "this attempt has changed nothing, so its new snapshot has been deleted");
     if (code && (earlier || !is_withdrawn)) fail(code, "%s is incomplete", failed->target);
     if (is_withdrawn && !earlier) before = NULL;
     if (code && c->job.err != -ESTALE) advice_complete(&advice); /* ESTALE: the snapshot has been deleted. */
     if (before && before != c->choices[0].snapshot && (code || earlier || c->changes)) advice_undo(&advice, before);
-    if (c->job.err != -ENOSPC) return code;
+    if (c->job.err != -ENOSPC) return code ? code : ending;
     if (before && before != c->choices[0].snapshot) advice_free_space(&advice, before);
     if (earlier && !is_withdrawn) advice_free_space(&advice, c->job.since);
     return code;
@@ -295,6 +312,7 @@ static int replace_all(struct command *c, char **paths)
                                  "identity for the whole cluster, or restore with --to");
     for (size_t i = 0; i < c->count && !code; i++) code = check_replacement(c, i, paths[i]);
     if (!code) code = check_locks(c);
+    if (!code && !c->dry_run) code = end_key_sessions(c);
     if (code || c->dry_run) return code;
     uint32_t earlier = earlier_attempt(c);
     code = c->job.err ? catalog_job_failed(&c->job, &c->client) : save_present(c, &saved);

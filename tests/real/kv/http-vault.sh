@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# limit: 500
+# limit: 700
 # Two Vault servers share their storage and elect an active one. One that is cut off steps down before the other takes over.
 # shellcheck source=tests/real/lib/peers.sh
 . "$TOP/tests/real/lib/peers.sh"
@@ -84,3 +84,28 @@ expect 2 "Error reading" vault_on 1 read secret/shop
 partition del 1
 until_ok 120 has_secret 1 third
 is_standby 1
+
+say "a long name"
+name=$(printf %0200d 7)
+vault_on 2 secrets enable -path versioned kv-v2
+until_ok 30 vault_on 2 kv put "versioned/$name" password=long
+expect 0 "^$name$" vault_on 2 kv list versioned
+
+say "a rollback to before a new encryption key"
+q snapshot create -C "$C" before
+vault_on 2 operator rotate
+vault_on 2 write secret/shop password=undone
+expect 1 "vault/core/lock is locked" q undelete -C "$C" --replace --from before /services/vault
+q undelete -C "$C" --replace --from before --force /services/vault
+# Vault seals itself if its keyring has gone back.
+serves() { unseal 1 && unseal 2 && has_secret 1 "$1" && has_secret 2 "$1"; }
+until_ok 120 serves third
+vault_on 1 write secret/shop password=fourth
+
+say "the active server is killed while the volume and the puts' share of its reserve are full"
+q volume set -C "$C" /services --size 1K
+expect 0 quota api 1 'kv/busy/[1-300]' -X PUT -d value
+if is_active 1; then active=1; else active=2; fi
+finish vault$active KILL
+until_ok 120 is_active $((3 - active))
+has_secret $((3 - active)) fourth

@@ -1,0 +1,59 @@
+#!/usr/bin/env bash
+# `locks` and a rollback see the locks on keys, and `recover` ends them. Both `status` and the gateway warn of readable keys.
+# shellcheck source=tests/real/lib/cluster.sh
+. "$TOP/tests/real/lib/cluster.sh"
+. "$TOP/tests/real/lib/gateway.sh"
+. "$TOP/tests/real/lib/remedy.sh"
+make_cluster node
+gateway a --node-name host1
+vault=$(new_session a '{"Name": "Vault", "TTL": "1h", "LockDelay": "60s"}')
+other=$(new_session a '{"TTL": "1h"}')
+puts a "vault/core/lock?acquire=$vault" host1
+puts a "vault/member?acquire=$(new_session a '{"TTL": "1h", "Behavior": "delete"}')" host1
+api a PUT "kv/vault2/[1-300]?acquire=$other" >/dev/null
+puts a vault/core/keyring old
+q snapshot create -C "$C" before
+puts a vault/core/keyring new
+
+say "the list of locks"
+expect 0 '^held +key +write .* host1  services/vault/core/lock$' q locks -C "$C"
+q locks -C "$C" --json >locks.json
+expect 0 '^302 302$' jq -r '[.locks[].path] | "\(length) \(unique | length)"' locks.json
+expect 0 "^$vault$" jq -r '.locks[] | select(.name == "Vault") | .session' locks.json
+
+say "a rollback"
+roll_back() { q undelete -C "$C" --replace --from before "$@"; }
+for path in /services/vault /; do expect 1 "is locked by the session .* on host1" roll_back $path; done
+expect 0 "warning: /services/vault/core/lock is locked" roll_back --dry-run --force /services/vault
+expect 0 "lock is locked.*restart that program" roll_back --dry-run /services/vault/core/keyring
+gets '^new 200$' a GET "kv/vault/core/keyring?raw"
+watch_key a "vault/core/lock?consistent"
+expect 0 "ended the session $vault" roll_back --force /services/vault
+woken '"Value":"aG9zdDE=","CreateIndex"'
+gets '^old 200$' a GET "kv/vault/core/keyring?raw"
+gets ' 404$' a PUT "session/renew/$vault"
+gets ' 404$' a GET kv/vault/member
+gets '^false 200$' a PUT "kv/vault/core/lock?acquire=$other"
+gets "$other" a GET kv/vault2/1
+
+say "readable keys"
+q volume create -C "$C" /files
+has_warned() { [ "$(grep -c 'every user of a mount can read the keys in /services' "$WORK/a.log")" = "$1" ]; }
+has_warned 0
+chmod 755 "$M/services"
+until_ok 30 has_warned 1
+advises keys-readable 'chmod o='
+chmod o= "$M/services"
+resolved keys-readable
+chmod 711 "$M/services"
+advises keys-readable 'status --clear'
+follow "status --clear"
+resolved keys-readable
+
+say "recover"
+q down --dir "$C"
+q recover --from-survivor "$C/n1" --yes
+q up --dir "$C"
+until_ok 60 answers ' 404$' a PUT "session/renew/$other"
+gets '"Value":null,"CreateIndex"' a GET kv/vault2/1
+until_ok 60 answers '^true 200$' a PUT "kv/vault2/1?acquire=$(new_session a '{"TTL": "1h"}')"
