@@ -17,6 +17,7 @@ from .report import markdown, number
 from .system import NODES, PORTS, TOP, Failure, Process, Settings, System, load_result, run
 
 KEYS, WAITERS, WAKEUPS, SECONDS = 1000, 2000, 300, 3
+HIDDEN_KEYS, TRANSACTION_KEYS = 100_000, 50
 LOADS = {"Puts per second, 1 client": ("put", 1), "Puts per second, 64 clients": ("put", 64),
          "Consistent reads per second, 1 client": ("get", 1), "Consistent reads per second, 64 clients": ("get", 64)}
 
@@ -119,6 +120,32 @@ def wait_and_wake(system: Api, waiters: int, wakeups: int) -> tuple[list[float],
     return delays, resident
 
 
+def watched_puts(system: Api, hidden: int, seconds: float) -> float:
+    """Returns the puts per second of one client, while another watches the two names above many keys."""
+    with contextlib.closing(system.connect()) as writer, contextlib.closing(system.connect()) as watcher:
+        for group in range(hidden // TRANSACTION_KEYS):
+            steps = [{"KV": {"Verb": "set", "Key": f"app/data/{group}/{n}"}} for n in range(TRANSACTION_KEYS)]
+            writer.request("PUT", "/v1/txn", json.dumps(steps), {"X-Consul-Token": system.token})
+            if b'"Errors":null' not in (body := writer.getresponse().read()):
+                raise system.failure(f"{system.name} has refused a transaction: {body!r}")
+        create_keys(system, "app", 1)
+
+        def watch_again() -> None:
+            index = system.receive(watcher, b'["app/0","app/data/"]')
+            system.send(watcher, f"app/?keys&separator=/&index={index}")
+
+        system.send(watcher, "app/?keys&separator=/")
+        watch_again()
+        puts, start = 0, time.perf_counter()
+        while (elapsed := time.perf_counter() - start) < seconds:
+            puts += 1
+            system.send(writer, "app/0", str(puts).encode())
+            system.receive(writer, b"true")
+            if select.select([watcher.sock], [], [], 0)[0]:
+                watch_again()
+    return puts / elapsed
+
+
 def measure_round(system: Api, scale: float) -> Iterator[tuple[str, float]]:
     keys, waiters, wakeups = (max(10, int(count * scale)) for count in (KEYS, WAITERS, WAKEUPS))
     delays, resident = wait_and_wake(system, waiters, wakeups)
@@ -128,6 +155,8 @@ def measure_round(system: Api, scale: float) -> Iterator[tuple[str, float]]:
     yield f"Wake-up with {waiters:,} waiting queries, median, ms", statistics.median(delays)
     yield "The same, 99th percentile, ms", statistics.quantiles(delays, n=100, method="inclusive")[-1]
     yield "Memory of the gateway or Consul's leader meanwhile, MiB", resident
+    hidden = max(TRANSACTION_KEYS, int(HIDDEN_KEYS * scale))
+    yield f"Puts per second, 1 client, with a watch above {hidden:,} keys", watched_puts(system, hidden, SECONDS * scale)
 
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
@@ -140,5 +169,6 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
     rows = [["", "quorumfs", run("consul", "version").splitlines()[0], "Ratio; above 1 favors quorumfs"]]
     for label, values in samples.items():
         ours, theirs = (statistics.median(values[name]) for name in ("quorumfs", "consul"))
-        rows.append([label, number(ours), number(theirs), f"{ours / theirs if label in LOADS else theirs / ours:.2f}"])
+        ratio = ours / theirs if "per second" in label else theirs / ours
+        rows.append([label, number(ours), number(theirs), f"{ratio:.2f}"])
     yield markdown(rows)
