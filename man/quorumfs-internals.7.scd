@@ -65,6 +65,30 @@ space, or if another program keeps taking all free space. The node then logs *wa
 freed* and retries. If a majority is in that state, changes, elections, new mounts and reads that need a
 new inode lease block. The current leader still serves key/value reads.
 
+## The reserve for keys
+
+While disks, memory or a quota refuse files, each volume still takes small keys over HTTP. Such a key has a value of
+at most 4 KiB and, if it is new, at most eight components. The reserve counts each key that has been put since the
+shortage began. A deletion over HTTP takes one off, unless it frees nothing because of a snapshot. The first put that
+finds ordinary space empties the reserve.
+
+[[ *Request*
+:[ *Fills the reserve up to*
+|  Any put
+:  256 keys
+|  A transaction that takes a lock, or checks one that is at most a minute old
+:  512 keys
+|  Locking a new key
+:  1,664 keys
+
+Locking or releasing an existing key takes nothing from the reserve. A new session or lock needs ordinary space once
+the volume has 1,024 of either.
+
+Requests of the first row also fail while mounts hold 256 deleted files of the volume, and while the metadata cannot
+grow at all. If other programs have filled the disks, a value above 256 bytes occupies a spare segment of the log.
+The first row then stores no such values. The second stores them only within 256 log entries of the first one, or fewer
+with a small *--segment*.
+
 ## Faulty disks
 
 A bad sector costs only the 4 KiB block that contains it, and only if no other member has that data. A

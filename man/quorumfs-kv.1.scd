@@ -128,8 +128,8 @@ session ends no sooner than twice its TTL after its last renewal, and stopping a
 [[ *Limit*
 :[ *Value*
 :[ *Status beyond it*
-|  Key; component
-:  3,072 bytes; 255 bytes
+|  Key
+:  3,072 bytes
 :  400
 |  Request, including its keys
 :  4 MiB

@@ -3,7 +3,7 @@
 # Traefik follows its keys, whether they change over HTTP or on a mount, and also after its gateway or the leader has failed.
 # shellcheck source=tests/real/lib/peers.sh
 . "$TOP/tests/real/lib/peers.sh"
-require traefik consul curl
+require traefik consul curl vim
 URL=traefik/http/services/shop/loadbalancer/servers/0/url
 
 for port in 8080 8081; do
@@ -49,3 +49,23 @@ say "the leader is killed"
 kill_leader
 client2 consul kv put $URL http://127.0.0.1:8080
 until_ok 60 shop_says "served by 8080"
+
+say "the manual's vim is open while Traefik starts, and then saves"
+cat >edit.vim <<'S'
+%s/8080/8081/
+call writefile([], $WORK . "/editing")
+while !filereadable($WORK . "/save") | sleep 100m | endwhile
+wq
+S
+command=$(recipe "Editing keys on a mount" | sed "s|/mnt/quorumfs|$M|")
+WORK=$WORK bash -ec "$command --not-a-term -S edit.vim" </dev/null >vim.log 2>&1 &
+editor=$!
+until_ok 30 test -e "$WORK/editing"
+expect 0 '^url$' echo "$(ls -Am "$M/services/${URL%/*}")"
+finish traefik
+start_traefik
+until_ok 60 shop_says "served by 8080"
+touch "$WORK/save"
+exits_with 0 $editor
+until_ok 30 shop_says "served by 8081"
+printf http://127.0.0.1:8081 | cmp - "$M/services/$URL"
