@@ -56,6 +56,14 @@ def exit_code(process: Process) -> int:
     return process.wait(1)
 
 
+def await_survey(point: Path) -> None:
+    """A new cluster measures its links after three seconds of use, which must not count for a row."""
+    for _ in range(SURVEY_WRITES):
+        run("dd", "if=/dev/urandom", f"of={point}/survey", "bs=512K", "count=1", "conv=fsync")
+        time.sleep(0.25)
+    (point / "survey").unlink()
+
+
 class Trial:
     """One system with a mount on every host. Rates are returned with the network bytes per byte of data."""
 
@@ -82,13 +90,6 @@ class Trial:
         self.finish(start())
         seconds, size = time.monotonic() - started, files * self.source.stat().st_size
         return [size / MIB / seconds, (self.network.sent_bytes() - sent) / size]
-
-    def await_survey(self) -> None:
-        """A new cluster measures its links after three seconds of use, which must not count for a row."""
-        for _ in range(SURVEY_WRITES):
-            run("dd", "if=/dev/urandom", f"of={self.point(1)}/survey", "bs=512K", "count=1", "conv=fsync")
-            time.sleep(0.25)
-        (self.point(1) / "survey").unlink()
 
     def start_write(self, host: int, name: str) -> Process:
         return self.system.spawn("dd", f"if={self.source}", f"of={self.point(host) / name}", "bs=1M", "conv=fsync",
@@ -208,7 +209,7 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
                     system.wait_for("the leader on host 1", system.lead_from_first_node)
                 trial = Trial(system, network, source)
                 if isinstance(system, TcpQuorumfs):
-                    trial.await_survey()
+                    await_survey(trial.point(1))
                 for row in rows:
                     try:
                         values = ROWS[row][0](trial)

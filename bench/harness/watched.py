@@ -102,7 +102,7 @@ def make_inputs(top: Path, scale: float) -> None:
     make_repository(top / "repo", max(1, round(500 * scale)))
     for path in top.glob("repo/src/*/*/*[05].txt"):
         write(path, "a changed line\n" * 199)
-    run("git", "-C", top / "repo", "-c", "user.name=bench", "-c", "user.email=bench@example.org", "commit", "-am", "two")
+    run("git", "-C", top / "repo", "-c", "user.name=bench", "-c", "user.email=bench@example.org", "commit", "-am2")
     run("git", "-C", top / "repo", "gc")
     write(top / "log")
     with contextlib.closing(sqlite3.connect(top / "db")) as database, database:
@@ -154,6 +154,8 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
             with hosts.SYSTEMS[name][1](name, root / name, settings).running() as system:
                 if isinstance(system, TcpQuorumfs):
                     system.wait_for("the leader on host 1", system.lead_from_first_node)
+                    with writing_back(system) as point:
+                        hosts.await_survey(point)
                 else:
                     system.mount(system.point)
                 for host in (2, 3):
