@@ -25,6 +25,7 @@ refute has_newest 3
 cp -a "$D/n2" "$D/n3" .
 cp -a n2 unusable
 shred -n 0 -z -x unusable/meta
+truncate -s 8K unusable/ckpt-0000000000100000 # The log does not reach this damaged checkpoint.
 C=$(addr 3)
 
 recover_witness() {
@@ -65,6 +66,7 @@ q kv -C "$(addr 4)" --timeout 60s put key value
 end 4
 mv "$D/n4" foreign
 shred -n 0 -z -x foreign/meta foreign/meta-twin
+truncate -s 8K foreign/ckpt-0000000000100000
 recover_witness --from-survivor foreign
 grep -q "foreign: its file data is not used: it is of another cluster" <<<"$said" || die "it is not named: $said"
 
