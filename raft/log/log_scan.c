@@ -546,12 +546,12 @@ static int load_places(struct scan *sc)
     return err;
 }
 
-static void place_records(struct scan *sc)
+static void place_records(struct scan *sc, bool restored)
 {
     struct log *log = sc->log;
     for (size_t i = 0; i < sc->nrec; i++) {
         const struct piece *p = &sc->rec[i];
-        if (p->index < log->first || p->index > log->last) continue;
+        if (p->index < log->first || p->index > log->last || raft__ent(log, p->index)->restored != restored) continue;
         if (p->len) raft__place_put(log, &log->places, p->index, p, 1, SEG_NONE);
         raft__seg_note(raft__seg_at(log, p->seg), p->index);
     }
@@ -644,9 +644,10 @@ int raft__scan(struct log *log, struct image *im, struct scan_result *out)
     err = replay(&sc);
     if (err) goto out;
     conclude(&sc, out);
+    place_records(&sc, true);           /* Their pages are bad, so a repaired copy in the checkpoint's list wins. */
     err = load_places(&sc);
     if (err) goto out;
-    place_records(&sc);
+    place_records(&sc, false);
     for (uint32_t i = 0; i < log->nseg && !err; i++) {
         struct seg *s = log->seg[i];
         if (s->store) continue;         /* see raft__stores_open() */

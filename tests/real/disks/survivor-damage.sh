@@ -35,3 +35,15 @@ put split 25000
 put last 1
 stop
 python3 "$TOP/tests/real/disks/survivor_damage.py" "$D" "$(sized 1 1000)"
+
+say "a page of the log that scrub has repaired costs nothing"
+rm -r "$D"/n[123]
+for n in 1 2 3; do node $n --cluster "$C" --new --segment 256K; done
+for name in before mended after; do put $name 2000; done
+agree
+IFS=: read -r file offset _ < <(grep -abHo '<mended>0000100' "$D"/n3/seg-*)
+printf X | dd of="$file" bs=1 seek="$offset" conv=notrunc,fsync status=none
+expect 0 " 1 repaired" q scrub -C "$C" --node 3
+until_ok 60 compgen -G "$D/n3/ckpt-*"
+stop
+q backup --from-survivor "$D/n3" - | tar -xO mended | cmp - files/mended
