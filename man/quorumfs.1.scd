@@ -517,7 +517,7 @@ otherwise 3 if a member does not answer.
 
 *--list-damaged*
 	After the pass, name every file and snapshot that refers to lost data, and the next steps. For a file with an
-	intact version at the same path, it names the newest such snapshot and prints the *undelete* command. It advises
+	intact version, even under a former name, it names the newest such snapshot and prints the *undelete* command. It advises
 	deleting snapshots only when no such file is left. With *--json*, the array *damaged* has the *type* and *name* of
 	each, and the *lost_bytes* and any *intact_snapshot* of a file.
 

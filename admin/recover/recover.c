@@ -90,7 +90,9 @@ static void show_restorable(struct recover_data *d, const struct at_risk *lost)
     recover_find_restorable(d, lost, &intact);
     if (intact.count) {
         restorable_print(stdout, &intact);
-        printf("When the cluster runs again, restore them before you delete any snapshot:\n");
+        bool is_standby = kv_offline_is_standby(d->target->state, &(uint32_t){0});
+        printf("%s, restore them before you delete any snapshot:\n",
+               is_standby ? "If you promote this standby" : "When the cluster runs again");
         restorable_print_commands(stdout, &intact);
     }
     restorable_free(&intact);

@@ -37,9 +37,13 @@ static void search_file(void *search, const struct kv_at_risk *record)
     if (record->is_snapshot || record->name.n > FS_KEY_MAX || s->job->err) return;
     char *path = str_printf("%.*s", (int)record->name.n, (const char *)record->name.p);
     struct backup_cluster_history h = backup_cluster_history(s->job, s->snapshots, s->count, path);
-    if (backup_find_readable(&h.history, false, &(struct backup_check){0}, &version) == 0)
-        add(s->found, record->name, backup_snapshot_of(&h, version.age));
-    else if (!s->job->err && backup_find(s->job, NULL, path, &now, NULL) == 0)
+    bool is_found = backup_find_readable(&h.history, false, &(struct backup_check){0}, &version) == 0;
+    bool exists = !s->job->err && backup_find(s->job, NULL, path, &now, NULL) == 0;
+    const struct fs_snapshot *snapshot = is_found ? backup_snapshot_of(&h, version.age) : NULL;
+    /* After a rotation of names, the path has another file in the snapshot. */
+    if (is_found && !(exists && version.attr.ino != now.ino && backup_has_moved(s->job, snapshot, now.ino, path)))
+        add(s->found, record->name, snapshot);
+    else if (exists)
         omap_put(s->remaining, slice_of(&now.ino, sizeof now.ino), slice_of(path, strlen(path) + 1));
     free(path);
 }

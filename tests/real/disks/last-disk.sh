@@ -21,6 +21,7 @@ mkdir -m 777 "$M/docs"
 for name in report "$odd"; do text first >"$M/docs/$name"; done
 text doomed >"$M/log"
 text first >"$M/draft"
+text unrelated >"$M/final"
 ln "$M/docs/report" "$M/twin"
 q snapshot create -C "$C" noon
 for name in report "$odd"; do text doomed >"$M/docs/$name"; done
