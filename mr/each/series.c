@@ -3,6 +3,7 @@
 
 #include <regex.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "mr/task/space.h"
 #include "mr/util.h"
@@ -47,10 +48,31 @@ static bool is_snapshot_of_quorumfs(const char *path)
     return is_real;
 }
 
-enum mr_series mr__series_of(const char *then, const char *now)
+static enum mr_series compare_paths(const char *then, const char *now)
 {
     if (strcmp(then, now) == 0) return MR_SERIES_NONE;
     if (differ_only_in(SNAPSHOT, then, now))
         return is_snapshot_of_quorumfs(then) ? MR_SERIES_CERTAIN : MR_SERIES_LIKELY;
     return strcmp(then, now) < 0 && differ_only_in(DATE, then, now) ? MR_SERIES_LIKELY : MR_SERIES_NONE;
+}
+
+/* A link such as "latest" may lead to the newest version. */
+enum mr_series mr__series_of(const char *then, const char *now)
+{
+    enum mr_series series = compare_paths(then, now);
+    char *real = series ? NULL : realpath(now, NULL);
+    if (real) series = compare_paths(then, real);
+    free(real);
+    return series;
+}
+
+bool mr__series_is_live(const char *root, const char *name)
+{
+    const char *snapshots = strstr(root, "/.snapshots/");
+    if (!snapshots) return false;
+    char *path = str_printf("%.*s%s/%s", (int)(snapshots - root), root,
+                            strchrnul(snapshots + strlen("/.snapshots/"), '/'), name);
+    bool exists = access(path, F_OK) == 0;
+    free(path);
+    return exists;
 }

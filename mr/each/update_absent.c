@@ -129,6 +129,8 @@ static void look_for(struct inquiry *q, const struct mr_manifest_entry *e)
         }
         if (t.state != ABSENT) return;
     }
+    struct mr_origin then;
+    if (mr__origin_get(e->origin, &then) && then.left_in) g->entries_n--; /* The group's root never had it. */
     buf_append(&q->absent, e->input, strlen(e->input) + 1);
 }
 
@@ -217,8 +219,8 @@ static void find_successor(const struct inquiry *q, struct group *g, struct buf 
         enum mr_series series = mr__series_of(g->root, q->roots[i]);
         if (series != MR_SERIES_CERTAIN && !(series && overlaps && strcmp(g->now.root, q->roots[i]) == 0)) continue;
         g->successor = q->roots[i];
-        g->is_superseded =
-            series == MR_SERIES_CERTAIN || 2 * g->unchanged_n > g->found_n || 2 * g->same_n > g->sampled_n;
+        bool are_same = 2 * g->unchanged_n > g->found_n || 2 * g->same_n > g->sampled_n;
+        g->is_superseded = series == MR_SERIES_CERTAIN || (are_same && 2 * g->found_n > g->entries_n);
     }
     if (g->is_superseded) buf_append(superseded, g->root, strlen(g->root) + 1);
 }
@@ -234,7 +236,7 @@ static struct verdict judge(struct inquiry *q, const struct mr_manifest_entry *e
     bool followed = 2 * g->unchanged_n > g->entries_n || (g->is_superseded && g->found_n);
     v.root = g->successor ? g->successor : find_root(q, &v.then);
     if (!v.root && followed) v.root = g->now.root;
-    if (!v.root) return v;
+    if (!v.root || (g->is_superseded && mr__series_is_live(v.root, e->input))) return v;
     struct sighting t = look_up(v.root, e->input);
     v.now = mr__origins_find(q->origins, v.root, t.directory);
     if ((!g->is_superseded || v.then.left_in) && mr__origin_has(&v.then, e->input)) {

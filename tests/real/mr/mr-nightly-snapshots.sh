@@ -20,5 +20,7 @@ night second photos 'd x'
 mv photos/d photos/e
 "$QFS" snapshot delete -C "$D" second
 night third photos 'e x'
+"$QFS" mr each --local --update --delete --input .snapshots/first/photos --output gallery -- cp '{}' '{out}'
+[ -e gallery/e ] || die "an older snapshot has cost the result of a newer file"
 cd "$WORK"
 down

@@ -329,6 +329,28 @@ class Series(NightlyCase):
         self.assertEqual(self.night(source="2024-05-02"), "a b c")
         self.assertIn("which has the same name", self.said)
 
+    def test_a_day_with_only_the_shared_file(self):
+        create("2024-05-01/a", "2024-05-01/b", "2024-05-01/readme")
+        shutil.copytree("2024-05-01", "2024-05-02", ignore=shutil.ignore_patterns("?"))
+        self.night(source="2024-05-01")
+        self.assertEqual(self.night(source="2024-05-02"), "a b readme")
+
+    def test_a_link_to_the_next_folder(self):
+        create(*(f"2024-05-01/{name}" for name in "abc"))
+        shutil.copytree("2024-05-01", "2024-05-02", ignore=shutil.ignore_patterns("c"))
+        os.symlink("2024-05-02", "latest")
+        self.night(source="2024-05-01")
+        self.assertEqual(self.night(source="latest"), "a b")
+
+    def test_copies_that_keep_shrinking(self):
+        create(*(f"copy0/{name}" for name in "abcdef"))
+        self.night(source="copy0")
+        for n, gone in enumerate("fedc"):
+            shutil.copytree(f"copy{n}", f"copy{n + 1}", ignore=shutil.ignore_patterns(gone))
+            self.night(source=f"copy{n + 1}")
+        tool("rm", "-r", *glob.glob("copy[0-3]"))
+        self.assertEqual(self.night(source="copy4"), "a b")
+
     def test_a_number_is_not_a_date(self):
         for first, second in ("c20010017", "c20010023"), ("c720240501", "c720240502"):
             create(*(f"{first}/{name}" for name in "abc"))
