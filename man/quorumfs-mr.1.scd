@@ -417,9 +417,10 @@ Its results stay until it is gone there too, and for good if the copy is on anot
 if the paths show that the new directory succeeds the old one:
 
 - The old one is in a snapshot of quorumfs, and the new one is the same directory in another snapshot or in the live tree.
+  A file that the live tree still has keeps its results.
 - The paths differ only in a later date, such as 2024-05-31 or 20240531T0200, or in the name below .snapshot, .snapshots
-  or .zfs/snapshot. The new directory must also share most names with the old one, or most of its own if it
-  is smaller. Of those files, most must be unchanged, or most of the first 32 must have the same bytes.
+  or .zfs/snapshot. The new directory must also have most of the old names.
+  Of those files, most must be unchanged, or most of the first 32 must have the same bytes.
 
 Obsolete results are normally removed when the new ones are published. They are removed before any command runs
 in these cases:
@@ -658,7 +659,8 @@ the job, even with *--skip-bad*:
 The last two rules need every split, so such a job fails only after its tasks have run.
 
 A currency or percent sign is dropped if every number of the column has it, so 5% is read as 5. Otherwise a cell with a
-sign is not a number. A job fails if its files differ in the sign of one column. To check a sign, or a separator at the
+sign is not a number. If files differ in the sign of one column, a sort or filter warns, and other jobs fail.
+To check a sign, or a separator at the
 end of each row, each worker reads that file once more.
 
 A join and CSV output replace semicolons, and warn if they copy a number such as 1.234. In a chain, that number stays

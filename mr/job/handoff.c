@@ -126,6 +126,10 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
     struct format *from = &earlier->format, *to = &later->format;
     int rc = to->table.join.kind ? connect_join(earlier, to, why) : 0;
     if (rc < 0) return rc;
+    if (mr__summarizes(from) && to->table.layout.numbers == NUMBERS_COMMA) {
+        buf_printf(why, "a summary writes its figures with a decimal point; omit --decimal-mark in the job after it");
+        return -EINVAL;
+    }
     bool has_names = mr__summarizes(from) || (from->table.join.kind && from->text.header);
     if (has_names && to->text.header && !from->table.output_header.n) from->table.copies_header = true;
     if (to->text.header && !may_write_header(earlier)) {

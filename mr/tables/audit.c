@@ -101,7 +101,7 @@ static bool explain_signs(const struct mr_audit *audit, struct buf *why)
         if (first[e->role]->sign == e->sign) continue;
         buf_printf(why,
                    "the numbers in column %u of %s and those of %s differ in a currency or percent sign; give "
-                   "these files to separate jobs",
+                   "all files the same sign",
                    e->column, mr__input_name(&audit->plan->files[file_of(audit->plan, e->example.place)]),
                    mr__input_name(&audit->plan->files[file_of(audit->plan, first[e->role]->example.place)]));
         return true;
@@ -142,7 +142,8 @@ int mr__audit_check(const struct mr_audit *audit, struct buf *why)
     bool is_complete = mr__audit_total(audit, &total);
     if (is_complete && explain_no_rows(audit, &total, why)) return -ECANCELED;
     if (explain_ambiguity(audit, is_complete ? MR_SHOWS_SEMICOLONS : 0, why)) return -ECANCELED;
-    return explain_signs(audit, why) ? -ECANCELED : 0;
+    bool combines = audit->job->format.sums || mr__summarizes(&audit->job->format);
+    return combines && explain_signs(audit, why) ? -ECANCELED : 0;
 }
 
 static void put_example(const struct mr_audit *audit, const struct mr_account *total, enum mr_cause cause,
@@ -161,6 +162,15 @@ static void put_example(const struct mr_audit *audit, const struct mr_account *t
     put_u8(out, '\n');
 }
 
+static bool excludes_text(const struct mr_query *q)
+{
+    for (size_t i = 0; q && i < q->conditions_n; i++) {
+        const struct mr_condition *c = &q->conditions[i];
+        if (c->test == MR_TEST_TEXT && c->accepts != MR_EQUAL && c->value.n) return true;
+    }
+    return false;
+}
+
 void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warnings, struct buf *summary,
                       struct buf *lines)
 {
@@ -168,10 +178,14 @@ void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warni
     struct buf doubt = {0};
     if (explain_ambiguity(audit, MR_SHOWS_SEMICOLONS | MR_SHOWS_NAMED_SEMICOLONS, &doubt))
         mr__warn(warnings, "a point was read as the decimal mark in %s", (const char *)doubt.p);
+    buf_clear(&doubt);
+    if (explain_signs(audit, &doubt)) mr__warn(warnings, "%s", (const char *)doubt.p);
     buf_free(&doubt);
     if (!mr__reads_table(&audit->job->format) || !mr__audit_total(audit, &total)) return;
     if (total.counts[MR_ROWS_FILTERED] && !mr__account_used(&total) && !total.counts[MR_ROWS_UNMATCHED])
         mr__warn(warnings, "no row passes --where; = compares the exact text, and all conditions must hold");
+    if (!total.counts[MR_ROWS_FILTERED] && excludes_text(audit->job->format.table.query))
+        mr__warn(warnings, "--where has removed no row; != compares one exact text, including spaces");
     if (json)
         mr__account_json(summary, &total, ", ");
     else

@@ -280,5 +280,5 @@ void mr__header_numbers(const struct mr_app *app, const struct selection *select
         mr__rows_add_column(rows, selection, f->key_fields + 1);
     else if (app == &mr__app_identity || app == &mr__app_sort)
         add_sort_keys(app, selection, rows);
-    if (!mr__layout_applies(f)) warn_of_number_in_header(rows);
+    if (!mr__layout_applies(f) && !selection->by_name) warn_of_number_in_header(rows);
 }

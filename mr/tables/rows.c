@@ -42,12 +42,23 @@ struct mr_column *mr__rows_column(const struct mr_rows *r, uint32_t field)
     return NULL;
 }
 
+/* The 1.000 of a condition is as doubtful as it would be in its column. */
+static void note_bound(struct mr_rows *r, const struct mr_condition *c, struct mr_evidence *evidence)
+{
+    struct slice bound = text_trim(c->value);
+    if (c->test != MR_TEST_NUMBER || r->style != NUMBERS_FOUND) return;
+    if (mr__number_read(NUMBERS_EITHER, &bound, &r->number, &(unsigned){0})) return;
+    evidence->shows |= MR_SHOWS_BOTH;
+    evidence->example = mr__example(r->place, bound);
+}
+
 static int open_conditions(struct mr_rows *r, struct mr_query *q, struct slice header, struct buf *why)
 {
     struct selection tested;
     int rc = mr__selection_open("--where", &tested, r->dialect, q->tested, header, r->task->path, why);
     check(rc < 0 || tested.count == q->conditions_n);
     while (rc == 0 && r->conditions_n < tested.count) mr__rows_add_column(r, &tested, (uint32_t)++r->conditions_n);
+    for (size_t i = 0; i < r->conditions_n; i++) note_bound(r, &q->conditions[i], &r->columns[i].evidence);
     mr__selection_free(&tested);
     return rc < 0 ? rc : mr__query_compile(q, why);
 }

@@ -111,7 +111,7 @@ static void check_key(struct summary *s, struct slice key)
         s->doubts_keys = false;
         mr__warn(&s->context->c->counters->warnings,
                  "the key '%s' is copied as text, while figures have a decimal point; "
-                 "give --decimal-mark to a job that reads that key as a number",
+                 "sort or compare that column in the original table, with --decimal-mark",
                  text_show(cell).text);
     }
 }

@@ -175,6 +175,7 @@ class Reading(JobCase):
         for cell in "€1", "1":
             write("second", f"key,n\na,{cell}\n")
             self.refused("differ in a currency", *SUM, "--input=second")
+            self.job("--app=sort", "--sort-key=n:n", *CSV, "--input=second", warning="differ in a currency")
 
     def test_a_separator_after_each_row(self):
         for job in self.every_way(["a,1.5,", "a,,"], "a,0,"):

@@ -178,6 +178,13 @@ class Options(JobCase):
         self.refused("built-in reducers are .*mean", "--map=identity", "--reduce=avg")
         self.refused("built-in applications are wc", "--app=wordcount")
 
+    def test_doubtful_conditions_and_marks(self):
+        write("in", 'k,2024\n a,"1.200,50"\nb,"900,00"\n')
+        self.refused("'1.000' is ambiguous", *SUMMARY, "--where=2>1.000")
+        self.assertEqual(self.job(*SUMMARY, "--where=2>1.000", "--decimal-mark=,", "--compute=sum:2024"), b"1200.50\n")
+        self.refused("omit --decimal-mark", *SUMMARY, "--then", "--app=sort", "--decimal-mark=,")
+        self.job(*SUMMARY, "--where=k!=a", warning="removed no row")
+
     def test_a_program_named_summary_has_precedence(self):
         write("in", "k\t1\n")
         script("bin/summary", "sed s/k/mine/")
