@@ -24,11 +24,12 @@ static bool would_recover(const struct sim_server *s, const struct ranges *range
 static void check_majorities(struct sim_cluster *c, const struct raft_members *members, const struct ranges *ranges,
                              struct slice command)
 {
-    unsigned voters = 0, lacking = 0;
-    for (uint32_t i = 0; i < members->n; i++) {
+    unsigned voters = 0, lacking = 0, examined = 0;
+    for (uint32_t i = 0; i < members->n; i++) voters += members->seat[i] == RAFT_VOTING;
+    for (uint32_t i = 0; i < members->n && lacking + (voters - examined) > voters / 2; i++) {
         const struct sim_server *s = &c->servers[members->m[i].id - 1];
         if (members->seat[i] != RAFT_VOTING) continue;
-        voters++;
+        examined++;
         lacking += !s->suspect && !s->lost && !would_recover(s, ranges, command);
     }
     if (lacking > voters / 2)

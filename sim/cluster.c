@@ -486,12 +486,12 @@ int sim_leader(const struct sim_cluster *c)
     int best = -1;
     uint64_t term = 0;
     for (unsigned i = 0; i < c->opt.n; i++) {
-        struct node_status st;
+        struct raft_status st;
         if (!sim_server_up(c, i) || !sim_runs(c->world, i)) continue;
-        sim_status(c, i, &st);
-        if (st.raft.role != RAFT_LEADER || st.raft.term <= term) continue;
+        raft_status(c->servers[i].node->core, &st);
+        if (st.role != RAFT_LEADER || st.term <= term) continue;
         best = (int)i;
-        term = st.raft.term;
+        term = st.term;
     }
     return best;
 }

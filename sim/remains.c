@@ -9,9 +9,7 @@
 
 static struct sim_disk *after_power_cut(const struct sim_disk *disk, struct clock *clock)
 {
-    uint8_t *all_lost = xcalloc(sim_disk_choices(disk) + 1, 1);
-    struct sim_disk *copy = sim_disk_cut(disk, clock, all_lost);
-    free(all_lost);
+    struct sim_disk *copy = sim_disk_cut(disk, clock, NULL); /* Every unsynced write is lost. */
     if (!sim_disk_serves_reads(disk) && !sim_disk_hangs(disk)) sim_disk_empty(copy);
     sim_disk_capacity(copy, 0);
     return copy;
