@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "kv/store/store.h"
 #include "sim/check_log.h"
 #include "sim/losses.h"
 #include "sim/remains.h"
@@ -12,6 +13,7 @@ struct trial {
     const struct sim_server *server;
     struct sim_remains remains;
     const struct kv_offline *state;
+    const struct fs *snapshot;
     uint64_t committed;
     struct laws_recovery result;
 };
@@ -37,6 +39,43 @@ static void compare(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     t->result.intact_bytes += intact ? len : 0;
     t->result.unreadable_bytes +=
         intact || sim_is_lost(t->server->cluster, (struct node_range){index, off, len}) ? 0 : len;
+}
+
+static void find_extent(void *trial, const struct fs_piece *p)
+{
+    struct trial *t = trial;
+    const struct node_range range = {p->loc.index, p->loc.off, p->len};
+    if (p->kind == FS_PIECE_LOG && t->result.has_whole_snapshot)
+        t->result.has_whole_snapshot =
+            sim_remains_have(&t->remains, range, sim_applied_at(t->server->cluster->checks, range.index)->data->p);
+}
+
+static bool find_file(void *trial, struct slice name, const struct fs_attr *attr)
+{
+    struct trial *t = trial;
+    fs_read(t->snapshot, attr->ino, 0, KV_DATA_MAX, find_extent, t);
+    return t->result.has_whole_snapshot;
+}
+
+static void find_whole_snapshot(struct trial *t)
+{
+    const struct sim_checks *checks = t->server->cluster->checks;
+    struct kv__store *store = kv__store_new(&(struct kv__store_cb){0});
+    const struct fs *fs = &store->fs;
+    for (uint64_t i = 1; i <= min_u64(t->result.index, t->committed); i++)
+        if (sim_applied_at(checks, i)->data)
+            check(kv__store_apply(store, i, blob_slice(sim_applied_at(checks, i)->data)) == 0);
+    struct fs_view view;
+    for (struct fs_snapshot s = {0}; !t->result.has_whole_snapshot && fs_snapshot_next(fs, s.id, &s);) {
+        if (s.kind == KV_SNAPSHOT_MANUAL) continue;
+        fs_view_open(&view, fs, &s, NULL);
+        t->snapshot = &(struct fs){.map = view.map, .view = true};
+        t->result.has_whole_snapshot = true;
+        fs_readdir(t->snapshot, FS_ROOT_INO, (struct slice){0}, find_file, t);
+        t->snapshot = NULL;
+        fs_view_close(&view);
+    }
+    kv__store_free(store);
 }
 
 static struct survivor *open_copy(struct trial *t, struct laws_survivors *run)
@@ -67,6 +106,7 @@ static void read_back(struct trial *t, struct laws_survivors *run)
     check(survivor_replay(s, s->last) == EXIT_OK);
     t->remains.log = s->log;
     kv_offline_ranges(s->state, compare, t);
+    if (t->result.assigned_all) find_whole_snapshot(t);
     t->remains.log = NULL;
 }
 

@@ -9,6 +9,7 @@ struct laws_recovery {
     uint64_t index, omitted_entries;
     uint64_t intact_bytes, unreadable_bytes;
     bool assigned_all;
+    bool has_whole_snapshot; /* All files of some scheduled snapshot are readable. */
 };
 
 /* Runs `recover` on what a power cut would leave of the server's disks, and compares all file data of

@@ -24,6 +24,7 @@
 #define LAWS_FILES_MAX    1024u
 #define LAWS_FAULTS_MAX   48u
 #define LAWS_TICK_MS      250u
+#define LAWS_REVIEW_TICKS 60u                 /* between the checks that read whole disks */
 #define LAWS_NOTICE_MS    8000u               /* how long the cluster may take to notice a fault */
 #define LAWS_RESUME_MS    10000u              /* for writes, once a resource has been freed */
 #define LAWS_PATIENCE_MS  100000u             /* for a command that the operator awaits */
@@ -77,16 +78,17 @@ struct laws_machine {
     unsigned bad_sectors_in[SIM_STORES_MAX]; /* those of them that are in each store */
     bool used, member, voter;
     bool had_disk_fault;
-    bool was_rebuilding;          /* after the loss of its disk, when it last had a seat */
-    bool was_hindered;            /* It has been off, badly connected or short of space. */
-    bool was_incomplete;          /* Law 7 has found unreadable data on its disks. */
-    bool draining;                /* as of the last survey */
-    bool small;                   /* It may lack the space for a copy of everything. */
-    unsigned off;                 /* the number of reasons for which it is switched off */
-    unsigned unreachable;         /* the number of faults that keep the others from using it while it runs */
-    unsigned half_broken;         /* the number of faults that law 4 is about */
-    uint64_t full_until;          /* It has been short of space, and may give up stand-in copies until then. */
-    uint64_t hang_noticed_at;     /* Until then, it may take a hanging store for a slow one. */
+    bool was_rebuilding;      /* after the loss of its disk, when it last had a seat */
+    bool was_hindered;        /* It has been off, badly connected or short of space. */
+    bool owes_snapshot;       /* It keeps all data, and had a whole scheduled snapshot during its present shortage. */
+    bool was_incomplete;      /* Law 7 has found unreadable data on its disks. */
+    bool draining;            /* as of the last survey */
+    bool small;               /* It may lack the space for a copy of everything. */
+    unsigned off;             /* the number of reasons for which it is switched off */
+    unsigned unreachable;     /* the number of faults that keep the others from using it while it runs */
+    unsigned half_broken;     /* the number of faults that law 4 is about */
+    uint64_t full_until;      /* It has been short of space, and may give up stand-in copies until then. */
+    uint64_t hang_noticed_at; /* Until then, it may take a hanging store for a slow one. */
     uint64_t first_quota_refusal; /* its number among the refusals of the system disk; 0 without a quota */
     uint64_t scrubbed_at;         /* the start of its last complete scrub */
     uint64_t scrub_begun_at, scrub_pass;

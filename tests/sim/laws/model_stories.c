@@ -29,8 +29,29 @@ static void only_the_last_destroyed_copy_is_a_loss(uint64_t seed)
     story_end(w);
 }
 
+/* The shortage lasts longer than the schedule keeps its snapshots. */
+static void full_voter_keeps_a_whole_snapshot(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 3, 8 * FILE_BYTES);
+    struct laws_machine *m = story_machine(w, 3);
+    story_elect(w, 1);
+    laws_schedule_snapshots(w);
+    laws_sleep(w, 12000);
+    story_strike(w, 3, "has its system disk filled by another program");
+    for (unsigned round = 0; round < 8; round++, laws_sleep(w, 40000)) {
+        for (uint64_t ino = FS_ROOT_INO + 1; ino <= FS_ROOT_INO + 8; ino++)
+            REQUIRE(w, laws_overwrite(w, ino, 0, FILE_BYTES) == 0);
+        if (round == 3) laws_restart_together(w);
+    }
+    REQUIRE(w, m->was_incomplete && m->owes_snapshot);
+    laws_end_faults(w, UINT64_MAX);
+    laws_read_everything(w);
+    story_end(w);
+}
+
 const struct story model_stories[] = {
     {STORY(changes_outlast_defragmentation_and_restarts)},
     {STORY(only_the_last_destroyed_copy_is_a_loss)},
+    {STORY(full_voter_keeps_a_whole_snapshot)},
     {0},
 };

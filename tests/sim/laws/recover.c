@@ -182,6 +182,9 @@ static void judge(struct laws *w, struct laws_machine *m)
     const struct laws_recovery r = laws_try_recovery(m->server);
     if (!r.assigned_all) return;
     w->recovered_all |= r.intact_bytes && !r.unreadable_bytes;
+    if (r.unreadable_bytes && m->owes_snapshot && !r.has_whole_snapshot && !laws_expired_snapshots(w))
+        laws_broken(w, LAW_FULL_MEMBER, "the full server %u has lost its last whole snapshot", laws_id(m));
+    m->owes_snapshot |= m->small && r.has_whole_snapshot;
     m->was_incomplete |= r.unreadable_bytes > 0;
     if (r.unreadable_bytes && !(m->was_hindered && admits_incomplete_state(m)))
         laws_broken(w, LAW_FULL_MEMBER,
@@ -189,15 +192,18 @@ static void judge(struct laws *w, struct laws_machine *m)
                     r.index, r.unreadable_bytes);
 }
 
-/* A trial copies the disks, so it is repeated only while a member lacks data or entries and does not warn of it. */
+/* A trial copies the disks, so it is repeated only while a member lacks data or entries, and rarely once it warns. */
 void laws_check_full_members(struct laws *w)
 {
+    unsigned storage = 0;
+    laws_each_machine(m, w) storage += m->member && !m->server->witness;
     laws_each_machine(m, w)
     {
+        m->owes_snapshot &= m->small && laws_recent_target(w) >= storage;
         const struct node *n = m->server->node;
         if (!is_candidate(m) || n->applied == m->judged_at) continue;
         bool lacks = n->report.omitted_index || n->report.missing_bytes || n->applied > log_durable(n->log);
-        if (!lacks || (m->was_incomplete && admits_incomplete_state(m))) continue;
+        if (!lacks || (m->was_incomplete && admits_incomplete_state(m) && w->ticks % LAWS_REVIEW_TICKS)) continue;
         judge(w, m);
         m->judged_at = n->report.omitted_index || n->report.missing_bytes ? 0 : n->applied;
     }

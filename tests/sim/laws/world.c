@@ -5,7 +5,6 @@
 #include "raft/node/node_priv.h"
 
 #define SURVEY_TICKS (1000 / LAWS_TICK_MS)
-#define REPAIR_TICKS (15000 / LAWS_TICK_MS)
 
 /* ---- machines ---- */
 
@@ -277,7 +276,7 @@ static void tick(struct laws *w)
     follow_members(w);
     if (++w->ticks % SURVEY_TICKS == 0) laws_check_status(w);
     if (w->ticks % SURVEY_TICKS == 0) laws_check_full_members(w);
-    if (w->ticks % REPAIR_TICKS == 0) laws_each_machine(m, w) sim_record_repairs(m->server);
+    if (w->ticks % LAWS_REVIEW_TICKS == 0) laws_each_machine(m, w) sim_record_repairs(m->server);
     laws_continue_faults(w);
     if (!w->in_trial) laws_end_faults(w, laws_now(w));
     if (!w->in_trial || w->command.is_awaited) laws_continue_command(w);
