@@ -3,7 +3,8 @@
 other systems really had, and shows which test catches it.
 
 A mutant is tests/mutants/NAME.patch: a line that tells the bug, a line 'Caught by: PROGRAM [SEEDS][, ...]' (tests as meson
-names them, in the order in which they are tried), perhaps 'Quick: yes', then a unified diff. It is applied to a copy of the
+names them, in the order in which they are tried), perhaps 'Quick: yes' and 'Only: NAME' (the test or story to run,
+as in QFS_ONLY), then a unified diff. It is applied to a copy of the
 source tree in build-mutants/, which is built there as far as the programs need it, and taken back afterwards. A patch that
 does not apply, a program that does not exist or a mutant that does not compile ends the run: the museum is out of date.
 All patches have to apply, also those that are not run.
@@ -75,6 +76,7 @@ class Mutant:
         self.bug = lines[0] if lines else ""
         fields = dict(l.split(": ", 1) for l in lines[1:] if ": " in l)
         self.quick = fields.get("Quick") == "yes"
+        self.only = fields.get("Only")
         self.programs = [(p.split() + [None])[:2] for p in re.split(r", *", fields.get("Caught by", "")) if p]
         self.files = sorted(set(re.findall(r"^\+\+\+ b/(\S+)", self.diff, re.M)))
         if not self.programs or not self.files:
@@ -115,11 +117,13 @@ def build(targets, what):
         die(f"{what} does not compile\n" + "\n".join(l for l in r.stdout.splitlines() if not l.startswith("["))[-3000:])
 
 
-def run(cmd, seeds, cpu_limit, log):
+def run(cmd, seeds, cpu_limit, log, only=None):
     """(exit code, seconds of a core, seconds)"""
     env = dict(os.environ)
     for k in ("QFS_SEED", "QFS_SEEDS", "QFS_SLOW", "QFS_TRACE"):
         env.pop(k, None)
+    if only:
+        env["QFS_ONLY"] = only
     if seeds:
         env["QFS_SEEDS"] = str(seeds)
 
@@ -166,7 +170,7 @@ def try_mutant(m, known, limit):
         build([known[p][1] for p, _ in m.programs], f"mutant {m.name}")
         for program, seeds in m.programs:
             log = os.path.join(WORK, f"{m.name}.{program}.log")
-            code, cpu, wall = run(known[program][0], seeds, limit - m.cpu, log)
+            code, cpu, wall = run(known[program][0], seeds, limit - m.cpu, log, m.only)
             m.cpu += cpu
             m.wall += wall
             if code and code != -signal.SIGXCPU:
