@@ -346,6 +346,27 @@ static void loss_ends_when_the_disk_returns(uint64_t seed)
     story_end(w);
 }
 
+/* The disk of member 2 returns wrong bytes for a while. The leader learns of that only through a client's read. */
+static void reader_forgets_a_loss_when_the_copy_returns(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 1, LAWS_WRITTEN_MAX);
+    struct laws_machine *m = story_machine(w, 2);
+    struct laws_file *f = w->files;
+    story_elect(w, 1);
+    for (; !laws_is_counted(w, f, m) || laws_intact_copies(w, f) > 1; f++) REQUIRE(w, f + 1 < w->files + w->nfiles);
+    story_corrupt(w, m, f);
+    REQUIRE(w, laws_read(w, f) != 0);
+    laws_scrub(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, status_nonzero(w->view.leader->lost_parts));
+    story_corrupt(w, m, f); /* This flips the bit back. */
+    laws_switch_off(w, m);
+    laws_switch_on(w, m);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, !status_nonzero(w->view.leader->lost_parts));
+    story_end(w);
+}
+
 /* Each member is assigned some files that no longer exist. It has all that it can get, and takes part in commits. */
 static void members_keep_working_after_a_loss(uint64_t seed)
 {
@@ -379,5 +400,6 @@ const struct story claim_stories[] = {
     {STORY(loss_ends_when_the_disk_returns)},
     {STORY(follower_without_its_store_doubts_its_copies)},
     {STORY(members_keep_working_after_a_loss)},
+    {STORY(reader_forgets_a_loss_when_the_copy_returns)},
     {0},
 };

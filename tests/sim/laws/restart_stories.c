@@ -75,6 +75,7 @@ static void filled_disk_deletes_no_snapshot_after_restarts(uint64_t seed)
     laws_restart_together(w);
     laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, status_at_least(w->view.leader->snapshot_bytes, 2 * MIB));
+    REQUIRE(w, node_own_report(story_machine(w, 2)->server->node)->usual_foreign_bytes < size / 5);
     for (unsigned i = 0; i < 2 * MIB / FILE_BYTES; i++) {
         story_write(w, FILE_BYTES);
         laws_sleep(w, 500);

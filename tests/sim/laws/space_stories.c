@@ -405,9 +405,15 @@ static void passing_shortage_does_not_fill_a_tiny_disk(uint64_t seed)
     laws_restart_together(w);
     laws_sleep(w, 40000);
     REQUIRE(w, !laws_reports(w, PROBLEM_DISK_FULL, 3, ""));
-    story_leave_free(w, 3, 3 * LAWS_SEGMENT);
-    laws_sleep(w, 1000);
-    REQUIRE(w, laws_reports(w, PROBLEM_DISK_FULL, 3, ""));
+    uint64_t others = 0;
+    for (; !log_disk_full(log_of(w, 3)); laws_sleep(w, 1000)) {
+        REQUIRE(w, others < MIB);
+        sim_disk_occupy(disk_of(w, 3), others += DISK_BLOCK);
+    }
+    REQUIRE(w, others && laws_reports(w, PROBLEM_DISK_FULL, 3, ""));
+    sim_disk_occupy(disk_of(w, 3), others - min_u64(others, LAWS_SEGMENT / 2));
+    laws_sleep(w, LAWS_RESUME_MS);
+    REQUIRE(w, !log_disk_full(log_of(w, 3)));
     sim_disk_occupy(disk_of(w, 3), 0);
     laws_sleep(w, LAWS_RESUME_MS);
     REQUIRE(w, !laws_reports(w, PROBLEM_DISK_FULL, 3, ""));
