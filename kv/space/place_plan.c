@@ -32,6 +32,24 @@ static plan_set cut_off(const struct plan *p, const struct plan_band *b)
     return b->proven && sources ? members : 0;
 }
 
+/* Returns the holders whose space the band takes. Neither a rebuild nor a move keeps space for data that it cannot
+ * fetch, because that data may never return. */
+static plan_set charged_holders(const struct plan *p, const struct plan_band *b)
+{
+    if (!b->proven || b->copies & p->budget.present || go_betweens(p, b)) return b->holders;
+    plan_set waiting = p->budget.reachable & ~b->offered;
+    return b->holders & (plan_set) ~(b->copies ? waiting : waiting & ~p->budget.complete);
+}
+
+/* Lost data takes no space either, although its bands count it until its files are deleted. */
+static void discount_lost_data(struct plan *p)
+{
+    uint64_t excused[RAFT_PEERS_MAX] = {0};
+    for (const struct plan_band *b = p->in->bands; b < p->in->bands + p->in->nbands; b++)
+        if (b->excused) plan_for_each(m, b->excused & charged_holders(p, b)) excused[m] += b->bytes;
+    plan_for_each(m, p->budget.all) p->budget.assigned[m] -= min_u64(excused[m], p->in->members[m].lost_bytes);
+}
+
 void plan_survey(struct plan *p, const struct plan_input *in)
 {
     *p = (struct plan){.in = in,
@@ -44,7 +62,7 @@ void plan_survey(struct plan *p, const struct plan_input *in)
     memcpy(p->budget.members, in->members, sizeof in->members);
     budget_derive(&p->budget);
     for (const struct plan_band *b = in->bands; b < in->bands + in->nbands; b++) {
-        plan_for_each(m, b->holders) p->budget.assigned[m] += b->bytes;
+        plan_for_each(m, charged_holders(p, b)) p->budget.assigned[m] += b->bytes;
         p->band_total += b->bytes;
         plan_set lacking = b->holders & ~plan_copies(p, b);
         bool has_source = b->copies & p->budget.reachable;
@@ -59,6 +77,7 @@ void plan_survey(struct plan *p, const struct plan_input *in)
         }
     }
     plan_for_each(m, p->budget.reachable & ~p->budget.complete) p->budget.members[m].stranded = p->stranded[m] > 0;
+    discount_lost_data(p);
 }
 
 static bool can_act(const struct plan *p) { return p->nactions < PLAN_ACTIONS_MAX; }
@@ -86,7 +105,8 @@ static void reassign(struct plan *p, const struct plan_band *b, plan_set holders
         p->budget.assigned[m] += b->bytes;
         if (b->proven && !(b->copies & plan_one(m))) p->incoming[m] += b->bytes;
     }
-    plan_for_each(m, b->holders & ~holders) p->budget.assigned[m] -= b->bytes;
+    plan_for_each(m, charged_holders(p, b) & ~holders) p->budget.assigned[m] -=
+        min_u64(p->budget.assigned[m], b->bytes);
 }
 
 /* ---- choosing members ---- */
@@ -111,22 +131,16 @@ static plan_set with_room(const struct plan *p, plan_set members, uint64_t bytes
     return result;
 }
 
-/* Returns the bands that the member has or can fetch. A rebuild keeps no space for data that may never return. */
-static uint64_t obtainable(const struct plan *p, unsigned member)
-{
-    return plan_minus(p->budget.assigned[member], p->budget.members[member].stranded ? p->stranded[member] : 0);
-}
-
 /* A repair that cannot finish anyway leaves some of each member's space for new writes. */
 static plan_set with_room_for_repair(const struct plan *p, plan_set members, uint64_t bytes)
 {
     const struct budget *b = &p->budget;
     plan_set result = 0;
-    bool can_finish = p->band_total <= budget_holds(b, b->eligible & b->reachable);
+    if (p->band_total <= budget_holds(b, b->eligible & b->reachable)) return with_room(p, members, bytes);
     plan_for_each(m, members)
     {
-        uint64_t spared = can_finish ? 0 : budget_usable(b, m) / SPARED_DIVISOR + SPARED_SEGMENTS * b->segment_bytes;
-        if (obtainable(p, m) + bytes + spared <= budget_usable(b, m)) result |= plan_one(m);
+        uint64_t spared = budget_usable(b, m) / SPARED_DIVISOR + SPARED_SEGMENTS * b->segment_bytes;
+        result |= with_room(p, plan_one(m), bytes + spared);
     }
     return result;
 }
@@ -281,7 +295,7 @@ static plan_set overfull_holders(const struct plan *p, const struct plan_band *b
     {
         const struct plan_member *member = &p->in->members[m];
         uint64_t limit = member->degraded ? budget_usable(&p->budget, m) : member->capacity;
-        if (obtainable(p, m) > limit) result |= plan_one(m);
+        if (p->budget.assigned[m] > limit) result |= plan_one(m);
     }
     return result;
 }
@@ -489,7 +503,7 @@ static plan_set emptier_than(const struct plan *p, unsigned source)
 /* Returns the members of `targets` that would still be the emptier one after the move. */
 static plan_set helped_by(const struct plan *p, unsigned source, plan_set targets, uint64_t bytes)
 {
-    uint64_t left = fill_with(p, source, p->budget.assigned[source] - bytes);
+    uint64_t left = fill_with(p, source, plan_minus(p->budget.assigned[source], bytes));
     plan_set result = 0;
     plan_for_each(m, with_room(p, targets, bytes))
     {
@@ -542,7 +556,7 @@ static plan_set overcommitted(const struct plan *p)
     plan_set result = 0;
     plan_for_each(m, p->budget.reachable & ~p->budget.complete & ~p->budget.degraded)
     {
-        if (p->incoming[m] && obtainable(p, m) > budget_usable(&p->budget, m)) result |= plan_one(m);
+        if (p->incoming[m] && p->budget.assigned[m] > budget_usable(&p->budget, m)) result |= plan_one(m);
     }
     return result;
 }

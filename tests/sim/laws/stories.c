@@ -287,7 +287,9 @@ static void end_with_two_copies(struct laws *w)
 {
     laws_end_faults(w, UINT64_MAX);
     laws_sleep(w, 120000);
-    REQUIRE(w, !story_machine(w, 1)->server->lost && !files_with_one_copy(w));
+    REQUIRE(w, !story_machine(w, 1)->server->lost);
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) >= 2);
+    laws_read_everything(w);
     story_end(w);
 }
 
@@ -307,6 +309,28 @@ static void rebuild_regains_the_space_that_repairs_have_taken(uint64_t seed)
     sim_disk_capacity(story_machine(w, 3)->server->disk, 11 * MIB / 2);
     story_machine(w, 3)->small = true;
     end_with_two_copies(w);
+}
+
+/* The witnesses have far more space than the storage members. */
+static void waiting_rebuild_limits_the_writes_that_need_it(uint64_t seed)
+{
+    struct laws *w = rebuild_beside_a_failure(seed, 11 * MIB / 2);
+    REQUIRE(w, laws_copies(w)->avail_bytes > 2 * MIB);
+    for (unsigned id = 4; id <= 5; id++) sim_disk_capacity(story_machine(w, id)->server->disk, 100 * MIB);
+    story_require_two_copies(w, 60);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    for (unsigned n = 0; laws_write(w, FILE_BYTES) != -ENOSPC; n++) REQUIRE(w, n < MIB / FILE_BYTES);
+    end_with_two_copies(w);
+}
+
+static void lost_data_takes_no_space(uint64_t seed)
+{
+    struct laws *w = rebuild_beside_a_failure(seed, 13 * MIB / 2);
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 2, .force = true});
+    laws_sleep(w, 60000);
+    REQUIRE(w, !story_machine(w, 1)->server->lost && sim_has_lost_data(w->cluster));
+    story_write(w, MIB / 2);
+    story_end(w);
 }
 
 const struct story placement_stories[] = {
@@ -330,5 +354,7 @@ const struct story placement_stories[] = {
     {STORY(full_draining_members_keep_the_minimum)},
     {STORY(rebuild_keeps_no_space_for_unreachable_data)},
     {STORY(rebuild_regains_the_space_that_repairs_have_taken)},
+    {STORY(waiting_rebuild_limits_the_writes_that_need_it)},
+    {STORY(lost_data_takes_no_space)},
     {0},
 };

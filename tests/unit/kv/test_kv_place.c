@@ -330,6 +330,20 @@ static void moves_a_band_to_a_member_that_reaches_its_copy(void **state)
     }
 }
 
+static void keeps_no_space_for_a_move_whose_source_is_out(void **state)
+{
+    BEGIN(1, 8, 8, 4);
+    write_up_to(MIB);
+    bands[0] = (struct plan_band){
+        .first = 1, .last = 1, .bytes = MIB, .holders = C, .keepers = B, .copies = B, .proven = true};
+    decide();
+    assert_int_equal(plan.budget.assigned[2], MIB);
+    make_out(1);
+    decide();
+    assert_int_equal(plan.nactions, 0);
+    assert_int_equal(plan.budget.assigned[2], 0);
+}
+
 /* The leader reaches all members, but B has no link to the only copy, which is on A. */
 static void replaces_a_holder_that_is_cut_from_the_copies(void **state)
 {
@@ -723,6 +737,7 @@ int main(void)
         cmocka_unit_test(repairs_only_after_the_delay_and_fewest_copies_first),
         cmocka_unit_test(keeps_a_band_whose_copies_are_all_out),
         cmocka_unit_test(moves_a_band_to_a_member_that_reaches_its_copy),
+        cmocka_unit_test(keeps_no_space_for_a_move_whose_source_is_out),
         cmocka_unit_test(replaces_a_holder_that_is_cut_from_the_copies),
         cmocka_unit_test(gives_no_band_to_a_learner_that_is_silent),
         cmocka_unit_test(releases_a_degraded_holder_that_has_stopped_fetching),
