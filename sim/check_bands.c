@@ -150,6 +150,8 @@ void sim_check_claim(const struct sim_server *s, const struct band_claim *claim)
     if (claim->holding == BAND_EXCUSED && c->opt.loses_bands) return;
     snprintf(event, sizeof event, "server %u confirms band %" PRIu64, s->at + 1, b.last);
     struct ranges live = sim_bands_live(c, b.first, b.last);
+    if (c->losses->is_complete && claim->holding == BAND_COMPLETE && !has_all(s, &b))
+        sim_fail(c, "%s, although it knows that it lacks data", event);
     check_durable(s, b.generation, &live, event);
     c->bands->counts.confirmations += live.n > 0;
     free(live.v);

@@ -6,6 +6,7 @@
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
+#include "sim/losses.h"
 
 struct comparison {
     const struct sim_server *copy, *source;
@@ -22,6 +23,7 @@ static void compare_range(void *ctx, uint64_t index, uint32_t off, uint32_t len)
     if (!data__owes(copy->data, index, &until) || !data__owes(x->source->node->data, index, &until)) return;
     if (index > copy->applied || log_has(copy->log, index, off, len) || !log_has(x->source->node->log, index, off, len))
         return;
+    if (sim_is_destroyed(x->source, (struct node_range){index, off, len})) return;
     sim_fail(x->copy->cluster, "server %u %s, but lacks bytes %u+%u of entry %" PRIu64 ", which server %u has",
              x->copy->at + 1, x->event, off, len, index, x->source->at + 1);
 }
@@ -37,7 +39,9 @@ static const struct sim_server *most_advanced(const struct sim_cluster *c, const
 void sim_check_copy(const struct sim_server *s, const char *event)
 {
     struct comparison x = {.copy = s, .source = most_advanced(s->cluster, s), .event = event};
-    if (!x.source || !s->kv || !s->node || s->node->in.active || s->node->data->refill.last.lost_bytes) return;
+    if (!x.source || !s->kv || !s->node || s->node->in.active ||
+        (s->node->data->refill.last.lost_bytes && !s->cluster->losses->is_complete))
+        return;
     struct fs fs = {.map = kv_server_map(x.source->kv)};
     fs_all_ranges(&fs, compare_range, &x);
 }

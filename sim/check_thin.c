@@ -54,10 +54,12 @@ void sim_check_thin_filled(const struct sim_server *s, uint64_t index)
     const struct node *n = s->node;
     if (n->applied < index)
         sim_fail(s->cluster, "server %u is filled before it has applied the thin entry %" PRIu64, s->at + 1, index);
-    if (n->in.active || n->data->refill.last.lost_bytes || s->suspect || s->cluster->opt.trusts_claims) return;
+    if (n->in.active || (n->data->refill.last.lost_bytes && !s->cluster->losses->is_complete) || s->suspect ||
+        s->cluster->opt.trusts_claims)
+        return;
     struct ranges live = sim_bands_unsettled(s->cluster, index);
     for (size_t i = 0; i < live.n; i++)
-        if (!log_has(n->log, index, live.v[i].off, live.v[i].n))
+        if (!log_has(n->log, index, live.v[i].off, live.v[i].n) && !sim_is_lost(s->cluster, live.v[i]))
             sim_fail(s->cluster, "server %u is filled, but lacks data of the thin entry %" PRIu64, s->at + 1, index);
     free(live.v);
 }

@@ -11,6 +11,7 @@
 struct sim_losses {
     struct ranges destroyed[SIM_SERVERS_MAX], lost;
     bool removed[SIM_SERVERS_MAX]; /* The cluster can no longer use its disks. */
+    bool is_complete;              /* The run records all of its faults. */
 };
 
 void sim_losses_free(struct sim_losses *losses);

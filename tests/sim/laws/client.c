@@ -54,6 +54,10 @@ static struct outcome run_call(struct laws *w, struct kv_op op, struct buf *data
     kv_call(w->client, &call);
     laws_await(w, &out.done);
     laws_follow_files(w);
+    bool is_modelled =
+        kv_kind_of(op.code) == KV_KIND_FILE_CHANGE || (kv_is_change(op.code) && laws_model_covers(op.name));
+    if (is_modelled && !out.err && !laws_model_has_applied(w->model, &op))
+        laws_broken(w, LAW_CLAIMS, "an acknowledged %s is not in the log", kv_code_name(op.code));
     if (out.err && out.err != -ENOENT)
         sim_say(w->cluster, "laws: %s fails: %s", kv_code_name(op.code), err_text(out.err));
     return out;
@@ -76,8 +80,8 @@ static struct outcome write_new_bytes(struct laws *w, struct kv_op op, uint32_t 
     op.data = buf_slice(&data);
     struct outcome out = run_call(w, op, NULL);
     laws_note_space(w);
-    if (laws_model_has_applied(w->model, &op) ? out.err == -ENOSPC : !out.err)
-        laws_broken(w, LAW_CLAIMS, "the log contradicts the reply to a write: %s", err_text(out.err));
+    if (out.err == -ENOSPC && laws_model_has_applied(w->model, &op))
+        laws_broken(w, LAW_CLAIMS, "a refused write has taken effect");
     if (!out.err) w->written += data.n;
     buf_free(&data);
     return out;

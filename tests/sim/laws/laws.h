@@ -79,7 +79,7 @@ struct laws_machine {
     bool used, member, voter;
     bool had_disk_fault;
     bool was_rebuilding;      /* after the loss of its disk, when it last had a seat */
-    bool was_hindered;        /* It has been off, badly connected or short of space. */
+    bool was_hindered;        /* It has been off, badly connected or full since its disks last had everything. */
     bool owes_snapshot;       /* It keeps all data, and had a whole scheduled snapshot during its present shortage. */
     bool was_incomplete;      /* Law 7 has found unreadable data on its disks. */
     bool draining;            /* as of the last survey */
@@ -92,7 +92,8 @@ struct laws_machine {
     uint64_t first_quota_refusal; /* its number among the refusals of the system disk; 0 without a quota */
     uint64_t scrubbed_at;         /* the start of its last complete scrub */
     uint64_t scrub_begun_at, scrub_pass;
-    uint64_t judged_at; /* Law 7 need not judge this applied index again. */
+    uint64_t judged_at;      /* Law 7 need not judge this applied index again. */
+    uint64_t expired_before; /* snapshots, when it last had a whole one */
     uint64_t removal_begun_at;
     uint64_t seated_at;     /* when a leader last had it as a member that was not leaving */
     bool absent_in_removal; /* so the command could not wait for its data */
@@ -339,6 +340,7 @@ unsigned laws_recent_target(const struct laws *w); /* the lowest that the operat
 
 bool laws_has_only_former_stores(const struct laws_machine *m);
 void laws_check_repair(struct laws *w);
+void laws_check_healed(struct laws *w); /* Rebuilds end and writes succeed, unless a disk awaits its replacement. */
 
 /* ---- trials.c ---- */
 

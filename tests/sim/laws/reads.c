@@ -17,7 +17,7 @@ static int read_part(struct laws *w, uint32_t tree, struct slice name, struct kv
     bool exists = omap_get(w->model->trees[tree], name, &all);
     size_t off = min_u64(read.off, all.n);
     if (err ? exists && err == -ENOENT
-            : !slice_eq(buf_slice(&data), slice_sub(all, off, min_u64(read.len, all.n - off))))
+            : !exists || !slice_eq(buf_slice(&data), slice_sub(all, off, min_u64(read.len, all.n - off))))
         laws_broken(w, LAW_DAMAGE, "%.*s in tree %u differs from the model", (int)name.n, name.p, tree);
     buf_free(&data);
     return err;

@@ -96,7 +96,7 @@ static void delete_lost_files(struct laws *w)
             laws_broken(w, LAW_NO_HARM, "the recovery has cost %s", laws_describe(w, f).text);
     }
     for (unsigned i = w->nfiles; i-- > 0;)
-        while (i < w->nfiles && !laws_intact_copies(w, &w->files[i]))
+        while (i < w->nfiles && !laws_intact_copies(w, &w->files[i]) && sim_is_lost(w->cluster, w->files[i].range))
             if (laws_delete(w, &w->files[i])) return;
 }
 
@@ -182,9 +182,12 @@ static void judge(struct laws *w, struct laws_machine *m)
     const struct laws_recovery r = laws_try_recovery(m->server);
     if (!r.assigned_all) return;
     w->recovered_all |= r.intact_bytes && !r.unreadable_bytes;
-    if (r.unreadable_bytes && m->owes_snapshot && !r.has_whole_snapshot && !laws_expired_snapshots(w))
+    uint64_t expired = m->small ? laws_expired_snapshots(w) : 0; /* for space, which law 2 judges */
+    if (r.has_whole_snapshot) m->expired_before = expired;
+    if (r.unreadable_bytes && m->owes_snapshot && !r.has_whole_snapshot && expired == m->expired_before)
         laws_broken(w, LAW_FULL_MEMBER, "the full server %u has lost its last whole snapshot", laws_id(m));
     m->owes_snapshot |= m->small && r.has_whole_snapshot;
+    m->was_hindered &= r.unreadable_bytes || r.index < sim_applied_last(w->cluster->checks);
     m->was_incomplete |= r.unreadable_bytes > 0;
     if (r.unreadable_bytes && !(m->was_hindered && admits_incomplete_state(m)))
         laws_broken(w, LAW_FULL_MEMBER,

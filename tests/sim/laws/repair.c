@@ -163,3 +163,21 @@ void laws_check_repair(struct laws *w)
     }
     check_causes(w, end);
 }
+
+void laws_check_healed(struct laws *w)
+{
+    uint64_t end = laws_now(w) + REPAIR_MS;
+    bool all_sound = true;
+    laws_each_machine(m, w)
+    {
+        bool is_sound = m->bad_sectors < LAWS_WORN_SECTORS && !former_stores(m);
+        all_sound &= is_sound || !m->member;
+        while (is_sound && m->voter && laws_serves(m) && m->server->lost) {
+            if (laws_now(w) > end) return laws_broken(w, LAW_REPAIR, "server %u is never rebuilt", laws_id(m));
+            laws_sleep(w, 1000);
+        }
+    }
+    int err = laws_write(w, 8 * KIB);
+    if (err && (all_sound || err != -ENOSPC))
+        laws_broken(w, LAW_REPAIR, "all faults have ended, but a write fails: %s", err_text(err));
+}

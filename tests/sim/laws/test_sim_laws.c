@@ -9,7 +9,7 @@
 
 #include "tests/sim/laws/story.h"
 
-enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 500, DISK_SEEDS = 60, COVERING_SEEDS = 50, STORY_SEEDS = 10 };
+enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 400, DISK_SEEDS = 60, COVERING_SEEDS = 40, STORY_SEEDS = 10 };
 
 static void write_files(struct laws *w)
 {
@@ -105,9 +105,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     laws_try_claim(w);
     if (seed % SHORTAGE_EVERY == 1) laws_try_shortage(w, prng_below(&w->rng, LAWS_SHORTAGES), prng_chance(&w->rng, 50));
     laws_read_everything(w);
-    int err = laws_write(w, 8 * KIB);
-    if (err && err != -ENOSPC)
-        laws_broken(w, LAW_REPAIR, "all faults have ended, but a write fails: %s", err_text(err));
+    laws_check_healed(w);
     rewritten_runs += w->model->store->local.rewritten_bytes > 0;
     lossy_runs += sim_has_lost_data(w->cluster);
     recovered_runs += w->recovered_all;

@@ -135,6 +135,7 @@ struct laws *laws_new(uint64_t seed, const char *layout)
     o.loses_bands = o.trusts_claims = !w->is_random; /* The power-cut checks would double the time of the stories. */
     o.defrag = w->is_random && seed % 3 == 0 ? KV_DEFRAG_EAGER : KV_DEFRAG_ON;
     w->cluster = sim_cluster_new(&o);
+    w->cluster->losses->is_complete = w->is_random;
     w->model = laws_model_new(w->cluster);
     for (unsigned i = 0; i < o.n; i++) w->machines[i].server = &w->cluster->servers[i];
     for (unsigned i = 0; i < o.members; i++) {
