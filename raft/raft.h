@@ -208,6 +208,7 @@ bool node_commits_stall(const struct node *n);
 /* Leader: the free space of its own log and of a majority, which the changes in flight have yet to take their share of.
  * Changes beyond it would take the space in which deletions are logged. */
 uint64_t node_gross_room(const struct node *n);
+bool node_majority_has_room(const struct node *n); /* see raft_majority_has_room() */
 uint64_t node_room(const struct node *n);       /* leader: about how many bytes of changes there is room for, one after the other */
 /* Leader: transfers leadership if a majority has much more free space than this node. Returns true while a transfer runs. */
 bool node_hand_over(struct node *n);

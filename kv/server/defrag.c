@@ -343,20 +343,6 @@ static void track_full_members(struct kv_server *s)
     d->scan_wanted |= !full.n;
 }
 
-/* Without a majority, has_space() knows no limit. A rewrite could then fill the spares of a full voter that returns. */
-static bool majority_has_space(struct kv_server *s)
-{
-    struct node_seat seats[RAFT_PEERS_MAX];
-    uint32_t voters = 0, ready = 0;
-    for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
-        if (!seats[i].voter) continue;
-        const struct node_report *report = node_member_report(s->node, seats[i].id);
-        voters++;
-        ready += report && shortage_of(report, node_room_step(s->node), 0).level < SHORTAGE_FULL;
-    }
-    return ready > voters / 2;
-}
-
 /* Returns the work done. */
 static uint32_t examine_run(struct kv_server *s)
 {
@@ -391,7 +377,8 @@ static void step(struct timer *timer)
 {
     struct kv_server *s = timer->arg;
     struct kv__defrag *d = s->defrag;
-    if (!is_enabled(s) || !has_space(s, FS_RUN_BYTES_MAX) || !majority_has_space(s)) return;
+    if (!is_enabled(s) || !has_space(s, FS_RUN_BYTES_MAX)) return;
+    if (!node_majority_has_room(s->node)) return; /* A rewrite could fill the spares of a full voter that returns. */
     /* A backup would keep the old copy of everything that is rewritten. */
     if (s->store->local.pins.n || fs_pin_newest(&s->store->fs)) return;
     for (uint32_t work = 0; work < STEP_WORK; work += examine_run(s))

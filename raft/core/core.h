@@ -291,6 +291,8 @@ bool raft_lease_valid(const struct raft *r, uint64_t now);
 /* Leader: so many bytes of new entries fit on enough of the others' disks for a majority with this node. UINT64_MAX where
  * there is none anyway, and until they have told. */
 uint64_t raft_room(const struct raft *r);
+/* Leader: whether a majority takes entries now and has acknowledged free space. raft_room() assumes that if it cannot tell. */
+bool raft_majority_has_room(const struct raft *r);
 /* Returns the `commit` field of an APPEND_RESP whose sender has this much free space. */
 uint64_t raft_room_encode(uint64_t bytes);
 /* Leader: if a majority without this node has more than `bytes` free, returns the voter that has most; otherwise 0. */

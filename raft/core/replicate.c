@@ -149,6 +149,10 @@ uint64_t raft_room(const struct raft *r)
     return room && room < UINT64_MAX ? room - 1 : UINT64_MAX;
 }
 
+static uint64_t has_room(const struct raft *r, const struct raft_peer *p) { return raft__is_self(r, p) || (p->room && room_of(r, p) > 1); }
+
+bool raft_majority_has_room(const struct raft *r) { return raft__quorum(r, has_room); }
+
 static uint64_t heard_at(const struct raft *r, const struct raft_peer *p)
 {
     return raft__is_self(r, p) ? UINT64_MAX : p->heard_at;

@@ -767,6 +767,8 @@ uint64_t node_gross_room(const struct node *n)
     return whole(min_u64(data_own_room(n->data), min_u64(raft_room(n->core), UINT64_MAX / 2) + n->inflight_bytes));
 }
 
+bool node_majority_has_room(const struct node *n) { return raft_majority_has_room(n->core); }
+
 uint64_t node_room_step(const struct node *n) { return n->cfg.log.segment_bytes; }
 
 void node_transfer(struct node *n, uint64_t to)

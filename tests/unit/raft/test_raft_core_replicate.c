@@ -68,10 +68,12 @@ static void test_room(void **state)
     struct rig *g = settled(3);
     (void)state;
     assert_int_equal(raft_room(g->r), UINT64_MAX);  /* nobody has told */
+    assert_false(raft_majority_has_room(g->r));
     tell_room(g, 2, 6, 0);
     assert_int_equal(raft_room(g->r), UINT64_MAX);
     tell_room(g, 3, 6, 500);
     assert_int_equal(raft_room(g->r), 500);
+    assert_true(raft_majority_has_room(g->r));
     assert_true(rig_propose(g, 2, 100));
     assert_int_equal(raft_room(g->r), 300);         /* beyond what it is yet to get */
     tell_room(g, 3, 7, 350);
@@ -82,8 +84,10 @@ static void test_room(void **state)
     assert_int_equal(raft_room(g->r), UINT64_MAX);
     rig_peer(g, 3, false);
     assert_int_equal(raft_room(g->r), 0);           /* without it, all depends on the full one */
+    assert_false(raft_majority_has_room(g->r));
     rig_peer(g, 2, false);
     assert_int_equal(raft_room(g->r), UINT64_MAX);  /* what is missing is not room */
+    assert_false(raft_majority_has_room(g->r));
     rig_peer(g, 3, true);
     tell_room(g, 3, 12, 700);
     assert_int_equal(raft_room(g->r), 700);
