@@ -174,12 +174,31 @@ static void explain_unused_space(struct change *c, uint64_t disk_bytes, const st
                  c->intent.disks.added, is_nothing ? "no" : "little", after->copies);
 }
 
+/* Without a leader, no data moves to other members, so this machine's disks have to take all of it. Half of the data
+ * directory is left to the log. */
+static enum step_result check_own_space(struct change *c)
+{
+    const struct status_disk *old = old_disk(c), *disks = c->in->node->disks.v;
+    const struct forecast_change proposal = propose(c);
+    uint64_t space = proposal.disk.added_bytes;
+    for (const struct status_disk *d = disks; d < disks + c->in->node->disks.n; d++)
+        if (d != old && change_store_is(d, LOG_DISK_OK))
+            space += d == disks ? plan_minus(d->free, d->size / 2) : d->free;
+    if (!old || !proposal.disk.removed_bytes || c->intent.force || old->used <= space) return STEP_DONE;
+    if (change__waited(c) < NOTICE_MS) return STEP_PENDING;
+    return change__fail(
+        c, EXIT_FAILED,
+        "the data of %s may not fit on this machine's other disks, and no leader is reachable. Nothing was changed; "
+        "start the other members, or name a larger disk with `quorumfs disk replace OLD NEW%s`",
+        old->path, c->intent.disks.option);
+}
+
 /* The leader may not know yet of a disk that another command has just added. */
 enum step_result change__check_disk_space(struct change *c)
 {
     enum step_result ready = c->intent.dry_run ? check_expendable(c) : STEP_DONE;
     if (ready != STEP_DONE) return ready;
-    if (!has_leader(c)) return c->intent.dry_run ? change__await_leader(c) : STEP_DONE;
+    if (!has_leader(c)) return c->intent.dry_run ? change__await_leader(c) : check_own_space(c);
     const struct forecast_change proposal = propose(c);
     const struct forecast after = preview_forecast(c->in->facts, &proposal);
     const struct status_disk *old = old_disk(c);

@@ -5,7 +5,6 @@
  * interruption and goes on where things stand. */
 #include "admin/client/admin.h"
 #include "admin/client/diagnose.h"
-#include "admin/client/words.h"
 #include "base/format.h"
 
 #include <jansson.h>
@@ -69,14 +68,6 @@ bool admin_expects_leader(const struct cluster_facts *f, uint64_t now_ms, uint64
     return can_elect && now_ms - *leaderless_ms <= UNREACHABLE_LEADER_MS;
 }
 
-/* The cause may be a mistyped address, so the user sees it before the wait. */
-static void announce_wait(struct admin *j)
-{
-    diagnose_unreachable(stderr, &j->f);
-    notice("note: no leader is reachable; waiting for up to %s (see --timeout)",
-           timed((j->deadline - min_u64(j->deadline, now(j))) / NS_PER_S + 1).text);
-}
-
 int admin_find_leader(struct admin *j)
 {
     bool announced = false;
@@ -86,7 +77,7 @@ int admin_find_leader(struct admin *j)
         if (now(j) >= j->deadline) break;
         if (admin_expects_leader(&j->f, now(j) / NS_PER_MS, &leaderless_ms)) continue;
         if (!j->cluster.patient || diagnose_is_shut_out(&j->f)) break;
-        if (!announced) announce_wait(j);
+        if (!announced) diagnose_wait(&j->f, (j->deadline - min_u64(j->deadline, now(j))) / NS_PER_MS);
         announced = true;
     }
     return admin_explain_no_leader(j);

@@ -14,6 +14,12 @@ void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
         if (n->err) fprintf(to, "cannot connect to %s: %s\n", n->member.addr, err_text(n->err));
 }
 
+void diagnose_wait(const struct cluster_facts *f, uint64_t left_ms)
+{
+    if (f) diagnose_unreachable(stderr, f);
+    notice("note: no leader is reachable; waiting for up to %s (see --timeout)", timed(left_ms / 1000 + 1).text);
+}
+
 bool diagnose_is_revoked(const struct cluster_facts *f)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)

@@ -8,6 +8,8 @@
 void diagnose_unreachable(FILE *to, const struct cluster_facts *f);
 /* Returns true if a node has refused this process's identity as revoked. */
 bool diagnose_is_revoked(const struct cluster_facts *f);
+/* Says why a command begins to wait, because the cause may be a mistyped address. `f` may be NULL. */
+void diagnose_wait(const struct cluster_facts *f, uint64_t left_ms);
 /* Returns whether this client lacks the right to connect, so that waiting cannot help. */
 bool diagnose_is_shut_out(const struct cluster_facts *f);
 /* In that case, prints what to do and returns true. The cluster may well be healthy. */

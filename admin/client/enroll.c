@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "admin/client/diagnose.h"
+
 #define ATTEMPT_MS    10000
 #define ELECTION_MS   200
 #define ID_PREFIX_MIN 8 /* so that the number of a node is never taken for an id */
@@ -109,7 +111,7 @@ int enroll_ask(struct io_loop *loop, const struct cluster *cluster, struct kv_en
     uint64_t deadline = clock_now(io_clock(loop)) + timeout_ms * NS_PER_MS;
     *out = (struct enroll_result){0};
     for (unsigned i = 0; i < cluster->n; i++) add_target(&a, cluster->members[i].addr);
-    for (;; pause_ms(ELECTION_MS)) {
+    for (bool announced = false;; pause_ms(ELECTION_MS)) {
         a.electing = false;
         for (unsigned i = 0; i < a.count && !lasting_error(&a); i++) {
             prefer_leader(&a, i);
@@ -117,7 +119,13 @@ int enroll_ask(struct io_loop *loop, const struct cluster *cluster, struct kv_en
         }
         int err = summarize(&a);
         bool may_pass = err == QE_NOT_LEADER || (err == -ETIMEDOUT && cluster->patient);
-        if (!may_pass || clock_now(io_clock(loop)) >= deadline) return err;
+        uint64_t now = clock_now(io_clock(loop));
+        if (!may_pass || now >= deadline) return err;
+        if (err == -ETIMEDOUT && !announced) {
+            notice("%s", out->explanation);
+            diagnose_wait(NULL, (deadline - now) / NS_PER_MS);
+            announced = true;
+        }
         out->explanation[0] = '\0';
     }
 }

@@ -54,13 +54,15 @@ uint64_t preview_space_needed(const struct cluster_facts *f, const struct foreca
 
 struct words preview_space_advice(const struct cluster_facts *f, const struct forecast_change *change, uint64_t member)
 {
-    struct words w;
-    uint64_t bytes = preview_space_needed(f, change, member);
-    if (bytes)
-        snprintf(w.text, sizeof w.text, "add %.12s to node %" PRIu64, sized(bytes).text, member);
-    else
-        snprintf(w.text, sizeof w.text, "add %.12s to each storage member",
-                 sized(preview_space_needed(f, change, 0)).text);
+    struct words w = {"add disks"};
+    const struct forecast after = preview_forecast(f, change);
+    uint64_t for_one = preview_space_needed(f, change, member), for_each = preview_space_needed(f, change, 0);
+    if (after.too_small_is_unknown)
+        snprintf(w.text, sizeof w.text, "start node %" PRIu64 ", which has not reported its size", after.too_small);
+    else if (for_one)
+        snprintf(w.text, sizeof w.text, "add %.12s to node %" PRIu64, sized(for_one).text, member);
+    else if (for_each)
+        snprintf(w.text, sizeof w.text, "add %.12s to each storage member", sized(for_each).text);
     return w;
 }
 

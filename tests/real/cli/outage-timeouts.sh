@@ -53,5 +53,8 @@ say "no node runs"
 halt_all
 start_all 1s
 all_exit_with 3
-expect 3 "waiting for up to 2 s" q copies --timeout 2s
+for command in copies scrub "token list"; do
+    read -ra words <<<"$command"
+    expect 3 "waiting for up to [1-3] s" q "${words[@]}" --timeout 2s
+done
 outlast_until start 1 2 3

@@ -49,6 +49,14 @@ refused "would not fit" disk replace "$D/store1.1" tiny --dir m1
 refused "exists" snapshot create kept
 refused "no snapshot" snapshot delete absent
 refused "absent" undelete --replace --from kept "$M/data" "$M/absent"
+state >earlier
+halt m2
+halt m3
+expect 1 "no leader is reachable. Nothing was changed" q disk replace "$D/store1.1" tiny --dir m1
+q up --dir m2
+q up --dir m3
+await "all(m['reachable'] for m in members)"
+state | diff earlier -
 refused "would not fit" disk remove "$D/store1.1" --dir m1
 add_named_space 1
 q disk remove "$D/store1.1" --dir m1
@@ -74,7 +82,9 @@ halt m3
 await "not member[3]['reachable']"
 disk 4 220M
 join=(join "$(q token create --replace 3)" --dir m4 --data "$D/n4" --address "$(addr 3)" --no-mount)
-for _ in 1 2; do refused "too small" "${join[@]}"; done
+refused "too small" "${join[@]}"
+mount -o remount,size=300M "$D/n4" # The data alone would fit, but not beside the log's reserve.
+refused "too small" "${join[@]}"
 add_named_space 4
 q "${join[@]}"
 seats_are "$C" "1:voter 2:voter 4:voter"
