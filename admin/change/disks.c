@@ -58,7 +58,7 @@ static struct disk_note note_of(const struct change *c, const struct status_disk
 
 /* Returns the data that lacks a copy and is not on this node. The node is complete once it has disclaimed what it lost,
  * so the census has to tell. The copies of a member that is merely off count, because they are not this node's work. */
-static uint64_t lacking_bytes(const struct change *c)
+static uint64_t lacking_bytes(const struct change *c, bool counts_lost)
 {
     const struct safety_view view = copies_view(c->in->facts);
     struct forecast_input in;
@@ -68,12 +68,13 @@ static uint64_t lacking_bytes(const struct change *c)
     plan_set own = budget_find(b, c->intent.node);
     for (plan_set set = 0; set <= b->all; set++)
         if (!(set & own) && plan_count(set) < b->k) bytes += census_bytes(&in.census, set);
-    return max_u64(bytes, status_or(c->in->node->missing_bytes, 0));
+    bytes = max_u64(bytes, status_or(c->in->node->missing_bytes, 0));
+    return plan_minus(bytes, counts_lost ? 0 : census_bytes(&in.census, 0));
 }
 
 static bool lacks_nothing(const struct change *c)
 {
-    return has_leader(c) && status_is(c->in->node->file_data, "complete") && !lacking_bytes(c);
+    return has_leader(c) && status_is(c->in->node->file_data, "complete") && !lacking_bytes(c, true);
 }
 
 /* Only the members to which lost data is assigned look for it, so the report of another one may be all there is. */
@@ -82,16 +83,6 @@ static bool is_loss_reported(const struct change *c)
     bool by_any = false;
     change__each_node(n, c) by_any |= n->answered && status_nonzero(n->status.lost_parts);
     return status_nonzero(c->in->node->lost_parts) || (by_any && status_is(c->in->node->file_data, "complete"));
-}
-
-/* Returns whether the node lacks only data that no member has. */
-static bool lacks_only_lost_data(const struct change *c)
-{
-    const struct safety_view view = copies_view(c->in->facts);
-    struct forecast_input in;
-    if (!has_leader(c) || !is_loss_reported(c)) return false;
-    safety_input(&view, &in);
-    return lacking_bytes(c) <= census_bytes(&in.census, 0);
 }
 
 /* Returns for how long the figure has not changed. */
@@ -319,12 +310,10 @@ enum step_result change__await_own_copies(struct change *c)
     static const char format[] = "%s is in use, but some data has not regained its copies; `quorumfs status` shows why";
     const char *path = c->intent.disks.added;
     if (!path[0] || !c->intent.disks.removed[0]) return STEP_DONE;
-    /* The census counts a whole band if one block of it is lost, so its figure would overstate a loss. */
-    bool only_lost = lacks_only_lost_data(c);
-    uint64_t bytes = lacking_bytes(c);
-    uint64_t stalled = only_lost ? change__track(c, bytes) : report(c, path, bytes, "left to fetch");
+    bool has_loss = has_leader(c) && is_loss_reported(c);
+    uint64_t bytes = lacking_bytes(c, !has_loss), stalled = report(c, path, bytes, "left to fetch");
     if (stalled >= REPORTED_MS && lacks_nothing(c)) return STEP_DONE;
-    bool only_warns = c->intent.force || only_lost;
+    bool only_warns = c->intent.force || (has_loss && !bytes);
     if (stalled <= (only_warns ? NOTICE_MS : STALL_MS)) return STEP_PENDING;
     if (!only_warns) return change__fail(c, EXIT_FAILED, format, path);
     change__warn(c, format, path);
