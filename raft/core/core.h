@@ -216,6 +216,7 @@ struct raft_config {
     uint64_t window_bytes;          /* unacknowledged payload towards one follower */
     uint32_t thin_bytes;            /* the smallest entry that travels thin (thinning.c); 0: none does */
     uint64_t backlog_bytes;         /* A late follower that lacks more than this always catches up thin. */
+    uint64_t room_step;             /* The acknowledged space of followers whose disks fill together can differ by this. */
     uint64_t seed;
     /* How many entries from `first` to at most `last` have together at most bytes_max bytes (at least 1); *bytes is
      * their sum. Asked only for entries of the log. */

@@ -64,7 +64,6 @@ struct raft__thinning {
     uint64_t flight_at;     /* when that was measured */
 };
 struct raft__sparing {
-    uint64_t room_step; /* see thinning.h */
     uint64_t resumes_at;
     uint64_t commit, moved_at; /* when the commit index last rose, or had no reason to */
     uint64_t busy_at;          /* when parts of an uncommitted entry last reached a storage voter */

@@ -103,8 +103,6 @@ static bool catches_up(const struct raft *r, const struct raft_peer *p)
 
 static bool is_full(const struct raft_peer *p) { return p->thinning.state == RAFT__FULL; }
 
-void raft_set_room_step(struct raft *r, uint64_t bytes) { r->sparing.room_step = bytes; }
-
 bool raft_is_full(struct raft *r, uint64_t id)
 {
     const struct raft_peer *p = raft__peer(r, id);
@@ -119,7 +117,7 @@ bool raft_ack_early(struct raft *r)
 
 static uint64_t may_have_room(const struct raft *r, const struct raft_peer *p)
 {
-    return !p->room || p->room > 1 + r->sparing.room_step;
+    return !p->room || p->room > 1 + r->config.room_step;
 }
 
 /* If the others are about to be full too, the cushion takes the last writes, so that those get all their copies. */
@@ -175,7 +173,7 @@ static bool commits_stall(const struct raft *r)
 
 void raft__thinning_lead(struct raft *r)
 {
-    r->sparing = (struct raft__sparing){.room_step = r->sparing.room_step};
+    r->sparing = (struct raft__sparing){0};
     for (struct raft_peer *p = r->peers; p < r->peers + r->npeers; p++)
         p->thinning = (struct raft__thinning){.traits = p->thinning.traits, .thin_last = r->terms.last};
 }

@@ -4,8 +4,6 @@
 
 #include "raft/core/core.h"
 
-/* Sets how far the acknowledged space of followers can differ although their disks fill together. */
-void raft_set_room_step(struct raft *r, uint64_t bytes);
 /* Returns whether the follower's thin messages must omit all file data, even where that saves no traffic. */
 bool raft_is_full(struct raft *r, uint64_t id);
 /* Lets a follower that is still storing entries acknowledge, and so report its space, in its next step. Returns whether

@@ -585,14 +585,13 @@ static struct raft *make_core(struct node *n, struct raft_recovered *from)
         .window_bytes = 8 * MIB,
         .thin_bytes = node__thin_bytes(n),
         .backlog_bytes = n->cfg.inflight_bytes / 16,
+        .room_step = node_room_step(n) / 2, /* Acknowledgements give half of the free space. */
         .seed = prng_u64(&n->rng),
         .span = log_span,
         .span_arg = n->log,
         .trace = n->trace,
     };
-    struct raft *core = raft_new(&rc, from);
-    raft_set_room_step(core, node_room_step(n) / 2); /* Acknowledgements give half of the free space. */
-    return core;
+    return raft_new(&rc, from);
 }
 
 static void init_reads_and_timers(struct node *n)

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "kv/server/server.h"
-#include "raft/core/thinning.h"
+#include "raft/core/core_priv.h"
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
@@ -188,7 +188,7 @@ static void full_and_down(uint64_t seed)
     series_run(c, &s, KV_PUT, slice_of(bytes, 100), 3, 1);
     unsigned l = (unsigned)sim_leader(c);
     struct sim_server *full = &c->servers[(l + 1) % 3], *sound = &c->servers[(l + 2) % 3];
-    raft_set_room_step(c->servers[l].node->core, UINT64_MAX - 1); /* Like 0.7.0, it sends file data to a full follower. */
+    c->servers[l].node->core->config.room_step = UINT64_MAX - 1; /* Like 0.7.0, it sends file data to a full follower. */
     sim_disk_capacity(full->disk, 8 * MIB);
     for (unsigned i = 0; i < 60; i++) {
         snprintf(key, sizeof key, "m%u", i);

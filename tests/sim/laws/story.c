@@ -1,7 +1,7 @@
 /* story.c - see story.h. */
 #include "tests/sim/laws/story.h"
 
-#include "raft/core/thinning.h"
+#include "raft/core/core_priv.h"
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"
 
@@ -91,7 +91,7 @@ void story_remove_reserve(struct laws *w, unsigned id)
 
 void story_ignore_full_followers(struct laws *w, unsigned id)
 {
-    raft_set_room_step(story_machine(w, id)->server->node->core, UINT64_MAX - 1);
+    story_machine(w, id)->server->node->core->config.room_step = UINT64_MAX - 1;
 }
 
 uint64_t story_beyond_cushion(struct laws *w, unsigned id, uint64_t bytes)
