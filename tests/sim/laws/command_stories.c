@@ -554,7 +554,10 @@ static void failed_join_is_undone(uint64_t seed)
     const struct change_intent join = {CHANGE_JOIN, .node = laws_id(m)};
     sim_disk_capacity(m->server->disk, LAWS_SYSTEM_BYTES);
     sim_server_start(w->cluster, m->server->at);
-    REQUIRE(w, laws_run_command(w, join) == EXIT_FAILED && strstr(w->command.problem.text, "more free space"));
+    REQUIRE(w, laws_run_command(w, join) == EXIT_FAILED && strstr(w->command.problem.text, "was not added"));
+    const struct change_intent unchecked = {CHANGE_JOIN, .node = join.node,
+                                            .force = true}; /* as if the data grew later */
+    REQUIRE(w, laws_run_command(w, unchecked) == EXIT_FAILED && strstr(w->command.problem.text, "more free space"));
     laws_sleep(w, 2000);
     REQUIRE(w, !m->member && m->off);
     sim_disk_capacity(m->server->disk, 3 * LAWS_WRITTEN_MAX);
