@@ -36,6 +36,11 @@ struct planner {
 
 static struct slice key_of(const struct fs_attr *attr) { return slice_of(&attr->ino, sizeof attr->ino); }
 
+static bool is_marked(const struct planner *p, const struct fs_attr *file)
+{
+    return omap_get(p->marked, key_of(file), &(struct slice){0});
+}
+
 /* ---- comparing two objects ---- */
 
 /* Returns false at the end. */
@@ -78,7 +83,7 @@ static bool same_contents(struct planner *p, const struct backup__member *wanted
 {
     const struct fs_attr *a = &wanted->attr, *b = &present->attr;
     if (!S_ISREG(a->mode)) return a->rdev == b->rdev && slice_eq(buf_slice(&wanted->link), buf_slice(&present->link));
-    if (omap_get(p->marked, key_of(b), &(struct slice){0})) return false;
+    if (is_marked(p, b)) return false;
     if (a->ino == b->ino && a->version == b->version) return true;
     return a->mtime == b->mtime && backup__same_contents(p->job, wanted, present, p->tags);
 }
@@ -127,6 +132,7 @@ static void add_step(struct planner *p, enum backup__action action, const struct
                                 .uid = present ? present->attr.uid : 0,
                                 .gid = present ? present->attr.gid : 0,
                                 .is_directory = present && S_ISDIR(present->attr.mode),
+                                .has_kept_pages = present && is_marked(p, &present->attr),
                                 .surplus_xattrs = surplus};
     put_bytes(&step.path, buf_slice(path));
     buf_append(&p->steps, &step, sizeof step);

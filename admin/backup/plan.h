@@ -19,6 +19,7 @@ struct backup__step {
     uint64_t version;     /* of `ino` */
     uint32_t uid, gid;    /* likewise */
     bool is_directory;    /* in the current tree */
+    bool has_kept_pages;  /* A mount writes them to `ino` as soon as there is space. */
     struct buf path;
     struct buf surplus_xattrs; /* ACTION_ATTRIBUTES: slice32 names */
 };

@@ -85,15 +85,34 @@ static void remove_path(struct replacement *r, const struct backup__step *step, 
     buf_free(&shown);
 }
 
+/* Any other step could free the space for a file's kept pages, and their write would stop the rollback. */
+static bool goes_first(const struct replacement *r, const struct backup__step *step)
+{
+    return step->has_kept_pages && r->plan.count > 1;
+}
+
+static void remove_files_with_kept_pages(struct replacement *r, uint64_t top_parent)
+{
+    for (size_t i = 0; i < r->plan.count && !r->copier.job->err; i++) {
+        struct backup__step *step = &r->plan.steps[i];
+        if (!goes_first(r, step)) continue;
+        check(step->action == ACTION_REMOVE || step->action == ACTION_REPLACE);
+        remove_path(r, step, step->parent ? step->parent : top_parent);
+        if (step->action == ACTION_REPLACE) step->action = ACTION_ADD;
+    }
+}
+
 /* The steps are taken backwards, so that a directory is empty when its turn comes. */
 static void remove_surplus(struct replacement *r, uint64_t top_parent)
 {
     uint64_t checked = 0;
     bool has_space = false, has_quotas = false;
     struct omap *cramped = find_cramped_owners(r);
+    remove_files_with_kept_pages(r, top_parent);
     for (size_t i = r->plan.count; i-- > 0 && !r->copier.job->err;) {
         struct backup__step *step = &r->plan.steps[i];
         uint64_t parent = step->parent ? step->parent : top_parent;
+        if (goes_first(r, step)) continue;
         if (step->action == ACTION_REPLACE && parent != checked) {
             has_space = has_space_for_both(r, checked = parent);
             has_quotas = omap_count(cramped) && backup__quotas_apply(r->copier.job, parent);
