@@ -452,9 +452,8 @@ static void take_step(struct prng *rng, bool syncs, uint8_t value)
     if (kind == 19 && prng_chance(rng, 20)) kill_leader();
 }
 
-static void run_seed(uint64_t seed)
+static void run_shortage(enum shortage kind, uint64_t seed)
 {
-    const enum shortage kind = (enum shortage)(seed % SHORTAGES);
     struct prng rng;
     prng_seed(&rng, seed);
     begin((enum mode)(seed % MODES), (enum mode)(seed / MODES % MODES));
@@ -469,9 +468,14 @@ static void run_seed(uint64_t seed)
     end(0);
 }
 
+static void run_seed(uint64_t seed)
+{
+    for (enum shortage kind = 0; kind < SHORTAGES; kind++) run_shortage(kind, seed * SHORTAGES + kind);
+}
+
 static void test_two_mounts_map_the_same_files(void **state)
 {
-    sim_seeds(1, (uint64_t)SHORTAGES * MODES * 2, run_seed);
+    sim_seeds(1, (uint64_t)MODES * MODES, run_seed);
     for (unsigned kind = 0; kind < SHORTAGES && !getenv("QFS_SEED"); kind++)
         assert_true(refused_reads[kind] && shared_files[kind]);
 }
