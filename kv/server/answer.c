@@ -10,6 +10,7 @@
 #include "kv/server/access.h"
 #include "kv/server/advice.h"
 #include "kv/server/any_node.h"
+#include "kv/server/clients.h"
 #include "kv/server/feed.h"
 #include "kv/server/listings.h"
 #include "kv/server/locks.h"
@@ -254,6 +255,7 @@ static void read_store(struct kv__query *q, const struct kv_statfs *disk, struct
         if (q->op.code == KV_ENTRY_READ) kv__listings_start(listings, q, res);
         else kv__query(st, &q->op, disk, res);
     }
+    if (q->op.code == KV_KEPT_LIST) kv__clients_list_kept(q->server, &q->op, res);
     kv__kept_hide_holes(st, q->call.session, &res->reply.attr);
 }
 

@@ -2,9 +2,12 @@
 #include "kv/server/clients.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "base/address.h"
+#include "kv/path.h"
 #include "kv/status.h"
+#include "kv/store/kept_rows.h"
 
 enum {
     VERSION_MAX = 31,
@@ -27,7 +30,7 @@ struct kv__client_row {
     uint32_t connections;
     uint64_t left_at;
     uint64_t counts[STATUS_CLIENT_COUNTERS];
-    struct buf kept; /* the value of the line mount_kept.N */
+    struct buf kept; /* the last KV_FRAME_KEPT */
     uint64_t kept_until;
 };
 
@@ -179,26 +182,94 @@ bool kv__clients_introduce(struct kv__conn *c, struct slice payload)
 
 /* ---- kept pages ---- */
 
+struct kept_report {
+    uint64_t files, bytes;
+    struct reader paths;
+};
+
+static struct kept_report decode_report(struct slice payload)
+{
+    struct kept_report report = {.paths = reader_of(payload)};
+    report.files = get_u64(&report.paths);
+    report.bytes = get_u64(&report.paths);
+    return report;
+}
+
+static struct kept_report report_of(const struct kv__conn *c)
+{
+    bool is_current = c->row && clock_now(c->server->clock) < c->row->kept_until;
+    return is_current ? decode_report(buf_slice(&c->row->kept)) : (struct kept_report){0};
+}
+
 bool kv__clients_note_kept(struct kv__conn *c, struct slice payload)
 {
-    struct reader in = reader_of(payload);
-    uint64_t files = get_u64(&in), bytes = get_u64(&in);
+    struct reader in = decode_report(payload).paths;
+    for (unsigned i = 0; i < KV_KEPT_PATHS_MAX && reader_left(&in); i++) in.bad |= get_slice16(&in).n > FS_KEY_MAX;
+    if (!reader_done(&in)) return false;
     update_row(c);
     buf_clear(&c->row->kept);
-    buf_printf(&c->row->kept, "%" PRIu64 " %" PRIu64 " ", files, bytes);
-    for (unsigned i = 0; i < KV_KEPT_PATHS_MAX && reader_left(&in); i++) {
-        char path[KEPT_PATH_MAX + 1];
-        set_text(path, sizeof path, get_slice16(&in));
-        buf_printf(&c->row->kept, "%s%s", i ? "\t" : "", path);
+    put_bytes(&c->row->kept, payload);
+    c->row->kept_until = clock_now(c->server->clock) + KV_KEPT_REPORT_NS;
+    return true;
+}
+
+static bool put_path(void *paths, struct slice key)
+{
+    put_u16(paths, (uint16_t)(1 + key.n));
+    put_u8(paths, '/');
+    put_bytes(paths, key);
+    return false;
+}
+
+/* The mount's own names are wrong once another client has renamed or replaced a file. */
+static void find_marked_paths(const struct kv__conn *c, struct buf *paths)
+{
+    const struct fs *fs = &c->server->store->fs;
+    unsigned count = 0;
+    for (struct kv__mark mark = {0}; count < KV_KEPT_PATHS_MAX && kv__mark_next(fs->map, &mark);) {
+        const size_t before = paths->n;
+        if (mark.session != c->session) continue;
+        fs_keys(fs, mark.ino, put_path, paths);
+        if (paths->n == before) put_slice16(paths, slice_str("a file without a path"));
+        count++;
     }
-    c->row->kept_until = files && reader_done(&in) ? clock_now(c->server->clock) + KV_KEPT_REPORT_NS : 0;
-    return reader_done(&in);
 }
 
 void kv__clients_describe_kept(const struct kv__conn *c, unsigned n, struct buf *out)
 {
-    if (c->row && clock_now(c->server->clock) < c->row->kept_until)
-        buf_printf(out, "mount_kept.%u %.*s\n", n, (int)c->row->kept.n, (const char *)c->row->kept.p);
+    struct kept_report report = report_of(c);
+    struct buf marked = {0};
+    char path[KEPT_PATH_MAX + 1];
+    if (report.files == 0) return;
+    find_marked_paths(c, &marked);
+    if (marked.n) report.paths = reader_of(buf_slice(&marked));
+    buf_printf(out, "mount_kept.%u %" PRIu64 " %" PRIu64 " ", n, report.files, report.bytes);
+    for (unsigned i = 0; reader_left(&report.paths); i++) {
+        set_text(path, sizeof path, get_slice16(&report.paths));
+        buf_printf(out, "%s%s", i ? "\t" : "", path);
+    }
+    buf_printf(out, "\n");
+    buf_free(&marked);
+}
+
+/* The reported paths start at the root of the mount, so those of a mounted sub-directory cannot be looked up. */
+void kv__clients_list_kept(const struct kv_server *s, const struct kv_op *op, struct kv__result *res)
+{
+    const struct slice top = slice_of(op->name.p, op->name.n - (op->name.n > 0));
+    struct fs_attr file;
+    if (op->ino) return;
+    list_for_each(link, &s->conns)
+    {
+        const struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (c->version >= kv_version_of(LEVEL_0_9) || !c->mount_mode || c->mount_mode & KV_MOUNT_SUBDIR) continue;
+        for (struct kept_report report = report_of(c); report.files && reader_left(&report.paths);) {
+            struct slice key = get_slice16(&report.paths);
+            if (kv_path_next(&key).n || !kv_path_contains(top, key) || fs_walk(&s->store->fs, key, &file)) continue;
+            if (S_ISREG(file.mode))
+                kv_kept_file_encode(&(struct kv_kept_file){file.ino, slice_str(c->row->is.name), key}, &res->data);
+        }
+    }
+    res->reply.data = buf_slice(&res->data);
 }
 
 /* ---- counting ---- */

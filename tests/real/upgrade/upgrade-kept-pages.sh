@@ -34,6 +34,8 @@ for mount in early late; do
     until_ok 30 is_refused never/v/$mount
     expect 1 'quota exceeded' "$OLD" kv -C "$C" get v/$mount
 done
+backup_warns() { q backup -C "$C" --quiet all.tar 2>&1 | grep 'lacks .* /v/never'; }
+until_ok 10 backup_warns
 
 q volume set -C "$C" /v --size 1M
 for mount in early late; do has_stores never/v/$mount; done
