@@ -14,6 +14,8 @@
 /* A virtual attribute of every file: the statistics of the mount as JSON. The kernel checks no permissions for this
  * namespace, so reading it from the mount point needs no answer from the cluster. */
 #define MOUNT_STATS_XATTR "system.quorumfs.stats"
+/* Reading this empty attribute writes back the dirty pages of all mappings. It is for root and the owner of the mount. */
+#define MOUNT_WRITE_BACK_XATTR "system.quorumfs.write-back"
 
 struct mount_options {
     const char *mountpoint;

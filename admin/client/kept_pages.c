@@ -14,11 +14,12 @@
 #include "admin/client/mount_table.h"
 #include "admin/client/words.h"
 #include "mount/mount.h"
+#include "util/fatal.h"
 #include "util/text.h"
 
-#define REMEDY "free space, raise the quota, or delete the files that `quorumfs status` names"
+#define REMEDY "free space or raise the quota; `quorumfs status` names the files"
 
-enum { LIST_MS = 5000, PROBE_S = 2, RETRY_MS = 1500 };
+enum { LIST_MS = 5000, PROBE_S = 5, WRITE_BACK_S = 20, RETRY_MS = 1500 };
 
 /* ---- warnings ---- */
 
@@ -120,24 +121,38 @@ static void *read_stats(void *point)
     return length < 0 ? NULL : json_loadb(text, (size_t)length, 0, NULL);
 }
 
-/* A thread makes the call, because a frozen mount never replies. */
-static uint64_t kept_bytes_at(const char *point)
+/* Unlike syncfs(2), this call lets the process exit while the cluster is down. */
+static void *write_back(void *point)
+{
+    getxattr(point, MOUNT_WRITE_BACK_XATTR, NULL, 0);
+    free(point);
+    return NULL;
+}
+
+/* A thread makes the call, because a frozen mount never replies. Returns false if it takes too long. */
+static bool call_mount(const char *point, void *(*call)(void *point), time_t seconds, void **result)
 {
     pthread_t thread;
+    fatal_unless(pthread_create(&thread, NULL, call, str_printf("%s", point)) == 0, "start a thread");
+    if (pthread_timedjoin_np(thread, result, &(struct timespec){.tv_sec = time(NULL) + seconds}) == 0) return true;
+    pthread_detach(thread);
+    return false;
+}
+
+static uint64_t kept_bytes_at(const char *point)
+{
     void *stats = NULL;
-    char *path = str_printf("%s", point);
-    if (pthread_create(&thread, NULL, read_stats, path) != 0)
-        stats = read_stats(path);
-    else if (pthread_timedjoin_np(thread, &stats, &(struct timespec){.tv_sec = time(NULL) + 1 + PROBE_S}) != 0)
-        pthread_detach(thread);
+    call_mount(point, read_stats, PROBE_S, &stats);
     uint64_t bytes = (uint64_t)json_number_value(json_object_get(stats, "kept_bytes"));
     json_decref(stats);
     return bytes;
 }
 
-int kept_pages_check_mount(const char *point)
+int kept_pages_check_mount(const char *point, bool force)
 {
-    uint64_t bytes = kept_bytes_at(point);
+    if (!call_mount(point, write_back, force ? PROBE_S : WRITE_BACK_S, NULL))
+        fprintf(stderr, "quorumfs: warning: the mount %s has not confirmed that its mapped files are stored\n", point);
+    uint64_t bytes = force ? 0 : kept_bytes_at(point);
     for (uint64_t before = UINT64_MAX; bytes && bytes < before; bytes = kept_bytes_at(point)) {
         before = bytes;
         pause_ms(RETRY_MS);
@@ -151,6 +166,7 @@ int kept_pages_check_mount(const char *point)
 
 struct local_check {
     struct cluster cluster;
+    bool force;
     int code;
 };
 
@@ -159,13 +175,22 @@ static void check_mount(void *local_check, const struct mount_entry *mount)
     struct local_check *c = local_check;
     struct cluster source;
     if (c->code || mount->bound[0] || cluster_read(mount->source, &source)) return;
-    if (source.dir[0] ? strcmp(source.dir, c->cluster.dir) == 0 : machine_shares_address(&source, &c->cluster))
-        c->code = kept_pages_check_mount(mount->point);
+    bool has_dirs = source.dir[0] && c->cluster.dir[0];
+    if (has_dirs ? strcmp(source.dir, c->cluster.dir) == 0 : machine_shares_address(&source, &c->cluster))
+        c->code = kept_pages_check_mount(mount->point, c->force);
 }
 
-int kept_pages_check_machine(const char *dir)
+/* Without its directory, the cluster also matches the mounts of other members on this machine. */
+void kept_pages_write_back(const struct cluster *cluster)
 {
-    struct local_check c = {0};
+    struct local_check c = {.cluster = *cluster, .force = true};
+    c.cluster.dir[0] = 0;
+    mount_table_each(check_mount, &c);
+}
+
+int kept_pages_check_machine(const char *dir, bool force)
+{
+    struct local_check c = {.force = force};
     if (cluster_load(dir, &c.cluster) == 0) mount_table_each(check_mount, &c);
     return c.code;
 }

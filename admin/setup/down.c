@@ -182,12 +182,12 @@ int up_stop_http(const char *dir)
 }
 
 /* The other mounts keep running. A stopped process is resumed, so that it can reply. */
-static int check_kept_pages(const char *dir)
+static int check_kept_pages(const char *dir, bool force)
 {
     struct machine m;
     if (!pidfile_signal(machine_path(dir, "mnt.pid").text, SIGCONT)) return EXIT_OK;
     bool has_point = machine_exists(dir) && machine_load(dir, &m) == EXIT_OK && m.mount[0];
-    return kept_pages_check_mount(has_point ? m.mount : machine_path(dir, "mnt").text);
+    return kept_pages_check_mount(has_point ? m.mount : machine_path(dir, "mnt").text, force);
 }
 
 int down_run(const struct down_args *a)
@@ -198,7 +198,7 @@ int down_run(const struct down_args *a)
     if (setup_local_members(&cluster)) return EXIT_FAILED;
     int lock = up_lock(cluster.dir);
     if (lock < 0) return EXIT_FAILED;
-    int code = a->force ? EXIT_OK : check_kept_pages(cluster.dir);
+    int code = check_kept_pages(cluster.dir, a->force);
     if (!code) code = up_stop_mounts(cluster.dir, a->wait_ms, a->force);
     if (!code) {
         code = remove_dead_mount(cluster.dir);

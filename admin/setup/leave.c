@@ -145,7 +145,7 @@ int setup_leave(const char *dir, bool force, bool dry_run)
                     machine_subject(&m));
     struct token_grant grant;
     bool knows_grant = rejoin_find_grant(&m, &grant);
-    if (!force && m.stage < STAGE_LEAVING) code = kept_pages_check_machine(m.dir);
+    if (m.stage < STAGE_LEAVING) code = kept_pages_check_machine(m.dir, force);
     if (!code && dry_run)
         code = preview(&m, force);
     else if (!code && m.stage != STAGE_LEFT)

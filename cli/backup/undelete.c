@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "admin/client/kept_pages.h"
 #include "base/format.h"
 #include "cli/backup/advice.h"
 #include "cli/backup/in_use.h"
@@ -387,6 +388,7 @@ int cmd_undelete(int argc, char **argv)
     if (!code && undelete_needs_mount(c.spec, parsed.operands[0], c.replace)) return run_as_user(&c, &parsed);
     if (!code) code = select_cluster(&c, parsed.operands[0]);
     if (code) return code;
+    if (c.replace) kept_pages_write_back(&c.scope.cluster);
     cli_client_open(&c.client, &c.scope.cluster, "undelete");
     c.job.loop = c.client.loop;
     c.job.kv = c.client.kv;

@@ -3,6 +3,8 @@
  * The requests that wait here hold page locks. They wait only for the cluster's reply to a change, which needs none. */
 #include "mount/kernel/mapped.h"
 
+#include <unistd.h>
+
 /* ---- changes that bypass the pages ---- */
 
 void mount__mapped_change(struct request *r, struct byte_range range)
@@ -79,6 +81,30 @@ void mount__mapped_flush(struct request *r, void (*resume)(struct request *r))
     if (r->off >= n->pages.size || !pages__cached(&n->pages) || !mount__node_has_writer(r->m, n, WRITER_ANY))
         return resume(r);
     mount__refresh_range(r, r->off, n->pages.size - r->off, resume);
+}
+
+/* The files are taken in the order of their numbers, and r->off is the last one. */
+static void flush_next_file(struct request *r)
+{
+    r->node = NULL;
+    list_for_each(link, &r->m->handles)
+    {
+        const struct handle *h = container_of(link, struct handle, link);
+        struct node *n = h->node;
+        if (!mount__slot(&r->m->ledger, h->id)->writable || !pages__cached(&n->pages) || !n->pages.size) continue;
+        if (n->ino > r->off && (!r->node || n->ino < r->node->ino)) r->node = n;
+    }
+    if (!r->node) return mount__reply_xattr(r, slice_str(""));
+    r->off = r->node->ino;
+    mount__refresh_range(r, 0, r->node->pages.size, flush_next_file);
+}
+
+void mount__mapped_flush_all(struct request *r)
+{
+    uid_t caller = fuse_req_ctx(r->req)->uid;
+    if (caller != 0 && caller != getuid()) return mount__reply_err(r, -EPERM);
+    r->off = 0;
+    flush_next_file(r);
 }
 
 bool mount__mapped_is_writing(const struct request *r)

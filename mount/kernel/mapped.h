@@ -21,6 +21,8 @@ bool mount__mapped_allows_fault(const struct request *r);
  * writes that they had already started, which the second function finds. */
 void mount__mapped_flush(struct request *r, void (*resume)(struct request *r));
 bool mount__mapped_is_writing(const struct request *r);
+/* Answers a GETXATTR of MOUNT_WRITE_BACK_XATTR. */
+void mount__mapped_flush_all(struct request *r);
 
 /* Writes back the dirty pages in `data` at r->off, except for overwritten bytes, and replies. Pages that the cluster
  * refuses are kept (cache/kept.h). */

@@ -8,6 +8,7 @@
  * look the name up again and judge by itself. */
 #include "mount/caller/caller.h"
 #include "mount/caller/loader.h"
+#include "mount/kernel/mapped.h"
 #include "mount/locks.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
@@ -140,6 +141,21 @@ static void send_open(struct request *r)
     mount__send(r);
 }
 
+static void begin_open(struct request *r)
+{
+    r->node = mount__node_get(r->m, r->call.op.ino);
+    node_open(r->m, r->node);
+    mount__loader_identify(r, send_open);
+}
+
+/* A search for holes writes dirty pages back, which changes the file's times. If that happened after the open, tar(1)
+ * would report that the file has changed while it was read. */
+static bool may_search_holes(const struct request *r)
+{
+    const struct fs_attr *attr = &r->node->attr;
+    return (r->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY && attr->blocks * S_BLKSIZE < attr->size;
+}
+
 void mount__op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     if (mount__refuse_open(req, ino, fi->flags)) return;
@@ -149,8 +165,8 @@ void mount__op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (!r) return;
     r->fi = *fi;
     r->node = n;
-    node_open(m, n);
-    mount__loader_identify(r, send_open);
+    if (may_search_holes(r)) return mount__mapped_flush(r, begin_open);
+    begin_open(r);
 }
 
 void mount__op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)

@@ -5,6 +5,7 @@
  * because older nodes neither inherit nor clear them. */
 #include "mount/activity.h"
 #include "mount/caller/owner.h"
+#include "mount/kernel/mapped.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
 #include "mount/ops/ops_quota.h"
@@ -125,6 +126,7 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 {
     uint64_t skipped;
     if (strcmp(name, MOUNT_STATS_XATTR) == 0) return get_virtual(req, ino, size, mount__stats_reply);
+    if (strcmp(name, MOUNT_WRITE_BACK_XATTR) == 0) return get_virtual(req, ino, size, mount__mapped_flush_all);
     if (strcmp(name, MOUNT_ACTIVITY_XATTR) == 0) return get_virtual(req, ino, size, mount__activity_reply);
     if (mount__quota_name(name, &skipped)) return get_quotas(req, ino, size, skipped);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);

@@ -12,6 +12,11 @@ limit() { q volume set "$M/v" --size "$1"; }
 limit 4K
 store_mapped "$keeper/v/app/table"
 
+say "status follows a rename on another machine"
+mv "$M/v/app/table" "$M/v/rotated"
+expect 0 'keeps 64.* /v/rotated' q status -C "$C"
+mv "$M/v/rotated" "$M/v/app/table"
+
 say "copies name the file"
 expect 0 'snapshot lacks .* /v/app/table, .* host2:' q snapshot create -C "$C" during
 expect 0 'backup lacks .* /v/app/table' q backup -C "$C" --quiet all.tar
@@ -31,9 +36,39 @@ q member ok-to-stop -C "$C" 2 --wait 10s
 limit 1M
 for mount in "$keeper" "$M"; do head -c 64K /dev/zero | cmp - "$mount/v/app/table"; done
 
+say "the space that a rollback frees does not let the pages in, although a reader keeps asking for them"
+touch "$M"/v/app/{1..200}
+q snapshot create -C "$C" good
+rm "$M"/v/app/{1..200}
+head -c 1M /dev/zero >"$M/v/app/log"
+sync "$M/v/app/log"
+store_mapped "$keeper/v/app/table"
+expect 1 'quota exceeded' cat "$M/v/app/table"
+until cat "$M/v/app/table" &>/dev/null; do :; done &
+q undelete -C "$C" --replace --from good "$M/v/app"
+wait $!
+head -c 64K /dev/zero | cmp - "$keeper/v/app/table"
+
+say "the dirty pages of a running program do not undo a rollback"
+hold_mapped "$keeper/v/live"
+q snapshot create -C "$C" clean
+q undelete -C "$C" --replace --from clean "$M/v/live"
+release_mapped
+head -c 64K /dev/zero | cmp - "$M/v/live"
+
+say "down stores them"
+hold_mapped "$keeper/v/live"
+q down --dir m2
+release_mapped
+has_stores "$M/v/live"
+q up --dir m2
+q member ok-to-stop -C "$C" 2 --wait 60s
+
 say "the machine stops once the quota is raised"
 limit 4K
-store_mapped "$keeper/v/saved"
+hold_mapped "$keeper/v/saved"
+expect 1 "keeps refused data" q member ok-to-stop -C "$C" 2
+release_mapped
 expect 1 "raise the quota" q down --dir m2
 limit 1M
 q down --dir m2

@@ -52,4 +52,4 @@ class DirtyPages(unittest.TestCase):
         self.check_command(f"cp '{self.path}' '{self.copy}'")
 
     def test_tar(self):
-        self.check_command(f"tar -cSPf - '{self.path}' | tar -xOPf - >'{self.copy}'")
+        self.check_command(f"tar -cSPf '{self.path}.tar' '{self.path}' && tar -xOPf '{self.path}.tar' >'{self.copy}'")

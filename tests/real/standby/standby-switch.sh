@@ -4,6 +4,7 @@
 # A planned switch to a site that nobody can dial, a switch back, and a failback after a forced promotion.
 # shellcheck source=tests/real/lib/sites.sh
 . "$TOP/tests/real/lib/sites.sh"
+. "$TOP/tests/real/lib/mapped.sh"
 make_cluster --writeback node
 connect_sites 1
 head -c 8M /dev/urandom >"$M/large"
@@ -13,6 +14,14 @@ copy_now
 first_copy=$(wan_bytes)
 
 say "a planned switch loses nothing"
+q volume create -C "$C" /small --size 4K
+store_mapped "$M/small/array"
+q snapshot create -C "$C"
+expect 0 "copy lacks .* /small/array" vault standby sync
+expect 0 "copy lacks .* /small/array" q standby sync -C "$C"
+expect 1 "could never store" q standby demote -C "$C"
+q volume set -C "$C" /small --size 1M
+sync "$M/small/array"
 expect 1 "has not been demoted" vault standby promote
 q volume create -C "$C" /scratch --no-snapshots
 echo temporary >"$M/scratch/file"
