@@ -40,7 +40,7 @@ def write_table(name: str, rows: float, keys: int) -> None:
     degrees = [f"{n / 10}\n" for n in range(-500, 500)]
     with open(name, "w", buffering=1 << 20) as file:
         file.write("station,degrees\n")
-        file.writelines(f"station {int(random.random() * keys)},{text}" for text in random.choices(degrees, k=int(rows)))
+        file.writelines(f"station {int(random.random() * keys)},{end}" for end in random.choices(degrees, k=int(rows)))
 
 
 def job(build: Path, options: str, table: str, output: str) -> list[object]:
@@ -57,7 +57,8 @@ def cost_of(output: str, command: list[object]) -> Cost:
 def take_turns(commands: dict[str, list[object]], rounds: int) -> list[Cost]:
     """Each command is listed under its output. Returns their median costs."""
     turns = [[cost_of(*entry) for entry in commands.items()] for _ in range(rounds)]
-    return [Cost(*map(statistics.median, zip(*costs))) for costs in zip(*turns)]
+    return [Cost(statistics.median(c.wall for c in costs), statistics.median(c.processor for c in costs))
+            for costs in zip(*turns)]
 
 
 def check_figures() -> None:
