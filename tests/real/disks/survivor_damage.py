@@ -1,7 +1,7 @@
 """Damages the directories that survivor-damage.sh has left, and compares what comes back with the originals in files/.
 
-The second argument is the number of pages to try at each end of each kind. Every line of a file has its name, so a page shows
-which files it may cost."""
+The second argument is the number of pages to try at each end of each kind. Every line of a file has its name, so a
+page shows which files it may cost."""
 import collections
 import io
 import os
@@ -44,7 +44,8 @@ def export(*more, **env):
     named, dropped = set(re.findall("has lost data: (.*)", said)), bool(re.search(DROPPED, said))
     assert named <= lost if dropped else named == lost, said
     assert result.returncode == (7 if lost or dropped else 0), said
-    seen.update(word for word in ("bad sector", "bad pages", "cannot be confirmed", "earlier point", "drops") if word in said)
+    faults = "bad sector", "bad pages", "cannot be confirmed", "earlier point", "drops"
+    seen.update(word for word in faults if word in said)
     return lost, dropped
 
 
@@ -135,7 +136,8 @@ def try_two_survivors():
     fresh_copy("n2")
     shutil.copytree(CLUSTER / "n3", "other")
     for folder, text in ("copy", b"<new11>000009"), ("other", b"<new14>000009"):
-        zero(*next((path, number) for path in Path(folder).glob("seg-*") for number, page in enumerate(pages_of(path)) if text in page))
+        zero(*next((path, number) for path in Path(folder).glob("seg-*")
+                   for number, page in enumerate(pages_of(path)) if text in page))
     assert export() == ({"new11"}, False)
     assert export("--from-survivor", "other") == (set(), False)
     assert not recover("--from-survivor", "other")
