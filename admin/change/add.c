@@ -5,8 +5,7 @@
 #include "admin/client/diagnose.h"
 #include "admin/client/member_name.h"
 
-#define SAME_SPACE_DIVISOR 100 /* The figures of equal disks differ by less than this part of their size. */
-#define LAST_SEGMENTS      4u
+#define SAME_SPACE_DIVISOR 100    /* The figures of equal disks differ by less than this part of their size. */
 #define QUIET_MS           1000u  /* A shorter wait shows no progress. */
 #define RECLAIM_MS         10000u /* A node that has just caught up may still be freeing space. */
 
@@ -170,27 +169,11 @@ enum step_result change__check_size(struct change *c)
                         c->intent.node, sized(before.avail_bytes).text, sized(after.avail_bytes).text);
 }
 
-/* A successor fetches its data as bands, and leaves its last segments to new writes. Those are held against it only as
- * far as it is smaller than the other members, so that a full cluster accepts a machine like its own. */
-static struct forecast_change without_last_segments(const struct change *c)
-{
-    const struct safety_view view = copies_view(c->in->facts);
-    struct forecast_change proposal = c->proposal;
-    struct forecast_input in;
-    const struct budget *b = &in.census.budget;
-    safety_input(&view, &in);
-    uint64_t unusable = c->intent.leaves && !proposal.join.witness ? LAST_SEGMENTS * b->segment_bytes : 0;
-    plan_for_each(m, b->eligible & b->reachable) unusable =
-        min_u64(unusable, plan_minus(b->members[m].capacity, proposal.join.capacity));
-    proposal.join.capacity = plan_minus(proposal.join.capacity, unusable);
-    return proposal;
-}
-
 /* A node that only adds space is welcome even if the data still does not fit. */
-static bool is_too_small(const struct change *c, const struct forecast_change *proposal)
+static bool is_too_small(const struct change *c)
 {
     const struct forecast before = preview_forecast(c->in->facts, NULL);
-    const struct forecast after = preview_forecast(c->in->facts, proposal);
+    const struct forecast after = preview_forecast(c->in->facts, &c->proposal);
     bool must_fit = c->intent.leaves || (after.copies > before.copies && c->intent.kind == CHANGE_JOIN);
     return (must_fit && after.too_small == c->intent.node) || (before.writes && !after.writes);
 }
@@ -201,8 +184,7 @@ enum step_result change__check_capacity(struct change *c)
 {
     if (!c->is_new || !c->proposal.join.disk_bytes || c->brings_stores || c->intent.force) return STEP_DONE;
     if (safety_has_faulty_disk(c->in->node)) return STEP_DONE; /* Such a member limits no writes. */
-    const struct forecast_change proposal = without_last_segments(c);
-    uint64_t needed = is_too_small(c, &proposal) ? preview_space_needed(c->in->facts, &proposal, c->intent.node) : 0;
+    uint64_t needed = is_too_small(c) ? preview_space_needed(c->in->facts, &c->proposal, c->intent.node) : 0;
     if (!needed) return STEP_DONE;
     return change__fail(c, EXIT_FAILED,
                         "node %" PRIu64

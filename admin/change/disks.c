@@ -313,6 +313,11 @@ enum step_result change__await_own_copies(struct change *c)
     bool has_loss = has_leader(c) && is_loss_reported(c);
     uint64_t bytes = lacking_bytes(c, !has_loss), stalled = report(c, path, bytes, "left to fetch");
     if (stalled >= REPORTED_MS && lacks_nothing(c)) return STEP_DONE;
+    if (!has_leader(c) && stalled > NOTICE_MS && status_is(c->in->node->file_data, "complete")) {
+        change__warn(c, "note: %s is in use, but no leader is reachable to confirm the copies; see `quorumfs status`",
+                     path);
+        return STEP_DONE;
+    }
     bool only_warns = c->intent.force || (has_loss && !bytes);
     if (stalled <= (only_warns ? NOTICE_MS : STALL_MS)) return STEP_PENDING;
     if (!only_warns) return change__fail(c, EXIT_FAILED, format, path);

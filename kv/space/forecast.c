@@ -273,6 +273,23 @@ static void settle(struct census *c, uint64_t readable, uint64_t unreadable, uin
     census_spread(c, excess, holders, copies ? copies - 1 : 0);
 }
 
+/* A member that fetches bands leaves its last segments to new writes. Those are held against it only as far as it is
+ * smaller than all others, so that a full cluster accepts a machine like its own. */
+static struct budget without_last_segments(const struct budget *b, plan_set fetching, uint64_t total)
+{
+    enum { LAST_SEGMENTS = 4 };
+    struct budget result = *b;
+    plan_for_each(m, fetching & b->eligible)
+    {
+        uint64_t own = b->members[m].capacity, unusable = min_u64(LAST_SEGMENTS * b->segment_bytes, total);
+        for (unsigned other = 0; other < b->nmembers; other++)
+            if (other != m && b->eligible & b->reachable & plan_one(other))
+                unusable = min_u64(unusable, plan_minus(b->members[other].capacity, own));
+        result.members[m].capacity = plan_minus(own, unusable);
+    }
+    return result;
+}
+
 static struct excess apply(struct forecast_input *in, const struct census *before, const struct forecast_change *change)
 {
     const struct budget *b = &in->census.budget;
@@ -282,9 +299,12 @@ static struct excess apply(struct forecast_input *in, const struct census *befor
     census_count(&in->census, b->reachable & ~wiped, by_copies);
     change_members(in, change);
     bool moves_data = change->leave || change->join.id || change->disk.member || b->k != k;
-    bool fits = !moves_data || (change->leave && !change->disk.member && fits_in_place(before, b));
+    plan_set fetching = b->k > k && b->has_bands ? b->all : 0;
+    if (change->leave && !budget_find(&before->budget, change->join.id)) fetching |= budget_find(b, change->join.id);
+    const struct budget tight = without_last_segments(b, fetching, total);
+    bool fits = !moves_data || (change->leave && !change->disk.member && fits_in_place(before, &tight));
     struct excess excess = {0};
-    if (!fits) excess = excess_after(&before->budget, b, total - by_copies[0], change->disk.member);
+    if (!fits) excess = excess_after(&before->budget, &tight, total - by_copies[0], change->disk.member);
     if (moves_data) settle(&in->census, total - by_copies[0], by_copies[0], excess.bytes);
     return excess;
 }

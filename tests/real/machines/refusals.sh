@@ -49,17 +49,18 @@ refused "would not fit" disk replace "$D/store1.1" tiny --dir m1
 refused "exists" snapshot create kept
 refused "no snapshot" snapshot delete absent
 refused "absent" undelete --replace --from kept "$M/data" "$M/absent"
-state >earlier
 halt m2
 halt m3
 expect 1 "no leader is reachable. Nothing was changed" q disk replace "$D/store1.1" tiny --dir m1
+[ -z "$(ls -A tiny)" ] || die "the refused disk was prepared"
+filesystem large 900M
+expect 0 "no leader is reachable to confirm" q disk replace "$D/store1.1" large --dir m1
 q up --dir m2
 q up --dir m3
 await "all(m['reachable'] for m in members)"
-state | diff earlier -
-refused "would not fit" disk remove "$D/store1.1" --dir m1
+refused "would not fit" disk remove large --dir m1
 add_named_space 1
-q disk remove "$D/store1.1" --dir m1
+q disk remove large --dir m1
 writes
 
 say "the size of an absent member is not guessed after a restart"

@@ -300,6 +300,25 @@ static void names_an_amount_that_suffices(void **state)
     assert_in_range(gib(forecast_space_needed(&in, &four, 0)), 21, 25);
 }
 
+static void fetched_data_leaves_the_last_segments_free(void **state)
+{
+    const struct {
+        unsigned others, size, data;
+        bool fits;
+    } rows[] = {{100, 32, 30, false}, {100, 35, 30, true}, {32, 32, 30, true}, {100, 3, 1, true}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct layout l = {2, {rows[i].others, rows[i].others, rows[i].size}, 0, {{A | B, rows[i].data}}};
+        const struct forecast_change raise = {.settings = COPIES(KV_COPIES_AUTO, 1)};
+        const struct forecast_change replace = {
+            .leave = 3, .promote = {4}, .join = {4, false, rows[i].size * GIB, rows[i].size * GIB}};
+        for (; l.copies <= 3; l.copies++) {
+            struct forecast_input in = input_of(&l, (struct faults){0});
+            in.census.budget.segment_bytes = GIB;
+            EXPECT(forecast_of(&in, l.copies == 2 ? &raise : &replace).excess_bytes == 0, rows[i].fits);
+        }
+    }
+}
+
 static void a_spare_learner_limits_no_writes(void **state)
 {
     const struct layout replacing = {3, {100, 100, 100, 30}, 0, {{A | B | D, 30}}};
@@ -389,6 +408,7 @@ int main(void)
         cmocka_unit_test(names_an_absent_member_that_is_too_small),
         cmocka_unit_test(assumes_no_size_for_an_absent_member),
         cmocka_unit_test(names_an_amount_that_suffices),
+        cmocka_unit_test(fetched_data_leaves_the_last_segments_free),
         cmocka_unit_test(a_spare_learner_limits_no_writes),
         cmocka_unit_test(copies_that_stay_need_no_space),
         cmocka_unit_test(decodes_only_a_whole_census),
