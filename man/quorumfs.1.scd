@@ -119,7 +119,7 @@ space. If the data would not fit, or the free space would fall by more than 1 % 
 warns, and the cluster keeps two copies until you run *copies auto*. This exception applies only if three voters
 have remained and the new machine replaces no other.
 
-A machine whose disks are so small that all writes would fail is refused before it becomes a member. The message
+A machine whose disks are too small for its part of the data is refused before it becomes a member. The message
 names an amount of space that suffices. Add it and repeat the command, or run *leave* on that machine.
 
 ## token
