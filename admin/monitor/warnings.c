@@ -124,8 +124,7 @@ static void check_volume(struct problems *list, const struct status_volume *row)
 {
     const struct problem_case found = {.kind = "volume", .name = row->exact_path, .advice = ""};
     check_limits(list, PROBLEM_VOLUME_FILLING, found, &row->volume.used, &row->volume.limit);
-    if (row->has_public_keys)
-        PROBLEM_ADD(list, KEYS_READABLE, .kind = "volume", .name = row->exact_path, .event = row->volume.id);
+    if (row->has_public_keys) PROBLEM_ADD(list, KEYS_READABLE, .kind = "volume", .name = row->exact_path);
 }
 
 /* Returns the arguments by which `quota set` selects a user or group, or "" for a volume. */

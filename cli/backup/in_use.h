@@ -11,7 +11,8 @@ int in_use_report(struct cli_client *client, uint64_t timeout_ms, struct buf *fi
 /* The same for the locked keys at or below `path`, such as "/services/vault". It also warns of those that are elsewhere
  * in the same top directory of the volume, because one lock often guards all keys of a program. */
 int in_use_report_keys(struct cli_client *client, uint64_t timeout_ms, const char *path, const char *prefix);
-/* Ends the sessions that hold keys at or below `path`, and prints them. Returns 0 or an error. */
+/* Ends the sessions that hold keys at or below `path`, and prints them. It waits for their lock delays, in which
+ * their programs may still write, and no successor gets the keys for as long again. Returns 0 or an error. */
 int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const char *path);
 
 #endif

@@ -427,6 +427,7 @@ static void begin_run(struct run *r, const struct kv__store *st, const struct kv
                       .index = 1};
     r->refusal = count < 0 ? count : kv__entries_begin(st, op, &r->entries);
     kv_entries_reply_begin(&res->data);
+    if (!r->refusal && writer) kv__entry_service_begin(&r->entries, st->cluster);
     if (!r->refusal && writer) check_delays(r, op);
     if (!r->refusal && writer && count > 1) check_trees(r, op);
     r->steps = reader_of(r->failures.n ? slice_str("") : op->data);

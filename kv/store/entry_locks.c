@@ -64,6 +64,28 @@ void kv__entry_locks_maintain(const struct kv__entries *v, uint64_t now)
 
 /* ---- grace periods ---- */
 
+/* Returns the longest delay of the locks that have moved with their volume. A new volume may have taken its place. */
+static uint64_t delay_of_moved_locks(const struct fs *fs)
+{
+    struct buf root = {0}, key = {0};
+    struct kv__entry_session holder;
+    struct kv__entries v;
+    uint64_t delay = 0;
+    for (uint64_t volume = 0; (volume = kv__entry_rows_after(fs, volume));) {
+        struct kv__hold_cursor cursor = {0};
+        if (!open_volume(fs, volume, &root, &v)) continue;
+        for (unsigned n = 0; n < MAINTAINED_HOLDS && kv__entry_hold_next(&v, &cursor, &key); n++) {
+            const struct kv__found found = look_up(&v, buf_slice(&key));
+            bool has_moved = found.file.created > max_u64(found.file.named, found.file.changed);
+            if (has_moved && kv__entry_session_load(&v, found.holder, &holder))
+                delay = max_u64(delay, delay_of(&holder));
+        }
+    }
+    buf_free(&root);
+    buf_free(&key);
+    return delay;
+}
+
 /* A volume that has sessions already comes from an upgrade, which has kept its locks. */
 void kv__entry_service_begin(const struct kv__entries *v, uint64_t now)
 {
@@ -72,6 +94,7 @@ void kv__entry_service_begin(const struct kv__entries *v, uint64_t now)
     kv__entry_service_load(v->fs, 0, &service);
     service.stamp = kv__entry_session_next(v, &(struct kv__entry_session){0}) ? 0 : v->fs->stamp;
     service.began_at = now;
+    service.opens_at = max_u64(service.opens_at, now + (service.stamp ? delay_of_moved_locks(v->fs) : 0));
     kv__entry_service_save(v->fs, v->volume, &service);
 }
 
@@ -88,7 +111,7 @@ bool kv__entry_is_in_grace(const struct kv__entries *v, struct slice key, uint64
     if (now < service.opens_at) return true;
     if (now >= service.began_at + KV_LOCK_DELAY_NS) return false;
     const struct fs_entry file = look_up(v, key).file;
-    return file.label.lock_index && file.changed < service.stamp;
+    return file.exists && file.changed < service.stamp;
 }
 
 bool kv__entry_locks_prepare(const struct kv__store *st, const struct kv_op *op)

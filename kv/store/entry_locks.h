@@ -5,9 +5,9 @@
  *
  *   - Its file loses its name, which makes the hold void. The lock delay starts when the store *retires* that hold: in
  *     the next maintenance, and at the latest when a change uses the key.
- *   - Its volume continues without its sessions. After a promotion, `recover` or the deletion of a volume with
- * sessions, all keys have a *grace period*. In a restored or copied volume, the keys that have ever been locked have
- * one. */
+ *   - Its volume continues without its sessions. All keys have a *grace period* after a promotion or `recover`, and in
+ *     a volume that may replace a deleted or renamed one. In a restored or copied volume, the existing keys have one.
+ */
 #ifndef QFS_KV_STORE_ENTRY_LOCKS_H
 #define QFS_KV_STORE_ENTRY_LOCKS_H
 

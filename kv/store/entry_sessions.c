@@ -67,16 +67,18 @@ static void renew(const struct kv__store *st, const struct kv__entries *v, struc
 
 /* A file that cannot be deleted, such as an immutable one, stays. Its label makes the key absent. */
 static void end_hold(const struct kv__entry_writer *w, const struct kv__entries *v, const struct kv_entry_session *s,
-                     const struct kv__found *found)
+                     const struct kv__found *found, uint64_t delay)
 {
-    uint64_t delay = min_u64(s->lock_delay_ns, KV_LOCK_DELAY_MAX_NS);
     if (!s->deletes || kv__entry_delete(w, v, found->key, buf_slice(&found->path))) kv__entry_release(w, v, found);
     if (delay) kv__entry_delay(v, found->key, w->st->cluster + delay);
 }
 
-/* Only the numbers of `s` are used, because its texts borrow from the map. */
-static void end_session(const struct kv__entry_writer *w, const struct kv__entries *v, const struct kv_entry_session *s)
+/* Only the numbers of `s` are used, because its texts borrow from the map. A rollback asks for a further delay, to
+ * keep successors away while it runs. */
+static void end_session(const struct kv__entry_writer *w, const struct kv__entries *v, const struct kv_entry_session *s,
+                        uint64_t further_delay)
 {
+    uint64_t delay = min_u64(s->lock_delay_ns, KV_LOCK_DELAY_MAX_NS) + min_u64(further_delay, KV_LOCK_DELAY_MAX_NS);
     struct buf keys = {0};
     struct kv__found found = {0};
     kv__entry_holds(v, s->id, &keys);
@@ -84,7 +86,7 @@ static void end_session(const struct kv__entry_writer *w, const struct kv__entri
         const struct slice key = get_slice16(&in);
         kv__entry_retire_hold(v, key, w->st->cluster);
         if (kv__entry_find(v, key, &found) == 0 && kv_uuid_is_set(found.holder))
-            end_hold(w, v, s, &found);
+            end_hold(w, v, s, &found, delay);
         else
             kv__entry_unhold(v, found.key);
     }
@@ -114,7 +116,7 @@ static int act(const struct kv__entry_writer *w, const struct kv__entries *v, ui
     case KV_SESSIONS_DESTROY:
     case KV_SESSIONS_EXPIRE:
         if (kv__entry_session_load(v, request->id, &s) && (action == KV_SESSIONS_DESTROY || is_due(&s, st->cluster)))
-            end_session(w, v, &s.is);
+            end_session(w, v, &s.is, st->level >= LEVEL_0_9 ? request->lock_delay_ns : 0);
         return 0;
     default:
         return -EINVAL;

@@ -6,10 +6,10 @@
 . "$TOP/tests/real/lib/remedy.sh"
 make_cluster node
 gateway a --node-name host1
-vault=$(new_session a '{"Name": "Vault", "TTL": "1h", "LockDelay": "60s"}')
+vault=$(new_session a '{"Name": "Vault", "TTL": "1h", "LockDelay": "10s"}')
 other=$(new_session a '{"TTL": "1h"}')
 puts a "vault/core/lock?acquire=$vault" host1
-puts a "vault/member?acquire=$(new_session a '{"TTL": "1h", "Behavior": "delete"}')" host1
+puts a "vault/member?acquire=$(new_session a '{"TTL": "1h", "Behavior": "delete", "LockDelay": "0s"}')" host1
 api a PUT "kv/vault2/[1-300]?acquire=$other" >/dev/null
 puts a vault/core/keyring old
 q snapshot create -C "$C" before
@@ -28,8 +28,13 @@ expect 0 "warning: /services/vault/core/lock is locked" roll_back --dry-run --fo
 expect 0 "lock is locked.*restart that program" roll_back --dry-run /services/vault/core/keyring
 gets '^new 200$' a GET "kv/vault/core/keyring?raw"
 watch_key a "vault/core/lock?consistent"
-expect 0 "ended the session $vault" roll_back --force /services/vault
+roll_back --force /services/vault 2>said &
+rollback=$!
 woken '"Value":"aG9zdDE=","CreateIndex"'
+sleep 1
+puts a vault/core/keyring "saved by the holder as it stops"
+exits_with 0 $rollback
+expect 0 "ended the session $vault" cat said
 gets '^old 200$' a GET "kv/vault/core/keyring?raw"
 gets ' 404$' a PUT "session/renew/$vault"
 gets ' 404$' a GET kv/vault/member
@@ -46,9 +51,7 @@ advises keys-readable 'chmod o='
 chmod o= "$M/services"
 resolved keys-readable
 chmod 711 "$M/services"
-advises keys-readable 'status --clear'
-follow "status --clear"
-resolved keys-readable
+advises keys-readable 'chmod o='
 
 say "recover"
 q down --dir "$C"

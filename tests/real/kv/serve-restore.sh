@@ -10,7 +10,7 @@ q init --standby "$(q token create -C "$C" --standby)" --dir "$V" --address "$(a
 gateway primary
 start_gateway standby "$QFS" kv serve /services -C "$V" --listen 127.0.0.1:0
 deleting=$(new_session primary '{"TTL": "24h", "Behavior": "delete"}')
-releasing=$(new_session primary '{"TTL": "24h"}')
+releasing=$(new_session primary '{"TTL": "24h", "LockDelay": "40s"}')
 puts primary "leader?acquire=$deleting" one
 puts primary "lock?acquire=$releasing&flags=7" kept
 puts primary state/.lock inner
@@ -36,7 +36,7 @@ say "a planned switch to the standby"
 gets 'is a standby.* 500$' standby GET kv/state
 gets 'is a standby.* 500$' standby PUT session/create
 watch_key primary "leader?raw"
-q standby demote -C "$C"
+expect 0 "/services/lock may need 40 s" q standby demote -C "$C"
 woken 'is a standby.* 500$'
 gets 'is a standby.* 500$' primary PUT "session/renew/$deleting"
 q standby sync --dir "$V"

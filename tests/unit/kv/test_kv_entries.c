@@ -547,15 +547,18 @@ static void a_new_volume_respects_the_locks_of_a_deleted_one(void **state)
     assert_delayed("k", 3 * S);
 }
 
+static void a_new_volume_respects_the_locks_of_a_renamed_one(void **state)
+{
+    assert_int_equal(lock("k", rig_create(&rig, (struct kv_entry_session){.lock_delay_ns = 3 * S})), 0);
+    succeed(renaming(FS_ROOT_INO, "v", "old"));
+    succeed(kv_op_volume_create(FS_ROOT_INO, VOLUME, &(struct fs_volume){0}, 0, 0));
+    assert_delayed("k", 3 * S);
+}
+
 static void a_restored_lock_has_a_grace_period(void **state)
 {
-    const uint8_t locked_once[17] = {[8] = 1};
-    succeed(op_put("v/plain", "x"));
-    succeed(op_put("v/k", "x"));
-    succeed((struct kv_op){.code = KV_SETXATTR,
-                           .ino = inode_of("v/k"),
-                           .name = slice_str(FS_ENTRY_XATTR),
-                           .data = {locked_once, sizeof locked_once}});
+    succeed(op_put("v/k", "restored"));
+    set("plain");
     assert_int_equal(lock("plain", rig_create(&rig, (struct kv_entry_session){0})), 0);
     assert_delayed("k", KV_LOCK_DELAY_NS);
 }
@@ -1022,6 +1025,7 @@ int main(void)
         TEST(a_full_volume_has_a_reserve),
         TEST(a_lock_that_loses_its_file_has_a_delay),
         TEST(a_new_volume_respects_the_locks_of_a_deleted_one),
+        TEST(a_new_volume_respects_the_locks_of_a_renamed_one),
         TEST(a_restored_lock_has_a_grace_period),
         TEST(a_long_listing_shows_one_moment),
         TEST(long_components_are_listed_in_order),
