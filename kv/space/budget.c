@@ -245,12 +245,6 @@ uint64_t budget_available(const struct budget *b)
 {
     plan_set optional = faulty(b) | spare_learners(b);
     plan_for_each(m, b->present) optional |= has_lost_reserve(b, m) ? plan_one(m) : 0;
-    /* A rebuild that waits for its source is a fault too, but no reason to count on the space of witnesses. */
-    plan_for_each(m, b->reachable)
-    {
-        plan_set others = budget_takers(b) & ~optional & ~plan_one(m);
-        if (b->members[m].stranded && plan_count(others) >= b->min) optional |= plan_one(m);
-    }
     return available_despite(b, optional);
 }
 

@@ -25,7 +25,6 @@ struct plan_member {
     bool complete; /* It is reachable, follows the log, and lacks no data that the cluster relies on it for. */
     bool degraded; /* One of its data disks is missing or has failed. */
     bool stalled;  /* It has stopped fetching the bands that it was assigned. */
-    bool stranded; /* It is not complete, and waits for bands of which no copy is reachable. The plan sets this. */
     struct shortage shortage;
     uint64_t capacity;      /* the live bytes that it could store in all */
     uint64_t disk_bytes;    /* the size of its disks; 0 until it has reported */

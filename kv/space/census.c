@@ -37,7 +37,7 @@ static const size_t flags[] = {MEMBER(voter),     MEMBER(witness), MEMBER(out), 
 #define NFLAGS (sizeof flags / sizeof *flags)
 
 /* The shortage follows the flags. Releases up to 0.7.0 know only its first bit, and derive the rest from free_bytes. */
-enum { IMPOSED_BIT = NFLAGS, MEMORY_BIT, CAUSE_SHIFT, CAUSE_MASK = 3, STRANDED_BIT = CAUSE_SHIFT + 2 };
+enum { IMPOSED_BIT = NFLAGS, MEMORY_BIT, CAUSE_SHIFT, CAUSE_MASK = 3 };
 
 static uint32_t bits_of(struct shortage s)
 {
@@ -54,7 +54,7 @@ static struct shortage shortage_in(uint32_t bits)
 static void put_member(struct buf *out, const struct budget *b, unsigned m)
 {
     const struct plan_member *member = &b->members[m];
-    uint32_t bits = bits_of(member->shortage) | (uint32_t)member->stranded << STRANDED_BIT;
+    uint32_t bits = bits_of(member->shortage);
     for (unsigned i = 0; i < NFLAGS; i++) bits |= *(const bool *)((const char *)member + flags[i]) ? 1u << i : 0;
     put_u64(out, member->id);
     put_u32(out, bits);
@@ -71,7 +71,6 @@ static void get_member(struct reader *in, struct budget *b, unsigned m)
     member->id = get_u64(in);
     uint32_t bits = get_u32(in);
     for (unsigned i = 0; i < NFLAGS; i++) *(bool *)((char *)member + flags[i]) = bits >> i & 1;
-    member->stranded = bits >> STRANDED_BIT & 1;
     member->capacity = get_u64(in);
     member->disk_bytes = get_u64(in);
     member->shortage = shortage_in(bits);

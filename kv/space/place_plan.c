@@ -76,7 +76,6 @@ void plan_survey(struct plan *p, const struct plan_input *in)
             plan_for_each(m, p->budget.all & ~b->holders) p->budget.transit[m] += b->bytes;
         }
     }
-    plan_for_each(m, p->budget.reachable & ~p->budget.complete) p->budget.members[m].stranded = p->stranded[m] > 0;
     discount_lost_data(p);
 }
 

@@ -315,7 +315,7 @@ static void rebuild_regains_the_space_that_repairs_have_taken(uint64_t seed)
 static void waiting_rebuild_limits_the_writes_that_need_it(uint64_t seed)
 {
     struct laws *w = rebuild_beside_a_failure(seed, 11 * MIB / 2);
-    REQUIRE(w, laws_copies(w)->avail_bytes > 2 * MIB);
+    REQUIRE(w, laws_copies(w)->avail_bytes < MIB);
     for (unsigned id = 4; id <= 5; id++) sim_disk_capacity(story_machine(w, id)->server->disk, 100 * MIB);
     story_require_two_copies(w, 60);
     laws_sleep(w, LAWS_NOTICE_MS);
