@@ -17,6 +17,7 @@ struct sim_bands {
     uint64_t applied;
     uint64_t destroyed_at[SIM_SERVERS_MAX]; /* No confirmation of a later generation was made with a lost disk. */
     struct sim_band_counts counts;
+    struct sim_losses losses;
     char unsettled[128];
 };
 
@@ -30,8 +31,12 @@ struct sim_bands *sim_bands_new(struct sim_cluster *c)
 void sim_bands_free(struct sim_bands *k)
 {
     kv__store_free(k->store);
+    for (unsigned i = 0; i < SIM_SERVERS_MAX; i++) free(k->losses.destroyed[i].v);
+    free(k->losses.lost.v);
     free(k);
 }
+
+struct sim_losses *sim_losses_of(const struct sim_cluster *c) { return &c->bands->losses; }
 
 struct sim_band_counts sim_bands_counts(const struct sim_cluster *c) { return c->bands->counts; }
 
@@ -150,7 +155,7 @@ void sim_check_claim(const struct sim_server *s, const struct band_claim *claim)
     if (claim->holding == BAND_EXCUSED && c->opt.loses_bands) return;
     snprintf(event, sizeof event, "server %u confirms band %" PRIu64, s->at + 1, b.last);
     struct ranges live = sim_bands_live(c, b.first, b.last);
-    if (c->losses->is_complete && claim->holding == BAND_COMPLETE && !has_all(s, &b))
+    if (sim_losses_of(c)->is_complete && claim->holding == BAND_COMPLETE && !has_all(s, &b))
         sim_fail(c, "%s, although it knows that it lacks data", event);
     check_durable(s, b.generation, &live, event);
     c->bands->counts.confirmations += live.n > 0;
@@ -173,9 +178,7 @@ static void check_keepers(const struct sim_server *s, const struct band *b, cons
         bool all_destroyed = !sim_is_lost(c, live->v[i]);
         for (uint32_t k = 0; k < b->keepers.n; k++)
             all_destroyed &= sim_is_destroyed(&c->servers[b->keepers.ids[k] - 1], live->v[i]);
-        if (!all_destroyed) continue;
-        sim_review_losses(c);
-        break;
+        sim_losses_of(c)->needs_review |= all_destroyed;
     }
     c->bands->counts.drops++;
 }

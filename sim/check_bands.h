@@ -16,7 +16,8 @@ struct sim_band_counts {
 
 struct sim_bands *sim_bands_new(struct sim_cluster *c);
 void sim_bands_free(struct sim_bands *k);
-void sim_bands_forked(struct sim_cluster *c); /* Committed entries have been lost. */
+void sim_bands_forked(struct sim_cluster *c);                  /* Committed entries have been lost. */
+struct sim_losses *sim_losses_of(const struct sim_cluster *c); /* see losses.h */
 struct sim_band_counts sim_bands_counts(const struct sim_cluster *c);
 
 /* A confirming server has the assignment and the band's data durably. */

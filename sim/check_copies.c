@@ -40,7 +40,7 @@ void sim_check_copy(const struct sim_server *s, const char *event)
 {
     struct comparison x = {.copy = s, .source = most_advanced(s->cluster, s), .event = event};
     if (!x.source || !s->kv || !s->node || s->node->in.active ||
-        (s->node->data->refill.last.lost_bytes && !s->cluster->losses->is_complete))
+        (s->node->data->refill.last.lost_bytes && !sim_losses_of(s->cluster)->is_complete))
         return;
     struct fs fs = {.map = kv_server_map(x.source->kv)};
     fs_all_ranges(&fs, compare_range, &x);

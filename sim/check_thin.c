@@ -54,7 +54,7 @@ void sim_check_thin_filled(const struct sim_server *s, uint64_t index)
     const struct node *n = s->node;
     if (n->applied < index)
         sim_fail(s->cluster, "server %u is filled before it has applied the thin entry %" PRIu64, s->at + 1, index);
-    if (n->in.active || (n->data->refill.last.lost_bytes && !s->cluster->losses->is_complete) || s->suspect ||
+    if (n->in.active || (n->data->refill.last.lost_bytes && !sim_losses_of(s->cluster)->is_complete) || s->suspect ||
         s->cluster->opt.trusts_claims)
         return;
     struct ranges live = sim_bands_unsettled(s->cluster, index);

@@ -17,7 +17,6 @@
 #include "sim/box.h"
 #include "sim/check_bands.h"
 #include "sim/check_log.h"
-#include "sim/losses.h"
 #include "sim/stores.h"
 #include "sim/story.h"
 
@@ -182,7 +181,6 @@ struct sim_cluster *sim_cluster_new(const struct sim_options *opt)
     c->net = sim_net_new(c->world, &net);
     c->checks = sim_checks_new(c);
     c->bands = sim_bands_new(c);
-    c->losses = xcalloc(1, sizeof *c->losses);
     sim_after_step(c->world, check_damage_records, c);
     for (unsigned i = 0; i < opt->n; i++) server_init(c, i);
     return c;
@@ -195,7 +193,6 @@ void sim_cluster_free(struct sim_cluster *c)
         sim_disk_free(c->servers[i].disk);
         sim_stores_free(c->servers[i].stores);
     }
-    sim_losses_free(c->losses);
     sim_bands_free(c->bands);
     sim_checks_free(c->checks);
     sim_net_free(c->net);

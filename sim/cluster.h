@@ -94,7 +94,6 @@ struct sim_cluster {
     struct sim_server servers[SIM_SERVERS_MAX];
     struct sim_checks *checks;
     struct sim_bands *bands; /* see check_bands.h */
-    struct sim_losses *losses;
     struct trace trace; /* the cluster's own lines */
     uint64_t crashes, crashes_inside, fatal_ends, starts, snapshots, repairs, relayed_bytes;
     uint64_t thin_entries; /* that servers have appended */

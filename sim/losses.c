@@ -7,24 +7,9 @@
 #include "sim/check_log.h"
 #include "sim/remains.h"
 
-static bool overlaps(const struct ranges *set, struct node_range r)
-{
-    for (size_t i = 0; i < set->n; i++)
-        if (set->v[i].index == r.index && set->v[i].off < r.off + r.n && r.off < set->v[i].off + set->v[i].n)
-            return true;
-    return false;
-}
-
 static void add(struct ranges *set, struct node_range r) { data_ranges_push(set, r.index, r.off, r.n); }
 
 static struct ranges live_ranges(struct sim_cluster *c) { return sim_bands_live(c, 1, sim_applied_last(c->checks)); }
-
-bool sim_is_destroyed(const struct sim_server *s, struct node_range range)
-{
-    return overlaps(&s->cluster->losses->destroyed[s->at], range);
-}
-
-bool sim_is_lost(const struct sim_cluster *c, struct node_range range) { return overlaps(&c->losses->lost, range); }
 
 bool sim_has_lost_data(struct sim_cluster *c)
 {
@@ -38,7 +23,7 @@ bool sim_has_lost_data(struct sim_cluster *c)
 /* Opens the remains at their first use. */
 static bool stores(const struct sim_server *s, struct sim_remains *remains, struct node_range r)
 {
-    if (!s->incarnation || s->cluster->losses->removed[s->at]) return false;
+    if (!s->incarnation || sim_losses_of(s->cluster)->removed[s->at]) return false;
     if (!remains->world) sim_remains_open(remains, s);
     return sim_remains_have(remains, r, sim_applied_at(s->cluster->checks, r.index)->data->p);
 }
@@ -58,7 +43,7 @@ void sim_record_fault(const struct sim_server *s, struct ranges before)
 {
     struct ranges after = sim_stored_ranges(s);
     for (size_t i = 0; i < before.n; i++)
-        if (!overlaps(&after, before.v[i])) add(&s->cluster->losses->destroyed[s->at], before.v[i]);
+        if (!sim_overlaps(&after, before.v[i])) add(&sim_losses_of(s->cluster)->destroyed[s->at], before.v[i]);
     free(before.v);
     free(after.v);
     sim_review_losses(s->cluster);
@@ -66,12 +51,12 @@ void sim_record_fault(const struct sim_server *s, struct ranges before)
 
 void sim_record_repairs(const struct sim_server *s)
 {
-    struct ranges *destroyed = &s->cluster->losses->destroyed[s->at], left = {0};
+    struct ranges *destroyed = &sim_losses_of(s->cluster)->destroyed[s->at], left = {0};
     if (!destroyed->n) return;
     struct sim_remains remains = {0};
     struct ranges live = live_ranges(s->cluster);
     for (size_t i = 0; i < live.n; i++)
-        if (overlaps(destroyed, live.v[i]) && !stores(s, &remains, live.v[i])) add(&left, live.v[i]);
+        if (sim_overlaps(destroyed, live.v[i]) && !stores(s, &remains, live.v[i])) add(&left, live.v[i]);
     sim_remains_close(&remains);
     free(live.v);
     free(destroyed->v);
@@ -81,6 +66,7 @@ void sim_record_repairs(const struct sim_server *s)
 static void review(struct sim_cluster *c, bool after_disaster)
 {
     struct sim_remains remains[SIM_SERVERS_MAX] = {0};
+    sim_losses_of(c)->needs_review = false;
     struct ranges live = live_ranges(c);
     for (size_t i = 0; i < live.n; i++) {
         const struct band_members keepers = sim_bands_keepers(c, live.v[i].index);
@@ -88,11 +74,11 @@ static void review(struct sim_cluster *c, bool after_disaster)
         bool lost = false;
         if (sim_is_lost(c, live.v[i])) continue;
         for (const uint64_t *id = keepers.ids; id < end; id++)
-            lost |=
-                sim_is_destroyed(&c->servers[*id - 1], live.v[i]) || (after_disaster && c->losses->removed[*id - 1]);
+            lost |= sim_is_destroyed(&c->servers[*id - 1], live.v[i]) ||
+                    (after_disaster && sim_losses_of(c)->removed[*id - 1]);
         for (const uint64_t *id = keepers.ids; id < end && lost; id++)
             lost = !stores(&c->servers[*id - 1], &remains[*id - 1], live.v[i]);
-        if (lost) add(&c->losses->lost, live.v[i]);
+        if (lost) add(&sim_losses_of(c)->lost, live.v[i]);
     }
     for (unsigned i = 0; i < SIM_SERVERS_MAX; i++) sim_remains_close(&remains[i]);
     free(live.v);
@@ -103,19 +89,12 @@ void sim_review_losses(struct sim_cluster *c) { review(c, false); }
 /* The numbers of the entries after a fork are used again. */
 void sim_record_disaster(struct sim_cluster *c, const struct band_members *survivors)
 {
-    struct ranges *lost = &c->losses->lost;
+    struct ranges *lost = &sim_losses_of(c)->lost;
     for (size_t i = lost->n; i-- > 0;)
         if (lost->v[i].index > sim_applied_last(c->checks)) lost->v[i] = lost->v[--lost->n];
     for (unsigned i = 0; i < c->opt.n; i++) {
-        c->losses->removed[i] |= c->servers[i].incarnation && !band_has(survivors, i + 1);
+        sim_losses_of(c)->removed[i] |= c->servers[i].incarnation && !band_has(survivors, i + 1);
         sim_record_repairs(&c->servers[i]);
     }
     review(c, true);
-}
-
-void sim_losses_free(struct sim_losses *losses)
-{
-    for (unsigned i = 0; i < SIM_SERVERS_MAX; i++) free(losses->destroyed[i].v);
-    free(losses->lost.v);
-    free(losses);
 }

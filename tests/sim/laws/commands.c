@@ -123,7 +123,7 @@ void laws_begin_command(struct laws *w, struct change_intent intent)
     laws_note_surplus(w, leaver);
     if (!intent.force) return;
     struct ranges given_up = sim_stored_ranges(leaver->server);
-    w->cluster->losses->removed[leaver->server->at] = true;
+    sim_losses_of(w->cluster)->removed[leaver->server->at] = true;
     sim_record_fault(leaver->server, given_up);
 }
 

@@ -286,6 +286,9 @@ static bool damage_blocks(struct laws *w, struct laws_fault *fault, unsigned per
         if (laws_copy_on(f, m)->state != COPY_INTACT || laws_intact_copies(w, f) < 2 || f->range.n < 3 * DISK_BLOCK)
             continue;
         if (!prng_chance(&w->rng, percent) || !laws_locate(m, f, f->range.n / 2, &b) || b.replayed) continue;
+        /* The disks may hide this damage for a while, because they still have a copy that the node has replaced. */
+        data_ranges_push(&sim_losses_of(w->cluster)->destroyed[m->server->at], f->range.index, f->range.off,
+                         f->range.n);
         m->bad_sectors += unreadable;
         for (unsigned i = 0; m->server->stores && i < m->server->stores->n; i++)
             m->bad_sectors_in[i] += unreadable && b.disk == m->server->stores->disks[i];

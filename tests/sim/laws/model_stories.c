@@ -49,9 +49,23 @@ static void full_voter_keeps_a_whole_snapshot(uint64_t seed)
     story_end(w);
 }
 
+/* The read-only store keeps the copies that member 2 has replaced. */
+static void damage_beside_a_replaced_copy_is_recorded(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "020", 3, MIB);
+    struct laws_machine *m = story_machine(w, 2);
+    story_strike(w, 2, "has a read-only store");
+    story_write(w, MIB / 2);
+    for (unsigned i = 0; m->bad_sectors < 10; i++, laws_inject_named(w, m, "has bad sectors")) REQUIRE(w, i < 100);
+    laws_sleep(w, 20000);
+    laws_each_file(f, w) REQUIRE(w, laws_copy_on(f, m)->state != COPY_DAMAGED || sim_is_destroyed(m->server, f->range));
+    story_end(w);
+}
+
 const struct story model_stories[] = {
     {STORY(changes_outlast_defragmentation_and_restarts)},
     {STORY(only_the_last_destroyed_copy_is_a_loss)},
     {STORY(full_voter_keeps_a_whole_snapshot)},
+    {STORY(damage_beside_a_replaced_copy_is_recorded)},
     {0},
 };

@@ -135,7 +135,7 @@ struct laws *laws_new(uint64_t seed, const char *layout)
     o.loses_bands = o.trusts_claims = !w->is_random; /* The power-cut checks would double the time of the stories. */
     o.defrag = w->is_random && seed % 3 == 0 ? KV_DEFRAG_EAGER : KV_DEFRAG_ON;
     w->cluster = sim_cluster_new(&o);
-    w->cluster->losses->is_complete = w->is_random;
+    sim_losses_of(w->cluster)->is_complete = w->is_random;
     w->model = laws_model_new(w->cluster);
     for (unsigned i = 0; i < o.n; i++) w->machines[i].server = &w->cluster->servers[i];
     for (unsigned i = 0; i < o.members; i++) {
@@ -200,7 +200,7 @@ static void follow_members(struct laws *w)
         if (removed && served) laws_check_removal(w, m);
         if (!removed) continue;
         laws_switch_off(w, m);
-        w->cluster->losses->removed[m->server->at] = true;
+        sim_losses_of(w->cluster)->removed[m->server->at] = true;
         sim_review_losses(w->cluster);
     }
 }
@@ -268,6 +268,13 @@ void laws_survey(struct laws *w)
 
 /* ---- time ---- */
 
+static void note_repairs(struct laws *w, const struct laws_machine *m)
+{
+    bool has_damage = false;
+    laws_each_file(f, w) has_damage |= laws_copy_on(f, m)->state == COPY_DAMAGED;
+    if (!has_damage) sim_record_repairs(m->server);
+}
+
 static void tick(struct laws *w)
 {
     w->next_tick_at = laws_now(w) + LAWS_TICK_MS;
@@ -275,9 +282,10 @@ static void tick(struct laws *w)
     laws_each_machine(m, w) m->was_hindered |= m->used && (!w->is_random || m->small || laws_has_link_fault(w, m));
     note_seats(w);
     follow_members(w);
+    if (sim_losses_of(w->cluster)->needs_review) sim_review_losses(w->cluster);
     if (++w->ticks % SURVEY_TICKS == 0) laws_check_status(w);
     if (w->ticks % SURVEY_TICKS == 0) laws_check_full_members(w);
-    if (w->ticks % LAWS_REVIEW_TICKS == 0) laws_each_machine(m, w) sim_record_repairs(m->server);
+    if (w->ticks % LAWS_REVIEW_TICKS == 0) laws_each_machine(m, w) note_repairs(w, m);
     laws_continue_faults(w);
     if (!w->in_trial) laws_end_faults(w, laws_now(w));
     if (!w->in_trial || w->command.is_awaited) laws_continue_command(w);
