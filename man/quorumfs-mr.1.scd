@@ -664,7 +664,8 @@ To check a sign, or a separator at the
 end of each row, each worker reads that file once more.
 
 A join and CSV output replace semicolons, and warn if they copy a number such as 1.234. In a chain, that number stays
-ambiguous after a job that found semicolons, joined tables with them, or had *--decimal-mark ,*. This lasts until a
+ambiguous after a job that found semicolons, joined tables with them, or had *--decimal-mark ,*. It also does after a job with
+*--where* or *--limit* whose input has both 1.234 and 2,5 in one column. This lasts until a
 summary or a reducer such as sum has written plain numbers; a summary warns of such a number in a key.
 If stock.csv has the row Bonn;1.200, the second job here fails
 without its last option:

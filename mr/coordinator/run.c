@@ -409,11 +409,12 @@ static void add_earlier(const struct run *r, struct counters *all)
     mr__counters_free(&own);
 }
 
-static int note_numbers(const struct run *r, struct buf *why)
+static int note_numbers(const struct run *r, const struct mr_audit *audit, struct buf *why)
 {
     if (!r->chain || r->chain->no == r->chain->of) return 0;
     char *input = r->chain->no > 1 ? mr__chain_output(r->chain->place->path, r->chain->no - 2) : NULL;
-    int rc = mr__handoff_note_numbers(&r->job, buf_slice(&r->plan.warnings), input, r->place.output, why);
+    int rc = mr__handoff_note_numbers(&r->job, buf_slice(&r->plan.warnings), mr__audit_copies_doubt(audit), input,
+                                      r->place.output, why);
     free(input);
     return rc;
 }
@@ -436,7 +437,7 @@ int mr__run_publish(struct run *r, struct buf *why)
     struct mr_account total;
     if (rc == 0) rc = mr__audit_check(&audit, why);
     if (mr__reads_table(&r->job.format) && mr__audit_total(&audit, &total)) *mr__account_of(&all, &r->job.format) = total;
-    if (rc == 0) rc = note_numbers(r, why);
+    if (rc == 0) rc = note_numbers(r, &audit, why);
     r->place.suffix = mr__compress_suffix(r->job.format.compression);
     if (rc == 0 && !r->update) rc = check_replace(r, r->place.output, true, why);
     if (rc == 0 && r->update)

@@ -17,8 +17,8 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
 
 /* Writes that file if `j` may have copied such numbers. `input` is the previous job's output, or NULL. Call it before
  * `output` is published. Returns 0, or a negative error and `why`. */
-int mr__handoff_note_numbers(const struct job *j, struct slice warnings, const char *input, const char *output,
-                             struct buf *why);
+int mr__handoff_note_numbers(const struct job *j, struct slice warnings, bool saw_doubt, const char *input,
+                             const char *output, struct buf *why);
 /* Makes `later` refuse numbers with two meanings if those of `output` are in doubt. */
 void mr__handoff_numbers(const char *output, struct job *later);
 /* Removes an output that the next job has read, together with that file. */

@@ -7,6 +7,7 @@
 #include "mr/job/warning.h"
 #include "mr/tables/join.h"
 #include "mr/tables/query.h"
+#include "mr/tables/rows.h"
 #include "mr/util.h"
 
 bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total)
@@ -89,6 +90,17 @@ static bool explain_ambiguity(const struct mr_audit *audit, unsigned semicolons,
     mr__number_complain(NUMBERS_EITHER, slice_str(e->example.cell), why);
     if (f->order.keys_n && !f->order.by_mapper && !f->sums) buf_printf(why, " to --app sort");
     return true;
+}
+
+bool mr__audit_copies_doubt(const struct mr_audit *audit)
+{
+    const unsigned doubt = MR_COPIES_COMMA | MR_COPIES_BOTH;
+    struct omap *columns = omap_new();
+    const struct mr_evidence *e;
+    for (struct cursor c = {0}; (e = next_evidence(audit, &c));)
+        if ((gather(audit, columns, e) & doubt) == doubt) break;
+    omap_free(columns);
+    return e != NULL;
 }
 
 static bool explain_signs(const struct mr_audit *audit, struct buf *why)

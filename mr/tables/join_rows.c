@@ -247,6 +247,7 @@ static int give_row(struct rows *r)
     const struct mr_query *query = r->scan->format->table.query;
     common->account->read++;
     common->place.offset = r->offset;
+    if (common->conditions_n) mr__rows_observe_copy(common, r->record);
     if (is_blank(r)) {
         mr__rows_note(common, MR_ROWS_BLANK);
         return 0;

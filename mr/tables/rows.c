@@ -1,6 +1,7 @@
 /* rows.c - see rows.h. */
 #include "mr/tables/rows.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "mr/apps/pattern.h"
@@ -87,6 +88,11 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
         if (e->shows & MR_SHOWS_NUMBER && mr__reads_table(r->task->format))
             buf_append(&r->account->evidence, e, sizeof *e);
     }
+    for (uint32_t i = 0; i < r->copied.n; i++) {
+        struct mr_evidence e = {.column = i + 1, .shows = r->copied.p[i], .example.place = r->place};
+        if (e.shows) buf_append(&r->account->evidence, &e, sizeof e);
+    }
+    buf_free(&r->copied);
     if (r->error) {
         buf_clear(why);
         put_bytes(why, buf_slice(&r->failure));
@@ -274,6 +280,34 @@ void mr__rows_observe(struct mr_rows *r, struct mr_line line)
         drop_sign(r, column, &cell);
         mr__number_read(r->style, &cell, &r->number, &shows);
         if (shows != MR_SHOWS_BOTH) add_evidence(r, column, shows, cell);
+    }
+}
+
+/* Returns true if a comma precedes a digit, or a point precedes exactly three. It ignores `separator`. */
+static bool may_cast_doubt(struct slice text, uint8_t separator)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        size_t end = i + 1;
+        if ((text.p[i] != ',' && text.p[i] != '.') || text.p[i] == separator) continue;
+        while (end < text.n && isdigit(text.p[end])) end++;
+        if (text.p[i] == ',' ? end > i + 1 : end - i == strlen(".234")) return true;
+    }
+    return false;
+}
+
+void mr__rows_observe_copy(struct mr_rows *r, struct slice record)
+{
+    bool more =
+        r->style == NUMBERS_FOUND && may_cast_doubt(record, mr__find(record, '"') < record.n ? 0 : r->dialect.separator);
+    for (size_t i = 0; more; i++) {
+        struct slice cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
+        unsigned shows = 0;
+        if (i == r->copied.n) put_u8(&r->copied, 0);
+        if (!may_cast_doubt(cell, 0) || mr__query_is_missing(query_of(r), cell)) continue;
+        mr__number_take_sign(&cell, &r->bare);
+        mr__number_read(r->style, &cell, &r->number, &shows);
+        if (shows == MR_SHOWS_COMMA) r->copied.p[i] |= MR_COPIES_COMMA;
+        if (shows == MR_SHOWS_BOTH) r->copied.p[i] |= MR_COPIES_BOTH;
     }
 }
 

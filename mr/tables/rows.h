@@ -8,6 +8,9 @@
 #include "mr/tables/columns.h"
 #include "mr/tables/query.h"
 
+/* Further bits of enum mr_shows, for a column that the job may copy without reading its numbers. */
+enum { MR_COPIES_COMMA = 64, MR_COPIES_BOTH = 128 };
+
 /* A column whose cells may be read as numbers. */
 struct mr_column {
     uint32_t field;     /* its position after --columns, from 1 */
@@ -32,6 +35,7 @@ struct mr_rows {
     struct mr_column *columns; /* one for each condition, and then those of the mapper */
     size_t columns_n, conditions_n;
     struct buf starts, cell, bare, number, emptied;
+    struct buf copied;  /* a byte of MR_COPIES bits for each column */
     struct buf problem; /* why a row was refused */
     bool is_ambiguous;  /* --skip-bad must not hide that problem */
     int error;          /* of a look at the rest of the file */
@@ -81,6 +85,9 @@ enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line);
 
 /* Takes the evidence from a row that is left out, so that leaving it out does not change how others are read. */
 void mr__rows_observe(struct mr_rows *r, struct mr_line line);
+
+/* Takes the evidence from all cells for the next job of a chain, which will not see the rows that this one drops. */
+void mr__rows_observe_copy(struct mr_rows *r, struct slice record);
 
 /* Returns the record with the cells of --missing emptied. The result is valid until the next call. */
 struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record);

@@ -153,6 +153,18 @@ class Reading(JobCase):
         write("in", 'key,n\na,1.234\nb,"2,5",more\n')
         self.refused("'1.234' is ambiguous", *SUM, "--skip-bad=1")
 
+    def test_a_row_that_an_earlier_job_drops_still_casts_doubt(self):
+        copy = *JOBS["copy"], "--output-header"
+        write("other", "key\na\nb\n")
+        for first in ((*copy, "--where=key=a"), (*copy, "--where=key=a", "--then", *copy), (*JOIN, "--where=key=a"),
+                      (*JOBS["sort"], "--output-header", "--limit=1")):
+            chain = "--split-size=400", *first, "--then", *SUMMARY
+            write("in", "key,n,m\na,1.234,0\n" + "b,0,0\n" * 150 + 'b,"2,5",0\n')
+            self.refused("'1.234' is ambiguous", *chain)
+            self.assertEqual(self.job(*chain, "--decimal-mark=,"), b"a\t1234\n")
+            write("in", 'key,n,m\na,1.234,0\nb,0,"2,5"\n')
+            self.assertEqual(self.job(*chain), b"a\t1.234\n")
+
     def test_each_file_has_its_own_reading(self):
         write("in/1", "key,n\na,1.234\n")
         write("in/2", 'key,n\na,"2,5",\n')
