@@ -787,7 +787,8 @@ table\_other\_skipped
 
 table\_cells\_altered
 	The sum of table\_cells\_missing (emptied), table\_cells\_number (converted to a plain number), table\_cells\_sign
-	(read without a sign) and table\_cells\_formula (given an apostrophe).
+	(read without a sign) and table\_cells\_formula (given an apostrophe). They include the cells of *--with*,
+	and those that *--where* tests, even in a row that it drops.
 
 In a chain, the counters of earlier jobs have a prefix, as in job1\_table\_rows\_read. A resumed job has no account if it
 keeps a task that release 0.8.0 or earlier has finished.

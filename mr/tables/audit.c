@@ -31,7 +31,9 @@ bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total)
 static uint32_t file_of(const struct plan *plan, struct mr_place place)
 {
     const struct split *s = &plan->splits[min_u64(place.task, plan->splits_n - 1)];
-    return s->file + (uint32_t)min_u64(place.file, s->more);
+    if (place.file <= s->more) return s->file + place.file;
+    /* In a join in memory, the other table follows the task's own files. The plan lists it first. */
+    return (uint32_t)min_u64(place.file - s->more - 1, plan->files_n - 1);
 }
 
 /* Appends "FILE, line N", and with `shows_row` also that line. */

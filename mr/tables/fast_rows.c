@@ -15,6 +15,7 @@ struct source_field {
 
 struct mr_fast_rows {
     struct mr_rows *rows;
+    const struct selection *selection;
     struct collect *out;
     struct mr_groups *groups;       /* NULL for sum and count, which `out` folds */
     const struct mr_query *missing; /* NULL without --missing */
@@ -50,6 +51,7 @@ struct mr_fast_rows *mr__fast_rows_new(struct mr_rows *rows, const struct select
     size_t keys_n = summarizes ? q->keys_n : f->key_fields, count = keys_n + (summarizes ? q->values_n : f->sums);
     struct mr_fast_rows *fast = xmalloc(sizeof *fast + count * sizeof *fast->fields);
     *fast = (struct mr_fast_rows){.rows = rows,
+                                  .selection = selection,
                                   .out = out,
                                   .groups = rows->task->groups,
                                   .missing = q && q->missing ? q : NULL,
@@ -187,6 +189,8 @@ struct slice mr__fast_rows_take(struct mr_fast_rows *fast, struct slice rest)
     for (; mr__row_scan(fast->dialect, rest, &row) && has_ordinary_shape(fast, &row, rest); taken++) {
         enum mr_verdict verdict = fast->looks_first ? look_first(fast, &row, rest) : MR_ROW_KEPT;
         if (verdict == MR_ROW_BAD || (verdict == MR_ROW_KEPT && !add_row(fast, &row, rest, &terms))) break;
+        if (fast->looks_first && verdict == MR_ROW_KEPT)
+            mr__rows_count_tested(fast->rows, (struct mr_line){rest.p, row.starts, row.fields}, fast->selection);
         rest = slice_after(rest, row.length);
     }
     fast->rows->account->read += taken;

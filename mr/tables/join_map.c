@@ -179,6 +179,8 @@ int mr__join_map(const struct program_context *c, const struct task *t, struct m
                                    .task = &m.c};
     mr__account_of(c->counters, c->format);
     buf_reserve(&m.batch, BATCH_BYTES);
+    /* The first task counts the cells that --missing empties, also if it is retried after others. */
+    if (in_memory && t->no == 0 && c->format->table.query && lookup->slots) mr__lookup_close(lookup);
     int rc = in_memory && !lookup->slots ? load_table(&m, t, own_files) : 0;
     m.scan.side = t->no < m.join->other.maps ? MR_JOIN_OTHER : MR_JOIN_INPUT;
     m.scan.skip = c->skip ? skip_row : NULL;

@@ -255,8 +255,10 @@ static int give_row(struct rows *r)
     if (r->fields > r->width) divide(r, mr__rows_trim(common, r->record));
     if (r->fields > r->width || r->fields < r->keys->highest) return refuse_row(r);
     if (query) {
-        enum mr_verdict verdict = mr__rows_filter(common, (struct mr_line){r->record.p, r->starts, r->fields});
+        struct mr_line line = {r->record.p, r->starts, r->fields};
+        enum mr_verdict verdict = mr__rows_filter(common, line);
         if (verdict != MR_ROW_KEPT) return verdict == MR_ROW_BAD ? skip_or_fail(r) : 0;
+        mr__rows_count_tested(common, line, NULL);
         if (query->missing) divide(r, mr__rows_empty_missing(common, r->record));
     }
     if (!convert(r)) return refuse_row(r);
@@ -297,6 +299,15 @@ static int scan_rows(struct rows *r, const struct mr_join_table *table)
     return rc;
 }
 
+/* Any task of a join in memory may read the whole other table, so only the first counts its cells. */
+static void count_other_cells(const struct mr_join_scan *scan, const struct mr_account *other)
+{
+    const struct mr_example *example = &other->examples[MR_CELLS_MISSING];
+    if (!scan->task || (scan->format->order.map_only && scan->task->task != 0)) return;
+    mr__account_note(scan->task->counters->account, MR_CELLS_MISSING, other->counts[MR_CELLS_MISSING], example->place,
+                     slice_str(example->cell));
+}
+
 int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file, uint64_t offset, uint64_t length)
 {
     const struct mr_join_table *table = &scan->format->table.join.tables[scan->side];
@@ -304,14 +315,15 @@ int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file
     int rc = open_rows(&r, scan, file, offset, length);
     struct program_context planner = {
         .format = scan->format, .path = r.name, .touch = scan->progress, .arg = scan->arg};
-    struct mr_account unused = {0};
+    struct mr_account other = {0};
     struct mr_rows common = {
-        .in = r.in, .task = scan->task ? scan->task : &planner, .account = &unused, .is_first = !offset};
+        .in = r.in, .task = scan->task ? scan->task : &planner, .account = &other, .is_first = !offset};
     common.place = (struct mr_place){.task = common.task->task, .file = common.task->file};
     if (scan->task && scan->side == MR_JOIN_INPUT) common.account = mr__account_of(scan->task->counters, scan->format);
     r.common = &common;
     if (rc == 0) rc = mr__rows_open(&common, scan->why);
     if (rc == 0 && r.keys->count && table->width) rc = scan_rows(&r, table);
+    count_other_cells(scan, &other);
     rc = mr__rows_close(&common, rc, scan->why);
     close_rows(&r);
     return rc;

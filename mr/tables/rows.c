@@ -215,6 +215,14 @@ static void add_evidence(struct mr_rows *r, struct mr_column *column, unsigned s
     if (shows == MR_SHOWS_BOTH) column->evidence.example = mr__example(r->place, cell);
 }
 
+static void count_number(struct mr_rows *r, struct slice original, struct slice plain, bool had_sign)
+{
+    struct slice written = text_trim(original);
+    if (written.n && written.p[0] == '+') written = slice_after(written, 1);
+    if (had_sign || (plain.p != original.p && !slice_eq(plain, written)))
+        mr__account_note(r->account, had_sign ? MR_CELLS_SIGN : MR_CELLS_NUMBER, 1, r->place, original);
+}
+
 bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *cell, bool is_used)
 {
     if (!needs_look(r, column, *cell)) return true;
@@ -229,9 +237,7 @@ bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *
         return false;
     }
     add_evidence(r, column, shows, written);
-    if (written.n && written.p[0] == '+') written = slice_after(written, 1);
-    if (is_used && (had_sign || (cell->p != original.p && !slice_eq(*cell, written))))
-        mr__account_note(r->account, had_sign ? MR_CELLS_SIGN : MR_CELLS_NUMBER, 1, r->place, original);
+    if (is_used) count_number(r, original, *cell, had_sign);
     return true;
 }
 
@@ -260,11 +266,16 @@ void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct s
     }
 }
 
-struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
+static struct slice written_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
 {
     const size_t *start = &line.starts[column->evidence.column - 1];
     struct slice cell = slice_of(line.text + start[0], start[1] - start[0] - 1);
-    if (cell.n && cell.p[0] == '"') cell = mr__fields_unquote(r->dialect, cell, &r->cell);
+    return cell.n && cell.p[0] == '"' ? mr__fields_unquote(r->dialect, cell, &r->cell) : cell;
+}
+
+struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
+{
+    struct slice cell = written_cell(r, line, column);
     return mr__query_is_missing(query_of(r), cell) ? slice_str("") : cell;
 }
 
@@ -347,6 +358,56 @@ static void explain_test(struct mr_rows *r, struct mr_line line, size_t index)
     mr__rows_advise(r, column, cell, &r->problem);
 }
 
+static bool is_tested_earlier(const struct mr_rows *r, size_t index, bool as_number)
+{
+    for (size_t i = 0; i < index; i++)
+        if (r->columns[i].evidence.column == r->columns[index].evidence.column &&
+            (!as_number || query_of(r)->conditions[i].test == MR_TEST_NUMBER))
+            return true;
+    return false;
+}
+
+static bool mapper_empties(const struct mr_rows *r, const struct selection *selection, uint32_t column)
+{
+    if (!selection || !selection->count) return !mr__summarizes(r->task->format);
+    for (size_t i = 0; i < selection->count; i++)
+        if (selection->columns[i] == column) return true;
+    return selection->unquote;
+}
+
+static bool mapper_converts(const struct mr_rows *r, uint32_t column)
+{
+    const struct format *f = r->task->format;
+    for (size_t i = r->conditions_n; i < r->columns_n; i++)
+        if (r->columns[i].evidence.column == column) return f->sums || f->order.by_mapper || mr__summarizes(f);
+    return false;
+}
+
+/* A cell counts once, even if several conditions and the mapper read it. */
+static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, const struct selection *selection)
+{
+    const struct mr_query *q = query_of(r);
+    for (size_t i = 0; i < r->conditions_n; i++) {
+        struct mr_column *column = &r->columns[i];
+        bool is_numeric = q->conditions[i].test == MR_TEST_NUMBER;
+        if (column->evidence.column > line.fields || !(is_numeric || q->missing)) continue;
+        struct slice cell = written_cell(r, line, column), plain = cell;
+        if (mr__query_is_missing(q, cell)) {
+            if (!is_tested_earlier(r, i, false) && !(is_kept && mapper_empties(r, selection, column->evidence.column)))
+                mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
+        } else if (is_numeric && needs_look(r, column, cell)) {
+            if (is_tested_earlier(r, i, true) || (is_kept && mapper_converts(r, column->evidence.column))) continue;
+            bool had_sign = drop_sign(r, column, &plain);
+            if (mr__number_read(r->style, &plain, &r->number, &(unsigned){0})) count_number(r, cell, plain, had_sign);
+        }
+    }
+}
+
+void mr__rows_count_tested(struct mr_rows *r, struct mr_line line, const struct selection *selection)
+{
+    count_tested(r, line, true, selection);
+}
+
 /* A row that fails one condition is dropped even if another cannot be tested, so their order does not matter. */
 enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line)
 {
@@ -363,6 +424,7 @@ enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line)
         r->is_ambiguous = false;
         mr__rows_note(r, MR_ROWS_FILTERED);
         mr__rows_observe(r, line);
+        count_tested(r, line, false, NULL);
         return MR_ROW_DROPPED;
     }
     if (bad == SIZE_MAX) return MR_ROW_KEPT;

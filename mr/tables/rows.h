@@ -83,6 +83,9 @@ struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct 
 enum mr_verdict { MR_ROW_KEPT, MR_ROW_DROPPED, MR_ROW_BAD };
 enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line);
 
+/* Counts the cells of a kept row that only --where has altered. `selection` is NULL if the mapper gets all columns. */
+void mr__rows_count_tested(struct mr_rows *r, struct mr_line line, const struct selection *selection);
+
 /* Takes the evidence from a row that is left out, so that leaving it out does not change how others are read. */
 void mr__rows_observe(struct mr_rows *r, struct mr_line line);
 

@@ -317,8 +317,12 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
     }
     if (m->width || (m->totals && !m->selection)) r->text = mr__bytes(text = mr__rows_trim(rows, text));
     if (!fits_header(m, r)) return 1;
-    enum mr_verdict verdict = rows->conditions_n ? mr__rows_filter(rows, mr__rows_divide(rows, text)) : MR_ROW_KEPT;
-    if (verdict != MR_ROW_KEPT) return verdict == MR_ROW_BAD ? mr__context_refuse_row(x) : 0;
+    if (rows->conditions_n) {
+        struct mr_line line = mr__rows_divide(rows, text);
+        enum mr_verdict verdict = mr__rows_filter(rows, line);
+        if (verdict != MR_ROW_KEPT) return verdict == MR_ROW_BAD ? mr__context_refuse_row(x) : 0;
+        mr__rows_count_tested(rows, line, m->selection);
+    }
     if (checks_keys(m) && !has_certain_keys(m, r)) return 1;
     if (!select_cells(m, r, &text) || !convert_record(m, r, &text)) return 1;
     struct slice whole = slice_of(r->text.p, r->text.n);

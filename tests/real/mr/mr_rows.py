@@ -84,6 +84,23 @@ class Account(JobCase):
             self.said = done.stdout if who == "worker" else self.mr("run", "--resume=out", "--workers=1")
             self.verify(job)
 
+    def test_cells_that_a_condition_alters_count_once(self):
+        write("in", "key,n,rate,note\n" + 'a,1,5%,NA\na,"2,5",6%,x\na,1,1%,x\na,1,NA,x\n' * 30)
+        write("other", "key\na\n")
+        tests = "--where=rate>2", "--where=rate<9", "--where=n>0", "--where=note!=y"
+        for job, step in itertools.product([SUM, SUMMARY, JOIN, JOBS["copy"], ("--app=summary", *CSV)], [1, -1]):
+            self.job(*job, "--missing=NA", *tests[::step])
+            self.assertEqual([counters()[f"table_cells_{c}"] for c in ("sign", "number", "missing")], [90, 30, 60], job)
+
+    def test_cells_of_the_other_table_count_once(self):
+        write("in", "key,n\n" + "a,1\n" * 300)
+        write("other/1", "key,m\nb,x\n")
+        for bad_row in "", "this,forces,a shuffle\n":
+            write("other/2", "key,m\nc,x\na,NA\nd,NA\n" + bad_row)
+            self.job(*JOIN, "--missing=NA", "--split-size=300", "--skip-bad=1", how="--workers=2")
+            self.assertEqual(counters()["table_cells_altered"], 2)
+            self.assertRegex(self.said, "2 cells emptied .*other/2, line 3: 'NA'")
+
     def test_a_command_whose_tasks_fail_once(self):
         write("in", 'key,n\na,1\n"b\nc",2\nbad,3\nd,4')
         self.job('--map=cat; test "$MR_ATTEMPT" != 0', "--reducers=0", *CSV, "--attempts=2", "--task-records=2")
