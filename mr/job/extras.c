@@ -6,6 +6,7 @@
 #include "mr/apps/apps.h"
 #include "mr/input/decode.h"
 #include "mr/tables/join.h"
+#include "mr/tables/layout.h"
 #include "mr/job/shipped.h"
 #include "mr/job/validate.h"
 #include "mr/tables/query.h"
@@ -198,10 +199,22 @@ static void encode_chain(struct buf *b, const struct chain_format *chain)
     put_u8(b, chain->exact_lines);
 }
 
-static void encode_layout(struct buf *b, const struct layout_format *layout)
+/* When a job looks for the header. Release 0.8.0 did so only by names, and its jobs must resume with that reading. */
+enum { FINDS_NEVER, FINDS_BY_NAMES, FINDS_ALWAYS };
+
+static bool finds_by_names(const struct format *f)
 {
+    if (!f->table.join.kind) return mr__layout_applies(f);
+    struct format input = mr__join_format(f, MR_JOIN_INPUT), other = mr__join_format(f, MR_JOIN_OTHER);
+    return mr__layout_applies(&input) || mr__layout_applies(&other);
+}
+
+static void encode_layout(struct buf *b, const struct format *f)
+{
+    const struct layout_format *layout = &f->table.layout;
+    bool by_names = !f->table.query && finds_by_names(f); /* The names of a query are decoded too late. */
     if (!layout->finds_header && !layout->numbers) return;
-    put_u8(b, layout->finds_header);
+    put_u8(b, !layout->finds_header ? FINDS_NEVER : by_names ? FINDS_BY_NAMES : FINDS_ALWAYS);
     put_u8(b, layout->finds_separator);
     put_u8(b, (uint8_t)layout->numbers);
 }
@@ -255,7 +268,7 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_GRACE, &value);
     mr__join_encode(&value, &j->format.table.join);
     put_field(b, TAG_JOIN, &value);
-    encode_layout(&value, &j->format.table.layout);
+    encode_layout(&value, &j->format);
     put_field(b, TAG_LAYOUT, &value);
     encode_csv_output(&value, &j->format.table.csv);
     put_field(b, TAG_CSV_OUTPUT, &value);
@@ -308,9 +321,12 @@ static void decode_table(struct reader *r, struct format *f)
     for (uint32_t i = 0; i < f->order.keys_n; i++) t->key_texts[i] = mr__get_text(r);
 }
 
-static void decode_layout(struct reader *r, struct layout_format *layout)
+static void decode_layout(struct reader *r, struct format *f)
 {
-    layout->finds_header = get_at_most(r, 1);
+    struct layout_format *layout = &f->table.layout;
+    unsigned finds = get_at_most(r, FINDS_ALWAYS);
+    layout->finds_header = finds != FINDS_NEVER;
+    if (finds == FINDS_BY_NAMES) layout->finds_header = finds_by_names(f);
     layout->finds_separator = get_at_most(r, 1);
     layout->numbers = (enum number_style)get_at_most(r, NUMBERS_EITHER);
 }
@@ -387,7 +403,7 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         decode_update(value, j);
         break;
     case TAG_LAYOUT:
-        decode_layout(value, &j->format.table.layout);
+        decode_layout(value, &j->format);
         break;
     case TAG_CSV_OUTPUT:
         decode_csv_output(value, &j->format);

@@ -239,7 +239,7 @@ static int start_reading(struct split_reader *r, struct buf *why)
         return rc;
     }
     if (r->source.text) rc = skip_bom(r, why);
-    if (rc == 0 && mr__layout_applies(r->format)) rc = skip_to_header(r, why);
+    if (rc == 0 && header && r->format->table.layout.finds_header) rc = skip_to_header(r, why);
     return rc == 0 && header ? take_header(r, why) : rc;
 }
 

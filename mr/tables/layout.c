@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "mr/tables/columns.h"
+#include "mr/tables/date.h"
 #include "mr/job/warning.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
@@ -228,6 +229,86 @@ static int accept_first_line(struct search *s, const char *path, struct buf *war
     return 1;
 }
 
+/* ---- a job that names no column ---- */
+
+static bool has_figure(struct dialect d, struct slice record)
+{
+    struct buf unquoted = {0}, bare = {0};
+    bool found = false;
+    for (bool more = true; more && !found;) {
+        struct slice cell = mr__fields_take(d, &record, &more, &unquoted);
+        mr__number_take_sign(&cell, &bare);
+        found = mr__is_number(cell) || mr__date_parse(cell, &(__int128){0});
+    }
+    buf_free(&unquoted);
+    buf_free(&bare);
+    return found;
+}
+
+/* `below` is at the line after `r`. With `is_set_off`, a table needs no figure in its first row. */
+static bool starts_table(const struct search *s, const struct reading *r, struct walk below, bool is_set_off)
+{
+    struct slice row;
+    if (r->cells < 2 || has_figure(below.dialect, r->text)) return false;
+    if (below.at == s->text.n) return is_set_off && s->whole;
+    return next_record(s, &below, true, &row) && mr__fields_count(below.dialect, row) >= r->fields &&
+           (is_set_off || has_figure(below.dialect, row));
+}
+
+/* Returns the first line from `top` on that looks like a header, or line 0 if rows of data come first. */
+static struct reading find_by_shape(const struct search *s, const struct layout *top, uint8_t separator)
+{
+    struct walk w = {.dialect = dialect_with(s->format, separator), .at = top->start};
+    struct reading above = {0};
+    bool is_set_off = false;
+    for (uint32_t line = top->line, titles = 0; line <= LINES_MAX && titles < RIVAL_LINES && w.at < s->text.n;) {
+        struct reading r = {.layout = {.line = line, .start = w.at}, .cells_above = w.widest_cells};
+        bool is_comment = s->text.p[w.at] == '#';
+        if (!next_record(s, &w, !is_comment, &r.text)) break;
+        line += 1 + (uint32_t)mr__count(r.text, '\n');
+        r.fields = mr__fields_count(w.dialect, r.text);
+        r.cells = count_cells(w.dialect, r.text);
+        if (r.cells > 1 && above.cells > 1 && r.fields == above.fields && !is_comment) break;
+        if (r.cells && r.text.p[0] == separator && r.layout.line == top->line) break; /* It has an unnamed index. */
+        if (!is_comment && starts_table(s, &r, w, is_set_off && separator == top->separator)) return r;
+        is_set_off = is_comment || r.cells == 0;
+        titles += !is_set_off;
+        if (!is_comment) w.widest_cells = max_u64(w.widest_cells, r.cells);
+        above = r;
+    }
+    return (struct reading){0};
+}
+
+/* Only a sep= line changes the separator, because the user has counted the columns with the usual one. */
+static void find_without_names(const struct search *s, const char *path, struct layout *out, struct buf *warnings)
+{
+    const struct format *f = s->format;
+    struct slice first = slice_of(s->text.p, mr__find(s->text, '\n'));
+    uint8_t declared = first.n < s->text.n ? declared_separator(first) : 0;
+    bool finds = f->table.layout.finds_separator;
+    *out = (struct layout){.separator = f->separator};
+    if (f->chain.exact_csv || f->text.untouched || f->record_lines) return;
+    out->line = declared ? 2 : 1;
+    out->start = out->end = declared ? first.n + 1 : 0;
+    if (finds && declared && declared != f->table.escape) {
+        out->separator = declared;
+        out->other_separator = declared != usual_separator(f);
+    }
+    struct reading r = find_by_shape(s, out, out->separator);
+    for (const char *other = ",;\t"; finds && !declared && *other && !r.layout.line; other++)
+        if (count_cells(mr__input_dialect(f), first) < 2) r = find_by_shape(s, out, (uint8_t)*other);
+    if (r.cells > r.cells_above) {
+        out->line = r.layout.line;
+        out->start = r.layout.start;
+    } else if (r.layout.line) {
+        mr__warn(warnings, "%s, line %u looks like a header, but is read as data; remove any lines above the header",
+                 path, r.layout.line);
+    }
+    if (out->line == 1) out->line = 0;
+}
+
+/* ---- the result ---- */
+
 int mr__layout_find(const struct format *f, const char *path, struct slice text, bool whole, struct layout *out,
                     struct buf *warnings, struct buf *why)
 {
@@ -237,7 +318,10 @@ int mr__layout_find(const struct format *f, const char *path, struct slice text,
     struct slice record = {0};
     bool complete = next_record(&s, &first, true, &record);
     struct name_count names = count_names(f, first.dialect, record);
-    check(names.wanted > 0);
+    if (names.wanted == 0) {
+        find_without_names(&s, path, out, warnings);
+        return 1;
+    }
     *out = (struct layout){.separator = first.dialect.separator, .line = 1, .end = first.at};
     if (names.exact == names.wanted) {
         *s.best = (struct reading){.layout = *out, .text = record};

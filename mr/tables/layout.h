@@ -2,7 +2,7 @@
  *
  * If the first line has those names exactly, divided at the default or given separator, that is the reading. Otherwise
  * the header is the one line near the start that has them in any letter case, with one of the usual separators. Only
- * comments and lines with fewer cells may stand above it. */
+ * comments and lines with fewer cells may stand above it. Without names, the shape of the lines must show a title. */
 #ifndef QFS_MR_TABLES_LAYOUT_H
 #define QFS_MR_TABLES_LAYOUT_H
 
@@ -12,11 +12,11 @@ struct layout {
     uint8_t separator;
     bool other_separator; /* it is neither the default nor the given one */
     bool other_case;      /* some name differs in its letter case */
-    uint32_t line;        /* of the header, from 1 */
+    uint32_t line;        /* of the header, from 1; 0 if the job names no column and skips no line */
     size_t start, end;    /* of the header in the text, with its line end */
 };
 
-/* Returns true if the job names columns, so that each file may have a layout of its own. */
+/* Returns true if the job names columns, by which it finds the layout of each file. */
 bool mr__layout_applies(const struct format *f);
 
 /* Examines the start of a file, which is all of it if `whole` is set. If no line has all names, the result is the line

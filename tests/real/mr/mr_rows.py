@@ -182,6 +182,23 @@ class Reading(JobCase):
             write("in", 'key,n,m\na,1.234,0\nb,0,"2,5"\n')
             self.assertEqual(self.job(*chain), b"a\t1.234\n")
 
+    def test_a_title_is_skipped_without_named_columns(self):
+        table = "key,n\n" + "a,1\n" * 200
+        for top in "Sales\n", "Sales report\n\n", "Sales,\n,\n", "# a, b, c\n", "sep=,\n", "sep=;\nSales\n":
+            write("in", top + (table.replace(",", ";") if ";" in top else table))
+            for job, result in ((("--app=summary", "--header"), b"200\n"), (("--app=summary", *CSV), b"200\n"),
+                                (SUMMARY, b"a\t200\n"), ((*SUM[:2], *CSV), b"a\t200\n")):
+                self.assertEqual(self.job(*job, "--split-size=300", warning="header on line"), result, (top, job))
+                self.assertEqual(counters()["table_rows_header"], top.count("\n") + 1)
+        write("in", "Report,May\n\n" + table)
+        self.job("--app=summary", *CSV, warning="line 3 looks like a header")
+
+    def test_an_unusual_header_is_no_title(self):
+        for text in ("#k,v\na,b\nc,1\n", ",k,v\na,b,c\nd,e,1\n", "name\nLee, Bo\nLi, Al\n", "k,2024\na,NA\nb,1\n",
+                     ",v\na,NA\nb,1\n"):
+            write("in", text)
+            self.assertEqual(self.job("--app=summary", "--header"), b"2\n", text)
+
     def test_each_file_has_its_own_reading(self):
         write("in/1", "key,n\na,1.234\n")
         write("in/2", 'key,n\na,"2,5",\n')
