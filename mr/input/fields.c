@@ -38,7 +38,7 @@ size_t mr__csv_record_end(struct dialect d, struct slice text)
     return end;
 }
 
-static size_t field_end(struct dialect d, struct slice record, size_t start)
+static inline __attribute__((always_inline)) size_t field_end(struct dialect d, struct slice record, size_t start)
 {
     bool quoted = d.csv && start < record.n && record.p[start] == '"';
     return find_from(record, quoted ? mr__closing_quote(d, record, start) : start, d.separator);

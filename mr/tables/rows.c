@@ -183,11 +183,12 @@ struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record)
 
 static bool needs_look(const struct mr_rows *r, const struct mr_column *column, struct slice cell)
 {
-    size_t points = 0;
+    /* The sum allows for one point. A branch for each byte would often be mispredicted. */
+    static const uint8_t weights[UINT8_MAX + 1] = {['0' ... '9'] = 2, ['-'] = 2, ['.'] = 1};
+    size_t plain = 0;
     if (!r->style || cell.n == 0) return false;
-    for (size_t i = 0; i < cell.n; i++)
-        if ((cell.p[i] < '0' || cell.p[i] > '9') && cell.p[i] != '-' && (cell.p[i] != '.' || points++)) return true;
-    return !mr__column_is_settled(column, cell);
+    for (size_t i = 0; i < cell.n; i++) plain += weights[cell.p[i]];
+    return plain + 1 < 2 * cell.n || !mr__column_is_settled(column, cell);
 }
 
 /* Removes a sign that all numbers of the column have. */
