@@ -309,8 +309,8 @@ static bool may_cast_doubt(struct slice text, uint8_t separator)
 
 void mr__rows_observe_copy(struct mr_rows *r, struct slice record)
 {
-    bool more =
-        r->style == NUMBERS_FOUND && may_cast_doubt(record, mr__find(record, '"') < record.n ? 0 : r->dialect.separator);
+    bool more = r->style == NUMBERS_FOUND &&
+                may_cast_doubt(record, mr__find(record, '"') < record.n ? 0 : r->dialect.separator);
     for (size_t i = 0; more; i++) {
         struct slice cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
         unsigned shows = 0;

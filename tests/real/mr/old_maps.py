@@ -31,7 +31,8 @@ class OldMaps(JobCase):
             self.assertEqual(cells, ["a", "b", "2"])
 
     def test_sort(self):
-        self.assertEqual(self.resume("--app=sort", "--sort-key=n:nr", "--reducers=1"), "a,203.5\nb,2\n" + "a,1.5\n" * 200)
+        self.assertEqual(self.resume("--app=sort", "--sort-key=n:nr", "--reducers=1"),
+                         "a,203.5\nb,2\n" + "a,1.5\n" * 200)
 
     def test_join(self):
         self.assertEqual(self.resume("--app=join", "--join=left", "--with=other", "--on=key"),
