@@ -48,7 +48,7 @@ static void plan_join(const char *input, const char *other, struct job *job, str
     buf_free(&why);
 }
 
-static int list_row(void *arg, struct slice key, struct slice text)
+static int list_row(void *arg, struct slice key, struct slice text, struct mr_place place)
 {
     buf_printf(arg, "[%.*s|%.*s]", (int)key.n, key.p, (int)text.n, text.p);
     return 0;
