@@ -639,8 +639,8 @@ Any other job warns.
 
 A job with *--header* that names no column obeys a *sep=* line too. It skips a title or comments in the first 16 KiB, with a
 warning, if the line below them looks like a header. That line must have at least two filled cells, more than the title, and
-no number or date. It must also follow a blank line or a comment, or precede a row with a number or date.
-For other files with a title, name a column.
+no number or date. It must also precede a row with a number or date, or follow a blank line or a comment below at most
+one title cell a line. For other files with a title, name a column.
 
 A job that names columns also warns if a row repeats the header, or if the last row of a file starts with a word such as
 Total. With a summary, sum, count, min, max or mean, it warns if two of the first 1,000 keys of a part differ only in letter case,

@@ -270,7 +270,8 @@ static struct reading find_by_shape(const struct search *s, const struct layout 
         r.cells = count_cells(w.dialect, r.text);
         if (r.cells > 1 && above.cells > 1 && r.fields == above.fields && !is_comment) break;
         if (r.cells && r.text.p[0] == separator && r.layout.line == top->line) break; /* It has an unnamed index. */
-        if (!is_comment && starts_table(s, &r, w, is_set_off && separator == top->separator)) return r;
+        if (!is_comment && starts_table(s, &r, w, is_set_off && r.cells_above < 2 && separator == top->separator))
+            return r;
         is_set_off = is_comment || r.cells == 0;
         titles += !is_set_off;
         if (!is_comment) w.widest_cells = max_u64(w.widest_cells, r.cells);

@@ -195,7 +195,7 @@ class Reading(JobCase):
 
     def test_an_unusual_header_is_no_title(self):
         for text in ("#k,v\na,b\nc,1\n", ",k,v\na,b,c\nd,e,1\n", "name\nLee, Bo\nLi, Al\n", "k,2024\na,NA\nb,1\n",
-                     ",v\na,NA\nb,1\n"):
+                     ",v\na,NA\nb,1\n", "k\tv\t\n\na\tb\tc\nd\te\tf\n"):
             write("in", text)
             self.assertEqual(self.job("--app=summary", "--header"), b"2\n", text)
 
