@@ -156,7 +156,8 @@ def measure_round(system: Api, scale: float) -> Iterator[tuple[str, float]]:
     yield "The same, 99th percentile, ms", statistics.quantiles(delays, n=100, method="inclusive")[-1]
     yield "Memory of the gateway or Consul's leader meanwhile, MiB", resident
     hidden = max(TRANSACTION_KEYS, int(HIDDEN_KEYS * scale))
-    yield f"Puts per second, 1 client, with a watch above {hidden:,} keys", watched_puts(system, hidden, SECONDS * scale)
+    rate = watched_puts(system, hidden, SECONDS * scale)
+    yield f"Puts per second, 1 client, with a watch above {hidden:,} keys", rate
 
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:

@@ -168,7 +168,8 @@ void kv__expiry_free(struct kv__expiry *e)
     kv_cancel(g->client, &e->query);
     if (e->is_bypassing) kv_cancel(g->renewals, &e->bypass);
     if (e->is_renewing) kv_cancel(g->renewals, &e->renewal);
-    for (struct list *link; (link = list_pop_front(&e->endings));) {
+    list_for_each_safe(link, next, &e->endings)
+    {
         struct ending *ending = container_of(link, struct ending, link);
         kv__change_cancel(&ending->call);
         free(ending);

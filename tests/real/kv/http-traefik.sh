@@ -57,8 +57,8 @@ call writefile([], $WORK . "/editing")
 while !filereadable($WORK . "/save") | sleep 100m | endwhile
 wq
 S
-command=$(recipe "Editing keys on a mount" | sed "s|/mnt/quorumfs|$M|")
-WORK=$WORK bash -ec "$command --not-a-term -S edit.vim" </dev/null >vim.log 2>&1 &
+editing=$(recipe "Editing keys on a mount" | sed "s|/mnt/quorumfs|$M|")
+WORK=$WORK bash -ec "$editing --not-a-term -S edit.vim" </dev/null >vim.log 2>&1 &
 editor=$!
 until_ok 30 test -e "$WORK/editing"
 expect 0 '^url$' echo "$(ls -Am "$M/services/${URL%/*}")"

@@ -11,6 +11,7 @@ cd "$WORK" || exit
 D=/run/cluster
 C=$D
 M=$D/mnt
+# shellcheck disable=SC2034 # The scripts that source this file use it.
 LONGEST_NAME=$(printf %0255d 7)
 
 serve_keys() { gateway a --token-file "$WORK/token" --node-name host1; }
