@@ -321,6 +321,7 @@ void node_note_file(struct node *n, uint64_t index, uint32_t off, uint32_t len, 
 void node_live_add(struct node *n, uint64_t index, int64_t delta) { n->c->live += delta; }
 uint64_t node_gross_room(const struct node *n) { return n->c->disk_full ? 0 : UINT64_MAX; }
 uint64_t node_room(const struct node *n) { return n->c->disk_full ? 0 : 300000; }
+bool node_majority_has_room(const struct node *n) { return node_room(n) > 0; }
 bool node_hand_over(struct node *n) { return false; }
 bool node_commits_stall(const struct node *n) { return false; }
 struct links *node_links(struct node *n) { return n->links; }
