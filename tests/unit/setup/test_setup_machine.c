@@ -17,6 +17,7 @@
 #include "admin/setup/membership.h"
 #include "admin/setup/network.h"
 #include "util/file.h"
+#include "util/path.h"
 
 #define BEGIN "# BEGIN quorumfs init or join; `quorumfs leave` removes these lines.\n"
 #define END   "# END quorumfs init or join\n"
@@ -181,8 +182,8 @@ static void data_paths_are_resolved_as_far_as_they_exist(void **state)
     assert_int_equal(data_resolve("init", "/..", out), EXIT_OK);
     assert_string_equal(out, "/");
     assert_int_equal(data_resolve("init", "a\nID=7", out), EXIT_USAGE);
-    assert_true(data_is_within("/a/b", "/a") && data_is_within("/a", "/a") && data_is_within("/a", "/"));
-    assert_false(data_is_within("/ab", "/a"));
+    assert_true(path_is_within("/a/b", "/a") && path_is_within("/a", "/a") && path_is_within("/a", "/"));
+    assert_false(path_is_within("/ab", "/a"));
 }
 
 static void earlier_data_is_kept_beside_the_new(void **state)
