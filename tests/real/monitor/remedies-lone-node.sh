@@ -39,14 +39,15 @@ rm "$D/n1/other"
 resolved cluster-full cluster-filling disk-filling
 
 say "lost data, which a snapshot has too"
-{ echo "contents of lost" && cat value; } >marked
+{ echo "contents of lost, contents of lost" && cat value; } >marked # The end of a page can split only one of them.
 q kv -C "$C" put lost @marked
 for i in {1..8}; do q kv -C "$C" put "later$i" @value; done
 q snapshot create monday -C "$C"
 end 1
-grep -aHbo "contents of lost" "$D"/n1/seg-* | while IFS=: read -r file offset _; do
+grep -raHbo --include="seg-*" --include="pay-*" "contents of lost" "$D/n1" >places || die "the value is not on the disk"
+while IFS=: read -r file offset _; do
     printf X | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
-done
+done <places
 run_node 1
 expect 1 "not repaired" q scrub -C "$C"
 advises scrub-unrepaired list-damaged
