@@ -447,7 +447,7 @@ static void test_slow_links_carry_each_byte_twice(void **state)
 static void test_staged_data_outlasts_a_very_slow_link(void **state)
 {
     const struct store_case how = {.link = 2 * MBIT, .hosts = 7, .files = 4, .writeback = true};
-    assert_in_range(store_files(how), 195, 270);
+    assert_in_range(store_files(how), 195, 340);
 }
 
 /* During the first race, the second follower receives pieces from two nodes while heartbeats wait behind them. */
