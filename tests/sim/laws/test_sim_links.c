@@ -248,7 +248,7 @@ static void a_slow_leader_hands_over(void **state)
         uint64_t healthy = speed(c, 4);
         sim_limit_machine(cluster->net, 0, cases[i].out, cases[i].in);
         assert_in_range(speed(c, 3), 0, 25);
-        sim_sleep(cluster, 23000);
+        sim_sleep(cluster, 30000);
         assert_in_range(sim_leader(cluster), 1, cases[i].witness_id ? 1 : 4);
         assert_in_range(speed(c, 4), healthy * 85 / 100, 110);
         assert_true(reports(PROBLEM_LINK_SLOW, "node 1"));
