@@ -66,6 +66,9 @@ void kv__reservations_note(struct omap *all, const struct kv__store *st, enum kv
                            const struct kv_reply *reply, uint64_t now)
 {
     struct kv_op op;
+    /* A listing of locks has no later change that would end its turn. */
+    if (code == KV_SESSION_CLOSE)
+        omap_del(all, slice_of(&(struct key){LOCK_DELEGATION, ALL_FILES, st->record->session}, sizeof(struct key)));
     bool refused = code == KV_LOCK ? is_recalling(reply) : code == KV_LOCK_RECALL || reply->status == QE_LEASED;
     if ((!refused && omap_count(all) == 0) || kv_op_decode(st->record->op, &op)) return;
     struct outcome o = {all, st->record->session, now, refused};

@@ -105,8 +105,10 @@ def commit_index():
 
 
 def uncontended_locks_need_no_commit(a, _):
-    process = Process(a)
+    process, holder = Process(a), Process(a + "2")
+    expect(holder.lock("posix", WRITE), "ok")
     before = commit_index()
+    expect(len(listing()), 1)  # It suspends delegations only while it runs.
     for kind in KINDS * 100:
         expect(process.lock(kind, WRITE), "ok")
         expect(process.lock(kind, UNLOCK), "ok")
