@@ -159,6 +159,7 @@ enum tag {
     TAG_LAYOUT = 20,
     TAG_CSV_OUTPUT = 21,
     TAG_QUERY = 22,
+    TAG_HIDES_ROWS = 23,
 };
 
 /* Appends the field unless `value` is empty, and clears `value`. */
@@ -274,6 +275,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_CSV_OUTPUT, &value);
     mr__query_encode(&value, j->format.table.query);
     put_field(b, TAG_QUERY, &value);
+    if (j->format.chain.hides_rows) put_u8(&value, 1);
+    put_field(b, TAG_HIDES_ROWS, &value);
     buf_free(&value);
 }
 
@@ -410,6 +413,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_QUERY:
         mr__query_decode(value, &j->format);
+        break;
+    case TAG_HIDES_ROWS:
+        j->format.chain.hides_rows = get_at_most(value, 1);
         break;
     default:
         value->bad = true;

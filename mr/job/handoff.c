@@ -140,6 +140,7 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
     pass_quotes(earlier, later);
     from->table.csv.keeps_formulas = mr__writes_csv(from); /* No spreadsheet opens it. */
     from->chain.omits_header = !to->text.header && (from->table.copies_header || from->table.output_header.n);
+    from->chain.hides_rows = from->table.join.kind || (from->skip_bad && mr__reads_table(from));
     to->chain.exact_lines = to->text.untouched && !asked_for_raw;
     /* CSV keeps CRLF as its line end, so it cannot be raw input. */
     to->chain.exact_csv =

@@ -247,7 +247,7 @@ static int give_row(struct rows *r)
     const struct mr_query *query = r->scan->format->table.query;
     common->account->read++;
     common->place.offset = r->offset;
-    if (common->conditions_n) mr__rows_observe_copy(common, r->record);
+    if (common->conditions_n || r->scan->format->chain.hides_rows) mr__rows_observe_copy(common, r->record);
     if (is_blank(r)) {
         mr__rows_note(common, MR_ROWS_BLANK);
         return 0;
@@ -306,6 +306,7 @@ static void count_other_cells(const struct mr_join_scan *scan, const struct mr_a
     if (!scan->task || (scan->format->order.map_only && scan->task->task != 0)) return;
     mr__account_note(scan->task->counters->account, MR_CELLS_MISSING, other->counts[MR_CELLS_MISSING], example->place,
                      slice_str(example->cell));
+    if (other->evidence.n) put_bytes(&scan->task->counters->account->evidence, buf_slice(&other->evidence));
 }
 
 int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file, uint64_t offset, uint64_t length)
@@ -323,8 +324,9 @@ int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file
     r.common = &common;
     if (rc == 0) rc = mr__rows_open(&common, scan->why);
     if (rc == 0 && r.keys->count && table->width) rc = scan_rows(&r, table);
-    count_other_cells(scan, &other);
     rc = mr__rows_close(&common, rc, scan->why);
+    count_other_cells(scan, &other);
+    buf_free(&other.evidence);
     close_rows(&r);
     return rc;
 }

@@ -310,7 +310,7 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
     struct mapping *m = container_of(x, struct mapping, x);
     struct mr_rows *rows = x->rows;
     struct slice text = slice_of(r->text.p, r->text.n);
-    if (m->file->table.query && !m->totals) mr__rows_observe_copy(rows, text);
+    if ((m->file->table.query || m->file->chain.hides_rows) && !m->totals) mr__rows_observe_copy(rows, text);
     if (ignores_row(m, text)) {
         mr__rows_note(rows, MR_ROWS_BLANK);
         return 0;

@@ -182,6 +182,18 @@ class Reading(JobCase):
             write("in", 'key,n,m\na,1.234,0\nb,0,"2,5"\n')
             self.assertEqual(self.job(*chain), b"a\t1.234\n")
 
+    def test_a_row_that_an_earlier_job_skips_or_cannot_match_still_casts_doubt(self):
+        doubtful, certain = 'key,n\na,1.234\nb,"2,5"', 'key,n\na,1.234\nb,2'
+        skipping = *JOBS["copy"], "--columns=key,n", "--output-header", "--skip-bad=1"
+        for first, name, end in ((JOIN, "in", "\n"), (JOIN, "other", "\n"), (skipping, "in", ",more\n"),
+                                 ((*JOIN, "--skip-bad=1"), "other", ",more\n")):
+            with self.subTest(first=first, name=name):
+                write("other" if name == "in" else "in", "key\na\n")
+                write(name, doubtful + end)
+                self.refused("'1.234' is ambiguous", *first, "--then", *SUMMARY)
+                write(name, certain + end)
+                self.assertEqual(self.job(*first, "--then", *SUMMARY), b"a\t1.234\n")
+
     def test_a_title_is_skipped_without_named_columns(self):
         table = "key,n\n" + "a,1\n" * 200
         for top in "Sales\n", "Sales report\n\n", "Sales,\n,\n", "# a, b, c\n", "sep=,\n", "sep=;\nSales\n":
