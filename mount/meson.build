@@ -29,6 +29,7 @@ mount_sources = files(
   'kernel/entrances.c',
   'kernel/guard.c',
   'kernel/inspector.c',
+  'kernel/link_count.c',
   'kernel/links.c',
   'kernel/mapped.c',
   'kernel/moved.c',

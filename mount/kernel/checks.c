@@ -121,7 +121,7 @@ static void on_lock_poll(struct timer *timer)
     struct mount_check *c = timer->arg;
     clock_arm(c->m->clock, timer, clock_now(c->m->clock) + LOCK_POLL_NS);
     if (!waits_for_lock(c)) return;
-    if (c->node->miscounts & MISCOUNT_ONLY && !c->node->permissions.installer) return abandon(c);
+    if (c->node->links.miscounts & MISCOUNT_ONLY && !c->node->permissions.installer) return abandon(c);
     for (struct request *r; (r = waiter_for_count(&c->early)) || (r = waiter_for_count(&c->late));) {
         list_remove(&r->parked);
         r->ordering.awaits_check = false;
@@ -135,8 +135,8 @@ static uint64_t locate(const struct mount_check *c, char name[FS_NAME_MAX + 1])
 {
     const struct nodes *nodes = &c->m->nodes;
     const struct node *n = c->node;
-    uint64_t dir = mount__dentry_choose(&nodes->dentries, n->ino, c->name, n->removal.name, name);
-    return dir ? dir : mount__dentry_choose(&nodes->special, n->ino, c->name, n->removal.name, name);
+    uint64_t dir = mount__dentry_choose(&nodes->dentries, n->ino, c->name, n->links.removal.name, name);
+    return dir ? dir : mount__dentry_choose(&nodes->special, n->ino, c->name, n->links.removal.name, name);
 }
 
 static pid_t finder_of(const struct mount *m, uint64_t dir, const char *name)

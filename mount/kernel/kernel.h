@@ -47,9 +47,7 @@ struct node {
     unsigned overwrites;        /* changes in flight that bypass the pages (mapped.c) */
     struct list page_waiters;   /* requests that wait for one of them */
     struct placement placement; /* of a directory */
-    uint32_t links;             /* The kernel's count is at least this, unless the permissions are in doubt. */
-    uint8_t miscounts;          /* MISCOUNT_* (links.h) */
-    struct name_removal removal;
+    struct link_count links;
     struct buf target; /* of a symbolic link */
 };
 

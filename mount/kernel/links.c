@@ -38,21 +38,10 @@ static struct node *losing_file(const struct request *r)
 
 uint32_t mount__links_of(const struct fs_attr *attr) { return S_ISDIR(attr->mode) ? 0 : attr->nlink; }
 
-bool mount__links_seen(struct node *n, const struct fs_attr *attr)
-{
-    bool has_risen = n->permissions.digest && mount__links_of(attr) > n->links;
-    if (n->links && !n->permissions.doubted && !n->removal.name) n->miscounts &= (uint8_t)~MISCOUNT_ZERO;
-    if (has_risen && n->removal.before == 1) n->removal.before = 2;
-    n->links = mount__links_of(attr);
-    return has_risen;
-}
-
-/* Another client may have added this name, so that the count stays 1 although the kernel removes its only name. */
 void mount__links_found(const struct request *r)
 {
     struct node *n = mount__node_find(r->m, r->attr.ino);
-    if (!n || !n->removal.name || n->removal.before > 1 || r->dentry[0].n == 0) return;
-    if (mount__dentry_hash(buf_slice(&r->dentry[0])) != n->removal.name) n->links = 0;
+    if (n && r->dentry[0].n) link_count__found(&n->links, mount__dentry_hash(buf_slice(&r->dentry[0])));
 }
 
 static bool is_in_doubt(const struct node *n) { return n && n->lookups && n->permissions.doubted; }
@@ -74,7 +63,7 @@ void mount__links_note_entry(const struct request *r, const struct node *n)
 {
     struct buf *findings = &r->m->nodes.links_at_risk;
     bool is_lookup = r->dentry[0].n && !r->plus && !kv_is_change(r->call.op.code);
-    if (!is_lookup || n->links == 0 || !is_in_doubt(n)) return;
+    if (!is_lookup || n->links.least == 0 || !is_in_doubt(n)) return;
     const struct finding f = {n->ino, mount__dentry_hash(buf_slice(&r->dentry[0])), fuse_req_ctx(r->req)->pid};
     if (findings->n == FINDINGS_MAX * sizeof f) remove_finding(findings, 0);
     buf_append(findings, &f, sizeof f);
@@ -90,7 +79,7 @@ struct node *mount__links_at_risk(const struct request *r, const struct node *ch
         bool own = f.thread == fuse_req_ctx(r->req)->pid;
         if (!is_in_doubt(n) || (own && n == checked)) {
             remove_finding(findings, offset);
-        } else if (own && n->miscounts & MISCOUNT_ZERO) {
+        } else if (own && link_count__checks_link(&n->links, n->permissions.doubted)) {
             *name = f.name;
             return n;
         }
@@ -111,20 +100,18 @@ struct node *mount__links_prepare_removal(const struct request *r, uint64_t *nam
 {
     struct node *n = losing_file(r);
     if (!n) return NULL;
-    n->removal = (struct name_removal){0}; /* This caller has the inode lock, so the previous one has finished. */
+    link_count__end_removal(&n->links); /* This caller has the inode lock, so the previous one has finished. */
     *name = mount__dentry_hash(removed_name(r));
     if (n->check && !r->m->notifier.opens_nodes) return n; /* Its inspector may be following this name. */
-    bool needs_check = n->links > 1 ? n->permissions.doubted : n->miscounts & MISCOUNT_EXCESS;
-    return needs_check ? n : NULL;
+    return link_count__checks_removal(&n->links, n->permissions.doubted) ? n : NULL;
 }
 
 void mount__links_before_removal(const struct request *r)
 {
     struct node *n = losing_file(r);
     if (!n) return;
-    if (n->links <= 1 || n->permissions.doubted) n->miscounts |= MISCOUNT_ZERO;
-    n->removal = (struct name_removal){
-        .before = n->links, .thread = fuse_req_ctx(r->req)->pid, .name = mount__dentry_hash(removed_name(r))};
+    struct name_removal removal = {.thread = fuse_req_ctx(r->req)->pid, .name = mount__dentry_hash(removed_name(r))};
+    link_count__begin_removal(&n->links, removal, n->permissions.doubted);
 }
 
 static void move_special_names(const struct request *r)
@@ -139,7 +126,7 @@ static void move_special_names(const struct request *r)
 void mount__links_after_removal(const struct request *r)
 {
     struct node *n = losing_file(r);
-    if (n && n->removal.before) n->links = (uint32_t)min_u64(n->links, n->removal.before - 1);
+    if (n) link_count__removed(&n->links);
     move_special_names(r);
 }
 
@@ -167,9 +154,7 @@ static bool has_finished(const struct request *r, struct name_removal *removal)
 uint32_t mount__links_to_install(const struct request *r, const struct fs_attr *attr)
 {
     struct node *n = mount__node_find(r->m, attr->ino);
-    if (!n || !n->removal.name || attr->nlink == 0) return attr->nlink;
-    if (has_finished(r, &n->removal)) n->removal = (struct name_removal){0};
-    if (!n->removal.name || n->removal.before == 1) return attr->nlink;
-    n->miscounts |= MISCOUNT_EXCESS;
-    return attr->nlink + 1;
+    if (!n || link_count__removal(&n->links) == REMOVAL_NONE || attr->nlink == 0) return attr->nlink;
+    if (has_finished(r, &n->links.removal)) link_count__end_removal(&n->links);
+    return link_count__to_install(&n->links, attr->nlink);
 }

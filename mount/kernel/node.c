@@ -67,7 +67,7 @@ static uint64_t *dropped_slot(const struct nodes *t, uint64_t id) { return &t->d
 static void remember_permissions(struct nodes *t, const struct node *n)
 {
     if (!t->dropped) t->dropped = xcalloc(t->idle_max * DROPPED_SHARE, sizeof *t->dropped);
-    *dropped_slot(t, n->ino) = n->permissions.doubted ? 0 : n->permissions.digest + n->links;
+    *dropped_slot(t, n->ino) = n->permissions.doubted ? 0 : n->permissions.digest + n->links.least;
 }
 
 static void drop(struct nodes *t, struct node *n)
@@ -170,7 +170,7 @@ const struct permissions *mount__node_unconfirmed(struct mount *m, uint64_t id)
     const struct permissions *p = &m->nodes.root;
     if (id != m->root.ino) {
         const struct node *n = mount__node_find(m, id);
-        if (!n || n->miscounts & MISCOUNT_ONLY) return NULL;
+        if (!n || n->links.miscounts & MISCOUNT_ONLY) return NULL;
         p = &n->permissions;
     }
     return p->doubted && p->check_failed ? p : NULL;

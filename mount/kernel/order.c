@@ -147,17 +147,17 @@ static void introduce(struct mount *m, struct node *n, const struct fs_attr *att
     bool is_root = n->ino == m->root.ino;
     bool held = is_root ? m->taken_over : m->nodes.incomplete && mount__order_invalidate(m, n->ino);
     if (held && !mount__node_had_permissions(&m->nodes, attr)) permissions__doubt(mount__node_permissions(m, n));
-    if (held) n->miscounts |= MISCOUNT_ZERO;
+    if (held) n->links.miscounts |= MISCOUNT_ZERO;
     if (!is_root) n->checked_ctime = attr->ctime;
 }
 
 static void note_attributes(struct mount *m, struct node *n, const struct fs_attr *attr)
 {
     struct permissions *p = mount__node_permissions(m, n);
-    bool has_risen = mount__links_seen(n, attr);
-    if (has_risen && !p->doubted) n->miscounts |= MISCOUNT_ONLY;
+    bool has_risen = link_count__seen(&n->links, mount__links_of(attr), p->doubted) && p->digest;
+    if (has_risen && !p->doubted) n->links.miscounts |= MISCOUNT_ONLY;
     if (has_risen) permissions__doubt(p);
-    if (!p->doubted || p->digest != permissions__digest(attr)) n->miscounts &= (uint8_t)~MISCOUNT_ONLY;
+    if (!p->doubted || p->digest != permissions__digest(attr)) n->links.miscounts &= (uint8_t)~MISCOUNT_ONLY;
     permissions__seen(p, attr);
 }
 
@@ -171,7 +171,7 @@ static bool observe(struct mount *m, struct node *n, const struct fs_attr *attr,
     note_attributes(m, n, attr);
     if (has_readers(m, n) && attr->size < n->pages.size) { /* No notification reduces the size. */
         permissions__doubt(p);
-        n->miscounts &= (uint8_t)~MISCOUNT_ONLY;
+        n->links.miscounts &= (uint8_t)~MISCOUNT_ONLY;
     }
     permissions__receipt(p, caller);
     if (p->installer && !n->refreshes && !proc_is_runnable(p->installer)) permissions__receipt(p, p->installer);
@@ -243,7 +243,7 @@ static void record(struct node *n, const struct fs_attr *attr)
 
 static void record_forced(struct mount *m, struct node *n, const struct fs_attr *attr, bool is_setattr, pid_t thread)
 {
-    n->links = mount__links_of(attr);
+    n->links.least = mount__links_of(attr);
     observe(m, n, attr, thread);
     if (!never_changes(n->ino)) permissions__forced(mount__node_permissions(m, n), thread, is_setattr);
     record(n, attr);

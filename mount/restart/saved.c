@@ -85,7 +85,7 @@ static void load_node(struct mount *m, struct node *n, struct reader *in)
     load_pages(n, in);
     if (n->attr.ino) permissions__seen(&n->permissions, &n->attr);
     permissions__doubt(&n->permissions); /* The predecessor does not say whether the kernel has them. */
-    n->miscounts |= MISCOUNT_ZERO;
+    n->links.miscounts |= MISCOUNT_ZERO;
     if (n->owed) mount__node_settle(m, n);
 }
 

@@ -7,3 +7,5 @@ test('explore-log', executable('test_log_policy', 'test_log_policy.c', dependenc
   suite: 'sim', timeout: 600)
 test('explore-loans', executable('test_loans_model', 'test_loans_model.c', 'attributes_model.c', dependencies: [mount_dep, cmocka]),
   suite: 'unit', timeout: 600)
+test('explore-link-count', executable('test_link_count_model', 'test_link_count_model.c', dependencies: [mount_dep, cmocka]),
+  suite: 'unit', timeout: 300)
