@@ -88,41 +88,30 @@ int in_use_report_keys(struct cli_client *client, uint64_t timeout_ms, const cha
     return err ? err : holders;
 }
 
-static uint64_t longest_delay(struct slice locks, struct slice tree)
+int in_use_suspend_locking(struct cli_client *client, uint64_t timeout_ms, const char *path, uint64_t *wait_ns)
 {
-    struct kv_entry_lock lock;
-    uint64_t delay = 0;
-    for (struct reader in = reader_of(locks); kv_entry_lock_next(&in, &lock);)
-        if (kv_path_contains(tree, lock.path)) delay = max_u64(delay, lock.holder.lock_delay_ns);
-    return min_u64(delay, KV_LOCK_DELAY_MAX_NS);
-}
-
-/* The calls keep the client's own session alive. */
-static int wait_for_programs(struct cli_client *client, uint64_t timeout_ms, uint64_t delay_ns)
-{
-    int err = 0;
-    if (delay_ns >= NS_PER_S) fail(0, "waiting %u s for those programs to stop", (unsigned)(delay_ns / NS_PER_S));
-    for (uint64_t step; delay_ns && !err; delay_ns -= step) {
-        step = min_u64(delay_ns, NS_PER_S);
-        pause_ms((unsigned)(step / NS_PER_MS));
-        err = cli_call(client, &(struct kv_op){.code = KV_SESSION_KEEP}, timeout_ms, NULL, NULL);
-    }
+    const struct kv_op op = {.code = KV_ENTRY_SESSION_CHANGE, .mode = KV_SESSIONS_SUSPEND, .data = slice_str(path + 1)};
+    struct buf reply = {0};
+    if (kv_client_level(client->kv) < LEVEL_0_9) return 0;
+    int err = cli_call(client, &op, timeout_ms, NULL, &reply);
+    if (!err && reply.n != sizeof *wait_ns) err = QE_FRAME;
+    if (!err) *wait_ns = max_u64(*wait_ns, load_u64(reply.p));
+    buf_free(&reply);
     return err;
 }
 
-int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const char *path)
+int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const char *path, uint64_t *wait_ns)
 {
     struct buf locks = {0}, request = {0};
     struct omap *ended = omap_new();
     struct kv_entry_lock lock;
     struct kv_op op;
     int err = lock_list_fetch_keys(client, timeout_ms, &locks);
-    uint64_t delay = longest_delay(buf_slice(&locks), slice_str(path + 1));
     for (struct reader in = reader_of(buf_slice(&locks)); !err && kv_entry_lock_next(&in, &lock);) {
         const struct slice id = slice_of(lock.holder.id.bytes, sizeof lock.holder.id.bytes);
         if (!kv_path_contains(slice_str(path + 1), lock.path) || omap_get(ended, id, &(struct slice){0})) continue;
         omap_put(ended, id, (struct slice){0});
-        lock.holder.lock_delay_ns = 2 * delay - min_u64(lock.holder.lock_delay_ns, delay); /* It adds to its own. */
+        *wait_ns = max_u64(*wait_ns, kv_lock_delay_of(&lock.holder));
         err = kv_op_entry_session(lock.volume, KV_SESSIONS_DESTROY, &lock.holder, &request, &op);
         if (!err) err = cli_call(client, &op, timeout_ms, NULL, NULL);
         if (!err)
@@ -132,5 +121,5 @@ int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const ch
     omap_free(ended);
     buf_free(&request);
     buf_free(&locks);
-    return err ? err : wait_for_programs(client, timeout_ms, delay);
+    return err;
 }

@@ -11,8 +11,10 @@ int in_use_report(struct cli_client *client, uint64_t timeout_ms, struct buf *fi
 /* The same for the locked keys at or below `path`, such as "/services/vault". It also warns of those that are elsewhere
  * in the same top directory of the volume, because one lock often guards all keys of a program. */
 int in_use_report_keys(struct cli_client *client, uint64_t timeout_ms, const char *path, const char *prefix);
-/* Ends the sessions that hold keys at or below `path`, and prints them. It waits for their lock delays, in which
- * their programs may still write, and no successor gets the keys for as long again. Returns 0 or an error. */
-int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const char *path);
+
+/* Both return 0 or an error, and raise *wait_ns to the time in which the holders of keys at or below `path` may still
+ * write. The first keeps new holders away until the client is closed. The second ends and prints the present ones. */
+int in_use_suspend_locking(struct cli_client *client, uint64_t timeout_ms, const char *path, uint64_t *wait_ns);
+int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const char *path, uint64_t *wait_ns);
 
 #endif

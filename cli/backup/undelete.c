@@ -18,7 +18,7 @@
 #include "kv/proto/standby.h"
 #include "kv/path.h"
 
-enum { DEFAULT_TIMEOUT_MS = 30 * 1000, SAME_SECOND_MAX = 100 };
+enum { DEFAULT_TIMEOUT_MS = 30 * 1000, SAME_SECOND_MAX = 100, WAIT_STEP_MS = 250 };
 
 static const char usage[] = "usage: quorumfs undelete [--from NAME] [--to PATH] PATH...\n"
                             "       quorumfs undelete --replace [--from NAME] [--dry-run] [--force] PATH...\n"
@@ -37,6 +37,8 @@ struct command {
     size_t count;
     struct buf files; /* --replace: the u64 inode numbers at all paths */
     uint64_t changes; /* that --replace expects to make */
+    uint64_t wait_ns; /* for the holders of keys to stop */
+    uint64_t session; /* of the client when it suspended the locking of keys, or 0 */
     struct scope scope;
     struct cli_client client;
     struct catalog catalog;
@@ -192,15 +194,41 @@ static int check_locks(struct command *c)
                 "file; stop those programs and repeat the command, or add --force");
 }
 
-/* The holder of a key caches what the lock guards. It must stop before the rollback, and a successor that has started
- * during the rollback must start again. */
-static int end_key_sessions(struct command *c)
+/* The holder of a key caches what the lock guards, so there must be none during the rollback. */
+static int suspend_key_locking(struct command *c)
 {
     int err = 0;
-    for (size_t i = 0; i < c->count && c->changes && !err; i++)
-        err = in_use_end_sessions(&c->client, c->job.timeout_ms, c->choices[i].target);
-    if (!err) return 0;
-    return fail(catalog_failed(err, "end the locks on keys"), "restart the programs that `quorumfs locks` shows there");
+    if (!c->changes || c->dry_run) return 0;
+    c->session = kv_client_session(c->client.kv);
+    for (size_t i = 0; i < c->count && !err; i++)
+        err = in_use_suspend_locking(&c->client, c->job.timeout_ms, c->choices[i].target, &c->wait_ns);
+    return err ? fail(catalog_failed(err, "begin the rollback"), "nothing has been changed") : 0;
+}
+
+/* The calls in the wait keep the client's own session alive, and deliver signals. */
+static int stop_key_holders(struct command *c)
+{
+    int err = 0;
+    for (size_t i = 0; i < c->count && c->changes && c->job.despite_locks && !err; i++)
+        err = in_use_end_sessions(&c->client, c->job.timeout_ms, c->choices[i].target, &c->wait_ns);
+    if (!err && c->wait_ns >= NS_PER_S)
+        notice("waiting %u s for the programs that held keys there to stop", (unsigned)(c->wait_ns / NS_PER_S));
+    for (uint64_t ms = 0; ms * NS_PER_MS < c->wait_ns && !err && !c->job.err; ms += WAIT_STEP_MS) {
+        pause_ms(WAIT_STEP_MS);
+        err = cli_call(&c->client, &(struct kv_op){.code = KV_SESSION_KEEP}, c->job.timeout_ms, NULL, NULL);
+    }
+    return err ? catalog_failed(err, "end the locks on keys") : 0;
+}
+
+/* An old cluster cannot suspend locking, and a suspension ends if the command is stopped for a minute. */
+static int check_no_successor(struct command *c)
+{
+    if (!c->changes || (kv_client_level(c->client.kv) >= LEVEL_0_9 && kv_client_session(c->client.kv) == c->session))
+        return 0;
+    for (size_t i = 0; i < c->count; i++)
+        if (in_use_report_keys(&c->client, c->job.timeout_ms, c->choices[i].target, "") > 0)
+            return fail(EXIT_FAILED, "that program has started during the rollback; stop it, and repeat the command");
+    return 0;
 }
 
 /* Returns the id of the snapshot that the first of several attempts has saved, or 0 if this is the first. A rollback to
@@ -291,13 +319,12 @@ static int replace_and_advise(struct command *c, uint32_t earlier)
     int code = replace_each(c, earlier ? earlier : c->job.since->id, &failed);
     fflush(stdout);
     bool is_withdrawn = code && withdraw(c, failed, earlier);
-    int ending = is_withdrawn ? 0 : end_key_sessions(c);
     if (is_withdrawn) fail(code, "this attempt has changed nothing, so its new snapshot has been deleted");
     if (code && (earlier || !is_withdrawn)) fail(code, "%s is incomplete", failed->target);
     if (is_withdrawn && !earlier) before = NULL;
     if (code && c->job.err != -ESTALE) advice_complete(&advice); /* ESTALE: the snapshot has been deleted. */
     if (before && before != c->choices[0].snapshot && (code || earlier || c->changes)) advice_undo(&advice, before);
-    if (c->job.err != -ENOSPC) return code ? code : ending;
+    if (c->job.err != -ENOSPC) return code;
     if (before && before != c->choices[0].snapshot) advice_free_space(&advice, before);
     if (earlier && !is_withdrawn) advice_free_space(&advice, c->job.since);
     return code;
@@ -312,12 +339,14 @@ static int replace_all(struct command *c, char **paths)
         return fail(EXIT_FAILED, "--replace first takes a snapshot, which a confined identity cannot do; use an "
                                  "identity for the whole cluster, or restore with --to");
     for (size_t i = 0; i < c->count && !code; i++) code = check_replacement(c, i, paths[i]);
+    if (!code) code = suspend_key_locking(c);
     if (!code) code = check_locks(c);
-    if (!code && !c->dry_run) code = end_key_sessions(c);
+    if (!code && !c->dry_run) code = stop_key_holders(c);
     if (code || c->dry_run) return code;
     uint32_t earlier = earlier_attempt(c);
     code = c->job.err ? catalog_job_failed(&c->job, &c->client) : save_present(c, &saved);
     if (!code) code = replace_and_advise(c, earlier);
+    if (!code) code = check_no_successor(c);
     for (size_t i = 0; i < c->count && !code; i++)
         if (!c->choices[i].from[0]) choice_mention_older(&c->resolver, &c->choices[i], true);
     catalog_free(&saved);

@@ -3,7 +3,7 @@
 
 #include "admin/client/enroll.h"
 #include "base/address.h"
-#include "cli/lock_list.h"
+#include "cli/cli.h"
 
 enum verb { SYNC, VERIFY, SET, DEMOTE, PROMOTE, FOLLOW, PUSH, REMOVE, RELEASE, RUN };
 
@@ -90,23 +90,6 @@ static int run_set(const char *home, const struct pairing_options *changes)
     return EXIT_OK;
 }
 
-/* A standby has no sessions, so it knows only the default lock delay. The demotion reports an unreachable cluster. */
-static void warn_of_lock_delays(struct site *site)
-{
-    struct buf locks = {0};
-    struct kv_entry_lock lock, slowest = {0};
-    lock_list_fetch_keys(&site->client, site->patience_ms, &locks);
-    for (struct reader in = reader_of(buf_slice(&locks)); kv_entry_lock_next(&in, &lock);)
-        if (lock.holder.lock_delay_ns > slowest.holder.lock_delay_ns) slowest = lock;
-    uint64_t delay = min_u64(slowest.holder.lock_delay_ns, KV_LOCK_DELAY_MAX_NS);
-    if (delay > KV_LOCK_DELAY_NS)
-        fail(
-            0,
-            "warning: the holder of the key /%.*s may need %u s to stop; wait that long before you promote the standby",
-            (int)slowest.path.n, (const char *)slowest.path.p, (unsigned)(delay / NS_PER_S));
-    buf_free(&locks);
-}
-
 static int run_on_site(enum verb verb, const struct standby_args *a, struct own_site *own)
 {
     switch (verb) {
@@ -115,7 +98,6 @@ static int run_on_site(enum verb verb, const struct standby_args *a, struct own_
     case VERIFY:
         return standby_run_verify(own, a->repair);
     case DEMOTE:
-        warn_of_lock_delays(&own->site);
         return standby_run_demote(own, a->force);
     case PROMOTE:
         return standby_run_promote(own, a->force);

@@ -4,10 +4,8 @@
 #include <stdlib.h>
 
 #define GRACE_POLL_NS (500 * NS_PER_MS)
-#define GRACE_WAIT_NS                                                                                                  \
-    (KV_LOCK_DELAY_NS + 2 * NS_PER_S) /* In a longer grace period, a lock fails as in a lock delay.                    \
-                                       */
-#define COMPARISON_NS (5 * NS_PER_S)  /* A put must also be able to replace an unreachable value. */
+#define GRACE_WAIT_NS (KV_LOCK_DELAY_MAX_NS + 2 * NS_PER_S) /* After that, a lock fails as in a lock delay. */
+#define COMPARISON_NS (5 * NS_PER_S) /* A put must also be able to replace an unreachable value. */
 
 struct change {
     struct kv_gateway *gateway;
@@ -97,6 +95,7 @@ static void await_leases(struct change *c)
 static void on_pause_over(struct timer *timer)
 {
     struct change *c = timer->arg;
+    c->owner->deadline = clock_now(c->gateway->clock) + KV_GATEWAY_CALL_NS;
     c->retries = clock_now(c->gateway->clock) < c->started + GRACE_WAIT_NS;
     attempt(c);
 }

@@ -19,8 +19,7 @@
  * minute. */
 #define KV_UNTIMED_RENEW_NS (5 * NS_PER_S)
 #define KV_UNTIMED_LIFE_NS  (67 * NS_PER_S)
-/* The default lock delay. It also applies to the locks of sessions that the cluster cannot know. */
-#define KV_LOCK_DELAY_NS (15 * NS_PER_S)
+#define KV_LOCK_DELAY_NS    (15 * NS_PER_S) /* the default */
 
 /* The MODE of both operations. A reply's DATA is a list of sessions; see kv_entry_session_next(). */
 enum kv_sessions_action {
@@ -71,6 +70,11 @@ struct kv_entry_session {
     uint64_t machine;  /* distinguishes machines of one name */
 };
 
+static inline uint64_t kv_lock_delay_of(const struct kv_entry_session *s)
+{
+    return min_u64(s->lock_delay_ns, KV_LOCK_DELAY_MAX_NS);
+}
+
 /* Builds the operation for an action, from the fields of `session` that the action uses. It borrows from `volume` and
  * from `data`, which is cleared first. Fails with EINVAL if a text or the TTL is beyond its limits, or a new id is all
  * zeros. */
@@ -85,6 +89,10 @@ bool kv_entry_session_next(struct reader *in, struct kv_entry_session *out);
  * is empty at first. The reply has the next cursor as a text16, which is empty at the end, and then the locks. A node
  * of 0.8.0 replies with -EINVAL. */
 #define KV_SESSIONS_LOCKS 0x80U
+/* From LEVEL_0_9, an ENTRY_SESSION_CHANGE with this MODE and without a NAME suspends locking in the tree whose path is
+ * its DATA. No key there gets a new holder until the client's own session ends. The reply's DATA is the u64 nanoseconds
+ * that the present and former holders may need to stop. */
+#define KV_SESSIONS_SUSPEND 0x81U
 
 struct kv_entry_lock {
     struct slice volume, path; /* the whole keys of the volume's root and of the locked file */

@@ -386,7 +386,7 @@ static void check_delays(struct run *r, const struct kv_op *op)
     struct reader in = reader_of(op->data);
     for (r->at = 0; kv_entry_step_next(&in, &r->step); r->at++)
         if (r->step.verb == KV_VERB_LOCK && (kv__entry_is_delayed(&r->entries, r->step.key, r->st->cluster) ||
-                                             kv__entry_is_in_grace(&r->entries, r->step.key, r->st->cluster)))
+                                             kv__entry_is_in_grace(r->st, &r->entries, r->step.key)))
             fail(r, KV_CAUSE_LOCK_DELAY);
 }
 
@@ -427,7 +427,6 @@ static void begin_run(struct run *r, const struct kv__store *st, const struct kv
                       .index = 1};
     r->refusal = count < 0 ? count : kv__entries_begin(st, op, &r->entries);
     kv_entries_reply_begin(&res->data);
-    if (!r->refusal && writer) kv__entry_service_begin(&r->entries, st->cluster);
     if (!r->refusal && writer) check_delays(r, op);
     if (!r->refusal && writer && count > 1) check_trees(r, op);
     r->steps = reader_of(r->failures.n ? slice_str("") : op->data);

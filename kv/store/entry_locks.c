@@ -8,11 +8,6 @@ enum {
     LISTED_HOLDS = 256,     /* in one reply */
 };
 
-static uint64_t delay_of(const struct kv__entry_session *s)
-{
-    return min_u64(s->is.lock_delay_ns, KV_LOCK_DELAY_MAX_NS);
-}
-
 /* The result has no path. */
 static struct kv__found look_up(const struct kv__entries *v, struct slice key)
 {
@@ -36,8 +31,8 @@ void kv__entry_retire_hold(const struct kv__entries *v, struct slice key, uint64
     struct kv__entry_session session;
     const struct kv_uuid id = kv__entry_claimant(v, key);
     if (v->fs->level < LEVEL_0_9 || !kv_uuid_is_set(id) || kv_uuid_is_set(look_up(v, key).holder)) return;
-    if (kv__entry_session_load(v, id, &session) && delay_of(&session))
-        kv__entry_delay(v, key, now + delay_of(&session));
+    if (kv__entry_session_load(v, id, &session) && kv_lock_delay_of(&session.is))
+        kv__entry_delay(v, key, now + kv_lock_delay_of(&session.is));
     kv__entry_unhold(v, key);
 }
 
@@ -64,38 +59,50 @@ void kv__entry_locks_maintain(const struct kv__entries *v, uint64_t now)
 
 /* ---- grace periods ---- */
 
-/* Returns the longest delay of the locks that have moved with their volume. A new volume may have taken its place. */
-static uint64_t delay_of_moved_locks(const struct fs *fs)
+static void start_grace(const struct fs *fs, struct slice tree, uint64_t now, uint64_t length)
 {
-    struct buf root = {0}, key = {0};
-    struct kv__entry_session holder;
-    struct kv__entries v;
-    uint64_t delay = 0;
-    for (uint64_t volume = 0; (volume = kv__entry_rows_after(fs, volume));) {
-        struct kv__hold_cursor cursor = {0};
-        if (!open_volume(fs, volume, &root, &v)) continue;
-        for (unsigned n = 0; n < MAINTAINED_HOLDS && kv__entry_hold_next(&v, &cursor, &key); n++) {
-            const struct kv__found found = look_up(&v, buf_slice(&key));
-            bool has_moved = found.file.created > max_u64(found.file.named, found.file.changed);
-            if (has_moved && kv__entry_session_load(&v, found.holder, &holder))
-                delay = max_u64(delay, delay_of(&holder));
-        }
+    if (length) kv__entry_grace_add(fs, 0, tree, now + length);
+    kv__entry_grace_sweep(fs, 0, now);
+}
+
+/* `root` is the path that the volume has lost. */
+static void vacate(const struct fs *fs, uint64_t volume, struct slice root, uint64_t now)
+{
+    start_grace(fs, root, now, kv__entry_time_to_stop(&(struct kv__entries){fs, volume, root}, root, now));
+}
+
+static void mark(const struct fs *fs, uint64_t volume, struct kv__entry_service service)
+{
+    struct buf root = {0};
+    if (fs_volume_key(fs, volume, &root)) { /* It is too deep to be served, and an empty path would cover all keys. */
+        buf_clear(&root);
+        fs_volume_alias(fs, volume, &root);
     }
+    service.root = buf_slice(&root);
+    kv__entry_service_save(fs, volume, &service);
     buf_free(&root);
-    buf_free(&key);
-    return delay;
+}
+
+static void follow_renamed_volumes(const struct fs *fs, uint64_t now)
+{
+    struct kv__entry_service service;
+    for (uint64_t volume = 0; (volume = kv__entry_rows_after(fs, volume));) {
+        if (!kv__entry_service_load(fs, volume, &service) || fs_volume_at(fs, service.root) == volume) continue;
+        vacate(fs, volume, service.root, now);
+        mark(fs, volume, service);
+    }
 }
 
 /* A volume that has sessions already comes from an upgrade, which has kept its locks. */
 void kv__entry_service_begin(const struct kv__entries *v, uint64_t now)
 {
     struct kv__entry_service service;
-    if (v->fs->level < LEVEL_0_9 || kv__entry_service_load(v->fs, v->volume, &service)) return;
-    kv__entry_service_load(v->fs, 0, &service);
-    service.stamp = kv__entry_session_next(v, &(struct kv__entry_session){0}) ? 0 : v->fs->stamp;
-    service.began_at = now;
-    service.opens_at = max_u64(service.opens_at, now + (service.stamp ? delay_of_moved_locks(v->fs) : 0));
-    kv__entry_service_save(v->fs, v->volume, &service);
+    bool is_marked = kv__entry_service_load(v->fs, v->volume, &service);
+    if (v->fs->level < LEVEL_0_9 || (is_marked && slice_eq(service.root, v->root))) return;
+    follow_renamed_volumes(v->fs, now);
+    if (is_marked) return;
+    bool has_sessions = kv__entry_session_next(v, &(struct kv__entry_session){0});
+    mark(v->fs, v->volume, (struct kv__entry_service){.stamp = has_sessions ? 0 : v->fs->stamp, .began_at = now});
 }
 
 bool kv__entry_root_is_public(const struct fs *fs, uint64_t volume)
@@ -104,14 +111,24 @@ bool kv__entry_root_is_public(const struct fs *fs, uint64_t volume)
     return fs_getattr(fs, volume, &root) == 0 && root.mode & S_IXOTH;
 }
 
-bool kv__entry_is_in_grace(const struct kv__entries *v, struct slice key, uint64_t now)
+/* A restored file keeps its time of modification, which thus precedes its birth. The mark's time bounds the wait even if
+ * the wall clock has been set back. */
+static bool is_newly_restored(const struct kv__store *st, const struct kv__entries *v, const struct fs_entry *file)
 {
     struct kv__entry_service service;
-    if (!kv__entry_service_load(v->fs, v->volume, &service)) return false;
-    if (now < service.opens_at) return true;
-    if (now >= service.began_at + KV_LOCK_DELAY_NS) return false;
-    const struct fs_entry file = look_up(v, key).file;
-    return file.exists && file.changed < service.stamp;
+    if (!file->exists || file->attr.mtime >= file->attr.btime) return false;
+    return kv__entry_service_load(v->fs, v->volume, &service) && file->changed < service.stamp &&
+           st->wall - (int64_t)KV_LOCK_DELAY_MAX_NS < file->attr.btime &&
+           st->cluster < service.began_at + KV_LOCK_DELAY_MAX_NS;
+}
+
+bool kv__entry_is_in_grace(const struct kv__store *st, const struct kv__entries *v, struct slice key)
+{
+    struct kv__found found = {0};
+    bool is_free = kv__entry_find(v, key, &found) == 0 && !kv_uuid_is_set(found.holder);
+    bool is_covered = kv__entry_grace_covers(v->fs, buf_slice(&found.path), st->cluster);
+    buf_free(&found.path);
+    return is_free && (is_covered || is_newly_restored(st, v, &found.file));
 }
 
 bool kv__entry_locks_prepare(const struct kv__store *st, const struct kv_op *op)
@@ -123,26 +140,38 @@ bool kv__entry_locks_prepare(const struct kv__store *st, const struct kv_op *op)
     for (unsigned n = 0; n < KV_ENTRY_STEPS_MAX && kv_entry_step_next(&in, &step); n++) {
         if (step.verb != KV_VERB_LOCK || kv__entries_open(&st->fs, op->name, &v)) continue;
         kv__entry_retire_hold(&v, step.key, st->cluster);
-        is_in_grace |= kv__entry_is_in_grace(&v, step.key, st->cluster);
+        kv__entry_service_begin(&v, st->cluster);
+        is_in_grace |= kv__entry_is_in_grace(st, &v, step.key);
     }
     return is_in_grace;
 }
 
-static void extend_grace(const struct kv__store *st, uint64_t delay)
+int kv__entry_locks_suspend(struct kv__store *st, const struct kv_op *op, struct kv_reply *reply)
 {
-    struct kv__entry_service unmarked;
-    if (st->level < LEVEL_0_9 || !delay) return;
-    kv__entry_service_load(&st->fs, 0, &unmarked);
-    unmarked.opens_at = max_u64(unmarked.opens_at, st->cluster + delay);
-    kv__entry_service_save(&st->fs, 0, &unmarked);
+    struct buf root = {0};
+    struct kv__entries v;
+    uint64_t longest = 0;
+    if (op->name.n || op->data.n > FS_KEY_MAX) return -EINVAL;
+    kv__entry_grace_add(&st->fs, st->cur.id, op->data, UINT64_MAX);
+    for (uint64_t volume = 0; (volume = kv__entry_rows_after(&st->fs, volume));)
+        if (open_volume(&st->fs, volume, &root, &v))
+            longest = max_u64(longest, kv__entry_time_to_stop(&v, op->data, st->cluster));
+    buf_free(&root);
+    put_u64(&st->draft, longest);
+    reply->data = buf_slice(&st->draft);
+    return 0;
+}
+
+void kv__entry_locks_resume(const struct kv__store *st, uint64_t session)
+{
+    check(session != 0);
+    kv__entry_grace_sweep(&st->fs, session, UINT64_MAX);
 }
 
 void kv__entry_sessions_drop_volume(const struct kv__store *st, uint64_t volume)
 {
-    const struct kv__entries v = {.fs = &st->fs, .volume = volume};
-    uint64_t delay = 0;
-    for (struct kv__entry_session s = {0}; kv__entry_session_next(&v, &s);) delay = max_u64(delay, delay_of(&s));
-    extend_grace(st, delay);
+    struct kv__entry_service service;
+    if (kv__entry_service_load(&st->fs, volume, &service)) vacate(&st->fs, volume, service.root, st->cluster);
     kv__entry_rows_drop(&st->fs, volume);
 }
 
@@ -164,10 +193,10 @@ void kv__entry_sessions_drop(struct kv__store *st)
 {
     struct buf root = {0};
     struct kv__entries v;
-    extend_grace(st, KV_LOCK_DELAY_NS);
+    if (st->level >= LEVEL_0_9) start_grace(&st->fs, slice_str(""), st->cluster, KV_LOCK_DELAY_MAX_NS);
     for (uint64_t volume = 0; (volume = kv__entry_rows_after(&st->fs, volume));) {
         if (open_volume(&st->fs, volume, &root, &v)) touch_held_files(st, &v);
-        kv__entry_sessions_drop_volume(st, volume);
+        kv__entry_rows_drop(&st->fs, volume);
         kv__history_cut(&st->local.history);
     }
     buf_free(&root);

@@ -2,10 +2,11 @@
 #include "kv/store/entry_rows.h"
 
 #include "base/format.h"
+#include "kv/path.h"
 
-enum table { SESSIONS = 1, HOLDS, HOLDS_BY_SESSION, DELAYS, DELAYS_BY_END, LOCK_FILES, SERVICE, RESERVE };
+enum table { SESSIONS = 1, HOLDS, HOLDS_BY_SESSION, DELAYS, DELAYS_BY_END, LOCK_FILES, SERVICE, RESERVE, GRACE };
 enum { VOLUME_BYTES = 1 + sizeof(uint64_t), HEAD_BYTES = VOLUME_BYTES + 1, PART_BYTES = 16 };
-enum { SWEPT_DELAYS = 2 * KV_ENTRY_HOLDS_MAX, FEW_ROWS = 1024 };
+enum { SWEPT_DELAYS = 2 * KV_ENTRY_HOLDS_MAX, FEW_ROWS = 1024, FEW_TREES = 256 };
 
 struct hash {
     uint8_t bytes[PART_BYTES];
@@ -60,6 +61,14 @@ int kv__entries_open(const struct fs *fs, struct slice root, struct kv__entries 
     return out->volume ? 0 : -ENODEV;
 }
 
+static bool has_fewer_rows(const struct fs *fs, struct slice prefix, unsigned limit)
+{
+    struct omap_iter it;
+    unsigned count = 0;
+    for (omap_seek(&it, fs->map, prefix); count < limit && is_within(&it, prefix); omap_next(&it)) count++;
+    return count < limit;
+}
+
 /* ---- sessions ---- */
 
 static bool decode_session(struct slice row, struct kv__entry_session *out)
@@ -110,16 +119,20 @@ struct hold {
     struct slice key;
 };
 
-static bool load_hold(const struct kv__entries *v, const uint8_t *hash, struct hold *out)
+static bool decode_hold(struct slice row, struct hold *out)
 {
-    struct row_key key;
-    struct slice row;
-    if (!omap_get(v->fs->map, key_of(&key, v, HOLDS, hash), &row)) return false;
     struct reader in = reader_of(row);
     out->session = kv_uuid_get(&in);
     out->named = get_u64(&in);
     out->key = get_bytes(&in, reader_left(&in));
     return !in.bad;
+}
+
+static bool load_hold(const struct kv__entries *v, const uint8_t *hash, struct hold *out)
+{
+    struct row_key key;
+    struct slice row;
+    return omap_get(v->fs->map, key_of(&key, v, HOLDS, hash), &row) && decode_hold(row, out);
 }
 
 static struct slice by_session_key(struct row_key *key, const struct kv__entries *v, struct kv_uuid session,
@@ -214,12 +227,38 @@ bool kv__entry_hold_next(const struct kv__entries *v, struct kv__hold_cursor *cu
 
 /* ---- lock delays ---- */
 
+/* The value of a lock delay or of a grace period. */
+struct period {
+    uint64_t until;
+    struct slice name;
+};
+
+static struct period decode_period(struct slice row)
+{
+    struct reader in = reader_of(row);
+    uint64_t until = get_u64(&in);
+    return (struct period){until, get_bytes(&in, reader_left(&in))};
+}
+
+static uint64_t end_of_period(const struct fs *fs, struct slice key)
+{
+    struct slice row;
+    return omap_get(fs->map, key, &row) ? decode_period(row).until : 0;
+}
+
+static void save_period(const struct fs *fs, struct slice key, struct period period)
+{
+    struct buf row = {0};
+    put_u64(&row, period.until);
+    put_bytes(&row, period.name);
+    omap_put(fs->map, key, buf_slice(&row));
+    buf_free(&row);
+}
+
 static uint64_t end_of_delay(const struct kv__entries *v, const uint8_t *hash)
 {
     struct row_key key;
-    struct slice row;
-    bool found = omap_get(v->fs->map, key_of(&key, v, DELAYS, hash), &row) && row.n == sizeof(uint64_t);
-    return found ? load_u64(row.p) : 0;
+    return end_of_period(v->fs, key_of(&key, v, DELAYS, hash));
 }
 
 void kv__entry_delay(const struct kv__entries *v, struct slice key, uint64_t until)
@@ -227,8 +266,8 @@ void kv__entry_delay(const struct kv__entries *v, struct slice key, uint64_t unt
     struct row_key row_key;
     uint8_t time[sizeof until];
     const struct hash hash = hash_of(key);
-    store_u64(time, until);
-    omap_put(v->fs->map, key_of(&row_key, v, DELAYS, hash.bytes), slice_of(time, sizeof time));
+    const struct period delay = {until, v->fs->level >= LEVEL_0_9 ? key : slice_str("")};
+    save_period(v->fs, key_of(&row_key, v, DELAYS, hash.bytes), delay);
     store_be64(time, until);
     table_key(&row_key, v->volume, DELAYS_BY_END);
     extend(&row_key, time, sizeof time);
@@ -239,6 +278,38 @@ bool kv__entry_is_delayed(const struct kv__entries *v, struct slice key, uint64_
 {
     const struct hash hash = hash_of(key);
     return now < end_of_delay(v, hash.bytes);
+}
+
+/* The key of a lock delay from LEVEL_0_8 is empty, and may be anywhere. */
+static bool is_in_tree(const struct kv__entries *v, struct slice key, struct slice tree)
+{
+    struct buf path = {0};
+    if (!key.n || kv_path_contains(tree, v->root)) return true;
+    fs_entry_find(v->fs, v->root, key, &path, &(struct fs_entry){0});
+    bool is_inside = kv_path_contains(tree, buf_slice(&path));
+    buf_free(&path);
+    return is_inside;
+}
+
+uint64_t kv__entry_time_to_stop(const struct kv__entries *v, struct slice tree, uint64_t now)
+{
+    struct row_key key;
+    struct omap_iter it;
+    struct hold hold;
+    struct kv__entry_session s;
+    uint64_t longest = 0;
+    if (!kv_path_contains(tree, v->root) && !kv_path_contains(v->root, tree)) return 0;
+    struct slice prefix = table_key(&key, v->volume, HOLDS);
+    for (omap_seek(&it, v->fs->map, prefix); is_within(&it, prefix); omap_next(&it)) {
+        if (!decode_hold(omap_iter_value(&it), &hold) || !kv__entry_session_load(v, hold.session, &s)) continue;
+        if (kv_lock_delay_of(&s.is) > longest && is_in_tree(v, hold.key, tree)) longest = kv_lock_delay_of(&s.is);
+    }
+    prefix = table_key(&key, v->volume, DELAYS);
+    for (omap_seek(&it, v->fs->map, prefix); is_within(&it, prefix); omap_next(&it)) {
+        const struct period delay = decode_period(omap_iter_value(&it));
+        if (delay.until > now + longest && is_in_tree(v, delay.name, tree)) longest = delay.until - now;
+    }
+    return longest;
 }
 
 void kv__entry_delays_sweep(const struct kv__entries *v, uint64_t now)
@@ -256,16 +327,59 @@ void kv__entry_delays_sweep(const struct kv__entries *v, uint64_t now)
     }
 }
 
+/* ---- grace periods ---- */
+
+static struct slice owner_key(struct row_key *key, uint64_t owner)
+{
+    uint8_t bytes[sizeof owner];
+    store_be64(bytes, owner);
+    table_key(key, 0, GRACE);
+    return extend(key, bytes, sizeof bytes);
+}
+
+void kv__entry_grace_add(const struct fs *fs, uint64_t owner, struct slice tree, uint64_t until)
+{
+    struct row_key key;
+    check(fs->level >= LEVEL_0_9);
+    if (!has_fewer_rows(fs, owner_key(&key, owner), FEW_TREES)) tree = slice_str("");
+    const struct hash hash = hash_of(tree);
+    const struct slice whole_key = extend(&key, hash.bytes, sizeof hash.bytes);
+    if (until > end_of_period(fs, whole_key)) save_period(fs, whole_key, (struct period){until, tree});
+}
+
+void kv__entry_grace_sweep(const struct fs *fs, uint64_t owner, uint64_t time)
+{
+    struct row_key key;
+    struct omap_iter it;
+    const struct slice prefix = owner_key(&key, owner);
+    for (omap_seek(&it, fs->map, prefix); is_within(&it, prefix);) {
+        if (decode_period(omap_iter_value(&it)).until > time) {
+            omap_next(&it);
+        } else {
+            omap_del(fs->map, omap_iter_key(&it));
+            omap_seek(&it, fs->map, prefix);
+        }
+    }
+}
+
+bool kv__entry_grace_covers(const struct fs *fs, struct slice path, uint64_t now)
+{
+    struct row_key key;
+    struct omap_iter it;
+    const struct slice prefix = table_key(&key, 0, GRACE);
+    for (omap_seek(&it, fs->map, prefix); is_within(&it, prefix); omap_next(&it)) {
+        const struct period grace = decode_period(omap_iter_value(&it));
+        if (now < grace.until && kv_path_contains(grace.name, path)) return true;
+    }
+    return false;
+}
+
 /* ---- whole volumes ---- */
 
 static bool has_few_rows(const struct kv__entries *v, enum table table)
 {
     struct row_key key;
-    struct omap_iter it;
-    unsigned count = 0;
-    struct slice prefix = table_key(&key, v->volume, table);
-    for (omap_seek(&it, v->fs->map, prefix); count < FEW_ROWS && is_within(&it, prefix); omap_next(&it)) count++;
-    return count < FEW_ROWS;
+    return has_fewer_rows(v->fs, table_key(&key, v->volume, table), FEW_ROWS);
 }
 
 bool kv__entry_locks_are_few(const struct kv__entries *v)
@@ -310,18 +424,19 @@ bool kv__entry_service_load(const struct fs *fs, uint64_t volume, struct kv__ent
     struct reader in = read_row(fs, volume, SERVICE);
     out->stamp = get_u64(&in);
     out->began_at = get_u64(&in);
-    out->opens_at = get_u64(&in);
+    out->root = get_bytes(&in, reader_left(&in));
     return !in.bad;
 }
 
 void kv__entry_service_save(const struct fs *fs, uint64_t volume, const struct kv__entry_service *service)
 {
     struct row_key key;
-    uint8_t row[3 * sizeof(uint64_t)];
-    store_u64(row, service->stamp);
-    store_u64(row + 8, service->began_at);
-    store_u64(row + 16, service->opens_at);
-    omap_put(fs->map, table_key(&key, volume, SERVICE), slice_of(row, sizeof row));
+    struct buf row = {0};
+    put_u64(&row, service->stamp);
+    put_u64(&row, service->began_at);
+    put_bytes(&row, service->root);
+    omap_put(fs->map, table_key(&key, volume, SERVICE), buf_slice(&row));
+    buf_free(&row);
 }
 
 struct kv__entry_reserve kv__entry_reserve_load(const struct kv__entries *v)

@@ -6,11 +6,12 @@
  *   1 | session          u64 cluster time of the last renewal, the session as on the wire
  *   2 | hash             the session, u64 the entry's fs_entry.named, the entry's key
  *   3 | session | hash   empty: the hold, found by session
- *   4 | hash             u64 cluster time at which the lock delay ends
+ *   4 | hash             u64 cluster time at which the lock delay ends, and from LEVEL_0_9 the entry's key
  *   5 | time | hash      empty: the lock delay, found by its end
  *   6                    u32 the count of kv__entry_count_file(); absent if it is 0, and unused from LEVEL_0_9
- *   7                    the fields of struct kv__entry_service, each as a u64
- *   8                    the same for struct kv__entry_reserve; absent if the reserve is unused */
+ *   7                    struct kv__entry_service: u64 stamp, u64 began_at, the root
+ *   8                    struct kv__entry_reserve: u64 keys, u64 stamp; absent if the reserve is unused
+ *   9 | owner | hash     only in the volume 0: u64 cluster time at which a grace period ends, the path of its tree */
 #ifndef QFS_KV_STORE_ENTRY_ROWS_H
 #define QFS_KV_STORE_ENTRY_ROWS_H
 
@@ -70,6 +71,8 @@ bool kv__entry_hold_next(const struct kv__entries *v, struct kv__hold_cursor *cu
 
 void kv__entry_delay(const struct kv__entries *v, struct slice key, uint64_t until);
 bool kv__entry_is_delayed(const struct kv__entries *v, struct slice key, uint64_t now);
+/* Returns how long the holders of keys in a tree may need to stop, including those that are in their lock delay. */
+uint64_t kv__entry_time_to_stop(const struct kv__entries *v, struct slice tree, uint64_t now);
 /* Deletes ended delays, more than the end of one session can add. */
 void kv__entry_delays_sweep(const struct kv__entries *v, uint64_t now);
 
@@ -81,14 +84,21 @@ void kv__entry_count_file(const struct kv__entries *v, bool is_new);
 /* Returns whether that count is below 1,024. */
 bool kv__entry_lock_files_are_few(const struct kv__entries *v);
 
-/* Marks a volume of keys; see entry_locks.h. The row of the volume 0 has only `opens_at`, for volumes without a row. */
+/* Marks a volume of keys; see entry_locks.h. */
 struct kv__entry_service {
     uint64_t stamp, began_at; /* of the first change of its sessions in this cluster */
-    uint64_t opens_at;        /* No key can be locked before this cluster time. */
+    struct slice root;        /* the path under which it has granted its locks */
 };
 /* Returns false, and zeroes *out, if the volume has no such row. */
 bool kv__entry_service_load(const struct fs *fs, uint64_t volume, struct kv__entry_service *out);
 void kv__entry_service_save(const struct fs *fs, uint64_t volume, const struct kv__entry_service *service);
+
+/* Starts or prolongs a grace period. `owner` is a session of the store, or 0. If an owner has many trees, a further one
+ * stands for the whole cluster. */
+void kv__entry_grace_add(const struct fs *fs, uint64_t owner, struct slice tree, uint64_t until);
+/* Deletes the owner's grace periods that end by this time. */
+void kv__entry_grace_sweep(const struct fs *fs, uint64_t owner, uint64_t time);
+bool kv__entry_grace_covers(const struct fs *fs, struct slice path, uint64_t now);
 
 /* See entry_reserve.h. */
 struct kv__entry_reserve {

@@ -67,18 +67,15 @@ static void renew(const struct kv__store *st, const struct kv__entries *v, struc
 
 /* A file that cannot be deleted, such as an immutable one, stays. Its label makes the key absent. */
 static void end_hold(const struct kv__entry_writer *w, const struct kv__entries *v, const struct kv_entry_session *s,
-                     const struct kv__found *found, uint64_t delay)
+                     const struct kv__found *found)
 {
     if (!s->deletes || kv__entry_delete(w, v, found->key, buf_slice(&found->path))) kv__entry_release(w, v, found);
-    if (delay) kv__entry_delay(v, found->key, w->st->cluster + delay);
+    if (s->lock_delay_ns) kv__entry_delay(v, found->key, w->st->cluster + kv_lock_delay_of(s));
 }
 
-/* Only the numbers of `s` are used, because its texts borrow from the map. A rollback asks for a further delay, to
- * keep successors away while it runs. */
-static void end_session(const struct kv__entry_writer *w, const struct kv__entries *v, const struct kv_entry_session *s,
-                        uint64_t further_delay)
+/* Only the numbers of `s` are used, because its texts borrow from the map. */
+static void end_session(const struct kv__entry_writer *w, const struct kv__entries *v, const struct kv_entry_session *s)
 {
-    uint64_t delay = min_u64(s->lock_delay_ns, KV_LOCK_DELAY_MAX_NS) + min_u64(further_delay, KV_LOCK_DELAY_MAX_NS);
     struct buf keys = {0};
     struct kv__found found = {0};
     kv__entry_holds(v, s->id, &keys);
@@ -86,7 +83,7 @@ static void end_session(const struct kv__entry_writer *w, const struct kv__entri
         const struct slice key = get_slice16(&in);
         kv__entry_retire_hold(v, key, w->st->cluster);
         if (kv__entry_find(v, key, &found) == 0 && kv_uuid_is_set(found.holder))
-            end_hold(w, v, s, &found, delay);
+            end_hold(w, v, s, &found);
         else
             kv__entry_unhold(v, found.key);
     }
@@ -116,7 +113,7 @@ static int act(const struct kv__entry_writer *w, const struct kv__entries *v, ui
     case KV_SESSIONS_DESTROY:
     case KV_SESSIONS_EXPIRE:
         if (kv__entry_session_load(v, request->id, &s) && (action == KV_SESSIONS_DESTROY || is_due(&s, st->cluster)))
-            end_session(w, v, &s.is, st->level >= LEVEL_0_9 ? request->lock_delay_ns : 0);
+            end_session(w, v, &s.is);
         return 0;
     default:
         return -EINVAL;
@@ -128,6 +125,7 @@ int kv__entry_sessions_change(const struct kv__entry_writer *w, const struct kv_
     struct kv__entries v;
     struct kv_entry_session request;
     buf_clear(&w->st->draft);
+    if (w->st->level >= LEVEL_0_9 && op->mode == KV_SESSIONS_SUSPEND) return kv__entry_locks_suspend(w->st, op, reply);
     int err = begin(w->st, op, &v, &request);
     if (!err) kv__entry_service_begin(&v, w->st->cluster);
     if (!err) err = act(w, &v, kv_sessions_action_of(w->st->level, op), &request);

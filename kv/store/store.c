@@ -193,6 +193,7 @@ static void session_releases(struct kv__store *st)
     kv__pins_session_ends(st, s->id);
     kv__feed_session_ends(st, s->id);
     kv__named_session_ends(st, s->id);
+    kv__entry_locks_resume(st, s->id);
     if (s->mount) kv__marks_end_session(st->map, s->id);
     st->sessions--;
     st->mounts -= s->mount;

@@ -27,7 +27,8 @@ on 1 "${as_postgres[@]}" patronictl -c 1.yml switchover --candidate host2 --forc
 becomes_primary 2
 follows 1
 grep -qx host1 "$M/.snapshots/first/services/$LEADER_KEY"
-expect 0 "" q undelete --replace --from first "$M/services"
+expect 1 "leader is locked" q undelete --replace --from first "$M/services"
+q undelete --replace --force --from first "$M/services"
 becomes_primary 2
 follows 1
 

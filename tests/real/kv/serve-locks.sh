@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# limit: 300
 # `locks` and a rollback see the locks on keys, and `recover` ends them. Both `status` and the gateway warn of readable keys.
 # shellcheck source=tests/real/lib/cluster.sh
 . "$TOP/tests/real/lib/cluster.sh"
@@ -38,8 +39,34 @@ expect 0 "ended the session $vault" cat said
 gets '^old 200$' a GET "kv/vault/core/keyring?raw"
 gets ' 404$' a PUT "session/renew/$vault"
 gets ' 404$' a GET kv/vault/member
-gets '^false 200$' a PUT "kv/vault/core/lock?acquire=$other"
 gets "$other" a GET kv/vault2/1
+
+say "a successor waits for the rollback of all paths"
+puts a first/state old
+puts a second/state old
+q snapshot create -C "$C" both
+puts a first/state new
+puts a "first/lock?acquire=$(new_session a '{"TTL": "1h", "LockDelay": "0s"}')" host1
+puts a "second/lock?acquire=$(new_session a '{"TTL": "1h", "LockDelay": "4s"}')" host1
+q undelete -C "$C" --replace --force --from both /services/{first,second} &
+rollback=$!
+until_ok 30 answers '^true 200$' a PUT "kv/first/lock?acquire=$other"
+gets '^old 200$' a GET "kv/first/state?raw"
+exits_with 0 $rollback
+gets "$other" a GET kv/first/lock
+
+say "an interrupted rollback is repeated during the lock delay"
+puts a "second/lock?acquire=$(new_session a '{"TTL": "1h", "LockDelay": "12s"}')" host1
+"$QFS" undelete -C "$C" --replace --force --from both /services/second 2>interrupted &
+until_ok 30 grep -q 'waiting 12 s' interrupted
+kill $!
+exits_with 1 $!
+q undelete -C "$C" --replace --from both /services/second 2>repeated &
+rollback=$!
+until_ok 10 grep -q 'waiting .* s for the programs' repeated
+puts a second/state "saved by the holder as it stops"
+exits_with 0 $rollback
+gets '^old 200$' a GET "kv/second/state?raw"
 
 say "readable keys"
 q volume create -C "$C" /files

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# limit: 300
 # Backups and a standby have the keys and their flags, but no lock. A running gateway follows a promotion, a demotion and
 # a cluster that has been replaced.
 # shellcheck source=tests/real/lib/cluster.sh
@@ -29,6 +30,7 @@ has_no_locks() {
     watch_key "$1" "leader?raw"
     puts "$1" "leader?acquire=$session" two
     woken '^two 200$'
+    ((SECONDS - since >= 40)) || die "a lock was granted before the former holders had their lock delay"
     puts "$1" "lock?acquire=$session" two
 }
 
@@ -36,7 +38,8 @@ say "a planned switch to the standby"
 gets 'is a standby.* 500$' standby GET kv/state
 gets 'is a standby.* 500$' standby PUT session/create
 watch_key primary "leader?raw"
-expect 0 "/services/lock may need 40 s" q standby demote -C "$C"
+since=$SECONDS
+q standby demote -C "$C"
 woken 'is a standby.* 500$'
 gets 'is a standby.* 500$' primary PUT "session/renew/$deleting"
 q standby sync --dir "$V"
@@ -55,6 +58,7 @@ up
 gateway early --token-file early.token
 stop_gateway early
 q volume delete -C "$D" /services
+since=$SECONDS
 q restore -C "$D" backup.tar
 until_ok 30 answers ' 404$' restored GET kv/other
 gets '^outer 200$' restored GET "kv/state?raw&index=$((index * 100))&wait=10m"

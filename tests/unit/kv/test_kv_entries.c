@@ -90,7 +90,7 @@ static unsigned events_of(const char *key)
     return count;
 }
 
-/* The marks of volumes do not count. */
+/* The mark of the volume and a grace period of all keys do not count. */
 static unsigned session_rows(void)
 {
     const uint8_t kind = ROW_ENTRY_SESSIONS;
@@ -100,7 +100,7 @@ static unsigned session_rows(void)
         count += omap_iter_key(&it).p[0] == kind;
     struct kv__entry_service mark;
     const struct fs *fs = &rig_store(&rig)->fs;
-    return count - kv__entry_service_load(fs, 0, &mark) - kv__entry_service_load(fs, rig.volume, &mark);
+    return count - kv__entry_grace_covers(fs, slice_str(""), 0) - kv__entry_service_load(fs, rig.volume, &mark);
 }
 
 /* Runs the step on the keys PREFIX0, PREFIX1 and so on. */
@@ -555,12 +555,64 @@ static void a_new_volume_respects_the_locks_of_a_renamed_one(void **state)
     assert_delayed("k", 3 * S);
 }
 
+static void swap_volumes(void)
+{
+    struct kv_op op = renaming(FS_ROOT_INO, "v", "other");
+    op.flags = FS_RENAME_EXCHANGE;
+    succeed(op);
+}
+
+static void swapped_volumes_respect_the_locks_of_each_other(void **state)
+{
+    succeed(kv_op_volume_create(FS_ROOT_INO, slice_str("other"), &(struct fs_volume){0}, 0, 0));
+    rig_create(&rig, (struct kv_entry_session){0});
+    swap_volumes();
+    for (unsigned is_in_delay = 0; is_in_delay < 2; is_in_delay++) {
+        const char *key = is_in_delay ? "ended" : "held";
+        struct kv_uuid id = rig_create(&rig, (struct kv_entry_session){.lock_delay_ns = 3 * S});
+        assert_int_equal(lock(key, id), 0);
+        if (is_in_delay) assert_int_equal(rig_act(&rig, KV_SESSIONS_DESTROY, id), 0);
+        swap_volumes();
+        assert_delayed(key, 3 * S);
+    }
+}
+
+/* Returns the seconds that the holders may need to stop, rounded up. */
+static uint64_t suspend(struct kv_client *owner, const char *tree)
+{
+    const struct kv_op op = {.code = KV_ENTRY_SESSION_CHANGE, .mode = KV_SESSIONS_SUSPEND, .data = slice_str(tree)};
+    assert_int_equal(call(rig.world, owner, &rig.sync, op), 0);
+    return (load_u64(rig.sync.data.p) + S - 1) / S;
+}
+
+static void a_suspension_lasts_as_long_as_its_client(void **state)
+{
+    struct kv_client *rollback = client(rig.world, 2, false);
+    struct kv_uuid ended = rig_create(&rig, (struct kv_entry_session){.lock_delay_ns = 9 * S, .deletes = true});
+    struct kv_uuid id = rig_create(&rig, (struct kv_entry_session){.lock_delay_ns = 3 * S});
+    assert_true(lock("ended/k", ended) == 0 && lock("held/k", id) == 0 && lock("void/k", id) == 0);
+    assert_int_equal(rig_act(&rig, KV_SESSIONS_DESTROY, ended), 0);
+    succeed((struct kv_op){.code = KV_DELETE, .name = slice_str("v/void/k")});
+    let_pass(2 * S + S / 2);
+    assert_int_equal(suspend(rollback, "v/ended"), 7);
+    assert_int_equal(suspend(rollback, "v/held"), 3);
+    assert_int_equal(suspend(rollback, "v/void/k"), 3);
+    assert_int_equal(suspend(rollback, "v/end"), 0);
+    let_pass(200 * S);
+    assert_int_equal(lock("ended/k", id), KV_CAUSE_LOCK_DELAY);
+    assert_true(lock("held/k", id) == 0 && lock("held2", id) == 0);
+    kv_client_free(rollback);
+    let_pass(70 * S);
+    assert_int_equal(lock("ended/k", id), 0);
+}
+
 static void a_restored_lock_has_a_grace_period(void **state)
 {
     succeed(op_put("v/k", "restored"));
-    set("plain");
+    succeed((struct kv_op){.code = KV_SETATTR, .ino = inode_of("v/k"), .flags = FS_SET_MTIME, .mtime = 1});
+    succeed(op_put("v/plain", "written on a mount"));
     assert_int_equal(lock("plain", rig_create(&rig, (struct kv_entry_session){0})), 0);
-    assert_delayed("k", KV_LOCK_DELAY_NS);
+    assert_delayed("k", KV_LOCK_DELAY_MAX_NS);
 }
 
 /* ---- limits ---- */
@@ -898,7 +950,7 @@ static void a_demotion_ends_all_locks(void **state)
     assert_int_equal(get("leader").create_index, 0);
     const struct kv_entry freed = get("lock");
     assert_true(freed.create_index && !kv_uuid_is_set(freed.session) && freed.modify_index > index);
-    assert_delayed("leader", KV_LOCK_DELAY_NS);
+    assert_delayed("leader", KV_LOCK_DELAY_MAX_NS);
 }
 
 static struct fs_entry file_in(const struct fs *fs, const char *key)
@@ -1026,6 +1078,8 @@ int main(void)
         TEST(a_lock_that_loses_its_file_has_a_delay),
         TEST(a_new_volume_respects_the_locks_of_a_deleted_one),
         TEST(a_new_volume_respects_the_locks_of_a_renamed_one),
+        TEST(swapped_volumes_respect_the_locks_of_each_other),
+        TEST(a_suspension_lasts_as_long_as_its_client),
         TEST(a_restored_lock_has_a_grace_period),
         TEST(a_long_listing_shows_one_moment),
         TEST(long_components_are_listed_in_order),
