@@ -242,6 +242,8 @@ static int postpone_deletion(struct applicant *a)
     a->now = clock_now(a->server->clock);
     a->orphans = kv__orphans_count(a->conn, 0);
     int verdict = await_release(a);
+    /* If no file is held, this deletion is too large by itself, and a smaller one would not wait in vain. */
+    if (!verdict && !a->orphans.held.files && !a->orphans.uncounted) a->conn->applicant.refused_at = 0;
     if (verdict)
         note_wait(a);
     else

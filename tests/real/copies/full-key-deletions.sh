@@ -46,7 +46,14 @@ is_empty single
 log_continues
 
 gets 'are full.* 500$' g PUT txn -d '[{"KV":{"Verb":"delete-tree","Key":"tree/"}}]'
+# That refusal must not shorten the next wait for the mounts, which takes a while on a busy node.
+python3 -c 'import os, signal, sys, time
+while not os.path.exists("deleted"):
+    for signum, seconds in (signal.SIGSTOP, 0.06), (signal.SIGCONT, 0.003):
+        os.kill(int(sys.argv[1]), signum)
+        time.sleep(seconds)' "$(pid_of 1)" &
 gets '^true 200$' g DELETE 'kv/tree/?recurse'
+touch deleted
 is_empty tree
 log_continues
 
