@@ -85,9 +85,9 @@ Locking or releasing an existing key takes nothing from the reserve. A new sessi
 the volume has 1,024 of either.
 
 Requests of the first row also fail while mounts hold 256 deleted files of the volume, and while the metadata cannot
-grow at all. If other programs have filled the disks, a value above 256 bytes occupies a spare segment of the log.
-The first row then stores no such values. The second stores them only within 256 log entries of the first one, or fewer
-with a small *--segment*.
+grow at all. If other programs have filled the disks, values above 256 bytes share the spare segments of the log.
+The first row then stores no such values. The second stores them while they leave two and a half segments unused.
+File data that was in flight when the disks filled can have taken that space.
 
 ## Faulty disks
 

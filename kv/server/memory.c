@@ -10,6 +10,7 @@
 #include "kv/space/memory.h"
 #include "kv/space/shortage.h"
 #include "kv/status.h"
+#include "raft/log/circulation.h"
 #include "raft/log/store_change.h"
 
 #define STARTING_CACHE_BYTES (UINT64_C(4) * MIB) /* The log is read before the size of the map is known. */
@@ -39,7 +40,6 @@ struct survey {
 };
 
 struct kv__memory {
-    uint64_t first_takeover;     /* see kv__state_limit_admit_values() */
     uint64_t own_budget, budget; /* of this node and of the cluster; 0: unknown */
     bool certain, full;
     uint64_t log_cache; /* as configured */
@@ -108,6 +108,7 @@ bool kv__memory_lacks_second_map(const struct kv_server *s)
 /* What a majority of the voters can hold. A size of 0 limits nothing. */
 struct capacity {
     bool is_crowded; /* Other programs have caused a voter's state limit. */
+    bool compacts;   /* The logs can still keep a few small values. */
     uint64_t budget, state_limit;
     bool certain;
 };
@@ -117,18 +118,20 @@ static struct capacity read_reports(const struct kv_server *s)
     bool is_crowded = false;
     struct node_seat seats[RAFT_PEERS_MAX];
     uint64_t budgets[RAFT_PEERS_MAX] = {0}, limits[RAFT_PEERS_MAX] = {0};
-    unsigned reported = 0, voters = 0;
+    unsigned reported = 0, voters = 0, compacting = 0;
     for (uint32_t i = node_seats(s->node, seats); i-- > 0;) {
         const struct node_report *report = node_member_report(s->node, seats[i].id);
         voters += seats[i].voter;
         if (!seats[i].voter || !report) continue;
         is_crowded |=
             report->state_limit && shortage_of(report, node_room_step(s->node), 0).cause != SHORTAGE_BY_CLUSTER;
+        compacting += report->exhausted != LOG_EXHAUSTED;
         budgets[reported] = report->memory_budget;
         limits[reported++] = report->state_limit ? report->state_limit : UINT64_MAX;
     }
     uint64_t limit = memory_majority_budget(limits, reported, voters);
     return (struct capacity){.is_crowded = is_crowded,
+                             .compacts = compacting > voters / 2,
                              .budget = memory_majority_budget(budgets, reported, voters),
                              .state_limit = limit == UINT64_MAX ? 0 : limit,
                              .certain = reported > voters / 2};
@@ -178,10 +181,10 @@ int kv__memory_admit(struct kv_server *s, uint64_t session, const struct kv_op *
     uint64_t growth = kv__propose_growth(s);
     uint64_t limit = state_limit(s);
     int refusal = limit ? kv__state_limit_admit(s, limit, session, op) : 0;
-    bool uses_reserve = op->code == KV_ENTRY_CHANGE && op->flags & KV_ENTRIES_RESERVE;
-    if (!limit) s->memory->first_takeover = 0;
-    if (limit && !refusal && uses_reserve && read_reports(s).is_crowded)
-        refusal = kv__state_limit_admit_values(s, op, &s->memory->first_takeover);
+    if (limit && !refusal && op->code == KV_ENTRY_CHANGE && op->flags & KV_ENTRIES_RESERVE) {
+        const struct capacity capacity = read_reports(s);
+        if (capacity.is_crowded) refusal = kv__state_limit_admit_values(s, op, capacity.compacts);
+    }
     if (refusal) return refusal;
     if (m->budget && memory_exceeds_lock_share(s->store, m->budget, m->locks.bytes, session, op)) return -ENOLCK;
     if (!shortage_lacks_memory(m->budget, map_bytes(s) + growth)) return 0;

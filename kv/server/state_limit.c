@@ -11,7 +11,6 @@
 
 enum { FEW_ROWS_MIN = 16, FEW_ROWS_MAX = 512, SEGMENT_BYTES_PER_ROW = 32768 };
 enum { INODE_BYTES = 128, REFERENCE_BYTES = 64 }; /* in the map, generously */
-enum { SEGMENT_BYTES_PER_TAKEOVER_ENTRY = 65536 };
 
 /* What a change adds to the map by removing something from files. */
 struct removal {
@@ -92,7 +91,7 @@ int kv__state_limit_admit(const struct kv_server *s, uint64_t limit, uint64_t se
     return copies ? -ENOSPC : memory_refusal_at_ceiling(s->store, session, op);
 }
 
-int kv__state_limit_admit_values(const struct kv_server *s, const struct kv_op *op, uint64_t *first)
+int kv__state_limit_admit_values(const struct kv_server *s, const struct kv_op *op, bool logs_compact)
 {
     struct kv_entry_step step;
     bool stays_in_log = false;
@@ -100,10 +99,7 @@ int kv__state_limit_admit_values(const struct kv_server *s, const struct kv_op *
         stays_in_log |= step.value.n > FS_INLINE_MAX;
     enum kv__reserve_rank rank = kv__reserve_admit(s->store, op);
     if (!stays_in_log || rank == KV_RESERVE_LOCK) return 0;
-    if (rank != KV_RESERVE_TAKEOVER) return -ENOSPC;
-    uint64_t index = node_last_index(s->node);
-    if (!*first) *first = index;
-    return index <= *first + node_room_step(s->node) / SEGMENT_BYTES_PER_TAKEOVER_ENTRY ? 0 : -ENOSPC;
+    return rank == KV_RESERVE_TAKEOVER && logs_compact ? 0 : -ENOSPC;
 }
 
 /* Returns how many files may be on their way to deletion beyond the limit. */

@@ -824,4 +824,13 @@ struct scan_result {
 /* Blocking: rebuilds entries and places from the LOG and PAYLOAD segments in log->seg, with `im` (or NULL) below. */
 int raft__scan(struct log *log, struct image *im, struct scan_result *out);
 
+/* ---- log_victim.c, for circulation.h ---- */
+
+bool raft__victim_replaces_spare(const struct log *log);
+bool raft__compaction_needs_ckpt(const struct log *log);
+/* Returns whether the log should briefly leave its last spare to compaction. */
+bool raft__compaction_needs_spare(const struct log *log);
+/* Hands a payload segment with many dead bytes to compaction, because there may be no spare by the time it is full. */
+void raft__renew_payload_segment(struct log *log);
+
 #endif

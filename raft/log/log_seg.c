@@ -79,6 +79,7 @@ void raft__log_start(struct log *log)
 {
     if (log->started) return;
     log->started = true;
+    log->w.started = clock_now(log->clock);
     list_for_each(l, &log->ops) op_submit(container_of(l, struct seg_op, link));
 }
 
@@ -303,10 +304,11 @@ static void take_submit(struct seg_take *t, enum disk_lane lane)
     raft__submit(log, &t->io);
 }
 
-/* Moving live bytes together is what makes space, but the last spare is the log's. New data would keep a spare for good. */
+/* Moving live bytes together is what makes space, but the last spare is the log's unless it is replaced at once.
+ * New data would keep a spare for good. */
 static bool may_fall_back(const struct log *log, enum page_kind kind)
 {
-    if (kind == PAGE_LOG) return raft__spares_ready(log) > 0;
+    if (kind == PAGE_LOG || (log->gc.out && raft__victim_replaces_spare(log))) return raft__spares_ready(log) > 0;
     if (log->gc.out || raft__pay_frees_space(log)) return raft__spares_ready(log) > 1;
     return raft__installing(log) && raft__spares_ready(log) > max_u64(log->cfg.spare_segments, 1);
 }
@@ -473,6 +475,8 @@ void raft__seg_housekeep(struct log *log)
     if (log->making && raft__spares_ready(log) == 0) atomic_store(&log->making->io.urgent, true);
     raft__reserve_housekeep(log);
     if (!log->meta.exists || log->making || log->failed) return;
+    raft__renew_payload_segment(log);
+    if (raft__compaction_needs_ckpt(log) && ckpt_frees(log) && log->cfg.cb.starved) log->cfg.cb.starved(log->cfg.cb.arg);
     /* A log that makes no spares, as in `recover`, leaves the node's alone. */
     if (spares_owned(log) && log_tight(log) && raft__spares_ready(log) > spares_owned(log)) spare_give_back(log);
     /* Denied before, one more than there are shows that there is space again. */

@@ -8,6 +8,7 @@
  *   PACKED  below 93 %                  while the disk is nearly full; df assumes no more overhead than this leaves
  *
  * With stores, segments whose data belongs on another disk come first, however full they are. */
+#include "raft/log/circulation.h"
 #include "raft/log/log_priv.h"
 
 enum {
@@ -20,12 +21,14 @@ enum {
 
 /* Returns VICTIM_TIERS unless the copies take fewer pages than the segment has used, including the padding of two
  * batches. Each compaction therefore leaves less on disk, and they come to an end. A nearly full disk also regains the
- * unwritten end of a log segment. That happens only once, because the copies go to a payload segment. */
+ * unwritten end of a log segment, or of a payload segment that a restart has closed early. That happens only once,
+ * because the copies go to the open payload segment. */
 static enum victim_tier tier_of(const struct log *log, const struct seg *s, uint64_t bytes)
 {
     uint64_t percent = (uint64_t)(s->pages - 1) * PAGE_DATA / 100;
     uint64_t copies = raft__stream_pages(bytes) + 3u;
-    if (copies >= (s->kind == PAGE_LOG ? s->pages : s->used)) return VICTIM_TIERS;
+    bool regains_end = s->kind == PAGE_LOG || (!s->store && s->used < s->pages / 2);
+    if (copies >= (regains_end ? s->pages : s->used)) return VICTIM_TIERS;
     if (copies >= s->used && bytes < percent * PACKED_PERCENT) return VICTIM_PACKED;
     if (bytes < percent * log->cfg.compact_live_percent) return VICTIM_SPARSE;
     if (bytes < percent * DENSE_PERCENT) return VICTIM_DENSE;
@@ -173,4 +176,82 @@ const char *raft__victim_invariant(const struct log *log)
             return "an empty segment was not freed";
     }
     return memcmp(dead, log->gc.dead, sizeof dead) == 0 ? NULL : "the sums of dead bytes are wrong";
+}
+
+/* ---- on a disk without space for another segment; see circulation.h ---- */
+
+#define YIELD_NS (15 * RETRY_NS) /* Compaction repeats a failed attempt after ten. */
+
+static bool is_exhausted(const struct log *log)
+{
+    return log->room == 0 && log->cfg.spare_segments && !log->gc.retains && raft__payload_must_borrow(log);
+}
+
+/* Returns whether compacting the segment would yield a spare, and fill at most half of another. */
+static bool is_sparse(const struct log *log, const struct seg *s)
+{
+    if (!s || s->store || s->lost || s->waste) return false;
+    return s->pages == log->cfg.segment_bytes / PAGE_BYTES && s->live <= log->cfg.segment_bytes / 2;
+}
+
+/* The log alternates between two segments, and the values get half of a third. */
+enum log_exhaustion log_exhaustion(const struct log *log)
+{
+    uint64_t segment = log->cfg.segment_bytes, needed = 2 * segment + segment / 2;
+    uint64_t unused = segment * (log->nspares + log->w.take.busy + log->pay.take.busy);
+    for (uint32_t i = 0; i < log->nseg && unused < needed; i++)
+        if (is_sparse(log, log->seg[i])) unused += segment - log->seg[i]->live;
+    return unused < needed ? LOG_EXHAUSTED : LOG_EXHAUSTED_BUT_COMPACTS;
+}
+
+bool raft__victim_replaces_spare(const struct log *log)
+{
+    const struct gc *g = &log->gc;
+    if (g->victim == SEG_NONE || g->bad || g->damaged || log->borrowed) return false;
+    return is_sparse(log, raft__seg_at(log, g->victim));
+}
+
+/* Compaction takes only the segments that a checkpoint has covered, and a checkpoint needs its file. */
+static bool has_uncovered_victim(const struct log *log)
+{
+    if (!log->ckpt && !log->reserve.first && !raft__ops_on_data_disk(log)) return false;
+    list_for_each(l, &log->table.recent)
+    {
+        const struct seg *s = raft__seg_of(l);
+        if (s->sealed && s->live && is_sparse(log, s)) return true;
+    }
+    return false;
+}
+
+static bool has_victim(const struct log *log)
+{
+    return raft__victim_replaces_spare(log) || is_sparse(log, raft__victim_next(log));
+}
+
+/* A checkpoint would make a running compaction fail. */
+bool raft__compaction_needs_ckpt(const struct log *log)
+{
+    return log->nspares <= log->cfg.spare_segments && is_exhausted(log) && has_uncovered_victim(log) &&
+           !has_victim(log);
+}
+
+/* Entries that the node has applied never wait, because it may have freed data that its stored state needs. */
+bool raft__compaction_needs_spare(const struct log *log)
+{
+    if (raft__spares_ready(log) != 1 || log->pay.seg != SEG_NONE || !is_exhausted(log)) return false;
+    if (log->applied > log->w.durable || clock_now(log->clock) >= log->w.started + YIELD_NS) return false;
+    return log->gc.sweeping || has_victim(log) || has_uncovered_victim(log);
+}
+
+void raft__renew_payload_segment(struct log *log)
+{
+    struct pay *p = &log->pay;
+    if (p->seg == SEG_NONE || p->busy || p->unsynced || !list_empty(&p->queue) || !log->nspares) return;
+    const struct seg *s = raft__seg_at(log, p->seg);
+    bool is_spent = s->used >= s->pages / 2 && (uint64_t)s->used * PAGE_BYTES > s->live + log->cfg.segment_bytes / 4;
+    if (!is_spent || s->pins || !is_sparse(log, s) || !is_exhausted(log)) return;
+    raft__seg_seal(log, p->seg);
+    p->seg = SEG_NONE;
+    raft__table_review(log);
+    raft__gc_wake(log);
 }

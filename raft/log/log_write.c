@@ -213,6 +213,11 @@ void raft__write_turn(struct log *log)
         write_batch(log, first);
         return;
     }
+    if (raft__compaction_needs_spare(log)) {
+        raft__gc_wake(log);
+        clock_arm(log->clock, &log->retry, clock_now(log->clock) + RETRY_NS);
+        return;
+    }
     raft__seg_seal(log, w->seg);
     w->seg = SEG_NONE;
     if (log->room == 0 && raft__stores_relieve(log)) {      /* the reserve stays free while data moves to the stores */

@@ -1,4 +1,5 @@
 /* node_health.c - keeps the node's report current, and finds the conditions that make operations hang. */
+#include "raft/log/circulation.h"
 #include "raft/log/drop.h"
 #include "raft/node/node_priv.h"
 
@@ -52,7 +53,7 @@ static void report_space(struct node *n, const struct log_space *space)
     r->data_avail_bytes = space->data_avail;
     r->obstacle = space->obstacle;
     r->obstacle_disk = space->obstacle_disk;
-    r->exhausted = space->exhausted;
+    r->exhausted = space->exhausted ? log_exhaustion(n->log) : 0;
     r->state_limit = space->state_limit;
     r->blocked = n->health.blocked_checks >= BLOCKED_CHECKS && log_blocked(n->log);
 }

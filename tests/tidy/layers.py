@@ -49,7 +49,7 @@ PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/f
           "fs/account.h fs/padding.h kv/proto/limits.h kv/proto/quota.h kv/proto/tight.h mount/ops/ops_quota.h "
           "fs/dry_run.h fs/du.h fs/marks.h fs/owners.h fs/varint.h kv/proto/scan.h mount/activity.h "
           "mount/lock_lease.h mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
-          "raft/log/grouping.h raft/log/margin.h raft/log/rescue.h raft/log/store_change.h "
+          "raft/log/circulation.h raft/log/grouping.h raft/log/margin.h raft/log/rescue.h raft/log/store_change.h "
           "admin/change/run.h kv/offline.h "
           "admin/backup/choice.h admin/backup/mounted.h base/base64.h base/utf8.h base/version.h kv/gateway/gateway.h")
 
