@@ -111,8 +111,8 @@ bool kv__entry_root_is_public(const struct fs *fs, uint64_t volume)
     return fs_getattr(fs, volume, &root) == 0 && root.mode & S_IXOTH;
 }
 
-/* A restored file keeps its time of modification, which thus precedes its birth. The mark's time bounds the wait even if
- * the wall clock has been set back. */
+/* A restored file keeps its time of modification, which thus precedes its birth. The mark's time bounds the wait even
+ * if the wall clock has been set back. */
 static bool is_newly_restored(const struct kv__store *st, const struct kv__entries *v, const struct fs_entry *file)
 {
     struct kv__entry_service service;
