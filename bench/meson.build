@@ -4,5 +4,6 @@ executable('fsops', 'fsops.c', dependencies: base_dep, include_directories: root
 executable('delay', 'delay.c', include_directories: root)
 executable('populate', 'populate.c', dependencies: cluster_dep, include_directories: root)
 executable('inflate', 'inflate.c', dependencies: cluster_dep, include_directories: root)
+shared_module('loop_time', 'loop_time.c', name_prefix: '')
 shared_module('slow_reads', 'slow_reads.c', name_prefix: '', dependencies: threads)
 executable('hard_disk', 'hard_disk.c', dependencies: fuse3)

@@ -42,6 +42,13 @@ class Api(System):
             raise self.failure(f"{self.name} answered {reply.status} {body!r} instead of {expected!r}")
         return reply.getheader("X-Consul-Index", "")
 
+    def request(self, link: http.client.HTTPConnection, route: str, body: bytes | None = None) -> None:
+        link.request("GET" if body is None else "PUT", f"/v1/{route}", body, {"X-Consul-Token": self.token})
+        reply = link.getresponse()
+        contents = reply.read()
+        if reply.status != 200:
+            raise self.failure(f"{self.name} answered {route} with {reply.status} {contents[:200]!r}")
+
     def rate(self, operation: str, clients: int, keys: int, seconds: int) -> float:
         output = run("wrk", "--threads", 1, "--connections", clients, "--duration", seconds, "--timeout", 30,
                      "--header", f"X-Consul-Token: {self.token}", "--script", TOP / "bench/peers/consul.lua",
@@ -93,6 +100,15 @@ def create_keys(system: Api, prefix: str, count: int) -> None:
             system.receive(link, b"true")
 
 
+def transaction(verb: str, keys: list[str]) -> bytes:
+    return json.dumps([{"KV": {"Verb": verb, "Key": key}} for key in keys]).encode()
+
+
+def create_tree(system: Api, link: http.client.HTTPConnection, count: int) -> None:
+    for group in range(count // TRANSACTION_KEYS):
+        system.request(link, "txn", transaction("set", [f"app/data/{group}/{n}" for n in range(TRANSACTION_KEYS)]))
+
+
 def wait_and_wake(system: Api, waiters: int, wakeups: int) -> tuple[list[float], float]:
     """Each query waits for its own key. Returns the milliseconds from sending a put until the reply to its waiter
     arrives, and the MiB that the server has resident meanwhile."""
@@ -123,11 +139,7 @@ def wait_and_wake(system: Api, waiters: int, wakeups: int) -> tuple[list[float],
 def watched_puts(system: Api, hidden: int, seconds: float) -> float:
     """Returns the puts per second of one client, while another watches the two names above many keys."""
     with contextlib.closing(system.connect()) as writer, contextlib.closing(system.connect()) as watcher:
-        for group in range(hidden // TRANSACTION_KEYS):
-            steps = [{"KV": {"Verb": "set", "Key": f"app/data/{group}/{n}"}} for n in range(TRANSACTION_KEYS)]
-            writer.request("PUT", "/v1/txn", json.dumps(steps), {"X-Consul-Token": system.token})
-            if b'"Errors":null' not in (body := writer.getresponse().read()):
-                raise system.failure(f"{system.name} has refused a transaction: {body!r}")
+        create_tree(system, writer, hidden)
         create_keys(system, "app", 1)
 
         def watch_again() -> None:
@@ -163,13 +175,15 @@ def measure_round(system: Api, scale: float) -> Iterator[tuple[str, float]]:
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     samples: dict[str, dict[str, list[float]]] = collections.defaultdict(lambda: collections.defaultdict(list))
     for _ in range(args.rounds or 3):
-        for system in Gateway("quorumfs", root / "quorumfs", settings), Consul("consul", root / "consul", settings):
+        for name in args.systems:
+            system: Api = (Consul if name == "consul" else Gateway)(name, root / name, settings)
             with system.running():
                 for label, value in measure_round(system, args.scale):
                     samples[label][system.name].append(value)
-    rows = [["", "quorumfs", run("consul", "version").splitlines()[0], "Ratio; above 1 favors quorumfs"]]
+    first, *others = (run("consul", "version").splitlines()[0] if name == "consul" else name for name in args.systems)
+    rows = [["", first, *others, *(f"Ratio to {name}; above 1 favors {first}" for name in others)]]
     for label, values in samples.items():
-        ours, theirs = (statistics.median(values[name]) for name in ("quorumfs", "consul"))
-        ratio = ours / theirs if "per second" in label else theirs / ours
-        rows.append([label, number(ours), number(theirs), f"{ratio:.2f}"])
+        ours, *theirs = (statistics.median(values[name]) for name in args.systems)
+        ratios = (ours / other if "per second" in label else other / ours for other in theirs)
+        rows.append([label, number(ours), *map(number, theirs), *(f"{ratio:.2f}" for ratio in ratios)])
     yield markdown(rows)
