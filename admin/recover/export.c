@@ -26,6 +26,7 @@ struct exporter {
     struct buf snapshots;  /* struct fs_snapshot */
     char *path, *snapshot; /* The path is normalized, and the name may be NULL. */
     struct at_risk damaged;
+    bool is_fixed_state; /* The snapshot has been named, so later entries do not matter. */
     bool lacks_changes, is_inconsistent;
 };
 
@@ -150,17 +151,29 @@ static int find_stores(struct exporter *e)
     return EXIT_OK;
 }
 
+/* The root of a standby's mount lists its snapshots, so a path may begin with one. */
+static void take_standby_path(struct exporter *e, const struct fs_snapshot *all, size_t count)
+{
+    struct slice rest = slice_str(e->path), name = kv_path_next(&rest);
+    bool is_snapshot = slice_eq(name, slice_str(KV_STANDBY_LATEST));
+    for (size_t i = 0; i < count; i++) is_snapshot |= slice_eq(name, all[i].name);
+    if (!is_snapshot) return;
+    e->snapshot = str_printf("%.*s", (int)name.n, (const char *)name.p);
+    memmove(e->path, e->path + strlen(e->path) - rest.n, rest.n + 1);
+}
+
 static int choose_snapshot(struct exporter *e)
 {
     char date[IO_DATE_MAX];
     uint32_t latest;
-    const struct kv_offline *state = e->data.target->state;
-    bool wants_latest =
-        kv_offline_is_standby(state, &latest) && (!e->snapshot || strcmp(e->snapshot, KV_STANDBY_LATEST) == 0);
-    kv_offline_snapshots(state, &e->snapshots);
-    if (!e->snapshot && !wants_latest) return EXIT_OK;
+    kv_offline_snapshots(e->data.target->state, &e->snapshots);
     const struct fs_snapshot *all = (const struct fs_snapshot *)e->snapshots.p;
     size_t count = e->snapshots.n / sizeof *all;
+    bool is_standby = kv_offline_is_standby(e->data.target->state, &latest);
+    if (is_standby && !e->snapshot) take_standby_path(e, all, count);
+    if (!is_standby && !e->snapshot) return EXIT_OK;
+    bool wants_latest = is_standby && (!e->snapshot || strcmp(e->snapshot, KV_STANDBY_LATEST) == 0);
+    e->is_fixed_state = !wants_latest;
     for (size_t i = 0; i < count; i++)
         if (wants_latest ? all[i].id == latest : slice_eq(all[i].name, slice_str(e->snapshot)))
             e->job->snapshot = &all[i];
@@ -230,7 +243,7 @@ static int load_state(struct exporter *e, bool newest)
     bool has_dropped = recover_show_dropped(best);
     if (choose_snapshot(e)) return EXIT_FAILED;
     if (!e->options.quiet) show_state(e);
-    e->lacks_changes = !e->snapshot && (has_dropped || best->fork.last < best->last);
+    e->lacks_changes = !e->is_fixed_state && (has_dropped || best->fork.last < best->last);
     check_structure(e);
     return search_other_segments(e);
 }
@@ -330,7 +343,7 @@ static void explain_damage(struct exporter *e)
         fputs("Other members may have that data. Give every data directory that is left to --from-survivor, and every\n"
               "data disk to --store.\n",
               stderr);
-    recover_find_restorable(&e->data, &e->damaged, &intact);
+    recover_find_restorable(&e->data, e->job->snapshot, &e->damaged, &intact);
     if (intact.count) {
         restorable_print(stderr, &intact);
         fputs("To get those versions, repeat the command with --snapshot NAME --skip-damaged and another archive.\n",
@@ -368,6 +381,9 @@ int export_conclude(struct exporter *e)
                     counted(job->damaged, "damaged file", "damaged files").text,
                     e->lacks_changes ? " and the latest changes" : "");
     if (e->lacks_changes) return fail(EXIT_PARTIAL, "the backup lacks the latest changes; keep the directories");
+    if (!e->is_fixed_state && e->data.target->config.rescue->lacks_meta)
+        return fail(EXIT_PARTIAL, "the backup may lack the latest changes, because `meta` is missing or damaged; check "
+                                  "the time of the state, and keep the directories");
     if (e->is_inconsistent)
         return fail(EXIT_PARTIAL, "the backup may lack files, because the tree is inconsistent; keep the directories");
     if (snapshots)

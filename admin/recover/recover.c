@@ -87,7 +87,7 @@ static void show_loss(const struct survivor *best)
 static void show_restorable(struct recover_data *d, const struct at_risk *lost)
 {
     struct restorable intact;
-    recover_find_restorable(d, lost, &intact);
+    recover_find_restorable(d, NULL, lost, &intact);
     if (intact.count) {
         restorable_print(stdout, &intact);
         bool is_standby = kv_offline_is_standby(d->target->state, &(uint32_t){0});

@@ -69,10 +69,11 @@ struct recover_reader recover_reader_of(struct recover_data *data)
     return (struct recover_reader){.offline = offline, .data = data};
 }
 
-void recover_find_restorable(struct recover_data *data, const struct at_risk *damaged, struct restorable *out)
+void recover_find_restorable(struct recover_data *data, const struct fs_snapshot *tree, const struct at_risk *damaged,
+                             struct restorable *out)
 {
     struct recover_reader reader = recover_reader_of(data);
-    struct backup_job job = {.offline = &reader.offline};
+    struct backup_job job = {.offline = &reader.offline, .snapshot = tree};
     struct buf all = {0};
     kv_offline_snapshots(data->target->state, &all);
     restorable_find(&job, (const struct fs_snapshot *)all.p, all.n / sizeof(struct fs_snapshot), damaged, out);

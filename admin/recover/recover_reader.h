@@ -14,6 +14,7 @@ struct recover_reader {
 /* It reads the present state of data->target. */
 struct recover_reader recover_reader_of(struct recover_data *data);
 /* Calls restorable_find() for that state. */
-void recover_find_restorable(struct recover_data *data, const struct at_risk *damaged, struct restorable *out);
+void recover_find_restorable(struct recover_data *data, const struct fs_snapshot *tree, const struct at_risk *damaged,
+                             struct restorable *out);
 
 #endif

@@ -9,83 +9,125 @@
 
 enum { COMMAND_BYTES = 16 * KIB };
 
-struct search {
-    struct backup_job *job;
-    const struct fs_snapshot *snapshots;
-    size_t count;
-    struct restorable *found;
-    struct omap *remaining;            /* from the inode numbers of the files without a result to their paths */
-    const struct fs_snapshot *current; /* the snapshot that is being searched */
-    struct omap *moved;                /* those of `remaining` that have another path there */
+struct restorable_file {
+    char *path;
+    char *former; /* its path in the snapshot, or NULL if that is the same */
+    uint64_t ino;
+    uint32_t snapshot; /* 0: no intact version has been found */
 };
 
-static void add(struct restorable *list, struct slice path, const struct fs_snapshot *snapshot)
+/* ---- searching ---- */
+
+struct search {
+    struct backup_job *job;
+    const struct fs_snapshot *snapshots, *current;
+    size_t count;
+    struct restorable *list;
+    struct buf files;
+    struct omap *versions; /* from an inode number to the u32 place of a snapshot and an intact version's path there */
+    struct omap *moved;    /* the inodes without a version that have another path in `current` */
+};
+
+static struct slice key_of(const uint64_t *number) { return slice_of(number, sizeof *number); }
+
+static void set_snapshot(struct search *s, struct restorable_file *file, const struct fs_snapshot *snapshot)
 {
-    uint8_t key[2 * ORDERED_MAX];
-    uint64_t hash = hash64(0, path.p, path.n);
-    size_t length = store_ordered(key, snapshot->id);
-    length += store_ordered(key + length, list->count++);
-    omap_put(list->by_path, slice_of(&hash, sizeof hash), snapshot->name);
-    omap_put(list->by_snapshot, slice_of(key, length), path);
+    file->snapshot = snapshot->id;
+    omap_put(s->list->by_path, key_of(&(uint64_t){hash64(0, file->path, strlen(file->path))}), snapshot->name);
 }
 
-static void search_file(void *search, const struct kv_at_risk *record)
+static void note_version(struct search *s, uint64_t ino, const struct fs_snapshot *snapshot, const char *path)
+{
+    struct buf row = {0};
+    put_u32(&row, (uint32_t)(snapshot - s->snapshots));
+    buf_append(&row, path, strlen(path) + 1);
+    if (row.n <= OMAP_VALUE_MAX) omap_put(s->versions, key_of(&ino), buf_slice(&row));
+    buf_free(&row);
+}
+
+static void search_path(void *search, const struct kv_at_risk *record)
 {
     struct search *s = search;
     struct backup_version version = {0};
     struct fs_attr now;
     if (record->is_snapshot || record->name.n > FS_KEY_MAX || s->job->err) return;
     char *path = str_printf("%.*s", (int)record->name.n, (const char *)record->name.p);
+    backup_find(s->job, s->job->snapshot, path, &now, NULL);
+    struct restorable_file file = {.path = path, .ino = now.ino};
     struct backup_cluster_history h = backup_cluster_history(s->job, s->snapshots, s->count, path);
-    bool is_found = backup_find_readable(&h.history, false, &(struct backup_check){0}, &version) == 0;
-    bool exists = !s->job->err && backup_find(s->job, NULL, path, &now, NULL) == 0;
+    bool is_found = now.ino && backup_find_readable(&h.history, false, &(struct backup_check){0}, &version) == 0;
     const struct fs_snapshot *snapshot = is_found ? backup_snapshot_of(&h, version.age) : NULL;
     /* After a rotation of names, the path has another file in the snapshot. */
-    if (is_found && !(exists && version.attr.ino != now.ino && backup_has_moved(s->job, snapshot, now.ino, path)))
-        add(s->found, record->name, snapshot);
-    else if (exists)
-        omap_put(s->remaining, slice_of(&now.ino, sizeof now.ino), slice_of(path, strlen(path) + 1));
-    free(path);
+    if (snapshot && (version.attr.ino == now.ino || !backup_has_moved(s->job, snapshot, now.ino, path))) {
+        set_snapshot(s, &file, snapshot);
+        note_version(s, now.ino, snapshot, path);
+    }
+    buf_append(&s->files, &file, sizeof file);
 }
 
 static void try_former_path(void *search, uint64_t ino, const char *former)
 {
     struct search *s = search;
     struct backup_check check = {0};
-    struct slice key = slice_of(&ino, sizeof ino), path;
-    omap_del(s->moved, key);
-    if (backup_find_unreadable(s->job, s->current, former, &check) || check.unreadable) return;
-    if (!omap_get(s->remaining, key, &path)) return;
-    path = slice_str((const char *)path.p);
-    uint64_t hash = hash64(0, path.p, path.n);
-    omap_put(s->found->former, slice_of(&hash, sizeof hash), slice_str(former));
-    add(s->found, path, s->current);
-    omap_del(s->remaining, key);
+    omap_del(s->moved, key_of(&ino));
+    if (!backup_find_unreadable(s->job, s->current, former, &check) && !check.unreadable)
+        note_version(s, ino, s->current, former);
 }
 
 static void search_renamed(struct search *s, const struct fs_snapshot *snapshot)
 {
-    struct omap_iter it;
     s->current = snapshot;
     s->moved = omap_new();
-    for (omap_seek(&it, s->remaining, slice_of("", 1)); it.valid && !s->job->err; omap_next(&it)) {
-        uint64_t ino;
-        memcpy(&ino, omap_iter_key(&it).p, sizeof ino);
-        if (backup_has_moved(s->job, snapshot, ino, (const char *)omap_iter_value(&it).p))
-            omap_put(s->moved, slice_of(&ino, sizeof ino), slice_str(""));
+    for (size_t i = 0; i < s->list->count && !s->job->err; i++) {
+        const struct restorable_file *file = &s->list->files[i];
+        if (!file->ino || omap_get(s->versions, key_of(&file->ino), &(struct slice){0})) continue;
+        if (backup_has_moved(s->job, snapshot, file->ino, file->path))
+            omap_put(s->moved, key_of(&file->ino), slice_str(""));
     }
     if (omap_count(s->moved)) backup_find_names(s->job, snapshot, s->moved, try_former_path, s);
     omap_free(s->moved);
 }
 
+/* The names of an inode that the snapshot has precede those that it lacks. */
+static int by_snapshot(const void *left, const void *right)
+{
+    const struct restorable_file *a = left, *b = right;
+    if (a->snapshot != b->snapshot) return a->snapshot < b->snapshot ? -1 : 1;
+    if (a->ino != b->ino) return a->ino < b->ino ? -1 : 1;
+    return !a->former != !b->former ? !b->former - !a->former : strcmp(a->path, b->path);
+}
+
+/* A name without a version gets that of its inode, or leaves the list. */
+static void conclude(struct search *s)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < s->list->count; i++) {
+        struct slice row;
+        struct restorable_file file = s->list->files[i];
+        if (!file.snapshot && omap_get(s->versions, key_of(&file.ino), &row)) {
+            set_snapshot(s, &file, &s->snapshots[load_u32(row.p)]);
+            file.former = str_printf("%s", (const char *)row.p + sizeof(uint32_t));
+        }
+        if (file.snapshot)
+            s->list->files[kept++] = file;
+        else
+            free(file.path);
+    }
+    s->list->count = kept;
+    if (kept) qsort(s->list->files, kept, sizeof *s->list->files, by_snapshot);
+}
+
 void restorable_find(struct backup_job *job, const struct fs_snapshot *snapshots, size_t count,
                      const struct at_risk *damaged, struct restorable *out)
 {
-    *out = (struct restorable){.by_path = omap_new(), .by_snapshot = omap_new(), .former = omap_new()};
-    struct search s = {job, snapshots, count, out, .remaining = omap_new()};
-    if (count) at_risk_each(damaged, search_file, &s);
+    *out = (struct restorable){.by_path = omap_new()};
+    struct search s = {.job = job, .snapshots = snapshots, .count = count, .list = out, .versions = omap_new()};
+    if (count) at_risk_each(damaged, search_path, &s);
+    out->files = (struct restorable_file *)s.files.p;
+    out->count = s.files.n / sizeof *out->files;
     for (size_t i = count; i-- > 0;) search_renamed(&s, &snapshots[i]);
-    omap_free(s.remaining);
+    conclude(&s);
+    omap_free(s.versions);
     out->incomplete = job->err != 0;
     if (job->err) fail(EXIT_FAILED, "not all snapshots were searched for intact versions: %s", job->message);
 }
@@ -94,85 +136,101 @@ struct slice restorable_snapshot(const struct restorable *list, struct slice pat
 {
     struct slice name;
     uint64_t hash = hash64(0, path.p, path.n);
-    return list->count && omap_get(list->by_path, slice_of(&hash, sizeof hash), &name) ? name : slice_str("");
-}
-
-static bool was_renamed(const struct restorable *list, struct slice path, struct slice *former)
-{
-    uint64_t hash = hash64(0, path.p, path.n);
-    return omap_get(list->former, slice_of(&hash, sizeof hash), former);
-}
-
-static void print_line(FILE *to, struct buf *line)
-{
-    if (line->n) fprintf(to, "  %.*s\n", (int)line->n, (const char *)line->p);
-    buf_free(line);
-}
-
-void restorable_print(FILE *to, const struct restorable *list)
-{
-    struct omap_iter it;
-    fputs("\nThe newest snapshots with an intact version of these files are:\n", to);
-    for (omap_seek(&it, list->by_snapshot, slice_of("", 1)); it.valid; omap_next(&it)) {
-        struct buf line = {0};
-        put_u8(&line, '/');
-        text_escape(&line, omap_iter_value(&it), "");
-        buf_printf(&line, ": ");
-        text_escape(&line, restorable_snapshot(list, omap_iter_value(&it)), "");
-        struct slice former;
-        if (was_renamed(list, omap_iter_value(&it), &former)) {
-            buf_printf(&line, ", as /");
-            text_escape(&line, former, "");
-        }
-        print_line(to, &line);
-    }
-}
-
-static void put_word(struct buf *line, const char *prefix, struct slice text)
-{
-    char *word = str_printf("%s%.*s", prefix, (int)text.n, (const char *)text.p);
-    put_u8(line, ' ');
-    text_shell_inline(line, word);
-    free(word);
-}
-
-/* --replace cannot take a version from another path. */
-static void print_copy_command(FILE *to, struct slice snapshot, struct slice former, struct slice path)
-{
-    struct buf line = {0};
-    buf_printf(&line, "quorumfs undelete --from");
-    put_word(&line, "", snapshot);
-    put_word(&line, "/", former);
-    buf_printf(&line, " --to");
-    put_word(&line, "/", path);
-    buf_printf(&line, ".intact  # Then rename it over the damaged file.");
-    print_line(to, &line);
-}
-
-void restorable_print_commands(FILE *to, const struct restorable *list)
-{
-    struct omap_iter it;
-    struct buf line = {0};
-    struct slice previous = slice_str("");
-    for (omap_seek(&it, list->by_snapshot, slice_of("", 1)); it.valid; omap_next(&it)) {
-        struct slice snapshot = restorable_snapshot(list, omap_iter_value(&it)), former;
-        if (was_renamed(list, omap_iter_value(&it), &former)) {
-            print_copy_command(to, snapshot, former, omap_iter_value(&it));
-            continue;
-        }
-        if (!slice_eq(snapshot, previous) || line.n > COMMAND_BYTES) {
-            print_line(to, &line);
-            buf_printf(&line, "quorumfs undelete --replace --from");
-            put_word(&line, "", previous = snapshot);
-        }
-        put_word(&line, "/", omap_iter_value(&it));
-    }
-    print_line(to, &line);
+    return list->count && omap_get(list->by_path, key_of(&hash), &name) ? name : slice_str("");
 }
 
 void restorable_free(struct restorable *list)
 {
-    omap_free(list->former);
+    for (size_t i = 0; i < list->count; i++) {
+        free(list->files[i].path);
+        free(list->files[i].former);
+    }
+    free(list->files);
     omap_free(list->by_path);
-    omap_free(list->by_snapshot);
+}
+
+/* ---- printing ---- */
+
+void restorable_print(FILE *to, const struct restorable *list)
+{
+    fputs("\nThe newest snapshots with an intact version of these files are:\n", to);
+    for (const struct restorable_file *file = list->files; file < list->files + list->count; file++) {
+        struct buf line = {0};
+        text_escape(&line, slice_str(file->path), "");
+        buf_printf(&line, ": ");
+        text_escape(&line, restorable_snapshot(list, slice_str(file->path)), "");
+        if (file->former) {
+            buf_printf(&line, ", as /");
+            text_escape(&line, slice_str(file->former), "");
+        }
+        fprintf(to, "  /%.*s\n", (int)line.n, (const char *)line.p);
+        buf_free(&line);
+    }
+}
+
+static void put_path(struct buf *out, const char *lead, const char *path)
+{
+    char *absolute = str_printf("/%s", path);
+    put_bytes(out, slice_str(lead));
+    text_shell_inline(out, absolute);
+    free(absolute);
+}
+
+static void put_undelete(struct buf *out, const struct restorable *list, const struct restorable_file *file)
+{
+    struct slice snapshot = restorable_snapshot(list, slice_str(file->path));
+    char *name = str_printf("%.*s", (int)snapshot.n, (const char *)snapshot.p);
+    buf_printf(out, "\n  quorumfs undelete%s --from ", file->former ? "" : " --replace");
+    text_shell_inline(out, name);
+    free(name);
+}
+
+static void put_in_mount(struct buf *out, const char *command, const char *from, const char *to)
+{
+    if (!out->n) buf_printf(out, "\nSet MOUNT to a mount of the whole cluster, and give them their present names:");
+    buf_printf(out, "\n  %s", command);
+    put_path(out, " \"${MOUNT:?}\"", from);
+    put_path(out, " \"$MOUNT\"", to);
+}
+
+/* --replace cannot take a version from another path. The file's own name may be too long for a suffix. */
+static void put_copy(struct buf *copies, struct buf *names, const struct restorable *list,
+                     const struct restorable_file *file)
+{
+    const char *slash = strrchr(file->path, '/');
+    char *copy = str_printf("%.*sintact-%" PRIu64, slash ? (int)(slash + 1 - file->path) : 0, file->path, file->ino);
+    put_undelete(copies, list, file);
+    put_path(copies, " ", file->former);
+    put_path(copies, " --to ", copy);
+    put_in_mount(names, "mv", copy, file->path);
+    free(copy);
+}
+
+/* Every line begins with its newline. */
+static void print_lines(FILE *to, struct buf *lines)
+{
+    if (lines->n) fprintf(to, "%.*s\n", (int)lines->n - 1, (const char *)lines->p + 1);
+    buf_free(lines);
+}
+
+/* Each --replace takes a snapshot, so it gets many files. It keeps hard links only among its own operands. */
+void restorable_print_commands(FILE *to, const struct restorable *list)
+{
+    struct buf replace = {0}, copies = {0}, names = {0};
+    for (const struct restorable_file *file = list->files; file < list->files + list->count; file++) {
+        bool same_snapshot = file > list->files && file->snapshot == file[-1].snapshot;
+        bool is_link = same_snapshot && file->ino == file[-1].ino;
+        if (!same_snapshot || (!is_link && replace.n > COMMAND_BYTES)) print_lines(to, &replace);
+        if (!file->former) {
+            if (!replace.n) put_undelete(&replace, list, file);
+            put_path(&replace, " ", file->path);
+        } else if (is_link) {
+            put_in_mount(&names, "ln -f", file[-1].path, file->path);
+        } else {
+            put_copy(&copies, &names, list, file);
+        }
+    }
+    print_lines(to, &replace);
+    print_lines(to, &copies);
+    print_lines(to, &names);
 }

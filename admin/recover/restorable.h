@@ -7,20 +7,20 @@
 
 /* A zeroed list is empty. */
 struct restorable {
-    struct omap *by_path;     /* from the hash of a path to the name of its snapshot */
-    struct omap *by_snapshot; /* from the snapshot's id and a serial number to the path */
-    struct omap *former;      /* from the hash of a path to that in the snapshot, if the file has been renamed */
-    uint64_t count;
+    struct restorable_file *files; /* ordered by snapshot, and then by inode */
+    size_t count;
+    struct omap *by_path; /* from the hash of a path to the name of its snapshot */
     bool incomplete; /* The search has failed, so further files may have an intact version. */
 };
 
+/* The damaged paths are those of job->snapshot, or of the present tree. */
 void restorable_find(struct backup_job *job, const struct fs_snapshot *snapshots, size_t count,
                      const struct at_risk *damaged, struct restorable *out);
 /* Returns the name of the snapshot for a path of the damaged list, which is empty if there is none. */
 struct slice restorable_snapshot(const struct restorable *list, struct slice path);
 /* Prints a heading, and a line for each file with its snapshot. The list must not be empty. */
 void restorable_print(FILE *to, const struct restorable *list);
-/* Prints the `undelete` commands. Each takes a snapshot, so it names many files. */
+/* Prints the `undelete` commands, and then the `mv` and `ln` commands for the names that the snapshots lack. */
 void restorable_print_commands(FILE *to, const struct restorable *list);
 void restorable_free(struct restorable *list);
 

@@ -1,9 +1,13 @@
 /* choice.c - see choice.h. */
 #include "cli/backup/choice.h"
 
+#include <sys/stat.h>
+
 #include "cli/backup/undelete_check.h"
 #include "cli/backup/undelete_text.h"
 #include "util/text.h"
+
+enum { STATUS_MS = 500 };
 
 static int not_found(const struct resolver *r, const struct choice *choice)
 {
@@ -66,10 +70,27 @@ int choice_make(const struct resolver *r, struct choice *choice, bool replaces)
     return 0;
 }
 
+static bool knows_of_lost_data(const struct resolver *r)
+{
+    struct cluster_facts facts = {0};
+    bool any = false;
+    facts_ask_within(r->client->loop, &r->scope->cluster, STATUS_MS, &facts);
+    for (unsigned i = 0; i < facts.n; i++) any |= status_at_least(facts.nodes[i].status.lost_parts, 1);
+    facts_free(&facts);
+    return any;
+}
+
+/* The rollback of a tree should cost only its changes, so it reads the other files only if some may be damaged. */
 int choice_verify(const struct resolver *r, const struct choice *choice, bool replaces)
 {
     struct backup_cluster_history h = history_of(r, choice);
-    return undelete_verify(&h.history, &choice->version, choice->path, replaces, r->job);
+    bool reads_all = replaces && r->job->copied &&
+                     (S_ISDIR(choice->version.attr.mode) ? knows_of_lost_data(r) : !omap_count(r->job->copied));
+    int code = undelete_verify(&h.history, &choice->version, choice->path, replaces, r->job);
+    if (code || !reads_all) return code;
+    undelete_warn_of_unchanged(&h.history, &choice->version, choice->path);
+    if (!r->job->err) return 0;
+    return fail(catalog_job_failed(r->job, r->client), "--no-verify restores %s without reading it", choice->path);
 }
 
 void choice_mention_older(const struct resolver *r, const struct choice *choice, bool replaces)

@@ -59,3 +59,12 @@ int undelete_verify(struct backup_history *history, const struct backup_version 
                          : ". For the newest intact version of such a file, if there is one, remove it and run "
                            "`quorumfs undelete FILE`");
 }
+
+void undelete_warn_of_unchanged(struct backup_history *history, const struct backup_version *version, const char *path)
+{
+    struct reading r = {.check = {.report = name_file, .progress = explain_delay}, .path = path};
+    history->ops->find_unreadable(history, version, &r.check);
+    if (r.check.unreadable)
+        fail(0, "warning: %s the same in the snapshot, and will stay unreadable; see `quorumfs scrub --list-damaged`",
+             counted(r.check.unreadable, "file is", "files are").text);
+}

@@ -13,5 +13,8 @@ bool undelete_prefer_readable(struct backup_history *history, const char *path, 
  * file, and returns an exit code. With `replaces`, nothing has been copied yet. */
 int undelete_verify(struct backup_history *history, const struct backup_version *version, const char *path,
                     bool replaces, struct backup_job *job);
+/* Reads all files of the version, and names the unreadable ones. It follows a successful undelete_verify() for a
+ * rollback, so those are files that the rollback leaves as they are. */
+void undelete_warn_of_unchanged(struct backup_history *history, const struct backup_version *version, const char *path);
 
 #endif

@@ -15,6 +15,7 @@ follow() { (cd home && manual_example LAST-DISK "$1" | localize | unshare --net 
 export_old() { q backup --from-survivor old --store disk "$@"; }
 text() { seq -f "$1-%06g" 3000; }
 odd=$'it\'s $(odd)\n"name"'
+long=$(printf %0255d 0)
 
 make_cluster --by-hand node,store=100M node node
 mkdir -m 777 "$M/docs"
@@ -27,6 +28,8 @@ q snapshot create -C "$C" noon
 for name in report "$odd"; do text doomed >"$M/docs/$name"; done
 mv "$M/draft" "$M/final"
 text doomed >"$M/final"
+ln "$M/final" "$M/$long"
+ln "$M/twin" "$M/triplet"
 head -c 5M /dev/urandom >"$M/large"
 ln "$M/large" "$M/docs/link"
 q snapshot create -C "$C" evening
@@ -78,7 +81,7 @@ say "damaged files are named with their intact versions"
 grep -abHo 'doomed-00151[01]' copy/{seg,pay}-* moved/pay-* 2>/dev/null | while IFS=: read -r file offset _; do
     printf X | dd of="$file" bs=1 seek="$offset" conv=notrunc status=none
 done
-expect 1 "5 files cannot be read; --skip-damaged" follow "Check a stopped node"
+expect 1 "7 files cannot be read; --skip-damaged" follow "Check a stopped node"
 [[ $said = *"'noon' has lost"*"'evening' has lost"*"/final: noon, as /draft"* ]] || die "$said"
 rm -r home/files
 expect 0 "^  /docs/report: noon" follow "Save the files"
@@ -88,7 +91,7 @@ tar -xOf home/earlier.tar docs/report | cmp - <(text first)
 
 say "a new cluster takes the archive"
 q init --dir fresh --address "$(addr 4)" >/dev/null
-(cd home && QUORUMFS_CLUSTER=$WORK/fresh expect 7 "lacks 5 damaged" sh -c "$(manual_example LAST-DISK "Start a new cluster")")
+(cd home && QUORUMFS_CLUSTER=$WORK/fresh expect 7 "lacks 7 damaged" sh -c "$(manual_example LAST-DISK "Start a new cluster")")
 cmp fresh/mnt/large home/files/large
 halt fresh
 
@@ -110,13 +113,16 @@ for who in env as_user; do
 done
 
 say "the advice restores before it deletes"
-export QUORUMFS_CLUSTER=$C
-commands() { grep -E '^  quorumfs (undelete|snapshot delete)'; }
+export QUORUMFS_CLUSTER=$C MOUNT=$M
+commands() { grep -E '^  (quorumfs undelete|quorumfs snapshot delete|mv|ln) '; }
 expect 1 '"intact_snapshot": "noon"' q scrub --list-damaged --json
+expect 0 "2 files are the same.*stay unreadable" q undelete --replace --from evening /docs --dry-run
+expect 0 "unreadable.*/log" q undelete --replace --from evening /log
 expect 1 "^  /docs/report: noon" q scrub --list-damaged
 commands <<<"$said" | diff <(commands <recovered) -
 commands <<<"$said" | sh -e
-mv "$M/final.intact" "$M/final"
+test "$M/final" -ef "$M/$long"
+test "$M/twin" -ef "$M/triplet"
 test "$M/twin" -ef "$M/docs/report"
 expect 1 "nothing has been changed" q undelete --replace --from evening /docs
 expect 1 "snapshot delete noon" q scrub --list-damaged

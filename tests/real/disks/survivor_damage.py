@@ -42,8 +42,9 @@ def export(*more, **env):
     result = run("backup", "--from-survivor", "copy", "--skip-damaged", "-", *more, **env)
     said, lost = result.stderr.decode(), unpack(result)
     named, dropped = set(re.findall("has lost data: (.*)", said)), bool(re.search(DROPPED, said))
-    assert named <= lost if dropped else named == lost, said
-    assert result.returncode == (7 if lost or dropped else 0), said
+    doubted = not Path("copy/meta").exists()
+    assert named <= lost if dropped or doubted else named == lost, said
+    assert result.returncode == (7 if lost or dropped or doubted else 0), said
     faults = "bad sector", "bad pages", "cannot be confirmed", "earlier point", "drops"
     seen.update(word for word in faults if word in said)
     return lost, dropped
@@ -143,10 +144,19 @@ def try_two_survivors():
     assert not recover("--from-survivor", "other")
 
 
+def try_interrupted_copy():
+    """Without `meta`, nothing shows that the newest segment is missing."""
+    fresh_copy("n2")
+    Path("copy/meta").unlink()
+    max(Path("copy").glob("seg-*")).unlink()
+    assert "last" in export()[0]
+
+
 Path("store").rename("original-store")
 for layout in ["n2"], ["n1", "--store", "disk"]:
     try_pages(*layout)
     try_files(*layout)
 try_two_survivors()
+try_interrupted_copy()
 print(seen)
 assert len(seen) == 5, "some kind of fault has not occurred"
