@@ -190,6 +190,7 @@ static struct backup__inode *create(struct backup__copier *c, const struct backu
 
 static void copy_directory(struct backup__copier *c, const struct backup__member *member, struct slice name)
 {
+    if (!c->created && !member->path.n) c->created = c->shown.n - 1;
     push(c, create(c, member, name, 0), member)->is_new = true;
     merge_directory(c, member, NULL);
     complete_directory(c, member);
@@ -341,10 +342,27 @@ int backup__copier_open(struct backup__copier *c, struct backup_job *job, const 
     return job->err;
 }
 
+/* Removes the directories that the copy has made at and above its top, unless it has restored something in them. */
+static void remove_empty_directories(struct backup__copier *c)
+{
+    struct backup_job job = *c->job;
+    struct kv_reply reply;
+    job.err = 0;
+    for (struct slice path = buf_slice(&c->to); path.n >= c->created;) {
+        struct fs_attr parent = {.ino = FS_ROOT_INO};
+        struct slice name = kv_path_last(&path);
+        int err = backup__walk(&job, path, KV_PATH_FIND, &parent);
+        if (!err) err = backup__call(&job, &(struct kv_op){.code = KV_RMDIR, .ino = parent.ino, .name = name}, &reply);
+        if (err && err != -ENOENT) return;
+    }
+    c->job->changed = false;
+}
+
 int backup__copier_close(struct backup__copier *c)
 {
     while (c->stack.n) pop(c);
     backup__pipeline_finish(&c->pipeline);
+    if (c->created && (c->job->err == -EDQUOT || c->job->err == -ENOSPC)) remove_empty_directories(c);
     backup__merge_finish(&c->merge);
     backup__survivors_free(&c->survivors);
     omap_free(c->copies);

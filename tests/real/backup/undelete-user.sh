@@ -148,5 +148,11 @@ chown 2001 "$M/tight"
 snapshot tight
 rm -r "$M/tight/d"
 q volume set /tight --size 1M -C "$C"
-expect 1 "quota exceeded" undelete ann "$M/tight/d/e/big"
-refute test -e "$M/tight/d"
+for run in ann env "env --replace"; do
+    for path in d/e/big d/e; do
+        # shellcheck disable=SC2086 # The run may have an option.
+        expect 1 "quota exceeded" undelete $run "$M/tight/$path"
+        [[ $said != *incomplete* ]] || die "$said"
+        refute test -e "$M/tight/d"
+    done
+done
