@@ -11,12 +11,12 @@
 #include <fcntl.h>
 #include <linux/close_range.h>
 #include <stdlib.h>
-#include <sys/pidfd.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "io/io_priv.h"
+#include "io/syscalls.h"
 
 struct io_child {
     struct io__owned owned;
@@ -142,7 +142,7 @@ int io_spawn(struct io_loop *l, const struct io_child_options *o, struct io_chil
     if (err) goto reap;
     c = xcalloc(1, sizeof(*c));
     *c = (struct io_child){.owned.close = close_child, .loop = l, .pid = pid, .exited = o->exited, .arg = o->arg};
-    c->fd = pidfd_open(pid, 0);
+    c->fd = io_pidfd_open(pid);
     err = c->fd < 0 ? -errno : uv_poll_init(&l->uv, &c->poll, c->fd);
     if (err) goto kill;
     list_push_back(&l->owned, &c->owned.link);

@@ -9,10 +9,10 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "io/syscalls.h"
 #include "mr/job/msg.h"
 #include "mr/job/excerpts.h"
 #include "mr/util.h"
@@ -386,7 +386,7 @@ void mr__runner_environment(struct runner *x, char **environment)
  * in a filesystem is left behind. */
 static void reap(pid_t pid)
 {
-    struct pollfd ended = {.fd = pidfd_open(pid, 0), .events = POLLIN};
+    struct pollfd ended = {.fd = io_pidfd_open(pid), .events = POLLIN};
     if (ended.fd < 0) return;
     poll(&ended, 1, REAP_MS);
     waitpid(pid, NULL, WNOHANG);
