@@ -14,10 +14,17 @@ endif
 
 root = include_directories('.')
 
-libuv = dependency('libuv', version: '>=1.44')
-fuse3 = dependency('fuse3', version: '>=3.14')
+# A portable program contains the libraries whose names or versions differ between distributions. Their symbols are hidden,
+# so that a plug-in or a system library gets the system's copy. packaging/portable/licenses lists them too.
+portable = get_option('portable')
+bundled = portable ? {'static': true} : {}
+portable_link_args = ['-Wl,-z,relro,-z,now',
+  '-Wl,--exclude-libs=libbz2.a:libfuse3.a:libgmp.a:libjansson.a:libre2.a:libutf8proc.a:libuv_a.a']
+
+libuv = dependency(portable ? 'libuv-static' : 'libuv', version: '>=1.44')
+fuse3 = dependency('fuse3', version: '>=3.14', kwargs: bundled)
 libmount = dependency('mount')
-jansson = dependency('jansson')
+jansson = dependency('jansson', kwargs: bundled)
 openssl = dependency('openssl', version: '>=3.0')
 lz4 = dependency('liblz4')
 zlib = dependency('zlib')
@@ -44,7 +51,7 @@ subdir('cli')
 
 quorumfs_deps = [pairing_dep, recover_dep, setup_dep, daemon_dep, mount_dep, mr_dep, verify_dep, backup_dep, kv_dep, io_dep, jansson, libmount, microhttpd_headers, lab_dep]
 quorumfs = executable('quorumfs', cli_sources,
-  dependencies: quorumfs_deps,
+  dependencies: quorumfs_deps, link_args: portable ? portable_link_args : [],
   include_directories: root, install: true, export_dynamic: true)
 subdir('man')
 subdir('packaging')

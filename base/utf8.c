@@ -24,7 +24,7 @@ size_t utf8_length(struct slice text)
     return point < LEAST[length] || point > CODE_POINT_MAX || is_surrogate(point) ? 0 : length;
 }
 
-size_t utf8_encode(uint32_t point, uint8_t *out)
+size_t utf8_write(uint32_t point, uint8_t *out)
 {
     check(point <= CODE_POINT_MAX);
     if (is_surrogate(point)) point = UTF8_REPLACEMENT;

@@ -9,6 +9,6 @@
 /* Returns the length of the character at the start of a text that is not empty, or 0 if it is invalid. */
 size_t utf8_length(struct slice text);
 /* Writes up to four bytes and returns their number. A surrogate becomes UTF8_REPLACEMENT. */
-size_t utf8_encode(uint32_t point, uint8_t *out);
+size_t utf8_write(uint32_t point, uint8_t *out);
 
 #endif

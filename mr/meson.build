@@ -172,6 +172,7 @@ mr_sources = files(
   'worker/workdir.c',
   'worker/worker.c',
 )
-mr_deps = [util_dep, io_dep, jansson, zlib, zstd, dependency('libutf8proc'), dependency('re2'), dependency('gmp')]
+mr_deps = [util_dep, io_dep, jansson, zlib, zstd, dependency('libutf8proc', kwargs: bundled),
+  dependency('re2', kwargs: bundled), dependency('gmp', kwargs: bundled)]
 mr_lib = static_library('qfs_mr', mr_sources, include_directories: root, dependencies: mr_deps)
 mr_dep = declare_dependency(link_with: mr_lib, include_directories: root, dependencies: mr_deps)

@@ -18,7 +18,7 @@ util_sources = files(
   'unpack.c',
   'witness.c',
 )
-util_deps = [base_dep, lz4, zlib, zstd, dependency('liblzma'), meson.get_compiler('c').find_library('bz2'),
-  dependency('libutf8proc')]
+util_deps = [base_dep, lz4, zlib, zstd, dependency('liblzma'),
+  meson.get_compiler('c').find_library('bz2', kwargs: bundled), dependency('libutf8proc', kwargs: bundled)]
 util_lib = static_library('qfs_util', util_sources, include_directories: root, dependencies: [util_deps, libmount])
 util_dep = declare_dependency(link_with: util_lib, include_directories: root, dependencies: util_deps)

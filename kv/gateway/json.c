@@ -120,7 +120,7 @@ struct slice kv__json_string(struct kv__json *in)
         if (current(in) < ' ')
             fail(in);
         else if (take(in, '\\'))
-            to += utf8_encode(take_escape(in), to);
+            to += utf8_write(take_escape(in), to);
         else
             *to++ = *in->p++;
     }
