@@ -10,5 +10,6 @@ if get_option('mount_helper_dir') != ''
   meson.add_install_script('install-mount-helper', get_option('prefix') / get_option('bindir') / 'quorumfs',
     get_option('prefix') / get_option('mount_helper_dir'))
 endif
-install_data('upgrade-mounts', 'wait-for-mounts', install_dir: get_option('libexecdir') / 'quorumfs')
+install_data('resume-machine', 'upgrade-mounts', 'wait-for-mounts', 'warn-of-restart',
+  install_dir: get_option('libexecdir') / 'quorumfs')
 subdir('systemd')
