@@ -190,7 +190,6 @@ static struct backup__inode *create(struct backup__copier *c, const struct backu
 
 static void copy_directory(struct backup__copier *c, const struct backup__member *member, struct slice name)
 {
-    if (!c->created && !member->path.n) c->created = c->shown.n - 1;
     push(c, create(c, member, name, 0), member)->is_new = true;
     merge_directory(c, member, NULL);
     complete_directory(c, member);
@@ -342,13 +341,25 @@ int backup__copier_open(struct backup__copier *c, struct backup_job *job, const 
     return job->err;
 }
 
+/* Returns the length of the outermost part of `to` that this copy has made as a directory, or 0. */
+static size_t created_length(const struct backup__copier *c)
+{
+    const struct backup__directory *open = (const struct backup__directory *)c->stack.p;
+    struct slice rest = buf_slice(&c->to);
+    for (size_t i = 1; i < c->stack.n / sizeof *open && rest.n; i++) {
+        struct slice name = kv_path_next(&rest);
+        if (open[i].is_new) return (size_t)(name.p + name.n - c->to.p);
+    }
+    return 0;
+}
+
 /* Removes the directories that the copy has made at and above its top, unless it has restored something in them. */
-static void remove_empty_directories(struct backup__copier *c)
+static void remove_empty_directories(struct backup__copier *c, size_t created)
 {
     struct backup_job job = *c->job;
     struct kv_reply reply;
     job.err = 0;
-    for (struct slice path = buf_slice(&c->to); path.n >= c->created;) {
+    for (struct slice path = buf_slice(&c->to); path.n >= created;) {
         struct fs_attr parent = {.ino = FS_ROOT_INO};
         struct slice name = kv_path_last(&path);
         int err = backup__walk(&job, path, KV_PATH_FIND, &parent);
@@ -360,9 +371,10 @@ static void remove_empty_directories(struct backup__copier *c)
 
 int backup__copier_close(struct backup__copier *c)
 {
+    size_t created = created_length(c);
     while (c->stack.n) pop(c);
     backup__pipeline_finish(&c->pipeline);
-    if (c->created && (c->job->err == -EDQUOT || c->job->err == -ENOSPC)) remove_empty_directories(c);
+    if (created && (c->job->err == -EDQUOT || c->job->err == -ENOSPC)) remove_empty_directories(c, created);
     backup__merge_finish(&c->merge);
     backup__survivors_free(&c->survivors);
     omap_free(c->copies);

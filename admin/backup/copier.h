@@ -41,7 +41,6 @@ struct backup__copier {
     struct buf stack;   /* struct backup__directory, from the root down to the current one */
     struct buf skipped; /* a directory of the snapshot whose entries are not wanted */
     size_t top;         /* the size of the stack when the top directory is the current one; 0: it is not open */
-    size_t created;     /* the length of the outermost part of `to` that this copy has made as a directory, or 0 */
     bool top_may_be_marked;
 };
 

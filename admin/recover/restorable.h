@@ -10,7 +10,7 @@ struct restorable {
     struct restorable_file *files; /* ordered by snapshot, and then by inode */
     size_t count;
     struct omap *by_path; /* from the hash of a path to the name of its snapshot */
-    bool incomplete; /* The search has failed, so further files may have an intact version. */
+    bool incomplete;      /* The search has failed, so further files may have an intact version. */
 };
 
 /* The damaged paths are those of job->snapshot, or of the present tree. */
