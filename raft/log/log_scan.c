@@ -59,8 +59,9 @@ struct scan {
 int raft__pages_load(struct disk *disk, const char *name, uint32_t page0, uint32_t n, struct pages *mem)
 {
     raft__pages_reserve(mem, n);
-    memset(mem->p, 0, (size_t)n * PAGE_BYTES);
     int64_t got = disk_load(disk, name, (uint64_t)page0 * PAGE_BYTES, mem->p, (size_t)n * PAGE_BYTES);
+    size_t loaded = got > 0 ? (size_t)got : 0;
+    memset(mem->p + loaded, 0, (size_t)n * PAGE_BYTES - loaded);
     if (got >= 0 || got == -ENOENT) return 0;
     if (!raft__is_media_error(got)) return (int)got;
     for (uint32_t i = 0; i < n; i++) {          /* unreadable blocks count as damaged ones */
