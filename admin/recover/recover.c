@@ -141,7 +141,7 @@ static int go_back(struct survivor *best, uint64_t index, struct at_risk *lost)
 int recover_prepare(struct recover_data *d, bool newest)
 {
     struct at_risk lost = {0};
-    if (survivor_replay(d->target, d->target->last)) return EXIT_FAILED;
+    if (survivor_extend(d->target) || survivor_replay(d->target, d->target->last)) return EXIT_FAILED;
     add_sources(d);
     if (newest || !recover_may_go_back(d->target->log)) return EXIT_OK;
     kv_offline_free(d->target->state);      /* The search needs as much memory. */

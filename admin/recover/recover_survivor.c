@@ -330,6 +330,37 @@ int survivor_sync(struct survivor *s)
                 s->dir);
 }
 
+static bool may_have_later_entries(const struct survivor *other, const struct survivor *s)
+{
+    uint64_t cluster;
+    if (!other->config.rescue || other->config.rescue->reached <= s->last) return false;
+    return other->log || (log_salvage_cluster(other->disk, &cluster) == 0 && cluster == s->rec.cluster_id);
+}
+
+int survivor_extend(struct survivor *s)
+{
+    struct disk *disks[RAFT_PEERS_MAX + 1];
+    struct raft_hard *hard = &s->rec.raft.hard;
+    size_t count = 0;
+    uint64_t last = s->last;
+    for (const struct survivor *other = s->all->v; other < s->all->v + s->all->n; other++)
+        if (may_have_later_entries(other, s)) disks[count++] = other->disk;
+    if (count == 0 || (count == 1 && disks[0] == s->disk)) return EXIT_OK;
+    log_extend(s->log, disks, count, &s->rec.raft);
+    if (log_last(s->log) == last) return EXIT_OK;
+    describe(s);
+    fprintf(survivors_output(s->all),
+            "%s: its log continues with entries %" PRIu64 " to %" PRIu64 " from the damaged directories\n", s->dir,
+            last + 1, s->last);
+    if (s->read_only) return EXIT_OK;
+    if (hard->term < s->last_term) hard->vote = 0;
+    hard->term = max_u64(hard->term, s->last_term);
+    s->durable = last;
+    s->hard_durable = false;
+    log_set_hard(s->log, hard);
+    return survivor_sync(s);
+}
+
 int survivor_move_to(struct survivor *s, uint64_t cluster, uint64_t shared, const struct raft_hard *hard)
 {
     s->hard_durable = false;

@@ -82,6 +82,9 @@ const char *survivor_address_of(const struct survivor *s, uint64_t id);
 /* Prints the command that starts its node. `join` may be NULL. */
 void survivor_print_start(const struct survivor *s, const char *address, const char *join);
 
+/* Continues its log with the entries that other survivors have after their damage. It must precede any wait, because a
+ * writable log frees those entries. */
+int survivor_extend(struct survivor *s);
 /* Applies one of its entries to the state. Returns 0 or a negative error. */
 int survivor_apply(void *survivor, struct kv_offline *state, uint64_t index);
 /* Makes `fork` and `state` end at an earlier entry. It does not change the directory. */

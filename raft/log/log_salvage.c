@@ -170,6 +170,52 @@ int log_salvage(struct disk *disk, log_salvage_fn *emit, void *ctx)
     return err;
 }
 
+/* ---- whole entries ---- */
+
+struct assembly {
+    struct salvage salvage;
+    uint64_t above, previous_term;
+    struct record entry; /* `len` counts the bytes that `data` has so far. */
+    struct blob *data;
+    raft__entry_fn *emit;
+};
+
+static int assemble(struct salvage *s, struct batch_walk *walk)
+{
+    struct assembly *a = container_of(s, struct assembly, salvage);
+    struct record r, previous = {.index = walk->head.base_index, .term = walk->head.base_term}, *e = &a->entry;
+    int err = 0;
+    for (uint32_t at; !err && raft__walk_next(walk, &r, &at); previous = r) {
+        if (r.index <= a->above || r.kind < RAFT_NOOP || r.kind > RAFT_THIN) continue;
+        if (r.off == 0) {
+            blob_unref(a->data);
+            a->data = r.total ? blob_new(r.total) : NULL;
+            a->previous_term = previous.index + 1 == r.index ? previous.term : r.term;
+            *e = r;
+            e->len = 0;
+        }
+        if (r.index != e->index || r.term != e->term || r.kind != e->kind || r.total != e->total || r.off != e->len)
+            continue;
+        if (a->data) raft__stream_get(walk->batch, at, a->data->p + r.off, r.len);
+        e->len += r.len;
+        const struct log_entry whole = {.index = e->index, .term = e->term, .kind = e->kind, .data = a->data};
+        if (e->len == e->total) err = a->emit(s->ctx, &whole, a->previous_term);
+    }
+    return err;
+}
+
+void raft__salvage_entries(struct disk *disk, uint64_t above, raft__entry_fn *emit, void *ctx)
+{
+    struct assembly a = {.above = above, .emit = emit};
+    int err = begin(&a.salvage, disk);
+    a.salvage.ctx = ctx;
+    if (!err) each_batch(&a.salvage, PAGE_LOG, assemble);
+    blob_unref(a.data);
+    end(&a.salvage);
+}
+
+/* ---- identity ---- */
+
 static int note_cluster(struct salvage *s, struct batch_walk *walk)
 {
     uint32_t at;

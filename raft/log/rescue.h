@@ -4,7 +4,8 @@
  *   ---------------------  --------------------------------------------------------------------
  *   a page of the log      the rest of its batch, or a later copy of the batch's skeleton (patch.h)
  *   `meta`                 the headers of the segments; the node is fenced
- *   the checkpoint         the previous one, if its file has not been reused yet */
+ *   the checkpoint         the previous one, if its file has not been reused yet
+ *   entries of the log     those that another member has after its own damage */
 #ifndef QFS_RAFT_LOG_RESCUE_H
 #define QFS_RAFT_LOG_RESCUE_H
 
@@ -23,6 +24,15 @@ struct log_rescue {
     uint64_t reached;    /* If damage has cut the log short, it had at least this entry. Otherwise 0. */
     uint8_t command[32]; /* the start of the newest command after the damage, or zeros */
 };
+
+/* Searches the segments of damaged members of the log's cluster for the entries that follow its last one, appends them
+ * and updates *raft. It blocks, and keeps those entries in memory, so it takes at most LOG_EXTEND_MAX bytes of them. */
+#define LOG_EXTEND_MAX (1024ULL * MIB)
+void log_extend(struct log *log, struct disk *const *disks, size_t count, struct raft_recovered *raft);
+/* Reports each intact entry above an index, with the term of its predecessor, or with its own if that is unknown.
+ * It stops when `emit` returns an error. The data is borrowed. */
+typedef int raft__entry_fn(void *ctx, const struct log_entry *entry, uint64_t previous_term);
+void raft__salvage_entries(struct disk *disk, uint64_t above, raft__entry_fn *emit, void *ctx);
 
 /* Frees the memory of an entry that log_fetch() has read. */
 void log_uncache(struct log *log, uint64_t index);
