@@ -40,14 +40,26 @@ static void propose(struct kv_server *s, uint64_t member, uint32_t snapshot)
     if (snapshot != kv__last_whole_of(s->store->map, member)) kv__propose_own(s, &op);
 }
 
+/* A voter that has not reported since this node started probably stopped together with it. */
+static void review_silent_voter(struct kv_server *s, uint64_t member)
+{
+    const struct node_report *last = node_last_report(s->node, member);
+    if (kv__last_whole_of(s->store->map, member)) return;
+    propose(s, member, newest_scheduled(&s->store->fs, 0, last ? last->whole_index : UINT64_MAX));
+}
+
 static void review_voter(struct kv_server *s, uint64_t member)
 {
     struct fs_snapshot kept;
     const struct fs *fs = &s->store->fs;
     const struct node_report *report = node_member_report(s->node, member);
-    if (!report) return;
+    if (!report) return review_silent_voter(s, member);
     if (!fs_snapshot_get(fs, kv__last_whole_of(s->store->map, member), &kept)) kept.id = 0;
-    propose(s, member, may_lack_data(s, member, report) ? newest_scheduled(fs, kept.id, report->whole_index) : 0);
+    bool lacks_data = may_lack_data(s, member, report);
+    uint32_t whole = lacks_data || kept.id ? newest_scheduled(fs, kept.id, report->whole_index) : 0;
+    /* A voter that has just returned does not know yet what it lacks. */
+    bool is_behind = whole && whole == kept.id && newest_scheduled(fs, whole, UINT64_MAX) > whole;
+    propose(s, member, lacks_data || is_behind ? whole : 0);
 }
 
 void kv__last_whole_review(struct kv_server *s)

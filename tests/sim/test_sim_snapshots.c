@@ -221,6 +221,7 @@ static void a_held_snapshot_outlives_its_schedule(void **state)
     sim_server_end(rig.cluster, leader, SIM_KILLED);
     sim_sleep(rig.cluster, 10000);
     sim_server_start(rig.cluster, leader);
+    sim_sleep(rig.cluster, 8000); /* The schedule keeps another snapshot until that voter has caught up. */
     assert_int_equal(fs_snapshot_totals(&leader_store(&rig)->fs).count, 3);
     assert_int_equal(rig_call(&rig.kv, kv_op_snapshot_hold(id + 1)), -ESTALE);
     assert_int_equal(rig_call(&rig.kv, kv_op_snapshot_unhold(id)), 0);
@@ -270,6 +271,42 @@ static void the_last_snapshot_that_a_full_voter_has_whole_outlives_its_schedule(
     sim_sleep(rig.cluster, 20000);
     assert_int_equal(count_snapshots(&rig), 1);
     rig_stop(&rig);
+}
+
+static void a_voter_that_returns_with_a_full_disk_keeps_a_whole_snapshot(void **state)
+{
+    for (unsigned all_restart = 0; all_restart < 2; all_restart++) {
+        struct rig rig;
+        struct node_status status;
+        struct fs_snapshot oldest;
+        rig_start(&rig, false, 64ULL * MIB);
+        uint64_t file = rig_make(&rig.kv, FS_ROOT_INO, "file", S_IFREG);
+        assert_int_equal(append(&rig, file), 0);
+        schedule(&rig, (struct kv_schedule){.every_s = 4, .keep[KV_SNAPSHOT_EVERY] = 2});
+        rig_leave_free(&rig, 256ULL * MIB);
+        sim_sleep(rig.cluster, 3000);
+        unsigned absent = (unsigned)sim_leader(rig.cluster);
+        for (unsigned i = 0; i < 3; i++) {
+            if (i == absent || all_restart) sim_server_end(rig.cluster, i, SIM_KILLED);
+            if (i != absent && all_restart) sim_server_start(rig.cluster, i);
+        }
+        for (unsigned i = 0; i < FILE_WRITES; i++) assert_int_equal(append(&rig, file), 0);
+        sim_sleep(rig.cluster, 20000);
+        sim_disk_occupy(rig.cluster->servers[absent].disk, 512ULL * MIB);
+        sim_server_start(rig.cluster, absent);
+        sim_sleep(rig.cluster, 20000);
+        sim_status(rig.cluster, absent, &status);
+        assert_true(status.missing_bytes > 0);
+        assert_true(fs_snapshot_next(&leader_store(&rig)->fs, 0, &oldest));
+        const struct kv_op stat = {.code = KV_GETATTR, .ino = file | fs_snapshot_tag(oldest.id)};
+        assert_int_equal(rig_call(&rig.kv, stat), 0);
+        assert_int_equal(rig.kv.reply.attr.size, WRITE_BYTES);
+
+        sim_disk_occupy(rig.cluster->servers[absent].disk, 0);
+        sim_sleep(rig.cluster, 20000);
+        assert_int_equal(count_snapshots(&rig), 2);
+        rig_stop(&rig);
+    }
 }
 
 /* Entries that cannot commit cannot be trimmed, so they would use up the reserve of a nearly full disk. */
@@ -392,6 +429,7 @@ int main(void)
         cmocka_unit_test(nothing_is_deleted_while_a_backup_keeps_its_data),
         cmocka_unit_test(a_held_snapshot_outlives_its_schedule),
         cmocka_unit_test(the_last_snapshot_that_a_full_voter_has_whole_outlives_its_schedule),
+        cmocka_unit_test(a_voter_that_returns_with_a_full_disk_keeps_a_whole_snapshot),
         cmocka_unit_test(a_due_snapshot_is_not_repeated_while_commits_stall),
         cmocka_unit_test(a_snapshot_names_a_silent_writer_until_it_is_back),
         cmocka_unit_test(a_long_list_of_silent_writers_counts_the_rest),
