@@ -12,7 +12,12 @@ gives() {
     listing tree | grep -a '^[0-9a-f]\{64\}' >sums
     grep -a '^[0-9a-f]\{64\}' "$1" | diff - sums
 }
-unpack() { mkdir "$1" && tar -xJf "$TOP/tests/fixtures/$1.tar.xz" -C "$1"; }
+# After a failure, `explain` would ask for the status at the addresses that a fixture records.
+unpack() {
+    mkdir "$1"
+    tar -xJf "$TOP/tests/fixtures/$1.tar.xz" -C "$1"
+    find "$1" -type f \( -name machine -o -name cluster \) -delete
+}
 
 for fixture in "$TOP"/tests/fixtures/0.*.tar.xz; do
     release=$(basename "$fixture" .tar.xz)
@@ -36,3 +41,10 @@ grep -aq 'trusted.quorumfs.quota' files.tar
 unpack standby-0.7.0
 expect 0 "the state is from 20.*the snapshot" q backup --from-survivor standby-0.7.0/vault/n1 files.tar
 (($(tar -tf files.tar 2>/dev/null | wc -l) > 1))
+copy=$(sed -n "s/.*the snapshot '\(.*\)' in .*/\1/p" <<<"$said")
+from_standby() { q backup -q --from-survivor standby-0.7.0/vault/n1 --path "$1" part.tar; }
+for top in latest "${copy:?}"; do
+    from_standby "$top"
+    tar -xOf part.tar old | cmp - <(tar -xOf files.tar old)
+    expect 1 "'/?old'" from_standby "$top/old"
+done
