@@ -341,11 +341,12 @@ int backup__copier_open(struct backup__copier *c, struct backup_job *job, const 
     return job->err;
 }
 
-/* Returns the length of the outermost part of `to` that this copy has made as a directory, or 0. */
+/* Returns the length of the path of the outermost parent that this copy has made for its top, or 0. */
 static size_t created_length(const struct backup__copier *c)
 {
     const struct backup__directory *open = (const struct backup__directory *)c->stack.p;
     struct slice rest = buf_slice(&c->to);
+    kv_path_last(&rest);
     for (size_t i = 1; i < c->stack.n / sizeof *open && rest.n; i++) {
         struct slice name = kv_path_next(&rest);
         if (open[i].is_new) return (size_t)(name.p + name.n - c->to.p);
