@@ -115,11 +115,6 @@ const struct node_facts *change__other_learner(const struct change *c, uint64_t 
     return NULL;
 }
 
-static bool has_timeout_option(enum change_kind kind)
-{
-    return kind != CHANGE_JOIN && kind != CHANGE_FINISH_JOIN && kind != CHANGE_LEAVE && kind != CHANGE_DISKS;
-}
-
 enum step_result change__await_leader(struct change *c)
 {
     const struct cluster_facts *f = c->in->facts;
@@ -129,7 +124,7 @@ enum step_result change__await_leader(struct change *c)
         return STEP_DONE;
     }
     bool may_return = admin_expects_leader(f, c->now, &c->leaderless_at) || c->now < c->patient_until;
-    may_return |= has_timeout_option(c->intent.kind) && !diagnose_is_shut_out(f);
+    may_return |= c->in->patient && !diagnose_is_shut_out(f);
     if (may_return && !change__is_late(c)) return STEP_PENDING;
     if (c->output.explain_no_leader) c->output.explain_no_leader(c->output.arg);
     return fail_silently(c, EXIT_UNREACHABLE);

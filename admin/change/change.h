@@ -50,6 +50,7 @@ struct change_input {
     const struct cluster_facts *facts;
     const struct status *node; /* from the address that change_node_to_ask() has returned; empty after an error */
     int node_err;
+    bool patient; /* see struct cluster */
 };
 
 enum change_verb {

@@ -55,7 +55,7 @@ static void explain_no_leader(void *arg)
 
 static struct change_action step(struct driver *d)
 {
-    struct change_input in = {.facts = &d->admin->f, .node = &d->node};
+    struct change_input in = {.facts = &d->admin->f, .node = &d->node, .patient = d->admin->cluster.patient};
     uint64_t patience = d->intent->kind == CHANGE_DISKS ? OWN_NODE_MS : CANDIDATE_MS;
     const char *addr = change_node_to_ask(d->change, in.facts);
     if (addr) in.node_err = facts_ask_node(d->admin->loop, addr, patience, &d->node);

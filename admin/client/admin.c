@@ -70,17 +70,13 @@ bool admin_expects_leader(const struct cluster_facts *f, uint64_t now_ms, uint64
 
 int admin_find_leader(struct admin *j)
 {
-    bool announced = false;
+    struct diagnose_wait wait = {.clock = io_clock(j->loop), .deadline = j->deadline};
     for (uint64_t leaderless_ms = now(j) / NS_PER_MS;; pause_ms(100)) {
         admin_refresh(j);
         if (j->f.leader >= 0) return EXIT_OK;
-        if (now(j) >= j->deadline) break;
-        if (admin_expects_leader(&j->f, now(j) / NS_PER_MS, &leaderless_ms)) continue;
-        if (!j->cluster.patient || diagnose_is_shut_out(&j->f)) break;
-        if (!announced) diagnose_wait(&j->f, (j->deadline - min_u64(j->deadline, now(j))) / NS_PER_MS);
-        announced = true;
+        if (now(j) < j->deadline && admin_expects_leader(&j->f, now(j) / NS_PER_MS, &leaderless_ms)) continue;
+        if (!j->cluster.patient || !diagnose_keep_waiting(&wait, &j->f, NULL)) return admin_explain_no_leader(j);
     }
-    return admin_explain_no_leader(j);
 }
 
 void admin_leader_first(const struct admin *j, struct cluster *out)

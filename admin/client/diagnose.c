@@ -14,10 +14,19 @@ void diagnose_unreachable(FILE *to, const struct cluster_facts *f)
         if (n->err) fprintf(to, "cannot connect to %s: %s\n", n->member.addr, err_text(n->err));
 }
 
-void diagnose_wait(const struct cluster_facts *f, uint64_t left_ms)
+bool diagnose_keep_waiting(struct diagnose_wait *wait, const struct cluster_facts *f, const char *cause)
 {
-    if (f) diagnose_unreachable(stderr, f);
-    notice("note: no leader is reachable; waiting for up to %s (see --timeout)", timed(left_ms / 1000 + 1).text);
+    uint64_t now = clock_now(wait->clock);
+    if (now >= wait->deadline || (f && diagnose_is_shut_out(f))) return false;
+    if (wait->announced) return true;
+    wait->announced = true;
+    if (f)
+        diagnose_unreachable(stderr, f);
+    else
+        notice("%s", cause);
+    notice("note: no leader is reachable; waiting for up to %s (see --timeout)",
+           timed((wait->deadline - now) / NS_PER_S + 1).text);
+    return true;
 }
 
 bool diagnose_is_revoked(const struct cluster_facts *f)

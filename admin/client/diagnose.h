@@ -8,8 +8,15 @@
 void diagnose_unreachable(FILE *to, const struct cluster_facts *f);
 /* Returns true if a node has refused this process's identity as revoked. */
 bool diagnose_is_revoked(const struct cluster_facts *f);
-/* Says why a command begins to wait, because the cause may be a mistyped address. `f` may be NULL. */
-void diagnose_wait(const struct cluster_facts *f, uint64_t left_ms);
+/* A command's wait for the end of an outage. */
+struct diagnose_wait {
+    struct clock *clock;
+    uint64_t deadline;
+    bool announced;
+};
+/* Returns false if the time is up or waiting cannot help. The first call that returns true prints the cause, which may
+ * be a mistyped address. That comes from `f`, or from `cause` if `f` is NULL. */
+bool diagnose_keep_waiting(struct diagnose_wait *wait, const struct cluster_facts *f, const char *cause);
 /* Returns whether this client lacks the right to connect, so that waiting cannot help. */
 bool diagnose_is_shut_out(const struct cluster_facts *f);
 /* In that case, prints what to do and returns true. The cluster may well be healthy. */

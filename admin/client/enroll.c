@@ -111,21 +111,16 @@ int enroll_ask(struct io_loop *loop, const struct cluster *cluster, struct kv_en
     uint64_t deadline = clock_now(io_clock(loop)) + timeout_ms * NS_PER_MS;
     *out = (struct enroll_result){0};
     for (unsigned i = 0; i < cluster->n; i++) add_target(&a, cluster->members[i].addr);
-    for (bool announced = false;; pause_ms(ELECTION_MS)) {
+    for (struct diagnose_wait wait = {.clock = io_clock(loop), .deadline = deadline};; pause_ms(ELECTION_MS)) {
         a.electing = false;
         for (unsigned i = 0; i < a.count && !lasting_error(&a); i++) {
             prefer_leader(&a, i);
             if (ask_one(&a, &a.targets[i])) return out->reply.status;
         }
         int err = summarize(&a);
-        bool may_pass = err == QE_NOT_LEADER || (err == -ETIMEDOUT && cluster->patient);
-        uint64_t now = clock_now(io_clock(loop));
-        if (!may_pass || now >= deadline) return err;
-        if (err == -ETIMEDOUT && !announced) {
-            notice("%s", out->explanation);
-            diagnose_wait(NULL, (deadline - now) / NS_PER_MS);
-            announced = true;
-        }
+        bool is_outage = err == -ETIMEDOUT && cluster->patient;
+        bool is_election = err == QE_NOT_LEADER && clock_now(wait.clock) < deadline;
+        if (!is_election && !(is_outage && diagnose_keep_waiting(&wait, NULL, out->explanation))) return err;
         out->explanation[0] = '\0';
     }
 }

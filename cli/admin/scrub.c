@@ -222,11 +222,10 @@ static void find_damaged(struct run *r)
 /* A scrub needs no leader, so it waits only until some member replies. */
 static void await_members(struct run *r, struct cluster_facts *f)
 {
-    uint64_t deadline = now_ms(r->loop) + r->timeout_ms;
-    for (bool first = true;; first = false, pause_ms(POLL_MS)) {
+    uint64_t deadline = (now_ms(r->loop) + r->timeout_ms) * NS_PER_MS;
+    for (struct diagnose_wait wait = {.clock = io_clock(r->loop), .deadline = deadline};; pause_ms(POLL_MS)) {
         facts_ask(r->loop, &r->members, f);
-        if (f->voters || diagnose_is_shut_out(f) || now_ms(r->loop) >= deadline) return;
-        if (first) diagnose_wait(f, deadline - min_u64(deadline, now_ms(r->loop)));
+        if (f->voters || !diagnose_keep_waiting(&wait, f, NULL)) return;
         facts_free(f);
     }
 }

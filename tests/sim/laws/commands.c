@@ -146,6 +146,7 @@ static struct change_action step(struct laws *w)
     struct status node = {0};
     struct buf text = {0};
     struct change_input in = {.now_ms = laws_now(w), .facts = &w->facts, .node = &node};
+    in.patient = w->command.intent.kind < CHANGE_JOIN; /* `member` and `token` have --timeout. */
     laws_survey(w);
     const char *addr = change_node_to_ask(w->command.change, &w->facts);
     if (addr) in.node_err = laws_status_of(w, addr, &text);
