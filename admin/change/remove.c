@@ -154,11 +154,9 @@ static enum step_result refuse(struct change *c, const struct view *v)
     if (v->step == DRAIN_TOO_FEW) return refuse_too_few(c, v);
     list_last_copies(c, v->member.id);
     if (v->step == DRAIN_STRANDED) return refuse_stranded(c, v->member.id);
-    const struct forecast after = preview_forecast(c->in->facts, &(struct forecast_change){.leave = v->member.id});
-    if (after.too_small_is_unknown)
-        change__warn(c,
-                     "note: the space on node %" PRIu64 ", which has not reported its size, does not count; start it",
-                     after.too_small);
+    const struct forecast_change removal = {.leave = v->member.id};
+    if (preview_forecast(c->in->facts, &removal).too_small_is_unknown)
+        change__warn(c, "note: only known space counts; %s", preview_space_advice(c->in->facts, &removal, 0).text);
     const char *remedy = v->obstacle >= KV_STUCK_SOURCE
                              ? "Bring back the members and disks that `quorumfs status` reports"
                              : "Add or start a member, delete files, or lower `quorumfs copies`";

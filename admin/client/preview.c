@@ -56,13 +56,14 @@ struct words preview_space_advice(const struct cluster_facts *f, const struct fo
 {
     struct words w = {"add disks"};
     const struct forecast after = preview_forecast(f, change);
-    uint64_t for_one = preview_space_needed(f, change, member), for_each = preview_space_needed(f, change, 0);
+    uint64_t bytes;
     if (after.too_small_is_unknown)
-        snprintf(w.text, sizeof w.text, "start node %" PRIu64 ", which has not reported its size", after.too_small);
-    else if (for_one)
-        snprintf(w.text, sizeof w.text, "add %.12s to node %" PRIu64, sized(for_one).text, member);
-    else if (for_each)
-        snprintf(w.text, sizeof w.text, "add %.12s to each storage member", sized(for_each).text);
+        snprintf(w.text, sizeof w.text, "start or replace node %" PRIu64 ", which has not reported its size",
+                 after.too_small);
+    else if ((bytes = preview_space_needed(f, change, member)))
+        snprintf(w.text, sizeof w.text, "add %.12s to node %" PRIu64, sized(bytes).text, member);
+    else if ((bytes = preview_space_needed(f, change, 0)))
+        snprintf(w.text, sizeof w.text, "add %.12s to each storage member", sized(bytes).text);
     return w;
 }
 
@@ -73,13 +74,12 @@ char *preview_copies_objection(const struct cluster_facts *f, const struct forec
     const struct forecast after = preview_forecast(f, change);
     const char *otherwise = change->settings ? "" : ", or keep the present number with `quorumfs copies N`";
     if (!after.excess_bytes || after.copies <= preview_forecast(f, NULL).copies) return NULL;
+    const struct words advice = preview_space_advice(f, change, after.too_small);
     if (after.too_small_is_unknown)
-        return str_printf("%u copies need space on node %" PRIu64 ", which has not reported its size. Nothing was "
-                          "changed; start or replace that node%s",
-                          after.copies, after.too_small, otherwise);
+        return str_printf("%u copies may not fit. Nothing was changed; %s%s", after.copies, advice.text, otherwise);
     return str_printf("the file data does not fit in %u copies, and node %" PRIu64 " would be full. Nothing was "
                       "changed; %s, or delete files%s",
-                      after.copies, after.too_small, preview_space_advice(f, change, after.too_small).text, otherwise);
+                      after.copies, after.too_small, advice.text, otherwise);
 }
 
 void preview_suggest_copies(FILE *to, const struct cluster_facts *f)
