@@ -8,6 +8,13 @@
 
 static const char *or_empty(const char *text) { return text ? text : ""; }
 
+static uid_t owner_of(struct libmnt_fs *fs)
+{
+    char *owner = NULL;
+    mnt_fs_get_option(fs, "user_id", &owner, &(size_t){0});
+    return owner ? (uid_t)strtoul(owner, NULL, 10) : 0;
+}
+
 struct mounts mounts_read(pid_t process)
 {
     char path[64] = "/proc/self/mountinfo";
@@ -23,6 +30,8 @@ struct mounts mounts_read(pid_t process)
                                                    .type = or_empty(mnt_fs_get_fstype(fs)),
                                                    .point = or_empty(mnt_fs_get_target(fs)),
                                                    .root = or_empty(mnt_fs_get_root(fs)),
+                                                   .owner = owner_of(fs),
+                                                   .read_only = mnt_fs_get_option(fs, "ro", NULL, NULL) == 0,
                                                    .is_quorumfs = mnt_fs_match_fstype(fs, "fuse.quorumfs")};
     mnt_free_iter(rows);
     return mounts;

@@ -11,7 +11,8 @@ struct mounts_row {
     dev_t device;
     const char *source, *type, *point;
     const char *root; /* the directory of the filesystem that is mounted there */
-    bool is_quorumfs;
+    uid_t owner;      /* of a FUSE mount */
+    bool is_quorumfs, read_only;
 };
 
 /* Of several mounts at one point, the last is on top. */
