@@ -9,6 +9,9 @@ enum {
     RESERVE_BANDS = 2, /* the open range, and a band that is settling */
     RESERVE_SEGMENTS = 3,
     SHORT_SEGMENTS = 4, /* With less room, writes are about to fail. */
+    CRAMPED_SEGMENTS = 2,
+    /* node_room() omits the rest of the open segment, and counts a spare segment twice while that is being prepared. */
+    UNDERSTATED_SEGMENTS = 2,
 };
 
 /* ---- the members ---- */
@@ -279,10 +282,16 @@ plan_set budget_paced(const struct budget *b)
 plan_set budget_cramped(const struct budget *b)
 {
     plan_set cramped = budget_full(b);
-    plan_for_each(m, b->reachable) cramped |= b->members[m].free_bytes <= 2 * b->segment_bytes ? plan_one(m) : 0;
+    const uint64_t last_bytes = CRAMPED_SEGMENTS * b->segment_bytes;
+    plan_for_each(m, b->reachable) cramped |= b->members[m].free_bytes <= last_bytes ? plan_one(m) : 0;
     /* Moves may use only a part of the system disk that stands in for a lost store. */
     plan_for_each(m, b->degraded) cramped |= budget_room(b, m) ? 0 : plan_one(m);
     return cramped;
+}
+
+uint64_t budget_cramped_bytes(const struct budget *b)
+{
+    return (CRAMPED_SEGMENTS + UNDERSTATED_SEGMENTS) * b->segment_bytes;
 }
 
 bool budget_waits_in_vain(const struct budget *b)
@@ -302,10 +311,8 @@ bool budget_waits_in_vain(const struct budget *b)
  * compacts segments in which all that exceeds a thirteenth. */
 enum { OVERHEAD_DIVISOR = 12 };
 
-/* node_room() can understate the free space by two segments. It omits the rest of the open segment, and it counts a
- * spare segment twice while that is being prepared. The third segment is for the last writes in flight, which
- * shortage_space_for() counts twice. */
-enum { MARGIN_SEGMENTS = 3 };
+/* One segment is for the last writes in flight, which shortage_space_for() counts twice. */
+enum { MARGIN_SEGMENTS = UNDERSTATED_SEGMENTS + 1 };
 
 /* Between statfs and fallocate, the log may take another segment and the mount may get write-back credit. A small disk
  * sets only this fraction aside for the credit, or it would seem full. */

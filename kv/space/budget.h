@@ -84,6 +84,8 @@ uint64_t budget_size(const struct budget *b);
 plan_set budget_paced(const struct budget *b);
 /* Returns the members that fetch no bands, because a node leaves its last segments to new writes. */
 plan_set budget_cramped(const struct budget *b);
+/* Returns the part of a member's capacity that fetched bands therefore cannot fill. */
+uint64_t budget_cramped_bytes(const struct budget *b);
 /* Returns whether every majority needs a log that is full and that gains nothing when the new data settles. */
 bool budget_waits_in_vain(const struct budget *b);
 

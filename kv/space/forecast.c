@@ -277,11 +277,10 @@ static void settle(struct census *c, uint64_t readable, uint64_t unreadable, uin
  * smaller than all others, so that a full cluster accepts a machine like its own. */
 static struct budget without_last_segments(const struct budget *b, plan_set fetching, uint64_t total)
 {
-    enum { LAST_SEGMENTS = 4 };
     struct budget result = *b;
     plan_for_each(m, fetching & b->eligible)
     {
-        uint64_t own = b->members[m].capacity, unusable = min_u64(LAST_SEGMENTS * b->segment_bytes, total);
+        uint64_t own = b->members[m].capacity, unusable = min_u64(budget_cramped_bytes(b), total);
         for (unsigned other = 0; other < b->nmembers; other++)
             if (other != m && b->eligible & b->reachable & plan_one(other))
                 unusable = min_u64(unusable, plan_minus(b->members[other].capacity, own));
