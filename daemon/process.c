@@ -5,6 +5,7 @@
 #include <libgen.h>
 #include <stdarg.h>
 #include <sys/stat.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include "admin/client/identity.h"
@@ -19,6 +20,7 @@
 
 #define CLOSE_SESSION_MS    2000
 #define OVERDUE_MS          2000 /* after which a stopping process logs what it has not committed */
+#define KEPT_POLL_MS        500
 #define BACKGROUND_RETRY_MS 60000
 #define DEAD_MOUNT_MS       5000
 #define PIDFILE_ATTEMPTS    5
@@ -97,7 +99,34 @@ static void on_overdue(struct timer *timer)
 static void expect_exit(struct process *p)
 {
     struct clock *clock = io_clock(p->loop);
+    p->overdue.fire = on_overdue;
     clock_arm(clock, &p->overdue, clock_now(clock) + OVERDUE_MS * NS_PER_MS);
+}
+
+static bool is_draining(const struct process *p) { return p->drain.done != NULL; }
+
+/* A FUSE server cannot refuse umount(2), so the process stays until its kept pages are written or it gets a signal. */
+static void try_to_drain(struct timer *overdue)
+{
+    struct process *p = overdue->arg;
+    struct clock *clock = io_clock(p->loop);
+    bool keeps_pages = !p->signalled && mount_outlast_shortage(p->mount);
+    mount_record_mark_closing(&p->system_record, keeps_pages);
+    mount_record_mark_closing(&p->cluster_record, keeps_pages);
+    overdue->fire = try_to_drain;
+    if (keeps_pages) return clock_arm(clock, overdue, clock_now(clock) + KEPT_POLL_MS * NS_PER_MS);
+    expect_exit(p);
+    p->drain = (struct kv_call){.done = drained, .arg = p};
+    mount_drain(p->mount, &p->drain);
+}
+
+/* The pid file is released, because the user may need a new mount to delete files. */
+static void stay_for_kept_pages(struct process *p)
+{
+    mount_log_uncommitted(p->mount, "still waiting to commit changes to");
+    trace_warn(&p->log.trace, "this process stays until the cluster accepts its kept pages; to lose them, run: kill %d",
+               getpid());
+    if (p->pidfile_fd >= 0) flock(p->pidfile_fd, LOCK_UN);
 }
 
 static void finish(struct process *p)
@@ -106,15 +135,12 @@ static void finish(struct process *p)
     p->closing = true;
     p->succession->ledger->ending = true;
     mount_upgrade_stop(&p->upgrade);
-    expect_exit(p);
     if (p->watch) io_watch_stop(p->watch);
     if (p->events) io_watch_stop(p->events);
     p->watch = p->events = NULL;
-    mount_record_mark_closing(&p->system_record);
-    mount_record_mark_closing(&p->cluster_record);
     trace_info(&p->log.trace, "unmounted");
-    p->drain = (struct kv_call){.done = drained, .arg = p};
-    mount_drain(p->mount, &p->drain);
+    try_to_drain(&p->overdue);
+    if (!is_draining(p)) stay_for_kept_pages(p);
 }
 
 static void fuse_readable(void *arg);
@@ -152,6 +178,7 @@ static void on_signal(void *arg, int signum)
         if (!p->closing) update_watch(p);
     }
     p->signalled = true;
+    if (p->closing && !is_draining(p)) try_to_drain(&p->overdue);
 }
 
 static void on_give_up(void *arg, int signum)
@@ -187,11 +214,11 @@ static void flushed(struct kv_call *call, const struct kv_reply *reply)
         mount_record_confirm_flush(&p->cluster_record);
 }
 
-/* A closing process answers by exiting. */
+/* A draining process answers by exiting. */
 static void on_flush_signal(void *arg, int signum)
 {
     struct process *p = arg;
-    if (!p->mount || p->closing || p->flush_requests++ > 0) return;
+    if (!p->mount || is_draining(p) || p->flush_requests++ > 0) return;
     p->flush = (struct kv_call){.done = flushed, .arg = p};
     mount_flush(p->mount, &p->flush);
 }

@@ -303,6 +303,9 @@ A write-back mount can still be sending changes after *umount*(8) returns. If th
 2 seconds, it logs their paths. SIGUSR2 makes it stop waiting: it logs every path that it could not
 commit, and exits with status 1 if there was one.
 
+If the cluster has refused pages of a mapping, the process stays after *umount*(8) until it has written
+them, and releases its pid file. After SIGTERM or SIGINT it tries only once more, and logs what it has lost.
+
 At shutdown, quorumfs-mounts.service waits for the mount processes of root before the node and the
 network stop. It sends SIGUSR2 after 275 seconds. Stopping that unit unmounts their filesystems.
 

@@ -188,9 +188,10 @@ connected to the leader from another address.
 
 ## service
 
-*service suspend*
+*service suspend* [*--force*]
 	Unmount, stop the node, and keep both from starting at boot. The machine stays a member.
-	Removing the package does this.
+	Removing the package does this. The command refuses while programs use the mount, or while a mount
+	keeps pages that the cluster has refused. With *--force*, the mount loses its unsaved data.
 
 *service resume*
 	Undo that, and restore settings that a purge has deleted. Installing the package does this.

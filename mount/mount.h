@@ -87,6 +87,8 @@ void mount_unmount(struct mount *m);
 /* Completes `call` when the changes made so far are committed. It fails like mount_drain(), but the mount keeps serving,
  * and the next fsync still reports the loss. */
 void mount_flush(struct mount *m, struct kv_call *call);
+/* Once the kernel has let go, returns whether pages are kept. The mount then stops caching, and keeps sending them. */
+bool mount_outlast_shortage(struct mount *m);
 /* Stops caching and completes `call` when all changes are committed; with -EIO if some were lost and no fsync has
  * reported that. Call it before closing the client. */
 void mount_drain(struct mount *m, struct kv_call *call);

@@ -48,7 +48,7 @@ static void on_given(struct kv_call *call, const struct kv_reply *reply)
 static bool keep_if_used(struct mount *m, uint64_t ino)
 {
     struct node *n = mount__node_find(m, ino);
-    if (!n || (!n->opens && !n->lookups)) return false;
+    if (m->dead || !n || (!n->opens && !n->lookups)) return false;
     n->owed = true;
     mount__node_settle(m, n);
     mount__dentry_evict(m, ino);
@@ -135,7 +135,7 @@ static void on_timer(struct timer *t)
     struct mount *m = t->arg;
     struct owed *o = &m->owed;
     o->due = 0;
-    if (m->dead || !m->client || kv_client_session(m->client) == 0) return;
+    if (!m->client || kv_client_session(m->client) == 0 || (m->dead && !kept_bytes(m->kept, 0))) return;
     o->running = true;
     o->after = 0;
     check(o->give.n == 0);

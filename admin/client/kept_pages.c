@@ -11,15 +11,17 @@
 #include "admin/client/address.h"
 #include "admin/client/machine.h"
 #include "admin/client/member_name.h"
+#include "admin/client/mount_record.h"
 #include "admin/client/mount_table.h"
 #include "admin/client/words.h"
 #include "mount/mount.h"
 #include "util/fatal.h"
 #include "util/text.h"
 
-#define REMEDY "free space or raise the quota; `quorumfs status` names the files"
+#define REMEDY  "free space or raise the quota; `quorumfs status` names the files"
+#define REFUSAL "refused data only in its memory, so nothing was stopped; " REMEDY ". With --force, that data is lost"
 
-enum { LIST_MS = 5000, PROBE_S = 5, WRITE_BACK_S = 20, RETRY_MS = 1500 };
+enum { LIST_MS = 5000, PROBE_S = 5, WRITE_BACK_S = 20, RETRY_MS = 2000 };
 
 /* ---- warnings ---- */
 
@@ -157,11 +159,17 @@ int kept_pages_check_mount(const char *point, bool force)
         before = bytes;
         pause_ms(RETRY_MS);
     }
-    if (bytes == 0) return EXIT_OK;
-    return fail(EXIT_FAILED,
-                "the mount %s keeps %s of refused data only in its memory, so nothing was stopped; " REMEDY
-                ". With --force, that data is lost",
-                point, sized(bytes).text);
+    return bytes ? fail(EXIT_FAILED, "the mount %s keeps %s of " REFUSAL, point, sized(bytes).text) : EXIT_OK;
+}
+
+int kept_pages_check_unmounted(const char *dir, bool force)
+{
+    char records[PATH_MAX] = MOUNT_RECORDS_SYSTEM;
+    if (strcmp(dir, MACHINE_SYSTEM_DIR) != 0) snprintf(records, sizeof records, "%s/" MOUNT_RECORDS_CLUSTER, dir);
+    if (force || !mount_record_find_keeper(records)) return EXIT_OK;
+    pause_ms(RETRY_MS);
+    pid_t pid = mount_record_find_keeper(records);
+    return pid ? fail(EXIT_FAILED, "the unmounted process %d keeps " REFUSAL, pid) : EXIT_OK;
 }
 
 struct local_check {
@@ -190,7 +198,7 @@ void kept_pages_write_back(const struct cluster *cluster)
 
 int kept_pages_check_machine(const char *dir, bool force)
 {
-    struct local_check c = {.force = force};
+    struct local_check c = {.force = force, .code = kept_pages_check_unmounted(dir, force)};
     if (cluster_load(dir, &c.cluster) == 0) mount_table_each(check_mount, &c);
     return c.code;
 }

@@ -18,7 +18,9 @@ void kept_pages_write_back(const struct cluster *cluster);
 /* Does that for one mount. Without `force`, it then fails with a message if the mount keeps pages. It waits while they
  * are being written. Returns an exit code. */
 int kept_pages_check_mount(const char *point, bool force);
-/* The same for all mounts on this machine of the cluster in `dir`. */
+/* The same for the processes that have outlived a mount of the cluster in `dir`. */
+int kept_pages_check_unmounted(const char *dir, bool force);
+/* The same for those and for all its mounts on this machine. */
 int kept_pages_check_machine(const char *dir, bool force);
 
 #endif

@@ -60,7 +60,10 @@ static void rename_record(struct mount_record *record, const char *state)
     if (length < PATH_MAX && rename(record->path, path) == 0) memcpy(record->path, path, sizeof path);
 }
 
-void mount_record_mark_closing(struct mount_record *record) { rename_record(record, "closing"); }
+void mount_record_mark_closing(struct mount_record *record, bool keeps_pages)
+{
+    rename_record(record, keeps_pages ? "closing.kept" : "closing");
+}
 
 void mount_record_leave_loss(struct mount_record *record)
 {
@@ -100,6 +103,12 @@ static bool is_unmounted(const char *path)
 bool mount_record_find_unmounted(const char *dir, char path[PATH_MAX])
 {
     return find(dir, "", is_unmounted, path) || find(dir, "closing.", is_live, path);
+}
+
+pid_t mount_record_find_keeper(const char *dir)
+{
+    char path[PATH_MAX];
+    return find(dir, "closing.kept.", is_live, path) ? pidfile_holder(path) : 0;
 }
 
 bool mount_record_find_loss(const char *dir, char path[PATH_MAX]) { return find(dir, "lost.", is_stale, path); }

@@ -4,7 +4,8 @@
  * service use the records to wait for it, and a remount uses them to look up the options in force.
  *
  * A record is a locked pid file named MAJOR:MINOR.PID after the device of the mount, and closing.PID once the kernel
- * has released the device. The lines after the pid are those of mount_config_fixed(). */
+ * has released the device, or closing.kept.PID while it stays for kept pages. The lines after the pid are those of
+ * mount_config_fixed(). */
 #ifndef QFS_CLUSTER_MOUNT_RECORD_H
 #define QFS_CLUSTER_MOUNT_RECORD_H
 
@@ -24,7 +25,7 @@ struct mount_record {
 
 /* Returns 0 or a negative errno. */
 int mount_record_create(struct mount_record *record, const char *dir, dev_t device, struct slice options);
-void mount_record_mark_closing(struct mount_record *record);
+void mount_record_mark_closing(struct mount_record *record, bool keeps_pages);
 void mount_record_remove(struct mount_record *record);
 /* Closes the record and leaves it behind as lost.PID, so that `quorumfs down` reports that changes were lost. */
 void mount_record_leave_loss(struct mount_record *record);
@@ -33,6 +34,8 @@ void mount_record_leave_loss(struct mount_record *record);
 char *mount_record_read(const char *dir, dev_t device);
 /* Finds the record of a running process that is no longer mounted. Returns false if there is none. */
 bool mount_record_find_unmounted(const char *dir, char path[PATH_MAX]);
+/* Returns such a process that keeps pages, or 0. */
+pid_t mount_record_find_keeper(const char *dir);
 /* Finds a record that mount_record_leave_loss() has left. */
 bool mount_record_find_loss(const char *dir, char path[PATH_MAX]);
 /* Sends a signal to every process that has a record in `dir`. */

@@ -199,6 +199,7 @@ int down_run(const struct down_args *a)
     int lock = up_lock(cluster.dir);
     if (lock < 0) return EXIT_FAILED;
     int code = check_kept_pages(cluster.dir, a->force);
+    if (!code) code = kept_pages_check_unmounted(cluster.dir, a->force);
     if (!code) code = up_stop_mounts(cluster.dir, a->wait_ms, a->force);
     if (!code) {
         code = remove_dead_mount(cluster.dir);

@@ -14,6 +14,7 @@
 
 #include "admin/client/mount_record.h"
 #include "admin/client/files.h"
+#include "admin/client/kept_pages.h"
 #include "admin/setup/host.h"
 #include "admin/setup/up.h"
 #include "mount/mount.h"
@@ -392,8 +393,9 @@ static void warn_of_own_entries(void)
 
 /* Saving the machine keeps the edits of node.conf that a purge would lose. The mount point is removed, so that no
  * program writes to the local disk in its place. */
-static int suspend(struct machine *m)
+static int suspend(struct machine *m, bool force)
 {
+    if (kept_pages_check_machine(m->dir, force)) return EXIT_FAILED;
     if (m->node.id)
         fail(EXIT_OK,
              "warning: this machine is still a member of its cluster, as node %" PRIu64
@@ -403,19 +405,19 @@ static int suspend(struct machine *m)
              m->node.id, m->data, m->node.id);
     int code = machine_save(m, m->stage);
     if (!code) code = save_block();
-    if (!code) code = unmount(m, false);
+    if (!code) code = unmount(m, force);
     if (!code) code = deactivate(m);
     if (!code && !m->no_mount) rmdir(m->mount);
     return code;
 }
 
-int setup_suspend(void)
+int setup_suspend(bool force)
 {
     struct machine m;
     int lock = -1, code = host_open("service", NULL, &m, &lock);
     if (code) return code;
     warn_of_own_entries();
-    if (is_set_up(&m)) code = suspend(&m);
+    if (is_set_up(&m)) code = suspend(&m, force);
     if (lock >= 0) close(lock);
     return code;
 }

@@ -35,7 +35,7 @@ int setup_run(const struct setup_request *request);
 /* `dir` is NULL for the machine that systemd runs. */
 int setup_leave(const char *dir, bool force, bool dry_run);
 /* These work on the machine that systemd runs, and do nothing unless it was set up. */
-int setup_suspend(void);
+int setup_suspend(bool force);
 int setup_resume(void);
 
 struct address_request {

@@ -2,11 +2,19 @@
 #include "cli/options.h"
 #include "admin/setup/setup.h"
 
-static const struct option_row options[] = {{0}};
+struct service_args {
+    bool force;
+};
+
+static const struct option_row options[] = {
+    {"--force", OPTION_ON, OPTION_FIELD(struct service_args, force),
+     "unmount even if programs use the mount; it loses its unsaved changes and kept pages", .verbs = "suspend"},
+    {0},
+};
 
 static const struct command_line command_line = {
     .name = "service",
-    .usage = "usage: quorumfs service suspend\n"
+    .usage = "usage: quorumfs service suspend [--force]\n"
              "       quorumfs service resume\n"
              "\n"
              "  suspend   unmount, stop the node, and keep both from starting at boot\n"
@@ -20,7 +28,8 @@ static const struct command_line command_line = {
 
 int cmd_service(int argc, char **argv)
 {
+    struct service_args args = {0};
     struct parsed_line parsed;
-    int code = options_parse(&command_line, argc, argv, &parsed, &parsed);
-    return code ? code : strcmp(parsed.verb_name, "suspend") == 0 ? setup_suspend() : setup_resume();
+    int code = options_parse(&command_line, argc, argv, &args, &parsed);
+    return code ? code : strcmp(parsed.verb_name, "suspend") == 0 ? setup_suspend(args.force) : setup_resume();
 }

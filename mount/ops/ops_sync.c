@@ -45,13 +45,27 @@ void mount_flush(struct mount *m, struct kv_call *call)
     kept_sync_all(m->kept, call, false);
 }
 
+static void retire(struct mount *m)
+{
+    mount__inotify_stop(m);
+    mount__hints_stop(m);
+    cache_retire(m->cache);
+}
+
+/* Deleted files have to be released, because that may end the shortage. */
+bool mount_outlast_shortage(struct mount *m)
+{
+    if (!kept_bytes(m->kept, 0)) return false;
+    retire(m);
+    mount__owed_soon(m, 0);
+    return true;
+}
+
 void mount_drain(struct mount *m, struct kv_call *call)
 {
     unsigned long long bytes = cache_stats(m->cache).uncommitted_bytes;
     if (bytes) trace_info(m->trace, "write-back: waiting for the cluster to commit %llu bytes", bytes);
-    mount__inotify_stop(m);
-    mount__hints_stop(m);
-    cache_retire(m->cache);
+    retire(m);
     kept_sync_all(m->kept, call, true);
 }
 

@@ -57,6 +57,17 @@ expect 1 "Permission denied" on 1 "systemctl reload quorumfs"
 on 1 "install -o quorumfs -m 600 node.pem /etc/quorumfs/tls; systemctl reload quorumfs"
 logged node1 "reloaded the identity"
 
+say "suspend loses kept pages only with --force, also after umount"
+on 3 '. "$TOP/tests/real/lib/mapped.sh"; quorumfs volume create /mnt/quorumfs/v --size 4K; store_mapped /mnt/quorumfs/v/saved'
+expect 1 "/mnt/quorumfs keeps 64" on 3 "quorumfs service suspend"
+expect 1 "process [0-9]+ keeps refused data" on 3 "umount /mnt/quorumfs; quorumfs service suspend"
+on 1 '. "$TOP/tests/real/lib/mapped.sh"; quorumfs volume set /mnt/quorumfs/v --size 68K; has_stores /mnt/quorumfs/v/saved'
+on 3 "quorumfs service suspend; quorumfs service resume"
+on 3 '. "$TOP/tests/real/lib/mapped.sh"; store_mapped /mnt/quorumfs/v/lost'
+expect 1 "With --force" on 3 "quorumfs service suspend"
+on 3 "quorumfs service suspend --force; quorumfs service resume; cat /mnt/quorumfs/v/lost >/dev/null"
+until_ok 60 on 1 "quorumfs status --check"
+
 say "leave restores the configuration and keeps the data"
 expect 1 "stop the programs that use it" on 3 "cd /mnt/quorumfs; quorumfs leave"
 on 3 'quorumfs leave; cmp "$TOP/packaging/node.conf" /etc/quorumfs/node.conf; test "$(cat /etc/fstab)" = "# a comment"

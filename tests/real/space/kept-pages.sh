@@ -29,11 +29,31 @@ quota set $ANN --size 1M
 until_ok 10 has_arrived "$OTHER/array"
 resolved pages-kept
 
-say "a mount that stops names what it has lost"
+say "after umount, the process stays until deleting a file has made space"
+q volume create "$M/v" --size 1M
+head -c 1M /dev/zero >"$M/v/filler"
+sync "$M/v/filler"
+store "$M/v/saved"
+store "$M/v/deleted"
+process=$(<"$PIDFILE")
+umount "$M"
+expect 1 "process $process keeps refused data" down
+expect 0 "keeps 128.* /v/saved" q status -C "$C"
+up --nodes 1
+expect 1 "quota exceeded" cat "$M/v/saved"
+rm "$M/v/deleted"
+until_ok 10 grep 'no pages of /v/deleted' "$LOG"
+rm "$M/v/filler"
+until_ok 30 test ! -e "/proc/$process/fd/0"
+has_arrived "$M/v/saved"
+
+say "a process that is told to stop names what it has lost"
 quota set $ANN --size 4K
 store "$OTHER/doomed"
 process=$(<m2.pid)
 umount "$OTHER"
+until_ok 10 grep "run: kill $process" m2.log
+kill "$process"
 until_ok 30 test ! -e "/proc/$process/fd/0"
 grep 'lost 65536 bytes .* /doomed .*stopping' m2.log
 expect 1 "lost changes" down
