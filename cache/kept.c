@@ -18,9 +18,15 @@ struct kept {
     uint64_t emptied;    /* files since the last round */
     struct kv_call poll; /* KV_KEPT_POLL */
     bool polling;        /* The poll is in flight, or the files that it has returned are being sent. */
+    bool owes_poll;      /* even without files */
     bool armed, paused;
     void (*unlinked)(void *arg);
     void *arg;
+    struct {
+        void (*start)(void *arg);
+        void *arg;
+        struct round *round; /* that waits for it, or NULL */
+    } write_back;
 };
 
 static struct kept_file *file_of(struct list *link) { return container_of(link, struct kept_file, link); }
@@ -94,14 +100,39 @@ static void flush_part(struct kept_file *f, void *arg)
 
 static void start_poll(struct kept *k)
 {
-    if (k->polling || k->paused || list_empty(&k->files) || kv_client_level(k->cache->client) < LEVEL_0_9) return;
+    bool is_due = k->owes_poll || !list_empty(&k->files);
+    if (!is_due || k->polling || k->paused || kv_client_level(k->cache->client) < LEVEL_0_9) return;
     k->polling = true;
+    k->owes_poll = false;
     kv_call(k->cache->client, &k->poll);
 }
 
-static void cancel_poll(struct kept *k)
+void kept_poll(struct kept *k)
 {
-    if (k->polling) kv_cancel(k->cache->client, &k->poll);
+    k->owes_poll = true;
+    start_poll(k);
+}
+
+static void write_back_part(struct kept *k, struct round *round)
+{
+    if (!k->write_back.start || k->write_back.round) return;
+    round->pending++;
+    k->write_back.round = round;
+    k->write_back.start(k->write_back.arg);
+}
+
+void kept_written_back(struct kept *k)
+{
+    struct round *round = k->write_back.round;
+    k->write_back.round = NULL;
+    if (round) end_part(round);
+}
+
+void kept_watch_write_backs(struct kept *k, void (*write_back)(void *arg), void *arg)
+{
+    k->write_back.start = write_back;
+    k->write_back.arg = arg;
+    kept_written_back(k);
 }
 
 static void poll_again(const struct round *round)
@@ -119,7 +150,10 @@ static void on_polled(struct kv_call *call, const struct kv_reply *reply)
     struct round *round = round_new(k, poll_again);
     call->op.off = reply->off;
     for (struct reader in = reader_of(reply->data); reader_left(&in) >= sizeof(uint64_t);) {
-        struct kept_file *f = find(k, get_u64(&in));
+        const uint64_t ino = get_u64(&in);
+        struct kept_file *f = find(k, ino);
+        k->owes_poll |= ino == KV_KEPT_DIRTY;
+        if (ino == KV_KEPT_DIRTY) write_back_part(k, round);
         if (f) flush_part(f, round);
     }
     end_part(round);
@@ -191,9 +225,7 @@ static void on_emptied(struct kept_file *f)
     buf_free(&f->path);
     free(f);
     k->emptied++;
-    if (!list_empty(&k->files)) return;
-    cancel_poll(k);
-    arm(k, 0);
+    if (list_empty(&k->files)) arm(k, 0);
 }
 
 static void on_unlinked(struct kept_file *f)
@@ -312,6 +344,7 @@ static void sync_cache(const struct round *round)
         cache_mark(k->cache, (struct cache_mark){CACHE_MARK_UNSYNCED, 0, 0}, 0);
         kept_discard(k, "the mount is stopping, and the cluster still refuses them");
     }
+    if (round->last) kept_pause(k, true);
     cache_sync(k->cache, round->user);
 }
 
@@ -387,7 +420,7 @@ void kept_log_crash(struct kept *k, uint64_t ino)
 void kept_pause(struct kept *k, bool paused)
 {
     k->paused = paused;
-    if (paused) cancel_poll(k);
+    if (paused && k->polling) kv_cancel(k->cache->client, &k->poll);
 }
 
 bool kept_is_idle(const struct kept *k)
@@ -482,6 +515,7 @@ void kept_watch_unlinks(struct kept *k, void (*unlinked)(void *arg), void *arg)
 void kept_stop(struct kept *k)
 {
     kept_pause(k, true);
+    kept_written_back(k);
     while (!list_empty(&k->files)) cache__kept_discard(file_of(k->files.next), "the mount has stopped", true);
 }
 

@@ -69,6 +69,15 @@ void kept_sync(struct kept *k, struct kv_call *call);
  * that sync reports. The call cannot be cancelled. */
 void kept_sync_all(struct kept *k, struct kv_call *call, bool last);
 
+/* ---- dirty pages ---- */
+
+/* write_back() runs when the leader wants the kernel's dirty pages, and must lead to kept_written_back(). Setting it to
+ * NULL ends that wait. */
+void kept_watch_write_backs(struct kept *k, void (*write_back)(void *arg), void *arg);
+void kept_written_back(struct kept *k);
+/* Asks the leader for its requests, which otherwise happens only while pages are kept. */
+void kept_poll(struct kept *k);
+
 /* ---- losses ---- */
 
 /* Loses all pages, and cancels their writes. */

@@ -102,6 +102,7 @@ kv_sources = files(
   'server/times.c',
   'server/traffic.c',
   'server/tunnel.c',
+  'server/unsaved.c',
   'server/txn_leader.c',
   'server/upgrade.c',
   'server/watch.c',

@@ -174,6 +174,7 @@ void mount_owed(void *mount)
 void mount_space_needed(void *mount)
 {
     struct mount *m = mount;
+    if (m->kept) kept_poll(m->kept); /* The leader uses the same frame when it wants dirty pages. */
     m->owed.for_space = true;
     mount__owed_go_on(m);
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "admin/client/address.h"
+#include "admin/client/identity.h"
 #include "admin/client/machine.h"
 #include "admin/client/member_name.h"
 #include "admin/client/mount_record.h"
@@ -21,7 +22,7 @@
 #define REMEDY  "free space or raise the quota; `quorumfs status` names the files"
 #define REFUSAL "refused data only in its memory, so nothing was stopped; " REMEDY ". With --force, that data is lost"
 
-enum { LIST_MS = 5000, PROBE_S = 5, WRITE_BACK_S = 20, RETRY_MS = 2000 };
+enum { LIST_MS = 20000, PROBE_S = 5, WRITE_BACK_S = 20, RETRY_MS = 2000 };
 
 /* ---- warnings ---- */
 
@@ -103,6 +104,7 @@ char *kept_pages_objection(const struct cluster *cluster, const struct cluster_f
     }
     if (objection) return objection;
     cli_client_open(&client, cluster, "member");
+    kept_pages_write_back(&client, cluster, LIST_MS);
     int err = kv_kept_list(ask_client, &(struct asker){&client, LIST_MS}, slice_str(""), &list);
     cli_client_close(&client);
     if (err) objection = str_printf("the leader has not said whether mounts keep refused data: %s", err_text(err));
@@ -150,10 +152,14 @@ static uint64_t kept_bytes_at(const char *point)
     return bytes;
 }
 
+static void warn_unconfirmed(struct slice mount)
+{
+    notice("warning: the mount %s has not confirmed that its mapped files are stored", text_show(mount).text);
+}
+
 int kept_pages_check_mount(const char *point, bool force)
 {
-    if (!call_mount(point, write_back, force ? PROBE_S : WRITE_BACK_S, NULL))
-        fprintf(stderr, "quorumfs: warning: the mount %s has not confirmed that its mapped files are stored\n", point);
+    if (!call_mount(point, write_back, force ? PROBE_S : WRITE_BACK_S, NULL)) warn_unconfirmed(slice_str(point));
     uint64_t bytes = force ? 0 : kept_bytes_at(point);
     for (uint64_t before = UINT64_MAX; bytes && bytes < before; bytes = kept_bytes_at(point)) {
         before = bytes;
@@ -189,11 +195,25 @@ static void check_mount(void *local_check, const struct mount_entry *mount)
 }
 
 /* Without its directory, the cluster also matches the mounts of other members on this machine. */
-void kept_pages_write_back(const struct cluster *cluster)
+static void write_back_locally(const struct cluster *cluster)
 {
     struct local_check c = {.cluster = *cluster, .force = true};
     c.cluster.dir[0] = 0;
     mount_table_each(check_mount, &c);
+}
+
+void kept_pages_write_back(struct cli_client *client, const struct cluster *cluster, uint64_t timeout_ms)
+{
+    const struct kv_op op = {.code = KV_KEPT_LIST, .ino = KV_KEPT_DIRTY};
+    struct kv_kept_file dirty;
+    struct buf list = {0};
+    int err = cli_identity_volume()[0] ? -EOPNOTSUPP : cli_call(client, &op, timeout_ms, &(struct kv_reply){0}, &list);
+    if (err == -EOPNOTSUPP)
+        write_back_locally(cluster);
+    else if (err)
+        notice("warning: the mounts have not confirmed that their mapped files are stored: %s", err_text(err));
+    for (struct reader in = reader_of(buf_slice(&list)); kv_kept_file_next(&in, &dirty);) warn_unconfirmed(dirty.mount);
+    buf_free(&list);
 }
 
 int kept_pages_check_machine(const char *dir, bool force)

@@ -13,10 +13,11 @@ void kept_pages_warn(struct cli_client *client, uint64_t timeout_ms, const char 
 char *kept_pages_objection(const struct cluster *cluster, const struct cluster_facts *f, const uint64_t *ids,
                            size_t count);
 
-/* Has this machine's mounts of the cluster write back their dirty pages, so that each is either stored or kept. */
-void kept_pages_write_back(const struct cluster *cluster);
-/* Does that for one mount. Without `force`, it then fails with a message if the mount keeps pages. It waits while they
- * are being written. Returns an exit code. */
+/* Has all mounts write back their dirty pages, so that each is either stored or kept, and warns of those that do not.
+ * Below LEVEL_0_9, it reaches only this machine's mounts. */
+void kept_pages_write_back(struct cli_client *client, const struct cluster *cluster, uint64_t timeout_ms);
+/* Does that for one mount of this machine. Without `force`, it then fails with a message if the mount keeps pages. It
+ * waits while they are being written. Returns an exit code. */
 int kept_pages_check_mount(const char *point, bool force);
 /* The same for the processes that have outlived a mount of the cluster in `dir`. */
 int kept_pages_check_unmounted(const char *dir, bool force);

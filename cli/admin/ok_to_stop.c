@@ -74,7 +74,6 @@ int ok_to_stop(struct admin *j, char **names, int count, uint64_t wait_ms)
         if (!objection && j->f.leader >= 0) {
             struct cluster reachable;
             admin_leader_first(j, &reachable);
-            kept_pages_write_back(&reachable);
             objection = kept_pages_objection(&reachable, &j->f, change.stop, (size_t)count);
         }
         bool ok = !objection, is_final = ok || clock_now(io_clock(j->loop)) >= end;

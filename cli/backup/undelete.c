@@ -417,7 +417,6 @@ int cmd_undelete(int argc, char **argv)
     if (!code && undelete_needs_mount(c.spec, parsed.operands[0], c.replace)) return run_as_user(&c, &parsed);
     if (!code) code = select_cluster(&c, parsed.operands[0]);
     if (code) return code;
-    if (c.replace) kept_pages_write_back(&c.scope.cluster);
     cli_client_open(&c.client, &c.scope.cluster, "undelete");
     c.job.loop = c.client.loop;
     c.job.kv = c.client.kv;
@@ -427,6 +426,7 @@ int cmd_undelete(int argc, char **argv)
     code = scope_open(&c.scope, &c.client, c.job.timeout_ms);
     if (!code) code = catalog_load(&c.catalog, &c.client, c.job.timeout_ms, 0);
     if (!code) code = resolve_latest(&c, latest);
+    if (!code && c.replace) kept_pages_write_back(&c.client, &c.scope.cluster, c.job.timeout_ms);
     if (!code) catalog_job_interruptible(&c.job);
     if (!code) code = c.replace ? replace_all(&c, parsed.operands) : restore_or_list_all(&c, parsed.operands);
     cli_client_close(&c.client);

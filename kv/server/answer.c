@@ -21,6 +21,7 @@
 #include "kv/server/memory.h"
 #include "kv/server/space.h"
 #include "kv/store/entries.h"
+#include "kv/server/unsaved.h"
 #include "kv/store/kept.h"
 #include "kv/store/named.h"
 #include "kv/server/standby.h"
@@ -255,7 +256,7 @@ static void read_store(struct kv__query *q, const struct kv_statfs *disk, struct
         if (q->op.code == KV_ENTRY_READ) kv__listings_start(listings, q, res);
         else kv__query(st, &q->op, disk, res);
     }
-    if (q->op.code == KV_KEPT_LIST) kv__clients_list_kept(q->server, &q->op, res);
+    if (q->op.code == KV_KEPT_LIST) kv__unsaved_list(q, res);
     kv__kept_hide_holes(st, q->call.session, &res->reply.attr);
 }
 

@@ -6,6 +6,7 @@
 #include "kv/server/memory.h"
 #include "kv/server/refusals.h"
 #include "kv/server/resends.h"
+#include "kv/server/unsaved.h"
 #include "kv/server/space.h"
 
 #include <stdlib.h>
@@ -42,6 +43,7 @@ static bool is_poll(const struct kv__query *q) { return q->op.code == KV_LEASE_P
 static bool awaits_resend(const struct kv__query *q)
 {
     struct kv_server *s = q->server;
+    if (kv_asks_for_write_back(&q->op)) return kv__unsaved_await(q);
     if (kv_is_change(q->op.code) || (q->op.code != KV_KEPT_POLL && !kv__marks_exist(s->store->map))) return false;
     uint64_t now = clock_now(s->clock);
     const struct kv__resend_call call = {q->call.session, &q->op, q->parked_at ? q->parked_at : now, now};

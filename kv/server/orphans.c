@@ -67,6 +67,14 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t acc
     return orphans;
 }
 
+/* A failure must not close the connection here, because callers walk the list of connections. */
+void kv__orphans_prompt(struct kv__conn *c)
+{
+    if (c->version < kv_version_of(LEVEL_0_4) || conn_send(c->conn, KV_FRAME_RELEASE_NOW, NULL, 0) != 0) return;
+    c->offered += FRAME_HEADER_BYTES;
+    kv__flow_sent(c);
+}
+
 /* A mount of an older release cannot be asked. It counts as silent until its next round. */
 void kv__orphans_ask(struct kv_server *s)
 {
@@ -76,11 +84,7 @@ void kv__orphans_ask(struct kv_server *s)
         struct kv__conn *c = container_of(link, struct kv__conn, link);
         if (!can_be_asked(c) || c->releaser.asked_at) continue;
         c->releaser.asked_at = max_u64(clock_now(s->clock), 1);
-        /* A failure must not close the connection here, because callers walk the list of connections too. */
-        if (c->version >= kv_version_of(LEVEL_0_4) && conn_send(c->conn, KV_FRAME_RELEASE_NOW, NULL, 0) == 0) {
-            c->offered += FRAME_HEADER_BYTES;
-            kv__flow_sent(c);
-        }
+        kv__orphans_prompt(c);
     }
 }
 

@@ -31,6 +31,8 @@ void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op);
 /* Counts the unlinked files of one account, or all of them if `account` is 0. The caller is never silent. */
 struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t account);
 void kv__orphans_ask(struct kv_server *s);
+/* Sends KV_FRAME_RELEASE_NOW, and never closes the connection. */
+void kv__orphans_prompt(struct kv__conn *c);
 /* Replies to RELEASE_ASK. */
 void kv__orphans_query(const struct kv__conn *caller, struct kv__result *res);
 /* While the cluster is nearly full, this lists the mounts that are gone although their sessions have not expired, as

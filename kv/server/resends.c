@@ -37,6 +37,15 @@ static void save(struct kv__resends *r, const struct request *request)
     omap_put(r->requests, key_of(&key, request->session, request->ino), slice_of(request, sizeof *request));
 }
 
+static struct request load(const struct kv__resends *r, uint64_t session, uint64_t ino)
+{
+    struct request request = {.session = session, .ino = ino};
+    struct key key;
+    struct slice stored;
+    if (omap_get(r->requests, key_of(&key, session, ino), &stored)) memcpy(&request, stored.p, sizeof request);
+    return request;
+}
+
 static bool next(const struct kv__resends *r, struct request *request)
 {
     struct key key;
@@ -82,6 +91,26 @@ struct kv_reply kv__resends_deliver(struct kv__resends *r, uint64_t session, uin
 
 /* ---- other clients ---- */
 
+/* Returns false if the mount has been silent for too long. */
+static bool want(struct kv__resends *r, struct request request, uint64_t arrived, uint64_t now)
+{
+    if (!is_pending(&request)) request.heard = now;
+    request.wanted = max_u64(request.wanted, arrived);
+    save(r, &request);
+    return now < request.heard + SILENCE_NS;
+}
+
+/* A mount that has taken the request reports nothing until all its pages are written. */
+enum kv__write_back kv__resends_write_back(struct kv__resends *r, uint64_t session, uint64_t arrived, uint64_t now)
+{
+    const struct request request = load(r, session, KV_KEPT_DIRTY);
+    if (request.tried >= arrived) return KV_WRITE_BACK_DONE;
+    if (now >= arrived + WAIT_NS) return KV_WRITE_BACK_OVERDUE;
+    bool is_alive = want(r, request, arrived, now) || request.delivered > request.tried;
+    if (request.wanted < arrived) return KV_WRITE_BACK_NEW;
+    return is_alive ? KV_WRITE_BACK_AWAITED : KV_WRITE_BACK_OVERDUE;
+}
+
 struct waiter {
     struct kv__resends *resends;
     const struct omap *map;
@@ -93,16 +122,9 @@ struct waiter {
 static void ask(void *waiter, const struct kv__mark *mark)
 {
     struct waiter *w = waiter;
-    struct request request = {.session = mark->session, .ino = mark->ino};
-    struct key key;
-    struct slice stored;
-    if (omap_get(w->resends->requests, key_of(&key, mark->session, mark->ino), &stored))
-        memcpy(&request, stored.p, sizeof request);
+    const struct request request = load(w->resends, mark->session, mark->ino);
     if (request.tried >= w->call.arrived || kv__mark_get(w->map, mark->ino, w->call.session) & KV_KEPT_HELD) return;
-    if (!is_pending(&request)) request.heard = w->call.now;
-    request.wanted = max_u64(request.wanted, w->call.arrived);
-    save(w->resends, &request);
-    w->waits |= w->call.now < request.heard + SILENCE_NS;
+    w->waits |= want(w->resends, request, w->call.arrived, w->call.now);
 }
 
 bool kv__resends_delay(struct kv__resends *r, const struct kv__store *st, struct kv__resend_call call)

@@ -21,6 +21,16 @@ struct kv__resend_call {
 };
 /* Takes note of any call, and returns whether it has to wait. The caller then repeats the question later. */
 bool kv__resends_delay(struct kv__resends *r, const struct kv__store *st, struct kv__resend_call call);
+
+enum kv__write_back {
+    KV_WRITE_BACK_NEW, /* The mount may not be polling, so the caller has to prompt it. */
+    KV_WRITE_BACK_AWAITED,
+    KV_WRITE_BACK_OVERDUE,
+    KV_WRITE_BACK_DONE,
+};
+/* Requests KV_KEPT_DIRTY of a mount for a call, or returns the progress of that request. */
+enum kv__write_back kv__resends_write_back(struct kv__resends *r, uint64_t session, uint64_t arrived, uint64_t now);
+
 /* Returns the reply to a KEPT_POLL. Its data is valid until the next one. */
 struct kv_reply kv__resends_deliver(struct kv__resends *r, uint64_t session, uint64_t now);
 

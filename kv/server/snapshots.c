@@ -5,6 +5,7 @@
 #include "kv/server/snapshots.h"
 #include "kv/server/last_whole.h"
 #include "kv/server/space.h"
+#include "kv/server/unsaved.h"
 #include "kv/space/place.h"
 #include "kv/store/last_whole.h"
 #include "kv/store/named.h"
@@ -209,6 +210,7 @@ void kv__snapshots_tick(struct kv_server *s)
     kv__last_whole_review(s);
     if (wall <= 0 || !kv__named_due(s->store, (uint64_t)wall / NS_PER_S)) return;
     const struct kv_op due = kv_op_snapshot_due((uint64_t)wall / NS_PER_S);
+    kv__unsaved_warn(s, "the scheduled snapshot");
     kv__propose_own(s, &due);
 }
 

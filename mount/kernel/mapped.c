@@ -83,17 +83,33 @@ void mount__mapped_flush(struct request *r, void (*resume)(struct request *r))
     mount__refresh_range(r, r->off, n->pages.size - r->off, resume);
 }
 
-/* The files are taken in the order of their numbers, and r->off is the last one. */
-static void flush_next_file(struct request *r)
+/* Returns the file with the next higher number that may have dirty pages, or NULL. */
+static struct node *next_writable(struct mount *m, uint64_t after)
 {
-    r->node = NULL;
-    list_for_each(link, &r->m->handles)
+    struct node *next = NULL;
+    list_for_each(link, &m->handles)
     {
         const struct handle *h = container_of(link, struct handle, link);
         struct node *n = h->node;
-        if (!mount__slot(&r->m->ledger, h->id)->writable || !pages__cached(&n->pages) || !n->pages.size) continue;
-        if (n->ino > r->off && (!r->node || n->ino < r->node->ino)) r->node = n;
+        if (!mount__slot(&m->ledger, h->id)->writable || !pages__cached(&n->pages) || !n->pages.size) continue;
+        if (n->ino > after && (!next || n->ino < next->ino)) next = n;
     }
+    return next;
+}
+
+static void flush_after(struct mount *m, const struct notice *last)
+{
+    const struct node *n = next_writable(m, last->ino);
+    if (!n) return kept_written_back(m->kept);
+    mount__notify(m, &(struct notice){.ino = n->ino, .drop = true, .len = n->pages.size, .done = flush_after});
+}
+
+void mount__mapped_flush_for_leader(void *mount) { flush_after(mount, &(struct notice){0}); }
+
+/* r->off is the number of the last file. */
+static void flush_next_file(struct request *r)
+{
+    r->node = next_writable(r->m, r->off);
     if (!r->node) return mount__reply_xattr(r, slice_str(""));
     r->off = r->node->ino;
     mount__refresh_range(r, 0, r->node->pages.size, flush_next_file);

@@ -23,6 +23,8 @@ void mount__mapped_flush(struct request *r, void (*resume)(struct request *r));
 bool mount__mapped_is_writing(const struct request *r);
 /* Answers a GETXATTR of MOUNT_WRITE_BACK_XATTR. */
 void mount__mapped_flush_all(struct request *r);
+/* Does the same work for kept_watch_write_backs(). */
+void mount__mapped_flush_for_leader(void *mount);
 
 /* Writes back the dirty pages in `data` at r->off, except for overwritten bytes, and replies. Pages that the cluster
  * refuses are kept (cache/kept.h). */

@@ -49,6 +49,7 @@ static void retire(struct mount *m)
 {
     mount__inotify_stop(m);
     mount__hints_stop(m);
+    kept_watch_write_backs(m->kept, NULL, NULL);
     cache_retire(m->cache);
 }
 

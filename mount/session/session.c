@@ -6,6 +6,7 @@
 #include "mount/activity.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/checks.h"
+#include "mount/kernel/mapped.h"
 #include "mount/kernel/short_reads.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
@@ -157,6 +158,7 @@ void mount_start(struct mount *m, struct kv_client *client)
     m->cache = cache_new(m->clock, client, &m->cache_config);
     m->kept = kept_new(m->cache);
     kept_watch_unlinks(m->kept, release_deleted_files, m);
+    kept_watch_write_backs(m->kept, mount__mapped_flush_for_leader, m);
     mount__locks_start(m);
     if (m->taken_over) mount__take_over(m);
     mount__root_find(m);

@@ -9,6 +9,10 @@ keeper=$WORK/m2/mnt
 q volume create "$M/v"
 mkdir "$M/v/app" "$M/elsewhere"
 limit() { q volume set "$M/v" --size "$1"; }
+# from_afar ARGUMENT... runs quorumfs where the second machine's mount does not exist.
+# shellcheck disable=SC2016
+from_afar() { unshare -m sh -c 'umount -cl "$0" && exec "$@"' "$keeper" "$QFS" "$@"; }
+q snapshot schedule -C "$C" --off
 limit 4K
 store_mapped "$keeper/v/app/table"
 
@@ -21,6 +25,9 @@ say "copies name the file"
 expect 0 'snapshot lacks .* /v/app/table, .* host2:' q snapshot create -C "$C" during
 expect 0 'backup lacks .* /v/app/table' q backup -C "$C" --quiet all.tar
 expect 0 '^$' q backup -C "$C:/elsewhere" --quiet part.tar
+q snapshot schedule -C "$C" --every 1m --keep 1
+until_ok 10 grep -r 'scheduled snapshot lacks .* /v/app/table, .* host2:' m{1,2,3}/log
+q snapshot schedule -C "$C" --off
 
 say "only the machine with the pages must keep running"
 q member ok-to-stop -C "$C" 3 --wait 60s
@@ -49,12 +56,20 @@ q undelete -C "$C" --replace --from good "$M/v/app"
 wait $!
 head -c 64K /dev/zero | cmp - "$keeper/v/app/table"
 
-say "the dirty pages of a running program do not undo a rollback"
+say "the dirty pages of a program on another machine do not undo a rollback"
 hold_mapped "$keeper/v/live"
 q snapshot create -C "$C" clean
-q undelete -C "$C" --replace --from clean "$M/v/live"
+expect 0 'saved the present state' from_afar undelete -C "$C" --replace --from clean "$M/v/live"
+refute grep confirmed <<<"$said"
 release_mapped
 head -c 64K /dev/zero | cmp - "$M/v/live"
+undo=$(grep -om1 'replaced-[0-9-]*' <<<"$said")
+has_stores "$M/.snapshots/$undo/v/live"
+
+say "a rollback names a mount that does not reply"
+kill -STOP "$(<m2/mnt.pid)"
+expect 0 'mount host2:.* has not confirmed' q undelete -C "$C" --replace --from clean "$M/elsewhere"
+kill -CONT "$(<m2/mnt.pid)"
 
 say "down stores them"
 hold_mapped "$keeper/v/live"
@@ -67,7 +82,7 @@ q member ok-to-stop -C "$C" 2 --wait 60s
 say "the machine stops once the quota is raised"
 limit 4K
 hold_mapped "$keeper/v/saved"
-expect 1 "keeps refused data" q member ok-to-stop -C "$C" 2
+expect 1 "keeps refused data" from_afar member ok-to-stop -C "$C" 2
 release_mapped
 expect 1 "raise the quota" q down --dir m2
 limit 1M
