@@ -185,19 +185,19 @@ static plan_set undersized(const struct budget *b)
 plan_set budget_takers(const struct budget *b) { return b->eligible & b->present & (plan_set)~undersized(b); }
 
 /* While storage members are absent or undersized, writes continue with fewer copies. Below the minimum, the members
- * that merely keep the data until it settles have to make up the number. */
+ * that merely keep the data until it settles have to make up the number, but they add no space. */
 static uint64_t available_without(const struct budget *b, plan_set off)
 {
     uint64_t room[RAFT_PEERS_MAX] = {0};
     plan_set takers = budget_takers(b) & ~off;
     unsigned k = (unsigned)min_u64(b->k, plan_count(takers));
     plan_for_each(m, b->present) room[m] = budget_room(b, m);
+    uint64_t bytes = budget_bound(room, takers, k);
     if (k < b->min) {
         plan_for_each(m, b->present & ~takers) room[m] = plan_minus(room[m], b->transit[m]);
-        takers = b->present & ~off;
-        k = b->min;
+        bytes = min_u64(takers ? bytes : UINT64_MAX, budget_bound(room, b->present & ~off, b->min));
     }
-    return plan_minus(budget_bound(room, takers, k), b->open_bytes);
+    return plan_minus(bytes, b->open_bytes);
 }
 
 /* Writes are refused before they reach a member's reserve. Its loss therefore points to another program, even if this

@@ -579,6 +579,21 @@ static void a_member_that_lost_a_disk_does_not_stop_writes(void **state)
     }
 }
 
+/* Two witnesses could make up the minimum, but the data still has to fit on the remaining storage member. */
+static void a_higher_minimum_adds_no_space(void **state)
+{
+    BEGIN(2, 8, 8, 8, 1000, 1000);
+    in.members[3].witness = in.members[4].witness = true;
+    write_up_to(6 * GIB);
+    in.members[0].capacity = GIB;
+    in.members[0].complete = false;
+    set_up(1, false);
+    for (in.settings.min = 1; in.settings.min <= 2; in.settings.min++) {
+        plan_survey(&plan, &in);
+        assert_in_range(budget_available(&plan.budget), 3 * GIB, 4 * GIB);
+    }
+}
+
 /* ---- the witness ---- */
 
 static void begin_with_witness(void)
@@ -751,6 +766,7 @@ int main(void)
         cmocka_unit_test(counts_a_damaged_last_copy),
         cmocka_unit_test(a_search_for_lost_data_is_stuck_only_without_a_member),
         cmocka_unit_test(a_member_that_lost_a_disk_does_not_stop_writes),
+        cmocka_unit_test(a_higher_minimum_adds_no_space),
         cmocka_unit_test(a_witness_holds_nothing_and_limits_nothing),
         cmocka_unit_test(a_witness_keeps_the_newest_data_of_an_outage),
         cmocka_unit_test(a_lone_witness_counts_for_what_it_has),
