@@ -258,6 +258,14 @@ static void take_contents(struct kept_file *f, struct slice contents)
     store_u64(last_unread(f), start + f->call.op.len);
 }
 
+/* The mark has ended with a session. A new one changes the version once. */
+static void review_lapse(struct kept_file *f, const struct fs_attr *attr)
+{
+    if (attr->version != f->version + (f->call.op.code == KV_KEPT_MARK))
+        lose(f, UINT64_MAX, "the file was changed while this mount was unreachable");
+    cache__kept_push_range(&f->added, 0, UINT64_MAX);
+}
+
 static void take_mark(struct kept_file *f, const struct kv_reply *reply)
 {
     const bool was_held = f->mark & KV_KEPT_HELD, has_row = reply->off & (KV_KEPT_HELD | KV_KEPT_VOID);
@@ -265,7 +273,7 @@ static void take_mark(struct kept_file *f, const struct kv_reply *reply)
     if (f->call.op.code == KV_KEPT_MARK)
         f->mark = (uint8_t)(KV_KEPT_HELD | f->call.op.flags | (reply->off & KV_KEPT_SHARED));
     if (!was_held) return take_attributes(f, &reply->attr);
-    if (!has_row) lose(f, UINT64_MAX, "this mount was unreachable, and other clients may have used the file since");
+    if (!has_row) review_lapse(f, &reply->attr);
     if (reply->off & KV_KEPT_VOID && drop(f, 0, UINT64_MAX, f->dated))
         trace_warn(f->cache->config.trace, "mount: dropped the kept pages of %s, because another client has emptied it",
                    cache__kept_path(f));

@@ -161,6 +161,7 @@ finds a name that has been renamed only below the directory that held all of the
 
 A mount keeps the pages of a mapping that the cluster has refused, and sends them again later. It marks their file in
 the cluster, which then refuses other clients the file's data. The mark ends with the mount's session.
+A mount that returns later sets it again if the file still has the same version, and otherwise logs the pages as lost.
 
 A file has no mark below format level 0.9.0, on a mount of 0.8.0, or if the write has only timed out. The pages must
 not undo a later write of another client, so the mount then asks the leader every second which bytes have been replaced.

@@ -363,24 +363,45 @@ static void test_emptying_wins_at_every_moment_of_a_resend(void **state)
     }
 }
 
-static void test_the_mark_ends_with_the_session(void **state)
+/* Leaves mount A frozen. */
+static void begin_expired(void)
+{
+    begin_kept();
+    rig_pause(&w.rig.a, true);
+    assert_int_equal(read_file(B, first), -EDQUOT);
+    assert_int_equal(read_file(KV, first), -EDQUOT);
+    assert_true(w.rig.kv.took_ns < 100 * NS_PER_MS); /* Only the first call waits for a silent mount. */
+    sim_sleep(w.rig.cluster, 70000);
+    assert_int_equal(call(B, op_read(first)), 0);
+}
+
+static void test_a_change_after_the_session_has_expired_loses_the_pages(void **state)
 {
     for (unsigned deleted = 0; deleted < 2; deleted++) {
-        begin_kept();
-        rig_pause(&w.rig.a, true);
-        assert_int_equal(read_file(B, first), -EDQUOT);
-        assert_int_equal(read_file(KV, first), -EDQUOT);
-        assert_true(w.rig.kv.took_ns < 100 * NS_PER_MS); /* Only the first call waits for a silent mount. */
-        sim_sleep(w.rig.cluster, 70000);
+        begin_expired();
         relieve(VOLUME_QUOTA);
         memset(first->bytes, 0, SIZE);
-        assert_int_equal(read_file(B, first), 0);
         if (deleted) {
             assert_int_equal(call(B, (struct kv_op){.code = KV_UNLINK, .ino = w.volume, .name = slice_str("0")}), 0);
             create_sparse(first, 0);
         }
+        assert_int_equal(change(B, first, op_write(first->ino, 1, 1, 'b')), 0);
         rig_pause(&w.rig.a, false);
         end(1);
+    }
+}
+
+static void test_a_mount_that_returns_marks_an_unchanged_file_again(void **state)
+{
+    for (unsigned relieved = 0; relieved < 2; relieved++) {
+        begin_expired();
+        if (relieved) relieve(VOLUME_QUOTA);
+        kill_leader();
+        rig_pause(&w.rig.a, false);
+        sim_sleep(w.rig.cluster, 5000);
+        assert_int_equal(read_everywhere(first), relieved ? 0 : 2);
+        relieve(VOLUME_QUOTA);
+        end(0);
     }
 }
 
@@ -486,7 +507,8 @@ int main(void)
         cmocka_unit_test(test_every_use_of_the_data_fails_promptly),
         cmocka_unit_test(test_emptying_discards_the_pages_of_a_frozen_mount),
         cmocka_unit_test(test_emptying_wins_at_every_moment_of_a_resend),
-        cmocka_unit_test(test_the_mark_ends_with_the_session),
+        cmocka_unit_test(test_a_change_after_the_session_has_expired_loses_the_pages),
+        cmocka_unit_test(test_a_mount_that_returns_marks_an_unchanged_file_again),
         cmocka_unit_test(test_others_get_the_error_of_the_current_shortage),
         cmocka_unit_test(test_the_list_has_every_file_below_a_path),
         cmocka_unit_test(test_two_mounts_map_the_same_files),
