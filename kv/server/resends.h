@@ -28,8 +28,10 @@ enum kv__write_back {
     KV_WRITE_BACK_OVERDUE,
     KV_WRITE_BACK_DONE,
 };
-/* Requests KV_KEPT_DIRTY of a mount for a call, or returns the progress of that request. */
-enum kv__write_back kv__resends_write_back(struct kv__resends *r, uint64_t session, uint64_t arrived, uint64_t now);
+/* Requests KV_KEPT_DIRTY of a mount for a call, or returns the progress of that request. `alive_at` is when the mount
+ * last sent anything. */
+enum kv__write_back kv__resends_write_back(struct kv__resends *r, uint64_t session, uint64_t alive_at,
+                                           uint64_t arrived, uint64_t now);
 
 /* Returns the reply to a KEPT_POLL. Its data is valid until the next one. */
 struct kv_reply kv__resends_deliver(struct kv__resends *r, uint64_t session, uint64_t now);

@@ -6,10 +6,10 @@
 
 /* ---- dirty pages ---- */
 
-static enum kv__write_back request(const struct kv__query *q, uint64_t session)
+static enum kv__write_back request(const struct kv__query *q, uint64_t session, uint64_t alive_at)
 {
-    uint64_t now = clock_now(q->server->clock);
-    return kv__resends_write_back(kv__admit_resends(q->server), session, q->parked_at ? q->parked_at : now, now);
+    uint64_t now = clock_now(q->server->clock), arrived = q->parked_at ? q->parked_at : now;
+    return kv__resends_write_back(kv__admit_resends(q->server), session, alive_at, arrived, now);
 }
 
 bool kv__unsaved_await(const struct kv__query *q)
@@ -20,7 +20,7 @@ bool kv__unsaved_await(const struct kv__query *q)
         struct kv__conn *c = container_of(link, struct kv__conn, link);
         bool is_mount = c->conn && c->mount_mode && c->session && c->releaser.primary;
         if (!is_mount || c->version < kv_version_of(LEVEL_0_9)) continue;
-        enum kv__write_back progress = request(q, c->session);
+        enum kv__write_back progress = request(q, c->session, c->alive_at);
         if (progress == KV_WRITE_BACK_NEW) kv__orphans_prompt(c);
         waits |= progress == KV_WRITE_BACK_NEW || progress == KV_WRITE_BACK_AWAITED;
     }
@@ -32,7 +32,7 @@ void kv__unsaved_list(const struct kv__query *q, struct kv__result *res)
     if (!kv_asks_for_write_back(&q->op)) return kv__clients_list_kept(q->server, &q->op, res);
     for (struct kv__session mount = {0}; kv__session_next(q->server->store->map, mount.id, &mount);) {
         const struct kv_kept_file dirty = {KV_KEPT_DIRTY, slice_of(mount.name, mount.name_n), slice_str("")};
-        if (mount.mount && request(q, mount.id) != KV_WRITE_BACK_DONE) kv_kept_file_encode(&dirty, &res->data);
+        if (mount.mount && request(q, mount.id, 0) != KV_WRITE_BACK_DONE) kv_kept_file_encode(&dirty, &res->data);
     }
     res->reply.data = buf_slice(&res->data);
 }

@@ -451,6 +451,20 @@ static void test_the_list_has_every_file_below_a_path(void **state)
     end(0);
 }
 
+/* Mount A has a poll waiting at the leader, so it gets the request although it is frozen. */
+static void test_a_write_back_does_not_wait_long_for_a_frozen_mount(void **state)
+{
+    begin_kept();
+    sim_sleep(w.rig.cluster, 100);
+    rig_pause(&w.rig.a, true);
+    assert_int_equal(call(KV, (struct kv_op){.code = KV_KEPT_LIST, .ino = KV_KEPT_DIRTY}), 0);
+    assert_in_range(w.rig.kv.took_ns, 5 * NS_PER_S, 7 * NS_PER_S);
+    assert_true(reply_of(KV)->data.n > 0);
+    rig_pause(&w.rig.a, false);
+    relieve(VOLUME_QUOTA);
+    end(0);
+}
+
 /* ---- random runs ---- */
 
 static unsigned refused_reads[SHORTAGES], shared_files[SHORTAGES];
@@ -511,6 +525,7 @@ int main(void)
         cmocka_unit_test(test_a_mount_that_returns_marks_an_unchanged_file_again),
         cmocka_unit_test(test_others_get_the_error_of_the_current_shortage),
         cmocka_unit_test(test_the_list_has_every_file_below_a_path),
+        cmocka_unit_test(test_a_write_back_does_not_wait_long_for_a_frozen_mount),
         cmocka_unit_test(test_two_mounts_map_the_same_files),
     };
     if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
