@@ -23,8 +23,8 @@ static inline bool kv_sends_kept_pages(const struct kv_op *op)
     return op->code == KV_WRITE && op->flags == KV_IF_MARKED;
 }
 
-/* In the place of an inode number, this stands for all dirty pages of a kernel. A KEPT_LIST of it with an empty NAME has
- * every mount write those back, and lists the mounts that have not confirmed that. They find it in a KEPT_POLL. */
+/* In the place of an inode number, this stands for all dirty pages of a kernel. A KEPT_LIST of it with an empty NAME
+ * has every mount write those back, and lists the mounts that have not confirmed that. They find it in a KEPT_POLL. */
 #define KV_KEPT_DIRTY (UINT64_MAX - 1)
 
 static inline bool kv_asks_for_write_back(const struct kv_op *op)

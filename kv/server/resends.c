@@ -101,13 +101,14 @@ static bool want(struct kv__resends *r, struct request request, uint64_t arrived
 }
 
 /* A mount that has taken the request polls again only when all its pages are written. */
-enum kv__write_back kv__resends_write_back(struct kv__resends *r, uint64_t session, uint64_t alive_at,
-                                           uint64_t arrived, uint64_t now)
+enum kv__write_back kv__resends_write_back(struct kv__resends *r, uint64_t session, uint64_t alive_at, uint64_t arrived,
+                                           uint64_t now)
 {
     const struct request request = load(r, session, KV_KEPT_DIRTY);
     if (request.tried >= arrived) return KV_WRITE_BACK_DONE;
     if (now >= arrived + WAIT_NS) return KV_WRITE_BACK_OVERDUE;
-    bool is_alive = want(r, request, arrived, now) || (request.delivered > request.tried && now < alive_at + SILENCE_NS);
+    bool is_alive =
+        want(r, request, arrived, now) || (request.delivered > request.tried && now < alive_at + SILENCE_NS);
     if (request.wanted < arrived) return KV_WRITE_BACK_NEW;
     return is_alive ? KV_WRITE_BACK_AWAITED : KV_WRITE_BACK_OVERDUE;
 }

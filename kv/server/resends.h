@@ -30,8 +30,8 @@ enum kv__write_back {
 };
 /* Requests KV_KEPT_DIRTY of a mount for a call, or returns the progress of that request. `alive_at` is when the mount
  * last sent anything. */
-enum kv__write_back kv__resends_write_back(struct kv__resends *r, uint64_t session, uint64_t alive_at,
-                                           uint64_t arrived, uint64_t now);
+enum kv__write_back kv__resends_write_back(struct kv__resends *r, uint64_t session, uint64_t alive_at, uint64_t arrived,
+                                           uint64_t now);
 
 /* Returns the reply to a KEPT_POLL. Its data is valid until the next one. */
 struct kv_reply kv__resends_deliver(struct kv__resends *r, uint64_t session, uint64_t now);
