@@ -18,8 +18,9 @@ bool kv__unsaved_await(const struct kv__query *q)
     list_for_each(link, &q->server->conns)
     {
         struct kv__conn *c = container_of(link, struct kv__conn, link);
-        bool is_mount = c->conn && c->mount_mode && c->session && c->releaser.primary;
-        if (!is_mount || c->version < kv_version_of(LEVEL_0_9)) continue;
+        struct kv__session session;
+        if (!c->conn || !c->releaser.primary || c->version < kv_version_of(LEVEL_0_9)) continue;
+        if (!kv__session_load(q->server->store->map, c->session, &session) || !session.mount) continue;
         enum kv__write_back progress = request(q, c->session, c->alive_at);
         if (progress == KV_WRITE_BACK_NEW) kv__orphans_prompt(c);
         waits |= progress == KV_WRITE_BACK_NEW || progress == KV_WRITE_BACK_AWAITED;
