@@ -7,7 +7,14 @@
 . "$TOP/tests/real/lib/matrix.sh"
 make_cluster node,size=300M
 start_programs
-survive "the cluster's bytes" fill_cluster '.*' empty_cluster
+
+# A node can gain one more segment a few seconds after its first refusal.
+fill_twice() {
+    fill_cluster
+    sleep 5
+    fill_cluster
+}
+survive "the cluster's bytes" fill_twice '.*' empty_cluster
 
 # The node first uses up the segments that it has prepared.
 fill_disk() {
