@@ -7,7 +7,6 @@
 #include "kv/space/memory.h"
 #include "kv/space/shortage.h"
 #include "kv/store/entry_reserve.h"
-#include "kv/store/lease_table.h"
 
 enum { FEW_ROWS_MIN = 16, FEW_ROWS_MAX = 512, SEGMENT_BYTES_PER_ROW = 32768 };
 enum { INODE_BYTES = 128, REFERENCE_BYTES = 64 }; /* in the map, generously */
@@ -63,7 +62,7 @@ static struct removal removal_of(const struct fs *fs, const struct kv_op *op)
 
 static uint64_t orphans_of(const struct fs *fs, const struct kv_op *op) { return removal_of(fs, op).orphans; }
 
-/* Returns how many records of one kind all mounts may have beyond the limit. The slack grows with the segments. */
+/* Returns how many orphan references all mounts may have beyond the limit. The slack grows with the segments. */
 static uint32_t few_rows(const struct kv_server *s)
 {
     return (uint32_t)min_u64(max_u64(node_room_step(s->node) / SEGMENT_BYTES_PER_ROW, FEW_ROWS_MIN), FEW_ROWS_MAX);
@@ -74,17 +73,10 @@ static bool fits(const struct kv_server *s, uint64_t limit, uint64_t growth)
     return !shortage_lacks_memory(limit, omap_bytes(s->store->map) + kv__propose_growth(s) + growth);
 }
 
-/* A mount whose request fails gives up all its leases, and continues to work. */
-static int admit_leases(const struct kv_server *s, uint64_t limit, uint64_t session, const struct kv_op *op)
-{
-    struct kv__holder holder;
-    if (fits(s, limit, memory_growth_of(op)) || !kv__holder_load(s->store->map, session, &holder)) return 0;
-    return (holder.leases + op->data.n / KV_LEASE_REQUEST_BYTES) * s->store->mounts > few_rows(s) ? -ENOSPC : 0;
-}
-
+/* A mount that is refused a lease gives up all its leases, and continues to work. */
 int kv__state_limit_admit(const struct kv_server *s, uint64_t limit, uint64_t session, const struct kv_op *op)
 {
-    if (op->code == KV_LEASE_ACQUIRE) return admit_leases(s, limit, session, op);
+    if (op->code == KV_LEASE_ACQUIRE) return fits(s, limit, memory_growth_of(op)) ? 0 : -ENOSPC;
     if (kv__full_disk_error(s->store, op)) return 0;
     uint64_t copies = removal_of(&s->store->fs, op).copies;
     if (fits(s, limit, copies * INODE_BYTES)) return 0;

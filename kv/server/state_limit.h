@@ -1,7 +1,7 @@
 /* state_limit.h - keeps the map within the checkpoints' files on full disks, because a larger one would stop the log.
  *
- * `limit` is the largest map that the files of a majority take. A change that could exceed it is refused if its rows
- * would stay. Rows that mounts give back, for leases and for deleted files, have a small allowance beyond it. */
+ * `limit` is the largest map that the files of a majority take. A change that could exceed it is refused. Only the
+ * rows of deleted files, which mounts give back, have a small allowance beyond it, or nothing could be deleted. */
 #ifndef QFS_KV_SERVER_STATE_LIMIT_H
 #define QFS_KV_SERVER_STATE_LIMIT_H
 
