@@ -38,7 +38,8 @@ int system_check(const char *command)
         return fail(EXIT_FAILED, "this machine does not run systemd; use `quorumfs %s --dir DIR`", command);
     if (systemd_unit_is("LoadState", "|not-found|"))
         return fail(EXIT_FAILED, SYSTEMD_UNIT
-                    " is not installed; install the Debian package, run `meson install`, or use --dir DIR");
+                    " is not installed; run the archive's ./install, install the Debian package, run `meson "
+                    "install`, or use --dir DIR");
     if (getpwnam(USER)) return EXIT_OK;
     return fail(EXIT_FAILED, "the user " USER " does not exist; run `systemd-sysusers`, or use --dir DIR");
 }
