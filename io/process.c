@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "io/io_priv.h"
-#include "io/syscalls.h"
+#include "util/syscalls.h"
 
 struct io_child {
     struct io__owned owned;
@@ -142,7 +142,7 @@ int io_spawn(struct io_loop *l, const struct io_child_options *o, struct io_chil
     if (err) goto reap;
     c = xcalloc(1, sizeof(*c));
     *c = (struct io_child){.owned.close = close_child, .loop = l, .pid = pid, .exited = o->exited, .arg = o->arg};
-    c->fd = io_pidfd_open(pid);
+    c->fd = sys_pidfd_open(pid);
     err = c->fd < 0 ? -errno : uv_poll_init(&l->uv, &c->poll, c->fd);
     if (err) goto kill;
     list_push_back(&l->owned, &c->owned.link);

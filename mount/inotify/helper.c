@@ -10,8 +10,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "io/syscalls.h"
 #include "mount/kernel/inspector.h"
+#include "util/syscalls.h"
 
 static int move(int dir, const struct helper_order *order)
 {
@@ -79,14 +79,14 @@ static int enter(int tree, dev_t device)
     struct mount_attr attr = {.attr_clr = MOUNT_ATTR_RDONLY, .propagation = MS_PRIVATE};
     if (statx(tree, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) != 0) return -errno;
     if (makedev(st.stx_dev_major, st.stx_dev_minor) != device) return -ENODEV;
-    if (io_mount_setattr(tree, &attr, sizeof attr) != 0) return -errno;
+    if (sys_mount_setattr(tree, &attr, sizeof attr) != 0) return -errno;
     return unshare(CLONE_FS) == 0 && fchdir(tree) == 0 ? 0 : -errno;
 }
 
 int helper__run(const void *arg)
 {
     const struct helper_config *config = arg;
-    int tree = io_open_tree(config->point, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_NO_AUTOMOUNT);
+    int tree = sys_open_tree(config->point, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_NO_AUTOMOUNT);
     if (tree < 0) return -errno;
     __atomic_store_n(config->thread, gettid(), __ATOMIC_SEQ_CST);
     int err = enter(tree, config->device);
@@ -102,7 +102,7 @@ int helper__run(const void *arg)
 /* The call checks the privilege before it rejects these arguments. */
 bool helper__permitted(void)
 {
-    if (io_mount_setattr(-1, &(struct mount_attr){0}, sizeof(struct mount_attr)) != 0 &&
+    if (sys_mount_setattr(-1, &(struct mount_attr){0}, sizeof(struct mount_attr)) != 0 &&
         (errno == EPERM || errno == ENOSYS))
         return false;
     return inspector__may_open_nodes();

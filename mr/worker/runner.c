@@ -12,13 +12,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "io/syscalls.h"
 #include "mr/job/msg.h"
 #include "mr/job/excerpts.h"
 #include "mr/util.h"
 #include "mr/worker/worker.h"
 #include "util/caller.h"
 #include "util/suspend.h"
+#include "util/syscalls.h"
 
 #define READ_BYTES (64u * 1024)
 #define READS_MAX  64
@@ -386,7 +386,7 @@ void mr__runner_environment(struct runner *x, char **environment)
  * in a filesystem is left behind. */
 static void reap(pid_t pid)
 {
-    struct pollfd ended = {.fd = io_pidfd_open(pid), .events = POLLIN};
+    struct pollfd ended = {.fd = sys_pidfd_open(pid), .events = POLLIN};
     if (ended.fd < 0) return;
     poll(&ended, 1, REAP_MS);
     waitpid(pid, NULL, WNOHANG);
