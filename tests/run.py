@@ -43,6 +43,8 @@ def make_parser():
                        help="run the sharing and NFS cases, or the named real cases, on Debian's kernel under QEMU")
     tiers.add_argument("--systemd", action="store_true",
                        help="install the Debian package on three containers that run systemd, and test it there")
+    tiers.add_argument("--portable", action="store_true",
+                       help="build the portable archives, and run all or the named parts of tests/portable/run")
     tiers.add_argument("--kubernetes", action="store_true",
                        help="run the provisioner with a real API server, kubelet and pods, in private namespaces")
     tiers.add_argument("--arm64", action="store_true",
@@ -77,6 +79,8 @@ def check_platform(parser, args):
         parser.error("--distro can be combined only with names, --quick, --gate, --full and --long")
     if (args.repeat != 1 or args.load) and (args.distro or args.arm64 or args.old_kernel or args.systemd):
         parser.error("--repeat and --load cannot be combined with --distro, --arm64, --old-kernel or --systemd")
+    if args.portable and (selects or args.build_dir or args.distro or args.repeat != 1 or args.load):
+        parser.error("--portable can be combined only with the names of its parts")
     if args.arm64 and selects:
         parser.error("--arm64 can be combined only with names, --build-dir and --jobs")
     if args.kubernetes and (selects or args.names or args.distro):
@@ -250,6 +254,8 @@ def main():
     deadline(0)     # This rejects a bad factor before anything is installed.
     if args.systemd:
         return platforms.run_under_systemd()
+    if args.portable:
+        return platforms.run_portable(args.names)
     if args.distro:
         return platforms.run_in_distro(args)
     if args.kubernetes:

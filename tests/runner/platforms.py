@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 from . import TOP, catalog
-from .build import OPTIMIZED, QUICKSTART, Build, install_packages, run_quietly
+from .build import OPTIMIZED, QUICKSTART, Build, builder, install_packages, run_quietly, share_compiler_cache
 from .execute import Test
 from .schedule import run_queue
 
@@ -48,6 +48,19 @@ def run_under_systemd():
     cache = os.path.join(TOP, "build-systemd")
     install_packages("--package", "--systemd")
     return subprocess.call([script("systemd", "prepare"), cache]) or subprocess.call([script("systemd", "run"), cache])
+
+
+def run_portable(parts):
+    require_root("--portable")
+    if os.uname().machine != "x86_64" or not shutil.which("micromamba"):
+        sys.exit("test: --portable needs an x86-64 machine, and micromamba in PATH for glibc 2.34")
+    cache = os.path.join(TOP, "build-portable-tests")
+    install_packages("--portable", "--arm64")
+    share_compiler_cache()
+    for arch in ("x86_64", "arm64") if not parts or "arm64" in parts else ("x86_64",):
+        run_quietly([os.path.join(TOP, "scripts", "package"), "--portable", "--arch", arch], **builder())
+    return (subprocess.call([script("portable", "prepare"), cache])
+            or subprocess.call([script("portable", "run"), cache, *parts]))
 
 
 def provide_kubernetes(may_install):

@@ -1,23 +1,9 @@
 # shellcheck shell=bash
 # hosts.sh - up to four containers that boot systemd from overlays of one Debian root, on a bridge in the test's own network
-# namespace. It needs CACHE (see prepare) and WORK.
+# namespace. It needs TOP, CACHE (see prepare) and WORK. ROOT selects another root directory in CACHE.
 
-say() { echo "--- $*"; }
-die() { echo "FAILED: $*" >&2; exit 1; }
-# expect CODE PATTERN COMMAND... leaves the output in $said.
-expect() {
-    local code=0
-    said=$("${@:3}" 2>&1) || code=$?
-    if [ $code != "$1" ] || ! grep -Eq -- "$2" <<<"$said"; then die "expected exit code $1 and '$2' from '${*:3}', but got $code and: $said"; fi
-}
-# eventually COMMAND...
-eventually() {
-    local end=$((SECONDS + 180))
-    until "$@" >/dev/null 2>&1; do
-        [ $SECONDS -lt $end ] || die "not within the time: $*"
-        sleep 0.5
-    done
-}
+# shellcheck source=tests/systemd/checks.sh
+. "$TOP/tests/systemd/checks.sh"
 
 # The hierarchies in which systemd tracks processes, each with the group that holds the containers.
 cgroups=()
@@ -34,7 +20,8 @@ nspawn=()
 init_of() { pgrep -P "${nspawn[$1]}" -x systemd; }
 # on N SCRIPT
 on() {
-    timeout 300 nsenter -t "$(init_of "$1")" --all env -i N="$1" HOME=~root PATH=/usr/sbin:/usr/bin bash -ec "cd /srv; $2"
+    timeout 300 nsenter -t "$(init_of "$1")" --all env -i N="$1" HOME=~root PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+        bash -ec "cd /srv; $2"
 }
 
 layers=()
@@ -46,14 +33,14 @@ create() {
     mkdir -p "$root" "$layer/upper" "$layer/work"
     [ -z "${2:-}" ] || cp -a "${layers[$2]}/upper" "$layer"
     layers[$1]=$layer
-    mount -t overlay overlay -o "lowerdir=$CACHE/root,upperdir=$layer/upper,workdir=$layer/work" "$root"
+    mount -t overlay overlay -o "lowerdir=$CACHE/${ROOT:-root},upperdir=$layer/upper,workdir=$layer/work" "$root"
     echo "host$1" >"$root/etc/hostname"
     tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
     { echo 127.0.0.1 localhost; printf '10.78.0.%d host%d\n' 1 1 2 2 3 3 4 4; } >"$root/etc/hosts"
     printf '[Match]\nName=host0\n[Network]\nAddress=10.78.0.%d/24\nLinkLocalAddressing=no\n' "$1" \
         >"$root/etc/systemd/network/10-host0.network"
     systemctl --quiet --root "$root" enable systemd-networkd.service
-    cp "$CACHE"/*.deb "$root/srv"
+    find "$CACHE" -maxdepth 1 -name '*.deb' -exec cp -t "$root/srv" {} +
 }
 
 start_container() {
@@ -93,9 +80,9 @@ cleanup() {
         kill -9 "$(init_of "$n")"
         wait "${nspawn[n]}"
     done
-    [ $code = 0 ] || tail -n 15 "$WORK"/console?
-    find "${cgroups[@]}" -depth -type d -delete
-    umount -R "$WORK"/host?
+    [ $code = 0 ] || tail -n 15 "$WORK"/console? 2>/dev/null
+    find "${cgroups[@]}" -depth -type d -delete 2>/dev/null
+    umount -qR "$WORK"/host?
     rm -rf --one-file-system "$WORK"
     if [ $code = 0 ]; then echo "1 passed, 0 failed, 0 skipped"; else echo "0 passed, 1 failed, 0 skipped"; fi
     exit $code

@@ -18,3 +18,16 @@ on 2 "dpkg -i new.deb >/dev/null; grep -x shared /mnt/quorumfs/file; systemctl i
 healthy 2
 serves_http 2
 on 2 "test -f /data/quorumfs/meta; test ! -e /var/lib/quorumfs/meta"
+
+say "a machine switches to the portable archive and back"
+mkdir "$WORK/host3/srv/archive"
+tar -xf "$CACHE/new.tar.gz" -C "$WORK/host3/srv/archive" --strip-components=1
+expect 1 "hide the Debian package" on 3 "archive/install"
+expect 0 "^shared$" on 3 "dpkg -r quorumfs; archive/install; cat /mnt/quorumfs/file"
+healthy 3
+expect 0 "hides this package" on 3 "dpkg -i new.deb"
+expect 0 "^shared$" on 3 "/usr/local/libexec/quorumfs/install --uninstall; cat /mnt/quorumfs/file"
+power_off 3
+boot 3
+healthy 3
+on 3 "systemctl is-active quorumfs quorumfs-mounts; grep -x shared /mnt/quorumfs/file; test ! -e /usr/local/bin/quorumfs"
