@@ -1,0 +1,60 @@
+name: Release
+
+on:
+  push:
+    tags: ['v[0-9]*', '[0-9]*']
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      # The tests mount filesystems and create namespaces. Their overlays need a volume.
+      options: --privileged --init --volume /var/tmp
+    steps:
+      - name: Install Git
+        run: |
+          sed -i 's/^Types: deb$/& deb-src/' /etc/apt/sources.list.d/debian.sources
+          apt-get update
+          apt-get install -y --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - name: Check that the tag is the version in meson.build
+        if: github.ref_type == 'tag'
+        run: |
+          grep -Fx "  version: '${GITHUB_REF_NAME#v}'," meson.build
+      - name: Build
+        run: |
+          scripts/package
+          scripts/package --portable
+          scripts/package --portable --arch arm64
+      - name: Test the archive
+        run: |
+          scripts/setup --portable
+          tests/portable/prepare /var/tmp/roots
+          tests/portable/run /var/tmp/roots installer debian-12 debian-13 glibc-2.34
+      - name: Collect the source code, which the LGPL requires
+        run: |
+          mkdir dist/source
+          git -c safe.directory="$PWD" archive --prefix=quorumfs/ -o dist/source/quorumfs.tar.gz HEAD
+          cd dist/source
+          for archive in ../*.tar.gz; do tar -xOf "$archive" --wildcards '*/SOURCES'; done |
+            grep -E '^(fuse3|gmp)=' | sort -u | xargs apt-get source --download-only
+      - uses: actions/upload-artifact@v4
+        with:
+          name: quorumfs
+          if-no-files-found: error
+          path: |
+            dist/*.deb
+            dist/*.tar.gz*
+            dist/source
