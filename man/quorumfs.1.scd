@@ -705,7 +705,8 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
 *undelete --replace* [*--from* _NAME_] [*--dry-run*] [*--force*] _PATH_...
 	Make each file, tree or volume equal to the snapshot. With *--dry-run*, it only lists the paths that it would
 	add (A), modify (M) and delete (D). If a file or key there is locked, it names the lock holders and changes nothing,
-	unless *--force* is given. It ends the sessions that hold keys there, before and after the rollback.
+	unless *--force* is given. It then ends the sessions that hold keys there. It always waits for the lock delays
+	of those keys, and they get no new holder until it exits.
 
 *undelete --list* _PATH_...
 	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
