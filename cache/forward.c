@@ -71,12 +71,14 @@ static void send_op(struct request *r, const struct kv_op *op, void (*done)(stru
     r->call = (struct kv_call){.op = *op, .deadline = r->user->deadline, .done = done, .arg = r};
     request_move(r, &r->cache->requests.sent);
     kv_call(r->cache->client, &r->call);
+    r->savings = kv_call_savings(&r->call);
+    cache__turn_shrink(r->cache->requests.turns, &r->turn, r->savings);
 }
 
 void cache__request_end_turn(struct request *r, bool committed)
 {
     struct cache *c = r->cache;
-    if (committed) cache__turns_committed(c->requests.turns, r->op.data.n, r->sent.time, c->now);
+    if (committed) cache__turns_committed(c->requests.turns, r->op.data.n - r->savings, r->sent.time, c->now);
     if (cache__turn_end(c->requests.turns, &r->turn, committed, c->now)) cache__wake(c);
 }
 
@@ -125,7 +127,7 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     if (unknown && !r->withdrawing) cache__epoch_close(c);
     if (reply->status < 0) return;
     c->stats.synchronous_changes++;
-    cache__stream_measure(c, r->sent, r->op.data.n);
+    cache__stream_measure(c, r->sent, r->op.data.n - r->savings);
     cache__apply_update(c, reply->update, r->sent.time);
     cache__data_changed(c, &r->op, reply);
     cache__note_rewrite(c, &r->op, reply);
@@ -284,7 +286,7 @@ static void send_request(struct request *r)
     struct cache *c = r->cache;
     check(r->chunk <= c->stream.committed);
     if (r->op.code == KV_RELEASE) release_orphans(c, r->op.data);
-    if (r->op.code == KV_WRITE && c->config.writeback && cache__stream_too_slow(c, r->op.data.n)) give_up_exclusive(c);
+    if (r->op.code == KV_WRITE && c->config.writeback && cache__stream_too_slow(c, &r->op)) give_up_exclusive(c);
     send_op(r, &r->op, c->config.bytes ? on_reply : on_uncached_reply);
 }
 

@@ -187,7 +187,7 @@ static bool uses_damaged_file(const struct footprint *f, const struct kv_op *op)
 static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     if (op->data.n > LOCAL_WRITE_MAX || !kv_streamable(c->fs, op)) return VERDICT_FORWARD;
-    if (cache__stream_too_slow(c, op->data.n)) return VERDICT_FORWARD;
+    if (cache__stream_too_slow(c, op)) return VERDICT_FORWARD;
     struct footprint f = cache__footprint(c, op);
     if (uses_damaged_file(&f, op)) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);

@@ -2,7 +2,8 @@
  *
  * A recall must wait for the bytes that precede the mount's poll, and then for those that precede the return. Keeping
  * the uncommitted bytes within this budget therefore bounds a recall to about a second on any link. The budget starts
- * small, grows only after commits of a similar size have been fast, and falls back when it has not been used. */
+ * small, grows only after commits of a similar size have been fast, and falls back when it has not been used.
+ * All bytes count as they are sent, after compression. */
 #ifndef QFS_CACHE_PACE_H
 #define QFS_CACHE_PACE_H
 

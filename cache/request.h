@@ -12,7 +12,8 @@ struct request {
     struct kv_op op;  /* code 0: a sync */
     struct buf bytes; /* what `op` points to */
     struct kv_call call;
-    bool internal; /* The cache made the call, so the kernel does not learn of its effect. */
+    size_t savings; /* kv_call_savings() */
+    bool internal;  /* The cache made the call, so the kernel does not learn of its effect. */
     bool in_flight;
     bool withdrawing;
     bool abandoned; /* The caller has gone, and `user` is a stand-in. */

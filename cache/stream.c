@@ -77,7 +77,7 @@ static void on_committed(struct kv_call *call, const struct kv_reply *reply)
     if (reply->status >= 0) {
         uint64_t sent = chunk->sent.time;
         if (call->op.off != s->id) c->stats.late_changes += count_changes(chunk);
-        cache__stream_measure(c, chunk->sent, chunk->records.n);
+        cache__stream_measure(c, chunk->sent, chunk->records.n - chunk->savings);
         cache__stream_settle(c, chunk->number);
         if (reply->update.n) cache__apply_update(c, reply->update, sent);
     } else if (chunk->number > s->committed) {
@@ -104,6 +104,7 @@ static void send_chunk(struct cache *c, struct chunk *chunk)
     chunk->in_flight = true;
     s->calls++;
     kv_call(c->client, &chunk->call);
+    chunk->savings = kv_call_savings(&chunk->call);
 }
 
 void cache__stream_flush(struct cache *c)
@@ -266,9 +267,26 @@ void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level)
 }
 
 /* A unix socket is never a slow link, so it need not prove its speed. */
-bool cache__stream_too_slow(struct cache *c, uint64_t bytes)
+static bool exceeds_budget(struct cache *c, uint64_t bytes)
 {
     return bytes > cache__pace_budget(&c->stream.pace, c->now) && !kv_client_is_local(c->client);
+}
+
+/* The pace counts sent bytes. Only compressing a change tells how many it has, so that is the last resort. */
+static bool is_too_slow_after(struct cache *c, uint64_t queued, const struct kv_op *op)
+{
+    if (!exceeds_budget(c, queued + op->data.n)) return false;
+    return exceeds_budget(c, queued) || exceeds_budget(c, queued + op->data.n - kv_client_savings(c->client, op));
+}
+
+bool cache__stream_too_slow(struct cache *c, const struct kv_op *op) { return is_too_slow_after(c, 0, op); }
+
+/* Returns the bytes of the closed chunks as they are sent. */
+static uint64_t sent_bytes(const struct stream *s)
+{
+    uint64_t bytes = s->bytes;
+    list_for_each(link, &s->chunks) bytes -= chunk_of(link)->savings;
+    return bytes;
 }
 
 /* A sync waits for all earlier changes. Large writes therefore give up their queue while other files are being synced,
@@ -285,7 +303,7 @@ static bool yields_to_other_user(const struct cache *c, const struct kv_op *op)
     const struct stream *s = &c->stream;
     if (op->code != KV_WRITE || kv_client_is_local(c->client)) return false;
     uint64_t enough = max_u64(2 * s->pace.in_transit, op->data.n >= BULK_BYTES ? BULK_BYTES : CHUNK_BYTES);
-    return s->bytes >= enough && cache__turns_contended(c->requests.turns, op->caller.uid, c->now);
+    return cache__turns_contended(c->requests.turns, op->caller.uid, c->now) && sent_bytes(s) >= enough;
 }
 
 bool cache__stream_admits(struct cache *c, const struct kv_op *op)
@@ -293,17 +311,18 @@ bool cache__stream_admits(struct cache *c, const struct kv_op *op)
     struct stream *s = &c->stream;
     uint64_t bytes = op->data.n;
     if (s->records.n >= CHUNK_BYTES && !continues(&s->write, op)) cache__stream_flush(c);
-    if (cache__stream_too_slow(c, s->bytes + s->records.n + bytes)) {
+    const uint64_t open = s->records.n + bytes;
+    if (exceeds_budget(c, s->bytes + open) && exceeds_budget(c, sent_bytes(s) + open)) {
         cache__stream_flush(c);
-        return list_empty(&s->chunks);
+        if (!list_empty(&s->chunks) && is_too_slow_after(c, sent_bytes(s), op)) return false;
     }
     if (list_empty(&s->chunks)) return true;
     const struct chunk *oldest = chunk_of(s->chunks.next);
     uint64_t age = c->now - oldest->sent.time + max_u64(oldest->delay, CHANGE_DELAY_NS);
     if (yields_to_other_user(c, op)) return false;
     if (bytes >= BULK_BYTES && !kv_client_is_local(c->client)) {
-        if (s->bytes >= s->pace.pipeline) return false;
-        if (c->now < s->short_until && s->bytes >= max_u64(s->pace.in_transit, BULK_BYTES)) return false;
+        if (sent_bytes(s) >= s->pace.pipeline) return false;
+        if (c->now < s->short_until && sent_bytes(s) >= max_u64(s->pace.in_transit, BULK_BYTES)) return false;
         age -= min_u64(age, s->pace.unqueued_ns); /* Otherwise the pipeline would drain on a slow link. */
     }
     return age < AGE_MAX_NS && s->bytes < min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 4);

@@ -24,6 +24,7 @@ struct base {
 struct chunk {
     struct list link; /* in stream.chunks */
     struct kv_call call;
+    size_t savings; /* kv_call_savings() */
     bool in_flight;
     uint64_t number, position;
     uint32_t work;
@@ -106,8 +107,8 @@ void cache__stream_measure(struct cache *c, struct pace_mark sent, uint64_t byte
 uint64_t cache__stream_recall_ns(const struct cache *c);
 /* The last uncommitted chunk that may change the result of the READ, or 0. */
 uint64_t cache__stream_last_overlap(const struct cache *c, const struct kv_op *read);
-/* Whether so many bytes alone would take too long to commit. */
-bool cache__stream_too_slow(struct cache *c, uint64_t bytes);
+/* Whether this change alone would take too long to commit. */
+bool cache__stream_too_slow(struct cache *c, const struct kv_op *op);
 /* Whether a local change may be added now. If not, a commit will wake the requests. */
 bool cache__stream_admits(struct cache *c, const struct kv_op *op);
 /* Stops waiting for the chunks up to this number, which have been either committed or rescued. */

@@ -148,6 +148,16 @@ struct cache_turn *cache__turns_next(struct cache_turns *turns, uint64_t now)
     return NULL;
 }
 
+void cache__turn_shrink(struct cache_turns *turns, struct cache_turn *turn, uint64_t saved)
+{
+    if (!turn->writer || !saved) return;
+    check(turn->in_flight && saved < turn->bytes);
+    turn->bytes -= saved;
+    turn->in_flight -= saved;
+    turn->writer->in_flight -= saved;
+    turns->in_flight -= saved;
+}
+
 bool cache__turn_end(struct cache_turns *turns, struct cache_turn *turn, bool committed, uint64_t now)
 {
     struct cache_writer *writer = turn->writer;

@@ -37,6 +37,8 @@ void cache__turns_committed(struct cache_turns *turns, uint64_t bytes, uint64_t 
 bool cache__turn_begin(struct cache_turns *turns, struct cache_turn *turn, uint32_t uid, uint64_t bytes, uint64_t now);
 /* Returns a queued write that must be sent now, or NULL. */
 struct cache_turn *cache__turns_next(struct cache_turns *turns, uint64_t now);
+/* Notes that compression has shortened a write that was just sent. */
+void cache__turn_shrink(struct cache_turns *turns, struct cache_turn *turn, uint64_t saved);
 /* Ends the turn, if it has begun. Returns whether cache__turns_next() must be called. */
 bool cache__turn_end(struct cache_turns *turns, struct cache_turn *turn, bool committed, uint64_t now);
 

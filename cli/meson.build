@@ -1,5 +1,6 @@
 cli_sources = files(
   'admin/cert.c',
+  'admin/compression.c',
   'admin/copies.c',
   'admin/disk.c',
   'admin/du.c',

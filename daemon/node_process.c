@@ -20,6 +20,7 @@
 #include "admin/client/address.h"
 #include "daemon/standby_service.h"
 #include "io/sha256.h"
+#include "util/lz4_block.h"
 
 #define FILES_RESERVED   512 /* for the disk, the peers and libraries */
 #define FILES_OF_STORE   264
@@ -279,6 +280,8 @@ int node_process_run(const struct node_args *args)
     p.config.process_status = process_status;
     p.config.memory = memory_watch_measure;
     p.config.hash = io_sha256;
+    p.config.compress = lz4_block_compress;
+    p.config.expand = lz4_block_expand;
     find_machine_dir(args->ca);
     memory_watch_start(&p.trace);
     bound_clients(&p);

@@ -16,6 +16,7 @@
 #include "daemon/upkeep.h"
 #include "admin/client/machine.h"
 #include "util/fatal.h"
+#include "util/lz4_block.h"
 #include "util/text.h"
 
 #define CLOSE_SESSION_MS    2000
@@ -459,6 +460,7 @@ static void serve(struct process *p)
                                       .name = name,
                                       .mount = !p->succession->word,
                                       .mount_mode = mode_flags(&p->args->config.mount),
+                                      .compress = lz4_block_compress,
                                       .seed = io_random(),
                                       .trace = &p->log.trace,
                                       .session_lost = lost,

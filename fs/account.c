@@ -1,7 +1,8 @@
 /* account.c - counts what each account uses. See account.h.
  *
- * The use of an account is always the sum over its stored and counted inodes, with the attribute rows and the
- * further names that they have at that moment. An operation may therefore store those and the inode in any order. */
+ * The use of an account is always the sum over its stored and counted inodes, with the attribute rows, further
+ * names and excess (fs/packing.h) that they have at that moment. An operation may therefore store those and the inode
+ * in any order. */
 #include "fs/marks.h"
 #include "fs/quota.h"
 
@@ -58,10 +59,21 @@ static uint64_t further_names(const struct omap *map, const struct inode *n)
     return fs__is_dir(n) ? fs__further_names(map, n->a.ino) : 0;
 }
 
+static uint64_t excess_of(const struct omap *map, const struct inode *n)
+{
+    return fs__is_regular(n) ? fs__excess(map, n->a.ino) : 0;
+}
+
+uint64_t fs__charged_bytes(const struct omap *map, const struct inode *n)
+{
+    return n->a.blocks * BLOCK_BYTES + excess_of(map, n);
+}
+
 struct fs_amount fs__owned_amount(const struct fs *fs, const struct inode *n)
 {
     const struct fs_accounting state = fs_accounting(fs);
-    return plus(amount_of(&state, n, xattr_bytes(fs->map, n)), (struct fs_amount){.files = further_names(fs->map, n)});
+    return plus(amount_of(&state, n, xattr_bytes(fs->map, n)),
+                (struct fs_amount){excess_of(fs->map, n), further_names(fs->map, n)});
 }
 
 struct fs_payers fs__payers_of_inode(const struct omap *map, const struct inode *n)
@@ -77,6 +89,15 @@ static struct charge charge_of(const struct omap *map, const struct fs_accountin
                             .of_volume = {n->a.blocks * BLOCK_BYTES, 1},
                             .of_owners = amount_of(state, n, xattrs)};
     if (is_counted(state, n->a.ino)) charge.payers = fs__payers_of_inode(map, n);
+    return charge;
+}
+
+static struct charge with_excess(const struct omap *map, const struct inode *n, struct charge charge)
+{
+    const uint64_t excess =
+        charge.payers.ids[FS_PAYER_VOLUME] || charge.payers.ids[FS_PAYER_USER] ? excess_of(map, n) : 0;
+    charge.of_volume.bytes += excess;
+    charge.of_owners.bytes += excess;
     return charge;
 }
 
@@ -124,7 +145,7 @@ static void apply(struct omap *map, struct fs_accounting *state, struct charge c
 static void apply_inode(struct omap *map, struct fs_accounting *state, const struct omap *tree, const struct inode *n,
                         uint64_t xattrs, bool refunds)
 {
-    const struct charge own = charge_of(tree, state, n, xattrs);
+    const struct charge own = with_excess(tree, n, charge_of(tree, state, n, xattrs));
     const struct charge names = charge_of_names(tree, state, n, state->names_by_directory ? further_names(tree, n) : 0);
     apply(map, state, refunds ? refund_of(own) : own);
     if (names.of_owners.files) apply(map, state, refunds ? refund_of(names) : names);
@@ -185,6 +206,17 @@ void fs__account_xattr(struct omap *map, uint64_t ino, struct slice name, const 
     charge_owners(map, &state, &charge);
 }
 
+void fs__account_packed(struct omap *map, uint64_t ino, struct fs_packed_sums change)
+{
+    struct inode stored;
+    fs__packing_add(map, ino, change);
+    if (!change.excess || fs__inode_get(map, ino, &stored)) return;
+    struct fs_accounting state = fs__accounting_get(map);
+    struct charge charge = charge_of(map, &state, &stored, 0);
+    charge.of_volume = charge.of_owners = (struct fs_amount){.bytes = (uint64_t)change.excess};
+    apply(map, &state, charge);
+}
+
 void fs__account_names(struct omap *map, struct fs_accounting *state, uint64_t dir, int64_t more)
 {
     struct inode stored;
@@ -196,7 +228,7 @@ uint64_t fs__account_add(struct omap *map, struct fs_accounting *state, const st
 {
     check(is_counted(state, n->a.ino));
     uint64_t xattrs = xattr_bytes(map, n);
-    const struct charge own = charge_of(map, state, n, xattrs);
+    const struct charge own = with_excess(map, n, charge_of(map, state, n, xattrs));
     const struct charge names = charge_of_names(map, state, n, further_names(map, n));
     charge_owners(map, state, &own);
     charge_owners(map, state, &names);

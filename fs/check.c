@@ -29,6 +29,7 @@ struct checker {
     struct counters found, stored;
     uint64_t extents, extent_rows;   /* found from inodes, and all */
     struct fs_snapshot_totals snapshots; /* found */
+    struct fs_packed_sums packed;    /* found */
     struct buf named;                /* uint64_t each */
     struct buf borders;              /* struct border each */
 };
@@ -91,7 +92,7 @@ static int check_dir(struct checker *c, const struct inode *n)
 
 static void count_reference(struct checker *c, const struct extent *e, int64_t step)
 {
-    struct border b[2] = {{e->loc.index, e->loc.off, step}, {e->loc.index, (uint64_t)e->loc.off + e->len, -step}};
+    struct border b[2] = {{e->loc.index, e->loc.off, step}, {e->loc.index, (uint64_t)e->loc.off + fs__extent_stored(e), -step}};
     if (fs__extent_in_log(e)) buf_append(&c->borders, b, sizeof(b));
 }
 
@@ -106,11 +107,13 @@ static int check_extents(struct checker *c, const struct inode *n)
     struct extent_iter i;
     struct extent e;
     uint64_t blocks = 0, bytes = 0;
+    const int64_t excess_before = c->packed.excess;
     int got = fs__extent_first(&i, c->fs->map, n->contents, 0, &e);
     for (; got > 0; got = fs__extent_next(&i, &e)) {
         if (!e.reserved && fs__extent_end(&e) > n->a.size) return wrong(c, "file %llu has data beyond its end", INO(n->a.ino));
         blocks += fs__blocks(e.len);
         bytes += e.len;
+        fs__extent_count(&e, 1, &c->packed);
         if (e.reserved) c->found.reserved += e.len;
         count_extent(c, &e);
     }
@@ -119,6 +122,8 @@ static int check_extents(struct checker *c, const struct inode *n)
         return wrong(c, "file %llu holds %llu blocks, not %llu", INO(n->a.ino), INO(blocks), INO(fs__rounded_blocks(n)));
     if (bytes > fs__allocated(n))
         return wrong(c, "file %llu holds %llu bytes, not %llu", INO(n->a.ino), INO(bytes), INO(fs__allocated(n)));
+    if ((uint64_t)(c->packed.excess - excess_before) != fs__excess(c->fs->map, n->a.ino))
+        return wrong(c, "the excess of file %llu differs from its packed extents", INO(n->a.ino));
     c->found.blocks += n->a.blocks;
     return 0;
 }
@@ -384,6 +389,9 @@ static int check_counters(struct checker *c)
                      INO(must->blocks));
     if (is->reserved != must->reserved)
         return wrong(c, "the counters say %llu bytes are reserved; there are %llu", INO(is->reserved), INO(must->reserved));
+    const struct fs_packed_sums sums = fs__packing_sums(c->fs->map);
+    if (sums.plain != c->packed.plain || sums.stored != c->packed.stored || sums.excess != c->packed.excess)
+        return wrong(c, "the totals of packed data differ from the extents");
     if (is->next_ino < must->next_ino) return wrong(c, "the next inode number is in use");
     return 0;
 }

@@ -91,6 +91,13 @@ static int plan_few(struct data *d, const struct fs *fs, uint64_t off, struct sl
     return err ? err : 1;
 }
 
+int fs__data_plan_extent(struct data *d, const struct fs *fs, const struct extent *e)
+{
+    int err = fs__plan_init_bounded(&d->plan, fs, d->inode.contents, e->off, fs__extent_end(e));
+    if (!err) err = fs__plan_add(&d->plan, fs->map, e, false);
+    return err ? err : fs__plan_check(&d->plan, &d->inode, &d->counters);
+}
+
 int fs__data_plan_write(struct data *d, const struct fs *fs, uint64_t off, struct slice data, struct fs_loc loc,
                         uint64_t size)
 {
@@ -98,12 +105,7 @@ int fs__data_plan_write(struct data *d, const struct fs *fs, uint64_t off, struc
     int got = size <= FS_INLINE_MAX ? plan_inline(d, fs, off, data) : 0;
     if (got == 0) got = plan_few(d, fs, off, data);
     if (got < 0) return got;
-    if (got == 0) {
-        struct extent e = {.off = off, .len = (uint32_t)data.n, .loc = loc};
-        int err = fs__plan_init_bounded(&d->plan, fs, d->inode.contents, off, off + data.n);
-        if (!err) err = fs__plan_add(&d->plan, fs->map, &e, false);
-        if (err) return err;
-    }
+    if (got == 0) return fs__data_plan_extent(d, fs, &(struct extent){.off = off, .len = (uint32_t)data.n, .loc = loc});
     return fs__plan_check(&d->plan, &d->inode, &d->counters);
 }
 
@@ -202,7 +204,8 @@ void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uin
     } else {
         fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);
     }
-    if (fs->on_fragment && d->plan.add.n && d->plan.add.v[0].len < size) fs->on_fragment(fs->on_fragment_arg, d->inode.a.ino);
+    bool fragments = (d->plan.add.n && d->plan.add.v[0].len < size) || d->plan.packed.excess > 0;
+    if (fs->on_fragment && fragments) fs->on_fragment(fs->on_fragment_arg, d->inode.a.ino);
     d->inode.a.size = size;
     fs__strip_on_write(fs, ctx, &d->inode);
     /* Merged writes leave the version and the times that they have left one by one on their mount. */

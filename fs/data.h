@@ -25,6 +25,8 @@ int fs__data_init_at(struct data *d, const struct fs *fs, const struct inode *n)
  * where the whole file is small and has no bytes in the log. data.n > 0. */
 int fs__data_plan_write(struct data *d, const struct fs *fs, uint64_t off, struct slice data, struct fs_loc loc,
                         uint64_t size);
+/* Plans that an extent with new bytes in the log replaces its range. */
+int fs__data_plan_extent(struct data *d, const struct fs *fs, const struct extent *e);
 /* Plans that nothing is left in [lo, hi). What is too much to free at once leaves the file, and the rest is copied, if that is
  * less. */
 int fs__data_plan_clear(struct data *d, const struct fs *fs, uint64_t lo, uint64_t hi);

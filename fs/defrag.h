@@ -11,6 +11,7 @@
 
 struct fs;
 struct fs_loc;
+struct fs_pack;
 
 struct fs_run {
     uint64_t off;
@@ -18,6 +19,8 @@ struct fs_run {
     uint32_t extents;
     uint32_t fragments; /* Extents of at least a page that follow each other in one log entry count as one. */
     uint64_t newest;    /* the highest log index among the extents */
+    uint32_t excess;    /* see fs/packing.h */
+    bool is_packed;     /* at least in part */
     bool in_snapshot;   /* After a rewrite, a snapshot would retain the old copy. */
 };
 
@@ -37,5 +40,7 @@ uint64_t fs_fingerprint(const struct fs *fs, uint64_t ino, uint64_t off, uint32_
  * are, and inode flags do not prevent it. Returns -ESTALE if the range no longer has that fingerprint or, from
  * LEVEL_0_4, if a snapshot has any of it. */
 int fs_rewrite(struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, uint64_t fingerprint, struct fs_loc loc);
+int fs_rewrite_packed(struct fs *fs, uint64_t ino, uint64_t off, const struct fs_pack *pack, uint64_t fingerprint,
+                      struct fs_loc loc);
 
 #endif

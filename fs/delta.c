@@ -173,7 +173,7 @@ static bool same_storage(const struct extent *a, const struct extent *b)
 {
     if (a->inlined != b->inlined || a->reserved != b->reserved) return false;
     if (a->inlined) return memcmp(a->bytes, b->bytes, a->len) == 0;
-    return a->reserved || (a->loc.index == b->loc.index && a->loc.off == b->loc.off);
+    return a->reserved || (a->loc.index == b->loc.index && fs__extent_address(a) == fs__extent_address(b));
 }
 
 /* A record does not cross a multiple of this length. */
@@ -192,7 +192,7 @@ static void describe_storage(struct walk *w, const struct extent *e, struct fs_r
         range->donor = range->ino;
         range->donor_off = range->off;
     } else if (w->delta->donors && fs__extent_is_shared(w->fs->map, e)) {
-        if (w->donors) fs__donors_apply(w->donors, e->loc, range);
+        if (w->donors) fs__donors_apply(w->donors, e, range);
         w->shared_bytes += range->len;
     }
 }

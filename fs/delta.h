@@ -56,6 +56,8 @@ enum fs_record_kind {
     /* From LEVEL_0_7: */
     FS_RECORD_FROM_OTHER, /* as FS_RECORD_FROM_BASE, but the donor is in `snapshot` */
     FS_RECORD_MISSING,    /* off, len: a hole in place of data that the sender cannot read */
+    /* From LEVEL_0_9, and only in an import: */
+    FS_RECORD_PACKED, /* as FS_RECORD_DATA, but its blocks travel; value: fs_pack_encode() */
     FS_RECORD_KINDS,
 };
 
@@ -69,6 +71,9 @@ struct fs_record {
 void fs_record_encode(const struct fs_record *record, struct buf *out);
 /* Returns false at the end of the input, or with in->bad set if it is malformed. The record borrows from the input. */
 bool fs_record_next(struct reader *in, struct fs_record *out);
+/* These two take a decoded record of any kind. The second returns the length of the bytes that travel separately. */
+struct fs_pack fs_record_pack(const struct fs_record *record);
+struct fs_stored fs_record_stored(const struct fs_record *record);
 struct fs_position fs_record_position(const struct fs_record *record);
 
 /* ---- computing a delta ---- */
@@ -140,7 +145,7 @@ int fs_path_delta_page(const struct fs *fs, struct fs_path_delta *delta);
 struct fs_import {
     uint32_t base;
     struct slice records;
-    struct slice data; /* of each FS_RECORD_DATA in turn */
+    struct slice data; /* of each FS_RECORD_DATA and FS_RECORD_PACKED in turn */
     struct fs_loc loc; /* of `data`; the index is always required */
 };
 

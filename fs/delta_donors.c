@@ -12,13 +12,13 @@ enum {
     INDEXES = 32,         /* more than there are standbys, so that their transfers do not displace each other */
     DONORS_MAX = 1 << 20, /* of one index; further shared data is sent again */
     OVERLAPS_MAX = 16,    /* donors that one search examines */
-    ADDRESS_BYTES = sizeof(uint64_t) + 2 * sizeof(uint32_t),
+    ADDRESS_BYTES = 2 * sizeof(uint64_t) + sizeof(uint32_t),
 };
 
 struct donor {
     enum fs_record_kind kind;
     uint64_t ino, off;
-    struct fs_loc loc;
+    uint64_t entry, address; /* see fs__extent_address() */
     uint32_t len, snapshot;
 };
 
@@ -80,11 +80,11 @@ void fs__donors_start(const struct fs_delta *delta)
 
 /* ---- searching ---- */
 
-static struct slice address_key(uint8_t key[ADDRESS_BYTES], struct fs_loc loc, uint32_t len)
+static struct slice address_key(uint8_t key[ADDRESS_BYTES], const struct extent *e, uint32_t len)
 {
-    store_be64(key, loc.index);
-    store_be32(key + sizeof loc.index, loc.off);
-    store_be32(key + sizeof loc.index + sizeof loc.off, len);
+    store_be64(key, e->loc.index);
+    store_be64(key + sizeof(uint64_t), fs__extent_address(e));
+    store_be32(key + 2 * sizeof(uint64_t), len);
     return slice_of(key, ADDRESS_BYTES);
 }
 
@@ -94,16 +94,16 @@ static bool has_arrived(const struct donor *donor, const struct fs_record *recor
     return donor->ino == record->ino && donor->off + donor->len <= record->off;
 }
 
-void fs__donors_apply(const struct donor_index *index, struct fs_loc loc, struct fs_record *record)
+void fs__donors_apply(const struct donor_index *index, const struct extent *e, struct fs_record *record)
 {
     uint8_t key[ADDRESS_BYTES];
     struct omap_iter it;
     struct donor donor;
-    omap_seek_le(&it, index->by_address, address_key(key, loc, UINT32_MAX));
+    omap_seek_le(&it, index->by_address, address_key(key, e, UINT32_MAX));
     for (unsigned seen = 0; it.valid && seen < OVERLAPS_MAX; seen++, omap_prev(&it)) {
         memcpy(&donor, omap_iter_value(&it).p, sizeof donor);
-        if (donor.loc.index != loc.index) return;
-        uint32_t skipped = loc.off - donor.loc.off;
+        if (donor.entry != e->loc.index) return;
+        uint64_t skipped = fs__extent_address(e) - donor.address;
         if (skipped >= donor.len || !has_arrived(&donor, record)) continue;
         record->kind = donor.kind;
         record->donor = donor.ino;
@@ -124,7 +124,7 @@ static void note_sharing(void *shared, const struct run *run)
 bool fs__extent_is_shared(const struct omap *rows, const struct extent *e)
 {
     bool shared = false;
-    if (fs__extent_in_log(e)) fs__payload_runs(rows, e->loc, e->len, note_sharing, &shared);
+    if (fs__extent_in_log(e)) fs__payload_runs(rows, e->loc, fs__extent_stored(e), note_sharing, &shared);
     return shared;
 }
 
@@ -145,7 +145,8 @@ static bool visit_file(const struct pass *pass, const struct fs_view *view, uint
     if (fs__inode_get(view->map, pass->at->ino, &n) || !fs__is_regular(&n)) return true;
     int got = fs__extent_first(&it, view->map, n.contents, pass->at->off, &e);
     for (; got > 0 && !view->exhausted && *work < DELTA_PAGE_WORK; got = fs__extent_next(&it, &e)) {
-        bool goes_on = !fs__extent_in_log(&e) || pass->emit(pass->ctx, n.a.ino, e.off, e.loc, e.len);
+        const struct fs_piece piece = fs__extent_piece(&e);
+        bool goes_on = !fs__extent_in_log(&e) || pass->emit(pass->ctx, n.a.ino, &piece);
         pass->at->off = fs__extent_end(&e);
         *work += goes_on ? DELTA_ROW_WORK : DELTA_PAGE_WORK;
     }
@@ -179,16 +180,17 @@ struct builder {
     uint32_t snapshot;
 };
 
-static bool add_donor(void *builder, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+static bool add_donor(void *builder, uint64_t ino, const struct fs_piece *piece)
 {
     const struct builder *b = builder;
+    const struct extent e = {.off = piece->file_off, .len = piece->len, .loc = piece->loc, .pack = piece->pack};
     uint8_t key[ADDRESS_BYTES];
-    struct fs_record known = {.ino = ino, .off = off, .len = len};
-    if (!fs__extent_is_shared(b->fs->map, &(struct extent){.len = len, .loc = loc})) return true;
-    fs__donors_apply(b->index, loc, &known);
-    if ((known.donor && known.len == len) || omap_count(b->index->by_address) >= DONORS_MAX) return true;
-    const struct donor donor = {b->kind, ino, off, loc, len, b->snapshot};
-    omap_put(b->index->by_address, address_key(key, loc, len), slice_of(&donor, sizeof donor));
+    struct fs_record known = {.ino = ino, .off = e.off, .len = e.len};
+    if (!fs__extent_is_shared(b->fs->map, &e)) return true;
+    fs__donors_apply(b->index, &e, &known);
+    if ((known.donor && known.len == e.len) || omap_count(b->index->by_address) >= DONORS_MAX) return true;
+    const struct donor donor = {b->kind, ino, e.off, e.loc.index, fs__extent_address(&e), e.len, b->snapshot};
+    omap_put(b->index->by_address, address_key(key, &e, e.len), slice_of(&donor, sizeof donor));
     return true;
 }
 

@@ -58,10 +58,11 @@ static int plan_range(struct importer *im, struct data *d, const struct fs_recor
     if (record->kind == FS_RECORD_HOLE || record->kind == FS_RECORD_MISSING) return 0;
     if (e.reserved) return fs__plan_add(&d->plan, im->fs->map, &e, false);
     if (fs__extent_end(&e) > d->inode.a.size) return -EINVAL;
-    if (record->kind != FS_RECORD_DATA) return plan_shared(im, d, record);
-    e.bytes = reader_take(&im->data, e.len);
+    if (record->kind != FS_RECORD_DATA && record->kind != FS_RECORD_PACKED) return plan_shared(im, d, record);
+    e.pack = fs_record_pack(record);
+    e.bytes = reader_take(&im->data, fs__extent_stored(&e));
     if (!e.bytes) return -EINVAL;
-    e.inlined = e.len <= FS_INLINE_MAX;
+    e.inlined = !e.pack.sizes && e.len <= FS_INLINE_MAX;
     e.loc = im->page->loc;
     e.loc.off += (uint32_t)(e.bytes - im->page->data.p);
     return fs__plan_add(&d->plan, im->fs->map, &e, false);
@@ -309,6 +310,7 @@ static int import_record(struct importer *im, const struct fs_record *record)
     struct fs *fs = im->fs;
     struct inode n = {0};
     if (record->kind > FS_RECORD_VOLUME && fs->level < LEVEL_0_7) return -EINVAL;
+    if (record->kind == FS_RECORD_PACKED && fs->level < LEVEL_0_9) return -EINVAL;
     int err = fs__inode_get(fs->map, record->ino, &n);
     if (err && err != -ENOENT) return err;
     /* Any inode can name a hidden one as its volume, and a rewind then lists that volume. */

@@ -89,6 +89,7 @@ static const struct layout {
     [FS_RECORD_VOLUME] = {.value = true},
     [FS_RECORD_FROM_OTHER] = {FS_PART_RANGES, .donor = true, .len_max = FS_DELTA_SHARE_MAX},
     [FS_RECORD_MISSING] = {FS_PART_RANGES, .len_max = FS_DELTA_DATA_MAX},
+    [FS_RECORD_PACKED] = {FS_PART_RANGES, .value = true, .len_max = FS_DELTA_DATA_MAX},
 };
 
 void fs_record_encode(const struct fs_record *record, struct buf *out)
@@ -109,6 +110,21 @@ void fs_record_encode(const struct fs_record *record, struct buf *out)
     if (record->kind == FS_RECORD_FROM_OTHER) put_number(out, record->snapshot);
 }
 
+/* The blocks get a new place in the log, where no others of their write precede them. */
+struct fs_pack fs_record_pack(const struct fs_record *record)
+{
+    if (record->kind != FS_RECORD_PACKED) return (struct fs_pack){0};
+    struct reader in = reader_of(record->value);
+    struct fs_pack pack = fs_pack_decode(&in, record->len);
+    pack.offset = 0;
+    return reader_done(&in) ? pack : (struct fs_pack){0};
+}
+
+struct fs_stored fs_record_stored(const struct fs_record *record)
+{
+    return record->kind == FS_RECORD_DATA ? (struct fs_stored){(uint32_t)record->len} : fs_record_pack(record).stored;
+}
+
 bool fs_record_next(struct reader *in, struct fs_record *out)
 {
     if (in->bad || reader_left(in) == 0) return false;
@@ -127,6 +143,7 @@ bool fs_record_next(struct reader *in, struct fs_record *out)
     }
     if (out->kind == FS_RECORD_FROM_OTHER) out->snapshot = (uint32_t)get_number(in, FS_DELTA_LIVE - 1);
     if (!out->kind || !out->ino || (layout->name && !out->name.n) || (layout->len_max && !out->len)) in->bad = true;
+    if (!in->bad && out->kind == FS_RECORD_PACKED && !fs_record_pack(out).sizes) in->bad = true;
     return !in->bad;
 }
 

@@ -32,7 +32,7 @@ struct donor_index *fs__donors_find(const struct fs_delta *delta);
 void fs__donors_start(const struct fs_delta *delta);
 /* Does a bounded amount of work. Returns true if there was none left. */
 bool fs__donors_build(struct donor_index *index, const struct fs *fs);
-/* Makes a FS_RECORD_DATA for the bytes at `loc` refer to a donor, if there is one. That may shorten the record. */
-void fs__donors_apply(const struct donor_index *index, struct fs_loc loc, struct fs_record *record);
+/* Makes a FS_RECORD_DATA for the bytes of `e` refer to a donor, if there is one. That may shorten the record. */
+void fs__donors_apply(const struct donor_index *index, const struct extent *e, struct fs_record *record);
 
 #endif

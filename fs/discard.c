@@ -65,7 +65,8 @@ static bool free_first_row(struct fs *fs, uint64_t contents, struct discard rang
     if (slice_cmp(omap_iter_key(&it), fs__key_pair(&k, ROW_EXTENT, contents, range.hi)) >= 0) return false;
     bool in_log = fs__extent_decode(omap_iter_key(&it), omap_iter_value(&it), &e) == 0 && fs__extent_in_log(&e);
     omap_del(fs->map, omap_iter_key(&it));
-    if (in_log && fs__payload_check(fs->map, e.loc, e.len, true) == 0) fs__payload_adjust(fs, e.loc, e.len, -1);
+    if (in_log && fs__payload_check(fs->map, e.loc, fs__extent_stored(&e), true) == 0)
+        fs__payload_adjust(fs, e.loc, fs__extent_stored(&e), -1);
     fs->freed++;
     return true;
 }

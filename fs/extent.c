@@ -2,7 +2,8 @@
  *
  * The extents of a file ascend without overlap; between them are holes, behind the last one, up to the size, too. Bytes
  * are in the log, or, where the whole file was small when they were written, in the extent row itself. Payload is
- * immutable: an overwrite cuts the old extents at its borders and puts a new one between.
+ * immutable: an overwrite cuts the old extents at its borders and puts a new one between. A packed extent refers to every
+ * block that it touches, so a cut only trims its table.
  *
  * A file's blocks follow from the lengths of its extents: see struct allocation. */
 #include "fs/extent.h"
@@ -11,12 +12,14 @@
 
 #include "fs/history.h"
 #include "fs/payload.h"
+#include "fs/quota.h"
 #include "fs/retained.h"
 #include "fs/varint.h"
 
-enum { EXTENT_INLINE = 0, EXTENT_LOG = 1, EXTENT_RESERVED = 2 };
+enum { EXTENT_INLINE = 0, EXTENT_LOG = 1, EXTENT_RESERVED = 2, EXTENT_PACKED = 3 };
 
-#define EXTENT_ROW_MAX (1u + (FS_INLINE_MAX > 3 * VARINT_MAX ? FS_INLINE_MAX : 3 * VARINT_MAX))
+#define EXTENT_ROW_MAX (1u + 3 * VARINT_MAX + FS_PACK_ENCODED_MAX)
+_Static_assert(FS_INLINE_MAX < EXTENT_ROW_MAX, "an inline extent fits into a row");
 
 int fs__extent_decode(struct slice key, struct slice row, struct extent *e)
 {
@@ -38,8 +41,10 @@ int fs__extent_decode(struct slice key, struct slice row, struct extent *e)
         uint64_t len = varint_get(&r);
         e->loc.index = varint_get(&r);
         uint64_t off = varint_get(&r);
-        if (!reader_done(&r) || kind != EXTENT_LOG || len > UINT32_MAX || off > UINT32_MAX - len) return -EUCLEAN;
+        if (kind == EXTENT_PACKED) e->pack = fs_pack_decode(&r, len);
+        if (!reader_done(&r) || (kind != EXTENT_LOG && kind != EXTENT_PACKED) || len > UINT32_MAX) return -EUCLEAN;
         e->len = (uint32_t)len;
+        if (off > UINT32_MAX - fs__extent_stored(e) || off < e->pack.offset) return -EUCLEAN;
         e->loc.off = (uint32_t)off;
     }
     return e->len == 0 || e->off > FS_SIZE_MAX - e->len ? -EUCLEAN : 0;
@@ -48,7 +53,7 @@ int fs__extent_decode(struct slice key, struct slice row, struct extent *e)
 static struct slice extent_encode(const struct extent *e, const uint8_t *bytes, uint8_t row[EXTENT_ROW_MAX])
 {
     uint8_t *p = row + 1;
-    row[0] = e->inlined ? EXTENT_INLINE : e->reserved ? EXTENT_RESERVED : EXTENT_LOG;
+    row[0] = e->inlined ? EXTENT_INLINE : e->reserved ? EXTENT_RESERVED : e->pack.sizes ? EXTENT_PACKED : EXTENT_LOG;
     if (e->inlined) {
         check(e->len <= FS_INLINE_MAX);
         memcpy(p, bytes, e->len);
@@ -59,6 +64,7 @@ static struct slice extent_encode(const struct extent *e, const uint8_t *bytes, 
         p = varint_put(p, e->len);
         p = varint_put(p, e->loc.index);
         p = varint_put(p, e->loc.off);
+        if (e->pack.sizes) p = fs_pack_put(p, &e->pack);
     }
     return slice_of(row, (size_t)(p - row));
 }
@@ -79,9 +85,17 @@ struct extent fs__extent_part(const struct extent *e, uint64_t lo, uint64_t hi)
     uint32_t skip = (uint32_t)(from - e->off);
     part.off = from;
     part.len = (uint32_t)(to - from);
-    part.loc.off += skip;
+    part.loc.off += fs_pack_cut(&part.pack, skip, part.len);
     if (part.bytes) part.bytes += skip;
     return part;
+}
+
+void fs__extent_count(const struct extent *e, int64_t sign, struct fs_packed_sums *sums)
+{
+    if (!e->pack.sizes) return;
+    sums->plain += sign * e->len;
+    sums->stored += sign * e->pack.stored.bytes;
+    sums->excess += sign * fs__extent_excess(e);
 }
 
 static int row_here(const struct extent_iter *i, struct extent *out)
@@ -164,7 +178,8 @@ static bool some_of(const struct fs *fs, uint64_t contents, struct fs_extent_at 
     int got = fs__extent_first(&i, fs->map, contents, at->off, &e);
     for (; got > 0 && *max; got = fs__extent_next(&i, &e), --*max) {
         struct extent part = fs__extent_part(&e, at->off, UINT64_MAX);
-        if (fs__extent_in_log(&e) && !emit(ctx, at->ino, part.off, part.loc, part.len)) return true;
+        const struct fs_piece piece = fs__extent_piece(&part);
+        if (fs__extent_in_log(&e) && !emit(ctx, at->ino, &piece)) return true;
         at->off = fs__extent_end(&e);
     }
     return got > 0;
@@ -217,10 +232,25 @@ static void extents_push(struct extents *x, const struct extent *e)
     x->v[x->n++] = *e;
 }
 
-/* Takes the bytes of an inlined extent into the plan. */
+struct plan_sizes {
+    struct plan_sizes *next;
+    uint8_t bytes[];
+};
+
+static const uint8_t *copy_sizes(struct plan *p, const struct fs_pack *pack)
+{
+    size_t length = fs_pack_blocks(pack) * sizeof(uint16_t);
+    struct plan_sizes *copy = xmalloc(sizeof *copy + length);
+    copy->next = p->sizes;
+    p->sizes = copy;
+    return memcpy(copy->bytes, pack->sizes, length);
+}
+
+/* Takes the bytes of an inlined extent, or the table of a packed one, into the plan. */
 static struct extent planned(struct plan *p, const struct extent *e)
 {
     struct extent own = *e;
+    if (e->pack.sizes) own.pack.sizes = copy_sizes(p, &e->pack);
     if (!e->inlined) return own;
     own.loc = (struct fs_loc){.off = (uint32_t)p->bytes.n};
     buf_append(&p->bytes, e->bytes, e->len);
@@ -233,6 +263,7 @@ static void count_gone(struct plan *p, const struct extent *e)
     uint64_t inside = min_u64(p->hi, fs__extent_end(e)) - max_u64(p->lo, e->off);
     p->blocks_gone += fs__blocks(e->len);
     p->bytes_gone += inside;
+    fs__extent_count(e, -1, &p->packed);
     if (e->reserved) p->reserved_gone += inside;
 }
 
@@ -243,13 +274,20 @@ static void plan_discard(struct plan *p, const struct extent *e)
     p->discard.hi = e->off + 1;
 }
 
+/* Returns the part of an old extent that loses its references. The rests of a packed one can share a block with that
+ * part or with each other, so it gives up everything, and they take new references. */
+static struct extent released_part(const struct plan *p, const struct extent *old)
+{
+    return old->pack.sizes ? *old : fs__extent_part(old, p->lo, p->hi);
+}
+
 /* One extent that overlaps the range of the plan: it goes, its parts outside come. */
 static int plan_old(struct plan *p, const struct omap *map, const struct extent *found)
 {
     struct extent e = planned(p, found);
     if (fs__extent_in_log(&e)) {
-        struct extent cut = fs__extent_part(&e, p->lo, p->hi);
-        if (fs__payload_check(map, cut.loc, cut.len, true) != 0) return -EUCLEAN;
+        struct extent cut = released_part(p, &e);
+        if (fs__payload_check(map, cut.loc, fs__extent_stored(&cut), true) != 0) return -EUCLEAN;
     }
     extents_push(&p->old, &e);
     count_gone(p, &e);
@@ -260,6 +298,7 @@ static int plan_old(struct plan *p, const struct omap *map, const struct extent 
     for (size_t i = 0; i < n; i++) {
         extents_push(&p->rest, &rest[i]);
         p->blocks_come += fs__blocks(rest[i].len);
+        fs__extent_count(&rest[i], 1, &p->packed);
     }
     return 0;
 }
@@ -295,13 +334,14 @@ int fs__plan_add(struct plan *p, const struct omap *map, const struct extent *e,
     check(e->off >= p->lo && fs__extent_end(e) <= p->hi && e->len > 0);
     if (e->reserved) p->reserved_come += e->len;
     if (fs__extent_in_log(e)) {
-        int err = fs__payload_check(map, e->loc, e->len, live);
+        int err = fs__payload_check(map, e->loc, fs__extent_stored(e), live);
         if (err) return err;
     }
     struct extent own = planned(p, e);
     extents_push(&p->add, &own);
     p->blocks_come += fs__blocks(e->len);
     p->bytes_come += e->len;
+    fs__extent_count(e, 1, &p->packed);
     return 0;
 }
 
@@ -311,6 +351,10 @@ void fs__plan_free(struct plan *p)
     free(p->rest.v);
     free(p->add.v);
     buf_free(&p->bytes);
+    for (struct plan_sizes *next; p->sizes; p->sizes = next) {
+        next = p->sizes->next;
+        free(p->sizes);
+    }
     *p = (struct plan){0};
 }
 
@@ -343,19 +387,22 @@ void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct count
     check(n->contents == p->contents && fs__plan_check(p, n, c) == 0);
     /* New references first: payload that is on both sides never dies in between. */
     for (size_t i = 0; i < p->add.n; i++)
-        if (fs__extent_in_log(&p->add.v[i])) fs__payload_adjust(fs, p->add.v[i].loc, p->add.v[i].len, 1);
+        if (fs__extent_in_log(&p->add.v[i])) fs__payload_adjust(fs, p->add.v[i].loc, fs__extent_stored(&p->add.v[i]), 1);
+    for (size_t i = 0; i < p->rest.n; i++)
+        if (p->rest.v[i].pack.sizes) fs__payload_adjust(fs, p->rest.v[i].loc, fs__extent_stored(&p->rest.v[i]), 1);
     for (size_t i = 0, next = 0; i < p->old.n; i++) {
         struct key k;
         struct slice key = fs__key_pair(&k, ROW_EXTENT, p->contents, p->old.v[i].off);
         if (put_again(p, p->old.v[i].off, &next)) fs__history_preserve(fs, key);
         else check(omap_del(fs->map, key));
         if (!fs__extent_in_log(&p->old.v[i])) continue;
-        struct extent cut = fs__extent_part(&p->old.v[i], p->lo, p->hi);
-        fs__payload_adjust(fs, cut.loc, cut.len, -1);
+        struct extent cut = released_part(p, &p->old.v[i]);
+        fs__payload_adjust(fs, cut.loc, fs__extent_stored(&cut), -1);
     }
     if (p->discard.hi) fs__discard_add(fs, p->contents, p->discard);
     for (size_t i = 0; i < p->rest.n; i++) extent_put(fs, p->contents, &p->rest.v[i], fs__plan_bytes(p, &p->rest.v[i]));
     for (size_t i = 0; i < p->add.n; i++) extent_put(fs, p->contents, &p->add.v[i], fs__plan_bytes(p, &p->add.v[i]));
+    fs__account_packed(fs->map, n->a.ino, p->packed);
     c->blocks -= n->a.blocks;
     count_blocks(p, fs, n);
     c->blocks += n->a.blocks;

@@ -4,6 +4,7 @@
 
 #include "fs/discard.h"
 #include "fs/inode.h"
+#include "fs/packing.h"
 
 struct extent {
     uint64_t off;            /* in the file */
@@ -12,10 +13,25 @@ struct extent {
     bool reserved;           /* space from fallocate: it has no bytes and reads as zeros */
     struct fs_loc loc;       /* where the log has it; not of an inlined one */
     const uint8_t *bytes;    /* of an inlined one */
+    struct fs_pack pack;     /* Its sizes borrow from the row, like `bytes`. */
 };
 
 static inline uint64_t fs__extent_end(const struct extent *e) { return e->off + e->len; }
 static inline bool fs__extent_in_log(const struct extent *e) { return !e->inlined && !e->reserved; }
+/* The number of bytes at `loc` that it refers to. */
+static inline uint32_t fs__extent_stored(const struct extent *e) { return fs_pack_stored(&e->pack, e->len).bytes; }
+static inline uint32_t fs__extent_excess(const struct extent *e) { return (uint32_t)max_u64(fs__extent_stored(e), e->len) - e->len; }
+/* Adds a packed extent to the sums, or subtracts it if `sign` is -1. */
+void fs__extent_count(const struct extent *e, int64_t sign, struct fs_packed_sums *sums);
+static inline struct fs_piece fs__extent_piece(const struct extent *e)
+{
+    return (struct fs_piece){.kind = FS_PIECE_LOG, .file_off = e->off, .len = e->len, .loc = e->loc, .pack = e->pack};
+}
+/* Numbers the plain bytes of a log entry, and returns the number of the extent's first byte. */
+static inline uint64_t fs__extent_address(const struct extent *e)
+{
+    return e->pack.sizes ? ((uint64_t)e->loc.off - e->pack.offset + 1) << 32 | e->pack.position : e->loc.off;
+}
 /* Returns 0 or -EUCLEAN. */
 int fs__extent_decode(struct slice key, struct slice row, struct extent *e);
 /* The part of *e inside [lo, hi), which must overlap it. */
@@ -56,6 +72,8 @@ struct plan {
     struct extents rest;         /* what stays of them outside */
     struct extents add;          /* new ones, inside */
     struct buf bytes;            /* of all inlined ones: `bytes` is NULL in a plan, loc.off the place in here */
+    struct plan_sizes *sizes;    /* copies for the packed ones */
+    struct fs_packed_sums packed; /* what comes, less what goes */
     struct discard discard;      /* further old extents, which are left to fs_sweep; zero: none */
     uint64_t blocks_gone, blocks_come;
     uint64_t bytes_gone, bytes_come;

@@ -13,6 +13,7 @@
 
 #include "base/base.h"
 #include "fs/defrag.h"
+#include "fs/pack.h"
 #include "fs/partial.h"
 #include "fs/rows.h"
 #include "fs/snapshot.h"
@@ -146,7 +147,16 @@ struct fs_piece {
     uint32_t len;
     struct slice bytes;               /* INLINE: borrows from the map */
     struct fs_loc loc;                /* LOG */
+    struct fs_pack pack;              /* LOG: borrows from the map. If it has blocks, `loc` is that of the first one. */
 };
+/* These four take pieces in the log. kv/store/pieces.h turns such pieces into bytes. */
+static inline struct fs_stored fs_piece_stored(const struct fs_piece *piece) { return fs_pack_stored(&piece->pack, piece->len); }
+/* Returns at most `len` bytes after the first `skip`. */
+struct fs_piece fs_piece_part(const struct fs_piece *piece, uint32_t skip, uint32_t len);
+/* The same for a packed piece, up to the end of a block. */
+struct fs_piece fs_piece_block(const struct fs_piece *piece, uint32_t skip);
+/* Finds the part that depends on the bytes [from, to) of the log entry. Returns false if there is none. */
+bool fs_piece_within(const struct fs_piece *piece, uint64_t from, uint64_t to, struct fs_piece *out);
 int64_t fs_read(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len,
                 void (*emit)(void *ctx, const struct fs_piece *piece), void *ctx);
 /* SEEK_DATA/SEEK_HOLE: the offset, or ENXIO. With `more` it looks at no more than FS_SEEK_MAX extents: *more says that there is no
@@ -168,6 +178,11 @@ struct fs_usage {
     uint64_t files, dirs, bytes;      /* inodes of each kind (files: all that are no directory); sum of blocks * 512 */
 };
 void fs_usage(const struct fs *fs, struct fs_usage *out);
+/* Returns fs_usage.bytes, with each packed extent counted by its stored length. */
+uint64_t fs_stored_bytes(const struct fs *fs);
+/* Whether writers should pack their data. Packed writes are accepted in either case, because some may be in flight. */
+bool fs_compression(const struct fs *fs);
+int fs_set_compression(struct fs *fs, bool on);
 /* Returns the bytes that fallocate has reserved and that have not been written yet. They are part of fs_usage.bytes. */
 uint64_t fs_reserved(const struct fs *fs);
 /* Returns how many bytes of the range are neither written nor reserved, or an error. */
@@ -214,6 +229,9 @@ int fs_setflags(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t 
  * (index and offset; -EINVAL if they reach beyond 4 GiB of the entry). */
 int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append, struct slice data,
              struct fs_loc loc, struct fs_attr *out, uint64_t *at);
+/* The same for the blocks of a packed write. It needs LEVEL_0_9. */
+int fs_write_packed(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append,
+                    const struct fs_pack *pack, struct fs_loc loc, struct fs_attr *out, uint64_t *at);
 /* fallocate(2): mode as there (0, KEEP_SIZE, PUNCH_HOLE|KEEP_SIZE, ZERO_RANGE); EOPNOTSUPP for others. */
 int fs_fallocate(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint32_t mode, uint64_t off, uint64_t len,
                  struct fs_attr *out);
@@ -289,13 +307,13 @@ void fs_live_ranges(const struct fs *fs, uint64_t index, void (*emit)(void *ctx,
 void fs_all_ranges(const struct fs *fs, void (*emit)(void *ctx, uint64_t index, uint32_t off, uint32_t len), void *ctx);
 /* Adds up the payload of the entries from `first` on, until it reaches `max_bytes` or entry `last`. Returns that entry. */
 uint64_t fs_live_span(const struct fs *fs, uint64_t first, uint64_t last, uint64_t max_bytes, uint64_t *bytes);
-/* Whose it is: the extents of all files that are in the log, `off` in the file, file by file from *at on (zeroed: the first)
+/* Whose it is: the extents of all files that are in the log, file by file from *at on (zeroed: the first)
  * until emit returns false or max files and extents were looked at. True: there may be more; *at is where to go on, where
  * emit returned false with that same extent. The pseudo files of FS_INO_RETAINED come last. */
 struct fs_extent_at {
     uint64_t ino, off;
 };
-typedef bool fs_extent_fn(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len);
+typedef bool fs_extent_fn(void *ctx, uint64_t ino, const struct fs_piece *extent);
 bool fs_some_extents(const struct fs *fs, struct fs_extent_at *at, uint32_t max, fs_extent_fn *emit, void *ctx);
 
 /* Walks everything and checks what must hold between the rows (link counts, parents, extents against payload

@@ -48,7 +48,7 @@ bool fs__saved_find(const struct omap *map, struct slice key, uint32_t id, struc
 static bool has_payload(const struct fs *fs, struct slice key, struct slice value, struct extent *e)
 {
     return key.p[0] == ROW_EXTENT && fs__extent_decode(key, value, e) == 0 && fs__extent_in_log(e) &&
-           fs__payload_check(fs->map, e->loc, e->len, true) == 0;
+           fs__payload_check(fs->map, e->loc, fs__extent_stored(e), true) == 0;
 }
 
 /* ---- saving ---- */
@@ -80,7 +80,7 @@ static void save(struct fs *fs, struct slice key, const struct slice *value, uin
     }
     omap_put(fs->map, fs__saved_key(&k, key, id), buf_slice(&row));
     buf_free(&row);
-    if (refers) fs__payload_adjust(fs, e.loc, e.len, REFERENCE_SAVED);
+    if (refers) fs__payload_adjust(fs, e.loc, fs__extent_stored(&e), REFERENCE_SAVED);
     fs->freed++;
 }
 
@@ -144,7 +144,7 @@ static void drop(struct fs *fs, struct slice saved_key, const struct saved_row *
     struct extent e;
     bool refers = row->present && has_payload(fs, row->key, row->value, &e);
     omap_del(fs->map, saved_key);
-    if (refers) fs__payload_adjust(fs, e.loc, e.len, -REFERENCE_SAVED);
+    if (refers) fs__payload_adjust(fs, e.loc, fs__extent_stored(&e), -REFERENCE_SAVED);
 }
 
 /* Examines the last saved row before the cursor and moves the cursor there. Returns false if there is none. Going

@@ -20,7 +20,7 @@ static void emit_hole(struct reading *r, uint64_t to)
 static void emit_extent(struct reading *r, const struct extent *e)
 {
     struct extent part = fs__extent_part(e, r->pos, r->end);
-    struct fs_piece p = {.kind = FS_PIECE_LOG, .file_off = part.off, .len = part.len, .loc = part.loc};
+    struct fs_piece p = fs__extent_piece(&part);
     if (part.inlined) {
         p.kind = FS_PIECE_INLINE;
         p.loc = (struct fs_loc){0};

@@ -3,8 +3,9 @@
 #include "fs/protect.h"
 #include "fs/quota.h"
 
-int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append, struct slice data,
-             struct fs_loc loc, struct fs_attr *out, uint64_t *at)
+/* With `pack`, only the length of `data` is used. */
+static int write_range(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append, struct slice data,
+                       const struct fs_pack *pack, struct fs_loc loc, struct fs_attr *out, uint64_t *at)
 {
     struct data d;
     int err = fs__data_init(&d, fs, ino);
@@ -16,7 +17,8 @@ int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off
     if (err) return err;
     if (data.n) {
         uint64_t size = max_u64(d.inode.a.size, off + data.n);
-        err = fs__data_plan_write(&d, fs, off, data, loc, size);
+        err = pack ? fs__data_plan_extent(&d, fs, &(struct extent){.off = off, .len = pack->plain, .loc = loc, .pack = *pack})
+                   : fs__data_plan_write(&d, fs, off, data, loc, size);
         if (!err) err = fs__quota_plan(fs, ctx, &d);
         if (!err) {
             fs__data_apply(&d, fs, ctx, size, off, off + data.n);
@@ -28,6 +30,20 @@ int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off
     fs__attr_out(&d.inode, out);
     if (at) *at = off;
     return 0;
+}
+
+int fs_write(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append, struct slice data,
+             struct fs_loc loc, struct fs_attr *out, uint64_t *at)
+{
+    return write_range(fs, ctx, ino, off, append, data, NULL, loc, out, at);
+}
+
+int fs_write_packed(struct fs *fs, const struct fs_ctx *ctx, uint64_t ino, uint64_t off, bool append,
+                    const struct fs_pack *pack, struct fs_loc loc, struct fs_attr *out, uint64_t *at)
+{
+    check(pack->sizes && pack->position == 0);
+    if (fs->level < LEVEL_0_9) return -EOPNOTSUPP;
+    return write_range(fs, ctx, ino, off, append, slice_of(NULL, pack->plain), pack, loc, out, at);
 }
 
 /* `from` is the tree that holds the source. */

@@ -58,7 +58,7 @@ static struct fs_amount open_unlinked(const struct fs *fs, uint64_t account, con
     struct fs_amount open = {0};
     if (fs->local.open_unlinked) open = fs->local.open_unlinked(fs->local.open_unlinked_arg, account);
     bool is_charged = account == at->volume || account == fs_user(at->a.uid) || account == fs_group(at->a.gid);
-    if (at->a.nlink == 0 && is_charged) open.bytes = max_u64(open.bytes, at->a.blocks * BLOCK_BYTES);
+    if (at->a.nlink == 0 && is_charged) open.bytes = max_u64(open.bytes, fs__charged_bytes(fs->map, at));
     return open;
 }
 
@@ -155,7 +155,7 @@ int fs__quota_link(const struct fs *fs, const struct fs_ctx *ctx, const struct i
 {
     if (!n->linkable && fs_accounting(fs).names_by_directory) return admit_further_name(fs, ctx, n, NULL, dir);
     struct growth g = n->linkable
-                          ? growth_of(n, (struct fs_amount){n->a.blocks * BLOCK_BYTES, 1}, fs__owned_amount(fs, n))
+                          ? growth_of(n, (struct fs_amount){fs__charged_bytes(fs->map, n), 1}, fs__owned_amount(fs, n))
                           : growth_of(n, (struct fs_amount){0}, (struct fs_amount){.files = 1});
     g.at = dir;
     g.name = name;
@@ -171,10 +171,20 @@ int fs__quota_replace(const struct fs *fs, const struct fs_ctx *ctx, const struc
     return admit(fs, ctx, &g);
 }
 
+/* Overwriting parts of packed blocks adds excess. A database must be able to do that in a full account, so the excess
+ * must fit only once it is larger than the file's data. */
+static uint64_t excess_to_admit(const struct fs *fs, const struct data *d, uint64_t allocated)
+{
+    if (d->leaves || d->plan.packed.excess <= 0) return 0;
+    const uint64_t more = (uint64_t)d->plan.packed.excess;
+    return fs__excess(fs->map, d->inode.a.ino) + more > allocated ? more : 0;
+}
+
 int fs__quota_plan(const struct fs *fs, const struct fs_ctx *ctx, const struct data *d)
 {
     uint64_t kept = d->leaves ? 0 : fs__allocated(&d->inode);
-    return fs__quota_replace(fs, ctx, &d->inode, kept - min_u64(kept, d->plan.bytes_gone) + d->plan.bytes_come);
+    uint64_t allocated = kept - min_u64(kept, d->plan.bytes_gone) + d->plan.bytes_come;
+    return fs__quota_replace(fs, ctx, &d->inode, allocated + excess_to_admit(fs, d, allocated));
 }
 
 int fs__quota_xattr(const struct fs *fs, const struct fs_ctx *ctx, const struct inode *n, struct slice name,

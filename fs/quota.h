@@ -42,6 +42,8 @@ void fs__further_names_put(struct omap *map, uint64_t dir, uint64_t count);
 
 /* The root of a volume is charged like an inode outside of it. */
 struct fs_payers fs__payers_of_inode(const struct omap *map, const struct inode *n);
+/* Returns the bytes that every account of the inode is charged for its data. */
+uint64_t fs__charged_bytes(const struct omap *map, const struct inode *n);
 /* Returns what the inode's user and group are charged. */
 struct fs_amount fs__owned_amount(const struct fs *fs, const struct inode *n);
 
@@ -52,6 +54,8 @@ uint64_t fs__xattr_charge(struct slice name, struct slice value);
 void fs__account_inode(struct omap *map, const struct inode *next);
 void fs__account_removal(struct omap *map, uint64_t ino);
 void fs__account_xattr(struct omap *map, uint64_t ino, struct slice name, const struct slice *value);
+/* Records a change of the packed extents of a file, and charges for their excess. */
+void fs__account_packed(struct omap *map, uint64_t ino, struct fs_packed_sums change);
 /* Changes the number of further names in a directory. */
 void fs__account_names(struct omap *map, struct fs_accounting *state, uint64_t dir, int64_t more);
 /* Charges an inode that the count has just passed to its owner and group. Returns the bytes of its attributes. */

@@ -30,7 +30,9 @@ bool fs__some_retained(const struct fs *fs, struct fs_extent_at *at, uint32_t ma
         if (run.hi <= at->off) continue;
         if (max-- == 0) return true;
         struct fs_loc loc = {.index = index, .off = (uint32_t)max_u64(run.lo, at->off)};
-        if (fs__is_retained(run.refs) && !emit(ctx, at->ino, loc.off, loc, (uint32_t)(run.hi - loc.off))) return true;
+        const struct fs_piece piece = {
+            .kind = FS_PIECE_LOG, .file_off = loc.off, .len = (uint32_t)(run.hi - loc.off), .loc = loc};
+        if (fs__is_retained(run.refs) && !emit(ctx, at->ino, &piece)) return true;
         at->off = run.hi;
     }
     return false;

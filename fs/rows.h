@@ -63,6 +63,7 @@
     X(STANDBY, 'w') /* kv/store/standby.h */ \
     X(SITE, '{') /* kv/store/site.h */ \
     X(ENTRY_SESSIONS, '|') /* kv/store/entry_rows.h */ \
+    X(PACKING, '}') /* fs/packing.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
     X(FORK, 'y') /* kv/store/forks.h */ \
     X(CLEARED, 'z') /* kv/store/cleared.h */

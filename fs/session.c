@@ -133,6 +133,9 @@ void fs__leave_contents(struct fs *fs, struct inode *n, struct counters *c)
     old.spot = (struct omap_spot){0};
     c->files++;
     fs__inode_put(fs->map, &old);
+    const int64_t excess = (int64_t)fs__excess(fs->map, n->a.ino);
+    fs__account_packed(fs->map, n->a.ino, (struct fs_packed_sums){.excess = -excess});
+    fs__account_packed(fs->map, old.a.ino, (struct fs_packed_sums){.excess = excess});
     fs__counters_put(fs->map, c);
     owe(fs->map, 0, old.a.ino);
     fs__hidden_move(fs, n->contents, old.a.ino);
@@ -316,7 +319,7 @@ bool fs_session_holdings(const struct fs *fs, uint64_t session, uint64_t account
         if (!fs__key_second(omap_iter_key(&it), &ino) || omap_get(seen, number, &none)) continue;
         if (fs__inode_get(fs->map, ino, &n) || (account && !is_charged_to(fs, &n, account))) continue;
         omap_put(seen, number, (struct slice){0});
-        sum->bytes += account > FS_DEFAULT_ACCOUNT ? fs__owned_amount(fs, &n).bytes : n.a.blocks * BLOCK_BYTES;
+        sum->bytes += account > FS_DEFAULT_ACCOUNT ? fs__owned_amount(fs, &n).bytes : fs__charged_bytes(fs->map, &n);
         sum->files++;
     }
     return true;

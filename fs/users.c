@@ -27,13 +27,28 @@ static void report_file(struct file_walk *w)
     w->bytes = 0;
 }
 
-static bool visit_extent(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+/* Returns the bytes of the file that depend on matching ones. */
+static uint32_t matching_bytes(const struct fs_search *search, const struct fs_piece *extent)
+{
+    uint32_t bytes = search->matches(search->ctx, extent->loc, fs_piece_stored(extent).bytes);
+    if (!bytes || !extent->pack.sizes) return bytes;
+    if (bytes == extent->pack.stored.bytes) return extent->len;
+    bytes = 0;
+    for (uint32_t at = 0; at < extent->len;) {
+        const struct fs_piece block = fs_piece_block(extent, at);
+        if (search->matches(search->ctx, block.loc, block.pack.stored.bytes)) bytes += block.len;
+        at += block.len;
+    }
+    return bytes;
+}
+
+static bool visit_extent(void *ctx, uint64_t ino, const struct fs_piece *extent)
 {
     struct file_walk *w = ctx;
     if (ino & FS_INO_RETAINED) return false;
     if (ino != w->ino) report_file(w);
     w->ino = ino;
-    w->bytes += w->search->matches(w->search->ctx, loc, len);
+    w->bytes += matching_bytes(w->search, extent);
     return true;
 }
 
@@ -114,7 +129,7 @@ static void visit_row(const struct fs *fs, const struct fs_search *search, struc
     bool saved = row.key.p[0] == ROW_SAVED;
     if ((saved && !fs__saved_row(it, &row)) || !row.present) return;
     if (fs__extent_decode(row.key, row.value, &e) || !fs__extent_in_log(&e)) return;
-    if (!search->matches(search->ctx, e.loc, e.len)) return;
+    if (!search->matches(search->ctx, e.loc, fs__extent_stored(&e))) return;
     uint32_t newest = saved ? row.id : fs__history_showing(fs, row.key);
     if (newest) mark(fs, m, row.key, newest);
 }

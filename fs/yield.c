@@ -164,8 +164,8 @@ static void attribute_run(void *ctx, const struct run *run)
     struct slice key = fs__key_payload(&k, r->extent.loc.index, (uint32_t)run->lo), value;
     if (!fs__is_retained(run->refs)) return;
     if (run->refs == REFERENCE_SAVED) {
-        span.bytes =
-            min_u64(run->hi, (uint64_t)r->extent.loc.off + r->extent.len) - max_u64(run->lo, r->extent.loc.off);
+        span.bytes = min_u64(run->hi, (uint64_t)r->extent.loc.off + fs__extent_stored(&r->extent)) -
+                     max_u64(run->lo, r->extent.loc.off);
         add_span(r->survey, span);
         r->new_bytes += span.bytes;
         return;
@@ -193,7 +193,7 @@ static void examine_row(struct fs_yield *survey, const struct fs *fs, const stru
     r.first = first_after(survey, has_previous ? previous.id : 0, fs__key_get_id(row->key));
     r.last = end - 1;
     if (r.first < end && r.extent.loc.index > survey->pinned)
-        fs__payload_runs(fs->map, r.extent.loc, r.extent.len, attribute_run, &r);
+        fs__payload_runs(fs->map, r.extent.loc, fs__extent_stored(&r.extent), attribute_run, &r);
     if (survey->retained && r.new_bytes)
         charge(survey, fs, fs__key_get_id(row->key), survey->members[r.last].id, r.new_bytes);
 }

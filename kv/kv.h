@@ -159,6 +159,8 @@ struct kv_server_config {
     struct kv_memory (*memory)(void *arg, unsigned local);
     void *memory_arg;
     kv_hash_fn *hash;                       /* for comparisons with another cluster; may be NULL */
+    fs_compress_fn *compress;           /* may be NULL */
+    fs_expand_fn *expand;               /* Without it, compressed data cannot be read. */
     enum kv_defrag defrag;
     uint64_t band_bytes;                /* for the simulator: the largest band; 0: 1 GiB */
     bool manual_bands;                  /* for the simulator: the leader does not cut or assign bands by itself */
@@ -195,6 +197,7 @@ struct kv_client_config {
     bool gateway;                           /* it dials only `addrs`, and has a follower forward its connection */
     uint32_t ttl_ms;                    /* session expiry; 0: 60 s */
     uint32_t stage_bytes;               /* the smallest change that is staged; 0: 64 KiB, or more for a distant leader */
+    fs_compress_fn *compress;           /* for writes, while the cluster asks for that; may be NULL */
     uint64_t seed;
     const struct trace *trace;
     /* The session was lost (expired while the client could not reach the cluster): every change that was sent and not
@@ -280,6 +283,10 @@ struct kv_call {
 void kv_call(struct kv_client *c, struct kv_call *call);
 /* The same for a call that times out only after `silence_ms` without a transfer. 0 means no limit. */
 void kv_call_patiently(struct kv_client *c, struct kv_call *call, uint64_t silence_ms);
+/* Returns by how many bytes compression has shortened a call that has not ended yet. */
+size_t kv_call_savings(const struct kv_call *call);
+/* The same for an operation that has not been submitted. That takes as long as compressing it. */
+size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op);
 /* done() is called with -EINTR before this returns. A change may still happen, as after -ETIMEDOUT, but not any more once a
  * later one has been answered. */
 void kv_cancel(struct kv_client *c, struct kv_call *call);

@@ -6,13 +6,19 @@
 
 struct kv_offline_answer {
     struct kv_reply reply;
-    struct buf data;        /* that of the reply, with gaps for the bytes that are in the log */
-    struct log_read *reads; /* They fill the gaps, and have no callback yet. The caller frees them. */
+    struct buf data; /* that of the reply, with gaps for the bytes that are in the log */
+    struct log_read
+        *reads; /* The caller may run these, which have no callback yet, and sets `n` of each success to 0. */
     uint32_t nreads;
+    struct kv__result *gaps;
 };
 
 /* Answers a query of a backup, and reuses out->data. A scan or read of any session refers to the current tree. */
 void kv_offline_query(const struct kv_offline *state, const struct kv_op *op, struct kv_offline_answer *out);
+/* Must follow each query. It fills the gaps, and calls `read` for what is still missing. If that fails, the status
+ * becomes -EIO. Afterwards the answer owns only its data. */
+void kv_offline_finish(struct kv_offline_answer *answer, fs_expand_fn *expand,
+                       int (*read)(void *ctx, struct node_range range, uint8_t *out), void *ctx);
 /* Appends a struct fs_snapshot for each named snapshot, oldest first. Their names borrow from the state. */
 void kv_offline_snapshots(const struct kv_offline *state, struct buf *out);
 /* The current tree of a standby may be inconsistent. *latest gets the id of its newest copy, or 0. */

@@ -111,6 +111,11 @@ struct status_standby {
     const char *name, *error; /* error: NULL if the last transfer worked */
 };
 
+/* Keys with these prefixes name the clients and standbys that are too old to compress. They are only in status.lines.
+ */
+#define STATUS_PLAIN_CLIENT  "client_plain."
+#define STATUS_PLAIN_STANDBY "standby_plain."
+
 #define STATUS_LIST(type)                                                                                              \
     struct {                                                                                                           \
         struct type *v;                                                                                                \

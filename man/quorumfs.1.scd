@@ -39,8 +39,8 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 	Print one JSON object. Most commands that report something have this option.
 
 *--timeout* _TIME_
-	How long *token*, *copies*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the cluster, also while
-	it has no leader or no member replies. The default is 30s.
+	How long *token*, *copies*, *compression*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the
+	cluster, also while it has no leader or no member replies. The default is 30s.
 
 *-h*, *--help*
 	Print the usage of a command.
@@ -88,6 +88,9 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 
 *--writeback*
 	Mount in write-back mode; see *mount.quorumfs*(8). The printed *join* commands then have this option too.
+
+*--compression*
+	Compress new file data, as after *compression on*.
 
 *--dir* _DIR_
 	Keep everything in _DIR_ and do without systemd. Give the same option to later commands, including *leave*,
@@ -214,6 +217,9 @@ the machine.
 
 *--writeback*
 	Mount in write-back mode; see *mount.quorumfs*(8).
+
+*--compression*
+	Compress new file data, as after *compression on*.
 
 *--http* _HOST_:_PORT_
 	Serve the pages of *node --http* from a separate process that survives the loss of any node. It has the metrics
@@ -437,6 +443,15 @@ each of its members also has *witness* and *disks*.
 	For each: *id*, *witness*, *reachable*, *state* (*in*, *out* or *draining*), *held\_bytes*
 	(including new data that has not been placed), *last\_copy\_bytes*, and in *obstacle* why its data
 	cannot move
+
+## compression
+
+*compression* [*on* | *off*] [*--json*]
+	Show or set whether new file data is compressed with lz4. At first it is off, and a change needs the role admin.
+	Existing files stay as they are. The command prints the bytes of the current files beside the bytes that one copy
+	of them takes. It names connected clients and standbys that are too old to compress. See COMPRESSION.md.
+
+The JSON object has the fields *enabled*, *bytes*, *stored\_bytes*, *old\_clients* and *old\_standbys*.
 
 ## member
 

@@ -123,6 +123,7 @@ struct node_config {
     struct log_config log;                      /* cb is filled in by the node; zero fields get defaults */
     struct node_scrub_config scrub;
     uint32_t relay_bytes;                       /* the smallest command that is relayed; 0: 64 KiB */
+    bool compressed;                            /* see node_expect_compression() */
     enum format_level level;                           /* the highest to announce, to imitate an older release; 0: LEVEL_NEWEST */
     uint64_t seed;
     const struct trace *trace;
@@ -142,6 +143,10 @@ void node_accept(struct node *n, struct conn *c, struct slice hello);
 /* Leader only. Takes the reference to `data`. The command's index, or QE_NOT_LEADER, QE_BUSY (window full: try again after
  * the next applied()), -EMSGSIZE (above LOG_ENTRY_MAX), -ENOSPC is the caller's matter (node_room). */
 int64_t node_propose(struct node *n, struct blob *data);
+/* Compression makes the commands of bulk writes shorter. While it is expected, the node also relays and thins those. It
+ * relays down to this fraction of the usual size, and the caller gives node_relays() the size before compression. */
+#define NODE_COMPRESSION_FACTOR 8u
+void node_expect_compression(struct node *n, bool expected);
 /* Whether a command of this size would be relayed now: sent along a chain of followers before it is proposed. */
 bool node_relays(struct node *n, size_t bytes);
 /* Starts relaying a command, and returns the id of the transfer, 0 if it is not relayed, or QE_BUSY until relayed() is next

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "kv/store/txn.h"
+#include "sim/codec.h"
 #include "sim/watchers.h"
 #include "sim/witness.h"
 
@@ -102,6 +103,17 @@ static bool same_transaction(struct slice asked, struct slice did)
     return same;
 }
 
+static bool unpacks_to(const struct kv_op *did, struct slice asked)
+{
+    struct buf data = {0}, encoded = {0};
+    const struct kv_op plain = sim_unpacked(did, &data);
+    kv_op_encode(&plain, &encoded, NULL);
+    bool same = slice_eq(buf_slice(&encoded), asked);
+    buf_free(&data);
+    buf_free(&encoded);
+    return same;
+}
+
 /* The command in the log is what was asked for: literally, but for compare-and-set and transactions, which the leader
  * rewrites, refusals, and the nothing that settles what was given up. */
 static void same_command(struct witness *w, const struct sim_record *r, struct slice op)
@@ -111,6 +123,7 @@ static void same_command(struct witness *w, const struct sim_record *r, struct s
     if (kv__refusal(op, &err) || slice_eq(op, buf_slice(&r->op))) return;
     if (kv_op_decode(op, &did) || kv_op_decode(buf_slice(&r->op), &asked))
         sim__wrong(w, r, "a command in the log that cannot be decoded");
+    if (did.table.n && unpacks_to(&did, buf_slice(&r->op))) return;
     if (did.code == KV_RELEASE && did.data.n == 0 && r->returned && !r->known) return;
     if (did.code == KV_TXN && asked.code == KV_TXN && same_transaction(asked.data, did.data)) return;
     if (did.code == KV_CAS && asked.code == KV_CAS && slice_eq(did.name, asked.name) && slice_eq(did.data, asked.data))
@@ -164,15 +177,19 @@ static void outcome(void *arg, uint32_t pos, enum kv__outcome what, enum kv_code
     if (pos + 1 < w->nrecords) sim__before_record(w, &w->records[pos + 1]);
 }
 
+static int read_applied(void *cluster, struct node_range range, uint8_t *out)
+{
+    struct sim_cluster *c = cluster;
+    const struct sim_applied *a = sim_applied_at(c->checks, range.index);
+    if (!a->data || range.off + range.n > a->data->n)
+        sim_fail(c, "file bytes lie outside the log: entry %llu", (unsigned long long)range.index);
+    memcpy(out, a->data->p + range.off, range.n);
+    return 0;
+}
+
 static void fill_in(struct witness *w, struct kv__result *res)
 {
-    for (uint32_t i = 0; i < res->npieces; i++) {
-        const struct kv__piece *p = &res->pieces[i];
-        const struct sim_applied *a = sim_applied_at(w->cluster->checks, p->index);
-        if (!a->data || p->off + p->len > a->data->n)
-            sim_fail(w->cluster, "file bytes lie outside the log: entry %llu", (unsigned long long)p->index);
-        memcpy(res->data.p + p->at, a->data->p + p->off, p->len);
-    }
+    if (kv__result_fill(res, 0, sim_expand, read_applied, w->cluster)) sim_fail(w->cluster, "a file has an invalid block");
 }
 
 const struct kv_reply *sim__get(struct witness *w, struct slice key, struct kv__result *res)

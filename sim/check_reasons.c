@@ -141,9 +141,9 @@ static void count_live(void *ctx, uint32_t off, uint32_t len)
 
 static bool is_whole(const struct witness *w, const struct kv__piece *piece)
 {
-    struct part p = {.off = piece->off, .end = piece->off + piece->len};
+    struct part p = {.off = piece->off, .end = piece->off + piece->stored.bytes};
     fs_live_ranges(&w->store->fs, piece->index, count_live, &p);
-    return p.live == piece->len;
+    return p.live == piece->stored.bytes;
 }
 
 /* Judges those that had been answered before entry `index` was asked for. */

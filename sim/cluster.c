@@ -17,6 +17,7 @@
 #include "sim/box.h"
 #include "sim/check_bands.h"
 #include "sim/check_log.h"
+#include "sim/codec.h"
 #include "sim/stores.h"
 #include "sim/story.h"
 
@@ -317,6 +318,8 @@ static int bring_up(struct sim_server *s, struct buf *why)
     kc.memory = measure_memory;
     kc.memory_arg = s;
     kc.hash = weak_hash;
+    kc.compress = sim_compress;
+    kc.expand = sim_expand;
     kc.manual_bands = c->opt.copies && !c->opt.placement.copies;
     kc.band_bytes = c->opt.placement.copies ? BAND_BYTES : 0;
     err = kv_server_new(&s->gate.door, sim_net_door(c->net, s->at), sim_clock(c->world, s->at), &kc, &s->kv, why);

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "sim/check_history.h"
+#include "sim/codec.h"
 #include "sim/feature_ops.h"
 #include "sim/story.h"
 #include "sim/watchers.h"
@@ -111,6 +112,7 @@ static struct slice any_bytes(struct sim_load *l, struct buf *b, const char *tag
     buf_append(b, tag, strlen(tag));
     uint8_t *p = buf_extend(b, n);
     for (size_t i = 0; i < n; i++) p[i] = (uint8_t)(x = x * 6364136223846793005ull + 1442695040888963407ull, x >> 56);
+    if (sim_compresses(l->cluster->opt.seed)) sim_mix_data(p, n);
     return buf_slice(b);
 }
 
@@ -557,6 +559,12 @@ static bool owed_operation(struct client *c, struct call *call, struct kv_op *op
     return true;
 }
 
+static bool switches_compression(struct sim_load *l)
+{
+    if (!sim_compresses(l->cluster->opt.seed) || sim_level_in_use(l->cluster) < LEVEL_0_9) return false;
+    return prng_chance(&l->rng, l->history.n < 30 ? 30 : 2);
+}
+
 static void begin(struct client *c, struct call *call)
 {
     struct sim_load *l = c->load;
@@ -566,6 +574,8 @@ static void begin(struct client *c, struct call *call)
         call->last = c->left == 1;
         if (call->last)
             append_token(c, call, &op);
+        else if (switches_compression(l))
+            op = (struct kv_op){.code = KV_COMPRESSION_SET, .mode = prng_chance(&l->rng, 75)};
         else if (l->opt.features && feature_operation(c, call, &op))
             check(op.code);
         else if (l->opt.snapshots && prng_chance(&l->rng, 10))
@@ -646,6 +656,7 @@ static void client_start(struct client *c)
                                    .session_lost = on_lost,
                                    .arg = c};
     unsigned proc = SIM_CLIENT_PROC + c->at;
+    cfg.compress = sim_compress;
     cfg.stage_bytes = cl->opt.node.relay_bytes;
     if (l->opt.staging && !c->kv) sim_share_machine(cl->net, proc, c->at % cl->opt.n);
     c->kv = kv_client_new(sim_net_door(cl->net, proc), sim_clock(cl->world, proc), &cfg);

@@ -143,12 +143,31 @@ int standby__pace(struct standby_link *link, uint64_t bytes)
     return start > now ? standby__site_failed(link, link->source, standby_sleep(link->source, start - now)) : 0;
 }
 
+void standby__pace_refund(struct standby_link *link, uint64_t bytes)
+{
+    if (link->settings.rate) link->paced_until -= min_u64(link->paced_until, bytes * NS_PER_S / link->settings.rate);
+}
+
+bool standby__moves_blocks(const struct standby_link *link)
+{
+    return level_min(kv_client_level(link->source->client), kv_client_level(link->standby->client)) >= LEVEL_0_9;
+}
+
+static void put_flags(const struct standby_link *link, struct buf *report)
+{
+    const int damage = !link->knows_damage ? KV_REPORT_DAMAGE_UNKNOWN : link->damaged ? KV_REPORT_DAMAGED : 0;
+    if (standby__moves_blocks(link))
+        put_u8(report, (uint8_t)(damage | KV_REPORT_TAKES_BLOCKS));
+    else if (link->knows_damage && kv_client_level(link->source->client) >= LEVEL_0_8)
+        put_u8(report, (uint8_t)damage);
+}
+
 int standby__report(struct standby_link *link, uint64_t *has)
 {
     struct buf progress = {0};
     const struct kv_standby_progress shown = kv_site_progress(&link->of_standby.state);
     kv_standby_progress_encode(&shown, &progress);
-    if (link->knows_damage && kv_client_level(link->source->client) >= LEVEL_0_8) put_u8(&progress, link->damaged);
+    put_flags(link, &progress);
     const struct kv_op op = {.code = KV_STANDBY_REPORT,
                              .name = slice_of(link->settings.machine, IDENTITY_ID_BYTES),
                              .data = buf_slice(&progress)};

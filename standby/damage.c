@@ -16,17 +16,43 @@ static bool has_time(const struct standby_link *link, uint64_t fetched)
     return !fetched || clock_now(link->source->clock) - link->refetched_at < REFETCH_NS;
 }
 
-static int refetch_range(struct standby_link *link, uint32_t snapshot, const struct kv_damage *damage,
+static int supply(struct standby_link *link, struct fs_loc loc, struct slice stored, uint64_t *fetched)
+{
+    const struct kv_op op = {.code = KV_STANDBY_SUPPLY, .off = loc.index, .off2 = loc.off, .data = stored};
+    int err = standby_ask(link->standby, &op, NULL, NULL);
+    if (!err) *fetched += stored.n;
+    return err;
+}
+
+/* The source may have the same contents plain or in other blocks, which cannot replace the lost ones. */
+static int supply_blocks(struct standby_link *link, const struct fs_piece *lost, struct slice segments,
                          uint64_t *fetched)
 {
+    struct reader in = reader_of(segments);
+    struct kv_segment theirs;
+    int err = 0;
+    for (uint32_t at = 0; !err && at < lost->len; at += theirs.len) {
+        if (!kv_segment_next(&in, lost->len - at, &theirs)) return QE_FRAME;
+        const struct fs_piece own = fs_piece_part(lost, at, theirs.len);
+        if (fs_pack_same_blocks(&own.pack, &theirs.pack)) err = supply(link, own.loc, theirs.stored, fetched);
+    }
+    return err;
+}
+
+static int refetch_range(struct standby_link *link, uint32_t snapshot, const struct kv_damage *damage,
+                         struct fs_pack pack, uint64_t *fetched)
+{
+    const struct fs_piece lost = {
+        .kind = FS_PIECE_LOG, .len = (uint32_t)damage->range.len, .loc = damage->loc, .pack = pack};
     struct buf data = {0};
-    int err = standby__pace(link, damage->range.len);
-    if (!err) err = standby__read_range(link, snapshot, &damage->range, &data);
-    if (!err && data.n != damage->range.len) err = QE_FRAME;
-    const struct kv_op op = {
-        .code = KV_STANDBY_SUPPLY, .off = damage->loc.index, .off2 = damage->loc.off, .data = buf_slice(&data)};
-    if (!err) err = standby_ask(link->standby, &op, NULL, NULL);
-    if (!err) *fetched += data.n;
+    int err = standby__pace(link, fs_piece_stored(&lost).bytes);
+    if (!err)
+        err =
+            standby__read_range(link, snapshot, &damage->range, pack.sizes ? STANDBY_ALL_BLOCKS : STANDBY_PLAIN, &data);
+    if (!err && pack.sizes)
+        err = supply_blocks(link, &lost, buf_slice(&data), fetched);
+    else if (!err)
+        err = data.n == lost.len ? supply(link, lost.loc, buf_slice(&data), fetched) : QE_FRAME;
     buf_free(&data);
     return err == -EIO ? 0 : err;
 }
@@ -47,19 +73,22 @@ static int probe_range(struct standby_link *link, uint32_t snapshot, const struc
 static int refetch_snapshot(struct standby_link *link, const struct standby_match *match, uint64_t *fetched,
                             bool *found)
 {
+    const enum kv_code code = standby__moves_blocks(link) ? KV_STANDBY_LOSSES : KV_STANDBY_DAMAGE;
     struct kv_damage damage = {0};
     struct buf page = {0};
     int err = 0;
     while (!err && damage.range.ino < FS_INO_END && has_time(link, *fetched)) {
-        const struct kv_op op = {
-            .code = KV_STANDBY_DAMAGE, .ino = damage.range.ino, .off = damage.range.off, .off2 = match->own.id};
+        const struct kv_op op = {.code = code, .ino = damage.range.ino, .off = damage.range.off, .off2 = match->own.id};
         buf_clear(&page);
         err = standby_ask(link->standby, &op, NULL, &page);
         for (struct reader in = reader_of(buf_slice(&page)); !err && has_time(link, *fetched);) {
             if (!kv_damage_next(&in, &damage)) err = QE_FRAME;
+            struct fs_pack pack = {0};
+            if (code == KV_STANDBY_LOSSES) pack = kv_optional_pack_decode(&in, damage.range.len);
+            if (in.bad) err = QE_FRAME;
             if (err || !damage.range.len) break;
             if (damage.loc.index)
-                err = refetch_range(link, match->theirs.id, &damage, fetched);
+                err = refetch_range(link, match->theirs.id, &damage, pack, fetched);
             else if (found)
                 err = probe_range(link, match->own.id, &damage.range, found);
         }

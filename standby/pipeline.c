@@ -28,6 +28,7 @@ struct standby_pipeline {
     int (*review)(void *ctx);
     void *ctx;
     uint64_t batch_bytes;
+    enum standby_form form;
     /* Batches are numbered. Those from `importing` on are with the standby, and those from `reading` on with the
      * source. */
     uint64_t importing, reading, filling;
@@ -52,6 +53,7 @@ struct standby_pipeline *standby__pipeline_new(struct standby_link *link, int (*
     p->review = review;
     p->ctx = ctx;
     p->state = &link->of_standby.state;
+    p->form = standby__moves_blocks(link) ? STANDBY_SEGMENTS : STANDBY_PLAIN;
     p->batch_bytes = FS_DELTA_DATA_MAX;
     while (link->settings.rate && p->batch_bytes > max_u64(link->settings.rate / PACED_BATCHES_PER_S, PACED_BYTES_MIN))
         p->batch_bytes /= 2;
@@ -66,18 +68,24 @@ void standby__pipeline_free(struct standby_pipeline *p)
 
 /* ---- reading ---- */
 
-static struct kv_op read_op(uint32_t snapshot, const struct buf *ranges, uint64_t bytes)
+static struct kv_op read_op(uint32_t snapshot, const struct buf *ranges, uint64_t bytes, enum standby_form form)
 {
+    if (form != STANDBY_PLAIN)
+        return (struct kv_op){.code = KV_DELTA_READ,
+                              .off2 = snapshot,
+                              .len = bytes,
+                              .flags = form == STANDBY_ALL_BLOCKS ? KV_DELTA_ALL_BLOCKS : 0,
+                              .data = buf_slice(ranges)};
     return (struct kv_op){
         .code = KV_SNAPSHOT_READ, .off = KV_SNAPSHOT_NAMED | snapshot, .len = bytes, .data = buf_slice(ranges)};
 }
 
 int standby__read_range(struct standby_link *link, uint32_t snapshot, const struct kv_file_range *range,
-                        struct buf *out)
+                        enum standby_form form, struct buf *out)
 {
     struct buf ranges = {0};
     kv_file_range_encode(range, &ranges);
-    const struct kv_op op = read_op(snapshot, &ranges, range->len);
+    const struct kv_op op = read_op(snapshot, &ranges, range->len, form);
     int err = standby_ask(link->source, &op, NULL, out);
     buf_free(&ranges);
     return err;
@@ -132,7 +140,7 @@ static int read_one_by_one(struct standby_pipeline *p, struct batch *batch)
     for (struct reader in = reader_of(buf_slice(&batch->records)); !err && fs_record_next(&in, &record);) {
         const struct kv_file_range range = {record.ino, record.off, record.len};
         if (record.kind == FS_RECORD_DATA)
-            err = standby__read_range(p->link, p->state->progress.target.id, &range, &batch->read.data);
+            err = standby__read_range(p->link, p->state->progress.target.id, &range, p->form, &batch->read.data);
         if (err == -EIO) {
             err = leave_out(p->link, &range);
             record.kind = p->link->settings.skip_damaged ? FS_RECORD_HOLE : FS_RECORD_MISSING;
@@ -146,6 +154,47 @@ static int read_one_by_one(struct standby_pipeline *p, struct batch *batch)
     return err;
 }
 
+/* Appends a record and the stored bytes for each segment of a FS_RECORD_DATA. */
+static bool split_record(struct fs_record record, struct reader *segments, struct buf *records, struct buf *data)
+{
+    uint8_t table[FS_PACK_ENCODED_MAX];
+    struct kv_segment segment;
+    for (const uint64_t end = record.off + record.len; record.off < end; record.off += record.len) {
+        if (!kv_segment_next(segments, end - record.off, &segment)) return false;
+        record.kind = segment.pack.sizes ? FS_RECORD_PACKED : FS_RECORD_DATA;
+        record.len = segment.len;
+        if (segment.pack.sizes) record.value = slice_of(table, (size_t)(fs_pack_put(table, &segment.pack) - table));
+        fs_record_encode(&record, records);
+        put_bytes(data, segment.stored);
+    }
+    return true;
+}
+
+/* Turns the records and the segments that were read into those of an import. */
+static int take_segments(struct standby_link *link, struct batch *batch)
+{
+    struct buf records = {0}, data = {0};
+    struct reader segments = reader_of(buf_slice(&batch->read.data));
+    struct fs_record record;
+    bool valid = true;
+    buf_reserve(&data, batch->read.data.n);
+    for (struct reader in = reader_of(buf_slice(&batch->records)); valid && fs_record_next(&in, &record);) {
+        if (record.kind == FS_RECORD_DATA)
+            valid = split_record(record, &segments, &records, &data);
+        else
+            fs_record_encode(&record, &records);
+    }
+    valid = valid && reader_done(&segments) && data.n <= batch->data_bytes;
+    buf_free(&batch->records);
+    buf_free(&batch->read.data);
+    batch->records = records;
+    batch->read.data = data;
+    if (!valid) return QE_FRAME;
+    link->fetched_bytes -= batch->data_bytes - data.n;
+    standby__pace_refund(link, batch->data_bytes - data.n);
+    return 0;
+}
+
 /* ---- importing ---- */
 
 static int start_import(struct standby_pipeline *p)
@@ -154,7 +203,8 @@ static int start_import(struct standby_pipeline *p)
     struct buf cursor = {0};
     int err = batch->data_bytes ? standby__finish(&batch->read) : 0;
     if (err == -EIO) err = read_one_by_one(p, batch);
-    if (!err && batch->read.data.n != batch->data_bytes) err = QE_FRAME;
+    if (!err && p->form == STANDBY_PLAIN && batch->read.data.n != batch->data_bytes) err = QE_FRAME;
+    if (!err && p->form == STANDBY_SEGMENTS && batch->data_bytes) err = take_segments(p->link, batch);
     if (err) return standby__site_failed(p->link, p->link->source, err);
     fs_position_encode(&batch->cursor, &cursor);
     const struct kv_op op = {.code = KV_STANDBY_IMPORT,
@@ -236,7 +286,7 @@ static int send_batch(struct standby_pipeline *p)
         if (!err) err = run_review(p);
     }
     if (err) return err;
-    const struct kv_op op = read_op(p->state->progress.target.id, &batch->ranges, batch->data_bytes);
+    const struct kv_op op = read_op(p->state->progress.target.id, &batch->ranges, batch->data_bytes, p->form);
     if (batch->data_bytes) standby__start(&batch->read, link->source, &op);
     link->fetched_bytes += batch->data_bytes;
     batch->cursor = p->state->cursor;

@@ -21,9 +21,15 @@ void standby__pipeline_skip(struct standby_pipeline *p);
 /* Waits until the standby has applied everything. */
 int standby__pipeline_drain(struct standby_pipeline *p);
 
+enum standby_form {
+    STANDBY_PLAIN,
+    STANDBY_SEGMENTS,   /* see struct kv_segment; this form and the next need standby__moves_blocks() */
+    STANDBY_ALL_BLOCKS, /* the same with KV_DELTA_ALL_BLOCKS */
+};
+
 /* Appends one range of a snapshot of the source to `out`, which may be NULL. */
 int standby__read_range(struct standby_link *link, uint32_t snapshot, const struct kv_file_range *range,
-                        struct buf *out);
+                        enum standby_form form, struct buf *out);
 /* Fails with -EIO, and a message about a file that the source cannot read. */
 int standby__unreadable(struct standby_link *link, uint64_t ino);
 

@@ -255,7 +255,7 @@ bool standby__plan_switch(struct standby_plan *plan, int err)
     if (err != -EIO && err != -ENOSPC && err != -ECANCELED) return false;
     if (standby__load_standby(link) || kv_same_snapshot(state->progress.target, newest)) return false;
     if (err == -EIO) {
-        err = standby__read_range(link, newest.id, &link->unreadable, NULL);
+        err = standby__read_range(link, newest.id, &link->unreadable, STANDBY_PLAIN, NULL);
         return (!err || err == -ENOENT || err == -EINVAL) && begin_transfer(plan) == 0;
     }
     if (err == -ENOSPC && !newest_may_fit(plan)) return false;

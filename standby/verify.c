@@ -25,7 +25,8 @@ static int report_once(void *ctx, const struct fs_record *record, bool unreadabl
     standby__path(v->link, record->ino, &path);
     const struct kv_file_range range = {record->ino, record->off, record->len};
     if (!unreadable && record->kind == FS_RECORD_DATA)
-        unreadable = standby__read_range(v->link, v->link->of_standby.state.progress.origin.id, &range, NULL) == -EIO;
+        unreadable = standby__read_range(v->link, v->link->of_standby.state.progress.origin.id, &range, STANDBY_PLAIN,
+                                         NULL) == -EIO;
     v->report(v->ctx, buf_slice(&path), unreadable);
     buf_free(&path);
     return 0;

@@ -4,6 +4,7 @@ util_sources = files(
   'fatal.c',
   'file.c',
   'interrupt.c',
+  'lz4_block.c',
   'memory.c',
   'mounts.c',
   'node_census.c',

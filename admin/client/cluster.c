@@ -5,6 +5,7 @@
 #include "admin/client/identity.h"
 #include "admin/client/mount_table.h"
 #include "admin/client/machine.h"
+#include "util/lz4_block.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -224,6 +225,7 @@ void cli_client_open(struct cli_client *c, const struct cluster *cluster, const 
     io_trace_fd(&c->trace, STDERR_FILENO, TRACE_ERROR);
     struct kv_client_config config = {
         .addrs = addrs, .naddrs = cluster->n, .name = name, .seed = io_random(), .trace = &c->trace};
+    config.compress = lz4_block_compress;
     gethostname(config.host, sizeof config.host - 1);
     c->kv = kv_client_new(io_net(c->loop), io_clock(c->loop), &config);
 }

@@ -6,6 +6,7 @@ cluster_sources = files(
   'catch_up.c',
   'cluster.c',
   'cluster_spec.c',
+  'compression.c',
   'copies.c',
   'diagnose.c',
   'enroll.c',

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "kv/offline.h"
+#include "util/lz4_block.h"
 
 struct query {
     struct recover_reader *reader;
@@ -45,19 +46,22 @@ static void *start(struct backup_offline *offline, const struct kv_op *op, struc
     return q;
 }
 
+static int seek_range(void *data, struct node_range range, uint8_t *out)
+{
+    return recover_read(data, range, out) ? 0 : -EIO;
+}
+
 static void finish(void *query, struct kv_reply *reply, struct buf *data)
 {
     struct query *q = query;
-    const struct kv_offline_answer *a = &q->answer;
+    struct kv_offline_answer *a = &q->answer;
     while (q->pending && !survivors_of(q)->err) survivors_wait(survivors_of(q));
     *reply = (struct kv_reply){.status = -ECANCELED};
     if (q->pending) return; /* The failed log still refers to the query. */
+    kv_offline_finish(a, lz4_block_expand, seek_range, q->reader->data);
     *reply = a->reply;
     *data = a->data;
-    for (const struct log_read *r = a->reads; r < a->reads + a->nreads && !reply->status; r++)
-        if (!recover_read(q->reader->data, (struct node_range){r->index, r->off, r->n}, r->p)) reply->status = -EIO;
     q->reader->met_loss |= reply->status == -EIO;
-    free(a->reads);
     free(q);
 }
 

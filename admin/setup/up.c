@@ -7,6 +7,7 @@
  * `up` starts what does not run, so it also continues after `down`, a crash or a power cut; `down` stops what these
  * locks name and nothing else. */
 #include "admin/setup/up.h"
+#include "admin/client/compression.h"
 #include "admin/client/identity.h"
 #include "admin/monitor/monitor.h"
 #include "admin/client/mount_record.h"
@@ -298,7 +299,7 @@ static int up_machine(const struct up_args *a)
     if (lock < 0) return EXIT_FAILED;
     int code = setup_up(a->dir, &(struct setup_up){a->http, a->wait_ms, a->no_mount, a->writeback});
     close(lock);
-    return code;
+    return code || !a->compression ? code : compression_enable("up", a->dir);
 }
 
 int up_run(const struct up_args *args)
@@ -318,6 +319,7 @@ int up_run(const struct up_args *args)
     cli_client_close(&nodes.client);
     buf_free(&nodes.members);
     if (!code && geteuid() != 0) up_own_root(&cluster);
+    if (!code && a.compression) code = compression_enable("up", dir);
     if (!code && !a.no_mount) {
         code = up_start_mount(dir, machine_path(dir, "mnt").text, &(struct up_mount){a.writeback, .wait_ms = a.wait_ms});
         if (code) notice("the cluster keeps running; repeat the command, or stop it with `quorumfs down` and the same --dir");

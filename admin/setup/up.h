@@ -10,7 +10,7 @@
 struct up_args {
     const char *dir, *http;
     uint64_t nodes, wait_ms;
-    bool no_mount, writeback;
+    bool no_mount, writeback, compression;
 };
 
 /* Starts whatever is not running in the directory. Returns an exit code. */

@@ -156,6 +156,9 @@ static void warn_if_too_small(struct standby_link *link)
 {
     struct kv_statfs source, standby;
     if (!ask_space(link->source, &source) || !ask_space(link->standby, &standby)) return;
+    const struct kv_op stored = {.code = KV_STORED_BYTES}; /* An older standby refuses it, and stores plain bytes. */
+    if (standby_ask(link->standby, &stored, &standby.used.bytes, NULL) == 0)
+        standby_ask(link->source, &stored, &source.used.bytes, NULL);
     uint64_t space = standby.avail + standby.used.bytes;
     if (space < source.used.bytes)
         fail(EXIT_OK,

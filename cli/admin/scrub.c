@@ -89,7 +89,8 @@ static void poll_target(struct target *t, uint64_t timeout_ms)
     n->answered = facts_ask_node(t->loop, n->member.addr, ASK_MS, &n->status) == 0;
     if (status_at_least(n->status.scrub_passes, t->pass)) {
         t->running = false;
-        t->code = status_equals(n->status.scrub_last_unrepaired, 0) ? EXIT_OK : EXIT_FAILED;
+        bool is_intact = status_equals(n->status.scrub_last_unrepaired, 0) && !status_nonzero(n->status.invalid_blocks);
+        t->code = is_intact ? EXIT_OK : EXIT_FAILED;
     } else if (status_is(n->status.scrub_state, "running")) {
         t->active_ms = now_ms(t->loop);
     } else if (status_is(n->status.scrub_state, "idle")) {
@@ -152,6 +153,7 @@ static json_t *target_json(const struct target *t)
     set_if_known(object, "seconds", t->node->status.scrub_last_seconds);
     set_if_known(object, "repaired", t->node->status.scrub_last_repaired);
     set_if_known(object, "unrepaired", t->node->status.scrub_last_unrepaired);
+    set_if_known(object, "invalid_blocks", t->node->status.invalid_blocks);
     return object;
 }
 

@@ -10,6 +10,8 @@ void scrub_print_result(const struct node_facts *n)
     printf("checked %.1f MiB in %s s, %s repaired, %s not repaired",
            (double)status_or(n->status.scrub_last_bytes, 0) / MIB, shown_number(n->status.scrub_last_seconds).text,
            shown_number(n->status.scrub_last_repaired).text, shown_number(n->status.scrub_last_unrepaired).text);
+    if (status_nonzero(n->status.invalid_blocks))
+        printf("; reads have met %s", shown_count(n->status.invalid_blocks, "invalid block", "invalid blocks").text);
 }
 
 static void print_time(const char *prefix, uint64_t seconds)

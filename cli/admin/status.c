@@ -8,6 +8,7 @@
 #include "admin/monitor/placement.h"
 #include "admin/monitor/slow.h"
 #include "admin/monitor/table.h"
+#include "admin/client/compression.h"
 #include "admin/client/diagnose.h"
 #include "cli/admin/scrub.h"
 #include "cli/admin/status_clear.h"
@@ -67,6 +68,7 @@ static void print_space(const struct cluster_facts *f)
            known ? "the cluster" : "the leader's disk",
            (known ? sized(copies.avail_bytes) : shown_size(leader->status.disk_avail)).text,
            (known ? sized(copies.size_bytes) : shown_size(leader->status.disk_total)).text);
+    if (compression_is_used(&leader->status)) compression_print(stdout, &leader->status);
     if (known) placement_print(stdout, &copies);
     preview_suggest_copies(stdout, f);
 }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "cli/options.h"
+#include "admin/client/compression.h"
 #include "admin/client/enroll.h"
 #include "admin/client/machine.h"
 #include "admin/recover/adopt.h"
@@ -12,7 +13,7 @@ struct setup_args {
     struct setup_request request;
     struct option_list stores;
     const char *standby;
-    bool adopt;
+    bool adopt, compression;
     struct pairing_request pairing;
 };
 
@@ -41,6 +42,8 @@ struct setup_args {
 
 static const struct option_row init_options[] = {
     MACHINE_OPTIONS,
+    {"--compression", OPTION_ON, OPTION_FIELD(struct setup_args, compression),
+     "compress new file data, as after `quorumfs compression on`"},
     {"--adopt", OPTION_ON, OPTION_FIELD(struct setup_args, adopt),
      "continue the cluster of one machine whose data directory has survived a reinstallation"},
     {"--standby TOKEN", OPTION_PATH, OPTION_FIELD(struct setup_args, standby),
@@ -96,6 +99,7 @@ int cmd_init(int argc, char **argv)
         code = usage_error("init", "--via, --rate, --max-lag and --skip-damaged need --standby");
     if (!code && a.standby) code = standby_take_token("init", a.standby, &a.pairing);
     if (!code) code = run(&a);
+    if (!code && a.compression) code = compression_enable("init", a.request.dir ? a.request.dir : MACHINE_SYSTEM_DIR);
     free(a.stores.items);
     return code;
 }

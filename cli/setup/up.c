@@ -13,6 +13,7 @@ static const struct option_row rows[] = {
     {"--no-mount", OPTION_ON, FIELD(no_mount), "start only the nodes"},
     {"--writeback", OPTION_ON, FIELD(writeback),
      "mount in write-back mode, where changes are durable only after fsync"},
+    {"--compression", OPTION_ON, FIELD(compression), "compress new file data, as after `quorumfs compression on`"},
     {"--http ADDR", OPTION_TEXT, FIELD(http), "serve /metrics, /health and a status page on HOST:PORT"},
     {"--wait TIME", OPTION_TIME, FIELD(wait_ms), "how long to wait for a leader (default 60s)"},
     {0},

@@ -17,6 +17,8 @@
 
 #include <stdlib.h>
 
+#include "kv/proto/packed.h"
+
 static void opened(struct kv_call *call, const struct kv_reply *reply);
 static void kept(struct kv_call *call, const struct kv_reply *reply);
 static void session_closed(struct kv_call *call, const struct kv_reply *reply);
@@ -305,10 +307,28 @@ static int too_large(const struct kv_op *op)
     return args & A_DATA && op->data.n > KV_DATA_MAX ? -EFBIG : 0;
 }
 
+/* Appends the operation to `out`, unless that is NULL, and returns the bytes saved. The caller's bytes stay plain. */
+static size_t encode_packed(const struct kv_client *c, const struct kv_op *op, struct buf *out)
+{
+    struct kv__packer packer = {0};
+    const struct kv_op packed = kv__pack(&packer, c->protocol.wants & KV_WANTS_COMPRESSION ? c->config.compress : NULL, op);
+    if (out) kv_op_encode(&packed, out, NULL);
+    kv__packer_free(&packer);
+    return op->data.n - packed.data.n;
+}
+
+size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op) { return encode_packed(c, op, NULL); }
+
+size_t kv_call_savings(const struct kv_call *call)
+{
+    const struct kv__ccall *q = call->priv;
+    return q ? q->savings : 0;
+}
+
 static void submit(struct kv_client *c, struct kv_call *call)
 {
     struct kv__ccall *q = record_new(c, call);
-    kv_op_encode(&call->op, &q->op, NULL);
+    q->savings = encode_packed(c, &call->op, &q->op);
     list_push_back(needs_number(c, q) ? &c->lane.queue : &c->free_lane.queue, &q->link);
     if (call->deadline) clock_arm(c->clock, &q->deadline, call->deadline);
     kv__stage_start(c, q);

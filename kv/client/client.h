@@ -30,6 +30,7 @@ struct kv__ccall {
     int err;                                /* in client.failed: its answer */
     uint64_t sent_at;
     struct buf op;
+    size_t savings;                         /* see kv_call_savings() */
     struct kv__call_stage stage;
     struct timer deadline;
 };
@@ -90,7 +91,7 @@ struct kv_client {
     struct {
         uint32_t version;                   /* the client protocol of this connection */
         enum format_level level;                   /* see kv_client_level(); 0 before the first report */
-        bool feed_wanted;
+        uint8_t wants;                      /* KV_WANTS_ flags */
         bool advised;                       /* the client has asked for advice on this connection */
         bool forwarded;                     /* `target` is a follower, which passes the frames to the leader */
         uint32_t feed_lapses;

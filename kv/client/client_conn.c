@@ -373,8 +373,8 @@ static void on_ack(struct kv_client *c, struct slice payload)
     c->cluster = a.cluster;
     if (c->published) c->published->cluster = c->cluster;
     c->protocol.level = level_max(c->protocol.level, a.level);
-    c->protocol.feed_lapses += !a.feed_wanted || c->state == LINK_DIAL;
-    c->protocol.feed_wanted = a.feed_wanted;
+    c->protocol.feed_lapses += !(a.wants & KV_WANTS_FEED) || c->state == LINK_DIAL;
+    c->protocol.wants = a.wants;
     if (c->on_members) c->on_members(c->on_members_arg, a.members, a.n);
     if (c->state != LINK_DIAL) {
         kv__nearby_members(c, &a);
@@ -506,7 +506,7 @@ uint64_t kv_client_passed_at(const struct kv_client *c) { return c->passed; }
 
 bool kv_client_is_local(const struct kv_client *c) { return address_is_local(c->target); }
 
-bool kv_client_feed_wanted(const struct kv_client *c) { return c->protocol.feed_wanted; }
+bool kv_client_feed_wanted(const struct kv_client *c) { return c->protocol.wants & KV_WANTS_FEED; }
 uint32_t kv_client_feed_lapses(const struct kv_client *c) { return c->protocol.feed_lapses; }
 
 bool kv_client_extended(const struct kv_client *c) { return kv_client_level(c) >= LEVEL_0_2; }

@@ -118,8 +118,10 @@ void kv__stage_answered(struct kv_client *c, const struct kv__ccall *q)
     if (q->stage.state == KV_STAGE_USED) st->stats.staged_bytes += q->stage.bytes;
 }
 
-static bool is_large(const struct kv_client *c, size_t bytes)
+/* A large write is still staged when compression has shortened it, as long as the nodes would relay it. */
+static bool is_large(const struct kv_client *c, const struct kv__ccall *q)
 {
+    const size_t bytes = min_u64(q->op.n + q->savings, q->op.n * NODE_COMPRESSION_FACTOR);
     if (c->config.stage_bytes) return bytes >= c->config.stage_bytes;
     return bytes >= STAGE_BYTES && bytes * NS_PER_BYTE >= c->nearby.staging.round_trip;
 }
@@ -136,7 +138,7 @@ static struct kv__source *local_source(struct kv_client *c)
 void kv__stage_start(struct kv_client *c, struct kv__ccall *q)
 {
     struct kv__staging *st = &c->nearby.staging;
-    if (!kv__may_stage(q->code) || !is_large(c, q->op.n) || st->waiting_bytes >= WINDOW_BYTES) return;
+    if (!kv__may_stage(q->code) || !is_large(c, q) || st->waiting_bytes >= WINDOW_BYTES) return;
     if (c->state != LINK_READY || !c->session || kv_client_level(c) < LEVEL_0_4) return;
     struct kv__source *source = local_source(c);
     if (!source || (st->waiting_bytes && source != st->source)) return;

@@ -4,6 +4,7 @@
  * len, rdev; u32 flags, mode; u32 uid, gid; i64 atime, mtime; u32 length + bytes of name, name2, data. A reply is i32
  * status, u64 index and, where status >= 0, the row's reply fields: attributes, u64 off, u32 length + bytes of data.
  *
+ * The table of a packed WRITE or REWRITE follows its data, so a thin entry keeps it.
  * A code above KV_CODE_ESCAPE takes two bytes: KV_CODE_ESCAPE and the code.
  * If the code has CODE_HAS_CALLER set, a struct fs_caller precedes the fields: u8 keeps_setid, u16 umask, u32 uid, gid.
  * In a reply's own attributes, but not in those inside its data, the first byte also carries the inode flags.
@@ -106,7 +107,7 @@ size_t kv__op_size(const struct kv_op *op)
     if (a & A_NAME) n += 4 + op->name.n;
     if (a & A_NAME2) n += 4 + op->name2.n;
     if (a & A_DATA) n += 4 + op->data.n;
-    return n;
+    return n + op->table.n;
 }
 
 void kv_op_encode(const struct kv_op *op, struct buf *out, size_t *data_at)
@@ -138,6 +139,22 @@ void kv_op_encode(const struct kv_op *op, struct buf *out, size_t *data_at)
     if (a & A_NAME2) put_slice32(out, op->name2);
     if (data_at) *data_at = out->n - begin + (a & A_DATA ? 4 : 0);
     if (a & A_DATA) put_slice32(out, op->data);
+    if (op->table.n) put_bytes(out, op->table);
+}
+
+struct fs_pack kv_op_pack(const struct kv_op *op)
+{
+    struct fs_pack pack = {0};
+    check(op->table.n == 0 || fs_pack_of_write(op->table, &pack));
+    return pack;
+}
+
+static void get_table(struct reader *r, struct kv_op *op)
+{
+    struct fs_pack pack;
+    if (r->bad || reader_left(r) == 0) return;
+    op->table = get_bytes(r, reader_left(r));
+    if (!fs_pack_of_write(op->table, &pack) || pack.stored.bytes != op->data.n) r->bad = true;
 }
 
 int kv_op_decode(struct slice in, struct kv_op *out)
@@ -169,6 +186,7 @@ int kv_op_decode(struct slice in, struct kv_op *out)
     if (a & A_NAME) out->name = get_slice32(&r);
     if (a & A_NAME2) out->name2 = get_slice32(&r);
     if (a & A_DATA) out->data = get_slice32(&r);
+    if (code == KV_WRITE || code == KV_REWRITE) get_table(&r, out);
     bool fits = out->name.n <= KV_DATA_MAX && out->name2.n <= KV_DATA_MAX && out->data.n <= KV_DATA_MAX;
     return reader_done(&r) && fits ? 0 : QE_FRAME;
 }

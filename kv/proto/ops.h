@@ -152,6 +152,12 @@ enum kv_events {
     /* See fs_rewrite(). OFF2 is the fingerprint. */ \
     X(REWRITE, 116, CHANGE, 0_2, ADMIN, LEADER, NEVER, NONE, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
     \
+    /* -- Compression (fs/pack.h). -- */ \
+    /* MODE is 1 for on, and 0 for off. */ \
+    X(COMPRESSION_SET, 225, CHANGE, 0_9, ADMIN, CLIENT, NEVER, NONE, A_MODE, 0) \
+    /* The reply's OFF is fs_stored_bytes(). */ \
+    X(STORED_BYTES, 226, QUERY, 0_9, READER, CLIENT, NEVER, NONE, 0, R_OFF) \
+    \
     /* -- Keys and values. NAME is the key. -- */ \
     /* Fails with EFBIG above KV_DATA_MAX. */ \
     X(GET, 40, QUERY, 0_1, READER, CLIENT, NEVER, NONE, A_NAME, R_ATTR | R_DATA) \
@@ -280,6 +286,8 @@ enum kv_events {
     X(DELTA, 144, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_OFF | A_OFF2 | A_MODE | A_DATA, R_OFF | R_DATA) \
     /* As SNAPSHOT_READ from tree OFF2, but it returns a hash of each range. */ \
     X(DELTA_HASH, 145, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_OFF2 | A_LEN | A_DATA, R_DATA) \
+    /* The same, but it returns each range as struct kv_segment. FLAGS may be KV_DELTA_ALL_BLOCKS. */ \
+    X(DELTA_READ, 227, QUERY, 0_9, READER, CLIENT, NEVER, NONE, A_OFF2 | A_LEN | A_FLAGS | A_DATA, R_DATA) \
     X(INODE_PATH, 146, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_INO, R_DATA) \
     X(STANDBY_STATUS, 147, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_FLAGS, R_DATA) \
     /* NAME is the standby's machine, and DATA is a kv_standby_progress. */ \
@@ -310,6 +318,8 @@ enum kv_events {
     X(STANDBY_SET, 245, CHANGE, 0_7, ADMIN, CLIENT, NEVER, NONE, A_DATA, 0) \
     /* Lists lost data of the snapshot OFF2 from offset OFF of inode INO on; see struct kv_damage. */ \
     X(STANDBY_DAMAGE, 246, QUERY, 0_7, READER, CLIENT, NEVER, NONE, A_INO | A_OFF | A_OFF2, R_OFF | R_DATA) \
+    /* The same including packed data, which an earlier release would repair with plain bytes. */ \
+    X(STANDBY_LOSSES, 228, QUERY, 0_9, READER, CLIENT, NEVER, NONE, A_INO | A_OFF | A_OFF2, R_OFF | R_DATA) \
     /* Each node stores what it has lost of DATA, which belongs at offset OFF2 of the log entry OFF. */ \
     X(STANDBY_SUPPLY, 247, CHANGE, 0_7, PAIRED, CLIENT, ALWAYS, NONE, A_OFF | A_OFF2 | A_DATA, 0) \
     /* Returns the kv_gap of the first file after inode INO that has one, or nothing. */ \
@@ -397,7 +407,16 @@ struct kv_op {
     int64_t atime, mtime;
     struct slice name, name2, data;
     struct fs_caller caller; /* optional with any code; requires kv_client_extended() */
+    struct slice table;      /* optional with WRITE and REWRITE from LEVEL_0_9: DATA holds these blocks (fs/pack.h) */
 };
+
+/* Returns the blocks of a decoded operation. They are all zero if its DATA is plain. */
+struct fs_pack kv_op_pack(const struct kv_op *op);
+/* Returns the length that DATA has in a file. Quotas and statistics count this; disks and links carry data.n. */
+static inline size_t kv_op_plain_bytes(const struct kv_op *op)
+{
+    return op->table.n ? kv_op_pack(op).plain : op->data.n;
+}
 
 /* Whether an operation or a step of a transaction stores DATA under the key NAME, without a condition. */
 static inline bool kv_stores_value(enum kv_code code)

@@ -19,6 +19,25 @@ bool kv_path_change_next(struct reader *in, struct fs_path_change *out)
     return !in->bad;
 }
 
+void kv_optional_pack_encode(const struct fs_pack *pack, struct buf *out)
+{
+    put_u8(out, pack->sizes != NULL);
+    if (pack->sizes) fs_pack_encode(pack, out);
+}
+
+struct fs_pack kv_optional_pack_decode(struct reader *in, uint64_t len)
+{
+    return get_u8(in) ? fs_pack_decode(in, len) : (struct fs_pack){0};
+}
+
+bool kv_segment_next(struct reader *in, uint64_t most, struct kv_segment *out)
+{
+    out->len = get_u32(in);
+    out->pack = kv_optional_pack_decode(in, out->len);
+    out->stored = get_bytes(in, fs_pack_stored(&out->pack, out->len).bytes);
+    return !in->bad && out->len > 0 && out->len <= most;
+}
+
 uint64_t kv_standby_next_step(const struct kv_op *op)
 {
     struct slice what = op->code == KV_STANDBY_IMPORT ? op->name2 : op->data;

@@ -33,6 +33,21 @@ enum kv_delta_mode {
     KV_DELTA_LISTING_HASH, /* one hash of those records and their data */
 };
 
+/* The reply to DELTA_READ covers each range with segments. Blocks stay packed if that is shorter, or with this flag. */
+enum { KV_DELTA_ALL_BLOCKS = 1 };
+
+struct kv_segment {
+    uint32_t len; /* in the file */
+    struct fs_pack pack;
+    struct slice stored;
+};
+
+/* A segment starts with its u32 length and these blocks, which may be none. Its stored bytes follow. */
+void kv_optional_pack_encode(const struct fs_pack *pack, struct buf *out);
+struct fs_pack kv_optional_pack_decode(struct reader *in, uint64_t len);
+/* Returns false unless the input continues with a segment of at most `most` bytes. It borrows from the input. */
+bool kv_segment_next(struct reader *in, uint64_t most, struct kv_segment *out);
+
 /* The reply's DATA for SNAPSHOT_DIFF has the next position, and then these records. The decoder borrows the path. */
 void kv_path_change_encode(const struct fs_path_change *change, struct buf *out);
 bool kv_path_change_next(struct reader *in, struct fs_path_change *out);
@@ -65,7 +80,7 @@ struct kv_gap {
 
 /* The reply to STANDBY_DAMAGE has these, and then one without a length that holds the next position. For the snapshot
  * 0, it has only a hash of all lost ranges in OFF, which is 0 if the leader knows of none. From 0.8.0, its DATA
- * is then a u8 that is 1 if some file cannot be read. */
+ * is then a u8 that is 1 if some file cannot be read. For STANDBY_LOSSES, kv_optional_pack_encode() follows each. */
 struct kv_damage {
     struct kv_file_range range;
     struct fs_loc loc;
@@ -120,8 +135,13 @@ struct kv_standby {
     /* No reply has these: */
     uint8_t key[KV_SITE_KEY_BYTES];
     int64_t remembered; /* the time of the newest snapshot that it has copied from here */
-    bool damaged;       /* From LEVEL_0_8: it cannot read some of its data. A u8 after a report's progress sets this. */
+    bool damaged;       /* From LEVEL_0_8: it cannot read some of its data. */
+    bool takes_blocks;  /* From LEVEL_0_9: packed data stays packed there. */
 };
+
+/* A u8 with these flags follows the progress in a report, and ends the row of a standby. LEVEL_0_8 has only the first.
+ */
+enum { KV_REPORT_DAMAGED = 1, KV_REPORT_TAKES_BLOCKS = 2, KV_REPORT_DAMAGE_UNKNOWN = 4 };
 
 /* The reply to STANDBY_STATUS. With FLAGS 1, a struct kv_standby follows for each standby. */
 struct kv_site_status {

@@ -33,6 +33,11 @@ int kv__hello_decode(struct slice in, struct kv__hello *h)
     return reader_done(&r) ? 0 : QE_FRAME;
 }
 
+static uint8_t known_wants(uint32_t version)
+{
+    return version >= kv_version_of(LEVEL_0_9) ? KV_WANTS_FEED | KV_WANTS_COMPRESSION : KV_WANTS_FEED;
+}
+
 void kv__ack_encode(const struct kv__ack *a, struct buf *out)
 {
     check(a->n <= RAFT_PEERS_MAX);
@@ -49,7 +54,7 @@ void kv__ack_encode(const struct kv__ack *a, struct buf *out)
     enum format_level known = (enum format_level)(LEVEL_0_1 + a->version - KV_VERSION_LEGACY);
     if (a->version == kv_version_of(LEVEL_0_2)) put_u8(out, a->level >= LEVEL_0_2);
     else if (a->version > KV_VERSION_LEGACY) put_u8(out, (uint8_t)level_min(level_max(a->level, LEVEL_0_1), known));
-    if (a->version >= kv_version_of(LEVEL_0_4)) put_u8(out, a->feed_wanted);
+    if (a->version >= kv_version_of(LEVEL_0_4)) put_u8(out, a->wants & known_wants(a->version));
 }
 
 int kv__ack_decode(struct slice in, struct kv__ack *a)
@@ -69,9 +74,8 @@ int kv__ack_decode(struct slice in, struct kv__ack *a)
     }
     a->level = a->version > KV_VERSION_LEGACY ? get_u8(&r) : LEVEL_0_1;
     if (a->version == kv_version_of(LEVEL_0_2)) a->level += LEVEL_0_1;
-    uint8_t feed_wanted = a->version >= kv_version_of(LEVEL_0_4) ? get_u8(&r) : 0;
-    if (feed_wanted > 1) return QE_FRAME;
-    a->feed_wanted = feed_wanted;
+    a->wants = a->version >= kv_version_of(LEVEL_0_4) ? get_u8(&r) : 0;
+    if (a->wants & ~known_wants(a->version)) return QE_FRAME;
     if (a->level < LEVEL_0_1 || a->level > LEVEL_NEWEST || kv_version_of(a->level) > max_u64(a->version, KV_VERSION_LEGACY))
         return QE_FRAME;
     return reader_done(&r) ? 0 : QE_FRAME;

@@ -12,7 +12,7 @@ enum {
     KV_FRAME_HELLO = 64,        /* u32 version, u64 cluster (0: not known), u64 session (0: none). Also a ping */
     KV_FRAME_HELLO_ACK,         /* also at any time, when the members have changed: u32 version, u64 cluster, u64 node,
                                  * u64 leader (0: unknown), u8 n, n x (u64 id, text address); in version 5, u8 extended;
-                                 * from version 6, u8 level */
+                                 * from version 6, u8 level; from version 7, u8 KV_WANTS_ flags */
     KV_FRAME_REFUSED,           /* i32 error, text: the server will not serve this connection and closes it */
     KV_FRAME_CALL,              /* u64 call, u8 flags, u64 session, u64 seq, u64 floor, op */
     KV_FRAME_REPLY,             /* u64 call, u8 code, reply */
@@ -59,13 +59,19 @@ struct kv__hello {
 /* The reasons to read from another node than the one that sends them. */
 enum { KV_ADVICE_WITNESS = 1, KV_ADVICE_BAD_LINK = 2, KV_ADVICE_SLOW_DISK = 4 };
 
+/* What the cluster asks of its clients. */
+enum {
+    KV_WANTS_FEED = 1,        /* A session subscribes to the change feed. */
+    KV_WANTS_COMPRESSION = 2, /* since protocol 12 */
+};
+
 struct kv__ack {
     uint32_t version;
     uint64_t cluster, node, leader;
     uint32_t n;
     struct raft_member members[RAFT_PEERS_MAX];
     enum format_level level;           /* that the cluster uses, as far as the version can express it */
-    bool feed_wanted;                  /* a session subscribes to the change feed; since protocol 7 */
+    uint8_t wants;                     /* KV_WANTS_ flags, as far as the version has them */
 };
 
 struct kv__call {

@@ -117,6 +117,9 @@ static bool audit_op(const struct kv__conn *c, const struct kv_op *op)
         snprintf(action, sizeof action, "quota %s %s %llu", op->flags ? "set" : "unset", fs_account_kind_name(op->ino),
                  (unsigned long long)fs_account_number(op->ino));
         break;
+    case KV_COMPRESSION_SET:
+        snprintf(action, sizeof action, "compression %s", op->mode ? "on" : "off");
+        break;
     case KV_COPIES_SET:
         snprintf(action, sizeof action, "copies");
         break;

@@ -4,6 +4,7 @@
  * connection or the leader goes: the same request to the next leader goes on where it stands. */
 #include "base/format.h"
 #include "kv/server/admin.h"
+#include "kv/server/lost.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
 
@@ -100,9 +101,12 @@ static void list_lost_ranges(struct kv_server *s, struct kv__admin *a)
     struct node_status st;
     struct buf text = {0};
     node_status(s->node, &st);
-    struct node_range lost = {0};
-    for (uint64_t i = 0; i < a->ask.id + LOST_PAGE_RANGES && node_next_lost(s->node, &lost, UINT64_MAX); i++)
-        if (i >= a->ask.id) buf_printf(&text, "%llu %u %u\n", (unsigned long long)lost.index, lost.off, lost.n);
+    struct node_range lost = {0}, block;
+    for (uint64_t i = 0; i < a->ask.id + LOST_PAGE_RANGES; i++) {
+        const struct node_range *r = kv__lost_invalid_block(s, i, &block) ? &block : &lost;
+        if (r == &lost && !node_next_lost(s->node, &lost, UINT64_MAX)) break;
+        if (i >= a->ask.id) buf_printf(&text, "%llu %u %u\n", (unsigned long long)r->index, r->off, r->n);
+    }
     put_u8(&text, 0);
     kv__admin_resp_encode(st.scrub.running ? QE_BUSY : 0, 0, "", (const char *)text.p, kv__out(a->conn));
     kv__send_out(a->conn, KV_FRAME_ADMIN_RESP);

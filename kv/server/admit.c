@@ -155,7 +155,7 @@ static bool is_tight(const struct fs *fs, const struct kv_op *op)
 {
     enum { BLOCK = 512, BLOCKS_PER_TXN_BYTE = BLOCK / 8 };
     struct fs_volume first;
-    struct estimate e = {.fs = fs, .growth = {.bytes = op->data.n + BLOCK, .files = 1 + op->name.n}};
+    struct estimate e = {.fs = fs, .growth = {.bytes = kv_op_plain_bytes(op) + BLOCK, .files = 1 + op->name.n}};
     if (!fs_volume_next(fs, 0, &first) && !fs_accounting(fs).generation) return false;
     if (op->code == KV_FALLOCATE || op->code == KV_COPY_RANGE) e.growth.bytes += min_u64(op->len, FS_SIZE_MAX);
     if (op->code == KV_TXN || op->code == KV_ENTRY_CHANGE)

@@ -14,6 +14,7 @@
 #include "kv/server/feed.h"
 #include "kv/server/listings.h"
 #include "kv/server/locks.h"
+#include "kv/server/lost.h"
 #include "kv/server/quotas.h"
 #include "kv/server/scans.h"
 #include "kv/space/place.h"
@@ -82,6 +83,7 @@ static size_t cost_of(const struct kv__query *q)
     if (q->op.code == KV_READ || kv__any_node_op(q->op.code)) return min_u64(q->op.len, KV_DATA_MAX) + 1;
     if (q->op.code == KV_READ_PROBE) return min_u64(min_u64(q->op.len, q->op.off2), KV_DATA_MAX) + 1;
     if (q->op.code == KV_SNAPSHOT_READ || q->op.code == KV_SNAPSHOT_SCAN) return min_u64(q->op.len, KV_DATA_MAX) + 1;
+    if (q->op.code == KV_DELTA_READ) return min_u64(q->op.len, KV_DATA_MAX) + 1;
     if (q->op.code == KV_SESSIONS || q->op.code == KV_LOCK_LIST || q->op.code == KV_SNAPSHOT_LIST) return KV_PAGE_MAX;
     if (q->op.code == KV_DELTA || q->op.code == KV_DELTA_HASH || q->op.code == KV_SNAPSHOT_DIFF) return KV_PAGE_MAX;
     if (q->op.code == KV_LEASE_PAGE) return min_u64(q->op.len, KV_LEASE_PAGE_MAX) * FS_NAME_MAX + 1;
@@ -272,7 +274,7 @@ static void execute(struct kv__query *q, bool lease)
     else if (kv__is_scan(q->op.code)) kv__scans_query(q, res);
     else if (q->op.code == KV_RELEASE_ASK) kv__orphans_query(q->conn, res);
     else if (q->op.code == KV_QUOTA_LIST || q->op.code == KV_QUOTA_GET) kv__quotas_query(q, kv__leases_informed(s), res);
-    else if (q->op.code == KV_STANDBY_DAMAGE) kv__standby_damage(s, &q->op, res);
+    else if (q->op.code == KV_STANDBY_DAMAGE || q->op.code == KV_STANDBY_LOSSES) kv__standby_damage(s, &q->op, res);
     else if (q->op.code == KV_COPIES_STATUS) kv__place_query(s->place, res);
     else if (q->op.code == KV_ENTRY_SESSION_READ) read_entry_sessions(s, &q->op, res);
     else read_store(q, &disk, res);
@@ -287,7 +289,8 @@ static void execute(struct kv__query *q, bool lease)
     if (q->op.code == KV_LOCK_QUERY) kv__locks_review_query(s, &res->reply);
     if (seeks_on(q, res)) {
         q->resumed = true;
-        bool ends_turn = kv__named_answers(&q->op) || kv__is_scan(q->op.code) || q->op.code == KV_DELTA;
+        bool ends_turn = kv__named_answers(&q->op) || kv__is_scan(q->op.code) || q->op.code == KV_DELTA ||
+                         q->op.code == KV_DELTA_READ;
         kv__flow_took(q->conn, ends_turn ? KV_TURN_BYTES + 1 : KV_TURN_BYTES / KV_TURN_SEEKS);
         kv__query_again(q);
     } else if (res->npieces) {
@@ -404,7 +407,8 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
         kv__query_answer(q, &(struct kv_reply){.status = -EAGAIN});
         return;
     }
-    bool settled = q->applied, died = err && kv__piece_died(q, &res->pieces[q->read_bad]);
+    bool may_pass = err && err != KV__INVALID_BLOCK;
+    bool settled = q->applied, died = may_pass && kv__piece_died(q, &res->pieces[q->read_bad]);
     /* Rotten or missing here, and no peer to ask: the tick tries again; others go on. */
     if (err == -ENOTCONN && !died) {
         struct kv__conn *c = q->conn;
@@ -418,7 +422,7 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
         return;
     }
     /* What has died is not lost: the file has other bytes now. */
-    if (err && (++q->tries < KV_READ_TRIES || (died && !settled))) {
+    if (may_pass && (++q->tries < KV_READ_TRIES || (died && !settled))) {
         kv__query_again(q);
         return;
     }
@@ -431,7 +435,7 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
         return;
     }
     if (err) {
-        trace_error(q->server->trace, "%s: cannot read file data: %s", kv_code_name(q->op.code), err_text(err));
+        if (may_pass) trace_error(q->server->trace, "%s: cannot read file data: %s", kv_code_name(q->op.code), err_text(err));
         res->reply = (struct kv_reply){.status = -EIO, .index = res->reply.index};
     }
     kv__standby_hash(&q->op, q->server->config.hash, res);
@@ -443,20 +447,19 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
 static uint32_t next_portion(struct kv__query *q, struct kv__result *res)
 {
     uint32_t left = 0, most = KV_READ_PIECES << 2 * min_u64(q->tries, KV_READ_GROWS);
-    uint32_t end = (uint32_t)min_u64(res->npieces, (uint64_t)q->passed + most);
+    uint32_t end = q->passed + kv__piece_portion(res, q->passed, most);
     q->portion = q->passed;
     q->passed = end;
     uint32_t n = end - q->portion;
-    if (n == 1 && end == res->npieces) {
-        const struct kv__piece *p = &res->pieces[q->portion];
-        return node_try_payload(q->server->node, p->index, p->off, p->len, res->data.p + p->at) != 0;
-    }
     struct log_read *reads = kv__piece_reads(res, q->portion, n, NULL, NULL);
-    node_try_payloads(q->server->node, reads, n - (end < res->npieces));
-    for (uint32_t i = 0; i < n; i++)
+    if (n != 1 || end < res->npieces) node_try_payloads(q->server->node, reads, n - (end < res->npieces));
+    else if (node_try_payload(q->server->node, reads->index, reads->off, reads->n, reads->p) == 0) reads->n = 0;
+    for (uint32_t i = 0; i < n && !q->read_err; i++) {
         if (reads[i].n) res->pieces[q->portion + left++] = res->pieces[q->portion + i];
+        else q->read_err = kv__lost_finish_piece(q->server, res, q->portion + i, &reads[i]);
+    }
     free(reads);
-    return left;
+    return q->read_err ? 0 : left;
 }
 
 static void begin_reads(struct kv__query *q, uint32_t n);
@@ -464,9 +467,11 @@ static void begin_reads(struct kv__query *q, uint32_t n);
 static void piece_read(struct log_read *r, int err)
 {
     struct kv__query *q = r->arg;
+    uint32_t number = q->portion + (uint32_t)(r - q->reads);
+    if (!err) err = kv__lost_finish_piece(q->server, &q->res, number, r);
     if (err && !q->read_err) {
         q->read_err = err;
-        q->read_bad = q->portion + (uint32_t)(r - q->reads);
+        q->read_bad = number;
     }
     if (q->reads_locally) kv__advice_read_ended(q->server);
     if (--q->reading > 0) return;
@@ -482,7 +487,6 @@ static void begin_reads(struct kv__query *q, uint32_t n)
     struct kv_server *s = q->server;
     q->reads = kv__piece_reads(&q->res, q->portion, n, piece_read, q);
     q->reading = n;
-    q->read_err = 0;
     q->reads_locally = node_has_payloads(s->node, q->reads, n);
     if (q->reads_locally) kv__advice_reads_began(s, n);
     node_payloads(s->node, q->reads, n);
@@ -511,11 +515,13 @@ static bool fits(struct kv__query *q, size_t bytes)
 
 void kv__query_payload(struct kv__query *q, struct kv__result *res)
 {
-    if (must_wait(q, res->data.n)) return;
+    size_t cost = kv__result_cost(res);
+    if (must_wait(q, cost)) return;
     q->passed = 0;
+    q->read_err = 0;
     uint32_t left = next_portion(q, res);
-    if (left == 0) payload_done(q, res, 0);
-    else if (fits(q, res->data.n)) read_later(q, res, left);
+    if (left == 0) payload_done(q, res, q->read_err);
+    else if (fits(q, cost)) read_later(q, res, left);
     else hold(q);
 }
 

@@ -1,5 +1,6 @@
 /* batches.c - adds changes to the batches that wait to be proposed. See batches.h. */
 #include "kv/server/batches.h"
+#include "kv/proto/packed.h"
 #include "kv/proto/entry_sessions.h"
 #include "kv/server/refusals.h"
 #include "kv/server/reservations.h"
@@ -115,9 +116,10 @@ static uint32_t work_of(const struct kv_server *s, const struct kv_op *op)
 }
 
 /* Returns the batch that takes the next change. */
-static struct kv__pending *filling(struct kv_server *s, struct kv__conn *c, size_t bytes, uint32_t work, bool staged)
+static struct kv__pending *filling(struct kv_server *s, struct kv__conn *c, size_t bytes, size_t saved, uint32_t work,
+                                   bool staged)
 {
-    struct list *batches = kv__bulk_route(s, c, bytes, staged);
+    struct list *batches = kv__bulk_route(s, c, min_u64(bytes + saved, bytes * NODE_COMPRESSION_FACTOR), staged);
     if (!list_empty(batches) && !staged) {
         struct kv__pending *p = container_of(batches->prev, struct kv__pending, link);
         bool open = !p->sealed && !p->refused && !p->holders.stage;
@@ -154,9 +156,11 @@ void kv__batches_add(struct kv_server *s, const struct kv__record *rec, const st
 {
     uint32_t work = op ? work_of(s, op) : 1;
     if (op && op->code == KV_LEASE_STREAM) kv__times_follow_stream(s, op->data);
+    size_t saved = op ? kv__packed_savings(op) : 0;
     bool staged = !w->cas && kv__stage_matches(s, rec);
-    struct kv__pending *p =
-        kv__waiter_is_alone(s, w) ? before_all(s) : filling(s, w->conn, KV_RECORD_HEAD + rec->op.n, work, staged);
+    struct kv__pending *p = kv__waiter_is_alone(s, w)
+                                ? before_all(s)
+                                : filling(s, w->conn, KV_RECORD_HEAD + rec->op.n, saved, work, staged);
     size_t before = p->batch.blob ? p->batch.blob->n : 0;
     if (staged)
         kv__stage_adopt(s, p, rec);

@@ -25,6 +25,7 @@ struct description {
 
 struct kv__client_row {
     struct list link;
+    bool writes_plain; /* Its protocol has no compression. */
     uint64_t id;
     struct description is;
     uint32_t connections;
@@ -159,6 +160,7 @@ static void assign_row(struct kv__conn *c, struct description is)
     struct kv__client_row *row =
         acquire(c->server->clients, known && is.mount ? session.id : hash64(0, &is, sizeof is));
     if (is.introduced || !row->is.introduced) row->is = is;
+    row->writes_plain = c->version < kv_version_of(LEVEL_0_9);
     kv__clients_forget(c);
     c->row = row;
     c->row_session = known ? session.id : 0;
@@ -289,7 +291,7 @@ static bool is_housekeeping(enum kv_code code)
 static void count_operation(struct kv__conn *c, const struct kv_op *op)
 {
     count(c, STATUS_CLIENT_OPERATIONS, 1);
-    if (kv__op_info(op->code)->space != KV_SPACE_NEVER) count(c, STATUS_CLIENT_WRITE_BYTES, op->data.n);
+    if (kv__op_info(op->code)->space != KV_SPACE_NEVER) count(c, STATUS_CLIENT_WRITE_BYTES, kv_op_plain_bytes(op));
 }
 
 void kv__clients_count_call(struct kv__conn *c, const struct kv_op *op)
@@ -330,6 +332,8 @@ static uint64_t put_rows(const struct kv_server *s, const struct list *rows, str
                    row->connections);
         for (unsigned i = 0; i < STATUS_CLIENT_COUNTERS; i++) buf_printf(out, " %" PRIu64, row->counts[i]);
         buf_printf(out, " %s %s %s %s\n", row->is.version, row->is.host, row->is.identity, row->is.name);
+        if (row->writes_plain && row->connections && (row->is.mount || row->counts[STATUS_CLIENT_WRITE_BYTES]))
+            buf_printf(out, STATUS_PLAIN_CLIENT "%" PRIu64 " %s\n", row->id, row->is.name);
     }
     return omitted;
 }

@@ -3,7 +3,9 @@
 
 #include "fs/account.h"
 #include "fs/padding.h"
+#include "kv/proto/packed.h"
 #include "kv/server/defrag.h"
+#include "kv/server/lost.h"
 #include "kv/server/memory.h"
 #include "kv/server/space.h"
 #include "kv/space/shortage.h"
@@ -13,6 +15,7 @@
 enum {
     FRAGMENTS_MIN = 8,
     FRAGMENT_BYTES = 32 * KIB, /* A run with a smaller average is fragmented. */
+    EXCESS_SHARE = 16,         /* A run is also rewritten if its excess (fs/packing.h) is above this fraction. */
     PERIOD_TICKS = 5,          /* A run is rewritten after one to two periods without writes. */
     QUEUE_MAX = 65536,         /* Beyond it, all files are scanned instead. */
     STEP_WORK = 2048,          /* files and extents examined between two pauses */
@@ -24,11 +27,11 @@ enum {
 #define REST_NS_MAX (2 * NS_PER_S)
 
 struct kv__rewrite {
-    bool active;
+    bool active, packs;
     struct kv_op op;
     struct kv__result contents;
     struct log_read *reads;
-    uint32_t issued, reading; /* pieces */
+    uint32_t first, issued, reading; /* pieces; `reads` starts at the first */
     int err;
     uint64_t started;
 };
@@ -141,23 +144,30 @@ static void propose(struct kv_server *s)
 {
     struct kv__rewrite *rewrite = &s->defrag->rewrite;
     rewrite->op.data = buf_slice(&rewrite->contents.data);
+    struct kv__packer packer = {0};
+    const struct kv_op op =
+        kv__pack(&packer, rewrite->packs && !rewrite->err ? s->config.compress : NULL, &rewrite->op);
     if (rewrite->err == -ENOTCONN) enqueue(s, rewrite->op.ino);
     if (!rewrite->err && is_enabled(s))
-        kv__propose_own(s, &rewrite->op);
+        kv__propose_own(s, &op);
     else
         kv__defrag_finished(s);
+    kv__packer_free(&packer);
     free_buffers(rewrite);
 }
+
+static void on_read(struct log_read *read, int err);
 
 static void read_more(struct kv_server *s)
 {
     struct kv__rewrite *rewrite = &s->defrag->rewrite;
-    struct log_read *reads = rewrite->reads + rewrite->issued;
-    rewrite->reading =
-        rewrite->err ? 0 : (uint32_t)min_u64(rewrite->contents.npieces - rewrite->issued, KV_READ_PIECES);
+    rewrite->first = rewrite->issued;
+    rewrite->reading = rewrite->err ? 0 : kv__piece_portion(&rewrite->contents, rewrite->first, KV_READ_PIECES);
+    free(rewrite->reads);
+    rewrite->reads = kv__piece_reads(&rewrite->contents, rewrite->first, rewrite->reading, on_read, s);
     rewrite->issued += rewrite->reading;
     if (rewrite->reading)
-        node_payloads(s->node, reads, rewrite->reading);
+        node_payloads(s->node, rewrite->reads, rewrite->reading);
     else
         propose(s);
 }
@@ -165,6 +175,9 @@ static void read_more(struct kv_server *s)
 static void on_read(struct log_read *read, int err)
 {
     struct kv_server *s = read->arg;
+    const struct kv__rewrite *rewrite = &s->defrag->rewrite;
+    if (!err)
+        err = kv__lost_finish_piece(s, &rewrite->contents, rewrite->first + (uint32_t)(read - rewrite->reads), read);
     if (err) s->defrag->rewrite.err = err;
     if (--s->defrag->rewrite.reading == 0) read_more(s);
 }
@@ -178,7 +191,7 @@ static void start_rewrite(struct kv_server *s, uint64_t ino, const struct fs_run
     rewrite->op = kv_op_rewrite(ino, run->off, fingerprint);
     kv__query(s->store, &(struct kv_op){.code = KV_READ, .ino = ino, .off = run->off, .len = run->len}, NULL, contents);
     rewrite->err = contents->reply.status;
-    rewrite->reads = kv__piece_reads(contents, 0, contents->npieces, on_read, s);
+    rewrite->packs = run->is_packed || fs_compression(&s->store->fs); /* A rewrite must not inflate a file. */
     read_more(s);
 }
 
@@ -205,9 +218,7 @@ static bool has_schedule(const struct kv_server *s)
 
 static bool is_a_third_free(struct kv_server *s)
 {
-    struct fs_usage usage;
-    fs_usage(&s->store->fs, &usage);
-    return has_space(s, (usage.bytes + fs_snapshot_totals(&s->store->fs).retained) / 2);
+    return has_space(s, (fs_stored_bytes(&s->store->fs) + fs_snapshot_totals(&s->store->fs).retained) / 2);
 }
 
 static bool account_affords(const struct fs_account *account, const struct padding *padding)
@@ -270,9 +281,7 @@ static bool is_fragmented(const struct kv_server *s, const struct fs_run *run)
 /* A rewrite gives a file its own copy of shared data, which must never fill the disks. */
 static bool may_copy(struct kv_server *s, uint64_t ino, const struct fs_run *run)
 {
-    struct fs_usage usage;
-    fs_usage(&s->store->fs, &usage);
-    return has_space(s, usage.bytes) || !fs_run_is_shared(&s->store->fs, ino, run);
+    return has_space(s, fs_stored_bytes(&s->store->fs)) || !fs_run_is_shared(&s->store->fs, ino, run);
 }
 
 static bool is_reachable(struct kv_server *s, uint64_t member)
@@ -361,7 +370,8 @@ static uint32_t examine_run(struct kv_server *s)
         return run.extents;
     }
     d->at.off = run.off + run.len;
-    if (!is_fragmented(s, &run) || (d->full_since && run.newest <= d->full_since)) return run.extents;
+    bool gains = is_fragmented(s, &run) || run.excess > run.len / EXCESS_SHARE;
+    if (!gains || (d->full_since && run.newest <= d->full_since)) return run.extents;
     if (run.in_snapshot && !padding)
         d->skipped = true;
     else if (run.newest > d->settled && !is_eager(s))

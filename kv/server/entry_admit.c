@@ -23,16 +23,18 @@ bool kv__entries_need_releases(const struct kv_server *s, const struct kv_op *op
            volume.unlinked.files >= KV_RESERVE_PUT / 8;
 }
 
+static int read_at_once(void *node, struct node_range range, uint8_t *out)
+{
+    return node_try_payload(node, range.index, range.off, range.n, out);
+}
+
 static bool may_contain(const struct kv_server *s, const struct fs_attr *file, struct slice value)
 {
     struct kv__result res = {0};
     if (file->size != value.n) return false;
-    bool is_read =
-        kv__query_contents(s->store, file->ino, (uint32_t)value.n, &res) == 0 && res.npieces <= KV_READ_PIECES;
-    for (uint32_t i = 0; is_read && i < res.npieces; i++) {
-        const struct kv__piece *p = &res.pieces[i];
-        is_read = node_try_payload(s->node, p->index, p->off, p->len, res.data.p + p->at) == 0;
-    }
+    bool is_read = kv__query_contents(s->store, file->ino, (uint32_t)value.n, &res) == 0 &&
+                   kv__piece_portion(&res, 0, KV_READ_PIECES) == res.npieces &&
+                   kv__result_fill(&res, 0, s->config.expand, read_at_once, s->node) == 0;
     bool differs = is_read && !slice_eq(buf_slice(&res.data), value);
     kv__result_free(&res);
     return !differs;

@@ -9,6 +9,11 @@
 void kv__lost_init(struct kv_server *s);
 void kv__lost_free(struct kv_server *s);
 void kv__lost_tick(struct kv_server *s);
+/* Calls kv__piece_finish(). An invalid block then counts as lost until no file has it, or the node restarts. */
+int kv__lost_finish_piece(struct kv_server *s, const struct kv__result *res, uint32_t number,
+                          const struct log_read *read);
+/* Returns false if the node knows no more than `number` invalid blocks. */
+bool kv__lost_invalid_block(const struct kv_server *s, uint64_t number, struct node_range *out);
 uint32_t kv__lost_count(const struct kv_server *s);
 void kv__lost_status(struct kv_server *s, struct buf *out);
 

@@ -37,7 +37,7 @@
 struct kv__announced {
     uint64_t members_index;
     enum format_level level;
-    bool feed; /* The change feed has a subscriber. */
+    uint8_t wants;
 };
 
 /* ---- life of a connection ---- */
@@ -64,6 +64,11 @@ static void forget(struct kv__conn *c)
 
 /* ---- answers ---- */
 
+static uint8_t wants_of(const struct kv__store *st)
+{
+    return (uint8_t)((st->subscribed ? KV_WANTS_FEED : 0) | (fs_compression(&st->fs) ? KV_WANTS_COMPRESSION : 0));
+}
+
 static void send_ack(struct kv__conn *c)
 {
     struct kv_server *s = c->server;
@@ -71,7 +76,7 @@ static void send_ack(struct kv__conn *c)
         .version = c->version, .cluster = node_cluster(s->node), .node = s->config.node.id, .leader = s->leader};
     a.n = node_members(s->node, a.members);
     a.level = c->known_level = kv__level(s);
-    a.feed_wanted = s->store->subscribed;
+    a.wants = wants_of(s->store);
     kv__ack_encode(&a, kv__out(c));
     kv__send_out(c, KV_FRAME_HELLO_ACK);
 }
@@ -79,11 +84,13 @@ static void send_ack(struct kv__conn *c)
 /* A client that stays connected would else know only who was a member when it came. */
 void kv__tell_members(struct kv_server *s)
 {
-    bool changed = node_members_index(s->node) != s->announced->members_index || s->store->subscribed != s->announced->feed;
+    uint8_t wants = wants_of(s->store);
+    bool changed = node_members_index(s->node) != s->announced->members_index || wants != s->announced->wants;
     enum format_level level = kv__level(s);
     if (!changed && level == s->announced->level) return;
     s->announced->level = level;
-    s->announced->feed = s->store->subscribed;
+    s->announced->wants = wants;
+    node_expect_compression(s->node, wants & KV_WANTS_COMPRESSION);
     s->announced->members_index = node_members_index(s->node);
     list_for_each_safe(l, next, &s->conns)
     {
@@ -242,6 +249,7 @@ static void dispatch(struct kv__conn *c, const struct kv__call *call, const stru
     enum format_level needed = level_max(kv__op_info(op->code)->level, op->caller.known ? LEVEL_0_2 : LEVEL_0_1);
     if (op->code == KV_ERA_CHECK) needed = LEVEL_0_1; /* Only a read proves that the level has gone back. */
     if (kv__confined(c)) needed = level_max(needed, LEVEL_0_3);
+    if (op->table.n) needed = level_max(needed, LEVEL_0_9);
     if (kv__op_replaces(op)) needed = level_max(needed, LEVEL_0_6);
     if (denied) refuse_call(c, call, op->code, denied);
     else if (needed > LEVEL_0_1 && needed > kv__level(c->server)) on_unsupported(c, call, op->code);

@@ -24,10 +24,12 @@ bool kv__standby_permits(const struct kv__store *st, const struct identity *call
 /* ---- lost data ---- */
 
 enum { DAMAGE_PAGE_BYTES = 32 * KIB };
+/* With the blocks at both ends, this many bytes still fit into one STANDBY_SUPPLY. */
+#define PACKED_DAMAGE_MAX (FS_DELTA_DATA_MAX / 2)
 
 struct damage_list {
     const struct kv_server *server;
-    bool with_suspects;
+    bool with_suspects, with_blocks;
     struct buf *out;
 };
 
@@ -48,30 +50,45 @@ static bool is_suspect(const struct kv_server *s, const struct band *b)
     return !band_wanted_by(b, s->config.node.id) && band_copies(b).n <= b->excused.n;
 }
 
+static void put_damage(const struct damage_list *list, uint64_t ino, const struct fs_piece *part)
+{
+    check(list->with_blocks || !part->pack.sizes);
+    kv_damage_encode(&(struct kv_damage){{ino, part->file_off, part->len}, part->loc}, list->out);
+    if (list->with_blocks) kv_optional_pack_encode(&part->pack, list->out);
+}
+
 /* A suspect range has no location. */
 static void list_suspects(const struct damage_list *list, uint64_t ino, uint64_t off, uint64_t index, uint32_t len)
 {
     struct band b;
     if (!kv__band_from(list->server->store->map, index, &b) || !is_suspect(list->server, &b)) return;
     for (uint64_t at = 0; at < len; at += FS_DELTA_DATA_MAX)
-        kv_damage_encode(&(struct kv_damage){.range = {ino, off + at, min_u64(len - at, FS_DELTA_DATA_MAX)}},
-                         list->out);
+        put_damage(list, ino,
+                   &(struct fs_piece){.file_off = off + at, .len = (uint32_t)min_u64(len - at, FS_DELTA_DATA_MAX)});
 }
 
-static bool list_damage(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+static void list_lost(const struct damage_list *list, uint64_t ino, const struct fs_piece *lost)
+{
+    for (uint32_t at = 0; at < lost->len;) {
+        const struct fs_piece part = fs_piece_part(lost, at, lost->pack.sizes ? PACKED_DAMAGE_MAX : FS_DELTA_DATA_MAX);
+        put_damage(list, ino, &part);
+        at += part.len;
+    }
+}
+
+static bool list_damage(void *ctx, uint64_t ino, const struct fs_piece *extent)
 {
     const struct damage_list *list = ctx;
-    const struct node *node = list->server->node;
-    uint64_t end = (uint64_t)loc.off + len;
+    const struct fs_loc loc = extent->loc;
+    const uint64_t end = (uint64_t)loc.off + fs_piece_stored(extent).bytes;
     size_t before = list->out->n;
-    for (struct node_range r = {loc.index, loc.off, 0}; node_next_lost(node, &r, loc.index) && r.off < end;) {
-        uint64_t to = min_u64((uint64_t)r.off + r.n, end);
-        for (uint64_t at = max_u64(r.off, loc.off); at < to; at += FS_DELTA_DATA_MAX) {
-            const struct kv_file_range range = {ino, off + (at - loc.off), min_u64(to - at, FS_DELTA_DATA_MAX)};
-            kv_damage_encode(&(struct kv_damage){range, {loc.index, (uint32_t)at}}, list->out);
-        }
-    }
-    if (list->with_suspects && list->out->n == before) list_suspects(list, ino, off, loc.index, len);
+    struct fs_piece lost;
+    if (extent->pack.sizes && !list->with_blocks) return true;
+    for (struct node_range r = {loc.index, loc.off, 0};
+         node_next_lost(list->server->node, &r, loc.index) && r.off < end;)
+        if (fs_piece_within(extent, r.off, (uint64_t)r.off + r.n, &lost)) list_lost(list, ino, &lost);
+    if (list->with_suspects && list->out->n == before)
+        list_suspects(list, ino, extent->file_off, loc.index, extent->len);
     return list->out->n < DAMAGE_PAGE_BYTES;
 }
 
@@ -107,9 +124,9 @@ void kv__standby_damage(const struct kv_server *s, const struct kv_op *op, struc
         res->reply.data = buf_slice(&res->data);
         return;
     }
-    struct damage_list list = {s, lost_by_members(s->node) > 0, &res->data};
+    struct damage_list list = {s, lost_by_members(s->node) > 0, op->code == KV_STANDBY_LOSSES, &res->data};
     res->reply.status = fs_delta_extents(&s->store->fs, op->off2, &at, list_damage, &list);
-    kv_damage_encode(&(struct kv_damage){.range = {.ino = at.ino, .off = at.off}}, &res->data);
+    put_damage(&list, at.ino, &(struct fs_piece){.file_off = at.off});
     res->reply.data = buf_slice(&res->data);
 }
 
@@ -152,6 +169,8 @@ void kv__standby_status(const struct kv_server *s, struct buf *out)
             buf_printf(out, "standby_former.%u %s\n", ++count, standby.progress.name);
         else
             lag_s = max_u64(lag_s, put_standby(s, &standby, ++count, out));
+        if (!is_standby && !standby.takes_blocks && standby.seen_at && s->store->level >= LEVEL_0_9)
+            buf_printf(out, STATUS_PLAIN_STANDBY "%u %s\n", count, standby.progress.name);
     }
     put_kept(s->store, out);
     if (state.role != KV_SITE_PRIMARY) STATUS_PRINT(out, site, "%s", is_standby ? "standby" : "demoted");

@@ -211,6 +211,8 @@ static void contents(struct kv_server *s, struct buf *out)
     STATUS_PUT(out, files, used.files);
     STATUS_PUT(out, dirs, used.dirs);
     STATUS_PUT(out, bytes, used.bytes);
+    STATUS_PUT(out, stored_bytes, fs_stored_bytes(&s->store->fs));
+    STATUS_PUT(out, compression, fs_compression(&s->store->fs));
     STATUS_PUT(out, map_bytes, omap_bytes(s->store->map));
     STATUS_PUT(out, defrag_pending, kv__defrag_pending(s));
     STATUS_PUT(out, defrag_bytes, s->store->local.rewritten_bytes);

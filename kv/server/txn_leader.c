@@ -114,23 +114,10 @@ void kv__txn_fill(struct kv__query *q)
     else kv__query_answer(q, &res->reply);
 }
 
-struct part {
-    uint64_t from, to, live;
-};
-
-static void add_live(void *ctx, uint32_t off, uint32_t len)
-{
-    struct part *p = ctx;
-    uint64_t from = max_u64(p->from, off), to = min_u64(p->to, (uint64_t)off + len);
-    p->live += to > from ? to - from : 0;
-}
-
 bool kv__piece_died(const struct kv__query *q, const struct kv__piece *p)
 {
     if (q->op.code == KV_SNAPSHOT_READ && !(q->op.off & KV_SNAPSHOT_NAMED)) return false; /* Its pin keeps the bytes alive. */
-    struct part part = {.from = p->off, .to = (uint64_t)p->off + p->len};
-    fs_live_ranges(&q->server->store->fs, p->index, add_live, &part);
-    return part.live < p->len;
+    return !kv__range_is_live(&q->server->store->fs, kv__piece_range(p));
 }
 
 void kv__txn_answer(struct kv__query *q, const struct kv_reply *draft)

@@ -99,7 +99,9 @@ uint64_t memory_growth_of(const struct kv_op *op)
     case KV_ENTRY_SESSION_CHANGE:
     case KV_SETXATTR:
         return FILE_BYTES + op->data.n;
-    case KV_COPY_RANGE:
+    case KV_COPY_RANGE: /* The extents may have tables of blocks. */
+        return FILE_BYTES + min_u64(op->len, COPIED_EXTENTS_MAX) * EXTENT_BYTES +
+               min_u64(op->len / FS_PACK_BLOCK * sizeof(uint16_t), (uint64_t)COPIED_EXTENTS_MAX * FS_PACK_ENCODED_MAX);
     case KV_FALLOCATE:
         return FILE_BYTES + min_u64(op->len, COPIED_EXTENTS_MAX) * EXTENT_BYTES;
     case KV_TXN:
@@ -111,7 +113,7 @@ uint64_t memory_growth_of(const struct kv_op *op)
     case KV_STANDBY_IMPORT:
         return 4 * op->name2.n + min_u64(op->data.n, 16 * op->name2.n);
     default:
-        return growth_of_key(op->name) + 2 * op->name2.n;
+        return growth_of_key(op->name) + 2 * op->name2.n + op->table.n;
     }
 }
 

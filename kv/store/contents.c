@@ -6,6 +6,7 @@
 void kv__result_free(struct kv__result *res)
 {
     buf_free(&res->data);
+    buf_free(&res->tables);
     free(res->pieces);
     *res = (struct kv__result){0};
 }
@@ -18,39 +19,9 @@ struct gather {
     size_t at;      /* in res->data */
 };
 
-void kv__result_piece(struct kv__result *res, const struct kv__piece *p)
+void kv__result_append(struct kv__result *res, const struct fs_piece *piece)
 {
-    if (res->npieces == res->cap) {
-        res->cap = res->cap ? res->cap * 2 : 16;
-        res->pieces = xrealloc(res->pieces, res->cap * sizeof *res->pieces);
-    }
-    res->pieces[res->npieces++] = *p;
-}
-
-struct log_read *kv__piece_reads(const struct kv__result *res, uint32_t from, uint32_t n,
-                                 void (*done)(struct log_read *r, int err), void *arg)
-{
-    struct log_read *reads = xmalloc(max_u64(n, 1) * sizeof *reads);
-    for (uint32_t i = 0; i < n; i++) {
-        const struct kv__piece *p = &res->pieces[from + i];
-        reads[i] = (struct log_read){
-            .index = p->index, .off = p->off, .n = p->len, .p = res->data.p + p->at, .done = done, .arg = arg};
-    }
-    return reads;
-}
-
-static void add_piece(struct kv__result *res, const struct fs_piece *piece, uint32_t at)
-{
-    struct kv__piece p = {.index = piece->loc.index, .off = piece->loc.off, .len = piece->len, .at = at};
-    kv__result_piece(res, &p);
-}
-
-static void gather_piece(void *ctx, const struct fs_piece *piece)
-{
-    struct gather *g = ctx;
-    struct buf *data = &g->res->data;
-    check(piece->file_off - g->begin == data->n - g->at);
-    uint8_t *p = buf_extend(data, piece->len);
+    uint8_t *p = buf_extend(&res->data, piece->len);
     if (piece->len == 0) return;
     switch (piece->kind) {
     case FS_PIECE_HOLE:
@@ -60,9 +31,16 @@ static void gather_piece(void *ctx, const struct fs_piece *piece)
         memcpy(p, piece->bytes.p, piece->len);
         break;
     case FS_PIECE_LOG:
-        add_piece(g->res, piece, (uint32_t)(p - data->p));
+        kv__result_piece(res, piece, res->data.n - piece->len);
         break;
     }
+}
+
+static void gather_piece(void *ctx, const struct fs_piece *piece)
+{
+    struct gather *g = ctx;
+    check(piece->file_off - g->begin == g->res->data.n - g->at);
+    kv__result_append(g->res, piece);
 }
 
 int kv__query_range(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, struct kv__result *res)

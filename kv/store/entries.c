@@ -15,11 +15,10 @@ enum {
     READ_LOOKS = 128 * 1024, /* the files and directories that the listings of one request may visit */
     CHANGE_LOOKS = 16 * 1024,
     ENTRY_BYTES = 64,                /* of a result without its key and value, at most */
-    PIECE_BYTES = 20,                /* in a draft */
     NAMED_FAILURES_BYTES = 32 * KIB, /* Further failures name no key, so that a stored reply fits into a row. */
-    DRAFT_PIECES_MAX = 3000,
+    DRAFT_LIST_MAX = 60000,
 };
-_Static_assert(KV_ENTRY_RESULTS_MAX + DRAFT_PIECES_MAX * PIECE_BYTES < OMAP_VALUE_MAX - KIB, "a draft fits into a row");
+_Static_assert(KV_ENTRY_RESULTS_MAX + DRAFT_LIST_MAX < OMAP_VALUE_MAX - KIB, "a draft fits into a row");
 
 /* A unit of work is about a microsecond: a look at a short key, or one extent of a value. */
 enum { FIRST_SLICE_WORK = 512, SLICE_WORK = 1536, SEEK_WORK = 8, KEY_BYTES_PER_WORK = 64, PATH_BYTES_PER_WORK = 16 };
@@ -98,7 +97,7 @@ static bool add_value(struct run *r, struct slice key, const struct fs_entry *fi
     if (!succeeded(r, kv__query_range(r->entries.fs, file->attr.ino, 0, (uint32_t)file->attr.size, r->res), key))
         return false;
     r->work_left -= 1 + r->res->npieces - pieces;
-    if (!r->writer || r->res->npieces <= DRAFT_PIECES_MAX) return true;
+    if (!r->writer || kv__draft_list_bytes(r->res) <= DRAFT_LIST_MAX) return true;
     fail_at(r, KV_CAUSE_VALUE_TOO_BIG, 0, key);
     return false;
 }
@@ -536,16 +535,10 @@ void kv__reading_free(struct kv__reading *reading)
 static void append_pieces(const struct kv__entry_writer *w, struct kv__result *res)
 {
     const struct kv__store *st = w->st;
-    for (const struct kv__piece *p = res->pieces; p < res->pieces + res->npieces; p++) {
-        put_u64(&res->data, p->index);
-        put_u32(&res->data, p->off);
-        put_u32(&res->data, p->len);
-        put_u32(&res->data, p->at);
-        memset(res->data.p + p->at, 0, p->len);
+    for (const struct kv__piece *p = res->pieces; p < res->pieces + res->npieces; p++)
         if (w->after && st->cb.replies_with && kv__bands_count(st) && p->index < kv__bands_open_first(st))
-            st->cb.replies_with(st->cb.arg, (struct node_range){p->index, p->off, p->len});
-    }
-    put_u32(&res->data, res->npieces);
+            st->cb.replies_with(st->cb.arg, kv__piece_range(p));
+    kv__draft_seal(res);
     res->reply.off |= KV__ENTRIES_DRAFT;
 }
 
@@ -564,21 +557,7 @@ bool kv__entries_change(const struct kv__entry_writer *w, const struct kv_op *op
 
 int kv__entries_reply(const struct kv_reply *draft, struct kv__result *res)
 {
-    const struct slice bytes = draft->data;
-    if (bytes.n < sizeof(uint32_t)) return QE_FRAME;
-    uint64_t count = load_u32(bytes.p + bytes.n - sizeof(uint32_t)), trailer = count * PIECE_BYTES + sizeof(uint32_t);
-    if (trailer > bytes.n) return QE_FRAME;
-    struct reader in = reader_of(bytes);
-    buf_clear(&res->data);
-    put_bytes(&res->data, get_bytes(&in, bytes.n - trailer));
-    for (res->npieces = 0; res->npieces < count;) {
-        struct kv__piece piece = {.index = get_u64(&in)};
-        piece.off = get_u32(&in);
-        piece.len = get_u32(&in);
-        piece.at = get_u32(&in);
-        if ((uint64_t)piece.at + piece.len > res->data.n) return QE_FRAME;
-        kv__result_piece(res, &piece);
-    }
+    if (kv__draft_open(draft->data, res)) return QE_FRAME;
     res->reply = *draft;
     res->reply.off &= ~(uint64_t)KV__ENTRIES_DRAFT;
     res->reply.data = buf_slice(&res->data);

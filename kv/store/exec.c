@@ -115,7 +115,9 @@ static bool meets_condition(const struct kv__store *st, const struct kv_op *op)
 static int write_op(struct kv__store *st, struct fs_ctx *ctx, const struct kv_op *op, struct fs_loc loc, struct kv_reply *r)
 {
     if (!meets_condition(st, op)) return QE_MISMATCH;
-    int err = fs_write(&st->fs, ctx, op->ino, op->off, op->flags & 1, op->data, loc, &r->attr, &r->off);
+    const struct fs_pack pack = kv_op_pack(op);
+    int err = pack.sizes ? fs_write_packed(&st->fs, ctx, op->ino, op->off, op->flags & 1, &pack, loc, &r->attr, &r->off)
+                         : fs_write(&st->fs, ctx, op->ino, op->off, op->flags & 1, op->data, loc, &r->attr, &r->off);
     if (!err && st->fs.on_live && st->cb.wrote)
         st->cb.wrote(st->cb.arg, (struct node_range){loc.index, loc.off, (uint32_t)op->data.n}, op->ino);
     return err;
@@ -240,6 +242,7 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_STANDBY_SUPPLY:
     case KV_STANDBY_RELEASE:
     case KV_STANDBY_NOTE: err = kv__standby_exec(st, op, loc, r); break;
+    case KV_COMPRESSION_SET: err = op->mode > 1 ? -EINVAL : fs_set_compression(fs, op->mode); break;
     case KV_CERT_REVOKE: err = kv__revoke(st, op); break;
     case KV_COPIES_SET:
     case KV_MEMBER_DRAIN: err = st->level >= LEVEL_0_4 ? kv__copies_exec(st->map, op) : -EOPNOTSUPP; break;
@@ -311,7 +314,7 @@ bool kv__writes_allocated_range(const struct fs *fs, const struct kv_op *op)
     struct fs_attr attr;
     if (op->code != KV_WRITE || fs_getattr(fs, op->ino, &attr) != 0) return false;
     bool appends = op->flags & KV_AT_END;
-    return fs_unallocated(fs, op->ino, appends ? attr.size : op->off, op->data.n) == 0;
+    return fs_unallocated(fs, op->ino, appends ? attr.size : op->off, kv_op_plain_bytes(op)) == 0;
 }
 
 /* Either branch may be taken. */

@@ -28,10 +28,9 @@ static void search_import(const struct finder *f, const struct kv_op *op)
     struct reader data = reader_of(op->data);
     struct fs_record record;
     for (struct reader in = reader_of(op->name2); fs_record_next(&in, &record);) {
-        if (record.kind != FS_RECORD_DATA) continue;
-        const uint8_t *bytes = reader_take(&data, record.len);
-        if (!bytes) return;
-        report_extent(f, slice_of(bytes, record.len));
+        const struct slice bytes = get_bytes(&data, fs_record_stored(&record).bytes);
+        if (data.bad) return;
+        report_extent(f, bytes);
     }
 }
 

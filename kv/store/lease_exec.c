@@ -174,6 +174,7 @@ static int apply_change(struct run *r, const struct kv_lease_record *record)
     struct kv_op op;
     struct kv_reply reply = {0};
     if (kv_op_decode(record->op, &op) || !kv_streamable(&r->st->fs, &op)) return -EINVAL;
+    if (op.table.n && r->st->level < LEVEL_0_9) return -EINVAL; /* Earlier releases cannot decode it. */
     if (record->ino && (record->ino != r->holder.next_ino || record->ino == r->holder.end_ino)) return -EINVAL;
     /* A temporary file that went with the previous session must not stop the changes of other files. */
     if (r->holder.resumed && !record->ino && is_gone(r->st, op.ino)) return 0;
@@ -190,7 +191,7 @@ static int apply_change(struct run *r, const struct kv_lease_record *record)
     if (kv_created(&op, &reply) != record->ino) return -EINVAL;
     if (record->ino) kv__lease_set(r->st->map, &r->holder, r->holder.next_ino++, KV_LEASE_EXCLUSIVE);
     if (op.code == KV_WRITE || (op.code == KV_SETATTR && op.flags & FS_SET_SIZE)) touch_written(r, op.ino);
-    return volume ? watch_volume(r, volume, record->op.n) : 0;
+    return volume ? watch_volume(r, volume, record->op.n - op.data.n + kv_op_plain_bytes(&op)) : 0;
 }
 
 static int apply_return(struct run *r, const struct kv_lease_record *record)

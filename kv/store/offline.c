@@ -125,12 +125,28 @@ static void answer(const struct kv__store *st, const struct kv_op *op, struct kv
 
 void kv_offline_query(const struct kv_offline *state, const struct kv_op *op, struct kv_offline_answer *out)
 {
-    struct kv__result res = {.data = out->data};
-    answer(state->store, op, &res);
-    res.reply.data = buf_slice(&res.data);
-    *out =
-        (struct kv_offline_answer){res.reply, res.data, kv__piece_reads(&res, 0, res.npieces, NULL, NULL), res.npieces};
-    free(res.pieces);
+    struct kv__result *res = xmalloc(sizeof *res);
+    *res = (struct kv__result){.data = out->data};
+    answer(state->store, op, res);
+    res->reply.data = buf_slice(&res->data);
+    const uint32_t count = kv__piece_portion(res, 0, UINT32_MAX);
+    *out = (struct kv_offline_answer){res->reply, res->data, kv__piece_reads(res, 0, count, NULL, NULL), count, res};
+}
+
+void kv_offline_finish(struct kv_offline_answer *answer, fs_expand_fn *expand, kv__read_fn *read, void *ctx)
+{
+    struct kv__result *res = answer->gaps;
+    int err = answer->reply.status;
+    for (uint32_t i = 0; !err && i < answer->nreads; i++) {
+        if (answer->reads[i].n) err = read(ctx, kv__piece_range(&res->pieces[i]), answer->reads[i].p);
+        if (!err) err = kv__piece_finish(res, i, &answer->reads[i], expand, NULL);
+    }
+    if (!err) err = kv__result_fill(res, answer->nreads, expand, read, ctx);
+    if (err && !answer->reply.status) answer->reply.status = -EIO;
+    res->data = (struct buf){0};
+    kv__result_free(res);
+    free(res);
+    free(answer->reads);
 }
 
 void kv_offline_snapshots(const struct kv_offline *state, struct buf *out)
@@ -150,10 +166,10 @@ struct range_sink {
     void *ctx;
 };
 
-static bool pass_extent(void *sink, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+static bool pass_extent(void *sink, uint64_t ino, const struct fs_piece *extent)
 {
     const struct range_sink *s = sink;
-    s->emit(s->ctx, loc.index, loc.off, len);
+    s->emit(s->ctx, extent->loc.index, extent->loc.off, fs_piece_stored(extent).bytes);
     return true;
 }
 

@@ -246,7 +246,12 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
         r->off = kv__named_when_full(st);
         err = 0;
         break;
+    case KV_STORED_BYTES:
+        r->off = fs_stored_bytes(fs);
+        err = 0;
+        break;
     case KV_DELTA:
+    case KV_DELTA_READ:
     case KV_DELTA_HASH:
     case KV_INODE_PATH:
     case KV_STANDBY_STATE:

@@ -2,16 +2,11 @@
 #ifndef QFS_KV_QUERY_H
 #define QFS_KV_QUERY_H
 
+#include "kv/store/pieces.h"
 #include "kv/store/store.h"
 
 #define KV_PAGE_MAX (1024u * 1024)      /* bytes of one page of READDIR or LIST */
 #define KV_LIST_DEFAULT 1000u
-
-/* Bytes of the answer that are in the log: to be filled in at data.p + at. */
-struct kv__piece {
-    uint64_t index;
-    uint32_t off, len, at;
-};
 
 /* An answer under construction. Zero-initialised it is empty; it may be used again for the next one. */
 struct kv__result {
@@ -19,6 +14,7 @@ struct kv__result {
     struct buf data;
     struct kv__piece *pieces;
     uint32_t npieces, cap;
+    struct buf tables;                  /* of the packed pieces */
     bool more;                          /* SEEK: there is no hole before reply.off; to be asked again from there */
 };
 
@@ -33,11 +29,8 @@ int kv__query_range(const struct fs *fs, uint64_t ino, uint64_t off, uint32_t le
 uint64_t kv__read_fingerprint(const struct fs *fs, const struct fs_attr *attr, const struct kv_op *op);
 /* Empties res, for contents. */
 void kv__query_blank(const struct kv__store *st, struct kv__result *res);
-/* Leaves a gap of p->len bytes at p->at, which is within res->data. */
-void kv__result_piece(struct kv__result *res, const struct kv__piece *p);
-/* Returns the reads that fill n pieces, starting with piece `from`. The caller frees the array. */
-struct log_read *kv__piece_reads(const struct kv__result *res, uint32_t from, uint32_t n,
-                                 void (*done)(struct log_read *r, int err), void *arg);
+/* Appends the bytes of a piece to res->data, or a gap if they are in the log. */
+void kv__result_append(struct kv__result *res, const struct fs_piece *piece);
 void kv__result_free(struct kv__result *res);
 
 #endif

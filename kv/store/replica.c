@@ -7,13 +7,14 @@
 
 struct kv_replica {
     struct kv__store store;
-    struct kv__result result;
+    struct kv__result *result;
 };
 
 struct kv_replica *kv_replica_new(void)
 {
     struct kv_replica *replica = xcalloc(1, sizeof *replica);
     struct kv__store *st = &replica->store;
+    replica->result = xcalloc(1, sizeof *replica->result);
     st->map = st->fs.map = omap_new();
     st->cur.id = OWN_SESSION;
     st->cur.mount = true;
@@ -24,7 +25,8 @@ struct kv_replica *kv_replica_new(void)
 void kv_replica_free(struct kv_replica *replica)
 {
     omap_free(replica->store.map);
-    kv__result_free(&replica->result);
+    kv__result_free(replica->result);
+    free(replica->result);
     free(replica);
 }
 
@@ -32,8 +34,8 @@ struct fs *kv_replica_fs(struct kv_replica *replica) { return &replica->store.fs
 
 void kv_replica_query(struct kv_replica *replica, const struct kv_op *op, struct kv_reply *reply)
 {
-    kv__query(&replica->store, op, &(struct kv_statfs){0}, &replica->result);
-    *reply = replica->result.reply;
+    kv__query(&replica->store, op, &(struct kv_statfs){0}, replica->result);
+    *reply = replica->result->reply;
 }
 
 void kv_replica_change(struct kv_replica *replica, const struct kv_op *op, uint64_t ino, int64_t time,

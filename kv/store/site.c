@@ -107,7 +107,9 @@ static bool decode(struct slice key, struct slice row, struct kv_standby *out)
         for (size_t i = 0; i < sizeof out->key; i++) out->key[i] = get_u8(&in);
         out->remembered = get_i64(&in);
     }
-    out->damaged = reader_left(&in) && get_u8(&in);
+    const unsigned flags = reader_left(&in) ? get_u8(&in) : 0;
+    out->damaged = flags & KV_REPORT_DAMAGED;
+    out->takes_blocks = flags & KV_REPORT_TAKES_BLOCKS;
     return slice_eq(key, key_of(&own, out->machine));
 }
 
@@ -122,7 +124,8 @@ void kv__standby_save(struct kv__store *st, const struct kv_standby *standby)
         put_i64(&row, standby->remembered);
     }
     check(st->level >= LEVEL_0_8 || !standby->damaged);
-    if (standby->damaged) put_u8(&row, 1);
+    const int flags = (standby->damaged ? KV_REPORT_DAMAGED : 0) | (standby->takes_blocks ? KV_REPORT_TAKES_BLOCKS : 0);
+    if (flags) put_u8(&row, (uint8_t)flags);
     omap_put(st->map, key_of(&key, standby->machine), buf_slice(&row));
     buf_free(&row);
 }

@@ -49,13 +49,20 @@ static void note_contact(const struct kv__store *st, struct kv_standby *standby,
     if (!kv_standby_has_failed(progress)) standby->seen_at = st->wall;
 }
 
+static void take_flags(const struct kv__store *st, struct kv_standby *standby, unsigned flags)
+{
+    if (st->level < LEVEL_0_9 && flags) flags = KV_REPORT_DAMAGED;
+    if (!(flags & KV_REPORT_DAMAGE_UNKNOWN)) standby->damaged = flags & KV_REPORT_DAMAGED;
+    standby->takes_blocks = flags & KV_REPORT_TAKES_BLOCKS;
+}
+
 static int report(struct kv__store *st, struct kv_standby *standby, struct slice encoded, uint64_t *has)
 {
     struct kv_standby_progress *progress = &standby->progress;
     struct reader in = reader_of(encoded);
     int64_t as_of = progress->name[0] ? progress->as_of : st->wall;
     kv_standby_progress_decode(&in, progress);
-    if (st->level >= LEVEL_0_8 && reader_left(&in)) standby->damaged = get_u8(&in);
+    if (st->level >= LEVEL_0_8 && reader_left(&in)) take_flags(st, standby, get_u8(&in));
     if (!reader_done(&in) || !identity_name_valid(progress->name)) return -EINVAL;
     int64_t origin_time = progress->origin.time, reported_as_of = progress->as_of;
     if (!kv__snapshot_exists(&st->fs, progress->origin)) progress->origin = (struct kv_snapshot_ref){0};

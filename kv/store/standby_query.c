@@ -1,5 +1,6 @@
 /* standby_query.c - the queries of a transfer between two clusters. See standby.h. */
 #include "kv/store/pins.h"
+#include "kv/store/segments.h"
 #include "kv/store/standby.h"
 
 _Static_assert(FS_DELTA_LISTED_MAX <= (uint64_t)KV_DATA_MAX, "the data of a listing is read like that of one reply");
@@ -48,13 +49,19 @@ static int read_records(const struct fs *tree, struct slice records, struct kv__
     return err;
 }
 
-/* Appends the data of the ranges of a DELTA_HASH, or else that of the records. */
+/* Appends the data of the ranges of a DELTA_HASH or DELTA_READ, or else that of the records. */
 static int read_data(const struct kv__store *st, const struct kv_op *op, struct slice records, struct kv__result *res)
 {
     struct fs_view view;
     if (!fs_delta_view_open(&view, &st->fs, op->off2, true)) return -ESTALE;
     const struct fs tree = {.map = view.map, .extended = true, .view = true};
-    int err = op->code == KV_DELTA_HASH ? kv__tree_query(st, &tree, op, res) : read_records(&tree, records, res);
+    int err;
+    if (op->code == KV_DELTA_HASH)
+        err = kv__tree_query(st, &tree, op, res);
+    else if (op->code == KV_DELTA_READ)
+        err = kv__segments_read(&tree, op, res);
+    else
+        err = read_records(&tree, records, res);
     fs_view_close(&view);
     return view.exhausted ? -EAGAIN : err;
 }
@@ -97,6 +104,7 @@ int kv__standby_query(const struct kv__store *st, const struct kv_op *op, struct
         err = delta_page(st, op, res);
         break;
     case KV_DELTA_HASH:
+    case KV_DELTA_READ:
         err = read_data(st, op, (struct slice){0}, res);
         break;
     case KV_INODE_PATH:

@@ -135,13 +135,24 @@ static void review_import(struct kv__store *st, const struct kv_site_state *stat
     }
 }
 
+/* The progress of a transfer counts the bytes of files. */
+static uint64_t plain_bytes(const struct kv_op *op)
+{
+    struct fs_record record;
+    uint64_t bytes = op->data.n;
+    for (struct reader in = reader_of(op->name2); fs_record_next(&in, &record);)
+        if (record.kind == FS_RECORD_PACKED) bytes += record.len - fs_record_stored(&record).bytes;
+    return bytes;
+}
+
 static int import(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op, struct fs_loc loc)
 {
     struct reader in = reader_of(op->name);
     state->cursor = fs_position_decode(&in);
     if (!reader_done(&in) || !is_receiving(state)) return -EINVAL;
-    state->imported += op->data.n;
-    state->progress.left -= min_u64(state->progress.left, op->data.n);
+    const uint64_t bytes = plain_bytes(op);
+    state->imported += bytes;
+    state->progress.left -= min_u64(state->progress.left, bytes);
     state->progress.skipped += op->len;
     state->progress.error[0] = '\0';
     int err = fs_import_page(&st->fs, &(struct fs_import){start_of(state), op->name2, op->data, loc});

@@ -366,7 +366,10 @@ static void rewrite(struct kv__store *st, const struct kv_op *op, uint64_t index
 {
     struct fs_loc loc = {.index = index, .off = op->data.n ? (uint32_t)(op->data.p - entry) : 0};
     if (st->site != KV_SITE_PRIMARY) return;
-    if (fs_rewrite(&st->fs, op->ino, op->off, (uint32_t)op->data.n, op->off2, loc) == 0) st->local.rewritten_bytes += op->data.n;
+    const struct fs_pack pack = kv_op_pack(op);
+    int err = pack.sizes ? fs_rewrite_packed(&st->fs, op->ino, op->off, &pack, op->off2, loc)
+                         : fs_rewrite(&st->fs, op->ino, op->off, (uint32_t)op->data.n, op->off2, loc);
+    if (!err) st->local.rewritten_bytes += kv_op_plain_bytes(op);
     else if (st->fs.on_fragment) st->fs.on_fragment(st->fs.on_fragment_arg, op->ino);
 }
 

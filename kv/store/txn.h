@@ -8,6 +8,9 @@
 
 #include "kv/store/query.h"
 
+/* In a draft, this kind of piece is like FS_PIECE_LOG, and fs_pack_encode() follows. */
+enum { KV__PIECE_PACKED = FS_PIECE_LOG + 1 };
+
 /* A draft's reply, with gaps where bytes of the log belong: they are res->pieces. 0 or QE_FRAME. */
 int kv__txn_reply(const struct kv_reply *draft, struct kv__result *res);
 /* The same, but a file that still has the version that was read gives its current pieces. Defragmentation may have

@@ -38,12 +38,13 @@ static void put_head(struct buf *out, enum kv_code code, int err, const struct f
 static void put_piece(void *ctx, const struct fs_piece *piece)
 {
     struct buf *out = ctx;
-    put_u8(out, (uint8_t)piece->kind);
+    put_u8(out, piece->pack.sizes ? KV__PIECE_PACKED : (uint8_t)piece->kind);
     put_u32(out, piece->len);
     if (piece->kind == FS_PIECE_INLINE) put_bytes(out, slice_of(piece->bytes.p, piece->len));
     if (piece->kind != FS_PIECE_LOG) return;
     put_u64(out, piece->loc.index);
     put_u32(out, piece->loc.off);
+    if (piece->pack.sizes) fs_pack_encode(&piece->pack, out);
 }
 
 static void count_piece(void *ctx, const struct fs_piece *piece) { ++*(uint32_t *)ctx; }
@@ -52,7 +53,7 @@ static void announce_piece(void *ctx, const struct fs_piece *piece)
 {
     const struct kv__store *st = ctx;
     if (piece->kind == FS_PIECE_LOG && piece->loc.index < kv__bands_open_first(st))
-        st->cb.replies_with(st->cb.arg, (struct node_range){piece->loc.index, piece->loc.off, piece->len});
+        st->cb.replies_with(st->cb.arg, (struct node_range){piece->loc.index, piece->loc.off, fs_piece_stored(piece).bytes});
 }
 
 /* 0, or an error of the step, but -ENOENT is a result. */

@@ -1,42 +1,34 @@
 /* txn_reply.c - turns the stored draft of a transaction into its reply. kv/proto/txn.c describes both. */
 #include "kv/store/txn.h"
 
+static struct fs_piece get_piece(struct reader *r)
+{
+    const unsigned kind = get_u8(r);
+    struct fs_piece piece = {.kind = (enum fs_piece_kind)min_u64(kind, FS_PIECE_LOG), .len = get_u32(r)};
+    if (kind == FS_PIECE_INLINE) piece.bytes = get_bytes(r, piece.len);
+    if (piece.kind != FS_PIECE_LOG) return piece;
+    piece.loc.index = get_u64(r);
+    piece.loc.off = get_u32(r);
+    if (kind == KV__PIECE_PACKED) piece.pack = fs_pack_decode(r, piece.len);
+    return piece;
+}
+
 /* Copies the value of a GET, piece by piece. */
 static void fill(struct reader *r, struct kv__result *res, uint32_t size, uint32_t n)
 {
     put_u32(&res->data, size);
     size_t begin = res->data.n;
     for (uint32_t i = 0; i < n && !r->bad; i++) {
-        unsigned kind = get_u8(r);
-        uint32_t len = get_u32(r);
-        struct kv__piece p = {.len = len, .at = (uint32_t)res->data.n};
-        if (len > size - (res->data.n - begin)) r->bad = true;
-        if (r->bad) return;
-        uint8_t *to = buf_extend(&res->data, len);
-        if (kind == FS_PIECE_HOLE) {
-            memset(to, 0, len);
-        } else if (kind == FS_PIECE_INLINE) {
-            struct slice bytes = get_bytes(r, len);
-            if (!r->bad && len) memcpy(to, bytes.p, len);
-        } else {
-            p.index = get_u64(r);
-            p.off = get_u32(r);
-            kv__result_piece(res, &p);
-        }
+        const struct fs_piece piece = get_piece(r);
+        if (piece.len > size - (res->data.n - begin)) r->bad = true;
+        if (!r->bad) kv__result_append(res, &piece);
     }
     if (res->data.n - begin != size) r->bad = true;
 }
 
 static void skip(struct reader *r, uint32_t n, bool *in_log)
 {
-    for (uint32_t i = 0; i < n && !r->bad; i++) {
-        unsigned kind = get_u8(r);
-        uint32_t len = get_u32(r);
-        if (kind == FS_PIECE_INLINE) get_bytes(r, len);
-        if (kind != FS_PIECE_LOG) continue;
-        get_bytes(r, 12);
-        *in_log = true;
-    }
+    for (uint32_t i = 0; i < n && !r->bad; i++) *in_log |= get_piece(r).kind == FS_PIECE_LOG;
 }
 
 static bool is_current(const struct kv__store *st, const struct fs_attr *attr)

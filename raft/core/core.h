@@ -245,6 +245,8 @@ struct raft;
 
 struct raft *raft_new(const struct raft_config *config, const struct raft_recovered *from);
 void raft_free(struct raft *r);
+/* Changes config.thin_bytes. Neither value may be 0. */
+void raft_set_thin_bytes(struct raft *r, uint32_t bytes);
 void raft_step(struct raft *r, const struct raft_event *event, struct raft_update *update);
 
 /* What the driver knows about a member. It affects only which entries travel thin. */

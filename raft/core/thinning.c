@@ -228,3 +228,9 @@ uint64_t raft__window(const struct raft *r, const struct raft_peer *p)
     if (!takes_thin(p) || p->next <= raft__thin_until(r, p)) return r->config.window_bytes;
     return min_u64(r->config.window_bytes, flight_limit(r, p));
 }
+
+void raft_set_thin_bytes(struct raft *r, uint32_t bytes)
+{
+    check(r->config.thin_bytes && bytes);
+    r->config.thin_bytes = bytes;
+}

@@ -822,3 +822,9 @@ const char *raft_standing_name(enum raft_standing s)
     static const char *const names[] = {"unformed", "fenced", "voter"};
     return (unsigned)s < 3 ? names[s] : "?";
 }
+
+void node_expect_compression(struct node *n, bool expected)
+{
+    n->cfg.compressed = expected;
+    raft_set_thin_bytes(n->core, node__thin_bytes(n));
+}

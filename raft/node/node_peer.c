@@ -546,7 +546,8 @@ static uint32_t gather(struct peer *p, const struct raft_msg *m, struct buf *bod
         struct log_entry e;
         if (!log_cached(n->log, m->index + 1 + i, &e)) return 0;
         uint32_t len = e.data ? e.data->n : 0;
-        const struct relay_reference *held = len >= n->cfg.relay_bytes ? node__relay_reference(p, e.index) : NULL;
+        const struct relay_reference *held =
+            len >= n->cfg.relay_bytes / NODE_COMPRESSION_FACTOR ? node__relay_reference(p, e.index) : NULL;
         size_t at = n->out.n;
         if (omits_all) held = NULL;
         if (m->thin && !held) make_thin(n, &e, omits_all, bodies);

@@ -207,7 +207,11 @@ struct node {
 };
 
 /* The smallest entry that travels thin: 32 KiB by default. */
-static inline uint32_t node__thin_bytes(const struct node *n) { return (uint32_t)max_u64(n->cfg.inflight_bytes / KIB, KIB); }
+/* The write of a single page stays below this size, so that a witness can help to commit it. */
+static inline uint32_t node__thin_bytes(const struct node *n)
+{
+    return (uint32_t)max_u64(n->cfg.inflight_bytes / KIB / (n->cfg.compressed ? NODE_COMPRESSION_FACTOR / 2 : 1), KIB);
+}
 /* Whether the peer is a witness in a cluster that uses thin entries. */
 static inline bool node__may_spare(const struct peer *p) { return p->report.witness && log_level(p->node->log) >= LEVEL_0_5; }
 

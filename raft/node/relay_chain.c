@@ -28,6 +28,11 @@ static uint64_t held_bytes(const struct relay *r, const struct peer *p)
     return bytes;
 }
 
+static uint32_t least_bytes(const struct node *n)
+{
+    return n->cfg.relay_bytes / (n->cfg.compressed ? NODE_COMPRESSION_FACTOR : 1);
+}
+
 static uint64_t pending_bytes(const struct relay *r)
 {
     uint64_t bytes = 0;
@@ -104,7 +109,7 @@ static struct chain choose_chain(struct node *n, size_t bytes, const char *write
     struct chain chain = {.window = WINDOW_BYTES};
     struct raft_status status;
     uint64_t now = clock_now(n->clock);
-    if (n->dead || n->role != RAFT_LEADER || bytes < n->cfg.relay_bytes || bytes > LOG_ENTRY_MAX) return chain;
+    if (n->dead || n->role != RAFT_LEADER || bytes < least_bytes(n) || bytes > LOG_ENTRY_MAX) return chain;
     raft_status(n->core, &status);
     for (uint32_t i = 0; i < status.npeers && chain.n < RAFT_PEERS_MAX; i++) {
         struct peer *p = node__peer(n, status.peers[i].id);
@@ -176,7 +181,7 @@ static int64_t start(struct node *n, struct slice data, uint32_t head, const cha
     if (r->next - r->first == RELAY_SLOTS) return QE_BUSY;
     struct chain chain = choose_chain(n, data.n, writer, holders);
     if ((chain.n || !holders->n) && pending_bytes(r) >= chain.window) return QE_BUSY;
-    if ((!chain.n && !holders->n) || data.n < n->cfg.relay_bytes) return 0;
+    if ((!chain.n && !holders->n) || data.n < least_bytes(n)) return 0;
     if (!r->transfers) r->transfers = xcalloc(RELAY_SLOTS, sizeof *r->transfers);
     uint64_t id = r->next++;
     struct relay_transfer *t = relay__at(r, id);

@@ -3,6 +3,7 @@
 #include "sim/mounts/world.h"
 
 #include "sim/check_log.h"
+#include "sim/codec.h"
 
 #define THINK_NS   (2 * NS_PER_MS)
 #define SMALL_READ 100u /* Most files are smaller than KV_SMALL_READ. */
@@ -210,6 +211,7 @@ void sim__actor_start(struct actor *a)
     for (unsigned i = 0; i < c->opt.n; i++) addrs[i] = c->servers[i].addr;
     struct kv_client_config config = {
         .addrs = addrs, .naddrs = c->opt.n, .name = "mount", .ttl_ms = w->ttl_ms, .seed = prng_u64(&w->rng)};
+    config.compress = sim_compress;
     config.stage_bytes = config.seed % 2; /* Half of the mounts stage even the smallest writes. */
     if (a->config.writeback) config.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     if (!sim_alive(c->world, a->proc)) sim_start(c->world, a->proc);

@@ -16,6 +16,7 @@
 
 #include "kv/store/entries.h"
 #include "sim/check_log.h"
+#include "sim/codec.h"
 
 struct step {
     uint64_t tick, order;
@@ -75,6 +76,8 @@ uint64_t sim__reply_digest(enum kv_code code, const struct kv_reply *reply)
 
 static struct slice entry_at(const struct checker *k, uint64_t index)
 {
+    const uint64_t last = sim_applied_last(k->world->cluster->checks);
+    if (index > last) return buf_slice((const struct buf *)k->unpacked.p + (index - last - 1));
     const struct blob *data = sim_applied_at(k->world->cluster->checks, index)->data;
     return data ? blob_slice(data) : (struct slice){0};
 }
@@ -84,7 +87,7 @@ static struct slice entry_at(const struct checker *k, uint64_t index)
 static void add_step(struct checker *k, struct step step)
 {
     step.order = k->steps.n;
-    step.index = k->index;
+    if (!step.index) step.index = k->index;
     step.stamp = k->store->fs.stamp;
     step.cluster = k->store->cluster;
     if (step.event) step.event->committed = true;
@@ -174,13 +177,28 @@ static struct slice split_write(struct checker *k, struct kv_op *merged, const s
     return part;
 }
 
-static void add_record(struct checker *k, const struct kv_lease_record *change, uint64_t stream, bool late)
+/* The reference store needs the plain bytes of each call. Returns the index of the entry that has them. */
+static uint64_t unpack_record(struct checker *k, struct kv_lease_record *change)
 {
+    struct buf data = {0}, entry = {0};
+    const struct kv_op packed = sim__decoded(change->op), plain = sim_unpacked(&packed, &data);
+    if (!packed.table.n) return k->index;
+    kv_op_encode(&plain, &entry, NULL);
+    buf_free(&data);
+    buf_append(&k->unpacked, &entry, sizeof entry);
+    change->op = buf_slice(&entry);
+    return sim_applied_last(k->world->cluster->checks) + k->unpacked.n / sizeof entry;
+}
+
+static void add_record(struct checker *k, struct kv_lease_record *change, uint64_t stream, bool late)
+{
+    const uint64_t index = unpack_record(k, change);
     struct kv_op op = sim__decoded(change->op);
     uint32_t calls = kv_lease_changes(&op);
     for (uint32_t i = 1; i <= calls; i++) {
         struct event *e = next_local_change(k, stream);
-        struct step step = {.tick = late ? applied_tick(k) : e->returned, .change = *change, .event = e};
+        struct step step = {
+            .tick = late ? applied_tick(k) : e->returned, .index = index, .change = *change, .event = e};
         bool copies = sim__decoded(buf_slice(&e->op)).code == KV_COPY_RANGE;
         if (calls > 1 || (copies && late)) step.part = split_write(k, &op, e);
         if (i < calls) step.change.time = e->ctime;
@@ -299,14 +317,17 @@ static void check_suffixes(struct checker *k)
 
 /* ---- linearizability ---- */
 
-static void fill_pieces(const struct checker *k, struct kv__result *result)
+static int read_entry(void *checker, struct node_range range, uint8_t *out)
 {
-    for (uint32_t i = 0; i < result->npieces; i++) {
-        const struct kv__piece *piece = &result->pieces[i];
-        const uint8_t *entry = entry_at(k, piece->index).p;
-        check(entry);
-        memcpy(result->data.p + piece->at, entry + piece->off, piece->len);
-    }
+    const uint8_t *entry = entry_at(checker, range.index).p;
+    check(entry);
+    memcpy(out, entry + range.off, range.n);
+    return 0;
+}
+
+static void fill_pieces(struct checker *k, struct kv__result *result)
+{
+    check(kv__result_fill(result, 0, sim_expand, read_entry, k) == 0);
 }
 
 static uint64_t run_op(struct checker *k, struct kv_op op, const struct kv_lease_record *change, uint64_t index,
@@ -494,4 +515,6 @@ void sim__check_mounts(struct world *w)
     omap_free(k.epochs);
     omap_free(k.touched);
     buf_free(&k.steps);
+    for (size_t i = 0; i < k.unpacked.n / sizeof(struct buf); i++) buf_free((struct buf *)k.unpacked.p + i);
+    buf_free(&k.unpacked);
 }

@@ -6,6 +6,7 @@
 
 #include "fs/entry.h"
 #include "kv/proto/entry_sessions.h"
+#include "sim/codec.h"
 
 #define SMALL_BYTES  400u
 #define LARGE_BYTES  12000u
@@ -28,9 +29,11 @@ static uint64_t some_of(struct actor *a, const uint64_t *known)
 static struct slice some_data(struct actor *a)
 {
     struct buf *data = &a->world->data;
-    size_t n = 1 + below(a, chance(a, 5) ? LARGE_BYTES : SMALL_BYTES);
+    const bool mixes = sim_compresses(a->world->cluster->opt.seed);
+    size_t n = 1 + below(a, chance(a, mixes ? 30 : 5) ? LARGE_BYTES : SMALL_BYTES);
     buf_clear(data);
     while (data->n < n) put_u64(data, prng_u64(&a->world->rng));
+    if (mixes) sim_mix_data(data->p, n);
     return slice_of(data->p, n);
 }
 

@@ -121,6 +121,7 @@ struct checker {
     struct world *world;
     struct kv__store *store;
     struct buf steps;
+    struct buf unpacked;    /* a struct buf with each streamed write that was packed; they count as further entries */
     struct omap *positions; /* finds events by (session, seq), and local changes by (0, epoch, tick) */
     struct omap *executed;
     struct omap *epochs;  /* struct opened */

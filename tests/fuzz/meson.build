@@ -7,7 +7,8 @@ sim_disk = meson.project_source_root() / 'sim' / 'disk.c'
 fuzz_targets = {
   'wire': [[], kv_dep],
   'store': [[], kv_dep],
-  'import': [['../sim/standby/tree.c'], kv_dep],
+  'import': [['../sim/standby/tree.c'], sim_codec_dep],
+  'pack': [[], [kv_dep, util_dep]],
   'enroll': [[], kv_dep],
   'gateway': [[], [kv_dep, jansson]],
   'token': [[], cluster_dep],

@@ -1,5 +1,6 @@
 /* cache_rig.c - see cache_rig.h. */
 #include "tests/sim/cache_rig.h"
+#include "sim/codec.h"
 
 #include <stdlib.h>
 
@@ -49,6 +50,7 @@ static void join(struct party *p, struct sim_cluster *c, unsigned number, struct
 {
     const char *addrs[] = {c->servers[0].addr, c->servers[1].addr, c->servers[2].addr};
     struct kv_client_config client = {.addrs = addrs, .naddrs = 3, .mount = mount, .seed = number};
+    client.compress = sim_compress;
     if (config.writeback) client.mount_mode = KV_MOUNT | KV_MOUNT_WRITEBACK;
     *p = (struct party){.cluster = c, .proc = SIM_CLIENT_PROC + number};
     config.hooks = (struct cache_hooks){.arg = p, .invalidate = on_invalidate, .lost = on_lost, .shrunk = on_shrunk};

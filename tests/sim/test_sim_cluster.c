@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "sim/scene.h"
+#include "sim/codec.h"
 #include "sim/swarm.h"
 
 #define SEEDS      150u
@@ -366,6 +367,15 @@ static void test_features(void **state)
     if (missing_feature()) fail_msg("no run has exercised %s", missing_feature());
 }
 
+static void test_compression(void **state)
+{
+    for (unsigned i = 0; i < 12 && !sim_expanded_blocks(); i++) {
+        sim_seeds(SIM_COMPRESSION_SEEDS + i, 1, swarm);
+        if (getenv("QFS_SEED")) return;
+    }
+    assert_true(sim_expanded_blocks() > 0);
+}
+
 /* Leaders change all the time while clients die: whoever leads in the end has cleaned up after them. */
 static void deposed(uint64_t seed)
 {
@@ -394,6 +404,7 @@ int main(void)
         cmocka_unit_test(test_tiny_pieces),
         cmocka_unit_test(test_churn),
         cmocka_unit_test(test_features),
+        cmocka_unit_test(test_compression),
         cmocka_unit_test(test_swarm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

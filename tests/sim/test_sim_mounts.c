@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "sim/mounts/mounts.h"
+#include "sim/codec.h"
 
 #define SEEDS 500u
 
@@ -67,9 +68,20 @@ static void runs_with_watchers(void **state)
     assert_true(seen.crashes && seen.pauses && seen.partitions);
 }
 
+static void runs_with_compression(void **state)
+{
+    if (getenv("QFS_SEED")) return;
+    for (unsigned long long seed = SIM_COMPRESSION_SEEDS; seed < SIM_COMPRESSION_SEEDS + 12; seed++) {
+        sim_report_begin(seed, NULL, "QFS_SEED=%llu QFS_TRACE=1 %s", seed, program_invocation_name);
+        if (sim_compresses(seed)) run_seed(seed);
+    }
+    assert_true(sim_expanded_blocks() > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs), cmocka_unit_test(earlier_levels),
-                                       cmocka_unit_test(runs_with_entries), cmocka_unit_test(runs_with_watchers)};
+                                       cmocka_unit_test(runs_with_entries), cmocka_unit_test(runs_with_watchers),
+                                       cmocka_unit_test(runs_with_compression)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

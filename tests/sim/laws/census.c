@@ -16,7 +16,8 @@
 
 struct extent {
     struct node_range range;
-    uint64_t ino, off;
+    uint64_t ino;
+    struct fs_piece piece;
     unsigned number;
 };
 
@@ -39,7 +40,7 @@ static size_t list_extents(const struct laws_model *model, struct extent out[LAW
             const struct fs_piece *p = (const struct fs_piece *)pieces.p + i;
             check(count < LAWS_FILES_MAX);
             if (p->kind == FS_PIECE_LOG)
-                out[count++] = (struct extent){{p->loc.index, p->loc.off, p->len}, ino, p->file_off, number};
+                out[count++] = (struct extent){{p->loc.index, p->loc.off, fs_piece_stored(p).bytes}, ino, *p, number};
         }
         buf_free(&pieces);
     }
@@ -61,7 +62,10 @@ static void trim_record(struct laws *w, struct laws_file *f, const struct extent
         *part = old;
         part->range = (struct node_range){old.range.index, from, to - from};
         part->ino = e->ino;
-        part->off = e->off + from - e->range.off;
+        struct fs_piece bytes;
+        check(fs_piece_within(&e->piece, from, to, &bytes));
+        part->off = bytes.file_off;
+        part->len = bytes.len;
         part->number = e->number;
         for (unsigned i = 0; i < SIM_SERVERS_MAX && to - from < old.range.n; i++) part->copies[i].location = UNREAD;
         done = to;

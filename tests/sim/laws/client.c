@@ -2,6 +2,7 @@
 #include "tests/sim/laws/laws.h"
 
 #include "sim/check_log.h"
+#include "sim/codec.h"
 
 #define CALL_NS (15 * NS_PER_S)
 
@@ -29,6 +30,7 @@ void laws_connect(struct laws *w)
     {
         if (m->member) addrs[config.naddrs++] = m->server->addr;
     }
+    config.compress = sim_compress;
     w->client = kv_client_new(sim_net_door(w->cluster->net, SIM_CLIENT_PROC), client_clock(w), &config);
 }
 
@@ -77,6 +79,7 @@ static struct outcome write_new_bytes(struct laws *w, struct kv_op op, uint32_t 
 {
     struct buf data = {0};
     for (w->next_number++; data.n < bytes;) put_u64(&data, hash_mix((uint64_t)w->next_number << 32 | data.n));
+    if (sim_compresses(w->cluster->opt.seed)) sim_mix_data(data.p, data.n);
     op.data = buf_slice(&data);
     struct outcome out = run_call(w, op, NULL);
     laws_note_space(w);

@@ -44,7 +44,7 @@ static void compare(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 static void find_extent(void *trial, const struct fs_piece *p)
 {
     struct trial *t = trial;
-    const struct node_range range = {p->loc.index, p->loc.off, p->len};
+    const struct node_range range = {p->loc.index, p->loc.off, fs_piece_stored(p).bytes};
     if (p->kind == FS_PIECE_LOG && t->result.has_whole_snapshot)
         t->result.has_whole_snapshot =
             sim_remains_have(&t->remains, range, sim_applied_at(t->server->cluster->checks, range.index)->data->p);

@@ -65,7 +65,7 @@ struct laws_copy {
 /* One extent of a present file, which is all of the file until it is changed. Clones share one record. */
 struct laws_file {
     struct node_range range;
-    uint64_t ino, off;
+    uint64_t ino, off, len; /* the bytes of a file that depend on it */
     unsigned number;
     uint64_t written_at;
     bool survives; /* A survivor had an intact copy before the last recovery. */

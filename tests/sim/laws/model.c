@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "sim/check_log.h"
+#include "sim/codec.h"
 
 bool laws_model_covers(struct slice name) { return name.n > 1 && name.p[0] == 'f' && isdigit(name.p[1]); }
 
@@ -69,7 +70,10 @@ static void on_outcome(void *model, uint32_t pos, enum kv__outcome what, enum kv
     if (record->session == m->session && record->seq <= m->seq) return;
     m->session = record->session;
     m->seq = record->seq;
+    struct buf plain = {0};
+    op = sim_unpacked(&op, &plain);
     apply(m, &op, reply);
+    buf_free(&plain);
 }
 
 void laws_model_follow(struct laws_model *m)

@@ -26,7 +26,8 @@ void laws_model_free(struct laws_model *m);
 void laws_model_follow(struct laws_model *m); /* applies the entries that have been committed since the last call */
 bool laws_model_covers(struct slice name);
 bool laws_model_has_applied(const struct laws_model *m, const struct kv_op *op);
-/* Returns the extents of a file, or of a tagged one of a snapshot, as an array of struct fs_piece. */
+/* Returns the extents of a file, or of a tagged one of a snapshot, as an array of struct fs_piece. The tables of
+ * packed ones are valid until the model next changes. */
 struct buf laws_model_extents(const struct laws_model *m, uint64_t ino);
 
 #endif

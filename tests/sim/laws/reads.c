@@ -26,7 +26,7 @@ static int read_part(struct laws *w, uint32_t tree, struct slice name, struct kv
 int laws_read(struct laws *w, const struct laws_file *f)
 {
     const struct laws_text name = laws_name_of(f->number);
-    return read_part(w, 0, slice_str(name.text), (struct kv_op){.ino = f->ino, .off = f->off, .len = f->range.n});
+    return read_part(w, 0, slice_str(name.text), (struct kv_op){.ino = f->ino, .off = f->off, .len = f->len});
 }
 
 /* An extent is skipped if another tree has shown the expected bytes at the same location. */
@@ -40,9 +40,9 @@ static void read_file(struct laws *w, uint32_t tree, struct slice name, const st
     struct buf extents = laws_model_extents(w->model, ino);
     for (size_t i = 0; i < extents.n / sizeof(struct fs_piece); i++) {
         const struct fs_piece *p = (const struct fs_piece *)extents.p + i;
-        const struct node_range range = {p->loc.index, p->loc.off, p->len};
+        const struct node_range range = {p->loc.index, p->loc.off, fs_piece_stored(p).bytes};
         const struct slice key = slice_of(&range, sizeof range);
-        if (p->kind == FS_PIECE_LOG && omap_get(seen, key, &(struct slice){0}) &&
+        if (p->kind == FS_PIECE_LOG && !p->pack.sizes && omap_get(seen, key, &(struct slice){0}) &&
             slice_eq(laws_contents(w, range), slice_sub(all, p->file_off, p->len)))
             continue;
         omap_put(seen, key, (struct slice){0});

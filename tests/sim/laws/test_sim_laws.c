@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #undef fail /* The commands have a function of that name. */
 
+#include "sim/codec.h"
 #include "tests/sim/laws/story.h"
 
 enum { STEPS = 16, SHORTAGE_EVERY = 4, SEEDS = 400, DISK_SEEDS = 60, COVERING_SEEDS = 40, STORY_SEEDS = 10 };
@@ -45,6 +46,9 @@ static int change_file(struct laws *w, uint64_t ino)
 static void change_files(struct laws *w)
 {
     struct omap_iter oldest;
+    if (sim_compresses(w->cluster->opt.seed) &&
+        laws_call(w, (struct kv_op){.code = KV_COMPRESSION_SET, .mode = prng_chance(&w->rng, 75)}))
+        return;
     if (prng_chance(&w->rng, 30) && laws_take_snapshot(w)) return;
     for (uint64_t count = prng_between(&w->rng, 4, 16); count && w->nfiles; count--) {
         const struct laws_file f = w->files[prng_below(&w->rng, w->nfiles)];
@@ -123,6 +127,12 @@ static void test_laws_on_failing_disks(void **state)
         sim_fail(NULL, "no server %s", laws_unused_fault(true));
 }
 
+static void test_laws_with_compression(void **state)
+{
+    sim_seeds(SIM_COMPRESSION_SEEDS, COVERING_SEEDS, run);
+    if (sim_seed_count(COVERING_SEEDS) >= COVERING_SEEDS) assert_true(sim_expanded_blocks() > 0);
+}
+
 static void tell_stories(const struct story *stories)
 {
     const char *only = getenv("QFS_ONLY");
@@ -165,7 +175,7 @@ static void test_laws(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_laws), cmocka_unit_test(test_laws_on_failing_disks),
-                                       cmocka_unit_test(test_stories)};
+                                       cmocka_unit_test(test_laws_with_compression), cmocka_unit_test(test_stories)};
     const char *only = getenv("QFS_ONLY");
     bool names_story = only && strncmp(only, "test_", strlen("test_")) != 0;
     cmocka_set_test_filter(names_story ? "test_stories" : only ? only : argv[1]);

@@ -4,6 +4,7 @@
 #include "kv/server/server.h"
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"
+#include "sim/codec.h"
 #include "tests/sim/standby/tree.h"
 
 #define TICK_NS     NS_PER_MS
@@ -48,7 +49,7 @@ static void open_client(struct pair *p, struct place *place, unsigned proc)
     const char *addrs[SIM_SERVERS_MAX];
     for (unsigned i = 0; i < c->opt.n; i++) addrs[i] = c->servers[i].addr;
     const struct kv_client_config config = {
-        .addrs = addrs, .naddrs = c->opt.n, .name = "standby", .seed = prng_u64(&p->rng)};
+        .addrs = addrs, .naddrs = c->opt.n, .name = "standby", .compress = sim_compress, .seed = prng_u64(&p->rng)};
     if (!sim_alive(c->world, proc)) sim_start(c->world, proc);
     struct standby_site *site = proc == USER_PROC ? &place->user : &place->service;
     *site = (struct standby_site){.title = place == p->places ? "the first cluster" : "the second cluster",
@@ -140,7 +141,11 @@ void place_restart(struct place *place)
 
 void place_mutate(struct place *place, struct prng *rng, uint64_t changes)
 {
-    while (changes--) place_ask(place, tree_draw_change(place_fs(place), rng));
+    const bool mixes = sim_compresses(place->cluster->opt.seed);
+    if (mixes) place_ask(place, (struct kv_op){.code = KV_COMPRESSION_SET, .mode = prng_chance(rng, 80)});
+    while (changes--)
+        place_ask(place,
+                  (mixes && prng_chance(rng, 15) ? tree_draw_mixed_write : tree_draw_change)(place_fs(place), rng));
 }
 
 static void read_as_user(void *ctx, uint64_t ino, const struct fs_piece *piece, struct buf *out)

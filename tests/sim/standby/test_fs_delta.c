@@ -104,8 +104,8 @@ static void import(struct site *to, uint32_t base, struct site *from, uint64_t s
     }
     for (uint32_t i = 0; i < read.npieces; i++) {
         const struct kv__piece *piece = &read.pieces[i];
-        struct buf gap = {.p = read.data.p + piece->at, .cap = piece->len};
-        read_log(from, 0, &(struct fs_piece){.loc = {piece->index, piece->off}, .len = piece->len}, &gap);
+        struct buf gap = {.p = read.data.p + piece->at, .cap = piece->plain};
+        read_log(from, 0, &(struct fs_piece){.loc = {piece->index, piece->off}, .len = piece->plain}, &gap);
     }
     const struct fs_import page = {
         base, buf_slice(&encoded), buf_slice(&read.data), {add_entry(to, buf_slice(&read.data)), 0}};
@@ -173,9 +173,10 @@ static void remember(struct trial *t, struct site *s)
     t->history[t->remembered++] = (struct remembered){s, id, digest(s, id)};
 }
 
-static bool note_extent(void *op, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+static bool note_extent(void *op, uint64_t ino, const struct fs_piece *extent)
 {
-    *(struct kv_op *)op = (struct kv_op){.code = KV_COPY_RANGE, .ino = ino, .off = off, .len = len};
+    *(struct kv_op *)op =
+        (struct kv_op){.code = KV_COPY_RANGE, .ino = ino, .off = extent->file_off, .len = extent->len};
     return true;
 }
 

@@ -13,6 +13,7 @@
 #include "kv/server/server.h"
 #include "kv/store/eras.h"
 #include "kv/store/site.h"
+#include "sim/codec.h"
 #include "sim/scene.h"
 #include "tests/sim/standby/pair.h"
 #include "tests/sim/standby/tree.h"
@@ -874,9 +875,112 @@ static void test_a_distant_link_is_kept_busy(void **state)
     pair_stop(&p);
 }
 
+/* ---- compression ---- */
+
+static void test_faults_with_compression(void **state)
+{
+    sim_seeds(SIM_COMPRESSION_SEEDS, 4, run_with_faults);
+    assert_true(sim_seed_count(4) < 4 || sim_expanded_blocks() > 0);
+}
+
+/* The file shrinks to an eighth. Its blocks all have the same length, but different contents. */
+static uint64_t write_packed(struct place *place, const char *key, uint64_t off, uint64_t len)
+{
+    static uint8_t bytes[MIB64];
+    for (size_t i = 0; i < sizeof bytes; i++) bytes[i] = (uint8_t)(i / 16 % 251);
+    assert_int_equal(place_ask(place, (struct kv_op){.code = KV_COMPRESSION_SET, .mode = 1}), 0);
+    assert_int_equal(place_ask(place, (struct kv_op){.code = KV_APPEND, .name = slice_str(key)}), 0);
+    const struct kv_op op = {
+        .code = KV_WRITE, .ino = inode_of(place, key), .off = off, .data = slice_of(bytes + off, len)};
+    assert_int_equal(place_ask(place, op), 0);
+    return op.ino;
+}
+
+static uint64_t live_bytes(struct place *place)
+{
+    uint64_t bytes;
+    fs_live_span(place_fs(place), 0, UINT64_MAX, UINT64_MAX, &bytes);
+    return bytes;
+}
+
+/* The second clone has the same blocks as the first, but other bytes of them. */
+static void test_blocks_stay_packed_and_shared(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    struct kv_op clone = {.code = KV_COPY_RANGE, .ino = write_packed(p.source, "file", 0, MIB64), .len = MIB64 / 2};
+    put(p.source, "clone", "");
+    clone.ino2 = inode_of(p.source, "clone");
+    for (clone.off = 100; clone.off <= 200; clone.off += 100) {
+        assert_int_equal(place_ask(p.source, clone), 0);
+        assert_int_equal(copy_now(&p), clone.off == 100 ? MIB64 / 8 : 0);
+        assert_int_equal(live_bytes(p.standby), MIB64 / 8);
+    }
+    assert_int_equal(p.copies, 2);
+    assert_int_equal(differences(&p), 0);
+    pair_stop(&p);
+}
+
+/* Returns the status of a read after the standby has had time for a repair. */
+static int damage_and_repair(struct pair *p, uint64_t ino)
+{
+    struct buf listed = {0};
+    struct kv_damage first;
+    const uint32_t base = place_status(p->standby).state.base.id;
+    place_flip(p->standby, ino | fs_snapshot_tag(base), MIB64 / 2);
+    assert_int_equal(read_snapshot(p->standby, base, ino), -EIO);
+    /* An earlier release would supply plain bytes for whatever this lists. */
+    assert_int_equal(
+        standby_ask(&p->standby->user, &(struct kv_op){.code = KV_STANDBY_DAMAGE, .off2 = base}, NULL, &listed), 0);
+    struct reader in = reader_of(buf_slice(&listed));
+    assert_true(kv_damage_next(&in, &first) && first.range.len == 0);
+    buf_free(&listed);
+    for (unsigned i = 0; i < 3; i++) {
+        pair_sync(p);
+        standby_sleep(&p->source->user, 2 * NS_PER_S);
+    }
+    place_restart(p->standby);
+    return read_snapshot(p->standby, base, ino);
+}
+
+static void test_lost_blocks_are_fetched_again_in_both_directions(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    const uint64_t ino = write_packed(p.source, "file", 0, MIB64);
+    copy_now(&p);
+    assert_int_equal(damage_and_repair(&p, ino), 0);
+    assert_int_equal(differences(&p), 0);
+    switch_sites(&p, true);
+    assert_int_equal(damage_and_repair(&p, ino), 0);
+    assert_int_equal(differences(&p), 0);
+    pair_stop(&p);
+}
+
+/* A comparison finds equal contents, so the standby keeps its blocks although the source has others by then. */
+static void test_other_blocks_repair_nothing(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    const uint64_t ino = write_packed(p.source, "file", 0, MIB64);
+    copy_now(&p);
+    write_packed(p.source, "file", 32, MIB64 - 32);
+    place_destroy_snapshot(p.source, p.checked.id);
+    assert_int_equal(copy_now(&p), 0);
+    assert_int_equal(damage_and_repair(&p, ino), -EIO);
+    assert_int_equal(place_ask(p.standby, (struct kv_op){.code = KV_STANDBY_NOTE, .flags = KV_STANDBY_REPAIR}), 0);
+    assert_in_range(copy_now(&p), 1, MIB64 / 7);
+    assert_int_equal(differences(&p), 0);
+    pair_stop(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_blocks_stay_packed_and_shared),
+        cmocka_unit_test(test_lost_blocks_are_fetched_again_in_both_directions),
+        cmocka_unit_test(test_other_blocks_repair_nothing),
+        cmocka_unit_test(test_faults_with_compression),
         cmocka_unit_test(test_a_crash_repeats_little),
         cmocka_unit_test(test_a_lost_base_costs_no_full_copy),
         cmocka_unit_test(test_repair_fixes_wrong_contents),

@@ -1,5 +1,6 @@
 /* tree.c - see tree.h. */
 #include "tests/sim/standby/tree.h"
+#include "sim/codec.h"
 
 #include <linux/falloc.h>
 #include <stdio.h>
@@ -108,6 +109,17 @@ struct kv_op tree_draw_change(const struct fs *fs, struct prng *rng)
     if (prng_chance(rng, 45)) return draw_data_change(fs, rng);
     if (prng_chance(rng, 70)) return draw_name_change(fs, rng);
     return prng_chance(rng, 70) ? draw_attribute_change(fs, rng) : draw_volume_change(fs, rng);
+}
+
+struct kv_op tree_draw_mixed_write(const struct fs *fs, struct prng *rng)
+{
+    static uint8_t bytes[3 * FS_PACK_BLOCK];
+    struct kv_op op = {.code = KV_WRITE, .ino = draw_inode(fs, rng, S_IFREG)};
+    op.off = draw_offset(rng);
+    op.data = slice_of(bytes, prng_between(rng, FS_PACK_BYTES_MIN, sizeof bytes));
+    for (size_t i = 0; i < op.data.n; i++) bytes[i] = (uint8_t)prng_u64(rng);
+    sim_mix_data(bytes, op.data.n);
+    return op;
 }
 
 /* ---- digests ---- */

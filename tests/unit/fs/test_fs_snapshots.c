@@ -168,9 +168,9 @@ static void test_snapshots_equal_their_roots(void **state)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) run_seed(seed);
 }
 
-static bool count_extent(void *bytes, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+static bool count_extent(void *bytes, uint64_t ino, const struct fs_piece *extent)
 {
-    if (ino & FS_INO_RETAINED) *(uint64_t *)bytes += len;
+    if (ino & FS_INO_RETAINED) *(uint64_t *)bytes += extent->len;
     return true;
 }
 

@@ -77,13 +77,15 @@ static void count_one(void *ctx, uint32_t off, uint32_t len)
     count_range(t, t->index, off, len);
 }
 
-static bool mark_extent(void *ctx, uint64_t ino, uint64_t off, struct fs_loc loc, uint32_t len)
+static bool mark_extent(void *ctx, uint64_t ino, const struct fs_piece *extent)
 {
+    const struct fs_loc loc = extent->loc;
+    const uint32_t len = fs_piece_stored(extent).bytes;
     struct tally *t = ctx;
     struct fs_attr attr;
     if (ino & FS_INO_RETAINED) attr.size = UINT32_MAX;
     else assert_int_equal(fs_getattr(&t->w->fs, ino, &attr), 0);
-    assert_true(loc.index < t->w->entries && len > 0 && off + len <= attr.size);
+    assert_true(loc.index < t->w->entries && len > 0 && extent->file_off + extent->len <= attr.size);
     for (uint32_t i = loc.off; i < loc.off + len; i++) {
         assert_true(t->w->log[loc.index].live[i]);
         t->bytes += !t->seen[loc.index][i];
@@ -155,8 +157,10 @@ static void assemble(void *ctx, const struct fs_piece *p)
         memcpy(to, p->bytes.p, p->len);
         break;
     case FS_PIECE_LOG:
-        assert_true(p->loc.index < a->w->entries && p->loc.off + (uint64_t)p->len <= a->w->log[p->loc.index].n);
-        memcpy(to, a->w->log[p->loc.index].bytes + p->loc.off, p->len);
+        assert_true(p->loc.index < a->w->entries && p->loc.off + (uint64_t)fs_piece_stored(p).bytes <= a->w->log[p->loc.index].n);
+        if (p->pack.sizes)
+            assert_int_equal(fs_unpack(a->w->expand, &p->pack, a->w->log[p->loc.index].bytes + p->loc.off, to, p->len), p->len);
+        else memcpy(to, a->w->log[p->loc.index].bytes + p->loc.off, p->len);
         break;
     }
 }

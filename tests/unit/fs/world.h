@@ -25,6 +25,7 @@ struct world {
     struct entry *log;
     size_t entries;
     uint64_t live_bytes;
+    fs_expand_fn *expand; /* for a test that writes packed data */
 };
 
 struct world *world_new(void);

@@ -240,6 +240,7 @@ out:
     return result;
 }
 
+void node_expect_compression(struct node *n, bool expected) {}
 bool node_relays(struct node *n, size_t bytes) { return false; }
 int64_t node_relay(struct node *n, struct slice data, uint32_t head, const char *writer) { return 0; }
 uint64_t node_stage(struct node *n, struct blob *data)

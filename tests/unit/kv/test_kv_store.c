@@ -777,8 +777,8 @@ static void reading_pieces(void **state)
     assert_int_equal(res.reply.status, 0);
     assert_int_equal(res.reply.data.n, 4410);
     assert_int_equal(res.npieces, 2);
-    assert_true(res.pieces[0].index == 2 && res.pieces[0].len == 9 && res.pieces[0].at == 0);
-    assert_true(res.pieces[1].index == 3 && res.pieces[1].len == 400 && res.pieces[1].at == 4010);
+    assert_true(res.pieces[0].index == 2 && res.pieces[0].plain == 9 && res.pieces[0].at == 0);
+    assert_true(res.pieces[1].index == 3 && res.pieces[1].plain == 400 && res.pieces[1].at == 4010);
     for (size_t i = 9; i < 4010; i++) assert_int_equal(res.data.p[i], 0);
     /* The place named is where the bytes are in the entry. */
     struct maker m = {0};

@@ -132,7 +132,7 @@ static void query(struct standin *s, const struct kv_op *op, struct buf *out)
     kv__query(s->store, op, &disk, &res);
     for (uint32_t i = 0; i < res.npieces; i++) {
         const struct kv__piece *p = &res.pieces[i];
-        memcpy(res.data.p + p->at, s->log[p->index - 1].p + p->off, p->len);
+        memcpy(res.data.p + p->at, s->log[p->index - 1].p + p->off, p->plain);
     }
     kv_reply_encode(op->code, &res.reply, out);
     kv__result_free(&res);
@@ -300,6 +300,7 @@ void kv_client_report_restarts(struct kv_client *c, uint32_t restarts) { abort()
 void kv_client_report_kept(struct kv_client *c, uint64_t files, uint64_t bytes, struct slice paths) {}
 void kv_client_continue(struct kv_client *c, const struct kv_position *position) { abort(); }
 void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier) { abort(); }
+size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op) { return 0; }
 bool kv_client_feed_wanted(const struct kv_client *c) { return false; }
 uint32_t kv_client_feed_lapses(const struct kv_client *c) { return 0; }
 bool kv_client_succeeding(const struct kv_client *c) { return false; }

@@ -1,0 +1,104 @@
+/* compression.c - `quorumfs compression`: shows or sets whether new file data is compressed. */
+#include "admin/client/compression.h"
+
+#include "admin/client/admin.h"
+#include "cli/options.h"
+#include "util/json.h"
+#include "util/text.h"
+
+#define DEFAULT_TIMEOUT_MS 30000
+
+struct compression_args {
+    const char *spec;
+    uint64_t timeout_ms;
+    bool json;
+};
+
+#define FIELD(member) OPTION_FIELD(struct compression_args, member)
+
+static const struct option_row options[] = {
+    OPTION_CLIENT(FIELD(spec)),
+    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)", .min = 1,
+     .max = KV_ADMIN_WAIT_MAX_MS},
+    {"--json", OPTION_ON, FIELD(json), "print a JSON object"},
+    {0},
+};
+
+static const struct command_line command_line = {
+    .name = "compression",
+    .usage =
+        "usage: quorumfs compression [on | off] [--json]\n"
+        "\n"
+        "Shows or sets whether new file data is compressed with lz4, and prints the bytes of files beside the bytes "
+        "stored. Existing files stay as they are.\n",
+    .notes = "A change needs the role admin.\n",
+    .options = options,
+    .operands = 1,
+};
+
+static json_t *names_with(const struct status *leader, const char *prefix)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < leader->lines.n; i++) {
+        const struct status_line *line = &leader->lines.v[i];
+        if (strncmp(line->key, prefix, strlen(prefix)) == 0)
+            json_array_append_new(names, json_string(text_show(slice_str(line->value)).text));
+    }
+    return names;
+}
+
+static void print_json(const struct status *leader)
+{
+    json_t *root = json_pack("{sb}", "enabled", status_nonzero(leader->compression));
+    json_set_number(root, "bytes", status_or(leader->bytes, 0));
+    json_set_number(root, "stored_bytes", status_or(leader->stored_bytes, status_or(leader->bytes, 0)));
+    json_object_set_new(root, "old_clients", names_with(leader, STATUS_PLAIN_CLIENT));
+    json_object_set_new(root, "old_standbys", names_with(leader, STATUS_PLAIN_STANDBY));
+    put_json(root, JSON_INDENT(2) | JSON_PRESERVE_ORDER);
+}
+
+static void print_old(json_t *names, const char *kind, const char *verb)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        printf("the %s %s %s uncompressed data until it is upgraded\n", kind,
+               json_string_value(json_array_get(names, i)), verb);
+    json_decref(names);
+}
+
+static void print_text(const struct status *leader)
+{
+    compression_print(stdout, leader);
+    if (status_nonzero(leader->compression)) print_old(names_with(leader, STATUS_PLAIN_CLIENT), "client", "writes");
+    if (compression_is_used(leader)) print_old(names_with(leader, STATUS_PLAIN_STANDBY), "standby", "stores");
+}
+
+static int change(struct admin *j, bool on, uint64_t timeout_ms)
+{
+    struct cluster members = j->cluster;
+    admin_leader_first(j, &members);
+    int code = compression_set(&members, on, timeout_ms);
+    return code ? code : admin_find_leader(j);
+}
+
+int cmd_compression(int argc, char **argv)
+{
+    struct compression_args a = {.timeout_ms = DEFAULT_TIMEOUT_MS};
+    struct parsed_line parsed;
+    struct cluster cluster;
+    struct admin j;
+    int code = options_parse(&command_line, argc, argv, &a, &parsed);
+    if (code) return code;
+    const char *word = parsed.count ? parsed.operands[0] : NULL;
+    if (word && strcmp(word, "on") != 0 && strcmp(word, "off") != 0)
+        return usage_error("compression", "the setting must be on or off, not '%s'", text_show(slice_str(word)).text);
+    code = cluster_parse("compression", a.spec, &cluster);
+    if (code) return code;
+    cluster.patient = true;
+    admin_open(&j, &cluster, a.timeout_ms);
+    j.json = a.json;
+    code = admin_find_leader(&j);
+    if (!code && word) code = change(&j, strcmp(word, "on") == 0, a.timeout_ms);
+    if (!code) (a.json ? print_json : print_text)(&j.f.nodes[j.f.leader].status);
+    admin_close(&j);
+    return code;
+}

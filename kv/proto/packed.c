@@ -1,0 +1,62 @@
+/* packed.c - see packed.h. */
+#include "kv/proto/packed.h"
+
+_Static_assert(KV_DATA_MAX == FS_PACK_BYTES_MAX, "a packed write has the same limit as a plain one");
+
+static bool pack_write(struct kv__packer *packer, fs_compress_fn *compress, struct kv_op *op)
+{
+    if ((op->code != KV_WRITE && op->code != KV_REWRITE) || op->table.n) return false;
+    if (!fs_pack_data(compress, op->data, &packer->stored, &packer->table)) return false;
+    op->data = buf_slice(&packer->stored);
+    op->table = buf_slice(&packer->table);
+    return true;
+}
+
+static struct slice pack_chunk(struct kv__packer *packer, fs_compress_fn *compress, struct slice chunk)
+{
+    struct kv_lease_record record;
+    struct kv_op change;
+    struct reader in = reader_of(chunk);
+    const uint8_t *copied = chunk.p;
+    buf_clear(&packer->chunk);
+    for (const uint8_t *start = in.p; kv_lease_record_next(&in, &record); start = in.p) {
+        if (record.op.n < FS_PACK_BYTES_MIN || kv_op_decode(record.op, &change)) continue;
+        if (!pack_write(packer, compress, &change)) continue;
+        buf_reserve(&packer->chunk, chunk.n - packer->chunk.n);
+        buf_append(&packer->chunk, copied, (size_t)(start - copied));
+        kv_lease_change_encode(&change, record.ino, record.time, &packer->chunk);
+        copied = in.p;
+    }
+    if (copied == chunk.p) return chunk;
+    buf_append(&packer->chunk, copied, (size_t)(chunk.p + chunk.n - copied));
+    return buf_slice(&packer->chunk);
+}
+
+struct kv_op kv__pack(struct kv__packer *packer, fs_compress_fn *compress, const struct kv_op *op)
+{
+    struct kv_op packed = *op;
+    if (compress && op->code == KV_LEASE_STREAM)
+        packed.data = pack_chunk(packer, compress, op->data);
+    else if (compress)
+        pack_write(packer, compress, &packed);
+    check(packed.data.n <= op->data.n);
+    return packed;
+}
+
+void kv__packer_free(struct kv__packer *packer)
+{
+    buf_free(&packer->stored);
+    buf_free(&packer->table);
+    buf_free(&packer->chunk);
+}
+
+size_t kv__packed_savings(const struct kv_op *op)
+{
+    struct kv_lease_record record;
+    struct kv_op change;
+    size_t saved = kv_op_plain_bytes(op) - op->data.n;
+    if (op->code != KV_LEASE_STREAM) return saved;
+    for (struct reader in = reader_of(op->data); kv_lease_record_next(&in, &record);)
+        if (record.op.n && kv_op_decode(record.op, &change) == 0) saved += kv_op_plain_bytes(&change) - change.data.n;
+    return saved;
+}

@@ -1,0 +1,291 @@
+/* Compression on a simulated cluster: its readers, invalid blocks, the defragmenter and the use of links. */
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include "kv/proto/entries.h"
+#include "kv/proto/packed.h"
+#include "kv/server/lost.h"
+#include "sim/codec.h"
+#include "tests/sim/cache_rig.h"
+
+enum {
+    BLOCK = FS_PACK_BLOCK,
+    PAGE = 4 * KIB,
+    SMALL = 3 * BLOCK,
+    CALL = 128 * KIB,
+    LARGE = MIB,
+    SHRINKS = 5,
+    SETTLE_MS = 15000
+};
+
+static struct rig rig;
+static uint64_t volume, file;
+static uint8_t text[LARGE], noise[LARGE], zeros[LARGE];
+
+static struct kv_server *leader(void) { return rig.cluster->servers[sim_leader(rig.cluster)].kv; }
+static unsigned follower(unsigned which) { return ((unsigned)sim_leader(rig.cluster) + which) % 3; }
+static void run(struct party *p, struct kv_op op) { assert_int_equal(rig_call(p, op), 0); }
+
+static void set_compression(bool on)
+{
+    run(&rig.kv, (struct kv_op){.code = KV_COMPRESSION_SET, .mode = on});
+    sim_sleep(rig.cluster, 500);
+}
+
+static void start(bool writeback)
+{
+    rig_start(&rig, writeback, 64ULL * MIB);
+    set_compression(true);
+    run(&rig.kv, kv_op_volume_create(FS_ROOT_INO, slice_str("v"), &(struct fs_volume){0}, 0, 0));
+    volume = rig.kv.reply.attr.ino;
+    file = rig_make(&rig.a, volume, "f", S_IFREG);
+}
+
+static int stop(void **state)
+{
+    assert_int_equal(fs_check(&leader()->store->fs, NULL), 0);
+    rig_stop(&rig);
+    return 0;
+}
+
+static struct kv_op write_op(uint64_t off, const uint8_t *bytes, size_t length)
+{
+    return (struct kv_op){.code = KV_WRITE, .ino = file, .off = off, .data = slice_of(bytes, length)};
+}
+
+static int read_range(uint64_t off, uint64_t len)
+{
+    return rig_call(&rig.kv, (struct kv_op){.code = KV_READ, .ino = file, .off = off, .len = len});
+}
+
+static void expect_text(uint64_t off, uint64_t len)
+{
+    assert_int_equal(read_range(off, len), 0);
+    assert_memory_equal(rig.kv.data.p, text + off, len);
+}
+
+static void add_range(void *sum, uint64_t index, uint32_t off, uint32_t len) { *(uint64_t *)sum += len; }
+
+static uint64_t live_bytes(void)
+{
+    uint64_t sum = 0;
+    fs_all_ranges(&leader()->store->fs, add_range, &sum);
+    return sum;
+}
+
+/* ---- readers ---- */
+
+static void write_mixed_extents(void)
+{
+    run(&rig.a, write_op(0, text, SMALL));
+    run(&rig.a, write_op(BLOCK + 7, text + BLOCK + 7, 1000));
+    assert_in_range(live_bytes(), 1, SMALL / 4);
+}
+
+static void a_transaction_compares_reads_and_deletes(void **state)
+{
+    static struct kv_txn txn = {.nconds = 1, .nsteps[KV_TXN_THEN] = 2};
+    struct kv_txn_result result;
+    struct buf request = {0};
+    start(false);
+    write_mixed_extents();
+    txn.conds[0] = (struct kv_cond){.kind = KV_IF_VALUE, .key = slice_str("v/f"), .value = slice_of(text, SMALL)};
+    txn.steps[KV_TXN_THEN][0] = (struct kv_step){.code = KV_GET, .key = slice_str("v/f")};
+    txn.steps[KV_TXN_THEN][1] = (struct kv_step){.code = KV_DELETE, .key = slice_str("v/f")};
+    assert_int_equal(kv_txn_encode(&txn, &request), 0);
+    run(&rig.kv, (struct kv_op){.code = KV_TXN, .data = buf_slice(&request)});
+    struct reader in = reader_of(buf_slice(&rig.kv.data));
+    assert_true(rig.kv.reply.off == KV_TXN_THEN && kv_txn_next(&in, &result));
+    assert_true(slice_eq(result.value, slice_of(text, SMALL)));
+    buf_free(&request);
+}
+
+static void a_change_of_entries_reads_and_deletes(void **state)
+{
+    const struct kv_entry_step steps[] = {{.verb = KV_VERB_GET, .key = slice_str("f")},
+                                          {.verb = KV_VERB_DELETE, .key = slice_str("f")}};
+    struct kv_entries_reply reply;
+    struct kv_entry entry;
+    struct buf request = {0};
+    struct kv_op op;
+    start(false);
+    write_mixed_extents();
+    assert_int_equal(kv_op_entries(slice_str("v"), steps, 2, 0, &request, &op), 0);
+    run(&rig.kv, op);
+    rig.kv.reply.data.p = rig.kv.data.p;
+    assert_int_equal(kv_entries_reply_decode(&rig.kv.reply, &reply), 0);
+    assert_true(kv_entry_next(&reply.items, &entry) && slice_eq(entry.value, slice_of(text, SMALL)));
+    buf_free(&request);
+}
+
+/* Each byte of the file needs a whole block. */
+static void tiny_extents_are_read_in_portions(void **state)
+{
+    struct kv__result result = {0};
+    start(false);
+    run(&rig.kv, write_op(0, text, BLOCK));
+    for (uint64_t len = 1; len < PAGE; len *= 2)
+        run(&rig.kv, (struct kv_op){.code = KV_COPY_RANGE, .ino = file, .ino2 = file, .off2 = len, .len = len});
+    assert_int_equal(kv__query_contents(leader()->store, file, PAGE, &result), 0);
+    assert_int_equal(result.npieces, PAGE);
+    assert_in_range(kv__piece_portion(&result, 0, UINT32_MAX), 1, KV_DATA_MAX / BLOCK);
+    assert_true(kv__result_cost(&result) > LARGE);
+    kv__result_free(&result);
+    assert_int_equal(read_range(0, PAGE), 0);
+    for (unsigned i = 0; i < PAGE; i++) assert_int_equal(rig.kv.data.p[i], text[0]);
+}
+
+/* ---- faulty clients ---- */
+
+static int write_packed(bool spoils)
+{
+    struct kv__packer packer = {0};
+    const struct kv_op plain = write_op(0, text, SMALL), packed = kv__pack(&packer, sim_compress, &plain);
+    if (spoils) memset(packer.stored.p + packer.stored.n / 2, 0, 2);
+    int status = rig_call(&rig.kv, packed);
+    kv__packer_free(&packer);
+    return status;
+}
+
+static bool status_has(const char *lines)
+{
+    struct buf status = {0};
+    kv_server_status(leader(), &status);
+    bool found = memmem(status.p, status.n, lines, strlen(lines));
+    buf_free(&status);
+    return found;
+}
+
+static void an_invalid_block_costs_only_that_block(void **state)
+{
+    start(false);
+    set_compression(false);
+    assert_int_equal(write_packed(true), 0);
+    assert_int_equal(read_range(BLOCK, 1), -EIO);
+    assert_int_equal(read_range(0, SMALL), -EIO);
+    expect_text(0, BLOCK);
+    expect_text(SMALL - BLOCK, BLOCK);
+    assert_true(status_has("\ninvalid_blocks 1\nlost_parts 1\nlost.0 16384 16384 v/f\n") &&
+                status_has("\nrepairs 0\n"));
+    run(&rig.a, write_op(BLOCK, text + BLOCK, BLOCK));
+    expect_text(0, SMALL);
+    assert_true(status_has("\nlost_parts 0\n"));
+}
+
+static void an_older_level_refuses_packed_data(void **state)
+{
+    rig_start_mounts(&rig, (struct cache_config){0}, (struct cache_config){0}, LEVEL_0_8);
+    file = rig_make(&rig.kv, FS_ROOT_INO, "f", S_IFREG);
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_COMPRESSION_SET, .mode = 1}), -EOPNOTSUPP);
+    assert_int_equal(write_packed(false), -EOPNOTSUPP);
+}
+
+/* ---- space ---- */
+
+static void the_defragmenter_packs(void **state)
+{
+    start(false);
+    for (uint64_t off = 0; off < CALL; off += KIB) run(&rig.a, write_op(off, text + off, KIB));
+    assert_int_equal(live_bytes(), CALL);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_in_range(live_bytes(), 1, CALL / 4);
+    set_compression(false);
+    for (uint64_t off = 0; off < CALL; off += 2ULL * PAGE) run(&rig.a, write_op(off, text + off, PAGE));
+    assert_true(live_bytes() > CALL / 2);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_in_range(live_bytes(), 1, CALL / 4);
+    expect_text(0, CALL);
+}
+
+static void the_defragmenter_frees_remnants(void **state)
+{
+    struct fs_volume use;
+    start(false);
+    run(&rig.a, write_op(0, text, CALL));
+    sim_sleep(rig.cluster, SETTLE_MS);
+    for (uint64_t off = 0; off < CALL; off += BLOCK)
+        run(&rig.a, (struct kv_op){.code = KV_FALLOCATE,
+                                   .ino = file,
+                                   .flags = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                   .off = off + 1,
+                                   .len = BLOCK - 1});
+    assert_true(fs_volume_get(&leader()->store->fs, volume, &use) && use.used.bytes >= CALL / SHRINKS);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(live_bytes(), CALL / BLOCK);
+    assert_true(fs_volume_get(&leader()->store->fs, volume, &use) && use.used.bytes == 512);
+    expect_text(BLOCK, 1);
+}
+
+static void a_reservation_covers_plain_bytes(void **state)
+{
+    struct kv__packer packer = {0};
+    start(false);
+    run(&rig.a, (struct kv_op){.code = KV_FALLOCATE, .ino = file, .len = CALL});
+    for (uint64_t off = 0; off < 2; off++) {
+        const struct kv_op plain = write_op(off, text, CALL), packed = kv__pack(&packer, sim_compress, &plain);
+        assert_int_equal(kv__writes_allocated_range(&leader()->store->fs, &packed), off == 0);
+    }
+    kv__packer_free(&packer);
+}
+
+/* ---- links ---- */
+
+/* Returns what the machine of a process sends meanwhile, as a percentage of the stored bytes. */
+static uint64_t traffic_of_calls(unsigned proc)
+{
+    enum { CALLS = 64 };
+    for (uint64_t i = 0; i < 4; i++) run(&rig.a, write_op(0, text, CALL));
+    const uint64_t before = sim_machine_sent(rig.cluster->net, proc);
+    for (uint64_t i = 0; i < CALLS; i++) run(&rig.a, write_op(i * CALL, text, CALL));
+    return (sim_machine_sent(rig.cluster->net, proc) - before) * 100 / (CALLS * CALL / SHRINKS);
+}
+
+static void shortened_writes_are_still_relayed_and_staged(void **state)
+{
+    start(false);
+    sim_net_config(rig.cluster->net)->machine_bytes_per_s = 10ULL * MIB;
+    assert_in_range(traffic_of_calls(follower(0)), 100, 130);
+    sim_share_machine(rig.cluster->net, rig.a.proc, follower(1));
+    kv_client_read_nearby(rig.a.client, 0);
+    sim_reset(rig.cluster->net, rig.a.proc, follower(1));
+    traffic_of_calls(follower(0));
+    assert_true(kv_client_stage_stats(rig.a.client).staged_bytes > LARGE);
+}
+
+static void zeros_do_not_make_a_slow_link_look_fast(void **state)
+{
+    enum { RATE = 128 * KIB, WRITES = 400 };
+    start(true);
+    sim_limit_machine(rig.cluster->net, rig.a.proc, RATE, 0);
+    for (uint64_t i = 0; i < WRITES; i++) run(&rig.a, write_op(i * CALL, zeros, CALL));
+    assert_true(cache_stats(rig.a.cache).local_changes > WRITES / 2);
+    run(&rig.a, (struct kv_op){0});
+    for (uint64_t i = 0; i < 64; i++) {
+        run(&rig.a, write_op(i * BLOCK, noise, BLOCK));
+        assert_in_range(cache_stats(rig.a.cache).uncommitted_bytes, 0, RATE);
+    }
+    run(&rig.a, (struct kv_op){0});
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, stop)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_transaction_compares_reads_and_deletes),
+        TEST(a_change_of_entries_reads_and_deletes),
+        TEST(tiny_extents_are_read_in_portions),
+        TEST(an_invalid_block_costs_only_that_block),
+        TEST(an_older_level_refuses_packed_data),
+        TEST(the_defragmenter_packs),
+        TEST(the_defragmenter_frees_remnants),
+        TEST(a_reservation_covers_plain_bytes),
+        TEST(shortened_writes_are_still_relayed_and_staged),
+        TEST(zeros_do_not_make_a_slow_link_look_fast),
+    };
+    for (uint64_t i = 0; i < LARGE; i++) {
+        text[i] = (uint8_t)hash_mix(1 + i / 2 / SHRINKS);
+        noise[i] = (uint8_t)hash_mix(i);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
