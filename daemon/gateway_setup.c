@@ -53,7 +53,7 @@ bool gateway_warn_if_public(struct volumes *v, const char *path)
 {
     struct fs_attr root;
     bool is_public = volumes_find(v, path, &root) == 0 && root.mode & S_IXOTH;
-    if (is_public) fail(EXIT_OK, "warning: " KV_GATEWAY_PUBLIC_FORMAT, path + 1);
+    if (is_public) notice("warning: " KV_GATEWAY_PUBLIC_FORMAT, path + 1);
     return is_public;
 }
 
@@ -89,7 +89,7 @@ static int prepare_volume(struct volumes *v, const char *path, const char *marke
     if (err < 0)
         return fail(err == -ETIMEDOUT ? EXIT_UNREACHABLE : EXIT_FAILED, "cannot %s %s: %s",
                     is_missing ? "create the volume" : "serve", path, volumes_explain(err));
-    if (is_missing) fail(EXIT_OK, "created the volume %s, which has no keys yet", path);
+    if (is_missing) notice("created the volume %s, which has no keys yet", path);
     if (marker) mark_served(marker);
     return EXIT_OK;
 }
@@ -149,6 +149,6 @@ int gateway_load_token(const char *file, char **token)
                     "%s must hold one token of %u to %u printable ASCII characters; delete it to get a new one", file,
                     TOKEN_MIN, TOKEN_MAX);
     if (stat(file, &st) == 0 && st.st_mode & (S_IROTH | S_IWOTH))
-        fail(EXIT_OK, "warning: %s is open to every user; run `chmod o=` on it", file);
+        notice("warning: %s is open to every user; run `chmod o=` on it", file);
     return EXIT_OK;
 }

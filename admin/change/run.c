@@ -29,7 +29,7 @@ static void say(void *arg, enum change_tone tone, uint64_t node, const char *tex
     const struct driver *d = arg;
     if (tone == CHANGE_RESULT) admin_say(d->admin, node, slice_str(text));
     if (tone == CHANGE_PROGRESS) fprintf(stderr, "%s\n", text);
-    if (tone == CHANGE_PROBLEM) fail(EXIT_OK, "%s", text);
+    if (tone == CHANGE_PROBLEM) notice("%s", text);
 }
 
 /* In JSON, only a dry run has the forecast as its result. */

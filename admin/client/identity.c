@@ -34,7 +34,7 @@ static int adopt(const char *path)
     int code = io_identity_check(path, &current, &why)
                    ? fail(EXIT_FAILED, "cannot use the identity %s: %s", path, (char *)why.p)
                    : export_path(path);
-    if (!code && why.n) fail(EXIT_OK, "warning: the identity %s cannot connect yet: %s", path, (char *)why.p);
+    if (!code && why.n) notice("warning: the identity %s cannot connect yet: %s", path, (char *)why.p);
     buf_free(&why);
     return code;
 }

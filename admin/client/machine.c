@@ -240,7 +240,7 @@ static void explain_closed_sockets(const struct cluster *cluster)
         if (!socket || eaccess(socket, W_OK) == 0 || errno != EACCES) return;
     }
     if (cluster->n == 0) return;
-    fail(0, "you may not connect to the sockets of this cluster; use sudo");
+    notice("you may not connect to the sockets of this cluster; use sudo");
     print_alternatives();
 }
 
@@ -250,7 +250,7 @@ int machine_select_identity(const struct cluster *cluster, bool mount)
     int err = io_identity_path() ? -ENOENT : machine_default_identity(cluster, mount, &path);
     if (err == -ENOENT) explain_closed_sockets(cluster);
     if (err != -EACCES) return err ? EXIT_OK : cli_identity_select(path.text);
-    fail(0, "you may not read the identities in %s; use sudo, or give --identity FILE", dirname(path.text));
+    notice("you may not read the identities in %s; use sudo, or give --identity FILE", dirname(path.text));
     print_alternatives();
     return EXIT_FAILED;
 }

@@ -17,7 +17,7 @@ void reissue_file(const char *path, const char *ca, const struct trace *trace)
     if (result && trace)
         trace_warn(trace, "%s the identity %s: %s", outcome, path, (char *)why.p);
     else if (result)
-        fail(EXIT_OK, "%s the identity %s: %s", outcome, path, (char *)why.p);
+        notice("%s the identity %s: %s", outcome, path, (char *)why.p);
     buf_free(&why);
 }
 

@@ -98,10 +98,9 @@ int revocation_find_node(const struct cluster *cluster, uint64_t node, uint64_t 
 
 void revocation_warn_about_ca(const char *name)
 {
-    fail(EXIT_OK,
-         "warning: if %s held the key of the CA, as every node made by `init` or `join` does, its disk and backups "
-         "can still issue identities. If they are in the wrong hands, follow \"Replacing the CA\" in SECURITY.md",
-         name);
+    notice("warning: if %s held the key of the CA, as every node made by `init` or `join` does, its disk and backups "
+           "can still issue identities. If they are in the wrong hands, follow \"Replacing the CA\" in SECURITY.md",
+           name);
 }
 
 static int ask_revocation(const struct cluster *cluster, const uint8_t id[IDENTITY_ID_BYTES], uint64_t timeout_ms,

@@ -136,10 +136,9 @@ static int add_unknown_store(struct exporter *e, const char *path)
 
 static void warn_of_store(void *survivor, const char *path)
 {
-    fail(0,
-         "warning: %s had the data disk %s, which was not found or is in use; if it still exists, give its path to "
-         "--store",
-         ((const struct survivor *)survivor)->dir, path);
+    notice("warning: %s had the data disk %s, which was not found or is in use; if it still exists, give its path to "
+           "--store",
+           ((const struct survivor *)survivor)->dir, path);
 }
 
 static int find_stores(struct exporter *e)
@@ -204,7 +203,7 @@ static void check_structure(struct exporter *e)
     struct buf why = {0};
     if (!e->options.quiet) fputs("checking the structure of the tree\n", stderr);
     e->is_inconsistent = kv_offline_check(e->data.target->state, &why) != 0;
-    if (e->is_inconsistent) fail(0, "warning: the tree is inconsistent: %s", text_show(buf_slice(&why)).text);
+    if (e->is_inconsistent) notice("warning: the tree is inconsistent: %s", text_show(buf_slice(&why)).text);
     buf_free(&why);
 }
 
@@ -355,8 +354,8 @@ static void explain_damage(struct exporter *e)
 static void warn_of_snapshot(void *count, const struct kv_at_risk *record)
 {
     if (!record->is_snapshot) return;
-    fail(0, "warning: the snapshot '%s' has lost data; --snapshot names its damaged files",
-         text_show(record->name).text);
+    notice("warning: the snapshot '%s' has lost data; --snapshot names its damaged files",
+           text_show(record->name).text);
     ++*(uint64_t *)count;
 }
 

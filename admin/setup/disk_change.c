@@ -135,10 +135,9 @@ static void name_closed_directory(const struct command *c, const char *path)
         snprintf(parent, sizeof parent, "%.*s", (int)(slash - path), path);
         if (stat(parent, &dir) != 0 || dir.st_uid == node.st_uid) continue;
         if (dir.st_mode & (dir.st_gid == node.st_gid ? S_IXGRP : S_IXOTH)) continue;
-        fail(EXIT_OK,
-             "the node's user cannot enter %s; allow that with `chmod a+x`, or mount the disk elsewhere, and repeat "
-             "the command",
-             parent);
+        notice("the node's user cannot enter %s; allow that with `chmod a+x`, or mount the disk elsewhere, and repeat "
+               "the command",
+               parent);
     }
 }
 
@@ -170,8 +169,8 @@ static int empty_store(struct command *c, const char *path)
     bool has_marker = dir >= 0 && faccessat(dir, LOG_STORE_MARKER, F_OK, 0) == 0;
     int file = has_marker ? openat(dir, LOG_STORE_RETIRE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644) : -1;
     if (file >= 0 && fsync(file) != 0)
-        fail(EXIT_OK, "warning: cannot create %s/" LOG_STORE_RETIRE ": %s; if the node restarts, repeat the command",
-             path, err_text(-errno));
+        notice("warning: cannot create %s/" LOG_STORE_RETIRE ": %s; if the node restarts, repeat the command", path,
+               err_text(-errno));
     if (file >= 0) close(file);
     if (dir >= 0) close(dir);
     return store_request_send(c->m.data, STORE_REQUEST_EMPTY, path);
@@ -259,7 +258,7 @@ static int run(struct command *c)
                                                    .added_is_store = c->added[0] && data_is_store(c->added)}};
     code = change_run(&c->admin, &intent, &(struct change_machine){act, c});
     if (!code && sharing)
-        fail(EXIT_OK, "note: %s adds no space, because it is on the same filesystem as %s", c->added, sharing);
+        notice("note: %s adds no space, because it is on the same filesystem as %s", c->added, sharing);
     if (!code && !intent.dry_run) print_result(c);
     return code;
 }

@@ -63,7 +63,7 @@ int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force)
     /* The second SIGTERM makes the process give up on open files. It still stores its changes. */
     bool gone = pid <= 0 || exits_on(pid, SIGTERM, fd, OPEN_FILES_MS) || exits_on(pid, SIGTERM, fd, wait_ms);
     if (!gone && (force || !writeback)) {
-        if (writeback) fail(0, "killing the mount process %d; changes that it has not stored are lost", pid);
+        if (writeback) notice("killing the mount process %d; changes that it has not stored are lost", pid);
         proc_terminate_children(pid); /* Its guard would restart it. */
         gone = exits_on(pid, SIGKILL, fd, NODE_STOP_MS);
     }

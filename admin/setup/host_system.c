@@ -387,8 +387,7 @@ static void warn_of_own_entries(void)
 {
     char *text = NULL;
     if (read_outside_block(FSTAB, &text) == EXIT_OK && has_entry(text, NULL))
-        fail(EXIT_OK,
-             "warning: " FSTAB " has quorumfs entries that were added by hand, and that fail without the package");
+        notice("warning: " FSTAB " has quorumfs entries that were added by hand, and that fail without the package");
     free(text);
 }
 
@@ -398,12 +397,12 @@ static int suspend(struct machine *m, bool force)
 {
     if (kept_pages_check_machine(m->dir, force)) return EXIT_FAILED;
     if (m->node.id)
-        fail(EXIT_OK,
-             "warning: this machine is still a member of its cluster, as node %" PRIu64
-             ", and the cluster survives fewer "
-             "failures while that node is stopped. Its data stays in %s. To return, install the package again or run "
-             "`quorumfs service resume`. Otherwise run `quorumfs member remove %" PRIu64 " --revoke` on another member",
-             m->node.id, m->data, m->node.id);
+        notice("warning: this machine is still a member of its cluster, as node %" PRIu64
+               ", and the cluster survives fewer "
+               "failures while that node is stopped. Its data stays in %s. To return, install the package again or run "
+               "`quorumfs service resume`. Otherwise run `quorumfs member remove %" PRIu64
+               " --revoke` on another member",
+               m->node.id, m->data, m->node.id);
     int code = machine_save(m, m->stage);
     if (!code) code = save_block();
     if (!code) code = unmount(m, force);

@@ -91,10 +91,10 @@ static int withdraw(struct machine *m, bool force, bool *revoke)
     if (code) return code;
     if (refusal) membership_list_last_copies(m);
     if (refusal)
-        fail(EXIT_OK,
-             "warning: leaving anyway; node %" PRIu64 " was not removed from the members. If the cluster lives on, run "
-             "`quorumfs member remove %" PRIu64 " --revoke` on a member",
-             m->node.id, m->node.id);
+        notice("warning: leaving anyway; node %" PRIu64
+               " was not removed from the members. If the cluster lives on, run "
+               "`quorumfs member remove %" PRIu64 " --revoke` on a member",
+               m->node.id, m->node.id);
     *revoke = m->stage >= STAGE_ENROLLED && (!m->node.id || (ask && !refusal));
     if (revoked)
         printf("the cluster has already revoked this machine\n");

@@ -80,8 +80,7 @@ void membership_warn_of_restart(const struct machine *m)
     const struct node_facts *own = find_member(&f, m->node.id);
     bool matters = own && own->answered && f.leader >= 0;
     char *objection = matters ? preview_objection(&f, &(struct forecast_change){.stop[0] = m->node.id}) : NULL;
-    if (objection)
-        fail(EXIT_OK, "warning: restarting node %" PRIu64 " interrupts the cluster: %s", m->node.id, objection);
+    if (objection) notice("warning: restarting node %" PRIu64 " interrupts the cluster: %s", m->node.id, objection);
     free(objection);
     facts_free(&f);
 }
@@ -123,7 +122,7 @@ void membership_warn_if_removed(const struct machine *m)
     facts_ask_within(loop, &members, REPLY_MS, &f);
     io_loop_free(loop);
     if (f.leader >= 0 && !find_member(&f, m->node.id))
-        fail(EXIT_OK, "warning: node %" PRIu64 " has been removed, and is no longer a member; run `quorumfs leave%s`",
-             m->node.id, machine_option(m).text);
+        notice("warning: node %" PRIu64 " has been removed, and is no longer a member; run `quorumfs leave%s`",
+               m->node.id, machine_option(m).text);
     facts_free(&f);
 }

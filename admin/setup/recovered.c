@@ -126,8 +126,7 @@ void recovered_restore_owner(const char *data)
         if (fd < 0) continue;
         if (fstat(fd, &file) == 0 && S_ISREG(file.st_mode) && file.st_uid == 0 && file.st_nlink == 1 &&
             fchownat(fd, "", dir.st_uid, dir.st_gid, AT_EMPTY_PATH) != 0)
-            fail(EXIT_OK, "warning: cannot give %s/%s to the owner of its directory: %s", data, e->d_name,
-                 err_text(-errno));
+            notice("warning: cannot give %s/%s to the owner of its directory: %s", data, e->d_name, err_text(-errno));
         close(fd);
     }
     if (entries) closedir(entries);

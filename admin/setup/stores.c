@@ -154,7 +154,7 @@ static int remove_store(const struct setup_request *r, struct machine *m)
     struct machine_stores *stores = &m->stores;
     char path[PATH_MAX];
     int code = data_resolve(r->command, r->remove_store, path), at = code ? -1 : stores_find(stores, path);
-    if (!code && at < 0) fail(EXIT_OK, "warning: %s is not a store of this node", path);
+    if (!code && at < 0) notice("warning: %s is not a store of this node", path);
     if (at < 0) return code;
     if (m->stage >= STAGE_MEMBER) code = check_retired(m, stores->path[at]);
     if (!code) stores_drop(stores, path);

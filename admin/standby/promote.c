@@ -21,8 +21,8 @@ static int check_other_standbys(const struct pairing *pairing, const struct kv_s
                         "or add --force if it is lost",
                         name.text);
         if (other->seen_at && site_age_s(other->seen_at) > SILENT_S && site_age_s(source->state.base.time) > SILENT_S)
-            fail(EXIT_OK, "warning: the standby %s has not reported for %s; make sure that it has not taken over",
-                 name.text, timed(site_age_s(other->seen_at)).text);
+            notice("warning: the standby %s has not reported for %s; make sure that it has not taken over", name.text,
+                   timed(site_age_s(other->seen_at)).text);
     }
     return EXIT_OK;
 }
@@ -88,7 +88,7 @@ static void print_promotion(const struct own_site *own, const char *as_of)
     const struct kv_site_state *state = &own->status.state;
     const struct kv_standby *standby;
     if (state->progress.skipped)
-        fail(EXIT_OK, "warning: the source could not read parts of some files; the node's log names them");
+        notice("warning: the source could not read parts of some files; the node's log names them");
     if (state->partial)
         fail(
             EXIT_OK,
@@ -96,8 +96,8 @@ static void print_promotion(const struct own_site *own, const char *as_of)
             "and the snapshot partial-DATE has their readable parts. All other files are newer than the date below");
     for (size_t i = 0; state->role == KV_SITE_DEMOTED && (standby = standby_at(&own->standbys, i)); i++)
         if (standby->promoted_at)
-            fail(EXIT_OK, "warning: the standby %s has been promoted too; make one cluster follow the other",
-                 text_show(slice_str(standby->progress.name)).text);
+            notice("warning: the standby %s has been promoted too; make one cluster follow the other",
+                   text_show(slice_str(standby->progress.name)).text);
     printf("promoted: this cluster accepts changes, and has the files of %s\n"
            "Add machines and clients with `quorumfs token create` and `quorumfs join`.\n",
            as_of);
@@ -125,10 +125,9 @@ int standby_run_promote(struct own_site *own, bool force)
     int err = standby_promote(&own->site.handle, force);
     if (err && err != -EALREADY) return promotion_failed(own, err, as_of);
     if (!err && !force && !reached && (dials || age_s > SILENT_S))
-        fail(EXIT_OK,
-             "warning: the source last confirmed this copy %s ago; make sure that no other cluster has accepted "
-             "changes since",
-             timed(age_s).text);
+        notice("warning: the source last confirmed this copy %s ago; make sure that no other cluster has accepted "
+               "changes since",
+               timed(age_s).text);
     if (err)
         puts("this cluster already accepts changes");
     else

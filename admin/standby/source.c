@@ -136,10 +136,10 @@ static int end_push(const struct own_site *own, const struct kv_standby *standby
     bool is_here = pairing_exists(home) && pairing_load(home, &pairing) == EXIT_OK &&
                    memcmp(pairing.settings.machine, standby->machine, IDENTITY_ID_BYTES) == 0;
     if (!is_here || !pairing_withdraw(&pairing))
-        fail(EXIT_OK,
-             "warning: the standby may still accept the machine that pushed to it; run `quorumfs cert revoke --machine "
-             "%.12s` on the standby",
-             identity_id_format(standby->machine, id));
+        notice(
+            "warning: the standby may still accept the machine that pushed to it; run `quorumfs cert revoke --machine "
+            "%.12s` on the standby",
+            identity_id_format(standby->machine, id));
     return is_here ? pairing_remove(home) : EXIT_OK;
 }
 

@@ -54,8 +54,8 @@ static int stop_writes(struct own_site *own, const struct kv_op *op)
     if (was_primary) site_warn_of_kept_pages(&own->site.handle, "the last snapshot");
     int err = standby_stop_writes(&own->site.handle, op, &silent);
     for (struct reader in = reader_of(buf_slice(&silent)); was_primary && reader_left(&in) && !in.bad;)
-        fail(EXIT_OK, "warning: the write-back mount %s has not responded, so its last changes may be missing",
-             text_show(get_slice16(&in)).text);
+        notice("warning: the write-back mount %s has not responded, so its last changes may be missing",
+               text_show(get_slice16(&in)).text);
     buf_free(&silent);
     int code = err ? site_failed(&own->site, err, "make the cluster read-only") : own_site_refresh(own);
     if (code || !was_primary || !own->status.state.base.id) return code;
@@ -161,10 +161,10 @@ static void warn_if_too_small(struct standby_link *link)
         standby_ask(link->source, &stored, &source.used.bytes, NULL);
     uint64_t space = standby.avail + standby.used.bytes;
     if (space < source.used.bytes)
-        fail(EXIT_OK,
-             "warning: the standby is too small: it has space for %s, and the source has %s of files; add a disk to it "
-             "with `quorumfs disk add`",
-             sized(space).text, sized(source.used.bytes).text);
+        notice(
+            "warning: the standby is too small: it has space for %s, and the source has %s of files; add a disk to it "
+            "with `quorumfs disk add`",
+            sized(space).text, sized(source.used.bytes).text);
 }
 
 /* A standby of 0.6.0 has no site key. Its earlier rows are those by which this node has pushed to the same host. */
@@ -187,8 +187,8 @@ static void warn_of_ended_push(struct own_site *own, const struct token *token)
     struct pairing earlier;
     if (own_site_refresh(own) || !own_site_pairing(own, &earlier) || !earlier.pushes) return;
     if (memcmp(earlier.settings.machine, token->grant.id, TOKEN_ID_BYTES) != 0)
-        fail(EXIT_OK, "warning: this machine no longer pushes to %s; push to it from another machine, or let it follow",
-             text_show(slice_str(earlier.settings.name)).text);
+        notice("warning: this machine no longer pushes to %s; push to it from another machine, or let it follow",
+               text_show(slice_str(earlier.settings.name)).text);
 }
 
 /* This machine has had access to the other cluster since it used the token. An unrelated cluster gives that up. */
@@ -241,7 +241,7 @@ static int pair_exclusively(struct own_site *own, const struct pairing_request *
     int lock = open(machine_path(own->cluster.dir, MACHINE_TLS).text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (lock < 0) return pair(own, request);
     if (flock(lock, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK) {
-        fail(EXIT_OK, "waiting for another `standby follow` or `standby push` on this machine");
+        notice("waiting for another `standby follow` or `standby push` on this machine");
         flock(lock, LOCK_EX);
     }
     int code = own_site_refresh(own);

@@ -75,8 +75,7 @@ int standby_await(struct pairing *pairing, struct standby_link *link)
         if (!err) err = standby_site_status(link->standby, &link->of_standby, NULL);
         code = site_failed(container_of(link->standby, struct site, handle), err, "copy the newest snapshot");
     }
-    if (!code && state->partial)
-        fail(EXIT_OK, "the snapshot has arrived, except for the files that the source cannot read");
+    if (!code && state->partial) notice("the snapshot has arrived, except for the files that the source cannot read");
     return code ? code : standby_link_failed(link, standby_check_withheld(link));
 }
 
@@ -135,8 +134,7 @@ static int await_report(struct own_site *own, const uint8_t machine[IDENTITY_ID_
             return fail(EXIT_UNREACHABLE, "standby %s does not respond; start it, or wait longer with --timeout",
                         name.text);
         if (!mentioned && site_age_s(started) > MENTION_S) {
-            fail(EXIT_OK, "waiting for standby %s, which is %s behind", name.text,
-                 timed(site_age_s(progress->as_of)).text);
+            notice("waiting for standby %s, which is %s behind", name.text, timed(site_age_s(progress->as_of)).text);
             mentioned = true;
         }
         int code = poll_standbys(own);
@@ -216,8 +214,8 @@ void standby_review_successors(struct own_site *own, bool waits)
         fprintf(stderr, "%s%s.\n", obstacle ? "; that standby " : "", obstacle ? obstacle : "");
     }
     if (!any && waits)
-        fail(EXIT_OK, "warning: no standby can take over now. Unless one has already been promoted, `quorumfs standby "
-                      "promote --force` here undoes the demotion");
+        notice("warning: no standby can take over now. Unless one has already been promoted, `quorumfs standby "
+               "promote --force` here undoes the demotion");
 }
 
 /* ---- verifying ---- */

@@ -111,12 +111,11 @@ static int check_wanted(struct copies_args *a, const struct kv_copies_status *st
 static void warn_of_lowering(uint32_t before, uint32_t after, unsigned voters)
 {
     uint64_t survives = min_u64(after - 1, voters / 2);
-    fail(EXIT_OK,
-         "warning: with %s instead of %" PRIu32
-         ", the data will survive %s%s; losing %s before a repair destroys parts "
-         "of most large files",
-         counted(after, "copy", "copies").text, before, survives ? "the loss of " : "no failure",
-         survives ? counted(survives, "member", "members").text : "", counted(after, "member", "members").text);
+    notice("warning: with %s instead of %" PRIu32
+           ", the data will survive %s%s; losing %s before a repair destroys parts "
+           "of most large files",
+           counted(after, "copy", "copies").text, before, survives ? "the loss of " : "no failure",
+           survives ? counted(survives, "member", "members").text : "", counted(after, "member", "members").text);
 }
 
 static int change(struct admin *j, struct copies_args *a, const struct kv_copies_status *status)

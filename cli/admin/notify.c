@@ -126,7 +126,7 @@ static int notify_change(const struct notify_args *a, const char *command, json_
 static int notify(const struct notify_args *a, const struct node_conf *conf)
 {
     const char *command = node_conf_get(conf, CONF_NOTIFY);
-    if (conf->fault) fail(0, "%s: %s", a->config, conf->fault);
+    if (conf->fault) notice("%s: %s", a->config, conf->fault);
     if (!command[0]) return fail(EXIT_USAGE, "NOTIFY is not set in %s; see quorumfs-node.conf(5)", a->config);
     struct problems problems = check_health(a, conf);
     char *saved = file_read_text(a->state);

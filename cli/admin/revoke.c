@@ -181,10 +181,9 @@ static bool is_origin_of(const void *target, const char *serial)
 static void warn_about_members(const struct kv_machine_info *machine)
 {
     for (uint32_t i = 0; i < machine->nmembers; i++)
-        fail(EXIT_OK,
-             "warning: node %" PRIu64 " is still a member, but can no longer take part. Replace it, or run `quorumfs "
-             "member remove %" PRIu64 "`",
-             machine->members[i], machine->members[i]);
+        notice("warning: node %" PRIu64 " is still a member, but can no longer take part. Replace it, or run `quorumfs "
+               "member remove %" PRIu64 "`",
+               machine->members[i], machine->members[i]);
 }
 
 static int revoke_all(const struct revocation *r)

@@ -166,7 +166,7 @@ static int connect_and_locate(struct command *c, bool restores)
 static void print_warning(struct backup_job *job, const char *text)
 {
     backup_meter_erase(&container_of(job, struct command, job)->meter);
-    fail(0, "warning: %s", text);
+    notice("warning: %s", text);
 }
 
 static void start_job(struct command *c, const char *verb)
@@ -261,7 +261,7 @@ static int confirm_replacement(const char *path)
     bool other = !backup_file_is_stdout(path) && is_other_file(loop, path);
     io_loop_free(loop);
     if (!other) return 0;
-    fail(0, "warning: '%s' is not an archive, and the backup will replace it", path);
+    notice("warning: '%s' is not an archive, and the backup will replace it", path);
     if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return 0;
     fputs("Replace it? [y/N] ", stderr);
     if (fgets(reply, sizeof reply, stdin) && rpmatch(reply) == 1) return 0;
@@ -275,8 +275,7 @@ static void warn_if_in_cluster(struct command *c)
     if (standard && (readlink("/proc/self/fd/1", redirected, sizeof redirected - 1) < 0 || redirected[0] != '/'))
         return;
     if (scope_locate(&c->scope, standard ? redirected : c->file, located) == 0)
-        fail(0,
-             "warning: this backup is written into the cluster itself, and would be lost with it; copy it elsewhere");
+        notice("warning: this backup is written into the cluster itself, and would be lost with it; copy it elsewhere");
 }
 
 static int write_archive(struct command *c)

@@ -98,10 +98,9 @@ static void warn_of_silent_mounts(struct slice names)
         struct slice name = get_slice16(&in);
         char text[UINT8_MAX + 1] = "";
         for (size_t i = 0; i < min_u64(name.n, UINT8_MAX); i++) text[i] = (char)(name.p[i] < ' ' ? '?' : name.p[i]);
-        fail(0,
-             "warning: the write-back mount '%s' does not respond, so the snapshot may lack its latest changes; "
-             "create another one when that mount is back",
-             text);
+        notice("warning: the write-back mount '%s' does not respond, so the snapshot may lack its latest changes; "
+               "create another one when that mount is back",
+               text);
     }
 }
 

@@ -27,11 +27,11 @@ static void print_holder(const struct kv_lock_entry *e, const char *prefix)
 {
     const char *path = (const char *)e->path.p, *mount = (const char *)e->mount.p;
     if (lock_is_delegation(&e->lock))
-        fail(0, "%s/%.*s may be locked on the mount '%.*s', which has not reported its locks", prefix, (int)e->path.n,
-             path, (int)e->mount.n, mount);
+        notice("%s/%.*s may be locked on the mount '%.*s', which has not reported its locks", prefix, (int)e->path.n,
+               path, (int)e->mount.n, mount);
     else
-        fail(0, "%s/%.*s is locked by process %u on the mount '%.*s'", prefix, (int)e->path.n, path, e->lock.pid,
-             (int)e->mount.n, mount);
+        notice("%s/%.*s is locked by process %u on the mount '%.*s'", prefix, (int)e->path.n, path, e->lock.pid,
+               (int)e->mount.n, mount);
 }
 
 int in_use_report(struct cli_client *client, uint64_t timeout_ms, struct buf *files, const char *prefix)
@@ -48,7 +48,7 @@ int in_use_report(struct cli_client *client, uint64_t timeout_ms, struct buf *fi
         if (++holders <= SHOWN_MAX) print_holder(&entry, prefix);
         previous = entry;
     }
-    if (holders > SHOWN_MAX) fail(0, "%s`quorumfs locks` lists %d more", prefix, holders - SHOWN_MAX);
+    if (holders > SHOWN_MAX) notice("%s`quorumfs locks` lists %d more", prefix, holders - SHOWN_MAX);
     buf_free(&entries);
     return status < 0 ? status : holders;
 }
@@ -58,9 +58,9 @@ int in_use_report(struct cli_client *client, uint64_t timeout_ms, struct buf *fi
 static void print_key(const struct kv_entry_lock *lock, const char *before, const char *after)
 {
     const struct kv_entry_session *s = &lock->holder;
-    fail(0, "%s/%.*s is locked by the session %s ('%.*s') on %.*s%s", before, (int)lock->path.n,
-         (const char *)lock->path.p, kv_uuid_format(s->id, (char[KV_UUID_TEXT]){0}), (int)s->name.n,
-         (const char *)s->name.p, (int)s->node.n, (const char *)s->node.p, after);
+    notice("%s/%.*s is locked by the session %s ('%.*s') on %.*s%s", before, (int)lock->path.n,
+           (const char *)lock->path.p, kv_uuid_format(s->id, (char[KV_UUID_TEXT]){0}), (int)s->name.n,
+           (const char *)s->name.p, (int)s->node.n, (const char *)s->node.p, after);
 }
 
 static struct slice top_directory_of(const struct kv_entry_lock *lock)
@@ -83,7 +83,7 @@ int in_use_report_keys(struct cli_client *client, uint64_t timeout_ms, const cha
             print_key(&lock, "warning: ", "; restart that program if it also uses the replaced keys");
         }
     }
-    if (holders > SHOWN_MAX) fail(0, "%s`quorumfs locks` lists %d more", prefix, holders - SHOWN_MAX);
+    if (holders > SHOWN_MAX) notice("%s`quorumfs locks` lists %d more", prefix, holders - SHOWN_MAX);
     buf_free(&locks);
     return err ? err : holders;
 }
@@ -115,8 +115,9 @@ int in_use_end_sessions(struct cli_client *client, uint64_t timeout_ms, const ch
         err = kv_op_entry_session(lock.volume, KV_SESSIONS_DESTROY, &lock.holder, &request, &op);
         if (!err) err = cli_call(client, &op, timeout_ms, NULL, NULL);
         if (!err)
-            fail(0, "ended the session %s, which held /%.*s, so that its program reads its keys again",
-                 kv_uuid_format(lock.holder.id, (char[KV_UUID_TEXT]){0}), (int)lock.path.n, (const char *)lock.path.p);
+            notice("ended the session %s, which held /%.*s, so that its program reads its keys again",
+                   kv_uuid_format(lock.holder.id, (char[KV_UUID_TEXT]){0}), (int)lock.path.n,
+                   (const char *)lock.path.p);
     }
     omap_free(ended);
     buf_free(&request);

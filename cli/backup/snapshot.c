@@ -166,10 +166,9 @@ static void mention_hidden(struct command *c)
         const struct kv_standby_progress *progress = &standbys[i / 2].progress;
         const struct fs_snapshot *held = catalog_by_id(&c->catalog, i % 2 ? progress->target.id : progress->origin.id);
         if (held && is_named(c, held))
-            fail(0,
-                 "note: the data of '%s' stays until the standby %s has a newer snapshot; to free it sooner, then "
-                 "delete " KV_HIDDEN_PREFIX "%" PRIu32,
-                 text_show(held->name).text, text_show(slice_str(progress->name)).text, held->id);
+            notice("note: the data of '%s' stays until the standby %s has a newer snapshot; to free it sooner, then "
+                   "delete " KV_HIDDEN_PREFIX "%" PRIu32,
+                   text_show(held->name).text, text_show(slice_str(progress->name)).text, held->id);
     }
 }
 
@@ -307,14 +306,14 @@ static int provide_for_standbys(struct command *c)
     if (count && !c->off && !c->every_ms && before.every_s) {
         c->schedule.every_s = before.every_s;
         c->schedule.keep[KV_SNAPSHOT_EVERY] = before.keep[KV_SNAPSHOT_EVERY];
-        fail(0, "note: --every stays, because a standby copies those snapshots; give --every and --keep to change it");
+        notice("note: --every stays, because a standby copies those snapshots; give --every and --keep to change it");
     }
     for (size_t i = 0; i < count && status.state.role != KV_SITE_STANDBY; i++)
         if (standbys[i].progress.name[0] && shortest_period_s(&c->schedule) >= standbys[i].progress.max_lag_s)
-            fail(0,
-                 "warning: the standby %s copies only snapshots, and will fall more than %s behind; schedule more with "
-                 "--every and --keep",
-                 text_show(slice_str(standbys[i].progress.name)).text, timed(standbys[i].progress.max_lag_s).text);
+            notice(
+                "warning: the standby %s copies only snapshots, and will fall more than %s behind; schedule more with "
+                "--every and --keep",
+                text_show(slice_str(standbys[i].progress.name)).text, timed(standbys[i].progress.max_lag_s).text);
     return code;
 }
 

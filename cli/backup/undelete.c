@@ -167,8 +167,8 @@ static int check_replacement(struct command *c, size_t at, const char *given)
     start(c, choice);
     struct slice name = choice->snapshot->name;
     if (c->dry_run)
-        fail(0, "the changes that would make %s equal to the snapshot '%.*s':", choice->target, (int)name.n,
-             (const char *)name.p);
+        notice("the changes that would make %s equal to the snapshot '%.*s':", choice->target, (int)name.n,
+               (const char *)name.p);
     if (backup_replace_check(&c->job, choice->path, c->dry_run ? print_change : NULL, choice, &c->files))
         return catalog_job_failed(&c->job, &c->client);
     c->changes += c->job.progress.entries;
@@ -307,12 +307,11 @@ static int replace_and_advise(struct command *c, uint32_t earlier)
     const struct fs_snapshot *before = earlier ? catalog_by_id(&c->catalog, earlier) : c->job.since;
     struct fs_attr attr;
     if (earlier && before)
-        fail(0,
-             "note: an earlier rollback did not finish; the state before it is in the snapshot '%.*s', which lacks "
-             "what programs have written since",
-             (int)before->name.n, (const char *)before->name.p);
+        notice("note: an earlier rollback did not finish; the state before it is in the snapshot '%.*s', which lacks "
+               "what programs have written since",
+               (int)before->name.n, (const char *)before->name.p);
     if (!before)
-        fail(0, "note: an earlier rollback did not finish, and the snapshot of the state before it has been deleted");
+        notice("note: an earlier rollback did not finish, and the snapshot of the state before it has been deleted");
     for (size_t i = 0; before && i < c->count; i++)
         c->choices[i].was_absent = backup_find(&c->job, before, c->choices[i].target, &attr, NULL) == -ENOENT;
     const struct choice *failed = c->choices;
@@ -401,7 +400,7 @@ static int run_as_user(const struct command *c, const struct parsed_line *parsed
                     "--replace takes a snapshot, which needs sudo or --identity FILE; without them, restore "
                     "the old version under another name with --to");
     if (c->job.timeout_ms != DEFAULT_TIMEOUT_MS)
-        fail(0, "warning: --timeout has no effect, because this command waits as long as your mount does");
+        notice("warning: --timeout has no effect, because this command waits as long as your mount does");
     return undelete_through_mount(
         &(struct undelete_request){c->from, c->to, c->list, !c->no_verify, parsed->operands, parsed->count});
 }

@@ -18,7 +18,7 @@ static void explain_delay(struct backup_check *check, uint64_t bytes)
 {
     struct reading *r = container_of(check, struct reading, check);
     if (r->bytes < NOTICE_BYTES && (r->bytes += bytes) >= NOTICE_BYTES)
-        fail(0, "note: checking that the snapshot's data of %s is readable; --no-verify omits that", r->path);
+        notice("note: checking that the snapshot's data of %s is readable; --no-verify omits that", r->path);
 }
 
 bool undelete_prefer_readable(struct backup_history *history, const char *path, bool replaces,
@@ -28,17 +28,17 @@ bool undelete_prefer_readable(struct backup_history *history, const char *path, 
     const struct backup_version newest = *version;
     if (!S_ISREG(version->attr.mode) || backup_find_readable(history, replaces, &r.check, version)) return false;
     if (version->age != newest.age)
-        fail(0, "warning: %s has lost data in the snapshot '%.*s'; its newest intact version is in '%.*s'", path,
-             (int)newest.snapshot.n, (const char *)newest.snapshot.p, (int)version->snapshot.n,
-             (const char *)version->snapshot.p);
+        notice("warning: %s has lost data in the snapshot '%.*s'; its newest intact version is in '%.*s'", path,
+               (int)newest.snapshot.n, (const char *)newest.snapshot.p, (int)version->snapshot.n,
+               (const char *)version->snapshot.p);
     return true;
 }
 
 static void name_file(struct backup_check *check, struct slice path)
 {
     const char *top = container_of(check, struct reading, check)->path;
-    fail(0, "warning: this version is unreadable, because it has lost data: %s%s%.*s", top, path.n && top[1] ? "/" : "",
-         (int)path.n, path.n ? (const char *)path.p : "");
+    notice("warning: this version is unreadable, because it has lost data: %s%s%.*s", top, path.n && top[1] ? "/" : "",
+           (int)path.n, path.n ? (const char *)path.p : "");
 }
 
 int undelete_verify(struct backup_history *history, const struct backup_version *version, const char *path,
@@ -65,6 +65,6 @@ void undelete_warn_of_unchanged(struct backup_history *history, const struct bac
     struct reading r = {.check = {.report = name_file, .progress = explain_delay}, .path = path};
     history->ops->find_unreadable(history, version, &r.check);
     if (r.check.unreadable)
-        fail(0, "warning: %s the same in the snapshot, and will stay unreadable; see `quorumfs scrub --list-damaged`",
-             counted(r.check.unreadable, "file is", "files are").text);
+        notice("warning: %s the same in the snapshot, and will stay unreadable; see `quorumfs scrub --list-damaged`",
+               counted(r.check.unreadable, "file is", "files are").text);
 }

@@ -8,7 +8,7 @@
 #include "cli/names.h"
 #include "util/text.h"
 
-void undelete_warn(struct backup_job *job, const char *text) { fail(0, "warning: %s", text); }
+void undelete_warn(struct backup_job *job, const char *text) { notice("warning: %s", text); }
 
 static void print_heading(const char *path, bool is_dir)
 {
@@ -57,9 +57,9 @@ void undelete_print_result(const struct backup_job *job, const char *target, con
 {
     struct slice snapshot = version->snapshot;
     if (job->progress.entries == 0) {
-        fail(0, "%s exists and lacks nothing that the snapshot '%.*s' has%s; use --list, --from or --to", target,
-             (int)snapshot.n, (const char *)snapshot.p,
-             S_ISDIR(version->attr.mode) ? "" : ", and undelete never overwrites");
+        notice("%s exists and lacks nothing that the snapshot '%.*s' has%s; use --list, --from or --to", target,
+               (int)snapshot.n, (const char *)snapshot.p,
+               S_ISDIR(version->attr.mode) ? "" : ", and undelete never overwrites");
         return;
     }
     print_action("restored", target, "from", snapshot);
@@ -74,8 +74,8 @@ enum backup_choice undelete_choose(struct backup_history *history, const char *t
 {
     enum backup_choice choice = backup_choose(history, target, replaces, out);
     if (choice == BACKUP_RESUMED)
-        fail(0, "note: continuing an interrupted undelete of %s from the snapshot '%.*s'", target, (int)out->snapshot.n,
-             (const char *)out->snapshot.p);
+        notice("note: continuing an interrupted undelete of %s from the snapshot '%.*s'", target, (int)out->snapshot.n,
+               (const char *)out->snapshot.p);
     return choice;
 }
 
@@ -85,9 +85,9 @@ static void note_older(const char *path, struct slice snapshot, uint64_t missing
     struct buf quoted = {0};
     snprintf(name, sizeof name, "%.*s", (int)snapshot.n, (const char *)snapshot.p);
     text_shell_quote(&quoted, name);
-    fail(0, "note: the older snapshot '%s' has %s in %s; to add %s, repeat %swith --from %.*s", name,
-         counted(missing, "more entry", "more entries").text, path, missing == 1 ? "it" : "them",
-         replaces ? "without --replace and " : "", (int)quoted.n, (const char *)quoted.p);
+    notice("note: the older snapshot '%s' has %s in %s; to add %s, repeat %swith --from %.*s", name,
+           counted(missing, "more entry", "more entries").text, path, missing == 1 ? "it" : "them",
+           replaces ? "without --replace and " : "", (int)quoted.n, (const char *)quoted.p);
     buf_free(&quoted);
 }
 
@@ -97,5 +97,5 @@ void undelete_mention_older(struct backup_history *history, const struct backup_
     const struct backup_fuller fuller = backup_find_fuller(history, chosen);
     for (unsigned i = 0; i < fuller.count; i++) note_older(path, fuller.v[i].snapshot, fuller.v[i].missing, replaces);
     if (!fuller.complete)
-        fail(0, "note: not all older snapshots have been compared, and they may have more of %s; see --list", path);
+        notice("note: not all older snapshots have been compared, and they may have more of %s; see --list", path);
 }

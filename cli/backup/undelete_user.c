@@ -127,7 +127,7 @@ static int copy(struct backup_job *job, struct mounted_versions *all, const stru
         return undelete_print_incomplete(job, target, fail(EXIT_FAILED, "%s", job->message));
     if (job->progress.entries || !(job->denied || job->damaged)) undelete_print_result(job, target, version);
     if (job->adopted)
-        fail(0, "note: %s you or your group as the new owner", counted(job->adopted, "entry has", "entries have").text);
+        notice("note: %s you or your group as the new owner", counted(job->adopted, "entry has", "entries have").text);
     int code = undelete_verify(&all->history, version, all->current, false, job);
     if (!job->denied) return job->damaged ? EXIT_FAILED : code;
     return fail(EXIT_FAILED,

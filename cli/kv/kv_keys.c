@@ -47,8 +47,8 @@ void kv_warn_of_relative_key(const struct kv_args *a, const char *given)
         (scope_look_up(a->scope, here, &ino) == 0 || scope_look_up(a->scope, top, &ino) == -ENOENT)) {
         struct buf quoted = {0};
         text_shell_quote(&quoted, absolute);
-        fail(EXIT_OK, "warning: '%s' starts at the top of the mount; for the current directory, write %.*s",
-             text_show(slice_str(given)).text, (int)quoted.n, (const char *)quoted.p);
+        notice("warning: '%s' starts at the top of the mount; for the current directory, write %.*s",
+               text_show(slice_str(given)).text, (int)quoted.n, (const char *)quoted.p);
         buf_free(&quoted);
     }
     free(absolute);

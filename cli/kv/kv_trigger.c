@@ -261,10 +261,9 @@ static void warn_of_echo(struct trigger *t, const char *program)
     if (key.n && name.n) put_u8(&key, '/');
     put_bytes(&key, buf_slice(&name));
     text_escape(&shown, key.n ? buf_slice(&key) : t->reach.key, "");
-    fail(EXIT_OK,
-         "warning: %s seems to trigger itself, because '%.*s' changes during each run and not between runs; it now "
-         "waits up to %u s before such a run; make it write outside the watched prefix",
-         program, (int)shown.n, (const char *)shown.p, (unsigned)(KV_ECHO_PAUSE_MAX_NS / NS_PER_S));
+    notice("warning: %s seems to trigger itself, because '%.*s' changes during each run and not between runs; it now "
+           "waits up to %u s before such a run; make it write outside the watched prefix",
+           program, (int)shown.n, (const char *)shown.p, (unsigned)(KV_ECHO_PAUSE_MAX_NS / NS_PER_S));
     buf_free(&name);
     buf_free(&key);
     buf_free(&shown);
@@ -311,14 +310,14 @@ static struct supervisor_outcome run(struct io_loop *loop, uint64_t grace_ms, ch
 static int conclude_run(const struct supervisor_outcome *outcome, const char *program)
 {
     char *overdue = supervisor_overdue_text(outcome);
-    if (overdue) fail(EXIT_OK, "warning: %s", overdue);
+    if (overdue) notice("warning: %s", overdue);
     free(overdue);
     if (outcome->signal) raise(outcome->signal);
     if (outcome->exec_error) return fail(EXIT_FAILED, "cannot run %s: %s", program, err_text(outcome->exec_error));
     if (WIFSIGNALED(outcome->status))
-        fail(EXIT_OK, "warning: %s was ended by signal %d", program, WTERMSIG(outcome->status));
+        notice("warning: %s was ended by signal %d", program, WTERMSIG(outcome->status));
     else if (outcome->status)
-        fail(EXIT_OK, "warning: %s exited with code %d", program, WEXITSTATUS(outcome->status));
+        notice("warning: %s exited with code %d", program, WEXITSTATUS(outcome->status));
     return 0;
 }
 

@@ -166,7 +166,7 @@ static void release(const struct held_lock *lock)
 static int report_outcome(const struct supervisor_outcome *outcome, const char *program)
 {
     char *overdue = supervisor_overdue_text(outcome);
-    if (overdue) fail(EXIT_OK, "warning: %s", overdue);
+    if (overdue) notice("warning: %s", overdue);
     free(overdue);
     if (outcome->exec_error) fail(EXIT_FAILED, "cannot run %s: %s", program, err_text(outcome->exec_error));
     if (!outcome->stopped) return supervisor_exit_code(outcome);
@@ -280,7 +280,7 @@ int cmd_lock(int argc, char **argv)
     if (!once.has_run)
         code = run_locked(&lock, &once, a.grace_ms, parsed.operands + 1);
     else if (isatty(STDERR_FILENO)) /* Cron would mail this note. */
-        fail(EXIT_OK, "note: the command has already succeeded in this period; omit --once-per to run it again");
+        notice("note: the command has already succeeded in this period; omit --once-per to run it again");
     release(&lock);
     return code;
 }

@@ -111,8 +111,8 @@ bool mount_caller_request(const char *source, const char *target, bool remount, 
         add_current_flags(&command.request, target);
     *out = command.request;
     if (command.custom_merging && (out->suid || out->dev)) {
-        fail(0, "warning: suid and dev have no effect with --options-mode or --options-source; "
-                "use allow_suid and allow_dev");
+        notice("warning: suid and dev have no effect with --options-mode or --options-source; "
+               "use allow_suid and allow_dev");
         *out = (struct mount_privileges){0};
     }
     mnt_unref_table(command.fstab);

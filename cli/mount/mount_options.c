@@ -171,7 +171,7 @@ void mount_config_request(struct mount_config *config, struct mount_privileges r
 /* mount(8) moves nosuid and nodev to the front of the list, so their position cannot decide. */
 static bool is_allowed(const char *flag, bool allowed, bool denied)
 {
-    if (allowed && denied) fail(0, "warning: no%s overrides allow_%s", flag, flag);
+    if (allowed && denied) notice("warning: no%s overrides allow_%s", flag, flag);
     return allowed && !denied;
 }
 
@@ -188,10 +188,10 @@ int mount_config_finish(struct mount_config *config)
     if (o->writeback && (o->cache_bytes == 0 || o->sync || o->dirsync))
         return usage_error("mount", "-o writeback cannot be combined with cache=0, sync or dirsync; omit one of them");
     if (o->cache_bytes >= memory_limit() && !config->remount)
-        fail(0, "warning: -o cache exceeds the %" PRIu64 " MiB that this process may use", memory_limit() / MIB);
+        notice("warning: -o cache exceeds the %" PRIu64 " MiB that this process may use", memory_limit() / MIB);
     /* Release 0.1.0 accepted this combination, so refusing it could stop a machine from booting. */
     if (is_given(config, find_row("timeout")) && !config->soft && !config->remount)
-        fail(0, "warning: -o timeout has no effect without -o soft");
+        notice("warning: -o timeout has no effect without -o soft");
     if (o->snapshot && (strchr(o->snapshot, '/') || strlen(o->snapshot) > FS_NAME_MAX ||
                         fnmatch("?(.).", o->snapshot, FNM_EXTMATCH) == 0))
         return options_bad_value("mount", "-o snapshot", "the name of a snapshot", o->snapshot);
@@ -253,7 +253,7 @@ int mount_config_check_remount(const struct mount_config *config, const char *ru
         if (!is_given(config, row) || !is_fixed(row)) continue;
         describe(config, row, line);
         if (!running)
-            fail(0, "warning: a remount leaves -o %s unchanged", row->name);
+            notice("warning: a remount leaves -o %s unchanged", row->name);
         else if (!strstr(running, line))
             return fail(EXIT_FAILED, "a remount cannot change -o %s; unmount and mount again", row->name);
     }

@@ -37,8 +37,8 @@ static void end_round(struct follower *f, int err)
     char text[KV_EXPLANATION_MAX];
     struct clock *clock = io_clock(f->loop);
     if (err && !f->failing)
-        fail(0, "warning: cannot read the revoked certificates (%s); revoked peers may connect until this succeeds",
-             kv_client_explain(f->client, text)[0] ? text : err_text(err));
+        notice("warning: cannot read the revoked certificates (%s); revoked peers may connect until this succeeds",
+               kv_client_explain(f->client, text)[0] ? text : err_text(err));
     f->failing = err != 0;
     net_revocations(io_net(f->loop), is_revoked, f);
     clock_arm(clock, &f->poll, clock_now(clock) + POLL_NS);

@@ -144,8 +144,8 @@ static int print(struct args *a, fetch_fn *fetch)
     }
     if (!code) (a->json ? quota_print_json : quota_print_table)(buf_slice(&entries), state);
     if (!code && state & KV_QUOTA_SOME_GROUPS)
-        fail(0, "warning: only your first %u groups were examined; upgrade all nodes to 0.8.0",
-             KV_QUOTA_GET_MAX_0_7 - 1);
+        notice("warning: only your first %u groups were examined; upgrade all nodes to 0.8.0",
+               KV_QUOTA_GET_MAX_0_7 - 1);
     buf_free(&entries);
     return code ? code : kv_flush();
 }

@@ -119,8 +119,8 @@ static void print_list(struct slice entries, const char *below, bool json)
     }
     if (json) put_json(json_pack("{so}", "volumes", rows), JSON_INDENT(2));
     if (undecided)
-        fail(0, "note: %s too long to be compared with %s; omit the PATH to list all volumes",
-             counted(undecided, "volume has a path that is", "volumes have paths that are").text, below);
+        notice("note: %s too long to be compared with %s; omit the PATH to list all volumes",
+               counted(undecided, "volume has a path that is", "volumes have paths that are").text, below);
     buf_free(&sorted);
     buf_free(&path);
 }

@@ -35,7 +35,7 @@ static void remember(const struct protocol *p, const char *name, bool exists)
     int fd = exists && !err ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
     if (exists && !err) err = fd < 0 ? -errno : file_sync_directory(p->state);
     if (fd >= 0) close(fd);
-    if (err && err != -ENOENT) fail(0, "warning: cannot update %s: %s; see --state", path, err_text(err));
+    if (err && err != -ENOENT) notice("warning: cannot update %s: %s; see --state", path, err_text(err));
     free(path);
 }
 
@@ -68,7 +68,7 @@ static json_t *get(struct protocol *p, const json_t *request, const char *name)
     if (result.outcome == DRIVER_DONE || result.outcome == DRIVER_ABSENT) return result.reply;
     if (is_anonymous(name) && !has_seen(p, name)) return result.reply;
     json_t *problem = json_object_get(result.reply, "Err");
-    fail(0, "warning: assuming that the volume %s exists: %s", name, json_string_value(problem));
+    notice("warning: assuming that the volume %s exists: %s", name, json_string_value(problem));
     json_t *reply = json_pack("{s{ss s{sO}}}", "Volume", "Name", name, "Status", "unverified", problem);
     json_decref(result.reply);
     return reply;
@@ -89,7 +89,7 @@ static json_t *mount_volume(struct protocol *p, const json_t *request, const cha
     uint64_t deadline = attempt_now_ms() + MOUNT_WAIT_MS;
     struct attempt result = ask(p, DRIVER_MOUNT, request, name, brief_ms(p));
     if (boots && result.outcome == DRIVER_UNMOUNTED)
-        fail(0, "warning: a container with the volume %s waits for the mount", name);
+        notice("warning: a container with the volume %s waits for the mount", name);
     while (boots && result.outcome == DRIVER_UNMOUNTED && attempt_now_ms() < deadline) {
         json_decref(result.reply);
         poll(NULL, 0, RETRY_MS);
@@ -97,7 +97,7 @@ static json_t *mount_volume(struct protocol *p, const json_t *request, const cha
     }
     if (result.outcome != DRIVER_SILENT || !is_mounted(p)) return result.reply;
     json_decref(result.reply);
-    fail(0, "warning: a container with the volume %s waits for the cluster", name);
+    notice("warning: a container with the volume %s waits for the cluster", name);
     return json_pack("{so}", "Mountpoint", json_sprintf("%s/%s", p->driver.directory, name));
 }
 

@@ -77,7 +77,7 @@ static void log_problem(struct provisioner *p, const char *subject, const char *
 {
     char *line = str_printf("%s: %s", subject, problem);
     p->failed = true;
-    if (!json_object_get(p->reported, line)) fail(0, "%s", line);
+    if (!json_object_get(p->reported, line)) notice("%s", line);
     json_object_set_new_nocheck(p->reported, line, json_true());
     free(line);
 }
@@ -133,7 +133,7 @@ static char *drive(const struct provisioner *p, enum driver_verb verb, const jso
 {
     struct attempt result = change_volume(p, verb, request);
     char *problem = result.outcome == DRIVER_DONE ? NULL : str_printf("%s", object_text(result.reply, "Err"));
-    if (!problem) fail(0, "%s/%s: %s", p->config->driver.directory, object_text(request, "Name"), done);
+    if (!problem) notice("%s/%s: %s", p->config->driver.directory, object_text(request, "Name"), done);
     json_decref(result.reply);
     return problem;
 }
@@ -147,8 +147,8 @@ static void expire(struct provisioner *p, const struct claims_step *step)
     if (result.outcome != DRIVER_DONE) {
         report(p, step, object_text(result.reply, "Err"));
     } else if (!object_get(result.reply, "Early")) {
-        fail(0, "%s/%s: deleting its files, because of --keep-deleted", p->config->driver.directory,
-             object_text(step->argument, "Name"));
+        notice("%s/%s: deleting its files, because of --keep-deleted", p->config->driver.directory,
+               object_text(step->argument, "Name"));
         p->expiring_ms += 1 + attempt_now_ms() - start;
     }
     json_decref(result.reply);
