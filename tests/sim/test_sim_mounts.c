@@ -83,5 +83,6 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs), cmocka_unit_test(earlier_levels),
                                        cmocka_unit_test(runs_with_entries), cmocka_unit_test(runs_with_watchers),
                                        cmocka_unit_test(runs_with_compression)};
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

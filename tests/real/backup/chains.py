@@ -44,7 +44,8 @@ class RandomTree:
 
     def write(self):
         fd = os.open(self.any_name(), os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_NONBLOCK)
-        os.pwrite(fd, self.random.randbytes(self.random.choice([1, 5000])), self.random.choice([0, MIB]))
+        data = self.random.randbytes(self.random.choice([1, 5000]))
+        os.pwrite(fd, data * (8 if os.environ.get("COMPRESSION") else 1), self.random.choice([0, MIB]))
         os.close(fd)
 
     def create(self):

@@ -15,21 +15,21 @@ admin snapshot create early
 say "scratch files fit, although another mount is idle"
 admin volume create /scratch --size 600k --files 1
 for _ in $(seq 8); do
-    head -c 400k /dev/zero >"$M/scratch/file"
+    head -c 400k "$(filler)" >"$M/scratch/file"
     rm "$M/scratch/file"
 done
 
 say "deleted files that are really open count until they are closed"
 admin volume set /scratch --files 0
 for fd in 5 6 7; do
-    head -c 400k /dev/zero >"$M/scratch/file"
+    head -c 400k "$(filler)" >"$M/scratch/file"
     eval "exec $fd<'$top/scratch/file'"
     rm "$M/scratch/file"
 done
-expect 1 'quota exceeded' dd if=/dev/zero of="$M/scratch/file" bs=400k count=1 conv=fsync
+expect 1 'quota exceeded' dd if="$(filler)" of="$M/scratch/file" bs=400k count=1 conv=fsync
 [ "$(wc -c <&5)" = 409600 ] || die "an open file has lost its data"
 exec 5<&- 6<&- 7<&-
-dd if=/dev/zero of="$M/scratch/file" bs=400k count=1 conv=fsync status=none
+dd if="$(filler)" of="$M/scratch/file" bs=400k count=1 conv=fsync status=none
 
 say "a new volume inherits a default ACL"
 mkdir "$M/teams"

@@ -12,7 +12,7 @@ q volume create -C "$C" /app
 seq 10000 | tee "$M/app/"{1..9} >wanted
 q snapshot create -C "$C" good
 rm "$M"/app/*
-head -c 50M /dev/zero >"$M/log"
+head -c 50M "$(filler)" >"$M/log"
 q volume set -C "$C" /app --files 1
 
 say "an attempt that changes nothing leaves nothing"
@@ -25,7 +25,7 @@ q volume set -C "$C" /app --files 4
 touch "$M/app/surplus"
 expect 1 "/app is incomplete" roll_back
 fails_for_space() {
-    for size in 1M 4K; do refute dd if=/dev/zero of="$M/filler" bs=$size oflag=append conv=notrunc; done
+    for size in 1M 4K; do refute dd if="$(filler)" of="$M/filler" bs=$size oflag=append conv=notrunc; done
     refute roll_back &>advice
     grep -q "give up undoing it" advice
 }

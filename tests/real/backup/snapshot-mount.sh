@@ -57,7 +57,7 @@ rotates_twice() {
         until_ok 30 sh -c "ls '$M/.snapshots' | grep ^every- | tail -n 1 | grep -vx $name"
     done
 }
-head -c 20M /dev/zero >"$M/big"
+head -c 20M "$(filler)" >"$M/big"
 q snapshot schedule --every 1s --keep 2 >/dev/null
 until_ok 30 newest
 show_newest() { held=$(newest) && show "snapshot=$held"; }

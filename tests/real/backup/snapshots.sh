@@ -14,7 +14,7 @@ describe() { listing "$1" && (cd "$1" && find . | sort | xargs -d '\n' getfattr 
 same() { diff <(describe "$1") <(describe "$2") || die "$1 and $2 differ"; }
 
 mkdir -p "$M/t/sub/deep" "$M/t/old" "$M/t/moved"
-dd if=/dev/urandom of="$M/t/big" bs=1000000 count=3 iflag=fullblock status=none
+noise 3000000 | dd of="$M/t/big" bs=1000000 iflag=fullblock status=none
 echo one >"$M/t/sub/a"
 echo deep >"$M/t/sub/deep/b"
 echo unchanged >"$M/t/same"
@@ -43,7 +43,9 @@ chmod 644 "$M/t/private"
 sync "$M/t/big"
 same "$WORK/t1" "$S/s1/t"
 [ "$(ls -A "$M2") $(ls "$S")" = "t s1" ] || die "the listings are wrong"
-is 's["retained_bytes"]' 1000000 || die "the retained bytes are wrong: $(q snapshot list)"
+retained='== 1000000'
+[ -z "$COMPRESSION" ] || retained='in range(650000, 720000)' # Stored bytes count.
+is "s['retained_bytes'] $retained" True || die "the retained bytes are wrong: $(q snapshot list)"
 for change in "touch $S/s1/t/same" "rm $S/s1/t/same" "mkdir $S/x" "rmdir $S/s1" "mv $M2/t/same $S/s1/x" "tee -a $S/s1/t/same"; do
     # shellcheck disable=SC2086
     expect 1 "Read-only file system" $change </dev/null

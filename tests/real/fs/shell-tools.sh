@@ -9,7 +9,7 @@ mkdir "$WORK/local" "$WORK/src"
 src=$WORK/src
 mkdir -p "$src/a/b/c" "$src/empty"
 cp -r "$TOP/raft" "$TOP/base" "$src/a/"
-head -c 3000000 /dev/urandom > "$src/a/b/big"
+noise 3000000 > "$src/a/b/big"
 head -c 100 /dev/urandom > "$src/a/b/tiny"
 : > "$src/a/none"
 ln -s b/big "$src/a/link"; ln -s /nowhere "$src/dangling"; ln "$src/a/b/big" "$src/hard"

@@ -39,12 +39,13 @@ make_cluster() {
         for n in $(seq ${#layout[@]}); do add_machine "$n" "${layout[n - 1]}" "${common[@]}"; done
     fi
     healthy "$C"
+    if $by_hand && [ -n "$COMPRESSION" ]; then q compression on -C "$C"; fi
     if $by_hand && [ "${common[*]}" != --no-mount ]; then mount_cluster "$M"; fi
 }
 
 # add_machine N MEMBER [OPTION...] runs `init` for machine 1, and `join` for any other.
 add_machine() {
-    local command=(init) token
+    local command=(init ${COMPRESSION:+--compression}) token
     prepare_member "$1" "$2"
     [[ $2 != *size=* ]] || member_options+=(--data "$D/n$1")
     [ -z "$MOUNT_OPTIONS" ] || member_options+=(--mount-options "$MOUNT_OPTIONS")

@@ -101,6 +101,13 @@ MOUNT_OPTIONS=${MOUNT_OPTIONS:-}
 case $MOUNT_OPTIONS in "" | writeback | inotify) ;; *) die "MOUNT_OPTIONS must be empty, writeback or inotify" ;; esac
 writeback() { [ "$MOUNT_OPTIONS" = writeback ]; }
 mount_at() { q mount ${MOUNT_OPTIONS:+-o "$MOUNT_OPTIONS"} "$@"; }
+# COMPRESSION=on runs a case with that setting. up, make_cluster and site apply it.
+COMPRESSION=${COMPRESSION:-}
+case $COMPRESSION in "" | on) ;; *) die "COMPRESSION must be empty or on" ;; esac
+# filler prints the name of a device whose data takes its full length on the disks.
+filler() { if [ -n "$COMPRESSION" ]; then echo /dev/urandom; else echo /dev/zero; fi; }
+# noise SIZE prints random bytes. With compression, they shrink to about two thirds.
+noise() { if [ -n "$COMPRESSION" ]; then base64 /dev/urandom | sed '1~2p'; else cat /dev/urandom; fi | head -c "$1"; }
 # replayed MOUNT... requires, with MOUNT_OPTIONS=inotify, that one of the mounts has replayed a change of another.
 replayed() {
     [ "$MOUNT_OPTIONS" = inotify ] || return 0
@@ -135,6 +142,7 @@ exits_with() {
 }
 
 up() {
+    set -- ${COMPRESSION:+--compression} "$@"
     case " $* $MOUNT_OPTIONS" in
     *" --no-mount "*) q up --dir "$D" "$@" ;;
     *" inotify")

@@ -67,7 +67,7 @@ fill_cluster() {
     until [ "$(stat -c %s "$M/filler")" = "$before" ]; do
         before=$(stat -c %s "$M/filler")
         for size in 1M 64K 4K; do
-            expect 1 'No space left' dd if=/dev/zero of="$M/filler" bs=$size oflag=append conv=notrunc status=none
+            expect 1 'No space left' dd if="$(filler)" of="$M/filler" bs=$size oflag=append conv=notrunc status=none
         done
     done
     expect 1 'No space left' probe

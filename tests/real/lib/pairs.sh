@@ -7,7 +7,10 @@ SITES=$WORK site_count=0
 # on NAME ARGUMENT... runs quorumfs on the machine with that host name and directory.
 on() { as_host "$@" --dir "$SITES/$1"; }
 # site NAME ARGUMENT... runs `init` or `join` there with an unused address.
-site() { on "$@" --address "127.0.0.$((++site_count)):7100"; }
+site() {
+    [ "$2" != init ] || set -- "$@" ${COMPRESSION:+--compression}
+    on "$@" --address "127.0.0.$((++site_count)):7100"
+}
 token() { on "$1" token create --standby 2>/dev/null; }
 # copy SOURCE STANDBY takes a snapshot, and waits until the standby has it.
 copy() {

@@ -11,7 +11,7 @@ start_programs
 
 # The member notices the shortage at the latest when it needs a new segment.
 is_reported() {
-    dd if=/dev/zero of="$M/traffic" bs=1M count=8 conv=fsync status=none
+    dd if="$(filler)" of="$M/traffic" bs=1M count=8 conv=fsync status=none
     has_remedy '[a-z-]*(full|space|inodes)[a-z-]*' ''
 }
 use_bytes() {

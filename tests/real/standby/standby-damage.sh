@@ -17,7 +17,7 @@ damage() {
     IFS=: read -r segment offset _ < <(grep -sHabo "middle of $2" "$1"/n1/seg-*)
     printf X | dd of="$segment" bs=1 seek="$offset" conv=notrunc,fsync status=none
 }
-fill_cache() { dd if=/dev/zero of="$M/filler" bs=1M count=80 conv=fsync status=none; }
+fill_cache() { dd if="$(filler)" of="$M/filler" bs=1M count=80 conv=fsync status=none; }
 
 say "the standby fetches what it cannot read, also for its history"
 marked first

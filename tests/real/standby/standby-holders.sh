@@ -14,7 +14,7 @@ for _ in 1 2 3 4; do head -c 10M /dev/urandom && echo && echo "a marked block"; 
 copy home vault1
 older=$(readlink vault1/mnt/latest)
 # This displaces the file from the caches.
-dd if=/dev/zero of=home/mnt/filler bs=1M count=80 conv=fsync status=none
+dd if="$(filler)" of=home/mnt/filler bs=1M count=80 conv=fsync status=none
 copy home vault1
 
 # Prints the member that holds the least, once it has given up a part of the data.

@@ -7,7 +7,7 @@
 . "$TOP/tests/real/lib/mapped.sh"
 make_cluster --writeback node
 connect_sites 1
-head -c 8M /dev/urandom >"$M/large"
+noise 8M | dd of="$M/large" bs=1M iflag=fullblock status=none
 expect 1 "no standby to take over" q standby demote -C "$C"
 make_standby
 copy_now
