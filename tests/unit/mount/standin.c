@@ -301,6 +301,7 @@ void kv_client_report_kept(struct kv_client *c, uint64_t files, uint64_t bytes, 
 void kv_client_continue(struct kv_client *c, const struct kv_position *position) { abort(); }
 void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier) { abort(); }
 size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op) { return 0; }
+size_t kv_call_savings(const struct kv_call *call) { return 0; }
 bool kv_client_feed_wanted(const struct kv_client *c) { return false; }
 uint32_t kv_client_feed_lapses(const struct kv_client *c) { return 0; }
 bool kv_client_succeeding(const struct kv_client *c) { return false; }
