@@ -209,11 +209,14 @@ void fs__account_xattr(struct omap *map, uint64_t ino, struct slice name, const 
 void fs__account_packed(struct omap *map, uint64_t ino, struct fs_packed_sums change)
 {
     struct inode stored;
+    if (!change.plain && !change.stored) return;
+    const uint64_t before = fs__excess(map, ino);
     fs__packing_add(map, ino, change);
-    if (!change.excess || fs__inode_get(map, ino, &stored)) return;
+    const uint64_t more = fs__excess(map, ino) - before;
+    if (!more || fs__inode_get(map, ino, &stored)) return;
     struct fs_accounting state = fs__accounting_get(map);
     struct charge charge = charge_of(map, &state, &stored, 0);
-    charge.of_volume = charge.of_owners = (struct fs_amount){.bytes = (uint64_t)change.excess};
+    charge.of_volume = charge.of_owners = (struct fs_amount){.bytes = more};
     apply(map, &state, charge);
 }
 

@@ -102,18 +102,20 @@ static void count_extent(struct checker *c, const struct extent *e)
     count_reference(c, e, 1);
 }
 
+static bool same_sums(struct fs_packed_sums a, struct fs_packed_sums b) { return a.plain == b.plain && a.stored == b.stored; }
+
 static int check_extents(struct checker *c, const struct inode *n)
 {
     struct extent_iter i;
     struct extent e;
     uint64_t blocks = 0, bytes = 0;
-    const int64_t excess_before = c->packed.excess;
+    struct fs_packed_sums packed = {0};
     int got = fs__extent_first(&i, c->fs->map, n->contents, 0, &e);
     for (; got > 0; got = fs__extent_next(&i, &e)) {
         if (!e.reserved && fs__extent_end(&e) > n->a.size) return wrong(c, "file %llu has data beyond its end", INO(n->a.ino));
         blocks += fs__blocks(e.len);
         bytes += e.len;
-        fs__extent_count(&e, 1, &c->packed);
+        fs__extent_count(&e, 1, &packed);
         if (e.reserved) c->found.reserved += e.len;
         count_extent(c, &e);
     }
@@ -122,8 +124,11 @@ static int check_extents(struct checker *c, const struct inode *n)
         return wrong(c, "file %llu holds %llu blocks, not %llu", INO(n->a.ino), INO(blocks), INO(fs__rounded_blocks(n)));
     if (bytes > fs__allocated(n))
         return wrong(c, "file %llu holds %llu bytes, not %llu", INO(n->a.ino), INO(bytes), INO(fs__allocated(n)));
-    if ((uint64_t)(c->packed.excess - excess_before) != fs__excess(c->fs->map, n->a.ino))
-        return wrong(c, "the excess of file %llu differs from its packed extents", INO(n->a.ino));
+    if (packed.plain) packed.stored -= fs__repeated_bytes(c->fs->map, n->contents, 0, UINT64_MAX);
+    if (!same_sums(packed, fs__packing_of(c->fs->map, n->a.ino)))
+        return wrong(c, "the sums of file %llu differ from its packed extents", INO(n->a.ino));
+    c->packed.plain += packed.plain;
+    c->packed.stored += packed.stored;
     c->found.blocks += n->a.blocks;
     return 0;
 }
@@ -390,7 +395,7 @@ static int check_counters(struct checker *c)
     if (is->reserved != must->reserved)
         return wrong(c, "the counters say %llu bytes are reserved; there are %llu", INO(is->reserved), INO(must->reserved));
     const struct fs_packed_sums sums = fs__packing_sums(c->fs->map);
-    if (sums.plain != c->packed.plain || sums.stored != c->packed.stored || sums.excess != c->packed.excess)
+    if (!same_sums(sums, c->packed) || !same_sums(sums, fs__packing_of(c->fs->map, 0)))
         return wrong(c, "the totals of packed data differ from the extents");
     if (is->next_ino < must->next_ino) return wrong(c, "the next inode number is in use");
     return 0;

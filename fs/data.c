@@ -204,7 +204,8 @@ void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uin
     } else {
         fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);
     }
-    bool fragments = (d->plan.add.n && d->plan.add.v[0].len < size) || d->plan.packed.excess > 0;
+    bool strands_blocks = (d->plan.rest.n || d->plan.add.n) && d->plan.packed.stored > d->plan.packed.plain;
+    bool fragments = (d->plan.add.n && d->plan.add.v[0].len < size) || strands_blocks;
     if (fs->on_fragment && fragments) fs->on_fragment(fs->on_fragment_arg, d->inode.a.ino);
     d->inode.a.size = size;
     fs__strip_on_write(fs, ctx, &d->inode);

@@ -95,7 +95,6 @@ void fs__extent_count(const struct extent *e, int64_t sign, struct fs_packed_sum
     if (!e->pack.sizes) return;
     sums->plain += sign * e->len;
     sums->stored += sign * e->pack.stored.bytes;
-    sums->excess += sign * fs__extent_excess(e);
 }
 
 static int row_here(const struct extent_iter *i, struct extent *out)
@@ -167,6 +166,56 @@ int fs__extent_reach(const struct omap *map, uint64_t contents, uint64_t off, ui
     for (unsigned n = 1; got > 0 && e.off < *reach; got = fs__extent_next(&i, &e))
         if (n++ == max) *reach = min_u64(end, fs__extent_end(&e));
     return got < 0 ? got : 0;
+}
+
+enum { REPEAT_REACH = 16 }; /* extents; the stored sums depend on it */
+
+struct placed_block {
+    struct fs_loc loc;
+    uint32_t stored;
+    uint64_t start; /* where its first plain byte would be in the file */
+};
+
+static struct placed_block block_at(const struct extent *e, uint64_t off)
+{
+    if (!e->pack.sizes) return (struct placed_block){0};
+    const struct extent byte = fs__extent_part(e, off, off + 1);
+    return (struct placed_block){byte.loc, byte.pack.stored.bytes, off - byte.pack.position % FS_PACK_BLOCK};
+}
+
+static bool is_among(const struct placed_block *b, const struct placed_block recent[REPEAT_REACH])
+{
+    for (const struct placed_block *r = recent; r < recent + REPEAT_REACH; r++)
+        if (r->stored && r->loc.index == b->loc.index && r->loc.off == b->loc.off && r->start == b->start) return true;
+    return false;
+}
+
+int64_t fs__repeated_bytes(const struct omap *map, uint64_t contents, uint64_t lo, uint64_t hi)
+{
+    struct placed_block recent[REPEAT_REACH] = {0};
+    struct extent_iter i;
+    struct extent e;
+    int64_t bytes = 0;
+    int got = lo < hi ? fs__extent_first(&i, map, contents, lo, &e) : 0;
+    for (size_t n = 0; got > 0 && e.off < hi; got = fs__extent_next(&i, &e)) {
+        const struct placed_block first = block_at(&e, e.off);
+        if (first.stored && is_among(&first, recent)) bytes += first.stored;
+        recent[n++ % REPEAT_REACH] = block_at(&e, fs__extent_end(&e) - 1);
+    }
+    return bytes;
+}
+
+/* Finds the range outside which the plan cannot change what fs__repeated_bytes() counts. */
+static void find_surroundings(const struct plan *p, const struct omap *map, uint64_t *lo, uint64_t *hi)
+{
+    struct extent_iter i = {.contents = p->contents};
+    struct extent e;
+    *lo = p->lo;
+    for (unsigned n = 0; n <= REPEAT_REACH && *lo > 0 && p->lo - *lo < FS_PACK_BLOCK; n++) {
+        if (!seek_back(&i, map, *lo - 1) || row_here(&i, &e) <= 0) break;
+        *lo = e.off;
+    }
+    if (fs__extent_reach(map, p->contents, p->hi, p->hi + FS_PACK_BLOCK, REPEAT_REACH + 1, hi)) *hi = p->hi;
 }
 
 /* Of one file, from at->off on. Takes one from *max for each. */
@@ -385,6 +434,11 @@ static void count_blocks(const struct plan *p, const struct fs *fs, struct inode
 void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct counters *c)
 {
     check(n->contents == p->contents && fs__plan_check(p, n, c) == 0);
+    uint64_t lo = 0, hi = 0;
+    if (p->packed.plain || (fs->level >= LEVEL_0_9 && fs__packing_of(fs->map, n->a.ino).plain))
+        find_surroundings(p, fs->map, &lo, &hi);
+    struct fs_packed_sums packed = p->packed;
+    packed.stored += fs__repeated_bytes(fs->map, p->contents, lo, hi);
     /* New references first: payload that is on both sides never dies in between. */
     for (size_t i = 0; i < p->add.n; i++)
         if (fs__extent_in_log(&p->add.v[i])) fs__payload_adjust(fs, p->add.v[i].loc, fs__extent_stored(&p->add.v[i]), 1);
@@ -402,7 +456,8 @@ void fs__plan_apply(struct plan *p, struct fs *fs, struct inode *n, struct count
     if (p->discard.hi) fs__discard_add(fs, p->contents, p->discard);
     for (size_t i = 0; i < p->rest.n; i++) extent_put(fs, p->contents, &p->rest.v[i], fs__plan_bytes(p, &p->rest.v[i]));
     for (size_t i = 0; i < p->add.n; i++) extent_put(fs, p->contents, &p->add.v[i], fs__plan_bytes(p, &p->add.v[i]));
-    fs__account_packed(fs->map, n->a.ino, p->packed);
+    packed.stored -= fs__repeated_bytes(fs->map, p->contents, lo, hi);
+    fs__account_packed(fs->map, n->a.ino, packed);
     c->blocks -= n->a.blocks;
     count_blocks(p, fs, n);
     c->blocks += n->a.blocks;

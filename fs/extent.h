@@ -47,6 +47,10 @@ struct extent_iter {
 int fs__extent_first(struct extent_iter *i, const struct omap *map, uint64_t contents, uint64_t off, struct extent *out);
 int fs__extent_next(struct extent_iter *i, struct extent *out);
 
+/* Returns the stored bytes that fs__extent_count() counts more than once for the extents that overlap [lo, hi), because
+ * they are rests of one block. To bound the work, each extent is only compared with the 16 before it. */
+int64_t fs__repeated_bytes(const struct omap *map, uint64_t contents, uint64_t lo, uint64_t hi);
+
 /* How far one operation goes: to `end`, or to the end of the max-th extent from `off` on. 0 or -EUCLEAN. */
 #define PIECES_MAX 16384u        /* the most */
 #define PIECES_LATE 64u          /* where the entry of the log has done enough: fs->freed */
@@ -73,7 +77,7 @@ struct plan {
     struct extents add;          /* new ones, inside */
     struct buf bytes;            /* of all inlined ones: `bytes` is NULL in a plan, loc.off the place in here */
     struct plan_sizes *sizes;    /* copies for the packed ones */
-    struct fs_packed_sums packed; /* what comes, less what goes */
+    struct fs_packed_sums packed; /* what comes, less what goes, including repeated blocks */
     struct discard discard;      /* further old extents, which are left to fs_sweep; zero: none */
     uint64_t blocks_gone, blocks_come;
     uint64_t bytes_gone, bytes_come;

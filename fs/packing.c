@@ -54,33 +54,49 @@ uint64_t fs_stored_bytes(const struct fs *fs)
     return usage.bytes - min_u64(usage.bytes, totals[PLAIN]) + totals[STORED];
 }
 
+/* The row of a file has no setting. */
+static unsigned first_number(uint64_t ino) { return ino ? PLAIN : SETTING; }
+
+struct fs_packed_sums fs__packing_of(const struct omap *map, uint64_t ino)
+{
+    uint64_t numbers[NUMBERS] = {0};
+    load(map, ino, numbers + first_number(ino), NUMBERS - first_number(ino));
+    return (struct fs_packed_sums){(int64_t)numbers[PLAIN], (int64_t)numbers[STORED]};
+}
+
 uint64_t fs__excess(const struct omap *map, uint64_t ino)
 {
-    uint64_t excess;
-    load(map, ino, &excess, 1);
-    return excess;
+    const struct fs_packed_sums sums = fs__packing_of(map, ino);
+    return sums.stored > sums.plain ? (uint64_t)sums.stored - (uint64_t)sums.plain : 0;
+}
+
+static void add_to_row(struct omap *map, uint64_t ino, struct fs_packed_sums change)
+{
+    uint64_t numbers[NUMBERS] = {0};
+    const unsigned first = first_number(ino);
+    load(map, ino, numbers + first, NUMBERS - first);
+    numbers[PLAIN] += (uint64_t)change.plain;
+    numbers[STORED] += (uint64_t)change.stored;
+    save(map, ino, numbers + first, NUMBERS - first);
 }
 
 void fs__packing_add(struct omap *map, uint64_t ino, struct fs_packed_sums change)
 {
-    uint64_t totals[NUMBERS];
     check(ino != 0);
-    if (change.excess) save(map, ino, &(uint64_t){fs__excess(map, ino) + (uint64_t)change.excess}, 1);
-    if (!change.plain && !change.stored) return;
-    load(map, 0, totals, NUMBERS);
-    totals[PLAIN] += (uint64_t)change.plain;
-    totals[STORED] += (uint64_t)change.stored;
-    save(map, 0, totals, NUMBERS);
+    add_to_row(map, ino, change);
+    add_to_row(map, 0, change);
 }
 
 struct fs_packed_sums fs__packing_sums(const struct omap *map)
 {
     struct key k;
     struct omap_iter it;
-    uint64_t totals[NUMBERS], excess = 0;
-    load(map, 0, totals, NUMBERS);
+    uint64_t plain = 0, stored = 0;
     omap_seek(&it, map, fs__key_id(&k, ROW_PACKING, 1));
-    for (; it.valid && fs__key_of_kind(omap_iter_key(&it), ROW_PACKING); omap_next(&it))
-        excess += fs__excess(map, fs__key_get_id(omap_iter_key(&it)));
-    return (struct fs_packed_sums){(int64_t)totals[PLAIN], (int64_t)totals[STORED], (int64_t)excess};
+    for (; it.valid && fs__key_of_kind(omap_iter_key(&it), ROW_PACKING); omap_next(&it)) {
+        const struct fs_packed_sums file = fs__packing_of(map, fs__key_get_id(omap_iter_key(&it)));
+        plain += (uint64_t)file.plain;
+        stored += (uint64_t)file.stored;
+    }
+    return (struct fs_packed_sums){(int64_t)plain, (int64_t)stored};
 }

@@ -171,13 +171,13 @@ int fs__quota_replace(const struct fs *fs, const struct fs_ctx *ctx, const struc
     return admit(fs, ctx, &g);
 }
 
-/* Overwriting parts of packed blocks adds excess. A database must be able to do that in a full account, so the excess
- * must fit only once it is larger than the file's data. */
+/* Overwriting parts of packed blocks adds excess. A database must be able to do that in a full account, so new blocks
+ * must fit only once the excess is larger than the file's data. */
 static uint64_t excess_to_admit(const struct fs *fs, const struct data *d, uint64_t allocated)
 {
-    if (d->leaves || d->plan.packed.excess <= 0) return 0;
-    const uint64_t more = (uint64_t)d->plan.packed.excess;
-    return fs__excess(fs->map, d->inode.a.ino) + more > allocated ? more : 0;
+    struct fs_packed_sums added = {0};
+    for (size_t i = 0; !d->leaves && i < d->plan.add.n; i++) fs__extent_count(&d->plan.add.v[i], 1, &added);
+    return added.stored && fs__excess(fs->map, d->inode.a.ino) > allocated ? (uint64_t)added.stored : 0;
 }
 
 int fs__quota_plan(const struct fs *fs, const struct fs_ctx *ctx, const struct data *d)

@@ -133,9 +133,9 @@ void fs__leave_contents(struct fs *fs, struct inode *n, struct counters *c)
     old.spot = (struct omap_spot){0};
     c->files++;
     fs__inode_put(fs->map, &old);
-    const int64_t excess = (int64_t)fs__excess(fs->map, n->a.ino);
-    fs__account_packed(fs->map, n->a.ino, (struct fs_packed_sums){.excess = -excess});
-    fs__account_packed(fs->map, old.a.ino, (struct fs_packed_sums){.excess = excess});
+    const struct fs_packed_sums packed = fs__packing_of(fs->map, n->a.ino);
+    fs__account_packed(fs->map, n->a.ino, (struct fs_packed_sums){-packed.plain, -packed.stored});
+    fs__account_packed(fs->map, old.a.ino, packed);
     fs__counters_put(fs->map, c);
     owe(fs->map, 0, old.a.ino);
     fs__hidden_move(fs, n->contents, old.a.ino);

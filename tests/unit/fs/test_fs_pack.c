@@ -157,7 +157,7 @@ static void overwrites_do_not_evade_a_quota(void **state)
     int err = write_at(ino, 0, half_random(SPAN));
     for (uint64_t off = 0; off < 100 && !err; off++) err = write_at(ino, off, half_random(BLOCK));
     assert_int_equal(err, -EDQUOT);
-    assert_in_range(w->live_bytes, SPAN, 2 * SPAN);
+    assert_in_range(w->live_bytes, SPAN, 2 * SPAN + BLOCK);
 }
 
 static void a_database_can_use_its_reservation_in_a_full_volume(void **state)
@@ -170,6 +170,21 @@ static void a_database_can_use_its_reservation_in_a_full_volume(void **state)
     for (uint64_t page = 0; page < SPAN / PAGE; page += 2)
         assert_int_equal(write_at(ino, page * PAGE, half_random(PAGE)), 0);
     assert_int_equal(write_at(ino, SPAN, half_random(PAGE)), -EDQUOT);
+}
+
+static void scattered_overwrites_leave_space_for_a_journal(void **state)
+{
+    static const uint64_t lengths[] = {PAGE, 512, 8}, strides[] = {2ULL * PAGE, 2048, 512};
+    const uint64_t volume = make_volume(SPAN + PAGE);
+    const uint64_t ino = world_file(w, volume, "f"), journal = world_file(w, volume, "journal");
+    for (size_t i = 0; i < sizeof lengths / sizeof *lengths; i++) {
+        assert_int_equal(write_at(ino, 0, half_random(SPAN)), 0);
+        for (uint64_t off = 0; off < SPAN; off += strides[i])
+            assert_int_equal(write_at(ino, off, half_random(lengths[i])), 0);
+        assert_in_range(fs_stored_bytes(&w->fs), w->live_bytes, w->live_bytes + PAGE);
+        assert_int_equal(write_at(journal, 0, half_random(PAGE)), 0);
+        resize(journal, 0);
+    }
 }
 
 /* ---- random changes ---- */
@@ -223,6 +238,22 @@ static void random_changes_match_plain_bytes(void **state)
     assert_int_equal(fs_stored_bytes(&w->fs), 0);
 }
 
+static void the_sums_follow_many_rests_of_one_block(void **state)
+{
+    const uint64_t ino = world_file(w, make_volume(0), "f");
+    for (unsigned step = 0; step < 4000; step++) {
+        const uint64_t off = BLOCK - PAGE + prng_below(&rng, 2ULL * PAGE);
+        const uint64_t len = 1 + prng_below(&rng, prng_chance(&rng, 2) ? 1000 : 80);
+        w->fs.freed = prng_chance(&rng, 20) ? PIECES_MAX + 1 : 0;
+        if (step % 500 == 0) assert_int_equal(write_at(ino, 0, half_random(SPAN)), 0);
+        if (step % 4)
+            assert_int_equal(write_at(ino, off, half_random(len)), 0);
+        else
+            assert_int_equal(fs_fallocate(&w->fs, &w->ctx, ino, PUNCH, off, len, NULL), 0);
+        assert_int_equal(fs_check(&w->fs, NULL), 0);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int main(void)
@@ -235,6 +266,8 @@ int main(void)
         TEST(punched_holes_do_not_evade_a_quota),
         TEST(overwrites_do_not_evade_a_quota),
         TEST(a_database_can_use_its_reservation_in_a_full_volume),
+        TEST(scattered_overwrites_leave_space_for_a_journal),
+        TEST(the_sums_follow_many_rests_of_one_block),
         TEST(random_changes_match_plain_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
