@@ -24,19 +24,24 @@ static int supply(struct standby_link *link, struct fs_loc loc, struct slice sto
     return err;
 }
 
-/* The source may have the same contents plain or in other blocks, which cannot replace the lost ones. */
+/* The source may have the same contents plain or in other blocks, which cannot replace the lost ones. The result
+ * is then -EXDEV. */
 static int supply_blocks(struct standby_link *link, const struct fs_piece *lost, struct slice segments,
                          uint64_t *fetched)
 {
     struct reader in = reader_of(segments);
     struct kv_segment theirs;
+    bool differ = false;
     int err = 0;
     for (uint32_t at = 0; !err && at < lost->len; at += theirs.len) {
         if (!kv_segment_next(&in, lost->len - at, &theirs)) return QE_FRAME;
         const struct fs_piece own = fs_piece_part(lost, at, theirs.len);
-        if (fs_pack_same_blocks(&own.pack, &theirs.pack)) err = supply(link, own.loc, theirs.stored, fetched);
+        if (fs_pack_same_blocks(&own.pack, &theirs.pack))
+            err = supply(link, own.loc, theirs.stored, fetched);
+        else
+            differ = true;
     }
-    return err;
+    return !err && differ ? -EXDEV : err;
 }
 
 static int refetch_range(struct standby_link *link, uint32_t snapshot, const struct kv_damage *damage,
@@ -69,7 +74,18 @@ static int probe_range(struct standby_link *link, uint32_t snapshot, const struc
     return err == -EIO ? 0 : err;
 }
 
-/* Suspect ranges are probed unless `found` is NULL. */
+/* A comparison replaces what the standby cannot read, so that later copies do not inherit the damage of the newest. */
+static int request_comparison(struct standby_link *link, uint32_t damaged)
+{
+    struct kv_site_state *state = &link->of_standby.state;
+    if (damaged != state->base.id || state->repair || state->phase == KV_STANDBY_COMPARING) return 0;
+    int err =
+        standby_ask(link->standby, &(struct kv_op){.code = KV_STANDBY_NOTE, .flags = KV_STANDBY_REPAIR}, NULL, NULL);
+    state->repair = !err;
+    return err;
+}
+
+/* Unless `found` is NULL, suspect ranges are probed, and blocks that the source lacks cause a comparison. */
 static int refetch_snapshot(struct standby_link *link, const struct standby_match *match, uint64_t *fetched,
                             bool *found)
 {
@@ -91,6 +107,7 @@ static int refetch_snapshot(struct standby_link *link, const struct standby_matc
                 err = refetch_range(link, match->theirs.id, &damage, pack, fetched);
             else if (found)
                 err = probe_range(link, match->own.id, &damage.range, found);
+            if (err == -EXDEV) err = found ? request_comparison(link, match->own.id) : 0;
         }
     }
     buf_free(&page);

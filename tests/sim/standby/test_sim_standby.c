@@ -958,7 +958,7 @@ static void test_lost_blocks_are_fetched_again_in_both_directions(void **state)
 }
 
 /* A comparison finds equal contents, so the standby keeps its blocks although the source has others by then. */
-static void test_other_blocks_repair_nothing(void **state)
+static void test_other_blocks_repair_only_later_copies(void **state)
 {
     struct pair p;
     start_lone_nodes(&p, 0, 0);
@@ -968,8 +968,8 @@ static void test_other_blocks_repair_nothing(void **state)
     place_destroy_snapshot(p.source, p.checked.id);
     assert_int_equal(copy_now(&p), 0);
     assert_int_equal(damage_and_repair(&p, ino), -EIO);
-    assert_int_equal(place_ask(p.standby, (struct kv_op){.code = KV_STANDBY_NOTE, .flags = KV_STANDBY_REPAIR}), 0);
-    assert_in_range(copy_now(&p), 1, MIB64 / 7);
+    copy_now(&p);
+    assert_int_equal(read_snapshot(p.standby, place_status(p.standby).state.base.id, ino), 0);
     assert_int_equal(differences(&p), 0);
     pair_stop(&p);
 }
@@ -979,7 +979,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_blocks_stay_packed_and_shared),
         cmocka_unit_test(test_lost_blocks_are_fetched_again_in_both_directions),
-        cmocka_unit_test(test_other_blocks_repair_nothing),
+        cmocka_unit_test(test_other_blocks_repair_only_later_copies),
         cmocka_unit_test(test_faults_with_compression),
         cmocka_unit_test(test_a_crash_repeats_little),
         cmocka_unit_test(test_a_lost_base_costs_no_full_copy),
