@@ -419,6 +419,7 @@ static void free_in_store(struct log *log, struct seg *s)
     char name[DISK_NAME_MAX];
     uint64_t bytes = (uint64_t)s->pages * PAGE_BYTES;
     if (store && store->readable) store->bytes -= bytes;
+    if (store) store->freed_at = log->next_no;
     raft__seg_name(name, s->kind, s->no);
     if (store && store->trusted && !log->cfg.stores.inspect) raft__remove_from_store(log, store, name, bytes);
     raft__seg_remove(log, s);

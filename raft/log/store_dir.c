@@ -117,6 +117,7 @@ static bool may_scan(const struct store_dir *d)
 {
     const struct log *log = d->log;
     if (log->stores.opening && !log->stores.scan_budget) return false;
+    if (d->nqueued && d->store->scan_version > log->stores.list.saved) return false;
     return d->nqueued && !raft__installing(log) && raft__trusted(log) >= d->scan_after;
 }
 

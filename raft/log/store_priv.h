@@ -60,7 +60,9 @@ struct store {
     bool swept;    /* it is absent, and compaction removes those of its pieces that are dead */
     uint32_t nsegs, unscanned;
     uint64_t npieces, bytes;
+    uint64_t freed_at;     /* log.next_no when one of its segments was last freed */
     uint64_t list_version; /* of the file `stores` that must be durable before data is written */
+    uint64_t scan_version; /* and before it is scanned */
 };
 
 /* Such a store is not written to, because the scan may find newer writes than the recovered cluster has. */

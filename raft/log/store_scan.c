@@ -135,6 +135,18 @@ static void pair_with_files(struct store_dir *d, struct listed *files, size_t n)
     }
 }
 
+/* The file of a freed segment can return with its store. The scan then finds data that was dropped, but a restart would
+ * skip the file if the checkpoint still listed it. That checkpoint therefore ceases to describe the store. */
+static void outdate_checkpoint(struct log *log, struct store *store)
+{
+    const struct image *im = raft__image_newest(log);
+    if (!im || im->next_seg <= store->since || im->next_seg > store->freed_at) return;
+    store->since = log->next_no++;
+    log->pay.uncovered += store->bytes;
+    raft__store_list_change(log, store);
+    store->scan_version = store->list_version;
+}
+
 void raft__store_reconcile(struct store_dir *d)
 {
     struct log *log = d->log;
@@ -142,6 +154,7 @@ void raft__store_reconcile(struct store_dir *d)
     struct listed *files;
     size_t n = sorted_files(d, &files);
     pair_with_files(d, files, n);
+    uint32_t known = store->nsegs;
     d->queue = xrealloc(d->queue, (n + 1) * sizeof *d->queue);
     d->synced = false;
     d->scan_after = store->bytes = 0;
@@ -154,6 +167,7 @@ void raft__store_reconcile(struct store_dir *d)
         if (max_u64(s->used, 1) >= s->pages) set_scanned(s);
         if (s->unscanned) d->queue[d->nqueued++] = s->slot;
     }
+    if (store->nsegs > known) outdate_checkpoint(log, store);
     free(files);
     buf_free(&d->files);
     if (log->gc.victim != SEG_NONE) log->gc.bad = true; /* The scan may add pieces that its walk has passed. */

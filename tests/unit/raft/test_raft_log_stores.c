@@ -355,6 +355,28 @@ static void test_an_unmounted_disk_gives_its_data_back(void **state)
     }
 }
 
+/* The checkpoint lists a segment without its dropped entry, and the log forgets that segment during the absence. */
+static void test_dropped_data_that_returns_with_its_disk_survives_a_restart(void **state)
+{
+    struct fixture f;
+    set_up(&f, 3, "a");
+    fill(&f, 100);
+    log_drop(f.r->log, 1, 2, &(uint32_t){UINT32_MAX});
+    checkpoint(&f);
+    assert_false(log_stores_some(f.r->log, 1, 2));
+    f.place[0].mounted = NULL;
+    run_s(&f, 3);
+    assert_state(&f, 0, MISSING);
+    log_drop(f.r->log, 3, 100, &(uint32_t){UINT32_MAX});
+    run_s(&f, 3);
+    f.place[0].mounted = f.disk[0];
+    for (unsigned i = 0; !log_stores_some(f.r->log, 1, 2); i++) assert_true(i < 10000 && rig_step(f.r));
+    restart(&f, "a");
+    run_s(&f, 3);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
 static void test_a_bare_mount_point_never_becomes_a_store(void **state)
 {
     struct fixture f;
@@ -1124,7 +1146,7 @@ static void test_discarded_entries_do_not_return_after_a_power_cut(void **state)
     for (unsigned variant = 0; variant < 2 * 100; variant++) {
         bool loses_data_directory = variant & 1;
         struct fixture f;
-        set_up(&f, 65, "a");
+        set_up(&f, 65 + variant % 7, "a");
         struct rig *r = f.r;
         fill(&f, 2 * SHARED);
         stop(&f, false);
@@ -1361,6 +1383,7 @@ int main(void)
         cmocka_unit_test(test_a_full_store_is_compacted),
         cmocka_unit_test(test_a_crash_at_each_step_of_a_move),
         cmocka_unit_test(test_an_unmounted_disk_gives_its_data_back),
+        cmocka_unit_test(test_dropped_data_that_returns_with_its_disk_survives_a_restart),
         cmocka_unit_test(test_a_bare_mount_point_never_becomes_a_store),
         cmocka_unit_test(test_forgetting_an_option_loses_nothing),
         cmocka_unit_test(test_disks_change_places),
