@@ -88,7 +88,8 @@ def run_seed(command: list[str]) -> tuple[str | None, set[str]]:
         raise KeyboardInterrupt
     judgments = set(JUDGMENT.findall(result.stdout))
     if result.returncode == 0:
-        return "the program has no such test" if "] 0 test(s) run" in result.stdout else None, judgments
+        counts = set(re.findall(r"\] (\d+) test\(s\) run", result.stdout))  # one for each group of tests
+        return "the program has no such test" if counts == {"0"} else None, judgments
     verdict = VERDICT.search(result.stdout)
     return verdict.group() if verdict else f"exit status {result.returncode}", judgments
 
