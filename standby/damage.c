@@ -11,6 +11,13 @@
 
 /* ---- damage on the standby ---- */
 
+struct loss {
+    uint32_t snapshot; /* of the source */
+    struct kv_file_range range;
+    struct fs_piece piece;
+    uint32_t write_length; /* of the write that a packed piece belongs to */
+};
+
 static bool has_time(const struct standby_link *link, uint64_t fetched)
 {
     return !fetched || clock_now(link->source->clock) - link->refetched_at < REFETCH_NS;
@@ -44,22 +51,68 @@ static int supply_blocks(struct standby_link *link, const struct fs_piece *lost,
     return !err && differ ? -EXDEV : err;
 }
 
-static int refetch_range(struct standby_link *link, uint32_t snapshot, const struct kv_damage *damage,
-                         struct fs_pack pack, uint64_t *fetched)
+static int fetch_stored(struct standby_link *link, const struct loss *loss, uint64_t *fetched)
 {
-    const struct fs_piece lost = {
-        .kind = FS_PIECE_LOG, .len = (uint32_t)damage->range.len, .loc = damage->loc, .pack = pack};
+    const struct fs_piece *lost = &loss->piece;
+    const enum standby_form form = lost->pack.sizes ? STANDBY_ALL_BLOCKS : STANDBY_PLAIN;
+    if (form != STANDBY_PLAIN && !standby__moves_blocks(link)) return -EXDEV;
     struct buf data = {0};
-    int err = standby__pace(link, fs_piece_stored(&lost).bytes);
-    if (!err)
-        err =
-            standby__read_range(link, snapshot, &damage->range, pack.sizes ? STANDBY_ALL_BLOCKS : STANDBY_PLAIN, &data);
-    if (!err && pack.sizes)
-        err = supply_blocks(link, &lost, buf_slice(&data), fetched);
+    int err = standby__pace(link, fs_piece_stored(lost).bytes);
+    if (!err) err = standby__read_range(link, loss->snapshot, &loss->range, form, &data);
+    if (!err && form != STANDBY_PLAIN)
+        err = supply_blocks(link, lost, buf_slice(&data), fetched);
     else if (!err)
-        err = data.n == lost.len ? supply(link, lost.loc, buf_slice(&data), fetched) : QE_FRAME;
+        err = data.n == lost->len ? supply(link, lost->loc, buf_slice(&data), fetched) : QE_FRAME;
     buf_free(&data);
+    return err;
+}
+
+/* Another version of the library may produce other bytes. The write's checksum tells, and the result is then -EXDEV. */
+static int supply_packed(struct standby_link *link, const struct fs_piece *lost, struct slice write, uint64_t *fetched)
+{
+    struct buf stored = {0}, table = {0};
+    struct fs_pack pack;
+    int err = -EXDEV;
+    if (fs_pack_data(link->compress, write, &stored, &table) && fs_pack_of_write(buf_slice(&table), &pack)) {
+        const uint32_t start = fs_pack_cut(&pack, lost->pack.position, lost->len);
+        if (fs_pack_same_blocks(&pack, &lost->pack))
+            err = supply(link, lost->loc, slice_sub(buf_slice(&stored), start, pack.stored.bytes), fetched);
+    }
+    buf_free(&stored);
+    buf_free(&table);
+    return err;
+}
+
+static int compress_again(struct standby_link *link, const struct loss *loss, uint64_t *fetched)
+{
+    const uint32_t position = loss->piece.pack.position;
+    if (position > loss->range.off || position + loss->range.len > loss->write_length) return -EXDEV;
+    const struct kv_file_range write = {loss->range.ino, loss->range.off - position, loss->write_length};
+    struct buf data = {0};
+    int err = standby__pace(link, write.len);
+    if (!err) err = standby__read_range(link, loss->snapshot, &write, STANDBY_PLAIN, &data);
+    if (!err) err = data.n == write.len ? supply_packed(link, &loss->piece, buf_slice(&data), fetched) : QE_FRAME;
+    buf_free(&data);
+    return err == -EIO || err == -EINVAL ? -EXDEV : err; /* The file may end before the write does. */
+}
+
+static int refetch_range(struct standby_link *link, const struct loss *loss, uint64_t *fetched)
+{
+    int err = fetch_stored(link, loss, fetched);
+    if (err == -EXDEV) err = compress_again(link, loss, fetched);
     return err == -EIO ? 0 : err;
+}
+
+/* Reads what follows `damage` in the reply to `code`. */
+static struct loss decode_loss(struct reader *in, enum kv_code code, const struct kv_damage *damage, uint32_t snapshot)
+{
+    struct loss loss = {.snapshot = snapshot,
+                        .range = damage->range,
+                        .piece = {.kind = FS_PIECE_LOG, .len = (uint32_t)damage->range.len, .loc = damage->loc}};
+    if (code == KV_STANDBY_LOSSES) loss.piece.pack = kv_optional_pack_decode(in, damage->range.len);
+    if (loss.piece.pack.sizes) loss.write_length = get_u32(in);
+    if (loss.write_length > FS_PACK_BYTES_MAX) in->bad = true;
+    return loss;
 }
 
 /* If the standby's leader cannot read the range, it records the loss, and the next search fetches that. */
@@ -85,11 +138,12 @@ static int request_comparison(struct standby_link *link, uint32_t damaged)
     return err;
 }
 
-/* Unless `found` is NULL, suspect ranges are probed, and blocks that the source lacks cause a comparison. */
+/* Unless `found` is NULL, suspect ranges are probed, and blocks that cannot be replaced cause a comparison. */
 static int refetch_snapshot(struct standby_link *link, const struct standby_match *match, uint64_t *fetched,
                             bool *found)
 {
-    const enum kv_code code = standby__moves_blocks(link) ? KV_STANDBY_LOSSES : KV_STANDBY_DAMAGE;
+    const enum kv_code code =
+        kv_client_level(link->standby->client) >= LEVEL_0_9 ? KV_STANDBY_LOSSES : KV_STANDBY_DAMAGE;
     struct kv_damage damage = {0};
     struct buf page = {0};
     int err = 0;
@@ -99,12 +153,11 @@ static int refetch_snapshot(struct standby_link *link, const struct standby_matc
         err = standby_ask(link->standby, &op, NULL, &page);
         for (struct reader in = reader_of(buf_slice(&page)); !err && has_time(link, *fetched);) {
             if (!kv_damage_next(&in, &damage)) err = QE_FRAME;
-            struct fs_pack pack = {0};
-            if (code == KV_STANDBY_LOSSES) pack = kv_optional_pack_decode(&in, damage.range.len);
+            const struct loss loss = decode_loss(&in, code, &damage, match->theirs.id);
             if (in.bad) err = QE_FRAME;
             if (err || !damage.range.len) break;
             if (damage.loc.index)
-                err = refetch_range(link, match->theirs.id, &damage, pack, fetched);
+                err = refetch_range(link, &loss, fetched);
             else if (found)
                 err = probe_range(link, match->own.id, &damage.range, found);
             if (err == -EXDEV) err = found ? request_comparison(link, match->own.id) : 0;

@@ -32,6 +32,7 @@ struct standby_link {
     bool pushes;                       /* The link runs on a machine of the source. */
     uint64_t node;                     /* of that machine */
     uint8_t random[KV_SITE_KEY_BYTES]; /* becomes the site key of a standby that has none */
+    fs_compress_fn *compress;
     const struct trace *trace;
     char error[KV_STANDBY_ERROR_MAX];            /* why the last function failed, and what to do */
     uint64_t fetched_bytes;                      /* of file data */

@@ -11,6 +11,7 @@
 #include "admin/setup/identities.h"
 #include "base/address.h"
 #include "util/file.h"
+#include "util/lz4_block.h"
 
 #define PREPARED        "standby.new"
 #define RETIRED         MACHINE_PAIRING ".old"
@@ -222,7 +223,8 @@ int pairing_connect(const struct pairing *pairing, struct site *remote, struct s
     *link = (struct standby_link){.source = pairing->pushes ? &local->handle : &remote->handle,
                                   .standby = pairing->pushes ? &remote->handle : &local->handle,
                                   .settings = pairing->settings,
-                                  .pushes = pairing->pushes};
+                                  .pushes = pairing->pushes,
+                                  .compress = lz4_block_compress};
     fill_randomly(link->random, sizeof link->random);
     return EXIT_OK;
 }

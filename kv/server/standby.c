@@ -29,6 +29,7 @@ enum { DAMAGE_PAGE_BYTES = 32 * KIB };
 
 struct damage_list {
     const struct kv_server *server;
+    uint64_t snapshot;
     bool with_suspects, with_blocks;
     struct buf *out;
 };
@@ -50,11 +51,36 @@ static bool is_suspect(const struct kv_server *s, const struct band *b)
     return !band_wanted_by(b, s->config.node.id) && band_copies(b).n <= b->excused.n;
 }
 
+struct write_end {
+    uint64_t ino, start; /* where the write would start in this file */
+    uint32_t tag, length;
+};
+
+/* A transfer may have stored a small part of a block plain. */
+static bool extend_write(void *write_end, uint64_t ino, const struct fs_piece *extent)
+{
+    struct write_end *w = write_end;
+    const struct fs_pack *pack = &extent->pack;
+    if (ino != w->ino) return false;
+    if (pack->sizes && pack->tag == w->tag && extent->file_off - pack->position == w->start)
+        w->length = pack->position - pack->position % FS_PACK_BLOCK + pack->plain;
+    return extent->file_off - w->start <= w->length;
+}
+
+/* Returns the plain length of a packed part's write, as far as the file continues it. */
+static uint32_t write_length(const struct damage_list *list, uint64_t ino, const struct fs_piece *part)
+{
+    struct write_end w = {ino, part->file_off - part->pack.position, part->pack.tag, 0};
+    struct fs_extent_at at = {.ino = ino, .off = part->file_off};
+    return fs_delta_extents(&list->server->store->fs, list->snapshot, &at, extend_write, &w) ? 0 : w.length;
+}
+
 static void put_damage(const struct damage_list *list, uint64_t ino, const struct fs_piece *part)
 {
     check(list->with_blocks || !part->pack.sizes);
     kv_damage_encode(&(struct kv_damage){{ino, part->file_off, part->len}, part->loc}, list->out);
     if (list->with_blocks) kv_optional_pack_encode(&part->pack, list->out);
+    if (part->pack.sizes) put_u32(list->out, write_length(list, ino, part));
 }
 
 /* A suspect range has no location. */
@@ -124,7 +150,7 @@ void kv__standby_damage(const struct kv_server *s, const struct kv_op *op, struc
         res->reply.data = buf_slice(&res->data);
         return;
     }
-    struct damage_list list = {s, lost_by_members(s->node) > 0, op->code == KV_STANDBY_LOSSES, &res->data};
+    struct damage_list list = {s, op->off2, lost_by_members(s->node) > 0, op->code == KV_STANDBY_LOSSES, &res->data};
     res->reply.status = fs_delta_extents(&s->store->fs, op->off2, &at, list_damage, &list);
     put_damage(&list, at.ino, &(struct fs_piece){.file_off = at.off});
     res->reply.data = buf_slice(&res->data);

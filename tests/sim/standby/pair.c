@@ -6,6 +6,7 @@
 #include "raft/node/node_priv.h"
 #include "sim/codec.h"
 #include "tests/sim/standby/tree.h"
+#include "sim/codec.h"
 
 #define TICK_NS     NS_PER_MS
 #define WAIT_MAX_NS (1800 * NS_PER_S)
@@ -174,6 +175,7 @@ static void connect_places(struct pair *p, struct place *source, struct place *s
     p->link = (struct standby_link){.source = &source->service,
                                     .standby = &standby->service,
                                     .random = {1 + (standby == p->places)},
+                                    .compress = sim_compress,
                                     .settings = {.machine = {1}, .name = "vault", .max_lag_s = KV_STANDBY_MAX_LAG_S}};
     check(place_ask(source, (struct kv_op){.code = KV_STANDBY_ADD,
                                            .name = slice_of(p->link.settings.machine, IDENTITY_ID_BYTES)}) == 0);

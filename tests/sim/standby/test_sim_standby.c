@@ -886,7 +886,7 @@ static void test_faults_with_compression(void **state)
 /* The file shrinks to an eighth. Its blocks all have the same length, but different contents. */
 static uint64_t write_packed(struct place *place, const char *key, uint64_t off, uint64_t len)
 {
-    static uint8_t bytes[MIB64];
+    static uint8_t bytes[3 * MIB64];
     for (size_t i = 0; i < sizeof bytes; i++) bytes[i] = (uint8_t)(i / 16 % 251);
     assert_int_equal(place_ask(place, (struct kv_op){.code = KV_COMPRESSION_SET, .mode = 1}), 0);
     assert_int_equal(place_ask(place, (struct kv_op){.code = KV_APPEND, .name = slice_str(key)}), 0);
@@ -958,15 +958,37 @@ static void test_lost_blocks_are_fetched_again_in_both_directions(void **state)
 }
 
 /* A comparison finds equal contents, so the standby keeps its blocks although the source has others by then. */
+static void rewrite_unnoticed(struct pair *p, uint64_t off, uint64_t end)
+{
+    copy_now(p);
+    write_packed(p->source, "file", off, end - off);
+    place_destroy_snapshot(p->source, p->checked.id);
+    assert_int_equal(copy_now(p), 0);
+}
+
+/* The longer write arrives in several extents, and ends within a block. */
+static void test_blocks_that_the_source_lacks_are_compressed_again(void **state)
+{
+    for (uint64_t end = MIB64; end < 3 * MIB64; end += MIB64 + 20000) {
+        struct pair p;
+        start_lone_nodes(&p, 0, 0);
+        const uint64_t ino = write_packed(p.source, "file", 16, end - 16);
+        write_packed(p.source, "file", end, 8 * (uint64_t)KIB);
+        rewrite_unnoticed(&p, 48, end);
+        assert_int_equal(damage_and_repair(&p, ino), 0);
+        assert_int_equal(differences(&p), 0);
+        pair_stop(&p);
+    }
+}
+
+/* The source no longer has all bytes of the write, so its checksum cannot confirm new blocks. */
 static void test_other_blocks_repair_only_later_copies(void **state)
 {
     struct pair p;
     start_lone_nodes(&p, 0, 0);
     const uint64_t ino = write_packed(p.source, "file", 0, MIB64);
-    copy_now(&p);
-    write_packed(p.source, "file", 32, MIB64 - 32);
-    place_destroy_snapshot(p.source, p.checked.id);
-    assert_int_equal(copy_now(&p), 0);
+    assert_int_equal(place_ask(p.source, (struct kv_op){.code = KV_WRITE, .ino = ino, .data = slice_str("other")}), 0);
+    rewrite_unnoticed(&p, 32, MIB64);
     assert_int_equal(damage_and_repair(&p, ino), -EIO);
     copy_now(&p);
     assert_int_equal(read_snapshot(p.standby, place_status(p.standby).state.base.id, ino), 0);
@@ -979,6 +1001,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_blocks_stay_packed_and_shared),
         cmocka_unit_test(test_lost_blocks_are_fetched_again_in_both_directions),
+        cmocka_unit_test(test_blocks_that_the_source_lacks_are_compressed_again),
         cmocka_unit_test(test_other_blocks_repair_only_later_copies),
         cmocka_unit_test(test_faults_with_compression),
         cmocka_unit_test(test_a_crash_repeats_little),
