@@ -145,10 +145,12 @@ def try_two_survivors():
 
 
 def try_interrupted_copy():
-    """Without `meta`, nothing shows that the newest segment is missing."""
+    """Without `meta`, nothing shows that the newest segments are missing."""
     fresh_copy("n2")
     Path("copy/meta").unlink()
-    max(Path("copy").glob("seg-*")).unlink()
+    segments = sorted(Path("copy").glob("seg-*"))
+    while any("last" in names_in(path.read_bytes()) for path in segments):
+        segments.pop().unlink()
     assert "last" in export()[0]
 
 
