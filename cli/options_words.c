@@ -147,6 +147,22 @@ static const struct {
            "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
            "backup-attempts delete exclude files-from grace include update decimal-mark join keep-formulas max-delete "
            "on with"},
+    /* 0.9.0 */
+    {"up", "dir nodes no-mount wait writeback http compression"},
+    {"init", "address mount writeback dir data store remove-store http mount-options no-mount standby via rate max-lag "
+             "skip-damaged adopt compression"},
+    {"compression", "cluster dir json timeout"},
+    {"service", "force"},
+    {"backup", "cluster dir path timeout stall-timeout verify quiet snapshot since skip-damaged from-survivor newest "
+               "store"},
+    {"undelete", "cluster list from to timeout dir replace dry-run force no-verify"},
+    {"mr", "input output app map combine reduce reducers workers local replace force attempts split-size memory "
+           "task-timeout worker-timeout workdir listen json resume standby dry-run all only coordinator host "
+           "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
+           "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
+           "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
+           "backup-attempts delete exclude files-from grace include update decimal-mark join keep-formulas max-delete "
+           "on with by compute limit missing where"},
 };
 
 const char *options_released(const char *command, unsigned nth)
