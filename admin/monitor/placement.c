@@ -182,14 +182,18 @@ static unsigned count_takers(const struct kv_copies_status *status, uint64_t min
 }
 
 /* The members with the most free space are not named, as long as they are too few for all copies. */
-static void name_fullest(struct buf *out, const struct kv_copies_status *status, unsigned copies)
+static struct problem_members find_fullest(const struct kv_copies_status *status, unsigned copies)
 {
-    const char *separator = " (fullest: node ";
-    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++) {
-        if (!takes_data(m) || count_takers(status, m->free_bytes) < copies) continue;
-        buf_printf(out, "%s%" PRIu64, separator, m->id);
-        separator = ", ";
-    }
+    struct problem_members fullest = {0};
+    for (const struct kv_member_copies *m = status->members; m < status->members + status->nmembers; m++)
+        if (takes_data(m) && count_takers(status, m->free_bytes) >= copies) fullest.ids[fullest.n++] = m->id;
+    return fullest;
+}
+
+static void name_fullest(struct buf *out, const struct problem_members *fullest)
+{
+    for (unsigned i = 0; i < fullest->n; i++)
+        buf_printf(out, "%s%" PRIu64, i ? ", " : " (fullest: node ", fullest->ids[i]);
     buf_printf(out, ")");
 }
 
@@ -205,9 +209,11 @@ void placement_shortage(struct problems *list, const struct cluster_facts *f, co
         PROBLEM_ADD(list, TOO_FEW_MEMBERS, .detail = (const char *)cause.p,
                     .amount = shown_number((struct status_number){true, takers}).text);
     } else {
+        struct problem_members fullest = find_fullest(status, copies);
         buf_printf(&cause, "too few members have disk space for %s", counted(copies, "copy", "copies").text);
-        name_fullest(&cause, status, copies);
-        PROBLEM_ADD(list, CLUSTER_FULL, .detail = (const char *)cause.p, .remedy = remedy_for_space(f));
+        name_fullest(&cause, &fullest);
+        PROBLEM_ADD(list, CLUSTER_FULL, .detail = (const char *)cause.p, .remedy = remedy_for_space(f),
+                    .fullest = fullest);
     }
     buf_free(&cause);
 }

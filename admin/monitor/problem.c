@@ -159,6 +159,7 @@ void problems_add(struct problems *list, enum problem_code code, const struct pr
         .node = found->node && !found->peer ? found->node->member.id : 0,
         .grade = found->grade,
         .event = found->event,
+        .fullest = found->fullest,
         .subject = expand(list, "{subject}", found),
         .hosts = name_hosts(list, found),
         .text = expand(list, row->sentence, found),

@@ -26,6 +26,11 @@ enum problem_remedy {
 #include "admin/monitor/problems.def"
 };
 
+struct problem_members {
+    uint64_t ids[RAFT_PEERS_MAX];
+    unsigned n;
+};
+
 /* What a rule has found. Every field is optional, and the first four form the subject. */
 struct problem_case {
     const struct node_facts *node, *peer;
@@ -34,6 +39,8 @@ struct problem_case {
     enum problem_remedy remedy;
     uint64_t grade; /* A rise means that the problem has worsened enough for another message. */
     uint64_t event; /* Unless it is 0, the operator can clear the warning until this value changes. */
+
+    struct problem_members fullest; /* the members that `detail` names as the cause of a full cluster */
 };
 
 struct problem {
@@ -41,6 +48,7 @@ struct problem {
     enum problem_severity severity;
     uint64_t node; /* the only member that it concerns, or 0 */
     uint64_t grade, event;
+    struct problem_members fullest;
     bool is_symptom; /* see problems_refer() */
     char *subject, *text, *remedy;
     char *hosts; /* the machines that it concerns, as " (host1, host2)", or "" */

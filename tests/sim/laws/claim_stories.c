@@ -21,8 +21,8 @@ static void damage_outlasts_an_installation(uint64_t seed)
     struct laws *w = story_begin(seed, "00w", 2, 2 * MIB);
     struct laws_machine *m = story_machine(w, 2);
     story_elect(w, 1);
-    REQUIRE(w, laws_inject_named(w, m, "has corrupt blocks"));
-    story_strike(w, 2, "is cut off");
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_CORRUPT_BLOCKS));
+    story_strike(w, 2, FAULT_CUT_OFF);
     node_scrub(m->server->node, 0);
     story_write(w, MIB);
     laws_sleep(w, 20000);
@@ -49,7 +49,7 @@ static void emptied_member_retracts_before_its_refill(uint64_t seed)
     struct laws_machine *m = story_machine(w, 2);
     story_elect(w, 1);
     laws_sleep(w, 60000); /* A checkpoint then covers all file data. */
-    REQUIRE(w, laws_is_counted(w, w->files, m) && laws_inject_named(w, m, "gets an empty disk"));
+    REQUIRE(w, laws_is_counted(w, w->files, m) && laws_inject_lasting(w, m, FAULT_EMPTY_DISK));
     sim_wait(w->cluster, delay_refill, m->server->node, LAWS_NOTICE_MS);
     laws_census(w);
     REQUIRE(w, laws_copy_on(w->files, m)->state == COPY_ABSENT && !laws_is_counted(w, w->files, m));
@@ -61,7 +61,7 @@ static struct laws *begin_with_stalled_commits(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "10w", 1, 3 * MIB);
     story_elect(w, 1);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     sim_disk_hang(story_machine(w, 2)->server->disk, true);
     REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")}) == -ETIMEDOUT);
     return w;
@@ -81,7 +81,7 @@ static void end_with_admitted_loss(struct laws *w)
 static void retraction_counts_before_it_commits(uint64_t seed)
 {
     struct laws *w = begin_with_stalled_commits(seed);
-    story_strike(w, 1, "has a store unmounted");
+    story_strike(w, 1, FAULT_STORE_UNMOUNTED);
     end_with_admitted_loss(w);
 }
 
@@ -93,7 +93,7 @@ static void leader_without_its_store_doubts_its_copies(uint64_t seed)
     struct laws *w = begin_with_stalled_commits(seed);
     struct laws_machine *leader = story_machine(w, 1), *follower = story_machine(w, 2);
     REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")}) == -ETIMEDOUT);
-    REQUIRE(w, laws_inject_named(w, leader, "has a store unmounted"));
+    REQUIRE(w, laws_inject_lasting(w, leader, FAULT_STORE_UNMOUNTED));
     laws_switch_off(w, leader);
     laws_switch_off(w, follower);
     sim_disk_hang(follower->server->disk, false);
@@ -111,10 +111,10 @@ static void follower_without_its_store_doubts_its_copies(uint64_t seed)
     struct laws *w = story_begin(seed, "00w1", 1, 3 * MIB);
     struct laws_machine *follower = story_machine(w, 4);
     story_elect(w, 1);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     sim_disk_hang(story_machine(w, 2)->server->disk, true);
     REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")}) == -ETIMEDOUT);
-    REQUIRE(w, laws_inject_named(w, follower, "has a store unmounted"));
+    REQUIRE(w, laws_inject_lasting(w, follower, FAULT_STORE_UNMOUNTED));
     laws_switch_off(w, follower);
     laws_switch_on(w, follower);
     laws_sleep(w, LAWS_NOTICE_MS);
@@ -136,7 +136,7 @@ static void outdated_row_costs_no_surplus_copy(uint64_t seed)
     laws_sleep(w, 2000);
     bool was_kept[LAWS_FILES_MAX] = {false}; /* Other files may be moving from member 1 to the store. */
     laws_each_file(f, w) was_kept[f - w->files] = laws_copy_on(f, story_machine(w, 3))->state == COPY_INTACT;
-    story_strike(w, 2, "has a store unmounted");
+    story_strike(w, 2, FAULT_STORE_UNMOUNTED);
     REQUIRE(w, count_copies(w, 2, COPY_HIDDEN));
     sim_heal(w->cluster->net);
     laws_sleep(w, 20000);
@@ -205,7 +205,7 @@ static void failed_installation_admits_discarded_state(uint64_t seed)
     story_elect(w, 1);
     story_ignore_full_followers(w, 1);
     story_remove_reserve(w, 3);
-    story_strike(w, 3, "has its system disk filled by another program");
+    story_strike(w, 3, FAULT_NO_SPACE);
     story_write(w, 3 * MIB / 2);
     laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, !admits_incomplete_state(w, 3));
@@ -231,7 +231,7 @@ static bool catch_up_during_writes(uint64_t seed)
     bool was_uncounted = false;
     story_elect(w, 1);
     sim_disk_capacity(story_machine(w, 3)->server->disk, 3 * LAWS_WRITTEN_MAX);
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     story_write(w, MIB);
     laws_sleep(w, 20000);
     sim_limit_machine(w->cluster->net, m->server->at, 256 * KIB, 256 * KIB);
@@ -291,7 +291,7 @@ static void lost_store_is_admitted_during_an_installation(uint64_t seed)
     struct laws_machine *m = story_machine(w, 2);
     story_elect(w, 1);
     story_write(w, FILE_BYTES);
-    REQUIRE(w, laws_inject_named(w, m, "has a dead store"));
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_STORE_DEAD));
     laws_switch_off(w, m);
     laws_end_faults(w, UINT64_MAX);
     story_write(w, 2 * MIB);
@@ -321,7 +321,7 @@ static void rebuilt_member_fetches_the_bands_that_return(uint64_t seed)
     REQUIRE(w, laws_call(w, kv_op_member_drain(4, false)) == 0);
     laws_sleep(w, 1000);
     sim_limit_machine(w->cluster->net, m->server->at, 512 * KIB, 512 * KIB);
-    REQUIRE(w, laws_inject_named(w, m, "gets an empty disk"));
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_EMPTY_DISK));
     REQUIRE(w, sim_wait(w->cluster, votes_again, m->server, 30000));
     laws_census(w);
     REQUIRE(w, count_copies(w, 4, COPY_INTACT) == w->nfiles);
@@ -336,7 +336,7 @@ static void loss_ends_when_the_disk_returns(uint64_t seed)
     struct laws *w = story_begin(seed, "010", 1, LAWS_WRITTEN_MAX);
     story_elect(w, 1);
     story_leave_free(w, 2, 12 * LAWS_SEGMENT);
-    story_strike(w, 2, "has a store unmounted");
+    story_strike(w, 2, FAULT_STORE_UNMOUNTED);
     laws_require_problem(w, LAW_CLAIMS, PROBLEM_DATA_LOST, story_machine(w, 2));
     laws_end_faults(w, UINT64_MAX);
     laws_sleep(w, LAWS_NOTICE_MS + 4000);

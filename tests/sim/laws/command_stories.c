@@ -32,7 +32,7 @@ static void write_beside_a_runaway_log(uint64_t seed, const char *layout, unsign
 {
     struct laws *w = begin_with_snapshot_of_deleted_files(seed, layout);
     story_elect(w, 1);
-    story_strike(w, id, "has its system disk filled by another program");
+    story_strike(w, id, FAULT_NO_SPACE);
     REQUIRE(w, status_nonzero(safety_member(&w->view, id)->status->disk_full));
     story_write(w, 2 * MIB);
     laws_end_faults(w, UINT64_MAX);
@@ -75,7 +75,7 @@ static void repair_avoids_a_member_with_a_blocked_log(uint64_t seed)
     struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
     story_elect(w, 1);
     story_remove_reserve(w, 3);
-    story_strike(w, 3, "has its system disk filled by another program");
+    story_strike(w, 3, FAULT_NO_SPACE);
     while (!status_nonzero(safety_member(&w->view, 3)->status->log_blocked)) {
         REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
         story_write(w, FILE_BYTES);
@@ -93,7 +93,7 @@ static void repair_avoids_a_member_with_a_blocked_log(uint64_t seed)
 static void new_leader_writes_beside_a_filled_disk(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00w", 2, MIB);
-    story_strike(w, 2, "has its system disk filled by another program");
+    story_strike(w, 2, FAULT_NO_SPACE);
     for (unsigned id = 1; id <= 3; id++) laws_switch_off(w, story_machine(w, id));
     for (unsigned id = 1; id <= 3; id++) laws_switch_on(w, story_machine(w, id));
     laws_sleep(w, LAWS_NOTICE_MS);
@@ -108,7 +108,7 @@ static void full_learner_gets_no_deciding_vote(uint64_t seed)
     const struct change_intent promote = {CHANGE_PROMOTE, .node = provision(w, false)};
     laws_require_success(w, (struct change_intent){CHANGE_ADD, promote.node, .learner = true});
     laws_sleep(w, LAWS_NOTICE_MS);
-    story_strike(w, 2, "has its system disk filled by another program");
+    story_strike(w, 2, FAULT_NO_SPACE);
     REQUIRE(w, laws_run_command(w, promote) == EXIT_FAILED && strstr(w->command.problem.text, "full disk"));
     laws_end_faults(w, UINT64_MAX);
     laws_require_success(w, promote);
@@ -208,7 +208,7 @@ static void successor_leaves_only_after_the_cancellation(uint64_t seed)
 
 static void remove_dead_successor(struct laws *w, bool force)
 {
-    story_strike(w, SUCCESSOR, "is switched off");
+    story_strike(w, SUCCESSOR, FAULT_SWITCHED_OFF);
     laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = SUCCESSOR, .force = force});
     laws_sleep(w, 15000);
     require_copies(w, 2);
@@ -229,7 +229,7 @@ static void dead_successor_costs_no_copy(uint64_t seed)
     for (size_t i = 0; i < sizeof lifetimes_ms / sizeof *lifetimes_ms; i++) {
         struct laws *w = begin_with_abandoned_replacement(seed);
         laws_sleep(w, lifetimes_ms[i]);
-        story_strike(w, SUCCESSOR, "is switched off");
+        story_strike(w, SUCCESSOR, FAULT_SWITCHED_OFF);
         REQUIRE(w, story_machine(w, 2)->draining);
         require_copies(w, 2);
         laws_sleep(w, 100000);
@@ -366,7 +366,7 @@ static void reinstalled_machine_needs_no_space_for_what_its_store_has(uint64_t s
 static void rebuilt_member_needs_no_space_for_what_its_store_has(uint64_t seed)
 {
     struct laws *w = begin_with_a_nearly_full_store(seed);
-    story_strike(w, 2, "gets an empty disk");
+    story_strike(w, 2, FAULT_EMPTY_DISK);
     laws_sleep(w, 30000);
     REQUIRE(w, !story_machine(w, 2)->server->lost);
     require_copies(w, 3);
@@ -389,9 +389,9 @@ static void small_witness_joins(uint64_t seed)
 static void disk_is_replaced_beside_an_absent_member(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "111", KV_COPIES_AUTO, 2 * MIB);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     laws_require_success(w, laws_disk_command(story_machine(w, 1), sim_store_path(0), true));
-    story_strike(w, 2, "has a dead store");
+    story_strike(w, 2, FAULT_STORE_DEAD);
     laws_require_success(w, laws_disk_command(story_machine(w, 2), sim_store_path(0), true));
     require_copies(w, 2);
     story_end(w);
@@ -400,7 +400,7 @@ static void disk_is_replaced_beside_an_absent_member(uint64_t seed)
 static void member_leaves_beside_an_absent_member(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00000", 3, 3 * MIB);
-    story_strike(w, 5, "is switched off");
+    story_strike(w, 5, FAULT_SWITCHED_OFF);
     laws_require_success(w, (struct change_intent){CHANGE_LEAVE, .leaves = 4});
     story_end(w);
 }
@@ -414,7 +414,7 @@ static void dead_member_is_removed_after_fewer_copies(uint64_t seed)
     story_cut_link(w, 3, 2);
     story_set_copies(w, 1);
     laws_sleep(w, LAWS_TICK_MS);
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     laws_each_file(f, w) REQUIRE(w, laws_copy_on(f, story_machine(w, 1))->state == COPY_INTACT);
     laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 2});
     story_end(w);
@@ -426,7 +426,7 @@ static void smaller_machine_joins_beside_an_absent_member(uint64_t seed)
     struct laws_machine *m = laws_unused_machine(w);
     sim_disk_capacity(m->server->disk, 2 * LAWS_WRITTEN_MAX);
     sim_server_start(w->cluster, m->server->at);
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = laws_id(m)});
     story_end(w);
 }
@@ -436,7 +436,7 @@ static void join_succeeds_beside_a_member_that_left_full(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00w", KV_COPIES_ALL, 2 * MIB);
     story_elect(w, 1);
-    story_strike(w, 2, "has its system disk filled by another program");
+    story_strike(w, 2, FAULT_NO_SPACE);
     laws_switch_off(w, story_machine(w, 2));
     laws_end_faults(w, UINT64_MAX);
     laws_sleep(w, LAWS_NOTICE_MS);
@@ -466,7 +466,7 @@ static void command_sits_out_a_short_outage(uint64_t seed)
 static void disk_is_replaced_despite_lost_data(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "111", 1, 3 * MIB);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 3, .force = true});
     story_set_copies(w, 2);
     laws_sleep(w, 30000);
@@ -575,7 +575,7 @@ static void recovered_member_takes_data_at_once(uint64_t seed)
     struct forecast_input in = {0};
     story_elect(w, 1);
     story_leave_free(w, 2, 16 * LAWS_SEGMENT);
-    REQUIRE(w, laws_inject_named(w, m, "has a hanging store"));
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_STORE_HANGING));
     story_set_copies(w, 3);
     for (unsigned seconds = 0; !in.census.budget.stalled; seconds++) {
         REQUIRE(w, seconds < 60);
@@ -599,7 +599,7 @@ static void uncounted_copies_replace_an_absent_holder(uint64_t seed)
     story_set_copies(w, 1);
     laws_sleep(w, 20000);
     REQUIRE(w, kv_copies_member(laws_copies(w), 3)->last_copy_bytes);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     sim_heal(w->cluster->net);
     laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 3});
     laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
@@ -612,7 +612,7 @@ static void returning_majority_lets_no_undrained_member_go(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00000", 3, 2 * MIB);
     story_elect(w, 1);
-    story_strike(w, 3, "has its system disk filled by another program");
+    story_strike(w, 3, FAULT_NO_SPACE);
     story_write(w, 2 * MIB);
     laws_sleep(w, 2 * (uint64_t)LAWS_NOTICE_MS);
     for (unsigned id = 4; id <= 5; id++) laws_switch_off(w, story_machine(w, id));
@@ -641,7 +641,7 @@ static void witness_that_dies_after_its_promotion_stays_a_witness(uint64_t seed)
         laws_begin_command(w, (struct change_intent){CHANGE_ADD, .node = laws_id(m)});
         while (w->command.change) laws_sleep(w, 10);
         REQUIRE(w, w->command.code == EXIT_OK);
-        story_strike(w, laws_id(m), "is switched off");
+        story_strike(w, laws_id(m), FAULT_SWITCHED_OFF);
         REQUIRE(w, kv_copies_member(laws_copies(w), laws_id(m))->witness && !laws_copies(w)->short_bytes);
         laws_require_success(w, (struct change_intent){CHANGE_JOIN, provision(w, false), .leaves = 1});
         story_end(w);

@@ -7,12 +7,11 @@
 #define ROUNDS 150u /* Each logs several pages, so together they fill the spare segments many times. */
 
 static const char *const layouts[] = {"0", "000", "00w", "111", "11w"};
-static const char *const faults[] = {"has its system disk filled by another program",
-                                     "has its inodes taken by another program", "has a quota on its system disk"};
+static const enum laws_fault_code faults[] = {FAULT_NO_SPACE, FAULT_NO_INODES, FAULT_QUOTA};
 
-static void exhaust(struct laws *w, const char *fault)
+static void exhaust(struct laws *w, enum laws_fault_code fault)
 {
-    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_named(w, m, fault));
+    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_lasting(w, m, fault));
     laws_sleep(w, LAWS_NOTICE_MS);
     for (unsigned n = 0; laws_write(w, FILE_BYTES) != -ENOSPC; n++) REQUIRE(w, n < 40);
 }
@@ -121,7 +120,7 @@ static void burst_does_not_outgrow_the_checkpoints(uint64_t seed)
     char name[256];
     int err = 0;
     put_small_files(w, 1);
-    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_named(w, m, faults[0]));
+    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_lasting(w, m, faults[0]));
     for (unsigned i = 0; i < SMALL_FILES && !err; i++) {
         snprintf(name, sizeof name, "%0250u", i);
         const struct kv_op put = {.code = KV_PUT, .name = slice_str(name)};
@@ -142,7 +141,7 @@ static void writes_in_flight_leave_spares_for_the_log(uint64_t seed)
     struct laws *w = story_begin(seed, seed % 2 ? "0" : "000", KV_COPIES_AUTO, MIB);
     struct kv_call calls[2];
     int replies = 0;
-    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_named(w, m, faults[2]));
+    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_lasting(w, m, faults[2]));
     for (unsigned i = 0; i < 2; i++) {
         const struct kv_op put = {.code = KV_PUT, .name = slice_str(keys[i]), .data = slice_of(value, sizeof value)};
         calls[i] = (struct kv_call){.op = put, .done = note_reply, .arg = &replies};
@@ -155,7 +154,7 @@ static void writes_in_flight_leave_spares_for_the_log(uint64_t seed)
 }
 
 /* Member 3 is full, while the others take far more data than its spares could hold, in large and small entries. */
-static struct laws *begin_with_full_follower(uint64_t seed, const char *fault, bool is_off)
+static struct laws *begin_with_full_follower(uint64_t seed, enum laws_fault_code fault, bool is_off)
 {
     struct laws *w = story_begin(seed, seed % 4 < 2 ? "000" : "00w", KV_COPIES_AUTO, MIB / 2);
     struct laws_machine *full = story_machine(w, 3);
@@ -172,7 +171,7 @@ static struct laws *begin_with_full_follower(uint64_t seed, const char *fault, b
 static void rely_on_full_follower(struct laws *w, unsigned failing, bool has_quota)
 {
     struct laws_machine *full = story_machine(w, 3);
-    REQUIRE(w, laws_inject_named(w, story_machine(w, failing), "is switched off"));
+    REQUIRE(w, laws_inject_lasting(w, story_machine(w, failing), FAULT_SWITCHED_OFF));
     if (!has_quota) laws_write(w, FILE_BYTES); /* The leader may admit it before it notices the failure. */
     laws_sleep(w, LAWS_NOTICE_MS);
     for (unsigned n = 1; n <= ROUNDS / 2; n++, laws_sleep(w, 100)) {
@@ -266,7 +265,7 @@ static void new_leader_does_not_wait_for_a_full_minority(uint64_t seed)
     struct laws *w = story_begin(seed, "0000", 2, MIB);
     story_elect(w, 1);
     laws_sleep(w, LAWS_RESUME_MS);
-    REQUIRE(w, laws_inject_named(w, &w->machines[3], faults[0]));
+    REQUIRE(w, laws_inject_lasting(w, &w->machines[3], faults[0]));
     await_full_log(w, 4);
     REQUIRE(w, paces(w));
     node_transfer(w->machines[0].server->node, 2);

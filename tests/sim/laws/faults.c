@@ -304,39 +304,41 @@ static bool grow_bad_sectors(struct laws *w, struct laws_fault *f) { return dama
 
 /* ---- the table ---- */
 
-static const struct laws_fault_kind kinds[] = {
-    {"is switched off", 5, .begin = switch_off, .end = switch_on},
-    {"is cut off", 1, .begin = isolate, .end = repair_network, .unreachable = true},
-    {"has a slow link", 1, .begin = slow_link, .end = repair_network, .half_broken = true},
-    {"loses packets", 1, .begin = lose_packets, .end = repair_network, .half_broken = true},
-    {"drops large packets", 1, .begin = drop_large_packets, .end = repair_network, .half_broken = true,
-     .unreachable = true},
-    {"is cut from one member", 1, .begin = cut_one_link, .end = repair_network, .half_broken = true},
-    {"gets an empty disk", 2, .begin = replace_disk, .destroys = true},
-    {"gets a smaller, empty disk", 5, .begin = replace_with_smaller_disk, .destroys = true, .end = enlarge_disk},
-    {"has its disk filled by other files", 1, .begin = fill_disk, .end = clear_disk},
-    {"has its system disk filled by another program", 3, .begin = start_runaway_log, .end = clear_disk,
-     .tick = take_free_space, .half_broken = true},
-    {"has its inodes taken by another program", 1, .begin = start_mail_spool, .end = clear_disk,
-     .tick = take_free_inodes, .half_broken = true},
-    {"has a quota on its system disk", 0, .begin = set_quota, .end = clear_disk, .half_broken = true},
-    {"has a store unmounted", 5, .begin = unmount_store, .end = mount_store, .half_broken = true},
-    {"has a dead store", 4, .begin = kill_store, .destroys = true, .end = replace_store, .half_broken = true},
-    {"has a hanging store", 3, .begin = hang_store, .end = resume_store, .half_broken = true, .failing_disk = true},
-    {"has a read-only store", 3, .begin = make_store_read_only, .end = make_store_writable, .half_broken = true,
-     .failing_disk = true},
-    {"has bad sectors", 4, .begin = grow_bad_sectors, .destroys = true, .failing_disk = true},
-    {"has corrupt blocks", 5, .begin = corrupt_blocks, .destroys = true},
+static const struct laws_fault_kind kinds[FAULT_CODES] = {
+    [FAULT_SWITCHED_OFF] = {"is switched off", 5, .begin = switch_off, .end = switch_on},
+    [FAULT_CUT_OFF] = {"is cut off", 1, .begin = isolate, .end = repair_network, .unreachable = true},
+    [FAULT_SLOW_LINK] = {"has a slow link", 1, .begin = slow_link, .end = repair_network, .half_broken = true},
+    [FAULT_PACKET_LOSS] = {"loses packets", 1, .begin = lose_packets, .end = repair_network, .half_broken = true},
+    [FAULT_LARGE_PACKET_LOSS] = {"drops large packets", 1, .begin = drop_large_packets, .end = repair_network,
+                                 .half_broken = true, .unreachable = true},
+    [FAULT_ONE_LINK_CUT] = {"is cut from one member", 1, .begin = cut_one_link, .end = repair_network,
+                            .half_broken = true},
+    [FAULT_EMPTY_DISK] = {"gets an empty disk", 2, .begin = replace_disk, .destroys = true},
+    [FAULT_SMALLER_DISK] = {"gets a smaller, empty disk", 5, .begin = replace_with_smaller_disk, .destroys = true,
+                            .end = enlarge_disk},
+    [FAULT_LITTLE_SPACE] = {"has its disk filled by other files", 1, .begin = fill_disk, .end = clear_disk},
+    [FAULT_NO_SPACE] = {"has its system disk filled by another program", 3, .begin = start_runaway_log,
+                        .end = clear_disk, .tick = take_free_space, .half_broken = true},
+    [FAULT_NO_INODES] = {"has its inodes taken by another program", 1, .begin = start_mail_spool, .end = clear_disk,
+                         .tick = take_free_inodes, .half_broken = true},
+    [FAULT_QUOTA] = {"has a quota on its system disk", 0, .begin = set_quota, .end = clear_disk, .half_broken = true},
+    [FAULT_STORE_UNMOUNTED] = {"has a store unmounted", 5, .begin = unmount_store, .end = mount_store,
+                               .half_broken = true},
+    [FAULT_STORE_DEAD] = {"has a dead store", 4, .begin = kill_store, .destroys = true, .end = replace_store,
+                          .half_broken = true},
+    [FAULT_STORE_HANGING] = {"has a hanging store", 3, .begin = hang_store, .end = resume_store, .half_broken = true,
+                             .failing_disk = true},
+    [FAULT_STORE_READ_ONLY] = {"has a read-only store", 3, .begin = make_store_read_only, .end = make_store_writable,
+                               .half_broken = true, .failing_disk = true},
+    [FAULT_BAD_SECTORS] = {"has bad sectors", 4, .begin = grow_bad_sectors, .destroys = true, .failing_disk = true},
+    [FAULT_CORRUPT_BLOCKS] = {"has corrupt blocks", 5, .begin = corrupt_blocks, .destroys = true},
 };
-#define KINDS (sizeof kinds / sizeof *kinds)
 
-static bool was_injected[KINDS];
-
-const char *laws_fault_name(unsigned number) { return number < KINDS ? kinds[number].name : NULL; }
+static bool was_injected[FAULT_CODES];
 
 const char *laws_unused_fault(bool failing_disk)
 {
-    for (size_t i = 0; i < KINDS; i++)
+    for (size_t i = 0; i < FAULT_CODES; i++)
         if (!was_injected[i] && kinds[i].weight && kinds[i].failing_disk == failing_disk) return kinds[i].name;
     return NULL;
 }
@@ -350,7 +352,7 @@ static const struct laws_fault_kind *draw_kind(struct laws *w)
 {
     const struct laws_fault_kind *kind = kinds;
     uint64_t total = 0;
-    for (size_t i = 0; i < KINDS; i++) total += weight_of(w, &kinds[i]);
+    for (size_t i = 0; i < FAULT_CODES; i++) total += weight_of(w, &kinds[i]);
     for (uint64_t at = prng_below(&w->rng, total); at >= weight_of(w, kind); kind++) at -= weight_of(w, kind);
     return kind;
 }
@@ -396,12 +398,11 @@ void laws_inject(struct laws *w)
     }
 }
 
-bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name)
+bool laws_inject_lasting(struct laws *w, struct laws_machine *m, enum laws_fault_code code)
 {
+    check(code < FAULT_CODES);
     laws_census(w);
-    for (const struct laws_fault_kind *kind = kinds; kind < kinds + KINDS; kind++)
-        if (strcmp(kind->name, name) == 0) return begin(w, (struct laws_fault){kind, m, .ends_at = UINT64_MAX});
-    return false;
+    return begin(w, (struct laws_fault){&kinds[code], m, .ends_at = UINT64_MAX});
 }
 
 /* An empty or damaged disk counts beside another fault until the cluster has repaired it. */

@@ -109,8 +109,31 @@ struct laws_fault {
     uint64_t ends_at;
 };
 
+/* The order decides which fault a seed draws. */
+enum laws_fault_code {
+    FAULT_SWITCHED_OFF,
+    FAULT_CUT_OFF,
+    FAULT_SLOW_LINK,
+    FAULT_PACKET_LOSS,
+    FAULT_LARGE_PACKET_LOSS,
+    FAULT_ONE_LINK_CUT,
+    FAULT_EMPTY_DISK,
+    FAULT_SMALLER_DISK,
+    FAULT_LITTLE_SPACE,
+    FAULT_NO_SPACE,
+    FAULT_NO_INODES,
+    FAULT_QUOTA,
+    FAULT_STORE_UNMOUNTED,
+    FAULT_STORE_DEAD,
+    FAULT_STORE_HANGING,
+    FAULT_STORE_READ_ONLY,
+    FAULT_BAD_SECTORS,
+    FAULT_CORRUPT_BLOCKS,
+    FAULT_CODES
+};
+
 struct laws_fault_kind {
-    const char *name;
+    const char *name; /* for messages */
     unsigned weight;
     bool (*begin)(struct laws *w, struct laws_fault *f); /* returns false if it does not apply */
     void (*end)(struct laws *w, struct laws_fault *f);   /* NULL: the cluster has to repair it */
@@ -244,7 +267,7 @@ unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those 
 /* ---- faults.c ---- */
 
 void laws_inject(struct laws *w);
-bool laws_inject_named(struct laws *w, struct laws_machine *m, const char *name); /* a lasting fault */
+bool laws_inject_lasting(struct laws *w, struct laws_machine *m, enum laws_fault_code code);
 /* Returns whether only two members serve, and the link between them is cut. */
 bool laws_is_split_pair(struct laws *w);
 bool laws_has_link_fault(const struct laws *w, const struct laws_machine *m); /* at either end */
@@ -252,7 +275,6 @@ bool laws_has_met_quota(const struct laws_machine *m); /* Until then, nothing sh
 bool laws_faults_overlap(struct laws *w);
 void laws_continue_faults(struct laws *w);
 void laws_end_faults(struct laws *w, uint64_t due);
-const char *laws_fault_name(unsigned number);     /* NULL after the last one */
 const char *laws_unused_fault(bool failing_disk); /* one that no run has injected, or NULL */
 
 /* ---- operator.c ---- */

@@ -17,8 +17,8 @@ static void removal_cannot_know_of_unscrubbed_damage(uint64_t seed)
     story_write(w, 2 * MIB);
     laws_switch_on(w, story_machine(w, 4));
     laws_sleep(w, 20000);
-    story_strike(w, 2, "has corrupt blocks");
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_CORRUPT_BLOCKS);
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     laws_require_success(w, removal_of(5));
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f));
     laws_end_faults(w, UINT64_MAX);
@@ -32,10 +32,10 @@ static void removal_does_not_wait_for_a_rebuild(uint64_t seed)
     struct laws *w = story_begin(seed, "00000", KV_COPIES_ALL, 0);
     struct laws_machine *m = story_machine(w, 4);
     story_elect(w, 1);
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     story_write(w, 3 * MIB);
     sim_limit_machine(w->cluster->net, m->server->at, 256 * KIB, 256 * KIB);
-    REQUIRE(w, laws_inject_named(w, m, "gets an empty disk"));
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_EMPTY_DISK));
     while (laws_copy_on(w->files, m)->state != COPY_INTACT) {
         REQUIRE(w, m->server->lost);
         laws_sleep(w, LAWS_TICK_MS);
@@ -51,9 +51,9 @@ static struct laws *begin_with_a_former_store(uint64_t seed, const char *layout)
 {
     struct laws *w = story_begin(seed, layout, 3, 2 * MIB);
     story_elect(w, 1);
-    story_strike(w, 3, "has a store unmounted");
+    story_strike(w, 3, FAULT_STORE_UNMOUNTED);
     laws_recover_from(w, (struct band_members){.n = 3, .ids = {1, 2, 3}});
-    story_strike(w, 3, "gets an empty disk");
+    story_strike(w, 3, FAULT_EMPTY_DISK);
     laws_end_faults(w, UINT64_MAX);
     laws_check_repair(w);
     laws_require_problem(w, LAW_REPAIR, PROBLEM_DISK_FAULTY, story_machine(w, 3));
@@ -95,7 +95,7 @@ static void copy_without_a_route_returns_with_its_link(uint64_t seed)
     laws_require_success(w, (struct change_intent){CHANGE_JOIN, .node = 2});
     story_write(w, 3 * MIB);
     laws_sleep(w, 20000);
-    while (!laws_inject_named(w, story_machine(w, 2), "is cut from one member")) continue;
+    while (!laws_inject_lasting(w, story_machine(w, 2), FAULT_ONE_LINK_CUT)) continue;
     laws_try_reads(w);
     REQUIRE(w, laws_is_split_pair(w));
     laws_end_faults(w, UINT64_MAX);
@@ -106,7 +106,7 @@ static void copy_without_a_route_returns_with_its_link(uint64_t seed)
 static void witnesses_cannot_replace_the_only_storage_member(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "0ww", 1, MIB);
-    story_strike(w, 1, "has its system disk filled by another program");
+    story_strike(w, 1, FAULT_NO_SPACE);
     laws_try_without_faulty(w, FILE_BYTES);
     REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
     laws_try_reads(w);
@@ -122,7 +122,7 @@ static void expiring_snapshot_ends_a_shortage(uint64_t seed)
     story_elect(w, 1);
     story_require_two_copies(w, 600);
     story_write(w, MIB);
-    story_strike(w, 2, "has its system disk filled by another program");
+    story_strike(w, 2, FAULT_NO_SPACE);
     for (unsigned refused = 0; refused < 60; laws_sleep(w, 1000)) refused = laws_write(w, FILE_BYTES) ? refused + 1 : 0;
     laws_schedule_snapshots(w);
     laws_sleep(w, 22000 - laws_now(w) % 10000);

@@ -37,7 +37,7 @@ static void full_voter_keeps_a_whole_snapshot(uint64_t seed)
     story_elect(w, 1);
     laws_schedule_snapshots(w);
     laws_sleep(w, 12000);
-    story_strike(w, 3, "has its system disk filled by another program");
+    story_strike(w, 3, FAULT_NO_SPACE);
     for (unsigned round = 0; round < 8; round++, laws_sleep(w, 40000)) {
         for (uint64_t ino = FS_ROOT_INO + 1; ino <= FS_ROOT_INO + 8; ino++)
             REQUIRE(w, laws_overwrite(w, ino, 0, FILE_BYTES) == 0);
@@ -54,9 +54,9 @@ static void damage_beside_a_replaced_copy_is_recorded(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "020", 3, MIB);
     struct laws_machine *m = story_machine(w, 2);
-    story_strike(w, 2, "has a read-only store");
+    story_strike(w, 2, FAULT_STORE_READ_ONLY);
     story_write(w, MIB / 2);
-    for (unsigned i = 0; m->bad_sectors < 10; i++, laws_inject_named(w, m, "has bad sectors")) REQUIRE(w, i < 100);
+    for (unsigned i = 0; m->bad_sectors < 10; i++, laws_inject_lasting(w, m, FAULT_BAD_SECTORS)) REQUIRE(w, i < 100);
     laws_sleep(w, 20000);
     laws_each_file(f, w) REQUIRE(w, laws_copy_on(f, m)->state != COPY_DAMAGED || sim_is_destroyed(m->server, f->range));
     story_end(w);

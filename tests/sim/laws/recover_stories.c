@@ -15,7 +15,7 @@ static void recovery_continues_an_outdated_member(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "001", 3, MIB);
     unsigned earlier = w->nfiles;
-    story_strike(w, 3, "is cut off");
+    story_strike(w, 3, FAULT_CUT_OFF);
     story_write(w, MIB);
     for (unsigned id = 1; id <= 2; id++) laws_switch_off(w, story_machine(w, id));
     laws_end_faults(w, UINT64_MAX);
@@ -46,7 +46,7 @@ static void recovery_goes_back_to_a_complete_state(uint64_t seed)
 static void recovery_continues_the_log_of_a_witness(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "01w", 2, 2 * MIB);
-    story_strike(w, 2, "is cut off");
+    story_strike(w, 2, FAULT_CUT_OFF);
     story_write(w, 2 * FILE_BYTES);
     laws_switch_off(w, story_machine(w, 1));
     laws_end_faults(w, UINT64_MAX);
@@ -62,7 +62,7 @@ static void recovery_reports_a_full_disk(uint64_t seed)
     struct laws_machine *m = story_machine(w, 3);
     story_elect(w, 1);
     story_remove_reserve(w, 3);
-    story_strike(w, 3, "has its system disk filled by another program");
+    story_strike(w, 3, FAULT_NO_SPACE);
     while (!log_blocked(node_log(m->server->node))) {
         laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")});
         laws_sleep(w, LAWS_TICK_MS);
@@ -107,7 +107,7 @@ static void recovery_prefers_the_survivor_that_has_its_disk(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "110", 2, LAWS_WRITTEN_MAX);
     story_elect(w, 3);
-    story_strike(w, 1, "has a dead store");
+    story_strike(w, 1, FAULT_STORE_DEAD);
     laws_sleep(w, 30000);
     const struct band_members survivors = {.n = 2, .ids = {1, 2}};
     laws_recover_from(w, survivors);

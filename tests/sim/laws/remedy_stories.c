@@ -102,7 +102,7 @@ static void remedy_for_a_partition(uint64_t seed)
 static void remedy_for_a_lossy_link(uint64_t seed)
 {
     struct laws *w = three_members(seed, 3);
-    story_strike(w, 1, "loses packets");
+    story_strike(w, 1, FAULT_PACKET_LOSS);
     advises(w, PROBLEM_LINK_LOSSY, "replace the cable");
     laws_end_faults(w, UINT64_MAX);
     ends_ok(w);
@@ -113,7 +113,7 @@ static void remedy_for_an_empty_member(uint64_t seed)
     struct laws *w = three_members(seed, 3);
     sim_limit_machine(w->cluster->net, 2, 256 * KIB, 256 * KIB);
     sim_slow_way(w->cluster->net, 2, 0, 100 * NS_PER_MS);
-    REQUIRE(w, laws_inject_named(w, story_machine(w, 3), "gets an empty disk"));
+    REQUIRE(w, laws_inject_lasting(w, story_machine(w, 3), FAULT_EMPTY_DISK));
     advises(w, PROBLEM_NODE_UNFORMED, "Wait");
     advises(w, PROBLEM_NODE_REBUILDING, "Wait");
     advises(w, PROBLEM_NODE_CATCHING_UP, "Wait");

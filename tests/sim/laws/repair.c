@@ -83,9 +83,9 @@ static bool names_link(const struct problems *list, uint64_t id)
 static bool names_as_fullest(const struct problems *list, uint64_t id)
 {
     const struct problem *p = problems_find(list, PROBLEM_CLUSTER_FULL, 0);
-    const char *ids = p ? strstr(p->text, "(fullest: node ") : NULL;
-    check(id < 10);
-    return ids && memchr(ids, (int)('0' + id), strcspn(ids, ")"));
+    for (unsigned i = 0; p && i < p->fullest.n; i++)
+        if (p->fullest.ids[i] == id) return true;
+    return false;
 }
 
 static bool names_space(struct laws *w, const struct problems *list, uint64_t id)

@@ -28,9 +28,9 @@ static bool advises(struct laws *w, enum problem_code code, const char *words)
 }
 
 /* Some faults need a store and some need none, and some draw a victim that does not apply. */
-static void inject_somewhere(struct laws *w, const char *fault, uint64_t seed)
+static void inject_somewhere(struct laws *w, enum laws_fault_code fault, uint64_t seed)
 {
-    for (unsigned i = 0; !laws_inject_named(w, &w->machines[(seed + i) % 2], fault); i++) REQUIRE(w, i < 40);
+    for (unsigned i = 0; !laws_inject_lasting(w, &w->machines[(seed + i) % 2], fault); i++) REQUIRE(w, i < 40);
 }
 
 static void restart_both_ways(struct laws *w)
@@ -44,9 +44,9 @@ static void restart_both_ways(struct laws *w)
 static void every_fault_outlasts_restarts(uint64_t seed)
 {
     static const char *const layouts[] = {"10w", "101", "1001"};
-    for (unsigned i = 0; laws_fault_name(i); i++) {
-        struct laws *w = story_begin(seed, layouts[(seed + i) % 3], KV_COPIES_AUTO, 3 * MIB / 2);
-        inject_somewhere(w, laws_fault_name(i), seed);
+    for (enum laws_fault_code fault = 0; fault < FAULT_CODES; fault++) {
+        struct laws *w = story_begin(seed, layouts[(seed + fault) % 3], KV_COPIES_AUTO, 3 * MIB / 2);
+        inject_somewhere(w, fault, seed);
         laws_scrub(w);
         laws_sleep(w, 70000); /* A silent member is out by then. */
         bool has_faulty_disk = reported(w, PROBLEM_DISK_FAULTY), has_absent_node = reported(w, PROBLEM_NODE_DOWN);
@@ -90,7 +90,7 @@ static void disk_errors_stay_the_same_event(uint64_t seed)
 {
     for (unsigned victim = 0; victim < 2; victim++) {
         struct laws *w = story_begin(seed, "10w", 2, 2 * MIB);
-        inject_somewhere(w, "has corrupt blocks", victim);
+        inject_somewhere(w, FAULT_CORRUPT_BLOCKS, victim);
         node_scrub(w->machines[victim].server->node, 0);
         laws_sleep(w, 20000);
         uint64_t event = reported(w, PROBLEM_DISK_ERRORS);
@@ -105,7 +105,7 @@ static void worn_store_stays_failed_until_it_is_accepted(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "20w", 2, LAWS_WRITTEN_MAX - MIB);
     struct laws_machine *m = story_machine(w, 1);
-    for (unsigned i = 0; m->bad_sectors < 36 && i < 100; i++) laws_inject_named(w, m, "has bad sectors");
+    for (unsigned i = 0; m->bad_sectors < 36 && i < 100; i++) laws_inject_lasting(w, m, FAULT_BAD_SECTORS);
     node_scrub(m->server->node, 0);
     laws_sleep(w, 30000);
     REQUIRE(w, reported(w, PROBLEM_DISK_FAULTY));
@@ -126,7 +126,7 @@ static void worn_store_stays_failed_until_it_is_accepted(uint64_t seed)
 static void restarts_do_not_postpone_a_repair(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", 2, MIB);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     REQUIRE(w, laws_copies(w)->short_bytes);
     for (unsigned i = 0; i < 4; i++) {
         laws_restart_together(w);
@@ -135,7 +135,7 @@ static void restarts_do_not_postpone_a_repair(uint64_t seed)
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 2);
     laws_end_faults(w, UINT64_MAX);
     laws_sleep(w, LAWS_NOTICE_MS);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     laws_restart_together(w);
     laws_sleep(w, 20000);
     REQUIRE(w, kv_copies_member(laws_copies(w), 3)->state == KV_MEMBER_IN);
@@ -161,7 +161,7 @@ static void members_boot_before_their_disks(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "11w", 2, 2 * MIB);
     for (unsigned id = 1; id <= 2; id++)
-        REQUIRE(w, laws_inject_named(w, story_machine(w, id), "has a store unmounted"));
+        REQUIRE(w, laws_inject_lasting(w, story_machine(w, id), FAULT_STORE_UNMOUNTED));
     laws_restart_together(w);
     laws_sleep(w, 25000);
     REQUIRE(w, advises(w, PROBLEM_NODE_CATCHING_UP, "Bring back or replace the faulty disks"));
@@ -187,7 +187,7 @@ static void full_member_does_not_miss_deleted_data(uint64_t seed)
     struct laws *w = story_begin(seed, "000", 1, 2 * MIB);
     story_elect(w, 1);
     for (unsigned id = 1; id <= 2; id++) story_cut_link(w, id, 3); /* so that its bands stay */
-    story_strike(w, 3, "has its system disk filled by another program");
+    story_strike(w, 3, FAULT_NO_SPACE);
     sim_disk_break(story_machine(w, 3)->server->disk, 1u << DISK_RENAME, -ENOSPC); /* so that no checkpoint succeeds */
     story_write(w, MIB);
     for (unsigned i = w->nfiles; i-- > 0;)
@@ -221,8 +221,8 @@ static struct laws *fill_a_keeper(uint64_t seed)
     story_cut_link(w, 1, 3);
     REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_MEMBER_DRAIN, .ino = 3, .flags = 1}) == 0);
     laws_sleep(w, 2000);
-    story_strike(w, 1, "is switched off");
-    story_strike(w, 3, "has its system disk filled by another program");
+    story_strike(w, 1, FAULT_SWITCHED_OFF);
+    story_strike(w, 3, FAULT_NO_SPACE);
     sim_disk_break(story_machine(w, 3)->server->disk, 1u << DISK_RENAME, -ENOSPC);
     for (unsigned i = 0; !log_blocked(node_log(story_machine(w, 3)->server->node)); i++, laws_sleep(w, 50))
         REQUIRE(w, i < 400 && laws_call(w, (struct kv_op){.code = KV_SESSION_KEEP}) == 0);
@@ -268,11 +268,11 @@ static void full_keeper_retracts_live_data_that_it_has_lost(uint64_t seed)
 static void full_voter_that_stops_writes_is_reported(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00w", 2, MIB);
-    REQUIRE(w, laws_inject_named(w, story_machine(w, 3), "has its system disk filled by another program"));
+    REQUIRE(w, laws_inject_lasting(w, story_machine(w, 3), FAULT_NO_SPACE));
     w->faults[w->nfaults - 1].ends_at = UINT64_MAX - 1;
     laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, !reported(w, PROBLEM_CLUSTER_FULL));
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     for (unsigned i = 0; i < 2; i++) {
         REQUIRE(w, laws_write(w, FILE_BYTES) != 0);
         REQUIRE(w, reported(w, PROBLEM_CLUSTER_FULL) && advises(w, PROBLEM_CLUSTER_FULL, "Free space"));
@@ -295,7 +295,7 @@ static void rebuilt_member_counts_the_present_members(uint64_t seed)
     laws_require_success(w, (struct change_intent){CHANGE_ADD, .node = laws_id(sixth)});
     story_elect(w, 2);
     story_write(w, MIB);
-    REQUIRE(w, laws_inject_named(w, m, "gets an empty disk"));
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_EMPTY_DISK));
     sim_slow_way(w->cluster->net, 1, 0, 700 * NS_PER_MS); /* It derives its first target before the checkpoint. */
     while (!m->server->node->data->surplus.target) laws_sleep(w, 1);
     REQUIRE(w, m->server->node->data->surplus.target == 5);
@@ -335,7 +335,7 @@ static void disk_removal_without_its_file_outlasts_restarts(uint64_t seed)
 static void absent_member_has_no_new_data_to_move(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00000", 4, 0);
-    for (unsigned id = 4; id <= 5; id++) story_strike(w, id, "is switched off");
+    for (unsigned id = 4; id <= 5; id++) story_strike(w, id, FAULT_SWITCHED_OFF);
     laws_sleep(w, 70000);
     story_write(w, 2 * MIB);
     laws_sleep(w, LAWS_NOTICE_MS);
@@ -352,7 +352,7 @@ static void blocked_member_is_no_copy_after_restarts(uint64_t seed)
     struct laws *w = story_begin(seed, "111", 3, MIB);
     story_elect(w, 1);
     story_remove_reserve(w, 3);
-    story_strike(w, 3, "has its inodes taken by another program");
+    story_strike(w, 3, FAULT_NO_INODES);
     while (!laws_lacks_next_segment(story_machine(w, 3))) {
         REQUIRE(w, w->written < LAWS_WRITTEN_MAX - MIB && laws_write(w, FILE_BYTES / 4) == 0);
         laws_sleep(w, 500);
@@ -379,7 +379,7 @@ static void rebuilt_member_uses_its_stores_at_once(uint64_t seed)
     struct sim_disk **stores = m->server->stores->disks;
     story_elect(w, 2);
     uint64_t before = sim_disk_used(stores[0]) + sim_disk_used(stores[1]);
-    REQUIRE(w, laws_inject_named(w, m, "gets an empty disk"));
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_EMPTY_DISK));
     while (!data__view(m->server->node->data).applied) laws_sleep(w, 1);
     story_write(w, 3 * MIB);
     laws_sleep(w, 300);
@@ -396,7 +396,7 @@ static void cancelled_drain_is_no_effect_of_a_restart(uint64_t seed)
     story_require_two_copies(w, 33);
     REQUIRE(w, laws_call(w, kv_op_member_drain(3, true)) == 0);
     laws_sleep(w, 20000);
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     REQUIRE(w, story_machine(w, 3)->draining);
     laws_sleep(w, 50000);
     REQUIRE(w, !story_machine(w, 3)->draining);
@@ -412,7 +412,7 @@ static void member_counts_the_bands_that_return_to_it(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "011", 2, 4 * MIB);
     story_elect(w, 3);
-    REQUIRE(w, laws_inject_named(w, story_machine(w, 2), "has a dead store"));
+    REQUIRE(w, laws_inject_lasting(w, story_machine(w, 2), FAULT_STORE_DEAD));
     laws_switch_off(w, story_machine(w, 1));
     laws_sleep(w, LAWS_NOTICE_MS);
     laws_end_faults(w, UINT64_MAX);
@@ -428,7 +428,7 @@ static void member_counts_the_bands_that_return_to_it(uint64_t seed)
 /* Member 2 has replaced everything that its faulty store had. Later it is to copy a file that the others have lost. */
 static void nobody_waits_for_a_store_that_has_been_emptied(uint64_t seed)
 {
-    static const char *const faults[] = {"has a read-only store", "has a store unmounted"};
+    static const enum laws_fault_code faults[] = {FAULT_STORE_READ_ONLY, FAULT_STORE_UNMOUNTED};
     for (unsigned i = 0; i < sizeof faults / sizeof *faults; i++) {
         struct laws *w = story_begin(seed, "020", 3, MIB);
         story_strike(w, 2, faults[i]);
@@ -463,7 +463,7 @@ static void store_that_no_checkpoint_describes_is_awaited(uint64_t seed)
     struct laws *w = story_begin(seed, "011", 1, 0);
     struct laws_machine *m = story_machine(w, 2);
     story_elect(w, 3);
-    story_strike(w, 2, "has a store unmounted");
+    story_strike(w, 2, FAULT_STORE_UNMOUNTED);
     story_write(w, 4 * MIB);
     laws_sleep(w, 10000);
     laws_end_faults(w, UINT64_MAX);
@@ -471,7 +471,7 @@ static void store_that_no_checkpoint_describes_is_awaited(uint64_t seed)
     for (unsigned i = 0; i < 30; i++, laws_sleep(w, 100)) m->server->node->health.least_share = 0;
     story_set_copies(w, 2);
     laws_sleep(w, 20000);
-    REQUIRE(w, laws_inject_named(w, m, "has a store unmounted"));
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_STORE_UNMOUNTED));
     laws_switch_off(w, story_machine(w, 1));
     laws_switch_off(w, m);
     laws_switch_on(w, m);

@@ -7,16 +7,16 @@
 #define MEMORY      (UINT64_C(64) * MIB)
 
 struct kind {
-    const char *fault; /* NULL for memory, of which the other laws assume that it suffices */
+    enum laws_fault_code fault; /* unused for memory, of which the other laws assume that it suffices */
     enum problem_code code;
     const char *words; /* in the text of the problem */
 };
 
 static const struct kind kinds[LAWS_SHORTAGES] = {
-    [LAWS_SHORT_OF_BYTES] = {"has its system disk filled by another program", PROBLEM_DISK_FULL, "disk space"},
-    [LAWS_SHORT_OF_INODES] = {"has its inodes taken by another program", PROBLEM_DISK_FULL, "inodes"},
-    [LAWS_SHORT_OF_QUOTA] = {"has a quota on its system disk", PROBLEM_DISK_FULL, "refuses writes"},
-    [LAWS_SHORT_OF_MEMORY] = {NULL, PROBLEM_MEMORY_FULL, "memory"},
+    [LAWS_SHORT_OF_BYTES] = {FAULT_NO_SPACE, PROBLEM_DISK_FULL, "disk space"},
+    [LAWS_SHORT_OF_INODES] = {FAULT_NO_INODES, PROBLEM_DISK_FULL, "inodes"},
+    [LAWS_SHORT_OF_QUOTA] = {FAULT_QUOTA, PROBLEM_DISK_FULL, "refuses writes"},
+    [LAWS_SHORT_OF_MEMORY] = {.code = PROBLEM_MEMORY_FULL, .words = "memory"},
 };
 
 static unsigned refusing_trials[LAWS_SHORTAGES];
@@ -35,8 +35,8 @@ static void exhaust(struct laws *w, const struct kind *kind)
     laws_each_machine(m, w)
     {
         if (!m->member) continue;
-        if (kind->fault)
-            check(laws_inject_named(w, m, kind->fault));
+        if (kind != &kinds[LAWS_SHORT_OF_MEMORY])
+            check(laws_inject_lasting(w, m, kind->fault));
         else
             take_memory(m->server);
     }
@@ -69,7 +69,7 @@ static bool probe(struct laws *w)
 static bool names_shortage(struct laws *w, const struct kind *kind)
 {
     bool named = says_writes_fail(w), everywhere = true, somewhere = false;
-    if (!kind->fault) return named && laws_reports(w, kind->code, 0, kind->words);
+    if (kind == &kinds[LAWS_SHORT_OF_MEMORY]) return named && laws_reports(w, kind->code, 0, kind->words);
     laws_each_machine(m, w)
     {
         if (!m->member || (m->first_quota_refusal && !laws_has_met_quota(m))) continue;

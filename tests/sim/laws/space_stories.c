@@ -7,8 +7,6 @@
 #include "kv/space/place.h"
 #include "raft/log/store_change.h"
 
-#define FILLED "has its system disk filled by another program"
-
 static struct sim_disk *disk_of(struct laws *w, unsigned id) { return story_machine(w, id)->server->disk; }
 
 static struct log *log_of(struct laws *w, unsigned id) { return node_log(story_machine(w, id)->server->node); }
@@ -52,7 +50,7 @@ static struct laws *begin_with_full_disks(uint64_t seed)
 {
     static const char *const layouts[] = {"0", "000", "00w", "111", "11w"};
     struct laws *w = story_begin(seed, layouts[seed % 5], KV_COPIES_AUTO, MIB);
-    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_named(w, m, FILLED));
+    laws_each_machine(m, w) REQUIRE(w, !m->member || laws_inject_lasting(w, m, FAULT_NO_SPACE));
     laws_sleep(w, LAWS_NOTICE_MS);
     for (unsigned n = 0; laws_write(w, FILE_BYTES) != -ENOSPC; n++) REQUIRE(w, n < 6);
     return w;
@@ -82,9 +80,9 @@ static void used_up_logs_still_refuse_and_read(uint64_t seed)
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
     story_elect(w, 1);
     story_ignore_full_followers(w, 1);
-    story_strike(w, 3, FILLED);
+    story_strike(w, 3, FAULT_NO_SPACE);
     use_up_log(w, 3);
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     REQUIRE(w, log_blocked(log_of(w, 3)));
     for (unsigned n = 0; n < 30; n++, laws_sleep(w, 2000)) REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
     REQUIRE(w, laws_read(w, w->files) == 0);
@@ -113,7 +111,7 @@ static void lost_refusal_keeps_the_order_of_changes(uint64_t seed)
     struct kv_call put = {
         .op = {.code = KV_PUT, .name = get.name, .data = get.name}, .done = note_status, .arg = &put_status};
     struct kv_call delete = {.op = {.code = KV_DELETE, .name = get.name}, .done = note_status, .arg = &delete_status};
-    story_strike(w, 1, FILLED);
+    story_strike(w, 1, FAULT_NO_SPACE);
     REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
     kv_call(w->client, &put);
     kv_call(w->client, &delete);
@@ -133,10 +131,11 @@ static void lost_refusal_keeps_the_order_of_changes(uint64_t seed)
 static void one_short_member_costs_no_snapshot(uint64_t seed)
 {
     static const struct {
-        const char *fault, *words, *remedy;
-    } rows[] = {{FILLED, "other programs", "Free space"},
-                {"has its inodes taken by another program", "inodes", "df -i"},
-                {"has a quota on its system disk", "refuses writes", "quota"}};
+        enum laws_fault_code fault;
+        const char *words, *remedy;
+    } rows[] = {{FAULT_NO_SPACE, "other programs", "Free space"},
+                {FAULT_NO_INODES, "inodes", "df -i"},
+                {FAULT_QUOTA, "refuses writes", "quota"}};
     for (unsigned i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct laws *w = story_begin(seed, seed % 2 ? "000" : "00w", KV_COPIES_AUTO, 2 * MIB);
         laws_schedule_snapshots(w);
@@ -290,7 +289,7 @@ static void stalled_transfer_keeps_no_deleted_files(uint64_t seed)
     laws_sleep(w, LAWS_NOTICE_MS);
     story_elect(w, 1);
     shrink(w, 1, 100 * LAWS_SEGMENT);
-    story_strike(w, 2, "gets a smaller, empty disk");
+    story_strike(w, 2, FAULT_SMALLER_DISK);
     laws_sleep(w, 70000);
     unsigned kept = w->nfiles;
     story_write(w, 16 * LAWS_SEGMENT);
@@ -309,7 +308,7 @@ static void freed_member_catches_up_at_once(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
     story_elect(w, 1);
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     story_write(w, 2 * MIB);
     story_leave_free(w, 2, LAWS_SEGMENT);
     story_machine(w, 2)->small = true;
@@ -329,8 +328,8 @@ static void write_does_not_wait_for_a_log_that_cannot_empty(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "10w", 2, 3 * MIB);
     delete_every_other_file(w);
-    story_strike(w, 2, "is switched off");
-    story_strike(w, 3, FILLED);
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
+    story_strike(w, 3, FAULT_NO_SPACE);
     uint64_t begun_at = laws_now(w);
     REQUIRE(w, sim_disk_room(disk_of(w, 1)) > MIB && laws_write(w, FILE_BYTES) == -ENOSPC);
     REQUIRE(w, laws_now(w) - begun_at < 5000);
@@ -345,7 +344,7 @@ static void full_witness_costs_no_snapshot(uint64_t seed)
     laws_schedule_snapshots(w);
     laws_sleep(w, 11000);
     delete_every_other_file(w);
-    story_strike(w, 2, FILLED);
+    story_strike(w, 2, FAULT_NO_SPACE);
     for (unsigned i = 0; i < 6; i++) REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
     REQUIRE(w, !laws_expired_snapshots(w) && status_at_least(w->view.leader->snapshot_bytes, MIB / 2));
     laws_end_faults(w, UINT64_MAX);
@@ -371,7 +370,7 @@ static void member_without_memory_is_not_a_reserve(uint64_t seed)
     s->memory_overhead = s->memory_limit - s->memory_limit / 6 + MIB;
     laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, laws_write(w, FILE_BYTES) == 0 && health_survives(&w->facts) == 0);
-    story_strike(w, 1, "is switched off");
+    story_strike(w, 1, FAULT_SWITCHED_OFF);
     REQUIRE(w, laws_write(w, FILE_BYTES) == -ENOSPC);
     laws_end_faults(w, UINT64_MAX);
     laws_check_recovery(w);
@@ -386,7 +385,7 @@ static void cut_link_and_full_voter_are_an_outage(uint64_t seed)
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
     story_elect(w, 1);
     story_ignore_full_followers(w, 1);
-    story_strike(w, 2, FILLED);
+    story_strike(w, 2, FAULT_NO_SPACE);
     use_up_log(w, 2);
     story_cut_link(w, 1, 3);
     REQUIRE(w, laws_write(w, FILE_BYTES) == -ETIMEDOUT);
@@ -460,7 +459,7 @@ static void stuck_repair_names_the_lack_of_space(uint64_t seed)
     for (; w->written < 3 * MIB; laws_sleep(w, 100)) story_write(w, FILE_BYTES);
     REQUIRE(w, sim_disk_used(disk_of(w, 3)) + sim_disk_room(disk_of(w, 3)) < w->written);
     laws_sleep(w, LAWS_NOTICE_MS);
-    story_strike(w, 4, "is switched off");
+    story_strike(w, 4, FAULT_SWITCHED_OFF);
     story_set_copies(w, KV_COPIES_ALL);
     laws_sleep(w, 90000);
     REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space (fullest: node 3)"));
@@ -478,7 +477,7 @@ static void member_without_a_store_lacks_space_and_has_not_stalled(uint64_t seed
     story_write(w, MIB + 3 * FILE_BYTES);
     laws_switch_on(w, story_machine(w, 2)); /* It fetches even the newest files into its store. */
     laws_sleep(w, 500);
-    REQUIRE(w, laws_inject_named(w, story_machine(w, 2), "has a dead store"));
+    REQUIRE(w, laws_inject_lasting(w, story_machine(w, 2), FAULT_STORE_DEAD));
     story_write(w, FILE_BYTES);
     for (unsigned i = 0; i < 90; i++, laws_sleep(w, 1000)) REQUIRE(w, !laws_reports(w, PROBLEM_FETCH_STALLED, 2, ""));
     REQUIRE(w, laws_reports(w, PROBLEM_REPAIR_STUCK, 0, "too little free space (fullest: node 2)"));
@@ -493,7 +492,7 @@ static void scrub_needs_no_checkpoint_for_absent_data(uint64_t seed)
     struct laws *w = story_begin(seed, "000", KV_COPIES_ALL, MIB);
     story_elect(w, 1);
     story_remove_reserve(w, 3);
-    story_strike(w, 3, FILLED);
+    story_strike(w, 3, FAULT_NO_SPACE);
     story_write(w, 4 * FILE_BYTES);
     laws_sleep(w, LAWS_NOTICE_MS);
     REQUIRE(w, laws_copy_on(&w->files[w->nfiles - 1], story_machine(w, 3))->state == COPY_ABSENT);
@@ -511,7 +510,7 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
     story_elect(w, 1);
     story_remove_reserve(w, 3);
     story_ignore_full_followers(w, 1);
-    story_strike(w, 3, FILLED);
+    story_strike(w, 3, FAULT_NO_SPACE);
     use_up_log(w, 3);
     for (unsigned i = 0; i < 14; i++)
         REQUIRE(w, laws_write(w, FILE_BYTES / 2) == 0); /* more than its spares can take later */
@@ -546,7 +545,7 @@ static void leaving_leader_refuses_nothing_for_lack_of_reports(uint64_t seed)
     struct laws *w = story_begin(seed, "000", 2, 0);
     const struct sim_server *leader = story_machine(w, 1)->server;
     story_elect(w, 1);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     laws_sleep(w, 70000);
     REQUIRE(w, kv_copies_member(laws_copies(w), 3)->state == KV_MEMBER_OUT);
     laws_end_faults(w, UINT64_MAX);
@@ -577,7 +576,7 @@ static void higher_minimum_applies_at_once(uint64_t seed)
     story_write(w, 2 * FILE_BYTES);
     laws_sleep(w, LAWS_NOTICE_MS);
     struct laws_machine *holder = machine_with(w, w->files, true), *other = machine_with(w, w->files, false);
-    story_strike(w, laws_id(holder), "is switched off");
+    story_strike(w, laws_id(holder), FAULT_SWITCHED_OFF);
     story_write(w, 12 * LAWS_SEGMENT);
     laws_sleep(w, 5050 - laws_now(w) % 1000); /* The nodes' ticks have just passed. */
     REQUIRE(w, log_first(log_of(w, laws_id(other))) > w->files->range.index);
@@ -600,7 +599,7 @@ static void witness_drops_its_copy_after_a_removal(uint64_t seed)
     struct laws_machine *leader = story_machine(w, 1), *witness = story_machine(w, 4);
     story_elect(w, 1);
     sim_disk_capacity(witness->server->disk, 3 * LAWS_WRITTEN_MAX);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     story_write(w, MIB);
     laws_sleep(w, 5000 - laws_now(w) % 1000);
     REQUIRE(w, laws_copy_on(w->files, witness)->state == COPY_INTACT);
@@ -620,7 +619,7 @@ static void member_with_a_worn_store_is_full(uint64_t seed)
     struct laws *w = story_begin(seed, "100w", 3, LAWS_WRITTEN_MAX - MIB);
     struct laws_machine *m = story_machine(w, 1);
     struct sim_disk *store = m->server->stores->disks[0];
-    for (unsigned i = 0; m->bad_sectors < 24 && i < 100; i++) laws_inject_named(w, m, "has bad sectors");
+    for (unsigned i = 0; m->bad_sectors < 24 && i < 100; i++) laws_inject_lasting(w, m, FAULT_BAD_SECTORS);
     story_leave_free(w, 1, 3 * LAWS_SEGMENT);
     m->small = w->may_be_full = true;
     uint64_t used = sim_disk_used(store);
@@ -642,7 +641,7 @@ static void full_member_leads_if_it_connects_the_others(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", 1, 3 * MIB);
     story_elect(w, 3);
-    story_strike(w, 2, FILLED);
+    story_strike(w, 2, FAULT_NO_SPACE);
     story_cut_link(w, 1, 3);
     laws_sleep(w, 30000);
     unsigned remote = 0;
@@ -667,9 +666,9 @@ static void full_member_without_its_store_is_catching_up(uint64_t seed)
     struct laws *w = story_begin(seed, "01w", 2, 3 * MIB);
     story_elect(w, 1);
     story_require_two_copies(w, 600);
-    story_strike(w, 2, "has a store unmounted");
+    story_strike(w, 2, FAULT_STORE_UNMOUNTED);
     REQUIRE(w, laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "lacks"));
-    story_strike(w, 2, "has its system disk filled by another program");
+    story_strike(w, 2, FAULT_NO_SPACE);
     REQUIRE(w, shortage_is_full(safety_member(&w->view, 2)->status));
     REQUIRE(w, laws_reports(w, PROBLEM_NODE_CATCHING_UP, 2, "lacks"));
     laws_end_faults(w, UINT64_MAX);

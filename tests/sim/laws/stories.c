@@ -11,7 +11,7 @@ static void returning_member_keeps_the_last_copy(uint64_t seed)
     laws_sleep(w, 1000);
     laws_switch_off(w, &w->machines[1]);
     story_write(w, 3 * MIB);
-    story_strike(w, 1, "is switched off");
+    story_strike(w, 1, FAULT_SWITCHED_OFF);
     REQUIRE(w, laws_intact_copies(w, w->files) == 0);
     laws_switch_on(w, &w->machines[1]);
     laws_sleep(w, 20000);
@@ -23,14 +23,14 @@ static void returning_member_keeps_the_last_copy(uint64_t seed)
 static void surplus_copy_is_a_source(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00000", 5, MIB);
-    story_strike(w, 2, "is cut off");
+    story_strike(w, 2, FAULT_CUT_OFF);
     story_set_copies(w, 1);
     laws_sleep(w, 20000);
     REQUIRE(w, laws_intact_copies(w, w->files) == 1);
     laws_each_machine(m, w)
     {
         if (laws_serves(m) && laws_copy_on(w->files, m)->state == COPY_INTACT)
-            story_strike(w, laws_id(m), "is switched off");
+            story_strike(w, laws_id(m), FAULT_SWITCHED_OFF);
     }
     story_set_copies(w, 2);
     REQUIRE(w, laws_intact_copies(w, w->files) == 0);
@@ -43,7 +43,7 @@ static void surplus_copy_is_a_source(uint64_t seed)
 static void smaller_disk_is_not_counted(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "0000", 2, LAWS_WRITTEN_MAX);
-    story_strike(w, 4, "gets a smaller, empty disk");
+    story_strike(w, 4, FAULT_SMALLER_DISK);
     story_end(w);
 }
 
@@ -51,10 +51,10 @@ static void smaller_disk_is_not_counted(uint64_t seed)
 static void scrub_covers_moving_data(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", 2, LAWS_WRITTEN_MAX);
-    story_strike(w, 1, "is switched off");
+    story_strike(w, 1, FAULT_SWITCHED_OFF);
     story_set_copies(w, 3);
     laws_sleep(w, 20000);
-    story_strike(w, 3, "has corrupt blocks");
+    story_strike(w, 3, FAULT_CORRUPT_BLOCKS);
     laws_scrub(w);
     laws_sleep(w, 20000);
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 2);
@@ -64,14 +64,14 @@ static void scrub_covers_moving_data(uint64_t seed)
 static void corrupt_copy_is_read_elsewhere(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00w", 2, 2 * MIB);
-    story_strike(w, (unsigned)sim_leader(w->cluster) + 1, "has corrupt blocks");
+    story_strike(w, (unsigned)sim_leader(w->cluster) + 1, FAULT_CORRUPT_BLOCKS);
     story_end(w);
 }
 
 static void dead_store_is_repaired_elsewhere(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "0001", 3, 3 * MIB);
-    story_strike(w, 4, "has a dead store");
+    story_strike(w, 4, FAULT_STORE_DEAD);
     story_end(w);
 }
 
@@ -79,9 +79,9 @@ static void dead_store_is_repaired_elsewhere(uint64_t seed)
 static void member_without_its_store_is_a_witness(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "11w", 2, MIB / 4);
-    story_strike(w, 2, "has a store unmounted");
+    story_strike(w, 2, FAULT_STORE_UNMOUNTED);
     story_write(w, 3 * MIB);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     story_write(w, 3 * MIB);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
@@ -90,8 +90,8 @@ static void member_without_its_store_is_a_witness(uint64_t seed)
 static void repair_leaves_space_for_writes(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "11w", 2, 3 * MIB);
-    story_strike(w, 2, "has a dead store");
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 2, FAULT_STORE_DEAD);
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     story_write(w, 3 * MIB);
     story_end(w);
 }
@@ -102,7 +102,7 @@ static void removal_waits_for_a_backlog(uint64_t seed, const char *layout)
     struct laws *w = story_begin(seed, layout, KV_COPIES_ALL, 0);
     struct laws_machine *slow = &w->machines[sim_leader(w->cluster) == 0], *leaver = &w->machines[strlen(layout) - 1];
     if (sim_leader(w->cluster) == (int)leaver->server->at) leaver--;
-    REQUIRE(w, laws_inject_named(w, slow, "has a slow link"));
+    REQUIRE(w, laws_inject_lasting(w, slow, FAULT_SLOW_LINK));
     story_write(w, MIB / 2);
     laws_sleep(w, 10);
     laws_census(w);
@@ -161,7 +161,7 @@ static void repair_goes_around_a_cut_link(uint64_t seed)
     const struct kv_member_copies *seen = kv_copies_member(laws_copies(w), laws_id(beyond));
     REQUIRE(w, !seen->reachable && seen->last_copy_bytes);
     laws_sleep(w, 90000);
-    story_strike(w, laws_id(beyond), "is switched off");
+    story_strike(w, laws_id(beyond), FAULT_SWITCHED_OFF);
     laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f));
     sim_heal(w->cluster->net);
     story_end(w);
@@ -224,9 +224,9 @@ static void full_member_that_lacks_data_is_no_outage(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "010", KV_COPIES_ALL, 3 * MIB);
     story_elect(w, 1);
-    story_strike(w, 2, "has a store unmounted");
+    story_strike(w, 2, FAULT_STORE_UNMOUNTED);
     story_leave_free(w, 2, 4 * LAWS_SEGMENT);
-    story_strike(w, 3, "is switched off");
+    story_strike(w, 3, FAULT_SWITCHED_OFF);
     const struct status *full = safety_member(&w->view, 2)->status;
     REQUIRE(w, status_nonzero(full->disk_full) && status_nonzero(full->snapshot_lacks_bytes));
     REQUIRE(w, laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str("none")}) == -ENOENT);
@@ -244,7 +244,7 @@ static unsigned copies_after_full_drains(uint64_t seed, uint32_t min)
     for (unsigned id = 2; id <= 3; id++) REQUIRE(w, laws_call(w, kv_op_member_drain(id, true)) == 0);
     laws_sleep(w, 20000);
     REQUIRE(w, laws_intact_copies(w, w->files) == 3);
-    for (unsigned id = 2; id <= 3; id++) story_strike(w, id, "has its system disk filled by another program");
+    for (unsigned id = 2; id <= 3; id++) story_strike(w, id, FAULT_NO_SPACE);
     unsigned copies = laws_intact_copies(w, w->files);
     laws_free(w);
     return copies;
@@ -267,10 +267,10 @@ static struct laws *rebuild_beside_a_failure(uint64_t seed, uint64_t bytes)
     }
     story_write(w, 6 * MIB);
     laws_sleep(w, 20000);
-    REQUIRE(w, laws_inject_named(w, story_machine(w, 1), "gets an empty disk"));
+    REQUIRE(w, laws_inject_lasting(w, story_machine(w, 1), FAULT_EMPTY_DISK));
     sim_disk_capacity(story_machine(w, 1)->server->disk, bytes);
     story_machine(w, 1)->small = w->may_be_full = true;
-    story_strike(w, 2, "is switched off");
+    story_strike(w, 2, FAULT_SWITCHED_OFF);
     laws_sleep(w, 100000);
     REQUIRE(w, story_machine(w, 1)->server->lost && laws_reports(w, PROBLEM_DATA_UNREACHABLE, 0, ""));
     return w;

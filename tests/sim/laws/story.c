@@ -45,9 +45,9 @@ struct laws *story_begin(uint64_t seed, const char *layout, uint32_t copies, uin
     return w;
 }
 
-void story_strike(struct laws *w, unsigned id, const char *fault)
+void story_strike(struct laws *w, unsigned id, enum laws_fault_code fault)
 {
-    REQUIRE(w, laws_inject_named(w, &w->machines[id - 1], fault));
+    REQUIRE(w, laws_inject_lasting(w, &w->machines[id - 1], fault));
     laws_sleep(w, LAWS_NOTICE_MS + 4000);
 }
 

@@ -50,7 +50,7 @@ void story_ignore_full_followers(struct laws *w, unsigned id);
 /* Flips a bit in the middle of the member's copy, even if it is the last one. */
 void story_corrupt(struct laws *w, struct laws_machine *m, const struct laws_file *f);
 /* Injects a lasting fault, and waits until the cluster has noticed it. */
-void story_strike(struct laws *w, unsigned id, const char *fault);
+void story_strike(struct laws *w, unsigned id, enum laws_fault_code fault);
 /* Checks the repair and all reads, and frees the run. */
 void story_end(struct laws *w);
 
