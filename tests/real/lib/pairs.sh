@@ -39,5 +39,5 @@ use_fixture_sites() {
     echo 0123456789abcdef0123456789abcdef >/etc/machine-id
     cd $SITES || exit
     # shellcheck disable=SC2317 # The trap calls it.
-    halt_all() { for name in vault home; do halt "$SITES/$name" || true; done 2>/dev/null; }
+    halt_all() { for file in "$SITES"/*/machine; do halt "${file%/*}" || true; done 2>/dev/null; }
 }

@@ -4,7 +4,8 @@ foreach name : ['node', 'dir', 'signals', 'moves', 'overwritten', 'inotify', 're
     suite: 'unit', timeout: 300)
 endforeach
 test('mount-ledger', executable('test_mount_ledger', 'test_mount_ledger.c', dependencies: [mount_dep, io_dep, cmocka]),
-  args: files('../../fixtures/mount-ledger-1', '../../fixtures/mount-ledger-2', '../../fixtures/mount-ledger-4'),
+  args: files('../../fixtures/mount-ledger-1', '../../fixtures/mount-ledger-2', '../../fixtures/mount-ledger-4',
+    '../../fixtures/mount-ledger-5'),
   suite: 'unit')
 foreach name : ['files', 'coherence', 'faults', 'links', 'nameless', 'mapped']
   test('mount-' + name, executable('test_mount_' + name, 'test_mount_' + name + '.c', link_whole: standin, dependencies: [mount_dep, cmocka]),
