@@ -43,6 +43,12 @@ def counters():
     return json.loads(Path("out/_counters").read_bytes())
 
 
+def failpoint(who, step):
+    """Returns the environment in which that process creates the file `stopped` and dies. See step_point.c."""
+    suffix = ":hold" if who == "scribe" else ""
+    return dict(os.environ, QFS_MR_STOP=f"{who}:{step}:{Path('stopped').absolute()}{suffix}")
+
+
 class JobCase(unittest.TestCase):
     def setUp(self):
         os.chdir(tempfile.mkdtemp(dir=os.environ["WORK"]))

@@ -14,7 +14,7 @@ from pathlib import Path
 from unittest import mock
 
 from deadlines import scaled
-from mr_case import QFS, JobCase, counters, parts, script, write
+from mr_case import JobCase, QFS, counters, failpoint, parts, script, write
 
 JOIN = "--app=join", "--with", "other"
 CSV = "--input-format=csv", "--header"
@@ -416,7 +416,7 @@ class Crashes(JoinCase):
         Path("stopped").unlink(missing_ok=True)
         done = subprocess.run([os.environ["FAILPOINTS"], "mr", "run", "--input=in", "--output=out", "--workers=1",
                                "--worker-timeout=1", "--task-records=2", "--reducers=2", *options],
-                              env=dict(os.environ, QFS_MR_STOP=f"{who}:{step}:{Path('stopped').absolute()}"),
+                              env=failpoint(who, step),
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=scaled(120))
         self.assertTrue(Path("stopped").exists())
         return done.returncode

@@ -12,7 +12,7 @@ import unittest
 from pathlib import Path
 
 from deadlines import scaled
-from mr_case import JobCase, counters, parts, write
+from mr_case import JobCase, counters, failpoint, parts, write
 
 CSV = "--input-format=csv", "--header"
 SUM = "--map=identity", "--reduce=sum", "--columns=key,n", *CSV
@@ -77,7 +77,7 @@ class Account(JobCase):
             options = self.prepare(job, 2 * seed)
             done = subprocess.run([os.environ["FAILPOINTS"], "mr", "run", "--input=in", "--output=out", "--workers=1",
                                    "--worker-timeout=1", "--reducers=2", *options],
-                                  env=dict(os.environ, QFS_MR_STOP=f"{who}:{step}:{Path('stopped').absolute()}"),
+                                  env=failpoint(who, step),
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=scaled(120))
             self.assertTrue(Path("stopped").exists())
             self.assertEqual(done.returncode, 0 if who == "worker" else -signal.SIGKILL, done.stdout)
