@@ -7,6 +7,7 @@ import io
 import json
 import os
 import re
+import socket
 import sys
 import tempfile
 import unittest
@@ -53,6 +54,15 @@ class Cases(unittest.TestCase):
         self.assertRegex(text, r"## the end of \S+/log/n1.log\n(.*\n)*.*leader of term 1")
         self.assertRegex(text, r"load:\n.*load average \d")
         self.assertTrue(text.endswith("\n0 passed, 1 failed, 0 skipped\n"), text)
+
+    def test_a_failure_sends_nothing_to_a_recorded_port_of_the_host(self):
+        server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        server.setblocking(False)
+        self.run_case(self.case('record() { mkdir "$1"; printf "quorumfs cluster 1\\n1 $2\\n" >"$1/cluster"; }\n'
+                                f'for dir in "$D" unpacked; do record $dir 127.0.0.1:{server.getsockname()[1]}; done\n'
+                                'record own unix:n1.sock\nfalse'))
+        self.assertRaises(BlockingIOError, server.accept)
+        self.assertEqual(re.findall(r"## the status of \S+/(\w+)", self.verdict()), ["own"])
 
     def test_a_late_case_shows_what_it_waited_for(self):
         # The node starts before the case's time does.

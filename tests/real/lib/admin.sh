@@ -5,7 +5,8 @@
 isolate() {
     [ -n "${ISOLATED:-}" ] || ISOLATED=1 exec unshare --mount "$@" "$0"
     mount -t tmpfs -o mode=755 none /run
-    case " $* " in *" --net "*) ip link set lo up ;; esac
+    # shellcheck disable=SC2034 # lib.sh uses it.
+    case " $* " in *" --net "*) ip link set lo up; has_own_network=true ;; esac
 }
 
 # shadow DIR... keeps all later changes to these directories in memory, visible only to this case.

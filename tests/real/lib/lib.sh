@@ -55,11 +55,15 @@ kill_for_good() {
     kill -9 "$1"
 }
 
+# owns_addresses DIR is false if the directory records a TCP port, as a fixture may, and the case shares the host's network.
+has_own_network=false
+owns_addresses() { $has_own_network || ! grep -Eqs ':[0-9]+$' "$1/cluster" "$1/machine"; }
+
 # explain prints the failed command, the status of the clusters and the newest logs, while the daemons still run.
 explain() {
     local cluster file patient=(timeout --signal KILL 10)
     [ -z "${failure:-}" ] || echo "FAILED: $failure"
-    if [ "$C" != "$D" ] || [ -e "$D/cluster" ]; then
+    if [ "$C" != "$D" ] || { [ -e "$D/cluster" ] && owns_addresses "$D"; }; then
         echo "## the status of $C"
         "${patient[@]}" "$QFS" status -C "$C" --timeout 2s
         "${patient[@]}" "$QFS" status -C "$C" --timeout 2s --json | tr -s ' \n' ' '
@@ -67,6 +71,7 @@ explain() {
     fi
     unmount_all '^fuse'         # A mount without a quorum would block find.
     for cluster in $("${patient[@]}" find "$WORK" -maxdepth 3 -type f \( -name machine -o -name cluster \) -printf '%h\n' | sort -u | head -4); do
+        owns_addresses "$cluster" || continue
         [ "$cluster" -ef "$C" ] || { echo "## the status of $cluster"; "${patient[@]}" "$QFS" status -C "$cluster" --timeout 2s; }
     done
     "${patient[@]}" find "$WORK" "$D" -maxdepth 4 -type f -size +0 \( -path '*/log/*' -o -name '*.log' \) -printf '%T@ %p\n' 2>/dev/null |

@@ -9,6 +9,7 @@ if [ -z "${QFS_ISOLATED:-}" ]; then
 fi
 unset QUORUMFS_IDENTITY QUORUMFS_CLUSTER
 ip link set lo up
+has_own_network=true
 mount -t tmpfs tmpfs /run
 mkdir -p "$D/log"
 cd "$WORK" || exit

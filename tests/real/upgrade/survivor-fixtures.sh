@@ -12,11 +12,9 @@ gives() {
     listing tree | grep -a '^[0-9a-f]\{64\}' >sums
     grep -a '^[0-9a-f]\{64\}' "$1" | diff - sums
 }
-# After a failure, `explain` would ask for the status at the addresses that a fixture records.
 unpack() {
     mkdir "$1"
     tar -xJf "$TOP/tests/fixtures/$1.tar.xz" -C "$1"
-    find "$1" -type f \( -name machine -o -name cluster \) -delete
 }
 
 for fixture in "$TOP"/tests/fixtures/0.*.tar.xz; do

@@ -4,6 +4,10 @@
 # What the program of an older version has written is taken over: one node has a checkpoint of what the others replay, and all
 # come to the same state.
 . "$TOP/tests/real/lib/lib.sh"
+# A node also dials the sockets that its log records.
+for recorded in /tmp/fx/w/c /tmp/tls/fx/c /tmp/fx/c /var/tmp/fx/c; do
+    [ ! -e $recorded ] || skip "the fixtures record sockets in $recorded, which does not belong to this case"
+done
 list="1=$(addr 1),2=$(addr 2),3=$(addr 3)"
 C=$(addr 1),$(addr 2),$(addr 3)
 mkdir -p "$D" "$M"
