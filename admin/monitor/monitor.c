@@ -74,6 +74,13 @@ static void poll_names(struct timer *timer)
     finish_survey(m);
 }
 
+/* The server has no authentication. */
+static void forget_file_names(struct cluster_facts *f)
+{
+    for (struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
+        for (size_t i = 0; i < n->status.connected_mounts.n; i++) n->status.connected_mounts.v[i].kept_paths = NULL;
+}
+
 /* Each name is awaited only once, so a slow directory service delays only the survey that first meets it. */
 static void survey_done(void *arg, const struct cluster_facts *facts)
 {
@@ -81,6 +88,7 @@ static void survey_done(void *arg, const struct cluster_facts *facts)
     uint64_t asked = account_names_asked();
     facts_free(&m->last.facts);
     m->last.facts = *facts;
+    forget_file_names(&m->last.facts);
     m->last.started_ms = m->survey_started_ms;
     m->survey = NULL;
     find_problems(m);

@@ -1,7 +1,7 @@
 /* problem.h - a list of the problems that problems.def declares, and its forms as text and JSON.
  *
  * A problem is identified by its code and its subject. Its texts can change while it lasts. They are valid UTF-8
- * without control characters, and they contain no file names, because the HTTP server shows them. */
+ * without control characters, and those that the HTTP server shows contain no file names. */
 #ifndef QFS_MONITOR_PROBLEM_H
 #define QFS_MONITOR_PROBLEM_H
 

@@ -239,11 +239,14 @@ static void check_kept_pages(struct problems *list, const struct status_mount *m
     struct buf files = {0};
     uint64_t named = 1;
     if (mount->kept_files == 0) return;
-    for (const char *c = mount->kept_paths; *c; c++) {
+    for (const char *c = mount->kept_paths; c && *c; c++) {
         named += *c == '\t';
         put_bytes(&files, *c == '\t' ? slice_str(", ") : slice_of(c, 1));
     }
-    if (mount->kept_files > named) buf_printf(&files, " and %" PRIu64 " more", mount->kept_files - named);
+    if (!mount->kept_paths)
+        put_bytes(&files, slice_str(counted(mount->kept_files, "file", "files").text));
+    else if (mount->kept_files > named)
+        buf_printf(&files, " and %" PRIu64 " more", mount->kept_files - named);
     put_u8(&files, 0);
     PROBLEM_ADD(list, PAGES_KEPT, .kind = "mount", .name = mount->name, .amount = sized(mount->kept_bytes).text,
                 .detail = (const char *)files.p);
