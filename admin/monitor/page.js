@@ -189,8 +189,8 @@ function drawHealth({ health, problems, warnings = [], findings = [], slow = [],
     Object.assign(byId("health"), { textContent: health, className: `badge ${health}` });
   }
   document.querySelector("main").classList.toggle("stale", health === "disconnected");
-  setList("problems", problems);
-  setList("warnings", warnings);
+  setList("problems", problems.map(withCommands));
+  setList("warnings", warnings.map(withCommands));
   setList("remedies", findings.map(f => [`${f.code} (${f.subject}): `, ...withCommands(f.remedy)]));
   setList("slow", slow);
 }
