@@ -282,16 +282,28 @@ int options_check_verb(const struct parsed_line *parsed, const char *verb)
     return 0;
 }
 
-/* A surplus operand is often a size or a directory that lacks its option. */
+/* A surplus operand is often a size or a required directory that lacks its option. */
+static bool may_be_meant(const struct parsed_line *parsed, const struct option_row *row, const char *word)
+{
+    if (row->kind == OPTION_NOTE || parsed->given[row - parsed->line->options]) return false;
+    if (!option_applies(row, parsed->verb_name)) return false;
+    if (strcmp(option_name(row).spelling, "--dir") == 0) return row->required;
+    return strcmp(option_name(row).spelling, "--size") == 0 && word[0] >= '0' && word[0] <= '9';
+}
+
 static int refuse_operand(const struct parsed_line *parsed)
 {
     const struct command_line *line = parsed->line;
     const char *word = parsed->operands[line->operands];
-    const char *meant = word[0] >= '0' && word[0] <= '9' ? "--size" : line->operands ? "" : "--dir";
-    for (const struct option_row *row = line->options; row->name; row++)
-        if (row->kind != OPTION_NOTE && strcmp(option_name(row).spelling, meant) == 0 && !options_given(parsed, meant))
-            return usage_error(line->name, "unexpected argument '%s'; did you mean '%s %s'?", word, meant, word);
-    return usage_error(line->name, "unexpected argument '%s'", word);
+    const struct option_row *row = line->options;
+    while (row->name && !may_be_meant(parsed, row, word)) row++;
+    if (!row->name) return usage_error(line->name, "unexpected argument '%s'", word);
+    struct buf quoted = {0};
+    text_shell_quote(&quoted, word);
+    int code = usage_error(line->name, "unexpected argument '%s'; did you mean `%s %.*s`?", word,
+                           option_name(row).spelling, (int)quoted.n, quoted.p);
+    buf_free(&quoted);
+    return code;
 }
 
 int options_parse(const struct command_line *line, int argc, char **argv, void *args, struct parsed_line *out)

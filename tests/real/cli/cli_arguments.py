@@ -177,11 +177,14 @@ class Arguments(unittest.TestCase):
         for line, meant in (("stauts", "status"), ("help snapshots", "snapshot"), ("snap", "snapshot"),
                             ("snapshot craete", "create"), ("status --jsno", "--json"), ("mr stats j", "status"),
                             ("help mr rnu", "run"), ("kv pt a b", "put"), ("kv get k --timout 1", "--timeout"),
-                            ("kv set a b", "put"), ("snapshot rm a", "delete"), ("up qfs", "--dir qfs"),
-                            ("quota set root 10G", "--size 10G"), ("volume create v 1G", "--size 1G"),
+                            ("kv set a b", "put"), ("snapshot rm a", "delete"),
                             ("--verison", "--version"), ("mount -o ro,writebak {c} m", "writeback")):
             self.check_refused(line, 2, f"did you mean '{meant}'?")
-        for line in "frobnicate", "x", "cp", "status --bogus", "a" * 5000:
+        for line, meant in (("up qfs", "--dir qfs"), ("up 2024-qfs", "--dir 2024-qfs"), ("down a;b", "--dir 'a;b'"),
+                            ("quota set root 10G", "--size 10G"), ("volume create v 1G", "--size 1G")):
+            self.check_refused(line, 2, f"did you mean `{meant}`?")
+        for line in ("frobnicate", "x", "cp", "status --bogus", "a" * 5000, "init host1", "leave host3", "scrub start",
+                     "volume delete v 2024"):
             self.assertNotIn("did you mean", run(line).stderr)
 
     def test_every_client_takes_the_common_options(self):
