@@ -286,7 +286,7 @@ int options_check_verb(const struct parsed_line *parsed, const char *verb)
 static bool may_be_meant(const struct parsed_line *parsed, const struct option_row *row, const char *word)
 {
     if (row->kind == OPTION_NOTE || parsed->given[row - parsed->line->options]) return false;
-    if (!option_applies(row, parsed->verb_name)) return false;
+    if (!option_applies(row, parsed->line->verbs ? parsed->verb_name : parsed->operands[0])) return false;
     if (strcmp(option_name(row).spelling, "--dir") == 0) return row->required;
     return strcmp(option_name(row).spelling, "--size") == 0 && word[0] >= '0' && word[0] <= '9';
 }
