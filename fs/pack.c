@@ -145,7 +145,8 @@ bool fs_pack_data(fs_compress_fn *compress, struct slice plain, struct buf *stor
     for (uint32_t i = 0, at = 0; i < fs_pack_blocks(&pack); at += stored_of(&pack, i++))
         if (stored_of(&pack, i) == plain_of(&pack, i))
             memcpy(stored->p + at, plain.p + (size_t)i * FS_PACK_BLOCK, plain_of(&pack, i));
-    pack.tag = crc32c(0, stored->p, stored->n);
+    /* A CRC would be equal for all records that end in their own CRC. */
+    pack.tag = (uint32_t)hash64(0, stored->p, stored->n);
     put_head(table->p, &pack);
     return true;
 }

@@ -102,6 +102,22 @@ static void data_that_gains_little_stays_plain(void **state)
     assert_null(pack_of(slice_of(bytes, sizeof bytes)).sizes);
 }
 
+/* The record is incompressible, so it is stored as it is. All such records of one length have the same CRC. */
+static void records_that_end_in_their_crc_get_different_tags(void **state)
+{
+    static uint8_t bytes[2 * BLOCK];
+    uint32_t tags[2];
+    uint8_t *record = bytes + BLOCK;
+    const size_t length = fill(record, BLOCK, LINE).n - sizeof(uint32_t);
+    for (unsigned i = 0; i < 2; i++) {
+        record[0]++;
+        store_u32(record + length, crc32c(0, record, length));
+        tags[i] = pack_of(slice_of(bytes, sizeof bytes)).tag;
+        assert_memory_equal(stored.p + stored.n - BLOCK, record, BLOCK);
+    }
+    assert_int_not_equal(tags[0], tags[1]);
+}
+
 static void a_wrong_table_is_refused(void **state)
 {
     struct fs_pack pack = pack_of(half_random(BLOCK + 100));
@@ -260,6 +276,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(data_that_gains_little_stays_plain),
+        TEST(records_that_end_in_their_crc_get_different_tags),
         TEST(a_wrong_table_is_refused),
         TEST(parts_of_one_block_have_different_fingerprints),
         TEST(only_a_clone_shares_a_run),
