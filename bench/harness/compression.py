@@ -24,7 +24,7 @@ from .system import Failure, Settings, System, run
 
 FILE_MIB = 64
 PAGE = 4096
-RANDOM_READS = 500
+RANDOM_READS = 2000
 SYSTEMS = {"old-init": "Older", "init": "Off", "init-lz4": "On", "old-init-writeback": "Write-back, older",
            "init-writeback": "Write-back, off", "init-writeback-lz4": "Write-back, on", "moosefs": "MooseFS"}
 FILES = {"logs": "var/log/dpkg.log", "source": "usr/include/**/*.h", "binaries": "usr/bin/*"}
