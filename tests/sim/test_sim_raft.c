@@ -336,10 +336,21 @@ static void write_while_applying(uint64_t seed)
 
 struct asked {
     struct node_read read;
+    struct sim_cluster *c;
+    unsigned server;
+    uint64_t commit; /* when the read began */
     bool done;
 };
 
-static void read_done(struct node_read *r, int err, bool lease) { ((struct asked *)r->arg)->done = err == 0; }
+static void read_done(struct node_read *r, int err, bool lease)
+{
+    struct asked *a = r->arg;
+    struct node_status st;
+    a->done = err == 0;
+    if (err) return;
+    sim_status(a->c, a->server, &st);
+    if (st.raft.applied < a->commit) sim_fail(a->c, "a read does not see an entry that was committed before it began");
+}
 
 /* A leader always has something left to apply, and new reads keep coming: each gets its turn when what it waits for is there. */
 static void read_while_applying(uint64_t seed)
@@ -357,7 +368,8 @@ static void read_while_applying(uint64_t seed)
             if (st.raft.applied + BEHIND > st.raft.last) offer(c, l, (unsigned)(st.raft.applied + BEHIND - st.raft.last));
             sim_sleep(c, 5);
         }
-        asked[i].read = (struct node_read){.done = read_done, .arg = &asked[i]};
+        sim_status(c, l, &st);
+        asked[i] = (struct asked){.read = {.done = read_done, .arg = &asked[i]}, .c = c, .server = l, .commit = st.raft.commit};
         node_read(c->servers[l].node, &asked[i].read);
         if (i >= 20 && !asked[i - 20].done) sim_fail(c, "read %u has waited for 1.6 s, the backlog is 0.6 s", i - 20);
     }
