@@ -6,7 +6,6 @@
 #include "raft/node/node_priv.h"
 #include "sim/codec.h"
 #include "tests/sim/standby/tree.h"
-#include "sim/codec.h"
 
 #define TICK_NS     NS_PER_MS
 #define WAIT_MAX_NS (1800 * NS_PER_S)
