@@ -298,12 +298,8 @@ static int refuse_operand(const struct parsed_line *parsed)
     const struct option_row *row = line->options;
     while (row->name && !may_be_meant(parsed, row, word)) row++;
     if (!row->name) return usage_error(line->name, "unexpected argument '%s'", word);
-    struct buf quoted = {0};
-    text_shell_quote(&quoted, word);
-    int code = usage_error(line->name, "unexpected argument '%s'; did you mean `%s %.*s`?", word,
-                           option_name(row).spelling, (int)quoted.n, quoted.p);
-    buf_free(&quoted);
-    return code;
+    return usage_error(line->name, "unexpected argument '%s'; did you mean `%s %s`?", word, option_name(row).spelling,
+                       text_word(word).text);
 }
 
 int options_parse(const struct command_line *line, int argc, char **argv, void *args, struct parsed_line *out)
