@@ -210,9 +210,11 @@ static void check_member(struct problems *list, const struct cluster_facts *f, c
     if (status_nonzero(n->status.memory_low)) PROBLEM_ADD(list, MEMORY_LOW, .node = n);
     space_member_problems(list, f, n);
     if (has_stalled(f, n) && !space_holds_back(n)) PROBLEM_ADD(list, FETCH_STALLED, .node = n);
-    if (status_nonzero(n->status.lost_parts))
-        PROBLEM_ADD(list, DATA_LOST, .node = n, .remedy = remedy_for_loss(f), .advice = standby_with_copy(f),
-                    .grade = n->status.lost_parts.value);
+    if (status_nonzero(n->status.lost_parts)) {
+        struct problem_case lost = {.node = n, .grade = n->status.lost_parts.value};
+        remedy_for_lost_parts(f, &lost);
+        problems_add(list, PROBLEM_DATA_LOST, &lost);
+    }
     if (status_nonzero(n->status.scrub_last_unrepaired))
         PROBLEM_ADD(list, SCRUB_UNREPAIRED, .node = n, .grade = n->status.scrub_last_unrepaired.value);
     if (certificate_expires(n)) PROBLEM_ADD(list, CERTIFICATE_EXPIRING, .node = n, .remedy = remedy_for_certificate(f));

@@ -127,6 +127,16 @@ enum problem_remedy remedy_for_loss(const struct cluster_facts *f)
     return standby_with_copy(f) ? REMEDY_COPY_FROM_STANDBY : REMEDY_LIST_DAMAGED;
 }
 
+void remedy_for_lost_parts(const struct cluster_facts *f, struct problem_case *c)
+{
+    if (remedy_needs_recovery(f) && !remedy_lacks_member(f) && !has_faulty_disk(f)) {
+        advise_recovery(f, c);
+    } else {
+        c->remedy = remedy_for_loss(f);
+        c->advice = standby_with_copy(f);
+    }
+}
+
 enum problem_remedy remedy_for_copies(const struct cluster_facts *f, enum kv_stuck stuck)
 {
     if (remedy_lacks_member(f)) return REMEDY_START_OTHERS;

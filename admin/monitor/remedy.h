@@ -14,6 +14,7 @@ bool remedy_has_full_voter(const struct cluster_facts *f);
 
 /* These set the remedy and the advice of a case. The last two need its node. */
 void remedy_for_quorum(const struct cluster_facts *f, struct problem_case *c);
+void remedy_for_lost_parts(const struct cluster_facts *f, struct problem_case *c);
 void remedy_for_silence(const struct cluster_facts *f, const struct problem_reader *reader, struct problem_case *c);
 void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *c);
 

@@ -98,6 +98,33 @@ static void test_a_faulty_disk_explains_a_lack_of_space(void **state)
     }
 }
 
+static int lone_damaged_node(void *arg, const char *addr, struct buf *out)
+{
+    buf_printf(out, "id 1\ncluster ab\nmember.1 voter sound a:1\nlost_parts 1\n%s\n", (const char *)arg);
+    return 0;
+}
+
+/* A scrub would wait for a leader that cannot be elected. */
+static void test_lost_data_without_a_quorum_needs_recovery(void **state)
+{
+    static char *const status_and_remedy[][2] = {
+        {"role leader\nstanding voter\nleader 1", "scrub --list-damaged"},
+        {"role follower\nstanding fenced\nleader 0", "recover --from-survivor DATA_DIR --address ADDRESS"},
+    };
+    for (size_t i = 0; i < sizeof status_and_remedy / sizeof *status_and_remedy; i++) {
+        struct cluster cluster = {.n = 1, .members = {{.id = 1, .addr = "a:1"}}};
+        struct cluster_facts f;
+        facts_collect(&(struct facts_source){.status = lone_damaged_node, .arg = status_and_remedy[i][0]}, &cluster,
+                      &f);
+        struct problems list = health_check(&f);
+        const struct problem *p = problems_find(&list, PROBLEM_DATA_LOST, 1);
+        assert_non_null(p);
+        assert_non_null(strstr(p->remedy, status_and_remedy[i][1]));
+        problems_free(&list);
+        facts_free(&f);
+    }
+}
+
 static void test_counted_limits_warn_at_nine_tenths(void **state)
 {
     static const char *const below_and_at[][2] = {
@@ -484,6 +511,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_health_rules),
         cmocka_unit_test(test_a_faulty_disk_explains_a_lack_of_space),
+        cmocka_unit_test(test_lost_data_without_a_quorum_needs_recovery),
         cmocka_unit_test(test_counted_limits_warn_at_nine_tenths),
         cmocka_unit_test(test_omitted_clients_are_reported),
         cmocka_unit_test(test_many_members_and_stores_give_a_clearable_warning),
