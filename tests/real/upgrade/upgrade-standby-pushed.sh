@@ -19,6 +19,10 @@ arrives() {
 
 for name in home vault; do site $name init; done
 push
+# A new standby ends its sessions, and a mount of 0.6.0 learns that only when a call fails.
+copy home home
+on vault down
+on vault up
 arrives
 for name in home vault; do
     on $name down
