@@ -2,6 +2,7 @@
 #define RIG_INDEX_MAX 1200u
 #include "raft/log/drop.h"
 #include "raft/log/grouping.h"
+#include "raft/log/salvage.h"
 #include "raft/log/store_change.h"
 #include "sim/store.h"
 #include "log_rig.h"
@@ -721,7 +722,7 @@ static void test_only_a_dead_disk_may_regain_its_data(void **state)
 {
     struct fixture f;
     set_up(&f, 44, "a");
-    fill(&f, 500);
+    fill(&f, 800);
     damage_pages(&f, 16, true);
     f.r->strict = false;
     rig_check_refs(f.r);
@@ -1138,6 +1139,12 @@ static void test_discarded_entries_do_not_return(void **state)
     }
 }
 
+static int note_newest(void *newest, const struct log_salvaged *part)
+{
+    *(uint64_t *)newest = max_u64(*(uint64_t *)newest, part->index);
+    return 0;
+}
+
 /* The segments with the discarded entries still exist for a while after the marker has been rewritten. */
 static void test_discarded_entries_do_not_return_after_a_power_cut(void **state)
 {
@@ -1157,10 +1164,11 @@ static void test_discarded_entries_do_not_return_after_a_power_cut(void **state)
         receive_snapshot(&f);
         assert_state(&f, 0, FAILED);
 
-        uint64_t used = sim_disk_used(f.disk[0]);
+        uint64_t newest = 0;
         sim_store_touch(&f.place[0], LOG_STORE_NEW);
         while (!r->log->stores.dirs->active) assert_true(rig_step(r));
-        exposed += sim_disk_used(f.disk[0]) >= used;
+        assert_int_equal(log_salvage(sim_disk_door(f.disk[0]), note_newest, &newest), 0);
+        exposed += newest > SHARED;
         for (unsigned steps = variant / 2; steps; steps--) assert_true(rig_step(r));
         stop(&f, true);
         if (loses_data_directory) sim_disk_wipe(r->disk);
