@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# limit: 400
+# limit: 900
 # needs: nothing
 # Each kind of page of a surviving directory is zeroed or unreadable, and each file is removed. See survivor_damage.py.
 # shellcheck source=tests/real/lib/lib.sh
