@@ -467,10 +467,11 @@ static void walk_step(struct log *log)
     }
     free(r.v);
     if (sorted) chunk_sort(log, c, j, !s->store);
-    g->live_seen += bytes;
+    /* Each copy takes a row of an outline and perhaps of a trailer. The padding of their batch takes at most one more. */
+    g->live_seen += bytes + c->n * OUTLINE_ROW * (2u + raft__keeps_apart(log));
     if (looked < STEP_ITEMS && bytes < limit) g->phase = GC_SYNC;
-    /* A sole voter adds an outline, and perhaps a trailer, to both batches of the copies. */
-    uint64_t outlines = log->redundancy.on && g->live_seen && s->kind == PAGE_PAYLOAD ? 2u * (1u + raft__keeps_apart(log)) * PAGE_DATA : 0;
+    /* Those pages may be almost empty in the first and the last batch. */
+    uint64_t outlines = g->live_seen && s->kind == PAGE_PAYLOAD ? 2u * (1u + raft__keeps_apart(log)) * PAGE_DATA : 0;
     if (!g->moving && !raft__victim_worth(log, s, g->live_seen + outlines)) {
         s->keep = true;
         s->keep_live = s->live;

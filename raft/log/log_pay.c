@@ -8,7 +8,7 @@
  * If that happens in a store, the items are written again from memory, to another segment. */
 #include "raft/log/log_priv.h"
 
-#define OUTLINED_BYTES (256u * KIB) /* An outline would cost a smaller batch too much space. */
+#define ONE_PAGE_BYTES (PAGE_DATA - BATCH_HEAD) /* the space for records in a batch of one page */
 #define SYNC_BYTES (4u * MIB)
 #define STORE_SYNC_BYTES (28u * MIB) /* A sync takes a hard disk as long as writing 5 MiB. */
 #define STREAM_BYTES (1u * MIB)
@@ -139,17 +139,17 @@ static void item_place(struct log *log, struct pay_item *it, uint32_t seg, uint3
     it->at += len;
 }
 
+/* A batch without an outline has only one page, so a bad page never hides the records in another. */
 static bool deserves_outline(const struct log *log)
 {
-    uint64_t bytes = 0, rows = 0;
-    if (log->redundancy.on && room(log) > 3 * PAGE_DATA) return true;
-    if (room(log) < OUTLINED_BYTES) return false;
+    uint64_t bytes = 0;
+    if (room(log) <= 3 * PAGE_DATA) return false;
     list_for_each(l, &log->pay.queue) {
         const struct pay_item *it = container_of(l, struct pay_item, link);
-        bytes += it->data->n - it->at;
-        if (++rows == OUTLINE_ROWS) break;
+        bytes += RECORD_HEAD + it->data->n - it->at;
+        if (bytes > ONE_PAGE_BYTES) return true;
     }
-    return bytes >= OUTLINED_BYTES;
+    return log->redundancy.on;
 }
 
 /* Gathers items; returns the bytes of records. */
@@ -157,12 +157,13 @@ static uint64_t build(struct log *log, uint32_t first, bool outlined)
 {
     struct pay *p = &log->pay;
     struct seg *s = raft__seg_at(log, p->seg);
-    uint64_t left = room(log) - (outlined ? PAGE_DATA * (1u + raft__keeps_apart(log)) : 0), used = 0;
+    uint64_t left = outlined ? room(log) - PAGE_DATA * (1u + raft__keeps_apart(log)) : min_u64(room(log), ONE_PAGE_BYTES);
+    uint64_t used = 0;
     raft__batch_begin(&p->batch, first - p->page);
     while (!list_empty(&p->queue) && used < READ_BYTES_MAX && (!outlined || p->batch.records < OUTLINE_ROWS)) {
         struct pay_item *it = container_of(p->queue.next, struct pay_item, link);
         uint32_t rest = it->data->n - it->at;
-        if (left - used < RECORD_HEAD + min_u64(rest, PAGE_DATA)) break;
+        if (left - used < min_u64(RECORD_HEAD + rest, ONE_PAGE_BYTES)) break;
         uint32_t len = (uint32_t)min_u64(rest, left - used - RECORD_HEAD);
         struct record r = {.index = it->index, .kind = KIND_PIECE, .len = len, .off = it->off + it->at,
                            .total = it->off + it->data->n};

@@ -343,6 +343,34 @@ static void test_compaction_ends(void **state)
     }
 }
 
+/* With tiny pieces, the outlines take so much of a segment that it looks sparse. */
+static void test_compaction_ends_despite_outlines(void **state)
+{
+    for (unsigned sole = 0; sole < 2; sole++) {
+        struct rig *r = rig_new(42);
+        struct log_stats before, after;
+        r->no_kills = true;
+        r->cfg.segment_bytes = 256 * KIB;
+        r->cfg.trail_bytes = 1;
+        r->cfg.compact_live_percent = 90;
+        assert_int_equal(rig_open(r), 0);
+        log_set_redundant(r->log, sole);
+        for (int i = 0; i < 5; i++) {
+            for (int k = 0; k < 3000; k++) rig_append_version(r, r->term, 60, RAFT_COMMAND);
+            grow(r, 1);
+            checkpoint_now(r);
+        }
+        rig_run(r, 5 * NS_PER_S);
+        log_stats(r->log, &before);
+        rig_run(r, 5 * NS_PER_S);
+        log_stats(r->log, &after);
+        assert_true(before.moved_bytes > 0);
+        assert_int_equal(before.compactions, after.compactions);
+        rig_check_refs(r);
+        rig_free(r);
+    }
+}
+
 static unsigned damage_all(struct rig *r)
 {
     unsigned flipped = 0;
@@ -591,6 +619,7 @@ int main(void)
         cmocka_unit_test(test_space_follows_live), cmocka_unit_test(test_compaction_waits), cmocka_unit_test(test_rot_and_repair),
         cmocka_unit_test(test_recycled), cmocka_unit_test(test_mended_is_compacted),
         cmocka_unit_test(test_one_at_a_time),  cmocka_unit_test(test_compaction_ends),
+        cmocka_unit_test(test_compaction_ends_despite_outlines),
         cmocka_unit_test(test_failed_start),   cmocka_unit_test(test_stored_too_late),
         cmocka_unit_test(test_keep_only),
         cmocka_unit_test(test_spares_given_back),

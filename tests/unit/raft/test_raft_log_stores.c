@@ -796,6 +796,51 @@ static void test_a_scan_passes_damaged_headers(void **state)
     }
 }
 
+/* Moves entries of one size to the store, without a checkpoint that records their new places. */
+static void move_uncovered(struct fixture *f, uint32_t entry_bytes)
+{
+    set_up(f, 45, "");
+    for (uint32_t i = 0; i < min_u64(1000, 300 * KIB / entry_bytes); i++)
+        rig_append_version(f->r, f->r->term, entry_bytes, RAFT_COMMAND);
+    fill(f, 40);
+    restart(f, "a");
+    run_s(f, 3);
+}
+
+static const struct seg *oldest_in_store(const struct log *log)
+{
+    const struct seg *oldest = NULL;
+    for (uint32_t i = 0; i < log->nseg; i++)
+        if (log->seg[i] && log->seg[i]->store && (!oldest || log->seg[i]->no < oldest->no)) oldest = log->seg[i];
+    assert_non_null(oldest);
+    return oldest;
+}
+
+static void test_an_unreadable_page_of_a_small_batch_costs_only_its_data(void **state)
+{
+    static const uint32_t sizes[] = {100, 1500, ENTRY_BYTES};
+    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+        uint64_t lost = 0;
+        for (uint32_t page = 1, pages = 2; page < pages; page++) {
+            struct fixture f;
+            char name[DISK_NAME_MAX];
+            move_uncovered(&f, sizes[i]);
+            const struct seg *s = oldest_in_store(f.r->log);
+            pages = s->last_page + 1;
+            raft__seg_name(name, PAGE_PAYLOAD, s->no);
+            assert_true(sim_disk_unreadable(f.disk[0], name, page));
+            f.r->strict = false;
+            stop(&f, false);
+            start(&f, "a");
+            run_s(&f, 2);
+            assert_in_range(absent_bytes(&f), 0, PAGE_DATA);
+            lost += absent_bytes(&f);
+            tear_down(&f);
+        }
+        assert_true(lost > PAGE_DATA);
+    }
+}
+
 static void test_only_a_prompt_read_gives_up_on_a_slow_disk(void **state)
 {
     struct fixture f;
@@ -1410,6 +1455,7 @@ int main(void)
         cmocka_unit_test(test_only_a_dead_disk_may_regain_its_data),
         cmocka_unit_test(test_a_scan_passes_bad_sectors),
         cmocka_unit_test(test_a_scan_passes_damaged_headers),
+        cmocka_unit_test(test_an_unreadable_page_of_a_small_batch_costs_only_its_data),
         cmocka_unit_test(test_only_a_prompt_read_gives_up_on_a_slow_disk),
         cmocka_unit_test(test_fetched_data_does_not_fill_the_data_disk),
         cmocka_unit_test(test_a_node_without_its_stores_leaves_space_on_the_data_disk),
