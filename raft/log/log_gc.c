@@ -413,7 +413,7 @@ static uint64_t add_live(struct log *log, struct chunk *c, struct job *j, const 
         uint64_t from = max_u64(r->v[i].off, at), to = min_u64((uint64_t)r->v[i].off + r->v[i].len, end);
         if (from >= to) continue;
         chunk_add(log, c, j, p, (uint32_t)from, (uint32_t)(to - from));
-        bytes += RECORD_HEAD + to - from;
+        bytes += PIECE_OVERHEAD + to - from;
         at = to;
     }
     return bytes;
@@ -467,10 +467,9 @@ static void walk_step(struct log *log)
     }
     free(r.v);
     if (sorted) chunk_sort(log, c, j, !s->store);
-    /* Each copy takes a row of an outline and perhaps of a trailer. The padding of their batch takes at most one more. */
-    g->live_seen += bytes + c->n * OUTLINE_ROW * (2u + raft__keeps_apart(log));
+    g->live_seen += bytes;
     if (looked < STEP_ITEMS && bytes < limit) g->phase = GC_SYNC;
-    /* Those pages may be almost empty in the first and the last batch. */
+    /* The outline and any trailer may be almost empty in the first and the last batch of the copies. */
     uint64_t outlines = g->live_seen && s->kind == PAGE_PAYLOAD ? 2u * (1u + raft__keeps_apart(log)) * PAGE_DATA : 0;
     if (!g->moving && !raft__victim_worth(log, s, g->live_seen + outlines)) {
         s->keep = true;

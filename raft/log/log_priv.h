@@ -104,6 +104,8 @@ void raft__batch_seal_padded(struct batch *b, uint32_t padded, enum page_kind ki
 /* An outline is a batch of one page without records. It repeats the record headers of the PAYLOAD batch after it. */
 #define OUTLINE_ROW  16u
 #define OUTLINE_ROWS ((PAGE_DATA - BATCH_HEAD) / OUTLINE_ROW)
+/* A piece in a PAYLOAD segment takes a header, and at most a row each for the outline, the trailer and the batch's padding. */
+#define PIECE_OVERHEAD (RECORD_HEAD + 3u * OUTLINE_ROW)
 /* Writes the outline of a sealed batch into the last of its leading pages. */
 void raft__outline_put(struct batch *b, uint64_t number, uint32_t first, const struct batch_head *h);
 /* Appends a trailer, which repeats the outline. A run of bad blocks that takes both has also taken all data between them. */

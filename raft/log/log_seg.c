@@ -528,7 +528,7 @@ bool log_tight(const struct log *log)
 
 uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
 {
-    uint64_t total, avail, need = bytes + ranges * RECORD_HEAD;
+    uint64_t total, avail, need = bytes + ranges * PIECE_OVERHEAD;
     if (raft__data_space(log, &total, &avail)) return 0;
     avail -= min_u64(avail, raft__data_kept_free(log));
     avail += (log->nspares + 1) * log->cfg.segment_bytes;       /* and what is left of the segment that was begun */

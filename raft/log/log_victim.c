@@ -40,12 +40,13 @@ bool raft__victim_worth(const struct log *log, const struct seg *s, uint64_t byt
     return tier_of(log, s, bytes) != VICTIM_TIERS;
 }
 
-/* Estimates the space that the live bytes would take elsewhere. Each piece gets a record header, and dead pieces are
- * assumed to be as long as live ones. */
+/* Estimates the space that the live bytes would take elsewhere. Dead pieces are assumed to be as long as live
+ * ones. */
 static uint64_t cost_of(const struct seg *s)
 {
     uint64_t heads = s->npieces * RECORD_HEAD, all = (uint64_t)s->used * PAGE_DATA;
-    return s->live + (all > heads ? min_u64(heads, heads * s->live / (all - heads)) : heads);
+    uint64_t live_heads = all > heads ? min_u64(heads, heads * s->live / (all - heads)) : heads;
+    return s->live + live_heads * PIECE_OVERHEAD / RECORD_HEAD;
 }
 
 /* A corrupt range leaves the segment when it is repaired or deleted. */

@@ -346,17 +346,18 @@ static void test_compaction_ends(void **state)
 /* With tiny pieces, the outlines take so much of a segment that it looks sparse. */
 static void test_compaction_ends_despite_outlines(void **state)
 {
-    for (unsigned sole = 0; sole < 2; sole++) {
+    for (unsigned variant = 0; variant < 4; variant++) {
+        const bool sole = variant & 1, tiny = variant & 2;
         struct rig *r = rig_new(42);
         struct log_stats before, after;
         r->no_kills = true;
         r->cfg.segment_bytes = 256 * KIB;
         r->cfg.trail_bytes = 1;
-        r->cfg.compact_live_percent = 90;
+        r->cfg.compact_live_percent = 93;
         assert_int_equal(rig_open(r), 0);
         log_set_redundant(r->log, sole);
         for (int i = 0; i < 5; i++) {
-            for (int k = 0; k < 3000; k++) rig_append_version(r, r->term, 60, RAFT_COMMAND);
+            for (int k = 0; k < (tiny ? 3000 : 1000); k++) rig_append_version(r, r->term, tiny ? 60 : 1000, RAFT_COMMAND);
             grow(r, 1);
             checkpoint_now(r);
         }
@@ -365,6 +366,8 @@ static void test_compaction_ends_despite_outlines(void **state)
         rig_run(r, 5 * NS_PER_S);
         log_stats(r->log, &after);
         assert_true(before.moved_bytes > 0);
+        for (uint32_t i = 0; !tiny && !sole && i < r->log->nseg; i++) /* No segment was copied in vain. */
+            assert_false(r->log->seg[i] && r->log->seg[i]->kind == PAGE_PAYLOAD && r->log->seg[i]->keep);
         assert_int_equal(before.compactions, after.compactions);
         rig_check_refs(r);
         rig_free(r);
