@@ -511,9 +511,8 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
     story_remove_reserve(w, 3);
     story_ignore_full_followers(w, 1);
     story_strike(w, 3, FAULT_NO_SPACE);
+    sim_disk_break(disk_of(w, 3), 1u << DISK_WRITE, -ENOSPC); /* It cannot reuse the segments that it frees. */
     use_up_log(w, 3);
-    for (unsigned i = 0; i < 14; i++)
-        REQUIRE(w, laws_write(w, FILE_BYTES / 2) == 0); /* more than its spares can take later */
     story_set_copies(w, 2);
     laws_sleep(w, 20000);
     REQUIRE(w, laws_copy_on(w->files, story_machine(w, 3))->state == COPY_ABSENT);
@@ -521,6 +520,7 @@ static void full_member_admits_that_it_has_dropped_bands(uint64_t seed)
     REQUIRE(w, laws_write(w, 512) == 0);                            /* Law 7 judges the member again. */
     laws_sleep(w, 2000);
     REQUIRE(w, story_machine(w, 3)->was_incomplete);
+    sim_disk_break(disk_of(w, 3), 0, 0);
     laws_end_faults(w, UINT64_MAX);
     story_end(w);
 }
