@@ -398,7 +398,7 @@ static uint64_t trail_first(const struct log_ckpt *ck)
         first--;
     }
     if (ck->keep_from && !log_tight(log)) first = min_u64(first, max_u64(ck->keep_from, log->first));
-    return first;
+    return max_u64(first, log->gc.trim_to); /* An earlier checkpoint has released the segments before that. */
 }
 
 /* The segment to scan from: the oldest that holds an entry from `first` on, or the one that will; further back while it

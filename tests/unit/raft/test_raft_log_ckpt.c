@@ -374,6 +374,27 @@ static void test_compaction_ends_despite_outlines(void **state)
     }
 }
 
+/* The second checkpoint wants a longer trail, while the entries that the first has released still await their trimming. */
+static void test_a_trail_never_begins_earlier(void **state)
+{
+    struct rig *r = rig_new(43);
+    uint64_t scan_seg[2];
+    assert_int_equal(rig_open(r), 0);
+    grow(r, 25);
+    for (int i = 0; i < 2; i++) rig_append_version(r, r->term, 100, RAFT_COMMAND);
+    rig_settle(r);
+    for (unsigned i = 0; i < 2; i++) {
+        r->log->cfg.trail_bytes = i ? 100 * MIB : 1;
+        rig_apply_to(r, r->last - 1 + i);
+        assert_true(rig_ckpt_start(r));
+        for (rig_ckpt_commit(r); r->ckpt; assert_true(rig_step(r))) clock_disarm(r->log->clock, &r->log->gc.timer);
+        assert_true(!r->ckpt_failed && r->log->first < r->log->gc.trim_to);
+        scan_seg[i] = raft__image_newest(r->log)->scan_seg;
+    }
+    assert_true(scan_seg[1] >= scan_seg[0]);
+    rig_free(r);
+}
+
 static unsigned damage_all(struct rig *r)
 {
     unsigned flipped = 0;
@@ -622,6 +643,7 @@ int main(void)
         cmocka_unit_test(test_space_follows_live), cmocka_unit_test(test_compaction_waits), cmocka_unit_test(test_rot_and_repair),
         cmocka_unit_test(test_recycled), cmocka_unit_test(test_mended_is_compacted),
         cmocka_unit_test(test_one_at_a_time),  cmocka_unit_test(test_compaction_ends),
+        cmocka_unit_test(test_a_trail_never_begins_earlier),
         cmocka_unit_test(test_compaction_ends_despite_outlines),
         cmocka_unit_test(test_failed_start),   cmocka_unit_test(test_stored_too_late),
         cmocka_unit_test(test_keep_only),
