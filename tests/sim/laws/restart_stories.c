@@ -80,7 +80,9 @@ static void filled_disk_deletes_no_snapshot_after_restarts(uint64_t seed)
         story_write(w, FILE_BYTES);
         laws_sleep(w, 500);
     }
-    REQUIRE(w, laws_copy_on(&w->files[w->nfiles - 1], story_machine(w, 2))->state != COPY_INTACT);
+    uint64_t lacking = 0;
+    laws_each_file(f, w) lacking += laws_copy_on(f, story_machine(w, 2))->state == COPY_INTACT ? 0 : f->range.n;
+    REQUIRE(w, lacking >= MIB / 2);
     REQUIRE(w, !status_nonzero(w->view.leader->snapshots_expired));
     story_end(w);
 }
