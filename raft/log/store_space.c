@@ -99,6 +99,9 @@ void raft__store_account(struct store_dir *changed, int64_t bytes)
     for (struct store_dir *d = first_dir(changed->log); d < end_dir(changed->log); d++) {
         if (!d->store || d->probe.filesystem != changed->probe.filesystem) continue;
         d->probe.avail -= bytes > 0 ? min_u64(d->probe.avail, (uint64_t)bytes) : (uint64_t)bytes;
+        if (d->probe.inodes == UINT64_MAX) continue;
+        if (bytes > 0 && d->probe.inodes) d->probe.inodes--;
+        if (bytes < 0) d->probe.inodes++;
     }
 }
 

@@ -290,6 +290,24 @@ static void test_a_full_store_is_compacted(void **state)
     tear_down(&f);
 }
 
+/* All moves happen between two measurements of the store. */
+static void test_moves_leave_a_store_an_inode_for_compaction(void **state)
+{
+    struct fixture f;
+    struct log_space space;
+    set_up(&f, 4, "a");
+    sim_disk_capacity(f.disk[0], 4 * MIB);
+    uint64_t limit = sim_disk_files(f.disk[0]) + 4;
+    sim_disk_limit_files(f.disk[0], limit);
+    run_s(&f, 2);
+    fill(&f, 300);
+    log_space(f.r->log, &space);
+    assert_in_range(space.store_free, 0, 16 * KIB);
+    assert_int_equal(sim_disk_files(f.disk[0]), limit - 1);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
 /* ---- crashes ---- */
 
 /* Returns false if the move ended before the given step. */
@@ -833,8 +851,9 @@ static void test_an_unreadable_page_of_a_small_batch_costs_only_its_data(void **
             stop(&f, false);
             start(&f, "a");
             run_s(&f, 2);
-            assert_in_range(absent_bytes(&f), 0, PAGE_DATA);
-            lost += absent_bytes(&f);
+            uint64_t bytes = absent_bytes(&f);
+            assert_in_range(bytes, 0, PAGE_DATA);
+            lost += bytes;
             tear_down(&f);
         }
         assert_true(lost > PAGE_DATA);
@@ -1434,6 +1453,7 @@ int main(void)
         cmocka_unit_test(test_a_full_data_disk_delays_entries),
         cmocka_unit_test(test_stores_give_no_room_while_other_files_fill_the_data_disk),
         cmocka_unit_test(test_a_full_store_is_compacted),
+        cmocka_unit_test(test_moves_leave_a_store_an_inode_for_compaction),
         cmocka_unit_test(test_a_crash_at_each_step_of_a_move),
         cmocka_unit_test(test_an_unmounted_disk_gives_its_data_back),
         cmocka_unit_test(test_dropped_data_that_returns_with_its_disk_survives_a_restart),
