@@ -268,6 +268,8 @@ static struct laws *rebuild_beside_a_failure(uint64_t seed, uint64_t bytes)
     story_write(w, 6 * MIB);
     laws_sleep(w, 20000);
     REQUIRE(w, laws_inject_lasting(w, story_machine(w, 1), FAULT_EMPTY_DISK));
+    /* On a slow link, each file gets its own outline and padding, and segments this small are never compacted. */
+    if (sim_net_config(w->cluster->net)->bytes_per_s) bytes += MIB;
     sim_disk_capacity(story_machine(w, 1)->server->disk, bytes);
     story_machine(w, 1)->small = w->may_be_full = true;
     story_strike(w, 2, FAULT_SWITCHED_OFF);
