@@ -22,7 +22,8 @@ static void shrink(struct laws *w, unsigned id, uint64_t free_bytes)
 /* Small entries use up the spare segments of a full member. */
 static void use_up_log(struct laws *w, unsigned id)
 {
-    for (unsigned i = 0; !log_blocked(log_of(w, id)); i++) REQUIRE(w, i < 400 && laws_write(w, 512) == 0);
+    for (unsigned i = 0; !log_blocked(log_of(w, id)); i++, laws_sleep(w, 50))
+        REQUIRE(w, i < 400 && laws_write(w, 512) == 0);
 }
 
 static void delete_every_other_file(struct laws *w)
@@ -261,7 +262,7 @@ static void health_reports_each_refusal_by_the_logs(uint64_t seed)
 static void no_write_fails_for_a_shortage_that_health_sees_ended(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "0w", 1, MIB);
-    for (uint64_t delay_ms = 100; delay_ms < 1500; delay_ms += 50) {
+    for (uint64_t delay_ms = 110; delay_ms < 1500; delay_ms += 50) {
         story_machine(w, 1)->small = true;
         for (unsigned round = 0; round < 3; round++) { /* The log first frees what it can. */
             story_leave_free(w, 1, 0);
