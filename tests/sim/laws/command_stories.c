@@ -79,6 +79,7 @@ static void repair_avoids_a_member_with_a_blocked_log(uint64_t seed)
     while (!status_nonzero(safety_member(&w->view, 3)->status->log_blocked)) {
         REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
         story_write(w, FILE_BYTES);
+        REQUIRE(w, laws_write(w, 512) == 0); /* This takes a page of the log, even if file data bypasses it. */
         laws_sleep(w, 1000);
     }
     while (w->nfiles > 512 * KIB / FILE_BYTES) laws_delete(w, &w->files[w->nfiles - 1]);
