@@ -78,7 +78,7 @@ struct mount {
     bool replays_changes;             /* -o inotify */
     struct inotify *inotify;
     struct close_hints hints;
-    struct moves moves;
+    struct moves *moves;
     struct lent_names names;
     struct listers listers;
     struct dir_offsets offsets;

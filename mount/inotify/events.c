@@ -149,7 +149,7 @@ static bool must_yield(const struct inotify *in, uint64_t now)
         in->attempt.change.kind == KV_CHANGE_MOVED && S_ISDIR(in->attempt.change.type) && in->attempt.view.holds_inode;
     if (now >= in->begun + YIELD_NS) return false;
     if (moves_directory && now < in->queue.filled_at + SETTLE_NS) return true;
-    for (const struct move_attempt *a = m->moves.attempts; a < m->moves.attempts + MOVE_ATTEMPTS_MAX; a++)
+    for (const struct move_attempt *a = m->moves->attempts; a < m->moves->attempts + MOVE_ATTEMPTS_MAX; a++)
         if (a->id && now < a->since + SETTLE_NS) return true;
     list_for_each(l, &m->resolving)
     {

@@ -171,6 +171,8 @@ bool mount__dentry_drop(struct mount *m, uint64_t ino, struct notice *notice);
 uint64_t mount__dentry_bind(struct dentries *d, struct slice dentry, struct node *n);
 
 /* moved.c. Replies to a LOOKUP that found a directory, if necessary after a delay. */
+void mount__moved_init(struct mount *m);
+void mount__moved_free(struct mount *m);
 void mount__moved_reply(struct request *r, const struct fs_attr *attr);
 void mount__moved_note_use(const struct request *r); /* of each new request */
 

@@ -1,6 +1,8 @@
 /* moved.c - replies to the lookup of a directory, which another mount may have moved. moves.h makes the decisions. */
 #include "mount/state.h"
 
+#include <stdlib.h>
+
 /* Never 0. Callers in other PID namespaces share one id. */
 static pid_t caller_id(const struct request *r)
 {
@@ -20,20 +22,49 @@ void mount__moved_note_use(const struct request *r)
     enum kv_code code = r->call.op.code;
     bool resolves_path = code == KV_LOOKUP || code == KV_GETATTR || code == KV_GETXATTR || code == KV_READLINK;
     uint64_t id = r->call.op.ino;
-    moves__used(&m->moves, caller_id(r), id, placement_of(m, id), resolves_path, clock_now(m->clock));
+    moves__used(m->moves, caller_id(r), id, placement_of(m, id), resolves_path);
 }
 
-static void on_dropped(struct mount *m, const struct notice *notice) { moves__drop_ended(&m->moves, notice->caller); }
+static bool awaits_reply(void *arg, pid_t caller)
+{
+    struct mount *m = arg;
+    list_for_each(l, &m->active)
+    {
+        if (caller_id(container_of(l, struct request, link)) == caller) return true;
+    }
+    return false;
+}
+
+static void tick(struct timer *timer)
+{
+    struct mount *m = timer->arg;
+    if (moves__tick(m->moves, awaits_reply, m)) clock_arm(m->clock, timer, clock_now(m->clock) + MOVE_TICK_NS);
+}
+
+void mount__moved_init(struct mount *m)
+{
+    m->moves = xcalloc(1, sizeof *m->moves);
+    m->moves->timer = (struct timer){.fire = tick, .arg = m};
+}
+
+void mount__moved_free(struct mount *m)
+{
+    clock_disarm(m->clock, &m->moves->timer);
+    free(m->moves);
+}
+
+static void on_dropped(struct mount *m, const struct notice *notice) { moves__drop_ended(m->moves, notice->caller); }
 
 static void drop_old_entry(const struct request *r)
 {
     struct notice notice = {.caller = caller_id(r), .done = on_dropped};
-    if (mount__dentry_drop(r->m, r->attr.ino, &notice)) moves__drop_started(&r->m->moves, notice.caller);
+    if (mount__dentry_drop(r->m, r->attr.ino, &notice)) moves__drop_started(r->m->moves, notice.caller);
 }
 
 static void reply(struct request *r, enum move_action action, uint64_t now)
 {
     struct mount *m = r->m;
+    if (action == MOVE_ATTEMPT) clock_arm(m->clock, &m->moves->timer, now + MOVE_TICK_NS);
     if (action == MOVE_REPLACED) buf_clear(&r->dentry[0]);
     if (action == MOVE_REPLACED || action == MOVE_ALIAS) r->attr.ino = mount__alias_unused(m, r->attr.ino);
     uint64_t id = r->attr.ino;
@@ -57,7 +88,7 @@ static void step(struct request *r, bool waiting)
                                        .recorded = mount__dentry_get(&m->nodes.dentries, name),
                                        .waiting = waiting,
                                        .since = r->delay.since};
-    struct move_step next = moves__step(&m->moves, &lookup, placement_of(m, lookup.id), now);
+    struct move_step next = moves__step(m->moves, &lookup, placement_of(m, lookup.id), now);
     if (next.forget_name) mount__dentry_set(&m->nodes.dentries, name, 0);
     if (next.drop_entry) drop_old_entry(r);
     if (next.action != MOVE_WAIT) return reply(r, next.action, now);

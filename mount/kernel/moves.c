@@ -1,8 +1,6 @@
 /* moves.c - see moves.h. */
 #include "mount/kernel/moves.h"
 
-#define ATTEMPT_NS (2 * NS_PER_S) /* the longest that a caller is assumed to be in the same system call */
-
 static bool is_misplaced(const struct move_lookup *lookup, const struct placement *dir)
 {
     return dir && dir->parent && dir->parent != lookup->parent;
@@ -32,13 +30,22 @@ void moves__drop_ended(struct moves *s, pid_t caller) { replace_drop(s, caller, 
 /* ---- attempts to move the entry ---- */
 
 /* Returns the caller's attempt, or a free slot if `caller` is 0. */
-static struct move_attempt *attempt_by(struct moves *s, pid_t caller, uint64_t now)
+static struct move_attempt *attempt_by(struct moves *s, pid_t caller)
 {
-    for (struct move_attempt *a = s->attempts; a < s->attempts + MOVE_ATTEMPTS_MAX; a++) {
-        if (a->caller && now >= a->since + ATTEMPT_NS) *a = (struct move_attempt){0};
+    for (struct move_attempt *a = s->attempts; a < s->attempts + MOVE_ATTEMPTS_MAX; a++)
         if (a->caller == caller) return a;
-    }
     return NULL;
+}
+
+bool moves__tick(struct moves *s, bool (*awaits_reply)(void *arg, pid_t caller), void *arg)
+{
+    bool remains = false;
+    for (struct move_attempt *a = s->attempts; a < s->attempts + MOVE_ATTEMPTS_MAX; a++) {
+        if (a->caller && !awaits_reply(arg, a->caller)) a->idle_ticks++;
+        if (a->idle_ticks == MOVE_IDLE_TICKS) *a = (struct move_attempt){0};
+        remains |= a->caller != 0;
+    }
+    return remains;
 }
 
 /* Returns the attempt to move this directory whose outcome is not known yet. There is at most one. */
@@ -49,9 +56,9 @@ static struct move_attempt *attempt_on(struct moves *s, uint64_t id)
     return NULL;
 }
 
-void moves__used(struct moves *s, pid_t caller, uint64_t id, struct placement *dir, bool resolves_path, uint64_t now)
+void moves__used(struct moves *s, pid_t caller, uint64_t id, struct placement *dir, bool resolves_path)
 {
-    struct move_attempt *a = attempt_by(s, caller, now);
+    struct move_attempt *a = attempt_by(s, caller);
     if (!a) return;
     bool succeeded = a->id == id && dir && dir->parent == PARENT_UNKNOWN;
     if (succeeded) dir->parent = a->parent;
@@ -59,9 +66,9 @@ void moves__used(struct moves *s, pid_t caller, uint64_t id, struct placement *d
 }
 
 /* Returns true if the lookup repeats a failed attempt, which has left a wrong record of the name. */
-static bool note_failure(struct moves *s, const struct move_lookup *lookup, uint64_t now)
+static bool note_failure(struct moves *s, const struct move_lookup *lookup)
 {
-    struct move_attempt *a = attempt_by(s, lookup->caller, now);
+    struct move_attempt *a = attempt_by(s, lookup->caller);
     if (!a || !a->id || a->name_hash != lookup->name_hash) return false;
     bool recorded = lookup->recorded == a->id;
     a->id = 0;
@@ -73,13 +80,13 @@ static bool note_failure(struct moves *s, const struct move_lookup *lookup, uint
 static enum move_action choose_for_used(struct moves *s, const struct move_lookup *lookup, const struct placement *dir,
                                         uint64_t now)
 {
-    struct move_attempt *slot = attempt_by(s, lookup->caller, now) ? NULL : attempt_by(s, 0, now);
+    struct move_attempt *slot = attempt_by(s, lookup->caller) ? NULL : attempt_by(s, 0);
     if (!slot) return MOVE_ALIAS;
     struct move_attempt *earlier = attempt_on(s, lookup->id);
     if (now < dir->replied + MOVE_WAIT_NS)
         return earlier && now < lookup->since + 2 * MOVE_WAIT_NS ? MOVE_WAIT : MOVE_ALIAS;
     if (earlier) earlier->id = 0;
-    *slot = (struct move_attempt){lookup->caller, lookup->id, lookup->parent, lookup->name_hash, now};
+    *slot = (struct move_attempt){lookup->caller, lookup->id, lookup->parent, lookup->name_hash, now, 0};
     return MOVE_ATTEMPT;
 }
 
@@ -101,7 +108,7 @@ struct move_step moves__step(struct moves *s, const struct move_lookup *lookup, 
     if (lookup->waiting) return await_forget(s, lookup, dir, now);
     bool misplaced = is_misplaced(lookup, dir);
     if (!misplaced && !drop_by(s, lookup->caller)) return (struct move_step){.action = MOVE_REPLY};
-    bool failed = note_failure(s, lookup, now);
+    bool failed = note_failure(s, lookup);
     /* The kernel discards a reply that contradicts its entry, drops that entry and asks again. After RENAME_EXCHANGE,
      * users of the other name do the same. They get time for that, because an entry that a notification drops while a
      * file below it is open stays in memory after the close. The alias is for a kernel that has dropped the entry. */

@@ -20,6 +20,8 @@
 #define PARENT_UNKNOWN    UINT64_MAX
 #define MOVE_POLL_NS      (NS_PER_MS / 2)
 #define MOVE_WAIT_NS      (100 * NS_PER_MS)
+#define MOVE_TICK_NS      (100 * NS_PER_MS)
+#define MOVE_IDLE_TICKS   20u /* After so many without a pending request, a caller has left its system call. */
 #define MOVE_ATTEMPTS_MAX 32u
 #define MOVED_NOTICES_MAX 8u /* they can wait for a request that needs a notifier thread itself */
 
@@ -35,11 +37,13 @@ struct move_attempt {
     uint64_t id;  /* of the directory; 0 once the attempt counts as failed */
     uint64_t parent, name_hash;
     uint64_t since;
+    unsigned idle_ticks;
 };
 
 struct moves {
     pid_t dropping[MOVED_NOTICES_MAX]; /* the callers whose notifications are in flight */
     struct move_attempt attempts[MOVE_ATTEMPTS_MAX];
+    struct timer timer; /* for moves__tick() */
 };
 
 /* A lookup that has found a directory. */
@@ -74,6 +78,9 @@ void moves__replied(struct placement *dir, enum move_action action, uint64_t now
 void moves__drop_started(struct moves *s, pid_t caller);
 void moves__drop_ended(struct moves *s, pid_t caller);
 /* The caller has sent a request for `id`. `resolves_path`: a path walk can send such a request. */
-void moves__used(struct moves *s, pid_t caller, uint64_t id, struct placement *dir, bool resolves_path, uint64_t now);
+void moves__used(struct moves *s, pid_t caller, uint64_t id, struct placement *dir, bool resolves_path);
+/* Ends old attempts, and returns whether any remain. It counts ticks instead of time, because a system call lasts as
+ * long as the cluster or this process stalls. */
+bool moves__tick(struct moves *s, bool (*awaits_reply)(void *arg, pid_t caller), void *arg);
 
 #endif

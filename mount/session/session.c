@@ -132,6 +132,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     mount__caching_init(m, o);
     mount__names_init(m);
     mount__requests_init(m);
+    mount__moved_init(m);
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
     mount__checks_init(m);
@@ -249,6 +250,7 @@ void mount_free(struct mount *m)
     mount__names_free(m);
     mount__activity_stop(m);
     refusals_free(&m->stats.refusals);
+    mount__moved_free(m);
     mount__requests_free(m);
     mount__nodes_free(&m->nodes);
     mount__detach(m->se, m->point, m->device);

@@ -1,4 +1,4 @@
-"""Signals during an outage neither repeat nor fail an operation."""
+"""Stalls, and signals during an outage, neither repeat nor fail an operation."""
 import contextlib
 import ctypes
 import errno
@@ -152,3 +152,25 @@ class Outage(Case):
             self.assertNotEqual(seen.value, b"n")
         self.join(writer)
         self.join(reader)
+
+
+class StalledMount(Case):
+    def test_rename_of_a_moved_directory(self):
+        """The kernel looks the directory up twice. Each lookup waits 100 ms, so a stall hits both."""
+        mount = int(Path(os.environ["MOUNT_B"] + ".pid").read_text())
+        self.addCleanup(os.kill, mount, signal.SIGCONT)
+        for name in ("new/job", "running", "done"):
+            (self.a / name).mkdir(parents=True)
+        self.open(self.b / "new/job/f")
+        os.rename(self.a / "new/job", self.a / "running/job")
+        os.kill(mount, signal.SIGSTOP)
+        mover = self.start(os.rename, self.b / "running/job", self.b / "done/job")
+        self.wait_until(lambda: thread_states(mover.pid) in (["S"], ["D"]))
+        for _ in range(2):
+            os.kill(mount, signal.SIGCONT)
+            time.sleep(0.05)
+            os.kill(mount, signal.SIGSTOP)
+            time.sleep(2.2)
+        os.kill(mount, signal.SIGCONT)
+        self.join(mover)
+        self.assertEqual(os.listdir(self.a / "done/job"), ["f"])

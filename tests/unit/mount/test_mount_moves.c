@@ -34,7 +34,8 @@ struct drop {
 };
 
 static struct world {
-    struct mount m; /* only its node table and its moves are used */
+    struct mount m; /* only its node table is used */
+    struct moves moves;
     struct prng random;
     uint64_t now, parent;
     struct inode inodes[IDS];
@@ -89,7 +90,7 @@ static void send_lookup(struct call *c)
 {
     c->lookup = (struct move_lookup){
         .caller = (pid_t)(c - w.calls) + 1, .id = DIR, .parent = w.parent, .name_hash = w.parent, .since = w.now};
-    moves__used(&w.m.moves, c->lookup.caller, w.parent, NULL, true, w.now);
+    moves__used(&w.moves, c->lookup.caller, w.parent, NULL, true);
 }
 
 static void receive_reply(struct call *c, uint64_t id)
@@ -109,8 +110,8 @@ static void receive_reply(struct call *c, uint64_t id)
     inode->hashed = true;
     c->active = false;
     c->found = id;
-    if (c->opens) moves__used(&w.m.moves, c->lookup.caller, id, placement_of(id), false, w.now);
-    if (c->renames) moves__used(&w.m.moves, c->lookup.caller, c->lookup.parent, NULL, false, w.now);
+    if (c->opens) moves__used(&w.moves, c->lookup.caller, id, placement_of(id), false);
+    if (c->renames) moves__used(&w.moves, c->lookup.caller, c->lookup.parent, NULL, false);
 }
 
 static void deliver_drop(void)
@@ -119,7 +120,7 @@ static void deliver_drop(void)
     struct drop drop = w.drops[--w.dropping];
     struct inode *entry = entry_under(drop.parent);
     if (entry) unhash(entry);
-    moves__drop_ended(&w.m.moves, drop.caller);
+    moves__drop_ended(&w.moves, drop.caller);
 }
 
 /* ---- the mount: moved.c without FUSE ---- */
@@ -131,7 +132,7 @@ static void drop_entry(const struct move_lookup *lookup)
         mount__dentry_set(&w.m.nodes.dentries, name_under(&parent), 0);
         assert_true(w.dropping < MOVED_NOTICES_MAX);
         w.drops[w.dropping++] = (struct drop){lookup->caller, parent};
-        moves__drop_started(&w.m.moves, lookup->caller);
+        moves__drop_started(&w.moves, lookup->caller);
     }
 }
 
@@ -142,7 +143,7 @@ static void step(struct call *c)
     assert_true(w.now <= lookup->since + 2 * MOVE_WAIT_NS + MOVE_POLL_NS);
     lookup->id = mount__alias_under(&w.m, lookup->id, lookup->parent);
     lookup->recorded = mount__dentry_get(&w.m.nodes.dentries, name);
-    struct move_step next = moves__step(&w.m.moves, lookup, placement_of(lookup->id), w.now);
+    struct move_step next = moves__step(&w.moves, lookup, placement_of(lookup->id), w.now);
     w.actions[next.action]++;
     if (next.forget_name) mount__dentry_set(&w.m.nodes.dentries, name, 0);
     if (next.drop_entry) drop_entry(lookup);
@@ -159,9 +160,12 @@ static void step(struct call *c)
 
 /* ---- scenarios ---- */
 
+static bool awaits_reply(void *arg, pid_t caller) { return w.calls[caller - 1].active; }
+
 static void tick(void)
 {
     w.now += MOVE_POLL_NS;
+    if (w.now % MOVE_TICK_NS == 0) moves__tick(&w.moves, awaits_reply, NULL);
     deliver_drop();
     for (unsigned i = 0; i < CALLERS; i++)
         if (w.calls[i].active) step(&w.calls[i]);
@@ -222,16 +226,41 @@ static void test_rename_gets_an_alias_after_one_failure(void **state)
     assert_int_equal(w.failures, 1);
 }
 
+static void test_an_outage_gives_no_second_attempt(void **state)
+{
+    begin(1, true);
+    start_call(&w.calls[0], true, false);
+    while (!w.failures) tick();
+    for (unsigned i = 0; i < 10 * MOVE_IDLE_TICKS; i++, w.now += MOVE_TICK_NS)
+        moves__tick(&w.moves, awaits_reply, NULL);
+    w.calls[0].lookup.since = w.now;
+    while (w.calls[0].active) tick();
+    assert_int_equal(w.calls[0].found, id_at(1));
+}
+
+/* An open with O_PATH sends no request that would end the attempt. */
+static void test_an_idle_caller_gets_another_attempt(void **state)
+{
+    begin(1, true);
+    start_call(&w.calls[0], false, false);
+    while (w.calls[0].active) tick();
+    for (unsigned i = 1; i <= MOVE_IDLE_TICKS; i++)
+        assert_int_equal(moves__tick(&w.moves, awaits_reply, NULL), i < MOVE_IDLE_TICKS);
+    w.parent++;
+    assert_int_equal(look_up(false), DIR);
+    assert_int_equal(w.actions[MOVE_ATTEMPT], 2);
+}
+
 /* After RENAME_EXCHANGE, the kernel has another directory under the name. */
 static void test_exchanged_entry_is_left_to_the_kernel(void **state)
 {
     begin(1, true);
     struct move_lookup lookup = {.caller = 1, .id = DIR, .parent = w.parent, .recorded = DIR + 1, .since = w.now};
-    assert_int_equal(moves__step(&w.m.moves, &lookup, placement_of(DIR), w.now).action, MOVE_REPLACED);
+    assert_int_equal(moves__step(&w.moves, &lookup, placement_of(DIR), w.now).action, MOVE_REPLACED);
     lookup.recorded = 0;
-    assert_false(moves__step(&w.m.moves, &lookup, placement_of(DIR), w.now).drop_entry);
+    assert_false(moves__step(&w.moves, &lookup, placement_of(DIR), w.now).drop_entry);
     lookup.waiting = true;
-    assert_true(moves__step(&w.m.moves, &lookup, placement_of(DIR), w.now + MOVE_WAIT_NS / 2).drop_entry);
+    assert_true(moves__step(&w.moves, &lookup, placement_of(DIR), w.now + MOVE_WAIT_NS / 2).drop_entry);
 }
 
 static void act_randomly(unsigned callers)
@@ -273,6 +302,8 @@ int main(void)
         cmocka_unit_test_teardown(test_working_directory_follows, end),
         cmocka_unit_test_teardown(test_rename_gets_an_alias_after_one_failure, end),
         cmocka_unit_test_teardown(test_exchanged_entry_is_left_to_the_kernel, end),
+        cmocka_unit_test_teardown(test_an_outage_gives_no_second_attempt, end),
+        cmocka_unit_test_teardown(test_an_idle_caller_gets_another_attempt, end),
         cmocka_unit_test(test_no_call_fails_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
