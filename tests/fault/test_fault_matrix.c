@@ -367,12 +367,26 @@ static void test_at_rest(void **state)
     print_table(false);
     assert_true(longest_ns[false] <= LONGEST_NS_MAX);
     if (getenv("QFS_SEED") || getenv("QFS_SLOW")) return;
-    assert_int_equal(sum(false, META, REFUSED) + sum(false, SEG, REFUSED) + sum(false, PAY, REFUSED) +
-                         sum(false, SPARE, REFUSED),
-                     0);
+    for (enum kind k = 0; k < KINDS; k++) assert_int_equal(sum(false, k, REFUSED), 0);
     assert_int_equal(sum(false, PAY, FENCED) + sum(false, SPARE, FENCED) + sum(false, META, FENCED), 0);
     assert_true(sum(false, SEG, FENCED) >= KEYS / 2 * SERVERS * FAULTS); /* each entry of the long log, at least */
-    assert_true(sum(false, PAY, REPAIRED) > 0 && sum(false, CKPT, REFUSED) > 0);
+    assert_true(sum(false, PAY, REPAIRED) > 0 && sum(false, CKPT, UNNOTICED) > 0 && sum(false, CKPT, FENCED) == 0);
+}
+
+/* Parity covers any one block, but not the whole file. */
+static void test_lost_checkpoint_is_refused(void **state)
+{
+    struct files fs = {0};
+    struct where w = {.file = fs.v, .fault = UNREADABLE};
+    make_base(70, false);
+    disk_list(sim_disk_door(base[0]), add_file, &fs);
+    for (const struct file *f = fs.v; f < fs.v + fs.n; f++) {
+        if (f->kind != CKPT) continue;
+        for (uint64_t b = 0; b < f->blocks; b++) assert_true(sim_disk_flip(base[0], f->name, b * DISK_BLOCK, 1));
+        w.file = f;
+    }
+    assert_int_equal(at_rest(&w), REFUSED);
+    drop_base();
 }
 
 static void test_while_it_runs(void **state)
@@ -386,6 +400,6 @@ static void test_while_it_runs(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_at_rest), cmocka_unit_test(test_while_it_runs)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_at_rest), cmocka_unit_test(test_lost_checkpoint_is_refused), cmocka_unit_test(test_while_it_runs)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
