@@ -1,4 +1,5 @@
 /* moved.c - replies to the lookup of a directory, which another mount may have moved. moves.h makes the decisions. */
+#include "mount/proc_status.h"
 #include "mount/state.h"
 
 #include <stdlib.h>
@@ -25,20 +26,29 @@ void mount__moved_note_use(const struct request *r)
     moves__used(m->moves, caller_id(r), id, placement_of(m, id), resolves_path);
 }
 
-static bool awaits_reply(void *arg, pid_t caller)
+/* A caller waits for a reply, or for a lock that another call holds until it gets its own. */
+static bool is_waiting(void *arg, pid_t caller)
 {
     struct mount *m = arg;
     list_for_each(l, &m->active)
     {
         if (caller_id(container_of(l, struct request, link)) == caller) return true;
     }
-    return false;
+    struct proc_status status;
+    return proc_status(caller, &status) && status.state == 'D';
+}
+
+static void keep_ticking(struct mount *m)
+{
+    if (!m->moves->ticking) clock_arm(m->clock, &m->moves->timer, clock_now(m->clock) + MOVE_TICK_NS);
+    m->moves->ticking = true;
 }
 
 static void tick(struct timer *timer)
 {
     struct mount *m = timer->arg;
-    if (moves__tick(m->moves, awaits_reply, m)) clock_arm(m->clock, timer, clock_now(m->clock) + MOVE_TICK_NS);
+    m->moves->ticking = false;
+    if (moves__tick(m->moves, is_waiting, m)) keep_ticking(m);
 }
 
 void mount__moved_init(struct mount *m)
@@ -64,7 +74,7 @@ static void drop_old_entry(const struct request *r)
 static void reply(struct request *r, enum move_action action, uint64_t now)
 {
     struct mount *m = r->m;
-    if (action == MOVE_ATTEMPT) clock_arm(m->clock, &m->moves->timer, now + MOVE_TICK_NS);
+    if (action == MOVE_ATTEMPT) keep_ticking(m);
     if (action == MOVE_REPLACED) buf_clear(&r->dentry[0]);
     if (action == MOVE_REPLACED || action == MOVE_ALIAS) r->attr.ino = mount__alias_unused(m, r->attr.ino);
     uint64_t id = r->attr.ino;

@@ -37,11 +37,11 @@ static struct move_attempt *attempt_by(struct moves *s, pid_t caller)
     return NULL;
 }
 
-bool moves__tick(struct moves *s, bool (*awaits_reply)(void *arg, pid_t caller), void *arg)
+bool moves__tick(struct moves *s, bool (*is_waiting)(void *arg, pid_t caller), void *arg)
 {
     bool remains = false;
     for (struct move_attempt *a = s->attempts; a < s->attempts + MOVE_ATTEMPTS_MAX; a++) {
-        if (a->caller && !awaits_reply(arg, a->caller)) a->idle_ticks++;
+        if (a->caller && !is_waiting(arg, a->caller)) a->idle_ticks++;
         if (a->idle_ticks == MOVE_IDLE_TICKS) *a = (struct move_attempt){0};
         remains |= a->caller != 0;
     }

@@ -21,7 +21,7 @@
 #define MOVE_POLL_NS      (NS_PER_MS / 2)
 #define MOVE_WAIT_NS      (100 * NS_PER_MS)
 #define MOVE_TICK_NS      (100 * NS_PER_MS)
-#define MOVE_IDLE_TICKS   20u /* After so many without a pending request, a caller has left its system call. */
+#define MOVE_IDLE_TICKS   20u /* A caller that was not waiting at so many ticks has left its system call. */
 #define MOVE_ATTEMPTS_MAX 32u
 #define MOVED_NOTICES_MAX 8u /* they can wait for a request that needs a notifier thread itself */
 
@@ -44,6 +44,7 @@ struct moves {
     pid_t dropping[MOVED_NOTICES_MAX]; /* the callers whose notifications are in flight */
     struct move_attempt attempts[MOVE_ATTEMPTS_MAX];
     struct timer timer; /* for moves__tick() */
+    bool ticking;
 };
 
 /* A lookup that has found a directory. */
@@ -81,6 +82,6 @@ void moves__drop_ended(struct moves *s, pid_t caller);
 void moves__used(struct moves *s, pid_t caller, uint64_t id, struct placement *dir, bool resolves_path);
 /* Ends old attempts, and returns whether any remain. It counts ticks instead of time, because a system call lasts as
  * long as the cluster or this process stalls. */
-bool moves__tick(struct moves *s, bool (*awaits_reply)(void *arg, pid_t caller), void *arg);
+bool moves__tick(struct moves *s, bool (*is_waiting)(void *arg, pid_t caller), void *arg);
 
 #endif

@@ -61,6 +61,17 @@ class Moved(Case):
             os.rename(self.b / "running/job", self.b / "new/job")
         self.assertEqual((self.a / "new/job/sub/f").read_text(), "text")
 
+    def test_many_are_moved_on_at_once(self):
+        """Each call holds the kernel's rename lock for 100 ms, and its repetition queues behind all the others."""
+        jobs = [str(number) for number in range(28)]
+        for job in jobs:
+            (self.a / "new" / job).mkdir()
+            self.open(self.b / "new" / job / "f")
+            os.rename(self.a / "new" / job, self.a / "running" / job)
+        for mover in [self.start(os.rename, self.b / "running" / job, self.b / "done" / job) for job in jobs]:
+            self.join(mover)
+        self.assertCountEqual(os.listdir(self.a / "done"), jobs)
+
     def test_moved_back(self):
         os.rename(self.a / "new/job", self.a / "running/job")
         os.rename(self.b / "running/job", self.b / "new/job")

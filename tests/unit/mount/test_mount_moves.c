@@ -160,12 +160,12 @@ static void step(struct call *c)
 
 /* ---- scenarios ---- */
 
-static bool awaits_reply(void *arg, pid_t caller) { return w.calls[caller - 1].active; }
+static bool is_waiting(void *arg, pid_t caller) { return w.calls[caller - 1].active; }
 
 static void tick(void)
 {
     w.now += MOVE_POLL_NS;
-    if (w.now % MOVE_TICK_NS == 0) moves__tick(&w.moves, awaits_reply, NULL);
+    if (w.now % MOVE_TICK_NS == 0) moves__tick(&w.moves, is_waiting, NULL);
     deliver_drop();
     for (unsigned i = 0; i < CALLERS; i++)
         if (w.calls[i].active) step(&w.calls[i]);
@@ -231,8 +231,7 @@ static void test_an_outage_gives_no_second_attempt(void **state)
     begin(1, true);
     start_call(&w.calls[0], true, false);
     while (!w.failures) tick();
-    for (unsigned i = 0; i < 10 * MOVE_IDLE_TICKS; i++, w.now += MOVE_TICK_NS)
-        moves__tick(&w.moves, awaits_reply, NULL);
+    for (unsigned i = 0; i < 10 * MOVE_IDLE_TICKS; i++, w.now += MOVE_TICK_NS) moves__tick(&w.moves, is_waiting, NULL);
     w.calls[0].lookup.since = w.now;
     while (w.calls[0].active) tick();
     assert_int_equal(w.calls[0].found, id_at(1));
@@ -245,7 +244,7 @@ static void test_an_idle_caller_gets_another_attempt(void **state)
     start_call(&w.calls[0], false, false);
     while (w.calls[0].active) tick();
     for (unsigned i = 1; i <= MOVE_IDLE_TICKS; i++)
-        assert_int_equal(moves__tick(&w.moves, awaits_reply, NULL), i < MOVE_IDLE_TICKS);
+        assert_int_equal(moves__tick(&w.moves, is_waiting, NULL), i < MOVE_IDLE_TICKS);
     w.parent++;
     assert_int_equal(look_up(false), DIR);
     assert_int_equal(w.actions[MOVE_ATTEMPT], 2);
