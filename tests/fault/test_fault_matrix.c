@@ -400,6 +400,7 @@ static void test_while_it_runs(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_at_rest), cmocka_unit_test(test_lost_checkpoint_is_refused), cmocka_unit_test(test_while_it_runs)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_at_rest), cmocka_unit_test(test_lost_checkpoint_is_refused),
+                                       cmocka_unit_test(test_while_it_runs)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
