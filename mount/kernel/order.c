@@ -241,13 +241,17 @@ static void record(struct node *n, const struct fs_attr *attr)
     if (S_ISREG(attr->mode)) pages__reported(&n->pages, attr);
 }
 
-static void record_forced(struct mount *m, struct node *n, const struct fs_attr *attr, bool is_setattr, pid_t thread)
+/* `setattr` is NULL for a reply with an entry. */
+static void record_forced(struct mount *m, struct node *n, const struct fs_attr *attr, const struct kv_op *setattr,
+                          pid_t thread)
 {
+    struct permissions *p = mount__node_permissions(m, n);
+    bool ends_doubt = setattr && permissions__setattr_ends_doubt(p, attr, setattr->flags);
     n->links.least = mount__links_of(attr);
     observe(m, n, attr, thread);
-    if (!never_changes(n->ino)) permissions__forced(mount__node_permissions(m, n), thread, is_setattr);
+    if (!never_changes(n->ino)) permissions__forced(p, thread, ends_doubt);
     record(n, attr);
-    if (is_setattr) n->pages.oversize = false;
+    if (setattr) n->pages.oversize = false;
 }
 
 /* A reply that would show padding is voided. The kernel then sends a GETATTR, which can wait. */
@@ -266,7 +270,7 @@ struct fuse_entry_param mount__entry_of(const struct request *r, const struct fs
 {
     struct node *n = mount__node_get(r->m, a->ino);
     if (kv_is_change(r->call.op.code) && n->lookups)
-        record_forced(r->m, n, a, false, caller_of(r));
+        record_forced(r->m, n, a, NULL, caller_of(r));
     else
         mount__order_report(r->m, a, caller_of(r));
     n->lookups++;
@@ -417,11 +421,10 @@ void mount__order_getattr(struct request *r, const struct fs_attr *attr)
 /* The kernel installs this size whenever the caller runs, so no check may let another request raise it before. */
 static struct refresh plan_growth(struct request *r)
 {
-    bool is_setattr = r->call.op.code == KV_SETATTR;
     if (r->phase == REQUEST_PARKED) catch_up(r);
     struct refresh plan = {0};
     if (shows_padding(r->m, r->node, &r->attr)) plan = pages__plan_for_readers(&r->node->pages, &r->attr, false);
-    record_forced(r->m, r->node, &r->attr, is_setattr, caller_of(r));
+    record_forced(r->m, r->node, &r->attr, r->call.op.code == KV_SETATTR ? &r->call.op : NULL, caller_of(r));
     r->shrinks = r->node->pages.shrinks;
     return plan;
 }
@@ -432,7 +435,7 @@ void mount__order_setattr(struct request *r, const struct fs_attr *attr)
     r->attr = *attr;
     r->node = mount__node_get(r->m, attr->ino);
     if (!(r->call.op.flags & FS_SET_SIZE) && has_readers(r->m, r->node)) return after_check(r, ORDER_GROW, NULL);
-    record_forced(r->m, r->node, attr, true, caller_of(r));
+    record_forced(r->m, r->node, attr, &r->call.op, caller_of(r));
     send_attributes(r);
 }
 
@@ -449,7 +452,7 @@ void mount__order_forced(struct mount *m, const struct fs_attr *attr, pid_t thre
     struct node *n = mount__node_get(m, attr->ino);
     bool grows = shows_padding(m, n, attr);
     struct notice notice = {.drop = true, .size = attr->size, .version = attr->version, .then = send, .arg = arg};
-    record_forced(m, n, attr, true, thread);
+    record_forced(m, n, attr, &(struct kv_op){.code = KV_SETATTR}, thread);
     if (!grows) return send(arg);
     notice.shrinks = n->pages.shrinks;
     notify_pages(m, n, &notice);

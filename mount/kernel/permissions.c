@@ -39,13 +39,19 @@ void permissions__seen(struct permissions *p, const struct fs_attr *attr)
     p->gid = attr->gid;
 }
 
-void permissions__forced(struct permissions *p, int32_t thread, bool is_setattr)
+bool permissions__setattr_ends_doubt(const struct permissions *p, const struct fs_attr *attr, uint32_t flags)
+{
+    if (flags & (FS_SET_MODE | FS_SET_UID | FS_SET_GID)) return true;
+    return !p->doubted && p->digest == permissions__digest(attr);
+}
+
+void permissions__forced(struct permissions *p, int32_t thread, bool ends_doubt)
 {
     check(p->digest != 0);
     if (!thread) return;
     p->installer = thread;
     p->disturbed = true;
-    if (is_setattr) p->doubted = false;
+    if (ends_doubt) p->doubted = false;
 }
 
 void permissions__receipt(struct permissions *p, int32_t thread)

@@ -5,7 +5,7 @@
  * mount. That is harmless only if they are the same. New permissions are therefore in doubt until one of these:
  *
  *  - A check (inspector.h) has seen them in the kernel.
- *  - A thread has installed the reply to its SETATTR, which the kernel never discards.
+ *  - A thread has installed the reply to its own chmod or chown, which the kernel never discards.
  *
  * After either, the kernel discards the replies to all earlier requests, so the old permissions cannot return. */
 #ifndef QFS_MOUNT_KERNEL_PERMISSIONS_H
@@ -32,8 +32,12 @@ uint64_t permissions__digest(const struct fs_attr *attr);
 void permissions__seen(struct permissions *p, const struct fs_attr *attr);
 /* The kernel may have any attributes. */
 void permissions__doubt(struct permissions *p);
+/* Precedes permissions__seen() for the reply to a SETATTR with these flags. The permissions that another mount has set
+ * need a check, because a thread that Linux's wait_event() has just woken can appear to sleep before it has installed
+ * them. */
+bool permissions__setattr_ends_doubt(const struct permissions *p, const struct fs_attr *attr, uint32_t flags);
 /* The kernel installs the attributes seen last whenever `thread` runs, even over newer ones. */
-void permissions__forced(struct permissions *p, int32_t thread, bool is_setattr);
+void permissions__forced(struct permissions *p, int32_t thread, bool ends_doubt);
 /* The thread has sent another request or has slept since its last reply. */
 void permissions__receipt(struct permissions *p, int32_t thread);
 /* Returns the thread for whose receipt the check has to wait first, or 0. */

@@ -5,7 +5,7 @@
  * at some moment of the call, and a read must return all that was written before it, and no padding.
  *
  * Two limits of docs/LIMITS.md are left out: a reader finds its page and the size in one step, and no thread is starved
- * for a whole restart. */
+ * for a whole restart. A woken thread can appear to sleep, but not for a whole change of another mount. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -21,7 +21,7 @@
 enum { THREADS = 4, VALUES = 3, NO_ACL = VALUES, STEPS = 1000, FINAL_STEPS = 200, SEEDS = 20000, SAMPLED_SEEDS = 2000 };
 
 /* Release 0.6.0 had none of these rules. */
-enum rule { CHECKS = 1, RECEIPTS = 2, GROWTH = 4, ACL_REVIEW = 8, DISTRUST = 16, ALL_RULES = 31 };
+enum rule { CHECKS = 1, RECEIPTS = 2, GROWTH = 4, ACL_REVIEW = 8, DISTRUST = 16, OWN_CHANGES = 32, ALL_RULES = 63 };
 enum fault { OLD_PERMISSIONS = 1, OLD_ACL = 2, PADDING = 4, MISSING_BYTES = 8, HANG = 16 };
 /* With ONE_CALLER, no two calls overlap. */
 enum scene { BUSY_FILE, DIRECTORY, ONE_CALLER };
@@ -32,6 +32,7 @@ struct thread {
     enum phase phase;
     enum call call;
     bool starved, lent, early, checked;
+    bool seems_asleep;                    /* although its reply has woken it */
     unsigned true_permissions, true_acls; /* bits: the values during the call */
     uint64_t size_at_start, sent_at, fills;
     struct fs_attr attr;
@@ -75,7 +76,8 @@ static unsigned draw(unsigned bound) { return (unsigned)prng_below(&m.rng, bound
 static int32_t id_of(const struct thread *t) { return (int32_t)(t - m.threads) + 1; }
 static unsigned bit_of(const struct fs_attr *attr) { return 1U << (attr->mode * VALUES + attr->uid); }
 static bool is_in_mount(const struct thread *t) { return t->phase >= WAITS && t->phase <= AT_GATE; }
-static bool is_installing(const struct thread *t) { return t->call == TOUCH && t->phase > WAITS; }
+static bool is_hidden(const struct thread *t) { return t->seems_asleep && t->phase == REPLIED; }
+static bool is_installing(const struct thread *t) { return t->call == TOUCH && t->phase > WAITS && !is_hidden(t); }
 
 /* ---- the kernel ---- */
 
@@ -222,9 +224,12 @@ static void answer_setattr(struct thread *t)
 {
     if (t->phase == SENT && m.check.wanted) return await_check(t);
     if (m.reported.ctime > t->attr.ctime) t->attr = m.reported;
+    bool ends_doubt =
+        !(m.rules & OWN_CHANGES) || permissions__setattr_ends_doubt(&m.permissions, &t->attr, FS_SET_MTIME);
     observe(t);
-    permissions__forced(&m.permissions, id_of(t), true);
+    permissions__forced(&m.permissions, id_of(t), ends_doubt);
     refresh(t, shows_padding(t) ? pages__plan_for_readers(&m.pages, &t->attr, false) : (struct refresh){0});
+    t->seems_asleep = t->phase == REPLIED && t->attr.ctime == m.truth.ctime && prng_chance(&m.rng, 20);
 }
 
 /* As in a listing, the reply cannot wait. */
@@ -340,6 +345,7 @@ static void change_elsewhere(void)
 {
     enum { CHMOD, CHOWN, SETFACL, APPEND } change = draw(m.scene == DIRECTORY ? APPEND : APPEND + 1);
     if (m.scene == ONE_CALLER && m.threads[0].phase != IDLE) return;
+    if (m.kernel.locker && is_hidden(m.kernel.locker)) return;
     end_lease();
     if (change == CHMOD) m.truth.mode = draw(VALUES);
     if (change == CHOWN) m.truth.uid = draw(VALUES);
@@ -436,6 +442,7 @@ void each_rule_for_attributes_is_needed(void **state)
     assert_true(finds(OLD_PERMISSIONS, BUSY_FILE, CHECKS));
     assert_true(finds(OLD_PERMISSIONS, BUSY_FILE, RECEIPTS));
     assert_true(finds(OLD_PERMISSIONS, BUSY_FILE, DISTRUST));
+    assert_true(finds(OLD_PERMISSIONS, BUSY_FILE, OWN_CHANGES));
     assert_true(finds(PADDING, BUSY_FILE, GROWTH));
     assert_true(finds(OLD_ACL, DIRECTORY, ACL_REVIEW));
 }
