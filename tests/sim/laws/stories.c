@@ -308,6 +308,7 @@ static void rebuild_regains_the_space_that_repairs_have_taken(uint64_t seed)
 {
     struct laws *w = rebuild_beside_a_failure(seed, 11 * MIB / 2);
     REQUIRE(w, files_with_one_copy(w) < w->nfiles / 5);
+    REQUIRE(w, sim_disk_room(story_machine(w, 1)->server->disk) < 3 * MIB / 2); /* less than the unreachable files */
     sim_disk_capacity(story_machine(w, 3)->server->disk, 11 * MIB / 2);
     story_machine(w, 3)->small = true;
     end_with_two_copies(w);
