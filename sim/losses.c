@@ -87,14 +87,18 @@ static void review(struct sim_cluster *c, bool after_disaster)
 void sim_review_losses(struct sim_cluster *c) { review(c, false); }
 
 /* The numbers of the entries after a fork are used again. */
+static void forget_discarded(const struct sim_cluster *c, struct ranges *set)
+{
+    for (size_t i = set->n; i-- > 0;)
+        if (set->v[i].index > sim_applied_last(c->checks)) set->v[i] = set->v[--set->n];
+}
+
 void sim_record_disaster(struct sim_cluster *c, const struct band_members *survivors)
 {
-    struct ranges *lost = &sim_losses_of(c)->lost;
-    for (size_t i = lost->n; i-- > 0;)
-        if (lost->v[i].index > sim_applied_last(c->checks)) lost->v[i] = lost->v[--lost->n];
+    forget_discarded(c, &sim_losses_of(c)->lost);
     for (unsigned i = 0; i < c->opt.n; i++) {
         sim_losses_of(c)->removed[i] |= c->servers[i].incarnation && !band_has(survivors, i + 1);
-        sim_record_repairs(&c->servers[i]);
+        forget_discarded(c, &sim_losses_of(c)->destroyed[i]);
     }
     review(c, true);
 }

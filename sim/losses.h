@@ -18,7 +18,9 @@ struct sim_losses {
 struct ranges sim_stored_ranges(const struct sim_server *s);
 /* Records those of the ranges that the server no longer has, and frees them. */
 void sim_record_fault(const struct sim_server *s, struct ranges before);
-void sim_record_repairs(const struct sim_server *s); /* A copy that is intact again excuses nothing. */
+/* A copy that is intact again excuses nothing. Do not call it while the server uses a damaged copy, because its disks
+ * may still have an earlier one that it is about to delete. */
+void sim_record_repairs(const struct sim_server *s);
 /* Records that all other servers are gone. Call it after sim_checks_forked(). */
 void sim_record_disaster(struct sim_cluster *c, const struct band_members *survivors);
 /* Finds the ranges that have become lost. Call it when the members that must keep them may have changed. */

@@ -62,10 +62,39 @@ static void damage_beside_a_replaced_copy_is_recorded(uint64_t seed)
     story_end(w);
 }
 
+static bool hides_damage(struct laws *w, const struct laws_machine *m)
+{
+    struct ranges stored = sim_stored_ranges(m->server);
+    bool hides = false;
+    laws_each_file(f, w) hides |= laws_copy_on(f, m)->state == COPY_DAMAGED && sim_overlaps(&stored, f->range);
+    free(stored.v);
+    return hides;
+}
+
+/* The unmounted store keeps the copies that member 2 has replaced, until it returns. */
+static void hidden_damage_is_repaired_after_a_recovery(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "020", 3, MIB);
+    struct laws_machine *m = story_machine(w, 2);
+    story_strike(w, 2, FAULT_STORE_UNMOUNTED);
+    story_write(w, MIB / 2);
+    for (unsigned i = 0; !hides_damage(w, m); i++, laws_inject_lasting(w, m, FAULT_CORRUPT_BLOCKS)) REQUIRE(w, i < 100);
+    w->cluster->opt.trusts_claims = false;
+    laws_recover_from(w, (struct band_members){.n = 2, .ids = {1, 2}});
+    laws_each_file(f, w) REQUIRE(w, laws_copy_on(f, m)->state != COPY_DAMAGED || sim_is_destroyed(m->server, f->range));
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_scrub(w);
+    laws_sleep(w, 30000);
+    laws_each_file(f, w) REQUIRE(w, laws_intact_copies(w, f) == 2 && !sim_is_destroyed(m->server, f->range));
+    story_end(w);
+}
+
 const struct story model_stories[] = {
     {STORY(changes_outlast_defragmentation_and_restarts)},
     {STORY(only_the_last_destroyed_copy_is_a_loss)},
     {STORY(full_voter_keeps_a_whole_snapshot)},
     {STORY(damage_beside_a_replaced_copy_is_recorded)},
+    {STORY(hidden_damage_is_repaired_after_a_recovery)},
     {0},
 };
