@@ -305,7 +305,7 @@ static bool without_space(struct log_ckpt *ck, int64_t result)
 /* How far a payload segment holds nothing but what the places tell. */
 static uint32_t covered(const struct seg *s)
 {
-    return s->pins || s->forked ? 0 : s->sealed && !s->unscanned ? UINT32_MAX : s->used;
+    return s->pins || s->forked || s->replaced ? 0 : s->sealed && !s->unscanned ? UINT32_MAX : s->used;
 }
 
 static void local_begin(struct log_ckpt *ck)

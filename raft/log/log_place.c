@@ -237,6 +237,8 @@ static bool put_alone(struct log *log, struct places *m, uint64_t index, const s
     return true;
 }
 
+static void note_replacement(struct seg *s) { s->replaced |= !raft__seg_present(s); }
+
 void raft__place_put(struct log *log, struct places *m, uint64_t index, const struct piece *v, size_t n, uint32_t drop)
 {
     struct place_at it;
@@ -255,6 +257,7 @@ void raft__place_put(struct log *log, struct places *m, uint64_t index, const st
     struct place_at at = it;
     for (size_t i = 0; i < old; i++) {
         const struct piece *p = raft__place_get(m, &at);
+        if (p->seg != SEG_NONE && n) note_replacement(raft__seg_at(log, p->seg));
         if (p->seg != SEG_NONE && p->seg != drop) kept += subtract(p, v, n, rest + kept);
         raft__place_next(m, &at);
     }

@@ -185,6 +185,7 @@ struct seg {
     bool lost;                          /* it was in a store, and its pieces wait to be replaced */
     bool unscanned;                     /* in a store: the places may not tell what it holds from page `used` on */
     bool forked;                        /* in a store: it has records of another history, so it must be compacted */
+    bool replaced;                      /* some of it was stored elsewhere while its store was absent or had failed */
     uint32_t last_page;                 /* in a store: the last one known to be written */
     struct list move;                   /* in stores.outgoing or stores.draining */
 };
@@ -399,6 +400,7 @@ struct job *raft__job_new(struct log *log, void (*done)(struct job *j), void *us
 void raft__job_span(struct job *j, struct span s);
 bool raft__job_range(struct job *j, const struct places *m, uint64_t index, uint32_t off, uint32_t n, uint8_t *to);
 void raft__job_start(struct job *j);    /* done() comes later, also of an empty job or one with err set */
+void raft__job_skip_span(struct job *j); /* done() may call it to continue after the span that has failed. */
 void raft__job_free(struct job *j);
 void raft__jobs_drop(struct log *log);
 

@@ -175,6 +175,15 @@ void raft__job_start(struct job *j)
     job_step(j);
 }
 
+void raft__job_skip_span(struct job *j)
+{
+    check(j->err && j->at < j->n);
+    j->at++;
+    j->err = 0;
+    j->at_off = j->narrow = 0;
+    raft__job_start(j);
+}
+
 /* ---- payload ---- */
 
 static bool in_window(const struct log *log, uint64_t index) { return index >= log->first && index <= log->last; }

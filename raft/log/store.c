@@ -185,6 +185,7 @@ void raft__store_dir_free(struct store_dir *d)
     raft__store_free_ops(d);
     raft__pages_free(&d->mem);
     buf_free(&d->files);
+    buf_free(&d->duplicates);
     free(d->queue);
 }
 

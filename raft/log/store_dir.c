@@ -56,6 +56,7 @@ void raft__store_dir_detach(struct store_dir *d)
     d->step = STORE_IDLE;
     d->active = d->parked = false;
     d->nqueued = 0;
+    d->check = NULL; /* It frees itself. */
     if (!d->store) return;
     raft__damage_record(d->log);
     distrust(d);
@@ -118,7 +119,7 @@ static bool may_scan(const struct store_dir *d)
     const struct log *log = d->log;
     if (log->stores.opening && !log->stores.scan_budget) return false;
     if (d->nqueued && d->store->scan_version > log->stores.list.saved) return false;
-    return d->nqueued && !raft__installing(log) && raft__trusted(log) >= d->scan_after;
+    return d->nqueued && !d->check && !raft__installing(log) && raft__trusted(log) >= d->scan_after;
 }
 
 /* The directory is released, so that the disk can be unmounted. */

@@ -5,7 +5,7 @@
  *
  * The number of a segment includes that of its store, and the pieces of an absent store stay in the places and in
  * checkpoints. They only stop counting as present, so losing or regaining a store reads none of its data. Segments that
- * no checkpoint describes are scanned, and never deleted before that.
+ * no checkpoint describes, or whose data was replaced meanwhile, are scanned, and never deleted before that.
  *
  *   store_list.c   the file `stores` and the markers   store_io.c     operations, errors and hangs
  *   store_dir.c    probing a directory                 store_scan.c   the segments of a store that is attached
@@ -30,6 +30,7 @@
     "no --store option names it; use it with `quorumfs disk add`, or give it up with `quorumfs disk remove`"
 
 struct image;
+struct job;
 struct seg;
 
 struct store_marker {
@@ -60,7 +61,7 @@ struct store {
     bool swept;    /* it is absent, and compaction removes those of its pieces that are dead */
     uint32_t nsegs, unscanned;
     uint64_t npieces, bytes;
-    uint64_t freed_at;     /* log.next_no when one of its segments was last freed */
+    uint64_t freed_at;     /* log.next_no when one of its segments was last freed, wholly or in part */
     uint64_t list_version; /* of the file `stores` that must be durable before data is written */
     uint64_t scan_version; /* and before it is scanned */
 };
@@ -119,6 +120,9 @@ struct store_dir {
     struct pages mem;
     uint32_t *queue, nqueued; /* slots of the segments to scan, the newest last */
     uint32_t scan_page;       /* where `mem` begins */
+    uint32_t scan_next;       /* where the next read begins */
+    struct job *check;        /* It verifies the copies in use of what the latest read has found again. */
+    struct buf duplicates;    /* struct piece: what was found, for each span of `check` */
     bool synced;              /* the last segment of the queue */
     uint64_t scan_after;      /* the scan waits until this entry is known to be committed */
     uint32_t scan_ticks;      /* for which it has waited */

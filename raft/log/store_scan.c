@@ -147,6 +147,19 @@ static void outdate_checkpoint(struct log *log, struct store *store)
     store->scan_version = store->list_version;
 }
 
+/* The replaced parts of a segment return like a freed segment. A start has just read their replacements. */
+static bool rescan_if_replaced(struct log *log, struct seg *s)
+{
+    bool rescans = s->replaced && s->sealed && !log->stores.opening;
+    s->replaced = false;
+    if (!rescans) return false;
+    s->store->freed_at = log->next_no;
+    s->store->unscanned += !s->unscanned;
+    s->unscanned = true;
+    s->used = 0;
+    return true;
+}
+
 void raft__store_reconcile(struct store_dir *d)
 {
     struct log *log = d->log;
@@ -154,20 +167,21 @@ void raft__store_reconcile(struct store_dir *d)
     struct listed *files;
     size_t n = sorted_files(d, &files);
     pair_with_files(d, files, n);
-    uint32_t known = store->nsegs;
+    bool has_unknown_data = false;
     d->queue = xrealloc(d->queue, (n + 1) * sizeof *d->queue);
     d->synced = false;
     d->scan_after = store->bytes = 0;
     log->next_no = max_u64(log->next_no, d->marker.lineage.former[0].id);
     for (const struct listed *file = files; file < files + n; file++) {
         struct seg *s = file->seg ? file->seg : add_unscanned(log, file->no, file->pages);
+        has_unknown_data |= !file->seg || rescan_if_replaced(log, s);
         s->pages = file->pages;
         store->bytes += (uint64_t)s->pages * PAGE_BYTES;
         log->next_no = max_u64(log->next_no, file->no % NUMBER_MAX + 1);
         if (max_u64(s->used, 1) >= s->pages) set_scanned(s);
         if (s->unscanned) d->queue[d->nqueued++] = s->slot;
     }
-    if (store->nsegs > known) outdate_checkpoint(log, store);
+    if (has_unknown_data) outdate_checkpoint(log, store);
     free(files);
     buf_free(&d->files);
     if (log->gc.victim != SEG_NONE) log->gc.bad = true; /* The scan may add pieces that its walk has passed. */
@@ -181,14 +195,85 @@ void raft__store_reconcile(struct store_dir *d)
 
 struct seg *raft__store_scanning(const struct store_dir *d) { return raft__seg_at(d->log, d->queue[d->nqueued - 1]); }
 
-/* At a start the store's copy is preferred, because it may be the repair of a damaged one. */
-static bool is_wanted(const struct store_dir *d, const struct record *r)
+static bool is_wanted(const struct log *log, const struct record *r)
 {
-    const struct log *log = d->log;
     bool thin = raft__is_partial(log, r->index); /* It may not have been applied yet. */
     if (r->kind != KIND_PIECE || r->len == 0 || (r->index >= log->first && !thin)) return false;
-    if (log->gc.ready && !thin && raft__place_live_of(&log->places, r->index) == 0) return false;
-    return (log->stores.opening && d->store->trusted) || !raft__place_present(log, r->index, r->off, r->len);
+    return !log->gc.ready || thin || raft__place_live_of(&log->places, r->index) != 0;
+}
+
+static void take_piece(struct log *log, const struct piece *p)
+{
+    raft__place_put(log, &log->places, p->index, p, 1, SEG_NONE);
+    raft__seg_note(raft__seg_at(log, p->seg), p->index);
+}
+
+static void next_segment(struct store_dir *d)
+{
+    d->synced = false;
+    if (--d->nqueued == 0) scan_ended(d);
+}
+
+/* From now on, whatever the scan has not taken from the pages before scan_next can be deleted. */
+static void advance_scan(struct store_dir *d)
+{
+    struct seg *s = raft__store_scanning(d);
+    s->used = d->scan_next;
+    if (s->used < s->pages) return;
+    set_scanned(s);
+    raft__seg_touch(d->log, s);
+    raft__gc_wake(d->log);
+    next_segment(d);
+}
+
+/* Replaces the span at which the check has failed. Returns false if the places have changed since it began. */
+static bool take_duplicate(struct store_dir *d, const struct job *j)
+{
+    const struct piece *duplicate = (const struct piece *)d->duplicates.p + j->at;
+    const struct piece *used = raft__place_find(&d->log->places, duplicate->index, duplicate->off + j->at_off);
+    if (raft__installing(d->log) || !used || used->seg != j->v[j->at].seg) return false;
+    take_piece(d->log, duplicate);
+    return true;
+}
+
+/* Unless the check reaches its end, the scan reads the same pages again. */
+static void check_stopped(struct job *j)
+{
+    struct store_dir *d = j->user;
+    if (d->check == j) {
+        if (j->err && take_duplicate(d, j)) return raft__job_skip_span(j);
+        d->check = NULL;
+        buf_free(&d->duplicates);
+        if (!j->err && !raft__installing(d->log)) advance_scan(d);
+        raft__stores_wake(d->log);
+    }
+    raft__job_free(j);
+}
+
+/* A duplicate may be the last intact copy, so the copy that is in use is read before the duplicate is given up. */
+static void add_duplicate(struct store_dir *d, struct piece p)
+{
+    if (!d->check) {
+        d->check = raft__job_new(d->log, check_stopped, d);
+        d->check->verify = true;
+        buf_clear(&d->duplicates);
+    }
+    size_t span = d->check->n;
+    check(raft__job_range(d->check, &d->log->places, p.index, p.off, p.len, NULL));
+    for (; span < d->check->n; span++, p.off += p.len, p.pos += p.len) {
+        p.len = d->check->v[span].len;
+        buf_append(&d->duplicates, &p, sizeof p);
+    }
+}
+
+/* At a start the store's copy is preferred, because it may be the repair of a damaged one. */
+static void offer_piece(struct store_dir *d, struct piece p)
+{
+    struct log *log = d->log;
+    if ((log->stores.opening && d->store->trusted) || !raft__place_present(log, p.index, p.off, p.len))
+        take_piece(log, &p);
+    else if (!log->stores.opening)
+        add_duplicate(d, p);
 }
 
 /* Returns false if the batch has to wait until the log has caught up. */
@@ -212,10 +297,8 @@ static bool take_batch(struct store_dir *d, struct seg *s, uint32_t page, struct
             d->scan_after = r.index;
             return false;
         }
-        if (!is_wanted(d, &r)) continue;
-        struct piece p = {.off = r.off, .len = r.len, .seg = s->slot, .pos = page * PAGE_DATA + at};
-        raft__place_put(log, &log->places, r.index, &p, 1, SEG_NONE);
-        raft__seg_note(s, r.index);
+        struct piece p = {.index = r.index, .off = r.off, .len = r.len, .seg = s->slot, .pos = page * PAGE_DATA + at};
+        if (is_wanted(log, &r)) offer_piece(d, p);
     }
     s->last_page = (uint32_t)max_u64(s->last_page, page + walk->pages - 1);
     log->pay.uncovered += (uint64_t)walk->pages * PAGE_BYTES;
@@ -262,7 +345,7 @@ static void count_damage(struct store_dir *d, const struct seg *s)
     static const uint8_t zeros[PAGE_BYTES];
     struct page_tag tag;
     bool followed = false;
-    for (uint32_t page = (uint32_t)min_u64(s->used, d->scan_page + d->io.n / PAGE_BYTES); page-- > d->scan_page;) {
+    for (uint32_t page = (uint32_t)min_u64(d->scan_next, d->scan_page + d->io.n / PAGE_BYTES); page-- > d->scan_page;) {
         const uint8_t *p = d->mem.p + (size_t)(page - d->scan_page) * PAGE_BYTES;
         if (raft__page_check(p, PAGE_PAYLOAD, s->no, page, &tag))
             followed = true;
@@ -277,16 +360,14 @@ void raft__store_scan(struct store_dir *d, int64_t result)
     struct seg *s = raft__store_scanning(d);
     if (raft__installing(log)) return;
     log->stores.scan_budget -= min_u64(log->stores.scan_budget, d->io.n);
-    if (result == (int64_t)d->io.n) {
-        s->used = take_pages(d, s, d->scan_page + d->io.n / PAGE_BYTES);
-        count_damage(d, s);
-        if (s->used < s->pages) return;
-        set_scanned(s);
-        raft__seg_touch(log, s);
-        raft__gc_wake(log);
-    } else { /* The segment stays unscanned, and so it is never deleted. */
+    if (result != (int64_t)d->io.n) { /* The segment stays unscanned, and so it is never deleted. */
         raft__store_dir_fail(d, result < 0 ? (int)result : -EIO, "reading");
+        return next_segment(d);
     }
-    d->synced = false;
-    if (--d->nqueued == 0) scan_ended(d);
+    d->scan_next = take_pages(d, s, d->scan_page + d->io.n / PAGE_BYTES);
+    count_damage(d, s);
+    if (d->check)
+        raft__job_start(d->check);
+    else
+        advance_scan(d);
 }

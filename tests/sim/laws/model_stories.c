@@ -90,11 +90,28 @@ static void hidden_damage_is_repaired_after_a_recovery(uint64_t seed)
     story_end(w);
 }
 
+static void returning_store_has_the_last_intact_copy(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "02w", 2, MIB);
+    struct laws_machine *m = story_machine(w, 2);
+    story_strike(w, 2, FAULT_STORE_UNMOUNTED);
+    story_write(w, MIB / 2);
+    struct laws_file *f = w->files;
+    for (story_corrupt(w, m, f); !hides_damage(w, m); story_corrupt(w, m, f)) REQUIRE(w, ++f < w->files + w->nfiles);
+    story_corrupt(w, story_machine(w, 1), f);
+    REQUIRE(w, !laws_intact_copies(w, f) && !sim_has_lost_data(w->cluster));
+    laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_each_file(each, w) REQUIRE(w, laws_read(w, each) == 0);
+    story_end(w);
+}
+
 const struct story model_stories[] = {
     {STORY(changes_outlast_defragmentation_and_restarts)},
     {STORY(only_the_last_destroyed_copy_is_a_loss)},
     {STORY(full_voter_keeps_a_whole_snapshot)},
     {STORY(damage_beside_a_replaced_copy_is_recorded)},
     {STORY(hidden_damage_is_repaired_after_a_recovery)},
+    {STORY(returning_store_has_the_last_intact_copy)},
     {0},
 };

@@ -693,6 +693,84 @@ static uint64_t absent_bytes(struct fixture *f)
     return sum;
 }
 
+/* The second store is unmounted, and its data is fetched to the first. Returns the bytes that the first then uses. */
+static uint64_t replace_second_store(struct fixture *f)
+{
+    set_up(f, 31, "b");
+    fill(f, 60);
+    f->place[1].mounted = NULL;
+    restart(f, "ab");
+    run_s(f, 2);
+    assert_true(absent(f, true) > 0);
+    report_complete(f);
+    checkpoint(f);
+    run_s(f, 2);
+    return disk_at(f, 0).used;
+}
+
+/* A disk that has vanished once may do so again. */
+static void test_intact_data_does_not_move_back_to_a_returning_disk(void **state)
+{
+    struct fixture f;
+    uint64_t used = replace_second_store(&f);
+    f.place[1].mounted = f.disk[1];
+    run_s(&f, 3);
+    assert_state(&f, 1, OK);
+    assert_int_equal(disk_at(&f, 0).used, used);
+    assert_int_equal(disk_at(&f, 1).used, 0);
+    tear_down(&f);
+}
+
+static void damage_some_ranges(struct fixture *f, bool unreadable)
+{
+    char name[DISK_NAME_MAX];
+    for (uint64_t i = 1, done = 0; done < 5; i += 3) {
+        assert_true(i <= f->r->sm.index);
+        const struct ref *ref = f->r->sm.refs[i];
+        if (!ref->len) continue;
+        const struct piece *p = raft__place_find(&f->r->log->places, i, ref->off);
+        uint64_t page = (p->pos + ref->off - p->off) / PAGE_DATA;
+        raft__seg_name(name, PAGE_PAYLOAD, raft__seg_at(f->r->log, p->seg)->no);
+        done += unreadable ? sim_disk_unreadable(f->disk[0], name, page)
+                           : sim_disk_flip(f->disk[0], name, page * PAGE_BYTES + 100, 1);
+    }
+}
+
+/* Each step of the return is interrupted by a power cut, or by the absence of either disk. */
+static void test_a_returning_disk_repairs_the_copies_that_replaced_it(void **state)
+{
+    for (unsigned variant = 0, during = true; during; variant += getenv("QFS_SLOW") ? 13 : 1) {
+        struct fixture f;
+        unsigned victim = variant % 3;
+        replace_second_store(&f);
+        assert_true(f.r->log->stores.known[0]->nsegs > 0); /* A segment was replaced only in part. */
+        if (variant % 5 == 1) restart(&f, "ab");
+        damage_some_ranges(&f, variant % 2);
+        f.place[1].mounted = f.disk[1];
+        while (!f.r->log->stores.dirs[1].nqueued) assert_true(rig_step(f.r));
+        uint64_t until = f.r->clock.now + 500 * NS_PER_MS;
+        for (unsigned i = 0; i < variant / 3; i++) assert_true(rig_step(f.r));
+        during = f.r->clock.now < until;
+        if (victim == 2) {
+            restart(&f, "ab");
+        } else {
+            sim_disk_hang(f.disk[0], true); /* It holds up the check until the log has noticed the absence. */
+            f.place[victim].mounted = NULL;
+            run_s(&f, victim ? 3 : 25);
+            assert_int_not_equal(disk_at(&f, victim).state, LOG_DISK_OK);
+            sim_disk_hang(f.disk[0], false);
+            run_s(&f, 1);
+            f.place[victim].mounted = f.disk[victim];
+        }
+        run_s(&f, 3);
+        assert_int_equal(absent_bytes(&f), 0);
+        restart(&f, "ab");
+        assert_int_equal(absent_bytes(&f), 0);
+        assert_true(during || variant > 30);
+        tear_down(&f);
+    }
+}
+
 static void test_a_damaged_disk_keeps_only_its_bad_pages(void **state)
 {
     enum { BAD_PAGES = 3 };
@@ -1470,6 +1548,8 @@ int main(void)
         cmocka_unit_test(test_a_repaired_disk_is_used_again),
         cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
         cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
+        cmocka_unit_test(test_intact_data_does_not_move_back_to_a_returning_disk),
+        cmocka_unit_test(test_a_returning_disk_repairs_the_copies_that_replaced_it),
         cmocka_unit_test(test_a_damaged_disk_keeps_only_its_bad_pages),
         cmocka_unit_test(test_damage_is_never_called_a_lack_of_room),
         cmocka_unit_test(test_only_a_dead_disk_may_regain_its_data),
