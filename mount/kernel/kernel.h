@@ -170,9 +170,10 @@ bool mount__dentry_drop(struct mount *m, uint64_t ino, struct notice *notice);
 /* The kernel now has n, which may be NULL, under this name. Returns the inode that had the name. */
 uint64_t mount__dentry_bind(struct dentries *d, struct slice dentry, struct node *n);
 
-/* moved.c. Replies to a LOOKUP that found a directory, if necessary after a delay. */
+/* moved.c */
 void mount__moved_init(struct mount *m);
 void mount__moved_free(struct mount *m);
+/* Replies to a LOOKUP that found a directory, if necessary after a delay. */
 void mount__moved_reply(struct request *r, const struct fs_attr *attr);
 void mount__moved_note_use(const struct request *r); /* of each new request */
 
