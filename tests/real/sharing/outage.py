@@ -157,20 +157,26 @@ class Outage(Case):
 class StalledMount(Case):
     def test_rename_of_a_moved_directory(self):
         """The kernel looks the directory up twice. Each lookup waits 100 ms, so a stall hits both."""
+        self.assertTrue(any(self.outlasts_stalls(self.a / name, self.b / name) for name in "12345"))
+
+    def outlasts_stalls(self, a, b):
+        """The rename must succeed. Returns False if this process was too slow to stall it twice."""
         mount = int(Path(os.environ["MOUNT_B"] + ".pid").read_text())
         self.addCleanup(os.kill, mount, signal.SIGCONT)
         for name in ("new/job", "running", "done"):
-            (self.a / name).mkdir(parents=True)
-        self.open(self.b / "new/job/f")
-        os.rename(self.a / "new/job", self.a / "running/job")
+            (a / name).mkdir(parents=True)
+        self.open(b / "new/job/f")
+        os.rename(a / "new/job", a / "running/job")
         os.kill(mount, signal.SIGSTOP)
-        mover = self.start(os.rename, self.b / "running/job", self.b / "done/job")
+        mover = self.start(os.rename, b / "running/job", b / "done/job")
         self.wait_until(lambda: thread_states(mover.pid) in (["S"], ["D"]))
         for _ in range(2):
             os.kill(mount, signal.SIGCONT)
             time.sleep(0.05)
             os.kill(mount, signal.SIGSTOP)
             time.sleep(2.2)
+        was_waiting = mover.is_alive()
         os.kill(mount, signal.SIGCONT)
         self.join(mover)
-        self.assertEqual(os.listdir(self.a / "done/job"), ["f"])
+        self.assertEqual(os.listdir(a / "done/job"), ["f"])
+        return was_waiting
