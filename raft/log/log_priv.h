@@ -185,7 +185,7 @@ struct seg {
     bool lost;                          /* it was in a store, and its pieces wait to be replaced */
     bool unscanned;                     /* in a store: the places may not tell what it holds from page `used` on */
     bool forked;                        /* in a store: it has records of another history, so it must be compacted */
-    bool replaced;                      /* some of it was stored elsewhere while its store was absent or had failed */
+    bool replaced;                      /* one of its entries was stored elsewhere while its store was absent or had failed */
     uint32_t last_page;                 /* in a store: the last one known to be written */
     struct list move;                   /* in stores.outgoing or stores.draining */
 };

@@ -174,7 +174,8 @@ void raft__store_reconcile(struct store_dir *d)
     log->next_no = max_u64(log->next_no, d->marker.lineage.former[0].id);
     for (const struct listed *file = files; file < files + n; file++) {
         struct seg *s = file->seg ? file->seg : add_unscanned(log, file->no, file->pages);
-        has_unknown_data |= !file->seg || rescan_if_replaced(log, s);
+        bool rescans = rescan_if_replaced(log, s);
+        has_unknown_data |= rescans || !file->seg;
         s->pages = file->pages;
         store->bytes += (uint64_t)s->pages * PAGE_BYTES;
         log->next_no = max_u64(log->next_no, file->no % NUMBER_MAX + 1);
@@ -266,7 +267,7 @@ static void add_duplicate(struct store_dir *d, struct piece p)
     }
 }
 
-/* At a start the store's copy is preferred, because it may be the repair of a damaged one. */
+/* The piece has just been read intact. A start prefers it, because it may be the repair of a damaged copy. */
 static void offer_piece(struct store_dir *d, struct piece p)
 {
     struct log *log = d->log;
