@@ -129,12 +129,14 @@ void data_supply(struct node_data *nd, struct node_range range, const uint8_t *b
     }
 }
 
+void data_retry_lost(struct node_data *nd) { nd->damage.lost.at = 0; }
+
 /* A holder that confirms the whole band has found its lost ranges, so the next review asks for them again. */
 void data__damage_band_changed(struct node_data *nd, const struct band *b)
 {
     struct damage_item item = {.range.index = b->first};
     if (b->confirmed.n > b->excused.n && damage_set_next(&nd->damage.set, &item, b->last, DAMAGE_ANY_LOSS))
-        nd->damage.lost.at = 0;
+        data_retry_lost(nd);
 }
 
 /* ---- the review ---- */

@@ -98,6 +98,8 @@ void data_keep_surplus(struct node_data *nd, uint64_t index);
 void data_linger(struct node_data *nd, struct node_range range);
 uint64_t data_scrub(struct node_data *nd, uint64_t rate);
 bool data_next_lost(const struct node_data *nd, struct node_range *at, uint64_t last);
+/* Looks for the lost ranges again within a second, for example because a disk has returned. */
+void data_retry_lost(struct node_data *nd);
 void data_supply(struct node_data *nd, struct node_range range, const uint8_t *bytes);
 bool data_installing(const struct node_data *nd);
 void data_status(const struct node_data *nd, struct node_status *out);

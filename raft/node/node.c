@@ -492,7 +492,9 @@ static bool log_may_take_reserve(void *n) { return node__decide(n).append; }
 static void log_stores_changed(void *arg)
 {
     struct node *n = arg;
-    if (!n->dead) data_refill(n->data, 0);
+    if (n->dead) return;
+    data_refill(n->data, 0);
+    data_retry_lost(n->data);
 }
 
 /* ---- creation ---- */

@@ -90,9 +90,9 @@ static void hidden_damage_is_repaired_after_a_recovery(uint64_t seed)
     story_end(w);
 }
 
-static void returning_store_has_the_last_intact_copy(uint64_t seed)
+static struct laws *unmount_last_intact_copy(uint64_t seed)
 {
-    struct laws *w = story_begin(seed, "02w", 2, MIB);
+    struct laws *w = story_begin(seed, "02", KV_COPIES_ALL, MIB);
     struct laws_machine *m = story_machine(w, 2);
     story_strike(w, 2, FAULT_STORE_UNMOUNTED);
     story_write(w, MIB / 2);
@@ -100,10 +100,30 @@ static void returning_store_has_the_last_intact_copy(uint64_t seed)
     for (story_corrupt(w, m, f); !hides_damage(w, m); story_corrupt(w, m, f)) REQUIRE(w, ++f < w->files + w->nfiles);
     story_corrupt(w, story_machine(w, 1), f);
     REQUIRE(w, !laws_intact_copies(w, f) && !sim_has_lost_data(w->cluster));
+    return w;
+}
+
+/* The operator mounts the store, and scrubs as `status` advises. */
+static void end_with_return(struct laws *w)
+{
     laws_end_faults(w, UINT64_MAX);
+    laws_sleep(w, 1500);
+    laws_scrub(w);
     laws_sleep(w, LAWS_NOTICE_MS);
-    laws_each_file(each, w) REQUIRE(w, laws_read(w, each) == 0);
+    for (unsigned id = 1; id <= 2; id++) REQUIRE(w, !laws_reports(w, PROBLEM_DATA_LOST, id, ""));
+    laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
     story_end(w);
+}
+
+static void returning_store_has_the_last_intact_copy(uint64_t seed) { end_with_return(unmount_last_intact_copy(seed)); }
+
+static void returning_store_ends_the_report_of_a_loss(uint64_t seed)
+{
+    struct laws *w = unmount_last_intact_copy(seed);
+    laws_scrub(w);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    REQUIRE(w, laws_reports(w, PROBLEM_DATA_LOST, 2, ""));
+    end_with_return(w);
 }
 
 const struct story model_stories[] = {
@@ -113,5 +133,6 @@ const struct story model_stories[] = {
     {STORY(damage_beside_a_replaced_copy_is_recorded)},
     {STORY(hidden_damage_is_repaired_after_a_recovery)},
     {STORY(returning_store_has_the_last_intact_copy)},
+    {STORY(returning_store_ends_the_report_of_a_loss)},
     {0},
 };
