@@ -86,6 +86,7 @@ q mr run --app wc --input "$M/text" --output "$M/counts" --workers 2 --workdir "
 diff <(cat "$M"/text/* | sort | uniq -c | awk '{ print $2, $1 }') <(cat "$M"/counts/part-* | tr '\t' ' ' | sort)
 
 say "a scrub finds nothing to repair, and reads each byte about once"
+until_ok 60 is_idle 0 # A scrub skips the data that is rewritten after its start.
 placed 1
 q scrub -C "$C"
 scrubbed=0
