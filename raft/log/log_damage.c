@@ -40,10 +40,10 @@ void raft__damage_note(struct log *log, const struct seg *s, uint32_t page, int 
     }
     if (omap_get(all->pages, key, &known))
         memcpy(&bad, known.p, sizeof bad);
-    else
+    else if (err)
         count(log, s->store ? s->store->dir : NULL, err);
-    if (err != QE_CORRUPT) bad.direct_at = clock_now(log->clock);
-    if (err != QE_CORRUPT && !direct) bad.cached_at = bad.direct_at;
+    if (err && err != QE_CORRUPT) bad.direct_at = clock_now(log->clock);
+    if (err && err != QE_CORRUPT && !direct) bad.cached_at = bad.direct_at;
     omap_put(all->pages, key, slice_of(&bad, sizeof bad));
 }
 

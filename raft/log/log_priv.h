@@ -363,7 +363,8 @@ struct log_damage {
     struct log_disk_errors errors;      /* of the data directory, in this process */
     struct log_disk_errors earlier;
 };
-/* `err` is QE_CORRUPT for a wrong checksum. `direct` means that the page cache was not consulted. */
+/* `err` is QE_CORRUPT for a wrong checksum, or 0 for a page that has been counted already.
+ * `direct` means that the page cache was not consulted. */
 void raft__damage_note(struct log *log, const struct seg *s, uint32_t page, int err, bool direct);
 /* Recovery has ended. Damage that has just fenced the node counts as one error, because its pages are unknown. */
 void raft__damage_opened(struct log *log, bool has_fenced);

@@ -352,6 +352,8 @@ static void count_damage(struct store_dir *d, const struct seg *s)
             followed = true;
         else if (followed && memcmp(p, zeros, PAGE_BYTES) != 0)
             raft__damage_note(d->log, s, page, QE_CORRUPT, true);
+        else if (d->errors.read && page <= s->last_page && memcmp(p, zeros, PAGE_BYTES) == 0)
+            raft__damage_note(d->log, s, page, 0, true); /* continue_read() has counted it. */
     }
 }
 

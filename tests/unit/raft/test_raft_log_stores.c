@@ -771,6 +771,30 @@ static void test_a_returning_disk_repairs_the_copies_that_replaced_it(void **sta
     }
 }
 
+/* The segment is scanned because one range was replaced, and a reader then meets the same bad page. */
+static void test_a_bad_page_of_a_returning_disk_counts_once(void **state)
+{
+    struct fixture f;
+    uint8_t byte;
+    char name[DISK_NAME_MAX];
+    struct place_at at;
+    set_up(&f, 31, "a");
+    fill(&f, 60);
+    assert_true(raft__place_seek(&f.r->log->places, 1, 0, &at));
+    const struct piece p = *raft__place_get(&f.r->log->places, &at);
+    raft__seg_name(name, PAGE_PAYLOAD, raft__seg_at(f.r->log, p.seg)->no);
+    f.place[0].mounted = NULL;
+    run_s(&f, 2);
+    store_range(f.r, p.index, (struct ref){p.off + p.len - 1, 1}, 0);
+    assert_true(sim_disk_unreadable(f.disk[0], name, p.pos / PAGE_DATA));
+    f.place[0].mounted = f.disk[0];
+    run_s(&f, 3);
+    assert_int_equal(disk_at(&f, 0).errors.read, 1);
+    assert_int_equal(rig_read_log(f.r, f.r->log, p.index, p.off, 1, &byte), QE_CORRUPT);
+    assert_int_equal(disk_at(&f, 0).errors.read, 1);
+    tear_down(&f);
+}
+
 static void test_a_damaged_disk_keeps_only_its_bad_pages(void **state)
 {
     enum { BAD_PAGES = 3 };
@@ -1550,6 +1574,7 @@ int main(void)
         cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
         cmocka_unit_test(test_intact_data_does_not_move_back_to_a_returning_disk),
         cmocka_unit_test(test_a_returning_disk_repairs_the_copies_that_replaced_it),
+        cmocka_unit_test(test_a_bad_page_of_a_returning_disk_counts_once),
         cmocka_unit_test(test_a_damaged_disk_keeps_only_its_bad_pages),
         cmocka_unit_test(test_damage_is_never_called_a_lack_of_room),
         cmocka_unit_test(test_only_a_dead_disk_may_regain_its_data),
