@@ -65,8 +65,11 @@ signal.pause()' other[1-7]/services/open/* &
 reader=$!
 until_ok 60 test -e opened
 reach_limit
-for i in {100..199}; do answers '^true 200$' g DELETE "kv/open/$i" || break; done
-gets 'are full.* 500$' g DELETE kv/open/199
+for i in {100..199}; do
+    answer=$(api g DELETE "kv/open/$i")
+    [ "$answer" = "true 200" ] || break
+done
+expect 0 'are full.* 500$' echo "$answer"
 gets ' 200$' g PUT "session/renew/$session"
 puts g "leader?acquire=$session" two
 puts g "leader?release=$session" three
@@ -74,6 +77,6 @@ gets '^true 200$' g PUT "session/destroy/$session"
 log_continues
 kill $reader
 exits_with 143 $reader
-until_ok 30 answers '^true 200$' g DELETE kv/open/199
+until_ok 30 answers '^true 200$' g DELETE "kv/open/$i"
 kill $filler
 stop_gateway g
