@@ -6,6 +6,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import layers
 import limits
 
 # The headers that define a feature's state, and the files that may include them.
@@ -24,14 +25,15 @@ def server_fields(folder: Path) -> str:
 def exposed_state(folder: Path) -> Iterator[str]:
     """Reports each file that can see the state of another feature."""
     features = set(re.findall(r"struct (kv__\w+) \*", server_fields(folder)))
-    for path in sorted(folder.glob("*.[ch]")):
+    for path in sorted(folder.rglob("*.[ch]")):
         text = path.read_text()
         if path.suffix == ".h" and path.name not in STATE_HEADERS:
             for name in sorted(features.intersection(re.findall(r"struct (\w+) {", text))):
-                yield f"kv/server/{path.name}: define struct {name} in the .c file that owns it"
+                yield f"kv/server/{path.relative_to(folder)}: define struct {name} in the .c file that owns it"
         for header, users in STATE_HEADERS.items():
-            if f'"kv/server/{header}"' in text and (path.suffix == ".h" or path.stem not in users.split()):
-                yield f"kv/server/{path.name}: {header} is private to {users}"
+            included = re.search(rf'"kv/server/(\w+/)?{header}"', text)
+            if included and (path.suffix == ".h" or path.stem not in users.split()):
+                yield f"kv/server/{path.relative_to(folder)}: {header} is private to {users}"
 
 
 def symbols(top: str, build: str) -> Iterator[tuple[str, bool, str]]:
@@ -61,7 +63,7 @@ def growth(top: str, table: list[tuple[str, bool, str]]) -> Iterator[str]:
     """Reports each call cycle and struct that exceeds its record."""
     records = limits.parse(Path(top, limits.LIMITS).read_text())
     unused = set(records)
-    for folder in sorted({str(parent) for file, _, _ in table for parent in Path(file).parents} - {"."}):
+    for folder in sorted({layers.layer_of(str(parent)) for file, _, _ in table for parent in Path(file).parents} - {"."}):
         cycle = largest_cycle(call_graph(folder, table))
         allowed = limits.allowance(records, folder, limits.CYCLE)
         if len(cycle) > allowed:

@@ -103,6 +103,9 @@ SUBFOLDERS = {
     "sim/mounts": ".",
 }
 
+# The sub-folders of these folders only group files by subject. Every rule treats their files as those of the parent.
+GROUPED = "fs kv/server kv/store"
+
 # The only folders that may include each library header. Pure folders may call no library at all.
 LIBRARIES = {
     "uv.h": "io",
@@ -114,3 +117,9 @@ LIBRARIES = {
     "fuse_opt.h": "mount",
     "jansson.h": " ".join(folder for folder in FOLDERS if folder not in PURE.split()),
 }
+
+
+def layer_of(folder: str) -> str:
+    """Returns the folder whose rules apply to the files of this one."""
+    parent = folder.rpartition("/")[0]
+    return parent if parent in GROUPED.split() else folder

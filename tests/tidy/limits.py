@@ -6,6 +6,8 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import layers
+
 LIMITS = "tests/tidy/limits.txt"
 CYCLE = "(cycle)"
 # Any folder may have a call cycle and a struct of these sizes without a row in that file.
@@ -42,7 +44,7 @@ def struct_sizes(top: str, folder: str) -> dict[str, int]:
     shared = bodies(sorted(Path(top, folder).rglob("*.h")))
     shared |= bodies(sorted(Path(top, folder).glob("*.h")))
     sizes: dict[str, int] = {}
-    for path in sorted(Path(top, folder).glob("*.[ch]")):
+    for path in sorted(Path(top, folder).glob("**/*.[ch]" if folder in layers.GROUPED.split() else "*.[ch]")):
         own = bodies([path])
         for name in own:
             sizes[name] = max(sizes.get(name, 0), count_fields(name, shared | own))

@@ -42,7 +42,7 @@ REPORT = re.compile(
 def functions(top: str) -> tuple[dict[str, str], dict[str, str]]:
     """Returns the body of each FILE:NAME, and the FILE:NAME of each function that other files can call."""
     bodies, public = {}, {}
-    for path in sorted(path for folder in FOLDERS for path in Path(top, folder).glob("*.[ch]")):
+    for path in sorted(path for folder in FOLDERS for path in Path(top, folder).rglob("*.[ch]")):
         text = re.sub(r'/\*.*?\*/|"(\\.|[^"\\\n])*"', "", path.read_text(), flags=re.DOTALL)
         for kind, name, body in FUNCTION.findall(text):
             place = f"{path.relative_to(top)}:{name}"

@@ -68,7 +68,8 @@ def check_include(top, path, i, kind, target):
 
 
 def check_sibling(top, path, i, name):
-    here, there = os.path.relpath(os.path.dirname(path), TOP), os.path.dirname(name) or "."
+    here = layers.layer_of(os.path.relpath(os.path.dirname(path), TOP))
+    there = os.path.relpath(layers.layer_of(os.path.dirname(f"{top}/{name}")), top)
     if here not in (top, f"{top}/{there}") and not {there, name} & set(layers.SUBFOLDERS.get(here, "").split()):
         slip(path, i, f"{here}/ may not include {top}/{name} (tests/tidy/layers.py)")
 
