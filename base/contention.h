@@ -45,7 +45,7 @@ void contention_missed(struct contention *c, uint64_t now, unsigned work);
 void contention_observed(struct contention *c, uint64_t now, int64_t ctime);
 
 /* The cost of a recall in a cluster of this level. Only a long pause gives a distant client its turn if the leader may
- * lack kv/server/reservations.h. */
+ * lack kv/server/leases/reservations.h. */
 uint64_t contention_cost(uint64_t commit_ns, enum format_level level);
 /* Updates an estimate of the time of a commit, which starts as 0. An election or an outage hardly raises it. */
 void contention_measure(uint64_t *commit_ns, uint64_t sample_ns);

@@ -45,7 +45,7 @@ bool fs_may_see_path(const struct fs *fs, uint64_t dir, struct slice process);
 enum {
     FS_LIMIT_BYTES = 1,
     FS_LIMIT_FILES = 2,
-    FS_LIMIT_RETAINED = 4, /* on the data that only snapshots keep; the leader enforces it (kv/server/quotas.h) */
+    FS_LIMIT_RETAINED = 4, /* on the data that only snapshots keep; the leader enforces it (kv/server/space/quotas.h) */
     FS_LIMIT_EXEMPT = 8,   /* The files in this volume are charged to no user or group. */
     FS_LIMITS_OF_OWNERS = FS_LIMIT_BYTES | FS_LIMIT_FILES | FS_LIMIT_RETAINED,
     FS_LIMITS_OF_VOLUMES = FS_LIMIT_RETAINED | FS_LIMIT_EXEMPT, /* fs_volume_set() changes the others. */

@@ -1,7 +1,8 @@
 /* op_fallocate.c - reserving space, punching holes and zeroing ranges.
  *
  * Reserved space is a kind of extent. It reads as zeros, counts in the file's blocks and may lie beyond the end of the
- * file; a write replaces it like any other extent. The leader keeps the total free on the disks (kv/server/space.c). */
+ * file; a write replaces it like any other extent. The leader keeps the total free on the disks
+ * (kv/server/space/space.c). */
 #include <fcntl.h>
 
 #include "fs/data.h"

@@ -260,7 +260,7 @@ struct kv_read_stats {
     uint64_t fallbacks;                 /* reads that were repeated at the leader */
 };
 struct kv_read_stats kv_client_read_stats(const struct kv_client *c);
-/* Such a client also hands large changes to a follower on this machine, which passes them on (kv/server/stage.h). */
+/* Such a client also hands large changes to a follower on this machine, which passes them on (kv/server/data/stage.h). */
 struct kv_stage_stats {
     uint64_t staged_bytes;              /* of changes that the leader got that way */
     uint64_t fallbacks;                 /* changes that were handed over, and then sent to the leader after all */

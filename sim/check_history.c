@@ -131,7 +131,7 @@ static void same_command(struct witness *w, const struct sim_record *r, struct s
     sim__wrong(w, r, "the log has a different command with this sequence number");
 }
 
-/* The leader may send such a refusal without an entry, or before it: see kv/server/refusals.h. */
+/* The leader may send such a refusal without an entry, or before it: see kv/server/space/refusals.h. */
 static bool lacked_space(const struct sim_record *r)
 {
     return r->change && r->returned && r->known && (r->status == -ENOSPC || r->status == -EDQUOT);

@@ -12,7 +12,7 @@
  * slow link takes long.
  *
  * A mount need not wait for that silence, because the nodes from which it reads announce a new leader (nearby.c). A client that
- * reaches only followers asks one of them to forward the connection (kv/server/tunnel.h). */
+ * reaches only followers asks one of them to forward the connection (kv/server/cluster/tunnel.h). */
 #include "kv/client/client.h"
 #include "base/address.h"
 

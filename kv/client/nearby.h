@@ -2,7 +2,7 @@
  * machine. Private to kv/client.
  *
  * nearby.c keeps a connection to each candidate node and chooses one by the advice that the nodes derive
- * from their link table (kv/server/advice.h). nearby_read.c routes the reads, and
+ * from their link table (kv/server/cluster/advice.h). nearby_read.c routes the reads, and
  * nearby_stage.c the large changes. A call that a node declines or does not answer returns to the client's queue
  * unchanged, so the leader has the last word. */
 #ifndef QFS_KV_NEARBY_H

@@ -1,4 +1,4 @@
-/* nearby_stage.c - hands large changes to the node on this machine. See nearby.h and kv/server/stage.h.
+/* nearby_stage.c - hands large changes to the node on this machine. See nearby.h and kv/server/data/stage.h.
  *
  * A change keeps its place in the client's queue while it is being staged, so later changes wait for it. It also keeps
  * its bytes. Whatever goes wrong, it is then sent to the leader in full, under the number that it would have had. */

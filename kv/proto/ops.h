@@ -40,12 +40,12 @@ enum kv_kind {
     KV_KIND_FILE_CHANGE,    /* A change of inodes INO and INO2, which is refused in a named snapshot. */
 };
 
-/* The least role that may request an operation (kv/server/access.c). */
+/* The least role that may request an operation (kv/server/identities/access.c). */
 enum kv_role {
     KV_ROLE_READER = 1, /* It leaves every file as it is. */
     KV_ROLE_VARIES,     /* READER for the arguments that access.c lists, and otherwise WRITER. */
     KV_ROLE_WRITER,
-    KV_ROLE_PAIRED, /* An admin, or the machine of another site that it concerns (kv/server/standby.c). */
+    KV_ROLE_PAIRED, /* An admin, or the machine of another site that it concerns (kv/server/standbys/standby.c). */
     KV_ROLE_ADMIN,  /* Every request is written to the audit log. */
 };
 

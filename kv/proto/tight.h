@@ -2,7 +2,7 @@
  *
  * A streamed change is never refused. A tight volume therefore has no exclusive leases, but a lease on a directory does
  * not say which users will create files in it. The leader instead lists the users and groups that are tight, and all
- * accounts that retain too much (kv/server/quotas.h).
+ * accounts that retain too much (kv/server/space/quotas.h).
  *
  * Each LEASE_POLL names the holder's list by a tag, and every renewal carries the current list until the tag matches.
  * A lost reply or a new leader thus needs no special case, and no lease outlives a change by more than its validity.

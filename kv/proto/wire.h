@@ -31,7 +31,7 @@ enum {
     KV_FRAME_ADMIN_RESP,        /* i32 status, u64 leader (0: unknown), text its address, text for people */
     KV_FRAME_ENROLL = 90,       /* kv_enroll_request_encode(); no HELLO needed */
     KV_FRAME_ENROLL_RESP,       /* kv_enroll_reply_encode() */
-    KV_FRAME_STAGE = 100,       /* as CALL, without seq and floor; from version 7 (kv/server/stage.h) */
+    KV_FRAME_STAGE = 100,       /* as CALL, without seq and floor; from version 7 (kv/server/data/stage.h) */
     KV_FRAME_STAGE_RESP,        /* u64 call, i32 status, u64 stage */
     KV_FRAME_STAGED_CALL,       /* as CALL, with a u64 stage in place of the op */
     KV_FRAME_ADVISE = 110,      /* nothing; from version 8: asks for ADVICE, now and whenever it changes */
@@ -135,7 +135,7 @@ int kv__refused_decode(struct slice in, int *err, struct slice *text);
  *
  * What an entry does is settled when it is proposed: after an upgrade one node replays what another has applied before. So who
  * changes what any change does to the state raises the version, and leaves what entries of older ones do as it was
- * (kv__store_apply). A node that does not know the version stops; the negotiation in kv/server/upgrade.h keeps it from getting
+ * (kv__store_apply). A node that does not know the version stops; the negotiation in kv/server/cluster/upgrade.h keeps it from getting
  * there. */
 #define KV_BATCH_VERSION ((uint8_t)LEVEL_NEWEST)
 #define KV_BATCH_HEAD 21u

@@ -2,9 +2,9 @@
 #include "kv/server/batches.h"
 #include "kv/proto/packed.h"
 #include "kv/proto/entry_sessions.h"
-#include "kv/server/refusals.h"
-#include "kv/server/reservations.h"
-#include "kv/server/stage.h"
+#include "kv/server/space/refusals.h"
+#include "kv/server/leases/reservations.h"
+#include "kv/server/data/stage.h"
 #include "kv/space/memory.h"
 
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #ifndef QFS_KV_SERVER_BATCHES_H
 #define QFS_KV_SERVER_BATCHES_H
 
-#include "kv/server/bulk.h"
+#include "kv/server/data/bulk.h"
 #include "kv/server/group.h"
 #include "kv/server/server.h"
 

@@ -1,8 +1,8 @@
 /* conn.c - see conn.h. */
 #include <stdlib.h>
 
-#include "kv/server/access.h"
-#include "kv/server/clients.h"
+#include "kv/server/identities/access.h"
+#include "kv/server/cluster/clients.h"
 #include "kv/store/eras.h"
 
 struct kv__sender {

@@ -8,12 +8,12 @@
  * What has to be compared (kv/cas.c) is out of date when it is applied if somebody else has written the key meanwhile.
  * Where others do so without pause, that would go on for ever: after a few comparisons in vain all other changes wait in
  * the queue, until what is under way is applied and the next comparison decides. */
-#include "kv/server/defrag.h"
+#include "kv/server/data/defrag.h"
 #include "kv/space/place.h"
-#include "kv/server/delayed.h"
+#include "kv/server/snapshots/delayed.h"
 #include "kv/server/batches.h"
-#include "kv/server/reservations.h"
-#include "kv/server/upgrade.h"
+#include "kv/server/leases/reservations.h"
+#include "kv/server/cluster/upgrade.h"
 #include "kv/store/entries.h"
 #include "raft/log/store_change.h"
 

@@ -8,15 +8,15 @@
 #ifndef QFS_KV_SERVER_H
 #define QFS_KV_SERVER_H
 
-#include "kv/server/admit.h"
+#include "kv/server/space/admit.h"
 #include "kv/proto/limits.h"
 #include "kv/server/conn.h"
 #include "kv/server/flow.h"
-#include "kv/server/leases.h"
-#include "kv/server/orphans.h"
+#include "kv/server/leases/leases.h"
+#include "kv/server/leases/orphans.h"
 #include "kv/server/propose.h"
 #include "kv/server/times.h"
-#include "kv/server/traffic.h"
+#include "kv/server/cluster/traffic.h"
 #include "kv/store/txn.h"
 
 #define KV_STRANGER_NS (5 * NS_PER_S)

@@ -1,7 +1,7 @@
 /* last_whole.h - the last scheduled snapshot that each voter has whole, while it lacks newer data. From LEVEL_0_9.
  *
  * Such a snapshot is all that `recover` is sure to get from that voter alone, so the schedule does not delete it. The
- * leader maintains the rows (kv/server/last_whole.h).
+ * leader maintains the rows (kv/server/snapshots/last_whole.h).
  *
  *   key           value
  *   X | member    u32 id of the snapshot */

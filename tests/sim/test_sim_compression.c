@@ -4,7 +4,7 @@
 
 #include "kv/proto/entries.h"
 #include "kv/proto/packed.h"
-#include "kv/server/lost.h"
+#include "kv/server/space/lost.h"
 #include "sim/codec.h"
 #include "tests/sim/cache_rig.h"
 

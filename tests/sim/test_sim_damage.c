@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "kv/server/lost.h"
+#include "kv/server/space/lost.h"
 #include "kv/server/server.h"
 #include "raft/core/core_priv.h"
 #include "raft/data/data_priv.h"

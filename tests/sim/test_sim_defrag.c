@@ -1,5 +1,5 @@
 /* Merged reads and background defragmentation on a simulated cluster. */
-#include "kv/server/defrag.h"
+#include "kv/server/data/defrag.h"
 #include "tests/sim/cache_rig.h"
 
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "kv/server/upgrade.h"
+#include "kv/server/cluster/upgrade.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"
 #include "sim/scene.h"

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "fs/history.h"
-#include "kv/server/any_node.h"
+#include "kv/server/data/any_node.h"
 #include "sim/check_log.h"
 
 #define BYTES (96ULL * KIB)

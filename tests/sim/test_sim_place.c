@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-#include "kv/server/lost.h"
+#include "kv/server/space/lost.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
-#include "kv/server/space.h"
+#include "kv/server/space/space.h"
 #include "kv/store/copies.h"
 #include "raft/log/drop.h"
 #include "raft/log/log_priv.h"

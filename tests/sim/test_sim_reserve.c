@@ -3,7 +3,7 @@
 
 #include <sys/stat.h>
 
-#include "kv/server/space.h"
+#include "kv/server/space/space.h"
 
 /* The rig's segments of 1 MiB hold 15 writes of this size, as segments of 16 MiB hold 15 writes of 1 MiB. */
 enum { WRITE_BYTES = 64800, PHASES = 4 };

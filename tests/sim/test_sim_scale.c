@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "kv/server/space.h"
+#include "kv/server/space/space.h"
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"

@@ -3,7 +3,7 @@
 
 #include "kv/client/client.h"
 #include "kv/promise.h"
-#include "kv/server/space.h"
+#include "kv/server/space/space.h"
 #include "kv/space/place.h"
 #include "raft/log/store_change.h"
 

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "fs/quota.h"
-#include "kv/server/defrag.h"
+#include "kv/server/data/defrag.h"
 #include "kv/server/server.h"
 #include "kv/store/eras.h"
 #include "kv/store/site.h"

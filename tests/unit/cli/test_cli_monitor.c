@@ -13,7 +13,7 @@
 #include "kv/space/removal.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/report.h"
-#include "kv/server/traffic.h"
+#include "kv/server/cluster/traffic.h"
 
 /* Lines that override the healthy status of the leader (node 1) and of node 2. */
 struct scenario {

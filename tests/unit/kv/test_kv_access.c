@@ -3,7 +3,7 @@
 
 #include "kv/client/client.h"
 #include "kv/lock/table.h"
-#include "kv/server/standby.h"
+#include "kv/server/standbys/standby.h"
 #include "kv/store/machines.h"
 #include "kv/store/revoked.h"
 #include "kv/store/standby.h"

@@ -1,7 +1,7 @@
 /* Join tokens: each works once, also across a change of leader, and only an admin gets one. The CA is a fake. */
 #include "world.h"
 
-#include "kv/server/enroll.h"
+#include "kv/server/identities/enroll.h"
 
 static struct world *w;
 

@@ -5,8 +5,8 @@
 
 #include "base/version.h"
 #include "kv/proto/scan.h"
-#include "kv/server/clients.h"
-#include "kv/server/scans.h"
+#include "kv/server/cluster/clients.h"
+#include "kv/server/space/scans.h"
 #include "kv/status.h"
 
 enum { DIRECTORIES = 600 }; /* Their long names fill several pages. */

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "kv/client/client.h"
-#include "kv/server/watch.h"
+#include "kv/server/watches/watch.h"
 #include "world.h"
 
 /* ---- the history ---- */

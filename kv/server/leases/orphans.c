@@ -1,0 +1,147 @@
+/* orphans.c - see orphans.h. */
+#include "kv/server/server.h"
+
+#include <stdlib.h>
+
+#include "kv/server/space/memory.h"
+#include "kv/server/space/space.h"
+#include "kv/store/locks.h"
+
+#define SILENT_NS    (500 * NS_PER_MS)
+#define NOTABLE_SIZE ((uint64_t)8 * MIB)
+
+enum {
+    COUNTED_MAX = 4096,
+    SESSION_POSITION_BITS = 10, /* The bits of a session's id above these are the index of the entry that opened it. */
+};
+
+struct kv__releases {
+    uint64_t orphaned_bytes; /* fs.local.orphaned_bytes when the mounts were last asked */
+    uint64_t start_index;    /* the end of the log when this node started, or 0 until that is known */
+    uint64_t start_time;     /* the cluster time when it had applied a later entry, or 0 */
+};
+
+void kv__orphans_init(struct kv_server *s) { s->releases = xcalloc(1, sizeof *s->releases); }
+void kv__orphans_free(struct kv_server *s) { free(s->releases); }
+
+static void note_start(struct kv_server *s)
+{
+    struct kv__releases *r = s->releases;
+    if (!r->start_index) r->start_index = node_last_index(s->node);
+    if (!r->start_time && s->store->local.applied > r->start_index) r->start_time = s->store->cluster;
+}
+
+void kv__orphans_note_call(struct kv__conn *c, const struct kv_op *op)
+{
+    note_start(c->server);
+    c->releaser.primary = true;
+    if (op->code == KV_OWED) c->releaser.asked_at = 0;
+}
+
+static bool can_be_asked(const struct kv__conn *c)
+{
+    uint64_t ino;
+    return c->conn && c->releaser.primary && c->session && fs_owed(&c->server->store->fs, c->session, 0, &ino, 1);
+}
+
+struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t account)
+{
+    struct kv_server *s = caller->server;
+    struct kv__orphans orphans = {0};
+    struct omap *seen = omap_new();
+    uint64_t now = clock_now(s->clock);
+    uint32_t budget = COUNTED_MAX;
+    /* The caller comes first, so that the files of other sessions cannot hide its own. */
+    if (caller->session)
+        orphans.uncounted = !fs_session_holdings(&s->store->fs, caller->session, account, seen, &budget, &orphans.held);
+    orphans.awaited = caller->releaser.asked_at && now - caller->releaser.asked_at < SILENT_NS;
+    list_for_each(link, &s->conns)
+    {
+        const struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (c == caller || !can_be_asked(c) || (c->releaser.asked_at && now - c->releaser.asked_at >= SILENT_NS))
+            continue;
+        orphans.awaited |= c->releaser.asked_at != 0;
+        orphans.uncounted |= !fs_session_holdings(&s->store->fs, c->session, account, seen, &budget, &orphans.held);
+    }
+    omap_free(seen);
+    return orphans;
+}
+
+/* A failure must not close the connection here, because callers walk the list of connections. */
+void kv__orphans_prompt(struct kv__conn *c)
+{
+    if (c->version < kv_version_of(LEVEL_0_4) || conn_send(c->conn, KV_FRAME_RELEASE_NOW, NULL, 0) != 0) return;
+    c->offered += FRAME_HEADER_BYTES;
+    kv__flow_sent(c);
+}
+
+/* A mount of an older release cannot be asked. It counts as silent until its next round. */
+void kv__orphans_ask(struct kv_server *s)
+{
+    s->releases->orphaned_bytes = s->store->fs.local.orphaned_bytes;
+    list_for_each(link, &s->conns)
+    {
+        struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (!can_be_asked(c) || c->releaser.asked_at) continue;
+        c->releaser.asked_at = max_u64(clock_now(s->clock), 1);
+        kv__orphans_prompt(c);
+    }
+}
+
+void kv__orphans_query(const struct kv__conn *caller, struct kv__result *res)
+{
+    kv__orphans_ask(caller->server);
+    kv__query_blank(caller->server->store, res);
+    res->reply.off = kv__orphans_count(caller, 0).held.files > 0;
+}
+
+static struct slice name_of(const struct kv__session *session) { return slice_of(session->name, session->name_n); }
+
+/* Fills in the ids of the connected mounts, and the highest such id for each name. */
+static void list_connected(struct kv_server *s, struct omap *ids, struct omap *newest)
+{
+    list_for_each(link, &s->conns)
+    {
+        const struct kv__conn *c = container_of(link, struct kv__conn, link);
+        struct kv__session mount;
+        struct slice known;
+        uint8_t id[sizeof mount.id];
+        if (!c->conn || !kv__session_load(s->store->map, c->session, &mount) || !mount.mount || !mount.name_n) continue;
+        store_u64(id, mount.id);
+        omap_put(ids, slice_of(&mount.id, sizeof mount.id), slice_str(""));
+        if (!omap_get(newest, name_of(&mount), &known) || load_u64(known.p) < mount.id)
+            omap_put(newest, name_of(&mount), slice_of(id, sizeof id));
+    }
+}
+
+/* Clones and containers share host names and paths, so the name alone does not show that a mount is gone. */
+static bool is_replaced(const struct kv_server *s, const struct kv__session *mount, uint64_t successor)
+{
+    const struct kv__releases *r = s->releases;
+    if (successor < mount->id || successor >> SESSION_POSITION_BITS <= r->start_index) return false;
+    return mount->seen <= r->start_time && !kv__locks_on_more_files(s->store, mount->id, 0);
+}
+
+void kv__orphans_find_replaced(struct kv_server *s, struct buf *sessions)
+{
+    if (s->store->level < LEVEL_0_2) return; /* It has no operation that ends a session early. */
+    if (s->store->mounts < 2 || (kv__memory_has_credit(s) && kv__space_statfs(s).avail)) return;
+    struct omap *ids = omap_new(), *newest = omap_new();
+    struct slice found;
+    list_connected(s, ids, newest);
+    for (struct kv__session mount = {0}; kv__session_next(s->store->map, mount.id, &mount);) {
+        if (!mount.mount || mount.dormant || !mount.name_n) continue;
+        if (omap_get(ids, slice_of(&mount.id, sizeof mount.id), &found)) continue;
+        if (omap_get(newest, name_of(&mount), &found) && is_replaced(s, &mount, load_u64(found.p)))
+            put_u64(sessions, mount.id);
+    }
+    omap_free(ids);
+    omap_free(newest);
+}
+
+void kv__orphans_tick(struct kv_server *s)
+{
+    note_start(s);
+    if (s->leading && s->store->fs.local.orphaned_bytes - s->releases->orphaned_bytes >= NOTABLE_SIZE)
+        kv__orphans_ask(s);
+}

@@ -1,0 +1,223 @@
+/* snapshots.c - see snapshots.h. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "kv/server/snapshots/snapshots.h"
+#include "kv/server/snapshots/last_whole.h"
+#include "kv/server/space/space.h"
+#include "kv/server/leases/unsaved.h"
+#include "kv/space/place.h"
+#include "kv/store/last_whole.h"
+#include "kv/store/named.h"
+#include "kv/store/standby.h"
+
+/* A lack of space must last this long, because a leader whose own disk is full hands over instead. */
+#define CONFIRM_NS (3 * NS_PER_S)
+#define RECLAIM_NS (KV_REUSE_TICKS * KV_TICK_NS)
+#define PAUSE_NS   (2 * NS_PER_MS) /* between the steps of a survey */
+#define FRESH_NS   (10 * NS_PER_S) /* A survey is used for this long. */
+#define EXPLAIN_NS (60 * NS_PER_S)
+
+struct kv__expiry {
+    uint64_t short_since, short_seen; /* when the current lack of space began, and when it was last noticed */
+    uint64_t doubted_at;              /* when the members' shortages last gave a reason to keep all snapshots */
+    uint32_t deleting;                /* the id of a snapshot whose deletion has not been applied yet, or 0 */
+    uint64_t term;                    /* in which that was proposed */
+    uint64_t awaited;                 /* fs.local.swept_bytes when reclaim_until was last set */
+    uint64_t reclaim_until;           /* The nodes have this long to reuse the freed space. */
+    uint64_t explained_at;
+    struct timer timer;      /* the next step of the survey */
+    struct fs_yield *survey; /* may be NULL */
+    bool surveyed;           /* It is complete. */
+    uint64_t surveyed_at;
+    uint64_t retained, swept_bytes, pinned; /* when it began */
+};
+
+static bool is_confirmed(struct kv__expiry *e, uint64_t now)
+{
+    if (!e->short_seen || now - e->short_seen > 2 * KV_TICK_NS) e->short_since = now;
+    e->short_seen = now;
+    return now - e->short_since >= CONFIRM_NS;
+}
+
+static uint64_t unawaited_bytes(const struct kv_server *s)
+{
+    return s->store->fs.local.swept_bytes - s->expiry->awaited;
+}
+
+/* Starts the wait for the space of a finished sweep. Less than a segment frees nothing, unless it was all there is. */
+static void note_sweep(struct kv_server *s)
+{
+    uint64_t bytes = unawaited_bytes(s);
+    if (bytes == 0) return;
+    struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
+    if (totals.sweeping || (bytes < node_room_step(s->node) && totals.retained)) return;
+    s->expiry->awaited += bytes;
+    s->expiry->reclaim_until = clock_now(s->clock) + RECLAIM_NS;
+}
+
+/* Returns true until all deletions have had their effect, whoever asked for them. */
+static bool awaits_deletion(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
+{
+    struct kv__expiry *e = s->expiry;
+    struct fs_snapshot snapshot;
+    bool exists = e->deleting && e->term == s->term && fs_snapshot_get(&s->store->fs, e->deleting, &snapshot);
+    if (exists && kv__named_expirable(s->store, &snapshot)) return true;
+    e->deleting = 0;
+    return (totals->sweeping && (totals->retained || unawaited_bytes(s))) || now < e->reclaim_until;
+}
+
+static void explain(struct kv_server *s, const struct fs_snapshot_totals *totals, uint64_t now)
+{
+    if (totals->retained == 0 || (s->expiry->explained_at && now - s->expiry->explained_at < EXPLAIN_NS)) return;
+    s->expiry->explained_at = now;
+    bool keeps = kv__named_when_full(s->store) == KV_WHEN_FULL_KEEP;
+    trace_warn(s->trace,
+               "the disks are full, and snapshots retain %" PRIu64 " bytes, but %s; see `quorumfs snapshot list`",
+               totals->retained, keeps ? "this cluster keeps them" : "deleting scheduled ones would not free enough");
+}
+
+/* ---- which snapshots free how much ---- */
+
+static void survey_step(struct timer *timer)
+{
+    struct kv_server *s = timer->arg;
+    struct kv__expiry *e = s->expiry;
+    e->surveyed = fs_yield_step(e->survey, &s->store->fs);
+    e->surveyed_at = clock_now(s->clock);
+    if (!e->surveyed) clock_arm(s->clock, timer, e->surveyed_at + PAUSE_NS);
+}
+
+static void drop_survey(struct kv_server *s)
+{
+    if (s->expiry->survey) clock_disarm(s->clock, &s->expiry->timer);
+    fs_yield_free(s->expiry->survey);
+    s->expiry->survey = NULL;
+}
+
+/* A running backup keeps the data of all entries up to this index. */
+static uint64_t pinned_index(const struct kv__store *st)
+{
+    const struct kv__pins *pins = &st->local.pins;
+    if (fs_pin_newest(&st->fs)) return fs_pin_newest(&st->fs);
+    for (unsigned i = pins->n; i-- > 0;)
+        if (pins->v[i].session) return pins->v[i].index;
+    return 0;
+}
+
+static bool is_outdated(const struct kv_server *s, uint64_t retained)
+{
+    const struct kv__expiry *e = s->expiry;
+    uint64_t change = max_u64(retained, e->retained) - min_u64(retained, e->retained);
+    return change >= node_room_step(s->node) / 2 || e->swept_bytes != s->store->fs.local.swept_bytes ||
+           e->pinned != pinned_index(s->store);
+}
+
+/* Returns true if a complete survey describes the present state. Otherwise one is running. */
+static bool survey(struct kv_server *s, uint64_t retained)
+{
+    struct kv__expiry *e = s->expiry;
+    if (e->survey && e->surveyed && is_outdated(s, retained)) drop_survey(s);
+    if (e->survey) return e->surveyed;
+    e->retained = retained;
+    e->swept_bytes = s->store->fs.local.swept_bytes;
+    e->pinned = pinned_index(s->store);
+    e->survey = fs_yield_new(&s->store->fs, e->pinned);
+    e->timer = (struct timer){.fire = survey_step, .arg = s};
+    survey_step(&e->timer);
+    return e->surveyed;
+}
+
+/* ---- making space ---- */
+
+static bool is_expirable(void *store, const struct fs_snapshot *snapshot)
+{
+    return kv__named_expirable(store, snapshot);
+}
+
+static bool is_dispensable(void *store, const struct fs_snapshot *snapshot)
+{
+    const struct kv__store *st = store;
+    if (kv__is_last_whole(st->map, snapshot->id)) return false;
+    return is_expirable(store, snapshot) && !kv__standby_needs(store, snapshot->id);
+}
+
+/* The snapshots that standbys or full voters need go last. */
+static bool choose(const struct kv_server *s, uint64_t bytes, struct buf *ids)
+{
+    return fs_yield_choose(s->expiry->survey, &s->store->fs, bytes, is_dispensable, s->store, ids) ||
+           fs_yield_choose(s->expiry->survey, &s->store->fs, bytes, is_expirable, s->store, ids);
+}
+
+static void expire(struct kv_server *s, struct slice ids)
+{
+    struct fs_snapshot snapshot;
+    s->expiry->term = s->term;
+    for (struct reader in = reader_of(ids); reader_left(&in);) {
+        check(fs_snapshot_get(&s->store->fs, get_u32(&in), &snapshot));
+        trace_warn(s->trace, "the disks are full: deleting the scheduled snapshot %.*s", (int)snapshot.name.n,
+                   (const char *)snapshot.name.p);
+        if (kv__standby_needs(s->store, snapshot.id))
+            trace_warn(s->trace, "a standby needed that snapshot, so its next transfer may compare all files");
+        const struct kv_op op = kv_op_snapshot_expire(snapshot.id);
+        s->expiry->deleting = snapshot.id;
+        kv__propose_own(s, &op);
+    }
+    drop_survey(s);
+}
+
+uint64_t kv__snapshots_reclaim_until(const struct kv_server *s) { return s->expiry->reclaim_until; }
+
+bool kv__snapshots_may_help(struct kv_server *s)
+{
+    struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
+    note_sweep(s);
+    return totals.retained || awaits_deletion(s, &totals, clock_now(s->clock));
+}
+
+bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes)
+{
+    struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
+    uint64_t now = clock_now(s->clock);
+    struct buf ids = {0};
+    note_sweep(s);
+    bool hopeless = bytes > totals.retained + unawaited_bytes(s);
+    if (!hopeless && awaits_deletion(s, &totals, now)) return true;
+    if (!hopeless && !survey(s, totals.retained)) return true;
+    bool helps = !hopeless && choose(s, bytes, &ids);
+    if (!helps) explain(s, &totals, now);
+    /* If the leader can hand over, only its own disk lacks the space. */
+    bool is_certain = helps && is_confirmed(s->expiry, now) && now >= s->expiry->doubted_at + CONFIRM_NS;
+    if (is_certain && !kv__space_hand_over(s)) expire(s, buf_slice(&ids));
+    buf_free(&ids);
+    return helps;
+}
+
+/* ---- once a second ---- */
+
+void kv__snapshots_tick(struct kv_server *s)
+{
+    int64_t wall = clock_wall(s->clock);
+    note_sweep(s); /* A follower may lead before the space is back. */
+    if (!s->leading || clock_now(s->clock) - s->expiry->surveyed_at > FRESH_NS) drop_survey(s);
+    if (!s->leading || s->store->level < LEVEL_0_3) return;
+    /* A log that has met a full disk reports its space again only after its next attempt to write. */
+    if (kv__place_balance(s->place).keeps_snapshots) s->expiry->doubted_at = clock_now(s->clock);
+    bool is_short = s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node);
+    if (is_short && is_confirmed(s->expiry, clock_now(s->clock))) kv__space_hand_over(s);
+    if (node_commits_stall(s->node)) return;
+    if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});
+    kv__last_whole_review(s);
+    if (wall <= 0 || !kv__named_due(s->store, (uint64_t)wall / NS_PER_S)) return;
+    const struct kv_op due = kv_op_snapshot_due((uint64_t)wall / NS_PER_S);
+    kv__unsaved_warn(s, "the scheduled snapshot");
+    kv__propose_own(s, &due);
+}
+
+void kv__snapshots_init(struct kv_server *s) { s->expiry = xcalloc(1, sizeof *s->expiry); }
+
+void kv__snapshots_free(struct kv_server *s)
+{
+    drop_survey(s);
+    free(s->expiry);
+}

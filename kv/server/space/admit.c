@@ -1,0 +1,342 @@
+/* admit.c - see admit.h. */
+#include "kv/proto/quota.h"
+#include "kv/server/space/memory.h"
+#include "kv/server/space/quotas.h"
+#include "kv/server/leases/resends.h"
+#include "kv/server/snapshots/snapshots.h"
+#include "kv/space/place.h"
+#include "kv/server/space/space.h"
+#include "kv/store/trial.h"
+
+#include <stdlib.h>
+
+#define RELEASE_NS       (1500 * NS_PER_MS) /* A change waits this long for mounts to release files. */
+#define RELEASE_AGAIN_NS (50 * NS_PER_MS)   /* It waits only this long if such a wait has just been in vain. */
+#define RECENT_NS        (10 * NS_PER_S)
+#define REUSE_NS         (KV_REUSE_TICKS * KV_TICK_NS)
+#define RETRY_MIN_NS     (2 * NS_PER_MS)
+#define RETRY_MAX_NS     (100 * NS_PER_MS)
+#define ABANDONED_NS     (2 * NS_PER_S)
+
+struct kv__admission {
+    struct omap *waits;            /* the hash of a change to the time when it began to wait; may be NULL */
+    uint64_t died[KV_REUSE_TICKS]; /* bytes of the log in each of the last ticks */
+    unsigned tick;
+    struct kv__resends *resends;
+};
+
+/* One decision about one change. */
+struct applicant {
+    struct kv_server *server;
+    struct kv__conn *conn;
+    uint64_t session;
+    const struct kv_op *op;
+    uint64_t now;
+    struct kv__orphans orphans; /* as last counted */
+    uint64_t counted;           /* the account that they were counted for, or 0 */
+};
+
+/* ---- how long a change has waited ---- */
+
+struct wait {
+    uint64_t since, seen;
+};
+
+/* A change that is sent again has a new number, so it is recognized by its arguments. */
+static uint64_t identity_of(const struct applicant *a)
+{
+    const struct kv_op *op = a->op;
+    const uint64_t fields[] = {a->session, op->code, op->ino, op->ino2, op->off, op->off2, op->len, op->data.n};
+    uint64_t hash = hash64(0, fields, sizeof fields);
+    if (op->code == KV_ENTRY_CHANGE) hash = hash64(hash, op->data.p, min_u64(op->data.n, FS_KEY_MAX));
+    return op->name.n ? hash64(hash, op->name.p, op->name.n) : hash;
+}
+
+static struct wait wait_of(struct slice value)
+{
+    struct wait wait;
+    check(value.n == sizeof wait);
+    memcpy(&wait, value.p, sizeof wait);
+    return wait;
+}
+
+static uint64_t time_waited(const struct applicant *a)
+{
+    const struct omap *waits = a->server->admission->waits;
+    uint64_t key = identity_of(a);
+    struct slice value;
+    return waits && omap_get(waits, slice_of(&key, sizeof key), &value) ? a->now - wait_of(value).since : 0;
+}
+
+static void note_wait(const struct applicant *a)
+{
+    struct kv__admission *admission = a->server->admission;
+    uint64_t key = identity_of(a), waited = time_waited(a);
+    const struct wait wait = {.since = a->now - waited, .seen = a->now};
+    if (!admission->waits) admission->waits = omap_new();
+    omap_put(admission->waits, slice_of(&key, sizeof key), slice_of(&wait, sizeof wait));
+    a->conn->applicant.retry_at = a->now + max_u64(RETRY_MIN_NS, min_u64(waited / 2, RETRY_MAX_NS));
+}
+
+static void end_wait(const struct applicant *a)
+{
+    if (!a->server->admission->waits) return;
+    uint64_t key = identity_of(a);
+    omap_del(a->server->admission->waits, slice_of(&key, sizeof key));
+}
+
+static void forget_abandoned(struct kv__admission *admission, uint64_t now)
+{
+    struct omap_iter it;
+    struct omap *kept = NULL;
+    if (!admission->waits) return;
+    for (omap_seek(&it, admission->waits, slice_of("", 1)); it.valid; omap_next(&it)) {
+        if (now - wait_of(omap_iter_value(&it)).seen >= ABANDONED_NS) continue;
+        if (!kept) kept = omap_new();
+        omap_put(kept, omap_iter_key(&it), omap_iter_value(&it));
+    }
+    omap_free(admission->waits);
+    admission->waits = kept;
+}
+
+/* ---- files that mounts have not released ---- */
+
+/* Asks the mounts. Returns 0 once the files that they still hold must be really open. */
+static int await_release(const struct applicant *a)
+{
+    struct kv__applicant *applicant = &a->conn->applicant;
+    struct kv__holder holder;
+    bool again = applicant->refused_at && a->now - applicant->refused_at < RECENT_NS;
+    bool sends_again = a->op->code != KV_LEASE_RESUME && kv__holder_load(a->server->store->map, a->session, &holder);
+    /* One user's quota must not hold up the other users of a mount. */
+    bool delays_others = !sends_again && a->conn->mount_mode && a->counted > FS_DEFAULT_ACCOUNT;
+    if (time_waited(a) >= (delays_others || (again && !a->orphans.awaited) ? RELEASE_AGAIN_NS : RELEASE_NS)) {
+        applicant->refused_at = a->now;
+        return 0;
+    }
+    kv__orphans_ask(a->server);
+    return sends_again ? QE_LEASED : KV__ADMIT_WAIT;
+}
+
+bool kv__admit_overtakes(const struct kv__conn *c, const struct kv_op *op)
+{
+    const struct list *waiting = &c->blocked.changes;
+    struct kv__holder holder;
+    if (op->code != KV_RELEASE || op->data.n == 0 || list_empty(waiting)) return false;
+    return container_of(waiting->next, struct kv__query, link)->awaits_space &&
+           !kv__holder_load(c->server->store->map, c->session, &holder);
+}
+
+/* ---- quotas ---- */
+
+struct estimate {
+    const struct fs *fs;
+    struct fs_amount growth; /* an upper bound */
+    bool tight;
+};
+
+static bool may_exceed(uint64_t limit, uint64_t used, uint64_t growth)
+{
+    return limit && (growth > limit || used > limit - growth);
+}
+
+static void estimate_account(void *ctx, uint64_t id, uint64_t ino)
+{
+    struct estimate *e = ctx;
+    struct fs_account a;
+    if (!fs_account_get(e->fs, id, &a) || !a.unlinked.files) return;
+    e->tight |= may_exceed(a.limit.bytes, a.used.bytes + a.unlinked.bytes, e->growth.bytes) ||
+                may_exceed(a.limit.files, a.used.files + a.unlinked.files, e->growth.files);
+}
+
+/* Returns whether unlinked files could matter to a quota that the change is subject to. A step of a transaction takes
+ * more than 8 bytes and wastes less than a block, and each name in a key takes a byte. */
+static bool is_tight(const struct fs *fs, const struct kv_op *op)
+{
+    enum { BLOCK = 512, BLOCKS_PER_TXN_BYTE = BLOCK / 8 };
+    struct fs_volume first;
+    struct estimate e = {.fs = fs, .growth = {.bytes = kv_op_plain_bytes(op) + BLOCK, .files = 1 + op->name.n}};
+    if (!fs_volume_next(fs, 0, &first) && !fs_accounting(fs).generation) return false;
+    if (op->code == KV_FALLOCATE || op->code == KV_COPY_RANGE) e.growth.bytes += min_u64(op->len, FS_SIZE_MAX);
+    if (op->code == KV_TXN || op->code == KV_ENTRY_CHANGE)
+        e.growth = (struct fs_amount){op->data.n * BLOCKS_PER_TXN_BYTE, op->data.n};
+    kv_payers(fs, op, estimate_account, &e);
+    return e.tight;
+}
+
+/* Without a complete count, all of the account's unlinked files count. */
+static struct fs_amount count_open(void *arg, uint64_t id)
+{
+    struct applicant *a = arg;
+    struct fs_account account;
+    a->orphans = kv__orphans_count(a->conn, id);
+    a->counted = id;
+    check(fs_account_get(&a->server->store->fs, id, &account));
+    return a->orphans.uncounted && a->orphans.held.files ? account.unlinked : a->orphans.held;
+}
+
+static int admit_to_accounts(struct applicant *a)
+{
+    struct kv__store *st = a->server->store;
+    if (st->level < LEVEL_0_4 || !is_tight(&st->fs, a->op)) return 0;
+    st->fs.local.open_unlinked = count_open;
+    st->fs.local.open_unlinked_arg = a;
+    int err = kv__trial(st, a->session, a->op);
+    st->fs.local.open_unlinked = NULL;
+    if (err != -EDQUOT || !a->counted || kv__trial(st, a->session, a->op) != 0) return 0; /* The store decides. */
+    int verdict = await_release(a);
+    return verdict ? verdict : -EDQUOT;
+}
+
+/* ---- disks ---- */
+
+static uint64_t recently_died(const struct kv__admission *admission)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < KV_REUSE_TICKS; i++) bytes += admission->died[i];
+    return bytes;
+}
+
+/* Less than a segment frees nothing on a disk, but a reservation ends with its file. */
+static int admit_to_disks(struct applicant *a)
+{
+    struct kv_server *s = a->server;
+    const struct fs *fs = &s->store->fs;
+    if (fs_inos_exhausted(fs)) return -ENOSPC;
+    uint64_t shortfall = kv__space_shortfall(s, a->op), useful = max_u64(shortfall, node_room_step(s->node));
+    uint64_t died = recently_died(s->admission), retained = fs_snapshot_totals(fs).retained;
+    a->orphans = kv__orphans_count(a->conn, 0);
+    a->counted = 0;
+    uint64_t held = a->orphans.held.bytes;
+    bool releases = a->orphans.uncounted || (held && held + died + retained >= (fs_reserved(fs) ? shortfall : useful));
+    struct budget_balance balance = kv__place_balance(s->place);
+    bool may_expire = !balance.keeps_snapshots;
+    bool snapshots = (may_expire || balance.provisional) && kv__snapshots_may_help(s);
+    /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
+    bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
+    bool reuses = (died >= useful || fs_unswept(fs)) && patient;
+    if (!releases && !reuses && !snapshots) return -ENOSPC;
+    if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
+    int verdict = releases ? await_release(a) : 0;
+    if (verdict) return verdict;
+    if (reuses || (snapshots && balance.provisional)) return KV__ADMIT_WAIT;
+    return may_expire && kv__snapshots_make_space(s, useful) ? KV__ADMIT_WAIT : -ENOSPC;
+}
+
+/* ---- memory ---- */
+
+/* The memory of deleted files and snapshots returns a little later, so a refused change waits for it. */
+static int await_memory(struct applicant *a)
+{
+    struct kv_server *s = a->server;
+    a->orphans = kv__orphans_count(a->conn, 0);
+    int verdict = a->orphans.uncounted || a->orphans.held.files ? await_release(a) : 0;
+    if (verdict) return verdict;
+    bool may_change = fs_unswept(&s->store->fs) || !kv__memory_is_certain(s);
+    return may_change && time_waited(a) < REUSE_NS ? KV__ADMIT_WAIT : -ENOSPC;
+}
+
+/* A deleted file has rows for each mount that has not released it. */
+static int postpone_deletion(struct applicant *a)
+{
+    a->now = clock_now(a->server->clock);
+    a->orphans = kv__orphans_count(a->conn, 0);
+    int verdict = await_release(a);
+    /* If no file is held, this deletion is too large by itself, and a smaller one would not wait in vain. */
+    if (!verdict && !a->orphans.held.files && !a->orphans.uncounted) a->conn->applicant.refused_at = 0;
+    if (verdict)
+        note_wait(a);
+    else
+        end_wait(a);
+    return verdict ? verdict : -ENOSPC;
+}
+
+/* ---- copies from snapshots ---- */
+
+/* Returns false if the search has to continue in a later loop iteration. */
+static bool find_gaps(const struct applicant *a, struct buf *gaps)
+{
+    const struct kv__store *st = a->server->store;
+    const struct kv_op *op = a->op;
+    return op->code != KV_COPY_RANGE || st->level < LEVEL_0_4 ||
+           fs_copy_gaps_find(&st->fs, op->ino, op->off, op->len, gaps);
+}
+
+/* ---- kept pages ---- */
+
+struct kv__resends *kv__admit_resends(const struct kv_server *s) { return s->admission->resends; }
+
+/* Returns 0 once the store can decide. */
+static int await_kept_pages(struct applicant *a)
+{
+    const struct kv__store *st = a->server->store;
+    struct kv__holder holder;
+    if (a->op->code != KV_KEPT_MARK && !kv__marks_exist(st->map)) return 0;
+    a->now = clock_now(a->server->clock);
+    const struct kv__resend_call call = {a->session, a->op, a->now - time_waited(a), a->now};
+    if (!kv__resends_delay(a->server->admission->resends, st, call)) return 0;
+    note_wait(a);
+    return kv__holder_load(st->map, a->session, &holder) ? QE_LEASED : KV__ADMIT_WAIT;
+}
+
+/* ---- the decision ---- */
+
+static int decide(struct applicant *a, int refusal)
+{
+    int shortage = kv__memory_admit(a->server, a->session, a->op);
+    if (shortage) return shortage == -ENOSPC ? await_memory(a) : shortage;
+    int verdict = refusal == -ENOSPC || !refusal ? kv__quotas_admit(a->server, a->op, refusal) : refusal;
+    if (!verdict) verdict = admit_to_accounts(a);
+    return verdict || !refusal ? verdict : admit_to_disks(a);
+}
+
+int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int refusal)
+{
+    struct kv_server *s = c->server;
+    struct applicant a = {.server = s, .conn = c, .session = session, .op = op};
+    struct buf gaps = {0};
+    int delay = await_kept_pages(&a);
+    if (delay) return delay;
+    if ((op->code == KV_RENAME || op->code == KV_SETFLAGS) && !refusal) refusal = kv__quotas_admit(s, op, false);
+    if (!refusal && kv__memory_needs_releases(s, op)) return postpone_deletion(&a);
+    if (kv__op_info(op->code)->space == KV_SPACE_NEVER) {
+        end_wait(&a);
+        return refusal ? refusal : kv__memory_admit(s, session, op);
+    }
+    a.now = clock_now(s->clock);
+    bool searching = !find_gaps(&a, &gaps);
+    int verdict = searching ? KV__ADMIT_WAIT : decide(&a, refusal);
+    if (searching)
+        c->applicant.retry_at = a.now + RETRY_MIN_NS;
+    else if (verdict == KV__ADMIT_WAIT || verdict == QE_LEASED)
+        note_wait(&a);
+    else
+        end_wait(&a);
+    if (verdict == 0 && gaps.n) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_GAPS, .data = buf_slice(&gaps)});
+    buf_free(&gaps);
+    return verdict;
+}
+
+void kv__admit_note_death(struct kv_server *s, uint64_t bytes) { s->admission->died[s->admission->tick] += bytes; }
+
+void kv__admit_tick(struct kv_server *s)
+{
+    struct kv__admission *admission = s->admission;
+    admission->tick = (admission->tick + 1) % KV_REUSE_TICKS;
+    admission->died[admission->tick] = 0;
+    forget_abandoned(admission, clock_now(s->clock));
+    kv__resends_tick(admission->resends, clock_now(s->clock));
+}
+
+void kv__admit_init(struct kv_server *s)
+{
+    s->admission = xcalloc(1, sizeof *s->admission);
+    s->admission->resends = kv__resends_new();
+}
+
+void kv__admit_free(struct kv_server *s)
+{
+    omap_free(s->admission->waits);
+    kv__resends_free(s->admission->resends);
+    free(s->admission);
+}

@@ -1,0 +1,96 @@
+/* space.c - admission of changes by free disk space. */
+#include "kv/server/space/space.h"
+
+#include <fcntl.h>
+
+#include "kv/space/place.h"
+
+uint64_t kv__space_credit(const struct kv_server *s) { return s->store->leases.writers * KV_LEASE_CREDIT; }
+
+static void propose(void *server, const struct kv_op *op) { kv__propose_own(server, op); }
+
+static struct budget_promises promised(void *server)
+{
+    const struct kv_server *s = server;
+    return (struct budget_promises){
+        .reserved = fs_reserved(&s->store->fs), .in_flight = kv__flow_bytes(s), .credit = kv__space_credit(s)};
+}
+
+void kv__space_init(struct kv_server *s)
+{
+    s->place = kv__place_new(&(struct kv__place_env){.config = &s->config,
+                                                     .clock = s->clock,
+                                                     .store = s->store,
+                                                     .node = &s->node,
+                                                     .arg = s,
+                                                     .propose = propose,
+                                                     .promised = promised});
+}
+
+bool kv__space_hand_over(struct kv_server *s)
+{
+    return !kv__place_balance(s->place).placing && node_hand_over(s->node);
+}
+
+uint64_t kv__space_available(struct kv_server *s)
+{
+    struct budget_balance balance = kv__place_balance(s->place);
+    return budget_unreserved(&balance);
+}
+
+struct kv_statfs kv__space_statfs(struct kv_server *s) { return kv__place_df(s->place); }
+
+/* An invalid operation reserves nothing; it gets its own error when it is applied. */
+static uint64_t bytes_to_reserve(const struct fs *fs, const struct kv_op *op)
+{
+    if (op->code != KV_FALLOCATE || (op->flags & ~(uint32_t)(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE))) return 0;
+    int64_t holes = fs_unallocated(fs, op->ino, op->off, op->len);
+    return holes < 0 ? 0 : (uint64_t)holes;
+}
+
+/* If the operation reserves any space, the reservations in flight count as well. */
+static uint64_t new_reservations(struct kv_server *s, const struct kv_op *op)
+{
+    uint64_t bytes = bytes_to_reserve(&s->store->fs, op);
+    return bytes ? bytes + kv__propose_sum(s, bytes_to_reserve) : 0;
+}
+
+uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op)
+{
+    struct budget_balance balance = kv__place_balance(s->place);
+    return budget_shortfall(&balance, op->data.n, bytes_to_reserve(&s->store->fs, op));
+}
+
+static bool logs_take(const struct kv_server *s, const struct budget_balance *b, uint64_t bytes)
+{
+    return b->placing || !shortage_refuses(node_gross_room(s->node), b->promised.in_flight + bytes);
+}
+
+static bool fits(struct kv_server *s, const struct budget_balance *b, const struct kv_op *op, size_t bytes)
+{
+    const struct fs *fs = &s->store->fs;
+    if (op->code != KV_WRITE && fs_inos_exhausted(fs)) return false;
+    if (logs_take(s, b, b->promised.credit + bytes)) {
+        if (op->code == KV_FALLOCATE) return budget_fits_reservation(b, bytes, new_reservations(s, op));
+        if (budget_fits(b, bytes)) return true;
+    }
+    return b->promised.reserved && kv__writes_allocated_range(fs, op) && budget_fits_reserved(b, bytes) &&
+           logs_take(s, b, bytes);
+}
+
+/* A change that fits may still have to wait until earlier data has settled and left the logs. Waiting changes do not
+ * count here, or they would keep each other waiting. */
+int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes)
+{
+    int verdict = kv__place_admit(s->place, op);
+    if (verdict) return verdict;
+    struct budget_balance balance = kv__place_balance(s->place);
+    if (!fits(s, &balance, op, bytes)) {
+        kv__place_recheck(s->place);
+        balance = kv__place_balance(s->place);
+        if (!fits(s, &balance, op, bytes)) return kv__full_disk_error(s->store, op);
+    }
+    if (!balance.placing || !kv__full_disk_error(s->store, op)) return 0;
+    verdict = kv__place_pace(s->place, kv__flow_load(s)->writes_bytes + bytes);
+    return verdict == -EAGAIN ? KV__ADMIT_WAIT : verdict;
+}
