@@ -149,7 +149,7 @@ struct fs_piece {
     struct fs_loc loc;                /* LOG */
     struct fs_pack pack;              /* LOG: borrows from the map. If it has blocks, `loc` is that of the first one. */
 };
-/* These four take pieces in the log. kv/store/pieces.h turns such pieces into bytes. */
+/* These four take pieces in the log. kv/store/data/pieces.h turns such pieces into bytes. */
 static inline struct fs_stored fs_piece_stored(const struct fs_piece *piece) { return fs_pack_stored(&piece->pack, piece->len); }
 /* Returns at most `len` bytes after the first `skip`. */
 struct fs_piece fs_piece_part(const struct fs_piece *piece, uint32_t skip, uint32_t len);

@@ -10,44 +10,44 @@
 /* clang-format off */
 #define ROW_KINDS(X) \
     X(HIDDEN, 'A') /* fs/hidden.h */ \
-    X(SNAPSHOT_HOLD, 'B') /* kv/store/holds.h */ \
-    X(SILENT_WRITER, 'C') /* kv/store/silent.h */ \
-    X(REVOKED, 'D') /* kv/store/revoked.c */ \
-    X(BAND, 'E') /* kv/store/bands.h */ \
-    X(INTERRUPTED, 'F') /* kv/store/interrupted.c */ \
-    X(LEASE, 'G') /* kv/store/lease_table.c */ \
-    X(LEASE_BY_EPOCH, 'H') /* kv/store/lease_table.c */ \
-    X(LEASE_HOLDER, 'I') /* kv/store/lease_table.c */ \
-    X(LEASE_PENDING, 'J') /* kv/store/lease_table.c */ \
+    X(SNAPSHOT_HOLD, 'B') /* kv/store/snapshots/holds.h */ \
+    X(SILENT_WRITER, 'C') /* kv/store/leases/silent.h */ \
+    X(REVOKED, 'D') /* kv/store/identities/revoked.c */ \
+    X(BAND, 'E') /* kv/store/space/bands.h */ \
+    X(INTERRUPTED, 'F') /* kv/store/leases/interrupted.c */ \
+    X(LEASE, 'G') /* kv/store/leases/lease_table.c */ \
+    X(LEASE_BY_EPOCH, 'H') /* kv/store/leases/lease_table.c */ \
+    X(LEASE_HOLDER, 'I') /* kv/store/leases/lease_table.c */ \
+    X(LEASE_PENDING, 'J') /* kv/store/leases/lease_table.c */ \
     X(LOCK_TABLE, 'K') /* kv/lock/rows.h */ \
     X(LOCK_FILE, 'L') /* kv/lock/rows.h */ \
     X(LOCK_WANTED, 'M') /* kv/lock/rows.h */ \
     X(LOCK_NOTICE, 'N') /* kv/lock/rows.h */ \
     X(LOCK_WAITING, 'O') /* kv/lock/rows.h */ \
-    X(COPIES, 'P') /* kv/store/copies.h */ \
+    X(COPIES, 'P') /* kv/store/space/copies.h */ \
     X(VOLUME, 'Q') /* fs/volume_row.c */ \
-    X(CONFINEMENT, 'R') /* kv/store/confine.c */ \
-    X(PREPARING, 'S') /* kv/store/pins.c */ \
+    X(CONFINEMENT, 'R') /* kv/store/identities/confine.c */ \
+    X(PREPARING, 'S') /* kv/store/snapshots/pins.c */ \
     X(SNAPSHOT, 'T') /* fs/snapshot.c */ \
     X(SAVED, 'U') /* fs/history.h */ \
     X(SNAPSHOT_NAME, 'V') /* fs/key.c */ \
     X(DISCARD, 'W') /* fs/discard.h */ \
-    X(SCHEDULE, 'X') /* kv/store/named.c */ \
-    X(MEMBER_FLAGS, 'Y') /* kv/store/copies.h */ \
-    X(MACHINE, 'Z') /* kv/store/machines.h */ \
-    X(KEPT, ']') /* kv/store/kept_rows.h */ \
+    X(SCHEDULE, 'X') /* kv/store/snapshots/named.c */ \
+    X(MEMBER_FLAGS, 'Y') /* kv/store/space/copies.h */ \
+    X(MACHINE, 'Z') /* kv/store/identities/machines.h */ \
+    X(KEPT, ']') /* kv/store/leases/kept_rows.h */ \
     X(ACCOUNT, '^') /* fs/account_row.c */ \
     X(FURTHER_NAMES, '`') /* fs/account_row.c */ \
     X(XATTR, 'a') /* fs/key.c */ \
     X(NAME, 'b') /* fs/key.c */ \
-    X(TOKEN, 'c') /* kv/store/tokens.h */ \
-    X(MACHINE_ORIGIN, 'd') /* kv/store/machines.h */ \
+    X(TOKEN, 'c') /* kv/store/identities/tokens.h */ \
+    X(MACHINE_ORIGIN, 'd') /* kv/store/identities/machines.h */ \
     X(ENTRY, 'e') /* fs/key.c */ \
-    X(MACHINE_NODE, 'f') /* kv/store/machines.h */ \
+    X(MACHINE_NODE, 'f') /* kv/store/identities/machines.h */ \
     X(COUNTERS, 'g') /* fs/key.c */ \
     X(PINNED, 'h') /* fs/pinned.h */ \
     X(INODE, 'i') /* fs/inode.c */ \
-    X(ERA, 'j') /* kv/store/eras.h */ \
+    X(ERA, 'j') /* kv/store/cluster/eras.h */ \
     X(STATE, 'k') /* kv/store/store.c */ \
     X(TARGET, 'l') /* fs/key.c */ \
     X(MOUNT, 'm') /* fs/key.c */ \
@@ -57,16 +57,16 @@
     X(OWING, 'q') /* fs/key.c */ \
     X(REPLY, 'r') /* kv/store/session.c */ \
     X(SESSION, 's') /* kv/store/session.c */ \
-    X(VOLUME_ALIAS, 'v') /* kv/store/alias.h */ \
-    X(FEED_READER, 't') /* kv/store/feed.h */ \
-    X(FEED_WRITER, 'u') /* kv/store/feed.h */ \
-    X(STANDBY, 'w') /* kv/store/standby.h */ \
-    X(SITE, '{') /* kv/store/site.h */ \
-    X(ENTRY_SESSIONS, '|') /* kv/store/entry_rows.h */ \
+    X(VOLUME_ALIAS, 'v') /* kv/store/identities/alias.h */ \
+    X(FEED_READER, 't') /* kv/store/watches/feed.h */ \
+    X(FEED_WRITER, 'u') /* kv/store/watches/feed.h */ \
+    X(STANDBY, 'w') /* kv/store/standbys/standby.h */ \
+    X(SITE, '{') /* kv/store/standbys/site.h */ \
+    X(ENTRY_SESSIONS, '|') /* kv/store/entries/entry_rows.h */ \
     X(PACKING, '}') /* fs/packing.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
-    X(FORK, 'y') /* kv/store/forks.h */ \
-    X(CLEARED, 'z') /* kv/store/cleared.h */
+    X(FORK, 'y') /* kv/store/cluster/forks.h */ \
+    X(CLEARED, 'z') /* kv/store/cluster/cleared.h */
 /* clang-format on */
 
 enum row_kind {

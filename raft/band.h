@@ -1,7 +1,7 @@
 /* band.h - a band: a range of committed log indexes whose file data is kept by some members only.
  *
- * The state machine stores the bands (kv/store/bands.h), and each node acts on them (raft/data/holding.h). Data outside
- * any band, and in a band that has never settled, is kept by every member. */
+ * The state machine stores the bands (kv/store/space/bands.h), and each node acts on them (raft/data/holding.h). Data
+ * outside any band, and in a band that has never settled, is kept by every member. */
 #ifndef QFS_RAFT_BAND_H
 #define QFS_RAFT_BAND_H
 

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "kv/store/copies.h"
+#include "kv/store/space/copies.h"
 #include "kv/store/store.h"
 #include "raft/node/node_priv.h"
 #include "sim/check_log.h"

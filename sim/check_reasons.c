@@ -8,7 +8,7 @@
  *   ahead of the clocks. */
 #include <stdlib.h>
 
-#include "kv/store/dormant.h"
+#include "kv/store/locks/dormant.h"
 #include "kv/store/txn.h"
 #include "sim/witness.h"
 

@@ -5,9 +5,9 @@
 #include <stdio.h>
 
 #include "kv/server/server.h"
-#include "kv/store/copies.h"
-#include "kv/store/ownership.h"
-#include "kv/store/tokens.h"
+#include "kv/store/space/copies.h"
+#include "kv/store/identities/ownership.h"
+#include "kv/store/identities/tokens.h"
 #include "sim/nemesis_priv.h"
 
 #define PAUSE_MS      200U /* the longest between two actions */

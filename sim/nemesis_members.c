@@ -6,7 +6,7 @@
  * disk of a server that has been removed is nobody's loss: it may be emptied, and the server be added again without a memory. */
 #include "kv/space/place.h"
 #include "kv/server/server.h"
-#include "kv/store/copies.h"
+#include "kv/store/space/copies.h"
 #include "raft/node/node_priv.h"
 #include "sim/nemesis_priv.h"
 

@@ -4,7 +4,7 @@
 
 #include "kv/lock/table.h"
 
-/* kv/store/dormant.h uses LOCK_ROW_WANTED with the first number 0. */
+/* kv/store/locks/dormant.h uses LOCK_ROW_WANTED with the first number 0. */
 enum lock_row {
     LOCK_ROW_TABLE = ROW_LOCK_TABLE,     /* ino, chunk: the records of the file */
     LOCK_ROW_FILE = ROW_LOCK_FILE,       /* session, ino: the session has a record in that table */

@@ -107,7 +107,7 @@ enum {
     KV_ENTRIES_COMPARES = 4,
     /* A LIST may skip the further keys of a name that it has returned; see kv_entries_reply.has_skipped. */
     KV_ENTRIES_SKIPS = 8,
-    /* Only the leader sets this. The change uses the reserve (kv/store/entry_reserve.h). */
+    /* Only the leader sets this. The change uses the reserve (kv/store/entries/entry_reserve.h). */
     KV_ENTRIES_RESERVE = 16,
     KV_ENTRIES_FLAGS = 2 * KV_ENTRIES_RESERVE - 1,
 };

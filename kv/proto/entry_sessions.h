@@ -31,7 +31,7 @@ enum kv_sessions_action {
     KV_SESSIONS_CREATE,     /* Returns the session. EEXIST: the id is in use. EMLINK: see KV_ENTRY_SESSIONS_MAX. */
     KV_SESSIONS_RENEW,      /* Returns the session `id`, or nothing if it has ended. */
     KV_SESSIONS_RENEW_NODE, /* Renews the sessions without a TTL that have this `node` and `machine`, and
-                             * maintains the volume (kv/store/entry_locks.h). */
+                             * maintains the volume (kv/store/entries/entry_locks.h). */
     KV_SESSIONS_DESTROY,    /* Ends the session `id`, if it exists, and releases or deletes its keys. */
     KV_SESSIONS_EXPIRE,     /* The same, but only if it is still due. */
 };

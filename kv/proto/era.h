@@ -1,9 +1,9 @@
 /* era.h - lets a mount notice that its cluster has gone back in time.
  *
  * After a rollback, log indexes, terms, session ids and inode numbers are all used again. The log is therefore divided
- * into *eras* (kv/store/eras.h), whose ids differ between two histories. The leader tells a mount the current *moment*
- * before any reply that depends on it. On a new connection, the mount sends nothing else until ERA_CHECK has confirmed
- * that its last moment is part of the leader's history. */
+ * into *eras* (kv/store/cluster/eras.h), whose ids differ between two histories. The leader tells a mount the current
+ * *moment* before any reply that depends on it. On a new connection, the mount sends nothing else until ERA_CHECK has
+ * confirmed that its last moment is part of the leader's history. */
 #ifndef QFS_KV_PROTO_ERA_H
 #define QFS_KV_PROTO_ERA_H
 

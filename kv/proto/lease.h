@@ -106,7 +106,7 @@ struct kv_lease_image {
 void kv_lease_image_encode(const struct kv_lease_image *image, struct buf *out);
 bool kv_lease_image_next(struct reader *in, struct kv_lease_image *out);
 
-/* ---- footprints (kv/store/footprint.c) ---- */
+/* ---- footprints (kv/store/leases/footprint.c) ---- */
 
 enum kv_access {
     KV_ACCESS_ATTR,  /* reads attributes only */
@@ -124,7 +124,7 @@ bool kv_streamable(const struct fs *fs, const struct kv_op *op);
 struct kv_reply;
 uint64_t kv_created(const struct kv_op *op, const struct kv_reply *reply);
 
-/* ---- a holder's partial copy of the store (kv/store/replica.c) ---- */
+/* ---- a holder's partial copy of the store (kv/store/leases/replica.c) ---- */
 
 struct kv_replica;
 struct kv_replica *kv_replica_new(void);

@@ -2,7 +2,7 @@
  *
  * A row declares everything that the protocol and the server need to know about an operation before they run it. No
  * column has a default, so a new operation cannot be allowed by accident. The wire encoding follows from the fields
- * (op.c). Confined identities have their own rules, which deny by default (kv/store/confine.c). */
+ * (op.c). Confined identities have their own rules, which deny by default (kv/store/identities/confine.c). */
 #ifndef QFS_KV_PROTO_OPS_H
 #define QFS_KV_PROTO_OPS_H
 
@@ -61,7 +61,7 @@ enum kv_space {
     KV_SPACE_ALWAYS,
 };
 
-/* What a successful operation reports to the change feed (kv/store/feed_changes.c). */
+/* What a successful operation reports to the change feed (kv/store/watches/feed_changes.c). */
 enum kv_events {
     KV_EVENTS_NONE = 1,   /* It changes nothing that a program can watch. */
     KV_EVENTS_MAKES,      /* It creates NAME in INO. */
@@ -361,12 +361,12 @@ enum kv_events {
     X(COPIES_SET, 200, CHANGE, 0_4, ADMIN, CLIENT, NEVER, NONE, A_FLAGS | A_LEN | A_MODE | A_OFF, 0) \
     X(COPIES_STATUS, 201, QUERY, 0_4, READER, CLIENT, NEVER, NONE, 0, R_DATA) \
     X(MEMBER_DRAIN, 202, CHANGE, 0_4, ADMIN, CLIENT, NEVER, NONE, A_INO | A_FLAGS, 0) \
-    /* See kv/store/copies.h. */ \
+    /* See kv/store/space/copies.h. */ \
     X(MEMBER_MARK, 203, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_INO | A_FLAGS | A_MODE, 0) \
     X(MEMBER_SILENT, 205, CHANGE, 0_7, ADMIN, LEADER, NEVER, NONE, A_INO | A_LEN, 0) \
     X(COPIES_RECORD, 184, CHANGE, 0_5, ADMIN, LEADER, NEVER, NONE, A_LEN, 0) \
     \
-    /* -- Bands (kv/store/bands.h). OFF and OFF2 are the first and the last index. -- */ \
+    /* -- Bands (kv/store/space/bands.h). OFF and OFF2 are the first and the last index. -- */ \
     X(BAND_ASSIGN, 195, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
     X(BAND_CONFIRM, 196, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_INO | A_DATA, 0) \
     X(BAND_DELETE, 197, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_OFF2, 0) \
@@ -377,7 +377,7 @@ enum kv_events {
     X(FORK_GET, 212, QUERY, 0_4, READER, CLIENT, NEVER, NONE, A_OFF, R_DATA) \
     X(ERA_CHECK, 213, QUERY, 0_6, READER, CLIENT, NEVER, NONE, A_INO | A_INO2 | A_OFF | A_OFF2 | A_LEN, 0) /* kv/proto/era.h */ \
     \
-    /* Clears the warning OFF for the event OFF2 (kv/store/cleared.h). */ \
+    /* Clears the warning OFF for the event OFF2 (kv/store/cluster/cleared.h). */ \
     X(WARNING_CLEAR, 230, CHANGE, 0_6, ADMIN, CLIENT, NEVER, NONE, A_OFF | A_OFF2, 0) \
     \
     /* -- Certificates. NAME is a serial number. -- */ \
@@ -385,11 +385,11 @@ enum kv_events {
     X(CERT_REVOKE, 100, CHANGE, 0_2, ADMIN, CLIENT, NEVER, NONE, A_NAME | A_NAME2, 0) \
     /* Lists those after NAME, each as text16 serial and text16 name. */ \
     X(CERT_LIST, 101, QUERY, 0_2, READER, CLIENT, NEVER, NONE, A_NAME, R_DATA) \
-    /* See kv/store/tokens.h. */ \
+    /* See kv/store/identities/tokens.h. */ \
     X(JOIN, 106, CHANGE, 0_3, ADMIN, LEADER, NEVER, NONE, A_NAME | A_DATA, 0) \
     X(TOKEN_CREATE, 160, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_OFF | A_DATA, 0) \
     X(TOKEN_REVOKE, 161, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_NAME, 0) \
-    /* See kv/store/ownership.h. */ \
+    /* See kv/store/identities/ownership.h. */ \
     X(IDENTITY_SEEN, 162, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_INO | A_OFF | A_DATA, 0) \
     X(MACHINE_REVOKE, 163, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, A_NAME | A_OFF, 0)
 /* clang-format on */

@@ -44,8 +44,8 @@ struct kv_op kv_op_quota_set(uint64_t id, uint32_t unset, struct fs_limits limit
 /* Compares only the limits that are given. */
 bool kv_same_settings(const struct fs_limits *a, const struct fs_limits *b);
 
-/* Reports each account that the change may charge (kv/store/payers.c), together with the inode that grows or that gets
- * a new entry. It also works on a partial copy that has the change's footprint. */
+/* Reports each account that the change may charge (kv/store/space/payers.c), together with the inode that grows or that
+ * gets a new entry. It also works on a partial copy that has the change's footprint. */
 typedef void kv_payer_fn(void *ctx, uint64_t account, uint64_t ino);
 void kv_payers(const struct fs *fs, const struct kv_op *op, kv_payer_fn *visit, void *ctx);
 

@@ -61,7 +61,7 @@ static inline struct kv_op kv_op_fork_get(uint64_t cluster)
  * until living holders have confirmed it, and it ends all drains and the state `out`. */
 struct blob *kv_fork_entry(const struct kv_fork *fork, int64_t wall);
 
-/* ---- the state of a node that is not running (kv/store/offline.c) ---- */
+/* ---- the state of a node that is not running (kv/store/cluster/offline.c) ---- */
 
 struct kv_offline;
 

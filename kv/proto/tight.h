@@ -22,7 +22,7 @@ uint32_t kv_tight_tag(struct slice list);
 bool kv_tight_has(struct slice list, uint64_t account);
 static inline bool kv_tight_has_any(struct slice list) { return list.n > 1 || (list.n && list.p[0] != KV_TIGHT_NONE); }
 
-/* Reports the accounts for which a rename or a change of attributes may leave an old version (kv/store/payers.c).
+/* Reports the accounts for which a rename or a change of attributes may leave an old version (kv/store/space/payers.c).
  * It reports none for shrinking a file, or for a chmod or chattr that the owner needs to delete files. */
 void kv_retainers(const struct fs *fs, const struct kv_op *op, kv_payer_fn *visit, void *ctx);
 

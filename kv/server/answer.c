@@ -21,12 +21,12 @@
 #include "kv/server/server.h"
 #include "kv/server/space/memory.h"
 #include "kv/server/space/space.h"
-#include "kv/store/entries.h"
+#include "kv/store/entries/entries.h"
 #include "kv/server/leases/unsaved.h"
-#include "kv/store/kept.h"
-#include "kv/store/named.h"
+#include "kv/store/leases/kept.h"
+#include "kv/store/snapshots/named.h"
 #include "kv/server/standbys/standby.h"
-#include "kv/store/standby.h"
+#include "kv/store/standbys/standby.h"
 #include "raft/links.h"
 
 #include <stdlib.h>

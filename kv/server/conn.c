@@ -3,7 +3,7 @@
 
 #include "kv/server/identities/access.h"
 #include "kv/server/cluster/clients.h"
-#include "kv/store/eras.h"
+#include "kv/store/cluster/eras.h"
 
 struct kv__sender {
     struct buf out;

@@ -14,7 +14,7 @@
 #include "kv/server/batches.h"
 #include "kv/server/leases/reservations.h"
 #include "kv/server/cluster/upgrade.h"
-#include "kv/store/entries.h"
+#include "kv/store/entries/entries.h"
 #include "raft/log/store_change.h"
 
 #include <stdlib.h>

@@ -28,7 +28,7 @@
 #include "kv/server/identities/machines.h"
 #include "kv/server/data/any_node.h"
 #include "kv/server/watches/watch.h"
-#include "kv/store/entries.h"
+#include "kv/store/entries/entries.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -27,8 +27,8 @@
 #include "kv/server/data/stage.h"
 #include "kv/server/watches/watch.h"
 #include "kv/space/place.h"
-#include "kv/store/copies.h"
-#include "kv/store/file_data.h"
+#include "kv/store/space/copies.h"
+#include "kv/store/data/file_data.h"
 #include "raft/log/grouping.h"
 #include "raft/log/store_change.h"
 

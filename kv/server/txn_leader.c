@@ -8,9 +8,9 @@
  *
  * The answer is remembered as a draft (kv/txn.h). Its bytes are immutable, so reading them needs no lease; but when an
  * answer is asked for again much later, compaction may have taken them: those GETs say QE_GONE. A change
- * of entries can have a draft too (kv/store/entries.h), and then says so as a whole. */
+ * of entries can have a draft too (kv/store/entries/entries.h), and then says so as a whole. */
 #include "kv/server/server.h"
-#include "kv/store/entries.h"
+#include "kv/store/entries/entries.h"
 
 /* ---- comparing ---- */
 

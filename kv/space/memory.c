@@ -3,9 +3,9 @@
 
 #include "kv/space/budget.h"
 #include "kv/proto/entries.h"
-#include "kv/store/entry_reserve.h"
-#include "kv/store/lease_table.h"
-#include "kv/store/locks.h"
+#include "kv/store/entries/entry_reserve.h"
+#include "kv/store/leases/lease_table.h"
+#include "kv/store/locks/locks.h"
 
 #define BUFFER_BYTES   (UINT64_C(128) * MIB) /* the log's cache, the watch history and requests in flight */
 #define SHORT_BYTES    (UINT64_C(96) * MIB)

@@ -7,7 +7,7 @@
 #include "base/format.h"
 #include "kv/space/pace.h"
 #include "kv/space/place_view.h"
-#include "kv/store/copies.h"
+#include "kv/store/space/copies.h"
 #include "kv/store/query.h"
 
 #define PAUSE_NS          (20 * NS_PER_MS) /* between two rounds, */

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "kv/store/copies.h"
+#include "kv/store/space/copies.h"
 #include "kv/store/store.h"
 #include "raft/links.h"
 

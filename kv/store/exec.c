@@ -5,20 +5,20 @@
  * because the bytes are in the log. It comes back undecided; the leader compares (kv/cas.c) and proposes again with
  * the version of the inode it found equal; here it then only matters whether that version is still the current one. */
 #include "kv/lock/rows.h"
-#include "kv/store/changes.h"
-#include "kv/store/cleared.h"
-#include "kv/store/copies.h"
-#include "kv/store/entries.h"
-#include "kv/store/entry_locks.h"
-#include "kv/store/entry_reserve.h"
-#include "kv/store/kept.h"
-#include "kv/store/lease_conflict.h"
-#include "kv/store/locks.h"
-#include "kv/store/named.h"
+#include "kv/store/watches/changes.h"
+#include "kv/store/cluster/cleared.h"
+#include "kv/store/space/copies.h"
+#include "kv/store/entries/entries.h"
+#include "kv/store/entries/entry_locks.h"
+#include "kv/store/entries/entry_reserve.h"
+#include "kv/store/leases/kept.h"
+#include "kv/store/leases/lease_conflict.h"
+#include "kv/store/locks/locks.h"
+#include "kv/store/snapshots/named.h"
 #include "kv/store/txn.h"
-#include "kv/store/revoked.h"
-#include "kv/store/standby.h"
-#include "kv/store/volumes.h"
+#include "kv/store/identities/revoked.h"
+#include "kv/store/standbys/standby.h"
+#include "kv/store/space/volumes.h"
 
 #include <stdlib.h>
 

@@ -2,15 +2,15 @@
  * server to fill in (it knows the node, this file does not); everything else is complete when kv__query() returns. */
 #include "kv/store/query.h"
 #include "fs/edits.h"
-#include "kv/store/locks.h"
-#include "kv/store/at_risk.h"
-#include "kv/store/entries.h"
-#include "kv/store/eras.h"
-#include "kv/store/forks.h"
-#include "kv/store/named.h"
-#include "kv/store/revoked.h"
-#include "kv/store/standby.h"
-#include "kv/store/volumes.h"
+#include "kv/store/locks/locks.h"
+#include "kv/store/space/at_risk.h"
+#include "kv/store/entries/entries.h"
+#include "kv/store/cluster/eras.h"
+#include "kv/store/cluster/forks.h"
+#include "kv/store/snapshots/named.h"
+#include "kv/store/identities/revoked.h"
+#include "kv/store/standbys/standby.h"
+#include "kv/store/space/volumes.h"
 
 #include <stdio.h>
 #include <stdlib.h>

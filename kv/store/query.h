@@ -2,7 +2,7 @@
 #ifndef QFS_KV_QUERY_H
 #define QFS_KV_QUERY_H
 
-#include "kv/store/pieces.h"
+#include "kv/store/data/pieces.h"
 #include "kv/store/store.h"
 
 #define KV_PAGE_MAX (1024u * 1024)      /* bytes of one page of READDIR or LIST */

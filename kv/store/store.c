@@ -9,20 +9,20 @@
  * SESSION_CLOSE or with SESSION_EXPIRE, which the leader proposes and which is checked again here against the batch's
  * cluster time. */
 #include "fs/edits.h"
-#include "kv/store/kept.h"
+#include "kv/store/leases/kept.h"
 #include "kv/store/store.h"
-#include "kv/store/confine.h"
-#include "kv/store/copies.h"
-#include "kv/store/dormant.h"
-#include "kv/store/entry_locks.h"
-#include "kv/store/eras.h"
-#include "kv/store/forks.h"
-#include "kv/store/lease_conflict.h"
-#include "kv/store/locks.h"
-#include "kv/store/named.h"
-#include "kv/store/ownership.h"
-#include "kv/store/standby.h"
-#include "kv/store/tokens.h"
+#include "kv/store/identities/confine.h"
+#include "kv/store/space/copies.h"
+#include "kv/store/locks/dormant.h"
+#include "kv/store/entries/entry_locks.h"
+#include "kv/store/cluster/eras.h"
+#include "kv/store/cluster/forks.h"
+#include "kv/store/leases/lease_conflict.h"
+#include "kv/store/locks/locks.h"
+#include "kv/store/snapshots/named.h"
+#include "kv/store/identities/ownership.h"
+#include "kv/store/standbys/standby.h"
+#include "kv/store/identities/tokens.h"
 
 #include <stdlib.h>
 

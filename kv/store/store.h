@@ -4,11 +4,11 @@
 #define QFS_KV_STORE_H
 
 #include "kv/proto/standby.h"
-#include "kv/store/bands.h"
-#include "kv/store/feed.h"
-#include "kv/store/history.h"
-#include "kv/store/lease_exec.h"
-#include "kv/store/pins.h"
+#include "kv/store/space/bands.h"
+#include "kv/store/watches/feed.h"
+#include "kv/store/watches/history.h"
+#include "kv/store/leases/lease_exec.h"
+#include "kv/store/snapshots/pins.h"
 #include "kv/store/session.h"
 #include "kv/proto/wire.h"
 

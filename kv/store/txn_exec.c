@@ -5,7 +5,7 @@
  * fails; what would have been said about payload waits until the end. */
 #include "kv/store/txn.h"
 
-#include "kv/store/changes.h"
+#include "kv/store/watches/changes.h"
 
 /* ---- conditions ---- */
 

@@ -14,7 +14,7 @@
 
 #include <stdlib.h>
 
-#include "kv/store/entries.h"
+#include "kv/store/entries/entries.h"
 #include "sim/check_log.h"
 #include "sim/codec.h"
 

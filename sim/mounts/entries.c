@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "kv/store/entries.h"
+#include "kv/store/entries/entries.h"
 
 enum { DRIFT_PERCENT = 7 /* of the servers' clocks, at most */ };
 

@@ -1,8 +1,8 @@
 /* fuzz_enroll.c - the messages of enrollment, and scripts of changes to the machines and tokens of a store. A machine
  * stays revoked, and an identity whose origin is recorded for it stays revoked too. */
 #include "kv/enroll.h"
-#include "kv/store/ownership.h"
-#include "kv/store/tokens.h"
+#include "kv/store/identities/ownership.h"
+#include "kv/store/identities/tokens.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { REQUEST, REPLY, SCRIPT, KINDS };

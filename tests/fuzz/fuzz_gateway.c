@@ -8,7 +8,7 @@
 #include "kv/gateway/json.h"
 #include "kv/gateway/render.h"
 #include "kv/gateway/syntax.h"
-#include "kv/store/entries.h"
+#include "kv/store/entries/entries.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { GET, PUT, DELETE, TXN, SESSION, JSON, STRING, REPLY, AUTHORIZATION, KINDS };

@@ -1,6 +1,6 @@
 /* A standby imports whatever a script says, and is then rewound. Its first snapshot must stay as it was, and the rewind
  * must lead back to it. The script is a series of pages, and an empty one publishes. */
-#include "kv/store/named.h"
+#include "kv/store/snapshots/named.h"
 #include "kv/store/store.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/sim/standby/tree.h"

@@ -2,7 +2,7 @@
 #include "tests/sim/lock_rig.h"
 
 #include "kv/lock/rows.h"
-#include "kv/store/dormant.h"
+#include "kv/store/locks/dormant.h"
 
 static void send_change(void *arg, struct kv_call *call)
 {

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "kv/store/lease_table.h"
+#include "kv/store/leases/lease_table.h"
 #include "sim/check_log.h"
 
 #define ROOMY     (64ULL * MIB)

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "kv/store/entry_reserve.h"
+#include "kv/store/entries/entry_reserve.h"
 
 #define VOLUME slice_str("v")
 #define TTL_MS (KV_ENTRY_TTL_MIN_NS / NS_PER_MS)

@@ -11,7 +11,7 @@
 #include "kv/space/place.h"
 #include "kv/server/server.h"
 #include "kv/server/space/space.h"
-#include "kv/store/copies.h"
+#include "kv/store/space/copies.h"
 #include "raft/log/drop.h"
 #include "raft/log/log_priv.h"
 #include "raft/node/node_priv.h"

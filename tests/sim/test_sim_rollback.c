@@ -8,7 +8,7 @@
 
 #include "kv/client/client.h"
 #include "kv/server/server.h"
-#include "kv/store/eras.h"
+#include "kv/store/cluster/eras.h"
 #include "sim/scene.h"
 
 enum { SERVERS = 3, MOUNT_PROC = SIM_CLIENT_PROC + 1, PENDING = 1, PATIENCE_MS = 15000, EXPIRY_MS = 90000 };

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "cache/state.h"
-#include "kv/store/lease_table.h"
+#include "kv/store/leases/lease_table.h"
 #include "sim/check_log.h"
 
 #define ROOMY           (64ULL * MIB)

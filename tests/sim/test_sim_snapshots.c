@@ -6,8 +6,8 @@
 
 #include "fs/key.h"
 #include "kv/server/server.h"
-#include "kv/store/named.h"
-#include "kv/store/silent.h"
+#include "kv/store/snapshots/named.h"
+#include "kv/store/leases/silent.h"
 
 enum { WRITE_BYTES = 64800, FILE_WRITES = 100 };
 

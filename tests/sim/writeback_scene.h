@@ -6,7 +6,7 @@
 
 #include <sys/stat.h>
 
-#include "kv/store/interrupted.h"
+#include "kv/store/leases/interrupted.h"
 
 #define ROOMY (64ULL * MIB)
 #define SYNC  ((struct kv_op){0})

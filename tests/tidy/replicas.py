@@ -17,12 +17,12 @@ CALLBACKS = ("kv/store/store.c:on_live", "fs/history.c:needs_saving", "fs/histor
 READERS = {
     "kv/store/store.c:kv__store_tell_live": "It only reports live bytes to the log.",
     "kv/store/store.c:kv__store_live": "It only delays that report.",
-    "kv/store/pins.c:kv__pins_defer": "It only delays that report.",
-    "kv/store/pins.c:release_entries": "It only makes the delayed report.",
-    "kv/store/pins.c:make_space_for_pin": "It only makes the delayed report.",
-    "kv/store/pins.c:kv__pins_find": "kv__confine() calls it only for queries.",
-    "kv/store/changes.c:file_changed": "It only records events for watches.",
-    "kv/store/feed.c:kv__feed_add_below": "It only records a change for the feed.",
+    "kv/store/snapshots/pins.c:kv__pins_defer": "It only delays that report.",
+    "kv/store/snapshots/pins.c:release_entries": "It only makes the delayed report.",
+    "kv/store/snapshots/pins.c:make_space_for_pin": "It only makes the delayed report.",
+    "kv/store/snapshots/pins.c:kv__pins_find": "kv__confine() calls it only for queries.",
+    "kv/store/watches/changes.c:file_changed": "It only records events for watches.",
+    "kv/store/watches/feed.c:kv__feed_add_below": "It only records a change for the feed.",
     "kv/store/txn_exec.c:kv__undo_begin": "It only notes which events a failed transaction takes back.",
     "fs/op_write.c:fs_copy_range": "An unbounded view has the same rows with any gaps.",
     "fs/delta.c:fs_delta_view_open": "Only the bounded views of queries get the gaps.",
@@ -79,7 +79,7 @@ def violations(top: str) -> Iterator[str]:
     assert not reads_local("{ if (n) st->local.due = 0; else cut(&st->local.history); }")
     bodies, public = functions(top)
     reached = applying(bodies, public)
-    assert "kv/store/lease_exec.c:interrupt" in reached and "fs/op_rename.c:fs_rename" in reached
+    assert "kv/store/leases/lease_exec.c:interrupt" in reached and "fs/op_rename.c:fs_rename" in reached
     readers = {place for place in reached if reads_local(bodies[place])}
     for place in sorted(readers - READERS.keys()):
         yield f"{place}: applies log entries, so it must not read state that differs between replicas"

@@ -7,7 +7,7 @@
 #include "base/address.h"
 #include "kv/path.h"
 #include "kv/status.h"
-#include "kv/store/kept_rows.h"
+#include "kv/store/leases/kept_rows.h"
 
 enum {
     VERSION_MAX = 31,

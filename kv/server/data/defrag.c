@@ -9,8 +9,8 @@
 #include "kv/server/space/memory.h"
 #include "kv/server/space/space.h"
 #include "kv/space/shortage.h"
-#include "kv/store/copies.h"
-#include "kv/store/named.h"
+#include "kv/store/space/copies.h"
+#include "kv/store/snapshots/named.h"
 
 enum {
     FRAGMENTS_MIN = 8,

@@ -1,8 +1,8 @@
 /* entry_admit.c - see entry_admit.h. */
 #include "kv/server/entries/entry_admit.h"
 
-#include "kv/store/confine.h"
-#include "kv/store/entry_reserve.h"
+#include "kv/store/identities/confine.h"
+#include "kv/store/entries/entry_reserve.h"
 
 bool kv__entries_to_reserve(const struct kv_server *s, const struct kv_op *op, struct buf *out)
 {

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#include "kv/store/entries.h"
+#include "kv/store/entries/entries.h"
 
 #define PAUSE_NS   (NS_PER_MS / 20) /* The loop handles its other events meanwhile. */
 #define FEW_SLICES 4U

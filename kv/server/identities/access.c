@@ -7,9 +7,9 @@
 #include "kv/lock/table.h"
 #include "kv/server/standbys/standby.h"
 #include "kv/status.h"
-#include "kv/store/alias.h"
-#include "kv/store/confine.h"
-#include "kv/store/ownership.h"
+#include "kv/store/identities/alias.h"
+#include "kv/store/identities/confine.h"
+#include "kv/store/identities/ownership.h"
 
 #define NONCE_TAG_MASK (UINT64_MAX << 40)
 #define TEXT_MAX       (ADDR_MAX + 128)

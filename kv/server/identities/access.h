@@ -22,7 +22,7 @@ void kv__access_tag_session(const struct kv__conn *c, const struct kv_op *op, st
 enum kv_code kv__access_untagged(enum kv_code code);
 bool kv__access_session(const struct kv__conn *c, uint64_t session);
 
-/* What a confined identity may see (kv/store/confine.h). The first two return 0 or an error. */
+/* What a confined identity may see (kv/store/identities/confine.h). The first two return 0 or an error. */
 static inline bool kv__confined(const struct kv__conn *c) { return conn_caller(c->conn)->volume[0]; }
 int kv__access_query(struct kv__query *q);
 int kv__access_watch(const struct kv__conn *c, struct slice key);

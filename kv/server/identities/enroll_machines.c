@@ -4,7 +4,7 @@
 #include "base/address.h"
 #include "kv/server/identities/access.h"
 #include "kv/server/identities/enroll.h"
-#include "kv/store/ownership.h"
+#include "kv/store/identities/ownership.h"
 
 static void put_origin(void *out, const struct kv_machine *machine, const char *origin)
 {

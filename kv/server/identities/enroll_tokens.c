@@ -9,7 +9,7 @@
 #include "kv/server/identities/access.h"
 #include "kv/server/identities/enroll.h"
 #include "kv/server/cluster/upgrade.h"
-#include "kv/store/tokens.h"
+#include "kv/store/identities/tokens.h"
 
 static bool is_member(const struct kv_server *s, uint64_t id)
 {

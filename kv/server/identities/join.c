@@ -8,9 +8,9 @@
 
 #include "kv/server/identities/enroll.h"
 #include "kv/server/cluster/upgrade.h"
-#include "kv/store/tokens.h"
+#include "kv/store/identities/tokens.h"
 #include "base/address.h"
-#include "kv/store/standby.h"
+#include "kv/store/standbys/standby.h"
 
 #define CONNECTIONS_MAX 64
 

@@ -6,7 +6,7 @@
 #include "base/format.h"
 #include "kv/server/identities/enroll.h"
 #include "kv/status.h"
-#include "kv/store/ownership.h"
+#include "kv/store/identities/ownership.h"
 
 /* In a cluster that has no data yet, a row must not raise the format level before all members are known to support it.
  */

@@ -4,7 +4,7 @@
 #ifndef QFS_KV_SERVER_LEASES_H
 #define QFS_KV_SERVER_LEASES_H
 
-#include "kv/store/lease_conflict.h"
+#include "kv/store/leases/lease_conflict.h"
 
 struct kv_server;
 struct kv__conn;

@@ -5,7 +5,7 @@
 
 #include "kv/server/space/memory.h"
 #include "kv/server/space/space.h"
-#include "kv/store/locks.h"
+#include "kv/store/locks/locks.h"
 
 #define SILENT_NS    (500 * NS_PER_MS)
 #define NOTABLE_SIZE ((uint64_t)8 * MIB)

@@ -5,7 +5,7 @@
 #ifndef QFS_KV_SERVER_RESENDS_H
 #define QFS_KV_SERVER_RESENDS_H
 
-#include "kv/store/kept.h"
+#include "kv/store/leases/kept.h"
 
 struct kv__resends;
 

@@ -6,8 +6,8 @@
 #include "kv/server/locks/locks.h"
 
 #include "kv/lock/rows.h"
-#include "kv/store/dormant.h"
-#include "kv/store/locks.h"
+#include "kv/store/locks/dormant.h"
+#include "kv/store/locks/locks.h"
 
 #define SILENT_TICKS (KV_LOCK_SILENCE_S * NS_PER_S / KV_TICK_NS)
 #define EVICTING     UINT64_MAX /* in place of a number of ticks */

@@ -3,8 +3,8 @@
 
 #include "kv/server/server.h"
 #include "kv/space/shortage.h"
-#include "kv/store/copies.h"
-#include "kv/store/last_whole.h"
+#include "kv/store/space/copies.h"
+#include "kv/store/snapshots/last_whole.h"
 
 static struct band_members voters_with_all_data(const struct kv_server *s)
 {

@@ -1,4 +1,4 @@
-/* last_whole.h - lets the leader choose the snapshots of kv/store/last_whole.h.
+/* last_whole.h - lets the leader choose the snapshots of kv/store/snapshots/last_whole.h.
  *
  * While a voter that is assigned all data is full or lacks data, its row names the newest scheduled snapshot up to the
  * index that it reports as whole. A silent voter has a row too, because it may return with a full disk. The row never

@@ -7,9 +7,9 @@
 #include "kv/server/space/space.h"
 #include "kv/server/leases/unsaved.h"
 #include "kv/space/place.h"
-#include "kv/store/last_whole.h"
-#include "kv/store/named.h"
-#include "kv/store/standby.h"
+#include "kv/store/snapshots/last_whole.h"
+#include "kv/store/snapshots/named.h"
+#include "kv/store/standbys/standby.h"
 
 /* A lack of space must last this long, because a leader whose own disk is full hands over instead. */
 #define CONFIRM_NS (3 * NS_PER_S)

@@ -6,7 +6,7 @@
 #include "kv/server/snapshots/snapshots.h"
 #include "kv/space/place.h"
 #include "kv/server/space/space.h"
-#include "kv/store/trial.h"
+#include "kv/store/space/trial.h"
 
 #include <stdlib.h>
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "kv/status.h"
-#include "kv/store/at_risk.h"
+#include "kv/store/space/at_risk.h"
 
 #define STEP_EXTENTS   32768u
 #define LOGGED_MAX     16u /* new parts that the log names after one scan */

@@ -6,7 +6,7 @@
 #include "kv/proto/entries.h"
 #include "kv/space/memory.h"
 #include "kv/space/shortage.h"
-#include "kv/store/entry_reserve.h"
+#include "kv/store/entries/entry_reserve.h"
 
 enum { FEW_ROWS_MIN = 16, FEW_ROWS_MAX = 512, SEGMENT_BYTES_PER_ROW = 32768 };
 enum { INODE_BYTES = 128, REFERENCE_BYTES = 64 }; /* in the map, generously */

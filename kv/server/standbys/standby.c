@@ -5,9 +5,9 @@
 #include "kv/server/space/lost.h"
 #include "kv/space/place.h"
 #include "kv/status.h"
-#include "kv/store/bands.h"
-#include "kv/store/ownership.h"
-#include "kv/store/standby.h"
+#include "kv/store/space/bands.h"
+#include "kv/store/identities/ownership.h"
+#include "kv/store/standbys/standby.h"
 
 bool kv__standby_permits(const struct kv__store *st, const struct identity *caller, const struct kv_op *op)
 {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "admin/monitor/health.h"
-#include "kv/store/bands.h"
+#include "kv/store/space/bands.h"
 
 #define FALSE_SURVEYS 3u /* The members' replies are up to a second old. */
 

@@ -11,7 +11,7 @@
 #include "fs/account.h"
 #include "fs/delta_walk.h"
 #include "fs/hidden.h"
-#include "kv/store/named.h"
+#include "kv/store/snapshots/named.h"
 #include "kv/store/query.h"
 #include "kv/store/store.h"
 #include "tests/sim/standby/tree.h"

@@ -4,9 +4,9 @@
 #include "kv/client/client.h"
 #include "kv/lock/table.h"
 #include "kv/server/standbys/standby.h"
-#include "kv/store/machines.h"
-#include "kv/store/revoked.h"
-#include "kv/store/standby.h"
+#include "kv/store/identities/machines.h"
+#include "kv/store/identities/revoked.h"
+#include "kv/store/standbys/standby.h"
 
 static struct world *w;
 static struct sync result;

@@ -5,8 +5,8 @@
 
 #include "kv/client/client.h"
 #include "kv/lock/table.h"
-#include "kv/store/confine.h"
-#include "kv/store/interrupted.h"
+#include "kv/store/identities/confine.h"
+#include "kv/store/leases/interrupted.h"
 
 #define CODES KV_CODES
 

@@ -7,8 +7,8 @@
 #include <cmocka.h>
 
 #include "kv/lock/rows.h"
-#include "kv/store/dormant.h"
-#include "kv/store/holds.h"
+#include "kv/store/locks/dormant.h"
+#include "kv/store/snapshots/holds.h"
 
 enum { TTL_S = 60, WEEK_S = 7 * 24 * 3600 };
 

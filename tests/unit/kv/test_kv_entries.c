@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 
 #include "fs/delta.h"
-#include "kv/store/entries.h"
-#include "kv/store/entry_reserve.h"
+#include "kv/store/entries/entries.h"
+#include "kv/store/entries/entry_reserve.h"
 
 #define TTL KV_ENTRY_TTL_MIN_NS
 

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "kv/lock/rows.h"
-#include "kv/store/locks.h"
+#include "kv/store/locks/locks.h"
 
 enum { OWNERS = 3, BYTES = 24 };
 

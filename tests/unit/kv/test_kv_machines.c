@@ -3,9 +3,9 @@
 
 #include <stdio.h>
 
-#include "kv/store/ownership.h"
-#include "kv/store/revoked.h"
-#include "kv/store/tokens.h"
+#include "kv/store/identities/ownership.h"
+#include "kv/store/identities/revoked.h"
+#include "kv/store/identities/tokens.h"
 
 static struct kv__store *st;
 static struct buf scratch;

@@ -8,7 +8,7 @@
 
 #include "kv/space/place_plan.h"
 #include "kv/space/place_view.h"
-#include "kv/store/copies.h"
+#include "kv/store/space/copies.h"
 
 #define GIB (UINT64_C(1) << 30)
 enum { BANDS_MAX = 50000, ROUNDS_MAX = 5000, A = 1, B = 2, C = 4, D = 8, E = 16 };

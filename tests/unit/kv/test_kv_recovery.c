@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/format.h"
-#include "kv/store/copies.h"
+#include "kv/store/space/copies.h"
 #include "kv/store/query.h"
 
 enum { FILE_BYTES = 1000, MANY = 9000 };

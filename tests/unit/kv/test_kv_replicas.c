@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "kv/store/interrupted.h"
+#include "kv/store/leases/interrupted.h"
 #include "kv/store/store.h"
 
 /* The entries after LAST_BATCH and up to IMAGE are no batches. */

@@ -1,0 +1,196 @@
+/* footprint.c - which inodes an operation uses. The store finds conflicting leases with it, and a mount decides with it
+ * whether its cache can answer. Every new operation on inodes must be listed here. */
+#include "kv/store/entries/entries.h"
+
+#include <limits.h>
+#include <sys/stat.h>
+
+struct walk {
+    const struct fs *fs;
+    kv_access_fn *visit;
+    void *ctx;
+};
+
+static void use(const struct walk *w, uint64_t ino, enum kv_access access)
+{
+    if (ino && !fs_tag_of(ino)) w->visit(w->ctx, ino, access);
+}
+
+static void use_name(const struct walk *w, uint64_t dir, enum kv_access on_dir, struct slice name,
+                     enum kv_access on_child)
+{
+    use(w, dir, on_dir);
+    use(w, fs_child(w->fs, dir, name, NULL), on_child);
+}
+
+/* Follows a key as far as it exists. Returns its inode, or 0; *dir is the last directory that was searched. */
+static uint64_t use_path(const struct walk *w, struct slice key, uint64_t *dir)
+{
+    *dir = FS_ROOT_INO;
+    while (key.n && key.n <= FS_KEY_MAX) {
+        const uint8_t *slash = memchr(key.p, '/', key.n);
+        size_t length = slash ? (size_t)(slash - key.p) : key.n;
+        uint32_t type;
+        use(w, *dir, KV_ACCESS_READ);
+        uint64_t child = fs_child(w->fs, *dir, slice_sub(key, 0, length), &type);
+        if (!slash) return child;
+        if (!S_ISDIR(type)) break;
+        *dir = child;
+        key = slice_sub(key, length + 1, key.n - length - 1);
+    }
+    return 0;
+}
+
+/* `steps` is the number of steps that run together. Any of them may help to empty a directory. */
+static void use_key(const struct walk *w, enum kv_code code, struct slice key, unsigned steps)
+{
+    uint64_t dir;
+    uint64_t file = use_path(w, key, &dir);
+    use(w, file, code == KV_GET ? KV_ACCESS_READ : KV_ACCESS_WRITE);
+    if (code == KV_GET || (code != KV_DELETE && code != KV_REPLACE && file)) return;
+    use(w, dir, KV_ACCESS_WRITE);
+    for (size_t depth = 0; code == KV_DELETE && depth < key.n; depth++) {
+        uint64_t parent = fs_prunable(w->fs, dir, steps);
+        if (!parent) break;
+        use(w, dir, KV_ACCESS_MOVE);
+        use(w, parent, KV_ACCESS_WRITE);
+        dir = parent;
+    }
+}
+
+static void use_transaction(const struct walk *w, struct slice request)
+{
+    struct kv_txn txn;
+    if (kv_txn_decode(request, &txn)) return;
+    for (unsigned i = 0; i < txn.nconds; i++) use_key(w, KV_GET, txn.conds[i].key, 0);
+    for (unsigned branch = 0; branch < 2; branch++)
+        for (unsigned i = 0; i < txn.nsteps[branch]; i++)
+            use_key(w, txn.steps[branch][i].code, txn.steps[branch][i].key, txn.nsteps[branch]);
+}
+
+static void use_entry(const void *walk, enum kv_code code, struct slice path, bool alone)
+{
+    use_key(walk, code, path, alone ? 1 : UINT_MAX);
+}
+
+/* A resumed stream needs exclusive leases, which conflict with every other lease. */
+static void use_conditions(const struct walk *w, struct slice conditions)
+{
+    struct kv_lease_condition condition;
+    for (struct reader in = reader_of(conditions); kv_lease_condition_next(&in, &condition);)
+        use(w, condition.ino, KV_ACCESS_MOVE);
+}
+
+void kv_footprint(const struct fs *fs, const struct kv_op *op, kv_access_fn *visit, void *ctx)
+{
+    const struct walk *w = &(struct walk){fs, visit, ctx};
+    switch (op->code) {
+    case KV_GETATTR:
+    case KV_READLINK:
+    case KV_GETXATTR:
+    case KV_LISTXATTR:
+    case KV_TMPFILE:
+        use(w, op->ino, KV_ACCESS_ATTR);
+        break;
+    case KV_EDITS:
+    case KV_LEASE_PAGE:
+    case KV_READDIR:
+    case KV_READ:
+    case KV_READ_PROBE:
+    case KV_SEEK:
+        use(w, op->ino, KV_ACCESS_READ);
+        break;
+    case KV_LOOKUP:
+        use_name(w, op->ino, KV_ACCESS_READ, op->name, KV_ACCESS_ATTR);
+        break;
+    case KV_CREATE:
+        use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_ATTR);
+        break;
+    case KV_KEPT_MARK:
+    case KV_MKNOD:
+    case KV_SETATTR:
+    case KV_SETFLAGS:
+    case KV_WRITE:
+    case KV_FALLOCATE:
+    case KV_SETXATTR:
+    case KV_REMOVEXATTR:
+        use(w, op->ino, KV_ACCESS_WRITE);
+        break;
+    case KV_LINK:
+    case KV_COPY_RANGE:
+        use(w, op->ino2, KV_ACCESS_WRITE);
+        use(w, op->ino, op->code == KV_LINK ? KV_ACCESS_WRITE : KV_ACCESS_READ);
+        break;
+    case KV_UNLINK:
+    case KV_RMDIR:
+    case KV_VOLUME_CREATE:
+    case KV_VOLUME_CREATE_WITH:
+    case KV_VOLUME_DELETE:
+    case KV_RENAME:
+        /* The loop check of a rename also reads the parent links of ancestors. No holder changes those locally. */
+        use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_MOVE);
+        if (op->code == KV_RENAME) use_name(w, op->ino2, KV_ACCESS_WRITE, op->name2, KV_ACCESS_MOVE);
+        break;
+    case KV_DISPLACE:
+        use_name(w, op->ino, KV_ACCESS_WRITE, op->name, KV_ACCESS_MOVE);
+        use(w, op->ino2, KV_ACCESS_MOVE);
+        break;
+    case KV_LEASE_RESUME:
+        use_conditions(w, op->data);
+        break;
+    case KV_GET:
+    case KV_PUT:
+    case KV_REPLACE:
+    case KV_APPEND:
+    case KV_CAS:
+    case KV_DELETE:
+        use_key(w, kv_effect_of(op), op->name, 1);
+        break;
+    case KV_TXN:
+        use_transaction(w, op->data);
+        break;
+    case KV_ENTRY_READ:
+    case KV_ENTRY_CHANGE:
+    case KV_ENTRY_SESSION_CHANGE:
+        kv__entries_paths(fs, op, use_entry, w);
+        break;
+    default:
+        break;
+    }
+}
+
+static bool is_directory(const struct fs *fs, uint64_t dir, struct slice name)
+{
+    uint32_t type;
+    return fs_child(fs, dir, name, &type) && S_ISDIR(type);
+}
+
+bool kv_streamable(const struct fs *fs, const struct kv_op *op)
+{
+    struct fs_attr attr;
+    switch (op->code) {
+    case KV_LINK: /* Linking an O_TMPFILE depends on orphan references, which a holder does not have. */
+        return fs_getattr(fs, op->ino, &attr) != 0 || attr.nlink > 0;
+    case KV_MKNOD:
+    case KV_CREATE:
+    case KV_UNLINK:
+    case KV_RMDIR:
+    case KV_SETATTR:
+    case KV_WRITE:
+    case KV_REMOVEXATTR:
+        return true;
+    case KV_SETXATTR:
+        return fs_xattr_bytes(fs, op->ino) + op->name.n + op->data.n <= KV_LEASE_XATTR_MAX;
+    case KV_RENAME:
+        if (op->flags & FS_RENAME_WHITEOUT) return false;
+        return op->ino == op->ino2 || !(is_directory(fs, op->ino, op->name) || is_directory(fs, op->ino2, op->name2));
+    default:
+        return false;
+    }
+}
+
+uint64_t kv_created(const struct kv_op *op, const struct kv_reply *reply)
+{
+    bool created = op->code == KV_MKNOD || op->code == KV_TMPFILE || (op->code == KV_CREATE && reply->off);
+    return created ? reply->attr.ino : 0;
+}

@@ -1,0 +1,128 @@
+/* interrupted.c - see interrupted.h. */
+#include "kv/store/leases/interrupted.h"
+
+#define TOTALS 0u /* in place of a stream */
+
+struct row_key {
+    uint8_t bytes[1 + ORDERED_MAX];
+};
+
+static struct slice key_of(struct row_key *key, uint64_t stream)
+{
+    key->bytes[0] = ROW_INTERRUPTED;
+    return slice_of(key->bytes, 1 + store_ordered(key->bytes + 1, stream));
+}
+
+/* A missing row reads as zeros and leaves the reader bad. */
+static struct reader read_row(const struct omap *map, uint64_t stream)
+{
+    struct row_key key;
+    struct slice row;
+    return reader_of(omap_get(map, key_of(&key, stream), &row) ? row : slice_str(""));
+}
+
+/* Frees `row`. */
+static void write_row(struct omap *map, uint64_t stream, struct buf *row)
+{
+    struct row_key key;
+    omap_put(map, key_of(&key, stream), buf_slice(row));
+    buf_free(row);
+}
+
+bool kv__interrupted_load(const struct omap *map, uint64_t stream, struct kv__interrupted *out)
+{
+    struct reader in = read_row(map, stream);
+    out->session = get_u64(&in);
+    out->chunks = get_u64(&in);
+    out->next_ino = get_u64(&in);
+    out->end_ino = get_u64(&in);
+    out->index = get_u64(&in);
+    out->fenced = get_u8(&in) != 0;
+    out->volume = reader_left(&in) ? get_u64(&in) : 0;
+    return reader_done(&in);
+}
+
+static void save(struct omap *map, uint64_t stream, const struct kv__interrupted *state)
+{
+    struct buf row = {0};
+    put_u64(&row, state->session);
+    put_u64(&row, state->chunks);
+    put_u64(&row, state->next_ino);
+    put_u64(&row, state->end_ino);
+    put_u64(&row, state->index);
+    put_u8(&row, state->fenced);
+    if (state->volume) put_u64(&row, state->volume);
+    write_row(map, stream, &row);
+}
+
+void kv__interrupted_delete(struct omap *map, uint64_t stream)
+{
+    struct row_key key;
+    if (stream != TOTALS) omap_del(map, key_of(&key, stream));
+}
+
+/* Advances *stream to the next one that has a row. Returns false at the end. */
+static bool next(const struct omap *map, uint64_t *stream, struct kv__interrupted *out)
+{
+    struct row_key key;
+    struct omap_iter it;
+    if (*stream == UINT64_MAX || !omap_seek(&it, map, key_of(&key, *stream + 1))) return false;
+    struct slice found = omap_iter_key(&it);
+    return found.p[0] == ROW_INTERRUPTED && load_ordered(slice_sub(found, 1, found.n - 1), stream) &&
+           kv__interrupted_load(map, *stream, out);
+}
+
+static void forget_oldest_if_full(struct omap *map)
+{
+    struct kv__interrupted state;
+    uint64_t oldest = 0;
+    uint64_t oldest_index = UINT64_MAX;
+    unsigned count = 0;
+    for (uint64_t stream = TOTALS; next(map, &stream, &state); count++) {
+        if (state.index >= oldest_index) continue;
+        oldest = stream;
+        oldest_index = state.index;
+    }
+    if (count >= KV_INTERRUPTED_MAX) kv__interrupted_delete(map, oldest);
+}
+
+void kv__interrupted_add(struct omap *map, const struct kv__holder *holder, uint64_t volume, uint64_t index)
+{
+    const struct kv__interrupted state = {.session = holder->session,
+                                          .chunks = holder->chunks,
+                                          .next_ino = holder->next_ino,
+                                          .end_ino = holder->end_ino,
+                                          .volume = volume,
+                                          .index = index};
+    forget_oldest_if_full(map);
+    save(map, holder->resumed ? holder->resumed : holder->epoch, &state);
+}
+
+void kv__interrupted_fence(struct omap *map, uint64_t session)
+{
+    struct kv__interrupted state;
+    for (uint64_t stream = TOTALS; next(map, &stream, &state);) {
+        if (state.session != session) continue;
+        state.fenced = true;
+        save(map, stream, &state);
+    }
+}
+
+struct kv__writeback_totals kv__writeback_totals(const struct omap *map)
+{
+    struct reader in = read_row(map, TOTALS);
+    struct kv__writeback_totals totals = {.late_changes = get_u64(&in)};
+    totals.rescued_changes = get_u64(&in);
+    totals.rescued_files = get_u64(&in);
+    return totals;
+}
+
+void kv__writeback_count(struct omap *map, struct kv__writeback_totals more)
+{
+    struct kv__writeback_totals totals = kv__writeback_totals(map);
+    struct buf row = {0};
+    put_u64(&row, totals.late_changes + more.late_changes);
+    put_u64(&row, totals.rescued_changes + more.rescued_changes);
+    put_u64(&row, totals.rescued_files + more.rescued_files);
+    write_row(map, TOTALS, &row);
+}

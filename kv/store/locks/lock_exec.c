@@ -1,0 +1,185 @@
+/* lock_exec.c - applies lock requests to the tables in the map, and moves tables to and from mounts.
+ *
+ * The store does not check that the inode exists: with write-back, its creation may not have been committed yet.
+ * Inode numbers are never reused, and every record is removed when its session ends. */
+#include "kv/lock/rows.h"
+#include "kv/store/leases/interrupted.h"
+#include "kv/store/locks/locks.h"
+
+/* A delegation travels in a reply, which is stored in one row for retries. */
+#define DELEGATED_RECORDS_MAX 1024U
+
+_Static_assert((DELEGATED_RECORDS_MAX + KV_LOCK_WAITERS_MAX) * LOCK_RECORD_BYTES < OMAP_VALUE_MAX - KIB,
+               "a reply fits in one row");
+
+void kv__locks_save(struct kv__store *st, uint64_t ino, const struct lock_table *table)
+{
+    kv__lock_save(st->map, ino, table);
+    for (size_t i = 0; i < table->n; i++) st->local.lock_notices |= kv__lock_is_notice(&table->v[i]);
+}
+
+/* ---- delegations ---- */
+
+static struct lock_result recall(struct kv__store *st, struct lock_table *table)
+{
+    table->v[0].state = KV_LOCK_RECALLED;
+    kv__lock_set_wanted(st->map, table->v[0].session, st->cluster);
+    return (struct lock_result){.outcome = LOCK_RECALLING, .shared = true};
+}
+
+/* A listing does not mark the mounts as wanted, so it never causes an eviction. */
+static void recall_all(struct kv__store *st)
+{
+    struct lock_table table = {0};
+    for (uint64_t ino = 0; kv__lock_next_id(st->map, LOCK_ROW_TABLE, &ino);) {
+        kv__lock_load(st->map, ino, &table);
+        if (!kv__lock_delegate_of(&table) || table.v[0].state == KV_LOCK_RECALLED) continue;
+        table.v[0].state = KV_LOCK_RECALLED;
+        kv__locks_save(st, ino, &table);
+    }
+    kv__lock_table_free(&table);
+}
+
+static bool has_other_sessions(const struct lock_table *table, uint64_t session)
+{
+    for (size_t i = 0; i < table->n; i++)
+        if (table->v[i].session != session) return true;
+    return false;
+}
+
+/* Waiters for range locks stay in the store, where the deadlock search sees them. */
+static bool can_delegate(const struct lock_table *table)
+{
+    for (size_t i = 0; i < table->n; i++)
+        if (kv__lock_waits(&table->v[i]) && table->v[i].kind == KV_LOCK_RANGE) return false;
+    return table->n <= DELEGATED_RECORDS_MAX;
+}
+
+static void delegate(struct lock_table *table, uint64_t session, struct lock_table *out)
+{
+    for (size_t i = 0; i < table->n; i++) kv__lock_append(out, &table->v[i]);
+    table->n = 0;
+    kv__lock_append(table, &(struct kv_lock){.session = session, .state = KV_LOCK_DELEGATED});
+}
+
+/* ---- operations on one file ---- */
+
+struct change {
+    struct lock_table table; /* the file's records */
+    struct lock_table in;    /* the operation's records */
+    struct lock_table out;   /* the reply's records */
+    struct lock_result result;
+    struct kv__session rival; /* has the name that the result borrows */
+};
+
+static void visit_waiters(void *map, uint64_t session, struct lock_search *search)
+{
+    struct lock_table table = {0};
+    for (uint64_t ino = 0; kv__lock_next_file(map, LOCK_ROW_WAITING, session, &ino);) {
+        kv__lock_load(map, ino, &table);
+        kv__lock_follow(search, &table);
+    }
+    kv__lock_table_free(&table);
+}
+
+/* The lock is reported as exclusive, because that is how it acts on the caller. */
+static void refuse_second_mount(const struct kv__store *st, struct kv_lock held, struct change *c)
+{
+    held.type = KV_LOCK_EXCLUSIVE;
+    c->result.outcome = LOCK_OPEN_ELSEWHERE;
+    c->result.conflict = held;
+    if (kv__session_load(st->map, held.session, &c->rival)) c->result.mount = slice_of(c->rival.name, c->rival.name_n);
+}
+
+static int execute_request(struct kv__store *st, const struct kv_op *op, struct change *c)
+{
+    const struct lock_graph graph = {.visit = visit_waiters, .arg = st->map};
+    uint64_t session = st->cur.id;
+    if (c->in.n != 1 || op->mode > LOCK_WITHDRAW || kv__lock_delegate_of(&c->table)) return -EINVAL;
+    const struct kv_lock *held = op->flags & LOCK_ONE_MOUNT ? kv__lock_held_elsewhere(&c->table, &c->in.v[0]) : NULL;
+    const struct kv_lock elsewhere = held ? *held : (struct kv_lock){0};
+    c->result = kv__lock_execute(&c->table, held ? LOCK_TEST : op->mode, &c->in.v[0], &graph);
+    if (elsewhere.session) refuse_second_mount(st, elsewhere, c);
+    if (kv__lock_refused(&c->result) && c->result.conflict.session != session)
+        kv__lock_set_wanted(st->map, c->result.conflict.session, st->cluster);
+    kv__lock_take_grants(&c->table, session, &c->out);
+    c->result.shared = has_other_sessions(&c->table, session);
+    c->result.delegated = op->flags & LOCK_DELEGATE && !c->result.shared && can_delegate(&c->table);
+    if (c->result.delegated) delegate(&c->table, session, &c->out);
+    return 0;
+}
+
+static bool is_returnable(const struct lock_table *records)
+{
+    size_t waiters = 0;
+    for (size_t i = 0; i < records->n; i++) {
+        const struct kv_lock *lock = &records->v[i];
+        if (lock->state > KV_LOCK_OVERTAKING || lock->type == KV_LOCK_NONE) return false;
+        waiters += kv__lock_waits(lock);
+    }
+    return waiters <= KV_LOCK_WAITERS_MAX && records->n <= LOCK_RETURNED_MAX;
+}
+
+/* Without a delegation, the mount publishes locks that it granted before the cluster was upgraded. They are accepted
+ * even if they conflict, because their owners already hold them. */
+static int take_back(const struct kv_op *op, uint64_t session, struct change *c)
+{
+    if (!is_returnable(&c->in)) return -EINVAL;
+    if (kv__lock_delegate_of(&c->table))
+        c->table.n = 0;
+    else if (!op->flags)
+        return -EINVAL;
+    for (size_t i = 0; i < c->table.n; i++)
+        if (c->table.v[i].session == session) return -EINVAL;
+    for (size_t i = 0; i < c->in.n; i++) kv__lock_append(&c->table, &c->in.v[i]);
+    return 0;
+}
+
+static int change_table(struct kv__store *st, const struct kv_op *op, struct change *c)
+{
+    uint32_t known = op->code == KV_LOCK && st->level >= LEVEL_0_7 ? LOCK_DELEGATE | LOCK_ONE_MOUNT : 1;
+    if (!st->cur.mount || !op->ino || op->flags & ~known || !kv__lock_table_decode(op->data, &c->in)) return -EINVAL;
+    for (size_t i = 0; i < c->in.n; i++) c->in.v[i].session = st->cur.id;
+    kv__lock_load(st->map, op->ino, &c->table);
+    uint64_t holder = kv__lock_delegate_of(&c->table);
+    if (holder && holder != st->cur.id) {
+        c->result = recall(st, &c->table);
+        return 0;
+    }
+    return op->code == KV_LOCK ? execute_request(st, op, c) : take_back(op, st->cur.id, c);
+}
+
+int kv__locks_exec(struct kv__store *st, const struct kv_op *op, struct kv_reply *reply)
+{
+    if (!st->fs.extended) return -EOPNOTSUPP;
+    if (op->code == KV_LOCK_RECALL) {
+        recall_all(st);
+        return 0;
+    }
+    struct change c = {0};
+    int err = change_table(st, op, &c);
+    if (!err) {
+        kv__locks_save(st, op->ino, &c.table);
+        buf_clear(&st->draft);
+        kv__lock_result_encode(&c.result, &c.out, &st->draft);
+        reply->data = buf_slice(&st->draft);
+    }
+    kv__lock_table_free(&c.table);
+    kv__lock_table_free(&c.in);
+    kv__lock_table_free(&c.out);
+    return err;
+}
+
+void kv__locks_end_session(struct kv__store *st, uint64_t session)
+{
+    struct lock_table table = {0};
+    uint64_t first = 0;
+    if (kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &first)) kv__interrupted_fence(st->map, session);
+    for (uint64_t ino = 0; kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &ino);) {
+        kv__lock_load(st->map, ino, &table);
+        kv__lock_remove_session(&table, session);
+        kv__locks_save(st, ino, &table);
+    }
+    kv__lock_table_free(&table);
+    kv__lock_set_wanted(st->map, session, 0);
+}

@@ -1,0 +1,373 @@
+/* named.c - see named.h. */
+#include "kv/store/snapshots/named.h"
+
+#include <stdio.h>
+
+#include "kv/store/snapshots/holds.h"
+#include "kv/store/snapshots/last_whole.h"
+#include "kv/store/leases/silent.h"
+#include "base/calendar.h"
+#include "kv/store/standbys/site.h"
+
+enum { MINUTE_S = 60, HOUR_S = 60 * MINUTE_S, DAY_S = 24 * HOUR_S, WEEK_S = 7 * DAY_S, NAME_BYTES = 80 };
+#define MONDAY_OFFSET_S ((uint64_t)3 * DAY_S) /* 1970 began on a Thursday. */
+#define TIME_MAX_S      ((uint64_t)INT64_MAX / NS_PER_S)
+/* A copy stays for this long after the next one, for the programs that have entered it through `latest`. */
+#define COPY_GRACE_NS ((uint64_t)3600 * NS_PER_S)
+#define COPIES_MAX    32U
+
+static const uint8_t SCHEDULE_KEY[] = {ROW_SCHEDULE};
+
+struct schedule_row {
+    struct kv_schedule schedule;
+    uint64_t slot[KV_SNAPSHOT_KINDS];
+    uint64_t expired;
+    int64_t expired_at;
+    enum kv_when_full when_full;
+};
+
+static struct schedule_row load_row(const struct omap *map)
+{
+    struct schedule_row row = {0};
+    struct slice bytes;
+    if (!omap_get(map, slice_of(SCHEDULE_KEY, sizeof SCHEDULE_KEY), &bytes)) return row;
+    struct reader in = reader_of(bytes);
+    kv_schedule_decode(&in, &row.schedule);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) row.slot[kind] = get_u64(&in);
+    row.expired = get_u64(&in);
+    row.expired_at = get_i64(&in);
+    if (reader_left(&in)) row.when_full = get_u8(&in);
+    return reader_done(&in) ? row : (struct schedule_row){0};
+}
+
+static void save_row(struct omap *map, const struct schedule_row *row)
+{
+    struct buf bytes = {0};
+    kv_schedule_encode(&row->schedule, &bytes);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) put_u64(&bytes, row->slot[kind]);
+    put_u64(&bytes, row->expired);
+    put_i64(&bytes, row->expired_at);
+    if (row->when_full) put_u8(&bytes, (uint8_t)row->when_full);
+    omap_put(map, slice_of(SCHEDULE_KEY, sizeof SCHEDULE_KEY), buf_slice(&bytes));
+    buf_free(&bytes);
+}
+
+/* No other name starts with a dot, so the hidden snapshots are adjacent. Start with the name KV_HIDDEN_PREFIX. */
+static bool next_hidden(const struct fs *fs, struct fs_snapshot *snapshot)
+{
+    return fs_snapshot_next_named(fs, snapshot->name, snapshot) && snapshot->kind == KV_SNAPSHOT_HIDDEN;
+}
+
+struct fs_snapshot_totals kv__named_totals(const struct fs *fs)
+{
+    struct fs_snapshot_totals totals = fs_snapshot_totals(fs);
+    for (struct fs_snapshot s = {.name = slice_str(KV_HIDDEN_PREFIX)}; next_hidden(fs, &s);) totals.count--;
+    return totals;
+}
+
+struct kv_snapshot_summary kv__named_summary(const struct kv__store *st)
+{
+    struct schedule_row row = load_row(st->map);
+    return (struct kv_snapshot_summary){kv__named_totals(&st->fs), row.schedule, row.expired, row.expired_at};
+}
+
+/* ---- names ---- */
+
+/* Formats a name such as "daily-20260131-000000", in UTC. */
+static size_t format_name(char name[NAME_BYTES], const char *word, uint64_t time_s)
+{
+    struct utc t = utc_of(time_s);
+    return (size_t)snprintf(name, NAME_BYTES, "%s-%04u%02u%02u-%02u%02u%02u", word, t.year, t.month, t.day, t.hour,
+                            t.minute, t.second);
+}
+
+/* ---- manual snapshots ---- */
+
+static uint32_t count_kind(const struct fs *fs, unsigned kind, uint32_t after)
+{
+    uint32_t count = 0;
+    for (struct fs_snapshot s = {.id = after}; fs_snapshot_next(fs, s.id, &s);) count += s.kind == kind;
+    return count;
+}
+
+static uint64_t wall_seconds(const struct kv__store *st) { return st->wall > 0 ? (uint64_t)st->wall / NS_PER_S : 0; }
+
+static struct slice unused_name(const struct kv__store *st, const char *word, char name[NAME_BYTES])
+{
+    struct fs_snapshot other;
+    size_t length = format_name(name, word, wall_seconds(st));
+    for (unsigned serial = 2; fs_snapshot_named(&st->fs, slice_str(name), &other); serial++)
+        snprintf(name + length, NAME_BYTES - length, "-%u", serial);
+    return slice_str(name);
+}
+
+static int create_manual(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
+{
+    char name[NAME_BYTES];
+    struct fs_snapshot snapshot = {
+        .index = index,
+        .time = st->wall,
+        .name = op->name.n ? op->name : unused_name(st, kv_snapshot_kind_name(KV_SNAPSHOT_MANUAL), name)};
+    kv__pins_session_ends(st, st->cur.id); /* This ends the session's SNAPSHOT_PREPARE. */
+    if (kv_snapshot_name_problem(snapshot.name)) return -EINVAL;
+    if (count_kind(&st->fs, KV_SNAPSHOT_MANUAL, 0) >= KV_SNAPSHOTS_PER_KIND) return -EMLINK;
+    int err = fs_snapshot_create(&st->fs, &snapshot);
+    if (!err && st->site == KV_SITE_STANDBY)
+        kv__origin_share(st, snapshot.id - 1, kv__origin_of(st, kv__site_state(st).base));
+    reply->off = snapshot.id;
+    if (op->code == KV_SNAPSHOT_TAKE) {
+        buf_clear(&st->draft);
+        kv__silent_list(st, &st->draft);
+        reply->data = buf_slice(&st->draft);
+    }
+    return err;
+}
+
+int kv__named_take(struct kv__store *st, enum kv_snapshot_kind kind, const char *word, uint64_t index)
+{
+    char name[NAME_BYTES];
+    struct fs_snapshot snapshot = {
+        .kind = (uint8_t)kind, .index = index, .time = st->wall, .name = unused_name(st, word, name)};
+    return fs_snapshot_create(&st->fs, &snapshot);
+}
+
+int kv__named_delete(struct kv__store *st, uint32_t id)
+{
+    omap_free(st->fs.local.gaps);
+    st->fs.local.gaps = omap_new();
+    int err = fs_snapshot_delete(&st->fs, id);
+    kv__site_put(st, KV__SITE_ORIGIN, id, slice_str(""));
+    fs_donors_prune(st->local.donors, &st->fs);
+    return err;
+}
+
+/* ---- copies and hidden snapshots ---- */
+
+void kv__named_hide(struct kv__store *st, uint32_t id)
+{
+    char name[NAME_BYTES];
+    check(st->level >= LEVEL_0_7);
+    snprintf(name, sizeof name, KV_HIDDEN_PREFIX "%u", id);
+    fs_snapshot_relabel(&st->fs, id, KV_SNAPSHOT_HIDDEN, slice_str(name));
+}
+
+void kv__named_reveal(struct kv__store *st, uint32_t id, const char *word)
+{
+    char name[NAME_BYTES];
+    struct fs_snapshot snapshot;
+    if (fs_snapshot_get(&st->fs, id, &snapshot) && snapshot.kind == KV_SNAPSHOT_HIDDEN)
+        fs_snapshot_relabel(&st->fs, id, KV_SNAPSHOT_COPY, unused_name(st, word, name));
+}
+
+void kv__named_prune_hidden(struct kv__store *st)
+{
+    const struct fs_snapshot start = {.name = slice_str(KV_HIDDEN_PREFIX)};
+    for (struct fs_snapshot s = start; next_hidden(&st->fs, &s);)
+        if (!kv__standby_needs(st, s.id) && kv__named_delete(st, s.id) == 0) s = start;
+}
+
+/* Without its base, a standby could have to compare all files. */
+static int delete_or_hide(struct kv__store *st, const struct fs_snapshot *snapshot)
+{
+    if (st->level < LEVEL_0_7 || st->site == KV_SITE_STANDBY || snapshot->kind == KV_SNAPSHOT_HIDDEN ||
+        !kv__standby_holds(st, snapshot->id))
+        return kv__named_delete(st, snapshot->id);
+    kv__named_hide(st, snapshot->id);
+    return 0;
+}
+
+static bool is_outdated(const struct kv__store *st, const struct fs_snapshot *copy)
+{
+    for (struct fs_snapshot next = *copy; fs_snapshot_next(&st->fs, next.id, &next);)
+        if (next.index > copy->index)
+            return st->wall > next.time && (uint64_t)st->wall - (uint64_t)next.time > COPY_GRACE_NS;
+    return false;
+}
+
+/* If there are too many, the middle one goes, so that a burst of publications displaces neither the state from before
+ * it nor the copies that are likely to be in use. */
+void kv__named_prune_copies(struct kv__store *st)
+{
+    uint32_t kept = 0, middle = 0;
+    for (struct fs_snapshot copy = {.id = kv__site_past(st).kept_through}; fs_snapshot_next(&st->fs, copy.id, &copy);) {
+        if (copy.kind != KV_SNAPSHOT_COPY || kv__is_held(st->map, copy.id) || kv__standby_needs(st, copy.id)) continue;
+        if (is_outdated(st, &copy))
+            kv__named_delete(st, copy.id);
+        else if (++kept == COPIES_MAX / 2)
+            middle = copy.id;
+    }
+    if (kept >= COPIES_MAX) kv__named_delete(st, middle);
+}
+
+/* ---- the schedule ---- */
+
+static uint64_t slot_start(const struct kv_schedule *schedule, unsigned kind, uint64_t now_s)
+{
+    const uint64_t periods[KV_SNAPSHOT_KINDS] = {0, HOUR_S, DAY_S, WEEK_S, schedule->every_s};
+    uint64_t into = (now_s + (kind == KV_SNAPSHOT_WEEKLY ? MONDAY_OFFSET_S : 0)) % periods[kind];
+    return now_s - min_u64(now_s, into);
+}
+
+static bool is_due(const struct schedule_row *row, unsigned kind, uint64_t now_s)
+{
+    return row->schedule.keep[kind] && row->slot[kind] != slot_start(&row->schedule, kind, now_s);
+}
+
+bool kv__named_due(const struct kv__store *st, uint64_t now_s)
+{
+    if (st->site != KV_SITE_PRIMARY) return false;
+    struct schedule_row row = load_row(st->map);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
+        if (is_due(&row, kind, now_s)) return true;
+    return false;
+}
+
+static bool outlives_schedule(const struct kv__store *st, uint32_t id)
+{
+    return kv__is_held(st->map, id) || kv__standby_needs(st, id) || kv__is_last_whole(st->map, id);
+}
+
+static void keep_newest(struct kv__store *st, unsigned kind, uint32_t keep)
+{
+    uint32_t kept_through = kv__site_past(st).kept_through, count = count_kind(&st->fs, kind, kept_through);
+    for (struct fs_snapshot s = {.id = kept_through}; count > keep && fs_snapshot_next(&st->fs, s.id, &s);)
+        if (s.kind == kind && (outlives_schedule(st, s.id) || kv__named_delete(st, s.id) == 0)) count--;
+}
+
+/* The snapshots of a kind that is no longer scheduled stay. */
+void kv__named_delete_surplus(struct kv__store *st)
+{
+    struct kv_schedule schedule = load_row(st->map).schedule;
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++)
+        if (schedule.keep[kind]) keep_newest(st, kind, schedule.keep[kind]);
+    kv__named_prune_hidden(st);
+}
+
+/* A standby copies only the last snapshot of one run, and the shared origin lets it find the others too. */
+static void run_schedule(struct kv__store *st, uint64_t now_s, uint64_t index)
+{
+    uint32_t before = st->fs.newest.id;
+    struct schedule_row row = load_row(st->map);
+    for (unsigned kind = KV_SNAPSHOT_MANUAL + 1; kind < KV_SNAPSHOT_KINDS; kind++) {
+        char name[NAME_BYTES];
+        if (!is_due(&row, kind, now_s)) continue;
+        row.slot[kind] = slot_start(&row.schedule, kind, now_s);
+        save_row(st->map, &row);
+        struct fs_snapshot other, snapshot = {.kind = (uint8_t)kind, .index = index, .time = st->wall};
+        snapshot.name = slice_of(name, format_name(name, kv_snapshot_kind_name(kind), row.slot[kind]));
+        if (fs_snapshot_named(&st->fs, snapshot.name, &other)) continue;
+        keep_newest(st, kind, row.schedule.keep[kind] - 1);
+        fs_snapshot_create(&st->fs, &snapshot);
+    }
+    if (kv__standby_next(st, &(struct kv_standby){0}))
+        kv__origin_share(st, before, (struct kv_origin){.original = kv__snapshot_ref(&st->fs.newest)});
+}
+
+void kv__named_run_schedule(struct kv__store *st, uint64_t index) { run_schedule(st, wall_seconds(st), index); }
+
+static int set_schedule(struct kv__store *st, struct slice encoded)
+{
+    struct schedule_row row = load_row(st->map);
+    struct reader in = reader_of(encoded);
+    if (!kv_schedule_decode(&in, &row.schedule) || !reader_done(&in)) return -EINVAL;
+    save_row(st->map, &row);
+    kv__named_delete_surplus(st);
+    return 0;
+}
+
+static int set_when_full(struct kv__store *st, uint32_t when_full)
+{
+    struct schedule_row row = load_row(st->map);
+    if (when_full > KV_WHEN_FULL_KEEP) return -EINVAL;
+    row.when_full = when_full;
+    save_row(st->map, &row);
+    return 0;
+}
+
+enum kv_when_full kv__named_when_full(const struct kv__store *st)
+{
+    return st->site == KV_SITE_PRIMARY ? load_row(st->map).when_full : KV_WHEN_FULL_KEEP;
+}
+
+/* Such a snapshot may always go, so that an absent standby cannot fill its source. */
+static bool is_kept_only_for_standby(const struct kv__store *st, const struct fs_snapshot *snapshot)
+{
+    if (st->site != KV_SITE_PRIMARY || snapshot->kind >= KV_SNAPSHOT_KINDS || !kv__standby_needs(st, snapshot->id))
+        return false;
+    uint32_t newer = 0, keep = load_row(st->map).schedule.keep[snapshot->kind];
+    for (struct fs_snapshot s = *snapshot; fs_snapshot_next(&st->fs, s.id, &s);) newer += s.kind == snapshot->kind;
+    return keep && newer >= keep;
+}
+
+bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *snapshot)
+{
+    if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return st->site == KV_SITE_PRIMARY || !kv__site_holds(st, snapshot->id);
+    if (snapshot->id <= kv__site_past(st).kept_through) return false;
+    if (kv__named_when_full(st) == KV_WHEN_FULL_KEEP && !is_kept_only_for_standby(st, snapshot)) return false;
+    return snapshot->kind != KV_SNAPSHOT_MANUAL && !kv__is_held(st->map, snapshot->id);
+}
+
+static void expire(struct kv__store *st, uint64_t id)
+{
+    struct schedule_row row = load_row(st->map);
+    struct fs_snapshot snapshot;
+    if (!fs_snapshot_get(&st->fs, id, &snapshot) || !kv__named_expirable(st, &snapshot)) return;
+    kv__named_delete(st, snapshot.id);
+    row.expired++;
+    row.expired_at = st->wall;
+    save_row(st->map, &row);
+}
+
+/* ---- holds ---- */
+
+static int set_hold(struct kv__store *st, const struct kv_op *op)
+{
+    struct fs_snapshot snapshot;
+    if (op->flags & ~(uint32_t)KV_HOLD_END) return -EINVAL;
+    bool found = (fs_tag_of(op->off) ? fs_snapshot_tagged : fs_snapshot_get)(&st->fs, op->off, &snapshot);
+    if (!found) return op->flags & KV_HOLD_END ? 0 : -ESTALE;
+    if (!(op->flags & KV_HOLD_END))
+        kv__hold_add(st->map, snapshot.id, st->cur.id);
+    else if (kv__hold_remove(st->map, snapshot.id, st->cur.id))
+        kv__named_delete_surplus(st);
+    return 0;
+}
+
+static void set_last_whole(struct kv__store *st, const struct kv_op *op)
+{
+    kv__last_whole_exec(st->map, op);
+    kv__named_delete_surplus(st);
+}
+
+void kv__named_session_ends(struct kv__store *st, uint64_t session)
+{
+    if (kv__holds_remove(st->map, session)) kv__named_delete_surplus(st);
+}
+
+int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index, struct kv_reply *reply)
+{
+    struct fs_snapshot snapshot;
+    if (st->level < kv__op_info(op->code)->level) return -EOPNOTSUPP;
+    switch (op->code) {
+    case KV_SNAPSHOT_HOLD:
+        return set_hold(st, op);
+    case KV_SNAPSHOT_CREATE:
+    case KV_SNAPSHOT_TAKE:
+        return create_manual(st, op, index, reply);
+    case KV_SNAPSHOT_DELETE:
+        return fs_snapshot_named(&st->fs, op->name, &snapshot) ? delete_or_hide(st, &snapshot) : -ENOENT;
+    case KV_WHEN_FULL_SET:
+        return set_when_full(st, op->mode);
+    case KV_SNAPSHOT_SCHEDULE:
+        return set_schedule(st, op->data);
+    default:
+        if (op->off2 & KV__DUE_LAST_WHOLE && st->level >= LEVEL_0_9)
+            set_last_whole(st, op);
+        else if (op->off2)
+            expire(st, op->off2);
+        else if (st->site == KV_SITE_PRIMARY)
+            run_schedule(st, min_u64(op->off, TIME_MAX_S), index);
+        kv__named_prune_copies(st);
+        return 0;
+    }
+}

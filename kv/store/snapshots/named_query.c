@@ -1,0 +1,223 @@
+/* named_query.c - lists named snapshots and answers queries about their contents. */
+#include "kv/store/snapshots/named.h"
+
+#include <sys/stat.h>
+
+#include "kv/path.h"
+#include "kv/store/identities/alias.h"
+#include "kv/store/query.h"
+
+#define LIST_MODE (S_IFDIR | 0555)
+
+static bool scans_named(const struct kv_op *op)
+{
+    return (op->code == KV_SNAPSHOT_SCAN || op->code == KV_SNAPSHOT_READ) && op->off & KV_SNAPSHOT_NAMED;
+}
+
+bool kv__named_answers(const struct kv_op *op)
+{
+    return op->code == KV_SNAPSHOT_LIST || scans_named(op) || kv_reads_snapshot(op);
+}
+
+static int list_snapshots(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct kv_snapshot_summary summary = kv__named_summary(st);
+    struct fs_snapshot snapshot = {.id = (uint32_t)min_u64(op->off, UINT32_MAX)};
+    kv_snapshot_summary_encode(&summary, &res->data);
+    for (unsigned n = 0; n < KV_SNAPSHOT_PAGE && fs_snapshot_next(&st->fs, snapshot.id, &snapshot);) {
+        if (snapshot.kind == KV_SNAPSHOT_HIDDEN) continue;
+        kv_snapshot_encode(&snapshot, &res->data);
+        n++;
+    }
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}
+
+/* ---- the directory of snapshots ---- */
+
+/* Finds a directory as it was in a snapshot, or the one that it has replaced. */
+static bool directory_in(const struct fs *fs, const struct fs_snapshot *snapshot, uint64_t dir, struct fs_attr *attr)
+{
+    struct fs_view view;
+    if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return false;
+    fs_view_open(&view, fs, snapshot, NULL);
+    bool found = fs_follow_directory(fs, &(struct fs){.map = view.map}, dir, attr);
+    fs_view_close(&view);
+    if (found) attr->ino |= fs_snapshot_tag(snapshot->id);
+    return found;
+}
+
+/* The link count of 1 tells find(1) that the number of subdirectories is unknown. */
+static struct fs_attr list_attributes(const struct fs *fs, const struct fs_attr *dir)
+{
+    struct fs_snapshot_totals totals = kv__named_totals(fs);
+    int64_t time = fs->newest.id ? fs->newest.time : dir->btime;
+    return (struct fs_attr){.ino = dir->ino | FS_TAG_LIST,
+                            .mode = LIST_MODE,
+                            .nlink = 1,
+                            .has_xattr = true,
+                            .size = totals.count,
+                            .atime = time,
+                            .mtime = time,
+                            .ctime = time,
+                            .btime = dir->btime,
+                            .version = 2 * (uint64_t)totals.last_id - totals.count + 1};
+}
+
+static int read_list(const struct fs *fs, uint64_t dir, const struct kv_op *op, struct kv__result *res)
+{
+    struct fs_snapshot snapshot = {.name = op->name};
+    struct fs_attr attr;
+    bool more;
+    if (op->name.n > FS_NAME_MAX) return -ENAMETOOLONG;
+    while ((more = fs_snapshot_next_named(fs, snapshot.name, &snapshot)) &&
+           res->data.n <= min_u64(op->len, KV_PAGE_MAX / 2))
+        if (directory_in(fs, &snapshot, dir, &attr)) kv__dirent_encode(snapshot.name, &attr, &res->data);
+    res->reply.off = !more;
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}
+
+static int read_age(const struct fs *fs, uint64_t dir, struct slice name, struct kv__result *res)
+{
+    const struct slice prefix = slice_str(KV_SNAPSHOT_AGE_XATTR);
+    struct reader in = reader_of(name);
+    struct fs_snapshot snapshot;
+    struct fs_attr attr;
+    uint64_t tag = 0;
+    if (!slice_eq(get_bytes(&in, prefix.n), prefix)) return -ENODATA;
+    while (reader_left(&in)) {
+        unsigned digit = (unsigned)get_u8(&in) - '0';
+        tag = 10 * tag + digit;
+        if (digit > 9 || tag >= FS_TAG_LIST >> FS_TAG_SHIFT) return -ENODATA;
+    }
+    if (!fs_snapshot_tagged(fs, tag << FS_TAG_SHIFT, &snapshot) || !directory_in(fs, &snapshot, dir, &attr))
+        return -ENODATA;
+    put_u64(&res->data, snapshot.id);
+    put_u64(&res->data, (uint64_t)snapshot.time);
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}
+
+static int query_list(const struct fs *fs, const struct kv_op *op, struct kv__result *res)
+{
+    struct fs_attr *attr = &res->reply.attr, dir;
+    struct fs_snapshot snapshot;
+    if (op->code == KV_LOOKUP && kv__is_placeholder(op->ino)) {
+        *attr = (struct fs_attr){.ino = op->ino, .mode = LIST_MODE, .nlink = 1};
+        return 0;
+    }
+    if (fs_getattr(fs, fs_untagged(op->ino), &dir) || !S_ISDIR(dir.mode)) return -ESTALE;
+    switch (op->code) {
+    case KV_GETATTR:
+        *attr = list_attributes(fs, &dir);
+        return 0;
+    case KV_READDIR:
+        return read_list(fs, dir.ino, op, res);
+    case KV_GETXATTR:
+        return read_age(fs, dir.ino, op->name, res);
+    case KV_LISTXATTR:
+        return 0;
+    case KV_LOOKUP:
+        *attr = slice_eq(op->name, slice_str("..")) ? dir : list_attributes(fs, &dir);
+        if (slice_eq(op->name, slice_str("..")) || slice_eq(op->name, slice_str("."))) return 0;
+        return fs_snapshot_named(fs, op->name, &snapshot) && directory_in(fs, &snapshot, dir.ino, attr) ? 0 : -ENOENT;
+    default:
+        return -EISDIR;
+    }
+}
+
+/* ---- paths ---- */
+
+bool kv__named_scanned(const struct fs *fs, const struct kv_op *op, struct fs_snapshot *out)
+{
+    return fs_snapshot_get(fs, op->off & ~(KV_SNAPSHOT_NAMED | KV_SCAN_FOLLOW), out);
+}
+
+int kv__named_locate(const struct fs *fs, const struct fs *past, const struct kv_op *scan, struct fs_attr *out)
+{
+    struct slice path = scan->name;
+    int err = path.n ? fs_walk(past, path, out) : fs_getattr(past, FS_ROOT_INO, out);
+    if (err == -ENOENT && scan->off & KV_SCAN_FOLLOW && fs_follow(fs, past, path, out) == 0) return 0;
+    for (uint64_t dir = FS_ROOT_INO; err == -ENOENT && dir && path.n;) {
+        dir = fs_child(fs, dir, kv_path_next(&path), NULL);
+        if (!dir || fs_volume_of(fs, dir) != dir) continue;
+        return fs_follow_directory(fs, past, dir, out) ? fs_walk_from(past, out->ino, path, out) : err;
+    }
+    return err;
+}
+
+/* A confined identity may name any key below its volume, so the result must belong to that volume. */
+static int walk_in_snapshot(const struct fs *fs, uint64_t dir, struct slice rest, struct fs_attr *out)
+{
+    struct fs_snapshot snapshot;
+    struct fs_view view;
+    if (!fs_snapshot_named(fs, kv_path_next(&rest), &snapshot) || snapshot.kind == KV_SNAPSHOT_HIDDEN) return -ENOENT;
+    fs_view_open(&view, fs, &snapshot, NULL);
+    const struct fs past = {.map = view.map};
+    uint64_t volume = fs_volume_of(fs, dir);
+    int err = fs_follow_directory(fs, &past, dir, out) ? fs_walk_from(&past, out->ino, rest, out) : -ENOENT;
+    if (!err && volume && !fs_volume_owns(fs, volume, fs_volume_of(&past, out->ino))) err = -ENOENT;
+    fs_view_close(&view);
+    if (!err) out->ino |= fs_snapshot_tag(snapshot.id);
+    return err;
+}
+
+int kv__named_walk(const struct kv__store *st, struct slice key, struct fs_attr *out)
+{
+    struct slice name;
+    uint64_t dir = FS_ROOT_INO;
+    for (uint64_t child; (child = fs_child(&st->fs, dir, name = kv_path_next(&key), NULL));) dir = child;
+    if (st->level < LEVEL_0_3 || !slice_eq(name, slice_str(KV_SNAPSHOTS_NAME))) return -ENOENT;
+    return key.n ? walk_in_snapshot(&st->fs, dir, key, out) : -EISDIR;
+}
+
+/* ---- the contents of a snapshot ---- */
+
+static void tag_entries(struct kv__result *res, uint64_t tag)
+{
+    struct buf plain = res->data;
+    struct reader in = reader_of(buf_slice(&plain));
+    struct slice name;
+    res->data = (struct buf){0};
+    for (struct fs_attr attr; kv_dirent_next(&in, &name, &attr);) {
+        attr.ino |= tag;
+        kv__dirent_encode(name, &attr, &res->data);
+    }
+    res->reply.data = buf_slice(&res->data);
+    buf_free(&plain);
+}
+
+static int query_inode(const struct kv__store *st, const struct fs *tree, const struct kv_op *op,
+                       struct kv__result *res)
+{
+    struct kv_op plain = *op;
+    plain.ino = fs_untagged(op->ino);
+    kv__query(&(struct kv__store){.fs = *tree, .local.as_of = st->local.as_of}, &plain, NULL, res);
+    if (res->reply.attr.ino) res->reply.attr.ino |= fs_tag_of(op->ino);
+    if (op->code == KV_READDIR && res->reply.status == 0) tag_entries(res, fs_tag_of(op->ino));
+    if (op->code == KV_LOOKUP && plain.ino == FS_ROOT_INO && slice_eq(op->name, slice_str("..")))
+        res->reply.attr = list_attributes(&st->fs, &res->reply.attr);
+    return res->reply.status;
+}
+
+int kv__named_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct fs_snapshot snapshot;
+    struct fs_view view;
+    bool scans = scans_named(op);
+    if (st->level < LEVEL_0_3 && op->code != KV_SNAPSHOT_LIST) return -ENOENT;
+    if (op->code == KV_SNAPSHOT_LIST) return list_snapshots(st, op, res);
+    if (!scans && fs_tag_of(op->ino) == FS_TAG_LIST) return query_list(&st->fs, op, res);
+    bool found = scans ? kv__named_scanned(&st->fs, op, &snapshot) : fs_snapshot_tagged(&st->fs, op->ino, &snapshot);
+    if (!found || (snapshot.kind == KV_SNAPSHOT_HIDDEN && op->code != KV_SNAPSHOT_READ)) return -ESTALE;
+    fs_view_open(&view, &st->fs, &snapshot, st->fs.local.gaps);
+    const struct fs tree = {.map = view.map, .extended = true, .view = true};
+    int err = scans ? kv__tree_query(st, &tree, op, res) : query_inode(st, &tree, op, res);
+    fs_view_close(&view);
+    if (!view.exhausted) return err;
+    kv__query_blank(st, res);
+    res->reply.off = op->off;
+    res->more = true;
+    return QE_BUSY;
+}

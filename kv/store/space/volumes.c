@@ -1,0 +1,85 @@
+/* volumes.c - see volumes.h. */
+#include "kv/store/space/volumes.h"
+
+#include "fs/account.h"
+#include "kv/store/identities/alias.h"
+#include "kv/store/entries/entry_locks.h"
+
+static int set_limits(struct fs *fs, const struct kv_op *op)
+{
+    struct fs_volume volume;
+    if (op->flags & ~(uint32_t)(KV_VOLUME_BYTES | KV_VOLUME_FILES)) return -EINVAL;
+    if (!fs_volume_get(fs, op->ino, &volume)) return -ENODEV;
+    if (op->flags & KV_VOLUME_BYTES) volume.limit.bytes = op->len;
+    if (op->flags & KV_VOLUME_FILES) volume.limit.files = op->off;
+    return fs_volume_set(fs, volume.id, volume.limit);
+}
+
+static int set_account(struct fs *fs, const struct kv_op *op)
+{
+    const struct fs_limits limit = {.given = op->flags, .bytes = op->len, .files = op->off, .retained = op->off2};
+    return fs_account_set(fs, op->ino, op->mode, &limit);
+}
+
+static int create(struct fs *fs, const struct fs_ctx *ctx, const struct kv_op *op, struct fs_attr *root)
+{
+    struct fs_volume other;
+    const struct fs_volume settings = {.limit = {.bytes = op->len, .files = op->off},
+                                       .no_snapshots = op->flags & KV_VOLUME_NO_SNAPSHOTS,
+                                       .predecessor = fs_volume_get(fs, op->ino2, &other) ? 0 : op->ino2};
+    if (op->flags & ~(uint32_t)KV_VOLUME_NO_SNAPSHOTS) return -EINVAL;
+    int err = fs_volume_create(fs, ctx, op->ino, op->name, &settings, root);
+    if (!err) kv__alias_add(fs, root->ino);
+    return err;
+}
+
+static int remove_volume(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op)
+{
+    struct fs *fs = &st->fs;
+    uint64_t volume = fs_child(fs, op->ino, op->name, NULL);
+    int err = fs_volume_delete(fs, ctx, op->ino, op->name);
+    if (!err) kv__alias_remove(fs, volume);
+    if (!err) kv__entry_sessions_drop_volume(st, volume);
+    return err;
+}
+
+int kv__volumes_exec(struct kv__store *st, const struct fs_ctx *ctx, const struct kv_op *op, struct kv_reply *reply)
+{
+    if (st->level < kv__op_info(op->code)->level) return -EOPNOTSUPP;
+    if (op->code == KV_QUOTA_SET && st->site != KV_SITE_PRIMARY) return -EROFS;
+    if (op->code == KV_QUOTA_IMPORT && st->site != KV_SITE_STANDBY) return QE_MISMATCH;
+    if (op->code == KV_QUOTA_SET || op->code == KV_QUOTA_IMPORT) return set_account(&st->fs, op);
+    if (op->code == KV_VOLUME_SET) return set_limits(&st->fs, op);
+    return op->code == KV_VOLUME_DELETE ? remove_volume(st, ctx, op) : create(&st->fs, ctx, op, &reply->attr);
+}
+
+int kv__volumes_list(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct kv_volume entry = {.volume.id = op->ino};
+    struct buf key = {0};
+    while (res->data.n < KV_PAGE_MAX / 32 && fs_volume_next(&st->fs, entry.volume.id, &entry.volume)) {
+        buf_clear(&key);
+        fs_volume_label(&st->fs, entry.volume.id, &key);
+        entry.key = buf_slice(&key);
+        if (!(op->flags & KV_VOLUME_OPTIONS)) entry.volume.no_snapshots = false;
+        kv_volume_encode(&entry, &res->data);
+        if (op->flags & KV_VOLUME_ONLY_ONE) break;
+    }
+    buf_free(&key);
+    res->reply.data = buf_slice(&res->data);
+    return 0;
+}
+
+void kv__volume_statfs(const struct fs *fs, uint64_t ino, struct kv_statfs *numbers)
+{
+    struct fs_volume v;
+    if (!fs_volume_get(fs, fs_volume_of(fs, fs_untagged(ino)), &v)) return;
+    numbers->used = (struct fs_usage){.files = v.used.files, .bytes = v.used.bytes};
+    numbers->limit = v.limit;
+}
+
+bool kv__volume_nearly_full(const struct fs *fs, uint64_t id)
+{
+    struct fs_account volume;
+    return fs_account_kind(id) == FS_ACCOUNT_VOLUME && fs_account_get(fs, id, &volume) && fs_account_is_tight(&volume);
+}

@@ -1,0 +1,144 @@
+/* standby_query.c - the queries of a transfer between two clusters. See standby.h. */
+#include "kv/store/snapshots/pins.h"
+#include "kv/store/standbys/segments.h"
+#include "kv/store/standbys/standby.h"
+
+_Static_assert(FS_DELTA_LISTED_MAX <= (uint64_t)KV_DATA_MAX, "the data of a listing is read like that of one reply");
+
+static int site_status(const struct kv__store *st, const struct kv_op *op, struct buf *out)
+{
+    struct fs_attr root;
+    struct fs_usage usage;
+    if (fs_getattr(&st->fs, FS_ROOT_INO, &root)) return -EUCLEAN;
+    fs_usage(&st->fs, &usage);
+    const struct kv_site_status status = {.state = kv__site_state(st),
+                                          .newest = kv__snapshot_ref(&st->fs.newest),
+                                          .newest_bytes = st->fs.newest.bytes,
+                                          .next_ino = st->fs.newest.next_ino,
+                                          .lineage = root.btime,
+                                          .empty = usage.files + usage.dirs == 1 && !root.size && !root.has_xattr};
+    kv_site_status_encode(&status, out);
+    bool extended = op->code == KV_STANDBY_STATE;
+    if (extended) {
+        kv_site_extension_encode(&status.state, out);
+        put_i64(out, kv__standby_current_at(st));
+    }
+    for (struct kv_standby standby = {0}; op->flags & KV_STANDBY_WITH_LIST && kv__standby_next_shown(st, &standby);) {
+        kv_standby_encode(&standby, out);
+        if (extended) kv_standby_extension_encode(&standby, out);
+    }
+    return 0;
+}
+
+static void list_origins(const struct kv__store *st, const struct kv_op *op, struct buf *out)
+{
+    struct fs_snapshot s = {.id = (uint32_t)min_u64(op->off, UINT32_MAX)};
+    for (uint64_t count = 0; count < op->len && fs_snapshot_next(&st->fs, s.id, &s); count++) {
+        const struct kv_origin origin = kv__origin_of(st, kv__snapshot_ref(&s));
+        kv_origin_encode(&origin, out);
+    }
+}
+
+static int read_records(const struct fs *tree, struct slice records, struct kv__result *res)
+{
+    struct fs_record record;
+    int err = 0;
+    for (struct reader in = reader_of(records); !err && fs_record_next(&in, &record);)
+        if (record.kind == FS_RECORD_DATA)
+            err = kv__query_range(tree, record.ino, record.off, (uint32_t)record.len, res);
+    return err;
+}
+
+/* Appends the data of the ranges of a DELTA_HASH or DELTA_READ, or else that of the records. */
+static int read_data(const struct kv__store *st, const struct kv_op *op, struct slice records, struct kv__result *res)
+{
+    struct fs_view view;
+    if (!fs_delta_view_open(&view, &st->fs, op->off2, true)) return -ESTALE;
+    const struct fs tree = {.map = view.map, .extended = true, .view = true};
+    int err;
+    if (op->code == KV_DELTA_HASH)
+        err = kv__tree_query(st, &tree, op, res);
+    else if (op->code == KV_DELTA_READ)
+        err = kv__segments_read(&tree, op, res);
+    else
+        err = read_records(&tree, records, res);
+    fs_view_close(&view);
+    return view.exhausted ? -EAGAIN : err;
+}
+
+static int delta_page(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct reader in = reader_of(op->data);
+    struct buf records = {0};
+    struct fs_delta delta = {
+        .from = op->off, .to = op->off2, .donors = st->local.donors, .at = fs_position_decode(&in)};
+    delta.until = fs_position_decode(&in);
+    delta.others = get_bytes(&in, min_u64(reader_left(&in) / sizeof(uint32_t), FS_DELTA_OTHERS_MAX) * sizeof(uint32_t));
+    delta.style = op->mode >= KV_DELTA_LISTING ? FS_DELTA_LISTING : FS_DELTA_CHANGES;
+    if (!reader_done(&in) || op->mode > KV_DELTA_LISTING_HASH) return -EINVAL;
+    int err = fs_delta_page(&st->fs, &delta, &records);
+    fs_position_encode(&delta.at, &res->data);
+    if (op->mode != KV_DELTA_SIZE) put_bytes(&res->data, buf_slice(&records));
+    if (!err && op->mode == KV_DELTA_LISTING_HASH) err = read_data(st, op, buf_slice(&records), res);
+    res->reply.off = delta.data_bytes;
+    buf_free(&records);
+    return err;
+}
+
+int kv__standby_query(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
+{
+    struct kv__gap gap;
+    int err = 0;
+    switch (op->code) {
+    case KV_STANDBY_ORIGINS:
+        list_origins(st, op, &res->data);
+        break;
+    case KV_STANDBY_GAP:
+        if (kv__gap_next(st, op->ino, &gap)) kv_gap_encode(&gap.range, &res->data);
+        break;
+    case KV_STANDBY_GET:
+        put_slice16(&res->data, kv__site_get(st, KV__SITE_KEY, 0));
+        put_bytes(&res->data, kv__site_get(st, KV__SITE_SETTINGS, 0));
+        break;
+    case KV_DELTA:
+        err = delta_page(st, op, res);
+        break;
+    case KV_DELTA_HASH:
+    case KV_DELTA_READ:
+        err = read_data(st, op, (struct slice){0}, res);
+        break;
+    case KV_INODE_PATH:
+        err = op->ino == FS_ROOT_INO ? 0 : fs_volume_key(&st->fs, op->ino, &res->data);
+        break;
+    default:
+        err = site_status(st, op, &res->data);
+        break;
+    }
+    if (err) kv__query_blank(st, res);
+    res->reply.data = buf_slice(&res->data);
+    res->more = err == -EAGAIN;
+    return res->more ? QE_BUSY : err;
+}
+
+void kv__standby_hash(const struct kv_op *op, kv_hash_fn *hash, struct kv__result *res)
+{
+    bool of_listing = op->code == KV_DELTA && op->mode == KV_DELTA_LISTING_HASH;
+    if (res->reply.status < 0 || (!of_listing && op->code != KV_DELTA_HASH)) return;
+    if (!hash) {
+        res->reply.status = -EOPNOTSUPP;
+        return;
+    }
+    struct buf hashes = {0};
+    struct reader data = reader_of(buf_slice(&res->data));
+    struct kv_file_range range;
+    if (of_listing) {
+        const struct fs_position next = fs_position_decode(&data);
+        fs_position_encode(&next, &hashes);
+        hash(get_bytes(&data, reader_left(&data)), buf_extend(&hashes, KV_HASH_BYTES));
+    }
+    for (struct reader in = reader_of(op->data); !of_listing && kv_file_range_next(&in, &range);)
+        hash(get_bytes(&data, range.len), buf_extend(&hashes, KV_HASH_BYTES));
+    buf_free(&res->data);
+    res->data = hashes;
+    res->reply.data = buf_slice(&res->data);
+}

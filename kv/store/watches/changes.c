@@ -1,0 +1,231 @@
+/* changes.c - which keys an operation has changed.
+ *
+ * Operations by inode change all keys of the file (its hard links), and so do those by key where there are several;
+ * those by directory and name change one key; a rename of a directory all keys below it, of which there may be too
+ * many to tell: then history is cut at this entry, and whoever watches has to list again. Objects that are no regular
+ * files are no keys; what is not below the root (an open file without a name) or too deep for a key has none.
+ *
+ * Damaged rows cannot stop an operation that has been executed: the keys they hide are left out, and history is cut,
+ * too. */
+#include "kv/store/watches/changes.h"
+
+#include <sys/stat.h>
+
+#include "fs/entry.h"
+
+/* ---- by directory and name ---- */
+
+static void told(struct kv__store *st, int err)
+{
+    if (err && err != -ENAMETOOLONG) kv__history_cut(&st->local.history);
+}
+
+static void name_changed(struct kv__store *st, enum kv_event_type type, uint64_t dir, struct slice name,
+                         const struct fs_attr *attr)
+{
+    struct buf key = {0};
+    int err = fs_path(&st->fs, dir, name, &key);
+    if (!err) kv__history_add(&st->local.history, type, buf_slice(&key), attr);
+    told(st, err);
+    buf_free(&key);
+}
+
+/* ---- by inode ---- */
+
+struct putting {
+    struct kv__store *st;
+    const struct fs_attr *attr;
+    uint32_t left;
+};
+
+static bool put_key(void *ctx, struct slice key)
+{
+    struct putting *p = ctx;
+    if (p->left-- == 0) {
+        kv__history_cut(&p->st->local.history);
+        return false;
+    }
+    kv__history_add(&p->st->local.history, KV_EVENT_PUT, key, p->attr);
+    return true;
+}
+
+static void file_changed(struct kv__store *st, uint64_t ino, const struct fs_attr *attr)
+{
+    struct putting p = {st, attr, KV_CHANGES_MAX};
+    if (st->local.history.cut) return;
+    told(st, fs_keys(&st->fs, ino, put_key, &p));
+}
+
+/* The label of an entry is the only attribute that has events. */
+static void attribute_changed(struct kv__store *st, uint64_t ino, struct slice name)
+{
+    struct fs_attr attr;
+    if (st->level < LEVEL_0_8 || !slice_eq(name, slice_str(FS_ENTRY_XATTR)) || !fs_volume_of(&st->fs, ino)) return;
+    if (fs_getattr(&st->fs, ino, &attr) == 0 && S_ISREG(attr.mode)) file_changed(st, ino, &attr);
+}
+
+/* ---- by key: which may be one of several of its file ---- */
+
+void kv__changes_key(struct kv__store *st, enum kv_event_type type, struct slice key, const struct fs_attr *attr)
+{
+    if (type == KV_EVENT_PUT && attr->nlink > 1) file_changed(st, attr->ino, attr);
+    else kv__history_add(&st->local.history, type, key, attr);
+}
+
+/* ---- the paths of volumes ---- */
+
+static bool is_at_or_below(const struct fs *fs, uint64_t dir, uint64_t top)
+{
+    while (dir && dir != top && dir != FS_ROOT_INO) dir = fs_child(fs, dir, slice_str(".."), NULL);
+    return dir == top;
+}
+
+/* Notes the volumes that have moved with this entry. A directory with two links has no subdirectory. */
+static void volumes_appear(struct kv__store *st, uint64_t dir, struct slice name)
+{
+    struct fs_attr moved;
+    struct fs_volume v;
+    if (!fs_volume_next(&st->fs, 0, &v) || fs_lookup(&st->fs, dir, name, &moved) || !S_ISDIR(moved.mode)) return;
+    uint64_t volume = fs_volume_of(&st->fs, moved.ino);
+    if (volume == moved.ino) kv__history_place(&st->local.history, volume);
+    if (volume || moved.nlink == 2) return;
+    for (v.id = 0; fs_volume_next(&st->fs, v.id, &v);)
+        if (is_at_or_below(&st->fs, v.id, moved.ino)) kv__history_place(&st->local.history, v.id);
+}
+
+/* ---- renames: all keys at a place ---- */
+
+/* Calls emit for the key there, or for all keys below. */
+static int keys_at(const struct kv__store *st, uint64_t dir, struct slice name, const struct fs_attr *attr,
+                   bool (*emit)(void *ctx, struct slice key, const struct fs_attr *attr), void *ctx)
+{
+    struct buf path = {0};
+    int err = S_ISREG(attr->mode) || S_ISDIR(attr->mode) ? fs_path(&st->fs, dir, name, &path) : -ENAMETOOLONG;
+    if (!err && S_ISREG(attr->mode)) {
+        emit(ctx, buf_slice(&path), attr);
+    } else if (!err) {
+        put_u8(&path, '/');
+        err = fs_list(&st->fs, buf_slice(&path), (struct slice){0}, emit, ctx);
+    }
+    buf_free(&path);
+    return err == -ENAMETOOLONG ? 0 : err;
+}
+
+static bool remember_key(void *ctx, struct slice key, const struct fs_attr *attr)
+{
+    struct kv__before *b = ctx;
+    if (!attr || b->n++ == KV_CHANGES_MAX) b->too_many = true;
+    else put_slice16(&b->keys, key);
+    return !b->too_many;
+}
+
+static void before_rename(const struct kv__store *st, const struct kv_op *op, struct kv__before *b)
+{
+    struct fs_attr source, target;
+    if (fs_lookup(&st->fs, op->ino, op->name, &source)) return;
+    bool replaces = fs_lookup(&st->fs, op->ino2, op->name2, &target) == 0;
+    b->same = replaces && source.ino == target.ino;
+    if (b->same) return;
+    int err = keys_at(st, op->ino, op->name, &source, remember_key, b);
+    if (!err && replaces) err = keys_at(st, op->ino2, op->name2, &target, remember_key, b);
+    if (err) b->too_many = true;
+}
+
+static bool put_listed(void *ctx, struct slice key, const struct fs_attr *attr)
+{
+    struct putting *all = ctx, now = {.st = all->st, .attr = attr, .left = attr ? all->left : 0};
+    bool more = put_key(&now, key);
+    all->left = now.left;
+    return more;
+}
+
+static void keys_appear(struct kv__store *st, uint64_t dir, struct slice name, struct putting *p)
+{
+    struct fs_attr attr;
+    int err = fs_lookup(&st->fs, dir, name, &attr);
+    if (!err) err = keys_at(st, dir, name, &attr, put_listed, p);
+    told(st, err);
+}
+
+static void after_rename(struct kv__store *st, const struct kv_op *op, const struct kv__before *b)
+{
+    struct reader r = reader_of(buf_slice(&b->keys));
+    struct putting p = {.st = st, .left = 2 * KV_CHANGES_MAX};
+    if (b->same) return;
+    volumes_appear(st, op->ino2, op->name2);
+    if (op->flags & FS_RENAME_EXCHANGE) volumes_appear(st, op->ino, op->name);
+    if (b->too_many) {
+        kv__history_cut(&st->local.history);
+        return;
+    }
+    while (reader_left(&r)) {
+        struct slice key = get_slice16(&r);
+        struct fs_attr attr;
+        bool there = fs_walk(&st->fs, key, &attr) == 0 && S_ISREG(attr.mode);
+        if (!there) kv__history_add(&st->local.history, KV_EVENT_DELETE, key, NULL);
+    }
+    keys_appear(st, op->ino2, op->name2, &p);
+    if (op->flags & FS_RENAME_EXCHANGE) keys_appear(st, op->ino, op->name, &p);
+}
+
+/* ---- every operation ---- */
+
+void kv__changes_before(const struct kv__store *st, const struct kv_op *op, struct kv__before *b)
+{
+    struct fs_attr attr = {0};
+    *b = (struct kv__before){0};
+    switch (op->code) {
+    case KV_UNLINK: b->file = fs_lookup(&st->fs, op->ino, op->name, &attr) == 0 && S_ISREG(attr.mode); break;
+    case KV_RENAME: before_rename(st, op, b); break;
+    case KV_APPEND: b->file = op->data.n == 0 && fs_walk(&st->fs, op->name, &attr) == 0; break;
+    case KV_FALLOCATE: fs_getattr(&st->fs, op->ino, &attr); break;
+    case KV_VOLUME_DELETE: b->volume = fs_child(&st->fs, op->ino, op->name, NULL); break;
+    default: break;
+    }
+    b->version = attr.version;
+}
+
+void kv__changes_after(struct kv__store *st, const struct kv_op *op, const struct kv_reply *r, struct kv__before *b)
+{
+    const struct fs_attr *attr = &r->attr;
+    switch (op->code) {
+    case KV_MKNOD:
+        if (S_ISREG(attr->mode)) name_changed(st, KV_EVENT_PUT, op->ino, op->name, attr);
+        break;
+    case KV_CREATE:
+        if (r->off) name_changed(st, KV_EVENT_PUT, op->ino, op->name, attr);
+        break;
+    case KV_LINK:
+        if (S_ISREG(attr->mode)) name_changed(st, KV_EVENT_PUT, op->ino2, op->name, attr);
+        break;
+    case KV_UNLINK:
+        if (b->file) name_changed(st, KV_EVENT_DELETE, op->ino, op->name, NULL);
+        break;
+    case KV_RENAME: after_rename(st, op, b); break;
+    case KV_SETATTR:
+        if (op->flags & FS_SET_SIZE) file_changed(st, op->ino, attr);
+        break;
+    case KV_WRITE:
+        if (op->data.n) file_changed(st, op->ino, attr);
+        break;
+    case KV_FALLOCATE:
+        if (attr->version != b->version) file_changed(st, op->ino, attr);
+        break;
+    case KV_COPY_RANGE:
+        if (r->off) file_changed(st, op->ino2, attr);
+        break;
+    case KV_SETXATTR:
+    case KV_REMOVEXATTR: attribute_changed(st, op->ino, op->name); break;
+    case KV_PUT:
+    case KV_REPLACE:
+    case KV_CAS: kv__changes_key(st, KV_EVENT_PUT, op->name, attr); break;
+    case KV_APPEND:
+        if (!b->file || attr->version != b->version) kv__changes_key(st, KV_EVENT_PUT, op->name, attr);
+        break;
+    case KV_DELETE: kv__changes_key(st, KV_EVENT_DELETE, op->name, NULL); break;
+    case KV_VOLUME_CREATE_WITH:
+    case KV_VOLUME_CREATE: kv__history_place(&st->local.history, attr->ino); break;
+    case KV_VOLUME_DELETE: kv__history_unplace(&st->local.history, b->volume); break;
+    default: break;
+    }
+}
