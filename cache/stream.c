@@ -4,7 +4,7 @@
  * store rejects all later ones. */
 #include "cache/state.h"
 #include "cache/turns.h"
-#include "fs/padding.h"
+#include "fs/data/padding.h"
 
 #include <stdlib.h>
 

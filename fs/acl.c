@@ -2,7 +2,7 @@
 #include "fs/acl.h"
 
 #include "fs/protect.h"
-#include "fs/quota.h"
+#include "fs/accounts/quota.h"
 #include "fs/xattr.h"
 
 enum { ACL_VERSION = 2, HEADER_BYTES = 4, ENTRY_BYTES = 8, PERMISSIONS_AT = 2, RWX = 7 };

@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fs/extent.h"
-#include "fs/hidden.h"
-#include "fs/history.h"
-#include "fs/payload.h"
-#include "fs/pinned.h"
-#include "fs/quota.h"
+#include "fs/data/extent.h"
+#include "fs/snapshots/hidden.h"
+#include "fs/snapshots/history.h"
+#include "fs/data/payload.h"
+#include "fs/snapshots/pinned.h"
+#include "fs/accounts/quota.h"
 #include "fs/varint.h"
 
 /* At pos of the log entry, references begin (+1) or end (-1). */

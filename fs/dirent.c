@@ -1,11 +1,11 @@
 /* dirent.c - directory entries: names, rows, the counts that a directory keeps of them, and the way up to the root.
  *
- * Each entry has a second row under its inode's number, by which all names of an inode are found (fs/paths.c).
+ * Each entry has a second row under its inode's number, by which all names of an inode are found (fs/keys/paths.c).
  * An entry names its child's type, too, so that listings of keys need no inode for directories; the two are compared
  * wherever both are read. */
 #include "fs/dirent.h"
 
-#include "fs/stamp.h"
+#include "fs/keys/stamp.h"
 #include "fs/varint.h"
 
 int fs__name_check(struct slice name)

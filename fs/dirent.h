@@ -12,7 +12,7 @@ static inline bool fs__is_dotdot(struct slice name) { return name.n == 2 && name
 struct dirent {
     uint64_t ino;
     uint32_t type;           /* S_IFREG and so on */
-    uint64_t named;          /* see fs/stamp.h */
+    uint64_t named;          /* see fs/keys/stamp.h */
 };
 int fs__dirent_decode(struct slice row, struct dirent *out);                 /* 0 or -EUCLEAN */
 /* 0, -ENOENT or -EUCLEAN; the name must have passed fs__name_check or be known to be short. */

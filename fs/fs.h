@@ -12,14 +12,14 @@
 #define QFS_FS_H
 
 #include "base/base.h"
-#include "fs/defrag.h"
-#include "fs/pack.h"
+#include "fs/data/defrag.h"
+#include "fs/data/pack.h"
 #include "fs/partial.h"
 #include "fs/rows.h"
-#include "fs/snapshot.h"
-#include "fs/users.h"
-#include "fs/volume.h"
-#include "fs/yield.h"
+#include "fs/snapshots/snapshot.h"
+#include "fs/data/users.h"
+#include "fs/accounts/volume.h"
+#include "fs/snapshots/yield.h"
 
 #define FS_ROOT_INO 1u
 #define FS_NAME_MAX 255u
@@ -97,11 +97,11 @@ struct fs_ctx {
  * The `tidy` test enforces that (tests/tidy/replicas.py). */
 struct fs_local {
     /* While the leader tries a change out, this returns the unlinked files of an account that are really open: see
-     * fs/quota.h. Otherwise it is NULL. */
+     * fs/accounts/quota.h. Otherwise it is NULL. */
     struct fs_amount (*open_unlinked)(void *arg, uint64_t account);
     void *open_unlinked_arg;
     struct omap *gaps;                /* see struct fs_view; may be NULL */
-    struct fs_edits *edits;           /* see fs/edits.h; may be NULL */
+    struct fs_edits *edits;           /* see fs/data/edits.h; may be NULL */
     uint64_t orphaned_bytes;          /* of all files so far that mounts had to release */
     uint64_t swept_bytes;             /* that deleted snapshots have released so far */
 };
@@ -117,7 +117,7 @@ struct fs {
     /* Extents and files freed, and extents copied, about, since the caller set it to 0, as for each entry of the log: see
      * fs_sweep. */
     uint64_t freed;
-    uint64_t stamp;                   /* of the command being applied (fs/stamp.h); 0: changes set none */
+    uint64_t stamp;                   /* of the command being applied (fs/keys/stamp.h); 0: changes set none */
     struct fs_local local;
     enum format_level level;          /* whose rules are in force; 0 in a partial copy or a view */
     bool view;                        /* the map is that of a struct fs_view, on which each step costs more */
@@ -258,7 +258,7 @@ uint32_t fs_owed(const struct fs *fs, uint64_t session, uint64_t after, uint64_t
 void fs_sweep(struct fs *fs);
 bool fs_unswept(const struct fs *fs);                       /* does anything wait? */
 
-/* ---- pins of backups (fs/pinned.h) ---- */
+/* ---- pins of backups (fs/snapshots/pinned.h) ---- */
 #define FS_PINS_MAX 16u
 bool fs_pin_allowed(const struct fs *fs, uint64_t owner);   /* The owner has a pin, or there is space for one. */
 /* Keeps all data that is live now, in the entry with this index. The owner must have no pin, and must be allowed one. */

@@ -7,7 +7,7 @@
  * A fresh small file takes about 30 bytes. Whatever does not decode to a sensible inode is -EUCLEAN. */
 #include "fs/inode.h"
 
-#include "fs/quota.h"
+#include "fs/accounts/quota.h"
 #include "fs/varint.h"
 
 enum { FLAG_IMPLICIT = 1, FLAG_XATTR = 2, FLAG_RDEV = 4, FLAG_PARENT = 8, FLAG_CONTENTS = 16, FLAG_CHATTR = 32,

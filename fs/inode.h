@@ -20,8 +20,8 @@ struct inode {
     bool implicit;           /* a directory that only a put has made */
     bool linkable;           /* made by fs_tmpfile and not linked yet */
     uint64_t contents;       /* the number its extents are found by: its own until it was emptied by fs__leave_contents */
-    uint64_t volume;         /* see fs/volume.h; 0: none */
-    uint64_t changed;        /* see fs/stamp.h; 0: none */
+    uint64_t volume;         /* see fs/accounts/volume.h; 0: none */
+    uint64_t changed;        /* see fs/keys/stamp.h; 0: none */
     struct allocation allocation;
     struct omap_spot spot;   /* of its row, if it was read */
 };

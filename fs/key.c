@@ -6,15 +6,15 @@
  *
  *   key                      value                                             what it is
  *   ----------------------------------------------------------------------------------------------------------------
- *   A | contents             first snapshot that lacks them                    hidden extents: see fs/hidden.h
- *   Q | ino                  see fs/volume_row.c                               volume
- *   T                        see fs/snapshot.c                                 totals of all snapshots
- *   T | id                   see fs/snapshot.c                                 snapshot
- *   U | key | 0 | u32 id     empty (absent); or u8 1, value                    a row as snapshots see it: fs/history.h
+ *   A | contents             first snapshot that lacks them                    hidden extents: see fs/snapshots/hidden.h
+ *   Q | ino                  see fs/accounts/volume_row.c                               volume
+ *   T                        see fs/snapshots/snapshot.c                                 totals of all snapshots
+ *   T | id                   see fs/snapshots/snapshot.c                                 snapshot
+ *   U | key | 0 | u32 id     empty (absent); or u8 1, value                    a row as snapshots see it: fs/snapshots/history.h
  *   V | 0 | name             u32 id                                            the row `T`, found by name
- *   W | contents | end       start[, first snapshot that lacks them]           discarded extent rows: see fs/discard.h
- *   ^ | id                   see fs/account_row.c                              user, group, or settings of a volume
- *   ` | ino | 0 or 1         see fs/account_row.c                              who is charged for further names
+ *   W | contents | end       start[, first snapshot that lacks them]           discarded extent rows: see fs/data/discard.h
+ *   ^ | id                   see fs/accounts/account_row.c                              user, group, or settings of a volume
+ *   ` | ino | 0 or 1         see fs/accounts/account_row.c                              who is charged for further names
  *   a | ino | name           bytes                                             extended attribute
  *   b | ino | dir | name     empty                                             the entry `e`, found by inode
  *   e | dir | name           u8 type (S_IFMT >> 12), ino[, stamp]              directory entry

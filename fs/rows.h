@@ -9,7 +9,7 @@
 
 /* clang-format off */
 #define ROW_KINDS(X) \
-    X(HIDDEN, 'A') /* fs/hidden.h */ \
+    X(HIDDEN, 'A') /* fs/snapshots/hidden.h */ \
     X(SNAPSHOT_HOLD, 'B') /* kv/store/snapshots/holds.h */ \
     X(SILENT_WRITER, 'C') /* kv/store/leases/silent.h */ \
     X(REVOKED, 'D') /* kv/store/identities/revoked.c */ \
@@ -25,19 +25,19 @@
     X(LOCK_NOTICE, 'N') /* kv/lock/rows.h */ \
     X(LOCK_WAITING, 'O') /* kv/lock/rows.h */ \
     X(COPIES, 'P') /* kv/store/space/copies.h */ \
-    X(VOLUME, 'Q') /* fs/volume_row.c */ \
+    X(VOLUME, 'Q') /* fs/accounts/volume_row.c */ \
     X(CONFINEMENT, 'R') /* kv/store/identities/confine.c */ \
     X(PREPARING, 'S') /* kv/store/snapshots/pins.c */ \
-    X(SNAPSHOT, 'T') /* fs/snapshot.c */ \
-    X(SAVED, 'U') /* fs/history.h */ \
+    X(SNAPSHOT, 'T') /* fs/snapshots/snapshot.c */ \
+    X(SAVED, 'U') /* fs/snapshots/history.h */ \
     X(SNAPSHOT_NAME, 'V') /* fs/key.c */ \
-    X(DISCARD, 'W') /* fs/discard.h */ \
+    X(DISCARD, 'W') /* fs/data/discard.h */ \
     X(SCHEDULE, 'X') /* kv/store/snapshots/named.c */ \
     X(MEMBER_FLAGS, 'Y') /* kv/store/space/copies.h */ \
     X(MACHINE, 'Z') /* kv/store/identities/machines.h */ \
     X(KEPT, ']') /* kv/store/leases/kept_rows.h */ \
-    X(ACCOUNT, '^') /* fs/account_row.c */ \
-    X(FURTHER_NAMES, '`') /* fs/account_row.c */ \
+    X(ACCOUNT, '^') /* fs/accounts/account_row.c */ \
+    X(FURTHER_NAMES, '`') /* fs/accounts/account_row.c */ \
     X(XATTR, 'a') /* fs/key.c */ \
     X(NAME, 'b') /* fs/key.c */ \
     X(TOKEN, 'c') /* kv/store/identities/tokens.h */ \
@@ -45,7 +45,7 @@
     X(ENTRY, 'e') /* fs/key.c */ \
     X(MACHINE_NODE, 'f') /* kv/store/identities/machines.h */ \
     X(COUNTERS, 'g') /* fs/key.c */ \
-    X(PINNED, 'h') /* fs/pinned.h */ \
+    X(PINNED, 'h') /* fs/snapshots/pinned.h */ \
     X(INODE, 'i') /* fs/inode.c */ \
     X(ERA, 'j') /* kv/store/cluster/eras.h */ \
     X(STATE, 'k') /* kv/store/store.c */ \
@@ -63,7 +63,7 @@
     X(STANDBY, 'w') /* kv/store/standbys/standby.h */ \
     X(SITE, '{') /* kv/store/standbys/site.h */ \
     X(ENTRY_SESSIONS, '|') /* kv/store/entries/entry_rows.h */ \
-    X(PACKING, '}') /* fs/packing.h */ \
+    X(PACKING, '}') /* fs/data/packing.h */ \
     X(EXTENT, 'x') /* fs/key.c */ \
     X(FORK, 'y') /* kv/store/cluster/forks.h */ \
     X(CLEARED, 'z') /* kv/store/cluster/cleared.h */

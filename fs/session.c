@@ -11,11 +11,11 @@
  * fs_sweep() frees its contents in portions, then the file. One that is emptied, or loses most of its extents, in such a case
  * leaves its contents to a new file of that kind. A session that owes for very many files and ends keeps the rest
  * of its debts, without being registered: fs_sweep() answers for them, too. */
-#include "fs/data.h"
-#include "fs/hidden.h"
-#include "fs/history.h"
-#include "fs/pinned.h"
-#include "fs/quota.h"
+#include "fs/data/data.h"
+#include "fs/snapshots/hidden.h"
+#include "fs/snapshots/history.h"
+#include "fs/snapshots/pinned.h"
+#include "fs/accounts/quota.h"
 #include "fs/session.h"
 #include "fs/varint.h"
 

@@ -2,7 +2,7 @@
 #ifndef QFS_FS_SESSION_H
 #define QFS_FS_SESSION_H
 
-#include "fs/extent.h"
+#include "fs/data/extent.h"
 
 /* Frees an inode whose last reference goes: contents, attributes, counters. */
 struct funeral {

@@ -1,7 +1,7 @@
 /* xattr.c - the rows that hold extended attributes. */
 #include "fs/xattr.h"
 
-#include "fs/quota.h"
+#include "fs/accounts/quota.h"
 
 bool fs__xattr_get(const struct omap *map, const struct inode *n, struct slice name, struct slice *value)
 {

@@ -2,8 +2,8 @@
  *
  * The comparison runs on the reference store. Its digest is compared with that of every server, so the result holds for
  * the servers too, whatever restarts and installations they went through. */
-#include "fs/hidden.h"
-#include "fs/history.h"
+#include "fs/snapshots/hidden.h"
+#include "fs/snapshots/history.h"
 #include "fs/inode.h"
 #include "sim/witness.h"
 

@@ -1,4 +1,4 @@
-/* lz4_block.h - the codec of stored file data. These are an fs_compress_fn and an fs_expand_fn (fs/pack.h). */
+/* lz4_block.h - the codec of stored file data. These are an fs_compress_fn and an fs_expand_fn (fs/data/pack.h). */
 #ifndef QFS_UTIL_LZ4_BLOCK_H
 #define QFS_UTIL_LZ4_BLOCK_H
 

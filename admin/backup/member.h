@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "admin/backup/job.h"
-#include "fs/marks.h"
+#include "fs/accounts/marks.h"
 #include "admin/backup/libarchive.h"
 #include "admin/backup/pax.h"
 

@@ -11,7 +11,7 @@
 
 #include "admin/backup/mounted_files.h"
 #include "base/format.h"
-#include "fs/marks.h"
+#include "fs/accounts/marks.h"
 #include "kv/path.h"
 
 enum { COMPARED_MAX = 100000 };

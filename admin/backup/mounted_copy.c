@@ -16,7 +16,7 @@
 #include "admin/backup/mounted_files.h"
 #include "admin/backup/mounted_links.h"
 #include "base/format.h"
-#include "fs/marks.h"
+#include "fs/accounts/marks.h"
 
 #define BARE_MODE (S_ISVTX | S_IRWXU)
 

@@ -5,7 +5,7 @@
 
 #include "admin/backup/contents.h"
 #include "admin/backup/scan.h"
-#include "fs/account.h"
+#include "fs/accounts/account.h"
 #include "kv/proto/kept.h"
 
 #define BLOCK_BYTES 512u

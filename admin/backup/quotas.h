@@ -1,4 +1,4 @@
-/* quotas.h - stores the settings of accounts (fs/account.h) in a backup, and restores them.
+/* quotas.h - stores the settings of accounts (fs/accounts/account.h) in a backup, and restores them.
  *
  * Each is an attribute whose value is "GIVEN BYTES FILES RETAINED", as in struct fs_limits. A volume has its own on its
  * directory. Those of users and groups apply to the whole cluster, so only its root has them. */

@@ -5,7 +5,7 @@
 #ifndef QFS_CLIENT_ACCOUNT_NAME_H
 #define QFS_CLIENT_ACCOUNT_NAME_H
 
-#include "fs/account.h"
+#include "fs/accounts/account.h"
 
 /* Returns the name or number of a user or group, for the caller to free. It waits for the name unless the directory
  * service has been silent for some seconds. */

@@ -8,7 +8,7 @@
 #include "cli/kv.h"
 #include "cli/names.h"
 #include "cli/options.h"
-#include "fs/account.h"
+#include "fs/accounts/account.h"
 #include "util/file.h"
 #include "util/text.h"
 

@@ -1,5 +1,5 @@
 /* entries.h - the protocol of entries, which are the keys of one volume with the indexes, flags and locks of Consul's
- * API. From LEVEL_0_8. fs/entry_name.h has the rules for keys, and entry_sessions.h the sessions that hold locks.
+ * API. From LEVEL_0_8. fs/keys/entry_name.h has the rules for keys, and entry_sessions.h the sessions that hold locks.
  *
  * A request is a list of steps that run at one moment. ENTRY_READ runs those that only read, and ENTRY_CHANGE runs any.
  * Each step sees what the earlier ones did. If a step fails, the later ones still run, but nothing changes.
@@ -23,7 +23,7 @@
 #ifndef QFS_KV_PROTO_ENTRIES_H
 #define QFS_KV_PROTO_ENTRIES_H
 
-#include "fs/entry_name.h"
+#include "fs/keys/entry_name.h"
 #include "kv/kv.h"
 
 #define KV_ENTRY_STEPS_MAX    128U

@@ -1,7 +1,7 @@
 /* named.h - the protocol of named snapshots. Included by kv.h; see docs/SNAPSHOTS.md.
  *
  * SNAPSHOT_CREATE follows a SNAPSHOT_PREPARE and waits like SNAPSHOT_OPEN (snapshot.h). The filesystem queries read a
- * snapshot through tagged inode numbers (fs/snapshot.h), and fail with -ESTALE once it is deleted. */
+ * snapshot through tagged inode numbers (fs/snapshots/snapshot.h), and fail with -ESTALE once it is deleted. */
 #ifndef QFS_KV_NAMED_H
 #define QFS_KV_NAMED_H
 

@@ -97,7 +97,7 @@ enum kv_events {
     X(SEEK, 6, FILE_QUERY, 0_1, READER, CLIENT, NEVER, NONE, A_INO | A_OFF | A_FLAGS, R_OFF) \
     X(GETXATTR, 7, FILE_QUERY, 0_1, READER, CLIENT, NEVER, NONE, A_INO | A_NAME, R_DATA) \
     X(LISTXATTR, 8, FILE_QUERY, 0_1, READER, CLIENT, NEVER, NONE, A_INO, R_DATA) \
-    /* The ranges that have been replaced since version OFF (fs/edits.h). The reply's OFF is 1 if that is all of them. */ \
+    /* The ranges that have been replaced since version OFF (fs/data/edits.h). The reply's OFF is 1 if that is all of them. */ \
     X(EDITS, 14, FILE_QUERY, 0_8, READER, CLIENT, NEVER, NONE, A_INO | A_OFF, R_ATTR | R_OFF | R_DATA) \
     /* See kv_statfs_decode(). */ \
     X(STATFS, 9, QUERY, 0_1, READER, CLIENT, NEVER, NONE, 0, R_DATA) \
@@ -152,7 +152,7 @@ enum kv_events {
     /* See fs_rewrite(). OFF2 is the fingerprint. */ \
     X(REWRITE, 116, CHANGE, 0_2, ADMIN, LEADER, NEVER, NONE, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
     \
-    /* -- Compression (fs/pack.h). -- */ \
+    /* -- Compression (fs/data/pack.h). -- */ \
     /* MODE is 1 for on, and 0 for off. */ \
     X(COMPRESSION_SET, 225, CHANGE, 0_9, ADMIN, CLIENT, NEVER, NONE, A_MODE, 0) \
     /* The reply's OFF is fs_stored_bytes(). */ \
@@ -407,7 +407,7 @@ struct kv_op {
     int64_t atime, mtime;
     struct slice name, name2, data;
     struct fs_caller caller; /* optional with any code; requires kv_client_extended() */
-    struct slice table;      /* optional with WRITE and REWRITE from LEVEL_0_9: DATA holds these blocks (fs/pack.h) */
+    struct slice table; /* optional with WRITE and REWRITE from LEVEL_0_9: DATA holds these blocks (fs/data/pack.h) */
 };
 
 /* Returns the blocks of a decoded operation. They are all zero if its DATA is plain. */

@@ -1,4 +1,4 @@
-/* packed.h - operations whose file data is compressed (fs/pack.h). */
+/* packed.h - operations whose file data is compressed (fs/data/pack.h). */
 #ifndef QFS_KV_PROTO_PACKED_H
 #define QFS_KV_PROTO_PACKED_H
 

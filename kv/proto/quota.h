@@ -1,8 +1,8 @@
-/* quota.h - the protocol of quotas. From LEVEL_0_7. See fs/account.h and docs/VOLUMES.md. */
+/* quota.h - the protocol of quotas. From LEVEL_0_7. See fs/accounts/account.h and docs/VOLUMES.md. */
 #ifndef QFS_KV_PROTO_QUOTA_H
 #define QFS_KV_PROTO_QUOTA_H
 
-#include "fs/account.h"
+#include "fs/accounts/account.h"
 #include "kv/kv.h"
 
 /* The accounts in one QUOTA_GET: a user, a group, and the supplementary groups that Linux allows. */

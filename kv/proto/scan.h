@@ -8,7 +8,7 @@
 #ifndef QFS_KV_PROTO_SCAN_H
 #define QFS_KV_PROTO_SCAN_H
 
-#include "fs/du.h"
+#include "fs/accounts/du.h"
 
 enum { KV_DU_BY_USER = 1 };
 

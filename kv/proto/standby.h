@@ -5,7 +5,7 @@
 #ifndef QFS_KV_PROTO_STANDBY_H
 #define QFS_KV_PROTO_STANDBY_H
 
-#include "fs/delta.h"
+#include "fs/snapshots/delta.h"
 #include "kv/kv.h"
 
 #define KV_STANDBYS_MAX      16U

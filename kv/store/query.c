@@ -1,7 +1,7 @@
 /* query.c - answers queries from the map. File bytes that are in the log are left as gaps, named by pieces, for the
  * server to fill in (it knows the node, this file does not); everything else is complete when kv__query() returns. */
 #include "kv/store/query.h"
-#include "fs/edits.h"
+#include "fs/data/edits.h"
 #include "kv/store/locks/locks.h"
 #include "kv/store/space/at_risk.h"
 #include "kv/store/entries/entries.h"

@@ -8,7 +8,7 @@
  * Sessions begin with SESSION_OPEN (repeated with the same nonce it finds the session it made) and end with
  * SESSION_CLOSE or with SESSION_EXPIRE, which the leader proposes and which is checked again here against the batch's
  * cluster time. */
-#include "fs/edits.h"
+#include "fs/data/edits.h"
 #include "kv/store/leases/kept.h"
 #include "kv/store/store.h"
 #include "kv/store/identities/confine.h"

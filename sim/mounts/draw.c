@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "fs/entry.h"
+#include "fs/keys/entry.h"
 #include "kv/proto/entry_sessions.h"
 #include "sim/codec.h"
 

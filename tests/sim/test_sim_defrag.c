@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "fs/padding.h"
+#include "fs/data/padding.h"
 #include "kv/server/server.h"
 #include "raft/log/log_priv.h"
 #include "raft/data/data_priv.h"

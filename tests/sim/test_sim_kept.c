@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "cache/kept.h"
-#include "fs/edits.h"
+#include "fs/data/edits.h"
 #include "kv/proto/quota.h"
 #include "sim/report.h"
 

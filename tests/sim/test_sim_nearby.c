@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "fs/history.h"
+#include "fs/snapshots/history.h"
 #include "kv/server/data/any_node.h"
 #include "sim/check_log.h"
 

@@ -12,7 +12,7 @@ from pathlib import Path
 FOLDERS = ("fs", "kv/store", "kv/lock", "kv/proto")
 ENTRY = "kv/store/store.c:kv__store_apply"
 # Functions that are called through pointers which were set before the entry.
-CALLBACKS = ("kv/store/store.c:on_live", "fs/history.c:needs_saving", "fs/history.c:before_change")
+CALLBACKS = ("kv/store/store.c:on_live", "fs/snapshots/history.c:needs_saving", "fs/snapshots/history.c:before_change")
 # The functions that read local state, and why the map does not depend on it.
 READERS = {
     "kv/store/store.c:kv__store_tell_live": "It only reports live bytes to the log.",
@@ -24,10 +24,10 @@ READERS = {
     "kv/store/watches/changes.c:file_changed": "It only records events for watches.",
     "kv/store/watches/feed.c:kv__feed_add_below": "It only records a change for the feed.",
     "kv/store/txn_exec.c:kv__undo_begin": "It only notes which events a failed transaction takes back.",
-    "fs/op_write.c:fs_copy_range": "An unbounded view has the same rows with any gaps.",
-    "fs/delta.c:fs_delta_view_open": "Only the bounded views of queries get the gaps.",
-    "fs/view.c:fs_copy_gaps_add": "It only adds gaps.",
-    "fs/quota.c:open_unlinked": "kv__store_apply() asserts that open_unlinked is NULL.",
+    "fs/ops/op_write.c:fs_copy_range": "An unbounded view has the same rows with any gaps.",
+    "fs/snapshots/delta.c:fs_delta_view_open": "Only the bounded views of queries get the gaps.",
+    "fs/snapshots/view.c:fs_copy_gaps_add": "It only adds gaps.",
+    "fs/accounts/quota.c:open_unlinked": "kv__store_apply() asserts that open_unlinked is NULL.",
 }
 
 FUNCTION = re.compile(r"^(?=\w)([^;={}()#]*?)\b(\w+)\([^;{}]*\)\s*(\{[^\n]*\}$|\{$.*?^\})", re.MULTILINE | re.DOTALL)
@@ -79,7 +79,7 @@ def violations(top: str) -> Iterator[str]:
     assert not reads_local("{ if (n) st->local.due = 0; else cut(&st->local.history); }")
     bodies, public = functions(top)
     reached = applying(bodies, public)
-    assert "kv/store/leases/lease_exec.c:interrupt" in reached and "fs/op_rename.c:fs_rename" in reached
+    assert "kv/store/leases/lease_exec.c:interrupt" in reached and "fs/ops/op_rename.c:fs_rename" in reached
     readers = {place for place in reached if reads_local(bodies[place])}
     for place in sorted(readers - READERS.keys()):
         yield f"{place}: applies log entries, so it must not read state that differs between replicas"

@@ -1,8 +1,8 @@
 /* defrag.c - see defrag.h. */
 #include <stdlib.h>
 
-#include "fs/account.h"
-#include "fs/padding.h"
+#include "fs/accounts/account.h"
+#include "fs/data/padding.h"
 #include "kv/proto/packed.h"
 #include "kv/server/data/defrag.h"
 #include "kv/server/space/lost.h"
@@ -15,7 +15,7 @@
 enum {
     FRAGMENTS_MIN = 8,
     FRAGMENT_BYTES = 32 * KIB, /* A run with a smaller average is fragmented. */
-    EXCESS_SHARE = 16,         /* A run is also rewritten if its excess (fs/packing.h) is above this fraction. */
+    EXCESS_SHARE = 16,         /* A run is also rewritten if its excess (fs/data/packing.h) is above this fraction. */
     PERIOD_TICKS = 5,          /* A run is rewritten after one to two periods without writes. */
     QUEUE_MAX = 65536,         /* Beyond it, all files are scanned instead. */
     STEP_WORK = 2048,          /* files and extents examined between two pauses */
@@ -195,7 +195,7 @@ static void start_rewrite(struct kv_server *s, uint64_t ino, const struct fs_run
     read_more(s);
 }
 
-/* ---- the space for padding (fs/padding.h) ---- */
+/* ---- the space for padding (fs/data/padding.h) ---- */
 
 struct padding {
     struct fs_payers payers;

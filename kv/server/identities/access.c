@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "fs/account.h"
+#include "fs/accounts/account.h"
 #include "kv/lock/table.h"
 #include "kv/server/standbys/standby.h"
 #include "kv/status.h"

@@ -4,7 +4,7 @@
 #ifndef QFS_KV_SERVER_MEMORY_H
 #define QFS_KV_SERVER_MEMORY_H
 
-#include "fs/owners.h"
+#include "fs/accounts/owners.h"
 #include "kv/server/server.h"
 
 /* Call it before the node starts, because it lowers the log's cache in the configuration. */

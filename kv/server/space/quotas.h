@@ -1,10 +1,12 @@
 /* quotas.h - the leader's part of quotas: what snapshots retain for each account, and the list of tight accounts.
  *
- * The retained bytes come from a survey (fs/yield.h), which runs only for a query or while the cluster is at least
- * KV_RETAINED_PERCENT full. In that state, an account that retains more than its limit cannot write data, so it cannot
- * cause the deletion of snapshots that others need. All of this follows from the present state, and none is replicated.
+ * The retained bytes come from a survey (fs/snapshots/yield.h), which runs only for a query or while the cluster is at
+ * least KV_RETAINED_PERCENT full. In that state, an account that retains more than its limit cannot write data, so it
+ * cannot cause the deletion of snapshots that others need. All of this follows from the present state, and none is
+ * replicated.
  *
- * Likewise, while the memory budget is that full, an account that retains too much metadata (fs/owners.h) cannot grow.
+ * Likewise, while the memory budget is that full, an account that retains too much metadata (fs/accounts/owners.h)
+ * cannot grow.
  */
 #ifndef QFS_KV_SERVER_QUOTAS_H
 #define QFS_KV_SERVER_QUOTAS_H

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "fs/dry_run.h"
+#include "fs/snapshots/dry_run.h"
 #include "kv/proto/scan.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* file_data.c - see file_data.h. */
 #include "kv/store/data/file_data.h"
 
-#include "fs/delta.h"
+#include "fs/snapshots/delta.h"
 #include "kv/proto/entries.h"
 #include "kv/proto/lease.h"
 #include "kv/proto/wire.h"

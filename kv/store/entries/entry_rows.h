@@ -15,7 +15,7 @@
 #ifndef QFS_KV_STORE_ENTRY_ROWS_H
 #define QFS_KV_STORE_ENTRY_ROWS_H
 
-#include "fs/entry.h"
+#include "fs/keys/entry.h"
 #include "kv/proto/entry_sessions.h"
 
 /* The entries of one volume. */

@@ -3,8 +3,8 @@
 
 #include <sys/stat.h>
 
-#include "fs/edits.h"
-#include "fs/entry.h"
+#include "fs/data/edits.h"
+#include "fs/keys/entry.h"
 #include "kv/proto/entries.h"
 
 #define PAGE_MARKS 128u /* that one KEPT_LIST examines */

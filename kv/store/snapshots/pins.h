@@ -4,9 +4,9 @@
  * not part of the replicated state: a replica that loads a later image has none, and the outcome of a change never
  * depends on them.
  *
- * From LEVEL_0_4, the replicated state keeps the payload (fs/pinned.h), because the replica that has the root need not
- * store it. Below that level, each replica delays releasing it. When the session ends, the replica releases the payload
- * in steps, in the order of the log. For each entry, the pin is either fully in force or gone.
+ * From LEVEL_0_4, the replicated state keeps the payload (fs/snapshots/pinned.h), because the replica that has the root
+ * need not store it. Below that level, each replica delays releasing it. When the session ends, the replica releases
+ * the payload in steps, in the order of the log. For each entry, the pin is either fully in force or gone.
  *
  *   key            value
  *   S | session    empty, or its u64 volume; the session is between SNAPSHOT_PREPARE and SNAPSHOT_OPEN */

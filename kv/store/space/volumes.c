@@ -1,7 +1,7 @@
 /* volumes.c - see volumes.h. */
 #include "kv/store/space/volumes.h"
 
-#include "fs/account.h"
+#include "fs/accounts/account.h"
 #include "kv/store/identities/alias.h"
 #include "kv/store/entries/entry_locks.h"
 

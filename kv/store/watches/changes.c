@@ -11,7 +11,7 @@
 
 #include <sys/stat.h>
 
-#include "fs/entry.h"
+#include "fs/keys/entry.h"
 
 /* ---- by directory and name ---- */
 

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "fs/account.h"
-#include "fs/delta_walk.h"
-#include "fs/hidden.h"
+#include "fs/accounts/account.h"
+#include "fs/snapshots/delta_walk.h"
+#include "fs/snapshots/hidden.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/query.h"
 #include "kv/store/store.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "fs/quota.h"
+#include "fs/accounts/quota.h"
 #include "kv/server/data/defrag.h"
 #include "kv/server/server.h"
 #include "kv/store/cluster/eras.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "fs/inode.h"
-#include "fs/payload.h"
+#include "fs/data/payload.h"
 #include "world.h"
 
 #define FUZZ_ROUNDS 1500

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "fs/dry_run.h"
-#include "fs/du.h"
+#include "fs/snapshots/dry_run.h"
+#include "fs/accounts/du.h"
 
 enum { SEEDS = 30, CHANGES = 40, SNAPSHOTS = 5, NAMES = 5, USERS = 3, INODES_MAX = 1024, FILE_BYTES = 2048 };
 enum { MOUNT = 7, OTHER_MOUNT = 8, BACKUP = 9, BLOCK = 512 };

@@ -3,9 +3,9 @@
 
 #include <fcntl.h>
 
-#include "fs/account.h"
-#include "fs/extent.h"
-#include "fs/padding.h"
+#include "fs/accounts/account.h"
+#include "fs/data/extent.h"
+#include "fs/data/padding.h"
 
 enum { RECORD = 100, RECORDS = 20000, SIZE = RECORD * RECORDS, SPAN = 8192, SEEDS = 15, STEPS = 400 };
 enum { HOLE = 0, RESERVED = 1, DATA = 2 };

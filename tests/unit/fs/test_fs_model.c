@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fs/account.h"
+#include "fs/accounts/account.h"
 #include "fs/inode.h"
 #include "model.h"
 #include "world.h"

@@ -2,9 +2,9 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "fs/account.h"
-#include "fs/discard.h"
-#include "fs/extent.h"
+#include "fs/accounts/account.h"
+#include "fs/data/discard.h"
+#include "fs/data/extent.h"
 #include "tests/unit/fs/world.h"
 #include "util/lz4_block.h"
 

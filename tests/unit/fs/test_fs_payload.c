@@ -2,7 +2,7 @@
  * have: ascending, joined wherever counts are equal, nothing with a count of zero. */
 #include <stdlib.h>
 
-#include "fs/payload.h"
+#include "fs/data/payload.h"
 #include "world.h"
 
 #define BYTES 300u

@@ -1,7 +1,7 @@
 /* test_fs_quotas.c - who is charged for a name, who may exceed a limit, and the new count at the format switch. */
 #include <stdio.h>
 
-#include "fs/account.h"
+#include "fs/accounts/account.h"
 #include "world.h"
 
 #define ROOT FS_ROOT_INO

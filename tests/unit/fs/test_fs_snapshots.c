@@ -4,9 +4,9 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "fs/discard.h"
-#include "fs/history.h"
-#include "fs/yield.h"
+#include "fs/data/discard.h"
+#include "fs/snapshots/history.h"
+#include "fs/snapshots/yield.h"
 
 enum { KEPT_MAX = 6, SEEDS = 40, STEPS = 400, NAMES = 6, DATA_MAX = 900, MOUNT = 7, FILE_BYTES = 1000 };
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fs/discard.h"
+#include "fs/data/discard.h"
 
 static void on_live(void *arg, struct fs_loc loc, uint32_t len, int sign)
 {

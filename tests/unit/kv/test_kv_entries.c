@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "fs/delta.h"
+#include "fs/snapshots/delta.h"
 #include "kv/store/entries/entries.h"
 #include "kv/store/entries/entry_reserve.h"
 

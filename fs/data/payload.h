@@ -1,0 +1,33 @@
+/* payload.h - which bytes of the log the files refer to, and how often. */
+#ifndef QFS_FS_PAYLOAD_H
+#define QFS_FS_PAYLOAD_H
+
+#include "fs/key.h"
+
+/* The references of saved extents (fs/snapshots/history.h) are counted in the upper half of `refs`. */
+#define REFERENCE_SAVED (INT64_C(1) << 32)
+static inline bool fs__is_retained(uint64_t refs) { return refs && refs % REFERENCE_SAVED == 0; }
+
+/* A run of payload bytes of one log entry, [lo, hi), each referred to by `refs` extents. */
+struct run {
+    uint64_t lo, hi, refs;
+};
+
+/* 0 or -EUCLEAN. */
+int fs__run_decode(struct slice key, struct slice row, struct run *out);
+
+/* Can the references to these bytes be changed? -EINVAL if an entry cannot have them, -EUCLEAN if the rows around them
+ * are damaged or, with must_live, there is a byte among them that nobody refers to. */
+int fs__payload_check(const struct omap *map, struct fs_loc loc, uint32_t len, bool must_live);
+/* Reports the whole of each run that overlaps these bytes. */
+typedef void run_fn(void *ctx, const struct run *run);
+void fs__payload_runs(const struct omap *map, struct fs_loc loc, uint32_t len, run_fn *emit, void *ctx);
+/* Returns the highest `refs` among these bytes. */
+uint64_t fs__payload_references(const struct omap *map, struct fs_loc loc, uint32_t len);
+/* One reference more (+1) or less (-1) to each of these bytes, after a successful fs__payload_check. For a saved
+ * extent, `step` is REFERENCE_SAVED with that sign. */
+void fs__payload_adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step);
+/* Drops the reference of a pinned range, which no other pin takes over. */
+void fs__payload_release(struct fs *fs, struct fs_loc loc, uint32_t len);
+
+#endif
