@@ -63,7 +63,8 @@ def growth(top: str, table: list[tuple[str, bool, str]]) -> Iterator[str]:
     """Reports each call cycle and struct that exceeds its record."""
     records = limits.parse(Path(top, limits.LIMITS).read_text())
     unused = set(records)
-    for folder in sorted({layers.layer_of(str(parent)) for file, _, _ in table for parent in Path(file).parents} - {"."}):
+    folders = {layers.layer_of(str(parent)) for file, _, _ in table for parent in Path(file).parents}
+    for folder in sorted(folders - {"."}):
         cycle = largest_cycle(call_graph(folder, table))
         allowed = limits.allowance(records, folder, limits.CYCLE)
         if len(cycle) > allowed:

@@ -40,18 +40,17 @@ PRIVATE = {
 MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admin/recover"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = ("base/address.h base/authority.h base/backoff.h base/calendar.h base/format.h cache/kept.h cache/loans.h "
-          "base/contention.h "
-          "fs/snapshots/delta.h fs/data/edits.h io/authority.h io/library.h io/sha256.h io/store.h kv/proto/standby.h "
-          "kv/enroll.h kv/handover.h kv/path.h kv/proto/close.h kv/space/removal.h kv/space/safety.h "
-          "fs/keys/entry.h fs/keys/entry_name.h kv/proto/kept.h kv/space/shortage.h "
-          "kv/promise.h kv/proto/vouch.h kv/status.h mount/proc_status.h mount/restart.h "
-          "fs/accounts/account.h fs/data/padding.h kv/proto/limits.h kv/proto/quota.h kv/proto/tight.h mount/ops/ops_quota.h "
-          "fs/snapshots/dry_run.h fs/accounts/du.h fs/accounts/marks.h fs/accounts/owners.h fs/varint.h kv/proto/scan.h mount/activity.h "
-          "mount/lock_lease.h mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
-          "raft/log/circulation.h raft/log/grouping.h raft/log/margin.h raft/log/rescue.h raft/log/store_change.h "
-          "admin/change/run.h kv/offline.h "
-          "admin/backup/choice.h admin/backup/mounted.h base/base64.h base/utf8.h base/version.h kv/gateway/gateway.h")
+PUBLIC = ("admin/backup/choice.h admin/backup/mounted.h admin/change/run.h base/address.h base/authority.h "
+          "base/backoff.h base/base64.h base/calendar.h base/contention.h base/format.h base/utf8.h base/version.h "
+          "cache/kept.h cache/loans.h fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h fs/accounts/owners.h "
+          "fs/data/edits.h fs/data/padding.h fs/keys/entry.h fs/keys/entry_name.h fs/snapshots/delta.h "
+          "fs/snapshots/dry_run.h fs/varint.h io/authority.h io/library.h io/sha256.h io/store.h kv/enroll.h "
+          "kv/gateway/gateway.h kv/handover.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h kv/proto/kept.h "
+          "kv/proto/limits.h kv/proto/quota.h kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h "
+          "kv/space/removal.h kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
+          "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h raft/links.h "
+          "raft/links/penalty.h raft/log/circulation.h raft/log/grouping.h raft/log/margin.h raft/log/rescue.h "
+          "raft/log/store_change.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.
