@@ -64,6 +64,21 @@ class OldJobs(JobCase):
         self.assertEqual(parts("joined"), b"a\t1.5\nb\t2\n")
         self.assertIn("203 rows read: 1 header, 1 unmatched, 201 matched", self.said)
 
+    def test_jobs_of_release_0_9_0(self):
+        """The results are those of 0.9.0 itself. Its finished part has the empty cells, so its order must stay."""
+        self.resume_jobs_of("0.9.0")
+        name = "Wien" + "0" * 24999
+        self.assertIn("1 of 2 reduce tasks are done", self.mr("run", "--resume=summary", "--local"))
+        self.assertIn("16 rows read: 1 header, 2 filtered, 13 used; 1 cell altered", self.said)
+        self.assertNotIn("warning", self.said)
+        self.assertEqual(parts("summary").decode().replace(name, "").splitlines(),
+                         ["Bern\t2\t8.00006\t0.00006", "Bonn\t1\t-4\t-4", "Nice\t1\t20\t20", "Oslo\t2\t10.5\t1.5",
+                          "Riga\t1\t0\t", "Rome\t1\t0\t", *(f"{n}\t1\t30\t30" for n in "24135")])
+        self.assertIn("1 of 2 reduce tasks are done", self.mr("run", "--resume=ranked", "--local"))
+        self.assertEqual(parts("ranked").decode().replace(name, "").split(),
+                         ["Bonn,-4", "Rome,", "Riga,", "Graz,0.5", "Oslo,1.5", "Nice,2e1", "Bern,6e-05", "Kiel,7",
+                          "Bern,8", "Oslo,9", *(f"{n},30" for n in "12345")])
+
     def resume_updates(self):
         self.mr("each", "--resume=interrupted", "--local")
         self.assertEqual(tool("cat", "converted"), b"c\n")
