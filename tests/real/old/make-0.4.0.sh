@@ -4,6 +4,7 @@
 # `init` and `join` create the machine rows. The nodes then run with small segments, so that a little data fills bands and
 # reaches the stores. They are killed while node 2 lacks the newest file, whose second copy is on the witness.
 # With a later RELEASE and its program, it writes RELEASE.tar.xz, in which the log of the witness also has thin entries.
+# From 0.9.0 on, it adds compressed files that a snapshot and a clone share, and a backup of the final tree.
 # shellcheck source=tests/real/lib/copies.sh
 . "$TOP/tests/real/lib/copies.sh"
 RELEASE=${RELEASE:-0.4.0}
@@ -38,11 +39,26 @@ if [ "$RELEASE" != 0.4.0 ]; then
     yes "sent thin" | dd of="$M/thin" bs=100K count=1 iflag=fullblock conv=fsync status=none
     agree
 fi
+extras=()
+if [[ $RELEASE != 0.[4-8].0 ]]; then
+    q compression -C "$C" on
+    umount "$M"
+    mount_cluster "$M"
+    yes "$(seq 300)" | dd of="$M/packed" bs=1M count=2 iflag=fullblock conv=fsync status=none
+    expect 0 '\([0-9]{1,2}%\)' q compression -C "$C"
+    cp "$M/packed" "$M/clone"
+    q snapshot create -C "$C" compressed
+    seq 2000 | dd of="$M/packed" bs=5000 seek=21 conv=notrunc status=none
+    truncate -s 1234567 "$M/clone"
+    agree
+    extras=(backup.tar)
+fi
 end 2
 yes newest | head -c 700000 >"$M/newest"
 listing "$M" >"$D/listing"
 listing "$M/.snapshots" >"$D/snapshots"
+for archive in "${extras[@]}"; do q backup -C "$C" "$D/$archive"; done
 for n in 1 3; do end $n; done
 refute grep -rq "sent thin" "$D/n3"
 rm -f "$D"/n?/lock
-tar -cSJf "$TOP/tests/fixtures/$RELEASE.tar.xz" -C "$D" n1 n2 n3 listing snapshots -C /run store1 store2
+tar -cSJf "$TOP/tests/fixtures/$RELEASE.tar.xz" -C "$D" n1 n2 n3 listing snapshots "${extras[@]}" -C /run store1 store2

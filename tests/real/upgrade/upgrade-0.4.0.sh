@@ -24,3 +24,10 @@ for n in 1 2; do
     healthy
 done
 agree
+
+if [ -e "$D/backup.tar" ]; then
+    say "the backup gives the same files"
+    q restore -C "$C" --to restored "$D/backup.tar"
+    mount_cluster "$M"
+    listing "$M/restored" | diff "$D/listing" -
+fi
