@@ -18,16 +18,19 @@
 enum { CODE_HAS_CALLER = 0x80, CALLER_BYTES = 11 };
 
 static const struct kv_op_info OPS[] = {
-#define X(name, code, kind, level, role, sender, space, events, args, reply)                                           \
+#define X(name, code, kind, level, role, sender, space, events, contents, args, reply)                                 \
     [code] = {#name, KV_KIND_##kind, LEVEL_##level, KV_ROLE_##role, KV_SENDER_##sender, KV_SPACE_##space,              \
-              KV_EVENTS_##events, args, reply},
+              KV_EVENTS_##events, KV_CONTENTS_##contents, args, reply},
     KV_OPS(X)
 #undef X
 };
 _Static_assert(sizeof OPS / sizeof *OPS <= KV_CODES, "a reply names its operation in one byte");
 
-#define X(name, code, kind, level, role, sender, space, events, ...)                                                    \
+#define REPORTS_CONTENTS(events) \
+    (KV_EVENTS_##events == KV_EVENTS_WRITES || KV_EVENTS_##events == KV_EVENTS_COPIES || KV_EVENTS_##events == KV_EVENTS_SETS)
+#define X(name, code, kind, level, role, sender, space, events, contents, ...)                                          \
     _Static_assert(KV_KIND_##kind >= KV_KIND_CHANGE || KV_EVENTS_##events == KV_EVENTS_NONE, #name " is a query");      \
+    _Static_assert(KV_CONTENTS_##contents != KV_CONTENTS_NONE || !REPORTS_CONTENTS(events), #name " uses contents");    \
     _Static_assert(code > 0 && code != KV_CODE_ESCAPE, "the code of " #name " is reserved");                            \
     _Static_assert(code < KV_CODE_ESCAPE || LEVEL_##level >= LEVEL_0_4, "older releases cannot decode " #name);
 KV_OPS(X)

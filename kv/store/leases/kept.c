@@ -42,6 +42,12 @@ struct uses {
     int refusal;
 };
 
+static enum kv_contents contents_of(enum kv_code code)
+{
+    const struct kv_op_info *info = kv__op_info(code);
+    return info ? info->contents : KV_CONTENTS_NONE;
+}
+
 static void use_file(struct uses *u, uint64_t ino)
 {
     for (struct kv__mark mark = {.ino = ino}; kv__mark_next_foreign(u->fs->map, u->session, &mark);) {
@@ -66,7 +72,7 @@ static void use_transaction(struct uses *u, struct slice request)
     for (unsigned branch = 0; branch < 2; branch++) {
         for (unsigned i = 0; i < txn.nsteps[branch]; i++) {
             const struct kv_step *step = &txn.steps[branch][i];
-            if (step->code == KV_GET || step->code == KV_APPEND) use_key(u, step->key);
+            if (contents_of(step->code) == KV_CONTENTS_KEY) use_key(u, step->key);
         }
     }
 }
@@ -103,33 +109,28 @@ static void use_entries(struct uses *u, const struct kv_op *op)
     buf_free(&path);
 }
 
-/* A write-back stream needs no rule. A new mark recalls the leases, and changes the version that LEASE_RESUME expects.
- */
+/* The switch has no default, so the compiler demands a rule for each new use. */
 static void use_data(struct uses *u, const struct kv_op *op)
 {
-    switch (op->code) {
-    case KV_COPY_RANGE:
+    switch (contents_of(op->code)) {
+    case KV_CONTENTS_INODES:
         use_file(u, op->ino2);
         return use_file(u, op->ino);
-    case KV_READ:
-    case KV_READ_PROBE:
-    case KV_SEEK:
-    case KV_WRITE:
-    case KV_FALLOCATE:
+    case KV_CONTENTS_INODE:
         return use_file(u, op->ino);
-    case KV_SETATTR:
+    case KV_CONTENTS_RESIZES:
         if (op->flags & FS_SET_SIZE && op->len) use_file(u, op->ino);
         return;
-    case KV_GET:
-    case KV_APPEND:
-    case KV_CAS:
+    case KV_CONTENTS_KEY:
         return use_key(u, op->name);
-    case KV_TXN:
+    case KV_CONTENTS_KEYS:
         return use_transaction(u, op->data);
-    case KV_ENTRY_READ:
-    case KV_ENTRY_CHANGE:
+    case KV_CONTENTS_ENTRIES:
         return use_entries(u, op);
-    default:
+    case KV_CONTENTS_NONE:
+    case KV_CONTENTS_OVERWRITES:
+    case KV_CONTENTS_STORED:
+    case KV_CONTENTS_LEASED:
         return;
     }
 }
@@ -185,11 +186,12 @@ struct buf kv__kept_before(const struct kv__store *st, const struct kv_op *op)
     struct buf before = {0};
     struct fs_attr file;
     struct kv_txn txn;
-    if ((op->code != KV_SETATTR && op->code != KV_PUT && op->code != KV_TXN) || !kv__marks_exist(st->map))
-        return before;
-    if (op->code == KV_SETATTR) note_version(st, fs_getattr(&st->fs, op->ino, &file), &file, &before);
-    if (op->code == KV_PUT) note_version(st, fs_walk(&st->fs, op->name, &file), &file, &before);
-    if (op->code != KV_TXN || kv_txn_decode(op->data, &txn)) return before;
+    const enum kv_contents use = contents_of(op->code);
+    const bool may_replace = use == KV_CONTENTS_RESIZES || use == KV_CONTENTS_OVERWRITES || use == KV_CONTENTS_KEYS;
+    if (!may_replace || !kv__marks_exist(st->map)) return before;
+    if (use == KV_CONTENTS_RESIZES) note_version(st, fs_getattr(&st->fs, op->ino, &file), &file, &before);
+    if (use == KV_CONTENTS_OVERWRITES) note_version(st, fs_walk(&st->fs, op->name, &file), &file, &before);
+    if (use != KV_CONTENTS_KEYS || kv_txn_decode(op->data, &txn)) return before;
     for (unsigned branch = 0; branch < 2; branch++)
         for (unsigned i = 0; i < txn.nsteps[branch]; i++)
             note_version(st, fs_walk(&st->fs, txn.steps[branch][i].key, &file), &file, &before);
