@@ -30,9 +30,11 @@ const char *node__level_text(enum format_level level)
     case LEVEL_0_8:
         return PREFIX ".9";
     case LEVEL_0_9:
+        return PREFIX ".10";
+    case LEVEL_0_10:
         break;
     }
-    return PREFIX ".10";
+    return PREFIX ".11";
 }
 
 enum format_level node__level_parse(const char *text)
