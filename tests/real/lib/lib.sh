@@ -27,12 +27,8 @@ export PYTHONPATH=$TOP/tests/real/lib PYTHONDONTWRITEBYTECODE=1
 
 # A trial mount would turn a fault of quorumfs into a skip, so this examines only the machine.
 require_fuse() {
-    local cap_sys_admin=21
-    [ -e /dev/fuse ] || skip "there is no /dev/fuse here"
-    (: </dev/fuse) 2>/dev/null || skip "this user may not open /dev/fuse"
-    (( 0x$(awk '/^CapBnd/ { print $2 }' /proc/self/status) >> cap_sys_admin & 1 )) || skip "this container may not mount"
-    [ "$(id -u)" = 0 ] || { [ -u "$(command -v fusermount3)" ] && grep -q '^NoNewPrivs:.0' /proc/self/status; } ||
-        skip "fusermount3 cannot mount for this user"
+    local obstacle
+    obstacle=$("$TOP/scripts/can-mount") || skip "$obstacle"
 }
 # NEEDS is the case's header of that name.
 case ${NEEDS:-root} in
