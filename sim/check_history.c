@@ -137,6 +137,12 @@ static bool lacked_space(const struct sim_record *r)
     return r->change && r->returned && r->known && (r->status == -ENOSPC || r->status == -EDQUOT);
 }
 
+/* A client refuses an operation itself while it only knows leaders that could not decode it. */
+static bool was_too_new(const struct sim_record *r)
+{
+    return r->status == -EOPNOTSUPP && r->level < kv__op_info(r->code)->level;
+}
+
 static void judge(struct witness *w, const struct kv__record *rec, enum kv__outcome what, enum kv_code code,
                   const struct kv_reply *reply)
 {
@@ -290,7 +296,7 @@ static void check_real_time(struct witness *w)
                       **answered = xcalloc(total, sizeof(struct sim_record *));
     for (size_t i = 0; i < total; i++) {
         struct sim_record *r = &w->history->v[i];
-        bool is_unlogged = lacked_space(r) && w->found[i] != r->index;
+        bool is_unlogged = was_too_new(r) || (lacked_space(r) && w->found[i] != r->index);
         if (r->returned && r->known && !is_unlogged) asked[n] = answered[n] = r, n++;
     }
     qsort(asked, n, sizeof(struct sim_record *), by_invoked);
@@ -360,7 +366,7 @@ static void gather(struct witness *w)
     for (size_t i = 0; i < n; i++) {
         struct sim_record *r = &w->history->v[i];
         if (r->change && r->seq) w->changes[w->nchanges++] = r;
-        if (!r->change && r->returned && r->known) w->queries[w->nqueries++] = r;
+        if (!r->change && r->returned && r->known && !was_too_new(r)) w->queries[w->nqueries++] = r;
     }
     qsort(w->changes, w->nchanges, sizeof(struct sim_record *), by_number);
     qsort(w->queries, w->nqueries, sizeof(struct sim_record *), by_index);
@@ -376,7 +382,7 @@ void sim_check_history(struct sim_cluster *c, const struct sim_history *h, const
     execute(&w);
     for (size_t i = 0; i < h->n; i++) {
         const struct sim_record *r = &h->v[i];
-        if (r->change && r->returned && r->known && !w.found[i] && !lacked_space(r))
+        if (r->change && r->returned && r->known && !w.found[i] && !lacked_space(r) && !was_too_new(r))
             sim__wrong(&w, r, "an acknowledged change is not in the log");
     }
     sim__after_all(&w);

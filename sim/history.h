@@ -12,6 +12,7 @@ struct sim_record {
     uint64_t session, seq;      /* of a change, once it was sent; 0: never sent */
     uint64_t invoked, returned; /* true time; returned 0: never */
     int32_t status;
+    enum format_level level; /* the highest that a leader had reported to the client when the call returned */
     uint64_t index;       /* the reply's: where it took effect */
     struct buf op, reply; /* wire forms */
 };

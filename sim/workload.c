@@ -527,6 +527,7 @@ static void done(struct kv_call *kc, const struct kv_reply *reply)
     r->returned = sim_now(l->cluster->world);
     r->status = reply->status;
     r->index = reply->index;
+    r->level = kv_client_level(c->kv);
     r->known = reply->status != QE_SESSION && reply->status != -ETIMEDOUT;
     kv_reply_encode(r->code, reply, &r->reply);
     if (r->status == -ENOSPC) check_space(l, r);
