@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # limit: 300
 # Follows docs/LAST-DISK.md with the read-only disks of one of three nodes, and then the advice of `recover` and `scrub`.
 # shellcheck source=tests/real/lib/cluster.sh

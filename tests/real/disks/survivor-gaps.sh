@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # needs: nothing
 # Survivors that together have every entry give back every file, although no log is complete.
 # shellcheck source=tests/real/lib/lib.sh
