@@ -1,7 +1,7 @@
 /* options.h - the option table of a command. It drives parsing, error messages and --help. Shell completion reads
  * --help, and tests/tidy/manual.py checks the man pages against it.
  *
- * To add an option, add a field to the command's arguments and a row to its table. cli/down.c is a short example. */
+ * To add an option, add a field to the command's arguments and a row to its table. cli/setup/down.c is an example. */
 #ifndef QFS_CLI_OPTIONS_H
 #define QFS_CLI_OPTIONS_H
 

@@ -1,8 +1,8 @@
 /* admin.c - see admin.h.
  *
- * Every command finds the leader and asks it; the leader's node decides (raft/member.c), waits where waiting helps, and
- * says why not. If the leader changes meanwhile the next one is asked, so each command can be repeated after any
- * interruption and goes on where things stand. */
+ * Every command finds the leader and asks it; the leader's node decides (raft/core/member.c), waits where waiting
+ * helps, and says why not. If the leader changes meanwhile the next one is asked, so each command can be repeated after
+ * any interruption and goes on where things stand. */
 #include "admin/client/admin.h"
 #include "admin/client/diagnose.h"
 #include "base/format.h"

@@ -5,6 +5,7 @@ import os, re, subprocess, sys
 
 import boundaries
 import layers
+import references
 import replicas
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -131,6 +132,7 @@ assert n > 40, "hardly any source was found: this check does not work"
 check_pure()
 check_product()
 slips.extend(boundaries.violations(TOP, BUILD, ALLOWED - ONLY_IN_CHECK))
+slips.extend(references.violations(TOP))
 slips.extend(replicas.violations(TOP))
 print("\n".join(slips))
 print(f"{n} files, {len(slips)} slips")
