@@ -154,7 +154,7 @@ static int add_counted(struct cutter *c, uint32_t file)
     const struct input_file *f = &c->plan->files[file];
     struct split_reader *reader = NULL;
     if (f->size == 0) return 0;
-    int rc = mr__split_open(f->path, f->size, f->mtime_ns, 0, f->size, c->format, &reader, c->why);
+    int rc = mr__split_open(f, 0, f->size, c->format, &reader, c->why);
     if (rc == 0) rc = count_records(c, file, reader);
     mr__split_close(reader);
     return rc;
@@ -165,7 +165,7 @@ static int add_large(struct cutter *c, uint32_t file)
     struct input_file *f = &c->plan->files[file];
     struct split_reader *reader;
     bool scan = c->format->input == MR_IN_CSV || c->format->record_lines;
-    int rc = mr__split_open(f->path, f->size, f->mtime_ns, 0, scan ? f->size : 1, c->format, &reader, c->why);
+    int rc = mr__split_open(f, 0, scan ? f->size : 1, c->format, &reader, c->why);
     if (rc < 0) return rc;
     if (c->format->input == MR_IN_PAIRS || !mr__split_seekable(reader)) {
         c->plan->uncut_n++;

@@ -509,7 +509,7 @@ static bool may_have_records(const struct input_file *file, const struct format 
     uint64_t at;
     if (f->input == MR_IN_FILES || file->size > TINY_BYTES) return true;
     if (file->size == 0) return false;
-    bool may = mr__split_open(file->path, file->size, file->mtime_ns, 0, file->size, f, &in, &why) < 0 ||
+    bool may = mr__split_open(file, 0, file->size, f, &in, &why) < 0 ||
                mr__split_next(in, &chunk, &at, &why) != 0;
     mr__split_close(in);
     buf_free(&why);

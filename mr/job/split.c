@@ -36,8 +36,7 @@ struct split_reader {
     const struct format *format;
     struct split_file file;
     struct split_file *kept; /* where it goes in the end; NULL: nowhere */
-    uint64_t size;        /* of the file */
-    int64_t mtime_ns;
+    struct input_file *planned; /* a copy with the path of `file`, and without a name */
     uint64_t end;         /* of the split, in the stream; UINT64_MAX: the stream's end */
     struct buf buf;
     size_t pos;           /* of buf: what is before it was given */
@@ -90,7 +89,7 @@ static int skip_to_line(struct split_reader *r, struct buf *why)
 {
     mr__source_seek(&r->source, r->at - mr__reads_lines(r->format));
     if (!mr__reads_lines(r->format)) return 0;
-    for (r->at--; r->at < r->size;) {
+    for (r->at--; r->at < r->planned->size;) {
         int rc = fill(r, READ_BYTES, why);
         if (rc < 0) return rc;
         uint8_t *lf = memchr(r->buf.p, '\n', r->buf.n);
@@ -102,7 +101,7 @@ static int skip_to_line(struct split_reader *r, struct buf *why)
         buf_clear(&r->buf);
         if (r->at >= r->end) break; /* no line begins here */
     }
-    r->at = r->size;
+    r->at = r->planned->size;
     return 0;
 }
 
@@ -123,14 +122,14 @@ static int check_file(int fd, uint64_t size, int64_t mtime_ns)
 
 static int check_unchanged(const struct split_reader *r, struct buf *why)
 {
-    int rc = check_file(r->file.fd, r->size, r->mtime_ns);
+    int rc = check_file(r->file.fd, r->planned->size, r->planned->mtime_ns);
     return rc == 0 ? 0 : mr__input_error(why, rc, r->file.path);
 }
 
 static int open_file(struct split_reader *r, const char *path, struct buf *why)
 {
     struct split_file *k = r->kept;
-    if (k && k->fd >= 0 && strcmp(k->path, path) == 0 && check_file(k->fd, r->size, r->mtime_ns) == 0) {
+    if (k && k->fd >= 0 && strcmp(k->path, path) == 0 && check_file(k->fd, r->planned->size, r->planned->mtime_ns) == 0) {
         r->file = *k;
         *k = (struct split_file){.fd = -1};
         return 0;
@@ -209,7 +208,7 @@ static int take_header(struct split_reader *r, struct buf *why)
 static int fetch_header(struct split_reader *r, struct buf *why)
 {
     struct split_reader *first;
-    int rc = mr__split_open(r->file.path, r->size, r->mtime_ns, 0, 1, r->format, &first, why);
+    int rc = mr__split_open(r->planned, 0, 1, r->format, &first, why);
     if (rc < 0) return rc;
     put_bytes(&r->header, mr__split_header(first));
     if (first->table.layout.line) {
@@ -224,7 +223,7 @@ static int fetch_header(struct split_reader *r, struct buf *why)
 static int start_reading(struct split_reader *r, struct buf *why)
 {
     bool header = r->format->text.header;
-    r->source = (struct source){.format = r->format, .path = r->file.path, .fd = r->file.fd, .size = r->size};
+    r->source = (struct source){.format = r->format, .path = r->file.path, .fd = r->file.fd, .size = r->planned->size};
     int rc = mr__source_open(&r->source, why);
     if (rc < 0) return rc;
     if (!mr__split_seekable(r)) {
@@ -243,14 +242,17 @@ static int start_reading(struct split_reader *r, struct buf *why)
     return rc == 0 && header ? take_header(r, why) : rc;
 }
 
-int mr__split_reopen(struct split_file *kept, const char *path, uint64_t size, int64_t mtime_ns, uint64_t off,
+int mr__split_reopen(struct split_file *kept, const struct input_file *file, uint64_t off,
                      uint64_t len, const struct format *f, struct split_reader **out, struct buf *why)
 {
     struct split_reader *r = xcalloc(1, sizeof *r);
 
-    *r = (struct split_reader){.format = f, .kept = kept, .size = size, .mtime_ns = mtime_ns, .end = off + len, .at = off};
+    *r = (struct split_reader){.format = f, .kept = kept, .end = off + len, .at = off};
     r->left = UINT64_MAX;
-    int rc = open_file(r, path, why);
+    r->planned = memcpy(xmalloc(sizeof *file), file, sizeof *file);
+    int rc = open_file(r, file->path, why);
+    r->planned->path = r->file.path;
+    r->planned->name = NULL;
     if (rc == 0) rc = start_reading(r, why);
     if (rc < 0) {
         mr__split_close(r);
@@ -260,10 +262,10 @@ int mr__split_reopen(struct split_file *kept, const char *path, uint64_t size, i
     return 0;
 }
 
-int mr__split_open(const char *path, uint64_t size, int64_t mtime_ns, uint64_t off, uint64_t len,
+int mr__split_open(const struct input_file *file, uint64_t off, uint64_t len,
                    const struct format *f, struct split_reader **out, struct buf *why)
 {
-    return mr__split_reopen(NULL, path, size, mtime_ns, off, len, f, out, why);
+    return mr__split_reopen(NULL, file, off, len, f, out, why);
 }
 
 /* ---- chunks ---- */
@@ -477,7 +479,7 @@ static void account(struct split_reader *r, struct slice chunk)
 int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why)
 {
     bool whole = r->format->input == MR_IN_FILES && !r->format->streams_files, bad = false;
-    size_t want = whole && mr__split_seekable(r) ? (size_t)r->size : READ_BYTES, look = whole ? SIZE_MAX : CHUNK;
+    size_t want = whole && mr__split_seekable(r) ? (size_t)r->planned->size : READ_BYTES, look = whole ? SIZE_MAX : CHUNK;
     struct window w = {0};
     int rc;
 
@@ -566,10 +568,7 @@ bool mr__split_may_quote_lines(const struct split_reader *r)
     return mr__reads_exact_csv(r->format) ? r->csv.quotes_line_end : r->format->input == MR_IN_CSV;
 }
 
-struct input_file mr__split_file(const struct split_reader *r)
-{
-    return (struct input_file){.path = r->file.path, .size = r->size, .mtime_ns = r->mtime_ns};
-}
+struct input_file mr__split_file(const struct split_reader *r) { return *r->planned; }
 
 bool mr__split_header_text(const struct split_reader *r, struct slice *text)
 {
@@ -594,5 +593,6 @@ void mr__split_close(struct split_reader *r)
     buf_free(&r->header);
     buf_free(&r->table.head);
     buf_free(&r->warnings);
+    free(r->planned);
     free(r);
 }

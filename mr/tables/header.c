@@ -21,7 +21,7 @@ static int read_first_header(struct format *f, const struct plan *plan, struct b
         struct split_reader *in;
         struct slice text;
         if (file->size == 0) continue;
-        int rc = mr__split_open(file->path, file->size, file->mtime_ns, 0, 1, f, &in, why);
+        int rc = mr__split_open(file, 0, 1, f, &in, why);
         if (rc < 0) return rc;
         if (mr__split_header_text(in, &text)) {
             f->separator = mr__split_format(in)->separator;

@@ -43,7 +43,7 @@ static int open_rows(struct rows *r, const struct mr_join_scan *scan, const stru
     *r = (struct rows){.scan = scan, .join = &scan->format->table.join, .name = mr__input_name(file)};
     r->keys = xcalloc(1, sizeof *r->keys);
     r->format = mr__join_format(scan->format, scan->side);
-    int rc = mr__split_open(file->path, file->size, file->mtime_ns, offset, length, &r->format, &r->in, scan->why);
+    int rc = mr__split_open(file, offset, length, &r->format, &r->in, scan->why);
     if (rc < 0) return rc;
     r->dialect = mr__input_dialect(mr__split_format(r->in));
     if (!mr__split_header_text(r->in, &header) && r->format.text.header) return 0;

@@ -57,7 +57,7 @@ int mr__find_exception(const struct split_reader *in, const struct mr_habit *hab
         *offset = answers[i].offset;
         if (answers[i].question == question) return 0;
     }
-    int rc = mr__split_open(file.path, file.size, file.mtime_ns, 0, file.size, mr__split_format(in), &whole, why);
+    int rc = mr__split_open(&file, 0, file.size, mr__split_format(in), &whole, why);
     if (rc == 0) rc = search(whole, habit, offset, why);
     if (rc == 0) answers[answered++ % ANSWERS] = (struct answer){question, *offset};
     mr__split_close(whole);

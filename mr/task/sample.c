@@ -53,7 +53,7 @@ static int map_piece(const struct piece *p, const struct program *map, struct co
                                 .touch = no_touch,
                                 .limit_ns = p->job->task_timeout_ns};
     struct split_reader *in = NULL;
-    int rc = mr__split_open(f->path, f->size, f->mtime_ns, p->split.off, p->split.len, &p->job->format, &in, why);
+    int rc = mr__split_open(f, p->split.off, p->split.len, &p->job->format, &in, why);
     if (rc == 0) mr__split_limit(in, UNCUT_BYTES / min_u64(PIECES, p->plan->splits_n));
     if (rc == 0) rc = mr__program_map(map, &c, in, out, why);
     mr__split_close(in);
@@ -100,7 +100,7 @@ static bool can_start_anywhere(const struct input_file *file, const struct forma
     struct split_reader *in = NULL;
     struct buf why = {0};
     if (!mr__reads_lines(f) && f->input != MR_IN_RECORDS) return false;
-    bool can = mr__split_open(file->path, file->size, file->mtime_ns, 0, 1, f, &in, &why) == 0 && mr__split_seekable(in);
+    bool can = mr__split_open(file, 0, 1, f, &in, &why) == 0 && mr__split_seekable(in);
     mr__split_close(in);
     buf_free(&why);
     return can;

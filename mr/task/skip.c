@@ -228,7 +228,7 @@ static int pass_bad(struct search *s)
     if (!start->reader || start->file != s->bad.file) {
         mr__split_close(start->reader);
         *start = (struct skip_start){.file = s->bad.file};
-        rc = mr__split_open(f.path, f.size, f.mtime_ns, start->file ? 0 : t->off, start->file ? f.size : t->len,
+        rc = mr__split_open(&f, start->file ? 0 : t->off, start->file ? f.size : t->len,
                             s->o->format, &start->reader, &s->r->why);
     }
     return rc < 0 ? rc : mr__split_advance(start->reader, s->bad.off + s->bad.len, &s->r->why);

@@ -118,7 +118,7 @@ static int map_file(struct running *r, struct program_context *c, const struct i
 
     mr__input_name_choose(c, &r->programs->map, f, r->opens_input);
     c->name_depth = f->name_depth;
-    int rc = in ? 0 : mr__split_reopen(r->at->input, f->path, f->size, f->mtime_ns, c->off, c->len, c->format, &in, why);
+    int rc = in ? 0 : mr__split_reopen(r->at->input, f, c->off, c->len, c->format, &in, why);
     if (rc < 0) return rc;
     rc = mr__program_map(&r->programs->map, c, in, out, why);
     if (rc < 0 && r->task->more_n) buf_printf(why, " (while reading %s)", f->path);

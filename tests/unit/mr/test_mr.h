@@ -71,4 +71,7 @@ static inline bool has_text(const struct buf *b, const char *text)
     return b->p && b->n && memmem(b->p, b->n, text, strlen(text)) != NULL;
 }
 
+#define PLANNED(name, bytes, mtime) \
+    (&(struct input_file){.path = (char *)(uintptr_t)(name), .size = (bytes), .mtime_ns = (mtime)})
+
 #endif

@@ -185,7 +185,7 @@ static size_t read_splits(const char *path, const struct format *f, uint64_t spl
         struct split_reader *r;
         struct slice chunk;
         uint64_t at;
-        assert_int_equal(mr__split_open(file->path, file->size, file->mtime_ns, p.splits[i].off, p.splits[i].len, f, &r, &why), 0);
+        assert_int_equal(mr__split_open(file, p.splits[i].off, p.splits[i].len, f, &r, &why), 0);
         while ((*result = mr__split_next(r, &chunk, &at, &why)) > 0) {
             put_bytes(all, chunk);
             chunks++;

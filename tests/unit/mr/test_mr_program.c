@@ -85,7 +85,7 @@ static int map_text(const struct program *p, const char *text, struct buf *out, 
                                 .len = strlen(text),
                                 .counters = &counters,
                                 .touch = touch};
-    assert_int_equal(mr__split_open(path, strlen(text), st.st_mtim.tv_sec * (int64_t)NS_PER_S + st.st_mtim.tv_nsec, 0,
+    assert_int_equal(mr__split_open(PLANNED(path, strlen(text), mr__mtime(&st)), 0,
                                     strlen(text), &format, &in, why),
                      0);
     int rc = mr__program_map(p, &x, in, c, why);

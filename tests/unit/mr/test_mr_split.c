@@ -21,7 +21,7 @@ static void read_split(const char *path, uint64_t off, uint64_t len, struct slic
     uint64_t size, at;
     int64_t mtime = mtime_of(path, &size);
 
-    assert_int_equal(mr__split_open(path, size, mtime, off, len, &mr__format_default, &r, &why), 0);
+    assert_int_equal(mr__split_open(PLANNED(path, size, mtime), off, len, &mr__format_default, &r, &why), 0);
     int rc;
     while ((rc = mr__split_next(r, &chunk, &at, &why)) > 0) {
         assert_true(chunk.n > 0);
@@ -115,7 +115,7 @@ static void whole_files(void **state)
         struct slice chunk;
         uint64_t off;
         const struct input_file *f = &p.files[i];
-        assert_int_equal(mr__split_open(f->path, f->size, f->mtime_ns, 0, f->size, &files, &r, &why), 0);
+        assert_int_equal(mr__split_open(f, 0, f->size, &files, &r, &why), 0);
         assert_int_equal(mr__split_next(r, &chunk, &off, &why), 1);
         assert_true(slice_eq(chunk, slice_str(i ? "" : "one\ntwo\nthree")));
         assert_int_equal(mr__split_next(r, &chunk, &off, &why), 0);
@@ -267,13 +267,13 @@ static void changed_input(void **state)
     uint64_t size;
     const char *path = write_file("moving", slice_str("one\ntwo\n"));
     int64_t mtime = mtime_of(path, &size);
-    assert_int_equal(mr__split_open(path, size, mtime - 1, 0, 8, &mr__format_default, &r, &why), -ESTALE);
-    assert_int_equal(mr__split_open(path, size + 1, mtime, 0, 8, &mr__format_default, &r, &why), -ESTALE);
+    assert_int_equal(mr__split_open(PLANNED(path, size, mtime - 1), 0, 8, &mr__format_default, &r, &why), -ESTALE);
+    assert_int_equal(mr__split_open(PLANNED(path, size + 1, mtime), 0, 8, &mr__format_default, &r, &why), -ESTALE);
     assert_true(has_text(&why, "changed while the job ran"));
     /* Cut short after it was opened. */
     struct slice chunk;
     uint64_t off;
-    assert_int_equal(mr__split_open(path, size, mtime, 0, 8, &mr__format_default, &r, &why), 0);
+    assert_int_equal(mr__split_open(PLANNED(path, size, mtime), 0, 8, &mr__format_default, &r, &why), 0);
     assert_int_equal(truncate(path, 3), 0);
     assert_int_equal(mr__split_next(r, &chunk, &off, &why), -ESTALE);
     mr__split_close(r);
@@ -283,13 +283,13 @@ static void changed_input(void **state)
     static const struct timespec old[2] = {{.tv_sec = 1000}, {.tv_sec = 1000}};
     assert_int_equal(utimensat(AT_FDCWD, path, old, 0), 0);
     mtime = mtime_of(path, &size);
-    assert_int_equal(mr__split_open(path, size, mtime, 0, 8, &mr__format_default, &r, &why), 0);
+    assert_int_equal(mr__split_open(PLANNED(path, size, mtime), 0, 8, &mr__format_default, &r, &why), 0);
     assert_int_equal(mr__split_next(r, &chunk, &off, &why), 1);
     write_file("moving", slice_str("ONE\nTWO\n"));
     assert_int_equal(mr__split_next(r, &chunk, &off, &why), -ESTALE);
     assert_true(has_text(&why, "moving changed while the job ran"));
     mr__split_close(r);
-    assert_int_equal(mr__split_open(in_dir("absent"), 1, 1, 0, 1, &mr__format_default, &r, &why), -ENOENT);
+    assert_int_equal(mr__split_open(PLANNED(in_dir("absent"), 1, 1), 0, 1, &mr__format_default, &r, &why), -ENOENT);
     buf_free(&why);
 }
 
@@ -306,7 +306,7 @@ static void kept_open(void **state)
     int fd = -1;
 
     for (uint64_t i = 0; i < 2; i++) {
-        assert_int_equal(mr__split_reopen(&kept, path, size, mtime, 4 * i, 4, &mr__format_default, &r, &why), 0);
+        assert_int_equal(mr__split_reopen(&kept, PLANNED(path, size, mtime), 4 * i, 4, &mr__format_default, &r, &why), 0);
         assert_int_equal(mr__split_next(r, &chunk, &off, &why), 1);
         assert_true(slice_eq(chunk, slice_str(i ? "two\n" : "one\n")));
         if (i) assert_int_equal(kept.fd, -1);
@@ -317,9 +317,9 @@ static void kept_open(void **state)
     int other = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
     assert_int_equal(write(other, "x", 1), 1);
     close(other);
-    assert_int_equal(mr__split_reopen(&kept, path, size, mtime, 0, 4, &mr__format_default, &r, &why), -ESTALE);
+    assert_int_equal(mr__split_reopen(&kept, PLANNED(path, size, mtime), 0, 4, &mr__format_default, &r, &why), -ESTALE);
     mtime = mtime_of(path, &size);
-    assert_int_equal(mr__split_reopen(&kept, path, size, mtime, 8, 1, &mr__format_default, &r, &why), 0);
+    assert_int_equal(mr__split_reopen(&kept, PLANNED(path, size, mtime), 8, 1, &mr__format_default, &r, &why), 0);
     assert_int_equal(mr__split_next(r, &chunk, &off, &why), 1);
     assert_true(slice_eq(chunk, slice_str("x")));
     mr__split_close(r);

@@ -14,8 +14,7 @@ static void read_split(const struct plan *p, size_t i, const struct format *f, c
     struct slice chunk;
     uint64_t off;
     const struct input_file *file = p->files;
-    assert_int_equal(
-        mr__split_open(file->path, file->size, file->mtime_ns, p->splits[i].off, p->splits[i].len, f, &r, &why), 0);
+    assert_int_equal(mr__split_open(file, p->splits[i].off, p->splits[i].len, f, &r, &why), 0);
     assert_true(slice_eq(mr__clean_lines(mr__split_header(r), &space), slice_str(header)));
     while (mr__split_next(r, &chunk, &off, &why) > 0) put_bytes(out, mr__clean_lines(chunk, &space));
     assert_int_equal(why.n, 0);
@@ -131,7 +130,7 @@ static bool read_table(const char *path, const struct format *f, uint64_t split,
         struct split_reader *r = NULL;
         struct slice chunk;
         uint64_t off;
-        rc = mr__split_open(path, p.files->size, p.files->mtime_ns, p.splits[i].off, p.splits[i].len, f, &r, &why);
+        rc = mr__split_open(p.files, p.splits[i].off, p.splits[i].len, f, &r, &why);
         if (rc == 0 && i + 1 == p.splits_n) buf_printf(&why, "[%s]", text_show(mr__split_header(r)).text);
         while (rc >= 0 && (rc = mr__split_next(r, &chunk, &off, &why)) > 0) put_bytes(out, chunk);
         mr__split_close(r);
