@@ -14,10 +14,9 @@ quorumfs-mr - run MapReduce jobs on files
 
 # DESCRIPTION
 
-A _PROGRAM_ is a shell command that reads and writes lines of the form "key TAB value", a shared
-object, or one of the built-in applications wc, ii, grep, sort, identity, join and summary. The reducer can also be
-sum, count, min, max or mean. For summary and the last four, a program of that name in PATH or in a *--file* has precedence,
-unless you write the name as in *builtin:count*. Build a shared object against mr.h:
+A _PROGRAM_ is a shell command that reads and writes lines of the form "key TAB value", a shared object, or one of
+the built-in applications of MAPREDUCE.md. For summary, count, min, max and mean, a program of that name in PATH or
+in a *--file* has precedence, unless you write the name as in *builtin:count*. Build a shared object against mr.h:
 
 ```
 cc -shared -fPIC $(pkg-config --cflags quorumfs) -o app.so app.c
@@ -168,9 +167,9 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Drop a worker that is silent for this long. The default is 10.
 
 *--skip-bad* _N_
-	Skip up to _N_ records on which the mapper fails, or whose value sum, min, max or mean cannot read. A dangling link or a
-	special file counts as one. A job on lines or CSV that has to skip every row fails. Blank rows, and rows whose
-	values are all empty, do not prevent that.
+	Skip up to _N_ records on which the mapper fails, or whose value sum, min, max or mean cannot read. A dangling link
+	or a special file counts as one, and so does a whole file that changes or makes its command hang. Other hangs, and
+	failures of a reducer, are never skipped. A job on lines or CSV fails if it has to skip every row that has a value.
 
 *--stateful*
 	The mapper may need any earlier record. See *The search for bad records*.
@@ -313,17 +312,13 @@ fields and causes a warning. Blank lines are ignored.
 A table may consist of its header alone. If the other table has neither a header nor a row, the job fails, unless it is
 an anti join without *--header*. If the input has neither, *--replace* does not delete earlier results.
 
-If the other table fits into three quarters of *--memory*, with 28 further bytes for each row, each worker loads it once
-and nothing is sorted. *--resume* then needs enough memory for it too. Otherwise both tables are shuffled, and rows
-spill to *--workdir*, also those of one key. A job also shuffles if the other table has a bad row or about a thousand
-files. *--dry-run* shows the method. Both give the same rows in *--reducers* parts, but not in the same order.
+If the other table fits into three quarters of *--memory*, each worker loads it once and nothing is sorted.
+*--resume* then needs enough memory for it too. Otherwise both tables are shuffled, and may have any size.
+*--dry-run* shows the method. The order of the rows is not promised.
 
-After a join, the next job of a chain reads its quotes, and gets its header if it has *--header*. A join after *--then*
-knows the format that a join, a summary, wc, ii, a reducer such as sum, or *--output-format csv* has written, so its options
-need to describe only the other table. After any other job they describe both tables, and the join refuses a result
-whose first field then contains a TAB.
-
-The quotes of a join or of CSV output stay known after *--app sort*, and after a map-only job with the mapper identity.
+In a chain, a job knows the quotes and the header that a join has written, also after a sort. A join after *--then*
+knows the format of a join, a summary, wc, ii, a reducer such as sum, or CSV output, so its options describe only
+the other table. After any other job, they describe both tables.
 
 Without *--with*, *--app join* runs a program of that name from PATH or a *--file*, unless that is the system's
 *join*(1).
@@ -353,8 +348,7 @@ A command makes progress while it or a descendant uses the processor, reads or w
 for one that waits silently. Run one that may loop forever under *timeout*(1), whose failure *--skip-bad*
 covers.
 
-The path of {out} ends with the job, which warns if a link depends on it, or if it appears uncompressed in the
-first or last 32 MiB of a result.
+The path of {out} ends with the job, so a result must not refer to it.
 
 *--skip-bad* leaves out a file that cannot be read or changes during the job, or on which the command fails or
 makes no progress twice (once with *--attempts 1*), and lists it in \_skipped. With *--replace*, old results
@@ -365,10 +359,9 @@ A failure that is probably not the file's fault is never skipped:
 - The command is killed from outside, exits with 126 or 127, or fails on all of several files.
 - The output or TMPDIR lacks space for twice what the command wrote, plus its input, 1 MiB and 16 files.
 - The command reports a lack of space, or has filled the working directory or /tmp.
-- While the command ran, a quorumfs mount refused a write for lack of space or quota to one of the command's
-  processes, to the job's user or to root. The job asks the mounts of the output, the input, TMPDIR and the
-  working directory. Other filesystems keep no record of a refused write, so a command that writes to one must
-  print its error.
+- A quorumfs mount that holds the output, the input, TMPDIR or the working directory has meanwhile refused a write
+  of the command, the job's user or root for lack of space or quota. Other filesystems keep no such record, so a
+  command that writes to one must print its error.
 
 *--resume* runs the command for the files that were unfinished or skipped, or have changed. It does not
 look for new files. A changed script causes a warning, and the finished files are kept.
@@ -397,8 +390,7 @@ An empty list for *--files-from* converts nothing, and *--delete* still applies.
 
 ## Deleted inputs
 
-For each input, the manifest in .mr-update records its *--input* directory, the mount point above it and
-the filesystem that was mounted there. *--delete* removes an input's results only if all of these hold:
+*--delete* removes an input's results only if all of these hold:
 
 - Its name no longer exists below any *--input*. A file that is merely excluded keeps its results.
 - The run has the *--input* that the file came from. Several command lines can therefore share an output,
@@ -412,38 +404,27 @@ another, counts as the same input if it has most of the files with their sizes a
 becomes visible when a disk is unmounted never counts as that disk. The job is refused if it would delete the
 results of an input directory that has no selected file at all.
 
-While the original directory still has a file that its copy lacks, that file may be the input of another command line.
-Its results stay until it is gone there too, and for good if the copy is on another filesystem. They are removed at once
-if the paths show that the new directory succeeds the old one:
+If you switch *--input* to a copy that lacks a file, the results of that file stay while the original directory has
+it, because another command line may use them. They stay for good if the copy is on another filesystem. They are
+removed at once only if the paths show that the copy succeeds the original:
 
-- The old one is in a snapshot of quorumfs, and the new one is the same directory in another snapshot or in the live tree.
-  A file that the live tree still has keeps its results.
-- The paths differ only in a later date, such as 2024-05-31 or 20240531T0200, or in the name below .snapshot, .snapshots
-  or .zfs/snapshot. The new directory must also have most of the old names.
-  Of those files, most must be unchanged, or most of the first 32 must have the same bytes.
+- The old input is in a snapshot of quorumfs, and the new one is the same directory in another snapshot or in the
+  live tree. A file that the live tree still has keeps its results.
+- The paths differ only in a later date, such as 2024-05-31 or 20240531T0200, or in the name
+  below .snapshot, .snapshots or .zfs/snapshot. Most files of the old directory must also be in the new one, and
+  most of those must be unchanged.
 
-Obsolete results are normally removed when the new ones are published. They are removed before any command runs
-in these cases:
-
-- An earlier run failed for lack of space.
-- A quota is exhausted.
-- The free space is less than twice the new inputs, or less than twice the obsolete results.
+Obsolete results are removed when the new ones are published, or before any command runs if space or a quota is short.
 
 With *--max-delete* _N_, a run removes at most _N_ result files. Of each input, it removes all results or none.
 As in *rsync*(1), it does its other work, and then exits with 1 if results had to stay. 0 removes nothing, and
 there is no default limit. *--dry-run* lists the results that would be removed. With *--json*, the plan event
 has their names in deletions, and the number that the limit keeps in deletions\_over\_limit.
 
-An output has no record of where its inputs were if it was written by release 0.7.0, or by a *plain job*, which
-is *mr each* without *--update*. The first update therefore takes the paths from the directory of the last
-successful job, which lists only the files that this job converted. *--delete* keeps the results of any other
-absent file. It also keeps those of a listed file whose input directory is empty or unchanged. It warns until
-you move those results out of the output.
-
-A plain job also does not record which input produced which result, so the first update of its output runs all
-files. *--delete* removes an old result in that run if it is named after a deleted input, and not also after an
-input that still has to be converted. It removes the other old results in a later run, once every input of the
-plain job has been converted again or deleted.
+If an output was written without *--update*, its first update runs all files. *--delete* then removes the old
+results that are named after a deleted input, and the others once every old input has been converted again or
+deleted. If it cannot tell that an absent input was deleted, it keeps the results, and warns until you move them out
+of the output.
 
 # HOSTS
 
@@ -467,8 +448,6 @@ that it could not. The job also warns while a launcher such as *sbatch* has left
 Workers may join and leave at any time. One that is given an address instead of a job needs all files at
 the coordinator's paths. One that loses its coordinator waits six times *--worker-timeout* for another.
 
-A warning names a blocked port within ten seconds.
-
 # PROGRAMS
 
 With *--pipe pairs*, commands exchange binary pairs, which unlike lines may contain TABs and newlines. A
@@ -484,43 +463,26 @@ shown if the task fails.
 Each task has a private TMPDIR. The directory of *--file* is first in PATH, and its copies are executable. A
 directory is copied whole under its last name, and symbolic links are followed.
 
+A command inherits the job's umask, limits and ignored signals, and with *--local* also its open descriptors. If the
+job has a terminal, the commands on that machine are part of the shell's job, as under *xargs -P*. They can prompt
+for a password, and *kill 0* reaches the whole job. After Ctrl-Z, workers on other machines behave as if they had
+lost their coordinator.
+
 ## Differences from a shell pipeline
 
-A job warns about an option that a later one overrides, and in these cases:
-
-- A command's output lacks a final newline, as binary data does, and gets one. Use *--output-format
-  raw*.
-- A line without a TAB reaches the reducer with a TAB after it, and that TAB ends an output line.
-  Use *--reduce sort*, or remove it in the reducer.
-- The reducer sort drops the TAB before an empty value. Use *--reduce identity --sort-values*.
-- The reducer sort orders each of several parts by itself. Use *--partition range*.
-- Different keys tie on a *--sort-key*, and are not ordered by a later one in the value.
-  Raise *--key-fields*.
-- A built-in program writes lines as *raw*, or binary records as *lines*. Use the
-  other *--output-format*.
-- The mapper grep puts FILE:OFFSET: before each line. Use *awk*(1) as the mapper.
-- After the mapper grep, or sort with a key, a command does not run as the combiner, and a shared object
-  gets encoded keys. Use *--app* and *--then*.
-- A built-in reducer does not finish the work of the combiner sum or distinct. Use *--reduce sum*, or
-  sort with *unique=1*.
+A job warns, and names the remedy, if its options would give another result than a pipeline. For example, a
+command's output gets a final newline unless the job has *--output-format raw*, a line without a TAB reaches the
+reducer with a TAB after it, and each part is sorted by itself unless the job has *--partition range*.
 
 # INPUT
 
 ## Files and splits
 
-Directories and patterns skip names that begin with . or \_ at every level, and the job's own results. A warning
-names what was skipped, except for the files of jobs and the dot files that a pattern does not match. The job's
-own results, which it meets if its output lies inside its input, are these:
+Directories and patterns skip names that begin with . or \_ at every level, with a warning. If the output lies
+inside the input, they also skip the job's own results, including those of its earlier runs. To read a directory
+that would be skipped, name it with *--input*.
 
-- Its output, and the directories *unfinished-*_JOB_ and *replaced-*_JOB_.
-- Any earlier output that the same programs made from the same input, if the new output lies in that input too.
-  A list for *--files-from* that names such an output causes a warning.
-- In an update, a new file that has the name and contents of one of its results.
-
-To read a directory that would be skipped, name it with *--input*.
-
-Within a directory, symbolic links are followed only to files; a link to a directory causes a warning. Each file
-is read once, even through links or two mounts. An empty input causes a warning.
+Within a directory, symbolic links are followed only to files. Each file is read once, even through links or two mounts.
 
 With *--input-format files*, each file is one record and one task, even if it is empty. A record in the
 format *pairs* is a u32 key length and a u32 value length (both little-endian), the key and the value.
@@ -530,9 +492,8 @@ A record belongs to the split that holds its first byte. Files that are compress
 conversion or contain pairs cannot be split, and *--task-records* refuses a compressed or converted file
 that needs several tasks.
 
-In a job with more than 48 files, up to 1,024 consecutive small files share a map task. The mapper still
-starts once for each file and sees that file's name. Each file counts as at least 4 KiB of the split
-size, so a smaller *--split-size* gives more tasks.
+In a job with many files, small ones share a map task. The mapper still starts once for each file and sees that
+file's name. A smaller *--split-size* gives more tasks.
 
 ## Selecting files
 
@@ -558,10 +519,9 @@ directory, or else by its whole path.
 - A byte order mark is removed, and selects UTF-8, UTF-16 or UTF-32. One on a later line is kept, with a
   warning.
 - *--encoding* converts files without a byte order mark from any encoding in *iconv --list*. A byte
-  sequence that cannot be converted fails the job. A file that is valid UTF-8 and not just ASCII causes a warning,
-  unless *--encoding utf-8,*_NAME_ leaves it as it is. It is one task in either case.
+  sequence that cannot be converted fails the job. Converting a file that is valid UTF-8 and not just ASCII causes a warning.
 - Invalid UTF-8 passes through with a warning that names the file.
-- *--raw-input* turns all of this off, so only LF ends a line.
+- With *--raw-input*, only LF ends a line.
 
 Pairs and fixed-size records are never converted. Whole files are converted only for wc, ii and grep, or
 with *--encoding*. Offsets refer to the file itself, or to the decoded text if it was compressed or in
@@ -583,8 +543,7 @@ only if the file's name ends in one of these:
 
 ## CSV and headers
 
-CSV is never split inside a quoted field. To find the boundaries, the coordinator reads each large file
-once while planning. The default separator is a comma. Commands receive records with their quotes, while
+CSV is never split inside a quoted field. The default separator is a comma. Commands receive records with their quotes, while
 sort and identity remove the quotes from the fields that they use. Every byte inside quotes is kept,
 including CR. An unclosed quote, or text after a closing one, fails the job with its file and line. The
 mapper identity joins several *--key-fields* with TABs.
@@ -637,14 +596,12 @@ and either that line has more filled cells or the first starts with #. A job the
 *--field-separator*, if it is a join or a summary, or uses count, min, max, mean, *--where*, *--missing* or *--limit*.
 Any other job warns.
 
-A job with *--header* that names no column obeys a *sep=* line too. It skips a title or comments in the first 16 KiB, with a
-warning, if the line below them looks like a header. That line must have at least two filled cells, more than the title, and
-no number or date. It must also precede a row with a number or date, or follow a blank line or a comment below at most
-one title cell a line. For other files with a title, name a column.
+A job with *--header* that names no column obeys a *sep=* line too. It skips a title or comments in the first 16
+KiB, with a warning, only if the line below them clearly is a header. For other files with a title, name a column.
 
-A job that names columns also warns if a row repeats the header, or if the last row of a file starts with a word such as
-Total. With a summary, sum, count, min, max or mean, it warns if two of the first 1,000 keys of a part differ only in letter case,
-Unicode form, outer spaces or a final period.
+A repeated header and a row of totals count like any other row, and keys that differ only in their spelling, such as
+Oslo and OSLO, stay apart. A job that names columns warns of these, but compares only the first 1,000 keys of each
+part.
 
 ## Numbers
 
@@ -665,21 +622,10 @@ The last two rules need every split, so such a job fails only after its tasks ha
 
 A currency or percent sign is dropped if every number of the column has it, so 5% is read as 5. Otherwise a cell with a
 sign is not a number. If files differ in the sign of one column, a sort or filter warns, and other jobs fail.
-To check a sign, or a separator at the
-end of each row, each worker reads that file once more.
 
-A join and CSV output replace semicolons, and warn if they copy a number such as 1.234. In a chain, that number stays
-ambiguous after a job that found semicolons, joined tables with them, or had *--decimal-mark ,*. It also does after a job with
-*--where* or *--limit* whose input has both 1.234 and 2,5 in one column. This lasts until a
-summary or a reducer such as sum has written plain numbers; a summary warns of such a number in a key.
-If stock.csv has the row Bonn;1.200, the second job here fails
-without its last option:
-
-```
-quorumfs mr run --app join --input stock.csv --with towns.csv \\
-    --on town --input-format csv --header --output out \\
-    --then --app summary --header --compute sum:units --decimal-mark ,
-```
+A later job of a chain can also fail on a number such as 1.200, if an earlier job has copied it from a table with
+semicolons or decimal commas. Give *--decimal-mark* to the job that fails. A join, CSV output and the key of a
+summary cause a warning when they copy such a number.
 
 ## CSV output
 
@@ -695,33 +641,17 @@ exempts all cells. In a chain, only the last job adds apostrophes, and a job aft
 
 ## The search for bad records
 
-Values that sum cannot read, and records that a shared object without state refuses, are usually found directly.
-Other bad records need a search. *--stateful* forces it for commands and shared objects.
+*--skip-bad* finds a bad record by running the mapper on parts of its split, which takes about ten runs for each
+record. A mapper may need earlier records to accept later ones, so a sample of the records found is checked again
+from the start of the split. If such a check fails, or with *--stateful*, all are checked, which takes quadratic
+time. A failure that does not repeat skips nothing. A program may remember what it has read, so its output comes
+from a run without the bad records.
 
-The search of *--skip-bad* continues after each bad record, so its cost is linear. A mapper may need earlier
-records to accept later ones, so some of the records found are checked again by a run from the start of the
-split. These are a task's first 16, the first with each new kind of error, and a sample of the rest. If a check
-fails, or with *--stateful*, all are checked, which takes quadratic time. A failure that does not repeat skips
-nothing.
-
-A command or shared object can fail because its host is broken. A record is therefore skipped once it has failed
-on two hosts that have both produced pairs in this job. Without two such hosts, every host tries the task. With
-several *--hosts* or a *--launcher*, such a task waits for further hosts during the first ten seconds of the
-job.
+A program can fail because its host is broken. A record is therefore skipped once it has failed on two hosts that
+have both produced pairs in this job. Without two such hosts, every host tries the task.
 
 *skipped\_records* counts the skipped records, and \_skipped in the output lists the file, offset, length and
 reason, up to 1 MiB for each task.
-
-The cost of the search depends on the mapper:
-
-- Most mappers run about ten times for each bad record.
-- One that prints one pair for each record, and exits on a bad one, runs three times for each.
-- A command that reads whole files runs twice for each bad file.
-- *identity* needs one pass over the input. So do *cut* and *cat* after a short check, even with a plain *sort*.
-- Two passes usually suffice for other commands that leave bad values to *sum*, and for shared objects without
-  state or an *end* function.
-
-A program may remember what it has read, so its output comes from a run without the bad records.
 
 # ORDER AND PATTERNS
 
@@ -766,8 +696,7 @@ carry a stage and each job ends with stage\_done. *--dry-run* gives a plan event
 counts excluded\_files, and for an update unchanged\_files and deleted\_inputs. If another coordinator takes
 over the job, the old one exits with 1.
 
-Warnings of one kind share a line, which appears after five seconds; later ones follow when the job
-ends. Errors that retries overcome appear only with *--json*; the last line names their hosts.
+Errors that retries overcome appear only with *--json*; the last line names their hosts.
 
 ## The account of rows
 
@@ -795,8 +724,7 @@ table\_cells\_altered
 	(read without a sign) and table\_cells\_formula (given an apostrophe). They include the cells of *--with*,
 	and those that *--where* tests, even in a row that it drops.
 
-In a chain, the counters of earlier jobs have a prefix, as in job1\_table\_rows\_read. A resumed job has no account if it
-keeps a task that release 0.8.0 or earlier has finished.
+In a chain, the counters of earlier jobs have a prefix, as in job1\_table\_rows\_read.
 
 # FAILURES
 
@@ -804,18 +732,14 @@ A resumed job keeps its finished reduce tasks. Finished map outputs stay in *--w
 minutes, after which the next job there removes them.
 If two running jobs have the same output, only the first to finish succeeds.
 
-A new job removes the stopped runs of its output that cannot be resumed, because an input has changed or was
-deleted. It removes the others if space is short: if one of them failed for lack of space, if a quota is
-exhausted, or if less is free than twice what they hold. Of *mr each*, it keeps the files that it can use. A run
-on another machine counts as stopped once it has failed, or has been silent for six hours.
+Of the stopped runs with the same output, the one that has finished the most tasks is kept until a job succeeds. A
+new job removes it earlier if its input has changed, or if space or a quota is short, but *mr each* keeps the files
+that it can use. A run on another machine counts as stopped once it has failed, or has been silent for six hours.
 
 After a success, only that job's directory remains, with its logs and counters but no results. *mr status* and
 *--resume* read it, and the next job removes it.
 
 With *mr run --resume*, a changed mapper or combiner reruns all tasks, and a changed reducer the reduce tasks.
-
-A dead worker is replaced, and only its unfinished task is repeated. Lost or corrupt map output is produced
-again.
 
 A task is stuck after *--task-timeout* without reading, writing (also to stderr) or counting. Suspended
 time does not count. A task is slow if it takes three times as long as its peers for its size, and at
@@ -875,11 +799,9 @@ mapreduce.task.timeout (milliseconds), mapreduce.map.maxattempts
 
 # LAB MODE
 
-*quorumfs mr lab* follows lab 1 of MIT 6.824; its *--help* lists the commands and files. The
-intermediate files are streams of JSON objects with *Key* and *Value*, and the result is sorted. Each
-call between master and worker is one connection, and a failed call moves its task to another worker. At
-the end, the master waits for every worker's task count; Ctrl-C ends the wait. *clean* deletes the job's
-files and its inputs, and fails if one is missing.
+*quorumfs mr lab --help* lists the commands and files. The intermediate files are streams of JSON objects with *Key*
+and *Value*. Each call between master and worker is one connection, and a failed call moves its task to another
+worker.
 
 # ENVIRONMENT
 
@@ -900,10 +822,8 @@ my.top-n, my\_top\_n
 mapreduce\_job\_{id,maps,reduces}, mapreduce\_task\_{id,attempt\_id,partition,ismap}, mapreduce\_map\_input\_{file,start,length}
 	As in Hadoop. Its older names, such as map\_input\_file, are set too.
 
-On a host with another mount point, a command may report on stderr that it cannot open MR\_INPUT\_FILE.
-It then runs again with that host's path in the variable, and the job warns; with *--attempts 1* the job
-fails. A shared object always gets a path that it can open, and causes a warning if it emits one that
-differs from the coordinator's.
+Commands should open MR\_INPUT\_PATH. One that fails to open MR\_INPUT\_FILE runs again with this host's path in
+that variable, unless the job has *--attempts 1*. A shared object always gets a path that it can open.
 
 Programs also get the environment of the coordinator, which is *mr run* or the latest *--resume*.
 A worker keeps only the variables that describe
@@ -939,6 +859,13 @@ the command computes and binaries found through PATH are not compared. Programs 
 directories may differ between hosts.
 
 # TLS
+
+A job that uses the network takes the first of these that applies:
+
+. The identity from *--identity* or QUORUMFS\_IDENTITY.
+. The identity of the output's mount, if the user can read it, as root can after *init* or *join*.
+. A key that the job makes for itself. It does so for *--hosts*, and for *--launcher* on a cluster made by *init*.
+. Plain TCP. The job warns, because anyone who can reach the port can join.
 
 A key that is made for a job travels through ssh. With *--launcher* or *--listen*, it is also in the
 job's directory while the job runs, where only the job's user can read it; mr worker JOB finds it there.

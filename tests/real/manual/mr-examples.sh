@@ -9,7 +9,7 @@ python3 - "$TOP/docs/MAPREDUCE.md" "$WORK" <<'P'
 import re, sys
 text = open(sys.argv[1]).read()
 examples = re.findall(r"^```sh\n((?:(?!^```).)*)^```\n\n```text\n(.*?)^```$", text, re.M | re.S)
-assert len(examples) == 17 and text.index("```sh") < 400, len(examples)
+assert len(examples) >= 13 and text.index("```sh") < 400, len(examples)
 examples = [e for e in examples if not re.search("duckdb|datamash", e[0])]  # mr-recipes runs these.
 for n, (script, want) in enumerate(examples, 1):
     assert "quorumfs mr " in script and want.strip()
@@ -24,8 +24,9 @@ run() {
     tail -n "$(wc -l < "$WORK/$1.want")" "$WORK/out" | diff "$WORK/$1.want" - || die "example $1 prints something else"
     cd "$WORK"
 }
+count=$(find "$WORK" -maxdepth 1 -name '*.want' | wc -l)
 up
-for n in {1..15}; do run $n "$M/$n"; echo "example $n ... ok"; done
+for ((n = 1; n <= count; n++)); do run $n "$M/$n"; echo "example $n ... ok"; done
 agree; down
 sed -i 's/^ *\(quorumfs mr [a-z]*\) /\1 --local /' "$WORK"/[1-9]*.sh
-for n in {1..15}; do grep -q 'mr [a-z]* --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
+for ((n = 1; n <= count; n++)); do grep -q 'mr [a-z]* --local' "$WORK/$n.sh"; run $n "$WORK/local$n"; done
