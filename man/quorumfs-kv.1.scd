@@ -52,7 +52,6 @@ literal leading @. Put "--" before a value that starts with a hyphen.
 	after *--grace*.
 
 	If _COMMAND_ keeps changing a watched key, the watch warns and pauses for up to 30 seconds between such runs.
-	Any other change ends a pause.
 
 *kv txn* [_FILE_] [*--replace*] [*--encoding* _NAME_]
 	Run a transaction from _FILE_ or standard input. The script is UTF-8 unless a byte order mark or
@@ -91,14 +90,10 @@ A watcher that reads nothing for 30 s is disconnected, and then resumes where it
 
 # HTTP GATEWAY
 
-*kv serve* answers Consul's routes for keys, transactions and sessions, including blocking queries. The key
-_web/port_ is the file _VOLUME_/web/port. The gateway stores no keys itself, so run one on each machine that
-needs it. The unit *quorumfs-kv.service* serves /services. All nodes need release 0.8.0.
-
-A missing volume is created with mode 0700, which needs an identity with the role admin. Once the gateway
-serves, it prints *CONSUL_HTTP_ADDR* and *CONSUL_HTTP_TOKEN_FILE* as shell assignments. Every request needs the
-token, as the header X-Consul-Token, as a Bearer token or as the parameter _token_. With a read-only identity,
-the gateway answers writes with status 403 and ends no expired session. SIGHUP reloads the identity.
+HTTP-API.md describes the routes, sessions and limits of *kv serve*. Creating a missing volume needs the role admin.
+A request gives the token as the header X-Consul-Token, as a Bearer token or as the parameter _token_. With a
+read-only identity, the gateway answers writes with status 403 and ends no expired session. SIGHUP reloads the
+identity.
 
 A gateway that starts on /services creates the empty file kv-services.served in the cluster's directory, if it
 can write there. If that file exists but the volume is missing, the gateway does not start, because programs
@@ -119,49 +114,7 @@ would find none of their earlier keys. Restore or create the volume, or delete t
 *--node-name* _NAME_
 	The name of this machine in sessions. Gateways renew the sessions without a TTL that have their name, so no
 	two machines may be given the same one. The default is the host name, and /etc/machine-id then tells machines
-	of one name apart. Those sessions end about a minute after the machine's last gateway has stopped, even if a
-	reboot brings it back sooner.
-
-If the cluster has not answered for 5 seconds, all requests fail with status 500 and "No cluster leader". A
-session ends no sooner than twice its TTL after its last renewal, and stopping a gateway does not end it.
-
-[[ *Limit*
-:[ *Value*
-:[ *Status beyond it*
-|  Key
-:  3,072 bytes
-:  400
-|  Request, including its keys
-:  4 MiB
-:  413
-|  Steps of a transaction
-:  128
-:  413
-|  Results of a transaction
-:  4 MiB, or 64 KiB if it writes
-:  413
-|  Keys that a transaction deletes
-:  4,096
-:  413
-|  Listing
-:  64 MiB
-:  413
-|  TTL
-:  10s to 24h
-:  400
-|  Sessions; locks of a session
-:  4,096; 1,024
-:  429
-|  Connections that have sent the token
-:  4,096
-:  429
-|  All bodies above 4 KiB together
-:  128 MiB
-:  429
-
-A blocking query waits for 5 minutes by default, and for 10 at most. A blocking query on sessions returns after
-a second. An idle connection is closed after 15 minutes, or after 30 seconds if it has never sent the token.
-When connections run short, a new one replaces the oldest that has not sent the token.
+	of one name apart.
 
 # OPTIONS
 
