@@ -117,9 +117,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	Bypass the kernel's caches on every kernel. Before Linux 6.6, this disables shared mappings.
 
 *pagecache*
-	Serve read-only descriptors from the kernel's page cache, which makes small reads much faster. A write that
-	has returned stays visible, but a read that overlaps a write can see a part of it, as on ext4. Files in
-	snapshots need no option. This excludes *strict* and *cache*=0.
+	Serve read-only descriptors from the kernel's page cache. Small reads are then much faster, but not atomic; see
+	CACHING.md. Files in snapshots need no option. This excludes *strict* and *cache*=0.
 
 *writeback*
 	Complete changes locally and send them to the cluster in order. They are durable only after *fsync*(2). See
@@ -151,25 +150,14 @@ The limit of *cache* includes the mount's table of inodes, but not a few MiB of 
 take half, at about 500 bytes per file. File data is freed after 30 s without reads or writes, and an inode's
 metadata after 5 minutes without use.
 
-Data that was read only once is evicted first. The first sequential pass over a file of more than 32 MiB
-takes only memory that is free or holds an earlier such pass, and at most three quarters of the cache.
-If a file or tree does not fit, its start stays for the next pass.
+Data that was read only once is evicted first. The first pass over a large file takes at most three quarters of the
+cache. If a file or tree does not fit, its start stays for the next pass.
 
-When a program such as *ls -l*, *du*, *rsync* or *git status* works through a directory or a tree, the
-mount leases up to 4,096 entries ahead of it. With write-back it does the same for *rm -r*,
-*chmod -R* and *cp -al*. These requests skip what another mount is writing, and recall nothing.
+The mount reads ahead of forward, backward and strided readers. It also leases entries ahead of a program that works
+through a tree, such as *du* or *git status*, and with write-back *rm -r*.
 
-A directory of more than 1,024 entries is fetched in pages as they are needed. After another client has
-changed it, only the pages that differ are sent again.
-
-A mount repeats a read at the leader if the node of *readfrom* lags, has had no leader for 3 s, or sends
-nothing for 1 s. A node that hangs is then avoided for 1 to 32 s. A commit needs only a majority, so one node
-can lag for a few seconds after large writes. Its machine reads from other nodes until it has caught up.
-
-For a leased file, the mount reads ahead of up to 64 forward or backward readers, or half as many
-strided ones. Such reads wait for uncommitted writes only if they overlap them. Without a lease, as for a
-file that another mount changes without pause, each read asks the leader
-first. The leader then sends up to 4 KiB itself, or 64 KiB if the machine has no node.
+A mount repeats a read at the leader if the node of *readfrom* lags or hangs. A commit needs only a majority, so one
+node can lag for a few seconds after large writes.
 
 # WRITE-BACK
 
@@ -180,22 +168,15 @@ about a second even on a slow link.
 A single write that exceeds the limit is synchronous. Readers on other mounts do not wait for it, and
 conflicting changes wait up to 3 s.
 
-Over TCP, writes of 64 KiB or more have a further rule. The mount accepts only as many of them ahead of their
-commit as it needs to keep the links busy. In return, they may stay uncommitted for the usual duration of a
-commit plus the 100 ms before new changes wait.
-
-Consecutive writes to adjacent bytes of one file are merged into writes of up to 1 MiB, which saves memory on
-the nodes. At the end of a file, a merge also spans holes without a whole block of 4 KiB. Any other change on
-the mount ends a merge. The mount collects changes for 10 ms, or for about 50 ms while a large write grows.
+Consecutive writes to adjacent bytes of one file are merged into writes of up to 1 MiB, which saves memory on the nodes.
 
 # RESCUED CHANGES
 
-An interrupted write-back mount saves the changes that it cannot apply in lost+found/_HOST_-_TIME_.
-A rescued file has its latest name, its owner, its mtime, its new *user.* attributes and mode 600. It
-holds only the uncommitted bytes, at their offsets; the rest of an older file is a hole. New directories
-and symbolic links are saved too, but files that a program has removed are not. A directory there has
-mode 700 if one user owns all that is in it, and otherwise 711. If *lost+found* cannot be written, the
-mount keeps the data and tries again, and *quorumfs status* shows the warning *pages-kept*.
+A file that an interrupted write-back mount saves in lost+found has its latest name, its owner, its mtime, its new
+*user.* attributes and mode 600. New directories and symbolic links are saved too, but files that a program has
+removed are not. A directory there has mode 700 if one user owns all that is in it, and otherwise 711. If
+*lost+found* cannot be written, the mount keeps the data and tries again, and *quorumfs status* shows the warning
+*pages-kept*.
 
 After a rescue:
 
@@ -210,14 +191,10 @@ After a rescue:
 
 # CHANGE EVENTS
 
-With *inotify*, the event for a new name is postponed while the name is in use. The kernel reports a new name
-only after dropping its entry, which would show an open file or working directory as deleted and detach mounts.
-The two events of a rename wait together. If one of the names changes again first, the rename is reported as
-DELETE and CREATE, with CLOSE\_WRITE for a file.
-
-FUSE does not report working directories, mounts or O\_PATH descriptors, so the mount looks for them in
-/proc. It finds such
-descriptors only for the last 64 threads that used it.
+With *inotify*, the event for a new name is postponed while the name is in use. The kernel reports a new name only
+after dropping its entry, which would show an open file or working directory as deleted and detach mounts. If a name
+of a postponed rename changes again first, the rename is reported as DELETE and CREATE, with CLOSE\_WRITE for a
+file. The mount finds O\_PATH descriptors only for the last 64 threads that used it.
 
 A write-back mount keeps its lease on a directory while its changes there are reported. It loses the
 lease when a program reads that directory, as a recursive watcher does, and its next changes there are
@@ -225,10 +202,8 @@ synchronous.
 
 # CRASHES AND UPGRADES
 
-Each mount has an idle child process, *qfs-guard*, which starts a new mount process a quarter of a
-second after a crash, or after 0.6 s if the kernel has cached the absent names of a search path. New
-calls wait until that process has reached the cluster. After ten restarts within a minute, the next
-crash is logged and leaves a dead mount, on which calls fail with ENOTCONN.
+Each mount has an idle child process, *qfs-guard*, which starts a new mount process within a second of a crash.
+After ten restarts within a minute, the next crash leaves a dead mount, on which calls fail with ENOTCONN.
 
 Calls that were in flight, including waits for a lock, fail with ECONNABORTED, and a page fault raises SIGBUS.
 An interrupted change takes effect at most once, and before any later call.
@@ -251,10 +226,9 @@ A mount is not restarted if it was started with *-f* or *-o norestart*, or after
 Mounting again at the same path replaces a dead mount. It also replaces a mount whose process has been
 restarted, which is then detached and goes on serving the files that are open.
 
-For *--upgrade*, the mount tests the new program and commits its changes while it serves as usual.
-Programs pause only while the calls in flight end and the new program starts, with an empty cache. If
-those calls need more than a second, the mount resumes and tries again. No call fails, and locks, their
-waiters, directory listings, refused pages of mappings and the process id stay as they are.
+For *--upgrade*, programs pause only while the calls in flight end and the new program starts, with an empty cache.
+No call fails, and locks, their waiters, directory listings, refused pages of mappings and the process id stay as
+they are.
 
 If the new program fails its test, or the mount cannot become idle within 20 seconds, as without a
 quorum, the old process continues. The command then prints the reason and exits with 1.
@@ -267,8 +241,6 @@ with a correct clock has led for five minutes.
 A write-back mount estimates the leader's time. Unless the clocks agree, its changes and concurrent ones
 of other mounts can therefore get times in the wrong order. The error is at most a round trip plus
 0.2 ms, plus any jump or change of the leader's clock since the mount's last reply.
-
-The space of a very fragmented file is freed in the background.
 
 *st\_blocks* is the number of bytes written or reserved, rounded up to 512. A mount that has cached the
 file keeps its old count after defragmentation, until the file changes or leaves its cache.
@@ -284,10 +256,9 @@ Before Linux 6.18, a mount can drop the kernel's entry for a removed file only b
 a program opens under that name at the same moment works, but /proc shows it as deleted. Later kernels
 need this step only for a file that stays in use.
 
-A write or *chown* that clears the set-id bits has one exception. A set-group-id bit without group execute
-permission is kept if the caller is in the file's group or has CAP\_FSETID. To decide this, the mount reads the
-caller's capabilities and groups from /proc. It uses only the user id and primary group if the process is not
-visible there, or if another mount has set the bits since this one last examined the file.
+A write or *chown* keeps a set-group-id bit without group execute permission if the caller is in the file's group or
+has CAP\_FSETID. The mount considers only the user id and primary group if it cannot see the caller in /proc, or if
+another mount has just set the bit.
 
 Clearing the bits can undo a simultaneous *chmod* on another mount, because the kernel sets a mode that
 it has just read. This affects *chown*, *truncate*, *fallocate*, *copy\_file\_range* and writes through
@@ -302,9 +273,6 @@ makes a write-back mount commit its changes.
 A write-back mount can still be sending changes after *umount*(8) returns. If that takes more than
 2 seconds, it logs their paths. SIGUSR2 makes it stop waiting: it logs every path that it could not
 commit, and exits with status 1 if there was one.
-
-If the cluster has refused pages of a mapping, the process stays after *umount*(8) until it has written
-them, and releases its pid file. After SIGTERM or SIGINT it tries only once more, and logs what it has lost.
 
 At shutdown, quorumfs-mounts.service waits for the mount processes of root before the node and the
 network stop. It sends SIGUSR2 after 275 seconds. Stopping that unit unmounts their filesystems.

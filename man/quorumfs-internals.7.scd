@@ -6,8 +6,7 @@ quorumfs-internals - storage rules and resource limits of quorumfs
 
 # DESCRIPTION
 
-This page describes how nodes use their disks, links and memory, and has the rules for cases that users rarely
-meet.
+This page describes how nodes use their disks and memory, and has the rules for cases that users rarely meet.
 
 # STORAGE
 
@@ -26,14 +25,6 @@ and three log segments (48 MiB by default).
 
 ## Full disks
 
-A node allocates the files for its next log segments and checkpoints in advance, and reuses them while its
-disk is full. "What works during a shortage" in TROUBLESHOOTING.md lists the effects. Once the metadata has
-filled those files, the rules for 112.5 % of the memory budget also apply.
-
-A voter that is full while the others still accept writes stores the changes without their file data, so it
-can stand in for a voter that fails. That ends if it outgrows those files, as when the metadata keeps growing.
-*status* then says that it cannot store new entries.
-
 When a member's disk is full, the cluster decides whether its own data or another program is the cause. In four
 cases it blames another program. The member then counts as faulty, and writes continue without it:
 
@@ -51,19 +42,14 @@ a filesystem has no inodes counts as taken.
 If the members are too small for a repair, it stops early enough to leave a sixteenth of their space for writes.
 If a member fetches nothing for 20 seconds, its share goes to other members.
 
-Deleted data shares log segments with live data, which compaction has to copy first. While less than a
-third of a disk is free, a node compacts segments that are up to 75 % live, and on a nearly full disk up
-to 93 %. *df* shows the space as it returns, and writes that need it wait for compaction.
+Deleted data shares log segments with live data, which *compaction* has to copy first. A node compacts segments that
+are less than half live, so a disk holds up to about twice the live data. On a nearly full disk, it compacts those
+that are up to 93 % live. Writes that need the space wait for it.
 
-A copy-on-write filesystem needs free space even to overwrite a file. On btrfs, ZFS and bcachefs, a node
-therefore keeps up to 32 MiB in .reserve-\* files, which it deletes as writes fail and recreates later.
-Only btrfs is tested. There, new segments, the files for checkpoints and *meta* also get the attribute C,
-so btrfs neither copies, compresses nor checksums them.
-
-These precautions fail if the data directory is in a filesystem snapshot, if btrfs has no metadata
-space, or if another program keeps taking all free space. The node then logs *waiting until space is
-freed* and retries. If a majority is in that state, changes, elections, new mounts and reads that need a
-new inode lease block. The current leader still serves key/value reads.
+A copy-on-write filesystem needs free space even to overwrite a file. On btrfs, ZFS and bcachefs, a node therefore
+keeps up to 32 MiB in .reserve-\* files, which it deletes as writes fail. Only btrfs is tested. There, the node's
+files also get the attribute C, so btrfs neither copies, compresses nor checksums them. If btrfs has no metadata
+space, or another program keeps taking all free space, the node logs *waiting until space is freed*.
 
 ## The reserve for keys
 
@@ -84,16 +70,16 @@ finds ordinary space empties the reserve.
 Locking or releasing an existing key takes nothing from the reserve. A new session or lock needs ordinary space once
 the volume has 1,024 of either.
 
-Requests of the first row also fail while mounts hold 256 deleted files of the volume, and while the metadata cannot
-grow at all. If other programs have filled the disks, values above 256 bytes share the spare segments of the log.
-The first row then stores no such values. The second stores them while they leave two and a half segments unused.
-File data that was in flight when the disks filled can have taken that space.
+Ordinary puts cannot use the reserve while mounts hold 256 deleted files of the volume, or while the metadata cannot
+grow at all. If other programs have filled the disks, an ordinary put of more than 256 bytes fails. A transaction
+that takes or checks a lock can store such a value only while the log has spare space. If it fails too, free space
+on those disks.
 
 ## Faulty disks
 
-A bad sector costs only the 4 KiB block that contains it, and only if no other member has that data. A
-failed disk keeps serving everything else while its data moves away. If a disk completes no read for
-three seconds, the node reads from the other members.
+A bad sector costs data only if no other member has it. It then costs the 4 KiB page that contains it, or with
+compression every block of 16 KiB that has bytes on that page. A failed disk keeps serving everything else while its
+data moves away.
 
 If a node's other data disks cannot take the data of a faulty one, it uses *--data*, but leaves half of that
 filesystem free. Reads of data that only the faulty disk has wait, or fail with EIO if this node serves them,
@@ -102,14 +88,9 @@ and the member cannot be removed without *--force*.
 An idle data disk gets no requests, so it can spin down. A disk that dies meanwhile is noticed at its next use
 or scrub.
 
-A node lists the lost ranges that it has found in its log and in *status*. It retries them once a
-minute, and drops those that are readable again or were overwritten.
-
 ## Rebuilding a node
 
-An empty node first receives the metadata, and then fetches the file data from all members, more slowly while
-clients are active. After a restart or a leader change it fetches only the rest. A node that was down for long
-does the same, but votes meanwhile.
+An empty node receives the metadata and then the file data. After a restart or a leader change, it fetches only the rest.
 
 A rebuild needs a quorum without the empty node, with two exceptions. In a cluster of four, two other
 voters are enough if one of them has remained the leader since before the loss. The same holds for the
@@ -123,69 +104,52 @@ seconds.
 
 ## Defragmentation
 
-The leader rewrites ranges of up to 512 KiB that have at least 8 pieces of less than 32 KiB on average.
-Contents, *SEEK\_HOLE*, times, versions, watches and caches are not affected. This happens 5 to 10 s after the
-last write of more than 32 bytes, at up to 50 MiB/s, and for about a tenth of the time while clients are
-active. A new leader checks every file.
+The leader rewrites ranges that consist of many small pieces, a few seconds after their last write and at up to 50
+MiB/s. Contents, *SEEK\_HOLE*, times, versions, watches and caches are not affected.
 
-While another program keeps a member's disk full, older data is not rewritten, because that member would lose its copy.
-A member that is off counts as full if it was so before, or if the leader has not heard from it since the leader started.
+Rewriting pauses during a backup and while space is short. It skips data that a snapshot has, because the snapshot
+would retain a second copy. It also skips older data while another program keeps a member's disk full, because that
+member would lose its copy. Files that share data each get their own copy, but only if *df* shows more space
+available than used.
 
-Rewriting pauses during a backup, and while less than 8 log segments (128 MiB) are free. It skips data
-that a snapshot has, because the snapshot would retain a second copy. Files that share data through
-*copy\_file\_range* each get their own copy, but only if *df* shows more space available than used.
-
-Programs such as *rsync -S* leave tiny holes, each of which splits an extent. The leader therefore fills a hole
-or reservation with zeros if it contains no aligned block of 4 KiB. The zeros then count in *du* and in quotas,
-as on a local filesystem, but they never exceed a quota. If the zeros are more than 1/64 of a range, the leader
-fills it only while a third of the disks and of each quota is free.
-
-With a snapshot schedule, ranges with such holes are rewritten even if snapshots have them, and their memory returns when those
-snapshots expire. This needs a third of the disks and a quarter of the memory budget to be free, and it skips files that are
-subject to a *--retained* limit.
+Programs such as *rsync -S* leave tiny holes, each of which splits an extent. The leader therefore fills a hole or
+reservation with zeros if it contains no aligned block of 4 KiB. The zeros count in *du* and in quotas, but never
+exceed a quota. With a snapshot schedule and ample space and memory, such ranges are rewritten even if snapshots
+have them, unless a *--retained* limit applies.
 
 In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
 
-# HARD LINKS
-
-A quota charges a file's first name to the file's owner, and each further name to the owner of its directory.
-The cluster does not know which name was the first in three cases: after that name has been deleted, for files
-that are older than the first count of quotas, and on a standby. It then treats a name in a directory of the
-file's owner as the first, or else one in the oldest directory.
-
-*undelete* restores a hard link as a link only if it finds another name of the file. It searches up to two
-million entries around the path. An ordinary user's *undelete* also reads both versions to compare them. It
-finds a name that has been renamed only below the directory that held all of the file's names.
-
 # KEPT PAGES
 
-A mount keeps the pages of a mapping that the cluster has refused, and sends them again later. It marks their file in
-the cluster, which then refuses other clients the file's data. The mark ends with the mount's session.
-A mount that returns later sets it again if the file still has the same version, and otherwise logs the pages as lost.
+"Mappings when space runs out" in SEMANTICS.md has the rule for pages that the cluster refuses. A mount also keeps a
+page whose write has timed out on a soft mount, or has failed because the session expired. After a timeout, other
+clients see the older contents, and their changes replace the kept bytes. If the leader no longer knows which bytes
+they wrote, the mount compares the contents. That doubles the memory for the pages, and misses a write that repeats
+a byte's old value.
 
-A file has no mark below format level 0.9.0, on a mount of 0.8.0, or if the write has only timed out. The pages must
-not undo a later write of another client, so the mount then asks the leader every second which bytes have been replaced.
+Other clients can list and rename a file with kept pages, and change its attributes. They see the block count of a
+file without holes, because *tar --sparse* ignores errors in a file that has some. The pages of SQLite's -shm file
+and of LMDB's lock file are dropped once no program uses them, so a closed database opens on another machine.
 
-The leader may not know, for example below format level 0.8.0, after it has loaded a checkpoint, or after 16,384
-further changes. The mount then compares the file with a copy of the bytes that lay under the kept pages. A byte
-that differs replaces the kept one. If another client has written the value that a byte already had, the
-comparison misses that write, and the kept byte wins. The copy doubles the memory that kept pages use.
+*snapshot create*, *backup*, *standby sync*
+	These copy the committed contents, and name the files in a warning. A later backup of that snapshot may not warn.
 
-# LINKS
+*undelete --replace*, *member ok-to-stop*
+	Both first have all mounts write back their dirty pages. A rollback then discards kept pages, and its undo snapshot
+	lacks them. *ok-to-stop* objects for the mount's machine, or for any member whose host name is unknown.
 
-Each member sends the state of its links to the others once a second, with a full-sized packet.
+*down*, *leave*, *service suspend*, *standby demote*
+	These refuse without *--force*. The first three check only this machine.
 
-A rate is measured by a probe of about a tenth of a second. Members probe when a link carries much data
-for the first time or is busy at a new throughput, and otherwise every two minutes under load. An idle
-cluster probes only the links that it has found slow.
+*umount*
+	It succeeds, because FUSE cannot refuse it. The process stays until it has written the pages.
 
-A link counts as slow after four slow probes. A probe does not count while other traffic fills the network
-interface at either end, and its time omits what the kernel attributes to a busy process. On a bridge, the
-interface is the port towards the peer, so the traffic of guests counts too. All rates above 150 MiB/s count as
-equal, so a link that delivers 50 MiB/s is never called slow.
+Kept pages are lost in the following cases. The log then names the file, and its open descriptors fail with EIO.
 
-After a retransmission, a member sends about 30 small packets per second and counts those that TCP has
-to repeat.
+- The mount process crashes or is terminated, as at shutdown.
+- The mount's session expires, which lets other clients use the committed contents, and one of them changes the file.
+- The mount loses its locks, because the pages could overwrite the work of the next lock holder.
+- A write-back mount loses earlier changes of the same file.
 
 # RESOURCE LIMITS
 
@@ -197,71 +161,20 @@ a third of its timeout.
 The HTTP server accepts 128 connections, at most 32 from one address, and closes a connection that is
 idle for 10 seconds.
 
-At the following limits, further work waits unless the entry says otherwise:
+Further work waits while a client has 8 MiB unsent or 1,024 unanswered changes, while a connection has 2,048 calls
+or 16 MiB, or while 32 MiB of entries are not applied yet. A mount has at most 512 background FUSE requests.
 
-Send queue of a connection
-	64 MiB; then Raft messages are dropped and resent, and a client is disconnected
+A node buffers up to 256 MiB of calls, 128 MiB of partial frames, 256 MiB of replies being assembled, and 512 MiB of
+unsent replies. It disconnects a client that reads nothing for 30 s, stalls within a frame for 10 s, or has 64 MiB
+queued.
 
-A client's queue
-	8 MiB unsent, 1,024 unanswered changes
-
-Calls on one connection
-	2,048 or 16 MiB; 128 while queries wait
-
-Calls on all connections
-	256 MiB, of which 128 MiB are changes
-
-Unsent output of one connection
-	4 MiB of replies, 64 KiB of events; the connection closes after 30 s without progress
-
-Unsent replies on all connections
-	256 MiB, or 512 MiB for clients that have read 16 MiB; replies of up to 64 KiB are exempt
-
-Replies being assembled
-	16 MiB per connection, 256 MiB in total and 16 MiB more for small queries
-
-Partly received client frames
-	64 KiB each, plus 128 MiB shared; a frame that then stalls for 10 s closes its connection
-
-Entries proposed but not applied
-	32 MiB or 1,024
-
-Unacknowledged entries per follower
-	8 MiB or 128 APPENDs of up to 1 MiB, and less on a slow link
-
-Relayed data
-	8 MiB in transit; a follower holds 32 MiB for 10 s, and gets the rest directly
-
-Messages waiting for a disk read
-	64 per peer; further ones are dropped and resent
-
-ReadIndex rounds
-	32
-
-Checkpoint data
-	4 MiB unwritten; 4 blocks, 64 ranges or 4 MiB in a transfer
-
-A mount's background FUSE requests
-	512
-
-A log entry takes about 1 MiB or 1,024 changes, or 16 transactions or renames, and a log batch takes
-4 MiB. A node caches 32 MiB of log and 256 open files. A mount remembers at least 16,384 directory
-offsets of listed names, and as many of paused listings.
-
-One loop iteration applies at most 8 MiB or 20 ms of entries and builds at most 2 MiB of large replies.
-It looks up 512 pieces per reply (up to 32,768 if the file is being replaced), 65,536 extents per hole
-search, and 8192 events per watch (65,536 in total). The remaining work continues in the next iteration.
-
-Segments that are less than half live are compacted once they hold 64 MiB of dead data, so a disk holds
-up to about twice the live data. It also holds 32 MiB of log before the checkpoint, 64 MiB (or up to
-eight times the checkpoint's size) after it, two to ten spare segments, and the space of two or three
-checkpoints.
+Besides file data, a disk holds 32 MiB of log before the checkpoint, 64 MiB (or up to eight times the checkpoint's
+size) after it, two to ten spare segments, and the space of two or three checkpoints.
 
 # MEMORY
 
-Memory grows with the contents: all metadata, 32 bytes per stored range, and 16 bytes per retained
-log entry. A node's resident size can rise for a while under a constant load, as the watch history fills
-to 16 MiB and freed heap is kept.
+Besides the metadata, a node needs 32 bytes per stored range and 16 bytes per retained log entry. Its resident size
+can rise for a while under a constant load, as it fills 32 MiB of cached log and 16 MiB of watch history.
 
 A node watches the RAM of its machine or container, the limits of its control groups (such as
 *MemoryMax=*), and *ulimit -d* and *-v*. It warns when less than a quarter of a limit is left, unless it

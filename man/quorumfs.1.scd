@@ -116,14 +116,13 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 	Vote, but keep file data only until the other members have it. A machine without data disks that replaces
 	a witness becomes one too.
 
-With *copies auto*, removing a storage member can lower the number of copies from three to two. The next storage
-machine that joins normally restores the third copy. However, a small machine would then reduce the cluster's
-space. If the data would not fit, or the free space would fall by more than 1 % of the cluster's size, *join*
-warns, and the cluster keeps two copies until you run *copies auto*. This exception applies only if three voters
-have remained and the new machine replaces no other.
+A machine whose disks are too small for its part of the data is refused, and the message names an amount that suffices.
 
-A machine whose disks are too small for its part of the data is refused before it becomes a member. The message
-names an amount of space that suffices. Add it and repeat the command, or run *leave* on that machine.
+With *copies auto*, removing a storage member can lower the number of copies from three to two. The next storage
+machine that joins restores the third copy. If three voters have remained and that copy would not fit,
+or would cost more than 1 % of
+the cluster's space, *join* warns instead, and the cluster keeps two copies until you run *copies auto*. A
+replacement is exempt from this check.
 
 ## token
 
@@ -135,8 +134,7 @@ names an amount of space that suffices. Add it and repeat the command, or run *l
 
 *token create --replace* _MEMBER_ [*--with-stores*]
 	Print a token whose node takes the place of a member. *join* then removes that member and revokes its machine.
-	If a dead member has the only copy of some data, *join* needs its data disks. *--with-stores* suppresses the
-	warning about that.
+	*--with-stores* suppresses the warning that *join* will need the data disks of a dead member.
 
 *token create --standby*
 	Print a token for *init --standby* or *standby follow* at another site. Unless the snapshot schedule already
@@ -163,11 +161,11 @@ Undoes *init* or *join*: it moves the node's data to the other members, unmounts
 revokes the machine, and deletes its identities and settings. The data directory and the data disks are kept.
 
 It changes nothing if the cluster would lose its majority, or if the data cannot move. On a clone, it leaves the
-original's membership alone. Without *--force*, it also refuses while a mount on this machine keeps refused pages.
+original's membership alone.
 
 *--force*
-	Leave even if the mount is in use, the cluster cannot be reached, this is its last node, or its data
-	cannot move. The command lists the files whose only copy is here.
+	Leave even if the mount is in use or keeps refused pages, the cluster cannot be reached, this is its last node, or
+	its data cannot move. The command lists the files whose only copy is here.
 
 *--dry-run*
 	Print the space and the failures survived, before and after, and change nothing.
@@ -247,9 +245,9 @@ Without *--force*, nothing is stopped while _DIR_/mnt keeps pages of a mapping t
 	After the wait, stop the nodes anyway. The processes of unmounted filesystems are killed, and changes
 	that they have not stored are lost.
 
-The exit code is 1 if a mount has ended with a loss that no *fsync*(2) reported. *down* finds the mounts in
-_DIR_/mounts, so it cannot ask a mount to commit if that mount has logged that it could not register there. If a
-write-back mount stays mounted, its later changes wait in memory for the next *up*.
+The exit code is 1 if a mount has ended with a loss that no *fsync*(2) reported. *down* finds only the mounts that
+could register in _DIR_/mounts. If a write-back mount stays mounted, its later changes wait in memory for the next
+*up*.
 
 ## node
 
@@ -396,10 +394,8 @@ and after, and report their progress on standard error.
 ## copies
 
 *copies* [_N_ | *auto* | *all*] [*--json*]
-	Show or set how many members keep each byte of file data. COPIES.md explains *auto*. A higher number is refused
-	if the data would not fit, or if it needs space on an absent member whose size the leader does not know.
-	*all* is every member that is not a witness, and applies until something else is
-	set. A change needs the role admin, and lowering the number prints what the data will then survive.
+	Show or set how many members keep each byte of file data; see COPIES.md. A higher number is refused if the data
+	would not fit, or if it needs space on an absent member whose size the leader does not know.
 
 *--min* _N_
 	Refuse new data with ENOSPC rather than keep fewer than _N_ copies of it. At first it is 1.
@@ -423,8 +419,7 @@ each of its members also has *witness* and *disks*.
 	How many more members can lose their disks without a loss of data
 
 *size\_bytes*, *available\_bytes*
-	The capacity for file data, and the part that *df* shows as available. The size in *df* is only the
-	current files plus that part.
+	The capacity for file data, and the part that *df* shows as available
 
 *bytes\_by\_copies*
 	File data with 0, 1, 2 and so on reachable copies. Lost data has 0 until it is deleted or
@@ -447,9 +442,7 @@ each of its members also has *witness* and *disks*.
 ## compression
 
 *compression* [*on* | *off*] [*--json*]
-	Show or set whether new file data is compressed with lz4. At first it is off, and a change needs the role admin.
-	Existing files stay as they are. The command prints the bytes of the current files beside the bytes that one copy
-	of them takes. It names connected clients and standbys that are too old to compress. See COMPRESSION.md.
+	Show or set whether new file data is compressed; see COMPRESSION.md. A change needs the role admin.
 
 The JSON object has the fields *enabled*, *bytes*, *stored\_bytes*, *old\_clients* and *old\_standbys*.
 
@@ -482,9 +475,8 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 
 *member ok-to-stop* _MEMBER_... [*--wait* _TIME_] [*--json*]
 	Exit with 0 if every file stays readable and writes continue while these members are stopped. Otherwise, also
-	without a quorum, print the reason and exit with 1. With *--wait*, keep checking for this long. The command
-	does not keep other members from being stopped, so name all members that are to be down together.
-	It also objects while a mount on one of their machines keeps refused pages of a mapping.
+	without a quorum, print the reason and exit with 1. With *--wait*, keep checking for this long. Name all members
+	that are to be down together.
 
 *--dry-run*
 	Only preview *remove* or *replace*, as for *leave*.
@@ -493,17 +485,10 @@ Here and in *transfer*, *scrub* and *token*, a member's host name can stand for 
 	How long to wait, also for a leader. A change that has started continues. By default, the command shows the progress of a
 	new member or of a move, and waits until there has been none for 60s.
 
-If only one copy will remain after a removal, its holder first reads all of it, and repairs any damage
-from the member that is leaving. The command also waits for a slow member to store what was written
-before the command began; with *--force*, it waits only a few seconds for that.
-
-If you interrupt a removal and never repeat it, no copy is lost, because the leaving member keeps its data until
-it is removed or short of space. The cluster cancels an unfinished removal by itself in two cases:
-
-- The removal lowers the number of copies. *status* reports *copies-missing*, and the cluster cancels the
-  removal two minutes after the other members have confirmed their copies.
-- A repair needs the leaving member, for example because the member that was to replace it is out or has lost a
-  disk. If you remove a dead replacement, the earlier removal is cancelled at once.
+If only one copy will remain after a removal, its holder first verifies all of it. An interrupted removal loses no
+copy, because the leaving member keeps its data until it is removed or short of space. The cluster cancels an
+unfinished removal if a repair needs that member. It also cancels one that lowers the number of copies, two minutes
+after the data has moved.
 
 A removal is refused before anything moves in these cases:
 
@@ -532,10 +517,9 @@ otherwise 3 if a member does not answer.
 	Give up on a member that stops answering or is catching up for this long. The default is 60s.
 
 *--list-damaged*
-	After the pass, name every file and snapshot that refers to lost data, and the next steps. For a file with an
-	intact version, even under a former name, it names the newest such snapshot and prints the *undelete* command. It advises
-	deleting snapshots only when no such file is left. With *--json*, the array *damaged* has the *type* and *name* of
-	each, and the *lost_bytes* and any *intact_snapshot* of a file.
+	After the pass, name every file and snapshot that refers to lost data, and print the commands that restore intact
+	versions. With *--json*, the array *damaged* has the *type* and *name* of each, and the *lost_bytes* and any
+	*intact_snapshot* of a file.
 
 The first scheduled pass is due one interval after the node's first start. After a pass that leaves
 damage, the next is due after a day or a restart. A restarted node continues its pass, unless the
@@ -546,15 +530,10 @@ interval is *off*. One repair covers up to 64 KiB of data, a checkpoint or the f
 *transfer* [*--timeout* _TIME_] [*--json*] [_ID_]
 	Transfer leadership to member _ID_, or to the most up-to-date voter.
 
-On SIGTERM, a leader spends up to a second transferring its leadership. It prefers a voter that has
-applied its log, because a node that has just started may need seconds before it can reply.
-
 ## recover
 
-Turns the most complete surviving data directory into a new cluster with one voter, and lists the
-files that have lost data, with the commands that restore intact versions from snapshots. Use it only
-when a majority is permanently lost, because it can lose acknowledged writes. To get only the files,
-use *backup --from-survivor*.
+Turns the most complete surviving data directory into a new cluster with one voter. Use it only when a majority is
+permanently lost, because it can lose acknowledged writes. LAST-DISK.md has the procedure.
 
 *--from-survivor* _DIR_
 	The data directory of a stopped member. Repeat the option for each survivor.
@@ -684,19 +663,6 @@ the cluster, whatever this machine has mounted.
 The time that *snapshot diff* takes depends on the number of changes that the snapshots retain, not on the size
 of the tree. It reports a directory as changed only for its owner, permissions or attributes.
 
-When a write finds the disks full, it waits while the leader deletes the oldest scheduled snapshots that
-together free enough for it, and at least one log segment (16 MiB by default). The leader deletes nothing if the
-write would fail anyway, or if the data also belongs to manual snapshots, snapshots in use or a running backup.
-The write then fails with ENOSPC. After *snapshot delete*, writes wait for its space.
-
-A snapshot is deleted for space only if the cluster's own data explains the shortage:
-
-- Every storage member is running with all its disks, and none is being removed. If a member or disk is
-  gone for ever, remove it from the cluster.
-- No member is full because another program has taken its bytes or inodes, or because its disk refuses writes
-  despite free space.
-- If other programs' files take most of a member's disks, the cluster would be full even without that member.
-
 ## undelete
 
 *undelete* [*--from* _NAME_] [*--to* _PATH_] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
@@ -705,23 +671,22 @@ A snapshot is deleted for space only if the cluster's own data explains the shor
 	repeating the command completes an interrupted one. It exits with 4 if no snapshot has a _PATH_, and with 1 if
 	there was nothing to restore.
 
-	The command restores nothing into a directory whose owner is now neither its owner in the snapshot nor the
-	caller, and then exits with 1. It warns if a restored entry becomes visible to more users than in the snapshot.
-	With *--to*, it refuses such an entry if the new parent directory belongs to another user. It does complete
-	a directory that another user has restored, if that user could list the original. Such a directory has the
-	attribute *user.quorumfs.stand-in*.
+	The command restores nothing into a directory whose owner is now neither its owner in the snapshot nor the caller,
+	and then exits with 1; use *--to*. It does complete a directory that another user has restored, if that user could
+	list the original. Such a directory has the attribute *user.quorumfs.stand-in*. It warns if a restored entry
+	becomes visible to more users than in the snapshot. With *--to*, it refuses such an entry if the new parent
+	directory belongs to another user.
 
 	The command reads the files that it restores, names those that have lost data, and then exits with 1. For a single
 	file without *--from*, it takes the newest readable version. *--no-verify* omits the reading.
 
 	Without *--to*, a deleted hard link is restored as a link if the file still has another name, with the same
-	contents and permissions.
+	contents and permissions. The search for that name covers up to two million entries around the path.
 
 *undelete --replace* [*--from* _NAME_] [*--dry-run*] [*--force*] _PATH_...
 	Make each file, tree or volume equal to the snapshot. With *--dry-run*, it only lists the paths that it would
 	add (A), modify (M) and delete (D). If a file or key there is locked, it names the lock holders and changes nothing,
-	unless *--force* is given. It then ends the sessions that hold keys there. It always waits for the lock delays
-	of those keys, and they get no new holder until it exits.
+	unless *--force* is given.
 
 *undelete --list* _PATH_...
 	Show the distinct versions of each _PATH_, each with the newest snapshot that has it.
@@ -736,6 +701,7 @@ direct method. Copying through a mount differs in these ways:
   loses its set-ID bits, and a group that cannot be kept loses its extra rights.
 - The schedule can delete the snapshot while the command runs.
 - If a directory above _PATH_ has since moved to another parent, give the former path and *--to*.
+- A renamed hard link is found only below the directory that held all of the file's names.
 
 These rules apply to *--replace*:
 
@@ -765,11 +731,9 @@ A confined identity cannot take snapshots, so it can use *--replace* only with *
 	Archive a named snapshot. With *--since*, write only what changed after the snapshot _OLDER_.
 
 *--from-survivor* _DIR_
-	Read the data directory of a stopped node instead of a cluster. Repeat the option for each survivor. The command
-	needs no identity, opens no port and changes nothing in _DIR_, which may be read-only or a copy. It checks the
-	structure of the tree, names every file that it cannot read, and prints the time of the state. Without *--path* and
-	*--snapshot*, it also checks the data of the snapshots, and exits with 7 if only that is damaged. If files or the
-	latest changes are lost, it writes an archive only with *--skip-damaged*. It cannot be combined with *--since*.
+	Read the data directory of a stopped node instead of a cluster; see LAST-DISK.md. Repeat the option for each
+	survivor. Without *--path* and *--snapshot*, the command also checks the data of the snapshots. It cannot be
+	combined with *--since*.
 
 *--store* _DIR_
 	With *--from-survivor*, a data disk that is not at its recorded path, or whose own data directory is lost. Repeat
@@ -802,12 +766,12 @@ A confined identity cannot take snapshots, so it can use *--replace* only with *
 While write-back mounts commit their changes for a backup, they write synchronously, so that a busy one
 cannot delay it forever. A confined identity makes them commit only in its volume.
 
-*backup* warns before it replaces a file that is not an archive, and asks first on a terminal. It also
-warns if it writes into the cluster itself.
-
 A backup continues through a leader change, unless the new leader has loaded a newer checkpoint, as
 after a restart. A failed backup releases its space at once. If the process is killed, stopped or
 disconnected, the nodes release it after 60 s.
+
+*backup* warns before it replaces a file that is not an archive, and asks first on a terminal. It also
+warns if it writes into the cluster itself.
 
 If the destination filesystem lacks O\_TMPFILE, a killed backup leaves a file .quorumfs-\*.partial,
 which you can delete.
@@ -839,9 +803,8 @@ gets the permissions of its owning group in place of the mask.
 
 ## standby
 
-See STANDBY.md. A *copy* is a snapshot of the source that has arrived on the standby. A standby keeps at most
-about 32 recent copies, and takes the snapshots of its own schedule when a copy arrives. Each of these commands
-can be repeated after an interruption.
+See STANDBY.md. Each of these commands can be repeated after an interruption. A standby keeps at most about 32
+recent copies, and takes the snapshots of its own schedule when a copy arrives.
 
 *standby sync*
 	Wait until the standby has the snapshot that is now the source's newest. On the source, wait for all standbys.
@@ -859,7 +822,6 @@ can be repeated after an interruption.
 	Wait for the changes of write-back mounts, take the snapshot demoted-_DATE_, and refuse all further changes. Print a
 	token for *standby push*, which is valid for a day. Without *--force*, the cluster must have a standby, and no files
 	in volumes without snapshots or with kept pages.
-	The command then waits up to 13s for the standbys, and warns if none responds.
 
 *standby promote* [*--force*]
 	Make a standby accept changes. Without *--force*, its source must be demoted, the last snapshot must have
@@ -1016,7 +978,7 @@ clients
 	restarted node counts from zero.
 
 uncounted\_nodes
-	The *id* of each node whose work is missing. If it has *answered*, it is older than 0.6.0.
+	The *id* of each node whose work is missing. If it has *answered*, it needs an upgrade.
 
 omitted\_clients
 	The largest number of clients that one node has left out because its list was full.
@@ -1129,8 +1091,9 @@ command and all its descendants are stopped if the lock is no longer confirmed. 
 greater than that of every earlier holder. INT, QUIT and TERM are passed to all descendants, and HUP, USR1 and USR2 to
 those in the command's process group. Ctrl-C also ends the calling script. Ctrl-Z suspends the command, which keeps the lock.
 
-If there is a terminal, the command is in the process group of *quorumfs lock*, as under *flock*(1). Otherwise it is in a
-new group, which it does not lead.
+As under *flock*(1), the command inherits the caller's descriptors, limits, ignored signals and terminal. Without a
+terminal, it is in a new process group, which it does not lead. SIGSTOP keeps *quorumfs lock* from confirming its
+lock, and so ends the command.
 
 The exit code is that of the command, 128 plus the signal that ended it, or 126 or 127 if it could not be run. It is 3 if
 the lock was lost, and 5 if *--wait* expired.
@@ -1142,8 +1105,7 @@ the lock was lost, and 5 if *--wait* expired.
 *--once-per* _DURATION_
 	Skip the command, and exit with 0, if it has recently succeeded on any machine. A run is recent if it was
 	requested less than 95 % of _DURATION_ ago by the machines' own clocks, or less than half of _DURATION_ ago by
-	the cluster's clock. The margin allows for late starts and for daylight saving time. Give half the shortest
-	interval of a crontab line, because months differ by more than that margin. The record is an attribute of
+	the cluster's clock. The margin allows for late starts and for daylight saving time. The record is an attribute of
 	_FILE_, so use one file for each job. The caller must be allowed to write it.
 
 *--grace* _DURATION_
@@ -1169,9 +1131,14 @@ or *mount\_base64*.
 
 *quorumfs verify* [_OPTIONS_] _DIR_A_ [_DIR_B_...]
 
-Checks that concurrent file operations are linearizable. The arguments are paths to one shared
-directory on any filesystem, usually through different mounts. The command works in a scratch
-subdirectory. A violation prints a counterexample and exits with 1.
+Checks that concurrent file operations are linearizable, and needs no privileges. The arguments are paths to one
+shared directory on any filesystem, usually through different mounts. They must be on one machine, because the check
+compares times from one clock. Before Linux 6.6, mount with *-o strict*.
+
+The workloads overwrite, append to, rename, create and lock files in a scratch subdirectory, and as root also change
+permissions. Every write has a unique value, so the check is exact. A violation prints a counterexample and exits
+with 1. Mappings, listings and durability are not checked. You can kill nodes and pause mounts during a run, but a
+pause of 10 seconds may fence a mount, which counts as a failure.
 
 *-t*, *--time* _TIME_
 	Run for this long. The default is 10s.
