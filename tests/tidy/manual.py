@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """manual.py QUORUMFS checks that the man pages and the completion cover every command and option in --help, that
-the Debian packaging agrees with the build, and that the links and the index of the manual are complete."""
+the Debian packaging agrees with the build, and that the links and the index of the manual are complete. It also
+keeps releases out of the pages that describe the present, and checks the pages that messages name."""
 import re
 import subprocess
 import sys
@@ -9,6 +10,14 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[2]
 PROGRAM = sys.argv[1]
 OWN_PAGES = {"kv": "quorumfs-kv.1", "mr": "quorumfs-mr.1", "mount": "mount.quorumfs.8"}
+HISTORY_PAGES = {"UPGRADING.md", "FORMATS.md"}
+MEASURED_PAGES = {"README.md", "PERFORMANCE.md"}
+# Released programs and example files send users to these pages and headings.
+CITED = {
+    "CONTAINERS.md": [], "INSTALL.md": ["sizing"], "LIMITS.md": [], "MANUAL-SETUP.md": [], "MAPREDUCE.md": [],
+    "OPERATIONS.md": [], "SECURITY.md": ["replacing-the-ca"], "SHARING.md": [],
+    "TROUBLESHOOTING.md": ["two-clusters", "a-forked-history"], "UPGRADING.md": [],
+}
 problems = []
 
 
@@ -142,7 +151,33 @@ def check_index():
     problems.extend(f"docs/README.md does not list {path.relative_to(TOP)}" for path in sorted(pages - listed))
 
 
+def check_cited_pages():
+    pages = {path.name: path for path in TOP.glob("docs/*.md")}
+    require(CITED, pages, "docs/, to which released messages refer,")
+    for name in CITED.keys() & pages.keys():
+        require(CITED[name], anchors(pages[name]), f"{name}, to which released messages refer,")
+    for path in sorted(TOP.glob("man/*.scd")):
+        require(re.findall(r"[A-Z-]+\.md", path.read_text()), pages, f"docs/, to which {path.name} refers,")
+
+
+def check_releases():
+    """Only HISTORY_PAGES name releases, except that a figure says "measured with" the release that produced it."""
+    for path in sorted([TOP / "README.md", *TOP.glob("docs/**/*.md"), *TOP.glob("man/*.scd")]):
+        if path.name in HISTORY_PAGES:
+            continue
+        text = " ".join(path.read_text().split())
+        if path.name in MEASURED_PAGES:
+            text = re.sub(r"[Mm]easured with [\d.]+", "", text)
+        found = re.findall(r"(?<![\d.])0\.\d+\.0(?!\.?\d)", text)
+        if path.parent.name != "dev":  # Developers need to know how compatibility is tested.
+            found += re.findall(r"(?:earlier|older) releases?", text, re.I)
+        problems.extend(f"{path.relative_to(TOP)} mentions '{words}'; move that to UPGRADING.md or FORMATS.md"
+                        for words in sorted(set(found)))
+
+
 check_commands()
+check_cited_pages()
+check_releases()
 check_links()
 check_index()
 check_headings()
