@@ -126,6 +126,7 @@ static void restart(struct lock_file *file)
     clock_arm(file->locks->config.clock, &file->timer, 0);
     if (file->location == LOCK_UNPUBLISHED) return;
     file->location = LOCK_IN_STORE;
+    file->reading.delegated = false;
     kv__lock_table_free(&file->table);
     list_for_each_safe(l, next, &file->requests) kv__lock_request_restart(kv__lock_request_of(l));
 }

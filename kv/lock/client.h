@@ -3,8 +3,7 @@
 #ifndef QFS_KV_LOCK_CLIENT_H
 #define QFS_KV_LOCK_CLIENT_H
 
-#include "base/contention.h"
-#include "kv/lock/table.h"
+#include "kv/lock/reading.h"
 
 struct lock_request {
     struct list link; /* in file->requests */
@@ -42,7 +41,7 @@ struct lock_holder {
 
 enum lock_location {
     LOCK_IN_STORE,
-    LOCK_IN_MOUNT,    /* under a delegation */
+    LOCK_IN_MOUNT,    /* under a delegation; with a read delegation, the table has only this mount's locks */
     LOCK_UNPUBLISHED, /* in the mount, because the cluster does not support locks yet */
 };
 
@@ -60,6 +59,7 @@ struct lock_file {
         size_t records; /* its part of locks->delegated_records */
         struct contention contention;
     } delegation;
+    struct lock_reading reading;
     struct {
         struct omap *refusals; /* handle to the name of the mount that refused it, empty for this one; may be NULL */
         uint64_t reported, quiet_until; /* the hash of the last name that was reported, and when to repeat it */

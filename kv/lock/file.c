@@ -39,8 +39,12 @@ static void retry_later(struct lock_file *file)
 
 static void on_returned(struct lock_file *file)
 {
-    if (file->delegation.recalled)
-        contention_lost(&file->delegation.contention, kv__locks_now(file->locks), recall_ns(file->locks));
+    uint64_t now = kv__locks_now(file->locks), cost = recall_ns(file->locks);
+    if (file->delegation.recalled) contention_lost(&file->delegation.contention, now, cost);
+    /* A request of this mount can be what has ended a read delegation. */
+    if (file->reading.delegated && (file->delegation.recalled || !list_empty(&file->requests)))
+        contention_lost(&file->reading.contention, now, cost);
+    file->reading.delegated = false;
     file->location = LOCK_IN_STORE;
     kv__lock_table_free(&file->table);
 }
@@ -53,9 +57,10 @@ static void accept_records(struct lock_file *file, const struct lock_table *reco
         lock.session = 0;
         if (lock.state == KV_LOCK_GRANTED)
             kv__lock_mark_granted(file, lock.id);
-        else
+        else if (!kv__lock_is_scope(&lock))
             kv__lock_append(&file->table, &lock);
     }
+    kv__lock_reading_accept(&file->reading, records);
 }
 
 static void on_result(struct lock_file *file, struct lock_request *request, struct lock_result *result)
@@ -71,6 +76,7 @@ static void on_result(struct lock_file *file, struct lock_request *request, stru
         kv__lock_held_learn(file);
         kv__lock_poll_forget(file->locks);
     }
+    if (file->reading.delegated && is_query(file)) result->holds = true; /* The store cannot know. */
     if (result->conflict.session == kv_client_session(file->locks->config.client)) result->conflict.session = 0;
     if (request)
         kv__lock_request_result(request, result);
@@ -123,6 +129,7 @@ static void send_op(struct lock_file *file, struct kv_op op, const struct lock_t
     check(!file->rpc.active);
     buf_clear(&file->rpc.data);
     kv__lock_table_encode(records, &file->rpc.data);
+    if (op.flags & LOCK_DELEGATE_READS) kv__lock_table_encode(&file->reading.scope, &file->rpc.data);
     op.ino = file->ino;
     op.data = buf_slice(&file->rpc.data);
     file->rpc.active = true;
@@ -181,6 +188,17 @@ static bool return_range_waiters(struct kv_locks *locks)
     return done;
 }
 
+static uint32_t delegations_wanted(const struct lock_file *file, const struct lock_request *request)
+{
+    uint64_t now = kv__locks_now(file->locks);
+    if (has_many_files(file->locks) || has_many_records(file->locks)) return 0;
+    bool reads = request->lock.type == KV_LOCK_SHARED && !request->guarded &&
+                 kv_client_level(file->locks->config.client) >= LEVEL_0_10 &&
+                 kv__lock_reading_wanted(&file->reading, now);
+    return (contention_may_ask(&file->delegation.contention, now) ? LOCK_DELEGATE : 0) |
+           (reads ? LOCK_DELEGATE_READS : 0);
+}
+
 /* A test asks for no delegation where queries exist, because the queries of other mounts would have to recall it. */
 static struct kv_op op_for(const struct lock_file *file, const struct lock_request *request)
 {
@@ -189,9 +207,7 @@ static struct kv_op op_for(const struct lock_file *file, const struct lock_reque
     bool may_query = request->action == LOCK_TEST && !guarded && kv_client_level(client) >= LEVEL_0_6;
     if (may_query && !request->needs_commit)
         return (struct kv_op){.code = KV_LOCK_QUERY, .off = kv_client_session(client)};
-    bool delegate = contention_may_ask(&file->delegation.contention, kv__locks_now(file->locks)) &&
-                    !has_many_files(file->locks) && !has_many_records(file->locks);
-    uint32_t flags = (delegate && !may_query ? LOCK_DELEGATE : 0) | (guarded ? LOCK_ONE_MOUNT : 0);
+    uint32_t flags = (may_query ? 0 : delegations_wanted(file, request)) | (guarded ? LOCK_ONE_MOUNT : 0);
     return (struct kv_op){.code = KV_LOCK, .mode = kv__lock_request_action(request), .flags = flags};
 }
 
@@ -205,8 +221,11 @@ static void execute_in_store(struct lock_file *file, struct lock_request *reques
     file->delegation.recalled = false;
     request->needs_commit = false;
     file->rpc.request = request;
-    if (op.code == KV_LOCK)
+    if (op.code == KV_LOCK) {
+        check(file->location == LOCK_IN_STORE);
         contention_missed(&file->delegation.contention, kv__locks_now(file->locks), CONTENTION_COMMIT);
+        contention_missed(&file->reading.contention, kv__locks_now(file->locks), CONTENTION_COMMIT);
+    }
     send_op(file, op, &(struct lock_table){.v = &request->lock, .n = 1});
 }
 
@@ -227,7 +246,8 @@ static void execute_in_mount(struct lock_file *file, struct lock_request *reques
     kv__lock_take_grants(&file->table, 0, &grants);
     accept_records(file, &grants);
     kv__lock_table_free(&grants);
-    contention_saved(&file->delegation.contention, CONTENTION_COMMIT);
+    contention_saved(file->reading.delegated ? &file->reading.contention : &file->delegation.contention,
+                     CONTENTION_COMMIT);
     kv__lock_request_result(request, &result);
 }
 
@@ -240,6 +260,20 @@ static bool must_wait_in_store(const struct lock_file *file, const struct lock_r
         if (!is_local(busy_file_of(l)) && has_range_waiter(busy_file_of(l))) return true;
     }
     return false;
+}
+
+/* The mount has no lock outside the scope of its read delegation, so the store can decide a test there. */
+static bool tests_outside_scope(const struct lock_file *file, const struct lock_request *request)
+{
+    return file->reading.delegated && request->action == LOCK_TEST && op_for(file, request).code == KV_LOCK_QUERY &&
+           !kv__lock_scope_overlaps(&file->reading.scope, &request->lock);
+}
+
+static bool exceeds_read_delegation(const struct lock_file *file, const struct lock_request *request)
+{
+    if (!file->reading.delegated || tests_outside_scope(file, request)) return false;
+    return request->guarded || file->table.n > LOCK_READER_RECORDS_MAX ||
+           !kv__lock_reading_decides(&file->reading, &request->lock);
 }
 
 /* ---- scheduling ---- */
@@ -271,6 +305,7 @@ static bool must_return(const struct lock_file *file, const struct lock_request 
     if (file->location == LOCK_IN_STORE) return false;
     if (file->location == LOCK_UNPUBLISHED) return kv_client_extended(file->locks->config.client);
     if (file->delegation.recalled) return true;
+    if (next && exceeds_read_delegation(file, next)) return true;
     if (next) return has_many_records(file->locks) || must_wait_in_store(file, next);
     if (!list_empty(&file->requests) || now < file->used_at + RISKY_IDLE_NS) return false;
     return now >= file->used_at + IDLE_NS || endangers_locks(file);
@@ -297,7 +332,8 @@ static bool step(struct lock_file *file, uint64_t now)
         return false;
     }
     if (!request || (file->location == LOCK_IN_MOUNT && !kv__locks_leased(file->locks))) return false;
-    if (file->location == LOCK_IN_STORE)
+    if (request->action <= LOCK_WAIT) kv__lock_reading_note(&file->reading, &request->lock, now);
+    if (file->location == LOCK_IN_STORE || tests_outside_scope(file, request))
         execute_in_store(file, request);
     else
         execute_in_mount(file, request);
@@ -369,6 +405,7 @@ void kv__lock_file_free(struct lock_file *file)
     list_remove(&file->link);
     file->locks->delegated_records -= file->delegation.records;
     kv__lock_table_free(&file->table);
+    kv__lock_table_free(&file->reading.scope);
     buf_free(&file->rpc.data);
     omap_free(file->database.refusals);
     free(file);

@@ -1,7 +1,8 @@
 /* handover.c - saves and loads the state of a lock client. See kv/handover.h and docs/dev/FORMATS.md.
  *
  * The session continues, so the cluster notices nothing: delegations stay in the mount, and waiters keep their ids. A
- * grant or a recall that arrives in between is repeated in the reply to the next poll. */
+ * grant or a recall that arrives in between is repeated in the reply to the next poll. A read delegation is saved as
+ * a recalled table, which a successor of any release returns before it grants a lock. */
 #include "kv/handover.h"
 #include "kv/lock/client.h"
 
@@ -30,7 +31,7 @@ static void save_file(const struct lock_file *file, struct buf *out)
 {
     put_u64(out, file->ino);
     put_u8(out, (uint8_t)file->location);
-    put_u8(out, file->delegation.recalled);
+    put_u8(out, file->delegation.recalled || file->reading.delegated);
     put_u32(out, (uint32_t)file->table.n);
     kv__lock_table_encode(&file->table, out);
     list_for_each(l, &file->holders)

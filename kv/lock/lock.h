@@ -19,7 +19,7 @@ enum kv_lock_state {
     KV_LOCK_WAITING,    /* waits for conflicting holders and for conflicting earlier waiters */
     KV_LOCK_OVERTAKING, /* waits for conflicting holders only */
     KV_LOCK_GRANTED,    /* a notice that waiter `id` got its lock, which is a separate HELD record */
-    KV_LOCK_DELEGATED,  /* the file's only record: its table is in the mount `session` */
+    KV_LOCK_DELEGATED,  /* the mount `session` has the file's table, or with type SHARED may grant this range */
     KV_LOCK_RECALLED,   /* as DELEGATED, and the mount must return the table */
 };
 

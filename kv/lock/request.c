@@ -284,6 +284,20 @@ static void on_queued(struct lock_request *request)
     if (!request->call) schedule_cancel(request);
 }
 
+/* The request has had no effect, so an abandoned one leaves nothing to undo. The recall of a silent reader is slow, and
+ * unlocks do not wait for it. */
+static void on_recalling(struct lock_request *request)
+{
+    struct list *requests = &request->file->requests;
+    list_for_each_safe(l, next, requests)
+    {
+        if (kv__lock_request_of(l)->lock.type != KV_LOCK_NONE) continue;
+        list_remove(l);
+        list_push_front(requests, l);
+    }
+    if (!request->call) kv__lock_request_finish(request, 0);
+}
+
 void kv__lock_request_result(struct lock_request *request, const struct lock_result *result)
 {
     struct lock_holder *holder = kv__lock_holder_find(request->file, &request->lock);
@@ -309,8 +323,7 @@ void kv__lock_request_result(struct lock_request *request, const struct lock_res
         kv__lock_request_finish(request, -ENOLCK);
         break;
     case LOCK_RECALLING:
-        /* Another mount has the table, so an abandoned request has left nothing to undo. */
-        if (!request->call) kv__lock_request_finish(request, 0);
+        on_recalling(request);
         break;
     }
 }

@@ -48,8 +48,7 @@ const struct kv_lock *kv__lock_held_elsewhere(const struct lock_table *table, co
     const struct kv_lock *found = NULL;
     for (size_t i = 0; i < table->n; i++) {
         const struct kv_lock *lock = &table->v[i];
-        if (lock->state != KV_LOCK_HELD || lock->kind != request->kind) continue;
-        if (lock->first > request->last || request->first > lock->last) continue;
+        if (lock->state != KV_LOCK_HELD || !kv__lock_overlap(lock, request)) continue;
         if (lock->session == request->session) return NULL;
         found = lock;
     }
@@ -255,4 +254,28 @@ void kv__lock_replace_session(struct lock_table *table, uint64_t session, const 
 void kv__lock_remove_session(struct lock_table *table, uint64_t session)
 {
     kv__lock_replace_session(table, session, &(struct lock_table){0});
+}
+
+/* ---- scopes of read delegations ---- */
+
+void kv__lock_scope_add(struct lock_table *scope, const struct kv_lock *range)
+{
+    assign(scope,
+           (struct kv_lock){.kind = range->kind, .type = KV_LOCK_SHARED, .first = range->first, .last = range->last});
+}
+
+bool kv__lock_scope_covers(const struct lock_table *scope, const struct kv_lock *lock)
+{
+    for (size_t i = 0; lock->type == KV_LOCK_SHARED && i < scope->n; i++) {
+        const struct kv_lock *range = &scope->v[i];
+        if (range->kind == lock->kind && range->first <= lock->first && lock->last <= range->last) return true;
+    }
+    return false;
+}
+
+bool kv__lock_scope_overlaps(const struct lock_table *scope, const struct kv_lock *lock)
+{
+    for (size_t i = 0; i < scope->n; i++)
+        if (kv__lock_overlap(&scope->v[i], lock)) return true;
+    return false;
 }

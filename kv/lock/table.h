@@ -7,7 +7,8 @@
 #define LOCK_RECORD_BYTES 47U
 #define LOCK_SEARCH_MAX   256U /* owners that one deadlock search visits */
 /* A table can exceed KV_LOCKS_MAX because granting a waiter may split a range. */
-#define LOCK_RETURNED_MAX (KV_LOCKS_MAX + 3 * KV_LOCK_WAITERS_MAX)
+#define LOCK_RETURNED_MAX       (KV_LOCKS_MAX + 3 * KV_LOCK_WAITERS_MAX)
+#define LOCK_READER_RECORDS_MAX 256U /* A mount with more locks on a file has no read delegation for it. */
 
 /* A zeroed table is empty. Waiters are in arrival order. The held ranges of one owner never overlap. */
 struct lock_table {
@@ -27,7 +28,9 @@ enum lock_action {
 /* The flags of KV_LOCK. */
 enum {
     LOCK_DELEGATE = 1,
-    LOCK_ONE_MOUNT = 2, /* from LEVEL_0_7: fail if only other mounts hold locks on the range */
+    LOCK_ONE_MOUNT = 2,      /* from LEVEL_0_7: fail if only other mounts hold locks on the range */
+    LOCK_DELEGATE_READS = 4, /* from LEVEL_0_10: failing LOCK_DELEGATE, the further records are a scope to delegate */
+    LOCK_DELEGATE_ANY = LOCK_DELEGATE | LOCK_DELEGATE_READS,
 };
 
 enum lock_outcome {
@@ -37,7 +40,7 @@ enum lock_outcome {
     LOCK_CANCELLED,
     LOCK_DEADLOCK,
     LOCK_FULL,
-    LOCK_RECALLING,      /* from the store only: another mount has the table, so the request must be repeated */
+    LOCK_RECALLING,      /* from the store only: another mount has a delegation, so the request must be repeated */
     LOCK_OPEN_ELSEWHERE, /* from the store only: the refusal of a request with LOCK_ONE_MOUNT */
 };
 
@@ -45,7 +48,7 @@ struct lock_result {
     enum lock_outcome outcome;
     bool holds;              /* the owner has a lock on the file afterwards */
     bool shared;             /* from the store only: other mounts use the file */
-    bool delegated;          /* from the store only: the reply carries the table */
+    bool delegated;          /* from the store only: the reply carries the table, or a scope and the mount's locks */
     struct kv_lock conflict; /* valid if kv__lock_refused() */
     struct slice mount;      /* the holder's name for LOCK_OPEN_ELSEWHERE; borrowed */
 };
@@ -73,16 +76,28 @@ static inline bool kv__lock_same_owner(const struct kv_lock *a, const struct kv_
     return a->owner == b->owner && a->session == b->session && a->kind == b->kind;
 }
 
+static inline bool kv__lock_overlap(const struct kv_lock *a, const struct kv_lock *b)
+{
+    return a->first <= b->last && b->first <= a->last && a->kind == b->kind;
+}
+
 static inline bool kv__lock_conflicts(const struct kv_lock *a, const struct kv_lock *b)
 {
-    return a->first <= b->last && b->first <= a->last && a->kind == b->kind && !kv__lock_same_owner(a, b) &&
+    return kv__lock_overlap(a, b) && !kv__lock_same_owner(a, b) &&
            (a->type == KV_LOCK_EXCLUSIVE || b->type == KV_LOCK_EXCLUSIVE);
 }
 
-/* Returns the session that has the table, or 0. */
+/* Returns whether the record is a range of a read delegation (reading.h). */
+static inline bool kv__lock_is_scope(const struct kv_lock *lock)
+{
+    return lock->state >= KV_LOCK_DELEGATED && lock->type == KV_LOCK_SHARED;
+}
+
+/* Returns the session that has the whole table, or 0. */
 static inline uint64_t kv__lock_delegate_of(const struct lock_table *table)
 {
-    return table->n == 1 && table->v[0].state >= KV_LOCK_DELEGATED ? table->v[0].session : 0;
+    bool delegated = table->n == 1 && table->v[0].state >= KV_LOCK_DELEGATED && !kv__lock_is_scope(&table->v[0]);
+    return delegated ? table->v[0].session : 0;
 }
 
 /* table.c */
@@ -103,6 +118,10 @@ void kv__lock_take_grants(struct lock_table *table, uint64_t session, struct loc
 void kv__lock_remove_session(struct lock_table *table, uint64_t session);
 /* The same, but the session keeps the locks in `held`. */
 void kv__lock_replace_session(struct lock_table *table, uint64_t session, const struct lock_table *held);
+/* A scope is a table of ranges that neither overlap nor touch. It covers only shared locks. */
+void kv__lock_scope_add(struct lock_table *scope, const struct kv_lock *range);
+bool kv__lock_scope_covers(const struct lock_table *scope, const struct kv_lock *lock);
+bool kv__lock_scope_overlaps(const struct lock_table *scope, const struct kv_lock *lock);
 
 /* deadlock.c */
 bool kv__lock_deadlocks(const struct lock_table *table, const struct kv_lock *request, const struct lock_graph *graph);

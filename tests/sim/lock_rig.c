@@ -3,11 +3,16 @@
 
 #include "kv/lock/rows.h"
 #include "kv/store/locks/dormant.h"
+#include "kv/store/locks/readers.h"
 
 static void send_change(void *arg, struct kv_call *call)
 {
     struct rig_mount *mount = arg;
     mount->changes++;
+    if (mount->old && call->op.code == KV_LOCK) {
+        call->op.flags &= ~(uint32_t)LOCK_DELEGATE_READS;
+        call->op.data.n = LOCK_RECORD_BYTES;
+    }
     kv_call(mount->client, call);
 }
 
@@ -173,6 +178,18 @@ bool rig_is_dormant(const struct rig *rig, unsigned mount)
     int leader = sim_leader(rig->cluster);
     check(leader >= 0);
     return kv__is_dormant(kv_server_map(rig->cluster->servers[leader].kv), rig->mounts[mount].published.session);
+}
+
+unsigned rig_readers(const struct rig *rig, uint64_t ino)
+{
+    struct lock_table table = {0};
+    unsigned readers = 0;
+    int leader = sim_leader(rig->cluster);
+    if (leader >= 0) kv__lock_load(kv_server_map(rig->cluster->servers[leader].kv), ino, &table);
+    for (unsigned i = 0; i < RIG_MOUNTS; i++)
+        if (kv__readers_include(&table, rig->mounts[i].published.session)) readers |= 1U << i;
+    kv__lock_table_free(&table);
+    return readers;
 }
 
 bool rig_has_lock_rows(const struct rig *rig)

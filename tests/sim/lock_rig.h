@@ -24,6 +24,7 @@ struct rig_mount {
     struct kv_published published;
     struct kv_held_lock tracked[RIG_TRACKED];
     bool dying;
+    bool old; /* Like a mount before 0.10.0, it never asks for a read delegation. */
 };
 
 struct rig {
@@ -46,5 +47,7 @@ void rig_cut_off(struct rig *rig, unsigned mount, bool on);
 /* Returns whether the leader's map has a lock table or an index row for one. */
 bool rig_has_lock_rows(const struct rig *rig);
 bool rig_is_dormant(const struct rig *rig, unsigned mount);
+/* Returns a bit for each mount that has a read delegation for the file, or 0 if there is no leader. */
+unsigned rig_readers(const struct rig *rig, uint64_t ino);
 
 #endif

@@ -11,7 +11,7 @@
 
 #include "tests/sim/lock_rig.h"
 
-enum { PROCESSES = 3 * RIG_MOUNTS, FILES = 3, BYTES = 4, FAULTS = 8, RESTARTS = 20, SEEDS = 100 };
+enum { PROCESSES = 3 * RIG_MOUNTS, FILES = 3, BYTES = 4, FAULTS = 8, RESTARTS = 20, SEEDS = 100, READER_SEEDS = 30 };
 
 /* A process uses one file and one kind of lock until it has closed the file, so only detectable deadlocks arise. */
 struct process {
@@ -26,11 +26,15 @@ static struct rig rig;
 static struct process processes[PROCESSES];
 static struct {
     uint64_t granted, local, refused, interrupted, deadlocks, fenced, survived, dormant;
+    uint64_t faulty_readers, restarted_readers, upgraded_readers; /* mounts with a read delegation */
 } totals;
+static bool mostly_reads;
 
 static unsigned below(unsigned n) { return (unsigned)prng_below(&rig.cluster->rng, n); }
 static bool is_fenced(const struct process *p) { return p->fences != p->mount->fences; }
 static bool trusts_locks(const struct process *p) { return !is_fenced(p) && !kv_locks_in_doubt(p->mount->locks); }
+
+static bool is_reader(unsigned mount) { return rig_readers(&rig, 1) >> mount & 1; }
 
 static void check_exclusion(const struct process *p)
 {
@@ -62,7 +66,7 @@ static void on_done(struct kv_lock_call *call, int status)
 static void open_file(struct process *p, unsigned sharing_percent)
 {
     uint64_t owner = (uint64_t)(p - processes) / RIG_MOUNTS + 1;
-    uint64_t file = below(100) < sharing_percent ? below(FILES) : (uint64_t)(p->mount - rig.mounts);
+    uint64_t file = below(100) < sharing_percent ? below(mostly_reads ? 1 : FILES) : (uint64_t)(p->mount - rig.mounts);
     p->call = (struct kv_lock_call){.ino = file + 1, .handle = owner, .done = on_done, .arg = p};
     p->call.lock = (struct kv_lock){.owner = owner, .kind = below(3) ? KV_LOCK_RANGE : KV_LOCK_FLOCK};
     p->fences = p->mount->fences;
@@ -84,6 +88,7 @@ static void submit(struct process *p)
     lock->first = flock ? 0 : below(BYTES);
     lock->last = flock ? BYTES - 1 : prng_between(&rig.cluster->rng, lock->first, BYTES - 1);
     lock->type = below(KV_LOCK_EXCLUSIVE + 1);
+    if (mostly_reads && lock->type == KV_LOCK_EXCLUSIVE && below(20)) lock->type = KV_LOCK_SHARED;
     for (uint64_t i = lock->first; i <= lock->last; i++)
         if (flock || lock->type < p->held[i]) p->held[i] = flock ? KV_LOCK_NONE : lock->type;
     p->call.wait = below(3);
@@ -109,6 +114,7 @@ static void restart(unsigned index)
 {
     struct rig_mount *mount = &rig.mounts[index];
     bool holds = false;
+    totals.restarted_readers += is_reader(index);
     rig_restart(&rig, index);
     for (const struct process *p = processes; p < processes + PROCESSES; p++)
         for (unsigned i = 0; i < BYTES; i++) holds |= p->mount == mount && !is_fenced(p) && p->held[i];
@@ -124,12 +130,26 @@ static void work(uint64_t ms, unsigned sharing_percent)
     }
 }
 
-/* Without other faults, no restart may cost a session. */
+static void upgrade_if_idle(unsigned index)
+{
+    struct rig_mount *mount = &rig.mounts[index];
+    for (unsigned i = index; i < PROCESSES; i += RIG_MOUNTS)
+        if (processes[i].busy) return;
+    if (!kv_locks_quiet(mount->locks) || !kv_client_position(mount->client, &(struct kv_position){0})) return;
+    totals.upgraded_readers += is_reader(index);
+    rig_upgrade(&rig, index, NULL, 0);
+}
+
+/* Without other faults, no restart or upgrade may cost a session. */
 static void work_with_restarts(unsigned sharing_percent)
 {
     for (unsigned i = 0; i < RESTARTS; i++) {
         work(below(i % 4 ? 10 : 600), sharing_percent);
         restart(below(RIG_MOUNTS));
+    }
+    for (unsigned i = 0; mostly_reads && i < RESTARTS; i++) {
+        work(below(600), sharing_percent);
+        upgrade_if_idle(below(RIG_MOUNTS));
     }
     work(2000, sharing_percent);
     for (unsigned i = 0; i < RIG_MOUNTS; i++)
@@ -147,6 +167,7 @@ static void work_under_fault(unsigned sharing_percent)
 {
     struct sim_cluster *c = rig.cluster;
     unsigned mount = below(RIG_MOUNTS), leader = sim_leader(c) < 0 ? 0 : (unsigned)sim_leader(c);
+    totals.faulty_readers += is_reader(mount);
     switch (below(4)) {
     case 0:
         rig_pause(&rig, mount, true);
@@ -222,8 +243,10 @@ static void run(uint64_t seed)
 {
     rig_start(&rig, seed, "lock faults");
     for (unsigned i = 0; i < PROCESSES; i++) processes[i] = (struct process){.mount = &rig.mounts[i % RIG_MOUNTS]};
-    work_with_restarts(seed % 2 ? 5 : 70);
-    for (unsigned i = 0; i < FAULTS; i++) work_under_fault(seed % 2 ? 5 : 70);
+    rig.mounts[0].old = mostly_reads && seed % 3 == 0;
+    unsigned sharing_percent = seed % 2 && !mostly_reads ? 5 : 70;
+    work_with_restarts(sharing_percent);
+    for (unsigned i = 0; i < FAULTS; i++) work_under_fault(sharing_percent);
     check_progress();
     for (unsigned i = 0; i < RIG_MOUNTS; i++) totals.fenced += rig.mounts[i].holders_fenced;
     rig_stop(&rig);
@@ -238,11 +261,22 @@ static void test_locks_under_faults(void **state)
     assert_true(totals.refused && totals.interrupted && totals.deadlocks && totals.fenced && totals.survived);
 }
 
+static void test_readers_under_faults(void **state)
+{
+    mostly_reads = true;
+    memset(&totals, 0, sizeof totals);
+    sim_seeds(1, READER_SEEDS, run);
+    if (sim_seed_count(READER_SEEDS) < READER_SEEDS / 10) return;
+    assert_true(totals.faulty_readers && totals.restarted_readers && totals.upgraded_readers);
+    assert_true(totals.refused && totals.fenced);
+}
+
 int main(void)
 {
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_locks_under_faults),
+        cmocka_unit_test(test_readers_under_faults),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

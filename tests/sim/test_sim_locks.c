@@ -11,7 +11,7 @@
 enum { A, B, C };
 enum { SETTLE_MS = 300, CALLS_MAX = 512 };
 enum { UNLOCK = 0, SHARED = 1, EXCLUSIVE = 2, TYPE_MASK = 3, WAIT = 4, TEST = 8, FLOCK = 16, SOFT = 32 };
-enum { SQLITE = 64, LMDB = 128 };
+enum { SQLITE = 64, LMDB = 128, LOW = 256, HIGH = 512 };
 
 struct call {
     struct kv_lock_call call;
@@ -32,7 +32,7 @@ static int status_within(struct call *call, uint64_t ms)
     return call->status;
 }
 
-/* Submits a request for a whole file and gives it time to end. The owner is also the pid and the handle. */
+/* Submits a request for a file or half of it, and gives it time to end. The owner is also the pid and the handle. */
 static struct call *request(unsigned mount, uint32_t owner, uint64_t ino, unsigned how)
 {
     assert_true(ncalls < CALLS_MAX);
@@ -41,6 +41,8 @@ static struct call *request(unsigned mount, uint32_t owner, uint64_t ino, unsign
     c->call =
         (struct kv_lock_call){.ino = ino, .handle = owner, .wait = how & WAIT, .test = how & TEST, .done = on_done};
     c->call.lock = (struct kv_lock){.owner = owner, .pid = owner, .last = KV_LOCK_EOF, .type = how & TYPE_MASK};
+    if (how & LOW) c->call.lock.last = KV_LOCK_EOF / 2;
+    if (how & HIGH) c->call.lock.first = KV_LOCK_EOF / 2 + 1;
     if (how & FLOCK) c->call.lock.kind = KV_LOCK_FLOCK;
     if (how & (SQLITE | LMDB)) c->call.database = how & SQLITE ? KV_DATABASE_SQLITE : KV_DATABASE_LMDB;
     if (how & SOFT) c->call.timeout = NS_PER_S;
@@ -287,6 +289,7 @@ static void keep_locking(unsigned mount, unsigned ms)
 
 static void test_a_rare_reader_leaves_the_delegation_to_a_busy_one(void **state)
 {
+    rig.mounts[A].old = rig.mounts[B].old = true; /* Otherwise both would get read delegations. */
     for (unsigned i = 0; i < 10; i++) {
         keep_locking(A, 200);
         keep_locking(B, 1);
@@ -579,6 +582,193 @@ static void test_recent_use_of_a_file_does_not_cost_a_sleeper_its_locks(void **s
     }
 }
 
+/* ---- read delegations ---- */
+
+enum { ALL_MOUNTS = 1 << A | 1 << B | 1 << C };
+
+static uint64_t all_changes(void) { return rig.mounts[A].changes + rig.mounts[B].changes + rig.mounts[C].changes; }
+
+static unsigned all_sessions_lost(void)
+{
+    return rig.mounts[A].sessions_lost + rig.mounts[B].sessions_lost + rig.mounts[C].sessions_lost;
+}
+
+/* Owner 5 of each of the mounts takes and releases a shared lock on the lower half of file 9. */
+static void read_together(unsigned mounts, unsigned rounds)
+{
+    for (unsigned i = 0; i < 2 * rounds; i++) {
+        for (unsigned mount = A; mount <= C; mount++) {
+            if (!(mounts >> mount & 1)) continue;
+            expect(0, mount, 5, 9, i % 2 ? UNLOCK : SHARED | LOW);
+            ncalls--;
+        }
+        sleep_ms(1);
+    }
+}
+
+static void delegate_reading(unsigned mounts)
+{
+    read_together(mounts, 200);
+    assert_int_equal(rig_readers(&rig, 9) & mounts, mounts);
+}
+
+static void test_readers_share_a_delegation(void **state)
+{
+    delegate_reading(ALL_MOUNTS);
+    uint64_t changes = all_changes();
+    assert_in_range(changes, 3, 40);
+    read_together(ALL_MOUNTS, 1000);
+    assert_int_equal(all_changes(), changes);
+    sleep_ms(11000);
+    assert_false(rig_has_lock_rows(&rig));
+}
+
+static void test_readers_that_never_overlap_share_a_delegation(void **state)
+{
+    for (unsigned i = 0; i < 150; i++) {
+        read_together(1U << i % RIG_MOUNTS, 1);
+        sleep_ms(100);
+    }
+    assert_in_range(all_changes(), 3, 60);
+}
+
+static void test_readers_of_ever_new_ranges_share_a_delegation(void **state)
+{
+    for (uint64_t i = 0; i < 4000; i++) {
+        struct call c = {.call = {.ino = 9, .done = on_done}, .status = RIG_PENDING};
+        c.call.lock = (struct kv_lock){.first = i / 4, .last = i / 4, .type = i & 2 ? KV_LOCK_NONE : KV_LOCK_SHARED};
+        kv_locks_submit(rig.mounts[i % 2].locks, &c.call);
+        assert_int_equal(status_within(&c, SETTLE_MS), 0);
+    }
+    assert_in_range(all_changes(), 2, 320);
+}
+
+static void test_a_writer_meets_the_locks_of_all_readers(void **state)
+{
+    delegate_reading(ALL_MOUNTS);
+    expect(0, A, 1, 9, SHARED | LOW);
+    assert_int_equal(conflict_seen_by(C, 9), KV_LOCK_SHARED);
+    delegate_reading(ALL_MOUNTS);
+    expect(-EAGAIN, C, 1, 9, SHARED | SQLITE | LOW);
+    delegate_reading(ALL_MOUNTS);
+    expect(0, B, 1, 9, SHARED | LOW);
+    struct call *writer = request(B, 1, 9, EXCLUSIVE | WAIT);
+    struct call *later = request(C, 1, 9, SHARED | LOW | WAIT);
+    expect(-EDEADLK, A, 1, 9, EXCLUSIVE | WAIT);
+    expect(0, A, 1, 9, UNLOCK);
+    assert_int_equal(status_within(writer, SETTLE_MS), 0);
+    for (unsigned i = 0; i < 100; i++) expect(-EAGAIN, A, 1, 9, SHARED | LOW);
+    assert_int_equal(later->status, RIG_PENDING);
+    expect(0, B, 1, 9, UNLOCK);
+    assert_int_equal(status_within(later, SETTLE_MS), 0);
+    delegate_reading(ALL_MOUNTS);
+}
+
+static void test_readers_meet_a_writer_outside_their_scope(void **state)
+{
+    delegate_reading(1 << A | 1 << B);
+    expect(0, A, 1, 9, SHARED | LOW);
+    expect(0, C, 1, 9, EXCLUSIVE | HIGH);
+    assert_int_equal(request(A, 1, 9, EXCLUSIVE | TEST | HIGH)->call.lock.type, KV_LOCK_EXCLUSIVE);
+    assert_int_equal(rig_readers(&rig, 9), 1 << A | 1 << B);
+    expect(-EAGAIN, B, 1, 9, SHARED);
+    expect(0, A, 1, 9, UNLOCK);
+    expect(0, C, 1, 9, EXCLUSIVE);
+}
+
+/* A mount forgets an owner whose reply says that it holds nothing, and then omits the unlock. */
+static void test_an_old_mount_keeps_its_lock_while_it_recalls_readers(void **state)
+{
+    rig.mounts[C].old = true;
+    read_together(ALL_MOUNTS, 100);
+    expect(0, A, 1, 9, SHARED | LOW);
+    expect(0, C, 1, 9, SHARED);
+    assert_int_equal(rig_readers(&rig, 9), 1 << A | 1 << B);
+    expect(-EAGAIN, C, 1, 9, EXCLUSIVE);
+    expect(-EAGAIN, A, 1, 9, EXCLUSIVE);
+    expect(0, C, 1, 9, UNLOCK);
+    expect(0, A, 1, 9, EXCLUSIVE);
+}
+
+static void test_a_frozen_reader_delays_only_writers(void **state)
+{
+    delegate_reading(ALL_MOUNTS);
+    expect(0, A, 1, 9, SHARED | LOW);
+    expect(0, B, 2, 9, SHARED | LOW);
+    rig_pause(&rig, A, true);
+    struct call *writer = request(B, 1, 9, EXCLUSIVE | WAIT);
+    assert_int_equal(status_within(request(B, 2, 9, UNLOCK), 1000), 0);
+    read_together(1 << C, 50);
+    assert_int_equal(status_within(writer, 6000), RIG_PENDING);
+    assert_int_equal(status_within(writer, 6000), 0);
+    rig_pause(&rig, A, false);
+    assert_int_equal(status_within(request(A, 2, 9, SHARED | LOW), 5000), -EIO);
+    assert_int_equal(rig.mounts[A].holders_fenced, 1);
+}
+
+static void test_a_sleeping_reader_keeps_uncontested_locks(void **state)
+{
+    delegate_reading(ALL_MOUNTS);
+    expect(0, A, 1, 9, SHARED | LOW);
+    rig_cut_off(&rig, A, true);
+    for (unsigned dormant = 0; dormant < 2; dormant++) {
+        sleep_ms(35000);
+        assert_int_equal(rig_is_dormant(&rig, A), dormant);
+        delegate_reading(1 << B | 1 << C);
+        expect(0, B, 1, 9, EXCLUSIVE | HIGH);
+        expect(0, C, 1, 9, EXCLUSIVE | FLOCK);
+        for (unsigned mount = B; mount <= C; mount++) kv_locks_close(rig.mounts[mount].locks, 9, 1);
+        assert_int_equal(rig_readers(&rig, 9), 1 << A);
+    }
+    come_back(A);
+    assert_int_equal(all_sessions_lost(), 0);
+    expect(-EAGAIN, B, 1, 9, EXCLUSIVE);
+    delegate_reading(ALL_MOUNTS);
+    fall_silent(A);
+    expect(0, B, 1, 9, EXCLUSIVE);
+    come_back(A);
+    assert_int_equal(rig.mounts[A].holders_fenced, 1);
+}
+
+static void test_readers_keep_their_locks_in_a_restart_and_an_upgrade(void **state)
+{
+    for (unsigned upgrades = 0; upgrades < 2; upgrades++) {
+        delegate_reading(ALL_MOUNTS);
+        expect(0, A, 1, 9, SHARED | LOW);
+        expect(0, B, 1, 9, SHARED | LOW);
+        if (upgrades)
+            rig_upgrade(&rig, A, NULL, 0);
+        else
+            rig_restart(&rig, A);
+        assert_int_equal(status_within(request(A, 1, 9, EXCLUSIVE), 5000), -EAGAIN);
+        expect(-EAGAIN, B, 1, 9, EXCLUSIVE);
+        expect(0, A, 1, 9, UNLOCK);
+        expect(0, B, 1, 9, EXCLUSIVE);
+        expect(0, B, 1, 9, UNLOCK);
+    }
+    assert_int_equal(all_sessions_lost(), 0);
+}
+
+static void test_a_claim_beyond_the_scope_ends_the_session(void **state)
+{
+    delegate_reading(ALL_MOUNTS);
+    for (unsigned mount = A; mount <= B; mount++) expect(0, mount, 1, 9, SHARED | LOW);
+    rig.mounts[A].tracked[0].lock.type = KV_LOCK_EXCLUSIVE;
+    rig.mounts[B].tracked[0].lock.last++;
+    for (unsigned mount = A; mount <= B; mount++) rig_restart(&rig, mount);
+    sleep_ms(2000);
+    assert_int_equal(all_sessions_lost(), 2);
+}
+
+static void test_a_listing_recalls_all_readers(void **state)
+{
+    struct kv_call recall = {.op.code = KV_LOCK_RECALL, .done = on_all_recalled};
+    delegate_reading(1 << A | 1 << B);
+    kv_call(rig.mounts[C].client, &recall);
+    read_together(1 << A | 1 << B, 30);
+    assert_false(rig_has_lock_rows(&rig));
+}
+
 static int setup(void **state)
 {
     ncalls = 0;
@@ -630,6 +820,17 @@ int main(void)
         SCENARIO(test_a_wal_database_is_open_on_one_mount),
         SCENARIO(test_lmdb_never_trusts_the_index_of_another_mount),
         SCENARIO(test_recent_use_of_a_file_does_not_cost_a_sleeper_its_locks),
+        SCENARIO(test_readers_share_a_delegation),
+        SCENARIO(test_readers_that_never_overlap_share_a_delegation),
+        SCENARIO(test_readers_of_ever_new_ranges_share_a_delegation),
+        SCENARIO(test_a_writer_meets_the_locks_of_all_readers),
+        SCENARIO(test_readers_meet_a_writer_outside_their_scope),
+        SCENARIO(test_an_old_mount_keeps_its_lock_while_it_recalls_readers),
+        SCENARIO(test_a_frozen_reader_delays_only_writers),
+        SCENARIO(test_a_sleeping_reader_keeps_uncontested_locks),
+        SCENARIO(test_readers_keep_their_locks_in_a_restart_and_an_upgrade),
+        SCENARIO(test_a_claim_beyond_the_scope_ends_the_session),
+        SCENARIO(test_a_listing_recalls_all_readers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

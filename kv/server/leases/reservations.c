@@ -104,7 +104,7 @@ void kv__reservations_withhold(const struct omap *all, uint64_t session, const s
         rest.data = buf_slice(&requests);
     } else if (op->code == KV_LOCK && (is_reserved(all, (struct key){LOCK_DELEGATION, op->ino, session}, now) ||
                                        is_reserved(all, (struct key){LOCK_DELEGATION, ALL_FILES, session}, now))) {
-        rest.flags &= ~(uint32_t)LOCK_DELEGATE;
+        rest.flags &= ~(uint32_t)LOCK_DELEGATE_ANY;
     }
     if (rest.data.n != op->data.n || rest.flags != op->flags) kv_op_encode(&rest, out, NULL);
     buf_free(&requests);

@@ -218,10 +218,10 @@ bool kv__memory_has_credit(const struct kv_server *s)
 void kv__memory_withhold_delegation(const struct kv_server *s, const struct kv_op *op, struct buf *out)
 {
     const struct kv__memory *m = s->memory;
-    if (op->code != KV_LOCK || !(op->flags & LOCK_DELEGATE) || !m->budget) return;
+    if (op->code != KV_LOCK || !(op->flags & LOCK_DELEGATE_ANY) || !m->budget) return;
     if (kv__memory_has_credit(s) && m->locks.bytes < memory_share(m->budget)) return;
     struct kv_op plain = *op;
-    plain.flags &= ~(uint32_t)LOCK_DELEGATE;
+    plain.flags &= ~(uint32_t)LOCK_DELEGATE_ANY;
     kv_op_encode(&plain, out, NULL);
 }
 

@@ -3,6 +3,7 @@
 
 #include "kv/lock/rows.h"
 #include "kv/store/identities/confine.h"
+#include "kv/store/locks/readers.h"
 #include "kv/store/snapshots/holds.h"
 
 #define CLOCK_MARGIN_NS NS_PER_S /* Cluster time and wall time do not advance in the same steps. */
@@ -50,7 +51,8 @@ static bool obstructs_op(const struct kv_lock *record, const struct kv_op *op)
     struct reader in = reader_of(op->data);
     struct kv_lock request;
     if (op->code == KV_DISPLACE || op->code == KV_LOCK_RETURN) return true;
-    if (record->state >= KV_LOCK_DELEGATED) return true; /* Only its mount knows the locks. */
+    if (record->state >= KV_LOCK_DELEGATED && !kv__lock_is_scope(record))
+        return true; /* Only its mount knows the locks. */
     if (op->code == KV_LOCK && op->mode > LOCK_TEST) return false;
     if (kv__lock_waits(record) && (op->code != KV_LOCK || op->mode != LOCK_WAIT)) return false;
     if (!kv__lock_decode(&in, &request)) return false;
@@ -66,7 +68,8 @@ uint64_t kv__dormant_obstacle(const struct kv__store *st, const struct kv_op *op
     bool locks = op->code == KV_LOCK || op->code == KV_LOCK_QUERY || op->code == KV_LOCK_RETURN;
     if ((!locks && op->code != KV_DISPLACE) || !at_least(st->map, 1)) return 0;
     kv__lock_load(st->map, op->code == KV_DISPLACE ? op->off : op->ino, &table);
-    for (size_t i = 0; !found && i < table.n; i++)
+    bool reader_returns = op->code == KV_LOCK_RETURN && kv__readers_include(&table, st->cur.id);
+    for (size_t i = 0; !reader_returns && !found && i < table.n; i++)
         if (obstructs_op(&table.v[i], op) && kv__is_dormant(st->map, table.v[i].session)) found = table.v[i].session;
     kv__lock_table_free(&table);
     return found;

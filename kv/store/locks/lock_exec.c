@@ -5,12 +5,14 @@
 #include "kv/lock/rows.h"
 #include "kv/store/leases/interrupted.h"
 #include "kv/store/locks/locks.h"
+#include "kv/store/locks/readers.h"
 
 /* A delegation travels in a reply, which is stored in one row for retries. */
 #define DELEGATED_RECORDS_MAX 1024U
 
 _Static_assert((DELEGATED_RECORDS_MAX + KV_LOCK_WAITERS_MAX) * LOCK_RECORD_BYTES < OMAP_VALUE_MAX - KIB,
                "a reply fits in one row");
+_Static_assert(2 * LOCK_READER_RECORDS_MAX <= DELEGATED_RECORDS_MAX, "so does a scope with its locks");
 
 void kv__locks_save(struct kv__store *st, uint64_t ino, const struct lock_table *table)
 {
@@ -20,10 +22,10 @@ void kv__locks_save(struct kv__store *st, uint64_t ino, const struct lock_table 
 
 /* ---- delegations ---- */
 
-static struct lock_result recall(struct kv__store *st, struct lock_table *table)
+static struct lock_result recall(struct kv__store *st, struct kv_lock *delegation)
 {
-    table->v[0].state = KV_LOCK_RECALLED;
-    kv__lock_set_wanted(st->map, table->v[0].session, st->cluster);
+    delegation->state = KV_LOCK_RECALLED;
+    kv__lock_set_wanted(st->map, delegation->session, st->cluster);
     return (struct lock_result){.outcome = LOCK_RECALLING, .shared = true};
 }
 
@@ -33,9 +35,13 @@ static void recall_all(struct kv__store *st)
     struct lock_table table = {0};
     for (uint64_t ino = 0; kv__lock_next_id(st->map, LOCK_ROW_TABLE, &ino);) {
         kv__lock_load(st->map, ino, &table);
-        if (!kv__lock_delegate_of(&table) || table.v[0].state == KV_LOCK_RECALLED) continue;
-        table.v[0].state = KV_LOCK_RECALLED;
-        kv__locks_save(st, ino, &table);
+        bool changed = false;
+        for (size_t i = 0; i < table.n; i++) {
+            if (table.v[i].state != KV_LOCK_DELEGATED) continue;
+            table.v[i].state = KV_LOCK_RECALLED;
+            changed = true;
+        }
+        if (changed) kv__locks_save(st, ino, &table);
     }
     kv__lock_table_free(&table);
 }
@@ -91,11 +97,32 @@ static void refuse_second_mount(const struct kv__store *st, struct kv_lock held,
     if (kv__session_load(st->map, held.session, &c->rival)) c->result.mount = slice_of(c->rival.name, c->rival.name_n);
 }
 
+/* Returns whether the operation must be repeated. */
+static bool recall_readers(struct kv__store *st, const struct kv_lock *lock, struct change *c)
+{
+    for (size_t i = 0; i < c->table.n; i++)
+        if (kv__readers_obstruct(&c->table.v[i], lock)) c->result = recall(st, &c->table.v[i]);
+    return c->result.outcome == LOCK_RECALLING;
+}
+
+/* The request's owner keeps its locks meanwhile. */
+static bool waits_for_readers(struct kv__store *st, const struct kv_op *op, struct change *c)
+{
+    struct kv_lock request = c->in.v[0];
+    if (op->flags & LOCK_ONE_MOUNT) request.type = KV_LOCK_EXCLUSIVE;
+    if (op->mode > LOCK_TEST || !recall_readers(st, &request, c)) return false;
+    c->result.holds = kv__lock_execute(&c->table, LOCK_TEST, &request, NULL).holds;
+    return true;
+}
+
 static int execute_request(struct kv__store *st, const struct kv_op *op, struct change *c)
 {
     const struct lock_graph graph = {.visit = visit_waiters, .arg = st->map};
     uint64_t session = st->cur.id;
-    if (c->in.n != 1 || op->mode > LOCK_WITHDRAW || kv__lock_delegate_of(&c->table)) return -EINVAL;
+    if (c->in.n == 0 || (c->in.n > 1 && st->level < LEVEL_0_10) || op->mode > LOCK_WITHDRAW) return -EINVAL;
+    if (kv__lock_delegate_of(&c->table) || kv__readers_include(&c->table, session)) return -EINVAL;
+    if (waits_for_readers(st, op, c)) return 0;
+    const struct lock_table scope = {.v = c->in.v + 1, .n = c->in.n - 1};
     const struct kv_lock *held = op->flags & LOCK_ONE_MOUNT ? kv__lock_held_elsewhere(&c->table, &c->in.v[0]) : NULL;
     const struct kv_lock elsewhere = held ? *held : (struct kv_lock){0};
     c->result = kv__lock_execute(&c->table, held ? LOCK_TEST : op->mode, &c->in.v[0], &graph);
@@ -105,7 +132,10 @@ static int execute_request(struct kv__store *st, const struct kv_op *op, struct 
     kv__lock_take_grants(&c->table, session, &c->out);
     c->result.shared = has_other_sessions(&c->table, session);
     c->result.delegated = op->flags & LOCK_DELEGATE && !c->result.shared && can_delegate(&c->table);
-    if (c->result.delegated) delegate(&c->table, session, &c->out);
+    if (c->result.delegated)
+        delegate(&c->table, session, &c->out);
+    else if (op->flags & LOCK_DELEGATE_READS)
+        c->result.delegated = kv__readers_delegate(&c->table, session, &scope, &c->out);
     return 0;
 }
 
@@ -122,15 +152,20 @@ static bool is_returnable(const struct lock_table *records)
 
 /* Without a delegation, the mount publishes locks that it granted before the cluster was upgraded. They are accepted
  * even if they conflict, because their owners already hold them. */
-static int take_back(const struct kv_op *op, uint64_t session, struct change *c)
+static int take_back(struct kv__store *st, const struct kv_op *op, struct change *c)
 {
+    uint64_t session = st->cur.id;
     if (!is_returnable(&c->in)) return -EINVAL;
     if (kv__lock_delegate_of(&c->table))
         c->table.n = 0;
+    else if (kv__readers_include(&c->table, session) && kv__readers_allow(&c->table, session, &c->in))
+        kv__lock_remove_session(&c->table, session);
     else if (!op->flags)
         return -EINVAL;
     for (size_t i = 0; i < c->table.n; i++)
         if (c->table.v[i].session == session) return -EINVAL;
+    for (size_t i = 0; op->flags && i < c->in.n; i++)
+        if (recall_readers(st, &c->in.v[i], c)) return 0;
     for (size_t i = 0; i < c->in.n; i++) kv__lock_append(&c->table, &c->in.v[i]);
     return 0;
 }
@@ -138,15 +173,16 @@ static int take_back(const struct kv_op *op, uint64_t session, struct change *c)
 static int change_table(struct kv__store *st, const struct kv_op *op, struct change *c)
 {
     uint32_t known = op->code == KV_LOCK && st->level >= LEVEL_0_7 ? LOCK_DELEGATE | LOCK_ONE_MOUNT : 1;
+    if (op->code == KV_LOCK && st->level >= LEVEL_0_10) known |= LOCK_DELEGATE_READS;
     if (!st->cur.mount || !op->ino || op->flags & ~known || !kv__lock_table_decode(op->data, &c->in)) return -EINVAL;
     for (size_t i = 0; i < c->in.n; i++) c->in.v[i].session = st->cur.id;
     kv__lock_load(st->map, op->ino, &c->table);
     uint64_t holder = kv__lock_delegate_of(&c->table);
     if (holder && holder != st->cur.id) {
-        c->result = recall(st, &c->table);
+        c->result = recall(st, &c->table.v[0]);
         return 0;
     }
-    return op->code == KV_LOCK ? execute_request(st, op, c) : take_back(op, st->cur.id, c);
+    return op->code == KV_LOCK ? execute_request(st, op, c) : take_back(st, op, c);
 }
 
 int kv__locks_exec(struct kv__store *st, const struct kv_op *op, struct kv_reply *reply)

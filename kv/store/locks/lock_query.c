@@ -2,6 +2,7 @@
 #include "kv/lock/rows.h"
 #include "kv/store/locks/dormant.h"
 #include "kv/store/locks/locks.h"
+#include "kv/store/locks/readers.h"
 
 int kv__locks_poll(const struct kv__store *st, const struct kv_op *op, struct kv__result *res)
 {
@@ -20,11 +21,21 @@ int kv__locks_poll(const struct kv__store *st, const struct kv_op *op, struct kv
     return 0;
 }
 
+/* Returns a delegation that may hide a conflicting lock, or NULL. */
+static const struct kv_lock *find_delegation(const struct lock_table *table, const struct kv_lock *request)
+{
+    if (kv__lock_delegate_of(table)) return &table->v[0];
+    for (size_t i = 0; i < table->n; i++)
+        if (kv__readers_obstruct(&table->v[i], request)) return &table->v[i];
+    return NULL;
+}
+
 static int test_table(struct lock_table *table, const struct kv_lock *request, struct kv__result *res)
 {
     struct lock_result result = {.outcome = LOCK_RECALLING};
-    uint64_t delegate = kv__lock_delegate_of(table);
-    if (delegate && (table->v[0].state != KV_LOCK_RECALLED || delegate == request->session)) return -EBUSY;
+    const struct kv_lock *delegation = find_delegation(table, request);
+    uint64_t delegate = delegation ? delegation->session : 0;
+    if (delegate && (delegation->state != KV_LOCK_RECALLED || delegate == request->session)) return -EBUSY;
     if (!delegate) result = kv__lock_execute(table, LOCK_TEST, request, NULL);
     kv__lock_result_encode(&result, &(struct lock_table){0}, &res->data);
     res->reply.data = buf_slice(&res->data);
@@ -77,15 +88,17 @@ static bool keep_first_path(void *path, struct slice key)
     return false;
 }
 
-/* Appends the file's records, except the first `skip`, until the page is full. */
+/* Appends the file's records, except the first `skip`, until the page is full. A scope counts as one record. */
 static void list_file(const struct kv__store *st, uint64_t ino, uint64_t skip, struct buf *page)
 {
     struct lock_table table = {0};
     struct buf path = {0};
     kv__lock_load(st->map, ino, &table);
     size_t active = 0;
-    for (size_t i = 0; i < table.n; i++)
-        if (!kv__is_dormant(st->map, table.v[i].session)) table.v[active++] = table.v[i];
+    for (size_t i = 0; i < table.n; i++) {
+        bool listed = active && kv__lock_is_scope(&table.v[i]) && table.v[active - 1].session == table.v[i].session;
+        if (!listed && !kv__is_dormant(st->map, table.v[i].session)) table.v[active++] = table.v[i];
+    }
     table.n = active;
     if (table.n) fs_keys(&st->fs, ino, keep_first_path, &path);
     for (uint64_t i = skip; i < table.n && page->n < KV_PAGE_MAX; i++) {

@@ -1,10 +1,11 @@
 /* lock_reclaim.c - replaces the lock records of a mount that has crashed with the locks that its programs hold.
  *
  * The session's waiters, notices and delegations are dropped. Each claimed lock must be one that the session has held
- * without interruption: it is in the file's table, or the table was delegated to the session. Otherwise the operation
+ * without interruption: it is in the file's table, or a delegation of the session covers it. Otherwise the operation
  * fails without effect. */
 #include "kv/lock/rows.h"
 #include "kv/store/locks/locks.h"
+#include "kv/store/locks/readers.h"
 
 #include <stdlib.h>
 
@@ -55,7 +56,8 @@ static int accept_claims(const struct lock_table *table, uint64_t session, const
                          struct lock_table *kept)
 {
     struct lock_table held = {0};
-    bool delegated = kv__lock_delegate_of(table) == session, valid = true;
+    bool reader = kv__readers_include(table, session);
+    bool delegated = reader || kv__lock_delegate_of(table) == session, valid = true;
     for (size_t i = 0; i < table->n; i++)
         if (table->v[i].session == session && table->v[i].state == KV_LOCK_HELD) kv__lock_append(&held, &table->v[i]);
     if (held.n) qsort(held.v, held.n, sizeof *held.v, compare_locks);
@@ -68,7 +70,7 @@ static int accept_claims(const struct lock_table *table, uint64_t session, const
         valid = valid && kept->n <= LOCK_RETURNED_MAX;
     }
     kv__lock_table_free(&held);
-    return valid ? 0 : -ENOLCK;
+    return valid && (!reader || kv__readers_allow(table, session, kept)) ? 0 : -ENOLCK;
 }
 
 /* Maps each claimed inode to its records. */

@@ -146,6 +146,43 @@ static void test_malformed_operations_change_nothing(void **state)
     kv__store_free(st);
 }
 
+/* Returns the outcome, or an error. The lock is also the scope, if the flags ask for one. */
+static int apply_as(struct kv__store *st, uint64_t session, struct kv_op op, struct kv_lock lock)
+{
+    struct buf data = {0};
+    struct kv_reply reply = {0};
+    kv__lock_encode(&lock, &data);
+    if (op.flags & LOCK_DELEGATE_READS) kv__lock_encode(&lock, &data);
+    op.ino = 7;
+    op.data = buf_slice(&data);
+    st->cur.id = session;
+    int status = kv__locks_exec(st, &op, &reply);
+    buf_free(&data);
+    return status ? status : reply.data.p[0];
+}
+
+static void test_the_store_enforces_the_scope_of_a_reader(void **state)
+{
+    const struct kv_op ask = {.code = KV_LOCK, .flags = LOCK_DELEGATE_READS}, give_back = {.code = KV_LOCK_RETURN};
+    const struct kv_op publish = {.code = KV_LOCK_RETURN, .flags = 1};
+    const struct kv_lock shared = range(1, KV_LOCK_SHARED, 0, 9), exclusive = range(1, KV_LOCK_EXCLUSIVE, 0, 9);
+    struct kv__store *st = kv__store_new(&(struct kv__store_cb){0});
+    st->fs.extended = st->cur.mount = true;
+    st->level = LEVEL_0_9;
+    assert_int_equal(apply_as(st, 1, ask, shared), -EINVAL);
+    st->level = LEVEL_0_10;
+    assert_int_equal(apply_as(st, 1, ask, shared), LOCK_DONE);
+    assert_int_equal(apply_as(st, 1, ask, shared), -EINVAL);
+    assert_int_equal(apply_as(st, 1, give_back, exclusive), -EINVAL);
+    assert_int_equal(apply_as(st, 1, publish, exclusive), -EINVAL);
+    assert_int_equal(apply_as(st, 1, give_back, range(1, KV_LOCK_SHARED, 0, 10)), -EINVAL);
+    assert_int_equal(apply_as(st, 2, give_back, shared), -EINVAL);
+    assert_int_equal(apply_as(st, 2, publish, exclusive), LOCK_RECALLING);
+    assert_int_equal(apply_as(st, 1, give_back, shared), LOCK_DONE);
+    assert_int_equal(apply_as(st, 2, (struct kv_op){.code = KV_LOCK}, exclusive), LOCK_CONFLICT);
+    kv__store_free(st);
+}
+
 int main(void)
 {
     cmocka_set_test_filter(getenv("QFS_ONLY"));
@@ -154,6 +191,7 @@ int main(void)
         cmocka_unit_test(test_two_upgrades),
         cmocka_unit_test(test_full_table),
         cmocka_unit_test(test_malformed_operations_change_nothing),
+        cmocka_unit_test(test_the_store_enforces_the_scope_of_a_reader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
