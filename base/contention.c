@@ -3,10 +3,14 @@
 
 #include "base/backoff.h"
 
-/* These three are multiples of the cost of a loss. */
+/* These four are multiples of the cost of a loss. */
 #define CLOSE_COSTS      4u /* A loss this soon after the mount could ask again doubles the pause. */
 #define PAUSE_COSTS_MAX  1024u
 #define FIRST_WAIT_COSTS 64u
+#define QUIET_COSTS      (2 * CLOSE_COSTS)
+
+#define QUIET_REPLIES     (CONTENTION_RECALL / 2) /* A path asks for the attributes and then for a name. */
+#define ENTRIES_PER_REPLY 64u                     /* A large directory costs more to fetch again. */
 
 #define PAID_WORK    (2 * CONTENTION_RECALL)
 #define DEMAND_MAX   512u
@@ -40,6 +44,7 @@ void contention_lost(struct contention *c, uint64_t now, uint64_t cost_ns)
     bool paid = c->saved >= PAID_WORK;
     if (paid || !contention_is_recent(c, now)) c->wasted = 0;
     start_pause(c, now, cost_ns, true);
+    c->futile |= c->calm >= QUIET_REPLIES;
     c->saved = c->demand = c->calm = 0;
     if (!paid) await_demand(c, now, cost_ns);
     check(c->pause_until <= c->ask_at && c->pause_ns <= CONTENTION_MAX_NS);
@@ -59,9 +64,20 @@ void contention_missed(struct contention *c, uint64_t now, unsigned work)
 void contention_observed(struct contention *c, uint64_t now, int64_t ctime)
 {
     if (contention_may_ask(c, now)) return;
-    if (c->stamp != (uint32_t)ctime) c->calm = 0;
+    if (c->stamp != (uint32_t)ctime) {
+        c->calm = 0;
+        c->futile = false;
+    }
     c->stamp = (uint32_t)ctime;
     if (++c->calm == CALM_REPLIES) c->pause_until = c->ask_at = now;
+}
+
+void contention_observed_directory(struct contention *c, uint64_t now, uint64_t cost_ns, uint64_t age_ns,
+                                   uint64_t entries)
+{
+    if (contention_may_ask(c, now) || c->futile || c->calm < QUIET_REPLIES + entries / ENTRIES_PER_REPLY) return;
+    if (age_ns >= cost_ns * QUIET_COSTS) c->pause_until = now;
+    c->ask_at = max_u64(c->pause_until, now);
 }
 
 uint64_t contention_cost(uint64_t commit_ns, enum format_level level)

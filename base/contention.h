@@ -3,7 +3,10 @@
  * After a recall or a denial, the mount *pauses* for as long as that loss has cost, which lets the other client finish.
  * The pause doubles while losses follow each other closely, because the other client is then busy too. If the lease
  * saved too little to pay for its loss, the mount also *waits for demand*: until it has missed the lease often enough,
- * or for much longer than the pause. */
+ * or for much longer than the pause.
+ *
+ * Every path below a directory pays for its missing lease. A few replies in a row that show no change of a directory
+ * therefore end the wait. They also end the pause, once nobody has changed it for the time of several recalls. */
 #ifndef QFS_CONTENTION_H
 #define QFS_CONTENTION_H
 
@@ -28,6 +31,7 @@ struct contention {
     uint16_t saved;  /* work, since the last loss */
     uint16_t demand; /* So much more missed work ends the wait. */
     uint8_t wasted;  /* losses in a row that were not paid for */
+    bool futile;     /* The last loss came without a change, so an old ctime proves nothing. */
 };
 
 static inline bool contention_may_ask(const struct contention *c, uint64_t now) { return now >= c->ask_at; }
@@ -43,6 +47,9 @@ void contention_saved(struct contention *c, unsigned work);
 void contention_missed(struct contention *c, uint64_t now, unsigned work);
 /* Takes the ctime from a reply. Many equal ones show that the other client has finished, which ends even the pause. */
 void contention_observed(struct contention *c, uint64_t now, int64_t ctime);
+/* Follows that call for a directory with so many entries, whose ctime is `age_ns` old. */
+void contention_observed_directory(struct contention *c, uint64_t now, uint64_t cost_ns, uint64_t age_ns,
+                                   uint64_t entries);
 
 /* The cost of a recall in a cluster of this level. Only a long pause gives a distant client its turn if the leader may
  * lack kv/server/leases/reservations.h. */

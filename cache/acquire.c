@@ -6,6 +6,7 @@
 #include "cache/state.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define REPEATED_MISSES  16u
 #define DATA_MISS_WEIGHT 4u
@@ -46,6 +47,16 @@ void cache__note_missed(const struct cache *c, struct entry *e, enum kv_lease le
 {
     contention_missed(&e->demand.shared, c->now, work);
     if (level == KV_LEASE_EXCLUSIVE) contention_missed(&e->demand.exclusive, c->now, work);
+}
+
+void cache__note_attributes(struct cache *c, const struct fs_attr *attr)
+{
+    struct contention *shared = &cache__entry(c, attr->ino)->demand.shared;
+    const int64_t time = kv_client_leader_time(c->client);
+    contention_observed(shared, c->now, attr->ctime);
+    if (!S_ISDIR(attr->mode) || time < attr->ctime) return;
+    const uint64_t age = (uint64_t)time - (uint64_t)attr->ctime;
+    contention_observed_directory(shared, c->now, cache__stream_recall_ns(c), age, attr->size);
 }
 
 uint64_t cache__asking_since(const struct cache *c)

@@ -174,8 +174,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
     if (r->pinned.n) take_outcome(r, reply);
     if (reply->update.n && !kv_is_change(r->op.code))
         cache__wall_observe(&c->wall, kv_lease_update_time(reply->update), r->sent.time, c->now);
-    if (reply->status >= 0 && r->op.code == KV_GETATTR)
-        contention_observed(&cache__entry(c, r->op.ino)->demand.shared, c->now, reply->attr.ctime);
+    if (reply->status >= 0 && r->op.code == KV_GETATTR) cache__note_attributes(c, &reply->attr);
     if (reply->status >= 0 && (r->op.code == KV_LOOKUP || kv_created(&r->op, reply)))
         cache__seen_at(c, cache__entry(c, reply->attr.ino), r->op.ino, r->op.name);
     r->user->session = call->session;

@@ -280,6 +280,8 @@ bool cache__ask(struct cache *c, struct entry *e, enum kv_lease level);
 /* Notes work that a lease of this level has saved, or would have saved (base/contention.h). */
 void cache__note_saved(struct entry *e, enum kv_lease level, unsigned work);
 void cache__note_missed(const struct cache *c, struct entry *e, enum kv_lease level, unsigned work);
+/* Notes attributes that came from the leader, which may show that the inode has become quiet. */
+void cache__note_attributes(struct cache *c, const struct fs_attr *attr);
 /* When the oldest request in flight was sent, or the current time. */
 uint64_t cache__asking_since(const struct cache *c);
 /* Notes that `op` lacks a lease, and queues requests if that is worthwhile. */

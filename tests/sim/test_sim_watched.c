@@ -115,6 +115,61 @@ static void nobody_waits_for_a_writer_that_misses_its_turn(void **state)
     rig_stop(&s.r);
 }
 
+/* ---- parents ---- */
+
+/* The kernel checks the permissions of each directory of a path, and then looks up the next name. */
+static void resolve_path(struct scene *s)
+{
+    succeed(&s->r.a, named(KV_GETATTR, FS_ROOT_INO, ""));
+    succeed(&s->r.a, named(KV_LOOKUP, FS_ROOT_INO, "d"));
+}
+
+static void start_far_away(struct scene *s)
+{
+    start(s);
+    for (unsigned i = 0; i < s->r.cluster->opt.n; i++) sim_slow_way(s->r.cluster->net, i, s->r.a.proc, 10 * NS_PER_MS);
+}
+
+static uint64_t misses_of_a_job(struct scene *s)
+{
+    uint64_t before = cache_stats(s->r.a.cache).misses;
+    for (unsigned i = 0; i < 300; i++) resolve_path(s);
+    return cache_stats(s->r.a.cache).misses - before;
+}
+
+static void a_parent_is_leased_again_after_rare_changes(void **state)
+{
+    for (unsigned far = 0; far < 2; far++) {
+        struct scene s;
+        (far ? start_far_away : start)(&s);
+        for (unsigned i = 0; i < 3; i++) {
+            sim_sleep(s.r.cluster, 4200);
+            rig_warm(&s.r.a, FS_ROOT_INO, "d");
+            rig_make(&s.r.b, FS_ROOT_INO, numbered(i), S_IFDIR);
+        }
+        assert_in_range(misses_of_a_job(&s), 1, 25);
+        rig_stop(&s.r);
+    }
+}
+
+static void a_busy_parent_is_leased_again_only_when_it_is_quiet(void **state)
+{
+    struct scene s;
+    start_far_away(&s);
+    unsigned changes = 0;
+    for (; cache_stats(s.r.a.cache).recalls < 9; changes++) {
+        assert_in_range(changes, 0, 3000);
+        resolve_path(&s);
+        resolve_path(&s);
+        if (s.r.a.took_ns == 0) misses_of_a_job(&s); /* Each lease pays, so only the pause grows. */
+        rig_make(&s.r.b, FS_ROOT_INO, "new", S_IFREG);
+        succeed(&s.r.b, named(KV_UNLINK, FS_ROOT_INO, "new"));
+    }
+    assert_in_range(changes, 100, 3000);
+    assert_in_range(misses_of_a_job(&s), 1, 45);
+    rig_stop(&s.r);
+}
+
 /* ---- trees ---- */
 
 static uint64_t make_tree(struct rig *r, uint64_t dir, const char *name, unsigned depth)
@@ -312,6 +367,8 @@ int main(void)
         cmocka_unit_test(two_busy_writers_rarely_recall),
         cmocka_unit_test(a_distant_writer_gets_its_turn),
         cmocka_unit_test(nobody_waits_for_a_writer_that_misses_its_turn),
+        cmocka_unit_test(a_parent_is_leased_again_after_rare_changes),
+        cmocka_unit_test(a_busy_parent_is_leased_again_only_when_it_is_quiet),
         cmocka_unit_test(a_seen_tree_is_returned_in_batches),
         cmocka_unit_test(only_many_recalls_discard_cached_data),
         cmocka_unit_test(a_silent_writer_has_no_guesses_beside_its_tree),

@@ -51,6 +51,27 @@ static void a_useless_lease_waits_for_time_or_demand(void **state)
     assert_int_equal(c.ask_at, now + COST);
 }
 
+/* Loses the lease of a directory, and counts the equal replies until the mount may ask again. */
+static unsigned replies_needed(struct contention *c, int64_t ctime, uint64_t age, uint64_t entries)
+{
+    unsigned replies = 0;
+    for (lose(c, START, COST, 1); !contention_may_ask(c, START); replies++) {
+        contention_observed(c, START, ctime);
+        contention_observed_directory(c, START, COST, age, entries);
+    }
+    return replies;
+}
+
+static void an_old_ctime_ends_the_pause_of_a_directory_once(void **state)
+{
+    struct contention c = {0};
+    assert_int_equal(replies_needed(&c, 1, NS_PER_S, 10), 8);
+    assert_int_equal(replies_needed(&c, 1, NS_PER_S, 10), 256);
+    assert_int_equal(replies_needed(&c, 2, NS_PER_S, 10), 8);
+    assert_int_equal(replies_needed(&c, 3, COST, 10), 256);
+    assert_int_equal(replies_needed(&c, 4, NS_PER_S, 6400), 108);
+}
+
 static void an_outage_hardly_raises_the_cost(void **state)
 {
     uint64_t commit = 0;
@@ -67,6 +88,7 @@ int main(void)
         cmocka_unit_test(a_rare_recall_pauses_for_its_cost),
         cmocka_unit_test(close_recalls_take_a_small_share_of_the_time_on_any_link),
         cmocka_unit_test(a_useless_lease_waits_for_time_or_demand),
+        cmocka_unit_test(an_old_ctime_ends_the_pause_of_a_directory_once),
         cmocka_unit_test(an_outage_hardly_raises_the_cost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
