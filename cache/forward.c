@@ -67,7 +67,7 @@ void cache__request_unpin(struct request *r)
 static void send_op(struct request *r, const struct kv_op *op, void (*done)(struct kv_call *, const struct kv_reply *))
 {
     r->in_flight = true;
-    r->sent = cache__pace_mark(&r->cache->stream.pace, r->cache->now);
+    r->sent = cache__pace_mark(r->cache->stream.pace, r->cache->now);
     r->call = (struct kv_call){.op = *op, .deadline = r->user->deadline, .done = done, .arg = r};
     request_move(r, &r->cache->requests.sent);
     kv_call(r->cache->client, &r->call);
@@ -79,7 +79,9 @@ void cache__request_end_turn(struct request *r, bool committed)
 {
     struct cache *c = r->cache;
     if (committed) cache__turns_committed(c->requests.turns, r->op.data.n - r->savings, r->sent.time, c->now);
-    if (cache__turn_end(c->requests.turns, &r->turn, committed, c->now)) cache__wake(c);
+    const bool writes = r->op.code == KV_WRITE;
+    const bool others_queued = cache__turn_end(c->requests.turns, &r->turn, committed, c->now);
+    if (others_queued || (writes && !list_empty(&c->requests.stalled))) cache__wake(c);
 }
 
 static void on_recalled(struct kv_call *call, const struct kv_reply *reply)
@@ -128,6 +130,7 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     if (reply->status < 0) return;
     c->stats.synchronous_changes++;
     cache__stream_measure(c, r->sent, r->op.data.n - r->savings);
+    if (r->traffic == TRAFFIC_LARGE) cache__gaps_committed(c->requests.gaps, c->stream.pace, r->sent);
     cache__apply_update(c, reply->update, r->sent.time);
     cache__data_changed(c, &r->op, reply);
     cache__note_rewrite(c, &r->op, reply);

@@ -142,7 +142,8 @@ static void note_names(const struct footprint *f, const struct kv_op *op)
     }
 }
 
-static void execute(const struct footprint *f, const struct kv_op *op, struct kv_reply *reply)
+static void execute(const struct footprint *f, const struct kv_op *op, enum cache_admission admission,
+                    struct kv_reply *reply)
 {
     struct cache *c = f->cache;
     struct base bases[FOOTPRINT_MAX];
@@ -155,6 +156,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, struct kv
     uint64_t created = kv_created(op, reply);
     for (unsigned i = 0; i < nbases; i++) cache__stream_base(c, &bases[i]);
     if (created) cache__stream_base(c, &(struct base){.attr = reply->attr, .created = true});
+    cache__stream_count(c, op, admission);
     uint64_t chunk = cache__stream_merge(c, op, reply->attr.ctime);
     if (!chunk) chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
     c->stream.write.file_size = reply->attr.size;
@@ -196,9 +198,10 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
         if (may_ask && c->leases.inos == INOS_UNWANTED) c->leases.inos = INOS_WANTED;
         return c->leases.inos == INOS_UNWANTED ? VERDICT_FORWARD : VERDICT_STALL;
     }
-    if (verdict == VERDICT_STALL || !cache__stream_admits(c, op)) return VERDICT_STALL;
+    const enum cache_admission admission = verdict == VERDICT_STALL ? ADMISSION_REFUSED : cache__stream_admit(c, op);
+    if (admission == ADMISSION_REFUSED) return VERDICT_STALL;
     verdict = cache__quota_admit(c, op);
-    if (verdict == VERDICT_DONE) execute(&f, op, reply);
+    if (verdict == VERDICT_DONE) execute(&f, op, admission, reply);
     return verdict;
 }
 

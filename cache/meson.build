@@ -5,6 +5,7 @@ cache_sources = files(
   'entry.c',
   'epoch.c',
   'forward.c',
+  'gaps.c',
   'handover.c',
   'kept.c',
   'kept_file.c',

@@ -13,6 +13,7 @@ static struct kv_call *request_free(struct request *r)
     struct kv_call *user = r->user;
     cache__request_unpin(r);
     cache__request_end_turn(r, false);
+    if (r->traffic != TRAFFIC_OTHER) cache__gaps_end(r->cache->requests.gaps, r->traffic, r->cache->now);
     list_remove(&r->link);
     clock_disarm(r->cache->clock, &r->deadline);
     buf_free(&r->bytes);
@@ -58,6 +59,15 @@ static struct request *request_new(struct cache *c, struct kv_call *user, const 
     return r;
 }
 
+/* Makes the request for a call that a program waits for. */
+static struct request *awaited_request_new(struct cache *c, struct kv_call *user, const struct kv_op *op)
+{
+    struct request *r = request_new(c, user, op);
+    r->traffic = cache__stream_traffic(c, op);
+    if (r->traffic != TRAFFIC_OTHER) cache__gaps_begin(c->requests.gaps, r->traffic, c->now);
+    return r;
+}
+
 void cache__request_wait(struct request *r, struct list *list)
 {
     request_move(r, list);
@@ -90,13 +100,24 @@ static void stall_or_forward(struct request *r, enum verdict verdict)
     }
 }
 
+/* Whether this is a large write that must leave the link to small calls for now. It covers the queue of synchronous
+ * writes, and cache__stream_admit() that of the stream. */
+static bool yields_link(struct cache *c, const struct kv_op *op)
+{
+    if (op->code != KV_WRITE || cache__stream_traffic(c, op) != TRAFFIC_LARGE) return false;
+    const uint64_t until = cache__gaps_hold(c->requests.gaps, c->now);
+    if (until) clock_arm(c->clock, &c->requests.gap_end, until);
+    return until || cache__turns_bytes(c->requests.turns) >= cache__gaps_queue_max(c->requests.gaps, c->now);
+}
+
 static void retry(struct request *r)
 {
     struct cache *c = r->cache;
+    if (!r->failure && yields_link(c, &r->op)) return request_move(r, &c->requests.stalled);
     struct kv_reply reply = {.status = r->failure};
     enum verdict verdict = r->failure ? VERDICT_DONE : cache__try_local(c, &r->op, ++r->attempts < ASKS_MAX, &reply);
+    if (verdict != VERDICT_STALL && r->op.code == KV_WRITE) c->requests.last_writer = r->op.caller.uid;
     if (verdict == VERDICT_DONE) {
-        if (r->op.code == KV_WRITE) c->requests.last_writer = r->op.caller.uid;
         cache__deliver(c, request_free(r), &reply);
     } else {
         stall_or_forward(r, verdict);
@@ -132,10 +153,24 @@ static void rotate_writers(struct cache *c)
     while (!list_empty(&served)) request_move(request_of(served.next), &c->requests.stalled);
 }
 
+/* Writes that were queued for their turn before the link became shared must yield too. */
+static void stall_queued_writes(struct cache *c)
+{
+    list_for_each_safe(link, next, &c->requests.sent)
+    {
+        struct request *r = request_of(link);
+        if (r->in_flight || r->traffic != TRAFFIC_LARGE || !yields_link(c, &r->op)) continue;
+        cache__request_end_turn(r, false);
+        cache__request_unpin(r);
+        request_move(r, &c->requests.stalled);
+    }
+}
+
 static void on_wake(struct timer *timer)
 {
     struct cache *c = timer->arg;
-    cache__send_queued(cache__enter(c));
+    stall_queued_writes(cache__enter(c));
+    cache__send_queued(c);
     step_all(c, &c->requests.draining, cache__request_proceed);
     rotate_writers(c);
     step_all(c, &c->requests.stalled, retry);
@@ -172,11 +207,11 @@ void cache_call(struct cache *c, struct kv_call *call)
     }
     cache__trim(c);
     if (!kv_reads_snapshot(&call->op)) cache__epoch_step(c);
-    enum verdict verdict = cache__try_local(c, &call->op, true, &reply);
+    enum verdict verdict = yields_link(c, &call->op) ? VERDICT_STALL : cache__try_local(c, &call->op, true, &reply);
     if (kv_kind_of(call->op.code) == KV_KIND_FILE_QUERY)
         ++*(verdict == VERDICT_DONE ? &c->stats.hits : &c->stats.misses);
     if (verdict != VERDICT_DONE) {
-        stall_or_forward(request_new(c, call, &call->op), verdict);
+        stall_or_forward(awaited_request_new(c, call, &call->op), verdict);
         return;
     }
     call->priv = NULL;
@@ -199,7 +234,7 @@ void cache_write_through(struct cache *c, struct kv_call *call)
 void cache_sync(struct cache *c, struct kv_call *call)
 {
     const struct kv_op op = {.ino = call->op.ino, .flags = call->op.flags};
-    struct request *r = request_new(cache__enter(c), call, &op);
+    struct request *r = awaited_request_new(cache__enter(c), call, &op);
     cache__stream_syncing(c, op.ino);
     r->chunk = c->stream.last_change;
     cache__request_proceed(r);
@@ -253,7 +288,8 @@ void cache__requests_init(struct cache *c)
     list_init(&c->requests.draining);
     list_init(&c->requests.sent);
     c->requests.turns = cache__turns_new();
-    c->requests.wake = (struct timer){.fire = on_wake, .arg = c};
+    c->requests.gaps = cache__gaps_new();
+    c->requests.wake = c->requests.gap_end = (struct timer){.fire = on_wake, .arg = c};
 }
 
 static void cancel(struct request *r) { cache_cancel(r->cache, r->user); }
@@ -264,5 +300,7 @@ void cache__requests_free(struct cache *c)
     step_all(c, &c->requests.draining, cancel);
     step_all(c, &c->requests.sent, cancel);
     clock_disarm(c->clock, &c->requests.wake);
+    clock_disarm(c->clock, &c->requests.gap_end);
     cache__turns_free(c->requests.turns);
+    free(c->requests.gaps);
 }

@@ -20,6 +20,7 @@ struct request {
     bool blind;
     int failure; /* to be reported at the next wake */
     unsigned attempts;
+    enum cache_traffic traffic;
     uint64_t chunk;   /* must be committed first */
     unsigned vetted;  /* how many names of a RENAME are known not to refer to damaged files */
     uint64_t vetting; /* the inode of the last of them, which may be a directory that holds some */

@@ -12,6 +12,7 @@
  *   listing.c   pages of large directories     scan.c      asks for leases ahead of a program
  *   loans.c     names that the kernel has      turns.c     shares the link between users
  *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
+ *   gaps.c      lets small calls pass a copy
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
  * returns that are in the stream.
@@ -101,6 +102,7 @@ struct entry {
     uint64_t chunk;      /* the last chunk with a change of the inode */
     bool unlinked;       /* A local change has removed its last name. */
     uint64_t used, changed;
+    struct cache_backlog backlog;
     struct demand demand;
     struct loan loan;
     struct scan_marks scan;
@@ -162,10 +164,11 @@ struct requests {
     struct list draining; /* wait for a chunk to commit */
     struct list sent;     /* in flight, or queued in `turns` */
     struct cache_turns *turns;
+    struct cache_gaps *gaps;
     uint32_t last_writer; /* the user whose stalled write has completed last */
     uint32_t blind;       /* changes in flight that may use inodes that the replica cannot name */
     bool timed;           /* A stalled request waits for the next tick. */
-    struct timer wake;
+    struct timer wake, gap_end;
 };
 
 struct kernel {

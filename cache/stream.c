@@ -18,6 +18,10 @@
 #define MERGE_DELAY_NS  (50 * NS_PER_MS)  /* replaces CHANGE_DELAY_NS while a large write keeps growing */
 #define HEAVY_WORK      64u
 
+#define ALLOWANCE_MAX    ((uint64_t)1 * MIB)
+#define ALLOWANCE_AGE_NS NS_PER_S /* replaces AGE_MAX_NS */
+#define RECORD_BYTES     128u     /* an estimate, without names and data */
+
 static void chunk_free(struct stream *s, struct chunk *chunk)
 {
     s->bytes -= chunk->records.n;
@@ -54,8 +58,8 @@ static uint64_t count_changes(const struct chunk *chunk)
 
 void cache__stream_measure(struct cache *c, struct pace_mark sent, uint64_t bytes)
 {
-    cache__pace_committed(&c->stream.pace, sent, bytes, c->now);
-    if (c->stream.pace.delivered - sent.delivered < BULK_BYTES)
+    cache__pace_committed(c->stream.pace, sent, bytes, c->now);
+    if (c->stream.pace->delivered - sent.delivered < BULK_BYTES)
         contention_measure(&c->leases.commit_ns, c->now - sent.time);
 }
 
@@ -78,6 +82,7 @@ static void on_committed(struct kv_call *call, const struct kv_reply *reply)
         uint64_t sent = chunk->sent.time;
         if (call->op.off != s->id) c->stats.late_changes += count_changes(chunk);
         cache__stream_measure(c, chunk->sent, chunk->records.n - chunk->savings);
+        if (chunk->tally.large) cache__gaps_committed(c->requests.gaps, s->pace, chunk->sent);
         cache__stream_settle(c, chunk->number);
         if (reply->update.n) cache__apply_update(c, reply->update, sent);
     } else if (chunk->number > s->committed) {
@@ -100,7 +105,7 @@ static void send_chunk(struct cache *c, struct chunk *chunk)
                              .data = buf_slice(&chunk->records)};
     check(s->state == STREAM_FLOWING && !chunk->in_flight);
     chunk->call = (struct kv_call){.op = op, .done = on_committed, .arg = c};
-    chunk->sent = cache__pace_mark(&s->pace, c->now);
+    chunk->sent = cache__pace_mark(s->pace, c->now);
     chunk->in_flight = true;
     s->calls++;
     kv_call(c->client, &chunk->call);
@@ -115,6 +120,8 @@ void cache__stream_flush(struct cache *c)
     *chunk = (struct chunk){
         .number = ++s->sent, .position = s->position++, .work = s->work, .records = s->records, .bases = s->bases};
     chunk->delay = s->write.op.len >= BULK_BYTES ? min_u64(c->now - s->first_change_at, MERGE_DELAY_NS) : 0;
+    chunk->tally = s->tally;
+    s->tally = (struct cache_tally){0};
     s->write.op.len = 0;
     list_push_back(&s->chunks, &chunk->link);
     s->bytes += chunk->records.n;
@@ -266,10 +273,12 @@ void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level)
     added(c, 1, 0);
 }
 
+/* ---- admission ---- */
+
 /* A unix socket is never a slow link, so it need not prove its speed. */
 static bool exceeds_budget(struct cache *c, uint64_t bytes)
 {
-    return bytes > cache__pace_budget(&c->stream.pace, c->now) && !kv_client_is_local(c->client);
+    return bytes > cache__pace_budget(c->stream.pace, c->now) && !kv_client_is_local(c->client);
 }
 
 /* The pace counts sent bytes. Only compressing a change tells how many it has, so that is the last resort. */
@@ -302,15 +311,71 @@ static bool yields_to_other_user(const struct cache *c, const struct kv_op *op)
 {
     const struct stream *s = &c->stream;
     if (op->code != KV_WRITE || kv_client_is_local(c->client)) return false;
-    uint64_t enough = max_u64(2 * s->pace.in_transit, op->data.n >= BULK_BYTES ? BULK_BYTES : CHUNK_BYTES);
+    uint64_t enough = max_u64(2 * s->pace->in_transit, op->data.n >= BULK_BYTES ? BULK_BYTES : CHUNK_BYTES);
     return cache__turns_contended(c->requests.turns, op->caller.uid, c->now) && sent_bytes(s) >= enough;
 }
 
-bool cache__stream_admits(struct cache *c, const struct kv_op *op)
+static uint64_t backlog_of(const struct cache *c, uint64_t ino)
+{
+    const struct entry *e = cache__find(c, ino);
+    if (!e || !cache__dirty(c, e)) return 0;
+    return e->backlog.current + (e->backlog.chunk > c->stream.committed ? e->backlog.previous : 0);
+}
+
+/* A copy in small calls is recognized by its backlog. */
+static bool is_large(const struct cache *c, const struct kv_op *op)
+{
+    return op->code == KV_WRITE && backlog_of(c, op->ino) + op->data.n >= BULK_BYTES;
+}
+
+/* Small work excludes downloads, the calls that finish a copy, and background calls, which name no inode. */
+enum cache_traffic cache__stream_traffic(const struct cache *c, const struct kv_op *op)
+{
+    if (is_large(c, op)) return TRAFFIC_LARGE;
+    if (op->code == KV_READ && op->len >= BULK_BYTES && op->off) return TRAFFIC_OTHER;
+    return op->ino && backlog_of(c, op->ino) < CHUNK_BYTES ? TRAFFIC_SMALL : TRAFFIC_OTHER;
+}
+
+static uint32_t record_bytes(const struct kv_op *op)
+{
+    return (uint32_t)(RECORD_BYTES + op->name.n + op->name2.n + op->data.n);
+}
+
+struct queue {
+    uint64_t large; /* the closed chunks with large writes, as they are sent */
+    uint64_t allowed;
+};
+
+static struct queue measure_queue(const struct stream *s)
+{
+    struct queue queue = {.allowed = s->tally.allowed};
+    list_for_each(link, &s->chunks)
+    {
+        const struct chunk *chunk = chunk_of(link);
+        queue.allowed += chunk->tally.allowed;
+        if (chunk->tally.large) queue.large += chunk->records.n - chunk->savings;
+    }
+    return queue;
+}
+
+/* Large writes keep the stream at its limits, so the changes after them have an allowance beyond those. A file's
+ * backlog may reach only half of what is left of it. That excludes the copy, and always leaves some for another file.
+ */
+static bool fits_allowance(struct cache *c, const struct kv_op *op, struct queue queue)
+{
+    const struct stream *s = &c->stream;
+    if (!queue.large || c->now - chunk_of(s->chunks.next)->sent.time >= ALLOWANCE_AGE_NS) return false;
+    if (s->bytes + s->records.n + record_bytes(op) > KV_LEASE_CREDIT) return false;
+    if (is_large(c, op) && yields_to_other_user(c, op)) return false;
+    const uint64_t affordable = min_u64(cache__pace_budget(s->pace, c->now) / 4, c->config.bytes / 16);
+    const uint64_t wanted = record_bytes(op) + (op->code == KV_WRITE ? backlog_of(c, op->ino) : 0);
+    return queue.allowed + 2 * wanted <= min_u64(affordable, ALLOWANCE_MAX);
+}
+
+static bool is_within_limits(struct cache *c, const struct kv_op *op)
 {
     struct stream *s = &c->stream;
     uint64_t bytes = op->data.n;
-    if (s->records.n >= CHUNK_BYTES && !continues(&s->write, op)) cache__stream_flush(c);
     const uint64_t open = s->records.n + bytes;
     if (exceeds_budget(c, s->bytes + open) && exceeds_budget(c, sent_bytes(s) + open)) {
         cache__stream_flush(c);
@@ -321,12 +386,39 @@ bool cache__stream_admits(struct cache *c, const struct kv_op *op)
     uint64_t age = c->now - oldest->sent.time + max_u64(oldest->delay, CHANGE_DELAY_NS);
     if (yields_to_other_user(c, op)) return false;
     if (bytes >= BULK_BYTES && !kv_client_is_local(c->client)) {
-        if (sent_bytes(s) >= s->pace.pipeline) return false;
-        if (c->now < s->short_until && sent_bytes(s) >= max_u64(s->pace.in_transit, BULK_BYTES)) return false;
-        age -= min_u64(age, s->pace.unqueued_ns); /* Otherwise the pipeline would drain on a slow link. */
+        if (sent_bytes(s) >= s->pace->pipeline) return false;
+        if (c->now < s->short_until && sent_bytes(s) >= max_u64(s->pace->in_transit, BULK_BYTES)) return false;
+        age -= min_u64(age, s->pace->unqueued_ns); /* Otherwise the pipeline would drain on a slow link. */
     }
     return age < AGE_MAX_NS && s->bytes < min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 4);
 }
+
+enum cache_admission cache__stream_admit(struct cache *c, const struct kv_op *op)
+{
+    struct stream *s = &c->stream;
+    if (s->records.n >= CHUNK_BYTES && !continues(&s->write, op)) cache__stream_flush(c);
+    const struct queue queue = measure_queue(s);
+    if (fits_allowance(c, op, queue)) return ADMISSION_BY_ALLOWANCE;
+    if (queue.large >= cache__gaps_queue_max(c->requests.gaps, c->now) && is_large(c, op)) return ADMISSION_REFUSED;
+    return is_within_limits(c, op) ? ADMISSION_WITHIN_LIMITS : ADMISSION_REFUSED;
+}
+
+void cache__stream_count(struct cache *c, const struct kv_op *op, enum cache_admission admission)
+{
+    struct stream *s = &c->stream;
+    check(admission != ADMISSION_REFUSED);
+    if (admission == ADMISSION_BY_ALLOWANCE)
+        s->tally.allowed += record_bytes(op);
+    else
+        s->tally.large |= is_large(c, op);
+    if (op->code != KV_WRITE) return;
+    struct cache_backlog *backlog = &cache__find(c, op->ino)->backlog;
+    if (backlog->chunk <= s->committed)
+        *backlog = (struct cache_backlog){.chunk = s->sent + 1, .previous = (uint32_t)backlog_of(c, op->ino)};
+    backlog->current += (uint32_t)op->data.n;
+}
+
+/* ---- the timer and the lifetime ---- */
 
 /* Whether the writer of a large record is still at work, or is only waiting for earlier chunks. */
 static bool write_may_grow(const struct cache *c)
@@ -350,7 +442,8 @@ static void on_timer(struct timer *timer)
 void cache__stream_init(struct cache *c)
 {
     list_init(&c->stream.chunks);
-    cache__pace_init(&c->stream.pace);
+    c->stream.pace = xmalloc(sizeof *c->stream.pace);
+    cache__pace_init(c->stream.pace);
     c->stream.timer = (struct timer){.fire = on_timer, .arg = c};
 }
 
@@ -364,4 +457,5 @@ void cache__stream_free(struct cache *c)
     clock_disarm(c->clock, &s->timer);
     buf_free(&s->records);
     buf_free(&s->bases);
+    free(s->pace);
 }

@@ -12,12 +12,24 @@
 #define QFS_CACHE_STREAM_H
 
 #include "cache/cache.h"
-#include "cache/pace.h"
+#include "cache/gaps.h"
 
 /* An inode as it was before its first change in a chunk, or just after the change that created it. */
 struct base {
     struct fs_attr attr;
     bool created;
+};
+
+/* An upper bound of a file's uncommitted bytes. They are counted in rounds, each of which lasts for one commit. */
+struct cache_backlog {
+    uint64_t chunk; /* the first of the current round */
+    uint32_t current, previous;
+};
+
+/* What the rules of admission need to know about the changes of a chunk. */
+struct cache_tally {
+    uint32_t allowed; /* the bytes that the allowance for small changes has admitted */
+    bool large;       /* It has a large write that the allowance has not admitted. */
 };
 
 /* A chunk keeps its records until it is known to be committed. */
@@ -28,6 +40,7 @@ struct chunk {
     bool in_flight;
     uint64_t number, position;
     uint32_t work;
+    struct cache_tally tally;
     uint64_t delay; /* from its first change until it was closed */
     struct pace_mark sent;
     struct buf records, bases;
@@ -64,13 +77,14 @@ struct stream {
     struct open_write write;
     uint64_t first_change_at; /* in that chunk */
     uint32_t work;
+    struct cache_tally tally;
     uint64_t sent, committed;
     uint64_t last_change; /* the last chunk that has a change */
     uint64_t position;
     struct list chunks;
     uint64_t bytes; /* the records of `chunks` */
     uint32_t calls; /* the chunks that are in flight */
-    struct pace pace;
+    struct pace *pace;
     uint64_t bulk_ino;    /* the file of the last large change */
     uint64_t short_until; /* The queue stays short until then, because other files are being synced. */
     struct timer timer;
@@ -109,8 +123,13 @@ uint64_t cache__stream_recall_ns(const struct cache *c);
 uint64_t cache__stream_last_overlap(const struct cache *c, const struct kv_op *read);
 /* Whether this change alone would take too long to commit. */
 bool cache__stream_too_slow(struct cache *c, const struct kv_op *op);
-/* Whether a local change may be added now. If not, a commit will wake the requests. */
-bool cache__stream_admits(struct cache *c, const struct kv_op *op);
+/* Classifies a program's call for gaps.h. Code 0 is a sync. */
+enum cache_traffic cache__stream_traffic(const struct cache *c, const struct kv_op *op);
+enum cache_admission { ADMISSION_REFUSED, ADMISSION_WITHIN_LIMITS, ADMISSION_BY_ALLOWANCE };
+/* Decides whether a local change may be added now. If not, a commit will wake the requests. */
+enum cache_admission cache__stream_admit(struct cache *c, const struct kv_op *op);
+/* Counts an admitted change that has succeeded, before it is added. */
+void cache__stream_count(struct cache *c, const struct kv_op *op, enum cache_admission admission);
 /* Stops waiting for the chunks up to this number, which have been either committed or rescued. */
 void cache__stream_settle(struct cache *c, uint64_t number);
 /* Lets the stream flow again, starting with the chunks that are not committed. */

@@ -63,6 +63,8 @@ bool cache__turns_contended(const struct cache_turns *turns, uint32_t uid, uint6
 
 /* ---- the window ---- */
 
+uint64_t cache__turns_bytes(const struct cache_turns *turns) { return turns->in_flight; }
+
 /* The estimate rises only through small changes that have waited for nothing, as after a move of the leader. */
 void cache__turns_committed(struct cache_turns *turns, uint64_t bytes, uint64_t sent_at, uint64_t now)
 {

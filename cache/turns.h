@@ -31,6 +31,8 @@ void cache__turns_free(struct cache_turns *turns);
 void cache__turns_note(struct cache_turns *turns, uint32_t uid, uint64_t bytes, uint64_t now);
 /* Returns whether another user has recently made a small change. */
 bool cache__turns_contended(const struct cache_turns *turns, uint32_t uid, uint64_t now);
+/* Returns the bytes of the writes in flight. */
+uint64_t cache__turns_bytes(const struct cache_turns *turns);
 /* Notes the commit of any change. For a write, call it before cache__turn_end(). */
 void cache__turns_committed(struct cache_turns *turns, uint64_t bytes, uint64_t sent_at, uint64_t now);
 /* Returns true if the write must be sent now. Otherwise cache__turns_next() returns it later. */

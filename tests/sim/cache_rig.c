@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 unsigned rig_blocks, rig_block_allocations;
+const struct sim_disk_config *rig_disks;
 
 static void *block_alloc(size_t bytes)
 {
@@ -72,6 +73,12 @@ static void start_cluster(struct rig *rig, enum format_level level)
     options.node.level = level;
     options.node.log.segment_bytes = MIB;
     options.node.checkpoint_bytes = 4ULL * MIB;
+    if (rig_disks) {
+        options.disk = *rig_disks;
+        options.node.log.segment_bytes = 16 * MIB;
+        options.node.log.cache_bytes = 16ULL * MIB;
+        options.node.checkpoint_bytes = 64ULL * MIB;
+    }
     rig->cluster = sim_cluster_new(&options);
     sim_start_all(rig->cluster);
 }

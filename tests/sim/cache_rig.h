@@ -37,6 +37,7 @@ struct rig {
 
 extern unsigned rig_blocks; /* blocks that the caches hold now */
 extern unsigned rig_block_allocations;
+extern const struct sim_disk_config *rig_disks; /* for the next cluster; NULL selects fast disks */
 
 /* The options apply to mount A. Mount B uses the default mode. */
 void rig_start(struct rig *rig, bool writeback, uint64_t cache_bytes);

@@ -64,6 +64,8 @@ test('sim-orphans', executable('test_sim_orphans', 'test_sim_orphans.c', 'cache_
   suite: 'unit', timeout: 600)
 test('sim-watched', executable('test_sim_watched', 'test_sim_watched.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'optimized', timeout: 600)
+test('sim-gaps', executable('test_sim_gaps', 'test_sim_gaps.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'optimized', timeout: 600)
 
 subdir('laws')
 subdir('standby')
