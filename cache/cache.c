@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define DATA_IDLE_NS   (30 * NS_PER_S)  /* File data is dropped when no file has been used for this long. */
+#define DATA_IDLE_NS   (30 * NS_PER_S)  /* Large files are dropped when no file has been used for this long. */
 #define ENTRY_IDLE_NS  (300 * NS_PER_S) /* A lease is returned when its inode has not been used for this long. */
 #define IDLE_CHECK_NS  (5 * NS_PER_S)
 #define RETURN_NS      (20 * NS_PER_S)
@@ -112,7 +112,7 @@ static void shrink_if_idle(struct cache *c)
 {
     bool shrunk = c->data_used && c->now - c->data_used >= DATA_IDLE_NS;
     if (shrunk) {
-        cache__ranges_trim(&c->data, 0, 0);
+        cache__ranges_keep_small(&c->data, SMALL_FETCH);
         cache__patterns_trim(&c->patterns, 0);
         c->data_used = 0;
     }
@@ -159,6 +159,7 @@ struct cache *cache_new(struct clock *clock, struct kv_client *client, const str
     c->current_names = omap_new();
     c->snapshots = cache__snapshots_new(client, config->bytes / SNAPSHOT_SHARE);
     c->leases.limit = KV_LEASES_MAX;
+    c->scans.reads = xcalloc(1, sizeof *c->scans.reads);
     list_init(&c->scans.passing);
     list_init(&c->scans.passed);
     list_init(&c->fetches);
@@ -204,6 +205,7 @@ void cache_free(struct cache *c)
     omap_free(c->current_names);
     loans_free(c->kernel.names);
     free(c->kernel.searches);
+    free(c->scans.reads);
     cache__snapshots_free(c->snapshots);
     kv_replica_free(c->replica);
     free(c);

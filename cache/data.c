@@ -58,6 +58,11 @@ static void fetch(struct cache *c, const struct entry *e, uint64_t off, uint64_t
     cache__forward_fetch(c, &f->call);
 }
 
+bool cache__has_start(struct cache *c, uint64_t ino)
+{
+    return cache__ranges_gap(&c->data, ino, 0, 1) || find_fetch(c, ino, 0, 1);
+}
+
 void cache__prefetch(struct cache *c, const struct entry *e, uint64_t off, uint64_t end, uint64_t unit)
 {
     while ((off = cache__ranges_gap(&c->data, e->ino, off, end)) < end) {
@@ -76,6 +81,7 @@ enum verdict cache__read(struct cache *c, struct entry *e, const struct kv_op *o
     uint64_t end = min_u64(off + op->len, attr.size);
     uint64_t gap = cache__ranges_gap(&c->data, e->ino, off, end);
     c->data_used = c->now;
+    if (e->scan.expected && cache__has_start(c, e->ino)) cache__scan_read(c, e, false);
     if (gap == end) {
         cache__read_ahead(c, e, off, end, attr.size);
         *reply = (struct kv_reply){.data = cache__ranges_read(&c->data, e->ino, off, end, c->now)};
@@ -86,6 +92,7 @@ enum verdict cache__read(struct cache *c, struct entry *e, const struct kv_op *o
     if (off > 0) cache__pattern(&c->patterns, e->ino, c->now)->missed = true;
     uint64_t unit = off == 0 ? SMALL_FETCH : FETCH_PAGE;
     fetch(c, e, gap / FETCH_PAGE * FETCH_PAGE, min_u64(attr.size, round_up(end, unit)));
+    if (gap == 0 && attr.size <= SMALL_FETCH) cache__scan_read(c, e, true);
     return VERDICT_STALL;
 }
 

@@ -221,6 +221,12 @@ static bool evicts_reused(const struct ranges *rs, const struct range *oldest, u
     return oldest->used < recent || rs->bytes - rs->reused_bytes <= limit / 2;
 }
 
+static void free_spares(struct ranges *rs, uint64_t kept)
+{
+    while (rs->nspares > kept) rs->blocks.free(rs->spares[--rs->nspares], CACHE_BLOCK);
+    if (kept == 0) buf_free(&rs->joined);
+}
+
 void cache__ranges_trim(struct ranges *rs, uint64_t limit, uint64_t recent)
 {
     trim_passed(rs, limit);
@@ -234,9 +240,20 @@ void cache__ranges_trim(struct ranges *rs, uint64_t limit, uint64_t recent)
         range_free(rs, r);
     }
     /* A full cache keeps one spare block, because its next fetch would allocate one again. */
-    uint64_t spares = limit ? (limit - rs->bytes) / CACHE_BLOCK + 1 : 0;
-    while (rs->nspares > spares) rs->blocks.free(rs->spares[--rs->nspares], CACHE_BLOCK);
-    if (limit == 0) buf_free(&rs->joined);
+    free_spares(rs, limit ? (limit - rs->bytes) / CACHE_BLOCK + 1 : 0);
+}
+
+void cache__ranges_keep_small(struct ranges *rs, uint64_t bytes)
+{
+    struct list *lists[] = {&rs->fresh, &rs->passed, &rs->reused};
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
+        list_for_each_safe(link, next, lists[i])
+        {
+            struct range *r = container_of(link, struct range, lru);
+            if (r->off || r->capacity > bytes || !r->served) range_free(rs, r);
+        }
+    }
+    free_spares(rs, 0);
 }
 
 void cache__ranges_init(struct ranges *rs, struct cache_allocator blocks)

@@ -37,5 +37,7 @@ void cache__ranges_drop_unused(struct ranges *rs, uint64_t ino, uint64_t off, ui
 void cache__ranges_truncate(struct ranges *rs, uint64_t ino, uint64_t size);
 /* Evicts ranges until they take at most `limit` bytes. Reuse before the time `recent` does not protect a range. */
 void cache__ranges_trim(struct ranges *rs, uint64_t limit, uint64_t recent);
+/* Frees everything except the ranges of at most `bytes` that start a file and have been read. */
+void cache__ranges_keep_small(struct ranges *rs, uint64_t bytes);
 
 #endif

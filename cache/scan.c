@@ -18,6 +18,9 @@
 #define THOROUGH_VISITS   6u /* So many children of a directory stand for its listing. */
 #define ORDERED_RUN       8u /* So many rising inode numbers are no accident. */
 
+#define DATA_WINDOW_MAX   ((uint64_t)1 * MIB)
+#define DATA_WINDOW_SHARE 16u /* of the memory limit */
+
 static enum scan_kind kind_of(const struct kv_op *op) { return kv_is_change(op->code) ? SCAN_CHANGES : SCAN_QUERIES; }
 
 static enum kv_lease level_of(enum scan_kind kind) { return kind == SCAN_CHANGES ? KV_LEASE_EXCLUSIVE : KV_LEASE_ATTR; }
@@ -127,8 +130,11 @@ struct lookahead {
     enum scan_kind kind;
     bool files, directories;
     bool crowded, unblocked;
-    int64_t looks;  /* what is left of the window, times LOOKS_PER_GUESS */
-    unsigned depth; /* how far it may still descend */
+    int64_t looks;               /* what is left of the window, times LOOKS_PER_GUESS */
+    unsigned depth;              /* how far it may still descend */
+    struct scan_of_reads *reads; /* NULL unless it fetches data */
+    int64_t bytes;               /* what is left of the window for data */
+    uint32_t expected;           /* the files in that window that the program has yet to read */
 };
 
 struct directory_visit {
@@ -139,10 +145,16 @@ struct directory_visit {
 
 static void visit_directory(struct lookahead *a, struct entry *dir, const struct entry *after);
 
+/* Without credit, a scan of reads asks for no further inodes or pages either. */
+static bool only_expects(const struct lookahead *a) { return a->reads && a->reads->forecast.credit == 0; }
+
 static void await_entries(struct lookahead *a, uint64_t entries)
 {
     a->looks -= (int64_t)(entries * (a->files ? LOOKS_PER_GUESS : 1));
-    a->cache->scans.of[a->kind].backlog = SCAN_INCOMPLETE;
+    if (a->reads)
+        a->reads->incomplete = true;
+    else
+        a->cache->scans.of[a->kind].backlog = SCAN_INCOMPLETE;
 }
 
 static void descend(struct lookahead *a, struct entry *dir)
@@ -159,6 +171,26 @@ static void descend(struct lookahead *a, struct entry *dir)
     if (dir->demand.asking) await_entries(a, attr.size);
 }
 
+/* The look ahead ends at the first file that the credit does not cover, which is only expected. */
+static void expect_read(struct lookahead *a, struct entry *e)
+{
+    struct cache *c = a->cache;
+    struct cache_forecast *forecast = &a->reads->forecast;
+    struct fs_attr attr;
+    a->reads->incomplete |= e->demand.asking;
+    if (e->level < KV_LEASE_ATTR || e->pins || cache__dirty(c, e) || fs_getattr(c->fs, e->ino, &attr)) return;
+    if (!S_ISREG(attr.mode) || attr.size == 0 || attr.size > SMALL_FETCH) return;
+    const bool missing = !cache__has_start(c, e->ino);
+    if (!missing && !e->scan.expected) return;
+    e->scan.expected = cache__forecast_mark(forecast);
+    a->expected++;
+    a->bytes -= (int64_t)attr.size;
+    if (a->bytes < 0 || (missing && !cache__forecast_spend(forecast)))
+        a->looks = 0;
+    else if (missing)
+        cache__prefetch(c, e, 0, attr.size, SMALL_FETCH);
+}
+
 static void visit_child(struct lookahead *a, const struct entry *dir, struct child child)
 {
     struct cache *c = a->cache;
@@ -166,6 +198,10 @@ static void visit_child(struct lookahead *a, const struct entry *dir, struct chi
     a->looks -= wanted ? LOOKS_PER_GUESS : 1;
     if (!wanted) return;
     struct entry *e = cache__find(c, child.ino);
+    if (only_expects(a) && (!e || e->level == KV_LEASE_NONE)) {
+        a->looks = 0;
+        return;
+    }
     if (!e) {
         e = cache__entry(c, child.ino);
         e->scan.transient = a->crowded;
@@ -177,6 +213,7 @@ static void visit_child(struct lookahead *a, const struct entry *dir, struct chi
         if (!e->name || e->parent == dir->ino) cache__set_parent(c, e, dir->ino);
     }
     if (child.directory && a->depth) descend(a, e);
+    if (!child.directory && a->reads) expect_read(a, e);
 }
 
 static bool visit_name(void *ctx, struct slice name, const struct fs_attr *attr)
@@ -203,7 +240,7 @@ static void visit_directory(struct lookahead *a, struct entry *dir, const struct
     if (a->looks <= 0 || dir->level < KV_LEASE_ATTR || visit_by_number(a, dir, after)) return;
     bool known = cache__knows_name(c, dir, name_of(after), &v.last);
     if (known) fs_entries(c->fs, dir->ino, name_of(after), visit_name, &v);
-    if (a->looks <= 0 || (known && v.last.n == 0) || !dir->listing) return;
+    if (a->looks <= 0 || (known && v.last.n == 0) || !dir->listing || only_expects(a)) return;
     if (!dir->listing->overflowed) cache__fetch_page(c, dir, name_of(after));
     await_entries(a, cache__page_entries(c));
 }
@@ -267,12 +304,36 @@ static void look_ahead(struct cache *c, enum scan_kind kind, bool wraps)
     if (wraps) visit_directory(&siblings, dir, NULL);
 }
 
+/* Programs differ in when they enter subdirectories, but all read the rest of the directory, so that comes first. */
+static void fetch_ahead(struct cache *c, bool wraps)
+{
+    struct scan_of_reads *reads = c->scans.reads;
+    struct entry *e = cache__find(c, reads->position);
+    struct entry *dir = e ? cache__find(c, e->parent) : NULL;
+    reads->incomplete = false;
+    if (!dir || !cache__valid_at(c, c->now)) return;
+    struct lookahead siblings = {.cache = c,
+                                 .kind = SCAN_QUERIES,
+                                 .files = true,
+                                 .crowded = cache__is_crowded(c),
+                                 .looks = (int64_t)FORECAST_FILES * LOOKS_PER_GUESS,
+                                 .reads = reads,
+                                 .bytes = (int64_t)min_u64(c->config.bytes / DATA_WINDOW_SHARE, DATA_WINDOW_MAX)};
+    struct lookahead tree = siblings;
+    tree.directories = true;
+    visit_directory(&siblings, dir, e);
+    if (wraps) visit_directory(&siblings, dir, NULL);
+    if (is_walked(c, dir)) visit_tree(&tree, e, DEPTH_MAX);
+    reads->countdown = (uint32_t)max_u64(siblings.expected, tree.expected) / 4;
+}
+
 void cache__scans_continue(struct cache *c)
 {
     if (c->epoch.state != EPOCH_ACTIVE || !list_empty(&c->leases.acquisitions) || !in_period(c, c->scans.period))
         return;
     for (enum scan_kind kind = 0; kind < SCAN_KINDS; kind++)
         if (c->scans.of[kind].backlog != SCAN_COMPLETE) look_ahead(c, kind, false);
+    if (c->scans.reads->incomplete) fetch_ahead(c, false);
     cache__send_wanted(c);
 }
 
@@ -366,6 +427,20 @@ void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *d
     move_to(c, op, dir, e);
     dir->scan.scanned_period = c->scans.period;
     if (!kv_is_change(op->code) || !e->scan.refused) look_ahead(c, kind_of(op), true);
+}
+
+void cache__scan_read(struct cache *c, struct entry *e, bool missed)
+{
+    struct scan_of_reads *reads = c->scans.reads;
+    const bool expected = cache__forecast_read(&reads->forecast, e->scan.expected, c->now);
+    e->scan.expected = 0;
+    if (expected) note_activity(c);
+    const bool continues = expected && !missed && reads->countdown > 0;
+    reads->position = e->ino;
+    if (continues)
+        reads->countdown--;
+    else
+        fetch_ahead(c, missed && !expected);
 }
 
 bool cache__scan_answered(struct cache *c, struct entry *e)

@@ -11,11 +11,14 @@
  * scan of changes also stays below a *spanned* directory: one with changes in or below two of its children.
  *
  * An exclusive guess is *refused* if another mount has the inode. That mount returns whole subtrees after a few recalls
- * (release.c), so the scan repeats its refused guesses when the program is granted one of those leases after all. */
+ * (release.c), so the scan repeats its refused guesses when the program is granted one of those leases after all.
+ *
+ * A scan of *reads* follows the small files that a program reads, and also fetches their data (forecast.h). */
 #ifndef QFS_CACHE_SCAN_H
 #define QFS_CACHE_SCAN_H
 
 #include "cache/cache.h"
+#include "cache/forecast.h"
 
 struct entry;
 struct footprint;
@@ -38,8 +41,16 @@ struct scan {
     bool files, directories; /* what the program uses */
 };
 
+struct scan_of_reads {
+    struct cache_forecast forecast;
+    uint64_t position;
+    uint32_t countdown; /* the expected reads until it looks ahead again */
+    bool incomplete;    /* It has met entries whose leases had not arrived. */
+};
+
 struct scans {
     struct scan of[SCAN_KINDS];
+    struct scan_of_reads *reads;
     uint32_t period; /* rises after each pause in all scanning; 0 is no period */
     uint64_t active_at, looked_at;
     struct list passing, passed; /* transient entries that were used after and before `looked_at` */
@@ -51,7 +62,8 @@ struct scan_marks {
     uint64_t last_child;                /* the subdirectory that was listed last */
     uint64_t changed_child, changed_at; /* of the last change below it */
     uint32_t child_period, walked_period, scanned_period;
-    uint8_t visits; /* of children, without a listing; it wraps around */
+    uint32_t expected; /* a mark of forecast.h, or 0 */
+    uint8_t visits;    /* of children, without a listing; it wraps around */
     bool guessed[SCAN_KINDS];
     bool refused, spanned;
     bool transient; /* It was guessed when the cache was nearly full. */
@@ -60,6 +72,8 @@ struct scan_marks {
 /* Call the first for each operation that the cache tries, and the second if it then asks for the lease of a child. */
 void cache__scan_note(const struct footprint *f, const struct kv_op *op);
 void cache__scan_missed(struct cache *c, const struct kv_op *op, struct entry *dir, struct entry *e);
+/* Call it for a read of a small file that is expected, or that has `missed` and started a fetch. */
+void cache__scan_read(struct cache *c, struct entry *e, bool missed);
 /* Call it after the reply to a request for an exclusive lease. Returns whether that was only a guess. */
 bool cache__scan_answered(struct cache *c, struct entry *e);
 /* Call it when leases or entries have arrived. */

@@ -12,7 +12,7 @@
  *   listing.c   pages of large directories     scan.c      asks for leases ahead of a program
  *   loans.c     names that the kernel has      turns.c     shares the link between users
  *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
- *   gaps.c      lets small calls pass a copy
+ *   gaps.c      lets small calls pass a copy   forecast.c  limits the small files fetched ahead
  *
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
  * returns that are in the stream.
@@ -328,6 +328,8 @@ static inline bool cache__valid_at(const struct cache *c, uint64_t time)
 #define FETCH_PAGE  ((uint64_t)4 * KIB)
 #define SMALL_FETCH ((uint64_t)128 * KIB) /* for the start of a file and for short runs of reads */
 static inline uint64_t round_up(uint64_t n, uint64_t unit) { return (n + unit - 1) / unit * unit; }
+/* Whether the start of the file is cached or requested. */
+bool cache__has_start(struct cache *c, uint64_t ino);
 /* Fetches the parts of [off, end) that are neither cached nor requested. No request crosses a multiple of `unit`. */
 void cache__prefetch(struct cache *c, const struct entry *e, uint64_t off, uint64_t end, uint64_t unit);
 enum verdict cache__read(struct cache *c, struct entry *e, const struct kv_op *op, bool may_ask,

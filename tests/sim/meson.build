@@ -66,6 +66,9 @@ test('sim-watched', executable('test_sim_watched', 'test_sim_watched.c', 'cache_
   suite: 'optimized', timeout: 600)
 test('sim-gaps', executable('test_sim_gaps', 'test_sim_gaps.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'optimized', timeout: 600)
+test('sim-small-files',
+  executable('test_sim_small_files', 'test_sim_small_files.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'heavy', timeout: 600)
 
 subdir('laws')
 subdir('standby')
