@@ -3,6 +3,7 @@ import argparse
 import contextlib
 import json
 import os
+import random
 import shutil
 import time
 from collections.abc import Callable, Iterator
@@ -14,6 +15,7 @@ from .system import Process, Settings, is_mounted, load_result, run, stop
 
 MIB = 2**20
 WRITE_BYTES = 128 * 1024
+SMALL_BYTES = 32 * 1024
 STORAGE_NODES = (1, 2)
 FILLER_MIB = 160        # pushes the measured files out of the log
 JOURNAL_SECONDS = 6     # ext4 commits its journal every five seconds
@@ -68,6 +70,10 @@ class Cluster(Quorumfs):
         self.settle()
         return self.cost(lambda: run("dd", f"if={path}", "of=/dev/null", "bs=1M"))
 
+    def scan(self, directory: Path, step: int) -> Cost:
+        self.settle()
+        return self.cost(lambda: [len(path.read_bytes()) for path in sorted(directory.iterdir())[::step]])
+
     def rebuild(self) -> tuple[Cost, float]:
         """Empties the second store. Returns the cost of refilling it, and the MiB that it lacked."""
         def missing() -> int:
@@ -99,6 +105,13 @@ def write_together(paths: list[Path], mib: int) -> None:
             os.fsync(file)
 
 
+def write_small_files(directory: Path, count: int) -> None:
+    """Their order on the disk has nothing to do with their names."""
+    directory.mkdir()
+    for number in random.Random(1).sample(range(count), count):
+        (directory / str(number)).write_bytes(os.urandom(SMALL_BYTES))
+
+
 def rows_of(system: Cluster, mib: int) -> Iterator[list[str]]:
     def row(label: str, cost: Cost, size: float) -> list[str]:
         ratios = (f"{plain[key] / mib * size / max(cost[key], 1e-9):.2f}x" for key in ("s", "busy_us"))
@@ -109,12 +122,17 @@ def rows_of(system: Cluster, mib: int) -> Iterator[list[str]]:
     write_together([system.disk(1) / "plain"], mib)
     write_together([system.point / "one"], mib)
     write_together([system.point / f"part{n}" for n in range(8)], mib // 8)
+    small_mib = max(8, mib // 8)
+    for name in ("all", "some"):
+        write_small_files(system.point / name, small_mib * MIB // SMALL_BYTES)
     write_together([system.point / "filler"], FILLER_MIB)
     system.unmount(system.point)
     system.mount(system.point)
     plain = system.read(system.disk(1) / "plain")
     yield row("Read one file", system.read(system.point / "one"), mib)
     yield row("Read one of eight that were written together", system.read(system.point / "part3"), mib // 8)
+    yield row("Read a directory of small files", system.scan(system.point / "all", 1), small_mib)
+    yield row("Read every fourth of them", system.scan(system.point / "some", 4), small_mib / 4)
     system.unmount(system.point)
     yield row("Rebuild", *system.rebuild())
     system.settle()
