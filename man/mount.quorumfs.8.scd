@@ -147,14 +147,15 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 # CACHE
 
 The limit of *cache* includes the mount's table of inodes, but not a few MiB of code and buffers. Metadata may
-take half, at about 500 bytes per file. File data is freed after 30 s without reads or writes, and an inode's
-metadata after 5 minutes without use.
+take half, at about 500 bytes per file. An inode's metadata is freed after 5 minutes without use, and so is a small
+file that has been read. Other data is freed after 30 s without reads or writes.
 
 Data that was read only once is evicted first. The first pass over a large file takes at most three quarters of the
 cache. If a file or tree does not fit, its start stays for the next pass.
 
 The mount reads ahead of forward, backward and strided readers. It also leases entries ahead of a program that works
-through a tree, such as *du* or *git status*, and with write-back *rm -r*.
+through a tree, such as *du* or *git status*, and with write-back *rm -r*. If a program reads one file after another,
+as *grep -r* does, the mount also fetches the next files of up to 128 KiB, except in snapshots.
 
 A mount repeats a read at the leader if the node of *readfrom* lags or hangs. A commit needs only a majority, so one
 node can lag for a few seconds after large writes.
@@ -164,6 +165,8 @@ node can lag for a few seconds after large writes.
 New changes wait while the oldest uncommitted one is 100 ms old, or while the uncommitted data reaches a limit.
 That limit is what the mount has recently committed in half a second, and at most 16 MiB, so a recall takes
 about a second even on a slow link.
+
+During a large copy, up to 1 MiB of changes to other files may exceed these limits, until the oldest change is a second old.
 
 A single write that exceeds the limit is synchronous. Readers on other mounts do not wait for it, and
 conflicting changes wait up to 3 s.
