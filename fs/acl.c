@@ -1,6 +1,7 @@
 /* acl.c - POSIX ACLs. The value is a u32 version followed by entries of u16 tag, u16 permissions and u32 id. */
 #include "fs/acl.h"
 
+#include "fs/access.h"
 #include "fs/protect.h"
 #include "fs/accounts/quota.h"
 #include "fs/xattr.h"
@@ -117,6 +118,35 @@ void fs__acl_inherit(struct fs *fs, const struct fs_ctx *ctx, const struct inode
     store_access(fs, child, &acl);
 }
 
+/* ---- access ---- */
+
+static bool includes(uint32_t permissions, unsigned rights) { return (permissions & rights) == rights; }
+
+/* For a process that does not own the inode. */
+static bool acl_grants(const struct acl *acl, const struct fs_attr *inode, struct fs_process process, unsigned rights)
+{
+    uint32_t mask = inode->mode >> CLASS_BITS;
+    bool in_group = false;
+    for (size_t at = HEADER_BYTES; at < acl->size; at += ENTRY_BYTES) {
+        unsigned tag = load_u16(acl->bytes + at);
+        uint32_t id = tag == TAG_OWNING_GROUP ? inode->gid : load_u32(acl->bytes + at + ID_AT);
+        bool grants = includes(load_u16(acl->bytes + at + PERMISSIONS_AT) & mask, rights);
+        if (tag == TAG_USER && process.is_user(process.arg, id)) return grants;
+        if (!(tag & (TAG_OWNING_GROUP | TAG_GROUP)) || !process.is_in_group(process.arg, id)) continue;
+        if (grants) return true;
+        in_group = true;
+    }
+    return !in_group && includes(inode->mode, rights);
+}
+
+bool fs_grants(const struct fs_attr *inode, struct slice acl, struct fs_process process, unsigned rights)
+{
+    struct acl parsed;
+    if (process.is_user(process.arg, inode->uid)) return includes(inode->mode >> (CLASS_OWNER * CLASS_BITS), rights);
+    if (parse(acl, &parsed) == 0) return acl_grants(&parsed, inode, process, rights);
+    return includes(process.is_in_group(process.arg, inode->gid) ? inode->mode >> CLASS_BITS : inode->mode, rights);
+}
+
 /* ---- who may list a directory ---- */
 
 static bool has_account(struct slice process, uint64_t id)
@@ -126,31 +156,15 @@ static bool has_account(struct slice process, uint64_t id)
     return false;
 }
 
-static bool grants_listing(uint32_t permissions) { return (permissions & TO_LIST) == TO_LIST; }
+static bool has_user(void *process, uint32_t uid) { return has_account(*(struct slice *)process, fs_user(uid)); }
 
-/* This is the access check of acl(5), for a process that does not own the directory. */
-static bool acl_grants_listing(const struct acl *acl, const struct inode *dir, struct slice process)
-{
-    uint32_t mask = dir->a.mode >> CLASS_BITS;
-    bool in_group = false;
-    for (size_t at = HEADER_BYTES; at < acl->size; at += ENTRY_BYTES) {
-        unsigned tag = load_u16(acl->bytes + at);
-        uint32_t id = tag == TAG_OWNING_GROUP ? dir->a.gid : load_u32(acl->bytes + at + ID_AT);
-        bool grants = grants_listing(load_u16(acl->bytes + at + PERMISSIONS_AT) & mask);
-        if (tag == TAG_USER && has_account(process, fs_user(id))) return grants;
-        if (!(tag & (TAG_OWNING_GROUP | TAG_GROUP)) || !has_account(process, fs_group(id))) continue;
-        if (grants) return true;
-        in_group = true;
-    }
-    return !in_group && grants_listing(dir->a.mode);
-}
+static bool has_group(void *process, uint32_t gid) { return has_account(*(struct slice *)process, fs_group(gid)); }
 
 static bool may_list(const struct fs *fs, const struct inode *dir, struct slice process)
 {
-    struct acl acl;
-    if (has_account(process, fs_user(dir->a.uid))) return grants_listing(dir->a.mode >> (CLASS_OWNER * CLASS_BITS));
-    if (load(fs, dir, FS_XATTR_ACL_ACCESS, &acl)) return acl_grants_listing(&acl, dir, process);
-    return grants_listing(has_account(process, fs_group(dir->a.gid)) ? dir->a.mode >> CLASS_BITS : dir->a.mode);
+    struct slice acl;
+    if (!fs->extended || !fs__xattr_get(fs->map, dir, slice_str(FS_XATTR_ACL_ACCESS), &acl)) acl = (struct slice){0};
+    return fs_grants(&dir->a, acl, (struct fs_process){has_user, has_group, &process}, TO_LIST);
 }
 
 bool fs_may_see_path(const struct fs *fs, uint64_t dir, struct slice process)
