@@ -15,6 +15,7 @@
 
 #define STEP_NS   (2 * NS_PER_MS)
 #define TIMEOUT_S 20u
+#define SILENCE_S 3u /* With -o quickstat, an absent cluster does not delay the upgrade of a package any longer. */
 
 static void block_signals(struct mount_upgrade *u, bool block)
 {
@@ -116,6 +117,9 @@ static void step(struct mount_upgrade *u)
     const char *obstacle = u->checker ? "the new program has not finished its test" : mount_upgrade_step(u->mount);
     if (!obstacle && u->signals_blocked) return replace_process(u);
     if (obstacle && clock_now(u->clock) >= u->deadline) return abandon(u, "after %u seconds, %s", TIMEOUT_S, obstacle);
+    bool is_late = obstacle && clock_now(u->clock) >= u->deadline - (TIMEOUT_S - 1) * NS_PER_S;
+    if (is_late && mount_silence(u->mount) >= SILENCE_S * NS_PER_S)
+        return abandon(u, "the cluster is unavailable; repeat `quorumfs mount --upgrade` when it is back");
     block_signals(u, !obstacle);
     if (u->checker) collect_checker(u);
 }

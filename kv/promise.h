@@ -14,5 +14,7 @@ void kv_locks_renew_promise(struct kv_locks *locks);
 struct kv_client *kv_client_new_observer(const struct kv_client *c);
 /* Returns the time before which the session cannot expire, or 0 if the client is disconnected or does not know. */
 uint64_t kv_client_session_safe_until(const struct kv_client *c);
+/* Returns a number that changes as bytes arrive from or at the leader, or 0 if the client is disconnected. */
+uint64_t kv_client_traffic(const struct kv_client *c);
 
 #endif

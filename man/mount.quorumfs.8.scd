@@ -104,6 +104,19 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 *nowait*
 	Mount at once, and let operations wait until the cluster answers. This excludes *wait* and *bg*.
 
+*quickstat*, *noquickstat*
+	With *quickstat*, programs such as systemd, *df*(1) and *ls -l /mnt* can examine the mount point while the
+	cluster is unavailable. Within a second, they get the attributes and the free space that the mount last knew.
+	Until the mount process has reached its cluster, that is a directory of root with mode 755 and no free space.
+	To test whether a mount works, list it with *ls*(1) instead.
+
+	Calls that use the files still wait, and are checked against the real permissions when the cluster is back. A
+	user whom the last known permissions exclude can get EACCES at once. Processes outside the PID namespace of the
+	mount always wait for the attributes. If the mount may not inspect a process, as without CAP_SYS_PTRACE,
+	*access*(2), *chdir*(2) and *inotify_add_watch*(2) of the mount point are not checked again.
+
+	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*. A remount can change it.
+
 *norestart*, *restart*
 	Whether a new process takes over if the background process is killed or crashes. The default
 	is *restart*.

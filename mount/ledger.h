@@ -53,6 +53,7 @@ struct slot {
         uint8_t mark; /* enum cache_mark_kind */
         uint8_t lock_kind, lock_type;
         uint8_t lock_promised; /* of a file: a program relies on MOUNT_IOC_LOCK_LEASE */
+        uint8_t unchecked;     /* of a directory: an unchecked thread has opened it (quickstat.h) */
     };
     uint8_t loss_unreported; /* the next fsync through this handle must fail */
     uint8_t writable;

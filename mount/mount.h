@@ -16,6 +16,9 @@
 #define MOUNT_STATS_XATTR "system.quorumfs.stats"
 /* Reading this empty attribute writes back the dirty pages of all mappings. It is for root and the owner of the mount. */
 #define MOUNT_WRITE_BACK_XATTR "system.quorumfs.write-back"
+/* Reading one of these empty attributes sets the option of that name, with the same restriction. */
+#define MOUNT_QUICKSTAT_XATTR   "system.quorumfs.quickstat"
+#define MOUNT_NOQUICKSTAT_XATTR "system.quorumfs.noquickstat"
 
 struct mount_options {
     const char *mountpoint;
@@ -27,6 +30,7 @@ struct mount_options {
     bool pagecache;                    /* read-only descriptors use the page cache */
     bool writeback;                    /* changes return before they are committed */
     bool inotify;                      /* programs get inotify events for the changes of other sessions */
+    bool quickstat;                    /* the mount point can be examined without the cluster (quickstat.h) */
     uint64_t cache_bytes;              /* 0: no cache and no leases */
     struct cache_allocator cache_blocks;
     bool shared_locks_only;           /* the identity is read-only, so the nodes refuse its exclusive locks */
@@ -67,6 +71,8 @@ dev_t mount_device(const char *point);
 void mount_abort(const char *point, dev_t device);
 /* Replaces the kernel flags of the mount at options->mountpoint. Returns 0 or a negative errno. */
 int mount_change_flags(const struct mount_options *options);
+/* Changes that option of a running mount. Returns 0, -EOPNOTSUPP if an earlier release serves it, or another error. */
+int mount_set_quickstat(const char *point, bool on);
 
 /* Mounts (a dead or restarted mount of ours at the same place is detached first). The client is the caller's and must have been
  * made with config.mount. 0, or a negative errno with a text in `why` that says what to do. */
@@ -82,6 +88,8 @@ int mount_fd(const struct mount *m);
 int mount_event_fd(const struct mount *m);
 /* Reads and starts all requests that wait, without blocking. False once unmounted (or by an error). */
 bool mount_ready(struct mount *m);
+/* With -o quickstat, probes the cluster and returns for how many ns it has been silent. The caller polls it. */
+uint64_t mount_silence(struct mount *m);
 /* Begins to unmount; mount_ready() returns false when the kernel has let go. */
 void mount_unmount(struct mount *m);
 /* Completes `call` when the changes made so far are committed. It fails like mount_drain(), but the mount keeps serving,

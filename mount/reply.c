@@ -139,6 +139,21 @@ void mount__reply_xattr(struct request *r, struct slice value)
     mount__end(r);
 }
 
+/* trusted.* is not shown to ordinary users. */
+void mount__reply_xattr_names(struct request *r, struct slice names)
+{
+    if (fuse_req_ctx(r->req)->uid == 0) return mount__reply_xattr(r, names);
+    struct buf *out = &r->m->scratch;
+    buf_clear(out);
+    for (struct slice left = names; left.n;) {
+        const uint8_t *end = memchr(left.p, '\0', left.n);
+        size_t n = end ? (size_t)(end - left.p) + 1 : left.n;
+        if (n < 8 || memcmp(left.p, "trusted.", 8) != 0) buf_append(out, left.p, n);
+        left = slice_sub(left, n, left.n - n);
+    }
+    mount__reply_xattr(r, buf_slice(out));
+}
+
 void mount__reply_ioctl(struct request *r, struct slice out)
 {
     fuse_reply_ioctl(r->req, 0, out.p, out.n);

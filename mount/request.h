@@ -13,6 +13,7 @@
 #include "mount/stats.h"
 
 #define OPEN_FOR_EXEC 0x20 /* in the flags of an OPEN: the kernel's __FMODE_EXEC, which open(2) cannot set */
+#define XATTR_LABEL   "security.selinux"
 
 struct dir;
 struct node;
@@ -59,7 +60,7 @@ struct request {
     struct {
         struct timer timer;
         uint64_t since;
-    } delay; /* moved.c and loader.c */
+    } delay; /* moved.c, loader.c and quickstat/replies.c */
     struct {
         bool confirmed; /* The OPEN is for loading a program or library. */
         void (*resume)(struct request *r);
@@ -101,6 +102,7 @@ struct request {
     struct fs_attr attr;
     uint64_t off;
     size_t size;
+    unsigned rights;       /* that mount__recheck() requires */
     bool needs_size;       /* a GETATTR whose caller will use the kernel's size */
     bool rewinds;          /* a READDIR that has to drop the directory's page first */
     bool statx;            /* a GETATTR that the kernel sent as STATX */
@@ -145,6 +147,7 @@ bool mount__reply_open(struct request *r); /* false: nobody wants the handle any
 void mount__reply_data(struct request *r, struct slice data);
 void mount__reply_count(struct request *r, size_t n);           /* of WRITE, COPY_FILE_RANGE */
 void mount__reply_xattr(struct request *r, struct slice value); /* r->size: the caller's room, 0: a question */
+void mount__reply_xattr_names(struct request *r, struct slice names);
 void mount__reply_ioctl(struct request *r, struct slice out);
 void mount__reply_lseek(struct request *r, uint64_t off);
 void mount__reply_statfs(struct request *r, const struct kv_statfs *s);
@@ -152,7 +155,7 @@ struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a);
 void mount__answer_err(fuse_req_t req, int status);
 void mount__answer_none(fuse_req_t req);
 bool mount__answer_open(fuse_req_t req, const struct fuse_file_info *fi);
-/* Only kernel/order.c calls these. */
+/* Only kernel/order.c calls these, except for the last known attributes of quickstat.h. */
 void mount__reply_entry(struct request *r, const struct fuse_entry_param *e);
 bool mount__reply_create(struct request *r, const struct fuse_entry_param *e);
 void mount__reply_attr(struct request *r, const struct fs_attr *attr, double timeout);

@@ -51,6 +51,7 @@ struct mount_ledger {
     uint64_t nodes_incomplete; /* in an upgrade: nodes.incomplete */
     uint64_t inotify_weakened;
     struct kv_moment moment; /* Releases before 0.6.0 leave it unchanged, which keeps it true. */
+    uint64_t quickstat;      /* That option, which a remount can change. Releases before 0.10.0 leave it unchanged. */
 };
 
 /* Returns the descriptor of an empty ledger. */

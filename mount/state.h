@@ -53,7 +53,7 @@ struct mount {
     bool debug, dead;
     bool strict, pagecache;
     pid_t label_reader;               /* the last caller that needed true replies about labels (ops_xattr.c) */
-    bool callers_hidden;              /* this process may not inspect its callers' system calls (loader.c) */
+    bool callers_hidden;              /* this process may not inspect its callers' system calls (system_call.c) */
     bool stopping;                    /* mount_free() is failing the remaining requests */
     struct kernel_features kernel;
     struct list handles;
@@ -65,6 +65,7 @@ struct mount {
     uint64_t resolve_serial;
     uint64_t unsure, sure;            /* sessions begun, and how many of them are known to be open */
     struct mount_root root;
+    struct quickstat *quickstat;
     struct nodes nodes;
     struct {
         struct kv_locks *client;

@@ -10,6 +10,8 @@
 #include "admin/client/identity.h"
 #include "admin/setup/up.h"
 #include "admin/setup/membership.h"
+#include "mount/mount.h"
+#include "util/text.h"
 
 #define SYSTEM_LOCK "/run/quorumfs-setup.pid"
 #define ASK_MS      2000
@@ -60,6 +62,19 @@ bool host_is_refused(const struct machine *m, enum role role)
     bool refused = diagnose_is_revoked(&f);
     facts_free(&f);
     return refused;
+}
+
+bool host_apply_quickstat(const struct machine *m)
+{
+    struct machine_path point = host_mount_point(m);
+    int err = mount_device(point.text) ? mount_set_quickstat(point.text, true) : 0;
+    if (err == -EOPNOTSUPP)
+        notice("warning: an earlier release still serves the mount, so the option quickstat applies only from its next "
+               "start. To apply it now, run `quorumfs mount --upgrade %s`, and repeat this command",
+               text_word(point.text).text);
+    else if (err && err != -ENOTCONN)
+        notice("warning: cannot set the option quickstat on %s: %s", point.text, err_text(err));
+    return !err;
 }
 
 struct machine_path host_mount_point(const struct machine *m)

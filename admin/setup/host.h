@@ -28,6 +28,8 @@ struct host {
     int (*start_node)(const struct machine *m, bool restart);
     int (*stop_node)(const struct machine *m);
     int (*mount)(const struct machine *m);
+    /* Adds -o quickstat to the mount of an earlier set-up, unless the owner has chosen noquickstat. */
+    int (*add_quickstat)(const struct machine *m);
     /* Returns once the mount has stored its changes. With `force` it gives up on them after a time. */
     int (*unmount)(const struct machine *m, bool force);
     /* Undoes what mount() has configured. */
@@ -56,6 +58,8 @@ int host_select_identity(const struct machine *m);
 /* Returns true if a member refuses the machine's identity of this role as revoked. That identity stays selected. */
 bool host_is_refused(const struct machine *m, enum role role);
 struct machine_path host_mount_point(const struct machine *m);
+/* Sets -o quickstat on the running mount, if there is one. If that fails, it prints a warning and returns false. */
+bool host_apply_quickstat(const struct machine *m);
 /* Formats the members for the node's command line. Returns true if they are for --join, and false for --cluster. */
 bool host_members(const struct machine *m, char out[HOST_MEMBERS_BYTES]);
 

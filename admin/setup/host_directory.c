@@ -7,6 +7,7 @@
 
 #include "admin/client/identity.h"
 #include "admin/client/files.h"
+#include "admin/setup/fstab.h"
 #include "admin/setup/host.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/up.h"
@@ -124,6 +125,12 @@ static int run_mount(const struct machine *m, bool writeback, uint64_t wait_ms)
 
 static int start_mount(const struct machine *m) { return run_mount(m, m->writeback, UP_WAIT_MS); }
 
+static int add_quickstat(const struct machine *m)
+{
+    if (!fstab_options_have(m->mount_options, "noquickstat")) host_apply_quickstat(m);
+    return EXIT_OK;
+}
+
 static int unmount(const struct machine *m, bool force) { return up_stop_mounts(m->dir, UP_WAIT_MS, force); }
 
 /* In a copy of the directory, a link leads to the data of the original's node. */
@@ -148,6 +155,7 @@ const struct host directory_host = {.load = load,
                                     .start_node = start_node,
                                     .stop_node = stop_node,
                                     .mount = start_mount,
+                                    .add_quickstat = add_quickstat,
                                     .unmount = unmount,
                                     .remove_mount = do_nothing,
                                     .remove = remove_all};

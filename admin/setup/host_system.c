@@ -15,6 +15,7 @@
 #include "admin/client/mount_record.h"
 #include "admin/client/files.h"
 #include "admin/client/kept_pages.h"
+#include "admin/setup/fstab.h"
 #include "admin/setup/host.h"
 #include "admin/setup/up.h"
 #include "mount/mount.h"
@@ -219,8 +220,8 @@ static int poll_node(struct io_loop *loop, void *started)
 
 /* The settings of a finished machine belong to its administrator, unless they are gone, as after a purge.
  *
- * A reload of systemd, which `enable` implies, examines every mount point, and takes minutes while the cluster is
- * unavailable. It is therefore done only for a new DATA or STORES, which the generator reads. */
+ * A reload of systemd, which `enable` implies, examines every mount point, and without -o quickstat takes minutes while
+ * the cluster is unavailable. It is therefore done only for a new DATA or STORES, which the generator reads. */
 static int start_node(const struct machine *m, bool restart)
 {
     struct node_conf before;
@@ -295,7 +296,7 @@ static int configure_mount(const struct machine *m)
     int code = files_read(SUSPENDED, &saved);
     buf_printf(&line, MACHINE_SYSTEM_DIR " ");
     for (const char *c = m->mount; *c; c++) buf_printf(&line, strchr(" \t\\", *c) ? "\\%03o" : "%c", *c);
-    buf_printf(&line, " quorumfs _netdev,nowait%s%s%s 0 0\n", m->writeback ? ",writeback" : "",
+    buf_printf(&line, " quorumfs _netdev,nowait,quickstat%s%s%s 0 0\n", m->writeback ? ",writeback" : "",
                m->mount_options[0] ? "," : "", m->mount_options);
     if (!code) code = write_block(FSTAB, saved[0] && m->stage == STAGE_DONE ? saved : (char *)line.p);
     buf_free(&line);
@@ -312,6 +313,21 @@ static int start_mount(const struct machine *m)
     free(text);
     if (!code) code = files_remove(SUSPENDED);
     return code ? code : systemd_control("start", m->mount);
+}
+
+/* The running mount changes before the reload, which would otherwise wait for an absent cluster. */
+static int add_quickstat(const struct machine *m)
+{
+    char *text = NULL;
+    bool wanted = false;
+    int code = files_read(FSTAB, &text);
+    char *changed = fstab_add_quickstat(text, m->mount, &wanted);
+    bool differs = strcmp(text, changed) != 0;
+    if (!code && differs) code = files_write(FSTAB, slice_str(changed), 0644);
+    if (!code && wanted && host_apply_quickstat(m) && differs) code = systemd_control("daemon-reload", NULL);
+    free(changed);
+    free(text);
+    return code;
 }
 
 static int unmount(const struct machine *m, bool force)
@@ -363,6 +379,7 @@ const struct host system_host = {.load = load,
                                  .start_node = start_node,
                                  .stop_node = stop_node,
                                  .mount = start_mount,
+                                 .add_quickstat = add_quickstat,
                                  .unmount = unmount,
                                  .remove_mount = remove_mount,
                                  .remove = remove_all};

@@ -4,6 +4,7 @@ setup_sources = files(
   'data.c',
   'disk_change.c',
   'down.c',
+  'fstab.c',
   'host.c',
   'host_directory.c',
   'host_system.c',

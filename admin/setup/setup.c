@@ -281,6 +281,7 @@ static int run_stages(struct setup *s)
     if (code) return code;
     s->refused = false;
     code = host_select_identity(m);
+    if (!code && m->stage == STAGE_DONE && !m->no_mount) code = host_of(m)->add_quickstat(m);
     if (!code && m->role == ROLE_NODE) code = run_node(s);
     if (!code) code = m->no_mount ? finish_unmounted(m) : run_mount(m);
     return code || !m->founder || m->adopts || s->request.standby.arg ? code : invite(m);

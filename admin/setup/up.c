@@ -264,7 +264,7 @@ int up_start_mount(const char *dir, const char *point, const struct up_mount *a)
     if (child < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(-errno));
     if (child == 0) {
         execl(self_path(), self_path(), "mount", "--log", log, "--pidfile", pid, "-o", a->writeback ? "writeback" : "rw",
-              "-o", a->nowait ? "nowait" : "fg", "-o", a->options && a->options[0] ? a->options : "defaults", dir, point, (char *)NULL);
+              "-o", a->nowait ? "nowait,quickstat" : "fg", "-o", a->options && a->options[0] ? a->options : "defaults", dir, point, (char *)NULL);
         _exit(127);
     }
     int status;

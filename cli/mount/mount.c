@@ -118,6 +118,9 @@ static int remount(const struct mount_args *a)
     free(running);
     if (code || a->dry_run) return code;
     int err = mount_change_flags(&a->config.mount);
+    if (!err && mount_config_names_quickstat(&a->config)) err = mount_set_quickstat(point, a->config.mount.quickstat);
+    if (err == -EOPNOTSUPP)
+        return fail(EXIT_FAILED, "an earlier release serves %s, and lacks -o quickstat; run `quorumfs mount --upgrade` for it first", point);
     if (err == -EBUSY) return fail(EXIT_FAILED, "cannot remount %s: close the files that are open for writing", point);
     if (err == -EPERM) return fail(EXIT_FAILED, "cannot remount %s: only root can remount", point);
     return err ? fail(EXIT_FAILED, "cannot remount %s: %s", point, err_text(err)) : EXIT_OK;

@@ -60,6 +60,8 @@ static const struct option_row options[] = {
     {"timeout=TIME", OPTION_TIME, FIELD(timeout_ms), "time limit for an operation on a soft mount (default 30s)"},
     {"wait=TIME", OPTION_TIME, FIELD(wait_ms), "how long to wait for the cluster when mounting (default 60s)"},
     {"nowait", OPTION_ON, FIELD(nowait), "mount at once, and let operations wait for the cluster"},
+    {"quickstat", OPTION_ON, FIELD(mount.quickstat), "let stat and df of the mount point return without the cluster"},
+    {"noquickstat", OPTION_OFF, FIELD(mount.quickstat), NULL},
     {"bg", OPTION_ON, FIELD(retry_in_background), "after the wait (default 2s), keep trying in the background"},
     {"fg", OPTION_OFF, FIELD(retry_in_background), NULL},
     {"norestart", OPTION_ON, FIELD(norestart), "do not start a new mount process after a crash"},
@@ -162,6 +164,11 @@ static bool is_given(const struct mount_config *config, const struct option_row 
     return (config->given >> (row - options)) & 1;
 }
 
+bool mount_config_names_quickstat(const struct mount_config *config)
+{
+    return is_given(config, find_row("quickstat")) || is_given(config, find_row("noquickstat"));
+}
+
 void mount_config_request(struct mount_config *config, struct mount_privileges request)
 {
     config->mount.suid = request.suid && !config->denied.suid;
@@ -210,13 +217,14 @@ int mount_config_finish(struct mount_config *config)
     return 0;
 }
 
-/* A remount changes the kernel's flags, and it has no use for the options that only control the start. */
+/* A remount changes the kernel's flags and quickstat. It has no use for the options that only control the start. */
 static bool is_fixed(const struct option_row *row)
 {
     static const size_t others[] = {OFFSET(mount.readonly), OFFSET(mount.noexec),      OFFSET(mount.suid),
                                     OFFSET(mount.dev),      OFFSET(mount.nosymfollow), OFFSET(mount.sync),
                                     OFFSET(remount),        OFFSET(wait_ms),           OFFSET(retry_in_background),
-                                    OFFSET(allowed.suid),   OFFSET(allowed.dev),       OFFSET(nowait)};
+                                    OFFSET(allowed.suid),   OFFSET(allowed.dev),       OFFSET(nowait),
+                                    OFFSET(mount.quickstat)};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (row->field.offset == others[i]) return false;
     return true;

@@ -22,6 +22,9 @@ void mount_config_request(struct mount_config *config, struct mount_privileges r
  * EXIT_USAGE. */
 int mount_config_finish(struct mount_config *config);
 
+/* Returns whether a list had quickstat or noquickstat. Otherwise a remount leaves that option as it is. */
+bool mount_config_names_quickstat(const struct mount_config *config);
+
 /* Appends a line "NAME VALUE" for each option that a remount cannot change. */
 void mount_config_fixed(const struct mount_config *config, struct buf *out);
 

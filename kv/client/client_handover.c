@@ -56,6 +56,11 @@ struct kv_client *kv_client_new_observer(const struct kv_client *c)
     return observer;
 }
 
+uint64_t kv_client_traffic(const struct kv_client *c)
+{
+    return c->state == LINK_READY ? 1 + c->conn->moved + conn_flow(c->conn) : 0;
+}
+
 /* In a continued session, `renewed` is only an assumption until a change has succeeded. */
 uint64_t kv_client_session_safe_until(const struct kv_client *c)
 {

@@ -7,10 +7,9 @@
 #include <elf.h>
 #include <fcntl.h>
 #include <link.h>
-#include <stdlib.h>
 #include <sys/syscall.h>
-#include <unistd.h>
 
+#include "mount/caller/system_call.h"
 #include "mount/proc_status.h"
 #include "mount/state.h"
 
@@ -18,9 +17,6 @@
 #define POLL_NS           (100 * NS_PER_US)
 #define WAIT_MAX_NS       (200 * NS_PER_MS)
 #define AUXV_MAX          64u
-
-/* The words of /proc/PID/syscall. */
-enum { CALL_NUMBER, CALL_OPENAT_FLAGS = 3, CALL_ADDRESS = 8, CALL_WORDS };
 
 enum opener { OPENER_OTHER, OPENER_LOADER, OPENER_RUNNING };
 
@@ -36,16 +32,12 @@ static uint64_t loader_address(pid_t tid)
 /* musl's loader is also its C library, so the address proves nothing there. It never passes exactly these flags. */
 static enum opener classify(struct mount *m, pid_t tid)
 {
-    char text[256] = "";
-    uint64_t call[CALL_WORDS];
-    /* Yama refuses the file to ordinary users, and logs each attempt. */
-    if (proc_read(tid, "syscall", text, sizeof text - 1) == -EPERM && geteuid() != 0) m->callers_hidden = true;
-    if (strcmp(text, "running\n") == 0) return OPENER_RUNNING;
-    char *next = text;
-    for (unsigned i = 0; i < CALL_WORDS; i++) call[i] = strtoull(next, &next, 0);
-    if (call[CALL_NUMBER] != SYS_openat || call[CALL_OPENAT_FLAGS] != (O_RDONLY | O_CLOEXEC)) return OPENER_OTHER;
+    struct system_call call;
+    int err = mount__system_call(m, tid, &call);
+    if (err == -EAGAIN) return OPENER_RUNNING;
+    if (err || call.number != SYS_openat || call.arguments[2] != (O_RDONLY | O_CLOEXEC)) return OPENER_OTHER;
     uint64_t loader = loader_address(tid);
-    return loader && call[CALL_ADDRESS] - loader < LOADER_CODE_BYTES ? OPENER_LOADER : OPENER_OTHER;
+    return loader && call.address - loader < LOADER_CODE_BYTES ? OPENER_LOADER : OPENER_OTHER;
 }
 
 /* The request can arrive before its caller has gone to sleep, and only then does the kernel describe the call. */

@@ -1,5 +1,6 @@
 /* caching.c - see caching.h. */
 #include "mount/kernel/caching.h"
+#include "mount/quickstat.h"
 
 #include <malloc.h>
 #include <sys/stat.h>
@@ -143,12 +144,14 @@ struct timeouts mount__timeouts(const struct request *r, const struct fs_attr *a
     struct timeouts timeouts = {0};
     struct node *node = mount__node_find(m, attr->ino);
     bool lookup = r->call.op.code == KV_LOOKUP || r->plus;
+    bool is_unchecked = mount__unchecked_exist(m, r->call.op.ino) || mount__unchecked_exist(m, attr->ino);
     /* The name of a snapshot itself is not lent, because another snapshot can take it. */
-    if (mount__lends_freely(m, attr->ino))
+    if (mount__lends_freely(m, attr->ino) && !is_unchecked)
         return (struct timeouts){mount__lends_freely(m, r->call.op.ino) ? SNAPSHOT_SECONDS : 0,
                                  snapshot_attr_seconds(m, node)};
     if (m->strict || !node) return timeouts;
     if (lookup) timeouts.entry = mount__names_lend(r, attr);
+    if (is_unchecked) return (struct timeouts){0};
     if (node->check || !permissions__are_certain(mount__node_permissions(m, node))) return (struct timeouts){0};
     /* A change through one of the kernel's inodes for a directory leaves the other one as it is. */
     if (mount__alias_possible(m, r->call.op.ino) || mount__alias_possible(m, attr->ino)) return timeouts;

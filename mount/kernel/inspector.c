@@ -2,6 +2,7 @@
 #include "mount/kernel/inspector.h"
 
 #include <fcntl.h>
+#include <linux/fuse.h>
 #include <poll.h>
 #include <sched.h>
 #include <sys/stat.h>
@@ -113,6 +114,7 @@ static int open_from_entrance(const char *path, const void *inspection)
 static int open_inode(struct inspection *job)
 {
     int root = open_name(AT_FDCWD, job->point, O_NOFOLLOW, job->device);
+    if (root >= 0 && job->node == FUSE_ROOT_ID) return root; /* The kernel may not have its inode number yet. */
     if (root >= 0 && job->by_handle) return open_handle(job, root);
     int fd = open_path(job, root, job->path.n);
     if (fd >= 0 || fd == -EINTR || fd == -ETIMEDOUT) return fd;

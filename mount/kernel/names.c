@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "mount/proc_status.h"
+#include "mount/quickstat.h"
 #include "mount/state.h"
 #include "util/fatal.h"
 
@@ -94,6 +95,7 @@ double mount__names_lend(const struct request *r, const struct fs_attr *attr)
     if (directory) loans_found_directory(cache_loans(m->cache), at, attr->ino);
     if (has_alias(m, parent_in(&r->dentry[0])) || (directory && has_alias(m, attr->ino))) return 0;
     if (mount__node_unconfirmed(m, parent_in(&r->dentry[0]))) return 0; /* The mount judges each lookup. */
+    if (mount__unchecked_exist(m, parent_in(&r->dentry[0]))) return 0;
     uint64_t timeout = cache_lend_name(m->cache, at, attr, thread_of(r));
     const struct node *n = timeout && attr && !r->plus ? mount__node_find(m, attr->ino) : NULL;
     if (n && n->pages.fills) loans_note_pages(cache_loans(m->cache), thread_of(r));

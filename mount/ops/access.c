@@ -3,6 +3,7 @@
 
 #include "mount/caller/caller.h"
 #include "mount/kernel/checks.h"
+#include "mount/quickstat.h"
 
 /* The kernel has granted the rights. That stands unless they may have been withdrawn or are certainly denied. */
 static bool grants(fuse_req_t req, const struct permissions *p, unsigned rights)
@@ -18,6 +19,7 @@ static bool grants(fuse_req_t req, const struct permissions *p, unsigned rights)
 bool mount__refuse_access(fuse_req_t req, uint64_t id, unsigned rights)
 {
     struct mount *m = fuse_req_userdata(req);
+    if (mount__caller_is_unchecked(req, id)) return mount__recheck(req, rights);
     const struct permissions *p = mount__node_unconfirmed(m, id);
     if (!p || mount__check_of_thread(m, fuse_req_ctx(req)->pid)) return false;
     if (grants(req, p, rights)) return false;

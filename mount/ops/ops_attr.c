@@ -3,6 +3,7 @@
 #include "mount/locks.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
+#include "mount/quickstat.h"
 #include "mount/state.h"
 
 #include <sys/stat.h>
@@ -10,6 +11,7 @@
 static void finish_getattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
+    mount__unchecked_clear(r);
     mount__order_getattr(r, &reply->attr);
 }
 
@@ -23,7 +25,7 @@ void mount__op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
     r->needs_size = fi != NULL;
     r->statx = r->m->kernel.statx;
     r->shrinks = mount__node_get(r->m, ino)->pages.shrinks;
-    mount__send(r);
+    mount__quickstat_send(r, ino);
 }
 
 static void finish_setattr(struct request *r, const struct kv_reply *reply)
@@ -68,6 +70,7 @@ void mount__op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 {
     if (to_set & FUSE_SET_ATTR_SIZE && mount__fence_handle(req, fi)) return;
     if (to_set & FUSE_SET_ATTR_SIZE && !fi && mount__refuse_access(req, ino, W_OK)) return;
+    if (to_set & FUSE_SET_ATTR_MTIME_NOW && mount__caller_is_unchecked(req, ino) && mount__recheck(req, W_OK)) return;
     struct request *r = mount__begin(req, KV_SETATTR, ino, finish_setattr);
     if (!r) return;
     struct kv_op *op = &r->call.op;
@@ -98,5 +101,5 @@ void mount__op_statfs(fuse_req_t req, fuse_ino_t ino)
     if (mount__let_unmount(req, ino)) return;
     bool volumes = kv_client_level(m->client) >= LEVEL_0_3;
     struct request *r = mount__begin(req, volumes ? KV_VOLUME_STATFS : KV_STATFS, volumes ? ino : 0, finish_statfs);
-    if (r) mount__send(r);
+    if (r) mount__quickstat_send(r, ino);
 }

@@ -10,6 +10,7 @@
 #include "mount/kernel/caching.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
+#include "mount/quickstat.h"
 #include "mount/state.h"
 
 #include <stdlib.h>
@@ -239,8 +240,23 @@ static void step(struct request *r)
     reply_from_page(r, first);
 }
 
+/* The root of a sub-directory mount may have been opened before its inode was known. */
+static void accept_unchecked(struct mount *m, uint64_t id)
+{
+    struct dir *d = mount__slot_object(&m->ledger, id);
+    struct slot *slot = mount__slot(&m->ledger, id);
+    mount__node_pin(m, mount__node_get(m, m->root.ino));
+    mount__node_unpin(m, mount__node_find(m, d->ino));
+    slot->target = d->stream.dir = d->parent = d->ino = m->root.ino;
+    slot->unchecked = false;
+}
+
 static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
 {
+    if (mount__slot_of(req, fi)->unchecked) {
+        if (mount__recheck(req, R_OK)) return;
+        accept_unchecked(fuse_req_userdata(req), fi->fh);
+    }
     struct request *r = mount__begin(req, KV_READDIR, ino, finish_page);
     if (!r) return;
     r->dir = mount__slot_object(&r->m->ledger, fi->fh);
@@ -286,12 +302,14 @@ struct dir *mount__dir_restore(struct mount *m, uint64_t id)
 /* The LOOKUP before it has confirmed the directory; there is nothing to ask. */
 void mount__op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    if (mount__refuse_access(req, ino, R_OK)) return;
+    bool unchecked = mount__caller_is_unchecked(req, ino);
+    if (!unchecked && mount__refuse_access(req, ino, R_OK)) return;
     struct mount *m = fuse_req_userdata(req);
     struct dir *d = dir_new(m, ino);
     struct fuse_file_info out = *fi;
     d->lists_snapshots = mount__export_seeks_snapshots(req, ino);
     out.fh = d->id = mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_DIRECTORY, .target = ino}, d);
+    mount__slot(&m->ledger, d->id)->unchecked = unchecked;
     if (!mount__answer_open(req, &out)) dir_unref(d);
 }
 

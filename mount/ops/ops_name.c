@@ -2,6 +2,7 @@
 #include "mount/kernel/checks.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
+#include "mount/quickstat.h"
 #include "mount/state.h"
 
 #include <sys/stat.h>
@@ -128,7 +129,7 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (own && own->inspection.by_handle) return mount__answer_err(req, -ESTALE);
     bool itself = strcmp(name, ".") == 0;
     bool named = !itself && strcmp(name, "..") != 0;
-    if (named && mount__refuse_access(req, parent, X_OK)) return;
+    if (named && (mount__recheck_by_kernel(req, parent, name) || mount__refuse_access(req, parent, X_OK))) return;
     struct request *r = mount__begin(req, itself ? KV_GETATTR : KV_LOOKUP, parent, finish_lookup);
     if (!r) return;
     if (named) mount__dentry_key(&r->dentry[0], parent, name);

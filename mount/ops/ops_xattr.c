@@ -10,9 +10,9 @@
 #include "mount/ops/ops.h"
 #include "mount/ops/ops_quota.h"
 #include "mount/proc_status.h"
+#include "mount/quickstat.h"
 #include "mount/state.h"
 
-#define XATTR_LABEL   "security.selinux"
 #define ARGUMENTS_MAX 4096u
 
 static bool has_prefix(const char *name, const char *prefix) { return strncmp(name, prefix, strlen(prefix)) == 0; }
@@ -128,37 +128,30 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     if (strcmp(name, MOUNT_STATS_XATTR) == 0) return get_virtual(req, ino, size, mount__stats_reply);
     if (strcmp(name, MOUNT_WRITE_BACK_XATTR) == 0) return get_virtual(req, ino, size, mount__mapped_flush_all);
     if (strcmp(name, MOUNT_ACTIVITY_XATTR) == 0) return get_virtual(req, ino, size, mount__activity_reply);
+    if (strcmp(name, MOUNT_QUICKSTAT_XATTR) == 0) return get_virtual(req, ino, size, mount__quickstat_enable);
+    if (strcmp(name, MOUNT_NOQUICKSTAT_XATTR) == 0) return get_virtual(req, ino, size, mount__quickstat_disable);
     if (mount__quota_name(name, &skipped)) return get_quotas(req, ino, size, skipped);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);
-    if (!is_stored(req, name)) return mount__answer_err(req, is_interpreted(name) ? -ENODATA : -EOPNOTSUPP);
+    bool may_exist = is_stored(req, name) || (is_acl(name) && mount__caller_is_unchecked(req, ino));
+    if (!may_exist) return mount__answer_err(req, is_interpreted(name) ? -ENODATA : -EOPNOTSUPP);
     if (refuse_access(req, ino, name, R_OK)) return;
     struct request *r =
         mount__begin(req, KV_GETXATTR, ino, is_interpreted(name) ? finish_get_interpreted : finish_getxattr);
     if (!r) return;
     if (strcmp(name, XATTR_LABEL) == 0) r->finish = finish_get_label;
-    r->call.op.name = slice_str(name);
+    put_bytes(&r->data, slice_str(name));
+    r->call.op.name = buf_slice(&r->data);
     r->size = size;
-    if (strcmp(name, FS_XATTR_CAPABILITY) != 0) return mount__send(r);
+    if (strcmp(name, FS_XATTR_CAPABILITY) != 0) return mount__quickstat_send(r, ino);
     /* This request precedes each truncation and allocation, during which the kernel discards all attributes. */
-    r->call.op.name = slice_str(FS_XATTR_CAPABILITY);
     r->node = mount__node_find(r->m, ino);
     mount__order_after_check(r, mount__send);
 }
 
-/* trusted.* is not shown to ordinary users. */
 static void finish_listxattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
-    if (fuse_req_ctx(r->req)->uid == 0) return mount__reply_xattr(r, reply->data);
-    struct buf *out = &r->m->scratch;
-    buf_clear(out);
-    for (struct slice left = reply->data; left.n;) {
-        const uint8_t *end = memchr(left.p, '\0', left.n);
-        size_t n = end ? (size_t)(end - left.p) + 1 : left.n;
-        if (n < 8 || memcmp(left.p, "trusted.", 8) != 0) buf_append(out, left.p, n);
-        left = slice_sub(left, n, left.n - n);
-    }
-    mount__reply_xattr(r, buf_slice(out));
+    mount__reply_xattr_names(r, reply->data);
 }
 
 void mount__op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
@@ -166,5 +159,5 @@ void mount__op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
     struct request *r = mount__begin(req, KV_LISTXATTR, ino, finish_listxattr);
     if (!r) return;
     r->size = size;
-    mount__send(r);
+    mount__quickstat_send(r, ino);
 }

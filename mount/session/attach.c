@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 static unsigned long kernel_flags(const struct mount_options *o)
@@ -104,4 +105,10 @@ int mount_change_flags(const struct mount_options *o)
 {
     unsigned long flags = MS_REMOUNT | kernel_flags(o);
     return mount(NULL, o->mountpoint, NULL, flags, NULL) == 0 ? 0 : -errno;
+}
+
+int mount_set_quickstat(const char *point, bool on)
+{
+    if (getxattr(point, on ? MOUNT_QUICKSTAT_XATTR : MOUNT_NOQUICKSTAT_XATTR, NULL, 0) == 0) return 0;
+    return errno == EOPNOTSUPP && !on ? 0 : -errno;
 }

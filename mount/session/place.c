@@ -28,6 +28,8 @@
 #define CONFIG "/etc/fuse.conf"
 #define STACK_MAX 16
 #define ASK_MS 5000u    /* the kernel itself answers for a dead one */
+/* Unlike statx(2), reading this absent attribute waits for the cluster even with -o quickstat. */
+#define CLUSTER_XATTR "security.quorumfs"
 
 extern char **environ;
 
@@ -114,6 +116,7 @@ static int ask(const char *point, unsigned ms, bool restarted_is_dead)
     if (child == 0) {
         struct statx st;
         if (restarted_is_dead && was_restarted(point)) _exit(ENOTCONN);
+        if (!restarted_is_dead && getxattr(point, CLUSTER_XATTR, NULL, 0) < 0 && errno == ETIMEDOUT) _exit(errno);
         _exit(statx(AT_FDCWD, point, AT_STATX_FORCE_SYNC, STATX_MODE, &st) == 0 ? 0 : errno);
     }
     for (unsigned waited = 0; waited < ms; waited += 10) {

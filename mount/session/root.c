@@ -1,4 +1,5 @@
 /* root.c - see root.h. */
+#include "mount/quickstat.h"
 #include "mount/state.h"
 
 #include <linux/fuse.h>
@@ -36,7 +37,7 @@ void mount__root_init(struct mount *m, const struct mount_options *o)
 static void on_held(struct kv_call *call, const struct kv_reply *reply)
 {
     struct mount *m = call->arg;
-    m->root.holding = false;
+    call->done = NULL;
     if (reply->status < 0 && reply->status != -EINTR && reply->status != QE_SESSION && !m->stopping)
         trace_warn(m->trace, "mount: cannot protect the snapshot %s from its schedule: %s", m->root.route.snapshot,
                    err_text(reply->status));
@@ -45,8 +46,7 @@ static void on_held(struct kv_call *call, const struct kv_reply *reply)
 void mount__root_keep_snapshot(struct mount *m)
 {
     struct mount_root *root = &m->root;
-    if (!fs_tag_of(root->ino) || root->holding) return;
-    root->holding = true;
+    if (!fs_tag_of(root->ino) || root->hold.done) return;
     root->hold = (struct kv_call){.op = kv_op_snapshot_hold(root->ino), .done = on_held, .arg = m};
     kv_call(m->client, &root->hold);
 }
@@ -84,6 +84,7 @@ static void descend(struct mount *m, uint64_t directory)
         m->ledger.head->root = root->ino = directory;
         cache_set_root(m->cache, directory);
         mount__root_keep_snapshot(m);
+        mount__last_known_fetch(m);
         return end_search(m, 0);
     }
     mount__call(m, &root->call);
@@ -128,5 +129,5 @@ void mount__root_translate(const struct mount_root *root, void *request, size_t 
 void mount__root_free(struct mount *m)
 {
     if (m->root.searching) mount__call_cancel(m, &m->root.call);
-    if (m->root.holding) kv_cancel(m->client, &m->root.hold);
+    if (m->root.hold.done) kv_cancel(m->client, &m->root.hold);
 }

@@ -12,9 +12,9 @@ struct mount_root {
     uint64_t ino;     /* 0 until the cluster has answered */
     const char *path; /* NULL if the whole current tree is mounted */
     struct mount_route route, remaining;
-    bool searching, holding;
+    bool searching;
     int logged_error;
-    struct kv_call call, hold;
+    struct kv_call call, hold; /* `hold` has a callback while it is in flight. */
     struct list waiters;
 };
 

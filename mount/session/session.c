@@ -10,6 +10,7 @@
 #include "mount/kernel/short_reads.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
+#include "mount/quickstat.h"
 #include "mount/state.h"
 
 #include <fcntl.h>
@@ -125,6 +126,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     mount__ledger_open(&m->ledger, o->ledger_fd);
     m->taken_over = m->ledger.head->device != 0;
     if (m->taken_over) m->point = strdup(o->mountpoint);
+    if (!m->taken_over) m->ledger.head->quickstat = o->quickstat;
     int err = o->inotify && !m->taken_over ? mount__inotify_check(o, why) : 0;
     if (!err && !m->taken_over) err = mount__place_prepare(o, &m->point, why);
     if (!err) err = connect_to_kernel(m, o, why);
@@ -136,6 +138,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
     mount__checks_init(m);
+    mount__quickstat_init(m);
     mount__notify_init(m, mount_fd(m));
 out:
     if (err) {
@@ -163,6 +166,7 @@ void mount_start(struct mount *m, struct kv_client *client)
     mount__locks_start(m);
     if (m->taken_over) mount__take_over(m);
     mount__root_find(m);
+    mount__last_known_fetch(m);
     mount__hints_start(m);
     if (m->replays_changes) mount__inotify_start(m);
 }
@@ -233,6 +237,7 @@ void mount_free(struct mount *m)
     mount__inotify_stop(m);
     mount__hints_stop(m);
     cancel_all(m);
+    mount__quickstat_stop(m);
     if (m->cache) kept_stop(m->kept);
     mount__root_free(m);
     mount__locks_free(m);
@@ -248,6 +253,7 @@ void mount_free(struct mount *m)
     if (m->cache) kept_free(m->kept);
     if (m->cache) cache_free(m->cache);
     mount__names_free(m);
+    mount__quickstat_free(m);
     mount__activity_stop(m);
     refusals_free(&m->stats.refusals);
     mount__moved_free(m);

@@ -302,6 +302,7 @@ void kv_client_continue(struct kv_client *c, const struct kv_position *position)
 void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier) { abort(); }
 size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op) { return 0; }
 size_t kv_call_savings(const struct kv_call *call) { return 0; }
+uint64_t kv_client_traffic(const struct kv_client *c) { return 0; }
 bool kv_client_feed_wanted(const struct kv_client *c) { return false; }
 uint32_t kv_client_feed_lapses(const struct kv_client *c) { return 0; }
 bool kv_client_succeeding(const struct kv_client *c) { return false; }

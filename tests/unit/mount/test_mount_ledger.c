@@ -19,9 +19,9 @@
 #include "mount/kernel/caching.h"
 #include "mount/locks.h"
 
-enum { FIXTURES = 4 };
+enum { FIXTURES = 5 };
 
-static const uint32_t versions[FIXTURES] = {1, 2, 4, 5};
+static const uint32_t versions[FIXTURES] = {1, 2, 4, 5, 6};
 static char **fixture_paths; /* one for each of these */
 
 static int copy_fixture(size_t index)
@@ -142,6 +142,7 @@ static void load_fixture(size_t index)
     m.kept = kept_new(m.cache);
     mount__locks_start(&m);
     assert_int_equal(m.ledger.head->version, version);
+    assert_false(m.ledger.head->quickstat);
     assert_int_equal(count_slots(&m.ledger, SLOT_FILE), 3);
     assert_int_equal(count_slots(&m.ledger, SLOT_DIRECTORY), 1);
     bool published = version >= MOUNT_LEDGER_PUBLISHED;

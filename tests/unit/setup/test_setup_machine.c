@@ -13,6 +13,7 @@
 #include "admin/setup/clone.h"
 #include "admin/setup/config_block.h"
 #include "admin/setup/data.h"
+#include "admin/setup/fstab.h"
 #include "admin/setup/host.h"
 #include "admin/setup/membership.h"
 #include "admin/setup/network.h"
@@ -215,9 +216,25 @@ static void a_member_never_switches_to_a_second_copy(void **state)
     assert_int_equal(data_check_move(&m, "empty"), EXIT_OK);
 }
 
+static void test_quickstat_is_added_to_one_entry(void **state)
+{
+    static const char *const unchanged[] = {"", "#c /a\\040b quorumfs rw\n\n", "c /a quorumfs rw\n",
+                                            "c /a\\040b nfs rw\n", "c /a\\040b quorumfs quickstat,noquickstat 0 0\n"};
+    bool wanted = false;
+    for (size_t i = 0; i < sizeof unchanged / sizeof *unchanged; i++)
+        assert_text(fstab_add_quickstat(unchanged[i], "/a b", &wanted), unchanged[i]);
+    assert_false(wanted);
+    assert_text(fstab_add_quickstat("#\n c\t/a\\040b  quorumfs ro\t0 0\r\n#", "/a b", &wanted),
+                "#\n c\t/a\\040b  quorumfs ro,quickstat\t0 0\r\n#");
+    assert_true(wanted);
+    assert_text(fstab_add_quickstat("c /a quorumfs", "/a", &wanted), "c /a quorumfs quickstat");
+    assert_text(fstab_add_quickstat("c /a quorumfs quickstat\n", "/a", &wanted), "c /a quorumfs quickstat\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_quickstat_is_added_to_one_entry),
         cmocka_unit_test(the_block_leaves_other_lines_alone),
         cmocka_unit_test(addresses_are_completed_or_refused),
         cmocka_unit_test(a_clone_is_never_taken_for_its_original),

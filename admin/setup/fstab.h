@@ -1,0 +1,13 @@
+/* fstab.h - updates the options in the text of /etc/fstab, and keeps the administrator's edits and layout. */
+#ifndef QFS_SETUP_FSTAB_H
+#define QFS_SETUP_FSTAB_H
+
+#include <stdbool.h>
+
+/* Returns whether a comma-separated list has the option. */
+bool fstab_options_have(const char *options, const char *option);
+/* Returns the text with quickstat in the quorumfs entry for `point`, unless that has noquickstat. Sets `wanted` if the
+ * option is then in force. The caller frees the result. */
+char *fstab_add_quickstat(const char *text, const char *point, bool *wanted);
+
+#endif

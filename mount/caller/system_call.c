@@ -1,0 +1,69 @@
+/* system_call.c - see system_call.h. */
+#include "mount/caller/system_call.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "mount/proc_status.h"
+#include "mount/state.h"
+
+enum { CALL_GETXATTRAT = 464, CALL_LISTXATTRAT = 465 }; /* Linux 6.13 */
+
+int mount__system_call(struct mount *m, pid_t thread, struct system_call *out)
+{
+    char text[256] = "", *next = text;
+    ssize_t size = m->callers_hidden ? -EPERM : proc_read(thread, "syscall", text, sizeof text - 1);
+    /* Yama refuses the file to ordinary users, and logs each attempt. */
+    if (size == -EPERM && geteuid() != 0) m->callers_hidden = true;
+    if (size <= 0) return -EPERM;
+    if (strcmp(text, "running\n") == 0) return -EAGAIN;
+    out->number = strtoull(next, &next, 0);
+    for (unsigned i = 0; i < SYSTEM_CALL_ARGUMENTS; i++) out->arguments[i] = strtoull(next, &next, 0);
+    uint64_t stack = strtoull(next, &next, 0);
+    out->address = strtoull(next, &next, 0);
+    return stack && stack <= UINT32_MAX ? -EPERM : 0; /* A 32-bit program has other numbers. */
+}
+
+/* df(1) opens its arguments for reading, but without the O_DIRECTORY of opendir(3). */
+static bool opens_to_examine(uint64_t flags)
+{
+    return flags & O_PATH || !(flags & (O_ACCMODE | O_CREAT | O_DIRECTORY));
+}
+
+bool system_call__examines(const struct system_call *call)
+{
+    switch (call->number) {
+#ifdef SYS_stat
+    case SYS_access:
+        return (int)call->arguments[1] == F_OK;
+    case SYS_open:
+        return opens_to_examine(call->arguments[1]);
+    case SYS_stat:
+    case SYS_lstat:
+#endif
+#ifdef SYS_newfstatat
+    case SYS_newfstatat:
+#endif
+    case SYS_fstat:
+    case SYS_statx:
+    case SYS_statfs:
+    case SYS_getxattr:
+    case SYS_lgetxattr:
+    case SYS_fgetxattr:
+    case CALL_GETXATTRAT:
+    case SYS_listxattr:
+    case SYS_llistxattr:
+    case SYS_flistxattr:
+    case CALL_LISTXATTRAT:
+        return true;
+    case SYS_faccessat:
+    case SYS_faccessat2:
+        return (int)call->arguments[2] == F_OK;
+    case SYS_openat:
+        return opens_to_examine(call->arguments[2]);
+    default:
+        return false;
+    }
+}

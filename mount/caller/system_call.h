@@ -1,0 +1,19 @@
+/* system_call.h - the system call in which the caller of a request waits, as /proc shows it. */
+#ifndef QFS_MOUNT_CALLER_SYSTEM_CALL_H
+#define QFS_MOUNT_CALLER_SYSTEM_CALL_H
+
+#include "mount/mount.h"
+
+#define SYSTEM_CALL_ARGUMENTS 6u
+
+struct system_call {
+    uint64_t number, arguments[SYSTEM_CALL_ARGUMENTS];
+    uint64_t address;
+};
+
+/* Returns 0, -EAGAIN until the thread has gone to sleep, or -EPERM if it cannot be inspected. */
+int mount__system_call(struct mount *m, pid_t thread, struct system_call *out);
+/* Returns whether programs use this call to examine a file. The kernel repeats each such call once after ESTALE. */
+bool system_call__examines(const struct system_call *call);
+
+#endif

@@ -1,0 +1,50 @@
+/* quickstat.h - with -o quickstat, programs can examine the mount point while the cluster is absent.
+ *
+ * A query of the root that waits for a silent cluster gets the last known reply. The kernel also sends such queries to
+ * check a path, and the request does not say so. Three rules keep that reply from granting anything:
+ *
+ *  1. A caller keeps waiting if /proc shows a system call that does more than examine a file (caller/system_call.h).
+ *  2. Any other caller becomes unchecked. Its next use of the root waits for the cluster, and is then checked against
+ *     the real permissions. A descriptor of the root is checked when it is first read.
+ *  3. While a thread is unchecked, the kernel may cache neither the root's attributes nor its names. */
+#ifndef QFS_MOUNT_QUICKSTAT_H
+#define QFS_MOUNT_QUICKSTAT_H
+
+#include "mount/request.h"
+
+/* ---- quickstat/replies.c ---- */
+
+void mount__quickstat_init(struct mount *m);
+/* Call it before the cache stops. */
+void mount__quickstat_stop(struct mount *m);
+void mount__quickstat_free(struct mount *m);
+/* Like mount__send(), for the kernel's GETATTR, STATFS, GETXATTR and LISTXATTR of the node `id`. */
+void mount__quickstat_send(struct request *r, uint64_t id);
+/* These handle MOUNT_QUICKSTAT_XATTR and MOUNT_NOQUICKSTAT_XATTR. */
+void mount__quickstat_enable(struct request *r);
+void mount__quickstat_disable(struct request *r);
+
+/* ---- quickstat/last_known.c ---- */
+
+/* Starts to fetch all replies for the root, if the option is set and the root is known. */
+void mount__last_known_fetch(struct mount *m);
+/* Takes the result of every request. */
+void mount__last_known_note(struct mount *m, const struct kv_op *op, const struct kv_reply *reply);
+
+/* ---- quickstat/unchecked.c ---- */
+
+/* Both return false unless `id` is the root. */
+bool mount__unchecked_exist(const struct mount *m, uint64_t id);
+bool mount__caller_is_unchecked(fuse_req_t req, uint64_t id);
+/* Takes each GETATTR that has obtained the real attributes. */
+void mount__unchecked_clear(const struct request *r);
+
+/* ---- quickstat/recheck.c ---- */
+
+/* Takes over the request in the input buffer, and returns true. Its handler runs again once the root's real
+ * permissions have granted the `rights`, and this function then returns false. */
+bool mount__recheck(fuse_req_t req, unsigned rights);
+/* For the LOOKUP of an unchecked caller. Returns true if it has made the kernel repeat the whole path instead. */
+bool mount__recheck_by_kernel(fuse_req_t req, uint64_t parent, const char *name);
+
+#endif

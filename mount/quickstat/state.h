@@ -1,0 +1,51 @@
+/* state.h - the state that the files of this folder share. See mount/quickstat.h. */
+#ifndef QFS_MOUNT_QUICKSTAT_STATE_H
+#define QFS_MOUNT_QUICKSTAT_STATE_H
+
+#include "mount/quickstat.h"
+#include "mount/quickstat/silence.h"
+#include "mount/state.h"
+
+/* The queries that stat(1), df(1) and `ls -l` make of a mount point, in the order in which they are fetched. */
+enum root_query { ROOT_ATTR, ROOT_STATFS, ROOT_XATTRS, ROOT_ACL, ROOT_DEFAULT_ACL, ROOT_LABEL, ROOT_QUERIES };
+
+struct last_known {
+    struct fs_attr attr;
+    struct buf data[ROOT_QUERIES]; /* empty if the reply is unknown or the extended attribute is absent */
+    struct kv_call call;
+    struct timer timer;
+    enum root_query next;
+    bool calling;
+    bool has_attr; /* Otherwise `attr` is made up. */
+};
+
+struct unchecked_thread {
+    struct list link;
+    pid_t id;
+    unsigned idle_polls;
+    bool is_hidden;    /* Its system call is unknown. */
+    bool repeats_path; /* Its next GETATTR of the root has to wait. */
+};
+
+struct quickstat {
+    struct last_known known;
+    struct silence silence;
+    struct kv_call probe;
+    struct list unchecked;
+    struct timer unchecked_poll;
+    bool replaying; /* a request that has passed mount__recheck() */
+};
+
+/* Until a sub-directory has been found, requests carry the kernel's own number for the root. */
+static inline uint64_t quickstat__root(const struct mount *m) { return m->root.ino ? m->root.ino : FUSE_ROOT_ID; }
+
+/* last_known.c. quickstat__query_of() ignores the inode, and returns ROOT_QUERIES for any other operation. */
+void quickstat__known_init(struct mount *m);
+enum root_query quickstat__query_of(const struct kv_op *op);
+struct kv_op quickstat__op_of(const struct mount *m, enum root_query query);
+
+/* unchecked.c */
+struct unchecked_thread *quickstat__mark_unchecked(struct mount *m, pid_t thread);
+struct unchecked_thread *quickstat__find_unchecked(const struct mount *m, pid_t thread);
+
+#endif

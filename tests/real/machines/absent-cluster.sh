@@ -1,0 +1,104 @@
+#!/usr/bin/env bash
+# writeback: yes
+# With -o quickstat, programs examine the mount point without the cluster, and every use of its files still waits. The
+# permissions of the time when the cluster returns decide, also if the mount may not inspect its callers.
+# shellcheck source=tests/real/lib/net.sh
+. "$TOP/tests/real/lib/net.sh"
+chmod 755 "$WORK"
+C=$D
+mkdir -p top/{known,booted,blind} plain
+# shellcheck disable=SC2086 # WRAPPER has several words or none.
+attach() { ${WRAPPER:-} "$QFS" mount -o "${MOUNT_OPTIONS:-rw},$2" --pidfile "$WORK/${1#*/}.pid" --log "${1#*/}.log" "$D${3:-}" "$1"; }
+as() { setpriv --reuid "$1" --regid "$1" --clear-groups "${@:2}"; }
+# waits CODE PATTERN USER COMMAND... starts a command that must give this result, but only once the cluster is back.
+waiters=()
+waits() {
+    { expect "$1" "$2" as "${@:3}"; test -e returned || die "'${*:4}' did not wait"; } &
+    waiters+=($!)
+}
+# Unlike opendir(3), this opens the directory as df(1) does.
+list=(/usr/bin/python3 -c 'import os, sys; print(sorted(os.listdir(os.open(sys.argv[1], os.O_RDONLY))))')
+OWNER=2001 FRIEND=2002 FORMER=2003 DENIED="Permission denied"
+
+up --nodes 1
+mkdir -p "$M/home/cached/below"
+echo secret | tee "$M/home/cached/file" >"$M/home/file"
+chown $OWNER "$M/home"
+chmod 755 "$M/home"
+setfacl -m u:$FRIEND:rx,u:$FORMER:rx "$M/home"
+attach top/known quickstat :/home
+attach plain rw
+mount -t tmpfs none top/known/cached/below
+
+say "a slow recall is no outage"
+mkdir holder
+attach holder writeback :/home
+for n in $(seq 20); do touch "holder/$n" && rm "holder/$n"; done
+chmod 750 holder
+sync holder
+kill -STOP "$(<holder.pid)"
+expect 0 '^750$' stat -c %a top/known
+logged n1.log "did not answer a recall"
+kill -CONT "$(<holder.pid)"
+umount holder
+
+say "the node hangs, and then dies"
+umount "$M"
+kill -STOP "$(pid_of 1)"
+expect 0 '^[1-9]' within 3 stat -f -c %a top/known
+kill_node 1
+attach top/booted nowait,quickstat :/home
+WRAPPER="setpriv --bounding-set -sys_ptrace" attach top/blind nowait,quickstat :/home
+has_no_lease() { ! timeout 1 ls "$1"; }
+until_ok 30 has_no_lease top/known
+until_ok 30 has_no_lease plain
+expect 124 "" timeout 2 stat plain
+expect 0 "^drwxr-x---\+ +3 +$OWNER .* known" within 5 ls -ln top
+refute grep '^ls:' <<<"$said"
+expect 0 '^755 0 directory$' within 3 stat -c '%a %u %F' top/booted
+expect 0 '^0$' within 3 stat -f -c %a top/booted
+expect 0 top/known within 3 df top/known top/booted/ top/blind
+expect 0 directory as $FRIEND timeout "$(deadline 3)" stat top/known/.
+expect 1 "cluster is unavailable" within 10 "$QFS" mount --upgrade top/booted
+
+say "a remount adds the option, and a restarted process keeps it"
+expect 1 "not permitted" as $FRIEND getfattr -n system.quorumfs.noquickstat top/known
+q mount -o remount,quickstat "$D" plain
+kill -9 "$(<plain.pid)"
+until_ok 20 grep "took over" plain.log
+expect 0 "" within 3 stat plain
+within 3 umount plain
+until_ok 10 flock -n plain.pid true
+
+say "calls that use the files wait, and can be killed"
+for point in top/*; do
+    waits 0 "" $OWNER mkdir "$point/made-${point#*/}"
+    waits 0 "" $OWNER sh -c ": >$point/created-${point#*/}"
+    waits 2 "$DENIED" $FRIEND sh -c ": >$point/intruder"
+    for file in file cached/file; do
+        waits 0 secret $FRIEND cat "$point/$file"
+        waits 1 "$DENIED" $FORMER cat "$point/$file"
+        waits 1 "$DENIED" $FORMER stat "$point/$file"
+    done
+    waits 0 "'file'" $FRIEND "${list[@]}" "$point"
+    waits 1 "$DENIED" $FORMER "${list[@]}" "$point"
+    waits 2 "$DENIED" $FORMER ls "$point"
+done
+waits 0 "" $OWNER test -w top/booted
+waits 1 "" $FORMER test -r top/known
+sleep 2
+for point in top/{known,booted}; do expect 124 "" timeout 1 cat "$point/file"; done
+
+say "a permission is withdrawn before the mounts reach the cluster again"
+cat {known,booted,blind}.pid | xargs kill -STOP
+up --nodes 1
+setfacl -x u:$FORMER "$M/home"
+sync "$M/home"
+touch returned
+cat {known,booted,blind}.pid | xargs kill -CONT
+for pid in "${waiters[@]}"; do wait "$pid"; done
+mountpoint top/known/cached/below
+for point in top/*; do
+    expect 0 "^750 $OWNER$" stat -c '%a %u' "$point"
+    expect 1 "$DENIED" as $FORMER cat "$point/file"
+done
