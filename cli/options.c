@@ -56,8 +56,9 @@ static const char *store_quantity(const struct option_row *row, void *field, con
     uint64_t amount = 0, max = row->max ? row->max : UINT64_MAX >> (64 - 8 * row->field.size);
     char low[32], high[32];
     bool parsed = value && quantity->parse(value, &amount);
-    if (parsed && amount >= row->min && amount <= max) {
-        store_integer(field, row->field.size, amount);
+    bool is_choice = value && row->choices && strcmp(value, row->choices) == 0;
+    if (is_choice || (parsed && amount >= row->min && amount <= max)) {
+        store_integer(field, row->field.size, is_choice ? 0 : amount);
         return NULL;
     }
     format_amount(quantity, row->min, low);
@@ -67,6 +68,7 @@ static const char *store_quantity(const struct option_row *row, void *field, con
         snprintf(phrase, PHRASE_MAX, "%s from %s to %s", quantity->noun, low, format_amount(quantity, max, high));
     else
         snprintf(phrase, PHRASE_MAX, row->min ? "%s of at least %s" : "%s", quantity->noun, low);
+    if (!parsed && row->choices) snprintf(phrase + strlen(phrase), PHRASE_MAX - strlen(phrase), " or %s", row->choices);
     return phrase;
 }
 

@@ -36,7 +36,7 @@ struct option_row {
     struct option_field field;
     const char *help;    /* one paragraph, which --help wraps; NULL hides the option */
     uint64_t min, max;   /* a max of 0 means the largest value of the field */
-    const char *choices; /* separated by spaces */
+    const char *choices; /* separated by spaces; a number, size or time may have one, which stores 0 */
     /* Returns NULL, or what the option needs, such as "a host name". Without a field it gets all the arguments. */
     const char *(*call)(void *field, const char *value);
     const char *verbs; /* the subcommands that take the option, separated by spaces; NULL means all */

@@ -73,8 +73,9 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	Reduce the output of each map task before the shuffle. The built-in combiners are sum, count, min, max,
 	mean, distinct and none. Each of the first five is the default with the reducer of its name.
 
-*--reducers* _N_
+*--reducers* _N_|*auto*
 	The number of output parts. The default is 1, and 0 runs a map-only job that keeps the input order.
+	*auto* makes one part for each worker, unless the job can have only one.
 
 *--replace*
 	Atomically replace an earlier job's output or an empty directory. A volume or mount point, or a directory above
@@ -141,8 +142,13 @@ A _JOB_ is a job directory, the job's output path, or its id.
 *--memory* _SIZE_
 	The memory that a task uses before it spills to disk. The default is 256M.
 
-*--split-size* _SIZE_
+*--split-size* _SIZE_|*auto*
 	The input size of a map task. The default is 16M. A summary takes a quarter of its input, between 16M and 64M.
+	*auto* and the built-in mappers reduce that size; see *Tasks that fit the workers*.
+
+*--fit-workers* _N_
+	Plan the tasks for _N_ workers. The default is the number that the job starts, and 16 for *--launcher*
+	or *mr coordinator*.
 
 *--task-records* _N_
 	Give each map task _N_ records instead.
@@ -183,6 +189,9 @@ tasks.
 
 *--input-format lines*|*csv*|*files*|*pairs*
 	What an input record is.
+
+*--growing*
+	Read files that are being appended to; see *Growing files*.
 
 *--record-size* _SIZE_
 	Read records of a fixed size.
@@ -489,11 +498,35 @@ format *pairs* is a u32 key length and a u32 value length (both little-endian), 
 With *--record-lines* or *--record-size*, an incomplete last record fails the job.
 
 A record belongs to the split that holds its first byte. Files that are compressed, need an encoding
-conversion or contain pairs cannot be split, and *--task-records* refuses a compressed or converted file
-that needs several tasks.
+conversion or contain pairs are split only by *--split-size auto*. *--task-records* refuses a compressed or
+converted file that needs several tasks.
 
 In a job with many files, small ones share a map task. The mapper still starts once for each file and sees that
 file's name. A smaller *--split-size* gives more tasks.
+
+## Tasks that fit the workers
+
+*--split-size auto* gives each worker about six tasks, or two with a built-in mapper, and more if the input is large.
+With *auto*, the job first logs in to each host that has no number in *--hosts* to count its processors. A resumed job
+keeps its plan. In a chain, each job needs its own options.
+
+A compressed or converted file gets at most two tasks for each worker. Each task decompresses the file from its start and
+discards what precedes its share, so this pays only if the mapper is slower than the decompression.
+
+Without *--split-size*, a job with a built-in mapper divides uncompressed input evenly among the workers, down to 2M
+each. It does not if its parts could change, as with *--reducers 0*, another combiner or several ranges.
+
+With several workers, the largest map tasks start first. If at least half of the workers are idle for more than three
+seconds and a tenth of a phase, the job's last line names the cause and the option that helps.
+
+## Growing files
+
+With *--growing*, the job reads each file of *--input* up to the end of the last record that was complete when the job
+was planned. A line without a line end is incomplete. A compressed file is read whole, at the size that it had then.
+The last line of the job counts the bytes that it left.
+
+The job fails if a file that it still has to read is replaced or shortened, or if the first or last 64 KiB of the
+planned bytes change. *--resume* reads the same bytes, but *mr task* makes a new plan.
 
 ## Selecting files
 
@@ -696,6 +729,9 @@ carry a stage and each job ends with stage\_done. *--dry-run* gives a plan event
 counts excluded\_files, and for an update unchanged\_files and deleted\_inputs. If another coordinator takes
 over the job, the old one exits with 1.
 
+The events done and stage\_done have the idle share of the workers' time in map\_idle and reduce\_idle, and any advice in
+idle\_advice. With *--growing*, they count unfinished\_bytes and appended\_bytes.
+
 Errors that retries overcome appear only with *--json*; the last line names their hosts.
 
 ## The account of rows
@@ -811,7 +847,8 @@ MR\_JOB, MR\_TASK, MR\_ATTEMPT
 	The job ID, the task number and the attempt number.
 
 MR\_INPUT\_FILE, MR\_INPUT\_OFFSET, MR\_INPUT\_BYTES
-	The split that a mapper reads. The file has the same name on every worker.
+	The split that a mapper reads. The file has the same name on every worker. In a compressed or converted
+	file, the numbers only give the share of the task.
 
 MR\_INPUT\_PATH
 	The path by which this worker opens that file, which differs if its mount point does.

@@ -52,6 +52,13 @@ struct mr_query_settings {
     char decimal_mark;
 };
 
+/* How the input is divided among the tasks. */
+struct mr_planning {
+    bool fits_splits, fits_reducers; /* --split-size auto and --reducers auto */
+    bool growing;
+    uint32_t workers; /* for which the job is planned; 0 until they are counted */
+};
+
 /* Zero and NULL select the default. The strings are borrowed. */
 struct mr_settings {
     struct mr_extras extras;
@@ -68,8 +75,8 @@ struct mr_settings {
     size_t files_n;
     char *const *command; /* of `mr each`, ending in NULL; it has no words with --resume */
     bool update, deletes; /* --update and --delete */
-    bool limits_deletions;
-    uint64_t max_delete;
+    uint64_t max_delete;  /* UINT64_MAX: no limit */
+    const struct mr_planning *planning;
     struct mr_selection selection;
     struct mr_join_settings join;
     const struct mr_query_settings *query;

@@ -24,6 +24,11 @@ static inline size_t mr__find(struct slice s, uint8_t byte)
     const uint8_t *at = s.n ? memchr(s.p, byte, s.n) : NULL;
     return at ? (size_t)(at - s.p) : s.n;
 }
+/* Returns n * times / over, without an overflow in the product. */
+static inline uint64_t mr__scale(uint64_t n, uint64_t times, uint64_t over)
+{
+    return (uint64_t)((unsigned __int128)n * times / over);
+}
 /* Returns how often `byte` occurs. */
 size_t mr__count(struct slice s, uint8_t byte);
 static inline bool mr__starts_with(struct slice s, struct slice prefix)

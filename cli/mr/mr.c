@@ -80,7 +80,7 @@ static int check_job(struct mr_args *a, const char *name, unsigned of)
     if (!o->reduce) return usage_error("mr", "%s needs --reduce PROGRAM, or --reducers 0 for a map-only job", name);
     if (a->s.update && o->replace) return usage_error("mr", "--update keeps the output, so it takes no --replace");
     if (a->s.deletes && !a->s.update) return usage_error("mr", "--delete applies only with --update");
-    if (a->s.limits_deletions && !a->s.deletes) return usage_error("mr", "--max-delete applies only with --delete");
+    if (a->s.max_delete != UINT64_MAX && !a->s.deletes) return usage_error("mr", "--max-delete applies only with --delete");
     if (a->s.extras.force && !o->replace && !a->s.update)
         return usage_error("mr", "--force applies only with --replace or --resume, or with mr each --update");
     int code = check_ways(a, of);
@@ -195,6 +195,7 @@ static int check_stage(struct mr_args *a, size_t i)
         return usage_error("mr", "a job after --then reads the previous job's output, so it takes no --input");
     if (i && mr_selects(&a->s.selection))
         return usage_error("mr", "--include, --exclude and --files-from belong before the first --then");
+    if (i && a->planning.growing) return usage_error("mr", "--growing belongs before the first --then");
     if (i) a->o.inputs_n = 1; /* only for the check */
     int code = check_job(a, "run", OF_RUN);
     if (i) a->o.inputs_n = 0;

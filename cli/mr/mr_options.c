@@ -172,8 +172,11 @@ static const struct option_row options[] = {
     {"--no-decompress", OPTION_ON, FIELD(o.no_decompress), "read compressed files as they are", .verbs = TASKS,
      .tag = DEFINES},
     {"--no-recursive", OPTION_ON, FIELD(o.flat), "skip subdirectories", .verbs = TASKS EACH, .tag = DEFINES},
+    {"--growing", OPTION_ON, FIELD(planning.growing),
+     "read logs that are being appended to, up to their last line end at the start", .verbs = TASKS, .tag = DEFINES},
     {"--split-size BYTES", OPTION_SIZE, FIELD(o.split_bytes),
-     "input for each map task (default: 16M; up to 64M in a summary)", .min = 1, .verbs = TASKS, .tag = DEFINES},
+     "input for each map task (default: 16M for a command), or auto to fit the tasks to the workers", .min = 1,
+     .choices = "auto", .verbs = TASKS, .tag = DEFINES},
     {"--task-records N", OPTION_NUMBER, FIELD(s.task_records), "give each map task N records instead", .min = 1,
      .verbs = TASKS, .tag = DEFINES},
 
@@ -196,8 +199,8 @@ static const struct option_row options[] = {
 
     OPTION_HEADING("Sorting and partitioning:"),
     {"--reducers N", OPTION_NUMBER, FIELD(o.reducers),
-     "number of output parts (default: 1); 0 runs only the mapper, in input order", .max = 65536, .verbs = TASKS,
-     .tag = DEFINES},
+     "number of output parts (default: 1), or auto for one per worker; 0 runs only the mapper, in input order",
+     .max = 65536, .choices = "auto", .verbs = TASKS, .tag = DEFINES},
     {"--key-fields N", OPTION_NUMBER, FIELD(o.key_fields),
      "the first N TAB-separated fields of a line are its key (default: 1)", .min = 1, .max = 1000, .verbs = TASKS,
      .tag = DEFINES},
@@ -245,6 +248,9 @@ static const struct option_row options[] = {
      .call = take_hosts, .verbs = JOBS EACH},
     {"--launcher COMMAND", OPTION_CALL, FIELD(s.launcher), "start the workers through a scheduler, as in 'srun -n 16'",
      .call = take_launcher, .verbs = JOBS EACH},
+    {"--fit-workers N", OPTION_NUMBER, FIELD(planning.workers),
+     "let auto plan for N workers (default: those that the job starts; 16 for a launcher)", .min = 1, .max = 65536,
+     .verbs = TASKS, .tag = DEFINES},
     {"--local", OPTION_ON, FIELD(o.local), "run all tasks in this process", .verbs = TASKS EACH},
     {"--attempts N", OPTION_NUMBER, FIELD(o.attempts), "fail the job when a task has failed N times (default: 4)",
      .min = 1, .max = 1000, .verbs = JOBS EACH},
@@ -422,12 +428,13 @@ static bool takes_no_arguments(const char *app)
 static int take_operand(struct mr_args *a, const char *word)
 {
     if (a->program) return usage_error("mr", "unexpected argument '%s'; %s", word, advise_quotes(a->program, word));
-    if (a->follows_pattern)
+    if (a->previous && is_among(a->previous, "--include --exclude"))
         return usage_error(
             "mr", "unexpected argument '%s'; quote the pattern, as in '*.jpg', and repeat the option for another",
             word);
-    option_list_add(a->list ? &a->with : &a->inputs, word);
-    if (a->list) mr_rerun_add(&a->definition, a->list, word);
+    bool continues_with = a->previous && is_among(a->previous, "--with");
+    option_list_add(continues_with ? &a->with : &a->inputs, word);
+    if (continues_with) mr_rerun_add(&a->definition, a->previous, word);
     a->operands_seen++;
     return 0;
 }
@@ -447,8 +454,9 @@ static int observe(void *args, const struct option_row *row, const char *word)
     if ((row->tag & DEFINES) && !(a->s.command && is_among(row, "--skip-bad"))) a->defining = row;
     if (defines_tasks(row)) mr_rerun_add(&a->definition, row, word);
     a->program = (row->tag & PROGRAM) && !(row->call == take_app && takes_no_arguments(word)) ? word : NULL;
-    a->list = is_among(row, "--with") ? row : NULL;
-    a->follows_pattern = is_among(row, "--include --exclude");
+    a->previous = row;
+    if (word && is_among(row, "--split-size")) a->planning.fits_splits = strcmp(word, "auto") == 0;
+    if (word && is_among(row, "--reducers")) a->planning.fits_reducers = strcmp(word, "auto") == 0;
     if (!a->o.record_bytes) return 0;
     if (row->call == mr_take_input_format || (a->o.input_format && a->o.input_format != MR_IN_RECORDS))
         return usage_error("mr", "--record-size and --input-format cannot be combined");
@@ -499,8 +507,9 @@ int mr_args_parse(struct mr_args *a, const char *verb, int argc, char **argv)
     a->w.workdir = a->o.workdir;
     a->w.listen = a->o.listen;
     a->worker.ports = a->s.ports;
-    a->map_only = options_given(&parsed, "--reducers") && a->o.reducers == 0;
-    a->s.limits_deletions = options_given(&parsed, "--max-delete");
+    a->map_only = options_given(&parsed, "--reducers") && a->o.reducers == 0 && !a->planning.fits_reducers;
+    if (!options_given(&parsed, "--max-delete")) a->s.max_delete = UINT64_MAX;
+    a->s.planning = &a->planning;
     a->has_workers |= options_given(&parsed, "--workers");
     return 0;
 }

@@ -10,6 +10,7 @@ struct mr_args {
     struct mr_worker_options w;
     struct mr_settings s;
     struct mr_query_settings query;
+    struct mr_planning planning;
     struct option_list inputs, params, sort_keys, files, includes, excludes, with, on;
     struct buf definition; /* the options that define a task, quoted for a shell */
     const char *hosts;
@@ -18,9 +19,8 @@ struct mr_args {
     const char *program;               /* the value of the previous option, if that option names a program */
     const char *values[OPTIONS_MAX];   /* by row: the last value that was given */
     int operands_seen;
-    bool map_only;                 /* --reducers 0 */
-    bool follows_pattern;          /* the previous option is --include or --exclude */
-    const struct option_row *list; /* --with, if that is the previous option */
+    bool map_only;                     /* --reducers 0 */
+    const struct option_row *previous; /* the last option, which may be NULL */
     bool has_app;
     bool has_workers;
     bool all;

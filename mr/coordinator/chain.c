@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
+#include "mr/coordinator/fit.h"
 #include "mr/coordinator/reclaim.h"
 #include "mr/coordinator/resume.h"
 #include "mr/job/access.h"
@@ -228,13 +229,14 @@ static int dry_run(struct chain *c, const struct mr_options *v, size_t n)
     for (size_t i = 1; i < n && code == MR_EXIT_OK; i++) {
         struct buf b = {0};
         at.no++;
+        mr__fit_job(&c->file.v[i].job, &v[i], c->settings);
         if (v[0].json) {
             mr__progress_plan(&c->file.v[i].job, &at, NULL, i + 1 == n ? v[i].output : NULL);
             continue;
         }
         buf_printf(&b, "then:\nmap:      %s\n", v[i].map);
         if (v[i].combine) buf_printf(&b, "combine:  %s\n", v[i].combine);
-        buf_printf(&b, "reduce:   %s, %u reduce tasks\n", v[i].reduce, v[i].reducers ? v[i].reducers : 1);
+        buf_printf(&b, "reduce:   %s, %u reduce tasks\n", v[i].reduce, c->file.v[i].job.reducers);
         if (file_write_all(1, b.p, b.n) < 0) code = MR_EXIT_FAILED;
         buf_free(&b);
     }

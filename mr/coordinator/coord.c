@@ -308,6 +308,7 @@ static void commit(struct coord *c, const struct sched_effect *e)
 {
     struct peer *by = c->result ? c->result_in->keeper : NULL;
     check(by && by->id == e->worker);
+    c->run->idle.phases[e->phase].last_task = e->task;
     if (e->phase == SCHED_MAP && !c->run->job.format.each) {
         c->held_in[e->task] = c->result_in;
         c->held_attempt[e->task] = e->attempt;
@@ -376,10 +377,11 @@ void mr__coord_step(struct coord *c, struct sched_event e)
     if (c->state != WORKING) return;
     size_t n = sched_step(c->sched, &e, now(c));
     const struct sched_effect *v = sched_effects(c->sched);
+    struct sched_facts f = sched_facts(c->sched);
+    sched_idle_observe(&c->run->idle, f.maps_done < c->run->plan.splits_n ? SCHED_MAP : SCHED_REDUCE, &f, now(c));
     for (size_t i = 0; i < n; i++) carry_out(c, &v[i]);
     if (c->state == WORKING && mr__run_skips_too_many(c->run)) mr__coord_leave(c, MR_EXIT_FAILED);
     if (c->state != WORKING) return;
-    struct sched_facts f = sched_facts(c->sched);
     mr__progress_show(&c->run->progress, &f);
     uint64_t shown = mr__progress_next(&c->run->progress), t = mr__now();
     arm(c, &c->tick, min_u64(sched_deadline(c->sched), now(c) + (shown > t ? shown - t : 0)));

@@ -7,6 +7,7 @@
 #include "mr/coordinator/launch.h"
 #include "mr/coordinator/output.h"
 #include "mr/coordinator/progress.h"
+#include "mr/sched/idle.h"
 
 #define MR_ATTEMPTS_DEFAULT 4u
 
@@ -45,6 +46,7 @@ struct run {
     char *dir;                         /* our directory for intermediate data */
     int lock;                          /* its lock */
     struct progress progress;
+    struct sched_idle idle;
     struct mr_excerpts *excerpts;      /* NULL: no successful task wrote to stderr */
     struct counters *of_maps, *of_reduces;     /* by task, of the attempts that count */
     struct counters earlier;           /* the account of the chain's earlier jobs (handoff.h) */

@@ -27,6 +27,7 @@
 #define FINISH_NS       (3 * NS_PER_S) /* for workers to leave after a job that succeeded */
 #define STOP_NS         NS_PER_S       /* the same after any other job, and after SIGTERM */
 #define REPLY_NS        (9 * NS_PER_S) /* until a silent host is reported; its mount may hang */
+#define COUNT_NS        (5 * NS_PER_S) /* for hosts to report their CPUs */
 #define END_POLL_MS     10
 #define EXIT_SSH_FAILED 255
 #define EXIT_NOT_RUN    127
@@ -41,6 +42,7 @@ struct process {
     struct buf line;            /* incomplete */
     char *last_line;            /* the last one that was neither a report nor shown */
     unsigned foreign_lines;
+    uint32_t cpus; /* 0: not reported */
     bool ready, complained;
     bool late;      /* it was reported as silent */
     bool submitted; /* the launcher succeeded without any report, so a scheduler may start its workers later */
@@ -180,7 +182,10 @@ static void take_line(struct launch *l, struct process *p, const char *line)
     const char *marked = strstr(line, MR_REPORT_PREFIX); /* A scheduler may put a label before it. */
     const char *host = marked ? marked + strlen(MR_REPORT_PREFIX) : NULL;
     const char *colon = host ? strstr(host, ": ") : NULL;
-    if (colon && strcmp(colon + 2, MR_REPORT_READY) == 0) {
+    const char *cpus = strstr(line, MR_CPUS_PREFIX);
+    if (cpus) {
+        p->cpus = (uint32_t)min_u64(strtoul(cpus + strlen(MR_CPUS_PREFIX), NULL, 10), MR_SLOTS_MAX);
+    } else if (colon && strcmp(colon + 2, MR_REPORT_READY) == 0) {
         p->ready = true;
     } else if (colon) {
         p->complained = true;
@@ -305,6 +310,31 @@ static void signal_process(const struct process *p, int signum)
     if (p->pid > 0 && kill(-p->pid, signum) < 0) kill(p->pid, signum); /* It may not have its session yet. */
 }
 
+static void discard(struct process *p)
+{
+    signal_process(p, SIGKILL);
+    if (p->pid > 0) waitpid(p->pid, NULL, WNOHANG);
+    close_fd(&p->input);
+    close_fd(&p->output);
+    buf_free(&p->line);
+    free(p->last_line);
+    free(p->first_failure);
+}
+
+/* A host's problems are reported later, when its workers are started. */
+void mr__launch_count_cpus(struct mr_host *hosts, size_t n)
+{
+    struct launch l = {.processes = xcalloc(n, sizeof *l.processes), .started = mr__now()};
+    for (struct mr_host *host = hosts; host < hosts + n; host++)
+        if (!host->slots) start(&l.processes[l.count++], host, mr__command_for_host(host, 0, &l.job));
+    await_all(&l, COUNT_NS, NULL);
+    for (struct process *p = l.processes; p < l.processes + l.count; p++) {
+        hosts[p->host - hosts].slots = p->cpus;
+        discard(p);
+    }
+    free(l.processes);
+}
+
 void mr__launch_end(struct launch *l, bool succeeded)
 {
     if (!l) return;
@@ -320,15 +350,7 @@ void mr__launch_end(struct launch *l, bool succeeded)
         signal_process(p, SIGTERM);
     }
     await_all(l, STOP_NS, NULL);
-    for (size_t i = 0; i < l->count; i++) {
-        struct process *p = &l->processes[i];
-        signal_process(p, SIGKILL);
-        if (p->pid > 0) waitpid(p->pid, NULL, WNOHANG);
-        close_fd(&p->output);
-        buf_free(&p->line);
-        free(p->last_line);
-        free(p->first_failure);
-    }
+    for (size_t i = 0; i < l->count; i++) discard(&l->processes[i]);
     if (l->key_file) unlink(l->key_file);
     mr__job_key_forget();
     const char *strings[] = {l->key_file, l->job.directory, l->job.workdir, l->job.identity, l->job.input};

@@ -7,10 +7,12 @@
 #include "base/base.h"
 #include "mr/settings.h"
 
+#define MR_CPUS_PREFIX "quorumfs mr: CPUs: "
+
 struct launch;
 
 struct launch_job {
-    const char *directory;          /* of the job or chain */
+    const char *directory;          /* of the job or chain; NULL: the host only prints its number of CPUs */
     const char *workdir, *identity; /* may be NULL */
     const char *input;              /* a file that every machine needs; may be NULL */
 };
@@ -38,6 +40,9 @@ bool mr__launch_poll(struct launch *l, launch_warn_fn *warn, void *arg);
 /* Ends the processes and frees `l`, which may be NULL. After a job that succeeded, it reports the remaining problems to
  * stderr, including the hosts that never replied. */
 void mr__launch_end(struct launch *l, bool succeeded);
+
+/* Sets the slots of each host that has none to its number of CPUs, unless the host fails to reply within seconds. */
+void mr__launch_count_cpus(struct mr_host *hosts, size_t n);
 
 /* ---- launch_command.c ---- */
 

@@ -7,6 +7,8 @@
 #include "mr/job/launched.h"
 #include "mr/util.h"
 
+static const char count_script[] = "unset OMP_NUM_THREADS OMP_THREAD_LIMIT; echo \"" MR_CPUS_PREFIX "$(nproc)\"";
+
 static void put_word(struct buf *b, const char *word)
 {
     put_u8(b, ' ');
@@ -52,7 +54,7 @@ static char **copy_words(const char *const *words)
 char **mr__command_for_host(const struct mr_host *host, unsigned name, const struct launch_job *job)
 {
     struct buf remote = {0};
-    char *script = worker_script(job, host->slots, true);
+    char *script = job->directory ? worker_script(job, host->slots, true) : str_printf("%s", count_script);
     buf_printf(&remote, "exec sh -c");
     put_word(&remote, script);
     put_u8(&remote, 0);

@@ -136,7 +136,6 @@ void mr__progress_begin(struct progress *p, const struct run *r)
                            .plan = plan,
                            .updates = r->update != NULL,
                            .deletes = r->job.update.deletes,
-                           .total = plan->bytes,
                            .notices = {.warnings = &plan->warnings, .holds_failures = !r->o->json},
                            .excerpts = &r->excerpts,
                            .has_unchecked_pipeline = !r->job.format.pipefail && has_pipeline(&r->job),
@@ -196,7 +195,7 @@ static double fraction(const struct progress *p, const struct sched_facts *f)
                           : 0;
     /* Bytes are the finer measure, where all of them are still to be read. */
     double by_bytes =
-        map && p->total && p->phase_done == 0 ? (double)(p->bytes - p->phase_bytes) / (double)p->total : 0;
+        map && p->plan->bytes && p->phase_done == 0 ? (double)(p->bytes - p->phase_bytes) / (double)p->plan->bytes : 0;
     double x = by_bytes > by_tasks && by_bytes < 1 ? by_bytes : by_tasks;
     return x;
 }
@@ -205,7 +204,7 @@ static double fraction(const struct progress *p, const struct sched_facts *f)
 static double seconds_left_for_files(const struct progress *p, const struct sched_facts *f)
 {
     double done = (double)p->bytes + (double)(f->maps_done - p->kept_files) * FILE_WEIGHT;
-    double all = (double)(p->total - p->kept_bytes) + (double)(p->maps - p->kept_files) * FILE_WEIGHT;
+    double all = (double)(p->plan->bytes - p->kept_bytes) + (double)(p->maps - p->kept_files) * FILE_WEIGHT;
     return done > 0 ? seconds(p) * (all - done) / done : -1;
 }
 
@@ -252,7 +251,7 @@ void mr__progress_text(struct progress *p, const struct sched_facts *f, bool jso
                "\"workers\": %u, \"running\": %u, \"bytes\": %llu, \"total_bytes\": %llu, \"bytes_per_second\": %.0f, "
                "\"failed_attempts\": %u, \"lost_attempts\": %u, \"backup_attempts\": %u, \"seconds_left\": ",
                p->phase, f->maps_done, p->maps, f->reduces_done, p->reduces, f->workers, f->busy,
-               (unsigned long long)p->bytes, (unsigned long long)p->total, rate(p), f->failed, f->lost, f->backups);
+               (unsigned long long)p->bytes, (unsigned long long)p->plan->bytes, rate(p), f->failed, f->lost, f->backups);
     double left = seconds_left(p, f);
     if (left < 0)
         buf_printf(b, "null}\n");
@@ -271,7 +270,7 @@ static uint32_t columns(void)
 static double tasks_done(const struct progress *p, const struct sched_facts *f)
 {
     double all = p->maps + p->reduces, done = f->maps_done + f->reduces_done;
-    if (strcmp(p->phase, "map") == 0 && p->total && fraction(p, f) > (double)f->maps_done / (double)p->maps)
+    if (strcmp(p->phase, "map") == 0 && p->plan->bytes && fraction(p, f) > (double)f->maps_done / (double)p->maps)
         done = fraction(p, f) * p->maps;
     return all > 0 ? done / all : 1;
 }

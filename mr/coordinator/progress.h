@@ -18,7 +18,6 @@ struct progress {
     const char *output, *directory;    /* of the job; borrowed */
     uint32_t stage, stages;            /* of a chain, from 1; 0: none */
     uint32_t maps, reduces;
-    uint64_t total;                    /* bytes of input */
     uint64_t began, printed;           /* mr__now() */
     uint64_t bytes;                    /* of input read, repeated attempts included */
     uint32_t last_done;                /* tasks, when it was printed */

@@ -11,6 +11,7 @@
 #include "mr/job/journal.h"
 #include "mr/each/results.h"
 #include "mr/task/space.h"
+#include "mr/job/unchanged.h"
 #include "mr/util.h"
 
 #define AWAITED_BYTES_MIN ((uint64_t)64 * KIB) /* Less may not show in the free space. */
@@ -78,7 +79,7 @@ static bool has_all_parts(const char *path, const struct job *j)
 static bool has_changed(const struct input_file *file, int64_t began_ns)
 {
     struct stat st;
-    if (stat(file->path, &st) == 0) return (uint64_t)st.st_size != file->size || mr__mtime(&st) != file->mtime_ns;
+    if (stat(file->path, &st) == 0) return mr__input_check_path(file, file->path) == -ESTALE;
     if (errno != ENOENT) return false;
     char *parent = mr__str(mr__parent(file->path));
     bool deleted = stat(parent, &st) == 0 && mr__mtime(&st) >= began_ns;

@@ -11,6 +11,8 @@
 #include "mr/coordinator/coord.h"
 #include "mr/each/each_job.h"
 #include "mr/coordinator/feedback.h"
+#include "mr/coordinator/fit.h"
+#include "mr/coordinator/idle_advice.h"
 #include "mr/each/leftovers.h"
 #include "mr/coordinator/losses.h"
 #include "mr/coordinator/reclaim.h"
@@ -21,6 +23,7 @@
 #include "mr/job/document.h"
 #include "mr/each/each.h"
 #include "mr/job/environment.h"
+#include "mr/job/growing.h"
 #include "mr/job/handoff.h"
 #include "mr/tables/header.h"
 #include "mr/tables/join.h"
@@ -104,6 +107,8 @@ static int make_plan(struct run *r)
 
     how.find_earlier = mr__feedback_find_outputs;
     how.job = &r->job;
+    how.fit = mr__fit_job(&r->job, o, r->settings);
+    how.growing = r->job.planning.growing;
     how.grows_splits = !o->split_bytes && mr__summarizes(&r->job.format);
     how.is_update = r->job.format.each && r->settings->update;
     if (r->job.selects) how.selection = r->settings->selection;
@@ -125,6 +130,7 @@ static int make_plan(struct run *r)
     if (rc == 0 && r->job.format.each) rc = mr__each_check(&r->job, &r->plan, &r->why);
     if (rc == 0 && how.is_update) rc = mr__update_plan(r);
     mr__job_warn(&r->job, &r->plan.warnings);
+    mr__fit_note_rerun(r);
     return rc;
 }
 
@@ -220,7 +226,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
                              .grace_ns = r->o->local ? 0 : 4 * r->job.beat_ns + RETURN_NS};
     struct sched *s = sched_new(&c, now);
     for (uint32_t i = 0; i < c.maps; i++) {
-        sched_weigh(s, SCHED_MAP, i, MR_TASK_WEIGHT + mr__plan_task_bytes(&r->plan, &r->plan.splits[i]));
+        sched_weigh(s, SCHED_MAP, i, MR_TASK_WEIGHT + mr__plan_task_work(&r->plan, &r->job.format, &r->plan.splits[i]));
         if (r->restored[SCHED_MAP]) sched_remember(s, i, r->restored[SCHED_MAP][i].digest);
         if (r->pieces && r->pieces[i].bytes)
             sched_restore_stored(s, i, r->pieces[i].attempt);
@@ -230,6 +236,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
     for (uint32_t i = 0; i < c.reduces; i++)
         if (r->restored[SCHED_REDUCE] && r->restored[SCHED_REDUCE][i].done)
             sched_restore(s, SCHED_REDUCE, i, r->restored[SCHED_REDUCE][i].attempt);
+    mr__fit_order(r, s);
     return s;
 }
 
@@ -247,6 +254,8 @@ void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct
                          .uses_pieces = r->pieces && r->place.path && may_have_other_machines(r),
                          .size = f->size,
                          .mtime_ns = f->mtime_ns,
+                         .stream_bytes = f->stream_bytes,
+                         .mark = f->mark,
                          .off = s->off,
                          .len = s->len,
                          .name_depth = f->name_depth,
@@ -461,6 +470,8 @@ void mr__run_report(struct run *r, const struct sched_facts *facts)
     struct mr_audit audit = audit_of(r);
     struct buf rows = {0}, examples = {0};
     mr__audit_report(&audit, r->o->json, &r->plan.warnings, &rows, &examples);
+    if (r->job.planning.growing) mr__growing_report(&r->plan, r->o->json, &rows);
+    mr__idle_report(r, facts, &rows);
     mr__progress_done(&r->progress, counters, facts, buf_slice(&rows), buf_slice(&examples));
     buf_free(&rows);
     buf_free(&examples);
@@ -530,7 +541,7 @@ static int begin(struct run *r, const struct mr_options *o)
         r->job.attempts = str_printf("%s/attempts", path);
         struct jobfile f = {.job = r->job,
                             .plan = r->plan,
-                            .rerun = (char *)o->rerun,
+                            .rerun = (char *)r->o->rerun,
                             .attempts = attempts_of(r),
                             .replace = o->replace};
         mr__jobfile_encode(&text, &f);
@@ -654,6 +665,16 @@ static void note_predecessor(struct run *r)
                       "this job starts anew; until it succeeds, an earlier run is kept for --resume or mr cancel: %s", path);
 }
 
+static void note_uncut(struct run *r)
+{
+    size_t uncut = 0;
+    for (size_t i = 0; i < r->plan.files_n; i++) uncut += r->plan.files[i].is_uncut;
+    if (uncut)
+        mr__progress_note(&r->progress,
+                          "%zu input files are larger than a split, but cannot be cut (compressed, not UTF-8, or pairs); "
+                          "each is one task without --split-size auto", uncut);
+}
+
 static int refused(struct run *r)
 {
     mr__progress_refused(r->o->json, buf_slice(&r->why));
@@ -699,12 +720,7 @@ int mr__run(const struct mr_options *o, const struct mr_settings *s, const struc
     mr__progress_begin(&r.progress, &r);
     mr__progress_warnings(&r.progress);
     note_predecessor(&r);
-    if (r.plan.uncut_n)
-        mr__progress_note(
-            &r.progress,
-            "%zu input files are larger than a split, but cannot be cut (compressed, not UTF-8, or pairs); "
-            "each is one task",
-            r.plan.uncut_n);
+    note_uncut(&r);
     r.launch = chain ? chain->launch : mr__launch_new(s);
     code = r.o->local ? mr__run_local(&r) : mr__coordinate(&r);
     if (code != MR_EXIT_OK) {

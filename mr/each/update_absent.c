@@ -426,7 +426,7 @@ int mr__update_judge_absent(struct run *r, const struct omap *selected, struct m
                         .gone = omap_new()};
     struct mr_manifest_entry e, plain = {0};
     if (mr__manifest_find(r->update->manifest, "", &plain)) q.adopted = plain.results;
-    r->plan.update.deletions_left = r->settings->limits_deletions ? r->settings->max_delete : UINT64_MAX;
+    r->plan.update.deletions_left = r->settings->max_delete;
     for (size_t cursor = 0; mr__manifest_next(r->update->manifest, &cursor, &e);)
         if (*e.input) look_for(&q, &e);
     for (size_t i = 0; i < q.groups_n; i++) find_successor(&q, &q.groups[i], superseded);

@@ -76,6 +76,24 @@ int mr__decoder_run(struct decoder *d, struct buf *in, bool last, struct buf *ou
     return -EILSEQ;
 }
 
+void mr__decoder_reverse(const struct decoder *d, struct slice text, struct buf *out)
+{
+    buf_clear(out);
+    if (!d->encoding) {
+        put_bytes(out, text);
+        return;
+    }
+    struct decoder reverse = {.iconv = iconv_open(d->encoding, "UTF-8")};
+    if ((intptr_t)reverse.iconv == -1) return;
+    for (int pass = 0; pass < 2; pass++) { /* The first may begin with a byte order mark. */
+        char *from = (char *)(uintptr_t)text.p;
+        size_t left = text.n;
+        buf_clear(out);
+        if (convert(&reverse, &from, &left, out) != 0) buf_clear(out);
+    }
+    iconv_close(reverse.iconv);
+}
+
 void mr__replace_lone_cr(struct buf *text, size_t from)
 {
     for (size_t at = from; (at += mr__find(slice_after(buf_slice(text), at), '\r')) < text->n; at++)

@@ -29,6 +29,9 @@ void mr__decoder_close(struct decoder *d);
  * A byte order mark is converted like any other character. Returns 0, or -EILSEQ and `why`. */
 int mr__decoder_run(struct decoder *d, struct buf *in, bool last, struct buf *out, struct buf *why);
 
+/* Replaces `out` with the bytes that the input has for this UTF-8 text, or with nothing if they are unknown. */
+void mr__decoder_reverse(const struct decoder *d, struct slice text, struct buf *out);
+
 /* Line ends are normalized in two steps, so that records keep their file offsets until they are delivered.
  * The first step replaces each CR at or after `from` that no LF follows with LF. */
 void mr__replace_lone_cr(struct buf *text, size_t from);

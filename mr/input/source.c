@@ -184,6 +184,54 @@ void mr__source_close(struct source *s)
     buf_free(&s->pending);
 }
 
+uint64_t mr__source_estimate(struct source *s, uint64_t sample)
+{
+    struct buf text = {0}, unused = {0};
+    uint64_t length = 0;
+    int rc = 0;
+    for (; rc == 0 && !s->eof && length < sample; length += text.n) {
+        buf_clear(&text);
+        rc = mr__source_read(s, STEP_BYTES, &text, &unused);
+    }
+    buf_free(&text);
+    buf_free(&unused);
+    uint64_t consumed = s->offset - (s->packed.bytes.n - s->packed.used);
+    return rc < 0 || consumed == 0 ? 0 : mr__scale(length, s->size, consumed);
+}
+
+/* Returns the length of `text` up to its last line end. Both line ends have the width of a code unit. */
+static size_t through_last(struct slice text, struct slice lf, struct slice cr)
+{
+    for (; text.n; text.n -= lf.n) {
+        struct slice last = slice_after(text, text.n - lf.n);
+        if (slice_eq(last, lf) || slice_eq(last, cr)) break;
+    }
+    return text.n;
+}
+
+int mr__source_last_line_end(const struct source *s, uint64_t *end, struct buf *why)
+{
+    struct source again = {.path = s->path, .fd = s->fd, .size = s->size};
+    struct buf lf = {0}, cr = {0}, text = {0};
+    int rc = 0;
+    check(!s->packed.codec);
+    mr__decoder_reverse(&s->decoder, slice_str("\n"), &lf);
+    if (s->text) mr__decoder_reverse(&s->decoder, slice_str("\r"), &cr);
+    if (lf.n == 0) put_u8(&lf, '\n');
+    *end = s->size - s->size % lf.n;
+    for (size_t found = 0; rc == 0 && *end && !found; *end += found) {
+        size_t want = min_u64(*end, HEAD_BYTES - HEAD_BYTES % lf.n);
+        again.offset = *end -= want;
+        buf_clear(&text);
+        rc = read_file(&again, want, &text, why);
+        found = through_last(buf_slice(&text), buf_slice(&lf), buf_slice(&cr));
+    }
+    buf_free(&lf);
+    buf_free(&cr);
+    buf_free(&text);
+    return rc;
+}
+
 int mr__source_is_utf8(const struct source *s, struct buf *why)
 {
     const size_t longest_character = 4;

@@ -35,7 +35,7 @@ struct source {
 int mr__source_open(struct source *s, struct buf *why);
 void mr__source_close(struct source *s);
 
-/* In a seekable source, stream offsets are file offsets. Only such a file can be split. */
+/* In a seekable source, stream offsets are file offsets. Any other must be read from its start. */
 static inline bool mr__source_seekable(const struct source *s)
 {
     return !s->packed.codec && !s->decoder.encoding && !s->is_whole;
@@ -46,6 +46,13 @@ void mr__source_seek(struct source *s, uint64_t offset);
 
 /* Appends about `want` bytes, and at least one unless it sets `eof`. Returns 0, or a negative error and `why`. */
 int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *why);
+
+/* Reads about `sample` bytes of a new source, and returns the likely length of the whole stream, or 0 on an error. */
+uint64_t mr__source_estimate(struct source *s, uint64_t sample);
+
+/* Finds the file offset after the last line end of an uncompressed source, which is 0 if it has none. Returns 0, or a
+ * negative error and `why`. */
+int mr__source_last_line_end(const struct source *s, uint64_t *end, struct buf *why);
 
 /* Returns the number of the line that holds an offset of the stream. It reads the file again, so it is for messages. */
 unsigned long long mr__source_line(const struct source *s, uint64_t offset);

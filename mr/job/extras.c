@@ -112,6 +112,7 @@ int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct pr
     struct format *f = &j->format;
     struct decoder decoder;
     j->force = x->force;
+    if (s->planning) j->planning = *s->planning;
     j->update.deletes = s->deletes;
     j->selects = mr_selects(&s->selection);
     f->extended = f->tagged = true;
@@ -156,6 +157,7 @@ enum tag {
     TAG_UPDATE = 14,
     TAG_GRACE = 15,
     TAG_JOIN = 17,
+    TAG_PLANNING = 18,
     TAG_LAYOUT = 20,
     TAG_CSV_OUTPUT = 21,
     TAG_QUERY = 22,
@@ -235,6 +237,15 @@ static void encode_update(struct buf *b, const struct job *j)
     put_u8(b, j->update.deletes);
 }
 
+static void encode_planning(struct buf *b, const struct mr_planning *p)
+{
+    if (!p->fits_splits && !p->fits_reducers && !p->growing && !p->workers) return;
+    put_u8(b, p->fits_splits);
+    put_u8(b, p->fits_reducers);
+    put_u8(b, p->growing);
+    put_u32(b, p->workers);
+}
+
 static void encode_fields(struct buf *b, const struct job *j)
 {
     struct buf value = {0};
@@ -269,6 +280,8 @@ static void encode_fields(struct buf *b, const struct job *j)
     put_field(b, TAG_GRACE, &value);
     mr__join_encode(&value, &j->format.table.join);
     put_field(b, TAG_JOIN, &value);
+    encode_planning(&value, &j->planning);
+    put_field(b, TAG_PLANNING, &value);
     encode_layout(&value, &j->format);
     put_field(b, TAG_LAYOUT, &value);
     encode_csv_output(&value, &j->format.table.csv);
@@ -349,6 +362,15 @@ static void decode_update(struct reader *r, struct job *j)
     if (!j->update.recipe || !j->format.each) r->bad = true;
 }
 
+static void decode_planning(struct reader *r, struct mr_planning *p)
+{
+    p->fits_splits = get_at_most(r, 1);
+    p->fits_reducers = get_at_most(r, 1);
+    p->growing = get_at_most(r, 1);
+    p->workers = get_u32(r);
+    if (p->workers > MR_REDUCERS_MAX) r->bad = true;
+}
+
 static void decode_field(uint8_t tag, struct reader *value, struct job *j)
 {
     switch (tag) {
@@ -401,6 +423,9 @@ static void decode_field(uint8_t tag, struct reader *value, struct job *j)
         break;
     case TAG_JOIN:
         mr__join_decode(value, &j->format);
+        break;
+    case TAG_PLANNING:
+        decode_planning(value, &j->planning);
         break;
     case TAG_UPDATE:
         decode_update(value, j);

@@ -29,6 +29,7 @@ struct job {
     uint32_t maps;                     /* map tasks, once the job is planned */
     bool force;                        /* see struct mr_extras */
     bool selects;                      /* Its plan depends on a struct mr_selection, which is not stored. */
+    struct mr_planning planning;
     bool has_umask;                    /* It is the current coordinator's, and is not stored. */
     uint16_t umask;
     uint64_t memory;

@@ -31,6 +31,26 @@ static void put_plan(struct buf *b, const struct plan *p, bool grouped)
     put_u64(b, p->bytes);
 }
 
+static bool has_extents(const struct job *j) { return j->planning.fits_splits || j->planning.growing; }
+
+static void put_extents(struct buf *b, const struct plan *p)
+{
+    for (size_t i = 0; i < p->files_n; i++) {
+        put_u64(b, p->files[i].stream_bytes);
+        put_u64(b, p->files[i].mark);
+        put_u64(b, p->files[i].unfinished_bytes);
+    }
+}
+
+static void get_extents(struct reader *r, struct plan *p)
+{
+    for (size_t i = 0; i < p->files_n; i++) {
+        p->files[i].stream_bytes = get_u64(r);
+        p->files[i].mark = get_u64(r);
+        p->files[i].unfinished_bytes = get_u64(r);
+    }
+}
+
 /* Jobs of release 0.6.0 and earlier end before these fields. */
 static void put_survey(struct buf *b, const struct plan *p)
 {
@@ -94,6 +114,7 @@ void mr__jobfile_encode(struct buf *b, const struct jobfile *f)
     put_slice32(b, slice_str(f->rerun ? f->rerun : ""));
     put_u32(b, f->attempts);
     put_u8(b, f->replace);
+    if (has_extents(&f->job)) put_extents(b, &f->plan);
     for (size_t i = 0; f->job.format.each && i < f->plan.files_n; i++) put_u32(b, f->plan.files[i].name_depth);
     if (f->job.format.each || f->job.selects || f->plan.unreadable_n) put_survey(b, &f->plan);
     if (f->job.update.recipe && (f->plan.update.origins.n || !f->plan.files_n)) put_update(b, &f->plan.update);
@@ -161,6 +182,7 @@ int mr__jobfile_decode(struct slice in, struct jobfile *out)
     out->rerun = get_text(&r);
     out->attempts = get_u32(&r);
     out->replace = get_u8(&r) != 0;
+    if (has_extents(&out->job)) get_extents(&r, &out->plan);
     if (out->job.format.each) get_name_depths(&r, &out->plan);
     if (reader_left(&r)) get_survey(&r, &out->plan);
     if (reader_left(&r) && out->job.update.recipe) get_update(&r, &out->plan);

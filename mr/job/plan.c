@@ -14,6 +14,7 @@
 #include "mr/each/each.h"
 #include "mr/job/earlier.h"
 #include "mr/job/file_list.h"
+#include "mr/job/growing.h"
 #include "mr/job/name_map.h"
 #include "mr/job/repeats.h"
 #include "mr/job/select.h"
@@ -562,10 +563,9 @@ int mr__plan_with(const char *const *inputs, size_t n, uint64_t split_bytes, con
     omap_free(pl.extensions);
     mr__earlier_free(pl.earlier);
     mr__omitted_finish(&pl.omitted, o->is_other_table ? "--with" : "--input", &out->warnings);
-    if (rc == 0) {
-        mr__drop_repeats(out, &pl.identities, f->each);
-        rc = mr__plan_cut(out, split_bytes, f, o, why);
-    }
+    if (rc == 0) mr__drop_repeats(out, &pl.identities, f->each);
+    if (rc == 0 && o->growing && !o->is_other_table) rc = mr__growing_plan(out, f, o, why);
+    if (rc == 0) rc = mr__plan_cut(out, split_bytes, f, o, why);
     if (rc == 0) warn_if_empty(out, f, o->is_update);
     buf_free(&pl.identities);
     free(pl.output);

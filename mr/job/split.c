@@ -17,6 +17,7 @@
 #include "mr/input/diagnose.h"
 #include "mr/tables/layout.h"
 #include "mr/input/source.h"
+#include "mr/job/unchanged.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/tables/query.h"
@@ -47,6 +48,10 @@ struct split_reader {
     uint64_t left;        /* mr__split_limit() */
     struct source source;
     uint64_t counted;     /* the file offset up to which `taken` has been reported */
+    struct {
+        uint64_t from, to; /* the split in the file's bytes; `to` is 0 unless it is a part of a stream */
+        bool is_ahead;     /* The reader has yet to reach it, and `end` is its start. */
+    } share;
     struct buf header, warnings;
     struct csv_scan csv;  /* of the last window */
     bool checked_conversion, checked_numbers;
@@ -57,8 +62,6 @@ struct split_reader {
         uint64_t header_at;   /* in the stream */
     } table;
 };
-
-int64_t mr__mtime(const struct stat *st) { return st->st_mtim.tv_sec * (int64_t)NS_PER_S + st->st_mtim.tv_nsec; }
 
 /* ---- the stream ---- */
 
@@ -112,24 +115,16 @@ void mr__split_forget(struct split_file *kept)
     *kept = (struct split_file){.fd = -1};
 }
 
-/* 0, or a negative error: -ESTALE, it is another one than was planned with. */
-static int check_file(int fd, uint64_t size, int64_t mtime_ns)
-{
-    struct stat st;
-    if (fd < 0 || fstat(fd, &st) < 0) return -errno;
-    return (uint64_t)st.st_size == size && mr__mtime(&st) == mtime_ns ? 0 : -ESTALE;
-}
-
 static int check_unchanged(const struct split_reader *r, struct buf *why)
 {
-    int rc = check_file(r->file.fd, r->planned->size, r->planned->mtime_ns);
-    return rc == 0 ? 0 : mr__input_error(why, rc, r->file.path);
+    int rc = mr__input_check(r->planned, r->file.fd);
+    return rc == 0 ? 0 : mr__input_explain(r->planned, r->format, rc, why);
 }
 
 static int open_file(struct split_reader *r, const char *path, struct buf *why)
 {
     struct split_file *k = r->kept;
-    if (k && k->fd >= 0 && strcmp(k->path, path) == 0 && check_file(k->fd, r->planned->size, r->planned->mtime_ns) == 0) {
+    if (k && k->fd >= 0 && strcmp(k->path, path) == 0 && mr__input_check(r->planned, k->fd) == 0) {
         r->file = *k;
         *k = (struct split_file){.fd = -1};
         return 0;
@@ -190,12 +185,14 @@ static int skip_to_header(struct split_reader *r, struct buf *why)
     return 0;
 }
 
+static int next_chunk(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why);
+
 static int take_header(struct split_reader *r, struct buf *why)
 {
     struct format_record first;
     struct slice chunk;
     uint64_t off;
-    int rc = mr__split_next(r, &chunk, &off, why);
+    int rc = next_chunk(r, &chunk, &off, why);
     if (rc <= 0) return rc;
     mr__format_record(r->format, &chunk, &first);
     put_bytes(&r->header, first.raw);
@@ -220,13 +217,33 @@ static int fetch_header(struct split_reader *r, struct buf *why)
     return 0;
 }
 
+/* Returns the place in the stream that a border between two splits stands for. */
+static uint64_t stream_offset(const struct split_reader *r, uint64_t border)
+{
+    uint64_t unit = r->format->input == MR_IN_RECORDS ? r->format->record_bytes : 1;
+    if (border >= r->planned->size) return UINT64_MAX;
+    return max_u64(1, mr__scale(border, r->planned->stream_bytes, r->planned->size) / unit) * unit;
+}
+
+/* What precedes the split is read like a first split, so both agree on the record at their border. */
+static void start_share(struct split_reader *r)
+{
+    r->share.from = r->at;
+    r->share.to = r->end;
+    r->share.is_ahead = r->at > 0;
+    r->end = stream_offset(r, r->at ? r->at : r->end);
+    r->at = 0;
+}
+
 static int start_reading(struct split_reader *r, struct buf *why)
 {
     bool header = r->format->text.header;
     r->source = (struct source){.format = r->format, .path = r->file.path, .fd = r->file.fd, .size = r->planned->size};
     int rc = mr__source_open(&r->source, why);
     if (rc < 0) return rc;
-    if (!mr__split_seekable(r)) {
+    if (!mr__split_seekable(r) && r->planned->stream_bytes && r->end - r->at < r->planned->size) {
+        start_share(r);
+    } else if (!mr__split_seekable(r)) {
         if (r->at) return mr__input_error(why, -ESTALE, r->file.path);
         r->end = UINT64_MAX;
     }
@@ -453,12 +470,16 @@ static int finish(struct split_reader *r, struct buf *why)
 {
     if (r->source.packed.codec && unpack_trailing(r->source.packed.codec))
         mr__warn(&r->warnings, "%s has trailing bytes after its compressed data; they were ignored", r->file.path);
+    if (r->share.to) r->taken = r->share.to - r->counted;
+    r->counted += r->taken;
     return check_unchanged(r, why); /* else what was given may be of two files */
 }
 
 static void account(struct split_reader *r, struct slice chunk)
 {
     uint64_t reached = mr__split_seekable(r) ? r->at + chunk.n : r->source.offset;
+    if (r->share.to)
+        reached = max_u64(r->counted, min_u64(r->share.to, mr__scale(r->at + chunk.n, r->planned->size, r->planned->stream_bytes)));
     if ((r->source.text || r->format->chain.exact_csv) && !r->begun)
         mr__diagnose_start(r->format, r->file.path, chunk, &r->warnings);
     if (r->source.text) mr__diagnose_encoding(r->file.path, chunk, &r->warnings);
@@ -476,7 +497,7 @@ static void account(struct split_reader *r, struct slice chunk)
     r->counted = reached;
 }
 
-int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why)
+static int next_chunk(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why)
 {
     bool whole = r->format->input == MR_IN_FILES && !r->format->streams_files, bad = false;
     size_t want = whole && mr__split_seekable(r) ? (size_t)r->planned->size : READ_BYTES, look = whole ? SIZE_MAX : CHUNK;
@@ -506,8 +527,44 @@ int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, s
     *chunk = slice_sub(rest_of(r), 0, r->given);
     *off = r->at;
     if ((rc = check_quotes(r, *chunk, why)) < 0) return rc;
-    account(r, *chunk);
+    if (!r->share.is_ahead) account(r, *chunk);
     return 1;
+}
+
+int mr__split_reach(struct split_reader *r, void (*touch)(void *arg, uint64_t bytes), void *arg, struct buf *why)
+{
+    struct slice chunk;
+    uint64_t at;
+    int rc;
+    if (!r->share.is_ahead) return 0;
+    while ((rc = next_chunk(r, &chunk, &at, why)) > 0)
+        if (touch) touch(arg, 0);
+    r->share.is_ahead = false;
+    r->begun = true;
+    r->counted = r->share.from;
+    r->end = stream_offset(r, r->share.to);
+    return rc;
+}
+
+int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why)
+{
+    int rc = mr__split_reach(r, NULL, NULL, why);
+    return rc < 0 ? rc : next_chunk(r, chunk, off, why);
+}
+
+uint64_t mr__split_complete_bytes(struct split_reader *r)
+{
+    struct buf unused = {0}, tail = {0};
+    struct slice chunk;
+    uint64_t at;
+    int rc;
+    while ((rc = mr__split_next(r, &chunk, &at, &unused)) > 0) continue;
+    if (rc == -EBADMSG && r->csv.fault != CSV_TEXT_AFTER_QUOTE)
+        mr__decoder_reverse(&r->source.decoder, slice_after(rest_of(r), r->given), &tail);
+    uint64_t end = r->planned->size - min_u64(r->planned->size, tail.n);
+    buf_free(&tail);
+    buf_free(&unused);
+    return end;
 }
 
 int mr__split_advance(struct split_reader *r, uint64_t offset, struct buf *why)
@@ -540,7 +597,7 @@ void mr__input_locate(const struct input_file *file, const struct format *f, uin
 {
     struct source s = {.format = f, .path = file->path, .fd = open(file->path, O_RDONLY | O_CLOEXEC), .size = file->size};
     struct buf unused = {0};
-    bool is_open = check_file(s.fd, file->size, file->mtime_ns) == 0 && mr__source_open(&s, &unused) == 0;
+    bool is_open = mr__input_check(file, s.fd) == 0 && mr__source_open(&s, &unused) == 0;
     if (is_open && offset <= (mr__source_seekable(&s) ? FAR_BYTES : NEAR_BYTES))
         buf_printf(out, "%s, line %llu", mr__input_name(file), mr__source_quote(&s, offset, row));
     else

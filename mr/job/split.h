@@ -17,12 +17,20 @@ struct input_file {
     uint32_t name_depth;               /* directories that belong to its document name; see mr__name_documents() */
     char *name;                        /* its path where the job began; NULL: the same as `path` */
     uint64_t stamp;                    /* mr__each_stamp() when the job was planned; 0: not known */
+    uint64_t stream_bytes;             /* lengths.h: the estimated length of a file that is not seekable; 0: none */
+    uint64_t mark, unfinished_bytes;   /* growing.h; the mark is 0 without --growing, and `size` excludes those bytes */
+    bool is_uncut;                     /* It is larger than a split, but is one task. This is not stored. */
 };
+
+static inline bool mr__input_may_grow(const struct format *f) { return f->input != MR_IN_FILES && f->input != MR_IN_PAIRS; }
 
 static inline const char *mr__input_name(const struct input_file *f) { return f->name ? f->name : f->path; }
 
 /* A line belongs to the split in which its first byte lies; so the splits of a file are any cut of its bytes. Records of
- * a fixed size are cut between them. Compressed files, files taken whole and files of pairs are one split. */
+ * a fixed size are cut between them. Compressed files, files taken whole and files of pairs are one split.
+ *
+ * --split-size auto also divides pairs, and files with `stream_bytes`. The splits of the latter still cut the file's
+ * bytes, but each stands for the same share of `stream_bytes`, and the last one reaches to the real end of the stream. */
 struct split {
     uint32_t file;
     uint64_t off, len;
@@ -61,7 +69,6 @@ struct plan {
     struct split *splits;
     size_t splits_n;
     uint64_t bytes;
-    size_t uncut_n;                    /* files that are larger than a split should be, but cannot be cut */
     struct buf warnings;               /* warning.h */
     uint64_t excluded_n;               /* files that the selection left out */
     struct buf excluded;               /* their extensions, as text */
@@ -83,7 +90,16 @@ struct plan {
  * split only where files are taken whole. 0, or a negative error and `why`. */
 int mr__plan(const char *const *inputs, size_t n, uint64_t split_bytes, const struct format *f, struct plan *out,
              struct buf *why);
+/* Makes the splits smaller than the given size, so that each worker gets the same number of them. */
+struct plan_fit {
+    uint32_t workers;                  /* 0: the size is used as it is */
+    uint32_t rounds;                   /* the least number of tasks for each worker */
+    uint64_t least;                    /* the smallest split size */
+    uint32_t stream_tasks;             /* the most tasks for a file that is not seekable; 0: it is not even measured */
+};
 struct plan_options {
+    struct plan_fit fit;
+    bool growing;
     const char *output;                /* directories and patterns leave out this directory; may be NULL */
     void (*progress)(void *arg, size_t files, uint64_t scanned_bytes);     /* called often; may be NULL */
     void *arg;
@@ -120,11 +136,17 @@ void mr__split_forget(struct split_file *kept); /* closes what is kept */
 /* 1 with a chunk that lives until the next call, and where in the file (or in what comes out of a compressed one) it
  * begins; 0 at the end; or an error, also there if the file has changed meanwhile. */
 int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why);
+/* Reads past what precedes the split in a file that is not seekable, and calls `touch` meanwhile unless it is NULL.
+ * mr__split_next() does this if the caller has not. Returns 0, or an error and `why`. */
+int mr__split_reach(struct split_reader *r, void (*touch)(void *arg, uint64_t bytes), void *arg, struct buf *why);
+/* Reads an uncompressed file to its end. Returns where an incomplete last record starts, or else the file's size. */
+uint64_t mr__split_complete_bytes(struct split_reader *r);
 /* Moves forward to `offset`, where a record starts or the last one ends. Returns 0, or an error and `why`. */
 int mr__split_advance(struct split_reader *r, uint64_t offset, struct buf *why);
 /* Gives no more, once so many bytes were given: for a sample. Whole files stay whole. */
 void mr__split_limit(struct split_reader *r, uint64_t bytes);
-/* Bytes of the file that the last chunk stands for; of a compressed file: that were read for it. */
+/* Bytes of the file that the last chunk stands for; of a compressed file: that were read for it. After the
+ * end of the split, it returns those that no chunk has stood for. */
 uint64_t mr__split_taken(const struct split_reader *r);
 /* Returns true if the file can be read from any offset, and so can have several splits. */
 bool mr__split_seekable(const struct split_reader *r);

@@ -6,6 +6,7 @@
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
 #include "mr/job/script.h"
+#include "mr/job/split.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
 
@@ -22,12 +23,34 @@ static const char *check_input(const struct format *f, const struct mr_options *
     return NULL;
 }
 
-static const char *check_records(const struct format *f, const struct mr_options *o)
+/* The parts of a map-only job and the sample of --partition range follow the splits, and a combiner sees one split. */
+bool mr__splits_can_change_result(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (!f->tagged || !mr__program_is_built_in(j->map) || f->order.map_only) return true;
+    if (j->combine && (strcmp(j->combine, j->reduce) != 0 || !mr__program_is_built_in(j->combine))) return true;
+    bool has_fixed_parts = j->reducers > 1 && !j->planning.fits_reducers;
+    if (f->table.join.kind) return has_fixed_parts || f->compression != MR_COMPRESS_NONE;
+    return has_fixed_parts && f->partition == MR_PARTITION_RANGE;
+}
+
+static const char *check_planning(const struct job *j, const struct mr_options *o)
+{
+    const struct mr_planning *p = &j->planning;
+    if (j->format.task_records && (o->split_bytes || p->fits_splits))
+        return "--task-records and --split-size both size the tasks; omit one";
+    if (p->growing && !mr__input_may_grow(&j->format))
+        return "--growing does not apply to whole files or pairs; read a snapshot of them instead";
+    if (p->workers && !p->fits_splits && !p->fits_reducers && (o->split_bytes || mr__splits_can_change_result(j)))
+        return "--fit-workers has no effect on this job without --split-size auto or --reducers auto";
+    return NULL;
+}
+
+static const char *check_records(const struct format *f)
 {
     if (f->record_lines && f->input != MR_IN_LINES) return "--record-lines applies only to --input-format lines";
     if (f->record_lines && (f->text.header || f->table.columns))
         return "--record-lines cannot be combined with --header or --columns";
-    if (f->task_records && o->split_bytes) return "--task-records and --split-size both size the tasks; omit one";
     if (f->task_records > 1 && f->input == MR_IN_FILES)
         return "a file that is read whole is always a task of its own; omit --task-records";
     return NULL;
@@ -80,7 +103,7 @@ static const char *check_fields(const struct format *f, const struct mr_options 
 static const char *check_map_only(const struct job *j, const struct mr_options *o)
 {
     if (j->combine) return "--combine does not apply to a map-only job";
-    if (o->reducers) return "--reduce none makes a map-only job; omit --reducers";
+    if (o->reducers || j->planning.fits_reducers) return "--reduce none makes a map-only job; omit --reducers";
     if (o->partition) return "--partition does not apply to a map-only job";
     if (j->format.order.keys_n || o->sort_values || j->format.order.by_mapper)
         return "a map-only job keeps the input order; sort, --sort-key and --sort-values need a reducer";
@@ -148,7 +171,8 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
 {
     const struct format *f = &j->format;
     const char *problem = check_input(f, o);
-    if (!problem) problem = check_records(f, o);
+    if (!problem) problem = check_records(f);
+    if (!problem) problem = check_planning(j, o);
     if (!problem) problem = check_table(j, p);
     if (!problem) problem = f->order.map_only ? check_map_only(j, o) : check_order(f, p);
     if (!problem) problem = check_internal_keys(j);

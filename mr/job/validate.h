@@ -18,4 +18,7 @@ bool mr__has_internal_keys(const struct job *j);
 /* For such a job, returns false if each key is a piece of its line. */
 bool mr__has_binary_keys(const struct format *f);
 
+/* Returns false if the parts have the same bytes however the input is split. */
+bool mr__splits_can_change_result(const struct job *j);
+
 #endif

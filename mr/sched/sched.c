@@ -158,6 +158,36 @@ void sched_weigh(struct sched *s, enum sched_phase phase, uint32_t task, uint64_
     s->tasks[phase][task].weight = max_u64(weight, 1);
 }
 
+struct ranked {
+    uint64_t size;
+    struct task *task;
+};
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct ranked *x = a, *y = b;
+    if (x->size != y->size) return x->size > y->size ? -1 : 1;
+    return (x->task > y->task) - (x->task < y->task);
+}
+
+void sched_largest_first(struct sched *s, const uint64_t *sizes)
+{
+    struct ranked *v = xcalloc(s->config.maps + 1, sizeof *v);
+    check(s->steps == 0);
+    for (uint32_t i = 0; i < s->config.maps; i++) {
+        unsigned dropped = 0;
+        while (sizes[i] >> dropped > UINT8_MAX) dropped++;
+        v[i] = (struct ranked){sizes[i] >> dropped << dropped, &s->tasks[SCHED_MAP][i]};
+    }
+    qsort(v, s->config.maps, sizeof *v, by_rank);
+    for (uint32_t i = 0; i < s->config.maps; i++) {
+        if (v[i].task->state != IDLE) continue;
+        list_remove(&v[i].task->queued);
+        list_push_back(&s->idle[SCHED_MAP], &v[i].task->queued);
+    }
+    free(v);
+}
+
 void sched_weigh_running(struct sched *s, uint32_t worker, uint64_t weight)
 {
     for (size_t i = 0; i < s->workers_n; i++) {

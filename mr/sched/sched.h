@@ -87,6 +87,9 @@ void sched_restore(struct sched *s, enum sched_phase phase, uint32_t task, uint3
 void sched_restore_stored(struct sched *s, uint32_t map, uint32_t attempt);
 /* The same, whether or not its output is to be had: what the reduce tasks that are done have read of a map task. */
 void sched_remember(struct sched *s, uint32_t map, uint64_t digest);
+/* Before the first step: queues the map tasks by their `sizes`, the largest first. Sizes that agree in their eight
+ * leading bits keep their order, so that the splits of a file are read from its start. */
+void sched_largest_first(struct sched *s, const uint64_t *sizes);
 /* How much work a task is beside the others of its phase (bytes, say); 1 if nothing is said. */
 void sched_weigh(struct sched *s, enum sched_phase phase, uint32_t task, uint64_t weight);
 void sched_weigh_running(struct sched *s, uint32_t worker, uint64_t weight);   /* the reduce task that it runs, if any */

@@ -147,7 +147,6 @@ static void prepend(struct plan *plan, struct plan *other)
     plan->files_n += other->files_n;
     plan->splits_n += other->splits_n;
     plan->bytes += other->bytes;
-    plan->uncut_n += other->uncut_n;
     other->files_n = 0;
 }
 

@@ -4,14 +4,9 @@
 #include <sys/stat.h>
 
 #include "mr/job/address.h"
+#include "mr/job/unchanged.h"
 #include "mr/job/warning.h"
 #include "mr/util.h"
-
-static bool is_same_file(const struct stat *st, const struct input_file *f)
-{
-    return (uint64_t)st->st_size == f->size &&
-           st->st_mtim.tv_sec * (int64_t)NS_PER_S + st->st_mtim.tv_nsec == f->mtime_ns;
-}
 
 void mr__input_name_choose(struct program_context *c, const struct program *mapper, const struct input_file *f,
                            bool *opens_input)
@@ -22,7 +17,7 @@ void mr__input_name_choose(struct program_context *c, const struct program *mapp
     c->opens_input = NULL;
     if (!f->name || (!mapper->command && !mapper->shared)) return;
     bool exists = stat(f->name, &st) == 0;
-    if (exists && is_same_file(&st, f)) return;
+    if (exists && mr__input_check_path(f, f->name) == 0) return;
     if (mapper->command && !exists && !*opens_input) {
         c->opens_input = opens_input;
         return;

@@ -54,7 +54,7 @@ static int map_piece(const struct piece *p, const struct program *map, struct co
                                 .limit_ns = p->job->task_timeout_ns};
     struct split_reader *in = NULL;
     int rc = mr__split_open(f, p->split.off, p->split.len, &p->job->format, &in, why);
-    if (rc == 0) mr__split_limit(in, UNCUT_BYTES / min_u64(PIECES, p->plan->splits_n));
+    if (rc == 0) mr__split_limit(in, UNCUT_BYTES / min_u64(PIECES, f->stream_bytes ? p->plan->files_n : p->plan->splits_n));
     if (rc == 0) rc = mr__program_map(map, &c, in, out, why);
     mr__split_close(in);
     return rc;
@@ -116,6 +116,7 @@ static struct split piece_at(const struct plan *plan, const struct format *f, ui
         at -= s.len;
         s.len = plan->files[++s.file].size;
     }
+    if (plan->files[s.file].stream_bytes) return (struct split){.file = s.file, .len = plan->files[s.file].size};
     if (!can_start_anywhere(&plan->files[s.file], f)) return s;
     uint64_t unit = f->input == MR_IN_RECORDS ? f->record_bytes : 1, end = s.off + s.len;
     if (at > s.len - 1) at = s.len - 1;

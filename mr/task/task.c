@@ -120,7 +120,9 @@ static int map_file(struct running *r, struct program_context *c, const struct i
     c->name_depth = f->name_depth;
     int rc = in ? 0 : mr__split_reopen(r->at->input, f, c->off, c->len, c->format, &in, why);
     if (rc < 0) return rc;
-    rc = mr__program_map(&r->programs->map, c, in, out, why);
+    rc = mr__split_reach(in, c->touch, c->arg, why);
+    if (rc == 0) rc = mr__program_map(&r->programs->map, c, in, out, why);
+    if (rc == 0 && f->stream_bytes) c->counters->built_in[MR_INPUT_BYTES] += mr__split_taken(in);
     if (rc < 0 && r->task->more_n) buf_printf(why, " (while reading %s)", f->path);
     mr__split_close(in);
     return rc;

@@ -17,6 +17,7 @@ struct task {
     char *path, *name;                 /* as in struct input_file */
     uint64_t size, off, len;
     int64_t mtime_ns;
+    uint64_t stream_bytes, mark;       /* as in struct input_file */
     uint32_t name_depth;               /* as in struct input_file */
     struct input_file *more;           /* small files that are read after the split, each whole; in a join in
                                         * memory, the files of the other table follow them */
@@ -34,7 +35,14 @@ struct task {
 /* Returns a file of a map task, from 0. It borrows the task's strings. */
 static inline struct input_file mr__task_file(const struct task *t, uint32_t index)
 {
-    return index ? t->more[index - 1] : (struct input_file){t->path, t->size, t->mtime_ns, t->name_depth, t->name, 0};
+    if (index) return t->more[index - 1];
+    return (struct input_file){.path = t->path,
+                               .size = t->size,
+                               .mtime_ns = t->mtime_ns,
+                               .name_depth = t->name_depth,
+                               .name = t->name,
+                               .stream_bytes = t->stream_bytes,
+                               .mark = t->mark};
 }
 
 static inline uint64_t mr__output_tag(uint32_t map, uint32_t attempt) { return (uint64_t)map << 32 | attempt; }

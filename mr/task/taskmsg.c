@@ -26,6 +26,7 @@ static void put_more(struct buf *b, const struct task *t)
         mr__put_text(b, t->more[i].path);
         put_u64(b, t->more[i].size);
         put_i64(b, t->more[i].mtime_ns);
+        put_u64(b, t->more[i].mark);
         put_u32(b, t->more[i].name_depth);
         mr__put_text(b, t->more[i].name);
     }
@@ -59,6 +60,8 @@ void mr__task_encode(struct buf *b, const struct task *t)
         put_u64(b, t->off);
         put_u64(b, t->len);
         put_i64(b, t->mtime_ns);
+        put_u64(b, t->stream_bytes);
+        put_u64(b, t->mark);
         put_u32(b, t->name_depth);
         mr__put_text(b, t->name);
         put_u8(b, t->once);
@@ -96,6 +99,7 @@ static void get_more(struct reader *r, struct task *t)
         f->path = get_path(r);
         f->size = get_u64(r);
         f->mtime_ns = get_i64(r);
+        f->mark = get_u64(r);
         f->name_depth = get_u32(r);
         f->name = mr__get_text(r);
     }
@@ -136,6 +140,8 @@ int mr__task_decode(struct slice in, struct task *out)
         out->off = get_u64(&r);
         out->len = get_u64(&r);
         out->mtime_ns = get_i64(&r);
+        out->stream_bytes = get_u64(&r);
+        out->mark = get_u64(&r);
         out->name_depth = get_u32(&r);
         out->name = mr__get_text(&r);
         out->once = get_u8(&r) != 0;

@@ -122,8 +122,8 @@ static struct jobfile some_job(void)
                          .format = {.partition = MR_PARTITION_HASH, .key_fields = 1, .partition_fields = 1}};
     f.plan = (struct plan){.files_n = 2, .splits_n = 2, .bytes = 30};
     f.plan.files = xcalloc(2, sizeof *f.plan.files);
-    f.plan.files[0] = (struct input_file){text("/m1/in/a"), 10, 5, 0, NULL, 0};
-    f.plan.files[1] = (struct input_file){text("/m1/in/b"), 20, 6, 0, NULL, 0};
+    f.plan.files[0] = (struct input_file){.path = text("/m1/in/a"), .size = 10, .mtime_ns = 5};
+    f.plan.files[1] = (struct input_file){.path = text("/m1/in/b"), .size = 20, .mtime_ns = 6};
     f.plan.splits = xcalloc(2, sizeof *f.plan.splits);
     f.plan.splits[0] = (struct split){0, 0, 10, 0};
     f.plan.splits[1] = (struct split){1, 5, 15, 0};

@@ -1,0 +1,75 @@
+/* fit.c - see fit.h. */
+#include "mr/coordinator/fit.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mr/job/cut.h"
+#include "mr/job/validate.h"
+#include "mr/tables/query.h"
+#include "mr/util.h"
+
+#define UNKNOWN_WORKERS 16U          /* assumed for a launcher, and for workers that are started by hand */
+#define DEFAULT_LEAST   (2ULL * MIB) /* A built-in mapper needs only milliseconds for less. */
+
+/* Only an explicit `auto` is worth a further login on each host. Returns 0 if the number is unknown. */
+static uint32_t count_workers(const struct mr_options *o, const struct mr_settings *s, bool is_explicit)
+{
+    long online = sysconf(_SC_NPROCESSORS_ONLN);
+    uint32_t cpus = online > 0 ? (uint32_t)online : 1, workers = o->workers > 0 ? (uint32_t)o->workers : 0;
+    size_t hosts = s ? s->hosts_n : 0;
+    bool has_launcher = s && s->launcher;
+    if (o->only) return is_explicit ? cpus : 0;
+    if (o->local) return 1;
+    if (hosts && is_explicit) mr__launch_count_cpus(s->hosts, hosts);
+    for (size_t i = 0; i < hosts; i++) workers += s->hosts[i].slots ? s->hosts[i].slots : cpus;
+    if (has_launcher || (o->workers < 0 && !hosts)) return workers + (is_explicit ? UNKNOWN_WORKERS : 0);
+    return workers ? workers : cpus;
+}
+
+bool mr__fit_has_one_part(const struct job *j)
+{
+    return mr__limit(&j->format) != UINT64_MAX || (mr__summarizes(&j->format) && !j->format.table.query->by);
+}
+
+struct plan_fit mr__fit_job(struct job *j, const struct mr_options *o, const struct mr_settings *s)
+{
+    struct mr_planning *p = &j->planning;
+    bool is_explicit = p->fits_splits || p->fits_reducers;
+    bool by_default = !o->split_bytes && !mr__splits_can_change_result(j);
+    if (!is_explicit && !by_default) return (struct plan_fit){0};
+    if (!p->workers) p->workers = (uint32_t)min_u64(count_workers(o, s, is_explicit), MR_REDUCERS_MAX);
+    if (p->fits_reducers && !mr__fit_has_one_part(j)) j->reducers = p->workers;
+    if (!p->fits_splits)
+        return (struct plan_fit){
+            .workers = by_default && p->workers > 1 ? p->workers : 0, .rounds = 1, .least = DEFAULT_LEAST};
+    /* Each task of a compressed file decompresses all that precedes its share, which only a slow mapper hides. */
+    bool is_fast = mr__program_is_built_in(j->map);
+    return (struct plan_fit){.workers = p->workers,
+                             .rounds = is_fast ? 2 : MR_FIT_ROUNDS,
+                             .least = 1,
+                             .stream_tasks = is_fast || p->workers == 1 ? p->workers : 2 * p->workers};
+}
+
+void mr__fit_note_rerun(struct run *r)
+{
+    const struct mr_planning *p = &r->job.planning;
+    bool is_small = r->plan.splits_n <= 1 || (r->plan.splits_n == r->plan.files_n && r->plan.bytes <= DEFAULT_LEAST);
+    bool matters = p->fits_splits || p->fits_reducers || (p->workers > 1 && !is_small);
+    if (!matters || !r->o->rerun) return;
+    r->own = *r->o;
+    r->own.rerun = r->rerun = str_printf("%s --fit-workers %u", r->o->rerun, p->workers);
+    r->o = &r->own;
+}
+
+void mr__fit_order(const struct run *r, struct sched *s)
+{
+    /* A single worker gains nothing, and its user may rely on the order of the input. */
+    bool is_alone = r->o->local || (r->o->workers == 1 && !r->launch && !r->o->listen);
+    if (is_alone && !r->job.planning.fits_splits) return;
+    uint64_t *sizes = xcalloc(r->plan.splits_n + 1, sizeof *sizes);
+    for (size_t i = 0; i < r->plan.splits_n; i++)
+        sizes[i] = mr__plan_task_work(&r->plan, &r->job.format, &r->plan.splits[i]);
+    sched_largest_first(s, sizes);
+    free(sizes);
+}

@@ -1,0 +1,113 @@
+/* idle_advice.c - see idle_advice.h. */
+#include "mr/coordinator/idle_advice.h"
+
+#include "mr/coordinator/fit.h"
+#include "mr/job/cut.h"
+#include "mr/job/lengths.h"
+#include "mr/util.h"
+
+static void put_name(struct buf *b, const struct input_file *file)
+{
+    text_escape(b, slice_str(basename(file->path)), "");
+}
+
+static bool is_undivided_stream(const struct run *r, const struct split *s)
+{
+    if (r->job.planning.fits_splits || r->job.format.input == MR_IN_FILES || s->more) return false;
+    return mr__lengths_sample(&r->plan.files[s->file], &r->job.format) > 0;
+}
+
+static void put_map_cause(struct buf *b, const struct run *r, const struct sched_idle_phase *p, bool is_whole)
+{
+    const struct input_file *file = &r->plan.files[r->plan.splits[p->last_task].file];
+    if (is_whole || r->job.format.input == MR_IN_FILES) {
+        put_name(b, file);
+        buf_printf(b, " is %sone task", is_whole ? "compressed or not UTF-8, and so is " : "");
+    } else if (r->job.maps < p->workers) {
+        buf_printf(b, "the input made only %u map task%s", r->job.maps, r->job.maps == 1 ? "" : "s");
+    } else {
+        buf_printf(b, "map task %u, in ", p->last_task);
+        put_name(b, file);
+        buf_printf(b, ", ended long after the others");
+    }
+}
+
+static void put_map_remedy(struct buf *b, const struct run *r, const struct sched_idle_phase *p, bool is_whole)
+{
+    const struct job *j = &r->job;
+    const struct split *last = &r->plan.splits[p->last_task];
+    const struct input_file *file = &r->plan.files[last->file];
+    uint64_t bytes = mr__plan_task_bytes(&r->plan, last);
+    bool is_large = is_whole || file->is_uncut || bytes > r->plan.bytes / MR_FIT_ROUNDS / p->workers;
+    if (j->format.input == MR_IN_FILES || j->format.task_records == 1)
+        buf_printf(b, "no option divides such a task, so fewer --workers would do");
+    else if (j->format.task_records)
+        buf_printf(b, "lower --task-records");
+    else if (!j->planning.fits_splits && is_large)
+        buf_printf(b, "use --split-size auto%s",
+                   mr__program_is_built_in(j->map) ? "" : " if the mapper can start at any record");
+    else if (j->planning.fits_splits && j->planning.workers < p->workers)
+        buf_printf(b, "use --fit-workers %u", p->workers);
+    else if (file->stream_bytes)
+        buf_printf(b, "use --fit-workers %u for smaller tasks",
+                   (uint32_t)min_u64(4ULL * j->planning.workers, MR_REDUCERS_MAX));
+    else
+        buf_printf(b, "use --split-size %llu unless a single record is slow",
+                   (unsigned long long)max_u64(1, bytes / p->workers));
+}
+
+static void put_reduce_advice(struct buf *b, const struct job *j, const struct sched_idle_phase *p)
+{
+    if (mr__fit_has_one_part(j) || (j->format.order.map_only && !j->format.table.join.kind)) {
+        buf_printf(b, "one task writes each part, and no option gives this job more parts");
+    } else if (j->reducers < p->workers) {
+        buf_printf(b, "the job has only %u reduce task%s: ", j->reducers, j->reducers == 1 ? "" : "s");
+        if (j->planning.fits_reducers)
+            buf_printf(b, "use --fit-workers %u", p->workers);
+        else
+            buf_printf(b, "use --reducers auto if the result may have several parts");
+    } else {
+        buf_printf(b,
+                   "reduce task %u ended long after the others: raise --reducers, or use --combine if one key has "
+                   "most of the values",
+                   p->last_task);
+    }
+}
+
+static void put_advice(struct buf *b, const struct run *r, const struct sched_facts *facts, enum sched_phase phase)
+{
+    const struct sched_idle_phase *p = &r->idle.phases[phase];
+    uint32_t tasks = phase == SCHED_MAP ? r->job.maps : r->job.reducers;
+    buf_printf(b, "at least half of the %u workers were idle for %.0f s, because ", p->workers,
+               (double)p->mostly_idle_ns / (double)NS_PER_S);
+    if (tasks >= p->workers && (facts->lost || r->o->resume)) {
+        buf_printf(b, "few tasks were left after an interruption");
+    } else if (phase == SCHED_MAP) {
+        bool is_whole = is_undivided_stream(r, &r->plan.splits[p->last_task]);
+        put_map_cause(b, r, p, is_whole);
+        buf_printf(b, ": ");
+        put_map_remedy(b, r, p, is_whole);
+    } else {
+        put_reduce_advice(b, &r->job, p);
+    }
+}
+
+void mr__idle_report(const struct run *r, const struct sched_facts *facts, struct buf *summary)
+{
+    struct buf advice = {0};
+    for (enum sched_phase phase = SCHED_MAP; phase <= SCHED_REDUCE; phase++) {
+        const struct sched_idle_phase *p = &r->idle.phases[phase];
+        if (r->o->json)
+            buf_printf(summary, ", \"%s_idle\": %.3f", phase == SCHED_MAP ? "map" : "reduce", sched_idle_share(p));
+        if (!sched_idle_is_notable(p)) continue;
+        if (advice.n) buf_printf(&advice, "; ");
+        put_advice(&advice, r, facts, phase);
+    }
+    if (advice.n && r->o->json) {
+        buf_printf(summary, ", \"idle_advice\": ");
+        mr__json_str(summary, buf_slice(&advice));
+    } else if (advice.n) {
+        buf_printf(summary, "; %.*s", (int)advice.n, advice.p);
+    }
+    buf_free(&advice);
+}
