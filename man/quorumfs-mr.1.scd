@@ -211,7 +211,8 @@ tasks.
 
 *--missing* _LIST_
 	Read cells with one of these texts as empty, as in *--missing NA,-*. Spaces around a cell are ignored. It applies
-	to every column that a built-in mapper or *--where* uses, including keys.
+	to every column that a built-in mapper or *--where* uses, and warns if it empties a key. An item _COLUMN_=_TEXT_
+	applies to that column alone, as in *--missing price=NA,price=-*. Put a text that has an equals sign in double quotes.
 
 *--csv-escape* _C_
 	The character that escapes a quote inside CSV quotes.
@@ -599,7 +600,8 @@ A row must meet every *--where*. A condition names a column of the file, whether
 applies to the input. Quote it for the shell, and put a name that contains an operator in double quotes.
 
 _COLUMN_=_TEXT_, _COLUMN_!=_TEXT_
-	Compare the bytes of the cell, so 5 differs from 5.0. An empty _TEXT_ stands for an empty cell.
+	Compare the bytes of the cell, so 5 differs from 5.0. An empty _TEXT_ stands for an empty cell. The job warns if a
+	cell differs only in its letter case, outer spaces or form of a number or date, and if no cell has the _TEXT_ of a !=.
 
 _COLUMN_<_VALUE_, and likewise <=, > and >=
 	Compare numbers, or dates as a summary does. An empty cell fails the condition. Any other text makes the row bad,
@@ -651,7 +653,8 @@ the job, even with *--skip-bad*:
 - 1.234 is also ambiguous in a file with semicolons, unless its column has a number such as 2.5. If *--field-separator*
   names the semicolon, a job other than a summary reads a decimal point and warns.
 
-The last two rules need every split, so such a job fails only after its tasks have run.
+The last two rules need every split, so such a job fails only after its tasks have run. A job that reads both marks, in
+any of its columns or files, warns.
 
 A currency or percent sign is dropped if every number of the column has it, so 5% is read as 5. Otherwise a cell with a
 sign is not a number. If files differ in the sign of one column, a sort or filter warns, and other jobs fail.
@@ -695,6 +698,10 @@ The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r and V. Unlike in so
 keys the same way in every run. Fields are separated by *--field-separator*, not by runs of blanks. With
 CSV input, a key of several *--key-fields* is divided at TABs. A missing field or an invalid number
 causes a warning.
+
+With n or g, a key that names its column reads numbers exactly and with exponents, as a summary does. With these
+options or h, other text follows the numbers and empty cells come last, also with r. A key that is given by its
+position has the order of sort(1), where n reads an empty cell as 0.
 
 The application grep takes POSIX extended regular expressions with \\w, \\s, \\b, \\< and \\>, and
 compares Unicode characters in NFC. Its time is linear in the line length, except with back references
@@ -745,6 +752,9 @@ table\_rows\_read
 
 table\_rows\_header, table\_rows\_blank, table\_rows\_filtered, table\_rows\_skipped
 	Headers and the lines above them, blank rows that were ignored, and the rows that *--where* and *--skip-bad* left out.
+
+table\_where\_1, table\_where\_2, ...
+	The rows that each *--where* left out. A row counts for the first condition that it fails.
 
 table\_rows\_unmatched
 	The rows without a match in a join, also if a left or anti join writes them.

@@ -138,6 +138,13 @@ struct slice mr__fields_take(struct dialect d, struct slice *record, bool *more,
     return mr__fields_unquote(d, field, space);
 }
 
+struct slice mr__fields_at(struct dialect d, struct slice record, uint32_t field, struct buf *space)
+{
+    size_t start = field > 1 ? mr__fields_length(d, record, field - 1) + 1 : 0;
+    if (start >= record.n) return slice_str("");
+    return mr__fields_unquote(d, slice_sub(record, start, field_end(d, record, start) - start), space);
+}
+
 void mr__put_quoted(struct dialect d, const char *prefix, struct slice text, struct buf *out)
 {
     put_u8(out, '"');

@@ -41,6 +41,9 @@ struct slice mr__fields_unquote(struct dialect d, struct slice fields, struct bu
 /* Takes the first field off `record`, and returns it without its quotes. `*more` says whether a separator followed. */
 struct slice mr__fields_take(struct dialect d, struct slice *record, bool *more, struct buf *space);
 
+/* Returns a field, from 1, without its quotes. It is empty if the record ends before it. */
+struct slice mr__fields_at(struct dialect d, struct slice record, uint32_t field, struct buf *space);
+
 /* Appends a field in quotes, with the quotes inside it doubled. `prefix` becomes the start of its text. */
 void mr__put_quoted(struct dialect d, const char *prefix, struct slice text, struct buf *out);
 

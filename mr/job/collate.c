@@ -5,6 +5,7 @@
 #include <strings.h>
 #include <utf8proc.h>
 
+#include "mr/decimal.h"
 #include "mr/job/sortkey.h"
 #include "mr/job/version_order.h"
 #include "mr/job/warning.h"
@@ -223,11 +224,50 @@ struct slice mr__collator_transform(struct collator *c, uint32_t flags, struct s
     return buf_slice(&c->scratch);
 }
 
+/* The kinds of cell keep this order in a reverse sort too. */
+enum cell_kind { CELL_NUMBER = 1, CELL_TEXT, CELL_EMPTY };
+
+static bool put_infinity(struct buf *out, struct slice cell)
+{
+    char *copy = mr__str(cell), *end;
+    double value = strtod(copy, &end);
+    bool is_infinite = isinf(value) && end == copy + cell.n;
+    if (is_infinite) put_u8(out, value < 0 ? 0 : UINT8_MAX);
+    free(copy);
+    return is_infinite;
+}
+
+/* Transforms a cell into c->scratch. Cells such as 12kg keep the order of sort(1) among themselves. */
+static enum cell_kind transform_cell(struct collator *c, uint32_t flags, struct slice cell)
+{
+    struct decimal number;
+    struct slice plain = cell;
+    buf_clear(&c->scratch);
+    if (cell.n == 0) return CELL_EMPTY;
+    if (flags & SORT_HUMAN) {
+        size_t used = put_human(&c->scratch, cell);
+        check_number(c, cell, used);
+        return used ? CELL_NUMBER : CELL_TEXT;
+    }
+    if ((c->numbers != NUMBERS_COMMA && mr__decimal_parse(cell, &number)) ||
+        (mr__number_read(c->numbers, &plain, &c->filtered, &(unsigned){0}) && mr__decimal_parse(plain, &number))) {
+        mr__decimal_put_ordered(&c->scratch, &number);
+        return CELL_NUMBER;
+    }
+    if (flags & SORT_GENERAL && put_infinity(&c->scratch, cell)) return CELL_NUMBER;
+    (flags & SORT_GENERAL ? put_float : put_decimal)(&c->scratch, cell);
+    if (c->warnings && !c->warned_number)
+        mr__warn(c->warnings, "'%s' is not a plain number and sorts after the numbers", text_show(cell).text);
+    c->warned_number = true;
+    return CELL_TEXT;
+}
+
 /* A zero byte is written as 00 FF, and 00 00 ends the key. */
 void mr__collator_append(struct collator *c, uint32_t flags, struct slice text)
 {
+    if (flags & SORT_CELL) put_u8(&c->out, (uint8_t)transform_cell(c, flags, text_trim(text)));
+    text = flags & SORT_CELL ? buf_slice(&c->scratch) : mr__collator_transform(c, flags, text);
     size_t start = c->out.n;
-    text = mr__collator_transform(c, flags, text);
     for (size_t i = 0; i < text.n; i++) {
         put_u8(&c->out, text.p[i]);
         if (text.p[i] == 0) put_u8(&c->out, UINT8_MAX);

@@ -38,7 +38,7 @@ static bool take_position(const char **text, bool end, struct sort_position *out
 static const char *key_problem(const struct sort_key *key)
 {
     int kinds = __builtin_popcount(key->flags & KINDS) + ((key->flags & TEXT_KINDS) != 0);
-    if (key->from.field == 0 || key->flags >= 2 * SORT_RANDOM) return "a value is out of range";
+    if (key->from.field == 0 || key->flags >= 2 * SORT_CELL) return "a value is out of range";
     if (key->to.field && key->to.field < key->from.field) return "the key ends before it starts";
     return kinds > 1 ? "its options are incompatible" : NULL;
 }

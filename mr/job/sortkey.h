@@ -3,6 +3,7 @@
 #define QFS_MR_JOB_SORTKEY_H
 
 #include "mr/input/fields.h"
+#include "mr/tables/number.h"
 
 #define MR_SORT_KEYS_MAX 16U
 
@@ -20,6 +21,7 @@ enum sort_flag {
     SORT_END_BLANKS = 1 << 9, /* b after the second position */
     SORT_VERSION = 1 << 10,   /* V */
     SORT_RANDOM = 1 << 11,    /* R */
+    SORT_CELL = 1 << 12,      /* n, g or h on a named column: other text and then empty cells follow the numbers */
 };
 
 /* A key without flags takes those of the whole sort. */
@@ -43,10 +45,11 @@ int mr__sort_key_parse(const char *text, struct sort_key *out, struct buf *why);
 void mr__sort_key_encode(struct buf *b, const struct sort_key *key);
 void mr__sort_key_decode(struct reader *r, struct sort_key *out);
 
-/* Builds encoded keys. Start with a zeroed one and set the first two fields. */
+/* Builds encoded keys. Start with a zeroed one and set the first three fields. */
 struct collator {
     struct dialect dialect;
-    struct buf *warnings; /* gets the first missing field and the first invalid number; may be NULL */
+    struct buf *warnings;      /* gets the first missing field and the first invalid number; may be NULL */
+    enum number_style numbers; /* for SORT_CELL, unless the mapper has made the numbers plain */
     struct buf out;
     struct buf unquoted, filtered, scratch;
     bool warned_field, warned_number;

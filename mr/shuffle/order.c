@@ -52,6 +52,7 @@ static size_t encode(struct order_wrapper *w, const struct format *f, struct sli
     const struct sort_key *end = next + f->order.keys_n;
     struct collator *c = &w->collator;
     c->dialect = mr__key_dialect(f);
+    if (!f->sums) c->numbers = f->table.layout.numbers ? f->table.layout.numbers : NUMBERS_FOUND;
     for (; next < end && !lies_in_value(f, next); next++) append_key(c, next, key);
     if (next > f->order.keys) mr__collator_append(c, 0, key);
     size_t grouping = c->out.n;

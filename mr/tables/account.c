@@ -6,6 +6,8 @@
 
 #include "mr/util.h"
 
+#define WHERE_COUNTER "table_where_" /* The number of the condition follows. */
+
 enum { READ = MR_CAUSES, USED, ALTERED, COUNTERS };
 
 static const struct {
@@ -42,9 +44,16 @@ struct mr_account *mr__account_of(struct counters *c, const struct format *f)
     return c->account;
 }
 
+void mr__account_clear(struct mr_account *a)
+{
+    buf_free(&a->evidence);
+    for (enum mr_tally_kind kind = 0; kind < MR_TALLY_KINDS; kind++) buf_free(&a->tallies[kind]);
+    *a = (struct mr_account){0};
+}
+
 void mr__account_free(struct mr_account *a)
 {
-    if (a) buf_free(&a->evidence);
+    if (a) mr__account_clear(a);
     free(a);
 }
 
@@ -70,6 +79,21 @@ void mr__account_note(struct mr_account *a, enum mr_cause cause, uint64_t count,
     a->counts[cause] += count;
 }
 
+void mr__tallies_extend(struct mr_account *a, enum mr_tally_kind kind, size_t count)
+{
+    check(count <= MR_TALLIES_MAX);
+    while (mr__tallies(a, kind) < count)
+        buf_append(&a->tallies[kind], &(struct mr_row_tally){0}, sizeof(struct mr_row_tally));
+}
+
+static void add_tally(struct mr_account *a, enum mr_tally_kind kind, size_t index, const struct mr_row_tally *more)
+{
+    mr__tallies_extend(a, kind, index + 1);
+    struct mr_row_tally *tally = mr__tally(a, kind, index);
+    if (!tally->count) tally->first = more->first;
+    tally->count += more->count;
+}
+
 void mr__account_add(struct mr_account *into, const struct mr_account *from)
 {
     into->read += from->read;
@@ -77,6 +101,8 @@ void mr__account_add(struct mr_account *into, const struct mr_account *from)
     into->other_used += from->other_used;
     for (enum mr_cause c = 0; c < MR_CAUSES; c++)
         mr__account_note(into, c, from->counts[c], from->examples[c].place, slice_str(from->examples[c].cell));
+    for (enum mr_tally_kind kind = 0; kind < MR_TALLY_KINDS; kind++)
+        for (size_t i = 0; i < mr__tallies(from, kind); i++) add_tally(into, kind, i, mr__tally(from, kind, i));
 }
 
 static uint64_t total(const struct mr_account *a, enum mr_cause first, enum mr_cause last)
@@ -108,6 +134,30 @@ static struct mr_example get_example(struct reader *r)
     return mr__example(place, get_slice16(r));
 }
 
+/* A tally takes the place of the evidence for a column 0. */
+static void put_tallies(struct buf *b, const struct mr_account *a, enum mr_tally_kind kind)
+{
+    for (uint32_t i = 0; i < mr__tallies(a, kind); i++) {
+        const struct mr_row_tally *tally = mr__tally(a, kind, i);
+        if (!tally->count) continue;
+        put_u32(b, 0);
+        put_u8(b, (uint8_t)kind);
+        put_u32(b, i);
+        put_u64(b, tally->count);
+        put_example(b, &tally->first);
+    }
+}
+
+static void get_tally(struct reader *r, struct mr_account *a)
+{
+    uint8_t kind = get_u8(r);
+    uint32_t index = get_u32(r);
+    struct mr_row_tally tally = {.count = get_u64(r)};
+    tally.first = get_example(r);
+    if (kind >= MR_TALLY_KINDS || index >= MR_TALLIES_MAX) r->bad = true;
+    if (!r->bad) add_tally(a, (enum mr_tally_kind)kind, index, &tally);
+}
+
 void mr__account_encode(struct buf *b, const struct mr_account *a)
 {
     const struct mr_evidence *evidence = (const struct mr_evidence *)a->evidence.p;
@@ -125,6 +175,7 @@ void mr__account_encode(struct buf *b, const struct mr_account *a)
         put_u8(b, evidence[i].shows);
         put_example(b, &evidence[i].example);
     }
+    for (enum mr_tally_kind kind = 0; kind < MR_TALLY_KINDS; kind++) put_tallies(b, a, kind);
 }
 
 struct mr_account *mr__account_decode(struct reader *r)
@@ -139,6 +190,10 @@ struct mr_account *mr__account_decode(struct reader *r)
     }
     while (!r->bad && reader_left(r)) {
         struct mr_evidence e = {.column = get_u32(r)};
+        if (e.column == 0) {
+            get_tally(r, a);
+            continue;
+        }
         e.role = get_u32(r);
         e.sign = get_u32(r);
         e.shows = get_u8(r);
@@ -157,13 +212,16 @@ void mr__account_json(struct buf *b, const struct mr_account *a, const char *sep
     memcpy(values, a->counts, sizeof a->counts);
     for (size_t i = READ; i < READ + COUNTERS; i++)
         buf_printf(b, "%s\"%s\": %" PRIu64, separator, names[i % COUNTERS].counter, values[i % COUNTERS]);
+    for (size_t i = 0; i < mr__tallies(a, MR_TALLY_FILTERED); i++)
+        buf_printf(b, "%s\"" WHERE_COUNTER "%zu\": %" PRIu64, separator, i + 1,
+                   mr__tally(a, MR_TALLY_FILTERED, i)->count);
 }
 
 bool mr__account_has_counter(const char *name)
 {
     for (size_t i = 0; i < COUNTERS; i++)
         if (strcmp(name, names[i].counter) == 0) return true;
-    return false;
+    return mr__starts_with(slice_str(name), slice_str(WHERE_COUNTER));
 }
 
 static void put_amount(struct buf *b, uint64_t count, const char *noun, const char *rest)

@@ -43,6 +43,21 @@ struct mr_evidence {
     struct mr_example example; /* for MR_SHOWS_BOTH */
 };
 
+/* What is counted for each condition of --where. Journals store these values. */
+enum mr_tally_kind {
+    MR_TALLY_FILTERED,  /* rows that fail this condition and no earlier one */
+    MR_TALLY_EQUAL,     /* the first cell of a task that equals its text */
+    MR_TALLY_RESPELLED, /* the first that differs from it only in spelling */
+    MR_TALLY_KINDS
+};
+
+#define MR_TALLIES_MAX 4000U /* of one kind */
+
+struct mr_row_tally {
+    uint64_t count;
+    struct mr_example first;
+};
+
 struct mr_account {
     uint64_t read;
     bool has_data;       /* With --skip-bad, some row was taken that is neither blank nor without any value to sum. */
@@ -50,6 +65,7 @@ struct mr_account {
     uint64_t counts[MR_CAUSES];
     struct mr_example examples[MR_CAUSES]; /* the first in the order of the input */
     struct buf evidence;                   /* struct mr_evidence */
+    struct buf tallies[MR_TALLY_KINDS];    /* struct mr_row_tally */
 };
 
 /* Returns true if the job reports an account. */
@@ -57,13 +73,34 @@ bool mr__reads_table(const struct format *f);
 /* Returns the task's account, which it adds if necessary, or NULL if the job does not count rows. */
 struct mr_account *mr__account_of(struct counters *c, const struct format *f);
 void mr__account_free(struct mr_account *a);
+/* Frees what the account holds, and zeroes it. */
+void mr__account_clear(struct mr_account *a);
 
 struct mr_example mr__example(struct mr_place place, struct slice cell);
 void mr__account_note(struct mr_account *a, enum mr_cause cause, uint64_t count, struct mr_place place,
                       struct slice cell);
-/* Adds everything but the evidence. */
+/* Adds everything but the evidence. Tasks must be added in their order. */
 void mr__account_add(struct mr_account *into, const struct mr_account *from);
 uint64_t mr__account_used(const struct mr_account *a);
+
+/* Adds empty tallies until there are at least `count` of that kind. */
+void mr__tallies_extend(struct mr_account *a, enum mr_tally_kind kind, size_t count);
+
+static inline size_t mr__tallies(const struct mr_account *a, enum mr_tally_kind kind)
+{
+    return a->tallies[kind].n / sizeof(struct mr_row_tally);
+}
+
+static inline struct mr_row_tally *mr__tally(const struct mr_account *a, enum mr_tally_kind kind, size_t index)
+{
+    check(index * sizeof(struct mr_row_tally) < a->tallies[kind].n);
+    return (struct mr_row_tally *)a->tallies[kind].p + index;
+}
+
+static inline void mr__tally_note(struct mr_row_tally *tally, const struct mr_place *place, struct slice cell)
+{
+    if (tally->count++ == 0) tally->first = mr__example(*place, cell);
+}
 
 void mr__account_encode(struct buf *b, const struct mr_account *a);
 struct mr_account *mr__account_decode(struct reader *r);

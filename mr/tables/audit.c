@@ -1,6 +1,7 @@
 /* audit.c - see audit.h. */
 #include "mr/tables/audit.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 
 #include "mr/job/name_map.h"
@@ -10,7 +11,7 @@
 #include "mr/tables/rows.h"
 #include "mr/util.h"
 
-bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total)
+static bool add_tasks(const struct mr_audit *audit, struct mr_account *total)
 {
     *total = (struct mr_account){0};
     for (size_t i = 0; i < audit->plan->splits_n; i++) {
@@ -25,6 +26,27 @@ bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total)
         mr__account_add(total, audit->of_reduces[i].account);
     }
     return audit->job->reducers > 0;
+}
+
+/* The tasks of release 0.9.0 have not counted for each condition. The total then has no such counts. */
+static void complete_conditions(const struct mr_query *q, struct mr_account *total)
+{
+    size_t conditions = q ? q->conditions_n : 0;
+    uint64_t filtered = 0;
+    for (enum mr_tally_kind kind = 0; kind <= MR_TALLY_RESPELLED; kind++) mr__tallies_extend(total, kind, conditions);
+    for (size_t i = 0; i < conditions; i++) filtered += mr__tally(total, MR_TALLY_FILTERED, i)->count;
+    if (filtered != total->counts[MR_ROWS_FILTERED] || mr__tallies(total, MR_TALLY_FILTERED) != conditions)
+        buf_clear(&total->tallies[MR_TALLY_FILTERED]);
+}
+
+bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total)
+{
+    if (!add_tasks(audit, total)) {
+        mr__account_clear(total);
+        return false;
+    }
+    complete_conditions(audit->job->format.table.query, total);
+    return true;
 }
 
 /* The place comes from a worker, so it may be invalid. The plan must have a task. */
@@ -46,6 +68,16 @@ static void put_place(const struct mr_audit *audit, struct mr_place place, bool 
     mr__input_locate(&audit->plan->files[index], &f, place.offset, out, &row);
     if (shows_row && row.n) buf_printf(out, ": '%s'", text_show(text_skip_bom(buf_slice(&row))).text);
     buf_free(&row);
+}
+
+/* Ends a line of the report with the first row that a tally has counted. */
+static void end_with_row(const struct mr_audit *audit, const struct mr_row_tally *tally, struct buf *out)
+{
+    if (tally->count && audit->plan->splits_n) {
+        buf_printf(out, tally->count == 1 ? ", in " : ", as in ");
+        put_place(audit, tally->first.place, true, out);
+    }
+    put_u8(out, '\n');
 }
 
 /* ---- numbers ---- */
@@ -94,6 +126,31 @@ static bool explain_ambiguity(const struct mr_audit *audit, unsigned semicolons,
     return true;
 }
 
+static const char *file_name(const struct mr_audit *audit, const struct mr_evidence *e)
+{
+    return mr__input_name(&audit->plan->files[file_of(audit->plan, e->example.place)]);
+}
+
+/* Of the columns with a point, it prefers one with a number such as 1.234, whose value depends on the reading. */
+static void warn_of_two_marks(const struct mr_audit *audit, struct buf *warnings)
+{
+    const struct mr_evidence *comma = NULL, *point = NULL, *doubtful = NULL, *e;
+    struct buf text = {0};
+    for (struct cursor c = {0}; (e = next_evidence(audit, &c));) {
+        if (!comma && e->shows & MR_SHOWS_COMMA) comma = e;
+        if (!point && e->shows & MR_SHOWS_POINT) point = e;
+        if (!doubtful && e->shows & MR_SHOWS_BOTH) point = doubtful = e;
+    }
+    if (!comma || !point) return;
+    buf_printf(&text, "column %u of %s", point->column, file_name(audit, point));
+    if (doubtful) buf_printf(&text, ", where '%s' may have thousands", text_show(slice_str(point->example.cell)).text);
+    mr__warn(warnings,
+             "the job reads two decimal marks: a comma in column %u of %s, and a point in %s; if the input has only "
+             "one, give --decimal-mark",
+             comma->column, file_name(audit, comma), (const char *)text.p);
+    buf_free(&text);
+}
+
 bool mr__audit_copies_doubt(const struct mr_audit *audit)
 {
     const unsigned doubt = MR_COPIES_COMMA | MR_COPIES_BOTH;
@@ -116,8 +173,7 @@ static bool explain_signs(const struct mr_audit *audit, struct buf *why)
         buf_printf(why,
                    "the numbers in column %u of %s and those of %s differ in a currency or percent sign; give "
                    "all files the same sign",
-                   e->column, mr__input_name(&audit->plan->files[file_of(audit->plan, e->example.place)]),
-                   mr__input_name(&audit->plan->files[file_of(audit->plan, first[e->role]->example.place)]));
+                   e->column, file_name(audit, e), file_name(audit, first[e->role]));
         return true;
     }
     return false;
@@ -154,7 +210,9 @@ int mr__audit_check(const struct mr_audit *audit, struct buf *why)
 {
     struct mr_account total;
     bool is_complete = mr__audit_total(audit, &total);
-    if (is_complete && explain_no_rows(audit, &total, why)) return -ECANCELED;
+    bool is_useless = is_complete && explain_no_rows(audit, &total, why);
+    mr__account_clear(&total);
+    if (is_useless) return -ECANCELED;
     if (explain_ambiguity(audit, is_complete ? MR_SHOWS_SEMICOLONS : 0, why)) return -ECANCELED;
     bool combines = audit->job->format.sums || mr__summarizes(&audit->job->format);
     return combines && explain_signs(audit, why) ? -ECANCELED : 0;
@@ -176,13 +234,67 @@ static void put_example(const struct mr_audit *audit, const struct mr_account *t
     put_u8(out, '\n');
 }
 
-static bool excludes_text(const struct mr_query *q)
+/* ---- --where ---- */
+
+static void warn_of_condition(const struct mr_audit *audit, const struct mr_account *total, size_t index,
+                              struct buf *warnings)
 {
-    for (size_t i = 0; q && i < q->conditions_n; i++) {
-        const struct mr_condition *c = &q->conditions[i];
-        if (c->test == MR_TEST_TEXT && c->accepts != MR_EQUAL && c->value.n) return true;
+    const struct mr_condition *c = &audit->job->format.table.query->conditions[index];
+    const struct mr_row_tally *respelled = mr__tally(total, MR_TALLY_RESPELLED, index);
+    bool is_idle = mr__excludes_text(c) && !mr__tally(total, MR_TALLY_EQUAL, index)->count;
+    struct buf text = {0};
+    if (!is_idle && !respelled->count) return;
+    buf_printf(&text, "--where '%s' %s", text_show(slice_str(c->text)).text, is_idle ? "has removed no row; it " : "");
+    if (respelled->count && audit->plan->splits_n) {
+        buf_printf(&text, "compares bytes, and the cell '%s' in ", text_show(slice_str(respelled->first.cell)).text);
+        put_place(audit, respelled->first.place, false, &text);
+        buf_printf(&text, " differs only in spelling; write the text as the file does, or use %s",
+                   c->spelling.kind == MR_SPELLS_TEXT ? "a pattern with ~ or !~" : "<, <=, > or >=");
+    } else {
+        buf_printf(&text, "compares one exact text, including spaces");
     }
-    return false;
+    mr__warn_as(warnings, slice_str(c->text), buf_slice(&text));
+    buf_free(&text);
+}
+
+static void put_condition(const struct mr_audit *audit, const struct mr_account *total, size_t index, struct buf *out)
+{
+    const struct mr_row_tally *tally = mr__tally(total, MR_TALLY_FILTERED, index);
+    buf_printf(out, "%" PRIu64 " of them by '%s'", tally->count,
+               text_show(slice_str(audit->job->format.table.query->conditions[index].text)).text);
+    end_with_row(audit, tally, out);
+}
+
+/* ---- the report ---- */
+
+static void report_rows(const struct mr_audit *audit, const struct mr_account *total, struct buf *warnings,
+                        struct buf *lines)
+{
+    size_t conditions = mr__tallies(total, MR_TALLY_FILTERED);
+    if (total->counts[MR_ROWS_FILTERED] && !mr__account_used(total) && !total->counts[MR_ROWS_UNMATCHED])
+        mr__warn(warnings, "no row passes --where; = compares the exact text, and all conditions must hold");
+    for (size_t i = 0; i < conditions; i++) warn_of_condition(audit, total, i, warnings);
+    for (enum mr_cause cause = 0; cause < MR_CAUSES; cause++) {
+        if (!total->counts[cause]) continue;
+        put_example(audit, total, cause, lines);
+        if (cause != MR_ROWS_FILTERED || conditions == 1) continue;
+        for (size_t i = 0; i < conditions; i++) put_condition(audit, total, i, lines);
+    }
+}
+
+/* Finished tasks have encoded their keys already, so a resumed job cannot change its order. */
+static void warn_of_earlier_order(const struct format *f, struct buf *warnings)
+{
+    for (uint32_t i = 0; i < f->order.keys_n; i++) {
+        const char *text = f->table.key_texts[i];
+        uint32_t flags = f->order.keys[i].flags;
+        if (!text || !f->table.source || isdigit((unsigned char)*text) || flags & SORT_CELL) continue;
+        if (mr__sorts_numbers(flags, f->order.by_mapper && mr__flag_is_set(f, "numeric")))
+            mr__warn(warnings,
+                     "an earlier release started this job, so --sort-key '%s' has the order of sort(1); run the job "
+                     "again if that column has empty cells or exponents",
+                     text);
+    }
 }
 
 void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warnings, struct buf *summary,
@@ -190,20 +302,20 @@ void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warni
 {
     struct mr_account total;
     struct buf doubt = {0};
+    const struct mr_query *q = audit->job->format.table.query;
     if (explain_ambiguity(audit, MR_SHOWS_SEMICOLONS | MR_SHOWS_NAMED_SEMICOLONS, &doubt))
         mr__warn(warnings, "a point was read as the decimal mark in %s", (const char *)doubt.p);
     buf_clear(&doubt);
     if (explain_signs(audit, &doubt)) mr__warn(warnings, "%s", (const char *)doubt.p);
     buf_free(&doubt);
+    warn_of_two_marks(audit, warnings);
+    warn_of_earlier_order(&audit->job->format, warnings);
+    if (q && q->missing) mr__missing_warn(&audit->job->format, q->missing, warnings);
     if (!mr__reads_table(&audit->job->format) || !mr__audit_total(audit, &total)) return;
-    if (total.counts[MR_ROWS_FILTERED] && !mr__account_used(&total) && !total.counts[MR_ROWS_UNMATCHED])
-        mr__warn(warnings, "no row passes --where; = compares the exact text, and all conditions must hold");
-    if (!total.counts[MR_ROWS_FILTERED] && excludes_text(audit->job->format.table.query))
-        mr__warn(warnings, "--where has removed no row; != compares one exact text, including spaces");
     if (json)
         mr__account_json(summary, &total, ", ");
     else
         mr__account_summary(summary, &total, audit->job->format.table.join.kind);
-    for (enum mr_cause cause = 0; cause < MR_CAUSES; cause++)
-        if (total.counts[cause]) put_example(audit, &total, cause, lines);
+    report_rows(audit, &total, warnings, lines);
+    mr__account_clear(&total);
 }

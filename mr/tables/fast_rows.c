@@ -17,8 +17,8 @@ struct mr_fast_rows {
     struct mr_rows *rows;
     const struct selection *selection;
     struct collect *out;
-    struct mr_groups *groups;       /* NULL for sum and count, which `out` folds */
-    const struct mr_query *missing; /* NULL without --missing */
+    struct mr_groups *groups;         /* NULL for sum and count, which `out` folds */
+    const struct mr_missing *missing; /* NULL without --missing */
     struct dialect dialect;
     size_t least, most; /* fields of an ordinary row */
     bool keeps_cr;
@@ -54,7 +54,7 @@ struct mr_fast_rows *mr__fast_rows_new(struct mr_rows *rows, const struct select
                                   .selection = selection,
                                   .out = out,
                                   .groups = rows->task->groups,
-                                  .missing = q && q->missing ? q : NULL,
+                                  .missing = q && q->missing ? &rows->missing : NULL,
                                   .dialect = rows->dialect,
                                   .least = max_u64(selection->width, selection->count ? selection->highest : count),
                                   .most = selection->width ? selection->width : SIZE_MAX,
@@ -101,7 +101,7 @@ static bool remove_quotes(const struct mr_fast_rows *fast, struct slice *field)
 }
 
 /* Removes the field's quotes. Returns false if it is empty, padded or missing, or has an escape. */
-INLINE bool make_plain(const struct mr_fast_rows *fast, struct slice *field)
+INLINE bool make_plain(const struct mr_fast_rows *fast, size_t index, struct slice *field)
 {
     if (field->n == 0 || field->p[0] <= ' ' || field->p[field->n - 1] <= ' ') return false;
     if (field->p[0] == '"') {
@@ -109,14 +109,14 @@ INLINE bool make_plain(const struct mr_fast_rows *fast, struct slice *field)
         if (!remove_quotes(fast, &inside)) return false;
         *field = inside;
     }
-    return !fast->missing || !mr__query_is_missing(fast->missing, *field);
+    return !fast->missing || !mr__missing_match(fast->missing, (uint32_t)index + 1, *field);
 }
 
 INLINE bool find_key_field(const struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, size_t i,
                            struct slice *field)
 {
     *field = mr__row_field(row, text, fast->fields[i].index);
-    return make_plain(fast, field) && !(fast->may_break && has_break(*field));
+    return make_plain(fast, fast->fields[i].index, field) && !(fast->may_break && has_break(*field));
 }
 
 INLINE bool find_key(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, struct slice *key)
@@ -140,7 +140,7 @@ INLINE bool find_terms(const struct mr_fast_rows *fast, const struct mr_row *row
         struct slice cell = mr__row_field(row, text, field->index);
         *term = (struct mr_term){.scale = cell.n ? 0 : MR_TERM_EMPTY};
         if (cell.n == 0) continue;
-        if (!make_plain(fast, &cell)) return false;
+        if (!make_plain(fast, field->index, &cell)) return false;
         if (field->column && !(mr__term_parse(cell, term) && mr__column_is_settled(field->column, cell))) return false;
     }
     return true;
@@ -161,7 +161,7 @@ INLINE bool add_row(struct mr_fast_rows *fast, const struct mr_row *row, struct 
     }
     const struct source_field *field = &fast->fields[fast->keys_n];
     struct slice cell = mr__row_field(row, text, field->index);
-    return make_plain(fast, &cell) && mr__column_is_settled(field->column, cell) &&
+    return make_plain(fast, field->index, &cell) && mr__column_is_settled(field->column, cell) &&
            mr__collect_short(fast->out, key, cell);
 }
 

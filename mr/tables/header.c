@@ -43,6 +43,16 @@ static bool is_reachable(const struct format *f, size_t column, size_t columns)
     return f->input == MR_IN_CSV ? columns == f->key_fields + 1 : f->separator == '\t';
 }
 
+/* A numeric key that names its column reads the cells as a summary does. */
+static void mark_cell_key(const struct format *f, struct sort_key *key)
+{
+    if (!key->flags && f->order.by_mapper && mr__flag_is_set(f, "numeric"))
+        key->flags = SORT_NUMERIC | (mr__flag_is_set(f, "reverse") ? SORT_REVERSE : 0U);
+    if (!(key->flags & (SORT_NUMERIC | SORT_GENERAL | SORT_HUMAN))) return;
+    key->flags |= SORT_CELL;
+    key->to = key->from;
+}
+
 static int resolve_key(struct format *f, uint32_t i, struct slice header, struct buf *why)
 {
     const char *text = f->table.key_texts[i];
@@ -68,6 +78,7 @@ static int resolve_key(struct format *f, uint32_t i, struct slice header, struct
     } else {
         buf_printf(&numeric, "%d,%d%.*s", k.from, k.to, (int)k.options.n, k.options.p);
         rc = mr__sort_key_parse((const char *)numeric.p, &f->order.keys[i], why);
+        mark_cell_key(f, &f->order.keys[i]);
     }
     buf_free(&numeric);
     return rc;
@@ -130,8 +141,7 @@ static void put_name(struct format *f, const char *function, struct dialect d, s
 {
     struct buf name = {0}, space = {0};
     if (function) buf_printf(&name, "%s_", function);
-    if (column) names = slice_after(names, mr__fields_length(d, names, (uint32_t)column) + 1);
-    put_bytes(&name, text_trim(mr__fields_take(d, &names, &(bool){false}, &space)));
+    put_bytes(&name, text_trim(mr__fields_at(d, names, (uint32_t)column + 1, &space)));
     mr__put_between_tabs(&f->table.output_header, buf_slice(&name), f->table.join.quotes);
     buf_free(&name);
     buf_free(&space);
@@ -240,6 +250,16 @@ int mr__header_check(const struct program *map, const struct program_context *c,
                text_show(header).text, t->source, text_show(first).text,
                filters_by_number(f) ? "--where" : option_of(f));
     return -EINVAL;
+}
+
+void mr__header_keys(const struct mr_app *app, const struct selection *selection, struct mr_rows *rows)
+{
+    const struct format *f = rows->task->format;
+    if (mr__summarizes(f)) rows->keys_n = f->table.query->keys_n;
+    if (app == &mr__app_identity && !f->order.map_only) rows->keys_n = f->key_fields;
+    if (!selection->count) return;
+    rows->keys = selection->columns;
+    rows->keys_n = min_u64(rows->keys_n, selection->count);
 }
 
 static void add_sort_keys(const struct mr_app *app, const struct selection *selection, struct mr_rows *rows)

@@ -259,7 +259,7 @@ static int give_row(struct rows *r)
         enum mr_verdict verdict = mr__rows_filter(common, line);
         if (verdict != MR_ROW_KEPT) return verdict == MR_ROW_BAD ? skip_or_fail(r) : 0;
         mr__rows_count_tested(common, line, NULL);
-        if (query->missing) divide(r, mr__rows_empty_missing(common, r->record));
+        if (query->missing) divide(r, mr__rows_empty_missing(common, r->record, NULL));
     }
     if (!convert(r)) return refuse_row(r);
     if (r->fields < r->width && !r->saw_short_row) warn_of_short_row(r);
@@ -323,12 +323,14 @@ int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file
         .in = r.in, .task = scan->task ? scan->task : &planner, .account = &other, .is_first = !offset};
     common.place = (struct mr_place){.task = common.task->task, .file = common.task->file};
     if (scan->task && scan->side == MR_JOIN_INPUT) common.account = mr__account_of(scan->task->counters, scan->format);
+    common.keys = r.keys->columns;
+    common.keys_n = r.keys->count;
     r.common = &common;
     if (rc == 0) rc = mr__rows_open(&common, scan->why);
     if (rc == 0 && r.keys->count && table->width) rc = scan_rows(&r, table);
     rc = mr__rows_close(&common, rc, scan->why);
     count_other_cells(scan, &other);
-    buf_free(&other.evidence);
+    mr__account_clear(&other);
     close_rows(&r);
     return rc;
 }

@@ -6,6 +6,7 @@
 #include "mr/apps/pattern.h"
 #include "mr/tables/columns.h"
 #include "mr/tables/date.h"
+#include "mr/tables/missing.h"
 #include "mr/util.h"
 
 #define TOO_MANY "at most 1000 items"
@@ -113,20 +114,20 @@ static const char *parse_condition(struct mr_condition *c, const char *text, enu
     return "a column, one of =, !=, <, <=, >, >=, ~ and !~, and a value, in quotes for the shell: 'price>10'";
 }
 
-static const char *parse_markers(struct mr_query *q)
-{
-    struct slice list = slice_str(q->missing);
-    struct buf space = {0};
-    if (mr__fields_count(MR_COMMAS, list) > MR_QUERY_ITEMS_MAX) return TOO_MANY;
-    for (bool more = true; more;) put_slice32(&q->markers, text_trim(mr__fields_take(MR_COMMAS, &list, &more, &space)));
-    buf_free(&space);
-    return NULL;
-}
-
 static int verdict(const char *option, const char *text, const char *expected, struct buf *why)
 {
     if (expected) buf_printf(why, "invalid %s '%s': expected %s", option, text_show(slice_str(text)).text, expected);
     return expected ? -EINVAL : 0;
+}
+
+/* The header is not known yet, so this sees only the items that apply to all columns. */
+static bool is_emptied(const struct mr_query *q, const struct mr_condition *c)
+{
+    struct mr_missing missing;
+    mr__missing_open(&missing, q->missing, MR_COMMAS, (struct slice){0});
+    bool is_empty = mr__is_missing(&missing, 0, c->value);
+    mr__missing_free(&missing);
+    return is_empty;
 }
 
 /* With !=, a text that no cell has would keep every row. */
@@ -134,8 +135,7 @@ static const char *check_text(const struct format *f, const struct mr_condition 
 {
     struct slice v = c->value;
     if (c->test != MR_TEST_TEXT) return NULL;
-    if (mr__query_is_missing(f->table.query, v))
-        return "no text after the =, because --missing makes such a cell empty";
+    if (is_emptied(f->table.query, c)) return "no text after the =, because --missing makes such a cell empty";
     bool is_quoted = v.n > 1 && strchr("\"'", v.p[0]) && v.p[v.n - 1] == v.p[0];
     return is_quoted && f->input == MR_IN_CSV ? "the text without quotes around it; if they are data, use ~" : NULL;
 }
@@ -152,6 +152,8 @@ static int parse_conditions(const struct format *f, struct buf *why)
     for (; rc == 0 && q->conditions_n < count; text += strlen(text) + 1) {
         struct mr_condition *c = &q->conditions[q->conditions_n++];
         const char *expected = parse_condition(c, text, f->table.layout.numbers, &tested);
+        c->text = text;
+        if (!expected && c->test == MR_TEST_TEXT) mr__spelling_init(&c->spelling, c->value, f->table.layout.numbers);
         rc = verdict("--where", text, expected, why);
     }
     q->tested = mr__str(buf_slice(&tested));
@@ -164,7 +166,8 @@ static int parse(struct format *f, struct buf *why)
     struct mr_query *q = f->table.query;
     struct buf columns = {0};
     int rc = q->where.n ? parse_conditions(f, why) : 0;
-    if (rc == 0 && q->missing) rc = verdict("--missing", q->missing, parse_markers(q), why);
+    if (rc == 0 && q->missing && mr__fields_count(MR_COMMAS, slice_str(q->missing)) > MR_QUERY_ITEMS_MAX)
+        rc = verdict("--missing", q->missing, TOO_MANY, why);
     if (rc < 0 || !q->compute) return rc;
     if (q->by) rc = verdict("--by", q->by, parse_keys(q, &columns), why);
     if (rc == 0) rc = verdict("--compute", q->compute, parse_figures(q, &columns), why);
@@ -214,6 +217,7 @@ void mr__query_free(struct mr_query *q)
     for (size_t i = 0; i < q->conditions_n; i++) {
         mr__pattern_free(q->conditions[i].pattern);
         buf_free(&q->conditions[i].digits);
+        mr__spelling_free(&q->conditions[i].spelling);
     }
     free(q->by);
     free(q->compute);
@@ -223,7 +227,6 @@ void mr__query_free(struct mr_query *q)
     free(q->figures);
     free(q->demands);
     buf_free(&q->where);
-    buf_free(&q->markers);
     free(q);
 }
 
@@ -256,14 +259,5 @@ bool mr__query_reads_numbers(const struct mr_query *q)
         if (q->conditions[i].test == MR_TEST_NUMBER) return true;
     for (size_t i = 0; q && i < q->values_n; i++)
         if (q->demands[i] != MR_ANY_TEXT) return true;
-    return false;
-}
-
-bool mr__query_is_missing(const struct mr_query *q, struct slice cell)
-{
-    if (!q || !q->missing) return false;
-    cell = text_trim(cell);
-    for (struct reader markers = reader_of(buf_slice(&q->markers)); cell.n && reader_left(&markers);)
-        if (slice_eq(get_slice32(&markers), cell)) return true;
     return false;
 }

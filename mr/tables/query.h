@@ -4,6 +4,7 @@
 
 #include "mr/decimal.h"
 #include "mr/job/job.h"
+#include "mr/tables/spelling.h"
 
 #define MR_QUERY_ITEMS_MAX 1000U /* in each of its lists */
 
@@ -18,7 +19,14 @@ struct mr_condition {
     struct decimal number;
     struct buf digits; /* of that number */
     __int128 instant;
+    struct mr_spelling spelling; /* for MR_TEST_TEXT */
+    const char *text;            /* as the user wrote it */
 };
+
+static inline bool mr__excludes_text(const struct mr_condition *c)
+{
+    return c->test == MR_TEST_TEXT && c->accepts != MR_EQUAL && c->value.n;
+}
 
 enum mr_function { MR_COUNT, MR_SUM, MR_MIN, MR_MAX, MR_MEAN, MR_ROW_COUNT };
 
@@ -38,8 +46,7 @@ struct mr_query {
 
     struct mr_condition *conditions;
     size_t conditions_n;
-    char *tested;       /* their columns, written like --columns */
-    struct buf markers; /* each item of --missing as a slice32 */
+    char *tested; /* their columns, written like --columns */
 
     /* The columns of a summary's format are its keys and then its values. */
     size_t keys_n, values_n, figures_n;
@@ -71,8 +78,7 @@ void mr__query_decode(struct reader *r, struct format *f);
 /* Returns true if the programs of a decoded job agree with its query. */
 bool mr__query_is_sane(const struct job *j);
 
-/* In both functions, `q` may be NULL. */
+/* `q` may be NULL. */
 bool mr__query_reads_numbers(const struct mr_query *q);
-bool mr__query_is_missing(const struct mr_query *q, struct slice cell);
 
 #endif

@@ -31,7 +31,6 @@ void mr__rows_add_column(struct mr_rows *r, const struct selection *selection, u
                                        .role = (uint32_t)r->columns_n,
                                        .shows = shown_by_separator(r),
                                        .example.place = r->place}};
-    if (r->style != NUMBERS_COMMA && !c.evidence.shows) c.settled = MR_SHOWS_POINT;
     r->columns = xrealloc(r->columns, (r->columns_n + 1) * sizeof c);
     r->columns[r->columns_n++] = c;
 }
@@ -61,6 +60,8 @@ static int open_conditions(struct mr_rows *r, struct mr_query *q, struct slice h
     while (rc == 0 && r->conditions_n < tested.count) mr__rows_add_column(r, &tested, (uint32_t)++r->conditions_n);
     for (size_t i = 0; i < r->conditions_n; i++) note_bound(r, &q->conditions[i], &r->columns[i].evidence);
     mr__selection_free(&tested);
+    for (enum mr_tally_kind kind = 0; kind <= MR_TALLY_RESPELLED; kind++)
+        mr__tallies_extend(r->account, kind, q->conditions_n);
     return rc < 0 ? rc : mr__query_compile(q, why);
 }
 
@@ -71,6 +72,8 @@ int mr__rows_open(struct mr_rows *r, struct buf *why)
     r->dialect = mr__input_dialect(f);
     r->style = f->table.layout.numbers || !mr__reads_table(f) ? f->table.layout.numbers : NUMBERS_FOUND;
     if (mr__split_header_text(r->in, &header)) r->width = mr__fields_count(r->dialect, header);
+    r->header = header;
+    if (query_of(r)) mr__missing_open(&r->missing, query_of(r)->missing, r->dialect, header);
     if (r->width && r->is_first) {
         uint64_t rows = max_u64(1, mr__split_layout(r->in)->line);
         r->place.offset = mr__split_header_offset(r->in);
@@ -93,6 +96,7 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
         if (e.shows) buf_append(&r->account->evidence, &e, sizeof e);
     }
     buf_free(&r->copied);
+    mr__missing_free(&r->missing);
     if (r->error) {
         buf_clear(why);
         put_bytes(why, buf_slice(&r->failure));
@@ -131,7 +135,7 @@ bool mr__rows_is_blank(const struct mr_rows *r, struct slice record)
 
 static uint64_t find_exception(struct mr_rows *r, uint32_t column, uint32_t sign)
 {
-    struct mr_habit habit = {column, sign, query_of(r), r->task->touch, r->task->arg};
+    struct mr_habit habit = {column, sign, &r->missing, r->task->touch, r->task->arg};
     uint64_t offset = 0;
     if (!r->error) r->error = mr__find_exception(r->in, &habit, &offset, &r->failure);
     return r->error ? 0 : offset;
@@ -163,14 +167,31 @@ struct mr_line mr__rows_divide(struct mr_rows *r, struct slice record)
     return (struct mr_line){record.p, (const size_t *)r->starts.p, fields};
 }
 
-struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record)
+/* A user who names the key's column in --missing means to empty it. One warning for each split is enough. */
+static void check_emptied_key(struct mr_rows *r, uint32_t column, struct slice cell)
 {
-    if (!query_of(r) || !query_of(r)->missing) return record;
+    for (size_t i = 0; r->task->counters && i < r->keys_n; i++) {
+        if (column != (r->keys ? r->keys[i] : i + 1)) continue;
+        mr__warn(&r->task->counters->warnings,
+                 "--missing empties the key '%s' in column %u of %s, so those rows have no key; name each column that "
+                 "it should empty, as in --missing COLUMN=TEXT",
+                 text_show(cell).text, column, r->task->path);
+        r->keys_n = 0;
+    }
+}
+
+struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, const struct selection *applied)
+{
+    bool more = true;
+    if (!r->missing.markers.n) return record;
     buf_clear(&r->emptied);
     buf_reserve(&r->emptied, 1);
-    for (bool more = true; more;) {
+    for (uint32_t i = 0; more; i++) {
         struct slice field = record, cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
-        if (mr__query_is_missing(query_of(r), cell))
+        uint32_t column = applied && i < applied->count ? applied->columns[i] : i + 1;
+        enum mr_missing_match match = mr__missing_match(&r->missing, column, cell);
+        if (match == MR_MISSING_ANYWHERE) check_emptied_key(r, column, cell);
+        if (match)
             mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
         else
             put_bytes(&r->emptied, slice_of(field.p, field.n - record.n - more));
@@ -260,8 +281,11 @@ void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct s
         mr__split_locate(r->in, r->task->path, column->exception, out);
     } else if (!r->task->skip) {
         char *text = mr__str(text_trim(cell));
-        if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\""))
-            buf_printf(out, "; --missing %s reads such cells as empty", text_word(text).text);
+        if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\"")) {
+            buf_printf(out, "; --missing ");
+            mr__missing_put_item(r->dialect, r->header, column->evidence.column, slice_str(text), out);
+            buf_printf(out, " reads such cells as empty");
+        }
         buf_printf(out, "; --skip-bad N leaves such records out");
         free(text);
     }
@@ -277,7 +301,7 @@ static struct slice written_cell(struct mr_rows *r, struct mr_line line, const s
 struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
 {
     struct slice cell = written_cell(r, line, column);
-    return mr__query_is_missing(query_of(r), cell) ? slice_str("") : cell;
+    return mr__is_missing(&r->missing, column->evidence.column, cell) ? slice_str("") : cell;
 }
 
 void mr__rows_observe(struct mr_rows *r, struct mr_line line)
@@ -315,7 +339,7 @@ void mr__rows_observe_copy(struct mr_rows *r, struct slice record)
         struct slice cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
         unsigned shows = 0;
         if (i == r->copied.n) put_u8(&r->copied, 0);
-        if (!may_cast_doubt(cell, 0) || mr__query_is_missing(query_of(r), cell)) continue;
+        if (!may_cast_doubt(cell, 0) || mr__is_missing(&r->missing, (uint32_t)i + 1, cell)) continue;
         mr__number_take_sign(&cell, &r->bare);
         mr__number_read(r->style, &cell, &r->number, &shows);
         if (shows == MR_SHOWS_COMMA) r->copied.p[i] |= MR_COPIES_COMMA;
@@ -330,12 +354,34 @@ static enum mr_verdict verdict_of(const struct mr_condition *c, __int128 order)
     return c->accepts & (order < 0 ? MR_BELOW : order > 0 ? MR_ABOVE : MR_EQUAL) ? MR_ROW_KEPT : MR_ROW_DROPPED;
 }
 
+static bool equals_operand(struct mr_rows *r, size_t index, struct slice cell)
+{
+    const struct mr_condition *c = &query_of(r)->conditions[index];
+    bool is_equal = slice_eq(cell, c->value);
+    struct mr_row_tally *tally = mr__tally(r->account, is_equal ? MR_TALLY_EQUAL : MR_TALLY_RESPELLED, index);
+    if (!tally->count && (is_equal || mr__spelling_matches(&c->spelling, cell))) mr__tally_note(tally, &r->place, cell);
+    return is_equal;
+}
+
+/* A later != is not idle just because an earlier condition removes the rows that have its text. */
+static void note_dropped(struct mr_rows *r, struct mr_line line, size_t index)
+{
+    mr__rows_note(r, MR_ROWS_FILTERED);
+    mr__tally_note(mr__tally(r->account, MR_TALLY_FILTERED, index), &r->place, (struct slice){0});
+    while (++index < r->conditions_n) {
+        const struct mr_condition *c = &query_of(r)->conditions[index];
+        struct mr_row_tally *equal = mr__tally(r->account, MR_TALLY_EQUAL, index);
+        if (equal->count || !mr__excludes_text(c) || r->columns[index].evidence.column > line.fields) continue;
+        if (slice_eq(mr__rows_cell(r, line, &r->columns[index]), c->value)) mr__tally_note(equal, &r->place, c->value);
+    }
+}
+
 static enum mr_verdict test_cell(struct mr_rows *r, const struct mr_condition *c, struct mr_column *column,
                                  struct slice *cell)
 {
     struct decimal number;
     __int128 instant;
-    if (c->test == MR_TEST_TEXT) return verdict_of(c, !slice_eq(*cell, c->value));
+    if (c->test == MR_TEST_TEXT) return verdict_of(c, !equals_operand(r, column->evidence.role, *cell));
     if (c->test == MR_TEST_PATTERN) return verdict_of(c, !mr__pattern_matches(c->pattern, *cell));
     if (text_trim(*cell).n == 0) return MR_ROW_DROPPED;
     if (c->test == MR_TEST_DATE)
@@ -393,7 +439,7 @@ static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, c
         bool is_numeric = q->conditions[i].test == MR_TEST_NUMBER;
         if (column->evidence.column > line.fields || !(is_numeric || q->missing)) continue;
         struct slice cell = written_cell(r, line, column), plain = cell;
-        if (mr__query_is_missing(q, cell)) {
+        if (mr__is_missing(&r->missing, column->evidence.column, cell)) {
             if (!is_tested_earlier(r, i, false) && !(is_kept && mapper_empties(r, selection, column->evidence.column)))
                 mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
         } else if (is_numeric && needs_look(r, column, cell)) {
@@ -423,7 +469,7 @@ enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line)
         if (verdict == MR_ROW_BAD) bad = i;
         if (verdict != MR_ROW_DROPPED) continue;
         r->is_ambiguous = false;
-        mr__rows_note(r, MR_ROWS_FILTERED);
+        note_dropped(r, line, i);
         mr__rows_observe(r, line);
         count_tested(r, line, false, NULL);
         return MR_ROW_DROPPED;

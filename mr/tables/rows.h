@@ -6,6 +6,7 @@
 #include "mr/job/split.h"
 #include "mr/tables/account.h"
 #include "mr/tables/columns.h"
+#include "mr/tables/missing.h"
 #include "mr/tables/query.h"
 
 /* Further bits of enum mr_shows, for a column that the job may copy without reading its numbers. */
@@ -30,10 +31,14 @@ struct mr_rows {
 
     struct dialect dialect;
     enum number_style style;
+    struct slice header;
     size_t width; /* of the header; 0: there is none */
     enum { MR_TRAILS_UNKNOWN, MR_TRAILS, MR_TRAILS_NOT } trailing;
     struct mr_column *columns; /* one for each condition, and then those of the mapper */
     size_t columns_n, conditions_n;
+    struct mr_missing missing;
+    const uint32_t *keys; /* the columns by which the mapper groups or joins; NULL: the first ones */
+    size_t keys_n;
     struct buf starts, cell, bare, number, emptied;
     struct buf copied;  /* a byte of MR_COPIES bits for each column */
     struct buf problem; /* why a row was refused */
@@ -92,8 +97,9 @@ void mr__rows_observe(struct mr_rows *r, struct mr_line line);
 /* Takes the evidence from all cells for the next job of a chain, which will not see the rows that this one drops. */
 void mr__rows_observe_copy(struct mr_rows *r, struct slice record);
 
-/* Returns the record with the cells of --missing emptied. The result is valid until the next call. */
-struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record);
+/* Returns the record with the cells of --missing emptied. `applied` is NULL unless the record is the result of that
+ * selection. The result is valid until the next call. */
+struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, const struct selection *applied);
 
 /* Replaces a number with its plain form, which is valid until the next call, and leaves other text alone. Returns false
  * and a `problem` if the number has no certain meaning. With `is_used`, it counts a cell that it alters. */

@@ -10,11 +10,8 @@ static bool is_exception(const struct mr_habit *habit, struct dialect d, struct 
 {
     if (!habit->sign)
         return mr__fields_count(d, row) == habit->column && text_trim(row).n && !mr__fields_are_empty(d, row);
-    size_t start = habit->column > 1 ? mr__fields_length(d, row, habit->column - 1) + 1 : 0;
-    if (start >= row.n) return false;
-    row = slice_after(row, start);
-    struct slice cell = mr__fields_take(d, &row, &(bool){false}, &spaces[0]);
-    if (mr__query_is_missing(habit->query, cell)) return false;
+    struct slice cell = mr__fields_at(d, row, habit->column, &spaces[0]);
+    if (mr__is_missing(habit->missing, habit->column, cell)) return false;
     return mr__number_take_sign(&cell, &spaces[1]) != habit->sign && mr__is_number(cell);
 }
 
@@ -37,10 +34,10 @@ static int search(struct split_reader *whole, const struct mr_habit *habit, uint
 
 static uint64_t question_of(const struct input_file *file, const struct format *f, const struct mr_habit *habit)
 {
-    const char *missing = habit->query && habit->query->missing ? habit->query->missing : "";
+    struct slice missing = habit->missing->markers.n ? buf_slice(&habit->missing->markers) : slice_str("");
     uint64_t facts[] = {file->size,      (uint64_t)file->mtime_ns, f->input,      f->separator,
                         f->table.escape, f->text.header,           habit->column, habit->sign};
-    return hash64(hash64(hash64(0, facts, sizeof facts), file->path, strlen(file->path)), missing, strlen(missing));
+    return hash64(hash64(hash64(0, facts, sizeof facts), file->path, strlen(file->path)), missing.p, missing.n);
 }
 
 int mr__find_exception(const struct split_reader *in, const struct mr_habit *habit, uint64_t *offset, struct buf *why)

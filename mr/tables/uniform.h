@@ -6,11 +6,12 @@
 #define QFS_MR_TABLES_UNIFORM_H
 
 #include "mr/job/split.h"
+#include "mr/tables/missing.h"
 
 /* With a `sign`, every number in `column` has it. Without one, no row ends after that column, the header's last. */
 struct mr_habit {
     uint32_t column, sign;
-    const struct mr_query *query; /* for --missing; may be NULL */
+    const struct mr_missing *missing;
     void (*touch)(void *arg, uint64_t bytes);
     void *arg;
 };

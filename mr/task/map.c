@@ -282,7 +282,7 @@ static bool ignores_row(const struct mapping *m, struct slice text)
 static bool select_cells(struct mapping *m, const struct mr_record *r, struct slice *text)
 {
     bool unquotes = m->selection && m->selection->unquote;
-    if (unquotes) *text = mr__rows_empty_missing(m->x.rows, *text);
+    if (unquotes) *text = mr__rows_empty_missing(m->x.rows, *text, NULL);
     if (m->selection && !mr__selection_apply(m->selection, text)) {
         char *problem = str_printf("has no column %u", m->selection->highest);
         refuse_record(m, r, problem, m->file->separator == '\t' && mr__find(*text, '\t') == text->n
@@ -291,7 +291,8 @@ static bool select_cells(struct mapping *m, const struct mr_record *r, struct sl
         free(problem);
         return false;
     }
-    if (m->file->table.query && !unquotes && (m->selection || !mr__summarizes(m->file))) *text = mr__rows_empty_missing(m->x.rows, *text);
+    if (m->file->table.query && !unquotes && (m->selection || !mr__summarizes(m->file)))
+        *text = mr__rows_empty_missing(m->x.rows, *text, m->selection);
     return true;
 }
 
@@ -459,6 +460,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     m.identity = app == &mr__app_identity;
     m.totals = mr__summarizes(f) || (m.identity && (f->sums || counts(f)) && mr__reads_table(f));
     m.x.rows = rows;
+    mr__header_keys(app, selection, rows);
     mr__header_numbers(app, selection, rows);
     if (f->sums && m.identity) m.summand = mr__rows_column(rows, f->key_fields + 1);
     m.x.pub.emit = counts(f) ? count_pair : f->sums ? emit_summand : emit;

@@ -89,7 +89,7 @@ class Account(JobCase):
         write("other", "key\na\n")
         tests = "--where=rate>2", "--where=rate<9", "--where=n>0", "--where=note!=y"
         for job, step in itertools.product([SUM, SUMMARY, JOIN, JOBS["copy"], ("--app=summary", *CSV)], [1, -1]):
-            self.job(*job, "--missing=NA", *tests[::step])
+            self.job(*job, "--missing=NA", *tests[::step], warning="'note!=y' has removed no row")
             self.assertEqual([counters()[f"table_cells_{c}"] for c in ("sign", "number", "missing")], [90, 30, 60], job)
 
     def test_cells_of_the_other_table_count_once(self):

@@ -189,7 +189,8 @@ class Numbers(JobCase):
         values = "2,5", "1.000,25", "1\u00a0000", "0,125", "\u22121,0", "1,000,000", "1,5e1", "0.5"
         for separator in ";,\t":
             write("in", units(separator, *values))
-            self.assertEqual(self.job(*SUM, *CSV, warning=separator != "," and "separator"), b"a\t1002017.375\n")
+            self.assertEqual(self.job(*SUM, *CSV, warning="two decimal marks"), b"a\t1002017.375\n")
+            self.assertEqual("separator" in self.said, separator != ",")
             self.assertRegex(self.said, "7 cells converted .* line 2: '2,5'")
 
     def test_a_number_with_two_meanings_is_refused_until_the_user_decides(self):

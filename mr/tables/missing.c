@@ -1,0 +1,115 @@
+/* missing.c - see missing.h. */
+#include "mr/tables/missing.h"
+
+#include <stdlib.h>
+
+#include "mr/job/warning.h"
+#include "mr/tables/columns.h"
+#include "mr/util.h"
+
+/* The parts keep their quotes. `column` is empty unless the item has the form COLUMN=TEXT. */
+struct item {
+    struct slice whole, column, text;
+};
+
+static bool next_item(struct slice *list, struct item *item)
+{
+    if (list->n == 0) return false;
+    struct slice whole = slice_of(list->p, mr__fields_length(MR_COMMAS, *list, 1));
+    size_t equals = mr__fields_length((struct dialect){.separator = '=', .csv = true}, whole, 1);
+    *list = slice_after(*list, min_u64(whole.n + 1, list->n));
+    *item = (struct item){.whole = whole};
+    if (equals + 1 >= whole.n) return true;
+    item->column = text_trim(slice_of(whole.p, equals));
+    item->text = slice_after(whole, equals + 1);
+    return true;
+}
+
+/* Returns 0 unless `name` selects one column. */
+static uint32_t find_column(struct slice name, struct dialect d, struct slice header)
+{
+    struct selection selection;
+    struct buf unused = {0};
+    if (name.n == 0) return 0;
+    char *list = mr__str(name);
+    int rc = mr__selection_open("--missing", &selection, d, list, header, "", &unused);
+    uint32_t column = rc == 0 && selection.count == 1 ? selection.columns[0] : 0;
+    mr__selection_free(&selection);
+    buf_free(&unused);
+    free(list);
+    return column;
+}
+
+void mr__missing_open(struct mr_missing *m, const char *list, struct dialect d, struct slice header)
+{
+    struct slice rest = slice_str(list ? list : "");
+    struct buf space = {0};
+    *m = (struct mr_missing){0};
+    for (struct item item; next_item(&rest, &item);) {
+        uint32_t column = find_column(item.column, d, header);
+        put_u32(&m->markers, column);
+        put_slice32(&m->markers, text_trim(mr__fields_unquote(MR_COMMAS, column ? item.text : item.whole, &space)));
+    }
+    buf_free(&space);
+}
+
+void mr__missing_free(struct mr_missing *m) { buf_free(&m->markers); }
+
+enum mr_missing_match mr__missing_match(const struct mr_missing *m, uint32_t column, struct slice cell)
+{
+    enum mr_missing_match match = MR_NOT_MISSING;
+    cell = text_trim(cell);
+    for (struct reader markers = reader_of(buf_slice(&m->markers)); cell.n && reader_left(&markers);) {
+        uint32_t only = get_u32(&markers);
+        if (!slice_eq(get_slice32(&markers), cell)) continue;
+        if (only == 0)
+            match = MR_MISSING_ANYWHERE;
+        else if (only == column)
+            return MR_MISSING_HERE;
+    }
+    return match;
+}
+
+void mr__missing_put_columns(const char *list, struct buf *out)
+{
+    struct slice rest = slice_str(list);
+    for (struct item item; next_item(&rest, &item);) {
+        if (out->n && item.column.n) put_u8(out, ',');
+        put_bytes(out, item.column);
+    }
+}
+
+void mr__missing_put_item(struct dialect d, struct slice header, uint32_t column, struct slice cell, struct buf *out)
+{
+    struct buf item = {0}, space = {0};
+    struct slice name = text_trim(mr__fields_at(d, header, column, &space));
+    if (mr__find(name, ',') < name.n || mr__find(name, '=') < name.n)
+        mr__put_quoted(MR_COMMAS, "", name, &item);
+    else
+        put_bytes(&item, name);
+    if (find_column(buf_slice(&item), d, header) != column) {
+        buf_clear(&item);
+        buf_printf(&item, "%u", column);
+    }
+    buf_printf(&item, "=%.*s", (int)cell.n, cell.p);
+    buf_printf(out, "%s", text_word((const char *)item.p).text);
+    buf_free(&item);
+    buf_free(&space);
+}
+
+void mr__missing_warn(const struct format *f, const char *list, struct buf *warnings)
+{
+    const struct mr_join *join = &f->table.join;
+    struct dialect joined = {.separator = '\t', .csv = join->quotes};
+    struct slice rest = slice_str(list);
+    for (struct item item; next_item(&rest, &item);) {
+        bool is_known = !item.column.n || find_column(item.column, mr__input_dialect(f), buf_slice(&f->table.header));
+        for (int side = 0; !is_known && side < MR_JOIN_SIDES; side++)
+            is_known = find_column(item.column, joined, buf_slice(&join->tables[side].header));
+        if (!is_known)
+            mr__warn(warnings,
+                     "--missing '%s' names no column, so all of it is taken as the text of a cell; correct the name, "
+                     "or put such a text in double quotes",
+                     text_show(item.whole).text);
+    }
+}

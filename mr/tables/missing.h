@@ -1,0 +1,34 @@
+/* missing.h - the items of --missing, resolved for one file.
+ *
+ * An item COLUMN=TEXT applies to that column. Any other item applies to all columns. So does one whose COLUMN the file
+ * lacks, because a placeholder such as <=LOD has an equals sign of its own. */
+#ifndef QFS_MR_TABLES_MISSING_H
+#define QFS_MR_TABLES_MISSING_H
+
+#include "mr/job/format.h"
+
+/* A zeroed one matches no cell. */
+struct mr_missing {
+    struct buf markers; /* for each item: u32 column from 1, or 0 for all; slice32 text */
+};
+
+/* `list` may be NULL, and `header` may be empty. */
+void mr__missing_open(struct mr_missing *m, const char *list, struct dialect d, struct slice header);
+void mr__missing_free(struct mr_missing *m);
+
+enum mr_missing_match { MR_NOT_MISSING, MR_MISSING_ANYWHERE, MR_MISSING_HERE };
+enum mr_missing_match mr__missing_match(const struct mr_missing *m, uint32_t column, struct slice cell);
+
+static inline bool mr__is_missing(const struct mr_missing *m, uint32_t column, struct slice cell)
+{
+    return m->markers.n && mr__missing_match(m, column, cell);
+}
+
+/* Appends the COLUMN of each item to a list like that of --columns. */
+void mr__missing_put_columns(const char *list, struct buf *out);
+/* Appends the item that empties `cell` in one column, quoted for a shell. */
+void mr__missing_put_item(struct dialect d, struct slice header, uint32_t column, struct slice cell, struct buf *out);
+/* Warns of each item whose COLUMN no table of a planned job has. */
+void mr__missing_warn(const struct format *f, const char *list, struct buf *warnings);
+
+#endif

@@ -1,0 +1,126 @@
+"""Checks how the cells of a table are ranked, compared and emptied."""
+import random
+import re
+import shlex
+import unittest
+from decimal import Decimal
+
+from mr_case import JobCase, counters, write
+
+CSV = "--input-format=csv", "--header"
+SUMMARY = "--app=summary", *CSV
+SORT = "--app=sort", *CSV
+
+
+def random_cell(rng):
+    """Returns a cell and its value."""
+    if rng.random() < 0.2:
+        return rng.choice(["", " ", "NA", '""']), None
+    digits = rng.choice([0, 5, 50, 51, 10 ** 25 + rng.randrange(3), rng.randrange(10 ** 6)])
+    value = Decimal(f"{rng.choice('+-')}{digits}e{rng.choice([-400, -9, -2, -1, 0, 0, 3, 400])}")
+    forms = [f"{value:f}", f"{value:e}", f"{value:+E}", f" {value:f} ", f'"{value:f}"']
+    return rng.choice(forms + [f'"{value:,f}"'] * ("." in forms[0])), value
+
+
+class Ranks(JobCase):
+    def names(self, *options, **how):
+        return [row.split(",")[0] for row in self.job(*options, **how).decode().splitlines()]
+
+    def test_the_first_row_has_the_minimum_or_maximum(self):
+        for seed in range(20):
+            rng = random.Random(seed)
+            cells = [random_cell(rng) for _ in range(rng.choice([3, 200]))] + [("-1", Decimal(-1))]
+            write("in", "k,v\n" + "".join(f"{n:03},{text}\n" for n, (text, _) in enumerate(cells)))
+            values = {f"{n:03}": value for n, (_, value) in enumerate(cells) if value is not None}
+            empty = [f"{n:03}" for n, (_, value) in enumerate(cells) if value is None]
+            common = "--missing=v=NA", "--split-size=4k"
+            extremes = self.job(*SUMMARY, *common, "--compute=min:v,max:v").decode().split()
+            for reverse, extreme in enumerate(extremes):
+                key = rng.choice([[f"--sort-key=v:{rng.choice('ng')}{'r' * reverse}"],
+                                  ["--sort-key=v", "--set=numeric=1", f"--set=reverse={reverse}"]])
+                first, = self.names(*SORT, *common, *key, "--limit=1")
+                self.assertEqual(values.get(first), Decimal(extreme), seed)
+                ranked = sorted(values, key=values.get, reverse=reverse)
+                self.assertEqual(self.names(*SORT, *common, *key, "--reducers=3"), ranked + empty, seed)
+                self.assertEqual(self.names(*SORT, *common, f"--where=v{'<>'[reverse]}={extreme}"),
+                                 [name for name in ranked if values[name] == values[first]], seed)
+
+    def test_other_text_follows_the_numbers(self):
+        write("in", "k,v\na,\nb,9kg\nc,-1\nd,10kg\ne,1e-3\nf,0.5\ng,inf\n")
+        for key, order in ("v:n", "cefgbda"), ("v:nr", "fecdbga"), ("v:gr", "gfecdba"), ("2,2n", "cagfebd"):
+            self.assertEqual(self.names(*SORT, f"--sort-key={key}", warning="'9kg' is not a plain"), list(order))
+        write("in", "k,v\na,\nb,1M\nc,2K\n")
+        self.assertEqual(self.names(*SORT, "--sort-key=v:h"), list("cba"))
+
+    def test_the_mapper_identity_has_the_same_order(self):
+        write("in", 'k,v\na,\nb,"2,5"\nc,6e-05\nd,"2,25"\n')
+        self.assertEqual(self.names(*CSV, "--map=identity", "--reduce=sort", "--sort-key=v:n"), list("cdba"))
+
+
+class Conditions(JobCase):
+    def test_each_condition_has_a_count(self):
+        write("in", "s,p\n" + "void,0\nvoid,5\npaid,7\npaid,99\n" * 300)
+        job = *SUMMARY, "--where=s!=void", "--where=p!=0", "--where=p<50", "--split-size=2k"
+        self.assertEqual(self.job(*job, how="--workers=2"), b"300\n")
+        self.assertEqual([counters().get(f"table_where_{n}") for n in (1, 2, 3)], [600, 0, 300])
+        self.assertRegex(self.said, "300 of them by 'p<50', as in .*line 5")
+        self.job(*job, "--where=s!=lost", "--then", "--app=sort", warning="'s!=lost' has removed no row")
+        self.assertEqual(counters()["job1_table_where_3"], 300)
+
+    def test_another_spelling_causes_a_warning(self):
+        alike = [("0", "0.00"), ("7", "007"), ("1000", "1e3"), ("1000", "1,000"), ("2.5", "2,50"), ("5", "$5"),
+                 ("void", " void"), ("void", "VOID"), ("Köln", "KÖLN"), ("", " "), ("2024-05-31", "2024-05-31 00:00")]
+        distinct = [("7", "70"), ("7", "-7"), ("0", ""), ("0", "x"), ("Köln", "Küln"), ("2024-05-31", "2024-05-30")]
+        for operand, cell in alike + distinct:
+            write("in", f'k,v\na,{operand}\nb,"{cell}"\n')
+            warning = f"'{re.escape(cell)}' in .*line 3 differs only in spelling" if (operand, cell) in alike else None
+            for operator in "=", "!=":
+                self.assertEqual(self.job(*SUMMARY, f"--where=v{operator}{operand}", warning=warning), b"1\n")
+
+
+class Marks(JobCase):
+    def test_two_files(self):
+        write("in/a", 'k,v\nx,"1.234,50"\n')
+        write("in/b", "k,v\nx,1.200\nx,800\n")
+        total = *SUMMARY, "--compute=sum:v"
+        for job in total, (*SORT, "--sort-key=v:n"), (*SUMMARY, "--where=v>5"), (*CSV, "--map=identity", "--reduce=sum"):
+            self.job(*job, warning="two decimal marks.*in/a.*in/b, where '1.200'")
+        self.assertEqual(self.job(*total, "--decimal-mark=,"), b"3234.50\n")
+
+    def test_two_columns_or_rows(self):
+        for rows in '"2,5",1.200\n', '"2,5",1\n2.5,1\n':
+            write("in", "a,b\n" + "1,1\n" * 99 + rows + "1,1\n" * 99)
+            self.job(*SUMMARY, "--compute=sum:a,sum:b", warning="two decimal marks")
+
+
+class Missing(JobCase):
+    def test_the_advice_keeps_the_keys(self):
+        for name in "amount", '"net, in =$"':
+            write("in", f"region,{name}\n" + "EU,NA\nEU,2\nNA,5\n,7\n" * 10)
+            job = *SUMMARY, "--by=region", f"--compute=sum:{name}"
+            self.refused("line 2", *job)
+            advice = shlex.split(re.search("(--missing .*) reads", self.said)[1])
+            self.assertEqual(self.job(*job, *advice), b"\t70\nEU\t20\nNA\t50\n")
+
+    def test_an_emptied_key_causes_a_warning(self):
+        write("in", "amount,region\nNA,EU\n5,NA\n")
+        write("other", "region,name\nNA,America\nEU,NA\n")
+        join = "--app=join", "--with=other", "--on=region"
+        for job in ("--app=summary", "--by=region"), ("--map=identity", "--reduce=sum", "--columns=region,amount"), join:
+            self.job(*CSV, *job, "--missing=NA", warning="empties the key 'NA'")
+            self.assertNotIn(b"NA", self.job(*CSV, *job, "--missing=NA,region=NA"))
+        self.assertEqual(self.job(*CSV, *join, "--missing=name=NA"), b"NA\tEU\t\n5\tNA\tAmerica\n")
+
+    def test_each_file_has_its_own_columns(self):
+        write("in/a", "k,v\n" + "9,9\n9,1\n" * 30)
+        write("in/b", "v,k\n" + "9,9\n1,9\n" * 30)
+        self.assertEqual(self.job(*SUMMARY, "--by=k", "--compute=sum:v", "--missing=v=9"), b"9\t60\n")
+
+    def test_a_placeholder_may_have_an_equals_sign(self):
+        write("in", "v\n<=LOD\n2\n")
+        self.assertEqual(self.job(*SUMMARY, "--compute=sum:v", "--missing=<=LOD", warning="names no column"), b"2\n")
+        for item in '"<=LOD"', "v=<=LOD", "1=<=LOD":
+            self.assertEqual(self.job(*SUMMARY, "--compute=sum:v", f"--missing={item}"), b"2\n")
+
+
+unittest.main()
