@@ -16,6 +16,7 @@ base_sources = files(
   'hash.c',
   'heap.c',
   'identity.c',
+  'json_reader.c',
   'omap.c',
   'omap_iter.c',
   'omap_page.c',

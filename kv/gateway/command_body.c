@@ -43,47 +43,47 @@ static enum kv_verb verb_named(struct slice name)
 }
 
 /* A misspelled field must not be ignored: without its Key, a delete-tree deletes every key. */
-static void read_other_field(struct kv__json *in, struct slice name, struct step_texts *texts)
+static void read_other_field(struct json_reader *in, struct slice name, struct step_texts *texts)
 {
     const char *fault = "an operation has an unknown field; the fields are Verb, Key, Value, Flags, Index and Session";
     if (is_namespace_field(name))
-        fault = kv__namespace_fault(kv__json_string(in));
+        fault = kv__namespace_fault(json_read_string(in));
     else
-        kv__json_skip(in);
+        json_read_skip(in);
     if (fault) texts->fault = fault;
 }
 
-static void read_step_fields(struct kv__json *in, struct kv_entry_step *step, struct step_texts *texts)
+static void read_step_fields(struct json_reader *in, struct kv_entry_step *step, struct step_texts *texts)
 {
-    for (struct slice name; kv__json_next_member(in, &name);) {
+    for (struct slice name; json_read_next_member(in, &name);) {
         if (kv__is_word(name, "Verb"))
-            texts->verb = kv__json_string(in);
+            texts->verb = json_read_string(in);
         else if (kv__is_word(name, "Key"))
-            step->key = kv__json_string(in);
+            step->key = json_read_string(in);
         else if (kv__is_word(name, "Value"))
-            step->value = kv__json_string(in);
+            step->value = json_read_string(in);
         else if (kv__is_word(name, "Flags"))
             step->flags = kv__json_u64(in);
         else if (kv__is_word(name, "Index"))
             step->index = kv__json_u64(in);
         else if (kv__is_word(name, "Session"))
-            texts->session = kv__json_string(in);
+            texts->session = json_read_string(in);
         else
             read_other_field(in, name, texts);
     }
 }
 
 /* Go's client also sends the other kinds of operation, as nulls. */
-static void read_step(struct kv__json *in, struct kv_entry_step *step, struct step_texts *texts)
+static void read_step(struct json_reader *in, struct kv_entry_step *step, struct step_texts *texts)
 {
     *step = (struct kv_entry_step){0};
     *texts = (struct step_texts){0};
-    bool is_object = kv__json_object(in), has_key = false, has_other = false;
-    for (struct slice name; is_object && kv__json_next_member(in, &name);) {
+    bool is_object = json_read_object(in), has_key = false, has_other = false;
+    for (struct slice name; is_object && json_read_next_member(in, &name);) {
         if (!kv__is_word(name, "KV")) {
-            has_other |= !kv__json_at_null(in);
-            kv__json_skip(in);
-        } else if (kv__json_object(in)) {
+            has_other |= !json_read_at_null(in);
+            json_read_skip(in);
+        } else if (json_read_object(in)) {
             has_key = true;
             read_step_fields(in, step, texts);
         }
@@ -113,9 +113,9 @@ static struct kv__refusal complete_step(struct kv_entry_step *step, const struct
 
 struct kv__refusal kv__txn_parse(struct buf *body, struct kv__txn *out)
 {
-    struct kv__json in = kv__json_of(body);
-    bool is_array = kv__json_array(&in);
-    for (out->count = 0; is_array && kv__json_next_element(&in); out->count++) {
+    struct json_reader in = kv__json_of(body);
+    bool is_array = json_read_array(&in);
+    for (out->count = 0; is_array && json_read_next_element(&in); out->count++) {
         if (out->count == KV_ENTRY_STEPS_MAX)
             return (struct kv__refusal){KV_HTTP_TOO_LARGE,
                                         "Transaction contains too many operations; the limit is 128"};
@@ -125,19 +125,19 @@ struct kv__refusal kv__txn_parse(struct buf *body, struct kv__txn *out)
         struct kv__refusal refusal = complete_step(&out->steps[out->count], &texts);
         if (refusal.status) return refusal;
     }
-    return kv__refuse_input(kv__json_done(&in) ? NULL
-                                               : "the body must be a JSON array such as [{\"KV\": {\"Verb\": \"get\", "
-                                                 "\"Key\": \"a\"}}], in which Value is a base64 string, and Flags and "
-                                                 "Index are unsigned numbers");
+    return kv__refuse_input(json_read_done(&in) ? NULL
+                                                : "the body must be a JSON array such as [{\"KV\": {\"Verb\": \"get\", "
+                                                  "\"Key\": \"a\"}}], in which Value is a base64 string, and Flags and "
+                                                  "Index are unsigned numbers");
 }
 
 /* ---- sessions ---- */
 
-static const char *read_lock_delay(struct kv__json *in, uint64_t *ns)
+static const char *read_lock_delay(struct json_reader *in, uint64_t *ns)
 {
     const char *fault = "LockDelay must be a time such as \"15s\", or a number that is not negative";
-    if (kv__json_at_string(in)) return kv__parse_duration(kv__json_string(in), ns) ? NULL : fault;
-    struct slice number = kv__json_number(in);
+    if (json_read_at_string(in)) return kv__parse_duration(json_read_string(in), ns) ? NULL : fault;
+    struct slice number = json_read_number(in);
     if (!number.n) return NULL;
     const uint8_t *point = memchr(number.p, '.', number.n);
     if (memchr(number.p, 'e', number.n) || memchr(number.p, 'E', number.n)) return fault;
@@ -148,26 +148,26 @@ static const char *read_lock_delay(struct kv__json *in, uint64_t *ns)
 }
 
 /* Stores whether the list has the one check that a session can have. */
-static const char *read_checks(struct kv__json *in, bool *has_check)
+static const char *read_checks(struct json_reader *in, bool *has_check)
 {
-    if (!kv__json_array(in)) return NULL;
-    for (*has_check = false; kv__json_next_element(in); *has_check = true) {
-        bool is_known = kv__json_at_string(in) && slice_eq(kv__json_string(in), slice_str(KV_NODE_CHECK));
+    if (!json_read_array(in)) return NULL;
+    for (*has_check = false; json_read_next_element(in); *has_check = true) {
+        bool is_known = json_read_at_string(in) && slice_eq(json_read_string(in), slice_str(KV_NODE_CHECK));
         if (!is_known) return "the only check is " KV_NODE_CHECK "; give the session a TTL instead";
     }
     return NULL;
 }
 
-static const char *read_behavior(struct kv__json *in, bool *deletes)
+static const char *read_behavior(struct json_reader *in, bool *deletes)
 {
-    struct slice name = kv__json_string(in);
+    struct slice name = json_read_string(in);
     *deletes = slice_eq(name, slice_str("delete"));
     return *deletes || !name.n || slice_eq(name, slice_str("release")) ? NULL : "Behavior must be release or delete";
 }
 
-static const char *read_ttl(struct kv__json *in, struct kv_entry_session *out)
+static const char *read_ttl(struct json_reader *in, struct kv_entry_session *out)
 {
-    struct slice text = out->ttl_text = kv__json_string(in);
+    struct slice text = out->ttl_text = json_read_string(in);
     out->ttl_ns = 0;
     if (!text.n) return NULL;
     bool is_time = text.n <= KV_ENTRY_TEXT_MAX && text.p[0] != '-' && kv__parse_duration(text, &out->ttl_ns);
@@ -187,34 +187,34 @@ static struct slice shorten_name(struct slice name)
     return slice_of(name.p, kept);
 }
 
-static const char *read_session_field(struct kv__json *in, struct slice name, struct kv_entry_session *out)
+static const char *read_session_field(struct json_reader *in, struct slice name, struct kv_entry_session *out)
 {
     if (kv__is_word(name, "TTL")) return read_ttl(in, out);
     if (kv__is_word(name, "LockDelay")) return read_lock_delay(in, &out->lock_delay_ns);
     if (kv__is_word(name, "Behavior")) return read_behavior(in, &out->deletes);
     if (kv__is_word(name, "Checks") || kv__is_word(name, "NodeChecks")) return read_checks(in, &out->has_check);
     if (kv__is_word(name, "ServiceChecks")) return read_checks(in, &(bool){false});
-    if (is_namespace_field(name)) return kv__namespace_fault(kv__json_string(in));
+    if (is_namespace_field(name)) return kv__namespace_fault(json_read_string(in));
     if (kv__is_word(name, "Name")) {
-        out->name = shorten_name(kv__json_string(in));
+        out->name = shorten_name(json_read_string(in));
         return NULL;
     }
     if (kv__is_word(name, "Node")) {
-        struct slice node = kv__json_string(in);
+        struct slice node = json_read_string(in);
         return !node.n || slice_eq(node, out->node) ? NULL : "Node must be the NodeName of /v1/agent/self; omit it";
     }
-    kv__json_skip(in);
+    json_read_skip(in);
     return NULL;
 }
 
 struct kv__refusal kv__session_parse(struct buf *body, struct slice node, struct kv_entry_session *out)
 {
     *out = (struct kv_entry_session){.lock_delay_ns = KV_LOCK_DELAY_NS, .has_check = true, .node = node};
-    struct kv__json in = kv__json_of(body);
-    bool is_object = body->n && kv__json_object(&in);
-    for (struct slice name; is_object && kv__json_next_member(&in, &name);) {
+    struct json_reader in = kv__json_of(body);
+    bool is_object = body->n && json_read_object(&in);
+    for (struct slice name; is_object && json_read_next_member(&in, &name);) {
         const char *fault = read_session_field(&in, name, out);
         if (fault && !in.bad) return kv__refuse_input(fault);
     }
-    return kv__refuse_input(kv__json_done(&in) ? NULL : "the body must be a JSON object such as {\"TTL\": \"30s\"}");
+    return kv__refuse_input(json_read_done(&in) ? NULL : "the body must be a JSON object such as {\"TTL\": \"30s\"}");
 }

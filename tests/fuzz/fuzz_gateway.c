@@ -77,14 +77,15 @@ static void take_json(struct slice original, struct buf *text)
 {
     json_error_t error;
     json_t *expected = load(original, &error);
-    struct kv__json in = kv__json_of(text);
+    struct json_reader in = kv__json_of(text);
     struct slice string = {0};
-    if (kv__json_at_string(&in))
-        string = kv__json_string(&in);
+    if (json_read_at_string(&in))
+        string = json_read_string(&in);
     else
-        kv__json_skip(&in);
-    bool is_valid = kv__json_done(&in);
-    if (expected && count_brackets(original) <= 32 && !memchr(original.p, 0, original.n)) check(is_valid);
+        json_read_skip(&in);
+    bool is_valid = json_read_done(&in);
+    if (expected && count_brackets(original) <= JSON_READ_DEPTH_MAX && !memchr(original.p, 0, original.n))
+        check(is_valid);
     if (!expected && is_valid)
         check(json_error_code(&error) != json_error_invalid_syntax || strstr(error.text, "invalid Unicode"));
     if (json_is_string(expected))
@@ -109,9 +110,9 @@ static void take_string(struct slice bytes, struct buf *text)
 
 static void check_rendered(bool is_valid, struct buf *text)
 {
-    struct kv__json in = kv__json_of(text);
-    kv__json_skip(&in);
-    check(!is_valid || kv__json_done(&in));
+    struct json_reader in = kv__json_of(text);
+    json_read_skip(&in);
+    check(!is_valid || json_read_done(&in));
     buf_free(text);
 }
 

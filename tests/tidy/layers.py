@@ -41,8 +41,8 @@ MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admi
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("admin/backup/choice.h admin/backup/mounted.h admin/change/run.h base/address.h base/authority.h "
-          "base/backoff.h base/base64.h base/calendar.h base/contention.h base/format.h base/utf8.h base/version.h "
-          "cache/kept.h cache/loans.h fs/access.h "
+          "base/backoff.h base/base64.h base/calendar.h base/contention.h base/format.h base/json_reader.h "
+          "base/utf8.h base/version.h cache/kept.h cache/loans.h fs/access.h "
           "fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h fs/accounts/owners.h "
           "fs/data/edits.h fs/data/padding.h fs/keys/entry.h fs/keys/entry_name.h fs/snapshots/delta.h "
           "fs/snapshots/dry_run.h fs/varint.h io/authority.h io/library.h io/sha256.h io/store.h kv/enroll.h "

@@ -83,9 +83,9 @@ static void test_base64(void **state)
 
 static bool is_json(const char *text)
 {
-    struct kv__json in = kv__json_of(writable(text));
-    kv__json_skip(&in);
-    return kv__json_done(&in);
+    struct json_reader in = kv__json_of(writable(text));
+    json_read_skip(&in);
+    return json_read_done(&in);
 }
 
 static void test_json(void **state)
@@ -100,9 +100,9 @@ static void test_json(void **state)
     assert_false(is_json(deep));
     free(deep);
 
-    struct kv__json in = kv__json_of(writable("\"\\\"\\\\\\/\\n\\u00fc\\u65e5\\ud83d\\ude00\\ud83dx\""));
-    assert_text(kv__json_string(&in), "\"\\/\n\xc3\xbc\xe6\x97\xa5\xf0\x9f\x98\x80\xef\xbf\xbdx");
-    assert_true(kv__json_done(&in));
+    struct json_reader in = kv__json_of(writable("\"\\\"\\\\\\/\\n\\u00fc\\u65e5\\ud83d\\ude00\\ud83dx\""));
+    assert_text(json_read_string(&in), "\"\\/\n\xc3\xbc\xe6\x97\xa5\xf0\x9f\x98\x80\xef\xbf\xbdx");
+    assert_true(json_read_done(&in));
     kv__json_put_string(writable(""), slice_str("\"\\\n\xc3\xbc\xc3"));
     assert_text(buf_slice(&input), "\"\\\"\\\\\\u000a\xc3\xbc\\ufffd\"");
 }
