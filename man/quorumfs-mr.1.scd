@@ -187,7 +187,7 @@ tasks.
 
 # DATA OPTIONS
 
-*--input-format lines*|*csv*|*files*|*pairs*
+*--input-format lines*|*csv*|*jsonl*|*files*|*pairs*
 	What an input record is.
 
 *--growing*
@@ -594,6 +594,20 @@ A separator after the header's last column is ignored, with a warning, if no row
 A spreadsheet saves an empty row as several empty fields. With *--header*, it counts as a blank line in a join, in a
 summary, with *--where*, and where the mapper identity feeds a reducer such as count.
 
+## JSON Lines
+
+With *--input-format jsonl*, each line is a JSON object, and a column is a path of member names such as request.uri. The path
+also matches a member whose own name has the dots. Names are case-sensitive, and a path cannot lead into an array.
+
+Strings are decoded, numbers keep their digits, and arrays and objects are their text. So are NaN and Infinity, which Python
+writes. Null and absent members are empty. A string such as "12.5" counts as a number, but the rules of *Numbers* do not apply.
+
+A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels. Blank lines are
+ignored. If no line has some path, the job fails after its tasks have run. Convert an array or indented JSON with *jq -c*.
+
+The format serves a summary, and the other built-in mappers with *--columns*, whose rows have TABs and quotes like those of
+a join. A join must follow after *--then*. Without *--columns*, *--map identity --reducers 0* copies the lines that pass *--where*.
+
 ## Conditions
 
 A row must meet every *--where*. A condition names a column of the file, whether or not the job selects it. In a join, it
@@ -764,6 +778,9 @@ table\_rows\_used
 
 table\_other\_skipped
 	The bad rows of *--with*.
+
+table\_cells\_absent
+	The cells of JSON Lines whose path a row lacks.
 
 table\_cells\_altered
 	The sum of table\_cells\_missing (emptied), table\_cells\_number (converted to a plain number), table\_cells\_sign

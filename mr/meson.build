@@ -126,6 +126,8 @@ mr_sources = files(
   'tables/join_plan.c',
   'tables/join_reduce.c',
   'tables/join_rows.c',
+  'tables/json_lines.c',
+  'tables/json_row.c',
   'tables/layout.c',
   'tables/lookalike.c',
   'tables/lookup.c',

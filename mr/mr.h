@@ -69,7 +69,7 @@ enum mr_unit {
     MR_FILE,                           /* map() is called once a file, which is not split */
 };
 
-enum mr_input_format { MR_IN_LINES, MR_IN_RECORDS, MR_IN_FILES, MR_IN_PAIRS, MR_IN_CSV };
+enum mr_input_format { MR_IN_LINES, MR_IN_RECORDS, MR_IN_FILES, MR_IN_PAIRS, MR_IN_CSV, MR_IN_JSONL };
 enum mr_pipe_format { MR_PIPE_LINES, MR_PIPE_PAIRS };
 enum mr_output_format { MR_OUT_LINES, MR_OUT_PAIRS, MR_OUT_RAW };
 /* Which reducer a key goes to: by the hash of it, by its place in the order of all keys, by the hash of its first

@@ -8,7 +8,8 @@
 #include "util/text.h"
 
 static const char *const inputs[] = {
-    [MR_IN_LINES] = "lines", [MR_IN_CSV] = "csv", [MR_IN_FILES] = "files", [MR_IN_PAIRS] = "pairs"};
+    [MR_IN_LINES] = "lines", [MR_IN_CSV] = "csv", [MR_IN_FILES] = "files", [MR_IN_PAIRS] = "pairs",
+    [MR_IN_JSONL] = "jsonl"};
 
 const char *mr_take_input_format(void *format, const char *value)
 {
@@ -17,7 +18,7 @@ const char *mr_take_input_format(void *format, const char *value)
         *(uint32_t *)format = i;
         return NULL;
     }
-    return "lines, csv, files or pairs";
+    return "lines, csv, jsonl, files or pairs";
 }
 
 const char *mr_take_partition(void *options, const char *value)

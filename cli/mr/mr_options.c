@@ -142,7 +142,7 @@ static const struct option_row options[] = {
      "read only the files in this list (- is stdin), separated by newlines or NULs", .verbs = TASKS EACH,
      .tag = DEFINES},
     {"--input-format FORMAT", OPTION_CALL, FIELD(o.input_format),
-     "lines (default), csv, files (one record each) or pairs; compressed text is decompressed",
+     "lines (default), csv, jsonl, files (one record each) or pairs; compressed text is decompressed",
      .call = mr_take_input_format, .verbs = TASKS, .tag = DEFINES},
     {"--header", OPTION_ON, FIELD(s.extras.header), "the first record of each file names its columns", .verbs = TASKS,
      .tag = DEFINES},

@@ -147,7 +147,7 @@ static int identity_map(struct mr_ctx *c, const struct mr_record *r)
         return 0; /* a blank line */
     } else if (f->order.map_only && f->output != MR_OUT_PAIRS) {
         c->emit(c, r->text, (struct mr_bytes){"", 0});
-    } else if (f->input == MR_IN_CSV && f->key_fields > 1) {
+    } else if (mr__has_quotes(f) && f->key_fields > 1) {
         return map_csv_fields(c, f, line);
     } else {
         struct slice key = slice_of(line.p, mr__fields_length(d, line, f->extended ? f->key_fields : 1));

@@ -12,8 +12,9 @@ struct dialect {
     uint8_t escape; /* inside quotes, it makes a quote or itself data; 0: none */
 };
 
-#define MR_TABS   ((struct dialect){.separator = '\t'})
-#define MR_COMMAS ((struct dialect){.separator = ',', .csv = true})
+#define MR_TABS        ((struct dialect){.separator = '\t'})
+#define MR_QUOTED_TABS ((struct dialect){.separator = '\t', .csv = true})
+#define MR_COMMAS      ((struct dialect){.separator = ',', .csv = true})
 
 /* Returns the offset of the quote that closes the one at `open`, or text.n. */
 size_t mr__closing_quote(struct dialect d, struct slice text, size_t open);

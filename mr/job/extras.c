@@ -17,7 +17,7 @@ static bool reads_text(const struct format *f, const struct mr_extras *x, const 
 {
     if (x->raw_input) return false;
     if (f->input == MR_IN_FILES) return x->encoding || mr__app_scans_text(map);
-    return f->input == MR_IN_LINES || f->input == MR_IN_CSV;
+    return f->input == MR_IN_LINES || f->input == MR_IN_CSV || f->input == MR_IN_JSONL;
 }
 
 /* A key that may name a column is parsed when the header is known (header.h). */
@@ -39,7 +39,7 @@ static int parse_key(struct format *f, const char *text, bool may_name, struct b
 
 static int parse_keys(struct format *f, const struct mr_extras *x, const struct mr_app *map, struct buf *why)
 {
-    bool may_name = x->header && (map == &mr__app_sort || map == &mr__app_identity);
+    bool may_name = mr__has_names(f) && (map == &mr__app_sort || map == &mr__app_identity);
     int rc = 0;
     if (x->sort_keys_n > MR_SORT_KEYS_MAX) {
         buf_printf(why, "--sort-key may be given at most %u times", MR_SORT_KEYS_MAX);
@@ -103,7 +103,7 @@ static void apply_csv_output(struct job *j, const struct mr_settings *s, const s
 {
     struct table_format *t = &j->format.table;
     t->csv = (struct csv_format){s->csv_output ? choose_cells(j, p) : CELLS_NONE, s->keeps_formulas};
-    if (t->csv.cells > CELLS_TABS && j->format.text.header && !s->output_header) t->copies_header = true;
+    if (t->csv.cells > CELLS_TABS && mr__has_names(&j->format) && !s->output_header) t->copies_header = true;
 }
 
 int mr__extras_apply(struct job *j, const struct mr_settings *s, const struct programs *p, struct buf *why)
@@ -184,7 +184,7 @@ static void encode_records(struct buf *b, const struct format *f)
 static void encode_table(struct buf *b, const struct format *f)
 {
     const struct table_format *t = &f->table;
-    if (!f->text.header && !t->escape && !t->columns && !t->output_header.n) return;
+    if (!mr__has_names(f) && !t->escape && !t->columns && !t->output_header.n) return;
     put_u8(b, t->escape);
     put_u8(b, t->copies_header);
     mr__put_text(b, t->columns);

@@ -158,7 +158,7 @@ bool mr__format_decode(struct reader *r, struct format *out)
     out->skip_bad = get_u32(r);
     get_params(r, out);
     get_cuts(r, out);
-    if (input > MR_IN_CSV || pipe > MR_PIPE_PAIRS || output > MR_OUT_RAW || partition > MR_PARTITION_FIELD ||
+    if (input > MR_IN_JSONL || pipe > MR_PIPE_PAIRS || output > MR_OUT_RAW || partition > MR_PARTITION_FIELD ||
         partition == MR_PARTITION_DEFAULT || (input == MR_IN_RECORDS) != (out->record_bytes != 0) ||
         out->record_bytes > 256u * MIB || out->key_fields == 0 || out->key_fields > MR_FIELDS_MAX ||
         out->partition_fields == 0 || out->partition_fields > MR_FIELDS_MAX || flags > 7)
@@ -276,6 +276,7 @@ bool mr__format_record(const struct format *f, struct slice *rest, struct format
     switch (f->input) {
     case MR_IN_LINES:
     case MR_IN_CSV:
+    case MR_IN_JSONL:
         n = line_end(f, *rest, &out->text);
         break;
     case MR_IN_RECORDS:

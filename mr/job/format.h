@@ -133,9 +133,15 @@ struct format {
     struct chain_format chain;
 };
 
+/* Returns true if the mapper's rows have the quotes of CSV. Those of JSON Lines come from tables/json_row.h. */
+static inline bool mr__has_quotes(const struct format *f) { return f->input == MR_IN_CSV || f->input == MR_IN_JSONL; }
+
+/* Returns true if the columns of the input have names. */
+static inline bool mr__has_names(const struct format *f) { return f->text.header || f->input == MR_IN_JSONL; }
+
 static inline struct dialect mr__input_dialect(const struct format *f)
 {
-    return (struct dialect){f->separator, f->input == MR_IN_CSV, f->table.escape};
+    return (struct dialect){f->separator, mr__has_quotes(f), f->table.escape};
 }
 
 static inline bool mr__writes_csv(const struct format *f) { return f->table.csv.cells != CELLS_NONE; }
@@ -149,7 +155,10 @@ static inline struct dialect mr__identity_dialect(const struct format *f)
 }
 
 /* Returns true if each line is a record, so that reading can start at any offset. */
-static inline bool mr__reads_lines(const struct format *f) { return f->input == MR_IN_LINES && !f->record_lines; }
+static inline bool mr__reads_lines(const struct format *f)
+{
+    return (f->input == MR_IN_LINES && !f->record_lines) || f->input == MR_IN_JSONL;
+}
 
 /* Returns true if the input is CSV by the rules of csv.h. Older jobs change the line ends inside quotes too. */
 static inline bool mr__reads_exact_csv(const struct format *f) { return f->input == MR_IN_CSV && f->tagged; }
@@ -157,7 +166,7 @@ static inline bool mr__reads_exact_csv(const struct format *f) { return f->input
 /* How a map output key divides into fields. A mapper of CSV input may print either CSV or TAB-separated keys. */
 static inline struct dialect mr__key_dialect(const struct format *f)
 {
-    return f->input == MR_IN_CSV && (f->key_fields > 1 || f->table.columns) ? MR_TABS : mr__input_dialect(f);
+    return mr__has_quotes(f) && (f->key_fields > 1 || f->table.columns) ? MR_TABS : mr__input_dialect(f);
 }
 
 extern const struct format mr__format_default;

@@ -17,14 +17,6 @@
 /* A join and a summary write TABs, and know the names of their columns. */
 static bool makes_table(const struct format *f) { return f->table.join.kind || mr__summarizes(f); }
 
-/* Returns the separator of a result that is known to have the quotes of CSV, or 0. */
-static uint8_t quoted_separator(const struct format *f)
-{
-    if (mr__writes_csv(f)) return ',';
-    if (!f->table.join.quotes) return 0;
-    return makes_table(f) ? '\t' : f->separator;
-}
-
 static bool copies_rows(const struct job *j)
 {
     const struct format *f = &j->format;
@@ -33,11 +25,25 @@ static bool copies_rows(const struct job *j)
     return f->order.by_mapper && strcmp(j->reduce, "sort") == 0;
 }
 
+static bool copies_json_cells(const struct job *j)
+{
+    return j->format.input == MR_IN_JSONL && j->format.table.columns && copies_rows(j);
+}
+
+/* Returns the separator of a result that is known to have the quotes of CSV, or 0. */
+static uint8_t quoted_separator(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (mr__writes_csv(f)) return ',';
+    if (!f->table.join.quotes && !copies_json_cells(j)) return 0;
+    return makes_table(f) ? '\t' : f->separator;
+}
+
 /* This is not stored, because it follows from the jobs of the chain. */
 static void pass_quotes(const struct job *earlier, struct job *later)
 {
     struct format *to = &later->format;
-    uint8_t separator = quoted_separator(&earlier->format);
+    uint8_t separator = quoted_separator(earlier);
     if (separator && to->input == MR_IN_CSV && to->separator == separator && copies_rows(later))
         to->table.join.quotes = true;
 }
@@ -47,9 +53,8 @@ static bool needs_csv(const struct job *earlier, const struct mr_options *o, con
 {
     struct program map = {0};
     struct buf unused = {0};
-    if (!earlier->format.table.join.quotes || mr__writes_csv(&earlier->format)) return false;
-    if (s->record_lines > 1 || (o->separator && (uint8_t)o->separator != quoted_separator(&earlier->format)))
-        return false;
+    if (!quoted_separator(earlier) || mr__writes_csv(&earlier->format)) return false;
+    if (s->record_lines > 1 || (o->separator && (uint8_t)o->separator != quoted_separator(earlier))) return false;
     bool reads_files = o->map && mr__program_is_shared_object(o->map) &&
                        mr__program_open(o->map, PROGRAM_MAP, &map, &unused) == 0 && map.app->unit == MR_FILE;
     mr__program_close(&map);
@@ -64,7 +69,7 @@ void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct
     if (s->join.with_n) return; /* Its options also describe the other table; see connect_join(). */
     if (needs_csv(earlier, o, s)) {
         o->input_format = MR_IN_CSV;
-        o->separator = (char)quoted_separator(&earlier->format);
+        o->separator = (char)quoted_separator(earlier);
         buf_printf(words, " --input-format csv --field-separator '%s'", o->separator == ',' ? "," : "\\t");
     }
     if (o->input_format != MR_IN_LINES) return;
@@ -85,7 +90,7 @@ static bool may_write_header(const struct job *j)
 {
     if (j->format.table.copies_header || j->format.table.output_header.n) return true;
     if (!j->format.order.map_only) return !mr__program_is_built_in(j->reduce);
-    return !mr__program_is_built_in(j->map) || !j->format.text.header;
+    return !mr__program_is_built_in(j->map) || !mr__has_names(&j->format);
 }
 
 static bool writes_tabs(const struct job *j)
@@ -101,7 +106,7 @@ static int connect_join(const struct job *earlier, struct format *to, struct buf
         buf_printf(why, "a join reads a table, so the job before it needs --output-format lines");
         return -EINVAL;
     }
-    uint8_t separator = quoted_separator(&earlier->format);
+    uint8_t separator = quoted_separator(earlier);
     bool is_known = separator || writes_tabs(earlier);
     if (is_known) {
         to->input = separator ? MR_IN_CSV : MR_IN_LINES;
@@ -130,7 +135,7 @@ int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_r
         buf_printf(why, "a summary writes its figures with a decimal point; omit --decimal-mark in the job after it");
         return -EINVAL;
     }
-    bool has_names = mr__summarizes(from) || (from->table.join.kind && from->text.header);
+    bool has_names = mr__summarizes(from) || copies_json_cells(earlier) || (from->table.join.kind && from->text.header);
     if (has_names && to->text.header && !from->table.output_header.n) from->table.copies_header = true;
     if (to->text.header && !may_write_header(earlier)) {
         buf_printf(why, "--header after --then would drop the first record of each part, because the job before it "

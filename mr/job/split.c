@@ -382,6 +382,7 @@ static size_t find_records(struct split_reader *r, const struct window *w, bool 
     case MR_IN_RECORDS:
         *bad = w->at_end && n % size;
         return n / size * size;
+    case MR_IN_JSONL:
     case MR_IN_LINES:
         if (r->format->record_lines) return whole_line_groups(r, w, bad);
         break;
@@ -398,7 +399,7 @@ static int too_large(const struct split_reader *r, struct buf *why)
 {
     static const char *const names[] = {
         [MR_IN_LINES] = "a line", [MR_IN_RECORDS] = "a record", [MR_IN_FILES] = "a record", [MR_IN_PAIRS] = "a pair",
-        [MR_IN_CSV] = "an unclosed quote or a record"};
+        [MR_IN_CSV] = "an unclosed quote or a record", [MR_IN_JSONL] = "a line"};
     buf_printf(why, "%s has %s of more than %zu MiB at byte %llu", r->file.path, names[r->format->input],
                record_max(r->format) / MIB, (unsigned long long)r->at);
     return -EMSGSIZE;
@@ -583,7 +584,7 @@ void mr__split_locate(const struct split_reader *r, const char *name, uint64_t o
 {
     static bool counted_far;
     bool near = offset <= NEAR_BYTES;
-    bool lines = r->format->input == MR_IN_LINES || r->format->input == MR_IN_CSV;
+    bool lines = r->format->input == MR_IN_LINES || r->format->input == MR_IN_CSV || r->format->input == MR_IN_JSONL;
     if (lines && (near || (!counted_far && offset <= FAR_BYTES))) {
         counted_far |= !near;
         buf_printf(out, "%s, line %llu", name, mr__source_line(&r->source, offset));

@@ -65,8 +65,8 @@ static const char *check_table(const struct job *j, const struct programs *p)
         return "--csv-escape cannot be the field separator or a line end";
     if (t->columns && !mr__program_is_built_in(j->map))
         return "--columns applies only to the built-in mappers; another mapper selects its own columns";
-    if (t->columns && f->input != MR_IN_LINES && f->input != MR_IN_CSV)
-        return "--columns applies only to --input-format lines or csv";
+    if (t->columns && f->input != MR_IN_LINES && f->input != MR_IN_CSV && f->input != MR_IN_JSONL)
+        return "--columns applies only to --input-format lines, csv or jsonl";
     bool has_mark = t->layout.numbers == NUMBERS_POINT || t->layout.numbers == NUMBERS_COMMA;
     if (has_mark && !(p->map.app == &mr__app_identity && f->sums) && !f->order.by_mapper && !mr__summarizes(f) &&
         !mr__filters(f))
@@ -75,7 +75,7 @@ static const char *check_table(const struct job *j, const struct programs *p)
     if ((t->copies_header || t->output_header.n) && f->output != MR_OUT_LINES)
         return "--output-header applies only to --output-format lines or csv";
     if (t->csv.keeps_formulas && !mr__writes_csv(f)) return "--keep-formulas applies only to --output-format csv";
-    if (t->copies_header && !f->text.header && !mr__summarizes(f))
+    if (t->copies_header && !mr__has_names(f) && !mr__summarizes(f))
         return "--output-header copies the header of the input; add --header, or write --output-header=TEXT";
     if (t->copies_header && mr__app_scans_text(p->map.app))
         return "the output of this application has other columns than its input; write --output-header=TEXT";

@@ -6,7 +6,8 @@
 
 #include "mr/util.h"
 
-#define WHERE_COUNTER "table_where_" /* The number of the condition follows. */
+#define ABSENT_COUNTER "table_cells_absent"
+#define WHERE_COUNTER  "table_where_" /* The number of the condition follows. */
 
 enum { READ = MR_CAUSES, USED, ALTERED, COUNTERS };
 
@@ -215,13 +216,16 @@ void mr__account_json(struct buf *b, const struct mr_account *a, const char *sep
     for (size_t i = 0; i < mr__tallies(a, MR_TALLY_FILTERED); i++)
         buf_printf(b, "%s\"" WHERE_COUNTER "%zu\": %" PRIu64, separator, i + 1,
                    mr__tally(a, MR_TALLY_FILTERED, i)->count);
+    uint64_t absent = 0;
+    for (size_t i = 0; i < mr__tallies(a, MR_TALLY_ABSENT); i++) absent += mr__tally(a, MR_TALLY_ABSENT, i)->count;
+    if (mr__tallies(a, MR_TALLY_OBJECTS)) buf_printf(b, "%s\"" ABSENT_COUNTER "\": %" PRIu64, separator, absent);
 }
 
 bool mr__account_has_counter(const char *name)
 {
     for (size_t i = 0; i < COUNTERS; i++)
         if (strcmp(name, names[i].counter) == 0) return true;
-    return mr__starts_with(slice_str(name), slice_str(WHERE_COUNTER));
+    return strcmp(name, ABSENT_COUNTER) == 0 || mr__starts_with(slice_str(name), slice_str(WHERE_COUNTER));
 }
 
 static void put_amount(struct buf *b, uint64_t count, const char *noun, const char *rest)

@@ -43,15 +43,17 @@ struct mr_evidence {
     struct mr_example example; /* for MR_SHOWS_BOTH */
 };
 
-/* What is counted for each condition of --where. Journals store these values. */
+/* What is counted for each condition of --where, and for JSON Lines. Journals store these values. */
 enum mr_tally_kind {
     MR_TALLY_FILTERED,  /* rows that fail this condition and no earlier one */
     MR_TALLY_EQUAL,     /* the first cell of a task that equals its text */
     MR_TALLY_RESPELLED, /* the first that differs from it only in spelling */
+    MR_TALLY_OBJECTS,   /* valid lines; there is only one such tally */
+    MR_TALLY_ABSENT,    /* those that lack this path */
     MR_TALLY_KINDS
 };
 
-#define MR_TALLIES_MAX 4000U /* of one kind */
+#define MR_TALLIES_MAX 1000U /* of one kind */
 
 struct mr_row_tally {
     uint64_t count;

@@ -46,6 +46,7 @@ bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total)
         return false;
     }
     complete_conditions(audit->job->format.table.query, total);
+    if (audit->job->format.input == MR_IN_JSONL) mr__tallies_extend(total, MR_TALLY_OBJECTS, 1);
     return true;
 }
 
@@ -179,6 +180,48 @@ static bool explain_signs(const struct mr_audit *audit, struct buf *why)
     return false;
 }
 
+/* ---- JSON Lines ---- */
+
+static size_t counted_paths(const struct mr_audit *audit, const struct mr_account *total)
+{
+    return audit->job->format.input == MR_IN_JSONL && audit->plan->splits_n ? mr__tallies(total, MR_TALLY_ABSENT) : 0;
+}
+
+static struct text_shown show_path(const struct mr_audit *audit, size_t index)
+{
+    struct slice paths = buf_slice(&audit->job->format.table.query->paths);
+    struct buf space = {0};
+    struct text_shown shown = text_show(mr__fields_at(MR_QUOTED_TABS, paths, (uint32_t)index + 1, &space));
+    buf_free(&space);
+    return shown;
+}
+
+static bool explain_unknown_path(const struct mr_audit *audit, const struct mr_account *total, struct buf *why)
+{
+    for (size_t i = 0; i < counted_paths(audit, total); i++) {
+        const struct mr_row_tally *absent = mr__tally(total, MR_TALLY_ABSENT, i);
+        if (!absent->count || absent->count != mr__tally(total, MR_TALLY_OBJECTS, 0)->count) continue;
+        buf_printf(why,
+                   "no line has the path '%s', so nothing was published; write the exact names of the members, as in "
+                   "request.uri, and end the path at an array\n  the first object is in ",
+                   show_path(audit, i).text);
+        put_place(audit, absent->first.place, true, why);
+        return true;
+    }
+    return false;
+}
+
+static void put_absences(const struct mr_audit *audit, const struct mr_account *total, struct buf *lines)
+{
+    for (size_t i = 0; i < counted_paths(audit, total); i++) {
+        const struct mr_row_tally *absent = mr__tally(total, MR_TALLY_ABSENT, i);
+        if (!absent->count) continue;
+        buf_printf(lines, "%" PRIu64 " row%s without the path '%s'", absent->count, absent->count == 1 ? "" : "s",
+                   show_path(audit, i).text);
+        end_with_row(audit, absent, lines);
+    }
+}
+
 /* ---- rows ---- */
 
 static bool explain_no_rows(const struct mr_audit *audit, const struct mr_account *total, struct buf *why)
@@ -210,7 +253,7 @@ int mr__audit_check(const struct mr_audit *audit, struct buf *why)
 {
     struct mr_account total;
     bool is_complete = mr__audit_total(audit, &total);
-    bool is_useless = is_complete && explain_no_rows(audit, &total, why);
+    bool is_useless = is_complete && (explain_unknown_path(audit, &total, why) || explain_no_rows(audit, &total, why));
     mr__account_clear(&total);
     if (is_useless) return -ECANCELED;
     if (explain_ambiguity(audit, is_complete ? MR_SHOWS_SEMICOLONS : 0, why)) return -ECANCELED;
@@ -310,12 +353,13 @@ void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warni
     buf_free(&doubt);
     warn_of_two_marks(audit, warnings);
     warn_of_earlier_order(&audit->job->format, warnings);
-    if (q && q->missing) mr__missing_warn(&audit->job->format, q->missing, warnings);
+    if (q && q->missing && !q->paths.n) mr__missing_warn(&audit->job->format, q->missing, warnings);
     if (!mr__reads_table(&audit->job->format) || !mr__audit_total(audit, &total)) return;
     if (json)
         mr__account_json(summary, &total, ", ");
     else
         mr__account_summary(summary, &total, audit->job->format.table.join.kind);
     report_rows(audit, &total, warnings, lines);
+    put_absences(audit, &total, lines);
     mr__account_clear(&total);
 }

@@ -18,7 +18,8 @@ struct mr_audit {
  * Otherwise the caller must clear the total. */
 bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total);
 
-/* Fails if every row was skipped, or if a column has two readings. Returns 0, or -ECANCELED and `why`. */
+/* Fails if every row was skipped, if no row has some path, or if a column has two readings. Returns 0, or -ECANCELED
+ * and `why`. */
 int mr__audit_check(const struct mr_audit *audit, struct buf *why);
 
 /* Adds warnings, the counts for the summary, and a line with an example for each cause. It reads the input to find

@@ -79,7 +79,7 @@ static void put_row(struct row_writer *w, struct dialect d, struct slice record)
 
 static struct dialect line_dialect(const struct format *f)
 {
-    if (f->table.csv.cells == CELLS_QUOTED_TABS) return (struct dialect){.separator = '\t', .csv = true};
+    if (f->table.csv.cells == CELLS_QUOTED_TABS) return MR_QUOTED_TABS;
     return f->table.csv.cells == CELLS_TABS ? MR_TABS : mr__input_dialect(f);
 }
 
@@ -102,7 +102,7 @@ void mr__row_of_line(struct row_writer *w, struct slice line) { put_row(w, line_
  */
 static bool has_unquoted_key(const struct format *f)
 {
-    return f->input == MR_IN_CSV && !f->order.by_mapper && (f->key_fields > 1 || mr__identity_dialect(f).csv);
+    return mr__has_quotes(f) && !f->order.by_mapper && (f->key_fields > 1 || mr__identity_dialect(f).csv);
 }
 
 static void put_key(struct row_writer *w, struct slice key)

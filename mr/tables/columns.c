@@ -229,7 +229,7 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
         s->highest = (uint32_t)max_u64(s->highest, (uint64_t)column);
         return 0;
     }
-    if (header.n)
+    if (header.n && path)
         buf_printf(why, "%s names '%s', but the header of %s is '%s'; check the name and --field-separator", s->option,
                    text_show(name).text, path, text_show(header).text);
     else

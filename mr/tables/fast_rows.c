@@ -196,3 +196,15 @@ struct slice mr__fast_rows_take(struct mr_fast_rows *fast, struct slice rest)
     fast->rows->account->read += taken;
     return rest;
 }
+
+bool mr__fast_rows_take_one(struct mr_fast_rows *fast, struct buf *row)
+{
+    buf_reserve(row, MR_ROW_MARGIN);
+    struct slice padded = slice_of(row->p, row->n + MR_ROW_MARGIN);
+    memset(row->p + row->n, 0, MR_ROW_MARGIN);
+    row->p[row->n] = '\n';
+    mr__fast_rows_begin(fast, padded, fast->rows->place.offset);
+    bool is_taken = mr__fast_rows_take(fast, padded).n < padded.n;
+    fast->rows->account->read -= is_taken;
+    return is_taken;
+}

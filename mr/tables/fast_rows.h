@@ -18,4 +18,8 @@ void mr__fast_rows_begin(struct mr_fast_rows *fast, struct slice chunk, uint64_t
 /* Takes the leading ordinary rows off the rest of that chunk. */
 struct slice mr__fast_rows_take(struct mr_fast_rows *fast, struct slice rest);
 
+/* Takes the current record, which the mapper has counted and rewritten as `row`. Returns false if it is not ordinary.
+ * The contents of `row` may move. */
+bool mr__fast_rows_take_one(struct mr_fast_rows *fast, struct buf *row);
+
 #endif

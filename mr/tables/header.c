@@ -38,9 +38,9 @@ static int read_first_header(struct format *f, const struct plan *plan, struct b
 /* After the mapper identity, sort keys count the fields of the pair. They reach the value only after a TAB. */
 static bool is_reachable(const struct format *f, size_t column, size_t columns)
 {
-    bool whole_record = !f->table.columns && (f->input != MR_IN_CSV || f->key_fields == 1);
+    bool whole_record = !f->table.columns && (!mr__has_quotes(f) || f->key_fields == 1);
     if (f->order.by_mapper || whole_record || column <= f->key_fields) return true;
-    return f->input == MR_IN_CSV ? columns == f->key_fields + 1 : f->separator == '\t';
+    return mr__has_quotes(f) ? columns == f->key_fields + 1 : f->separator == '\t';
 }
 
 /* A numeric key that names its column reads the cells as a summary does. */
@@ -115,10 +115,13 @@ static int make_output_header(struct job *j, struct slice header, struct buf *wh
 {
     struct format *f = &j->format;
     struct counters counters = {0};
-    struct program_context c = {.format = f, .path = f->table.source, .counters = &counters, .touch = ignore_progress};
+    struct program_context c = {.format = f,
+                                .path = f->table.source ? f->table.source : "--columns",
+                                .counters = &counters,
+                                .touch = ignore_progress};
     struct context x;
     if (f->table.csv.cells == CELLS_TOTALS && mr__program_summary(j->reduce) == MR_SUMMARY_COUNT) {
-        struct dialect d = f->input == MR_IN_CSV && f->key_fields > 1 ? mr__input_dialect(f) : mr__identity_dialect(f);
+        struct dialect d = mr__has_quotes(f) && f->key_fields > 1 ? mr__input_dialect(f) : mr__identity_dialect(f);
         if (!f->order.by_mapper) header.n = mr__fields_length(d, header, f->key_fields);
         put_bytes(&f->table.output_header, header);
         buf_printf(&f->table.output_header, "%ccount", f->separator);
@@ -163,13 +166,17 @@ static void make_summary_header(struct format *f, struct dialect d, struct slice
     }
 }
 
+static struct slice first_header(const struct format *f)
+{
+    return buf_slice(f->input == MR_IN_JSONL ? &f->table.query->paths : &f->table.header);
+}
+
 /* A wrong name is reported before any task runs. */
 static int check_names(const struct format *f, const char *option, const char *list, struct buf *why)
 {
     struct selection unused;
     if (!list || (f->text.header && !f->table.source)) return 0;
-    int rc = mr__selection_open(option, &unused, mr__input_dialect(f), list, buf_slice(&f->table.header),
-                                f->table.source, why);
+    int rc = mr__selection_open(option, &unused, mr__input_dialect(f), list, first_header(f), f->table.source, why);
     mr__selection_free(&unused);
     return rc;
 }
@@ -185,8 +192,8 @@ int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why)
         if (f->table.copies_header)
             make_summary_header(f, MR_COMMAS, slice_str(f->table.columns ? f->table.columns : ""));
     }
-    if (rc < 0 || !f->table.source) return rc;
-    struct slice header = buf_slice(&f->table.header);
+    if (rc < 0 || !(f->table.source || (f->input == MR_IN_JSONL && !mr__summarizes(f)))) return rc;
+    struct slice header = first_header(f);
     if (f->table.columns)
         rc = mr__selection_open(option_of(f), &selection, mr__input_dialect(f), f->table.columns, header,
                                 f->table.source, why);
@@ -231,6 +238,7 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     struct dialect dialect = mr__input_dialect(mr__split_format(in));
     struct slice header, first = buf_slice(&t->header);
     if (!mr__split_header_text(in, &header) && f->text.header) return 0;
+    if (f->input == MR_IN_JSONL) header = first_header(f);
     int rc = t->columns ? mr__selection_open(option_of(f), selection, dialect, t->columns, header, c->path, why) : 0;
     if (sorts_by_name(f) || (mr__filters(f) && mr__layout_applies(f)))
         selection->width = mr__fields_count(dialect, header);

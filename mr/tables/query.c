@@ -4,13 +4,16 @@
 #include <stdlib.h>
 
 #include "mr/apps/pattern.h"
+#include "mr/tables/account.h"
 #include "mr/tables/columns.h"
 #include "mr/tables/date.h"
+#include "mr/tables/json_row.h"
 #include "mr/tables/missing.h"
 #include "mr/util.h"
 
 #define TOO_MANY "at most 1000 items"
 _Static_assert(MR_QUERY_ITEMS_MAX == 1000, "TOO_MANY names the limit");
+_Static_assert(MR_QUERY_ITEMS_MAX <= MR_TALLIES_MAX, "each condition and path has a tally");
 
 const char *mr__function_name(enum mr_function function)
 {
@@ -137,7 +140,7 @@ static const char *check_text(const struct format *f, const struct mr_condition 
     if (c->test != MR_TEST_TEXT) return NULL;
     if (is_emptied(f->table.query, c)) return "no text after the =, because --missing makes such a cell empty";
     bool is_quoted = v.n > 1 && strchr("\"'", v.p[0]) && v.p[v.n - 1] == v.p[0];
-    return is_quoted && f->input == MR_IN_CSV ? "the text without quotes around it; if they are data, use ~" : NULL;
+    return is_quoted && mr__has_quotes(f) ? "the text without quotes around it; if they are data, use ~" : NULL;
 }
 
 static int parse_conditions(const struct format *f, struct buf *why)
@@ -161,7 +164,7 @@ static int parse_conditions(const struct format *f, struct buf *why)
     return rc;
 }
 
-static int parse(struct format *f, struct buf *why)
+static int parse_options(struct format *f, struct buf *why)
 {
     struct mr_query *q = f->table.query;
     struct buf columns = {0};
@@ -173,9 +176,30 @@ static int parse(struct format *f, struct buf *why)
     if (rc == 0) rc = verdict("--compute", q->compute, parse_figures(q, &columns), why);
     free(f->table.columns);
     f->table.columns = columns.n ? mr__str(buf_slice(&columns)) : NULL;
-    f->table.join.quotes = f->input == MR_IN_CSV || mr__writes_csv(f);
+    f->table.join.quotes = mr__has_quotes(f) || mr__writes_csv(f);
     buf_free(&columns);
     return rc;
+}
+
+static int collect_paths(struct format *f, struct buf *why)
+{
+    struct mr_query *q = f->table.query;
+    struct buf list = {0};
+    if (f->table.columns) buf_printf(&list, "%s", f->table.columns);
+    if (q->tested) buf_printf(&list, "%s%s", list.n ? "," : "", q->tested);
+    if (q->missing) mr__missing_put_columns(q->missing, &list);
+    int count = mr__json_header(buf_slice(&list), &q->paths);
+    put_u8(&list, 0);
+    const char *expected = count < 0 ? "paths such as request.uri" : count > (int)MR_QUERY_ITEMS_MAX ? TOO_MANY : NULL;
+    int rc = verdict("columns", (const char *)list.p, expected, why);
+    buf_free(&list);
+    return rc;
+}
+
+static int parse(struct format *f, struct buf *why)
+{
+    int rc = parse_options(f, why);
+    return rc == 0 && f->input == MR_IN_JSONL ? collect_paths(f, why) : rc;
 }
 
 /* ---- the query of a job ---- */
@@ -186,7 +210,8 @@ int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why
 {
     const struct mr_query_settings *given = s->query ? s->query : &(struct mr_query_settings){0};
     bool summarizes = strcmp(j->map, MR_SUMMARY_PROGRAM) == 0;
-    if (!summarizes && !given->where_n && !given->missing && !given->limit) return 0;
+    bool rewrites = j->format.input == MR_IN_JSONL;
+    if (!summarizes && !rewrites && !given->where_n && !given->missing && !given->limit) return 0;
     struct mr_query *q = j->format.table.query = xmalloc(sizeof *q);
     *q = (struct mr_query){.by = copy_of(given->by), .missing = copy_of(given->missing), .limit = given->limit};
     if (summarizes) q->compute = copy_of(given->compute ? given->compute : "count");
@@ -227,6 +252,7 @@ void mr__query_free(struct mr_query *q)
     free(q->figures);
     free(q->demands);
     buf_free(&q->where);
+    buf_free(&q->paths);
     free(q);
 }
 

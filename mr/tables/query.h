@@ -46,7 +46,8 @@ struct mr_query {
 
     struct mr_condition *conditions;
     size_t conditions_n;
-    char *tested; /* their columns, written like --columns */
+    char *tested;     /* their columns, written like --columns */
+    struct buf paths; /* of JSON Lines: all columns that the job names, as the header of json_row.h */
 
     /* The columns of a summary's format are its keys and then its values. */
     size_t keys_n, values_n, figures_n;

@@ -45,6 +45,19 @@ static const char *check_limit(const struct mr_options *o)
     return o->reducers > 1 ? "--limit writes one part; omit --reducers" : NULL;
 }
 
+static const char *check_json(const struct mr_options *o, const struct mr_settings *s,
+                              const struct mr_query_settings *q)
+{
+    if (o->map && !mr__program_is_built_in(o->map))
+        return "--input-format jsonl applies only to the built-in mappers; omit it, and your mapper gets each line";
+    if (s->extras.header || o->separator || q->decimal_mark)
+        return "JSON defines its own names and numbers; omit --header, --field-separator and --decimal-mark";
+    bool copies_lines = is_named(o->map, "identity") && is_named(o->reduce, "none") && !s->csv_output &&
+                        o->output_format == MR_OUT_LINES && !s->output_header;
+    if (s->columns || is_named(o->map, MR_SUMMARY_PROGRAM) || copies_lines) return NULL;
+    return "this job needs --columns with the paths to read from JSON, as in --columns status,request.uri";
+}
+
 int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct buf *why)
 {
     const struct mr_query_settings *q = s->query ? s->query : &(struct mr_query_settings){0};
@@ -55,8 +68,10 @@ int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct 
     if (!problem && reads_cells && o->map && !mr__program_is_built_in(o->map))
         problem = "--where and --missing apply only to the built-in mappers; give them to a first job with --map "
                   "identity --reducers 0, and --output-header if it has --header; start this one with --then";
-    if (reads_cells && ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1))
-        problem = "a summary, --where and --missing read tables; use --input-format lines or csv, without "
+    if (o->input_format == MR_IN_JSONL)
+        problem = problem ? problem : check_json(o, s, q);
+    else if (reads_cells && ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1))
+        problem = "a summary, --where and --missing read tables; use --input-format lines, csv or jsonl, without "
                   "--record-lines";
     if (problem) buf_printf(why, "%s", problem);
     return problem ? -EINVAL : 0;
@@ -65,6 +80,7 @@ int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct 
 bool mr__query_is_sane(const struct job *j)
 {
     bool maps = is_named(j->map, MR_SUMMARY_PROGRAM), reduces = is_named(j->reduce, MR_SUMMARY_PROGRAM);
+    if (j->format.input == MR_IN_JSONL && (!j->format.table.query || j->format.separator != '\t')) return false;
     if (!mr__summarizes(&j->format)) return !maps && !reduces;
     return maps && reduces && !j->combine && (mr__reads_lines(&j->format) || j->format.input == MR_IN_CSV);
 }

@@ -7,7 +7,7 @@
 #include <emmintrin.h>
 #endif
 
-#define BLOCK_BYTES  64U
+#define BLOCK_BYTES  MR_ROW_MARGIN
 #define VECTOR_BYTES 16U
 
 typedef uint8_t byte_vector __attribute__((vector_size(VECTOR_BYTES)));

@@ -5,6 +5,7 @@
 #include "mr/input/fields.h"
 
 #define MR_ROW_FIELDS_MAX 1024U
+#define MR_ROW_MARGIN     64U /* The scan may read so many bytes, starting at the line end. */
 
 struct mr_row {
     size_t fields;

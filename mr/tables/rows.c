@@ -13,6 +13,8 @@
 
 static const struct mr_query *query_of(const struct mr_rows *r) { return r->task->format->table.query; }
 
+static bool reads_json(const struct mr_rows *r) { return r->task->format->input == MR_IN_JSONL; }
+
 /* Spreadsheets write semicolons where the comma is the decimal mark. A job that names that separator has always read
  * 1.234 as a plain number, so it gets only a warning. */
 static uint8_t shown_by_separator(const struct mr_rows *r)
@@ -31,6 +33,10 @@ void mr__rows_add_column(struct mr_rows *r, const struct selection *selection, u
                                        .role = (uint32_t)r->columns_n,
                                        .shows = shown_by_separator(r),
                                        .example.place = r->place}};
+    if (reads_json(r)) {
+        c.evidence.shows = MR_SHOWS_NUMBER;
+        c.settled = MR_SHOWS_POINT | MR_SHOWS_BOTH;
+    }
     r->columns = xrealloc(r->columns, (r->columns_n + 1) * sizeof c);
     r->columns[r->columns_n++] = c;
 }
@@ -72,6 +78,10 @@ int mr__rows_open(struct mr_rows *r, struct buf *why)
     r->dialect = mr__input_dialect(f);
     r->style = f->table.layout.numbers || !mr__reads_table(f) ? f->table.layout.numbers : NUMBERS_FOUND;
     if (mr__split_header_text(r->in, &header)) r->width = mr__fields_count(r->dialect, header);
+    if (reads_json(r)) {
+        r->style = NUMBERS_UNCHANGED;
+        header = buf_slice(&query_of(r)->paths);
+    }
     r->header = header;
     if (query_of(r)) mr__missing_open(&r->missing, query_of(r)->missing, r->dialect, header);
     if (r->width && r->is_first) {
@@ -118,6 +128,16 @@ void mr__rows_explain(const struct mr_rows *r, struct buf *why)
     buf_printf(why, ": %.*s", (int)r->problem.n, r->problem.p);
 }
 
+struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column)
+{
+    struct buf space = {0};
+    char digits[MR_DECIMAL_MAX];
+    struct text_shown name =
+        text_show(reads_json(r) ? mr__fields_at(r->dialect, r->header, column, &space) : mr__decimal(digits, column));
+    buf_free(&space);
+    return name;
+}
+
 void mr__rows_count(struct mr_rows *r, struct slice chunk)
 {
     if (!r->task->counters->account || chunk.n == 0) return;
@@ -130,6 +150,7 @@ void mr__rows_count(struct mr_rows *r, struct slice chunk)
 bool mr__rows_is_blank(const struct mr_rows *r, struct slice record)
 {
     if (record.n && record.p[0] > '"' && record.p[0] != r->dialect.separator) return false;
+    if (reads_json(r)) return false;
     return text_trim(record).n == 0 || (r->width && mr__fields_are_empty(r->dialect, record));
 }
 
@@ -173,9 +194,9 @@ static void check_emptied_key(struct mr_rows *r, uint32_t column, struct slice c
     for (size_t i = 0; r->task->counters && i < r->keys_n; i++) {
         if (column != (r->keys ? r->keys[i] : i + 1)) continue;
         mr__warn(&r->task->counters->warnings,
-                 "--missing empties the key '%s' in column %u of %s, so those rows have no key; name each column that "
+                 "--missing empties the key '%s' in column %s of %s, so those rows have no key; name each column that "
                  "it should empty, as in --missing COLUMN=TEXT",
-                 text_show(cell).text, column, r->task->path);
+                 text_show(cell).text, mr__rows_column_name(r, column).text, r->task->path);
         r->keys_n = 0;
     }
 }
@@ -416,7 +437,7 @@ static bool is_tested_earlier(const struct mr_rows *r, size_t index, bool as_num
 
 static bool mapper_empties(const struct mr_rows *r, const struct selection *selection, uint32_t column)
 {
-    if (!selection || !selection->count) return !mr__summarizes(r->task->format);
+    if (!selection || !selection->count) return !mr__summarizes(r->task->format) && !reads_json(r);
     for (size_t i = 0; i < selection->count; i++)
         if (selection->columns[i] == column) return true;
     return selection->unquote;

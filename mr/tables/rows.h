@@ -8,6 +8,7 @@
 #include "mr/tables/columns.h"
 #include "mr/tables/missing.h"
 #include "mr/tables/query.h"
+#include "util/text.h"
 
 /* Further bits of enum mr_shows, for a column that the job may copy without reading its numbers. */
 enum { MR_COPIES_COMMA = 64, MR_COPIES_BOTH = 128 };
@@ -72,10 +73,14 @@ static inline void mr__rows_note(struct mr_rows *r, enum mr_cause cause)
 /* Appends the place of the current row and its `problem`. */
 void mr__rows_explain(const struct mr_rows *r, struct buf *why);
 
+/* Returns the number of a column, or in JSON its path. */
+struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column);
+
 /* Counts the rows of a chunk that the mapper does not take one by one. */
 void mr__rows_count(struct mr_rows *r, struct slice chunk);
 
-/* Returns true for white space, and below a header also for an empty row of a spreadsheet. */
+/* Returns true for white space, and below a header also for an empty row of a spreadsheet. The row of a JSON object is
+ * never blank. */
 bool mr__rows_is_blank(const struct mr_rows *r, struct slice record);
 /* Removes a separator that follows the header's last column, if all rows of the file have one. */
 struct slice mr__rows_trim(struct mr_rows *r, struct slice record);

@@ -65,9 +65,10 @@ static bool read_value(struct summary *s, uint32_t value, struct slice cell, str
         put_slice32(&s->texts, cell);
         return true;
     }
-    buf_printf(&rows->problem, "'%s' in column %u is not a number such as 12, -0.5 or 1e6%s", text_show(cell).text,
-               column->evidence.column, demand == MR_NUMBER ? "" : ", or a date such as 2024-05-31");
-    if (!rows->width && rows->place.offset <= strlen("\ufeff"))
+    buf_printf(&rows->problem, "'%s' in column %s is not a number such as 12, -0.5 or 1e6%s", text_show(cell).text,
+               mr__rows_column_name(rows, column->evidence.column).text,
+               demand == MR_NUMBER ? "" : ", or a date such as 2024-05-31");
+    if (!mr__has_names(rows->task->format) && rows->place.offset <= strlen("\ufeff"))
         buf_printf(&rows->problem, "; add --header if this line names the columns");
     else
         mr__rows_advise(rows, column, cell, &rows->problem);

@@ -19,6 +19,7 @@
 #include "mr/job/split.h"
 #include "mr/task/stream.h"
 #include "mr/tables/fast_rows.h"
+#include "mr/tables/json_lines.h"
 #include "mr/task/survey.h"
 #include "mr/input/diagnose.h"
 #include "mr/util.h"
@@ -61,7 +62,7 @@ static bool reads_table(const struct format *f) { return f->separator != '\t' ||
 static bool may_cut_quotes(const struct mr_app *app, const struct program_context *c)
 {
     const struct format *f = c->format;
-    if (!mr__reads_lines(f) || (c->skip && c->skip->trial)) return false;
+    if (!mr__reads_lines(f) || mr__has_quotes(f) || (c->skip && c->skip->trial)) return false;
     if (reads_table(f)) return true;
     if (app == &mr__app_sort) return f->order.keys_n || mr__format_param(f, "key");
     return app == &mr__app_identity && !f->order.map_only;
@@ -86,6 +87,14 @@ static bool warn_of_cut_quote(const struct program_context *c, const struct spli
 
 /* ---- applications ---- */
 
+/* Turns the records of an input without plain separators into rows. */
+struct rewriting {
+    struct mr_json_row json;
+    struct slice line; /* the current record */
+    struct buf row;
+    bool keeps_line; /* the row serves only to test or sort the line */
+};
+
 struct mapping {
     struct context x;
     struct selection *selection; /* NULL: the application gets all columns */
@@ -97,6 +106,7 @@ struct mapping {
     const struct split_reader *in;
     const struct format *file; /* the job's format with the separator of this file */
     struct buf converted;
+    struct rewriting *rewriting;    /* NULL: each record is a row as it stands */
     const struct mr_record *record; /* the current one; NULL if the application has no single record */
     struct {
         uint64_t offset;
@@ -282,6 +292,10 @@ static bool ignores_row(const struct mapping *m, struct slice text)
 static bool select_cells(struct mapping *m, const struct mr_record *r, struct slice *text)
 {
     bool unquotes = m->selection && m->selection->unquote;
+    if (m->rewriting && m->rewriting->keeps_line) {
+        *text = m->rewriting->line;
+        return true;
+    }
     if (unquotes) *text = mr__rows_empty_missing(m->x.rows, *text, NULL);
     if (m->selection && !mr__selection_apply(m->selection, text)) {
         char *problem = str_printf("has no column %u", m->selection->highest);
@@ -349,26 +363,53 @@ static int map_surveyed(const struct mr_app *app, struct context *x, struct mr_r
     return 0;
 }
 
+static bool may_go_fast(const struct mapping *m) { return m->fast && (!m->x.c->skip || m->x.rows->account->has_data); }
+
+/* Replaces the record's text with its row. A row that the fast path has taken counts as dropped. */
+static enum mr_verdict rewrite_record(struct mapping *m, struct mr_record *r)
+{
+    struct rewriting *w = m->rewriting;
+    w->line = slice_of(r->text.p, r->text.n);
+    buf_clear(&w->row);
+    enum mr_verdict verdict = mr__json_lines_read(m->x.rows, &w->json, w->line, &w->row);
+    if (verdict == MR_ROW_KEPT && may_go_fast(m) && mr__fast_rows_take_one(m->fast, &w->row)) return MR_ROW_DROPPED;
+    r->text = mr__bytes(buf_slice(&w->row));
+    return verdict;
+}
+
+static void open_rewriting(struct mapping *m, struct rewriting *w)
+{
+    const struct format *f = m->file;
+    if (f->input != MR_IN_JSONL) return;
+    m->rewriting = w;
+    buf_reserve(&w->row, 1);
+    w->keeps_line = !m->selection && !m->totals;
+    mr__json_lines_open(m->x.rows, &w->json);
+}
+
 static int map_record(const struct mr_app *app, struct context *x, struct mr_record *r,
                       const struct format_record *record)
 {
+    struct mapping *m = container_of(x, struct mapping, x);
     struct skip *s = x->c->skip;
 
     x->rows->account->read++;
     x->rows->place.offset = r->offset;
     if (!admit(s, r->offset, record->raw.n)) return 0;
     bool whole_line = x->cleaned && app->unit == MR_BLOCK && !mr__app_scans_text(app);
-    r->text = mr__bytes(whole_line ? mr__format_clean(container_of(x, struct mapping, x)->file, record->raw, x->cleaned)
+    r->text = mr__bytes(whole_line ? mr__format_clean(m->file, record->raw, x->cleaned)
                                    : record_text(x->c->format, record, x->cleaned));
     r->key = (struct mr_bytes){(const char *)record->key.p, record->key.n};
     if (s && s->one_by_one) *s->mark = (struct skip_mark){s->last, true};
     size_t error_at = x->why->n;
     uint64_t counted[MR_CAUSES]; /* The cells of a skipped row do not count as altered. */
     if (s) memcpy(counted, x->rows->account->counts, sizeof counted);
-    int result = s && s->survey ? map_surveyed(app, x, r) : map_columns(app, x, r);
+    enum mr_verdict verdict = m->rewriting ? rewrite_record(m, r) : MR_ROW_KEPT;
+    int result = verdict == MR_ROW_BAD ? mr__context_refuse_row(x) : 0;
+    if (verdict == MR_ROW_KEPT) result = s && s->survey ? map_surveyed(app, x, r) : map_columns(app, x, r);
     if (x->failed && !x->is_ambiguous && s && s->in_place && mr__skip_in_place(x->c, x->why, error_at)) {
         memcpy(x->rows->account->counts, counted, sizeof counted);
-        mr__rows_observe(x->rows, mr__rows_divide(x->rows, record->text));
+        mr__rows_observe(x->rows, mr__rows_divide(x->rows, m->rewriting ? buf_slice(&m->rewriting->row) : record->text));
         x->failed = false;
         result = 0;
     }
@@ -389,7 +430,7 @@ static int map_records(const struct mr_app *app, struct context *x, struct mr_re
     if (f->input == MR_IN_FILES) return map_record(app, x, r, &record); /* an empty one, too */
     if (m->fast) mr__fast_rows_begin(m->fast, chunk, base);
     while (result == 0 && !x->failed) {
-        if (m->fast && (!x->c->skip || x->rows->account->has_data)) rest = mr__fast_rows_take(m->fast, rest);
+        if (may_go_fast(m) && !m->rewriting) rest = mr__fast_rows_take(m->fast, rest);
         if (!mr__format_record(f, &rest, &record)) break;
         r->offset = base + (uint64_t)(record.raw.p - chunk.p);
         result = map_record(app, x, r, &record);
@@ -452,6 +493,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     struct mapping m = {.selection = selection->count ? selection : NULL, .width = selection->width, .in = in};
     struct mr_record r = {.document = mr__document_name(c->path, c->name_depth), .path = c->path};
     struct buf cleaned = {0};
+    struct rewriting rewriting = {0};
     struct slice chunk;
     int rc;
 
@@ -460,6 +502,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     m.identity = app == &mr__app_identity;
     m.totals = mr__summarizes(f) || (m.identity && (f->sums || counts(f)) && mr__reads_table(f));
     m.x.rows = rows;
+    open_rewriting(&m, &rewriting);
     mr__header_keys(app, selection, rows);
     mr__header_numbers(app, selection, rows);
     if (f->sums && m.identity) m.summand = mr__rows_column(rows, f->key_fields + 1);
@@ -491,6 +534,8 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     if (rc == 0 && app->end) rc = mr__context_result(&m.x, app->end(&m.x.pub), "end");
     buf_free(&cleaned);
     buf_free(&m.converted);
+    buf_free(&rewriting.row);
+    mr__json_row_free(&rewriting.json);
     mr__fast_rows_free(m.fast);
     if (m.x.pub.user && app == &mr__app_summary) app->end(&m.x.pub);
     return rc == 0 ? mr__collect_result(out, why) : rc;

@@ -44,7 +44,7 @@ static void write_line(struct sink *s, struct slice line)
 static void write_pair_as_line(struct part *p, struct slice key, struct slice value)
 {
     int rc = mr__format_put_line(p->format, &p->pending, key, value, "an output line \"key TAB value\"", p->why);
-    if (rc < 0 && p->format->input == MR_IN_CSV) buf_printf(p->why, ", or --output-format csv for a table");
+    if (rc < 0 && mr__has_quotes(p->format)) buf_printf(p->why, ", or --output-format csv for a table");
     keep_error(p, rc);
 }
 

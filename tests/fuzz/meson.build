@@ -21,6 +21,7 @@ fuzz_targets = {
   'worker': [[kv_unit / 'fake.c', mr_unit / 'fake_io.c'], mr_dep],
   'lab': [[kv_unit / 'fake.c', mr_unit / 'fake_io.c'], mr_dep],
   'data': [[], mr_dep],
+  'jsonl': [[], [mr_dep, jansson]],
   'pax': [[], backup_dep],
   'ledger': [[], [mount_dep, io_dep]],
   'text': [[cli / 'kv/kv_txn.c', cli / 'kv/kv_print.c'], [mr_dep, cluster_dep]],

@@ -47,7 +47,7 @@ COVERAGE = {
     "kv/store": (None, "backup copies locks sharing volumes"),
     "man": (None, ""),
     "mount": (r"mount-|fuzz-ledger", "exports fs inotify locks restart sharing space volumes"),
-    "mr": (r"mr-|fuzz-(mr|coord|worker|lab|data)", "mr"),
+    "mr": (r"mr-|fuzz-(mr|coord|worker|lab|data|jsonl)", "mr"),
     "mr/lab": (None, "labs"),
     "packaging": (None, "exports install monitor volumes"),
     "raft": (rf"raft-|explore|fuzz-(peer|log)|{SIMULATIONS}", f"consensus links {STORAGE}"),

@@ -1,0 +1,15 @@
+/* json_lines.h - reads the lines of a split as JSON objects, and accounts for them. The rest of the job sees a table
+ * whose header has the paths that its options name. */
+#ifndef QFS_MR_TABLES_JSON_LINES_H
+#define QFS_MR_TABLES_JSON_LINES_H
+
+#include "mr/tables/json_row.h"
+#include "mr/tables/rows.h"
+
+/* Free `json` with mr__json_row_free(). */
+void mr__json_lines_open(struct mr_rows *r, struct mr_json_row *json);
+
+/* Appends the row of a line to `out`. It drops a blank line, and gives a bad one a `problem`. */
+enum mr_verdict mr__json_lines_read(struct mr_rows *r, struct mr_json_row *json, struct slice line, struct buf *out);
+
+#endif

@@ -1,0 +1,4 @@
+#!/usr/bin/env bash
+# Jobs read JSON Lines as Python does, and name each bad line and unknown path.
+. "$TOP/tests/real/lib/lib.sh"
+TMPDIR=$WORK python3 -B "$TOP/tests/real/mr/mr_jsonl.py" "$@"
