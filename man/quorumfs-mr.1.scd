@@ -242,8 +242,11 @@ tasks.
 *--key-fields* _N_
 	The number of leading fields that form the key. The default is 1.
 
-*--field-separator* _C_
+*--field-separator* _C_|*blanks*
 	The character between fields. Without it, a job that names columns finds the separator of each file.
+	With *blanks*, a built-in mapper other than join divides lines at runs of spaces and TABs, as *awk*(1) does, and a
+	header is always the first line. A sort or filter keeps the spacing of its lines, unless it has *--columns* or
+	*--missing*. A single space as _C_ causes a warning if a run of spaces moves a column that the job uses.
 
 *--partition hash*|*range*|*field*:_N_
 	Assign keys to parts by hash, in sorted ranges, or by the hash of their first _N_ fields.
@@ -709,7 +712,7 @@ Range boundaries come from running the mapper on a sample. For CSV and files tha
 sample is up to 64 MiB from the starts of the splits.
 
 The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r and V. Unlike in sort(1), R shuffles the
-keys the same way in every run. Fields are separated by *--field-separator*, not by runs of blanks. With
+keys the same way in every run. Fields are separated by *--field-separator*. With
 CSV input, a key of several *--key-fields* is divided at TABs. A missing field or an invalid number
 causes a warning.
 

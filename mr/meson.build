@@ -115,6 +115,7 @@ mr_sources = files(
   'shuffle/table.c',
   'tables/account.c',
   'tables/audit.c',
+  'tables/blanks.c',
   'tables/cells.c',
   'tables/columns.c',
   'tables/date.c',

@@ -50,6 +50,7 @@ struct mr_query_settings {
     size_t where_n;
     uint64_t limit;
     char decimal_mark;
+    bool blanks; /* --field-separator blanks; the separator of the options is then a space */
 };
 
 /* How the input is divided among the tasks. */

@@ -65,6 +65,14 @@ static const char *take_decimal_mark(void *field, const char *value)
     return strcmp(value, ".") == 0 || strcmp(value, ",") == 0 ? NULL : "a point or a comma";
 }
 
+static const char *take_field_separator(void *args, const char *value)
+{
+    struct mr_args *a = args;
+    a->query.blanks = strcmp(value, "blanks") == 0;
+    if (!mr_take_separator(&a->o.separator, a->query.blanks ? " " : value)) return NULL;
+    return "one ASCII character (or \\t), or the word blanks";
+}
+
 /* A repeated option continues the list. */
 static const char *take_items(void *field, const char *value)
 {
@@ -155,9 +163,9 @@ static const struct option_row options[] = {
      .call = take_items, .verbs = TASKS, .tag = DEFINES},
     {"--csv-escape C", OPTION_CALL, FIELD(s.csv_escape), "escapes a quote inside CSV quotes; Spark writes '\\'",
      .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
-    {"--field-separator C", OPTION_CALL, FIELD(o.separator),
-     "separates CSV and key fields (default: found from column names, or comma for CSV and otherwise TAB)",
-     .call = mr_take_separator, .verbs = TASKS, .tag = DEFINES},
+    {"--field-separator C", OPTION_CALL,
+     .help = "separates fields; blanks divides as awk does (default: found from column names, or CSV's comma, or TAB)",
+     .call = take_field_separator, .verbs = TASKS, .tag = DEFINES},
     {"--decimal-mark C", OPTION_CALL, FIELD(query.decimal_mark), "read numbers such as 1,234.5 (.) or 1.234,5 (,)",
      .call = take_decimal_mark, .verbs = TASKS, .tag = DEFINES},
     {"--encoding NAME", OPTION_TEXT, FIELD(s.extras.encoding),

@@ -15,6 +15,7 @@
 
 #include "mr/input/csv.h"
 #include "mr/input/diagnose.h"
+#include "mr/tables/blanks.h"
 #include "mr/tables/layout.h"
 #include "mr/input/source.h"
 #include "mr/job/unchanged.h"
@@ -195,7 +196,12 @@ static int take_header(struct split_reader *r, struct buf *why)
     int rc = next_chunk(r, &chunk, &off, why);
     if (rc <= 0) return rc;
     mr__format_record(r->format, &chunk, &first);
-    put_bytes(&r->header, first.raw);
+    if (mr__divides_at_blanks(r->format)) {
+        mr__blanks_squeeze(mr__input_dialect(r->format), first.text, &r->header);
+        put_u8(&r->header, '\n');
+    } else {
+        put_bytes(&r->header, first.raw);
+    }
     r->given = first.raw.n;
     r->counted = 0;
     return 0;

@@ -260,6 +260,22 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     return -EINVAL;
 }
 
+uint32_t mr__header_last_used(const struct mr_app *app, const struct selection *selection, const struct mr_rows *rows)
+{
+    const struct format *f = rows->task->format;
+    const char *key = app == &mr__app_sort ? mr__format_param(f, "key") : NULL;
+    uint64_t last = selection->highest;
+    int64_t field;
+    for (size_t i = 0; i < rows->columns_n; i++) last = max_u64(last, rows->columns[i].evidence.column);
+    if (selection->count || (app != &mr__app_sort && app != &mr__app_identity)) return (uint32_t)last;
+    if (f->table.csv.cells == CELLS_RECORDS || f->table.csv.cells == CELLS_IDENTITY) return UINT32_MAX;
+    for (const struct sort_key *k = f->order.keys; k < f->order.keys + f->order.keys_n; k++)
+        last = max_u64(last, max_u64(k->from.field, k->to.field));
+    if (key && mr__number(slice_str(key), &field)) last = max_u64(last, (uint64_t)field);
+    if (f->partition == MR_PARTITION_FIELD) last = max_u64(last, f->partition_fields);
+    return (uint32_t)max_u64(last, rows->keys_n);
+}
+
 void mr__header_keys(const struct mr_app *app, const struct selection *selection, struct mr_rows *rows)
 {
     const struct format *f = rows->task->format;

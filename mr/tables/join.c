@@ -37,8 +37,8 @@ static const char *check_options(const struct mr_options *o, const struct mr_set
     if (!names_join(o->reduce) || (o->combine && strcmp(o->combine, "none") != 0))
         return "a join takes no other reducer or combiner; write --app join, and process its result after --then";
     if (!s->join.with_n || !s->join.on_n) return "a join needs --with FILES and --on COLUMNS, " EXAMPLE;
-    if (o->input_format == MR_IN_JSONL)
-        return "a join reads lines or CSV; make a table first, with --map identity --reducers 0 --columns LIST "
+    if (o->input_format == MR_IN_JSONL || (s->query && s->query->blanks))
+        return "a join needs single separators; make a table first, with --map identity --reducers 0 --columns LIST "
                "--output-format csv, and join it after --then";
     if ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1)
         return "a join reads tables; use --input-format lines or csv, without --record-lines";

@@ -210,10 +210,12 @@ int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why
 {
     const struct mr_query_settings *given = s->query ? s->query : &(struct mr_query_settings){0};
     bool summarizes = strcmp(j->map, MR_SUMMARY_PROGRAM) == 0;
-    bool rewrites = j->format.input == MR_IN_JSONL;
+    bool rewrites = j->format.input == MR_IN_JSONL || given->blanks;
     if (!summarizes && !rewrites && !given->where_n && !given->missing && !given->limit) return 0;
     struct mr_query *q = j->format.table.query = xmalloc(sizeof *q);
     *q = (struct mr_query){.by = copy_of(given->by), .missing = copy_of(given->missing), .limit = given->limit};
+    q->blanks = given->blanks;
+    if (q->blanks) j->format.table.layout.finds_header = false;
     if (summarizes) q->compute = copy_of(given->compute ? given->compute : "count");
     for (size_t i = 0; i < given->where_n; i++) buf_append(&q->where, given->where[i], strlen(given->where[i]) + 1);
     int rc = parse(&j->format, why);
@@ -264,6 +266,7 @@ void mr__query_encode(struct buf *b, const struct mr_query *q)
     mr__put_text(b, q->missing);
     put_slice32(b, buf_slice(&q->where));
     put_u64(b, q->limit);
+    if (q->blanks) put_u8(b, 1);
 }
 
 void mr__query_decode(struct reader *r, struct format *f)
@@ -275,6 +278,8 @@ void mr__query_decode(struct reader *r, struct format *f)
     q->missing = mr__get_text(r);
     put_bytes(&q->where, get_slice32(r));
     q->limit = get_u64(r);
+    q->blanks = reader_left(r) > 0;
+    if (q->blanks && (get_u8(r) != 1 || f->separator != ' ')) r->bad = true;
     if (r->bad || (q->where.n && q->where.p[q->where.n - 1]) || parse(f, &unused) < 0) r->bad = true;
     buf_free(&unused);
 }

@@ -43,6 +43,7 @@ struct mr_query {
     char *by, *compute, *missing; /* `compute` is NULL unless the job is a summary */
     struct buf where;             /* each condition with a NUL */
     uint64_t limit;               /* 0: none */
+    bool blanks;                  /* --field-separator blanks */
 
     struct mr_condition *conditions;
     size_t conditions_n;
@@ -57,6 +58,7 @@ struct mr_query {
 
 static inline bool mr__summarizes(const struct format *f) { return f->table.query && f->table.query->compute; }
 static inline bool mr__filters(const struct format *f) { return f->table.query && f->table.query->conditions_n; }
+static inline bool mr__divides_at_blanks(const struct format *f) { return f->table.query && f->table.query->blanks; }
 static inline uint64_t mr__limit(const struct format *f)
 {
     return f->table.query && f->table.query->limit ? f->table.query->limit : UINT64_MAX;

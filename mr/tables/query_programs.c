@@ -61,18 +61,20 @@ static const char *check_json(const struct mr_options *o, const struct mr_settin
 int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct buf *why)
 {
     const struct mr_query_settings *q = s->query ? s->query : &(struct mr_query_settings){0};
-    bool summarizes = asks_for_summary(o, s, q), reads_cells = summarizes || q->where_n || q->missing;
+    bool summarizes = asks_for_summary(o, s, q), reads_cells = summarizes || q->where_n || q->missing || q->blanks;
     const char *problem = summarizes ? check_summary(o, s, q) : NULL;
     if (summarizes) o->map = o->reduce = MR_SUMMARY_PROGRAM;
     if (!problem && q->limit) problem = check_limit(o);
+    if (!problem && q->blanks && o->map && !mr__program_is_built_in(o->map))
+        problem = "--field-separator blanks applies only to the built-in mappers; another mapper divides its own lines";
     if (!problem && reads_cells && o->map && !mr__program_is_built_in(o->map))
         problem = "--where and --missing apply only to the built-in mappers; give them to a first job with --map "
                   "identity --reducers 0, and --output-header if it has --header; start this one with --then";
     if (o->input_format == MR_IN_JSONL)
         problem = problem ? problem : check_json(o, s, q);
     else if (reads_cells && ((o->input_format != MR_IN_LINES && o->input_format != MR_IN_CSV) || s->record_lines > 1))
-        problem = "a summary, --where and --missing read tables; use --input-format lines, csv or jsonl, without "
-                  "--record-lines";
+        problem = "a summary, --where, --missing and --field-separator blanks read tables; use --input-format lines, "
+                  "csv or jsonl, without --record-lines";
     if (problem) buf_printf(why, "%s", problem);
     return problem ? -EINVAL : 0;
 }

@@ -38,7 +38,8 @@ struct mr_rows {
     struct mr_column *columns; /* one for each condition, and then those of the mapper */
     size_t columns_n, conditions_n;
     struct mr_missing missing;
-    const uint32_t *keys; /* the columns by which the mapper groups or joins; NULL: the first ones */
+    const struct buf *fields; /* the current row, if the mapper gets another form of it; otherwise NULL */
+    const uint32_t *keys;     /* the columns by which the mapper groups or joins; NULL: the first ones */
     size_t keys_n;
     struct buf starts, cell, bare, number, emptied;
     struct buf copied;  /* a byte of MR_COPIES bits for each column */

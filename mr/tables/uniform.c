@@ -1,6 +1,7 @@
 /* uniform.c - see uniform.h. */
 #include "mr/tables/uniform.h"
 
+#include "mr/tables/blanks.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
 
@@ -15,18 +16,27 @@ static bool is_exception(const struct mr_habit *habit, struct dialect d, struct 
     return mr__number_take_sign(&cell, &spaces[1]) != habit->sign && mr__is_number(cell);
 }
 
+static struct slice row_of(const struct format *f, struct slice record, struct buf *space)
+{
+    if (!mr__divides_at_blanks(f)) return record;
+    buf_clear(space);
+    mr__blanks_squeeze(mr__input_dialect(f), record, space);
+    return buf_slice(space);
+}
+
 static int search(struct split_reader *whole, const struct mr_habit *habit, uint64_t *offset, struct buf *why)
 {
     const struct format *f = mr__split_format(whole);
-    struct buf spaces[2] = {0};
+    struct buf spaces[2] = {0}, row = {0};
     struct slice chunk;
     int rc = 0;
     *offset = MR_NO_EXCEPTION;
     for (uint64_t at; *offset == MR_NO_EXCEPTION && (rc = mr__split_next(whole, &chunk, &at, why)) > 0;) {
         for (struct format_record r; *offset == MR_NO_EXCEPTION && mr__format_record(f, &chunk, &r); at += r.raw.n)
-            if (is_exception(habit, mr__input_dialect(f), r.text, spaces)) *offset = at;
+            if (is_exception(habit, mr__input_dialect(f), row_of(f, r.text, &row), spaces)) *offset = at;
         habit->touch(habit->arg, 0);
     }
+    buf_free(&row);
     buf_free(&spaces[0]);
     buf_free(&spaces[1]);
     return rc < 0 ? rc : 0;
@@ -35,8 +45,9 @@ static int search(struct split_reader *whole, const struct mr_habit *habit, uint
 static uint64_t question_of(const struct input_file *file, const struct format *f, const struct mr_habit *habit)
 {
     struct slice missing = habit->missing->markers.n ? buf_slice(&habit->missing->markers) : slice_str("");
-    uint64_t facts[] = {file->size,      (uint64_t)file->mtime_ns, f->input,      f->separator,
-                        f->table.escape, f->text.header,           habit->column, habit->sign};
+    uint64_t facts[] = {
+        file->size,  (uint64_t)file->mtime_ns, f->input, f->separator, f->table.escape, f->text.header, habit->column,
+        habit->sign, mr__divides_at_blanks(f)};
     return hash64(hash64(hash64(0, facts, sizeof facts), file->path, strlen(file->path)), missing.p, missing.n);
 }
 

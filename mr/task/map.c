@@ -11,6 +11,7 @@
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/job/context.h"
+#include "mr/tables/blanks.h"
 #include "mr/tables/cells.h"
 #include "mr/task/environ.h"
 #include "mr/task/input_name.h"
@@ -371,7 +372,11 @@ static enum mr_verdict rewrite_record(struct mapping *m, struct mr_record *r)
     struct rewriting *w = m->rewriting;
     w->line = slice_of(r->text.p, r->text.n);
     buf_clear(&w->row);
-    enum mr_verdict verdict = mr__json_lines_read(m->x.rows, &w->json, w->line, &w->row);
+    enum mr_verdict verdict = MR_ROW_KEPT;
+    if (m->file->input == MR_IN_JSONL)
+        verdict = mr__json_lines_read(m->x.rows, &w->json, w->line, &w->row);
+    else
+        mr__blanks_squeeze(m->x.rows->dialect, w->line, &w->row);
     if (verdict == MR_ROW_KEPT && may_go_fast(m) && mr__fast_rows_take_one(m->fast, &w->row)) return MR_ROW_DROPPED;
     r->text = mr__bytes(buf_slice(&w->row));
     return verdict;
@@ -380,11 +385,15 @@ static enum mr_verdict rewrite_record(struct mapping *m, struct mr_record *r)
 static void open_rewriting(struct mapping *m, struct rewriting *w)
 {
     const struct format *f = m->file;
-    if (f->input != MR_IN_JSONL) return;
+    if (f->input != MR_IN_JSONL && !mr__divides_at_blanks(f)) return;
     m->rewriting = w;
     buf_reserve(&w->row, 1);
     w->keeps_line = !m->selection && !m->totals;
-    mr__json_lines_open(m->x.rows, &w->json);
+    if (f->input == MR_IN_JSONL)
+        mr__json_lines_open(m->x.rows, &w->json);
+    else if (f->table.query->missing || mr__writes_csv(f) || (m->identity && (!f->order.map_only || f->output == MR_OUT_PAIRS)))
+        w->keeps_line = false;
+    if (w->keeps_line) m->x.rows->fields = &w->row;
 }
 
 static int map_record(const struct mr_app *app, struct context *x, struct mr_record *r,
@@ -486,6 +495,21 @@ static void check_first_column(const struct mapping *m, struct slice chunk)
     if (groups_by_it) mr__diagnose_grep_prefix(m->x.c->path, chunk, &m->x.c->counters->warnings);
 }
 
+/* Returns true if it has warned. Two spaces may also enclose an empty cell, so this is no error. */
+static bool warn_of_spaces(const struct mapping *m, uint32_t fields, struct slice lines, uint64_t offset)
+{
+    struct buf place = {0};
+    size_t at = mr__blanks_find_run(m->x.rows->dialect, lines, fields);
+    if (at == lines.n) return false;
+    mr__split_locate(m->in, m->x.c->path, offset + at, &place);
+    mr__warn(&m->x.c->counters->warnings,
+             "%s has a leading or repeated space, which counts as an empty field and moves the later columns; "
+             "--field-separator blanks divides lines as awk does",
+             (const char *)place.p);
+    buf_free(&place);
+    return true;
+}
+
 static int map_app(const struct mr_app *app, const struct program_context *c, struct split_reader *in,
                    struct selection *selection, struct mr_rows *rows, struct collect *out, struct buf *why)
 {
@@ -520,8 +544,10 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     if (app->unit == MR_LINE) m.record = &r;
     bool checks_quotes = may_cut_quotes(app, c) && !warn_of_cut_quote(c, in, mr__split_header(in), 0);
+    uint32_t spaced_fields = m.file->separator == ' ' && !m.rewriting ? mr__header_last_used(app, selection, rows) : 0;
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
+        if (spaced_fields && warn_of_spaces(&m, spaced_fields, chunk, r.offset)) spaced_fields = 0;
         checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, r.offset);
         if (r.offset == mr__split_header(in).n) check_first_column(&m, chunk);
         rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");

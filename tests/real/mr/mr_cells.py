@@ -1,11 +1,11 @@
-"""Checks how the cells of a table are ranked, compared and emptied."""
+"""Checks how the cells of a table are divided, ranked, compared and emptied."""
 import random
 import re
 import shlex
 import unittest
 from decimal import Decimal
 
-from mr_case import JobCase, counters, write
+from mr_case import JobCase, counters, tool, write
 
 CSV = "--input-format=csv", "--header"
 SUMMARY = "--app=summary", *CSV
@@ -121,6 +121,40 @@ class Missing(JobCase):
         self.assertEqual(self.job(*SUMMARY, "--compute=sum:v", "--missing=<=LOD", warning="names no column"), b"2\n")
         for item in '"<=LOD"', "v=<=LOD", "1=<=LOD":
             self.assertEqual(self.job(*SUMMARY, "--compute=sum:v", f"--missing={item}"), b"2\n")
+
+
+class Blanks(JobCase):
+    BLANKS = "--field-separator=blanks"
+
+    def test_random_lines_equal_awk(self):
+        rng = random.Random(1)
+        gaps = [" ", " ", "   ", "\t", " \t "]
+        write("in", "".join(rng.choice(["", *gaps]) + rng.choice("abc") + rng.choice(gaps) + str(rng.randrange(99))
+                            + rng.choice(gaps) + rng.choice("xy") + rng.choice(["", *gaps]) + "\n" for _ in range(900)))
+        sums = """awk '{s[$3] += $2} END {for (k in s) print k "\t" s[k]}' in | sort"""
+        jobs = {"--app=summary --by=3 --compute=sum:2": sums, "--map=identity --reduce=sum --columns=3,2": sums,
+                "--map=identity --reducers=0 --where=3=x": """awk '$3 == "x"' in""",
+                "--map=identity --reducers=0 --columns=3,1": "awk '{print $3, $1}' in",
+                "--map=identity --reducers=0 --output-format=csv": "awk -v OFS=, '{$1 = $1; print}' in",
+                "--app=sort --sort-key=3,3 --sort-key=2,2n --reducers=2": "sort -s -k3b,3 -k2,2n in"}
+        for job, command in jobs.items():
+            self.assertEqual(self.job(*job.split(), self.BLANKS, "--split-size=3k", how="--workers=2"),
+                             tool("sh", "-c", command), job)
+
+    def test_a_header_quotes_and_signs(self):
+        write("in", '  name   free\tuse\n' + '"a  b"    -   5%\n c        7  10% \n' * 99)
+        job = *SUMMARY, self.BLANKS, "--by=name", "--compute=max:free,max:use", "--missing=free=-", "--split-size=1k"
+        self.assertEqual(self.job(*job), b"a  b\t\t5\nc\t7\t10\n")
+        write("in", "name free use\na 1 5%\nb  1   7\n")
+        self.refused("only if every number", *job)
+
+    def test_a_single_space_warns_if_a_run_moves_a_column(self):
+        write("in", "".join(f"Jul {day:2} sshd: a  b\n" for day in range(30, 0, -1)))
+        for job in ("--app=sort", "--sort-key=3,3"), ("--app=summary", "--where=3~^sshd"):
+            self.job(*job, "--field-separator= ", warning="line 22 has a leading or repeated space")
+        self.assertEqual(self.job(*job, *re.search(r"--field-separator \S+", self.said)[0].split()), b"30\n")
+        self.assertEqual(self.job("--app=summary", "--by=1", "--field-separator= "), b"Jul\t30\n")
+        self.refused("built-in mappers", "--map=cat", "--reducers=0", self.BLANKS)
 
 
 unittest.main()
