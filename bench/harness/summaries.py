@@ -2,9 +2,11 @@
 
 Each system has two workers or threads, reads from the cache of one write-back mount, and must write and sync the same
 figures. The growth is the processor time against that for a tenth of the rows. Processor times leave out the servers.
-With --baseline, the row "others" compares the processor time of other jobs on a tenth of the rows with that build's."""
+With --baseline, the row "others" compares the processor time of other jobs on a tenth of the rows with that build's.
+The row "json" sums by key over 100 MB of JSON Lines, with --memory 64M, and repeats that with one cut line in 1,000."""
 import argparse
 import contextlib
+import json
 import math
 import os
 import random
@@ -21,10 +23,14 @@ from .workloads import timed
 
 MEASUREMENTS = 10_000_000
 KEYS = {"few": 400, "many": 1_000_000}
-ROWS = [*KEYS, "others"]
+ROWS = [*KEYS, "others", "json"]
+LOG_BYTES = 100_000_000
+CUT_EVERY = 1000
+COLUMNS = ["quorumfs, s", "Speed against DuckDB", "DuckDB's processor time", "Growth"]
 SUMMARY = "--app=summary --by=station --compute=min:degrees,mean:degrees,max:degrees"
 OTHERS = {**{name: f"--map=identity --reduce={name} --columns=station,degrees" for name in ("sum", "mean")},
           "sort": "--app=sort --sort-key=degrees:n", "copy": "--map=identity --reducers=0 --output-format=csv",
+          "where": "--app=summary --where=degrees!=0.5 --where=degrees>-40 --by=station",
           "cat": "--map=cat --reducers=0", "wc": "--app=wc", "join": "--app=join --with=other.csv --on=station",
           "shuffled join": "--app=join --with=other.csv --on=station --memory=8M"}
 DUCKDB: list[object] = [
@@ -32,6 +38,12 @@ DUCKDB: list[object] = [
     "set threads = 2; set preserve_insertion_order = false; "
     "copy (select station, min(degrees), avg(degrees), max(degrees) from read_csv('all.csv', header = true, "
     "auto_detect = false, columns = {station: 'varchar', degrees: 'double'}) group by station) "
+    "to 'peer/part-00000' (header false, delimiter '\t')"]
+DUCKDB_JSON: list[object] = [
+    "duckdb", "-bail", "-c",
+    "set threads = 2; set preserve_insertion_order = false; "
+    "copy (select request.uri, sum(size) from read_ndjson('all.jsonl', "
+    "columns = {request: 'struct(uri varchar)', size: 'bigint'}) group by 1) "
     "to 'peer/part-00000' (header false, delimiter '\t')"]
 
 
@@ -49,7 +61,7 @@ def job(build: Path, options: str, table: str, output: str) -> list[object]:
 
 
 def cost_of(output: str, command: list[object]) -> Cost:
-    run("sh", "-ec", f"rm -rf {output}; mkdir {output}; cat *.csv > /dev/null; sync . *.csv")
+    run("sh", "-ec", f"rm -rf {output}; mkdir {output}; cat *.* > /dev/null; sync . *.*")
     before = sum(os.times()[2:4])
     return Cost(timed(*command) + timed("sh", "-c", f"sync . {output}/part-*"), sum(os.times()[2:4]) - before)
 
@@ -69,16 +81,21 @@ def check_figures() -> None:
             raise Failure(f"the summaries differ: '{own}' and '{other}'")
 
 
+def describe(own: Cost, tenth: Cost, peer: list[Cost]) -> list[str]:
+    """Checks the result against DuckDB's, if that has run, and returns the cells for COLUMNS."""
+    if peer:
+        check_figures()
+    ratios = [f"{theirs / ours:.2f}x" for ours, theirs in zip(own, peer[0])] if peer else ["-", "-"]
+    return [number(own.wall), *ratios, f"{own.processor / max(tenth.processor, 0.01):.1f}x"]
+
+
 def compare(keys: int, settings: Settings, rounds: int) -> list[str]:
     write_table("all.csv", MEASUREMENTS * settings.scale, keys)
     write_table("tenth.csv", MEASUREMENTS * settings.scale / 10, keys)
     commands = {"own": job(settings.build, SUMMARY, "all.csv", "own"),
                 "tenth": job(settings.build, SUMMARY, "tenth.csv", "tenth")}
     own, tenth, *peer = take_turns(commands | ({"peer": DUCKDB} if shutil.which("duckdb") else {}), rounds)
-    if peer:
-        check_figures()
-    ratios = [f"{theirs / ours:.2f}x" for ours, theirs in zip(own, peer[0])] if peer else ["-", "-"]
-    return [f"{keys:,}", number(own.wall), *ratios, f"{own.processor / max(tenth.processor, 0.01):.1f}x"]
+    return [f"{keys:,}", *describe(own, tenth, peer)]
 
 
 def compare_others(settings: Settings, rounds: int) -> Iterator[list[str]]:
@@ -92,6 +109,35 @@ def compare_others(settings: Settings, rounds: int) -> Iterator[list[str]]:
         yield [name, number(own.processor), f"{own.processor / max(old.processor, 0.01):.2f}x"]
 
 
+def log_line() -> str:
+    """Returns a record like those in the access log of a web server."""
+    request = {"remote_ip": f"192.0.2.{random.randrange(256)}", "proto": "HTTP/2.0", "method": "GET",
+               "host": "example.org", "uri": f"/page/{random.randrange(KEYS['few'])}",
+               "headers": {"User-Agent": ["Mozilla/5.0 (X11; Linux x86_64)"], "Accept-Encoding": ["gzip, br"]}}
+    record = {"level": "info", "ts": random.uniform(1.7e9, 1.8e9), "msg": "handled request", "request": request,
+              "duration": round(random.random(), 6), "size": random.randrange(100_000), "status": 200,
+              "resp_headers": {"Etag": [f'"{random.getrandbits(48):x}"'], "Content-Type": ["text/html"]}}
+    return json.dumps(record, separators=(",", ":")) + "\n"
+
+
+def compare_json(settings: Settings, rounds: int) -> list[str]:
+    run("sh", "-c", "rm -f *.csv")
+    random.seed(1)
+    lines = [log_line() for _ in range(int(LOG_BYTES * settings.scale / 10 / len(log_line())) + 2)]
+    cut = [line[:len(line) // 2] + "\n" if n % CUT_EVERY == 0 else line for n, line in enumerate(lines)]
+    commands: dict[str, list[object]] = {}
+    for output, name, text in ("own", "all", lines * 10), ("tenth", "tenth", lines), ("cut", "cut", cut * 10):
+        Path(f"{name}.jsonl").write_text("".join(text))
+        commands[output] = [settings.build / "quorumfs", "mr", "run", "--app=summary", "--input-format=jsonl",
+                            f"--input={name}.jsonl", "--by=request.uri", "--compute=sum:size", "--memory=64M",
+                            f"--output={output}", "--replace", "--workers=2"]
+    commands["cut"].append("--skip-bad=1000000")
+    own, tenth, skipping, *peer = take_turns(commands | ({"peer": DUCKDB_JSON} if shutil.which("duckdb") else {}), rounds)
+    if json.loads(Path("cut/_counters").read_text())["skipped_records"] != 10 * len(lines[::CUT_EVERY]):
+        raise Failure("the job did not skip exactly the cut lines")
+    return [*describe(own, tenth, peer), f"{skipping.processor / max(own.processor, 0.01):.2f}x"]
+
+
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     rounds = args.rounds or 3
     system = Quorumfs("writeback", root / "cluster", settings)
@@ -99,7 +145,9 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
         system.mount(system.point)
         with contextlib.chdir(system.point):
             if speeds := [compare(KEYS[row], settings, rounds) for row in args.rows if row in KEYS]:
-                yield markdown([["Keys", "quorumfs, s", "Speed against DuckDB", "DuckDB's processor time", "Growth"],
-                                *speeds])
+                yield markdown([["Keys", *COLUMNS], *speeds])
             if "others" in args.rows and args.baseline:
                 yield markdown([["Job", "Processor, s", "Against the baseline"], *compare_others(settings, rounds)])
+            if "json" in args.rows:
+                yield markdown([["Input", *COLUMNS, "Processor time with cut lines"],
+                                ["JSON Lines", *compare_json(settings, rounds)]])
