@@ -132,7 +132,9 @@ def compare_json(settings: Settings, rounds: int) -> list[str]:
                             f"--input={name}.jsonl", "--by=request.uri", "--compute=sum:size", "--memory=64M",
                             f"--output={output}", "--replace", "--workers=2"]
     commands["cut"].append("--skip-bad=1000000")
-    own, tenth, skipping, *peer = take_turns(commands | ({"peer": DUCKDB_JSON} if shutil.which("duckdb") else {}), rounds)
+    if shutil.which("duckdb"):
+        commands["peer"] = DUCKDB_JSON
+    own, tenth, skipping, *peer = take_turns(commands, rounds)
     if json.loads(Path("cut/_counters").read_text())["skipped_records"] != 10 * len(lines[::CUT_EVERY]):
         raise Failure("the job did not skip exactly the cut lines")
     return [*describe(own, tenth, peer), f"{skipping.processor / max(own.processor, 0.01):.2f}x"]

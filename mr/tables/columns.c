@@ -234,6 +234,7 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
                    text_show(name).text, path, text_show(header).text);
     else
         buf_printf(why, "%s needs numbers from 1, or names and --header, not '%s'", s->option, text_show(name).text);
+    if (header.n == 0 || header.p[0] == '{') buf_printf(why, "; for JSON Lines, use --input-format jsonl instead");
     return -EINVAL;
 }
 

@@ -266,7 +266,6 @@ uint32_t mr__header_last_used(const struct mr_app *app, const struct selection *
     const char *key = app == &mr__app_sort ? mr__format_param(f, "key") : NULL;
     uint64_t last = selection->highest;
     int64_t field;
-    for (size_t i = 0; i < rows->columns_n; i++) last = max_u64(last, rows->columns[i].evidence.column);
     if (selection->count || (app != &mr__app_sort && app != &mr__app_identity)) return (uint32_t)last;
     if (f->table.csv.cells == CELLS_RECORDS || f->table.csv.cells == CELLS_IDENTITY) return UINT32_MAX;
     for (const struct sort_key *k = f->order.keys; k < f->order.keys + f->order.keys_n; k++)

@@ -16,7 +16,7 @@ int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why);
 int mr__header_check(const struct program *map, const struct program_context *c, const struct split_reader *in,
                      struct selection *selection, struct buf *why);
 
-/* Returns the highest column of the file whose position matters to the job, or 0 if none does. */
+/* Returns the highest column of the file that the mapper selects, sorts or groups by, or 0. */
 uint32_t mr__header_last_used(const struct mr_app *app, const struct selection *selection, const struct mr_rows *rows);
 
 /* Declares the columns by which the mapper `app` groups its rows. */

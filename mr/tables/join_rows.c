@@ -294,6 +294,7 @@ static int scan_rows(struct rows *r, const struct mr_join_table *table)
     if (rc == 0) rc = mr__split_reach(r->in, r->scan->progress, r->scan->arg, r->scan->why);
     while (rc == 0 && (rc = mr__split_next(r->in, &chunk, &r->offset, r->scan->why)) > 0) {
         r->length = 0;
+        mr__rows_check_spaces(r->common, UINT32_MAX, chunk, r->offset);
         for (rc = 0; rc == 0 && take_row(r, &chunk);) rc = give_row(r);
         r->scan->progress(r->scan->arg, mr__split_taken(r->in));
     }

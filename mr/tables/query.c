@@ -220,7 +220,7 @@ int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why
     for (size_t i = 0; i < given->where_n; i++) buf_append(&q->where, given->where[i], strlen(given->where[i]) + 1);
     int rc = parse(&j->format, why);
     for (size_t i = 0; rc == 0 && i < q->conditions_n; i++)
-        rc = verdict("--where", given->where[i], check_text(&j->format, &q->conditions[i]), why);
+        rc = verdict("--where", q->conditions[i].text, check_text(&j->format, &q->conditions[i]), why);
     return rc < 0 ? rc : mr__query_compile(q, why);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "mr/apps/pattern.h"
+#include "mr/tables/blanks.h"
 #include "mr/tables/date.h"
 #include "mr/tables/layout.h"
 #include "mr/tables/uniform.h"
@@ -145,6 +146,23 @@ void mr__rows_count(struct mr_rows *r, struct slice chunk)
         for (struct format_record row; mr__format_record(mr__split_format(r->in), &chunk, &row);) r->account->read++;
     else
         r->account->read += mr__count(chunk, '\n') + (chunk.p[chunk.n - 1] != '\n');
+}
+
+void mr__rows_check_spaces(struct mr_rows *r, uint32_t last, struct slice chunk, uint64_t offset)
+{
+    struct buf place = {0};
+    if (r->dialect.separator != ' ' || r->saw_spaces || !r->task->counters || mr__divides_at_blanks(r->task->format))
+        return;
+    for (size_t i = 0; i < r->columns_n; i++) last = (uint32_t)max_u64(last, r->columns[i].evidence.column);
+    size_t at = mr__blanks_find_run(r->dialect, chunk, last);
+    if (at == chunk.n) return;
+    r->saw_spaces = true;
+    mr__split_locate(r->in, r->task->path, offset + at, &place);
+    mr__warn(&r->task->counters->warnings,
+             "%s has a leading or repeated space, which counts as an empty field and moves the later columns; "
+             "--field-separator blanks divides lines as awk does",
+             (const char *)place.p);
+    buf_free(&place);
 }
 
 bool mr__rows_is_blank(const struct mr_rows *r, struct slice record)

@@ -45,6 +45,7 @@ struct mr_rows {
     struct buf copied;  /* a byte of MR_COPIES bits for each column */
     struct buf problem; /* why a row was refused */
     bool is_ambiguous;  /* --skip-bad must not hide that problem */
+    bool saw_spaces;
     int error;          /* of a look at the rest of the file */
     struct buf failure; /* describes it */
 };
@@ -79,6 +80,10 @@ struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column)
 
 /* Counts the rows of a chunk that the mapper does not take one by one. */
 void mr__rows_count(struct mr_rows *r, struct slice chunk);
+
+/* Warns once if the separator is a single space, and a run of spaces in the chunk moves a declared column or one up to
+ * `last`. Two spaces may also enclose an empty cell, so that is no error. */
+void mr__rows_check_spaces(struct mr_rows *r, uint32_t last, struct slice chunk, uint64_t offset);
 
 /* Returns true for white space, and below a header also for an empty row of a spreadsheet. The row of a JSON object is
  * never blank. */

@@ -495,21 +495,6 @@ static void check_first_column(const struct mapping *m, struct slice chunk)
     if (groups_by_it) mr__diagnose_grep_prefix(m->x.c->path, chunk, &m->x.c->counters->warnings);
 }
 
-/* Returns true if it has warned. Two spaces may also enclose an empty cell, so this is no error. */
-static bool warn_of_spaces(const struct mapping *m, uint32_t fields, struct slice lines, uint64_t offset)
-{
-    struct buf place = {0};
-    size_t at = mr__blanks_find_run(m->x.rows->dialect, lines, fields);
-    if (at == lines.n) return false;
-    mr__split_locate(m->in, m->x.c->path, offset + at, &place);
-    mr__warn(&m->x.c->counters->warnings,
-             "%s has a leading or repeated space, which counts as an empty field and moves the later columns; "
-             "--field-separator blanks divides lines as awk does",
-             (const char *)place.p);
-    buf_free(&place);
-    return true;
-}
-
 static int map_app(const struct mr_app *app, const struct program_context *c, struct split_reader *in,
                    struct selection *selection, struct mr_rows *rows, struct collect *out, struct buf *why)
 {
@@ -544,10 +529,10 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     if (app->unit == MR_LINE) m.record = &r;
     bool checks_quotes = may_cut_quotes(app, c) && !warn_of_cut_quote(c, in, mr__split_header(in), 0);
-    uint32_t spaced_fields = m.file->separator == ' ' && !m.rewriting ? mr__header_last_used(app, selection, rows) : 0;
+    uint32_t last_used = mr__header_last_used(app, selection, rows);
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
-        if (spaced_fields && warn_of_spaces(&m, spaced_fields, chunk, r.offset)) spaced_fields = 0;
+        mr__rows_check_spaces(rows, last_used, chunk, r.offset);
         checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, r.offset);
         if (r.offset == mr__split_header(in).n) check_first_column(&m, chunk);
         rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");

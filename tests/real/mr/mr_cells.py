@@ -83,7 +83,8 @@ class Marks(JobCase):
         write("in/a", 'k,v\nx,"1.234,50"\n')
         write("in/b", "k,v\nx,1.200\nx,800\n")
         total = *SUMMARY, "--compute=sum:v"
-        for job in total, (*SORT, "--sort-key=v:n"), (*SUMMARY, "--where=v>5"), (*CSV, "--map=identity", "--reduce=sum"):
+        reduced = *CSV, "--map=identity", "--reduce=sum"
+        for job in total, reduced, (*SORT, "--sort-key=v:n"), (*SUMMARY, "--where=v>5"):
             self.job(*job, warning="two decimal marks.*in/a.*in/b, where '1.200'")
         self.assertEqual(self.job(*total, "--decimal-mark=,"), b"3234.50\n")
 
@@ -106,7 +107,7 @@ class Missing(JobCase):
         write("in", "amount,region\nNA,EU\n5,NA\n")
         write("other", "region,name\nNA,America\nEU,NA\n")
         join = "--app=join", "--with=other", "--on=region"
-        for job in ("--app=summary", "--by=region"), ("--map=identity", "--reduce=sum", "--columns=region,amount"), join:
+        for job in ("--app=summary", "--by=region"), ("--map=identity", "--reduce=sum", "--columns=2,1"), join:
             self.job(*CSV, *job, "--missing=NA", warning="empties the key 'NA'")
             self.assertNotIn(b"NA", self.job(*CSV, *job, "--missing=NA,region=NA"))
         self.assertEqual(self.job(*CSV, *join, "--missing=name=NA"), b"NA\tEU\t\n5\tNA\tAmerica\n")
@@ -154,6 +155,8 @@ class Blanks(JobCase):
             self.job(*job, "--field-separator= ", warning="line 22 has a leading or repeated space")
         self.assertEqual(self.job(*job, *re.search(r"--field-separator \S+", self.said)[0].split()), b"30\n")
         self.assertEqual(self.job("--app=summary", "--by=1", "--field-separator= "), b"Jul\t30\n")
+        write("in", "a  1\nb 2 3\n")
+        self.job("--app=join", "--with=in", "--on=2", "--field-separator= ", warning="line 1 has a leading or repeated")
         self.refused("built-in mappers", "--map=cat", "--reducers=0", self.BLANKS)
 
 

@@ -167,6 +167,8 @@ class Mistakes(JobCase):
                     "--map=cat --reducers=0": "built-in mappers", "--app=join --with=in --on=s": "after --then"}
         for options, message in mistakes.items():
             self.refused(message, JSONL, *options.split())
+        for header in [], ["--header"]:
+            self.refused("--input-format jsonl", "--app=summary", "--by=r.u", *header)
 
 
 unittest.main()
