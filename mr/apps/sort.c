@@ -76,7 +76,7 @@ static int sort_end(struct mr_ctx *c)
 static struct slice select_key(struct sorting *s, const struct sort_key *key, struct slice line)
 {
     struct context *x = s->context;
-    if (x->rows->fields) line = buf_slice(x->rows->fields);
+    if (x->fields) line = buf_slice(x->fields);
     struct mr_column *column = mr__sorts_numbers(key->flags, s->numeric) ? mr__rows_column(x->rows, key->from.field) : NULL;
     if (!column) return mr__collator_select(&s->collator, key, line);
     struct sort_key first = *key;

@@ -17,6 +17,7 @@ struct context {
     uint64_t seen_ns;
     struct buf *cleaned;               /* map: space for mr__clean_lines(); NULL if the input needs no cleaning */
     struct mr_rows *rows;              /* map: of the current file */
+    const struct buf *fields;          /* map: the current row, if the record has another form; otherwise NULL */
     bool has_padded_key;               /* map: the user has been told of it */
 };
 

@@ -15,7 +15,7 @@
 
 #include "mr/input/csv.h"
 #include "mr/input/diagnose.h"
-#include "mr/tables/blanks.h"
+#include "mr/input/blanks.h"
 #include "mr/tables/layout.h"
 #include "mr/input/source.h"
 #include "mr/job/unchanged.h"

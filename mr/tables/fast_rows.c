@@ -54,7 +54,7 @@ struct mr_fast_rows *mr__fast_rows_new(struct mr_rows *rows, const struct select
                                   .selection = selection,
                                   .out = out,
                                   .groups = rows->task->groups,
-                                  .missing = q && q->missing ? &rows->missing : NULL,
+                                  .missing = q && q->missing ? rows->missing : NULL,
                                   .dialect = rows->dialect,
                                   .least = max_u64(selection->width, selection->count ? selection->highest : count),
                                   .most = selection->width ? selection->width : SIZE_MAX,

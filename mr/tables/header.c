@@ -272,17 +272,17 @@ uint32_t mr__header_last_used(const struct mr_app *app, const struct selection *
         last = max_u64(last, max_u64(k->from.field, k->to.field));
     if (key && mr__number(slice_str(key), &field)) last = max_u64(last, (uint64_t)field);
     if (f->partition == MR_PARTITION_FIELD) last = max_u64(last, f->partition_fields);
-    return (uint32_t)max_u64(last, rows->keys_n);
+    return (uint32_t)max_u64(last, rows->missing->keys_n);
 }
 
 void mr__header_keys(const struct mr_app *app, const struct selection *selection, struct mr_rows *rows)
 {
     const struct format *f = rows->task->format;
-    if (mr__summarizes(f)) rows->keys_n = f->table.query->keys_n;
-    if (app == &mr__app_identity && !f->order.map_only) rows->keys_n = f->key_fields;
+    if (mr__summarizes(f)) rows->missing->keys_n = f->table.query->keys_n;
+    if (app == &mr__app_identity && !f->order.map_only) rows->missing->keys_n = f->key_fields;
     if (!selection->count) return;
-    rows->keys = selection->columns;
-    rows->keys_n = min_u64(rows->keys_n, selection->count);
+    rows->missing->keys = selection->columns;
+    rows->missing->keys_n = min_u64(rows->missing->keys_n, selection->count);
 }
 
 static void add_sort_keys(const struct mr_app *app, const struct selection *selection, struct mr_rows *rows)

@@ -290,11 +290,14 @@ static int scan_rows(struct rows *r, const struct mr_join_table *table)
         return -EINVAL;
     }
     set_width(r, table->width);
+    r->common->missing->keys = r->keys->columns;
+    r->common->missing->keys_n = r->keys->count;
+    bool saw_spaces = false;
     int rc = check_header(r, table);
     if (rc == 0) rc = mr__split_reach(r->in, r->scan->progress, r->scan->arg, r->scan->why);
     while (rc == 0 && (rc = mr__split_next(r->in, &chunk, &r->offset, r->scan->why)) > 0) {
         r->length = 0;
-        mr__rows_check_spaces(r->common, UINT32_MAX, chunk, r->offset);
+        saw_spaces = saw_spaces || mr__rows_warn_of_spaces(r->common, UINT32_MAX, chunk, r->offset);
         for (rc = 0; rc == 0 && take_row(r, &chunk);) rc = give_row(r);
         r->scan->progress(r->scan->arg, mr__split_taken(r->in));
     }
@@ -324,8 +327,6 @@ int mr__join_scan(const struct mr_join_scan *scan, const struct input_file *file
         .in = r.in, .task = scan->task ? scan->task : &planner, .account = &other, .is_first = !offset};
     common.place = (struct mr_place){.task = common.task->task, .file = common.task->file};
     if (scan->task && scan->side == MR_JOIN_INPUT) common.account = mr__account_of(scan->task->counters, scan->format);
-    common.keys = r.keys->columns;
-    common.keys_n = r.keys->count;
     r.common = &common;
     if (rc == 0) rc = mr__rows_open(&common, scan->why);
     if (rc == 0 && r.keys->count && table->width) rc = scan_rows(&r, table);

@@ -6,7 +6,7 @@
 
 void mr__json_lines_open(struct mr_rows *r, struct mr_json_row *json)
 {
-    mr__json_row_open(json, r->header);
+    mr__json_row_open(json, mr__rows_names(r));
     mr__tallies_extend(r->account, MR_TALLY_OBJECTS, 1);
     mr__tallies_extend(r->account, MR_TALLY_ABSENT, json->count);
 }

@@ -40,20 +40,25 @@ static uint32_t find_column(struct slice name, struct dialect d, struct slice he
     return column;
 }
 
-void mr__missing_open(struct mr_missing *m, const char *list, struct dialect d, struct slice header)
+struct mr_missing *mr__missing_new(const char *list, struct dialect d, struct slice header)
 {
     struct slice rest = slice_str(list ? list : "");
     struct buf space = {0};
-    *m = (struct mr_missing){0};
+    struct mr_missing *m = xcalloc(1, sizeof *m);
     for (struct item item; next_item(&rest, &item);) {
         uint32_t column = find_column(item.column, d, header);
         put_u32(&m->markers, column);
         put_slice32(&m->markers, text_trim(mr__fields_unquote(MR_COMMAS, column ? item.text : item.whole, &space)));
     }
     buf_free(&space);
+    return m;
 }
 
-void mr__missing_free(struct mr_missing *m) { buf_free(&m->markers); }
+void mr__missing_free(struct mr_missing *m)
+{
+    if (m) buf_free(&m->markers);
+    free(m);
+}
 
 enum mr_missing_match mr__missing_match(const struct mr_missing *m, uint32_t column, struct slice cell)
 {

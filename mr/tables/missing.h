@@ -7,13 +7,15 @@
 
 #include "mr/job/format.h"
 
-/* A zeroed one matches no cell. */
 struct mr_missing {
     struct buf markers; /* for each item: u32 column from 1, or 0 for all; slice32 text */
+    /* The caller may set the columns by which it groups or joins. Without `keys`, they are the first ones. */
+    const uint32_t *keys;
+    size_t keys_n;
 };
 
 /* `list` may be NULL, and `header` may be empty. */
-void mr__missing_open(struct mr_missing *m, const char *list, struct dialect d, struct slice header);
+struct mr_missing *mr__missing_new(const char *list, struct dialect d, struct slice header);
 void mr__missing_free(struct mr_missing *m);
 
 enum mr_missing_match { MR_NOT_MISSING, MR_MISSING_ANYWHERE, MR_MISSING_HERE };

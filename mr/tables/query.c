@@ -126,10 +126,9 @@ static int verdict(const char *option, const char *text, const char *expected, s
 /* The header is not known yet, so this sees only the items that apply to all columns. */
 static bool is_emptied(const struct mr_query *q, const struct mr_condition *c)
 {
-    struct mr_missing missing;
-    mr__missing_open(&missing, q->missing, MR_COMMAS, (struct slice){0});
-    bool is_empty = mr__is_missing(&missing, 0, c->value);
-    mr__missing_free(&missing);
+    struct mr_missing *missing = mr__missing_new(q->missing, MR_COMMAS, (struct slice){0});
+    bool is_empty = mr__is_missing(missing, 0, c->value);
+    mr__missing_free(missing);
     return is_empty;
 }
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "mr/apps/pattern.h"
-#include "mr/tables/blanks.h"
+#include "mr/input/blanks.h"
 #include "mr/tables/date.h"
 #include "mr/tables/layout.h"
 #include "mr/tables/uniform.h"
@@ -72,6 +72,13 @@ static int open_conditions(struct mr_rows *r, struct mr_query *q, struct slice h
     return rc < 0 ? rc : mr__query_compile(q, why);
 }
 
+struct slice mr__rows_names(const struct mr_rows *r)
+{
+    struct slice header;
+    mr__split_header_text(r->in, &header);
+    return reads_json(r) ? buf_slice(&query_of(r)->paths) : header;
+}
+
 int mr__rows_open(struct mr_rows *r, struct buf *why)
 {
     const struct format *f = mr__split_format(r->in);
@@ -79,12 +86,9 @@ int mr__rows_open(struct mr_rows *r, struct buf *why)
     r->dialect = mr__input_dialect(f);
     r->style = f->table.layout.numbers || !mr__reads_table(f) ? f->table.layout.numbers : NUMBERS_FOUND;
     if (mr__split_header_text(r->in, &header)) r->width = mr__fields_count(r->dialect, header);
-    if (reads_json(r)) {
-        r->style = NUMBERS_UNCHANGED;
-        header = buf_slice(&query_of(r)->paths);
-    }
-    r->header = header;
-    if (query_of(r)) mr__missing_open(&r->missing, query_of(r)->missing, r->dialect, header);
+    if (reads_json(r)) r->style = NUMBERS_UNCHANGED;
+    header = mr__rows_names(r);
+    r->missing = mr__missing_new(query_of(r) ? query_of(r)->missing : NULL, r->dialect, header);
     if (r->width && r->is_first) {
         uint64_t rows = max_u64(1, mr__split_layout(r->in)->line);
         r->place.offset = mr__split_header_offset(r->in);
@@ -107,7 +111,7 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
         if (e.shows) buf_append(&r->account->evidence, &e, sizeof e);
     }
     buf_free(&r->copied);
-    mr__missing_free(&r->missing);
+    mr__missing_free(r->missing);
     if (r->error) {
         buf_clear(why);
         put_bytes(why, buf_slice(&r->failure));
@@ -133,8 +137,8 @@ struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column)
 {
     struct buf space = {0};
     char digits[MR_DECIMAL_MAX];
-    struct text_shown name =
-        text_show(reads_json(r) ? mr__fields_at(r->dialect, r->header, column, &space) : mr__decimal(digits, column));
+    struct text_shown name = text_show(reads_json(r) ? mr__fields_at(r->dialect, mr__rows_names(r), column, &space)
+                                                     : mr__decimal(digits, column));
     buf_free(&space);
     return name;
 }
@@ -148,21 +152,20 @@ void mr__rows_count(struct mr_rows *r, struct slice chunk)
         r->account->read += mr__count(chunk, '\n') + (chunk.p[chunk.n - 1] != '\n');
 }
 
-void mr__rows_check_spaces(struct mr_rows *r, uint32_t last, struct slice chunk, uint64_t offset)
+bool mr__rows_warn_of_spaces(const struct mr_rows *r, uint32_t last, struct slice chunk, uint64_t offset)
 {
     struct buf place = {0};
-    if (r->dialect.separator != ' ' || r->saw_spaces || !r->task->counters || mr__divides_at_blanks(r->task->format))
-        return;
+    if (r->dialect.separator != ' ' || !r->task->counters || mr__divides_at_blanks(r->task->format)) return false;
     for (size_t i = 0; i < r->columns_n; i++) last = (uint32_t)max_u64(last, r->columns[i].evidence.column);
     size_t at = mr__blanks_find_run(r->dialect, chunk, last);
-    if (at == chunk.n) return;
-    r->saw_spaces = true;
+    if (at == chunk.n) return false;
     mr__split_locate(r->in, r->task->path, offset + at, &place);
     mr__warn(&r->task->counters->warnings,
              "%s has a leading or repeated space, which counts as an empty field and moves the later columns; "
              "--field-separator blanks divides lines as awk does",
              (const char *)place.p);
     buf_free(&place);
+    return true;
 }
 
 bool mr__rows_is_blank(const struct mr_rows *r, struct slice record)
@@ -174,7 +177,7 @@ bool mr__rows_is_blank(const struct mr_rows *r, struct slice record)
 
 static uint64_t find_exception(struct mr_rows *r, uint32_t column, uint32_t sign)
 {
-    struct mr_habit habit = {column, sign, &r->missing, r->task->touch, r->task->arg};
+    struct mr_habit habit = {column, sign, r->missing, r->task->touch, r->task->arg};
     uint64_t offset = 0;
     if (!r->error) r->error = mr__find_exception(r->in, &habit, &offset, &r->failure);
     return r->error ? 0 : offset;
@@ -209,26 +212,26 @@ struct mr_line mr__rows_divide(struct mr_rows *r, struct slice record)
 /* A user who names the key's column in --missing means to empty it. One warning for each split is enough. */
 static void check_emptied_key(struct mr_rows *r, uint32_t column, struct slice cell)
 {
-    for (size_t i = 0; r->task->counters && i < r->keys_n; i++) {
-        if (column != (r->keys ? r->keys[i] : i + 1)) continue;
+    for (size_t i = 0; r->task->counters && i < r->missing->keys_n; i++) {
+        if (column != (r->missing->keys ? r->missing->keys[i] : i + 1)) continue;
         mr__warn(&r->task->counters->warnings,
                  "--missing empties the key '%s' in column %s of %s, so those rows have no key; name each column that "
                  "it should empty, as in --missing COLUMN=TEXT",
                  text_show(cell).text, mr__rows_column_name(r, column).text, r->task->path);
-        r->keys_n = 0;
+        r->missing->keys_n = 0;
     }
 }
 
 struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, const struct selection *applied)
 {
     bool more = true;
-    if (!r->missing.markers.n) return record;
+    if (!r->missing->markers.n) return record;
     buf_clear(&r->emptied);
     buf_reserve(&r->emptied, 1);
     for (uint32_t i = 0; more; i++) {
         struct slice field = record, cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
         uint32_t column = applied && i < applied->count ? applied->columns[i] : i + 1;
-        enum mr_missing_match match = mr__missing_match(&r->missing, column, cell);
+        enum mr_missing_match match = mr__missing_match(r->missing, column, cell);
         if (match == MR_MISSING_ANYWHERE) check_emptied_key(r, column, cell);
         if (match)
             mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
@@ -322,7 +325,7 @@ void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct s
         char *text = mr__str(text_trim(cell));
         if (cell.n < TEXT_SHOWN_BYTES && !strpbrk(text, "0123456789,\"")) {
             buf_printf(out, "; --missing ");
-            mr__missing_put_item(r->dialect, r->header, column->evidence.column, slice_str(text), out);
+            mr__missing_put_item(r->dialect, mr__rows_names(r), column->evidence.column, slice_str(text), out);
             buf_printf(out, " reads such cells as empty");
         }
         buf_printf(out, "; --skip-bad N leaves such records out");
@@ -340,7 +343,7 @@ static struct slice written_cell(struct mr_rows *r, struct mr_line line, const s
 struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
 {
     struct slice cell = written_cell(r, line, column);
-    return mr__is_missing(&r->missing, column->evidence.column, cell) ? slice_str("") : cell;
+    return mr__is_missing(r->missing, column->evidence.column, cell) ? slice_str("") : cell;
 }
 
 void mr__rows_observe(struct mr_rows *r, struct mr_line line)
@@ -378,7 +381,7 @@ void mr__rows_observe_copy(struct mr_rows *r, struct slice record)
         struct slice cell = mr__fields_take(r->dialect, &record, &more, &r->cell);
         unsigned shows = 0;
         if (i == r->copied.n) put_u8(&r->copied, 0);
-        if (!may_cast_doubt(cell, 0) || mr__is_missing(&r->missing, (uint32_t)i + 1, cell)) continue;
+        if (!may_cast_doubt(cell, 0) || mr__is_missing(r->missing, (uint32_t)i + 1, cell)) continue;
         mr__number_take_sign(&cell, &r->bare);
         mr__number_read(r->style, &cell, &r->number, &shows);
         if (shows == MR_SHOWS_COMMA) r->copied.p[i] |= MR_COPIES_COMMA;
@@ -478,7 +481,7 @@ static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, c
         bool is_numeric = q->conditions[i].test == MR_TEST_NUMBER;
         if (column->evidence.column > line.fields || !(is_numeric || q->missing)) continue;
         struct slice cell = written_cell(r, line, column), plain = cell;
-        if (mr__is_missing(&r->missing, column->evidence.column, cell)) {
+        if (mr__is_missing(r->missing, column->evidence.column, cell)) {
             if (!is_tested_earlier(r, i, false) && !(is_kept && mapper_empties(r, selection, column->evidence.column)))
                 mr__account_note(r->account, MR_CELLS_MISSING, 1, r->place, cell);
         } else if (is_numeric && needs_look(r, column, cell)) {

@@ -32,20 +32,15 @@ struct mr_rows {
 
     struct dialect dialect;
     enum number_style style;
-    struct slice header;
     size_t width; /* of the header; 0: there is none */
     enum { MR_TRAILS_UNKNOWN, MR_TRAILS, MR_TRAILS_NOT } trailing;
     struct mr_column *columns; /* one for each condition, and then those of the mapper */
     size_t columns_n, conditions_n;
-    struct mr_missing missing;
-    const struct buf *fields; /* the current row, if the mapper gets another form of it; otherwise NULL */
-    const uint32_t *keys;     /* the columns by which the mapper groups or joins; NULL: the first ones */
-    size_t keys_n;
+    struct mr_missing *missing;
     struct buf starts, cell, bare, number, emptied;
     struct buf copied;  /* a byte of MR_COPIES bits for each column */
     struct buf problem; /* why a row was refused */
     bool is_ambiguous;  /* --skip-bad must not hide that problem */
-    bool saw_spaces;
     int error;          /* of a look at the rest of the file */
     struct buf failure; /* describes it */
 };
@@ -75,15 +70,17 @@ static inline void mr__rows_note(struct mr_rows *r, enum mr_cause cause)
 /* Appends the place of the current row and its `problem`. */
 void mr__rows_explain(const struct mr_rows *r, struct buf *why);
 
+/* Returns the header of the file, which may be empty, or the paths of JSON. */
+struct slice mr__rows_names(const struct mr_rows *r);
 /* Returns the number of a column, or in JSON its path. */
 struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column);
 
 /* Counts the rows of a chunk that the mapper does not take one by one. */
 void mr__rows_count(struct mr_rows *r, struct slice chunk);
 
-/* Warns once if the separator is a single space, and a run of spaces in the chunk moves a declared column or one up to
- * `last`. Two spaces may also enclose an empty cell, so that is no error. */
-void mr__rows_check_spaces(struct mr_rows *r, uint32_t last, struct slice chunk, uint64_t offset);
+/* Warns and returns true if the separator is a single space, and a run of spaces in the chunk moves a declared column
+ * or one up to `last`. Two spaces may also enclose an empty cell, so that is no error. */
+bool mr__rows_warn_of_spaces(const struct mr_rows *r, uint32_t last, struct slice chunk, uint64_t offset);
 
 /* Returns true for white space, and below a header also for an empty row of a spreadsheet. The row of a JSON object is
  * never blank. */

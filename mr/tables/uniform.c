@@ -1,7 +1,7 @@
 /* uniform.c - see uniform.h. */
 #include "mr/tables/uniform.h"
 
-#include "mr/tables/blanks.h"
+#include "mr/input/blanks.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
 

@@ -11,7 +11,7 @@
 #include "mr/job/warning.h"
 #include "mr/shuffle/collect.h"
 #include "mr/job/context.h"
-#include "mr/tables/blanks.h"
+#include "mr/input/blanks.h"
 #include "mr/tables/cells.h"
 #include "mr/task/environ.h"
 #include "mr/task/input_name.h"
@@ -393,7 +393,7 @@ static void open_rewriting(struct mapping *m, struct rewriting *w)
         mr__json_lines_open(m->x.rows, &w->json);
     else if (f->table.query->missing || mr__writes_csv(f) || (m->identity && (!f->order.map_only || f->output == MR_OUT_PAIRS)))
         w->keeps_line = false;
-    if (w->keeps_line) m->x.rows->fields = &w->row;
+    if (w->keeps_line) m->x.fields = &w->row;
 }
 
 static int map_record(const struct mr_app *app, struct context *x, struct mr_record *r,
@@ -529,10 +529,11 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     if (app->unit == MR_LINE) m.record = &r;
     bool checks_quotes = may_cut_quotes(app, c) && !warn_of_cut_quote(c, in, mr__split_header(in), 0);
+    bool saw_spaces = false;
     uint32_t last_used = mr__header_last_used(app, selection, rows);
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
-        mr__rows_check_spaces(rows, last_used, chunk, r.offset);
+        saw_spaces = saw_spaces || mr__rows_warn_of_spaces(rows, last_used, chunk, r.offset);
         checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, r.offset);
         if (r.offset == mr__split_header(in).n) check_first_column(&m, chunk);
         rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");

@@ -75,6 +75,7 @@ class OldJobs(JobCase):
                          ["Bern\t2\t8.00006\t0.00006", "Bonn\t1\t-4\t-4", "Nice\t1\t20\t20", "Oslo\t2\t10.5\t1.5",
                           "Riga\t1\t0\t", "Rome\t1\t0\t", *(f"{n}\t1\t30\t30" for n in "24135")])
         self.assertIn("1 of 2 reduce tasks are done", self.mr("run", "--resume=ranked", "--local"))
+        self.assertRegex(self.said, "warning: .*has the order of sort")
         self.assertEqual(parts("ranked").decode().replace(name, "").split(),
                          ["Bonn,-4", "Rome,", "Riga,", "Graz,0.5", "Oslo,1.5", "Nice,2e1", "Bern,6e-05", "Kiel,7",
                           "Bern,8", "Oslo,9", *(f"{n},30" for n in "12345")])

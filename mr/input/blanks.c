@@ -1,5 +1,5 @@
 /* blanks.c - see blanks.h. */
-#include "mr/tables/blanks.h"
+#include "mr/input/blanks.h"
 
 #include "mr/util.h"
 

@@ -1,7 +1,7 @@
 /* blanks.h - divides records at runs of spaces and TABs, as awk does. Both functions take a dialect whose separator is
  * a space. */
-#ifndef QFS_MR_TABLES_BLANKS_H
-#define QFS_MR_TABLES_BLANKS_H
+#ifndef QFS_MR_INPUT_BLANKS_H
+#define QFS_MR_INPUT_BLANKS_H
 
 #include "mr/input/fields.h"
 
