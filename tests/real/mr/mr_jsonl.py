@@ -123,6 +123,12 @@ class Results(JobCase):
         self.assertEqual(self.job(*COPY, "--where=s>200", "--then", *SUMMARY, "--compute=min:s"), b"500\n")
         self.assertEqual(self.mr("task", "--only=map:0", "--input=in", *SUMMARY, "--compute=sum:t"), "1.20006\n")
 
+    def test_rotated_and_live_logs(self):
+        write("in/log", LOG + '{"s":5')
+        write("in/log.1.gz", gzip.compress(LOG.encode() * 9999))
+        self.assertEqual(self.job(*SUMMARY, "--by=s", "--growing", "--split-size=auto", how="--workers=3"),
+                         b"200\t10000\n500\t10000\n503\t10000\n")
+
     def test_many_keys_stay_within_the_memory(self):
         write("in", "".join(f'{{"k":{n},"unused":"{"x" * 300}"}}\n' for n in range(150000)))
         tool("time", "-o", "peak", "-f", "%M", QFS, "mr", "run", "--local", "--input=in", "--output=out", *SUMMARY,
