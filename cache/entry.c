@@ -92,7 +92,8 @@ void cache__entry_free(struct entries *table, struct entry *e)
     if (e->listing) buf_free(&e->listing->order.children);
     free(e->listing);
     table->count--;
-    table->bytes -= ENTRY_BYTES;
+    table->bytes -= ENTRY_BYTES + cache__new_files_bytes(e->new_files);
+    cache__new_files_free(e->new_files);
     free_name(table, e);
     free(e);
 }
@@ -101,6 +102,7 @@ void cache__set_parent(struct cache *c, struct entry *e, uint64_t parent)
 {
     if (e->parent == parent && !list_empty(&e->sibling)) return;
     struct entry *dir = cache__find(c, parent);
+    if (e->parent != parent) cache__end_new(c, e);
     e->parent = parent;
     list_remove(&e->sibling);
     if (dir) list_push_back(&dir->children, &e->sibling);
@@ -111,9 +113,43 @@ void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct sl
     if (name.n == 0 || cache__is_dots(name)) return;
     cache__set_parent(c, e, parent);
     if (e->name && slice_eq(slice_str(e->name), name)) return;
+    cache__end_new(c, e);
     free_name(&c->entries, e);
     e->name = memcpy(xcalloc(name.n + 1, 1), name.p, name.n);
     c->entries.bytes += strlen(e->name);
+}
+
+struct cache_new_files *cache__new_among(const struct cache *c, const struct entry *e)
+{
+    const struct entry *dir = e->level == KV_LEASE_EXCLUSIVE && e->name ? cache__find(c, e->parent) : NULL;
+    return dir && cache__new_files_find(dir->new_files, slice_str(e->name)) == e->ino ? dir->new_files : NULL;
+}
+
+struct entry *cache__find_new(const struct cache *c, uint64_t dir, struct slice name)
+{
+    const struct entry *parent = cache__find(c, dir);
+    uint64_t ino = parent ? cache__new_files_find(parent->new_files, name) : 0;
+    struct entry *e = ino ? cache__find(c, ino) : NULL;
+    check(!ino || (e && cache__new_among(c, e) == parent->new_files));
+    return e;
+}
+
+void cache__begin_new(struct cache *c, const struct entry *e)
+{
+    struct entry *dir = cache__entry(c, e->parent);
+    check(e->level == KV_LEASE_EXCLUSIVE && e->name);
+    c->entries.bytes -= cache__new_files_bytes(dir->new_files);
+    cache__new_files_add(&dir->new_files, slice_str(e->name), e->ino);
+    c->entries.bytes += cache__new_files_bytes(dir->new_files);
+}
+
+void cache__end_new(struct cache *c, const struct entry *e)
+{
+    struct cache_new_files *files = e ? cache__new_among(c, e) : NULL;
+    if (!files) return;
+    c->entries.bytes -= cache__new_files_bytes(files);
+    cache__new_files_remove(files, slice_str(e->name));
+    c->entries.bytes += cache__new_files_bytes(files);
 }
 
 uint64_t cache__locate(const struct cache *c, uint64_t ino, char name[FS_NAME_MAX + 1])

@@ -6,6 +6,54 @@
  * the recall with LEASE_WAIT, and is sent again. */
 #include "cache/request.h"
 
+/* ---- new files (new_files.h) ---- */
+
+static bool wants_new_file(const struct request *r)
+{
+    const struct cache *c = r->cache;
+    if (!c->config.writeback || r->internal || !c->epoch.credit || c->epoch.state != EPOCH_ACTIVE) return false;
+    list_for_each(link, &c->requests.sent)
+    {
+        if (request_of(link)->slow) return false;
+    }
+    return kv_client_level(c->client) >= LEVEL_0_10 && r->pinned.n &&
+           cache__new_files_wanted(r->pinned.entry[0]->new_files, c->now);
+}
+
+static bool others_use_name(const struct list *requests, const struct request *creation)
+{
+    const struct kv_op *at = &creation->op;
+    list_for_each(link, requests)
+    {
+        const struct request *r = request_of(link);
+        if (r == creation || !r->pinned.n) continue;
+        if (r->op.ino == at->ino && slice_eq(r->op.name, at->name)) return true;
+        if (r->op.ino2 == at->ino && slice_eq(r->op.name2, at->name)) return true;
+    }
+    return false;
+}
+
+static void note_new_file(const struct request *r, struct entry *e)
+{
+    struct cache *c = r->cache;
+    if (e->level != KV_LEASE_EXCLUSIVE) return;
+    if (others_use_name(&c->requests.sent, r) || others_use_name(&c->requests.draining, r)) return;
+    cache__seen_at(c, e, r->op.ino, r->op.name);
+    cache__begin_new(c, e);
+}
+
+/* A program renames a file when it is complete. Its lease goes first, so that the file's reader needs no recall. */
+static void end_new_files(struct cache *c, const struct kv_op *op)
+{
+    struct entry *e = cache__find_new(c, op->ino, op->name);
+    if (e && op->code == KV_RENAME) {
+        cache__release(c, e, KV_LEASE_SHARED);
+        cache__stream_flush(c);
+    }
+    cache__end_new(c, e);
+    cache__end_new(c, cache__find_new(c, op->ino2, op->name2));
+}
+
 /* ---- pins ---- */
 
 static bool removes_names(const struct kv_op *op)
@@ -135,6 +183,7 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     cache__data_changed(c, &r->op, reply);
     cache__note_rewrite(c, &r->op, reply);
     if (r->op.code == KV_RENAME) note_new_names(r);
+    if (r->op.code == KV_CREATE && kv_created(&r->op, reply)) note_new_file(r, cache__entry(c, reply->attr.ino));
     if (kv_created(&r->op, reply))
         r->pinned.entry[0]->demand.child_misses.count = 0; /* Writing new files is no scan. */
 }
@@ -288,8 +337,11 @@ static void send_request(struct request *r)
     struct cache *c = r->cache;
     check(r->chunk <= c->stream.committed);
     if (r->op.code == KV_RELEASE) release_orphans(c, r->op.data);
-    if (r->op.code == KV_WRITE && c->config.writeback && cache__stream_too_slow(c, &r->op)) give_up_exclusive(c);
-    send_op(r, &r->op, c->config.bytes ? on_reply : on_uncached_reply);
+    r->slow = r->op.code == KV_WRITE && c->config.writeback && cache__stream_too_slow(c, &r->op);
+    if (r->slow) give_up_exclusive(c);
+    struct kv_op op = r->op;
+    if (op.code == KV_CREATE && wants_new_file(r)) op.flags |= KV_LEASE_NEW_FILE;
+    send_op(r, &op, c->config.bytes ? on_reply : on_uncached_reply);
 }
 
 static void send_in_turn(struct request *r)
@@ -353,6 +405,7 @@ void cache__request_forward(struct request *r)
         return;
     }
     if (kv_is_change(r->op.code)) {
+        end_new_files(r->cache, &r->op);
         pin(r);
         r->chunk = r->cache->stream.last_change;
         r->vetted = 0;

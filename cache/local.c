@@ -9,11 +9,12 @@
 #define LOCAL_WRITE_MAX ((uint64_t)1 * MIB)
 #define LOCAL_COPY_MAX  ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
 
-/* Whether the inode's only name is in a directory that no change in flight uses. A blind change cannot touch it. */
+/* Whether no change in flight uses the inode's only name. A blind change then cannot touch it. */
 static bool is_anchored(const struct cache *c, const struct entry *e)
 {
     struct fs_attr attr;
     if (e->ino == FS_ROOT_INO) return true;
+    if (cache__new_among(c, e)) return fs_getattr(c->fs, e->ino, &attr) == 0 && attr.nlink == 1;
     const struct entry *dir = cache__find(c, e->parent);
     if (!dir || dir->pins || !e->name || fs_child(c->fs, dir->ino, slice_str(e->name), NULL) != e->ino) return false;
     if (!cache__knows_name(c, dir, slice_str(e->name), NULL)) return false;
@@ -78,6 +79,16 @@ static bool scan_waits(const struct footprint *f, const struct kv_op *op, bool r
     return !recalled->wasted && recalled->pause_ns <= PAUSE_WAIT_NS && wait_until(c, recalled->ask_at);
 }
 
+/* The kernel gets no loan of the name, because the directory has no lease. */
+static bool look_up_new_file(const struct footprint *f, const struct kv_op *op, struct kv_reply *reply)
+{
+    struct cache *c = f->cache;
+    const struct entry *e = op->code == KV_LOOKUP ? cache__find_new(c, op->ino, op->name) : NULL;
+    if (!e || f->entry[0]->level != KV_LEASE_NONE || !is_settled(c, e) || !cache__valid_at(c, c->now)) return false;
+    kv_replica_query(c->replica, &(struct kv_op){.code = KV_GETATTR, .ino = e->ino}, reply);
+    return true;
+}
+
 static enum verdict try_query(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     struct footprint f = cache__footprint(c, op);
@@ -85,6 +96,7 @@ static enum verdict try_query(struct cache *c, const struct kv_op *op, bool may_
     if (op->code == KV_SEEK || op->code == KV_EDITS) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);
     if (verdict != VERDICT_DONE) {
+        if (look_up_new_file(&f, op, reply)) return VERDICT_DONE;
         bool requested = verdict == VERDICT_STALL;
         return (may_ask || requested) && scan_waits(&f, op, requested) ? VERDICT_STALL : VERDICT_FORWARD;
     }
@@ -108,6 +120,7 @@ static bool is_heavy(const struct cache *c, const struct kv_op *op)
 static void mark_changed(struct cache *c, struct entry *e, uint64_t chunk)
 {
     e->chunk = chunk;
+    cache__new_files_saved_commit(cache__new_among(c, e));
     cache__note_saved(e, KV_LEASE_EXCLUSIVE, CONTENTION_COMMIT);
     cache__disturb(c, e);
     cache__hold(c, e, KV_LEASE_EXCLUSIVE);
@@ -136,6 +149,7 @@ static void note_names(const struct footprint *f, const struct kv_op *op)
     if (op->code == KV_RENAME && op->flags & FS_RENAME_EXCHANGE) cache__seen_at(c, f->entry[3], op->ino, op->name);
     for (unsigned i = 0; i < f->n; i++) {
         if (f->access[i] != KV_ACCESS_MOVE) continue;
+        cache__end_new(c, f->entry[i]);
         bool exists = fs_getattr(c->fs, f->entry[i]->ino, &attr) == 0;
         f->entry[i]->unlinked = !exists || attr.nlink == 0;
         if (!exists) cache__release(c, f->entry[i], KV_LEASE_NONE);

@@ -15,6 +15,7 @@ cache_sources = files(
   'loans.c',
   'local.c',
   'loss.c',
+  'new_files.c',
   'overlay.c',
   'pace.c',
   'pattern.c',

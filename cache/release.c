@@ -27,9 +27,15 @@ static void set_held(struct cache *c, struct entry *e, enum kv_lease held)
     c->stats.exclusive_leases += held == KV_LEASE_EXCLUSIVE;
 }
 
+static void set_level(struct cache *c, struct entry *e, enum kv_lease level)
+{
+    if (level < KV_LEASE_EXCLUSIVE) cache__end_new(c, e);
+    e->level = level;
+}
+
 void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
 {
-    e->level = level;
+    set_level(c, e, level);
     set_held(c, e, level);
     list_remove(&e->aging);
     if (level != KV_LEASE_EXCLUSIVE) return;
@@ -41,7 +47,7 @@ void cache__hold(struct cache *c, struct entry *e, enum kv_lease level)
 /* Drops all that a lease has covered, except for the replica's rows. */
 static void stop_relying(struct cache *c, struct entry *e)
 {
-    e->level = KV_LEASE_NONE;
+    set_level(c, e, KV_LEASE_NONE);
     e->demand.misses = e->demand.served = 0;
     cache__data_truncate(c, e->ino, 0);
     cache__invalidate(c, e);
@@ -57,12 +63,21 @@ static void drop(struct cache *c, struct entry *e)
     stop_relying(c, e);
 }
 
+/* Others tend to move or delete the small files of a contended directory, so a shared lease would only cost a recall.
+ */
+static bool is_left_to_others(const struct cache *c, const struct entry *e)
+{
+    struct fs_attr attr;
+    return cache__new_among(c, e) && cache__find(c, e->parent)->level == KV_LEASE_NONE &&
+           fs_getattr(c->fs, e->ino, &attr) == 0 && attr.size <= SMALL_FETCH;
+}
+
 void cache__release(struct cache *c, struct entry *e, enum kv_lease keep)
 {
-    if (keep < KV_LEASE_ATTR) drop(c, e);
+    if (keep < KV_LEASE_ATTR || is_left_to_others(c, e)) drop(c, e);
     /* Others are about to see local changes, whose callers may not have updated the kernel's attributes yet. */
     if (e->level == KV_LEASE_EXCLUSIVE) cache__invalidate(c, e);
-    if (e->level > keep) e->level = keep;
+    if (e->level > keep) set_level(c, e, keep);
     cache__scan_released(c, e);
     enum kv_lease needed = e->level != KV_LEASE_NONE ? e->level : cache__kernel_needs(c, e);
     if (needed < e->held || (e->demand.asking && !e->demand.withdrawn)) {
@@ -164,6 +179,7 @@ static void answer_recall(struct cache *c, const struct kv_lease_request *recall
     c->stats.recalls++;
     if (e->level == KV_LEASE_EXCLUSIVE) {
         contention_lost(&e->demand.exclusive, c->now, cost);
+        cache__new_files_recalled(cache__new_among(c, e), c->now, cost);
         cache__share_unchanged(c, SIBLING_IDLE_NS);
     }
     cache__release(c, e, recall->level);

@@ -18,6 +18,7 @@ struct request {
     bool withdrawing;
     bool abandoned; /* The caller has gone, and `user` is a stand-in. */
     bool blind;
+    bool slow;   /* It is a WRITE that occupies the link for too long. */
     int failure; /* to be reported at the next wake */
     unsigned attempts;
     enum cache_traffic traffic;

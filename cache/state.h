@@ -9,6 +9,7 @@
  *   recovery.c  applies changes late           loss.c      reports those that cannot be applied
  *   rescue*.c   saves them in lost+found       pace.c      limits the uncommitted bytes
  *   wall.c      estimates the leader's clock   forward.c   sends calls to the cluster
+ *   new_files.c in shared directories
  *   listing.c   pages of large directories     scan.c      asks for leases ahead of a program
  *   loans.c     names that the kernel has      turns.c     shares the link between users
  *   snapshots.c metadata of named snapshots    tour.c      reads their directories ahead
@@ -17,7 +18,7 @@
  * An entry has two lease levels. The cache relies on `level`. The store will record `held` when it has applied the
  * returns that are in the stream.
  *
- *                  grant                             grant, or a local creation
+ *                  grant                             grant, or a creation
  *     NONE -------------------> ATTR or SHARED -------------------------------> EXCLUSIVE
  *      ^                             |     ^    a reader's recall, 1 s without      |
  *      |                             |     +--- a change, or a slow write ----------+
@@ -51,6 +52,7 @@
 #include "base/contention.h"
 #include "cache/cache.h"
 #include "cache/listing.h"
+#include "cache/new_files.h"
 #include "cache/pattern.h"
 #include "cache/ranges.h"
 #include "cache/scan.h"
@@ -107,6 +109,7 @@ struct entry {
     struct loan loan;
     struct scan_marks scan;
     struct listing *listing; /* may be NULL */
+    struct cache_new_files *new_files;
 };
 
 struct entries {
@@ -239,6 +242,14 @@ struct entry *cache__entry(struct cache *c, uint64_t ino);
 void cache__entry_free(struct entries *table, struct entry *e);
 void cache__set_parent(struct cache *c, struct entry *e, uint64_t parent);
 void cache__seen_at(struct cache *c, struct entry *e, uint64_t parent, struct slice name);
+/* Makes the file new (new_files.h) under its last known name. */
+void cache__begin_new(struct cache *c, const struct entry *e);
+/* `e` may be NULL, and need not be new. */
+void cache__end_new(struct cache *c, const struct entry *e);
+/* Returns the new file with this name, or NULL. */
+struct entry *cache__find_new(const struct cache *c, uint64_t dir, struct slice name);
+/* Returns the new files of the entry's directory if it is one of them, or else NULL. */
+struct cache_new_files *cache__new_among(const struct cache *c, const struct entry *e);
 /* Stores the last known name of the inode and returns its directory, or returns 0. */
 uint64_t cache__locate(const struct cache *c, uint64_t ino, char name[FS_NAME_MAX + 1]);
 #define LOGGED_PATH_BYTES 900u /* fits into a line of the log */

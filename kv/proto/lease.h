@@ -136,4 +136,7 @@ void kv_replica_query(struct kv_replica *replica, const struct kv_op *op, struct
 void kv_replica_change(struct kv_replica *replica, const struct kv_op *op, uint64_t ino, int64_t time,
                        struct kv_reply *reply);
 
+/* From LEVEL_0_10, this flag of CREATE asks for an exclusive lease on the file, if the operation creates it. */
+#define KV_LEASE_NEW_FILE 8u
+
 #endif

@@ -75,6 +75,12 @@ static bool volume_allows_writeback(const struct run *r, uint64_t ino)
     return !volume || (r->holder.volumes && !kv__volume_nearly_full(&r->st->fs, volume));
 }
 
+static bool may_write_back(const struct run *r, uint64_t ino)
+{
+    return r->holder.writeback && r->st->site == KV_SITE_PRIMARY && !kv__pins_preparing(r->st, ino) &&
+           volume_allows_writeback(r, ino);
+}
+
 static uint64_t lease_limit(const struct run *r)
 {
     uint64_t others = 0;
@@ -114,8 +120,7 @@ static enum kv_lease grantable(const struct run *r, const struct kv_lease_reques
         if (unwanted || attr.size > min_u64(allowed->listing, allowed->entries)) return KV_LEASE_ATTR;
         allowed->entries -= attr.size;
     }
-    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && r->holder.writeback && r->st->site == KV_SITE_PRIMARY;
-    exclusive = exclusive && !kv__pins_preparing(r->st, request->ino) && volume_allows_writeback(r, request->ino);
+    bool exclusive = request->level == KV_LEASE_EXCLUSIVE && may_write_back(r, request->ino);
     return exclusive && !others_hold_more(r, request->ino, KV_LEASE_NONE) ? KV_LEASE_EXCLUSIVE : KV_LEASE_SHARED;
 }
 
@@ -293,12 +298,15 @@ static void touch_if_cached(void *ctx, uint64_t ino, enum kv_access access)
         touch(r, KV_IMAGE_CHANGED, (struct kv_lease_request){.ino = ino});
 }
 
-/* A new inode inherits the lease of its directory. Files in a contended directory therefore start without one. */
-static void lease_created(struct run *r, uint64_t dir, uint64_t ino)
+/* A new inode inherits the lease of its directory, unless its creation asks for an exclusive one. */
+static void lease_created(struct run *r, const struct kv_op *op, uint64_t ino)
 {
-    enum kv_lease level = held(r, dir);
+    bool asks = r->st->level >= LEVEL_0_10 && op->code == KV_CREATE && op->flags & KV_LEASE_NEW_FILE;
+    bool granted = asks && r->holder.epoch && may_write_back(r, ino);
+    enum kv_lease level = granted ? KV_LEASE_EXCLUSIVE : held(r, op->ino);
     if (level < KV_LEASE_ATTR || r->holder.expired || r->holder.leases >= lease_limit(r)) return;
     if (level == KV_LEASE_ATTR || !volume_allows_writeback(r, ino)) level = KV_LEASE_SHARED;
+    if (granted) kv__confinement_overdraw(r->st, r->holder.session, 0);
     kv__lease_set(r->st->map, &r->holder, ino, level);
     touch(r, KV_IMAGE_CREATED, (struct kv_lease_request){.ino = ino, .level = level});
 }
@@ -311,7 +319,7 @@ static bool run_change(struct run *r, const struct kv_op *op, struct kv_reply *r
     }
     kv_footprint(&r->st->fs, op, touch_if_cached, r);
     if (!kv__exec(r->st, op, r->index, r->entry, reply)) return false;
-    if (reply->status >= 0 && kv_created(op, reply)) lease_created(r, op->ino, reply->attr.ino);
+    if (reply->status >= 0 && kv_created(op, reply)) lease_created(r, op, reply->attr.ino);
     return true;
 }
 
