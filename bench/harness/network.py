@@ -33,8 +33,15 @@ class Network(Machine):
         if delay_ms:
             self.delay(delay_ms, stack)
 
-    def delay(self, milliseconds: float, stack: contextlib.ExitStack) -> None:
-        """Makes the switch a router that passes every packet between two hosts through wire.py."""
+    def make_distant_client(self, host: int, bytes_per_second: int, delay_ms: float,
+                            stack: contextlib.ExitStack) -> None:
+        """Gives the host a slow link. No server will run on it."""
+        self.limit(host, bytes_per_second / self.bytes_per_second, 2 * delay_ms)
+        self.delay(delay_ms, stack, host)
+        self.hosts = tuple(other for other in self.hosts if other != host)
+
+    def delay(self, milliseconds: float, stack: contextlib.ExitStack, only: int = 0) -> None:
+        """Makes the switch a router that passes the packets of all hosts, or of only one, through wire.py."""
         router = f"{SUBNET}.254"
         run("ip", "tuntap", "add", "wire", "mode", "tun")
         run("ip", "link", "set", "wire", "up", "txqueuelen", 10000)
@@ -46,11 +53,12 @@ class Network(Machine):
         run("ip", "rule", "add", "iif", "switch", "table", 1)
         run("ip", "route", "add", "default", "dev", "wire", "table", 1)
         for host in self.hosts:
-            run(*self.on(host), "ip", "route", "add", f"{SUBNET}.0/25", "via", router)
+            distant = f"{SUBNET}.0/25" if only in (0, host) else self.address(only)
+            run(*self.on(host), "ip", "route", "add", distant, "via", router)
 
-    def limit(self, host: int, share: float) -> None:
+    def limit(self, host: int, share: float, queue_ms: float = 3) -> None:
         limit = ["root", "tbf", "rate", f"{self.bytes_per_second * share:.0f}bps", "burst",
-                 f"{max(256 * share, 32):.0f}kb", "latency", "3ms"]
+                 f"{max(256 * share, 32):.0f}kb", "latency", f"{queue_ms}ms"]
         run("tc", "qdisc", "replace", "dev", f"port{host}", *limit)
         run(*self.on(host), "tc", "qdisc", "replace", "dev", "eth0", *limit)
 

@@ -96,6 +96,12 @@ ROWS = {
 }
 
 
+def make_database(path: Path) -> None:
+    with contextlib.closing(sqlite3.connect(path)) as database, database:
+        database.execute("create table t(id integer primary key, square)")
+        database.executemany("insert into t values(?, ?)", ((key, key * key) for key in range(RECORDS)))
+
+
 def make_inputs(top: Path, scale: float) -> None:
     for index in range(max(1, round(1000 * scale))):
         write(top / f"tree/{index // 50}/{index // 5}/file{index}")
@@ -105,9 +111,7 @@ def make_inputs(top: Path, scale: float) -> None:
     run("git", "-C", top / "repo", "-c", "user.name=bench", "-c", "user.email=bench@example.org", "commit", "-am2")
     run("git", "-C", top / "repo", "gc")
     write(top / "log")
-    with contextlib.closing(sqlite3.connect(top / "db")) as database, database:
-        database.execute("create table t(id integer primary key, square)")
-        database.executemany("insert into t values(?, ?)", ((key, key * key) for key in range(RECORDS)))
+    make_database(top / "db")
 
 
 def time_steps(program: Program, top: Path, is_over: Callable[[], bool]) -> list[float]:
@@ -145,19 +149,25 @@ def trial(system: System, row: Row, inputs: Path, name: str, shared: bool) -> tu
     return statistics.mean(steps) * (row.units or 1), statistics.mean(others or [0])
 
 
+@contextlib.contextmanager
+def running(name: str, root: Path, settings: Settings) -> Iterator[System]:
+    with hosts.SYSTEMS[name][1](name, root / name, settings).running() as system:
+        if isinstance(system, TcpQuorumfs):
+            system.wait_for("the leader on host 1", system.lead_from_first_node)
+            with writing_back(system) as point:
+                hosts.await_survey(point)
+        else:
+            system.mount(system.point)
+        yield system
+
+
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     make_inputs(root / "inputs", settings.scale)
     results = collections.defaultdict(list)
     with contextlib.ExitStack() as stack:
         settings = dataclasses.replace(settings, machine=Network(3, args.rate, stack, args.delay))
         for _, name in itertools.product(range(args.rounds or 3), args.systems):
-            with hosts.SYSTEMS[name][1](name, root / name, settings).running() as system:
-                if isinstance(system, TcpQuorumfs):
-                    system.wait_for("the leader on host 1", system.lead_from_first_node)
-                    with writing_back(system) as point:
-                        hosts.await_survey(point)
-                else:
-                    system.mount(system.point)
+            with running(name, root, settings) as system:
                 for host in (2, 3):
                     system.mount(system.root / f"mnt{host}", host)
                 for row in args.rows:
