@@ -133,6 +133,7 @@ struct cache_stats {
     uint64_t local_changes, synchronous_changes;
     uint64_t recalls;   /* leases that other clients took away */
     uint64_t conflicts; /* changes that waited for another mount's lease */
+    uint64_t pauses;    /* queries that waited until a recalled lease could be requested again */
     uint64_t losses;    /* how often uncommitted changes could not be applied */
     uint64_t epoch;     /* 0 until the first one starts */
     uint64_t late_changes, rescued_changes, rescued_files;

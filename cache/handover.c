@@ -12,7 +12,7 @@ static bool is_settled(const struct cache *c, uint64_t change)
 /* Attributes are still lent during this step, so their loans might never all end. */
 bool cache_prepare_pause(struct cache *c, uint64_t change)
 {
-    c->kernel.names_paused = true;
+    loans_pause(c->kernel.names, true);
     return is_settled(c, change) && loans_are_over(cache_loans(c));
 }
 
@@ -27,6 +27,6 @@ bool cache_pause(struct cache *c)
 void cache_unpause(struct cache *c)
 {
     cache__enter(c)->paused = false;
-    c->kernel.names_paused = false;
+    loans_pause(c->kernel.names, false);
     if (c->config.bytes) cache__epoch_step(c);
 }

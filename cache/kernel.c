@@ -68,7 +68,7 @@ static bool is_settled(const struct cache *c, const struct entry *dir)
  * gain nothing from a long loan, because its attributes time out. */
 uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_attr *attr, int32_t thread)
 {
-    struct entry *dir = at.dir == c->kernel.lendable_dir && !c->kernel.names_paused ? leased(c, at.dir) : NULL;
+    struct entry *dir = at.dir == c->kernel.lendable_dir ? leased(c, at.dir) : NULL;
     struct loans_offer offer = {
         .at = at, .thread = thread, .subdirectory = attr && S_ISDIR(attr->mode) ? attr->ino : 0};
     if (!dir || (!offer.subdirectory && c->now < dir->loan.quiet_at)) return 0;

@@ -37,7 +37,7 @@ struct borrower {
     bool has_pages;
     bool slept; /* It has installed the reply, or holds the lock of `dir`. */
     uint64_t dir, ticket;
-    bool probed;
+    bool probed, blocked;
     uint64_t first_run_ns, last_run_ns;
 };
 
@@ -51,6 +51,7 @@ struct loans {
     struct loans_summary *summary, own_summary;
     uint64_t bytes, bytes_max;
     uint64_t tickets;
+    bool paused;
     uint64_t moved_until[MOVED_SLOTS]; /* by inode number; directories can share a slot */
     uint64_t now;                      /* advances no faster than the clock of the kernel's timeouts */
     uint64_t clock;                    /* the last time that the owner reported */
@@ -71,9 +72,14 @@ static bool is_usable(const struct loans *l, const struct name_loan *n)
     return l->now < n->until || (n->awaited && l->now < n->stalled_at);
 }
 
+static uint64_t hold_limit(const struct name_loan *n, uint64_t since)
+{
+    return max_u64(n->lent_at + LOANS_PAUSE_NS, since) + timeout_of(n->is_long) + LOANS_ROUNDING_NS;
+}
+
 static bool holds_call(const struct loans *l, const struct name_loan *n, uint64_t since)
 {
-    uint64_t limit = max_u64(n->lent_at + LOANS_PAUSE_NS, since) + timeout_of(n->is_long) + LOANS_ROUNDING_NS;
+    uint64_t limit = hold_limit(n, since);
     return l->now < limit ? is_usable(l, n) : !n->is_long && l->now < n->until;
 }
 
@@ -253,6 +259,7 @@ static void probe(struct loans *l, unsigned slot)
 {
     struct borrower *b = &l->borrowers[slot];
     struct loans_probe seen = l->hooks.probe(l->hooks.arg, l->summary->threads[slot]);
+    b->blocked = seen.blocked;
     if (!b->probed) b->first_run_ns = seen.run_ns;
     seen.idle |= b->absent && seen.blocked && seen.run_ns;
     if (seen.idle || seen.run_ns >= b->first_run_ns + LOANS_INSTALL_NS) {
@@ -271,7 +278,7 @@ static void probe(struct loans *l, unsigned slot)
 uint64_t loans_lend(struct loans *l, const struct loans_offer *offer)
 {
     check(!offer->is_long || offer->absent);
-    if (!offer->thread || l->bytes >= l->bytes_max) return 0;
+    if (!offer->thread || l->paused || l->bytes >= l->bytes_max) return 0;
     if (offer->subdirectory && l->now < l->moved_until[offer->subdirectory % MOVED_SLOTS]) return 0;
     struct name_loan *n = record_for(l, offer->at);
     struct borrower *b = n->stale || n->changing ? NULL : borrower_for(l, offer->thread);
@@ -286,6 +293,8 @@ uint64_t loans_lend(struct loans *l, const struct loans_offer *offer)
     classify(l, n);
     return timeout_of(offer->is_long);
 }
+
+void loans_pause(struct loans *l, bool paused) { l->paused = paused; }
 
 void loans_note_pages(struct loans *l, int32_t thread)
 {
@@ -454,6 +463,24 @@ bool loans_admit(struct loans *l, uint64_t dir, uint64_t since)
     for (const struct name_loan *n = first_in(&it, l->suspects, dir); n; n = next_in(&it, dir))
         if (holds_call(l, n, since)) return false;
     return true;
+}
+
+static bool has_blocked_changer(const struct loans *l, const struct name_loan *n)
+{
+    for (const struct borrower *b = l->borrowers; b < l->borrowers + l->slots; b++)
+        if (b->blocked && (b->change.names[0] == n || b->change.names[1] == n)) return true;
+    return false;
+}
+
+uint64_t loans_timeout_at(const struct loans *l, uint64_t dir, uint64_t since)
+{
+    struct omap_iter it;
+    uint64_t at = 0;
+    for (const struct name_loan *n = first_in(&it, l->suspects, dir); n; n = next_in(&it, dir)) {
+        if (!holds_call(l, n, since) || !(n->stale || has_blocked_changer(l, n))) continue;
+        at = max_u64(at, min_u64(hold_limit(n, since), max_u64(n->until, n->awaited ? n->stalled_at : 0)));
+    }
+    return at;
 }
 
 void loans_expired(struct loans *l, uint64_t dir, uint64_t ticket)

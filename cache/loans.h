@@ -81,6 +81,8 @@ struct loans_offer {
 
 /* Returns the timeout for a current name of a leased directory, or 0. The reply must follow at once. */
 uint64_t loans_lend(struct loans *l, const struct loans_offer *offer);
+/* Nothing is lent during a pause. */
+void loans_pause(struct loans *l, bool paused);
 /* The name that the thread has just borrowed is that of a file with cached pages. */
 void loans_note_pages(struct loans *l, int32_t thread);
 /* Takes every lookup that finds a directory, because the kernel then moves its entry to that name. */
@@ -126,6 +128,9 @@ void loans_end_change(struct loans *l, struct loans_change change, int32_t threa
 bool loans_are_sound(const struct loans *l, uint64_t dir);
 /* Whether a GETATTR of the directory may be answered now. If not, the caller asks again soon. */
 bool loans_admit(struct loans *l, uint64_t dir, uint64_t since);
+/* After a refusal, returns when a timeout will admit the call. The result is 0 if the call only waits for changes that
+ * end by themselves, because they are at the cluster or their threads are runnable. */
+uint64_t loans_timeout_at(const struct loans *l, uint64_t dir, uint64_t since);
 void loans_expired(struct loans *l, uint64_t dir, uint64_t ticket);
 
 /* ---- upkeep ---- */

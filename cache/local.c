@@ -76,7 +76,9 @@ static bool scan_waits(const struct footprint *f, const struct kv_op *op, bool r
     if (!dir->listing) return false;
     if (dir->level == KV_LEASE_ATTR) return dir->listing->fetching && !cache__pages_cover(c, dir, op);
     const struct contention *recalled = &dir->demand.shared;
-    return !recalled->wasted && recalled->pause_ns <= PAUSE_WAIT_NS && wait_until(c, recalled->ask_at);
+    bool pauses = !recalled->wasted && recalled->pause_ns <= PAUSE_WAIT_NS && wait_until(c, recalled->ask_at);
+    c->stats.pauses += pauses;
+    return pauses;
 }
 
 /* The kernel gets no loan of the name, because the directory has no lease. */

@@ -179,7 +179,6 @@ struct kernel {
     uint64_t clear_at; /* when every loan that cannot be invalidated has run out */
     struct loans *names;
     struct searches *searches;
-    bool names_paused;
     uint64_t lendable;     /* the inode in the local reply that is being delivered */
     uint64_t lendable_dir; /* the directory, if that is the reply to a LOOKUP */
     bool lending;

@@ -101,6 +101,8 @@ static void print_table(const json_t *now, const json_t *before)
     printf("leases       %.0f, of which %.0f are exclusive\n", number(now, "leases"), number(now, "exclusive_leases"));
     printf("recalls      %.0f received; %.0f changes waited for another mount\n", number(now, "recalls"),
            number(now, "conflicts"));
+    if (json_object_get(now, "timer_waits"))
+        printf("timers       %.0f calls waited until a timeout\n", number(now, "timer_waits"));
     printf("changes      %.0f local, %.0f synchronous\n", number(now, "local_changes"),
            number(now, "synchronous_changes"));
     printf("uncommitted  %.0f bytes\n", number(now, "uncommitted_bytes"));

@@ -75,7 +75,7 @@ struct request {
     struct {
         struct loans_change change;
         void (*reply)(struct request *r);
-        uint64_t since;
+        uint64_t since, timeout_at;
         pid_t thread;
         bool in_doubt; /* The change has failed for the kernel, but it may have been applied. */
     } naming;          /* names.c */

@@ -120,6 +120,7 @@ static json_t *describe(const struct mount *m, const struct fuse_ctx *caller)
     json_set_number(root, "exclusive_leases", cache.exclusive_leases);
     json_set_number(root, "lent_names", m->names.lent);
     json_set_number(root, "name_waits", m->names.holds);
+    json_set_number(root, "timer_waits", m->stats.timer_waits + cache.pauses);
     json_set_number(root, "attribute_checks", m->stats.checks);
     json_set_number(root, "failed_attribute_checks", m->stats.failed_checks);
     json_set_number(root, "recalls", cache.recalls);

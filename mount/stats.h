@@ -14,6 +14,7 @@ struct operation_stats {
 
 struct mount_stats {
     uint64_t checks, failed_checks; /* kernel/checks.h */
+    uint64_t timer_waits;           /* requests that a timeout has released */
     uint64_t started;
     uint64_t requests;                                /* of all kinds */
     struct operation_stats operations[MOUNT_OPCODES]; /* by FUSE opcode */

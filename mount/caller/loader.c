@@ -51,6 +51,7 @@ static void poll_opener(struct timer *timer)
         clock_arm(r->m->clock, timer, now + POLL_NS);
         return;
     }
+    r->m->stats.timer_waits += opener == OPENER_RUNNING;
     r->loader.confirmed = opener == OPENER_LOADER;
     r->loader.resume(r);
 }

@@ -126,6 +126,7 @@ static void on_timer(struct timer *timer)
     if (!c->helper) return c->ready(c->arg);
     enum thread_state state = users__state(c->helper);
     count_poll(c, state == THREAD_RUNNABLE);
+    list_for_each(link, &c->waiters) c->m->stats.timer_waits += c->polls >= POLLS_MAX;
     if (state == THREAD_BLOCKED || c->polls >= POLLS_MAX) return creations__resume(c);
     poll_later(c);
 }

@@ -143,6 +143,12 @@ static void search(struct gate *g, const struct replay_target *target)
     mount__notify(g->m, &(struct notice){.run = run_search, .arg = &g->query, .done = on_searched});
 }
 
+static void count_timeout(const struct gate *g)
+{
+    for (struct reader in = reader_of(buf_slice(&g->parked)); reader_left(&in); get_slice32(&in))
+        g->m->stats.timer_waits++;
+}
+
 static void examine(struct gate *g)
 {
     uint64_t now = clock_now(g->m->clock);
@@ -151,7 +157,10 @@ static void examine(struct gate *g)
         uint64_t id = g->targets[i]->displaces;
         if (g->query_busy || gate__has_handles(g->m, id)) return decide(g, id);
         if (!is_being_reached(g, g->targets[i])) continue;
-        if (now >= g->closed_at + WALK_NS) return decide(g, id);
+        if (now >= g->closed_at + WALK_NS) {
+            count_timeout(g);
+            return decide(g, id);
+        }
         g->state = DRAINING;
         g->searched = 0;
         return clock_arm(g->m->clock, &g->timer, now + POLL_NS);
@@ -164,6 +173,7 @@ static void on_timer(struct timer *timer)
 {
     struct gate *g = timer->arg;
     if (g->state == DRAINING) return examine(g);
+    count_timeout(g);
     gate__open(g, false);
 }
 

@@ -36,6 +36,7 @@ static void release(const struct mount_check *c, struct list *waiters, int statu
         struct request *r = container_of(link, struct request, parked);
         bool served = r->ordering.needs_check && waiters == &c->early;
         r->ordering.awaits_check = false;
+        c->m->stats.timer_waits += c->abandoned || c->inspection.timed_out;
         r->ordering.checked = served || c->abandoned;
         if (served && status == 0) r->attr = c->attr;
         if (served && status == 0) r->shrinks = c->shrinks;
@@ -123,6 +124,7 @@ static void on_lock_poll(struct timer *timer)
     if (!waits_for_lock(c)) return;
     if (c->node->links.miscounts & MISCOUNT_ONLY && !c->node->permissions.installer) return abandon(c);
     for (struct request *r; (r = waiter_for_count(&c->early)) || (r = waiter_for_count(&c->late));) {
+        c->m->stats.timer_waits++;
         list_remove(&r->parked);
         r->ordering.awaits_check = false;
         r->ordering.checked = true;

@@ -35,11 +35,14 @@ bool inspector__may_open_nodes(void)
     return fd >= 0 ? close(fd) == 0 : errno != EPERM && errno != ENOSYS;
 }
 
-static void await_installer(pid_t thread)
+static void await_installer(struct inspection *job, pid_t thread)
 {
     uint64_t installed_at = proc_run_time(thread) + LOANS_INSTALL_NS;
-    for (int ms = 0; ms < INSTALLER_WAIT_MS && proc_is_runnable(thread) && proc_run_time(thread) < installed_at; ms++)
+    for (int ms = 0; ms < INSTALLER_WAIT_MS; ms++) {
+        if (!proc_is_runnable(thread) || proc_run_time(thread) >= installed_at) return;
         poll(NULL, 0, 1);
+    }
+    job->timed_out = true;
 }
 
 static int describe(int fd, int how, struct statx *out)
@@ -144,14 +147,15 @@ static int reload(struct inspection *job, int fd)
         if (!err) err = describe(fd, AT_STATX_DONT_SYNC, &cached);
         if (err || agree(&cached, &current)) return err;
     }
+    job->timed_out = true;
     return -ETIMEDOUT;
 }
 
 int inspector__run(const void *inspection)
 {
     struct inspection *job = (struct inspection *)inspection;
-    if (job->installer) await_installer(job->installer);
-    if (job->finder) await_installer(job->finder);
+    if (job->installer) await_installer(job, job->installer);
+    if (job->finder) await_installer(job, job->finder);
     job->thread = gettid();
     int fd = open_inode(job);
     int err = fd < 0 ? fd : reload(job, fd);

@@ -26,6 +26,7 @@ struct inspection {
     _Atomic pid_t thread;
     _Atomic uint64_t kernel_size;
     _Atomic bool searching; /* It is following the caller's paths. */
+    _Atomic bool timed_out; /* It has stopped waiting for a thread or for the kernel. */
 };
 
 /* Takes a struct inspection, and returns 0 or a negative errno. Only a notifier thread may call it. */

@@ -102,6 +102,7 @@ struct notice {
     void (*then)(void *arg); /* of mount__order_forced() */
     void (*done)(struct mount *m, const struct notice *notice);
     int status;
+    bool timed_out; /* It has stopped waiting for another thread. */
 };
 
 struct guard {

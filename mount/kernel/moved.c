@@ -101,6 +101,7 @@ static void step(struct request *r, bool waiting)
     struct move_step next = moves__step(m->moves, &lookup, placement_of(m, lookup.id), now);
     if (next.forget_name) mount__dentry_set(&m->nodes.dentries, name, 0);
     if (next.drop_entry) drop_old_entry(r);
+    m->stats.timer_waits += next.action != MOVE_WAIT && now >= lookup.since + MOVE_WAIT_NS;
     if (next.action != MOVE_WAIT) return reply(r, next.action, now);
     r->phase = REQUEST_PARKED;
     clock_arm(m->clock, &r->delay.timer, now + MOVE_POLL_NS); /* mount__end() disarms it */

@@ -137,10 +137,21 @@ void mount__names_end_change(struct request *r)
 
 /* ---- the gate ---- */
 
-static bool is_admitted(const struct request *r)
+static bool is_admitted(struct request *r)
 {
-    if (r->naming.change.kind) return loans_admit_change(cache_loans(r->m->cache), r->naming.change, r->naming.since);
-    return loans_admit(cache_loans(r->m->cache), mount__inode_of(r->attr.ino), r->naming.since);
+    struct loans *loans = cache_loans(r->m->cache);
+    uint64_t dir = mount__inode_of(r->attr.ino);
+    if (r->naming.change.kind) return loans_admit_change(loans, r->naming.change, r->naming.since);
+    if (loans_admit(loans, dir, r->naming.since)) return true;
+    r->naming.timeout_at = loans_timeout_at(loans, dir, r->naming.since);
+    return false;
+}
+
+/* Only a timeout releases a rename. */
+static bool has_timed_out(const struct request *r)
+{
+    if (r->naming.change.kind) return true;
+    return r->naming.timeout_at && loans_now(cache_loans(r->m->cache)) >= r->naming.timeout_at;
 }
 
 static void poll_soon(struct mount *m) { clock_arm(m->clock, &m->names.poll, clock_now(m->clock) + POLL_NS); }
@@ -151,6 +162,7 @@ static void release_held(struct mount *m)
     {
         struct request *r = container_of(link, struct request, parked);
         if (!is_admitted(r)) continue;
+        m->stats.timer_waits += has_timed_out(r);
         list_remove(link);
         r->naming.reply(r);
     }
@@ -183,7 +195,6 @@ static void on_expired(struct mount *m, const struct notice *notice)
 {
     struct expiry *e = (struct expiry *)notice->arg;
     if (notice->status == 0) loans_expired(cache_loans(m->cache), notice->ino, e->ticket);
-    m->names.nexpiries--;
     list_remove(&e->link);
     free(e);
     release_held(m);
@@ -192,12 +203,13 @@ static void on_expired(struct mount *m, const struct notice *notice)
 static bool start_expiry(void *mount, uint64_t dir, struct slice names, uint64_t ticket)
 {
     struct mount *m = mount;
-    if (!m->names.can_expire || m->names.nexpiries == EXPIRIES_MAX || has_alias(m, dir)) return false;
+    unsigned running = 0;
+    list_for_each(link, &m->names.expiries) running++;
+    if (!m->names.can_expire || running == EXPIRIES_MAX || has_alias(m, dir)) return false;
     struct expiry *e = xmalloc(sizeof *e + names.n);
     e->ticket = ticket;
     memcpy(e->names, names.p, names.n);
     list_push_back(&m->names.expiries, &e->link);
-    m->names.nexpiries++;
     mount__notify(m, &(struct notice){.ino = dir, .expire = slice_of(e->names, names.n), .arg = e, .done = on_expired});
     return true;
 }

@@ -14,7 +14,6 @@ struct lent_names {
     struct list held;              /* requests */
     struct timer poll;
     struct list expiries;
-    unsigned nexpiries;
     uint64_t lent, holds; /* for the statistics */
 };
 

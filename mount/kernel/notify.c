@@ -92,9 +92,11 @@ static void raise_size(int device, const struct notice *n)
 }
 
 /* A thread that has lowered the size goes on to clear the rest of the last page, whatever the size is by then. */
-static void outwait_lowering(const struct pages *pages)
+static bool outwait_lowering(const struct pages *pages)
 {
-    for (int i = 0; i < LOWERING_POLLS && pages->lowering; i++) usleep(LOWERING_POLL_US);
+    int polls = 0;
+    for (; polls < LOWERING_POLLS && pages->lowering; polls++) usleep(LOWERING_POLL_US);
+    return polls < LOWERING_POLLS;
 }
 
 /* Pages are dropped first. A larger size would expose the zeros that pad the old last page. */
@@ -107,8 +109,8 @@ static void deliver(struct notifier *t, struct notice *n)
     if (n->drop) n->status = drop_pages(device, n);
     if (n->run) n->status = n->run(n->arg);
     if (n->size || n->extends) {
-        outwait_lowering(&n->node->pages);
-        readers__outwait(&t->readers, n->ino);
+        n->timed_out = !outwait_lowering(&n->node->pages);
+        n->timed_out |= !readers__outwait(&t->readers, n->ino);
     }
     if (n->size) raise_size(device, n);
     if (n->reload) mount__size_reload(n->caller, n->reload, n->ino);
@@ -193,6 +195,7 @@ void mount__notify_collect(struct mount *m)
     while (atomic_load(&t->any_done)) {
         struct notice *n = take_done(t);
         t->under--;
+        m->stats.timer_waits += n->timed_out && n->request;
         n->done(m, n);
         free(n);
     }

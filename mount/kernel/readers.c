@@ -43,11 +43,12 @@ static void outwait_thread(_Atomic uint64_t *slot, uint64_t reply, uint64_t dead
     }
 }
 
-void readers__outwait(struct page_readers *readers, uint64_t ino)
+bool readers__outwait(struct page_readers *readers, uint64_t ino)
 {
     uint64_t deadline = proc_clock() + NS_PER_S;
     for (unsigned i = 0; i < READERS_SLOTS; i++) {
         uint64_t reply = readers->slots[i] & ~REPLYING;
         if (reply && reply >> INODE_SHIFT == (uint32_t)ino) outwait_thread(&readers->slots[i], reply, deadline);
     }
+    return proc_clock() < deadline;
 }

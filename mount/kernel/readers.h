@@ -22,7 +22,7 @@ struct page_readers {
 /* The two calls enclose a reply after which the thread reads pages of the inode. */
 void readers__begin_reply(struct page_readers *readers, pid_t thread, uint64_t ino);
 void readers__end_reply(struct page_readers *readers, pid_t thread);
-/* Waits for at most a second. Only a notifier thread may call it. */
-void readers__outwait(struct page_readers *readers, uint64_t ino);
+/* Waits for at most a second, and returns false if that was too short. Only a notifier thread may call it. */
+bool readers__outwait(struct page_readers *readers, uint64_t ino);
 
 #endif

@@ -136,6 +136,7 @@ static void on_measured(struct mount *m, const struct notice *notice)
 void mount__short_read_hold(struct request *r, void (*advance)(struct request *r))
 {
     check(r->ordering.phase == ORDER_REPLY_PAGES);
+    r->m->stats.timer_waits += r->ordering.attempts == ATTEMPTS_MAX;
     if (!has_free_thread(r->m) || ++r->ordering.attempts > ATTEMPTS_MAX) return advance(r);
     uint64_t shrinks = r->node->pages.shrinks;
     start_probe(r, (struct notice){.request = r, .shrinks = shrinks, .done = on_measured}, advance);
