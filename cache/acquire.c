@@ -161,6 +161,7 @@ static void finish_asking(struct cache *c, struct slice requests)
     while (kv_lease_request_next(&in, &request)) {
         struct entry *e = cache__entry(c, request.ino);
         e->demand.asking = e->demand.withdrawn = false;
+        if (e->level == KV_LEASE_NONE) cache__recall_names(c, e->ino);
         bool awaits_entries = e->level == KV_LEASE_ATTR && request.cached < KV_LEASE_ATTR;
         if (awaits_entries) continue;
         bool guessed = request.level == KV_LEASE_EXCLUSIVE && cache__scan_answered(c, e);

@@ -13,6 +13,7 @@
 #define PATTERN_SHARE  16u /* Access patterns take at most 1/16 of the limit. */
 #define SNAPSHOT_SHARE 6u
 #define SKIPS_MAX      16u            /* entries in use that one round of eviction passes over */
+#define LENT_EXCESS    16u            /* Entries with lent names may exceed the limit on leases by 1/16. */
 #define OVERSIZED_NS   (2 * NS_PER_S) /* the assumed cost of losing a listing that filled much of the cache */
 
 #define NAME_BYTES_MAX 1024u /* the rows of one directory entry, in half-empty pages of the map */
@@ -57,10 +58,16 @@ void cache__limit_listing(struct cache *c, struct entry *e)
 
 static struct entry *oldest(const struct cache *c) { return container_of(c->entries.lru.next, struct entry, lru); }
 
+static bool is_overfull(const struct cache *c)
+{
+    uint64_t most = cache__entries_max(c);
+    return c->entries.count > most + most / LENT_EXCESS || metadata_bytes(c) > c->config.bytes / 4 * 3;
+}
+
 /* Frees the entry. If it is still needed, it becomes the most recently used one and the result is false. */
 static bool evict(struct cache *c, struct entry *e)
 {
-    bool in_use = e->pins || e->demand.asking || cache__dirty(c, e);
+    bool in_use = e->pins || e->demand.asking || cache__dirty(c, e) || (!is_overfull(c) && cache__backs_names(c, e));
     if (in_use) cache__limit_listing(c, e);
     if (in_use || shed(c, e) || e->held != KV_LEASE_NONE) {
         cache__entry(c, e->ino);

@@ -170,6 +170,19 @@ static void note_new_names(const struct request *r)
     if (knows_target && op->flags & FS_RENAME_EXCHANGE) cache__seen_at(r->cache, f->entry[f->n - 1], op->ino, op->name);
 }
 
+/* A removal ends the lease of an inode only by taking its last name. A rename may have moved a lent name into a
+ * directory whose lease has not arrived. */
+static void settle_loans(const struct request *r, struct slice update)
+{
+    struct cache *c = r->cache;
+    struct reader in = reader_of(update);
+    for (unsigned i = 0; i < r->pinned.n; i++)
+        if (r->pinned.entry[i]->level == KV_LEASE_NONE) cache__recall_names(c, r->pinned.entry[i]->ino);
+    if (r->internal || kv_lease_renewal_decode(&in).epoch != c->epoch.id) return;
+    for (struct kv_lease_image image; kv_lease_image_next(&in, &image);)
+        if (image.kind == KV_IMAGE_GONE) loans_removed(c->kernel.names, image.ino);
+}
+
 static void take_outcome(struct request *r, const struct kv_reply *reply)
 {
     struct cache *c = r->cache;
@@ -179,6 +192,7 @@ static void take_outcome(struct request *r, const struct kv_reply *reply)
     c->stats.synchronous_changes++;
     cache__stream_measure(c, r->sent, r->op.data.n - r->savings);
     if (r->traffic == TRAFFIC_LARGE) cache__gaps_committed(c->requests.gaps, c->stream.pace, r->sent);
+    if (removes_names(&r->op)) settle_loans(r, reply->update);
     cache__apply_update(c, reply->update, r->sent.time);
     cache__data_changed(c, &r->op, reply);
     cache__note_rewrite(c, &r->op, reply);
@@ -202,6 +216,17 @@ static bool complete_lookup(struct request *r, struct kv_reply *reply)
            fs_getattr(c->fs, child->ino, &reply->attr) == 0;
 }
 
+/* If a local change has overtaken a GETATTR, the mount would take the older attributes for another client's change. */
+static const struct kv_reply *complete_getattr(const struct request *r, const struct kv_reply *reply,
+                                               struct kv_reply *copy)
+{
+    struct cache *c = r->cache;
+    const struct entry *e = reply->status < 0 || r->internal ? NULL : cache__find(c, r->op.ino);
+    if (!e || e->chunk <= r->chunk || e->level < KV_LEASE_ATTR || !cache__valid_at(c, c->now)) return reply;
+    *copy = *reply;
+    return fs_getattr(c->fs, e->ino, &copy->attr) == 0 ? copy : reply;
+}
+
 static void on_reply(struct kv_call *call, const struct kv_reply *reply)
 {
     struct request *r = call->arg;
@@ -213,6 +238,7 @@ static void on_reply(struct kv_call *call, const struct kv_reply *reply)
         return;
     }
     struct kv_reply completed;
+    if (r->op.code == KV_GETATTR) reply = complete_getattr(r, reply, &completed);
     if (r->overtakes) {
         completed = *reply;
         reply = &completed;

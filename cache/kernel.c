@@ -39,6 +39,11 @@ void cache__recall_names(struct cache *c, uint64_t ino)
     loans_recall_inode(c->kernel.names, ino);
 }
 
+bool cache__backs_names(struct cache *c, const struct entry *e)
+{
+    return e->level != KV_LEASE_NONE && loans_need_lease(names_now(c), e->ino);
+}
+
 void cache__disturb(const struct cache *c, struct entry *e)
 {
     e->loan.quiet_at = c->now + QUIET_NS;
@@ -81,7 +86,18 @@ uint64_t cache_lend_name(struct cache *c, struct loans_name at, const struct fs_
     return loans_lend(names_now(c), &offer);
 }
 
-static bool is_leased(void *cache, uint64_t dir) { return leased(cache, dir) != NULL; }
+static bool is_leased(void *cache, uint64_t dir)
+{
+    const struct cache *c = cache;
+    const struct entry *e = cache__valid_at(c, c->now) ? cache__find(c, dir) : NULL;
+    return e && (e->level >= KV_LEASE_ATTR || (e->demand.asking && !e->demand.withdrawn));
+}
+
+static bool has_inode(void *cache, uint64_t ino)
+{
+    const struct cache *c = cache;
+    return c->config.hooks.invalidate(c->config.hooks.arg, ino);
+}
 
 static void close_gate(void *cache, uint64_t dir)
 {
@@ -103,8 +119,12 @@ static bool expire(void *cache, uint64_t dir, struct slice names, uint64_t ticke
 
 void cache__kernel_init(struct cache *c)
 {
-    struct loans_hooks hooks = {
-        .arg = c, .is_leased = is_leased, .invalidate = close_gate, .probe = probe, .expire = expire};
+    struct loans_hooks hooks = {.arg = c,
+                                .is_leased = is_leased,
+                                .has_inode = has_inode,
+                                .invalidate = close_gate,
+                                .probe = probe,
+                                .expire = expire};
     c->kernel.names = loans_new(hooks, c->config.loans_summary, c->config.bytes / NAMES_SHARE);
     c->kernel.searches = cache__searches_new();
     list_init(&c->kernel.lent);

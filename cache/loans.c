@@ -7,6 +7,7 @@
 
 #define RECORD_OVERHEAD 96u /* rows of the maps, and the allocator's header */
 #define MOVED_SLOTS     256u
+#define LENDING_SLOTS   (LOANS_THREADS_MAX / 2) /* The rest is for changes, whose names go stale without a slot. */
 #define INODE_BUCKETS   1024u
 #define CRASH_MARGIN_NS (150 * NS_PER_MS) /* for replies with short timeouts, which include all attributes */
 
@@ -22,6 +23,7 @@ struct name_loan {
     uint32_t changing;   /* changes of this mount that the kernel may not have applied */
     bool stale;          /* The name may have changed without the kernel's knowledge. */
     bool suspect;        /* in loans.suspects */
+    bool is_final;       /* This mount has removed the directory, so the name stays absent. */
     bool is_long;
     uint16_t key_size;
     uint8_t key[];
@@ -37,7 +39,8 @@ struct borrower {
     bool has_pages;
     bool slept; /* It has installed the reply, or holds the lock of `dir`. */
     uint64_t dir, ticket;
-    bool probed, blocked;
+    bool probed;
+    bool blocked, stuck; /* at the last probe, and at the last two */
     uint64_t first_run_ns, last_run_ns;
 };
 
@@ -80,7 +83,7 @@ static uint64_t hold_limit(const struct name_loan *n, uint64_t since)
 static bool holds_call(const struct loans *l, const struct name_loan *n, uint64_t since)
 {
     uint64_t limit = hold_limit(n, since);
-    return l->now < limit ? is_usable(l, n) : !n->is_long && l->now < n->until;
+    return l->now < limit ? is_usable(l, n) : l->now < n->until;
 }
 
 static struct slice pointer_to(struct name_loan *const *n) { return slice_of(n, sizeof(void *)); }
@@ -194,6 +197,7 @@ static void await_receipt(const struct loans *l, struct borrower *b, struct name
 {
     put_bytes(&b->loans, pointer_to(&n));
     n->awaited++;
+    n->is_final = false; /* A rollback can restore the directory. */
     n->lent_at = l->now;
     n->stalled_at = l->now + LOANS_STALL_NS;
     n->ticket = 0;
@@ -249,19 +253,32 @@ static void take_receipt(struct loans *l, unsigned slot)
     while (l->slots && !l->summary->threads[l->slots - 1]) l->slots--;
 }
 
-void loans_receipt(struct loans *l, int32_t thread)
+bool loans_receipt(struct loans *l, int32_t thread)
 {
     unsigned slot = slot_of(l, thread);
-    if (thread && slot < l->slots) take_receipt(l, slot);
+    if (!thread || slot == l->slots) return false;
+    bool ends_change = l->borrowers[slot].change.kind != LOANS_NO_CHANGE;
+    take_receipt(l, slot);
+    return ends_change;
+}
+
+static bool installs_without_sleep(const struct loans *l, const struct borrower *b)
+{
+    const struct loans_change *change = &b->change;
+    if (!change->kind) return b->absent;
+    return !change->created || (!change->has_pages && l->hooks.has_inode(l->hooks.arg, change->created));
 }
 
 static void probe(struct loans *l, unsigned slot)
 {
     struct borrower *b = &l->borrowers[slot];
+    /* The inode must have existed before the sleep. Asking for it has a cost, so that waits for a second probe. */
+    bool sleep_is_receipt = (b->blocked || !b->change.created) && installs_without_sleep(l, b);
     struct loans_probe seen = l->hooks.probe(l->hooks.arg, l->summary->threads[slot]);
+    b->stuck = b->blocked && seen.blocked;
     b->blocked = seen.blocked;
     if (!b->probed) b->first_run_ns = seen.run_ns;
-    seen.idle |= b->absent && seen.blocked && seen.run_ns;
+    seen.idle |= sleep_is_receipt && seen.blocked && seen.run_ns;
     if (seen.idle || seen.run_ns >= b->first_run_ns + LOANS_INSTALL_NS) {
         take_receipt(l, slot);
         return;
@@ -279,6 +296,7 @@ uint64_t loans_lend(struct loans *l, const struct loans_offer *offer)
 {
     check(!offer->is_long || offer->absent);
     if (!offer->thread || l->paused || l->bytes >= l->bytes_max) return 0;
+    if (slot_of(l, offer->thread) == l->slots && slot_of(l, 0) >= LENDING_SLOTS) return 0;
     if (offer->subdirectory && l->now < l->moved_until[offer->subdirectory % MOVED_SLOTS]) return 0;
     struct name_loan *n = record_for(l, offer->at);
     struct borrower *b = n->stale || n->changing ? NULL : borrower_for(l, offer->thread);
@@ -328,7 +346,7 @@ void loans_recall(struct loans *l, uint64_t dir)
 {
     struct omap_iter it;
     for (struct name_loan *n = first_in(&it, l->all, dir); n; n = next_in(&it, dir)) {
-        if (n->stale) continue;
+        if (n->stale || n->is_final) continue;
         n->stale = true;
         classify(l, n);
     }
@@ -343,6 +361,30 @@ void loans_recall_inode(struct loans *l, uint64_t ino)
         n->stale = true;
         classify(l, n);
     }
+}
+
+void loans_removed(struct loans *l, uint64_t ino)
+{
+    struct omap_iter it;
+    for (struct name_loan *n = first_in(&it, l->all, ino); n; n = next_in(&it, ino)) n->is_final = true;
+    list_for_each_safe(link, next, &l->by_inode[ino % INODE_BUCKETS])
+    {
+        struct name_loan *n = container_of(link, struct name_loan, by_inode);
+        if (n->ino == ino) set_inode(l, n, 0);
+    }
+}
+
+bool loans_need_lease(const struct loans *l, uint64_t ino)
+{
+    struct omap_iter it;
+    list_for_each(link, &l->by_inode[ino % INODE_BUCKETS])
+    {
+        const struct name_loan *n = container_of(link, struct name_loan, by_inode);
+        if (n->ino == ino && !n->stale && is_live(l, n)) return true;
+    }
+    for (const struct name_loan *n = first_in(&it, l->all, ino); n; n = next_in(&it, ino))
+        if (!n->stale && !n->is_final && is_live(l, n)) return true;
+    return false;
 }
 
 static bool closes_gate(const struct borrower *b, uint64_t dir)
@@ -382,6 +424,7 @@ struct loans_change loans_begin_change(struct loans *l, enum loans_change_kind k
     for (unsigned i = 0; i < loans_names_of(kind); i++) {
         change.names[i] = record_for(l, names[i]);
         change.names[i]->changing++;
+        change.names[i]->is_final = false;
     }
     if (kind >= LOANS_RENAME) carry(l, change.names[0], change.names[1]);
     if (kind == LOANS_EXCHANGE) carry(l, change.names[1], change.names[0]);
@@ -417,6 +460,8 @@ void loans_end_change(struct loans *l, struct loans_change change, int32_t threa
     for (unsigned i = 0; i < loans_names_of(change.kind); i++) change.names[i]->stale = true;
     finish_change(l, change);
 }
+
+void loans_cancel_change(struct loans *l, struct loans_change change) { finish_change(l, change); }
 
 /* ---- the gate ---- */
 
@@ -468,7 +513,7 @@ bool loans_admit(struct loans *l, uint64_t dir, uint64_t since)
 static bool has_blocked_changer(const struct loans *l, const struct name_loan *n)
 {
     for (const struct borrower *b = l->borrowers; b < l->borrowers + l->slots; b++)
-        if (b->blocked && (b->change.names[0] == n || b->change.names[1] == n)) return true;
+        if (b->stuck && (b->change.names[0] == n || b->change.names[1] == n)) return true;
     return false;
 }
 

@@ -16,7 +16,11 @@
  *
  * A thread that waits for another disk gives no receipt either. However, an installation sleeps only under the
  * directory's lock, or for the pages of a file. So once the thread has slept, an expiry is a receipt, because it takes
- * that lock. Failing that, a call waits only for names that were installed before it, or within LOANS_PAUSE_NS. */
+ * that lock. Failing that, a call waits only for names that were installed before it, or within LOANS_PAUSE_NS.
+ *
+ * A held call may own the lock that an expiry needs, and then waits for a timeout. The mount's own changes therefore
+ * make no name stale: the kernel corrects the names itself. It sleeps before that only to set up the inode of a new
+ * name, so any other sleep is a receipt for a change. */
 #ifndef QFS_CACHE_LOANS_H
 #define QFS_CACHE_LOANS_H
 
@@ -48,7 +52,9 @@ struct loans_probe {
 /* The hooks must not call this module. */
 struct loans_hooks {
     void *arg;
+    /* A requested lease counts, because the cluster grants it before any later change. A denial is a recall. */
     bool (*is_leased)(void *arg, uint64_t dir);
+    bool (*has_inode)(void *arg, uint64_t ino); /* whether the kernel has set it up */
     void (*invalidate)(void *arg, uint64_t dir);
     struct loans_probe (*probe)(void *arg, int32_t thread);
     /* Starts to expire the NUL-terminated names, or returns false. A success is reported to loans_expired(). */
@@ -91,8 +97,8 @@ void loans_found_directory(struct loans *l, struct loans_name at, uint64_t ino);
  * returned to that name, the reply would give its timeout to the moved entry. So the directory is not lent for
  * LOANS_STALL_NS. For files, the caller achieves the same by lending them only in a quiet directory. */
 void loans_moved_directory(struct loans *l, uint64_t ino);
-/* The thread has sent a request that it cannot send while it installs a reply. */
-void loans_receipt(struct loans *l, int32_t thread);
+/* The thread has sent a request that it cannot send while it installs a reply. Returns whether that ends a change. */
+bool loans_receipt(struct loans *l, int32_t thread);
 
 /* ---- changes ---- */
 
@@ -101,12 +107,19 @@ void loans_recall(struct loans *l, uint64_t dir);
 /* The owner of the inode may now change. Its names become suspect, because chmod(2), utimes(2) and sticky directories
  * use the owner that the last lookup brought. */
 void loans_recall_inode(struct loans *l, uint64_t ino);
+/* This mount has removed the last name of the inode. The end of its lease then recalls nothing. */
+void loans_removed(struct loans *l, uint64_t ino);
+/* Whether the end of the inode's lease would make a name stale. */
+bool loans_need_lease(const struct loans *l, uint64_t ino);
 
 enum loans_change_kind { LOANS_NO_CHANGE, LOANS_ONE_NAME, LOANS_RENAME, LOANS_EXCHANGE };
 
 struct loans_change {
     enum loans_change_kind kind;
     struct name_loan *names[2];
+    /* For a creation or a link, the caller sets these before loans_end_change(). */
+    uint64_t created; /* the inode of the new name */
+    bool has_pages;
 };
 
 static inline unsigned loans_names_of(enum loans_change_kind kind)
@@ -121,6 +134,8 @@ struct loans_change loans_begin_change(struct loans *l, enum loans_change_kind k
 bool loans_admit_change(struct loans *l, struct loans_change change, uint64_t since);
 /* Follows its reply. `thread` will correct the kernel's names; pass 0 if that is not certain. */
 void loans_end_change(struct loans *l, struct loans_change change, int32_t thread);
+/* Ends a change that has certainly had no effect. */
+void loans_cancel_change(struct loans *l, struct loans_change change);
 
 /* ---- the gate ---- */
 

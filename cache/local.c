@@ -154,6 +154,7 @@ static void note_names(const struct footprint *f, const struct kv_op *op)
         cache__end_new(c, f->entry[i]);
         bool exists = fs_getattr(c->fs, f->entry[i]->ino, &attr) == 0;
         f->entry[i]->unlinked = !exists || attr.nlink == 0;
+        if (!exists) loans_removed(c->kernel.names, f->entry[i]->ino);
         if (!exists) cache__release(c, f->entry[i], KV_LEASE_NONE);
     }
 }

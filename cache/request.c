@@ -228,7 +228,7 @@ void cache_write_through(struct cache *c, struct kv_call *call)
     }
     cache__trim(cache__enter(c));
     cache__epoch_step(c);
-    cache__forward(c, call);
+    cache__request_forward(request_new(c, call, &call->op));
 }
 
 void cache_sync(struct cache *c, struct kv_call *call)

@@ -467,10 +467,20 @@ void cache__scan_released(struct cache *c, struct entry *e)
     }
 }
 
+/* The entries that follow several with lent names were passed later, and probably have such names too. */
+enum { LENT_SKIPS = 8 };
+
 struct entry *cache__take_passed(struct cache *c)
 {
-    while (!list_empty(&c->scans.passed)) {
-        struct entry *e = container_of(list_pop_front(&c->scans.passed), struct entry, scan.link);
+    unsigned lent = 0;
+    list_for_each_safe(link, next, &c->scans.passed)
+    {
+        struct entry *e = container_of(link, struct entry, scan.link);
+        if (cache__backs_names(c, e)) {
+            if (++lent == LENT_SKIPS) break;
+            continue;
+        }
+        list_remove(link);
         if (e->used <= c->scans.looked_at && e->ino != c->scans.of[SCAN_QUERIES].position) return e;
     }
     return NULL;

@@ -361,6 +361,8 @@ void cache__kernel_tick(struct cache *c);
 void cache__disturb(const struct cache *c, struct entry *e);
 /* The names of the directory may change without the kernel's knowledge. */
 void cache__recall_names(struct cache *c, uint64_t ino);
+/* Whether returning the lease would make lent names stale, which can hold calls until they time out. */
+bool cache__backs_names(struct cache *c, const struct entry *e);
 /* Repeats an invalidation that has failed, too. */
 void cache__invalidate(struct cache *c, struct entry *e);
 void cache__invalidate_all(struct cache *c);

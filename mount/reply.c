@@ -64,7 +64,7 @@ struct stat mount__stat_of(const struct mount *m, const struct fs_attr *a)
 
 void mount__reply_err(struct request *r, int status)
 {
-    r->naming.in_doubt = status < 0 && status != -ENOTEMPTY;
+    r->naming.status = status;
     mount__answer_err(r->req, status);
     mount__end(r);
 }

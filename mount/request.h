@@ -60,7 +60,13 @@ struct request {
     struct {
         struct timer timer;
         uint64_t since;
-    } delay; /* moved.c, loader.c and quickstat/replies.c */
+    } delay; /* moved.c, loader.c, installer.c and quickstat/replies.c */
+    struct {
+        pid_t thread;
+        int64_t ctime;
+        uint64_t done_at_run_ns;
+        bool is_done;
+    } installer; /* that a GETATTR has waited for */
     struct {
         bool confirmed; /* The OPEN is for loading a program or library. */
         void (*resume)(struct request *r);
@@ -77,8 +83,8 @@ struct request {
         void (*reply)(struct request *r);
         uint64_t since, timeout_at;
         pid_t thread;
-        bool in_doubt; /* The change has failed for the kernel, but it may have been applied. */
-    } naming;          /* names.c */
+        int status; /* of the reply */
+    } naming;       /* names.c */
     struct {
         enum order_phase phase;
         void (*resume)(struct request *r); /* the handler's next step, for ORDER_RESUME */
@@ -93,6 +99,7 @@ struct request {
     bool fenced;               /* it was in progress when the mount lost its locks */
     bool must_complete;        /* EINTR would be wrong: a step has taken effect, or a page fault is waiting */
     bool overtaken;            /* a CREATE for which a release did not wait */
+    bool renamed;              /* a LOOKUP during which this mount has moved or replaced the name */
     uint64_t resolve_serial;   /* its place in mount.resolving */
     uint64_t unsure;           /* mount.unsure when an OPEN asked whether the session is open */
     uint64_t shrinks;          /* node->pages.shrinks before `attr` was fetched */

@@ -74,9 +74,15 @@ static bool is_receipt(uint32_t opcode)
     }
 }
 
+static void review_held(struct mount *m)
+{
+    if (!list_empty(&m->names.held)) clock_arm(m->clock, &m->names.poll, 0);
+}
+
 void mount__names_note_request(struct mount *m, const struct fuse_in_header *request)
 {
-    if (m->names.enabled && is_receipt(request->opcode)) loans_receipt(cache_loans(m->cache), (int32_t)request->pid);
+    if (!m->names.enabled || !is_receipt(request->opcode)) return;
+    if (loans_receipt(cache_loans(m->cache), (int32_t)request->pid)) review_held(m);
 }
 
 /* ---- lending ---- */
@@ -126,10 +132,36 @@ void mount__names_begin_change(struct request *r)
     r->naming.change = loans_begin_change(cache_loans(r->m->cache), kind_of(r), names);
 }
 
+/* After other errors, the change may have been applied, or the kernel's name may be wrong. */
+static bool was_refused(const struct request *r)
+{
+    static const int refusals[] = {ENOTEMPTY, EPERM,  EACCES, ENOSPC, EDQUOT,      EXDEV,
+                                   EMLINK,    EINVAL, EROFS,  EBUSY,  ENAMETOOLONG};
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
+        if (r->naming.status == -refusals[i]) return !r->must_complete;
+    return false;
+}
+
+static void note_created(struct request *r)
+{
+    const struct nodes *nodes = &r->m->nodes;
+    enum kv_code code = r->call.op.code;
+    if (code == KV_UNLINK || code == KV_RMDIR || code == KV_RENAME) return;
+    uint64_t special = mount__dentry_get(&nodes->special, buf_slice(&r->dentry[0]));
+    const struct node *n = mount__node_find(r->m, mount__dentry_get(&nodes->dentries, buf_slice(&r->dentry[0])));
+    r->naming.change.created = n ? n->ino : special;
+    r->naming.change.has_pages = n && n->pages.fills;
+}
+
 void mount__names_end_change(struct request *r)
 {
     if (!r->naming.change.kind) return;
-    bool corrected = !r->naming.in_doubt;
+    if (was_refused(r)) {
+        loans_cancel_change(cache_loans(r->m->cache), r->naming.change);
+        return review_held(r->m);
+    }
+    note_created(r);
+    bool corrected = r->naming.status == 0;
     for (unsigned i = 0; i < loans_names_of(r->naming.change.kind); i++)
         corrected &= !has_alias(r->m, parent_in(&r->dentry[i]));
     loans_end_change(cache_loans(r->m->cache), r->naming.change, corrected ? r->naming.thread : 0);

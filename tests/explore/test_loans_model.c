@@ -2,7 +2,8 @@
  *
  * Threads walk to a name or change it, and can be starved between any two steps. Other clients change the names, leases
  * lapse, outcomes are lost, the machine is suspended and the mount crashes. Two properties are checked: a cached name
- * was true at some moment of the walk that uses it, and every call ends. QFS_SEED=N prints the steps of one run. */
+ * was true at some moment of the walk that uses it, and every call ends. Without other clients and faults, calls must
+ * also end while no time passes. QFS_SEED=N prints the steps of one run. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -63,7 +64,7 @@ struct thread {
     struct {
         unsigned ino;
         uint64_t timeout, sent_at;
-        bool succeeded;
+        bool succeeded, refused;
     } reply;
 };
 
@@ -71,6 +72,7 @@ static struct model {
     uint64_t seed;
     struct prng rng;
     bool can_expire, inodes_are_directories, files_have_pages, slow_disks, traces;
+    bool alone; /* No outcome is lost, and no thread gives a receipt by using CPU time. */
     unsigned truth[NAMES];
     uint64_t kernel_time, clock;
     struct directory dirs[DIRS];
@@ -84,6 +86,7 @@ static struct model {
 
 static struct {
     uint64_t hits, holds, holds_under_lock, expiries, late_replies, stalled_passes, moves, lost_outcomes, restarts;
+    uint64_t refusals, removals, blocked_changers;
 } seen;
 
 __attribute__((format(printf, 1, 2))) static void say(const char *format, ...)
@@ -101,6 +104,9 @@ static unsigned draw(unsigned bound) { return (unsigned)prng_below(&m.rng, bound
 static struct directory *dir_of(unsigned name) { return &m.dirs[name / NAMES_PER_DIR]; }
 static int32_t id_of(const struct thread *t) { return (int32_t)(t - m.threads) + 1; }
 
+/* The loans number directories and the inodes in them alike. */
+static uint64_t number_of(unsigned ino) { return ino ? DIRS + ino : 0; }
+
 static struct loans_name place_of(unsigned name)
 {
     return (struct loans_name){name / NAMES_PER_DIR, slice_of(&"ab"[name % NAMES_PER_DIR], 1)};
@@ -109,6 +115,13 @@ static struct loans_name place_of(unsigned name)
 /* ---- the hooks ---- */
 
 static bool is_leased(void *arg, uint64_t dir) { return m.dirs[dir].leased; }
+
+static bool has_inode(void *arg, uint64_t ino)
+{
+    for (const struct thread *t = m.threads; t < m.threads + THREADS; t++)
+        if (t->phase == CHANGE_REPLIED && t->change.created == ino && !m.files_have_pages) return false;
+    return true;
+}
 
 static void invalidate(void *arg, uint64_t dir)
 {
@@ -122,6 +135,8 @@ static struct loans_probe probe(void *arg, int32_t thread)
     /* A starved thread sleeps wherever it can: for another disk, for memory under the lock, or for pages. A
      * successor cannot wait for an installation that sleeps, so none does during a restart (docs/LIMITS.md). */
     bool installs = m.loans && t->phase == LOOKUP_REPLIED && t->reply.ino && (!t->dentry || m.files_have_pages);
+    installs |= m.loans && t->phase == CHANGE_REPLIED && t->change.created;
+    seen.blocked_changers += t->phase == LOCKS && t->change.kind;
     if (m.slow_disks && t->starved && (t->phase == IDLE || installs))
         return (struct loans_probe){.blocked = true, .run_ns = t->run_ns + (installs ? 0 : m.kernel_time / NS_PER_MS)};
     bool sleeps = t->phase == IDLE || t->phase == GETATTR_SENT || t->phase == LOOKUP_SENT;
@@ -137,7 +152,7 @@ static bool expire(void *arg, uint64_t dir, struct slice names, uint64_t ticket)
 }
 
 static const struct loans_hooks hooks = {
-    .is_leased = is_leased, .invalidate = invalidate, .probe = probe, .expire = expire};
+    .is_leased = is_leased, .has_inode = has_inode, .invalidate = invalidate, .probe = probe, .expire = expire};
 
 /* ---- the cluster ---- */
 
@@ -154,7 +169,8 @@ static unsigned unused_inode(void)
     unsigned used = 1;
     unsigned ino = 0;
     for (unsigned name = 0; name < NAMES; name++) used |= 1U << m.truth[name];
-    while (used & 1U << ino) ino = draw(INODES + 1);
+    for (const struct thread *t = m.threads; m.alone && t < m.threads + THREADS; t++) used |= 1U << t->reply.ino;
+    while (used & 1U << ino) ino = draw(INODES + 1 + (m.alone ? THREADS : 0));
     return ino;
 }
 
@@ -250,7 +266,7 @@ static void answer_lookup(struct thread *t)
     unsigned ino = m.truth[t->name];
     const struct loans_offer offer = {.at = place_of(t->name),
                                       .thread = id_of(t),
-                                      .ino = ino,
+                                      .ino = number_of(ino),
                                       .subdirectory = m.inodes_are_directories ? ino : 0,
                                       .absent = !ino,
                                       .is_long = !ino && draw(2)};
@@ -275,10 +291,31 @@ static void send_change(struct thread *t)
     t->phase = CHANGE_SENT;
 }
 
+/* The lease of an inode ends with its last name. */
+static void apply_change(struct thread *t)
+{
+    unsigned victim = t->call == UNLINK || t->call == RENAME ? m.truth[t->target] : 0;
+    t->reply.succeeded = !t->reply.refused && apply(t->call, t->name, t->target);
+    t->phase = CHANGE_APPLIED;
+    if (!t->reply.succeeded) return;
+    if (t->call == CREATE) t->change.created = m.truth[t->name];
+    t->change.has_pages = m.files_have_pages;
+    if (!victim) return;
+    loans_removed(m.loans, number_of(victim));
+    loans_recall_inode(m.loans, number_of(victim));
+    seen.removals++;
+}
+
 static void answer_change(struct thread *t)
 {
+    if (t->reply.refused) {
+        loans_cancel_change(m.loans, t->change);
+        seen.refusals++;
+        t->phase = CHANGE_REPLIED;
+        return;
+    }
     if (t->reply.succeeded && !loans_admit_change(m.loans, t->change, held_since(t))) return;
-    bool lost = t->reply.succeeded && prng_chance(&m.rng, 10);
+    bool lost = t->reply.succeeded && !m.alone && prng_chance(&m.rng, 10);
     seen.lost_outcomes += lost;
     t->reply.succeeded &= !lost;
     if (t->reply.succeeded && t->call >= RENAME) note_move(t->dentry, t->name);
@@ -325,12 +362,14 @@ static void end_call(struct thread *t)
 
 static void begin_call(struct thread *t)
 {
-    t->call = prng_chance(&m.rng, 80) ? WALK : CREATE + draw(EXCHANGE);
+    t->call = prng_chance(&m.rng, m.alone ? 50 : 80) ? WALK : CREATE + draw(EXCHANGE);
     t->name = draw(NAMES);
     t->target = draw_target(t->call, t->name);
     t->true_inodes = 1U << m.truth[t->name];
     t->excused = false;
-    t->phase = CHECKS_PERMISSION;
+    t->reply.refused = prng_chance(&m.rng, 10);
+    /* A call through a descriptor can wait for the lock before it sends any request. */
+    t->phase = t->call != WALK && draw(2) ? LOCKS : CHECKS_PERMISSION;
 }
 
 static void check_permission(struct thread *t)
@@ -367,9 +406,10 @@ static void request_change(struct thread *t)
 {
     t->dentry = m.cached[t->name];
     t->target_dentry = m.cached[t->target];
+    bool finds_name = m.alone && t->call == CREATE && m.truth[t->name]; /* in the lookup that precedes a creation */
     if (dir_of(t->name)->locker != t)
         t->phase = LOCKS;
-    else if (!m.loans || (t->call == CREATE) == is_present(t->dentry) ||
+    else if (!m.loans || finds_name || (t->call == CREATE) == is_present(t->dentry) ||
              (t->call == EXCHANGE && !is_present(t->target_dentry)))
         end_call(t);
     else
@@ -433,7 +473,7 @@ static void run_caller(struct thread *t)
     if (before == LOCKS) lock(t);
     if (before == LOOKUP_REPLIED) install_name(t);
     if (before == CHANGE_REPLIED) install_change(t);
-    if (t->phase != before) t->run_ns += before == IDLE && draw(2) ? LOANS_INSTALL_NS : 1;
+    if (t->phase != before) t->run_ns += before == IDLE && !m.alone && draw(2) ? LOANS_INSTALL_NS : 1;
 }
 
 /* ---- the schedule ---- */
@@ -446,8 +486,7 @@ static void step_thread(struct thread *t)
     } else if (before == LOOKUP_SENT && m.loans) {
         answer_lookup(t);
     } else if (before == CHANGE_SENT) {
-        t->reply.succeeded = apply(t->call, t->name, t->target);
-        t->phase = CHANGE_APPLIED;
+        apply_change(t);
     } else if (before == CHANGE_APPLIED) {
         answer_change(t);
     } else if (!t->starved) {
@@ -559,6 +598,29 @@ static void cached_names_are_true_and_calls_end(void **state)
     assert_true(seen.stalled_passes && seen.moves && seen.lost_outcomes && seen.restarts);
 }
 
+static void run_alone(uint64_t seed, bool traces)
+{
+    start(seed, traces);
+    m.alone = m.dirs[0].leased = m.dirs[1].leased = true;
+    m.files_have_pages = false;
+    tick();
+    for (unsigned i = 0; i < STEPS / 3; i++) step_any_thread();
+    for (unsigned i = 0; i < STEPS / 3; i++)
+        if (m.threads[i % THREADS].phase != IDLE) step_thread(&m.threads[i % THREADS]);
+    for (const struct thread *t = m.threads; t < m.threads + THREADS; t++)
+        if (t->phase != IDLE) fail_msg("QFS_SEED=%llu: thread %d awaits a timer", (unsigned long long)seed, id_of(t));
+    loans_free(m.loans);
+}
+
+static void own_calls_need_no_timer_and_no_expiry(void **state)
+{
+    const char *only = getenv("QFS_SEED");
+    if (only) return run_alone(strtoull(only, NULL, 10), true);
+    memset(&seen, 0, sizeof seen);
+    for (uint64_t seed = getenv("QFS_SLOW") ? SAMPLED_SEEDS / 4 : SEEDS; seed; seed--) run_alone(seed, false);
+    assert_true(seen.hits && seen.holds_under_lock && seen.refusals && seen.removals && seen.blocked_changers);
+}
+
 /* ---- orders that random runs rarely reach ---- */
 
 static void call_until(struct thread *t, enum call call, unsigned name, unsigned target, enum phase last)
@@ -660,14 +722,50 @@ static void the_recall_of_an_inode_follows_its_renamed_entry(void **state)
     call_until(t, RENAME, SOURCE, TARGET, IDLE);
     loans_receipt(m.loans, id_of(t));
     assert_true(loans_are_sound(m.loans, place_of(TARGET).dir));
-    loans_recall_inode(m.loans, m.truth[TARGET]);
+    loans_recall_inode(m.loans, number_of(m.truth[TARGET]));
     assert_false(loans_are_sound(m.loans, place_of(TARGET).dir));
+    loans_free(m.loans);
+}
+
+static void only_a_stale_name_makes_a_wait_a_timeout(void **state)
+{
+    struct thread *t = &m.threads[0];
+    start(1, false);
+    m.dirs[0].leased = true;
+    call_until(t, WALK, 0, 0, IDLE);
+    call_until(t, UNLINK, 0, 0, CHANGE_SENT);
+    assert_false(loans_admit(m.loans, 0, 0));
+    assert_int_equal(loans_timeout_at(m.loans, 0, 0), 0);
+    loans_recall(m.loans, 0);
+    uint64_t timeout_at = loans_timeout_at(m.loans, 0, 0);
+    while (!loans_admit(m.loans, 0, 0)) tick();
+    assert_int_equal(loans_now(m.loans), timeout_at);
+    loans_free(m.loans);
+}
+
+static void a_stalled_borrower_holds_no_call_until_it_resumes(void **state)
+{
+    enum { ABSENT = 3, DIR = 1 };
+    struct thread *t = &m.threads[0];
+    start(1, false);
+    m.dirs[DIR].leased = true;
+    t->phase = LOOKUP_REPLIED;
+    const struct loans_offer offer = {.at = place_of(ABSENT), .thread = id_of(t), .absent = true, .is_long = true};
+    assert_int_equal(loans_lend(m.loans, &offer), LOANS_LONG_NS);
+    loans_recall(m.loans, DIR);
+    while (m.kernel_time < 2 * LOANS_STALL_NS) tick();
+    assert_true(loans_admit(m.loans, DIR, loans_now(m.loans)));
+    loans_receipt(m.loans, id_of(t));
+    assert_false(loans_admit(m.loans, DIR, 0));
     loans_free(m.loans);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(cached_names_are_true_and_calls_end),
+                                       cmocka_unit_test(own_calls_need_no_timer_and_no_expiry),
+                                       cmocka_unit_test(only_a_stale_name_makes_a_wait_a_timeout),
+                                       cmocka_unit_test(a_stalled_borrower_holds_no_call_until_it_resumes),
                                        cmocka_unit_test(calls_use_current_attributes),
                                        cmocka_unit_test(each_rule_for_attributes_is_needed),
                                        cmocka_unit_test(a_sleeper_elsewhere_holds_no_call_for_long),

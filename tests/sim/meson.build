@@ -60,6 +60,8 @@ test('sim-quotas', executable('test_sim_quotas', 'test_sim_quotas.c', 'cache_rig
   suite: 'unit', timeout: 600)
 test('sim-memory', executable('test_sim_memory', 'test_sim_memory.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'heavy', timeout: 600)
+test('sim-loans', executable('test_sim_loans', 'test_sim_loans.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
 test('sim-orphans', executable('test_sim_orphans', 'test_sim_orphans.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
 test('sim-watched', executable('test_sim_watched', 'test_sim_watched.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
