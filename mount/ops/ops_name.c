@@ -54,6 +54,7 @@ static bool look_up_snapshots(struct request *r)
  * have replaced the link, and the store would no longer have it. */
 static void reply_found(struct request *r)
 {
+    if (S_ISDIR(r->attr.mode) && r->renamed) buf_clear(&r->dentry[0]);
     if (S_ISDIR(r->attr.mode) && r->dentry[0].n) return mount__moved_reply(r, &r->attr);
     if (!S_ISLNK(r->attr.mode) || mount__node_get(r->m, r->attr.ino)->target.n) return mount__order_entry(r, &r->attr);
     r->call.op = (struct kv_op){.code = KV_READLINK, .ino = r->attr.ino};
@@ -235,8 +236,21 @@ static uint64_t move_dentries(struct request *r)
     return 0;
 }
 
+/* The rename holds the locks of its directories, so a pending lookup of its names only revalidates an entry. Its result
+ * may be older than the rename, and must not be taken for a move by another mount. */
+static void overtake_lookups(const struct request *rename)
+{
+    list_for_each(link, &rename->m->resolving)
+    {
+        struct request *r = container_of(link, struct request, resolving);
+        for (unsigned i = 0; i < 2; i++)
+            r->renamed |= slice_eq(buf_slice(&r->dentry[0]), buf_slice(&rename->dentry[i]));
+    }
+}
+
 static void reply_removed(struct request *r)
 {
+    if (r->call.op.code == KV_RENAME) overtake_lookups(r);
     mount__links_after_removal(r);
     mount__owed_after_removal(r->m, mount__node_find(r->m, move_dentries(r)));
     mount__reply_err(r, 0);
