@@ -30,6 +30,7 @@ mount_sources = files(
   'kernel/entrances.c',
   'kernel/guard.c',
   'kernel/inspector.c',
+  'kernel/installer.c',
   'kernel/link_count.c',
   'kernel/links.c',
   'kernel/mapped.c',

@@ -5,10 +5,12 @@
 
 #include "mount/kernel/caching.h"
 #include "mount/kernel/checks.h"
+#include "mount/kernel/installer.h"
 #include "mount/kernel/short_reads.h"
 #include "mount/proc_status.h"
 #include "mount/state.h"
 
+#define INSTALLERS_MAX  8u /* that one GETATTR waits for before it asks for a check */
 #define LINK_CHECKS_MAX 8u /* that one LOOKUP waits for, although other clients keep changing the files */
 
 static pid_t caller_of(const struct request *r) { return fuse_req_ctx(r->req)->pid; }
@@ -405,7 +407,21 @@ static void lower_size(struct request *r)
     send_to_kernel(r, false);
 }
 
-void mount__order_getattr(struct request *r, const struct fs_attr *attr)
+/* An inspector reaches the root without a lock. */
+static bool lacks_only_receipt(struct request *r)
+{
+    if (r->m->notifier.opens_nodes || r->node->ino == r->m->root.ino || r->node->check) return false;
+    return !observe(r->m, r->node, &r->attr, caller_of(r)) && !mount__node_permissions(r->m, r->node)->doubted;
+}
+
+/* After one installer, the kernel has permissions that were current during the call. The next could still undo a size.
+ */
+static bool may_ignore_installer(const struct request *r)
+{
+    return r->installer.is_done && !uses_size(r) && !has_readers(r->m, r->node);
+}
+
+void mount__order_getattr(struct request *r, const struct fs_attr *attr, void (*resend)(struct request *r))
 {
     struct mount_check *own = mount__check_of_thread(r->m, caller_of(r));
     r->attr = *attr;
@@ -414,6 +430,12 @@ void mount__order_getattr(struct request *r, const struct fs_attr *attr)
     enum lowering lowering = mount__short_read_claim(r->m, caller_of(r), attr->size);
     if (lowering == LOWERING_CANCELLED) return mount__reply_err(r, -EAGAIN);
     if (lowering == LOWERING_WANTED) return lower_size(r);
+    if (lacks_only_receipt(r)) {
+        r->ordering.checked = may_ignore_installer(r);
+        bool gave_up = r->installer.thread && !r->installer.is_done;
+        if (!r->ordering.checked && !gave_up && r->ordering.attempts++ < INSTALLERS_MAX)
+            return mount__installer_await(r, resend);
+    }
     begin(r, ORDER_CONFIRM, NULL);
     mount__order_advance(r);
 }

@@ -31,8 +31,8 @@ void mount__order_advance(struct request *r);
 
 /* ---- replies with attributes ---- */
 
-/* These reply. r->shrinks is as for mount__refresh(). */
-void mount__order_getattr(struct request *r, const struct fs_attr *attr);
+/* These reply, unless a GETATTR has to be sent again (installer.h). r->shrinks is as for mount__refresh(). */
+void mount__order_getattr(struct request *r, const struct fs_attr *attr, void (*resend)(struct request *r));
 void mount__order_setattr(struct request *r, const struct fs_attr *attr);
 void mount__order_link(struct request *r, const struct fs_attr *attr);
 /* Calls send() when a LOOKUP of a name may be sent. */

@@ -12,7 +12,7 @@ static void finish_getattr(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_stale(r, reply->status);
     mount__unchecked_clear(r);
-    mount__order_getattr(r, &reply->attr);
+    mount__order_getattr(r, &reply->attr, mount__send);
 }
 
 /* The kernel passes a handle only when it needs the size itself: for lseek(SEEK_END) and for cached reads. */
