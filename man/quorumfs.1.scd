@@ -1036,6 +1036,10 @@ attribute\_checks, failed\_attribute\_checks
 requests, lent\_names, name\_waits
 	Requests of the kernel, names that it was allowed to cache, and requests that waited until it had given up such names.
 
+timer\_waits
+	Requests that waited until a timeout, usually after another mount had changed a directory that is in use here.
+	Waiting for a slow or absent cluster does not count.
+
 local\_changes, synchronous\_changes, conflicts
 	The changes that write-back completed locally, those that waited for their commit, and those that had to wait
 	for another mount.
