@@ -32,6 +32,7 @@
 #include "mr/job/shipped.h"
 #include "mr/coordinator/resume.h"
 #include "mr/task/sample.h"
+#include "mr/job/unchanged.h"
 #include "mr/job/validate.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
@@ -621,7 +622,11 @@ void mr__say_how_to_go_on(const char *path, const char *workdir)
 static void say_how_to_go_on(const struct run *r)
 {
     if (!r->place.path || !r->ours) return;
-    mr__say_how_to_go_on(r->chain ? r->chain->place->path : r->place.path, r->o->workdir);
+    const char *path = r->chain ? r->chain->place->path : r->place.path;
+    if (!r->job.format.each && mr__input_change_is_cause(&r->plan, buf_slice(&r->why)))
+        mr__say("the job cannot be resumed with a changed input; the next run with this output removes %s", path);
+    else
+        mr__say_how_to_go_on(path, r->o->workdir);
 }
 
 /* For `mr status`; a coordinator does it by its scribe. */

@@ -11,7 +11,7 @@
 int mr__input_error(struct buf *why, int err, const char *path)
 {
     if (err == -ESTALE)
-        buf_printf(why, "the input %s changed while the job ran", path);
+        buf_printf(why, "the input %s " MR_INPUT_CHANGED, path);
     else
         buf_printf(why, "cannot read the input %s: %s", path, err_text(err));
     return err;

@@ -66,6 +66,8 @@ int mr__source_is_utf8(const struct source *s, struct buf *why);
 /* Returns the compression that the name of a file implies, whatever its contents. */
 enum packing mr__packing_by_name(const struct format *f, const char *path);
 
+#define MR_INPUT_CHANGED "changed while the job ran"
+
 /* Describes `err` for an input file and returns it. -ESTALE means that the file has changed. */
 int mr__input_error(struct buf *why, int err, const char *path);
 

@@ -70,3 +70,11 @@ int mr__input_explain(const struct input_file *file, const struct format *f, int
         buf_printf(why, "; if --input names a log that is being appended to, start the job again with --growing");
     return err;
 }
+
+bool mr__input_change_is_cause(const struct plan *p, struct slice why)
+{
+    if (!why.n || !memmem(why.p, why.n, MR_INPUT_CHANGED, strlen(MR_INPUT_CHANGED))) return false;
+    for (size_t i = 0; i < p->files_n; i++)
+        if (mr__input_check_path(&p->files[i], p->files[i].path) == -ESTALE) return true;
+    return false;
+}

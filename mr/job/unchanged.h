@@ -14,4 +14,7 @@ int mr__input_check_path(const struct input_file *file, const char *path);
 /* Describes the error of a check, with the next step, and returns it. */
 int mr__input_explain(const struct input_file *file, const struct format *f, int err, struct buf *why);
 
+/* Returns true if `why` blames a changed input, and this machine also finds one. */
+bool mr__input_change_is_cause(const struct plan *p, struct slice why);
+
 #endif

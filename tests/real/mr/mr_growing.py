@@ -19,9 +19,13 @@ class Growing(JobCase):
         job = meanwhile("echo more >> in")
         write("in", LINES)
         self.refused("changed while the job ran.*start the job again with --growing", *job)
+        self.assertNotIn("--resume", self.said)
+        failed = self.said.split()[-1]
+        self.assertTrue(os.path.exists(failed))
         write("in", LINES + b"cut")
         self.assertEqual(self.job(*job, "--growing", how="--workers=2"), LINES)
         self.assertIn("8 bytes left unread (3 in unfinished records, 5 appended later)", self.said)
+        self.assertFalse(os.path.exists(failed))
         self.assertEqual(self.job(*job, "--growing", "--json"), LINES + b"cutmore\n")
         done = json.loads(self.said.splitlines()[-1])
         self.assertEqual((done["unfinished_bytes"], done["appended_bytes"]), (0, 5))
