@@ -60,6 +60,17 @@ class Growing(JobCase):
         job = meanwhile("for log in in/??; do echo >> $log; done; echo e | gzip >> in/old.gz")
         self.assertEqual(self.job(*job, "--growing", how="--workers=1"), b"a\n" * 59 + b"c\nd\n")
 
+    def test_rotated_logs_of_json_and_of_padded_fields(self):
+        for line, options in (('{"a": {"day": %d}, "n": 2}\n', "--input-format=jsonl --by=a.day --compute=sum:n"),
+                              ("Jan %2d  2\n", "--field-separator=blanks --by=2 --compute=sum:3")):
+            text = (line % 9 + line % 10).encode() * 1000
+            write("in/log", text + text[:6])
+            write("in/log.1.gz", gzip.compress(text * 2))
+            got = self.job("--app=summary", *options.split(), "--growing", "--split-size=auto", "--reducers=auto",
+                           how="--workers=3")
+            self.assertEqual(sorted(got.splitlines()), [b"10\t6000", b"9\t6000"])
+            self.assertRegex(self.said, "(?s)5 map and 3 reduce.* 6000 rows read.*; 6 bytes left unread")
+
     def test_a_resumed_job_keeps_its_end(self):
         write("in", LINES + b"cut")
         self.job("--map=cat; test $MR_TASK = 0 -o -e repaired", "--reducers=0", "--split-size=80K", "--growing",
