@@ -5,6 +5,8 @@
 # mount may open inodes by file handle.
 # shellcheck source=tests/real/lib/lib.sh
 . "$TOP/tests/real/lib/lib.sh"
+# shellcheck source=tests/real/lib/cache.sh
+. "$TOP/tests/real/lib/cache.sh"
 pairs() { python3 "$TOP/tests/real/fs/call_pairs.py" "$@"; }
 mkdir "$D"
 mount -t tmpfs none "$D"
@@ -16,6 +18,7 @@ for privilege in + -; do
     mkdir "$M/$privilege"
     pairs prepare "$M/$privilege"
     pairs mix "$M/$privilege" "$(sized 150 1500)" move-directory exchange exchange chmod
+    [ $privilege = + ] || (($(stat_of attribute_checks) < $(sized 20 200))) || die "local changes have needed inspectors"
     umount "$M"
 done
 down
