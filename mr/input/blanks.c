@@ -3,6 +3,8 @@
 
 #include "mr/util.h"
 
+#define BLOCK_BYTES 128U
+
 typedef uint8_t byte_vector __attribute__((vector_size(2 * sizeof(uint64_t))));
 
 static bool is_blank(uint8_t byte) { return byte == ' ' || byte == '\t'; }
@@ -22,17 +24,25 @@ void mr__blanks_squeeze(struct dialect d, struct slice record, struct buf *out)
     out->n += (size_t)(to - start);
 }
 
-/* Finds a space at the start, or after white space. Most logs have none, so it compares many bytes at a time. */
+/* Examines BLOCK_BYTES and the byte before them. */
+static inline bool has_further_space(const uint8_t *block)
+{
+    byte_vector before, here, found = {0};
+#pragma GCC unroll 8
+    for (size_t at = 0; at < BLOCK_BYTES; at += sizeof here) {
+        memcpy(&before, block + at - 1, sizeof before);
+        memcpy(&here, block + at, sizeof here);
+        found |= (byte_vector)((here == ' ') & (before <= ' '));
+    }
+    return load_u64(&found) | load_u64((const uint8_t *)&found + sizeof(uint64_t));
+}
+
+/* Finds a space at the start, or after white space. Most logs have none. */
 static size_t find_further_space(struct slice text)
 {
     size_t at = 1;
     if (text.p[0] == ' ') return 0;
-    for (byte_vector before, here; at + sizeof here <= text.n; at += sizeof here) {
-        memcpy(&before, text.p + at - 1, sizeof before);
-        memcpy(&here, text.p + at, sizeof here);
-        byte_vector found = (byte_vector)((here == ' ') & (before <= ' '));
-        if (load_u64(&found) | load_u64((const uint8_t *)&found + sizeof(uint64_t))) break;
-    }
+    while (at + BLOCK_BYTES <= text.n && !has_further_space(text.p + at)) at += BLOCK_BYTES;
     while (at < text.n && (text.p[at] != ' ' || text.p[at - 1] > ' ')) at++;
     return at;
 }

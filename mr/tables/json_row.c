@@ -104,6 +104,17 @@ static void read_object(struct mr_json_row *row, struct json_reader *in, const s
     }
 }
 
+/* Most cells are short, and one loop then costs less than the searches of mr__put_between_tabs(). */
+static void put_cell(struct buf *out, struct slice text)
+{
+    uint8_t *to = buf_extend(out, text.n);
+    size_t at = 0;
+    for (; at < text.n && text.p[at] > '"'; at++) to[at] = text.p[at];
+    if (at == text.n) return;
+    out->n -= text.n;
+    mr__put_between_tabs(out, text, true);
+}
+
 enum mr_json_fault mr__json_row_read(struct mr_json_row *row, struct slice line, struct buf *out)
 {
     buf_reserve(&row->decoded, line.n);
@@ -117,7 +128,7 @@ enum mr_json_fault mr__json_row_read(struct mr_json_row *row, struct slice line,
     if (row->repeated) return MR_JSON_REPEATED;
     for (size_t i = 0; i < row->count; i++) {
         if (i) put_u8(out, '\t');
-        mr__put_between_tabs(out, row->cells[i].text, true);
+        put_cell(out, row->cells[i].text);
     }
     return MR_JSON_VALID;
 }

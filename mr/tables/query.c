@@ -155,6 +155,7 @@ static int parse_conditions(const struct format *f, struct buf *why)
         struct mr_condition *c = &q->conditions[q->conditions_n++];
         const char *expected = parse_condition(c, text, f->table.layout.numbers, &tested);
         c->text = text;
+        q->tests_numbers |= c->test == MR_TEST_NUMBER;
         if (!expected && c->test == MR_TEST_TEXT) mr__spelling_init(&c->spelling, c->value, f->table.layout.numbers);
         rc = verdict("--where", text, expected, why);
     }
@@ -285,8 +286,7 @@ void mr__query_decode(struct reader *r, struct format *f)
 
 bool mr__query_reads_numbers(const struct mr_query *q)
 {
-    for (size_t i = 0; q && i < q->conditions_n; i++)
-        if (q->conditions[i].test == MR_TEST_NUMBER) return true;
+    if (q && q->tests_numbers) return true;
     for (size_t i = 0; q && i < q->values_n; i++)
         if (q->demands[i] != MR_ANY_TEXT) return true;
     return false;

@@ -47,6 +47,7 @@ struct mr_query {
 
     struct mr_condition *conditions;
     size_t conditions_n;
+    bool tests_numbers;
     char *tested;     /* their columns, written like --columns */
     struct buf paths; /* of JSON Lines: all columns that the job names, as the header of json_row.h */
 

@@ -333,17 +333,22 @@ void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct s
     }
 }
 
-static struct slice written_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
+static inline struct slice written_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
 {
     const size_t *start = &line.starts[column->evidence.column - 1];
     struct slice cell = slice_of(line.text + start[0], start[1] - start[0] - 1);
     return cell.n && cell.p[0] == '"' ? mr__fields_unquote(r->dialect, cell, &r->cell) : cell;
 }
 
-struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
+static inline struct slice cell_of(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
 {
     struct slice cell = written_cell(r, line, column);
     return mr__is_missing(r->missing, column->evidence.column, cell) ? slice_str("") : cell;
+}
+
+struct slice mr__rows_cell(struct mr_rows *r, struct mr_line line, const struct mr_column *column)
+{
+    return cell_of(r, line, column);
 }
 
 void mr__rows_observe(struct mr_rows *r, struct mr_line line)
@@ -352,7 +357,7 @@ void mr__rows_observe(struct mr_rows *r, struct mr_line line)
         struct mr_column *column = &r->columns[i];
         if (column->evidence.column > line.fields) continue;
         if (i < r->conditions_n && query_of(r)->conditions[i].test != MR_TEST_NUMBER) continue;
-        struct slice cell = mr__rows_cell(r, line, column);
+        struct slice cell = cell_of(r, line, column);
         unsigned shows = 0;
         if (!needs_look(r, column, cell)) continue;
         drop_sign(r, column, &cell);
@@ -472,6 +477,8 @@ static bool mapper_converts(const struct mr_rows *r, uint32_t column)
     return false;
 }
 
+static bool may_alter_tested(const struct mr_query *q) { return q && (q->tests_numbers || q->missing); }
+
 /* A cell counts once, even if several conditions and the mapper read it. */
 static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, const struct selection *selection)
 {
@@ -494,7 +501,7 @@ static void count_tested(struct mr_rows *r, struct mr_line line, bool is_kept, c
 
 void mr__rows_count_tested(struct mr_rows *r, struct mr_line line, const struct selection *selection)
 {
-    count_tested(r, line, true, selection);
+    if (may_alter_tested(query_of(r))) count_tested(r, line, true, selection);
 }
 
 /* A row that fails one condition is dropped even if another cannot be tested, so their order does not matter. */
@@ -505,15 +512,15 @@ enum mr_verdict mr__rows_filter(struct mr_rows *r, struct mr_line line)
     for (size_t i = 0; i < r->conditions_n; i++) {
         enum mr_verdict verdict = MR_ROW_BAD;
         if (r->columns[i].evidence.column <= line.fields) {
-            struct slice cell = mr__rows_cell(r, line, &r->columns[i]);
+            struct slice cell = cell_of(r, line, &r->columns[i]);
             verdict = test_cell(r, &query_of(r)->conditions[i], &r->columns[i], &cell);
         }
         if (verdict == MR_ROW_BAD) bad = i;
         if (verdict != MR_ROW_DROPPED) continue;
         r->is_ambiguous = false;
         note_dropped(r, line, i);
-        mr__rows_observe(r, line);
-        count_tested(r, line, false, NULL);
+        if (query_of(r)->tests_numbers || r->columns_n > r->conditions_n) mr__rows_observe(r, line);
+        if (may_alter_tested(query_of(r))) count_tested(r, line, false, NULL);
         return MR_ROW_DROPPED;
     }
     if (bad == SIZE_MAX) return MR_ROW_KEPT;

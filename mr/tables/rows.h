@@ -64,7 +64,10 @@ struct mr_column *mr__rows_column(const struct mr_rows *r, uint32_t field);
 
 static inline void mr__rows_note(struct mr_rows *r, enum mr_cause cause)
 {
-    mr__account_note(r->account, cause, 1, r->place, (struct slice){0});
+    if (r->account->counts[cause])
+        r->account->counts[cause]++; /* A task reads its rows in order, so it has the first example. */
+    else
+        mr__account_note(r->account, cause, 1, r->place, (struct slice){0});
 }
 
 /* Appends the place of the current row and its `problem`. */

@@ -37,12 +37,28 @@ static bool read_number(enum number_style style, struct slice text, struct buf *
     return is_number;
 }
 
+/* A number may end in any digit, because of its exponent. */
+static void mark_ends(struct mr_spelling *s)
+{
+    size_t first = 0;
+    while (first < s->text.n && (s->text.p[first] < '1' || s->text.p[first] > '9')) first++;
+    for (int byte = 0; byte <= UINT8_MAX; byte++) {
+        s->may_start[byte] = s->may_end[byte] = true;
+        if (s->kind == MR_SPELLS_NUMBER && byte >= '1' && byte <= '9')
+            s->may_start[byte] = first < s->text.n && byte == s->text.p[first];
+        if (s->kind != MR_SPELLS_TEXT || byte <= '"' || !isascii(byte)) continue;
+        s->may_start[byte] = s->text.n && tolower(byte) == tolower(s->text.p[0]);
+        s->may_end[byte] = s->text.n && tolower(byte) == tolower(s->text.p[s->text.n - 1]);
+    }
+}
+
 void mr__spelling_init(struct mr_spelling *s, struct slice operand, enum number_style style)
 {
     *s = (struct mr_spelling){.style = style ? style : NUMBERS_FOUND, .text = strip(operand)};
     s->fingerprint = fingerprint_of(s->text);
     if (read_number(s->style, s->text, &s->digits, &s->number)) s->kind = MR_SPELLS_NUMBER;
     if (mr__date_parse(s->text, &s->instant)) s->kind = MR_SPELLS_DATE;
+    mark_ends(s);
 }
 
 void mr__spelling_free(struct mr_spelling *s) { buf_free(&s->digits); }
@@ -75,7 +91,7 @@ static bool is_same_text(struct slice a, struct slice b)
     return a.n == b.n;
 }
 
-bool mr__spelling_matches(const struct mr_spelling *s, struct slice cell)
+bool mr__spelling_compare(const struct mr_spelling *s, struct slice cell)
 {
     __int128 instant;
     cell = strip(cell);
