@@ -30,6 +30,8 @@ enum {
     RAFT_FRAME_FILLER,                  /* bytes that only test the link */
     RAFT_FRAME_ECHO,                    /* empty; the receiver sends it back */
     RAFT_FRAME_PROCESS,                 /* u64 process, u64 connection: the sender's introduction (raft/node/clones.h) */
+    RAFT_FRAME_CHALLENGE,               /* u64 number, which the receiver returns on the connection that it has dialled */
+    RAFT_FRAME_PROOF,                   /* that number */
 };
 
 /* Payload, by its place in the log. */

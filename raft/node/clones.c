@@ -16,8 +16,7 @@ bool node__clones_connected(struct node_clones *c, const char *origin, const cha
     const char *port = strrchr(origin, ':');
     uint64_t host = hash64(0, origin, port ? (size_t)(port - origin) : strlen(origin));
     uint64_t address = hash64(host, announced, strlen(announced));
-    bool is_sign = replaces && !c->introduced && address != c->address;
-    c->introduced = false;
+    bool is_sign = replaces && c->address && address != c->address;
     c->address = address;
     memcpy(c->origins[1], c->origins[0], CLONE_ORIGIN_MAX);
     snprintf(c->origins[0], CLONE_ORIGIN_MAX, "%s", origin);
@@ -32,8 +31,14 @@ bool node__clones_introduced(struct node_clones *c, uint64_t process, uint64_t n
     memmove(c->processes + 1, c->processes, at * sizeof *c->processes);
     c->processes[0] = process;
     c->number = number;
-    c->introduced = true;
+    c->address = 0;
     return is_sign && note_sign(c, now);
+}
+
+bool node__clones_refused(struct node_clones *c, const char *origin, uint64_t now)
+{
+    snprintf(c->origins[1], CLONE_ORIGIN_MAX, "%s", origin);
+    return note_sign(c, now);
 }
 
 bool node__clones_exist(const struct node_clones *c, uint64_t now)

@@ -1,9 +1,14 @@
 /* clones.h - finds out whether two processes use one node id. Pure.
  *
- * Two such processes keep replacing each other's connection to a peer. One process does that too if its connections are
+ * The member is the process that a peer reaches by dialling. A new connection therefore replaces an open one only after
+ * it has returned a challenge that the peer has sent to that process (node_peer.c). If the challenge returns on the old
+ * connection, that is a sign of a clone.
+ *
+ * If the peer cannot reach the member, or either runs a release before 0.10.0, there is no challenge.
+ * Two processes then keep replacing each other's connection to a peer. One process does that too if its connections are
  * reset, or if it is restarted again and again, so a replaced connection alone proves nothing. A node that has to dial
  * again soon therefore introduces itself with a random process id and a number that rises with each connection. These
- * are signs of a clone:
+ * are further signs of a clone:
  *
  * - A process returns after another one has introduced itself.
  * - The number does not rise, because a machine was cloned with its memory.
@@ -22,18 +27,18 @@ enum { CLONE_PROCESSES = 4, CLONE_ORIGIN_MAX = 64 };
 struct node_clones {
     uint64_t processes[CLONE_PROCESSES]; /* the latest first */
     uint64_t number;                     /* of the latest introduction */
-    bool introduced;                     /* the current connection */
-    uint64_t address;                    /* a hash of its host and of the address that it has announced */
-    char origins[2][CLONE_ORIGIN_MAX];   /* where the current and the previous connection came from */
+    uint64_t address; /* a hash of the current connection's host and announced address; 0 after an introduction */
+    char origins[2][CLONE_ORIGIN_MAX]; /* where the current and the previous connection came from */
     uint32_t signs;
     uint64_t sign_at;
 };
 
-/* Both return true when they find a clone that was not known. `origin` is HOST:PORT, and `replaces` says that the
+/* These return true when they find a clone that was not known. `origin` is HOST:PORT, and `replaces` says that the
  * previous connection was still open. */
 bool node__clones_connected(struct node_clones *c, const char *origin, const char *announced, bool replaces,
                             uint64_t now);
 bool node__clones_introduced(struct node_clones *c, uint64_t process, uint64_t number, uint64_t now);
+bool node__clones_refused(struct node_clones *c, const char *origin, uint64_t now);
 
 bool node__clones_exist(const struct node_clones *c, uint64_t now);
 

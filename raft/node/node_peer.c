@@ -97,6 +97,20 @@ static int read_hello(struct slice payload, struct hello *h)
     return 0;
 }
 
+/* A connection that has not been answered yet, because it may come from a clone (clones.h). */
+struct rival {
+    struct conn *conn;
+    struct hello hello;
+    uint64_t challenge;
+};
+
+static void drop_rival(struct peer *p)
+{
+    if (p->rival) node__hang_up(&p->rival->conn);
+    free(p->rival);
+    p->rival = NULL;
+}
+
 /* ---- the connection we dial ---- */
 
 static void out_open(struct conn *c)
@@ -194,6 +208,8 @@ static void out_frame(struct conn *c, uint8_t type, struct slice payload)
         conn_close(c);
 }
 
+static void admit_rival(struct peer *p);
+
 static void out_closed(struct conn *c, int err)
 {
     struct peer *p = c->arg;
@@ -201,6 +217,7 @@ static void out_closed(struct conn *c, int err)
     bool was_up = p->up;
     p->out = NULL;
     p->up = false;
+    p->greeted_at = 0;
     drop_deferred(p);
     node__relay_disconnect(p, false);
     link_channel_disconnect(p->link.channel);
@@ -218,6 +235,7 @@ static void out_closed(struct conn *c, int err)
     node__snap_stop(n, p, true);
     data_peer_down(n->data, p->member.id);
     tell_core(n, p->member.id, RAFT_EV_PEER_DOWN);
+    if (p->rival && !n->dead) admit_rival(p); /* The challenged process is gone, or cannot be reached. */
 }
 
 static const struct conn_cb out_cb = {.open = out_open, .frame = out_frame, .closed = out_closed};
@@ -269,6 +287,7 @@ static void retire(struct peer *p)
     node__snap_stop(n, p, false);
     node__hang_up(&p->out);
     node__hang_up(&p->in);
+    drop_rival(p);
     node__link_free(p);
     node__relay_disconnect(p, true);
     node__relay_bypass(p);
@@ -369,6 +388,18 @@ static void in_process(struct peer *p, struct slice payload)
     else if (node__clones_introduced(&p->clones, process, number, clock_now(p->node->clock))) report_clone(p);
 }
 
+static bool meets_challenge(const struct peer *p, struct slice proof)
+{
+    return p->rival && proof.n == sizeof(uint64_t) && load_u64(proof.p) == p->rival->challenge;
+}
+
+static void in_proof(struct peer *p, struct slice payload)
+{
+    if (!meets_challenge(p, payload)) return;
+    if (node__clones_refused(&p->clones, p->rival->conn->peer, clock_now(p->node->clock))) report_clone(p);
+    drop_rival(p);
+}
+
 static void in_frame(struct conn *c, uint8_t type, struct slice payload)
 {
     struct peer *p = c->arg;
@@ -401,6 +432,12 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
         break;
     case RAFT_FRAME_PROCESS:
         in_process(p, payload);
+        break;
+    case RAFT_FRAME_CHALLENGE:
+        if (p->out && p->greeted_at) (void)conn_send(p->out, RAFT_FRAME_PROOF, &payload, 1);
+        break;
+    case RAFT_FRAME_PROOF:
+        in_proof(p, payload);
         break;
     case RAFT_FRAME_FILLER:
         break;
@@ -463,6 +500,68 @@ static bool accept_side(struct peer *p, struct conn *c, const char *purpose)
     return true;
 }
 
+static void admit(struct peer *p, struct conn *c, const struct hello *h)
+{
+    struct node *n = p->node;
+    bool again = p->in;
+    if (node__clones_connected(&p->clones, c->peer, h->addr, again, clock_now(n->clock))) report_clone(p);
+    node__hang_up(&p->in);
+    p->in = c;
+    p->in_flow = (struct flow){.whole = c->moved};
+    p->in_cluster = h->cluster;
+    p->report_until = min_u64(p->report_until, clock_now(n->clock)); /* it may have lost its disk since */
+    says_where(p, h->addr);
+    c->cb = &in_cb;
+    c->arg = p;
+    if (again) {
+        tell_core(n, p->member.id, RAFT_EV_PEER_DOWN); /* it may have lost its disk in between */
+        if (p->up) tell_core(n, p->member.id, RAFT_EV_PEER_UP);
+    }
+    send_hello(n, c, RAFT_FRAME_HELLO_ACK, h->from);
+    if (node__outdated(p)) return; /* the two would refuse and redial each other without a pause */
+    if (!p->out) { /* it lives: no need to wait for the back-off */
+        p->backoff_ns = BACKOFF_MIN_NS;
+        clock_arm(n->clock, &p->redial, 0);
+    }
+}
+
+static void admit_rival(struct peer *p)
+{
+    const struct rival rival = *p->rival;
+    p->rival->conn = NULL;
+    drop_rival(p);
+    admit(p, rival.conn, &rival.hello);
+}
+
+static void rival_frame(struct conn *c, uint8_t type, struct slice payload)
+{
+    struct peer *p = c->arg;
+    check(p->rival && p->rival->conn == c);
+    if (type != RAFT_FRAME_PROOF) drop_rival(p);
+    else if (!p->node->dead && meets_challenge(p, payload)) admit_rival(p);
+}
+
+static void rival_closed(struct conn *c, int err)
+{
+    struct peer *p = c->arg;
+    check(p->rival && p->rival->conn == c);
+    p->rival->conn = NULL;
+    drop_rival(p);
+}
+
+/* It needs no timeout, because `out` either delivers the challenge or breaks. */
+static void challenge(struct peer *p, struct conn *c, const struct hello *h)
+{
+    static const struct conn_cb rival_cb = {.frame = rival_frame, .closed = rival_closed};
+    uint8_t bytes[sizeof(uint64_t)];
+    p->rival = xmalloc(sizeof *p->rival);
+    *p->rival = (struct rival){.conn = c, .hello = *h, .challenge = prng_u64(&p->node->rng)};
+    c->cb = &rival_cb;
+    c->arg = p;
+    store_u64(bytes, p->rival->challenge);
+    if (conn_send(p->out, RAFT_FRAME_CHALLENGE, &(struct slice){bytes, sizeof bytes}, 1)) drop_rival(p);
+}
+
 void node_accept(struct node *n, struct conn *c, struct slice hello)
 {
     struct hello h = {0};
@@ -486,26 +585,9 @@ void node_accept(struct node *n, struct conn *c, struct slice hello)
         conn_close(c);
         return;
     }
-    bool again = p->in;
-    if (node__clones_connected(&p->clones, c->peer, h.addr, again, clock_now(n->clock))) report_clone(p);
-    node__hang_up(&p->in);
-    p->in = c;
-    p->in_flow = (struct flow){.whole = c->moved};
-    p->in_cluster = h.cluster;
-    p->report_until = min_u64(p->report_until, clock_now(n->clock)); /* it may have lost its disk since */
-    says_where(p, h.addr);
-    c->cb = &in_cb;
-    c->arg = p;
-    if (again) {
-        tell_core(n, p->member.id, RAFT_EV_PEER_DOWN); /* it may have lost its disk in between */
-        if (p->up) tell_core(n, p->member.id, RAFT_EV_PEER_UP);
-    }
-    send_hello(n, c, RAFT_FRAME_HELLO_ACK, h.from);
-    if (node__outdated(p)) return; /* the two would refuse and redial each other without a pause */
-    if (!p->out) { /* it lives: no need to wait for the back-off */
-        p->backoff_ns = BACKOFF_MIN_NS;
-        clock_arm(n->clock, &p->redial, 0);
-    }
+    drop_rival(p);
+    if (p->in && p->up && level_min(p->level, node__own_level(n)) >= LEVEL_0_10) challenge(p, c, &h);
+    else admit(p, c, &h);
 }
 
 /* ---- sending ---- */
@@ -664,6 +746,7 @@ void node__peers_stop(struct node *n)
         p->up = false;
         node__hang_up(&p->out);
         node__hang_up(&p->in);
+        drop_rival(p);
         node__relay_disconnect(p, true);
         node__link_free(p);
     }

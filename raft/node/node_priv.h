@@ -65,10 +65,12 @@ struct peer {
     struct conn *out, *in;              /* we dial `out` and send on it; the peer's own messages come on `in` */
     bool up;                            /* out: HELLO was answered */
     enum format_level level;                   /* the highest that its last HELLO_ACK announced; 0 before the first */
-    uint64_t greeted_at, up_at, backoff_ns;
+    uint64_t greeted_at;                /* 0 unless `out` is open */
+    uint64_t up_at, backoff_ns;
     uint64_t misfit_until;              /* who answered was not this member: until then it is not said once more */
     uint64_t connections;               /* how often `out` has come up */
     struct node_clones clones;
+    struct rival *rival;                /* a connection that waits to replace `in`, or NULL */
     struct timer redial;
     struct list deferred;
     uint32_t ndeferred;

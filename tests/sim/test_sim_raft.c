@@ -240,6 +240,66 @@ static void connections_are_reset(uint64_t seed)
     sim_cluster_free(c);
 }
 
+/* It greets server 1 as server 3 does, and even from the same host, as behind NAT. */
+struct clone {
+    struct node *original;
+    struct conn *conn;
+    unsigned admissions;
+};
+
+static void clone_open(struct conn *conn)
+{
+    struct node *original = ((struct clone *)conn->arg)->original;
+    node__send_side_hello(node__peer(original, 1), conn, node__hello_addr(original));
+}
+
+static void clone_frame(struct conn *conn, uint8_t type, struct slice payload)
+{
+    ((struct clone *)conn->arg)->admissions += type == RAFT_FRAME_HELLO_ACK;
+}
+
+static void clone_closed(struct conn *conn, int err) { ((struct clone *)conn->arg)->conn = NULL; }
+
+static bool clone_is_out(void *clone) { return !((struct clone *)clone)->conn; }
+
+static void clone_dial(struct clone *clone)
+{
+    static const struct conn_cb callbacks = {.open = clone_open, .frame = clone_frame, .closed = clone_closed};
+    clone->conn = net_dial(clone->original->net, node__peer(clone->original, 1)->member.addr, &callbacks, clone);
+}
+
+static void clone_is_refused(uint64_t seed)
+{
+    struct sim_cluster *c = make(seed, 3, "a clone");
+    struct clone clone = {.original = c->servers[2].node};
+    struct peer *to = node__peer(clone.original, 1);
+    struct node_status status;
+    sim_agree(c, 1, 3, 5000);
+    sim_sleep(c, 2000);
+
+    /* The clone connects first, and the original takes its place back. */
+    conn_close(to->out);
+    to->backoff_ns = NS_PER_S;
+    to->up_at = clock_now(clone.original->clock);
+    sim_sleep(c, 100);
+    clone_dial(&clone);
+    assert_true(sim_wait(c, clone_is_out, &clone, 3000) && sim_wait(c, is_connected, to, 3000));
+    assert_int_equal(clone.admissions, 1);
+
+    const uint64_t connections = to->connections;
+    sim_isolate(c, 1, true);
+    for (unsigned i = 0; i < 8; i++) {
+        clone_dial(&clone);
+        assert_true(sim_wait(c, clone_is_out, &clone, 3000));
+        assert_int_equal(clone.admissions, 1);
+        sim_agree(c, 2 + i, 2, 5000);
+    }
+    assert_int_equal(to->connections, connections);
+    sim_status(c, 0, &status);
+    assert_int_equal(status.duplicate_id, 3);
+    sim_cluster_free(c);
+}
+
 /* ---- agreement ---- */
 
 static void agree_in_bad_weather(uint64_t seed)
@@ -627,6 +687,7 @@ SEEDED(elect_not_after_a_halt, 20)
 SEEDED(elect_not_after_sleep, 20)
 SEEDED(link_comes_and_goes, 20)
 SEEDED(connections_are_reset, 10)
+SEEDED(clone_is_refused, 10)
 SEEDED(agree_in_bad_weather, SEEDS)
 SEEDED(agree_after_conflict, SEEDS)
 SEEDED(write_while_applying, 10)
@@ -651,6 +712,7 @@ int main(void)
         cmocka_unit_test(test_elect_not_after_sleep),
         cmocka_unit_test(test_link_comes_and_goes),
         cmocka_unit_test(test_connections_are_reset),
+        cmocka_unit_test(test_clone_is_refused),
         cmocka_unit_test(test_agree_in_bad_weather),
         cmocka_unit_test(test_agree_after_conflict),
         cmocka_unit_test(test_write_while_applying),
