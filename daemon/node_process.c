@@ -4,6 +4,7 @@
 
 #include "admin/client/identity.h"
 #include "admin/client/machine.h"
+#include "admin/client/member_name.h"
 #include "admin/monitor/monitor.h"
 #include "base/version.h"
 #include "daemon/member_file.h"
@@ -255,8 +256,11 @@ static void report_revoked_mount(const struct kv_server *server, struct buf *out
     buf_free(&why);
 }
 
+static char host_at_start[IDENTITY_NAME_MAX + 1];
+
 static void process_status(struct kv_server *server, struct buf *out)
 {
+    STATUS_PRINT(out, hostname, "%s", host_at_start);
     if (machine_dir[0]) report_revoked_mount(server, out);
     memory_watch_status(out);
     if (monitor_fault(monitor)) STATUS_PRINT(out, http_error, "%s", monitor_fault(monitor));
@@ -267,6 +271,7 @@ static void process_status(struct kv_server *server, struct buf *out)
 int node_process_run(const struct node_args *args)
 {
     struct buf why = {0};
+    own_host_name(host_at_start);
     struct process p = {.args = args, .config = args->config, .loop = io_loop_new()};
     reuse_data_buffers();
     io_prefer_latency();

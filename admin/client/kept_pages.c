@@ -69,14 +69,17 @@ static bool is_on_host(struct slice mount, const char *host)
     return mount.n > length && mount.p[length] == ':' && memcmp(mount.p, host, length) == 0;
 }
 
-/* The cluster knows a machine by the name with which it joined, or not at all. */
+/* The cluster knows a machine by the name with which it joined and by the one that its node reports, or not at all. */
 static bool may_run_on(const struct cluster_facts *f, uint64_t id, struct slice mount)
 {
     char host[IDENTITY_NAME_MAX + 1], own[HOST_NAME_MAX + 1] = "";
     if (!facts_host(f, id, host) || is_on_host(mount, host)) return true;
     gethostname(own, HOST_NAME_MAX);
-    for (const struct node_facts *n = f->nodes; is_on_host(mount, own) && n < f->nodes + f->n; n++)
-        if (n->member.id == id) return !address_is_missing(n->member.addr);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (n->member.id != id) continue;
+        if (n->status.hostname && is_on_host(mount, n->status.hostname)) return true;
+        return is_on_host(mount, own) && !address_is_missing(n->member.addr);
+    }
     return false;
 }
 

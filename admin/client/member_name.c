@@ -3,6 +3,9 @@
 
 #include <inttypes.h>
 #include <strings.h>
+#include <unistd.h>
+
+#include "admin/client/machine.h"
 
 static const char *host_in(const struct status *s, uint64_t id)
 {
@@ -20,6 +23,15 @@ const char *facts_host(const struct cluster_facts *f, uint64_t id, char out[IDEN
     return name ? out : NULL;
 }
 
+void own_host_name(char out[IDENTITY_NAME_MAX + 1])
+{
+    memset(out, 0, IDENTITY_NAME_MAX + 1);
+    gethostname(out, IDENTITY_NAME_MAX);
+    for (char *c = out; *c; c++)
+        if (*c <= ' ' || *c > '~') *c = '_';
+    if (!out[0]) out[0] = '_';
+}
+
 bool facts_joined(const struct cluster_facts *f)
 {
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
@@ -35,12 +47,17 @@ bool member_text_valid(const char *text)
     return is_number(text) ? parse_u64(text, &id) && id : text[0] != '-' && !strchr(text, '=');
 }
 
+static bool runs_on(const struct node_facts *n, const char *host)
+{
+    return !n->stranger && n->status.hostname && strcasecmp(n->status.hostname, host) == 0;
+}
+
 static bool has_name(const struct cluster_facts *f, const struct node_facts *n, const char *name)
 {
     char host[IDENTITY_NAME_MAX + 1];
     struct address a;
     if (facts_host(f, n->member.id, host) && strcasecmp(host, name) == 0) return true;
-    return address_parse(n->member.addr, &a) && strcasecmp(a.host, name) == 0;
+    return runs_on(n, name) || (address_parse(n->member.addr, &a) && strcasecmp(a.host, name) == 0);
 }
 
 /* Without a name, it prints all members. */
@@ -71,4 +88,22 @@ int member_resolve(const struct cluster_facts *f, const char *text, uint64_t *id
         fail(EXIT_FAILED, "no member is called '%s'; the members are:", text);
     print_members(f, found ? text : NULL);
     return EXIT_FAILED;
+}
+
+uint64_t member_of_this_machine(const struct cluster_facts *f, const char *dir, const char *text)
+{
+    char own[IDENTITY_NAME_MAX + 1];
+    struct machine m;
+    own_host_name(own);
+    if (is_number(text) || strcasecmp(own, text) != 0 || !dir[0]) return 0;
+    if (access(machine_path(dir, "machine").text, R_OK) != 0 || machine_load(dir, &m) || m.stage != STAGE_DONE)
+        return 0;
+    bool is_shared = false;
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
+        if (n->member.id != m.node.id)
+            is_shared |= n->is_member && runs_on(n, own);
+        else if (n->status.hostname && !runs_on(n, own))
+            return m.node.id; /* It was renamed after the node's start. */
+    }
+    return is_shared ? 0 : m.node.id;
 }

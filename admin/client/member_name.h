@@ -4,14 +4,20 @@
 
 #include "admin/client/cluster.h"
 
-/* Writes the name of the machine that runs a member and returns `out`, or returns NULL if no node knows it. */
+/* Writes the name with which a member's machine joined and returns `out`, or returns NULL if no node knows it. */
 const char *facts_host(const struct cluster_facts *f, uint64_t id, char out[IDENTITY_NAME_MAX + 1]);
+/* Writes the host name of this machine, in the characters that an identity allows. */
+void own_host_name(char out[IDENTITY_NAME_MAX + 1]);
 /* Returns true if a node holds the CA, as after `init` or `join`, so that advice can use tokens. */
 bool facts_joined(const struct cluster_facts *f);
 /* Returns false for a text that can name no member, such as "" or "0". */
 bool member_text_valid(const char *text);
 /* Converts a member's id or host name to its id. A number is always an id, and need not be a member's. The host in a
- * member's address also counts as its name. Prints the error and returns an exit code. */
+ * member's address also counts as its name, and so does the one that its node reports. Prints the error and returns an
+ * exit code. */
 int member_resolve(const struct cluster_facts *f, const char *text, uint64_t *id);
+/* If `text` is this machine's host name, returns the node that was set up in `dir`, even while it is stopped. Returns 0
+ * otherwise, or if another member runs under that name too. */
+uint64_t member_of_this_machine(const struct cluster_facts *f, const char *dir, const char *text);
 
 #endif

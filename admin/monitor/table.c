@@ -48,12 +48,21 @@ static void print_row(FILE *to, const struct cluster_facts *f, const struct node
             size_cell(n->status.log_live_bytes, live), sync, n->member.addr, n->is_member ? "" : "  (no member)");
 }
 
+/* A certificate that was issued by hand need not be named after its host. */
+static void print_new_name(FILE *to, const struct cluster_facts *f, const struct node_facts *n)
+{
+    char joined[IDENTITY_NAME_MAX + 1];
+    if (n->stranger || !n->status.hostname || !facts_joined(f) || !facts_host(f, n->member.id, joined)) return;
+    if (strcasecmp(joined, n->status.hostname) != 0) fprintf(to, "%s is now called %s\n", joined, n->status.hostname);
+}
+
 void status_table(FILE *to, const struct cluster_facts *f)
 {
     int width = host_width(f);
     fprintf(to, ROW, "node", "state", "role", width, width ? "host" : "", "term", "commit", "applied", "log", "live",
             "fsync p99", "address", "");
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) print_row(to, f, n, width);
+    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) print_new_name(to, f, n);
     diagnose_unreachable(to, f);
     facts_strangers(to, f);
 }

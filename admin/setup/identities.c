@@ -7,6 +7,7 @@
 
 #include "admin/client/enroll.h"
 #include "admin/client/files.h"
+#include "admin/client/member_name.h"
 #include "io/authority.h"
 #include "util/file.h"
 
@@ -48,15 +49,6 @@ static int install(const struct machine *m, const struct keys *k, unsigned i, st
     struct buf why = {0};
     int err = io_identity_install(machine_identity(m->dir, k->roles[i]).text, k->keys[i], certificates, &why);
     return err ? failed(&why) : EXIT_OK;
-}
-
-static void machine_name(char out[IDENTITY_NAME_MAX + 1])
-{
-    memset(out, 0, IDENTITY_NAME_MAX + 1);
-    gethostname(out, IDENTITY_NAME_MAX);
-    for (char *c = out; *c; c++)
-        if (*c <= ' ' || *c > '~') *c = '_';
-    if (!out[0]) out[0] = '_';
 }
 
 static const char *const names[] = {"node.pem", "admin.pem", "mount.pem", "ca.key", "ca.crt"};
@@ -104,7 +96,7 @@ static int issue_all(struct machine *m, struct authority *authority)
     for (unsigned i = 0; !code && i < k.count; i++) {
         struct identity subject = {.role = k.roles[i]};
         struct buf pem = {0};
-        machine_name(subject.name);
+        own_host_name(subject.name);
         memcpy(subject.origin.machine, m->token, sizeof m->token);
         token_serial(m->token, subject.role, subject.serial);
         check(authority->issue(authority, &subject, buf_slice(&k.requests[i]), &pem) == 0);
@@ -188,7 +180,7 @@ static int present(const struct machine *m, const struct token *token, const cha
                    const struct keys *k, struct enroll_result *result)
 {
     struct kv_enroll_request request = {.kind = KV_ENROLL_JOIN, .member = m->node};
-    machine_name(request.name);
+    own_host_name(request.name);
     memcpy(request.nonce, m->nonce, sizeof request.nonce);
     for (unsigned i = 0; i < k->count; i++) request.requests[i] = buf_slice(&k->requests[i]);
     struct io_loop *loop = io_loop_new();

@@ -22,10 +22,11 @@ static int check_names(char **names, int count)
     return EXIT_OK;
 }
 
-static int resolve(struct cluster_facts *f, char **names, int count, uint64_t *ids)
+static int resolve(struct cluster_facts *f, const char *dir, char **names, int count, uint64_t *ids)
 {
     for (int i = 0; i < count; i++) {
-        int code = member_resolve(f, names[i], &ids[i]);
+        ids[i] = member_of_this_machine(f, dir, names[i]);
+        int code = ids[i] ? EXIT_OK : member_resolve(f, names[i], &ids[i]);
         if (code) return code;
         const struct node_facts *n = facts_find(f, ids[i]);
         if (!n || !n->is_member)
@@ -68,7 +69,7 @@ int ok_to_stop(struct admin *j, char **names, int count, uint64_t wait_ms)
     for (bool first = true; !code; first = false) {
         struct forecast_change change = {0};
         admin_refresh(j);
-        if (j->f.leader >= 0) code = resolve(&j->f, names, count, change.stop);
+        if (j->f.leader >= 0) code = resolve(&j->f, j->cluster.dir, names, count, change.stop);
         if (code) break;
         char *objection = find_objection(j, &change);
         if (!objection && j->f.leader >= 0) {
