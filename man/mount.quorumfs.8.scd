@@ -81,7 +81,7 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 *remount*
 	Change the flags above, except *dirsync*, on an existing mount. Only root can remount. If both
 	_CLUSTER_ and _MOUNTPOINT_ are given, omitted flags return to their defaults. A change to the
-	options of the mount process is refused.
+	options of the mount process, other than *quickstat*, is refused.
 
 *allow_other*, *noallow_other*
 	Allow or deny access by other users. The default is to allow it when root mounts. Ordinary users
@@ -303,7 +303,7 @@ uses the codes of *quorumfs*(1).
 An entry in /etc/fstab:
 
 ```
-a:7100,b:7100,c:7100 /mnt/quorumfs quorumfs _netdev,nowait,identity=/etc/quorumfs/mount.pem 0 0
+a:7100,b:7100,c:7100 /mnt/quorumfs quorumfs _netdev,nowait,quickstat,identity=/etc/quorumfs/mount.pem 0 0
 ```
 
 # SEE ALSO

@@ -448,7 +448,9 @@ The JSON object has the fields *enabled*, *bytes*, *stored\_bytes*, *old\_client
 
 ## member
 
-Here and in *transfer*, *scrub* and *token*, a member's host name can stand for its id.
+Here and in *transfer*, *scrub* and *token*, a member's host name can stand for its id. A renamed machine keeps the
+name with which it joined, which its certificates carry. Its new name also works while its node runs, from the node's next
+start on. On the machine itself, *ok-to-stop* accepts the new name at once.
 
 *member list* [*--json*]
 	List the members and their progress.
