@@ -10,6 +10,7 @@ TOUR = "docs/dev/TOUR.md"
 KERNEL_FOLDER = "fs/fuse/"
 ROOTS = sorted({folder.split("/")[0] for folder in layers.FOLDERS})
 SOURCE_PATH = re.compile(rf"(?<![\w/.<-])(?:{'|'.join(ROOTS)})/[\w/]+\.(?:c|h|def)\b")
+PAGE_PATH = re.compile(r"(?<![\w/])docs/[\w/-]+\.md\b")
 
 
 def defines(source: str, name: str) -> bool:
@@ -41,7 +42,8 @@ def wrong_paths(top: Path) -> Iterator[str]:
     exempt = {top / name for name in (top / "scripts/lint-exempt.txt").read_text().splitlines()}
     sources = {path for root in ROOTS for path in (top / root).rglob("*.[ch]")} - exempt
     for path in sorted([*sources, *top.glob("*.md"), *top.glob("docs/**/*.md")]):
-        for name in SOURCE_PATH.findall(re.sub(r"#include.*", "", path.read_text())):
+        text = re.sub(r"#include.*", "", path.read_text())
+        for name in SOURCE_PATH.findall(text) + PAGE_PATH.findall(text):
             if not (top / name).exists() and not name.startswith(KERNEL_FOLDER):
                 yield f"{path.relative_to(top)}: {name} does not exist"
 
