@@ -49,4 +49,25 @@ kv get quickstart/in/text | cmp - text
 say "a failed run does not stop a cluster that it has not started"
 expect 1 'failed while: copying' "${quickstart[@]}" --input missing
 cmp "$M/quickstart/in/text" text
+
+say "it does not delete its input"
+expect 1 'Copy it elsewhere' "${quickstart[@]}" --input "$M/quickstart/in/text"
+cmp "$M/quickstart/in/text" text
 down
+
+say "it does not delete a local directory that it has not made"
+odd="$D/my [1]"
+mkdir -p "$odd/quickstart" 'my books'/{a,b}
+cp text "$odd/quickstart"
+echo 'to be or' >'my books/a/text'
+echo 'not to be' >'my books/b/text'
+quickstart=(without_capability source/scripts/quickstart --dir "$odd" --input 'my books/*/text')
+teardown() { q down --dir "$odd" || true; }
+expect 1 'Move it away' "${quickstart[@]}"
+cmp "$odd/quickstart/text" text
+mv "$odd/quickstart" saved
+
+say "paths may have spaces and brackets, and inputs may have the same name"
+expect 0 'Copied 2 text files' "${quickstart[@]}"
+has_counts
+q down --dir "$odd"
