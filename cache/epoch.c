@@ -4,7 +4,10 @@
  * The reply to each change renews them too.
  *
  * There is one recovery for every doubt, such as a lost reply or a revocation: the cache stops
- * answering, commits what it still can, forgets everything and opens a new epoch. */
+ * answering, commits what it still can, forgets everything and opens a new epoch.
+ *
+ * Grants, returns, chunks and synchronous changes are numbered in one session, so the mount and the store see them
+ * in the same order. */
 #include "cache/state.h"
 #include "kv/proto/tight.h"
 

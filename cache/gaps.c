@@ -1,4 +1,6 @@
-/* gaps.c - see gaps.h. */
+/* gaps.c - see gaps.h.
+ *
+ * A shorter queue alone does not help a series of round trips, because each would still wait for one atomic write. */
 #include "cache/gaps.h"
 
 #define SHARED_NS    NS_PER_S

@@ -1,4 +1,16 @@
-/* loans.c - see loans.h. tests/explore/test_loans_model.c checks it against a model of the kernel. */
+/* loans.c - see loans.h. tests/explore/test_loans_model.c checks it against a model of the kernel.
+ *
+ * - Attributes and present names last only 100 ms. That bounds what a paused machine can serve, and a scan uses them
+ *   sooner.
+ * - A name is lent only while its inode is leased too. `chmod` and sticky directories use the owner from the last
+ *   lookup.
+ * - If a call must wait until the kernel gives up a name, but itself holds the directory's lock, it waits until the
+ *   name times out. ESTALE would free the lock, but the kernel repeats a call only once.
+ * - The reply to a rename waits if another client may have replaced the source. The kernel would show the replaced
+ *   inode under the new name to a walk that has passed the permission check.
+ * - Names are expired instead of dropped. Dropping detaches mounts and shows open files as deleted.
+ * - Every listing uses READDIRPLUS, although its entries are five times as large. The kernel's automatic mode denies
+ *   attributes to `du` and `find`, and does not speed up `ls`. */
 #include "cache/loans.h"
 
 #include <stdlib.h>

@@ -1,4 +1,8 @@
-/* pace.c - see pace.h. */
+/* pace.c - see pace.h.
+ *
+ * New changes wait while the uncommitted data reaches the budget, which is at most 16 MiB, or while the oldest
+ * uncommitted change is 100 ms old. During a large copy, up to 1 MiB of changes to other files may exceed these
+ * limits, until the oldest change is a second old. */
 #include "cache/pace.h"
 
 #define TARGET_NS    (500 * NS_PER_MS)

@@ -1,7 +1,10 @@
 /* readahead.c - fetches the data that a reader will need next, and decides what a streaming reader leaves behind.
  *
  * The first pass of a long run stays in memory that is free or holds an earlier stream. When there is none, the run
- * reuses the same few blocks. Only a second pass competes with the other data. */
+ * reuses the same few blocks. Only a second pass competes with the other data.
+ *
+ * Data that was read only once is evicted first. The first pass over a large file takes at most three quarters of
+ * the cache. If a file or tree does not fit, its start stays for the next pass. */
 #include "cache/state.h"
 
 #define WINDOW_MAX  (3 * CACHE_BLOCK)

@@ -3,7 +3,10 @@
  * LEASE_POSITION tells which chunks the store has applied, including those whose replies were lost with the session.
  * LEASE_RESUME then checks that every inode of the other chunks is still as the mount found it, and grants exclusive
  * leases on them in a new epoch. The chunks are sent again as they are. The cache does not answer from that epoch. If
- * it is interrupted too, the recovery starts again. */
+ * it is interrupted too, the recovery starts again.
+ *
+ * One operation checks all remaining chunks. Checking each chunk instead would let another client's change land
+ * between two of them. */
 #include "cache/state.h"
 
 static void finish(struct cache *c)

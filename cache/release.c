@@ -1,4 +1,7 @@
-/* release.c - keeps track of the leases that the mount holds, and returns them. */
+/* release.c - keeps track of the leases that the mount holds, and returns them.
+ *
+ * The holder batches recalls by returning idle subtrees. If the writer recalled its guesses instead, a wrong guess
+ * could revoke the leases of a silent mount. */
 #include "cache/state.h"
 
 #define EXCLUSIVE_IDLE_NS (1 * NS_PER_S)

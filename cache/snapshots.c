@@ -1,4 +1,7 @@
-/* snapshots.c - see snapshots.h. */
+/* snapshots.c - see snapshots.h.
+ *
+ * A snapshot that the cluster deletes on its own can stay visible for KV_VOUCH_NS. A lease on the list would let a
+ * frozen mount delay the deletions that free a full disk. */
 #include "cache/snapshots.h"
 
 #include <stdlib.h>

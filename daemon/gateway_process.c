@@ -1,4 +1,7 @@
-/* gateway_process.c - see gateway_process.h. */
+/* gateway_process.c - see gateway_process.h.
+ *
+ * After 10 seconds of silence, the process replaces its clients. A client never changes clusters, but `recover`
+ * makes a new one. */
 #include "daemon/gateway_process.h"
 
 #include <inttypes.h>

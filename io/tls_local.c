@@ -13,7 +13,9 @@
  * for this kernel, network namespace and pair of TCP addresses. Processes with a proxy between them therefore compute
  * different names, and cannot be joined by someone who forwards the secret.
  *
- * The connection keeps its TLS state, so revocation, expiry and reloads close it like any other. */
+ * The connection keeps its TLS state, so revocation, expiry and reloads close it like any other.
+ *
+ * Plain TCP would not do, because it is open to packet capture. */
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/un.h>

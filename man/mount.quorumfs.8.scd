@@ -151,7 +151,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *readfrom*=_NODE_
 	The source of file data. With *nearest*, the default, it is a node on this machine or else a random follower.
-	With *leader*, reads and large writes go directly to the leader. Reads return current data either way.
+	With *leader*, reads and large writes go directly to the leader. Reads return current data either way. If a
+	follower hangs, or lags as it can after large writes, the mount asks the leader.
 
 *log*=_FILE_
 	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in
@@ -163,23 +164,13 @@ The limit of *cache* includes the mount's table of inodes, but not a few MiB of 
 take half, at about 500 bytes per file. An inode's metadata is freed after 5 minutes without use, and so is a small
 file that has been read. Other data is freed after 30 s without reads or writes.
 
-Data that was read only once is evicted first. The first pass over a large file takes at most three quarters of the
-cache. If a file or tree does not fit, its start stays for the next pass.
-
-The mount reads ahead of forward, backward and strided readers. It also leases entries ahead of a program that works
-through a tree, such as *du* or *git status*, and with write-back *rm -r*. If a program reads one file after another,
-as *grep -r* does, the mount also fetches the next files of up to 128 KiB, except in snapshots.
-
-A mount repeats a read at the leader if the node of *readfrom* lags or hangs. A commit needs only a majority, so one
-node can lag for a few seconds after large writes.
+The mount reads ahead of forward, backward and strided readers. It also fetches ahead of a program that works
+through a tree, such as *du* or *grep -r*. That includes the contents of files of up to 128 KiB, except in
+snapshots.
 
 # WRITE-BACK
 
-New changes wait while the oldest uncommitted one is 100 ms old, or while the uncommitted data reaches a limit.
-That limit is what the mount has recently committed in half a second, and at most 16 MiB, so a recall takes
-about a second even on a slow link.
-
-During a large copy, up to 1 MiB of changes to other files may exceed these limits, until the oldest change is a second old.
+The uncommitted data is limited to what the mount has recently committed in half a second, and to about 16 MiB.
 
 A single write that exceeds the limit is synchronous. Readers on other mounts do not wait for it, and
 conflicting changes wait up to 3 s.
@@ -207,10 +198,9 @@ After a rescue:
 
 # CHANGE EVENTS
 
-With *inotify*, the event for a new name is postponed while the name is in use. The kernel reports a new name only
-after dropping its entry, which would show an open file or working directory as deleted and detach mounts. If a name
-of a postponed rename changes again first, the rename is reported as DELETE and CREATE, with CLOSE\_WRITE for a
-file. The mount finds O\_PATH descriptors only for the last 64 threads that used it.
+With *inotify*, the event for a new name is postponed while the name is in use. If a name of a postponed rename
+changes again first, the rename is reported as DELETE and CREATE, with CLOSE\_WRITE for a file. The mount finds
+O\_PATH descriptors only for the last 64 threads that used it.
 
 A write-back mount keeps its lease on a directory while its changes there are reported. It loses the
 lease when a program reads that directory, as a recursive watcher does, and its next changes there are
@@ -268,9 +258,9 @@ Each entry of a listing has its own offset. It stays valid after reopening and a
 servers need. On another mount, or after a crash or eviction, the offset costs one search of the directory. If
 its name has been deleted by then, the listing starts over.
 
-Before Linux 6.18, a mount can drop the kernel's entry for a removed file only by its name. A file that
-a program opens under that name at the same moment works, but /proc shows it as deleted. Later kernels
-need this step only for a file that stays in use.
+Before Linux 6.18, a mount can drop the kernel's entry for a removed file only by its name. A file that a program
+opens under that name at the same moment works, but /proc shows it as deleted. Later kernels need this step only for
+a file that stays in use.
 
 A write or *chown* keeps a set-group-id bit without group execute permission if the caller is in the file's group or
 has CAP\_FSETID. The mount considers only the user id and primary group if it cannot see the caller in /proc, or if

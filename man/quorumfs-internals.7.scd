@@ -25,22 +25,12 @@ and three log segments (48 MiB by default).
 
 ## Full disks
 
-When a member's disk is full, the cluster decides whether its own data or another program is the cause. In four
-cases it blames another program. The member then counts as faulty, and writes continue without it:
-
-- The filesystem of *--data* is full while the member's data disks have space.
-- Other programs' files exceed their usual size by more than 3 % of the member's disks plus 64 MiB. If they
-  stay, their usual size rises by 3 % of the disks each day. It rises beyond 6 % only while a fifth of the disks
-  is free.
-- Other files use most of a full disk, and have taken over half of the space that the member reserves
-  for data in transit.
-- A disk refuses writes although it reports free space, as under a quota of its filesystem.
+If another program or a quota of the filesystem has filled a member's disk, the member counts as faulty, and writes
+continue without it. Other programs are blamed if their files exceed their usual size by about 3 % of the member's
+disks; kv/space/shortage.c in the source has the exact rules.
 
 Any other full member limits the space of the cluster. Each segment needs an inode, so space for which
 a filesystem has no inodes counts as taken.
-
-If the members are too small for a repair, it stops early enough to leave a sixteenth of their space for writes.
-If a member fetches nothing for 20 seconds, its share goes to other members.
 
 Deleted data shares log segments with live data, which *compaction* has to copy first. A node compacts segments that
 are less than half live, so a disk holds up to about twice the live data. On a nearly full disk, it compacts those
@@ -90,17 +80,13 @@ or scrub.
 
 ## Rebuilding a node
 
-An empty node receives the metadata and then the file data. After a restart or a leader change, it fetches only the rest.
+A rebuild continues after a restart or a leader change.
 
 A rebuild needs a quorum without the empty node, with two exceptions. In a cluster of four, two other
 voters are enough if one of them has remained the leader since before the loss. The same holds for the
 other voter in a cluster of two, where an empty node cannot return in any other way.
 
 If the new disk is too small, the node continues within minutes after you add space or delete files.
-
-A lagging voter keeps voting while it waits for data that only an absent member may have. If it is still
-installing its checkpoint and the cluster cannot commit without it, it stops waiting after about 10
-seconds.
 
 ## Defragmentation
 
@@ -124,12 +110,14 @@ In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
 "Mappings when space runs out" in SEMANTICS.md has the rule for pages that the cluster refuses. A mount also keeps a
 page whose write has timed out on a soft mount, or has failed because the session expired. After a timeout, other
 clients see the older contents, and their changes replace the kept bytes. If the leader no longer knows which bytes
-they wrote, the mount compares the contents. That doubles the memory for the pages, and misses a write that repeats
-a byte's old value.
+they wrote, the pages take twice the memory, and a write that repeats a byte's old value is missed.
 
 Other clients can list and rename a file with kept pages, and change its attributes. They see the block count of a
 file without holes, because *tar --sparse* ignores errors in a file that has some. The pages of SQLite's -shm file
 and of LMDB's lock file are dropped once no program uses them, so a closed database opens on another machine.
+
+Beyond the limit on kept pages, stores that have already happened are still kept. A program can still load those
+pages, and any page through a read-only descriptor.
 
 *snapshot create*, *backup*, *standby sync*
 	These copy the committed contents, and name the files in a warning. A later backup of that snapshot may not warn.
@@ -169,7 +157,9 @@ unsent replies. It disconnects a client that reads nothing for 30 s, stalls with
 queued.
 
 Besides file data, a disk holds 32 MiB of log before the checkpoint, 64 MiB (or up to eight times the checkpoint's
-size) after it, two to ten spare segments, and the space of two or three checkpoints.
+size) after it, two to ten spare segments, and the space of two or three checkpoints. While a follower installs a
+checkpoint, a leader with free space also keeps the log that this follower needs. That adds at most four times
+*--checkpoint* (at least 128 MiB) and 64 times the checkpoint's size.
 
 # MEMORY
 
@@ -182,10 +172,8 @@ can still grow by both 128 MiB and a quarter. When only 8 MiB are left, it logs 
 exits. It keeps running if it can swap, or if other programs use most of the memory.
 
 The lowest of these limits determines the node's budget for metadata. The node leaves 256 MiB of the RAM
-to the system, and members on one machine divide a limit that they share. The budget shrinks if the node
-itself needs unusually much for other purposes, but not because of other programs. The log's cache,
-changes in flight and unsent replies are each limited to about a sixteenth. A node that is short of
-memory first gives up that cache, and then ends the running backups.
+to the system, and members on one machine divide a limit that they share. A node that is short of memory first gives
+up its cached log, and then ends the running backups.
 
 A node refuses more kinds of request as its metadata grows. It never refuses to read or delete.
 
@@ -196,7 +184,8 @@ At 100 % of the budget
 At 112.5 % of the budget
 	Punching a hole and renaming to a longer name fail too. If snapshots exist, so does every rename
 	and every change of attributes. A mount that has locked more than 256 files gets no further locks.
-	New clients wait while 1,024 sessions are open.
+	New clients wait while 1,024 sessions are open. These rules also apply on full disks, once the metadata has filled
+	the files that are reserved for it.
 
 File locks also have an allowance of their own, which is an eighth of the budget. The same two rules for
 locks apply at 100 % and 112.5 % of that allowance.

@@ -261,13 +261,13 @@ tasks.
 	Sort the values of each key in byte order.
 
 *--output-format lines*|*csv*|*pairs*|*raw*
-	The format of the output parts.
+	The format of the output parts. The default is lines of "key TAB value".
 
 *--keep-formulas*
 	Write every cell of CSV output unchanged, even if a spreadsheet would run it.
 
 *--compress gzip*|*zstd*
-	Compress the output parts.
+	Compress the output parts, and add .gz or .zst to their names.
 
 # SUMMARIES
 
@@ -326,8 +326,9 @@ A table may consist of its header alone. If the other table has neither a header
 an anti join without *--header*. If the input has neither, *--replace* does not delete earlier results.
 
 If the other table fits into three quarters of *--memory*, each worker loads it once and nothing is sorted.
-*--resume* then needs enough memory for it too. Otherwise both tables are shuffled, and may have any size.
-*--dry-run* shows the method. The order of the rows is not promised.
+*--resume* then needs enough memory for it too. Otherwise both tables are shuffled, and may have any size. That also
+happens if the other table has a bad row or about a thousand files. *--dry-run* shows the method. The order of the
+rows is not promised.
 
 In a chain, a job knows the quotes and the header that a join has written, also after a sort. A join after *--then*
 knows the format of a join, a summary, wc, ii, a reducer such as sum, or CSV output, so its options describe only
@@ -865,9 +866,9 @@ mapreduce.task.timeout (milliseconds), mapreduce.map.maxattempts
 
 # LAB MODE
 
-*quorumfs mr lab --help* lists the commands and files. The intermediate files are streams of JSON objects with *Key*
-and *Value*. Each call between master and worker is one connection, and a failed call moves its task to another
-worker.
+*quorumfs mr lab --help* lists the commands and files. *clean* deletes the job's files and also its inputs. The
+intermediate files are streams of JSON objects with *Key* and *Value*. Each call between master and worker is one
+connection, and a failed call moves its task to another worker.
 
 # ENVIRONMENT
 

@@ -133,8 +133,8 @@ replacement is exempt from this check.
 	machine mounts only that volume, and its default role is read-write.
 
 *token create --replace* _MEMBER_ [*--with-stores*]
-	Print a token whose node takes the place of a member. *join* then removes that member and revokes its machine.
-	*--with-stores* suppresses the warning that *join* will need the data disks of a dead member.
+	Print a token whose node takes the place of a member. See OPERATIONS.md. *--with-stores* suppresses the warning
+	that *join* will need the data disks of a dead member.
 
 *token create --standby*
 	Print a token for *init --standby* or *standby follow* at another site. Unless the snapshot schedule already
@@ -184,8 +184,8 @@ connected to the leader from another address.
 
 *--peer* _HOST_[:_PORT_]
 	The new address of another member. It is needed if no address that this machine knows is still
-	valid, also on a machine that only mounts. On the machine that runs a standby's transfers, it may
-	instead be the new address of the other cluster; that alone does not restart the node.
+	valid, also on a machine that only mounts. It may also be the new address of a standby's other cluster, which does
+	not restart the node; see STANDBY.md.
 
 ## service
 
@@ -576,7 +576,8 @@ Limits users and groups; see VOLUMES.md.
 *quota* [_PATH_] [*--json*]
 	Show the caller's use and limits, those of the caller's groups that have any, and the volume of _PATH_. This asks the
 	mount, and needs no identity. The default is the current directory, the home directory or the only mount. The group of a
-	setgid directory is shown too if it is nearly full. A path in _.snapshots_ shows neither that group nor a volume.
+	setgid directory is shown too if it is nearly full. A path in _.snapshots_ shows neither that group nor a volume. A
+	volume is named only if the caller has given its path, or may list the directories above it.
 
 *quota set* _USER_|*--group* _GROUP_|*--default* [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_]
 	Change the given limits, which needs the role admin. 0 means no limit. Users other than root take the limits
@@ -718,7 +719,7 @@ These rules apply to *--replace*:
   with *--no-snapshots* stays as it is, and a path inside it is refused.
 - A hard link outside the tree keeps the present contents of a changed file.
 
-A confined identity cannot take snapshots, so it can use *--replace* only with *--dry-run*.
+A confined identity can use *--replace* only with *--dry-run*.
 
 ## backup
 
@@ -835,9 +836,9 @@ recent copies, and takes the snapshots of its own schedule when a copy arrives.
 
 *standby follow* _TOKEN_ [*--force*]
 	Make this cluster a standby of the one that made the token, or give a standby a new token. The cluster must be
-	empty, or share its past with the other. It keeps its files in the snapshot diverged-_DATE_. It needs *--force* if a
-	volume without snapshots has files; those are deleted if the new source lacks the volume. Options that are not given
-	keep their earlier values, except for *--via* if the other cluster has new addresses.
+	empty, or share its past with the other. It needs *--force* if a volume without snapshots has files; those are
+	deleted if the new source lacks the volume. Options that are not given keep their earlier values, except for
+	*--via* if the other cluster has new addresses.
 
 *standby push* _TOKEN_
 	Make the demoted cluster that printed the token a standby, and send this cluster's snapshots to it.
@@ -1111,8 +1112,8 @@ the lock was lost, and 5 if *--wait* expired.
 *--once-per* _DURATION_
 	Skip the command, and exit with 0, if it has recently succeeded on any machine. A run is recent if it was
 	requested less than 95 % of _DURATION_ ago by the machines' own clocks, or less than half of _DURATION_ ago by
-	the cluster's clock. The margin allows for late starts and for daylight saving time. The record is an attribute of
-	_FILE_, so use one file for each job. The caller must be allowed to write it.
+	the cluster's clock. The margin allows for late starts and for daylight saving time. The clocks need not agree. The
+	record is an attribute of _FILE_, so use one file for each job. The caller must be allowed to write it.
 
 *--grace* _DURATION_
 	End the processes that still run this long after the command. The default is 30s.

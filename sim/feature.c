@@ -1,4 +1,13 @@
-/* feature.c - see feature.h. */
+/* feature.c - see feature.h.
+ *
+ * Seeds from 100000 on add scrubs, drains, feed subscribers, backup pins, file locks, inode flags, unnamed files,
+ * rolling upgrades and tokens. Those from 200000 on also have rollbacks. Those from 500000 on also have data that
+ * compresses, while the setting is switched on and off (sim/codec.h).
+ *
+ * Runs with --mounts have none of these. A fifth of their seeds run at an earlier format level. Odd seeds scan
+ * directories, with pages of two or three entries and as few as four leases. From 300000 on, the runs in a volume
+ * also use the operations of the HTTP API (sim/mounts/entries.c). In multiples of 3 from 400000 on, one write-back
+ * mount works, and the others only look from time to time. */
 #include "sim/feature.h"
 
 #include <stdio.h>

@@ -1,4 +1,6 @@
-/* supervisor.c - the caller's side of supervisor.h. */
+/* supervisor.c - the caller's side of supervisor.h.
+ *
+ * The supervisor never traces the command, because that would disable setuid programs. */
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/mman.h>

@@ -2,7 +2,10 @@
  *
  * The node restarts with the new address and announces it to every member that it can reach, which then connects back.
  * The cluster therefore works again before its member list has changed, even if all addresses are new. Once there is a
- * leader, the command has it record the addresses that are in use. */
+ * leader, the command has it record the addresses that are in use.
+ *
+ * The leader never does that by itself, because a clone could then take its original's place. Removing and adding
+ * the member instead would need a quorum, which is missing when all addresses have changed. */
 #include "admin/setup/readdress.h"
 
 #include <inttypes.h>

@@ -1,4 +1,6 @@
-/* history.c - see history.h. */
+/* history.c - see history.h.
+ *
+ * The map calls an observer before each write, so no write path can forget to save a row. */
 #include "fs/snapshots/history.h"
 
 #include "fs/data/extent.h"

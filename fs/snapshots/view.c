@@ -1,6 +1,9 @@
 /* view.c - the rows of one snapshot, presented as a read-only map. See snapshot.h and history.h.
  *
- * A search stays among the rows of one kind and inode, which is all that reading a filesystem needs. */
+ * A search stays among the rows of one kind and inode, which is all that reading a filesystem needs.
+ *
+ * A view must skip *gaps*, which are long runs of newer rows. Before a copy from a snapshot, the leader finds them
+ * in steps and sends them through the log, so that no replica stalls. */
 #include "fs/data/extent.h"
 #include "fs/snapshots/hidden.h"
 #include "fs/snapshots/history.h"

@@ -1,4 +1,7 @@
-/* change.c - see change.h. */
+/* change.c - see change.h.
+ *
+ * The gateway compares a large value with the present one if the leader cannot rule out that they are equal. A
+ * witness lacks the bytes, and a stored digest would miss what mounts have written. */
 #include "kv/gateway/change.h"
 
 #include <stdlib.h>

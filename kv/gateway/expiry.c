@@ -1,4 +1,7 @@
-/* expiry.c - see expiry.h. */
+/* expiry.c - see expiry.h.
+ *
+ * The query for due sessions shares the watch's connection, so its replies show that waiters would hear of a change.
+ * While a large value delays it, the client of the renewals asks instead. */
 #include "kv/gateway/expiry.h"
 
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* gateway.c - admits requests, and fails them when the cluster is silent. See gateway.h. */
+/* gateway.c - admits requests, and fails them when the cluster is silent. See gateway.h.
+ *
+ * Each request is one operation, because optimistic transactions in the gateway would starve on a busy key. Renewals
+ * have their own client, so that they do not wait behind large values. */
 #include "kv/gateway/gateway.h"
 
 #include <stdlib.h>

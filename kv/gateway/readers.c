@@ -1,4 +1,7 @@
-/* readers.c - see readers.h. */
+/* readers.c - see readers.h.
+ *
+ * The index of a listing that skips keys comes from the watch. A stamp for each subtree would make every write
+ * change all directories above it. */
 #include "kv/gateway/readers.h"
 
 #include <stdlib.h>

@@ -1,7 +1,16 @@
 /* file.c - executes a file's lock requests where its table is: in the store, or in this mount under a delegation.
  *
  * The deadlock search needs a whole cycle in one place. A mount therefore never has waiters for range locks in the
- * store and in its own tables at the same time: it returns those tables first. */
+ * store and in its own tables at the same time: it returns those tables first.
+ *
+ * The mount returns a table, with its locks and waiters, when another mount makes a request, when `quorumfs locks`
+ * runs, or after 10 idle seconds. After contention it pauses before it asks for that delegation again. Closing a
+ * file without holding a lock on it never contacts the cluster.
+ *
+ * The store must assume that every request conflicts with a silent mount's delegation. A mount that holds locks
+ * therefore returns a table after one idle second, unless it has an exclusive lock on that whole file. To bound the
+ * nodes' memory, a mount's tables have about 32,768 records at most, and the leader delegates none near the memory
+ * budget. */
 #include "base/backoff.h"
 #include "kv/lock/client.h"
 

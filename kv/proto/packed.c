@@ -1,4 +1,17 @@
-/* packed.c - see packed.h. */
+/* packed.c - see packed.h.
+ *
+ * Caches, rescues and kept pages stay plain, and Raft and placement see only stored bytes. `struct fs_stored`
+ * distinguishes their lengths from plain ones.
+ *
+ * 1. Applying never runs the codec. It checks only the table, and accepts packed writes whatever the setting.
+ * 2. One write stays one extent, which refers to every block that it touches. Cuts, clones and snapshots therefore
+ *    read nothing.
+ * 3. Only kv/store/data/pieces.h turns extents into bytes. An invalid block starts no repair, because all copies are
+ *    equal.
+ * 4. Equal addresses do not imply equal bytes, so comparisons use fs__extent_address().
+ * 5. A standby repairs a lost block with the same block of its source. If the source has the contents in another
+ *    form, the standby compresses them again (compress_again()), and checks the result against the tag of the
+ *    original write. */
 #include "kv/proto/packed.h"
 
 _Static_assert(KV_DATA_MAX == FS_PACK_BYTES_MAX, "a packed write has the same limit as a plain one");

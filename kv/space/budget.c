@@ -1,4 +1,8 @@
-/* budget.c - see budget.h. */
+/* budget.c - see budget.h.
+ *
+ * With k copies, the space is the largest x for which the sum of min(capacity, x) over the storage members is at least
+ * k * x. A member's capacity is what its disks could hold after compaction, because using free space would make `df`
+ * follow every checkpoint. */
 #include "kv/space/budget.h"
 
 enum {

@@ -1,4 +1,10 @@
-/* memory.c - see memory.h. */
+/* memory.c - see memory.h.
+ *
+ * The budget exceeds half of the memory, so two maps must never be needed. If an incoming checkpoint does not fit
+ * beside the map, the node first stores it, and then frees its map and loads the file, as in a restart.
+ *
+ * The budget shrinks if the node itself needs unusually much for other purposes, but not because of other programs.
+ * The log's cache, changes in flight and unsent replies are each limited to about a sixteenth. */
 #include "kv/space/memory.h"
 
 #include "kv/space/budget.h"

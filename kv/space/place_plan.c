@@ -1,4 +1,14 @@
-/* place_plan.c - see place_plan.h. */
+/* place_plan.c - see place_plan.h.
+ *
+ * New bands go to the disks that are least full in proportion. However, a member whose free space exceeds what the
+ * others can match gets every band, so that no space is stranded. Always choosing the most free space would leave
+ * small disks empty for long. Rebalancing runs while two members' fill differs by five points and no repair waits.
+ *
+ * A member keeps no space for data that is lost, or that it cannot fetch because no copy is reachable. Repairs and
+ * writes may use that space. If the data returns and no longer fits, a rebuilding member gives other bands away.
+ *
+ * If the members are too small for a repair, it stops early enough to leave a sixteenth of their space for writes.
+ * If a member fetches nothing for 20 seconds, its share goes to other members. */
 #include "kv/space/place_plan.h"
 
 enum {

@@ -1,4 +1,23 @@
-/* shortage.c - see shortage.h. */
+/* shortage.c - see shortage.h.
+ *
+ * Every segment needs an inode, so bytes for which a filesystem has no inodes count as used. From the level FULL,
+ * health reports the shortage in place of node-lagging, node-catching-up and fetch-stalled, which would only be its
+ * symptoms.
+ *
+ * A report can be a second old, in which a writer could use up the spares. Admission therefore applies the same
+ * thresholds to the latest acknowledgements, and can refuse a change before health says so. Unlike a report, an
+ * acknowledgement omits the space that a refill will take, and gives only half of the free space for compatibility.
+ *
+ * When a member's disk is full, the cluster decides whether its own data or another program is the cause. In four
+ * cases it blames another program. The member then counts as faulty, and writes continue without it:
+ *
+ * - The filesystem of --data is full while the member's data disks have space.
+ * - Other programs' files exceed their usual size by more than 3 % of the member's disks plus 64 MiB. If they stay,
+ *   their usual size rises by 3 % of the disks each day. It rises beyond 6 % only while a fifth of the disks is
+ *   free.
+ * - Other files use most of a full disk, and have taken over half of the space that the member reserves for data in
+ *   transit.
+ * - A disk refuses writes although it reports free space, as under a quota of its filesystem. */
 #include "kv/space/shortage.h"
 
 #include "kv/space/budget.h"

@@ -1,4 +1,7 @@
-/* helper.c - see helper.h. */
+/* helper.c - see helper.h.
+ *
+ * The helper opens directories by file handle, because a successor does not know their paths. That is why the option
+ * needs root. */
 #include "mount/inotify/helper.h"
 
 #include <fcntl.h>

@@ -1,4 +1,6 @@
-/* offsets.c - see offsets.h. A full young generation replaces the old one. */
+/* offsets.c - see offsets.h. A full young generation replaces the old one.
+ *
+ * Listing in the order of the hashes would need no table here, but a second index in the store. */
 #include "mount/ops/offsets.h"
 
 #include <stdlib.h>

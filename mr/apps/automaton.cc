@@ -1,4 +1,7 @@
-/* automaton.cc - see automaton.h. */
+/* automaton.cc - see automaton.h.
+ *
+ * `grep` uses RE2 through the project's only C++ file. The C library's search is quadratic in the line length, and
+ * TRE 0.8 is wrong for patterns such as `\w{2}`. */
 #include "mr/apps/automaton.h"
 
 #include <re2/re2.h>

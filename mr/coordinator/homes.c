@@ -1,4 +1,9 @@
-/* homes.c - the directories that hold map outputs, and who serves them when their worker is gone (state.h). */
+/* homes.c - the directories that hold map outputs, and who serves them when their worker is gone (state.h).
+ *
+ * No message can prove that a worker is dead, but the lock on its directory can. Another worker on that machine
+ * takes the lock and serves the map outputs in place. It adopts only the same user's `quorumfs-mr-*` directories,
+ * never through a symbolic link. Outputs that nobody offers within half of `--worker-timeout` plus three seconds are
+ * produced again. */
 #include <stdlib.h>
 
 #include "mr/coordinator/state.h"

@@ -2,7 +2,10 @@
  *
  * Each process has its own session, so that Ctrl-C reaches only the coordinator, which then stops the workers in order.
  * Workers normally end when the coordinator says goodbye. Those behind ssh also end when their stdin does, which covers
- * a coordinator that is killed. A launcher is sent SIGTERM in that case, and is expected to end its tasks. */
+ * a coordinator that is killed. A launcher is sent SIGTERM in that case, and is expected to end its tasks.
+ *
+ * The stdin of ssh also carries the environment and the job's key. That key is an identity from a CA whose own key is
+ * discarded at once, so it needs no second kind of handshake. */
 #include "mr/coordinator/launch.h"
 
 #include <fcntl.h>

@@ -2,7 +2,9 @@
  *
  * Each worker is probed from another machine when it joins, and again when a reducer cannot fetch from it. If a probe
  * fails although the worker is alive, its machine leaves the job. The machine that reported it stays, so one always
- * remains, and the job finishes even if no two machines can connect. */
+ * remains, and the job finishes even if no two machines can connect.
+ *
+ * If a firewall blocks both directions, merely repeating that machine's map tasks elsewhere would never end. */
 #include <stdlib.h>
 
 #include "mr/coordinator/state.h"

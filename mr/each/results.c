@@ -1,4 +1,7 @@
-/* results.c - see results.h. */
+/* results.c - see results.h.
+ *
+ * The coordinator links the files of the attempts into `parts-E` instead of moving them, so a replaced coordinator
+ * takes nothing from its successor. */
 #include "mr/each/results.h"
 
 #include <dirent.h>

@@ -7,7 +7,10 @@
  *
  * After a crash, the next run therefore knows every file that the job may have made, and repeats these inputs. Their
  * attempts are still whole, so it need not run the command again (leftovers.h). An input whose files cannot be
- * changed in step 3 is left out of step 4 in the same way. */
+ * changed in step 3 is left out of step 4 in the same way.
+ *
+ * `mr each --update` cannot exchange a directory, because new links would change the ctime of every result. It
+ * replaces single files instead. */
 #include "mr/each/update.h"
 
 #include <stdlib.h>

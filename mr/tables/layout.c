@@ -1,4 +1,8 @@
-/* layout.c - see layout.h. */
+/* layout.c - see layout.h.
+ *
+ * Without names, a line below a title is the header only if it has at least two filled cells, more than the title,
+ * and no number or date. It must also precede a row with a number or date, or follow a blank line or a comment below
+ * a title with at most one cell in each line. */
 #include "mr/tables/layout.h"
 
 #include <strings.h>

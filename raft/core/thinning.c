@@ -11,7 +11,11 @@
  *   - A voter has at most a second's worth of data in flight, so that a failover never waits for a long queue.
  *
  * Learners and fenced members need the data before they count, so they get it at once. So does every member while the
- * voters change, because the change relies on the entries that the new voters store before they commit it. */
+ * voters change, because the change relies on the entries that the new voters store before they commit it.
+ * Such a change counts a voter that is up to 8 MiB behind, but not while thin entries may be on their way to it.
+ *
+ * A storage voter whose link has just become slow limits large writes to its speed until the link is marked, which
+ * can take over 10 seconds. */
 #include "raft/core/thinning.h"
 
 #include "raft/core/core_priv.h"

@@ -1,4 +1,8 @@
-/* fallback.c - see fallback.h. */
+/* fallback.c - see fallback.h.
+ *
+ * If the other members are lost meanwhile, `recover` replays the log only up to the newest state that has all its
+ * data, and replaces the later entries by empty ones. The node also abandons its fallback when the log has grown to
+ * 16 times the usual interval between checkpoints. */
 #include <inttypes.h>
 
 #include "raft/data/data_priv.h"

@@ -1,4 +1,11 @@
-/* refill.c - see refill.h. */
+/* refill.c - see refill.h.
+ *
+ * A lagging voter keeps voting while it waits for data that only an absent member may have. If it is still
+ * installing its checkpoint and the cluster cannot commit without it, it stops waiting after about 10 seconds.
+ *
+ * A voter installs a checkpoint even if the file data does not fit, because commits may come to need it. Any other
+ * follower first deletes data that the snapshot does not reference, and so does a voter without space for the
+ * checkpoint itself. It keeps its log, vote and checkpoint, so a crash is safe. */
 #include <inttypes.h>
 
 #include "raft/data/data_priv.h"

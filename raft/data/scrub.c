@@ -1,4 +1,11 @@
-/* scrub.c - the schedule and the phases of a scrub; see scrub.h. */
+/* scrub.c - the schedule and the phases of a scrub; see scrub.h.
+ *
+ * A scrub follows log addresses rather than files or segments. It therefore reads shared data once and mostly in
+ * disk order, notices missing data, and has a position that stays valid across compaction and restarts.
+ *
+ * Durable pages are never rewritten, so a repair goes to a payload segment. Recovery would still find the damaged
+ * log page, so a pass that finds damaged pages ends with a new checkpoint. Pages without live data or entry contents
+ * are not checked. */
 #include "raft/data/data_priv.h"
 
 #include <inttypes.h>

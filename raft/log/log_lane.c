@@ -2,7 +2,9 @@
  *
  * A copy-on-write filesystem can refuse a write to a preallocated file. Unlike a sync, a durable write can be repeated
  * safely: it writes all its pages again from memory, and everything before them is already durable. Later operations
- * wait behind it, because a batch must not overtake a write of `meta` that fences the node. */
+ * wait behind it, because a batch must not overtake a write of `meta` that fences the node.
+ *
+ * A thread writes the log, because Linux AIO's `io_submit` can block the event loop on a hanging disk. */
 #include "raft/log/log_priv.h"
 
 static void submit_head(struct log *log) { disk_submit(log->disk, &log->lane.io); }

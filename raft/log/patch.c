@@ -1,4 +1,8 @@
-/* patch.c - see patch.h. In the padding, each skeleton is a bytes16 with its struct log_batch_extent and its runs. */
+/* patch.c - see patch.h. In the padding, each skeleton is a bytes16 with its struct log_batch_extent and its runs.
+ *
+ * A bad page that cannot be patched ends the log, because the entries after an unknown one could change the wrong
+ * inodes. Only `recover` and `backup --from-survivor` patch batches (raft/log/rescue.h); a node is fenced instead,
+ * and gets the entries from its peers, except those that `recover` has taken over. */
 #include "raft/log/patch.h"
 
 enum { LENGTH_BYTES = 2, EXTENT_BYTES = 24, RECENT_BYTES = 2 * PAGE_DATA };

@@ -5,7 +5,11 @@
  *
  * A *far* skeleton has the batch's pages in `base_term`. These fill the segment from its end, while the batches fill it
  * from its start. Each is written after its batch is durable, and no commit waits for it. If a crash loses one, the
- * next start covers its batch with a checkpoint. */
+ * next start covers its batch with a checkpoint.
+ *
+ * Bad blocks come in runs, so the two copies are at least 64 KiB apart, unless --segment is below 4 MiB. If both a
+ * batch and its skeleton are bad, the node starts fenced, and `recover` keeps the entries before that batch. A node
+ * omits the twin while it has no space for it. */
 #include <inttypes.h>
 
 #include "raft/log/patch.h"

@@ -1,4 +1,8 @@
-/* store.c - the set of stores: opening, closing, and the timers that drive their directories. */
+/* store.c - the set of stores: opening, closing, and the timers that drive their directories.
+ *
+ * While a store may still return, the node does not deny its ranges, so that no member takes them for lost. If it
+ * returns with data that the node has replaced, the node verifies the replacements before it deletes that data. The
+ * operator accepts an empty store with a file, because an option would also apply to a disk that is unmounted later. */
 #include "raft/log/log_priv.h"
 
 #define TICK_NS NS_PER_S

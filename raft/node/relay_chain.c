@@ -1,4 +1,7 @@
-/* relay_chain.c - the leader's side of relaying: which followers form the chain, and what each of them holds. */
+/* relay_chain.c - the leader's side of relaying: which followers form the chain, and what each of them holds.
+ *
+ * The chain adds a round trip, so it omits distant followers. The leader paces the data, because TCP alone would
+ * fill the link's queue and delay small changes. */
 #include "raft/node/node_priv.h"
 #include "base/address.h"
 

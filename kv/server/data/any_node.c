@@ -1,4 +1,10 @@
-/* any_node.c - see any_node.h. */
+/* any_node.c - see any_node.h.
+ *
+ * Every change of contents raises a file's version, and nodes apply only committed entries. A node that has reached
+ * a version which was current during the call therefore returns data that was current too, without a clock or a
+ * ReadIndex round. A follower of a growing log is nearly always one version short, so it also replies if the range
+ * has the same addresses as on the leader. These reads have their own connections, because one redirect ends all
+ * later calls of a connection. */
 #include "kv/server/data/any_node.h"
 
 #include <stdlib.h>

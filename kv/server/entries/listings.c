@@ -1,7 +1,9 @@
 /* listings.c - see listings.h.
  *
  * Reads finish in the order of their arrival, so that few large results exist at a time. Every second slice goes to a
- * read that has had only a few, so that a short one does not wait for the long ones. */
+ * read that has had only a few, so that a short one does not wait for the long ones.
+ *
+ * A read runs on a retained root of the map. Smaller pages would no longer show a single moment. */
 #include "kv/server/entries/listings.h"
 
 #include <stdlib.h>

@@ -1,4 +1,8 @@
-/* admit.c - see admit.h. */
+/* admit.c - see admit.h.
+ *
+ * A write that fits but finds a log full waits for bands to settle, and gets ENOSPC if none has for 40 s. It waits
+ * less for logs that its commit does not need. A single deadline would either delay a certain refusal, or refuse
+ * writes while a slow member is still settling data. */
 #include "kv/proto/quota.h"
 #include "kv/server/space/memory.h"
 #include "kv/server/space/quotas.h"

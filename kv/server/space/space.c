@@ -1,4 +1,10 @@
-/* space.c - admission of changes by free disk space. */
+/* space.c - admission of changes by free disk space.
+ *
+ * Followers report their free space with every acknowledgement, because admission must match it to a log index. A
+ * full leader transfers leadership if a majority has more than twice its free space. Otherwise it delays or refuses
+ * a change that would fill its own disk, or so many disks that no majority remains (kv/server/space/admit.h). The
+ * space of a stalled follower does not count, so a hanging disk cannot cause the other logs to fill up. Nodes on
+ * unix sockets are assumed to share one disk. */
 #include "kv/server/space/space.h"
 
 #include <fcntl.h>

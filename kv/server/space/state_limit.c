@@ -1,4 +1,8 @@
-/* state_limit.c - see state_limit.h. */
+/* state_limit.c - see state_limit.h.
+ *
+ * At the limit, the mounts get no further leases. A deletion that exceeds the allowance waits for the mounts to
+ * release their deleted files. It is refused if those files are open, if a mount is silent, or if it alone exceeds
+ * the allowance. */
 #include "kv/server/space/state_limit.h"
 
 #include <sys/stat.h>

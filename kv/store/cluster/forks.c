@@ -1,4 +1,9 @@
-/* forks.c - see forks.h. */
+/* forks.c - see forks.h.
+ *
+ * `recover` continues one survivor's log under a new cluster id, in a far higher term. Other survivors can therefore
+ * rejoin with their data, and Raft replaces their uncommitted entries. It records the fork, beyond which addresses
+ * differ between the two clusters, and voids all confirmations of bands, so that no member drops data because a dead
+ * holder had confirmed it. */
 #include "kv/store/cluster/forks.h"
 
 #include "kv/store/space/copies.h"

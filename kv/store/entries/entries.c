@@ -2,7 +2,14 @@
  *
  * The cursor of a listing is the key at which it continues, as a text16, and then the last name that it has returned.
  * That of a deletion is only the key.
- */
+ *
+ * Indexes are *stamps*, which name the command that made a change (fs/keys/stamp.h). A key's create index is the
+ * highest stamp of the names on its path, so renaming a directory costs nothing. Its modify index also counts the
+ * stamp of its file. An absent key or a prefix also counts the directories that have or could have it, which are
+ * stamped when they lose a name. Its index therefore never falls, and needs no tombstones.
+ *
+ * The stamp of a name is in its directory entry. If it were in the inode, a new hard link would change the indexes
+ * of the other names and end their locks. */
 #include "kv/store/entries/entries.h"
 
 #include <stdlib.h>

@@ -1,4 +1,10 @@
-/* entry_locks.c - see entry_locks.h. */
+/* entry_locks.c - see entry_locks.h.
+ *
+ * A hold records the highest stamp of the key's names within the volume. Deleting or renaming the file on a mount
+ * therefore ends the lock without a look at the holds, while renaming the volume ends none.
+ *
+ * A promotion, recovery or restore waits for the longest possible lock delay, because a recorded delay would miss
+ * the sessions that began after the last copy. */
 #include "kv/store/entries/entry_locks.h"
 
 #include <sys/stat.h>

@@ -1,4 +1,7 @@
-/* entry_reserve.c - see entry_reserve.h. */
+/* entry_reserve.c - see entry_reserve.h.
+ *
+ * The reserve counts keys instead of locks. A release keeps the file, so locks could otherwise grow a full cluster
+ * without limit. */
 #include "kv/store/entries/entry_reserve.h"
 
 static bool is_lock_step(const struct kv_entry_step *step)

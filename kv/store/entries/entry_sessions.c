@@ -1,4 +1,11 @@
-/* entry_sessions.c - creates, renews and ends the sessions that lock entries. See kv/proto/entry_sessions.h. */
+/* entry_sessions.c - creates, renews and ends the sessions that lock entries. See kv/proto/entry_sessions.h.
+ *
+ * Sessions are rows of the volume. The store's own sessions would end with their gateway. Files would need leases,
+ * and a restore would revive them. Clients find due sessions and end them with an ordinary change, which waits for
+ * leases like any other.
+ *
+ * A file that its session would delete is marked, and counts as absent without a hold. A restore or a promotion
+ * would otherwise leave a leader key that never expires. */
 #include "kv/store/entries/entries.h"
 #include "kv/store/entries/entry_locks.h"
 

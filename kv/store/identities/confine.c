@@ -1,4 +1,6 @@
-/* confine.c - see confine.h. */
+/* confine.c - see confine.h.
+ *
+ * Keys stay absolute on the wire; a confined client adds its volume's path, and the nodes check it. */
 #include "kv/store/identities/confine.h"
 
 #include "kv/lock/rows.h"

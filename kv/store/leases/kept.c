@@ -1,4 +1,7 @@
-/* kept.c - see kept.h. */
+/* kept.c - see kept.h.
+ *
+ * A mark is not a lease, because leases end at any doubt and in an upgrade. Emptying a file makes its marks void
+ * instead of deleting them, so that the mount can distinguish discarded pages from lost ones. */
 #include "kv/store/leases/kept.h"
 
 #include <sys/stat.h>

@@ -1,4 +1,6 @@
-/* dormant.c - see dormant.h. */
+/* dormant.c - see dormant.h.
+ *
+ * Reclaiming the locks in a new session would leave the outcome of the changes in flight unknown. */
 #include "kv/store/locks/dormant.h"
 
 #include "kv/lock/rows.h"

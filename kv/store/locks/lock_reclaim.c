@@ -2,7 +2,11 @@
  *
  * The session's waiters, notices and delegations are dropped. Each claimed lock must be one that the session has held
  * without interruption: it is in the file's table, or a delegation of the session covers it. Otherwise the operation
- * fails without effect. */
+ * fails without effect.
+ *
+ * This is the successor's first change, and it makes the store refuse the predecessor's sequence numbers. The claims
+ * come from the mount's ledger, which gains a lock before the program is told, and loses it before the release is
+ * sent. */
 #include "kv/lock/rows.h"
 #include "kv/store/locks/locks.h"
 #include "kv/store/locks/readers.h"

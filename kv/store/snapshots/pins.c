@@ -1,4 +1,7 @@
-/* pins.c - see pins.h. */
+/* pins.c - see pins.h.
+ *
+ * A named snapshot could not replace a backup's pin, because snapshots can exclude volumes. The client holds the
+ * position of its scan, so the scan survives a leader change. */
 #include "kv/store/store.h"
 
 #include <stdlib.h>

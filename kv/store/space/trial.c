@@ -1,4 +1,8 @@
-/* trial.c - see trial.h. */
+/* trial.c - see trial.h.
+ *
+ * Only the leader knows which mounts respond, so the store leaves orphans out of quotas. Near a limit, the leader
+ * tries the change on its own state, with the orphans of responsive mounts counted. Changes in flight can therefore
+ * exceed the bound on open files, but concurrent writers never get a false EDQUOT. */
 #include "kv/store/space/trial.h"
 
 #include "kv/store/txn.h"

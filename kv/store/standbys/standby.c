@@ -1,4 +1,20 @@
-/* standby.c - the role of a cluster. See standby.h. */
+/* standby.c - the role of a cluster. See standby.h.
+ *
+ * Promotion and failback rewind the tree with a local delta. A forced promotion skips inode numbers, so none ever
+ * names two files.
+ *
+ * - A source recognizes a standby by its *site key*, a secret in the standby's replicated state. A cluster id is
+ *   public, and `recover` changes it.
+ * - A snapshot's *origin* is the id, log index and nanosecond of its original. That is unique without a cluster id,
+ *   and survives `recover` and chains of promotions.
+ * - A transfer from an older snapshot leaves the base as it is. `latest` and a forced promotion must not go back in
+ *   time.
+ * - The last snapshot of a demoted source counts as current only while all standbys report. A silent one may have
+ *   been promoted.
+ * - Lost data returns to its old address, on the nodes that have lost it. That repairs all snapshots at once, and a
+ *   source cannot change intact history.
+ * - A file with unreadable data is withheld, and a hidden snapshot keeps what has arrived. A hole would read as
+ *   zeros, and the next delta needs the exact tree. */
 #include "kv/store/standbys/standby.h"
 
 #include "kv/store/identities/alias.h"

@@ -1,4 +1,31 @@
-/* Random runs that check the laws of laws.h. */
+/* Random runs that check the laws of laws.h.
+ *
+ * 1. Claims are true. The disks have the copies that `status` counts, at most 11 seconds after a fault. The
+ *    members that may stop are switched off, and reads and a write must succeed. A clean scrub leaves no counted copy
+ *    damaged.
+ * 2. The cluster makes nothing worse. No deletion of a copy and no removal of a running member leaves fewer copies
+ *    than the target, except that a full member may go down to `--min`. No snapshot expires while the disks are large
+ *    enough.
+ * 3. Redundancy returns. Every file regains as many copies as the healthy members can hold. For each copy that is
+ *    still missing, health names a member that lacks it, and a fault that this member really has.
+ * 4. Half broken is no worse than off. If writes fail for 30 seconds, they also fail with the faulty machine
+ *    switched off.
+ * 5. Damage does not spread. A file with an intact copy on a reachable member is read correctly. A lost page of
+ *    packed data costs only the blocks with bytes on it.
+ * 6. Safe commands finish. If every member is sound or off, and enough remain for a majority and all copies, a
+ *    command succeeds without `--force`. That includes a machine that is reinstalled with its stores. Health names
+ *    what a killed command has left unfinished.
+ * 7. A full member suffices. After writes and deletions, and while a member that is assigned all data catches up,
+ *    `recover` runs on a copy of its disks. All file data is then intact, unless a fault has kept data from that
+ *    member. Its status must then say so, and a full member must keep a whole scheduled snapshot. At least a third of
+ *    the runs must read back such a member. `sim-full-member` adds overwrites behind a slow link.
+ * 8. A restart changes no decision. Only stories check this (restart_stories.c). In random runs, restarts are a
+ *    fault like any other.
+ * 9. One user cannot stop the others. `sim-memory` grows each kind of metadata until it is refused. The maps stay
+ *    within the memory, and reading and deleting work. `full-memory` repeats this under `ulimit -d`.
+ * 10. A shortage refuses, and loses nothing. All members run out of bytes, inodes, a disk quota or memory, and may
+ *    restart. Writes then fail with ENOSPC, health names the resource and the members, and files and snapshots stay.
+ *    Within 10 seconds of the release, writes succeed, and health stops saying that they fail. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
