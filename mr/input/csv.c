@@ -16,13 +16,14 @@ static size_t opening_quote(struct csv_scan *s, size_t at)
         for (; s->lone_cr && (at = find(s, at, quote, '\r')) < quote; at++)
             if (at + 1 < s->length ? s->text[at + 1] != '\n' : s->at_end) s->text[at] = '\n';
         at = quote;
-        if (at == 0 || at == s->length || s->text[at - 1] == s->dialect.separator || s->text[at - 1] == '\n') return at;
+        if (at == 0 || at == s->length || mr__borders_field(s->dialect, s->text[at - 1]) || s->text[at - 1] == '\n')
+            return at;
     }
 }
 
 static bool ends_field(const struct csv_scan *s, size_t at)
 {
-    if (at == s->length || s->text[at] == s->dialect.separator || s->text[at] == '\n') return true;
+    if (at == s->length || mr__borders_field(s->dialect, s->text[at]) || s->text[at] == '\n') return true;
     return s->text[at] == '\r' && (s->lone_cr || at + 1 == s->length || s->text[at + 1] == '\n');
 }
 

@@ -14,7 +14,7 @@ static void check_separator(const struct format *f, const char *path, struct sli
 {
     if (mr__fields_count(mr__input_dialect(f), record) > 1) return;
     for (const char *other = ",;\t|"; *other; other++) {
-        if (mr__fields_count((struct dialect){(uint8_t)*other, true, f->table.escape}, record) == 1) continue;
+        if (mr__fields_count((struct dialect){(uint8_t)*other, true, f->table.escape, false}, record) == 1) continue;
         mr__warn(warnings, "the first record of %s has only one field; the file may need --field-separator '%s'", path,
                  text_show(slice_of(other, 1)).text);
         return;

@@ -30,7 +30,7 @@ size_t mr__csv_record_end(struct dialect d, struct slice text)
 {
     size_t end = mr__find(text, '\n');
     for (size_t at = 0; (at = find_from(slice_of(text.p, end), at, '"')) < end; at++) {
-        if (at > 0 && text.p[at - 1] != d.separator) continue;
+        if (at > 0 && !mr__borders_field(d, text.p[at - 1])) continue;
         at = mr__closing_quote(d, text, at);
         if (at == text.n) return MR_CSV_UNCLOSED;
         if (at > end) end = find_from(text, at, '\n');

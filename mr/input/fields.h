@@ -10,7 +10,13 @@ struct dialect {
     uint8_t separator;
     bool csv;       /* fields may be quoted */
     uint8_t escape; /* inside quotes, it makes a quote or itself data; 0: none */
+    bool blanks;    /* a TAB may also border a quoted field */
 };
+
+static inline bool mr__borders_field(struct dialect d, uint8_t byte)
+{
+    return byte == d.separator || (d.blanks && byte == '\t');
+}
 
 #define MR_TABS        ((struct dialect){.separator = '\t'})
 #define MR_QUOTED_TABS ((struct dialect){.separator = '\t', .csv = true})

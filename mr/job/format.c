@@ -261,7 +261,7 @@ int64_t mr__format_get_pair(struct slice in, struct slice *key, struct slice *va
 
 static size_t line_end(const struct format *f, struct slice in, struct slice *text)
 {
-    size_t n = f->input == MR_IN_CSV ? min_u64(mr__csv_record_end(mr__input_dialect(f), in), in.n) : mr__find(in, '\n');
+    size_t n = f->input == MR_IN_CSV ? min_u64(mr__csv_record_end(mr__record_dialect(f), in), in.n) : mr__find(in, '\n');
     for (uint32_t i = 1; i < f->record_lines && n + 1 < in.n; i++) n += 1 + mr__find(slice_after(in, n + 1), '\n');
     *text = slice_sub(in, 0, n && in.p[n - 1] == '\r' && !f->text.untouched ? n - 1 : n);
     return n + (n < in.n);

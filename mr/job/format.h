@@ -141,7 +141,7 @@ static inline bool mr__has_names(const struct format *f) { return f->text.header
 
 static inline struct dialect mr__input_dialect(const struct format *f)
 {
-    return (struct dialect){f->separator, mr__has_quotes(f), f->table.escape};
+    return (struct dialect){.separator = f->separator, .csv = mr__has_quotes(f), .escape = f->table.escape};
 }
 
 static inline bool mr__writes_csv(const struct format *f) { return f->table.csv.cells != CELLS_NONE; }

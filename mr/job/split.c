@@ -348,7 +348,7 @@ static size_t whole_pairs(const struct split_reader *r, const struct window *w, 
 
 static size_t whole_exact_csv(struct split_reader *r, const struct window *w, bool *bad)
 {
-    r->csv = (struct csv_scan){.dialect = mr__input_dialect(r->format),
+    r->csv = (struct csv_scan){.dialect = mr__record_dialect(r->format),
                                .text = w->bytes.n ? r->buf.p + r->pos : NULL,
                                .length = w->bytes.n,
                                .limit = (size_t)min_u64(r->end - r->at, SIZE_MAX),
@@ -365,7 +365,7 @@ static size_t whole_csv(const struct split_reader *r, const struct window *w, bo
     size_t n = 0;
     while (n < w->bytes.n && r->at + n < r->end) {
         struct slice rest = slice_after(w->bytes, n);
-        size_t end = mr__csv_record_end(mr__input_dialect(r->format), rest);
+        size_t end = mr__csv_record_end(mr__record_dialect(r->format), rest);
         *bad = end == MR_CSV_UNCLOSED && w->at_end;
         if (end >= rest.n) return w->at_end && !*bad ? w->bytes.n : n;
         n += end + 1;

@@ -60,6 +60,15 @@ struct mr_query {
 static inline bool mr__summarizes(const struct format *f) { return f->table.query && f->table.query->compute; }
 static inline bool mr__filters(const struct format *f) { return f->table.query && f->table.query->conditions_n; }
 static inline bool mr__divides_at_blanks(const struct format *f) { return f->table.query && f->table.query->blanks; }
+
+/* Returns the dialect that finds the ends of records, whose blanks have not been squeezed yet. */
+static inline struct dialect mr__record_dialect(const struct format *f)
+{
+    struct dialect d = mr__input_dialect(f);
+    d.blanks = mr__divides_at_blanks(f);
+    return d;
+}
+
 static inline uint64_t mr__limit(const struct format *f)
 {
     return f->table.query && f->table.query->limit ? f->table.query->limit : UINT64_MAX;

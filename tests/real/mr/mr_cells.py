@@ -127,6 +127,12 @@ class Missing(JobCase):
 class Blanks(JobCase):
     BLANKS = "--field-separator=blanks"
 
+    def test_a_tab_may_border_a_quoted_field(self):
+        for row, key in (('a  "x y"\t2\n', b"x y"), ('a\t"x\ny" 2\n', b'"x\ny"'), ('\t"a "\t"x"\t"2"\t\n', b"x")):
+            write("in", row * 300)
+            self.assertEqual(self.job("--app=summary", "--by=2", "--compute=sum:3", "--input-format=csv", self.BLANKS,
+                                      "--split-size=1k"), key + b"\t600\n")
+
     def test_random_lines_equal_awk(self):
         rng = random.Random(1)
         gaps = [" ", " ", "   ", "\t", " \t "]
