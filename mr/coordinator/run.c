@@ -618,6 +618,17 @@ void mr__say_how_to_go_on(const char *path, const char *workdir)
     buf_free(&b);
 }
 
+/* Returns true if the audit has refused the result, and no program of the user could change its verdict. */
+static bool is_refused_for_good(const struct run *r)
+{
+    if (!r->of_maps || !r->why.n || !mr__program_is_built_in(r->job.map) || (r->chain && r->chain->no > 1)) return false;
+    struct mr_audit audit = audit_of(r);
+    struct buf verdict = {0};
+    bool is_refused = mr__audit_check(&audit, &verdict) < 0 && slice_eq(buf_slice(&verdict), buf_slice(&r->why));
+    buf_free(&verdict);
+    return is_refused;
+}
+
 /* Unless it is done, or given away. */
 static void say_how_to_go_on(const struct run *r)
 {
@@ -625,6 +636,8 @@ static void say_how_to_go_on(const struct run *r)
     const char *path = r->chain ? r->chain->place->path : r->place.path;
     if (!r->job.format.each && mr__input_change_is_cause(&r->plan, buf_slice(&r->why)))
         mr__say("the job cannot be resumed with a changed input; the next run with this output removes %s", path);
+    else if (is_refused_for_good(r))
+        mr__say("resuming would fail in the same way; the next successful run with this output removes %s", path);
     else
         mr__say_how_to_go_on(path, r->o->workdir);
 }

@@ -166,6 +166,28 @@ class Mistakes(JobCase):
         self.refused("line 1: 'NaN'", *job)
         self.assertEqual(self.job(*job, *re.search(r"--missing \S+", self.said)[0].split()), b"2\n")
 
+    def test_the_advice_for_a_join_works(self):
+        write("other", "k,w\na,2\n")
+        join = "--app=join", "--with=other", "--on=k"
+        for text, options in ('{"k":"a","v":1}\n', [JSONL]), ("k  v\na  1\n", ["--field-separator=blanks", "--header"]):
+            write("in", text)
+            self.refused("make a table first", *join, *options)
+            advice = re.search("with (--map .*), and join it after (.*)", self.said.replace("LIST", "k,v"))
+            self.assertEqual(self.job(*options, *" ".join(advice.groups()).split(), *join, "--field-separator=,"),
+                             b"a\t1\t2\n")
+
+    def test_a_refused_result_is_not_offered_for_resuming(self):
+        for text, how in (LOG, "--local"), (LOG, "--workers=1"), ("cut\n", "--local"):
+            write("in", text)
+            self.job(*SUMMARY, "--by=typo", "--skip-bad=1", how=how, status=1)
+            self.assertNotIn("--resume", self.said)
+            kept = Path(self.said.split()[-1])
+            self.assertTrue(kept.exists())
+            if text != LOG:
+                write("in", LOG)
+            self.job(*SUMMARY, "--by=s")
+            self.assertFalse(kept.exists())
+
     def test_options_that_do_not_apply(self):
         write("in", LOG)
         mistakes = {"--app=summary --header": "omit --header", "--app=summary --decimal-mark=,": "omit",
