@@ -113,7 +113,12 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	Calls that use the files still wait, and are checked against the real permissions when the cluster is back. A
 	user whom the last known permissions exclude can get EACCES at once. Processes outside the PID namespace of the
 	mount always wait for the attributes. If the mount may not inspect a process, as without CAP_SYS_PTRACE,
-	*access*(2), *chdir*(2) and *inotify_add_watch*(2) of the mount point are not checked again.
+	that process waits too, unless it belongs to root or to the mount's user. For those two, *access*(2), *chdir*(2) and
+	*inotify_add_watch*(2) of the mount point are then not checked again. A process that waits behind another one for
+	the same name may ignore signals until that one is killed.
+
+	The option does not cover a bind mount of a directory below the mount point. Mount that directory with *subdir*
+	and *quickstat* instead.
 
 	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*. A remount can change it.
 

@@ -4,6 +4,7 @@
  * check a path, and the request does not say so. Three rules keep that reply from granting anything:
  *
  *  1. A caller keeps waiting if /proc shows a system call that does more than examine a file (caller/system_call.h).
+ *     If /proc shows nothing, all but root and the mount's user keep waiting, because no request follows access(2).
  *  2. Any other caller becomes unchecked. Its next use of the root waits for the cluster, and is then checked against
  *     the real permissions. A descriptor of the root is checked when it is first read.
  *  3. While a thread is unchecked, the kernel may cache neither the root's attributes nor its names. */

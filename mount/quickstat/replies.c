@@ -37,6 +37,12 @@ uint64_t mount_silence(struct mount *m)
 
 static pid_t caller_of(const struct request *r) { return fuse_req_ctx(r->req)->pid; }
 
+static bool controls_mount(const struct request *r)
+{
+    uid_t caller = fuse_req_ctx(r->req)->uid;
+    return caller == 0 || caller == getuid();
+}
+
 /* The doubt makes the next real reply wait until the kernel has replaced these permissions. */
 static void send_attributes(struct request *r)
 {
@@ -115,7 +121,7 @@ static void poll_request(struct timer *timer)
         if (needs_real_reply(r)) return;
         int err = mount__system_call(m, caller_of(r), &call);
         if (err == -EAGAIN) return clock_arm(m->clock, timer, clock_now(m->clock) + CALLER_POLL_NS);
-        if (!err && !system_call__examines(&call)) return;
+        if (err ? !controls_mount(r) : !system_call__examines(&call)) return;
         quickstat__mark_unchecked(m, caller_of(r))->is_hidden = err != 0;
     }
     r->finish = send_last_known;
@@ -146,8 +152,7 @@ void mount__quickstat_send(struct request *r, uint64_t id)
 
 static void set_option(struct request *r, bool on)
 {
-    uid_t caller = fuse_req_ctx(r->req)->uid;
-    if (caller != 0 && caller != getuid()) return mount__reply_err(r, -EPERM);
+    if (!controls_mount(r)) return mount__reply_err(r, -EPERM);
     r->m->ledger.head->quickstat = on;
     mount__last_known_fetch(r->m);
     mount__reply_xattr(r, slice_str(""));

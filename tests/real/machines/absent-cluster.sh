@@ -23,7 +23,7 @@ OWNER=2001 FRIEND=2002 FORMER=2003 DENIED="Permission denied"
 up --nodes 1
 mkdir -p "$M/home/cached/below"
 echo secret | tee "$M/home/cached/file" >"$M/home/file"
-chown $OWNER "$M/home"
+chown $OWNER:$OWNER "$M/home"
 chmod 755 "$M/home"
 setfacl -m u:$FRIEND:rx,u:$FORMER:rx "$M/home"
 attach top/known quickstat :/home
@@ -83,9 +83,15 @@ for point in top/*; do
     waits 0 "'file'" $FRIEND "${list[@]}" "$point"
     waits 1 "$DENIED" $FORMER "${list[@]}" "$point"
     waits 2 "$DENIED" $FORMER ls "$point"
+    waits 0 "" $OWNER test -w "$point"
+    waits 1 "" $FORMER test -r "$point"
+    waits 125 "$DENIED" $FORMER env -C "$point" true
 done
-waits 0 "" $OWNER test -w top/booted
-waits 1 "" $FORMER test -r top/known
+# Only root and the mount's user get the last known reply without an inspection. This root has no rights to the files.
+limited=(0 --bounding-set "-dac_override,-dac_read_search")
+waits 0 "" 0 mkdir top/blind/by-root
+waits 1 "$DENIED" "${limited[@]}" cat top/blind/file
+waits 2 "$DENIED" "${limited[@]}" sh -c ": >top/blind/by-limited-root"
 sleep 2
 for point in top/{known,booted}; do expect 124 "" timeout 1 cat "$point/file"; done
 
