@@ -13,6 +13,12 @@ bool fstab_options_have(const char *options, const char *option)
     return hasmntopt(&(struct mntent){.mnt_opts = (char *)options}, option) != NULL;
 }
 
+bool fstab_is_point(const char *field, const char *point)
+{
+    size_t length = strlen(point);
+    return strncmp(field, point, length) == 0 && !field[length + strspn(field + length, "/")];
+}
+
 static size_t end_of_options(const char *line)
 {
     size_t at = 0;
@@ -29,7 +35,7 @@ static const char *addition_for(struct slice line, const char *point, bool *want
     const char *addition = "";
     FILE *table = fmemopen((void *)line.p, line.n, "r");
     const struct mntent *e = table ? getmntent(table) : NULL;
-    if (e && strcmp(e->mnt_dir, point) == 0 && strstr(e->mnt_type, "quorumfs")) {
+    if (e && fstab_is_point(e->mnt_dir, point) && strstr(e->mnt_type, "quorumfs")) {
         *wanted = !hasmntopt(e, "noquickstat");
         if (*wanted && !hasmntopt(e, "quickstat")) addition = e->mnt_opts[0] ? ",quickstat" : " quickstat";
     }

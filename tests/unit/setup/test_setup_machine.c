@@ -228,6 +228,8 @@ static void test_quickstat_is_added_to_one_entry(void **state)
                 "#\n c\t/a\\040b  quorumfs ro,quickstat\t0 0\r\n#");
     assert_true(wanted);
     assert_text(fstab_add_quickstat("c /a quorumfs", "/a", &wanted), "c /a quorumfs quickstat");
+    assert_text(fstab_add_quickstat("c /a/ quorumfs ro", "/a", &wanted), "c /a/ quorumfs ro,quickstat");
+    assert_text(fstab_add_quickstat("c /a/b quorumfs ro", "/a", &wanted), "c /a/b quorumfs ro");
     assert_text(fstab_add_quickstat("c /a quorumfs quickstat\n", "/a", &wanted), "c /a quorumfs quickstat\n");
 }
 
