@@ -2,7 +2,7 @@
  *
  * The member is the process that a peer reaches by dialling. A new connection therefore replaces an open one only after
  * it has returned a challenge that the peer has sent to that process (node_peer.c). If the challenge returns on the old
- * connection, that is a sign of a clone.
+ * connection, that is a sign of a clone. A peer that has followed a clone to a new address then tries the recorded one.
  *
  * If the peer cannot reach the member, or either runs a release before 0.10.0, there is no challenge.
  * Two processes then keep replacing each other's connection to a peer. One process does that too if its connections are

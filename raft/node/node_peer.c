@@ -393,11 +393,22 @@ static bool meets_challenge(const struct peer *p, struct slice proof)
     return p->rival && proof.n == sizeof(uint64_t) && load_u64(proof.p) == p->rival->challenge;
 }
 
+/* The connected process has announced a new address, while the rival claims the recorded one. That claim may be false, so
+ * it is tried only at intervals. Another node must lead, because the rival lacks what the clone has acknowledged. */
+static bool yields_to_rival(const struct peer *p)
+{
+    const struct node *n = p->node;
+    if (!p->dialled || strcmp(p->said, p->addrs[0]) == 0 || strcmp(p->rival->hello.addr, p->addrs[0]) != 0) return false;
+    return n->leader && n->leader != p->member.id && clock_now(n->clock) >= p->up_at + CLONE_WINDOW_NS;
+}
+
 static void in_proof(struct peer *p, struct slice payload)
 {
     if (!meets_challenge(p, payload)) return;
     if (node__clones_refused(&p->clones, p->rival->conn->peer, clock_now(p->node->clock))) report_clone(p);
-    drop_rival(p);
+    if (!yields_to_rival(p)) return drop_rival(p);
+    p->dialled = 0;
+    conn_close(p->out); /* out_closed() admits the rival */
 }
 
 static void in_frame(struct conn *c, uint8_t type, struct slice payload)
@@ -484,8 +495,9 @@ static struct peer *take_guest(struct node *n, const struct hello *h)
 /* That is its second address where nobody knows another. */
 static void says_where(struct peer *p, const char *addr)
 {
-    bool free = !p->addrs[1][0] || strcmp(p->addrs[1], p->said) == 0 || node__has_moved(p->node);
-    if (free && addr[0] && strcmp(p->addrs[0], addr) != 0) snprintf(p->addrs[1], ADDR_MAX, "%s", addr);
+    bool was_said = p->said[0] && strcmp(p->addrs[1], p->said) == 0; /* It must not outlast a clone that said it. */
+    bool free = !p->addrs[1][0] || node__has_moved(p->node);
+    if (addr[0] && (was_said || (free && strcmp(p->addrs[0], addr) != 0))) snprintf(p->addrs[1], ADDR_MAX, "%s", addr);
     snprintf(p->said, ADDR_MAX, "%s", addr);
 }
 
