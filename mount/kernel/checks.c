@@ -40,6 +40,7 @@ static void release(const struct mount_check *c, struct list *waiters, int statu
         r->ordering.checked = served || c->abandoned;
         if (served && status == 0) r->attr = c->attr;
         if (served && status == 0) r->shrinks = c->shrinks;
+        if (!served && r->ordering.needs_check && status == 0) permissions__catch_up(&r->attr, &c->node->attr);
         if (served && status == -ETIMEDOUT)
             mount__reply_err(r, status);
         else

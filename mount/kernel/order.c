@@ -350,7 +350,7 @@ static void send_attributes(struct request *r)
 static void catch_up(struct request *r)
 {
     const struct node *n = mount__node_find(r->m, r->attr.ino);
-    if (n && n->attr.ctime > r->attr.ctime) r->attr = n->attr;
+    if (n) permissions__catch_up(&r->attr, &n->attr);
 }
 
 /* Of the replies that leave the gate together, the kernel accepts only one, so all carry the latest permissions. */

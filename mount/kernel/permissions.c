@@ -73,6 +73,11 @@ void permissions__confirm(struct permissions *p)
     p->doubted = false;
 }
 
+void permissions__catch_up(struct fs_attr *attr, const struct fs_attr *reported)
+{
+    if (reported->ctime > attr->ctime) *attr = *reported;
+}
+
 /* The kernel forgets the ACL before it sends a GETATTR, but another thread can load it again before it changes. The
  * notification voids a reply, so it waits for one that brings nothing new. */
 bool permissions__review_acl(struct permissions *p, bool changed, bool may_have_acl)

@@ -44,6 +44,9 @@ void permissions__receipt(struct permissions *p, int32_t thread);
 int32_t permissions__begin_check(struct permissions *p);
 /* The check has found that the kernel has the attributes of its own request. */
 void permissions__confirm(struct permissions *p);
+/* Replaces the attributes of a request that has waited, if newer ones have been reported meanwhile. Otherwise the old
+ * ones would count as the latest, and the reply to a SETATTR could undo what a check has confirmed. */
+void permissions__catch_up(struct fs_attr *attr, const struct fs_attr *reported);
 /* Precedes the reply to a GETATTR. `changed`: the ctime differs from that of the previous one. Returns true if the
  * kernel's ACLs have to be invalidated now. */
 bool permissions__review_acl(struct permissions *p, bool changed, bool may_have_acl);

@@ -223,7 +223,7 @@ static void answer_getattr(struct thread *t)
 static void answer_setattr(struct thread *t)
 {
     if (t->phase == SENT && m.check.wanted) return await_check(t);
-    if (m.reported.ctime > t->attr.ctime) t->attr = m.reported;
+    permissions__catch_up(&t->attr, &m.reported);
     bool ends_doubt =
         !(m.rules & OWN_CHANGES) || permissions__setattr_ends_doubt(&m.permissions, &t->attr, FS_SET_MTIME);
     observe(t);
@@ -305,6 +305,7 @@ static void release(bool early)
         if (t->phase != WAITS || t->early != early) continue;
         t->checked = early && t->call != TOUCH;
         if (t->checked) t->attr = m.check.attr;
+        if (!t->checked) permissions__catch_up(&t->attr, &m.reported);
         answers[t->call](t);
     }
 }
@@ -401,14 +402,19 @@ static void require_calls_to_end(void)
         if (t->phase != IDLE) m.faults |= HANG;
 }
 
-/* Returns the faults that have happened. */
-static unsigned run(uint64_t seed, enum scene scene, unsigned rules)
+static void start(uint64_t seed, enum scene scene, unsigned rules)
 {
     const struct fs_attr first = {.ino = 2, .size = scene != DIRECTORY, .version = 1, .ctime = 1};
     m = (struct model){.scene = scene, .rules = rules, .truth = first, .kernel = {.attr = first, .acl = NO_ACL}};
     prng_seed(&m.rng, seed);
     permissions__seen(&m.permissions, &first);
     pages__reported(&m.pages, &first);
+}
+
+/* Returns the faults that have happened. */
+static unsigned run(uint64_t seed, enum scene scene, unsigned rules)
+{
+    start(seed, scene, rules);
     for (unsigned steps = 0; steps < STEPS; steps++) {
         size_t i = 0;
         for (unsigned left = draw(1000); left >= events[i].per_mille; i++) left -= events[i].per_mille;
@@ -425,6 +431,30 @@ void calls_use_current_attributes(void **state)
             if (run(seed, scene, ALL_RULES))
                 fail_msg("seed %llu of scene %d has the faults %#x", (unsigned long long)seed, scene, m.faults);
     assert_true(seen.hits && seen.discards && seen.checks && seen.repeated_checks && seen.crashes && seen.upgrades);
+}
+
+static void call_after_chown(struct thread *t, enum call call, uint32_t uid)
+{
+    m.truth.uid = uid;
+    m.truth.ctime++;
+    *t = (struct thread){.call = call};
+    send_request(t);
+    step(t);
+    assert_int_equal(t->phase, WAITS);
+}
+
+void waiters_do_not_undo_a_check(void **state)
+{
+    struct thread *toucher = &m.threads[1];
+    start(1, BUSY_FILE, ALL_RULES);
+    m.check.wanted = true;
+    start_check();
+    call_after_chown(&m.threads[0], OPEN, 0);
+    call_after_chown(toucher, TOUCH, 1);
+    call_after_chown(&m.threads[2], OPEN, 0);
+    while (toucher->phase == WAITS) run_inspector();
+    while (toucher->phase != IDLE) step(toucher);
+    assert_int_equal(m.kernel.attr.uid, 0);
 }
 
 static bool finds(enum fault fault, enum scene scene, unsigned omitted)

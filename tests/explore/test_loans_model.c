@@ -767,6 +767,7 @@ int main(void)
                                        cmocka_unit_test(only_a_stale_name_makes_a_wait_a_timeout),
                                        cmocka_unit_test(a_stalled_borrower_holds_no_call_until_it_resumes),
                                        cmocka_unit_test(calls_use_current_attributes),
+                                       cmocka_unit_test(waiters_do_not_undo_a_check),
                                        cmocka_unit_test(each_rule_for_attributes_is_needed),
                                        cmocka_unit_test(a_sleeper_elsewhere_holds_no_call_for_long),
                                        cmocka_unit_test(the_recall_of_an_inode_follows_its_renamed_entry),
