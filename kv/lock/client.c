@@ -12,6 +12,7 @@ struct kv_locks *kv_locks_new(const struct kv_locks_config *config)
     locks->index = omap_new();
     list_init(&locks->files);
     list_init(&locks->busy);
+    list_init(&locks->holders);
     kv__lock_poll_init(locks);
     return locks;
 }
@@ -103,7 +104,7 @@ void kv_locks_close(struct kv_locks *locks, uint64_t ino, uint64_t handle)
 
 bool kv_locks_in_doubt(const struct kv_locks *locks)
 {
-    return locks->holders && kv_client_extended(locks->config.client) && !kv__locks_leased(locks);
+    return !list_empty(&locks->holders) && kv_client_extended(locks->config.client) && !kv__locks_leased(locks);
 }
 
 /* ---- the end of the session ---- */

@@ -30,9 +30,10 @@ struct lock_request {
 
 /* An owner that has been told that it holds a lock on the file. */
 struct lock_holder {
-    struct list link;
+    struct list link;     /* in file->holders */
+    struct list age_link; /* in locks->holders */
     struct kv_lock owner;
-    uint64_t handle;
+    uint64_t ino, handle, since;
     struct lock_table held; /* its locks, according to the results that have arrived */
     bool ranges_unknown;    /* `held` is not valid, because the locks were taken before an upgrade */
     bool may_close;         /* see kv_locks_may_close() */
@@ -79,7 +80,8 @@ struct kv_locks {
     struct kv_locks_config config;
     struct omap *index; /* inode number to struct lock_file pointer */
     struct list files, busy;
-    uint64_t next_id, holders;
+    struct list holders; /* of all files, the oldest first */
+    uint64_t next_id;
     size_t delegated_records;
     uint64_t commit_ns; /* the usual time of an operation on the store */
     struct {

@@ -197,13 +197,24 @@ static bool return_range_waiters(struct kv_locks *locks)
     return done;
 }
 
+/* Such a mount does without a read delegation. If it fell silent, a writer of this file would cost it that lock. */
+static bool has_lasting_lock_elsewhere(const struct lock_file *file, uint64_t now)
+{
+    list_for_each(l, &file->locks->holders)
+    {
+        const struct lock_holder *holder = container_of(l, struct lock_holder, age_link);
+        if (holder->ino != file->ino) return now >= holder->since + RISKY_IDLE_NS;
+    }
+    return false;
+}
+
 static uint32_t delegations_wanted(const struct lock_file *file, const struct lock_request *request)
 {
     uint64_t now = kv__locks_now(file->locks);
     if (has_many_files(file->locks) || has_many_records(file->locks)) return 0;
     bool reads = request->lock.type == KV_LOCK_SHARED && !request->guarded &&
                  kv_client_level(file->locks->config.client) >= LEVEL_0_10 &&
-                 kv__lock_reading_wanted(&file->reading, now);
+                 kv__lock_reading_wanted(&file->reading, now) && !has_lasting_lock_elsewhere(file, now);
     return (contention_may_ask(&file->delegation.contention, now) ? LOCK_DELEGATE : 0) |
            (reads ? LOCK_DELEGATE_READS : 0);
 }
@@ -306,7 +317,7 @@ static bool endangers_locks(const struct lock_file *file)
         const struct kv_lock *lock = &file->table.v[i];
         if (lock->type == KV_LOCK_EXCLUSIVE && lock->first == 0 && lock->last == KV_LOCK_EOF) return false;
     }
-    return file->locks->holders > 0;
+    return !list_empty(&file->locks->holders);
 }
 
 static bool must_return(const struct lock_file *file, const struct lock_request *next, uint64_t now)
@@ -314,6 +325,7 @@ static bool must_return(const struct lock_file *file, const struct lock_request 
     if (file->location == LOCK_IN_STORE) return false;
     if (file->location == LOCK_UNPUBLISHED) return kv_client_extended(file->locks->config.client);
     if (file->delegation.recalled) return true;
+    if (file->reading.delegated && has_lasting_lock_elsewhere(file, now)) return true;
     if (next && exceeds_read_delegation(file, next)) return true;
     if (next) return has_many_records(file->locks) || must_wait_in_store(file, next);
     if (!list_empty(&file->requests) || now < file->used_at + RISKY_IDLE_NS) return false;

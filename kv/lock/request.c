@@ -34,8 +34,8 @@ void kv__lock_holder_free(struct lock_file *file, struct lock_holder *holder)
 {
     kv__lock_held_free(file, holder);
     list_remove(&holder->link);
+    list_remove(&holder->age_link);
     free(holder);
-    file->locks->holders--;
 }
 
 struct lock_holder *kv__lock_holder_get(struct lock_file *file, const struct kv_lock *owner, uint64_t handle)
@@ -44,7 +44,9 @@ struct lock_holder *kv__lock_holder_get(struct lock_file *file, const struct kv_
     if (!holder) {
         holder = xcalloc(1, sizeof *holder);
         list_push_back(&file->holders, &holder->link);
-        file->locks->holders++;
+        list_push_back(&file->locks->holders, &holder->age_link);
+        holder->ino = file->ino;
+        holder->since = kv__locks_now(file->locks);
     }
     holder->owner = *owner;
     holder->handle = handle;

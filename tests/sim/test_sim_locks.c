@@ -730,6 +730,23 @@ static void test_a_sleeping_reader_keeps_uncontested_locks(void **state)
     assert_int_equal(rig.mounts[A].holders_fenced, 1);
 }
 
+static void test_reading_does_not_cost_a_sleeper_its_other_locks(void **state)
+{
+    for (unsigned type = SHARED; type <= EXCLUSIVE; type++) {
+        delegate_reading(ALL_MOUNTS);
+        expect(0, A, 1, 7, type);
+        delegate_reading(ALL_MOUNTS); /* A short lock changes nothing. */
+        read_together(ALL_MOUNTS, 700);
+        fall_silent(A);
+        expect(0, B, 1, 9, EXCLUSIVE);
+        expect(0, B, 1, 9, UNLOCK);
+        come_back(A);
+        assert_int_equal(all_sessions_lost(), 0);
+        expect(-EAGAIN, B, 1, 7, EXCLUSIVE);
+        expect(0, A, 1, 7, UNLOCK);
+    }
+}
+
 static void test_readers_keep_their_locks_in_a_restart_and_an_upgrade(void **state)
 {
     for (unsigned upgrades = 0; upgrades < 2; upgrades++) {
@@ -828,6 +845,7 @@ int main(void)
         SCENARIO(test_an_old_mount_keeps_its_lock_while_it_recalls_readers),
         SCENARIO(test_a_frozen_reader_delays_only_writers),
         SCENARIO(test_a_sleeping_reader_keeps_uncontested_locks),
+        SCENARIO(test_reading_does_not_cost_a_sleeper_its_other_locks),
         SCENARIO(test_readers_keep_their_locks_in_a_restart_and_an_upgrade),
         SCENARIO(test_a_claim_beyond_the_scope_ends_the_session),
         SCENARIO(test_a_listing_recalls_all_readers),
