@@ -118,6 +118,8 @@ void cache_charge(struct cache *c, uint64_t bytes);
 
 /* A number that covers all changes that have completed locally. It never decreases. */
 uint64_t cache_last_change(const struct cache *c);
+/* The session has ended while programs held locks, so its uncommitted changes must not be applied late. */
+void cache_fence(struct cache *c);
 /* Two steps empty the cache while calls continue. Each is repeated until it returns true. The first waits until
  * `change` is committed and the kernel's names have timed out. After the second, all calls go to the cluster. */
 bool cache_prepare_pause(struct cache *c, uint64_t change);

@@ -56,6 +56,8 @@ static void on_resumed(struct kv_call *call, const struct kv_reply *reply)
     if (c->freeing) return;
     if (reply->status < 0) {
         fail(c, reply->status);
+    } else if (c->stream.committed < c->stream.fenced) {
+        fail(c, -ENOLCK);
     } else {
         trace_warn(c->config.trace, "write-back: this mount was paused or disconnected and lost its leases; no other "
                                     "client has changed its files, so its changes are applied late");
@@ -113,6 +115,8 @@ static void on_position(struct kv_call *call, const struct kv_reply *reply)
     }
     cache__epoch_step(c);
 }
+
+void cache_fence(struct cache *c) { c->stream.fenced = c->stream.last_change; }
 
 void cache__recover(struct cache *c)
 {

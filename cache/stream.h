@@ -80,6 +80,7 @@ struct stream {
     struct cache_tally tally;
     uint64_t sent, committed;
     uint64_t last_change; /* the last chunk that has a change */
+    uint64_t fenced;      /* The chunks up to this one must not be applied late. */
     uint64_t position;
     struct list chunks;
     uint64_t bytes; /* the records of `chunks` */

@@ -184,6 +184,7 @@ void mount__fence_lose_locks(struct mount *m, const char *cause)
     if (kv_locks_session_lost(m->locks.client)) {
         trace_error(m->trace, "mount: %s; files that are open now fail with EIO until they are reopened", cause);
         m->locks.fencing = false;
+        cache_fence(m->cache);
         kept_discard(m->kept, cause);
         list_for_each(l, &m->active) container_of(l, struct request, link)->fenced = true;
         for (struct request *r; (r = next_pending_change(m));) mount__cancel(r);

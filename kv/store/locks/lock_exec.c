@@ -206,16 +206,18 @@ int kv__locks_exec(struct kv__store *st, const struct kv_op *op, struct kv_reply
     return err;
 }
 
+/* Only the mount knows whether it held a lock under a read delegation. If so, it fences its stream itself. */
 void kv__locks_end_session(struct kv__store *st, uint64_t session)
 {
     struct lock_table table = {0};
-    uint64_t first = 0;
-    if (kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &first)) kv__interrupted_fence(st->map, session);
+    bool fenced = false;
     for (uint64_t ino = 0; kv__lock_next_file(st->map, LOCK_ROW_FILE, session, &ino);) {
         kv__lock_load(st->map, ino, &table);
+        fenced |= !kv__readers_include(&table, session);
         kv__lock_remove_session(&table, session);
         kv__locks_save(st, ino, &table);
     }
+    if (fenced) kv__interrupted_fence(st->map, session);
     kv__lock_table_free(&table);
     kv__lock_set_wanted(st->map, session, 0);
 }
