@@ -4,7 +4,7 @@ foreach name : ['clones', 'core_cluster', 'core_member', 'core_election', 'core_
     suite: 'unit', timeout: 300)
 endforeach
 foreach name : ['log', 'log_page', 'log_place', 'log_ckpt', 'log_damage', 'log_faults', 'log_crash', 'log_numbers', 'log_reserve',
-               'log_wear', 'log_zeros']
+               'log_extend', 'log_wear', 'log_zeros']
   test('raft-' + name, executable('test_raft_' + name, ['test_raft_' + name + '.c', '../../../sim/disk.c'], dependencies: [raft_dep, cmocka]),
     suite: name in ['log_damage', 'log_faults'] ? ['optimized', 'slow'] : 'unit', timeout: 300)
 endforeach
