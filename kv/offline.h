@@ -25,6 +25,7 @@ void kv_offline_snapshots(const struct kv_offline *state, struct buf *out);
 bool kv_offline_is_standby(const struct kv_offline *state, uint32_t *latest);
 /* Lists the file data that only snapshots refer to. */
 void kv_offline_retained(const struct kv_offline *state, log_range_fn *emit, void *ctx);
+bool kv_offline_compression(const struct kv_offline *state);
 /* See fs_check(). */
 int kv_offline_check(const struct kv_offline *state, struct buf *why);
 

@@ -1,6 +1,7 @@
 /* update.c - carries out one transfer. See standby.h. */
 #include <inttypes.h>
 
+#include "kv/proto/compression.h"
 #include "kv/proto/kept.h"
 #include "standby/compare.h"
 #include "standby/contact.h"
@@ -112,6 +113,18 @@ static int warn_of_kept_pages(struct standby_link *link)
     return err ? standby__site_failed(link, link->source, err) : 0;
 }
 
+static int copy_compression(struct standby_link *link)
+{
+    struct kv_client *source = link->source->client, *standby = link->standby->client;
+    bool on = kv_client_compression(source);
+    if (kv_client_level(source) < LEVEL_0_9 || kv_client_level(standby) < LEVEL_0_10) return 0;
+    if (on == kv_client_compression(standby)) return 0;
+    uint32_t flags = on ? KV_STANDBY_COMPRESSION_ON : KV_STANDBY_COMPRESSION_OFF;
+    int err = standby_ask(link->standby, &(struct kv_op){.code = KV_STANDBY_NOTE, .flags = flags}, NULL, NULL);
+    if (!err) trace_info(link->trace, "standby: turned compression %s, as on the source", on ? "on" : "off");
+    return standby__site_failed(link, link->standby, err);
+}
+
 static bool is_current(const struct standby_link *link)
 {
     const struct kv_site_state *state = &link->of_standby.state;
@@ -132,7 +145,8 @@ int standby_update(struct standby_link *link)
     if (!link->of_source.newest.id)
         return standby__fail(link, -ENODATA, "the source has no snapshot; run `quorumfs snapshot create` there");
     bool current = is_current(link);
-    err = standby__keep_contact(link, current);
+    err = copy_compression(link);
+    if (!err) err = standby__keep_contact(link, current);
     if (!err) err = standby__refetch(link, false);
     if (err || current) return err;
     err = warn_of_kept_pages(link);

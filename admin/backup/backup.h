@@ -20,6 +20,7 @@ struct backup_progress {
 struct backup_offline {
     enum format_level level;
     uint64_t index; /* of the last entry */
+    bool compression;
     /* Begins a query, and takes over the memory of `data` until finish() has waited for the reply. */
     void *(*start)(struct backup_offline *self, const struct kv_op *op, struct buf *data);
     void (*finish)(void *query, struct kv_reply *reply, struct buf *data);
@@ -38,8 +39,9 @@ struct backup_job {
     const struct fs_snapshot *since;    /* the older tree of an increment or a comparison */
     /* A restore reports each volume that it cannot recreate as it was. */
     void (*warn)(struct backup_job *job, const char *text);
-    uint32_t caller;     /* the user who runs undelete */
-    bool despite_locks;  /* backup_replace() also replaces locked files. */
+    void (*inform)(struct backup_job *job, const char *text); /* of a setting that a restore has changed */
+    uint32_t caller;                                          /* the user who runs undelete */
+    bool despite_locks;                                       /* backup_replace() also replaces locked files. */
     bool skip_damaged;   /* backup_create() leaves out the files that have lost data, and warns of each. */
     struct omap *copied; /* Unless NULL, it gets the u64 numbers of the files that undelete takes, or would take. */
     struct omap *links;  /* Unless NULL, it lets several calls of backup_replace() restore the names of one file. */

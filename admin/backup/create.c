@@ -1,4 +1,5 @@
 /* create.c - archives a snapshot, one page of its scan at a time. */
+#include "admin/backup/compression.h"
 #include "admin/backup/fetch.h"
 #include "admin/backup/increment.h"
 #include "admin/backup/quotas.h"
@@ -225,6 +226,7 @@ static void write_tree(struct creation *c, int fd, bool compress)
             backup__warn(c->job, "the volume " PATH_FORMAT " is empty in this backup, because snapshots leave it out",
                          scan.member.path.n ? backup__text(&scan.member.path) : ".");
         backup__quotas_describe(c->job, &scan.member);
+        backup__compression_describe(c->job, &scan.member);
         take_member(c, &scan.member);
     }
     write_members(c);

@@ -29,6 +29,17 @@ void backup__member_add_xattr(struct backup__member *member, struct slice name, 
     put_slice32(&member->xattrs, value);
 }
 
+void backup__member_remove_xattrs(struct backup__member *member, bool (*matches)(struct slice name))
+{
+    struct buf all = member->xattrs;
+    member->xattrs = (struct buf){0};
+    for (struct reader in = reader_of(buf_slice(&all)); reader_left(&in);) {
+        struct slice name = get_slice32(&in), value = get_slice32(&in);
+        if (!matches(name)) backup__member_add_xattr(member, name, value);
+    }
+    buf_free(&all);
+}
+
 bool backup__member_get_xattr(const struct backup__member *member, const char *name, struct slice *value)
 {
     for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in);) {
@@ -52,7 +63,7 @@ bool backup__xattr_has_prefix(struct slice name, const char *prefix)
 bool backup__member_is_mark(const struct backup__member *member, struct slice name)
 {
     static const char *const marks[] = {KV_SNAPSHOT_IMPLICIT, KV_SNAPSHOT_VOLUME_XATTR, KV_SNAPSHOT_EXCLUDED_XATTR,
-                                        UNFINISHED_XATTR};
+                                        UNFINISHED_XATTR, COMPRESSION_XATTR};
     for (size_t i = 0; S_ISDIR(member->attr.mode) && i < sizeof marks / sizeof *marks; i++)
         if (slice_eq(name, slice_str(marks[i]))) return true;
     return S_ISDIR(member->attr.mode) &&

@@ -15,6 +15,8 @@
 #define UNDO_XATTR_PREFIX "trusted.quorumfs.undo."
 /* See quotas.h. The name continues with the id of an account, or with 0 for the member's volume. */
 #define QUOTA_XATTR_PREFIX "trusted.quorumfs.quota."
+/* See compression.h. */
+#define COMPRESSION_XATTR "trusted.quorumfs.compression"
 
 struct backup__member {
     struct buf path; /* normalized; empty for the top directory */
@@ -27,6 +29,8 @@ struct backup__member {
 
 void backup__member_free(struct backup__member *member);
 void backup__member_add_xattr(struct backup__member *member, struct slice name, struct slice value);
+/* tar or an older release restores settings as real attributes, which must not pass for current ones. */
+void backup__member_remove_xattrs(struct backup__member *member, bool (*matches)(struct slice name));
 bool backup__member_has_xattr(const struct backup__member *member, const char *name);
 bool backup__member_get_xattr(const struct backup__member *member, const char *name, struct slice *value);
 bool backup__member_is_volume(const struct backup__member *member);

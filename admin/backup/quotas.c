@@ -47,25 +47,13 @@ static void add_setting(struct backup__member *member, uint64_t id, const struct
     buf_free(&value);
 }
 
-/* tar or an older release restores the settings as real attributes, which must not pass for current ones. */
-static void remove_settings(struct backup__member *member)
-{
-    struct buf all = member->xattrs;
-    member->xattrs = (struct buf){0};
-    for (struct reader in = reader_of(buf_slice(&all)); reader_left(&in);) {
-        struct slice name = get_slice32(&in), value = get_slice32(&in);
-        if (!is_setting(name)) backup__member_add_xattr(member, name, value);
-    }
-    buf_free(&all);
-}
-
 void backup__quotas_describe(struct backup_job *job, struct backup__member *member)
 {
     const struct kv_op get = {.code = KV_QUOTA_GET, .ino = member->attr.ino, .flags = KV_QUOTA_SETTINGS};
     bool is_root = member->attr.ino == FS_ROOT_INO, is_volume = backup__member_is_volume(member);
     struct buf entries = {0};
     struct kv_quota entry;
-    if (member->path.n == 0 || is_volume) remove_settings(member);
+    if (member->path.n == 0 || is_volume) backup__member_remove_xattrs(member, is_setting);
     if ((!is_root && !is_volume) || backup__level(job) < LEVEL_0_7) return;
     int err = is_root ? kv_quota_list(ask, job, KV_QUOTA_SETTINGS, &entries) : ask(job, &get, &entries);
     if (err && err != -ENOENT) backup_fail(job, err, "cannot read the quotas: %s", err_text(err));

@@ -96,6 +96,7 @@ bool backup__reader_next(struct backup__reader *r)
     if (r->job->err) return false;
     int status = libarchive.read_next_header(r->decoder, &entry);
     r->in_data = true;
+    r->rest.n = 0;
     if (status == ARCHIVE_EOF)
         backup__source_finish(r->source, (uint64_t)libarchive.read_header_position(r->decoder));
     else if (header_is_intact(r->decoder, status))
@@ -120,6 +121,21 @@ bool backup__reader_data(struct backup__reader *r, struct slice *bytes, uint64_t
     return true;
 }
 
+bool backup__reader_run(struct backup__reader *r, size_t most, struct buf *run, uint64_t *off)
+{
+    buf_clear(run);
+    while (run->n < most && (r->rest.n || (r->in_data && backup__reader_data(r, &r->rest, &r->rest_off)))) {
+        size_t n = min_u64(r->rest.n, most - run->n);
+        if (n == 0) continue;
+        if (run->n == 0) *off = r->rest_off;
+        if (r->rest_off != *off + run->n) break;
+        buf_append(run, r->rest.p, n);
+        r->rest = slice_sub(r->rest, n, r->rest.n - n);
+        r->rest_off += n;
+    }
+    return run->n > 0;
+}
+
 void backup__reader_close(struct backup__reader *r)
 {
     libarchive.read_free(r->decoder);
@@ -130,7 +146,7 @@ void backup__reader_close(struct backup__reader *r)
     buf_free(&r->previous_path);
 }
 
-int backup__reader_check(struct backup_job *job, int fd)
+static int read_all(struct backup_job *job, int fd)
 {
     struct backup__reader reader;
     job->progress.verifying = true;
@@ -154,6 +170,6 @@ bool backup_is_archive(struct io_loop *loop, int fd)
 
 int backup_verify(struct backup_job *job, int fd)
 {
-    if (backup__libarchive_load(job) || backup__reader_check(job, fd) || job->index) return job->err;
+    if (backup__libarchive_load(job) || read_all(job, fd) || job->index) return job->err;
     return backup_fail(job, -EINVAL, "this tar archive is not a quorumfs backup: it has no checksums to verify");
 }

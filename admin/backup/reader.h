@@ -17,6 +17,8 @@ struct backup__reader {
     bool repeated; /* The member only adds extended attributes to an earlier one. */
     struct buf previous_path;
     uint64_t members;
+    struct slice rest; /* data that backup__reader_run() has not returned yet */
+    uint64_t rest_off;
 };
 
 void backup__reader_open(struct backup__reader *reader, struct backup_job *job, int fd);
@@ -24,8 +26,8 @@ void backup__reader_open(struct backup__reader *reader, struct backup_job *job, 
 bool backup__reader_next(struct backup__reader *reader);
 /* Finds the member's next data and its offset in the file. Returns false after a failure or at its end. */
 bool backup__reader_data(struct backup__reader *reader, struct slice *bytes, uint64_t *off);
+/* The same, but it replaces the contents of `run` with up to `most` adjacent bytes. */
+bool backup__reader_run(struct backup__reader *reader, size_t most, struct buf *run, uint64_t *off);
 void backup__reader_close(struct backup__reader *reader);
-/* Reads a whole archive of either kind. Returns job->err. */
-int backup__reader_check(struct backup_job *job, int fd);
 
 #endif

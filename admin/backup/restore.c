@@ -2,16 +2,15 @@
  *
  * Every file is created exclusively and then changed by inode number, and symlinks are never followed. A restore
  * therefore cannot leave its target, and it replaces only a file that an earlier member has created. */
+#include "admin/backup/compression.h"
+#include "admin/backup/demand.h"
 #include "admin/backup/increment.h"
 #include "admin/backup/kept.h"
 #include "admin/backup/pipeline.h"
+#include "admin/backup/preflight.h"
 #include "admin/backup/quotas.h"
 #include "admin/backup/reader.h"
 #include "admin/backup/volumes.h"
-
-#include <unistd.h>
-
-#define WRITE_BYTES ((size_t)MIB)
 
 /* An open directory. Its times are set when it is closed, because creating an entry changes them. */
 struct directory {
@@ -50,6 +49,12 @@ static int find_target(struct restore *r, struct buf *dir, enum kv_path_mode mod
     return backup_fail(r->job, -EEXIST,
                        PATH_FORMAT " is not an empty directory, and restore never overwrites; name a new one with --to",
                        dir->n ? backup__text(dir) : "/");
+}
+
+static bool is_cluster_empty(struct backup_job *job)
+{
+    struct kv_reply root;
+    return backup__call(job, &(struct kv_op){.code = KV_GETATTR, .ino = FS_ROOT_INO}, &root) == 0 && !root.attr.size;
 }
 
 /* Finds an earlier member, whose creation may still be in the pipeline. Returns its inode number, or 0 on failure. */
@@ -106,28 +111,12 @@ static int enter(struct restore *r, struct slice path)
 
 /* ---- members ---- */
 
-static void flush_data(struct restore *r, struct backup__inode *inode, uint64_t end)
-{
-    struct kv_op op = {.code = KV_WRITE, .off = end - r->data.n, .data = buf_slice(&r->data)};
-    if (r->data.n) backup__inode_change(inode, &op);
-    buf_clear(&r->data);
-}
-
 /* Returns the offset after the last byte of data. */
 static uint64_t restore_data(struct restore *r, struct backup__inode *inode)
 {
-    struct slice bytes;
-    uint64_t off, end = 0;
-    while (backup__reader_data(&r->reader, &bytes, &off)) {
-        for (; bytes.n; off = end) {
-            if (off != end || r->data.n == WRITE_BYTES) flush_data(r, inode, end);
-            size_t n = min_u64(bytes.n, WRITE_BYTES - r->data.n);
-            buf_append(&r->data, bytes.p, n);
-            bytes = slice_sub(bytes, n, bytes.n - n);
-            end = off + n;
-        }
-    }
-    flush_data(r, inode, end);
+    uint64_t end = 0;
+    for (uint64_t off; backup__reader_run(&r->reader, RESTORE_WRITE_BYTES, &r->data, &off); end = off + r->data.n)
+        backup__inode_change(inode, &(struct kv_op){.code = KV_WRITE, .off = off, .data = buf_slice(&r->data)});
     return end;
 }
 
@@ -333,71 +322,38 @@ static void restore_member(struct restore *r, struct backup__member *member)
     }
 }
 
-static void extract(struct restore *r)
+/* A stream has had no preflight, so its setting for compression is restored here. */
+static void extract(struct restore *r, bool is_stream, bool was_empty)
 {
     buf_clear(&r->quotas);
     open_target(r);
     if (r->job->base_id && backup__reader_next(&r->reader)) apply_removals(r);
-    while (backup__reader_next(&r->reader)) restore_member(r, &r->reader.member);
+    while (backup__reader_next(&r->reader)) {
+        struct backup__member *member = &r->reader.member;
+        if (is_stream && r->job->index && member->path.n == 0 && backup__member_has_xattr(member, COMPRESSION_XATTR))
+            backup__compression_restore(r->job, was_empty);
+        restore_member(r, member);
+    }
     place_kept(r);
     while (r->stack.n) close_directory(r);
     backup__pipeline_drain(&r->pipeline);
-}
-
-/* The job describes inputs[at], and `previous_id` the input before it. */
-static int check_order(struct backup_job *job, const struct backup_input *inputs, size_t at, uint64_t previous_id)
-{
-    if (at == 0 && job->base_id)
-        return backup_fail(job, -EINVAL,
-                           PATH_FORMAT " is an increment; name its full backup and the earlier increments first",
-                           inputs[0].name);
-    if (at > 0 && !job->base_id)
-        return backup_fail(job, -EINVAL,
-                           PATH_FORMAT " is not an increment; name one full backup and then its increments",
-                           inputs[at].name);
-    if (at > 0 && job->base_id != previous_id)
-        return backup_fail(job, -EINVAL,
-                           PATH_FORMAT " does not continue " PATH_FORMAT
-                                       "; an increment is missing, misordered or of another backup",
-                           inputs[at].name, inputs[at - 1].name);
-    return job->err;
-}
-
-static int verify_inputs(struct backup_job *job, const struct backup_input *inputs, size_t count)
-{
-    for (size_t at = 0; at < count; at++) {
-        struct stat st;
-        int fd = inputs[at].fd;
-        uint64_t previous_id = job->id;
-        off_t start = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? lseek(fd, 0, SEEK_CUR) : -1;
-        if (start < 0 && count == 1) return 0;
-        if (start < 0)
-            return backup_fail(
-                job, -ESPIPE,
-                PATH_FORMAT
-                " is not a regular file, so its place among the increments cannot be checked; save it to a file",
-                inputs[at].name);
-        if (backup__reader_check(job, fd) || check_order(job, inputs, at, previous_id)) return job->err;
-        if (lseek(fd, start, SEEK_SET) < 0) return backup_fail(job, -EIO, "cannot rewind the archive: %m");
-    }
-    job->progress = (struct backup_progress){.total_bytes = job->progress.bytes};
-    job->damaged = 0;
-    return 0;
 }
 
 int backup_restore(struct backup_job *job, const struct backup_input *inputs, size_t count, const char *dir)
 {
     struct buf target = {0};
     struct restore r = {.job = job, .volumes = {job, &target, omap_new()}, .seen = omap_new()};
-    if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target) &&
-        !find_target(&r, &target, KV_PATH_FIND))
-        verify_inputs(job, inputs, count);
+    if (!backup__libarchive_load(job) && !backup__path_argument(job, dir, &target))
+        find_target(&r, &target, KV_PATH_FIND);
+    bool was_empty = is_cluster_empty(job);
+    bool is_stream = !job->err && !backup__preflight(job, inputs, count, r.target.ino, was_empty);
     backup__pipeline_init(&r.pipeline, job);
     for (size_t at = 0; at < count && !job->err; at++) {
         uint64_t previous_id = job->id;
         backup__reader_open(&r.reader, job, inputs[at].fd);
-        if (check_order(job, inputs, at, previous_id) == 0 && (at > 0 || find_target(&r, &target, KV_PATH_CREATE) == 0))
-            extract(&r);
+        if (backup__check_order(job, inputs, at, previous_id) == 0 &&
+            (at > 0 || find_target(&r, &target, KV_PATH_CREATE) == 0))
+            extract(&r, is_stream, was_empty);
         backup__reader_close(&r.reader);
     }
     backup__volumes_set_limits(&r.volumes);

@@ -68,8 +68,11 @@ static void finish(void *query, struct kv_reply *reply, struct buf *data)
 struct recover_reader recover_reader_of(struct recover_data *data)
 {
     const struct survivor *s = data->target;
-    const struct backup_offline offline = {
-        .level = kv_offline_level(s->state), .index = s->fork.last, .start = start, .finish = finish};
+    const struct backup_offline offline = {.level = kv_offline_level(s->state),
+                                           .index = s->fork.last,
+                                           .compression = kv_offline_compression(s->state),
+                                           .start = start,
+                                           .finish = finish};
     return (struct recover_reader){.offline = offline, .data = data};
 }
 

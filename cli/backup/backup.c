@@ -169,10 +169,18 @@ static void print_warning(struct backup_job *job, const char *text)
     notice("warning: %s", text);
 }
 
+static void print_information(struct backup_job *job, const char *text)
+{
+    struct command *c = container_of(job, struct command, job);
+    backup_meter_erase(&c->meter);
+    if (!c->quiet) fprintf(stderr, "%s\n", text);
+}
+
 static void start_job(struct command *c, const char *verb)
 {
     if (c->verify) c->job.loop = io_loop_new();
     c->job.warn = print_warning;
+    c->job.inform = print_information;
     catalog_job_interruptible(&c->job);
     if (!c->quiet) backup_meter_start(&c->meter, &c->job, verb);
 }

@@ -14,6 +14,7 @@
  * A mount need not wait for that silence, because the nodes from which it reads announce a new leader (nearby.c). A client that
  * reaches only followers asks one of them to forward the connection (kv/server/cluster/tunnel.h). */
 #include "kv/client/client.h"
+#include "kv/proto/compression.h"
 #include "base/address.h"
 
 #include <stdio.h>
@@ -505,6 +506,8 @@ enum format_level kv_client_level(const struct kv_client *c) { return level_max(
 uint64_t kv_client_passed_at(const struct kv_client *c) { return c->passed; }
 
 bool kv_client_is_local(const struct kv_client *c) { return address_is_local(c->target); }
+
+bool kv_client_compression(const struct kv_client *c) { return c->protocol.wants & KV_WANTS_COMPRESSION; }
 
 bool kv_client_feed_wanted(const struct kv_client *c) { return c->protocol.wants & KV_WANTS_FEED; }
 uint32_t kv_client_feed_lapses(const struct kv_client *c) { return c->protocol.feed_lapses; }

@@ -47,6 +47,7 @@ PUBLIC = ("admin/backup/choice.h admin/backup/mounted.h admin/change/run.h base/
           "fs/data/edits.h fs/data/padding.h fs/keys/entry.h fs/keys/entry_name.h fs/snapshots/delta.h "
           "fs/snapshots/dry_run.h fs/varint.h io/authority.h io/library.h io/sha256.h io/store.h kv/enroll.h "
           "kv/gateway/gateway.h kv/handover.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h kv/proto/kept.h "
+          "kv/proto/compression.h "
           "kv/proto/limits.h kv/proto/quota.h kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h "
           "kv/space/removal.h kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
           "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h raft/links.h "

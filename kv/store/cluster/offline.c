@@ -179,6 +179,8 @@ void kv_offline_retained(const struct kv_offline *state, log_range_fn *emit, voi
     while (fs_some_extents(&state->store->fs, &at, UINT32_MAX, pass_extent, &(struct range_sink){emit, ctx})) continue;
 }
 
+bool kv_offline_compression(const struct kv_offline *state) { return fs_compression(&state->store->fs); }
+
 int kv_offline_check(const struct kv_offline *state, struct buf *why) { return fs_check(&state->store->fs, why); }
 
 /* ---- commands ---- */

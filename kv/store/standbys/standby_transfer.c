@@ -1,6 +1,7 @@
 /* standby_transfer.c - the imports of a standby. See standby.h.
  *
  * The source decides only what new snapshots contain. Their names, times and deletion follow the standby's clock. */
+#include "kv/proto/compression.h"
 #include "kv/store/cluster/eras.h"
 #include "kv/store/snapshots/named.h"
 #include "kv/store/standbys/standby.h"
@@ -354,7 +355,7 @@ static int run_step(struct kv__store *st, struct kv_site_state *state, const str
     }
 }
 
-static int note(const struct kv__store *st, struct kv_site_state *state, const struct kv_op *op)
+static int note(struct kv__store *st, struct kv_site_state *state, const struct kv_op *op)
 {
     struct kv_standby_progress noted, *progress = &state->progress;
     struct reader in = reader_of(op->data);
@@ -362,6 +363,8 @@ static int note(const struct kv__store *st, struct kv_site_state *state, const s
         state->repair = true;
         return 0;
     }
+    if (st->level >= LEVEL_0_10 && op->flags & (KV_STANDBY_COMPRESSION_OFF | KV_STANDBY_COMPRESSION_ON))
+        return fs_set_compression(&st->fs, op->flags & KV_STANDBY_COMPRESSION_ON);
     kv_standby_progress_decode(&in, &noted);
     memcpy(progress->name, noted.name, sizeof noted.name);
     memcpy(progress->error, noted.error, sizeof noted.error);

@@ -883,6 +883,21 @@ static void test_faults_with_compression(void **state)
     assert_true(sim_seed_count(4) < 4 || sim_expanded_blocks() > 0);
 }
 
+static void test_the_setting_follows_without_a_new_snapshot(void **state)
+{
+    struct pair p;
+    start_lone_nodes(&p, 0, 0);
+    copy_now(&p);
+    for (uint32_t round = 1; round <= 3; round++) {
+        assert_int_equal(place_ask(p.source, (struct kv_op){.code = KV_COMPRESSION_SET, .mode = round % 2}), 0);
+        assert_int_equal(pair_attempt(&p, UINT64_MAX), 0);
+        assert_int_equal(fs_compression(place_fs(p.standby)), round % 2);
+    }
+    assert_int_equal(standby_promote(&p.standby->user, true), 0);
+    assert_true(fs_compression(place_fs(p.standby)));
+    pair_stop(&p);
+}
+
 /* The file shrinks to an eighth. Its blocks all have the same length, but different contents. */
 static uint64_t write_packed(struct place *place, const char *key, uint64_t off, uint64_t len)
 {
@@ -1004,6 +1019,7 @@ int main(void)
         cmocka_unit_test(test_blocks_that_the_source_lacks_are_compressed_again),
         cmocka_unit_test(test_other_blocks_repair_only_later_copies),
         cmocka_unit_test(test_faults_with_compression),
+        cmocka_unit_test(test_the_setting_follows_without_a_new_snapshot),
         cmocka_unit_test(test_a_crash_repeats_little),
         cmocka_unit_test(test_a_lost_base_costs_no_full_copy),
         cmocka_unit_test(test_repair_fixes_wrong_contents),

@@ -1,0 +1,75 @@
+/* demand.c - see demand.h. */
+#include "admin/backup/demand.h"
+
+#include "admin/backup/increment.h"
+#include "admin/backup/reader.h"
+#include "util/lz4_block.h"
+
+static uint64_t measure_data(struct backup__demand *d, struct backup__reader *reader)
+{
+    struct slice bytes;
+    uint64_t off, total = 0;
+    if (!d->compresses) {
+        while (backup__reader_data(reader, &bytes, &off)) total += bytes.n;
+        return total;
+    }
+    while (backup__reader_run(reader, RESTORE_WRITE_BYTES, &d->plain, &off)) {
+        bool shrinks = fs_pack_data(lz4_block_compress, buf_slice(&d->plain), &d->stored, &d->table);
+        total += shrinks ? d->stored.n : d->plain.n;
+    }
+    return total;
+}
+
+static void replace_file(struct backup__demand *d, struct slice path, uint64_t bytes)
+{
+    uint8_t row[sizeof bytes];
+    uint64_t hash = hash64(0, path.p, path.n);
+    struct slice key = slice_of(&hash, sizeof hash), earlier;
+    if (omap_get(d->files, key, &earlier)) d->bytes -= load_u64(earlier.p);
+    store_u64(row, bytes);
+    if (bytes)
+        omap_put(d->files, key, slice_of(row, sizeof row));
+    else
+        omap_del(d->files, key);
+}
+
+static void subtract_removals(struct backup__demand *d, struct backup__reader *reader)
+{
+    backup__reader_run(reader, SIZE_MAX, &d->plain, &(uint64_t){0});
+    const char *list = backup__text(&d->plain);
+    for (const char *entry = list; entry < list + d->plain.n; entry += strlen(entry) + 1)
+        if (entry[0] == REMOVED_FILE) replace_file(d, slice_str(entry + 1), 0);
+}
+
+static void add_member(struct backup__demand *d, struct backup__reader *reader)
+{
+    const struct backup__member *member = &reader->member;
+    bool is_backup = reader->job->index != 0;
+    if (is_backup && member->path.n == 0) d->had_compression = backup__member_has_xattr(member, COMPRESSION_XATTR);
+    uint64_t bytes = measure_data(d, reader);
+    if (d->has_increments || !is_backup) replace_file(d, buf_slice(&member->path), bytes);
+    d->bytes += bytes;
+    d->peak = max_u64(d->peak, d->bytes);
+}
+
+int backup__demand_add(struct backup__demand *d, struct backup_job *job, int fd)
+{
+    struct backup__reader reader;
+    if (!d->files) d->files = omap_new();
+    job->progress.verifying = true;
+    backup__reader_open(&reader, job, fd);
+    if (job->base_id && backup__reader_next(&reader)) subtract_removals(d, &reader);
+    while (backup__reader_next(&reader))
+        if (!reader.repeated) add_member(d, &reader);
+    backup__reader_close(&reader);
+    return job->err;
+}
+
+void backup__demand_free(struct backup__demand *d)
+{
+    omap_free(d->files);
+    d->files = NULL;
+    buf_free(&d->plain);
+    buf_free(&d->stored);
+    buf_free(&d->table);
+}

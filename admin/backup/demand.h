@@ -1,0 +1,27 @@
+/* demand.h - verifies archives, and adds up the file data that restoring them in this order would store.
+ *
+ * The results are lower bounds: they omit metadata, and a file counts as deleted when its first name is. */
+#ifndef QFS_BACKUP_DEMAND_H
+#define QFS_BACKUP_DEMAND_H
+
+#include "admin/backup/job.h"
+
+#define RESTORE_WRITE_BYTES ((size_t)MIB)
+
+struct backup__demand {
+    /* The caller sets these two fields and zeroes the rest. */
+    bool compresses; /* The data counts as it would be stored with compression. */
+    bool has_increments;
+
+    uint64_t bytes, peak;
+    bool had_compression; /* the setting that the last archive records */
+    struct omap *files;   /* from the hash of a path that may be replaced to its u64 bytes */
+    struct buf plain, stored, table;
+};
+
+/* Reads a whole archive. Returns job->err. */
+int backup__demand_add(struct backup__demand *demand, struct backup_job *job, int fd);
+/* The results stay valid. */
+void backup__demand_free(struct backup__demand *demand);
+
+#endif

@@ -1,0 +1,170 @@
+/* preflight.c - see preflight.h.
+ *
+ * `df` shows what can be reserved, which is less than what can be written, and the leader may delete snapshots to make
+ * space. A restore that needs only those margins therefore gets a warning instead of a refusal. */
+#include "admin/backup/preflight.h"
+
+#include <unistd.h>
+
+#include "admin/backup/compression.h"
+#include "admin/backup/demand.h"
+#include "base/format.h"
+#include "kv/proto/compression.h"
+#include "util/number.h"
+
+/* budget_df() holds back this fraction, four segments and the write-back credit. Segments have 16 MiB by default. */
+enum { HELD_FRACTION = 12, HELD_BYTES = 80 * MIB };
+
+struct preflight {
+    struct backup_job *job;
+    const struct backup_input *inputs;
+    size_t count;
+    struct kv_statfs df;
+    uint64_t retained;      /* by snapshots, if the leader may delete any */
+    uint64_t plain, packed; /* the data without and with compression; the second is measured only if it matters */
+};
+
+/* ---- the archives ---- */
+
+int backup__check_order(struct backup_job *job, const struct backup_input *inputs, size_t at, uint64_t previous_id)
+{
+    if (at == 0 && job->base_id)
+        return backup_fail(job, -EINVAL,
+                           PATH_FORMAT " is an increment; name its full backup and the earlier increments first",
+                           inputs[0].name);
+    if (at > 0 && !job->base_id)
+        return backup_fail(job, -EINVAL,
+                           PATH_FORMAT " is not an increment; name one full backup and then its increments",
+                           inputs[at].name);
+    if (at > 0 && job->base_id != previous_id)
+        return backup_fail(job, -EINVAL,
+                           PATH_FORMAT " does not continue " PATH_FORMAT
+                                       "; an increment is missing, misordered or of another backup",
+                           inputs[at].name, inputs[at - 1].name);
+    return job->err;
+}
+
+/* Returns -1 for a stream. */
+static off_t position_of(int fd)
+{
+    struct stat st;
+    return fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? lseek(fd, 0, SEEK_CUR) : -1;
+}
+
+static int read_input(const struct preflight *p, size_t at, struct backup__demand *demand)
+{
+    struct backup_job *job = p->job;
+    int fd = p->inputs[at].fd;
+    uint64_t previous_id = job->id;
+    off_t start = position_of(fd);
+    if (start < 0)
+        return backup_fail(
+            job, -ESPIPE,
+            PATH_FORMAT
+            " is not a regular file, so its place among the increments cannot be checked; save it to a file",
+            p->inputs[at].name);
+    if (backup__demand_add(demand, job, fd) || backup__check_order(job, p->inputs, at, previous_id)) return job->err;
+    return lseek(fd, start, SEEK_SET) < 0 ? backup_fail(job, -EIO, "cannot rewind the archive: %m") : 0;
+}
+
+static struct backup__demand read_inputs(const struct preflight *p, bool compresses)
+{
+    struct backup__demand demand = {.compresses = compresses, .has_increments = p->count > 1};
+    for (size_t at = 0; at < p->count && !p->job->err; at++) read_input(p, at, &demand);
+    backup__demand_free(&demand);
+    p->job->progress = (struct backup_progress){.total_bytes = p->job->progress.bytes};
+    p->job->damaged = 0;
+    return demand;
+}
+
+/* ---- the space ---- */
+
+static int ask_free_space(struct preflight *p, uint64_t dir)
+{
+    struct backup__request request = {0};
+    const struct kv_op of_volume = {.code = KV_VOLUME_STATFS, .ino = dir}, of_cluster = {.code = KV_STATFS};
+    backup__start(p->job, &request, backup__level(p->job) >= LEVEL_0_3 ? &of_volume : &of_cluster);
+    int err = backup__finish(p->job, &request);
+    if (!err) err = kv_statfs_decode(request.reply.data, &p->df);
+    buf_free(&request.data);
+    return err ? backup_fail(p->job, err, "cannot read the cluster's free space: %s", err_text(err)) : 0;
+}
+
+static bool may_have_scheduled(struct reader *page)
+{
+    unsigned count = 0;
+    for (struct fs_snapshot snapshot; kv_snapshot_next(page, &snapshot); count++)
+        if (snapshot.kind != KV_SNAPSHOT_MANUAL) return true;
+    return count == KV_SNAPSHOT_PAGE;
+}
+
+static uint64_t ask_retained(struct backup_job *job)
+{
+    struct backup__request request = {0};
+    struct kv_snapshot_summary summary;
+    struct kv_reply policy;
+    if (backup__call(job, &(struct kv_op){.code = KV_WHEN_FULL_GET}, &policy) == 0 && policy.off == KV_WHEN_FULL_KEEP)
+        return 0;
+    backup__start(job, &request, &(struct kv_op){.code = KV_SNAPSHOT_LIST});
+    int err = backup__finish(job, &request);
+    struct reader in = reader_of(request.reply.data);
+    bool may_expire = !err && kv_snapshot_summary_decode(&in, &summary) && may_have_scheduled(&in);
+    buf_free(&request.data);
+    return may_expire ? summary.totals.retained : 0;
+}
+
+static int check_volume(const struct preflight *p)
+{
+    char needed[SIZE_TEXT_MAX], allowed[SIZE_TEXT_MAX];
+    uint64_t limit = p->df.limit.bytes, left = limit - min_u64(limit, p->df.used.bytes);
+    if (!limit || p->plain <= left) return 0;
+    return backup_fail(p->job, -EDQUOT,
+                       "nothing was restored, because the files do not fit: they need %s, and the volume's quota has "
+                       "%s left; free space, or raise the limit with `quorumfs volume set`",
+                       size_text(p->plain, needed), size_text(left, allowed));
+}
+
+static bool may_fit(const struct preflight *p, uint64_t bytes)
+{
+    return bytes <= p->df.avail + p->df.avail / HELD_FRACTION + HELD_BYTES + p->retained;
+}
+
+static void check_disks(const struct preflight *p, bool compresses)
+{
+    char size[SIZE_TEXT_MAX], available[SIZE_TEXT_MAX];
+    struct buf text = {0};
+    uint64_t bytes = compresses ? p->packed : p->plain;
+    if (p->job->err || bytes <= p->df.avail) return;
+    buf_printf(&text, "they need %s%s, and the cluster has %s of free space; ", size_text(bytes, size),
+               compresses ? " with compression" : "", size_text(p->df.avail, available));
+    if (p->packed < bytes && may_fit(p, p->packed))
+        buf_printf(&text, "after `quorumfs compression on` they need %s", size_text(p->packed, size));
+    else
+        buf_printf(&text, "delete files or snapshots, or add a disk with `quorumfs disk add`");
+    if (may_fit(p, bytes))
+        backup__warn(p->job, "the files may not fit%s: %s",
+                     p->retained ? ", and the leader may delete scheduled snapshots for them" : "",
+                     backup__text(&text));
+    else
+        backup_fail(p->job, -ENOSPC, "nothing was restored, because the files do not fit: %s", backup__text(&text));
+    buf_free(&text);
+}
+
+bool backup__preflight(struct backup_job *job, const struct backup_input *inputs, size_t count, uint64_t dir,
+                       bool is_cluster_empty)
+{
+    struct preflight p = {.job = job, .inputs = inputs, .count = count};
+    if (count == 1 && position_of(inputs[0].fd) < 0) return false;
+    const struct backup__demand demand = read_inputs(&p, false);
+    p.plain = p.packed = demand.peak;
+    if (job->err || ask_free_space(&p, dir) || check_volume(&p)) return true;
+    if (p.plain > p.df.avail) {
+        p.retained = ask_retained(job);
+        p.packed = read_inputs(&p, true).peak;
+    }
+    bool compresses = kv_client_compression(job->kv) || demand.had_compression;
+    if (demand.had_compression && may_fit(&p, p.packed))
+        compresses = backup__compression_restore(job, is_cluster_empty);
+    check_disks(&p, compresses);
+    return true;
+}
