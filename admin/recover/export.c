@@ -82,6 +82,7 @@ static int open_directories(struct exporter *e, const struct export_request *req
     for (size_t i = 0; i < request->nstores; i++) {
         const char *fault = stores_add(&e->options.stores, request->stores[i]);
         if (fault) return usage_error("backup", "--store %s: %s", request->stores[i], fault);
+        if (survivors_check_access(e->all, request->stores[i])) return EXIT_FAILED;
     }
     for (size_t i = 0; i < request->ndirs; i++) {
         if (!request->quiet) fprintf(stderr, "reading %s\n", request->dirs[i]);

@@ -17,6 +17,7 @@
 #include "admin/client/words.h"
 #include "admin/setup/recovered.h"
 #include "kv/offline.h"
+#include "util/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -217,6 +218,17 @@ static void show_learners(const struct recovery *r)
     buf_free(&ids);
 }
 
+static void show_adoption(const struct survivor *c)
+{
+    struct buf option = {0};
+    text_shell_option(&option, "--data", c->dir);
+    printf("On a machine that has no cluster, start and mount it with:\n"
+           "  quorumfs init --adopt%s\n"
+           "Check your files, and then add machines with `quorumfs token create` and `quorumfs join`.\n\n",
+           (const char *)option.p);
+    buf_free(&option);
+}
+
 static int show_steps(const struct recovery *r, const struct survivor *c, uint64_t cluster)
 {
     struct machine m;
@@ -224,7 +236,8 @@ static int show_steps(const struct recovery *r, const struct survivor *c, uint64
     printf("\n%s is now cluster %016" PRIx64 " with node %" PRIu64 " as its only %s.\n", c->dir, cluster, survivor_id(c),
            r->members.n > 1 ? "voter" : "member");
     if (recovered_find_machine(c->dir, &m)) return recovered_continue(&m, r->address, rejoin);
-    printf("Start it:\n");
+    if (r->members.n == 1) show_adoption(c);
+    puts(r->members.n == 1 ? "If you run your nodes by hand, start it with this command instead:" : "Start it:");
     survivor_print_start(c, r->address, NULL);
     if (rejoin)
         printf("Then bring each other survivor back with its data:\n"

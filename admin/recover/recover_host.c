@@ -2,6 +2,7 @@
 #include "admin/recover/recover_host.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -23,6 +24,36 @@ static int find_meta(const char *dir)
     }
     closedir(files);
     return err;
+}
+
+static bool is_file_of_log(const char *name)
+{
+    static const char *const numbered[] = {"seg-", "pay-", "ckpt-"};
+    static const char *const single[] = {"meta", "meta-twin", "stores", LOG_STORE_MARKER};
+    for (size_t i = 0; i < sizeof numbered / sizeof *numbered; i++)
+        if (strncmp(name, numbered[i], strlen(numbered[i])) == 0) return !strchr(name, '.');
+    for (size_t i = 0; i < sizeof single / sizeof *single; i++)
+        if (strcmp(name, single[i]) == 0) return true;
+    return false;
+}
+
+static int check_readable(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd >= 0) close(fd);
+    if (fd >= 0 || (errno != EACCES && errno != EPERM)) return EXIT_OK;
+    return fail(EXIT_FAILED, "cannot read %s: %s. Repeat the command with sudo", path, err_text(-errno));
+}
+
+/* The log takes every file that it cannot read for a damaged one. */
+static int check_access(const char *dir)
+{
+    int code = check_readable(dir);
+    DIR *files = opendir(dir);
+    for (const struct dirent *file; files && !code && (file = readdir(files));)
+        if (is_file_of_log(file->d_name)) code = check_readable(machine_path(dir, file->d_name).text);
+    if (files) closedir(files);
+    return code;
 }
 
 static int open_disk(struct survivor *s, struct buf *why)
@@ -60,7 +91,8 @@ static void stop_loop(void *loop) { io_loop_stop(loop); }
 
 void recover_host_open(struct survivors *all)
 {
-    static const struct survivor_host host = {find_meta, open_disk, open_stores, close_survivor, run_loop, stop_loop};
+    static const struct survivor_host host = {find_meta, open_disk, open_stores, close_survivor,
+                                              run_loop,  stop_loop, check_access};
     *all = (struct survivors){.host = &host, .loop = io_loop_new()};
     io_trace_fd(&all->trace, STDERR_FILENO, TRACE_ERROR);
 }

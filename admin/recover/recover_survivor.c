@@ -172,16 +172,42 @@ static int refuse(const struct survivors *all, const char *dir, int err)
                     "%s is not a node's data directory, but a data disk. It has file contents without their names, "
                     "which only a data directory has. Give that to --from-survivor%s",
                     dir, all->export ? ", and this disk to --store" : "");
-    if (err == -EACCES)
-        return fail(EXIT_FAILED, "cannot read %s: %s. Repeat the command with sudo", dir, err_text(err));
     return fail(EXIT_FAILED, "%s is not a node's data directory: %s%s", dir, err_text(err),
                 err == -ENOENT ? ". Name the directory that has the files `meta` and `seg-*`" : "");
+}
+
+int survivors_check_access(const struct survivors *all, const char *dir)
+{
+    return all->host->check_access ? all->host->check_access(dir) : EXIT_OK;
+}
+
+struct access_check {
+    const struct survivors *all;
+    int code;
+};
+
+static void check_store(void *access_check, const char *path)
+{
+    struct access_check *c = access_check;
+    if (!c->code) c->code = survivors_check_access(c->all, path);
+}
+
+/* A recorded path does not matter if that store has been found elsewhere. */
+static int check_access_to_stores(const struct survivor *s)
+{
+    struct access_check c = {.all = s->all};
+    const struct log_stores_config *stores = &s->config.stores;
+    for (uint32_t i = 0; i < stores->n; i++)
+        if (log_uses_store(s->log, stores->dirs[i].path)) check_store(&c, stores->dirs[i].path);
+    log_absent_stores(s->log, check_store, &c);
+    return c.code;
 }
 
 int survivors_add(struct survivors *all, const char *dir, bool is_source)
 {
     struct buf why = {0};
     check(all->n <= RAFT_PEERS_MAX);
+    if (survivors_check_access(all, dir)) return EXIT_FAILED;
     int meta_err = all->host->find_meta(dir);
     bool is_store = meta_err != 0;
     if (is_store && !is_source) return refuse(all, dir, meta_err);
@@ -196,6 +222,8 @@ int survivors_add(struct survivors *all, const char *dir, bool is_source)
         if (all->export && err == QE_BUSY)
             buf_printf(&why, ". Stop that node, or back up its cluster without --from-survivor");
         fail(EXIT_FAILED, "%s: %.*s", dir, (int)why.n, (const char *)why.p);
+    } else if (!is_store && check_access_to_stores(s)) {
+        err = -EACCES;
     } else if (!is_store) {
         describe(s);
         show(s);

@@ -37,6 +37,8 @@ struct survivor_host {
     void (*close)(struct survivor *s);                     /* Closes the disks and the log, as far as they are open. */
     void (*wait)(void *loop); /* Runs callbacks, and returns at the latest when one has called wake(). */
     void (*wake)(void *loop);
+    /* Fails if the user may not read the directory or one of the log's files in it. It may be NULL. */
+    int (*check_access)(const char *dir);
 };
 
 /* What differs when `backup` opens the directories. */
@@ -63,6 +65,7 @@ static inline void survivors_wake(struct survivors *all) { all->host->wake(all->
 /* The stdout of a backup may be its archive. */
 static inline FILE *survivors_output(const struct survivors *all) { return all->export ? stderr : stdout; }
 void survivors_close(struct survivors *all);
+int survivors_check_access(const struct survivors *all, const char *dir);
 /* Opens the next directory, and prints what it holds. A damaged one is not an error. A mere source of file data
  * is only read, and may be any directory with segments, such as a store on its own. */
 int survivors_add(struct survivors *all, const char *dir, bool is_source);

@@ -15,6 +15,7 @@ localize() { sed "s|/mnt/old/quorumfs|$WORK/old|; s|/mnt/disk1|$WORK/disk|; s|/s
 follow() { (cd home && manual_example LAST-DISK "$1" | localize | unshare --net setpriv --reuid 65534 --regid 65534 --clear-groups sh); }
 export_old() { q backup --from-survivor old --store disk "$@"; }
 text() { seq -f "$1-%06g" 3000; }
+attributes() { (cd "$1" && getfattr -d -m '^(user|system)' docs docs/later); }
 odd=$'it\'s $(odd)\n"name"'
 long=$(printf %0255d 0)
 
@@ -35,6 +36,11 @@ head -c 5M /dev/urandom >"$M/large"
 ln "$M/large" "$M/docs/link"
 q snapshot create -C "$C" evening
 text later >"$M/docs/later"
+setfacl -m u:1234:rw "$M/docs/later"
+setfacl -dm g:99:rx "$M/docs"
+setfattr -n user.origin -v scanner "$M/docs/later"
+q compression on -C "$C"
+attributes "$M" >wanted-attributes
 listing "$M" >wanted
 until_ok 60 compgen -G "$D/store1.1/pay-*"
 expect 1 "in use by process.*Stop that node" q backup --from-survivor "$D/n1" out.tar
@@ -51,8 +57,10 @@ mount --bind moved disk
 say "an ordinary user gets all files, and the disks stay as they are"
 { listing copy && listing moved; } >before
 expect 0 "the state is from $(date -u +%Y)" follow "Check a stopped node"
-follow "Save the files"
+follow "Save the files" 2>said
+refute grep ^tar: said
 listing home/files | diff wanted -
+attributes home/files | diff wanted-attributes -
 q backup --from-survivor copy --store moved --path /docs --quiet - 2>said | tar -xO later | cmp - <(text later)
 refute test -s said
 export_old --path .snapshots/noon/docs - | tar -xO report | cmp - <(text first)
@@ -69,6 +77,14 @@ mkdir moved/below
 for file in moved/{,below/}out.tar; do expect 2 "being read" export_old "$file"; done
 rmdir moved/below
 expect 1 "with sudo" as_user quorumfs backup --from-survivor "$D/n2" out.tar
+for path in copy/meta "$(compgen -G 'copy/seg-*' | head -1)" moved moved/store "$(compgen -G 'moved/pay-*' | head -1)"; do
+    chmod o-r "$path"
+    expect 1 "cannot read ../$path: .*with sudo" as_user quorumfs backup --from-survivor ../copy --store ../moved --skip-damaged out.tar
+    mount --bind moved "$D/store1.1"
+    expect 1 "cannot read .*with sudo" as_user quorumfs recover --from-survivor ../copy --address "$(addr 1)"
+    umount "$D/store1.1"
+    chmod o+r "$path"
+done
 export_old --quiet - | {
     head -c 1 >/dev/null
     expect 1 "in use by a reader" q node --id 1 --data copy --listen "unix:$WORK/unused"
@@ -99,6 +115,7 @@ halt fresh
 say "the old cluster continues"
 mount --bind moved "$D/store1.1"
 grep '^quorumfs .*/srv/copy' "$TOP/docs/LAST-DISK.md" | localize | sed "/init/s|$| --dir m1 --address $(addr 1)|" | sh -e >recovered
+tr -d "'" <recovered | grep -Fx "  $(grep '^quorumfs init --adopt' "$TOP/docs/LAST-DISK.md" | localize)"
 C=$WORK/m1 M=$WORK/m1/mnt
 q snapshot schedule --off -C "$C"
 

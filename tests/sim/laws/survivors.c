@@ -61,7 +61,7 @@ static void wake(void *arg) {}
 
 struct laws_survivors *laws_survivors_begin(struct sim_world *world)
 {
-    static const struct survivor_host host = {find_meta, open_disk, open_stores, close_survivor, take_step, wake};
+    static const struct survivor_host host = {find_meta, open_disk, open_stores, close_survivor, take_step, wake, NULL};
     struct laws_survivors *run = xcalloc(1, sizeof *run);
     run->command.yes = true;
     run->command.all.host = &host;
