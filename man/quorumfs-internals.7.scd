@@ -96,7 +96,7 @@ MiB/s. Contents, *SEEK\_HOLE*, times, versions, watches and caches are not affec
 Rewriting pauses during a backup and while space is short. It skips data that a snapshot has, because the snapshot
 would retain a second copy. It also skips older data while another program keeps a member's disk full, because that
 member would lose its copy. Files that share data each get their own copy, but only if *df* shows more space
-available than used.
+available than used. The excess of a compressed file is removed even if a snapshot has the data; see COMPRESSION.md.
 
 Programs such as *rsync -S* leave tiny holes, each of which splits an extent. The leader therefore fills a hole or
 reservation with zeros if it contains no aligned block of 4 KiB. The zeros count in *du* and in quotas, but never

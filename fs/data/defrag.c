@@ -1,8 +1,9 @@
-/* defrag.c - see defrag.h and padding.h. */
+/* defrag.c - see defrag.h, padding.h and repack.h. */
 #include "fs/data/data.h"
 #include "fs/snapshots/history.h"
 #include "fs/data/padding.h"
 #include "fs/data/payload.h"
+#include "fs/data/repack.h"
 #include "fs/accounts/quota.h"
 
 enum {
@@ -114,6 +115,58 @@ bool fs_run_is_shared(const struct fs *fs, uint64_t ino, const struct fs_run *ru
     return false;
 }
 
+static void note_current_references(void *most, const struct run *run)
+{
+    *(uint64_t *)most = max_u64(*(uint64_t *)most, run->refs % REFERENCE_SAVED);
+}
+
+static bool is_well_packed(const struct extent *e)
+{
+    bool has_whole_blocks = e->len >= FS_PACK_BLOCK && e->len == e->pack.plain;
+    return e->pack.sizes && (has_whole_blocks || (!is_small(e) && !fs__extent_excess(e)));
+}
+
+static enum fs_span_kind kind_of(const struct fs *fs, uint64_t contents, const struct extent *e, bool packs)
+{
+    uint64_t references = 0;
+    if (!fs__extent_in_log(e) || (packs ? is_well_packed(e) : !e->pack.sizes)) return FS_SPAN_SETTLED;
+    fs__payload_runs(fs->map, e->loc, fs__extent_stored(e), note_current_references, &references);
+    return references > 1 && references > own_references(fs, contents, e) ? FS_SPAN_SHARED : FS_SPAN_OWN;
+}
+
+bool fs_next_span(const struct fs *fs, uint64_t ino, uint64_t off, bool packs, struct fs_span *span)
+{
+    struct extent_iter it;
+    struct extent e;
+    if (!first_extent(fs, ino, off, &it, &e)) return false;
+    const struct extent first = fs__extent_part(&e, off, UINT64_MAX);
+    const uint64_t limit = first.off + FS_RUN_BYTES_MAX - first.pack.position % FS_PACK_BLOCK;
+    struct fs_run *run = &span->run;
+    *span = (struct fs_span){.kind = kind_of(fs, it.contents, &e, packs), .run.off = first.off};
+    if (span->kind == FS_SPAN_SETTLED) {
+        run->len = first.len;
+        run->extents = 1;
+        return true;
+    }
+    do {
+        const struct extent part = fs__extent_part(&e, run->off, limit);
+        run->len += part.len;
+        run->newest = max_u64(run->newest, e.loc.index);
+        run->is_packed |= e.pack.sizes != NULL;
+        run->in_snapshot |= is_in_snapshot(fs, it.contents, &e);
+        span->stored += fs__extent_stored(&part);
+    } while (++run->extents < PIECES_STEP && fs__extent_next(&it, &e) > 0 && e.off == run->off + run->len &&
+             fs__extent_end(&e) <= limit && kind_of(fs, it.contents, &e, packs) == span->kind);
+    span->stored -= (uint32_t)fs__repeated_bytes(fs->map, it.contents, run->off, run->off + run->len);
+    run->excess = (uint32_t)max_u64(span->stored, run->len) - run->len;
+    if (packs && run->extents == 1 && first.pack.plain == run->len) span->kind = FS_SPAN_SETTLED;
+    if (run->len < FS_PACK_BYTES_MIN && !run->is_packed) span->kind = FS_SPAN_SETTLED;
+    check(run->len > 0 && run->len <= FS_RUN_BYTES_MAX);
+    return true;
+}
+
+bool fs_has_excess(const struct fs *fs, uint64_t ino) { return ino && fs__excess(fs->map, ino); }
+
 struct fingerprint {
     uint64_t hash;
     bool pads, has_hole;
@@ -150,7 +203,7 @@ uint64_t fs_padded_fingerprint(const struct fs *fs, uint64_t ino, uint64_t off, 
     return hash_range(fs, ino, off, len, fs->level >= LEVEL_0_7);
 }
 
-static int rewrite(struct fs *fs, uint64_t ino, const struct extent *copy, uint64_t fingerprint)
+static int rewrite(struct fs *fs, uint64_t ino, const struct extent *copy, uint64_t fingerprint, bool may_retain)
 {
     const uint64_t off = copy->off;
     const uint32_t len = copy->len;
@@ -160,7 +213,7 @@ static int rewrite(struct fs *fs, uint64_t ino, const struct extent *copy, uint6
     int err = fs__data_init(&d, fs, ino);
     if (!err) err = fs__plan_init_bounded(&d.plan, fs, d.inode.contents, off, off + len);
     bool pads = d.plan.bytes_gone - d.plan.reserved_gone < len;
-    for (size_t i = 0; !err && !pads && fs->level >= LEVEL_0_4 && i < d.plan.old.n; i++)
+    for (size_t i = 0; !err && !pads && !may_retain && fs->level >= LEVEL_0_4 && i < d.plan.old.n; i++)
         if (is_in_snapshot(fs, d.inode.contents, &d.plan.old.v[i])) err = -ESTALE;
     if (!err) err = fs__plan_add(&d.plan, fs->map, copy, false);
     if (!err && pads) err = fs__quota_plan(fs, &(struct fs_ctx){0}, &d);
@@ -171,12 +224,19 @@ static int rewrite(struct fs *fs, uint64_t ino, const struct extent *copy, uint6
 
 int fs_rewrite(struct fs *fs, uint64_t ino, uint64_t off, uint32_t len, uint64_t fingerprint, struct fs_loc loc)
 {
-    return rewrite(fs, ino, &(struct extent){.off = off, .len = len, .loc = loc}, fingerprint);
+    return rewrite(fs, ino, &(struct extent){.off = off, .len = len, .loc = loc}, fingerprint, false);
 }
 
 int fs_rewrite_packed(struct fs *fs, uint64_t ino, uint64_t off, const struct fs_pack *pack, uint64_t fingerprint,
                       struct fs_loc loc)
 {
     if (fs->level < LEVEL_0_9) return -EOPNOTSUPP;
-    return rewrite(fs, ino, &(struct extent){.off = off, .len = pack->plain, .loc = loc, .pack = *pack}, fingerprint);
+    return rewrite(fs, ino, &(struct extent){.off = off, .len = pack->plain, .loc = loc, .pack = *pack}, fingerprint,
+                   false);
+}
+
+int fs_repack(struct fs *fs, uint64_t ino, const struct fs_piece *copy, uint64_t fingerprint)
+{
+    const struct extent e = {.off = copy->file_off, .len = copy->len, .loc = copy->loc, .pack = copy->pack};
+    return fs->level < LEVEL_0_10 ? -EOPNOTSUPP : rewrite(fs, ino, &e, fingerprint, true);
 }

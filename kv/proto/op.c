@@ -189,7 +189,7 @@ int kv_op_decode(struct slice in, struct kv_op *out)
     if (a & A_NAME) out->name = get_slice32(&r);
     if (a & A_NAME2) out->name2 = get_slice32(&r);
     if (a & A_DATA) out->data = get_slice32(&r);
-    if (code == KV_WRITE || code == KV_REWRITE) get_table(&r, out);
+    if (kv_may_pack(code)) get_table(&r, out);
     bool fits = out->name.n <= KV_DATA_MAX && out->name2.n <= KV_DATA_MAX && out->data.n <= KV_DATA_MAX;
     return reader_done(&r) && fits ? 0 : QE_FRAME;
 }

@@ -177,6 +177,10 @@ enum kv_contents {
     X(COMPRESSION_SET, 225, CHANGE, 0_9, ADMIN, CLIENT, NEVER, NONE, NONE, A_MODE, 0) \
     /* The reply's OFF is fs_stored_bytes(). */ \
     X(STORED_BYTES, 226, QUERY, 0_9, READER, CLIENT, NEVER, NONE, NONE, 0, R_OFF) \
+    /* As REWRITE, but see fs_repack(). */ \
+    X(REPACK, 223, CHANGE, 0_10, ADMIN, LEADER, NEVER, NONE, STORED, A_INO | A_OFF | A_OFF2 | A_DATA, 0) \
+    /* Makes the leader propose some of those (kv/proto/repack.h). */ \
+    X(REPACK_STEP, 224, QUERY, 0_10, WRITER, CLIENT, NEVER, NONE, STORED, A_OFF | A_FLAGS | A_DATA, R_DATA) \
     \
     /* -- Keys and values. NAME is the key. -- */ \
     /* Fails with EFBIG above KV_DATA_MAX. */ \
@@ -436,9 +440,11 @@ struct kv_op {
     int64_t atime, mtime;
     struct slice name, name2, data;
     struct fs_caller caller; /* optional with any code; requires kv_client_extended() */
-    struct slice table; /* optional with WRITE and REWRITE from LEVEL_0_9: DATA holds these blocks (fs/data/pack.h) */
+    struct slice table;      /* optional with kv_may_pack() from LEVEL_0_9: DATA holds these blocks (fs/data/pack.h) */
 };
 
+static inline bool kv_is_rewrite(enum kv_code code) { return code == KV_REWRITE || code == KV_REPACK; }
+static inline bool kv_may_pack(enum kv_code code) { return code == KV_WRITE || kv_is_rewrite(code); }
 /* Returns the blocks of a decoded operation. They are all zero if its DATA is plain. */
 struct fs_pack kv_op_pack(const struct kv_op *op);
 /* Returns the length that DATA has in a file. Quotas and statistics count this; disks and links carry data.n. */

@@ -18,7 +18,7 @@ _Static_assert(KV_DATA_MAX == FS_PACK_BYTES_MAX, "a packed write has the same li
 
 static bool pack_write(struct kv__packer *packer, fs_compress_fn *compress, struct kv_op *op)
 {
-    if ((op->code != KV_WRITE && op->code != KV_REWRITE) || op->table.n) return false;
+    if (!kv_may_pack(op->code) || op->table.n) return false;
     if (!fs_pack_data(compress, op->data, &packer->stored, &packer->table)) return false;
     op->data = buf_slice(&packer->stored);
     op->table = buf_slice(&packer->table);

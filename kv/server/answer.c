@@ -10,6 +10,7 @@
 #include "kv/server/identities/access.h"
 #include "kv/server/cluster/advice.h"
 #include "kv/server/data/any_node.h"
+#include "kv/server/data/repack.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/server/watches/feed.h"
 #include "kv/server/entries/listings.h"
@@ -35,6 +36,7 @@
 
 struct kv__queries {
     struct list active, unused;
+    struct list repacks;
     uint32_t nunused;
     uint64_t count;
     uint64_t snapshot_read_at;
@@ -47,11 +49,13 @@ void kv__query_init(struct kv_server *s)
     s->queries = xcalloc(1, sizeof *s->queries);
     list_init(&s->queries->active);
     list_init(&s->queries->unused);
+    list_init(&s->queries->repacks);
     s->queries->listings = kv__listings_new(s->clock, kv__query_again);
 }
 
 uint64_t kv__query_count(const struct kv_server *s) { return s->queries->count; }
 uint64_t kv__query_snapshot_read_at(const struct kv_server *s) { return s->queries->snapshot_read_at; }
+struct list *kv__query_repacks(struct kv_server *s) { return &s->queries->repacks; }
 struct kv__result *kv__query_scratch(struct kv_server *s) { return &s->queries->scratch; }
 
 /* ---- life of a query ---- */
@@ -89,6 +93,7 @@ static size_t cost_of(const struct kv__query *q)
     if (q->op.code == KV_LEASE_PAGE) return min_u64(q->op.len, KV_LEASE_PAGE_MAX) * FS_NAME_MAX + 1;
     if (q->op.code == KV_READDIR) return min_u64(q->op.len, KV_PAGE_MAX) + 1;
     if (q->op.code == KV_LIST && q->op.len > KV_LIST_DEFAULT) return KV_PAGE_MAX;
+    if (q->op.code == KV_REPACK_STEP) return KV_DATA_MAX;
     if (q->op.code == KV_CAS) return q->op.name2.n + 1;
     if (q->op.code == KV_TXN) return q->nbytes;
     return KV_SMALL_ANSWER;
@@ -326,6 +331,13 @@ static bool denies(struct kv__query *q, bool lease)
     return err != 0;
 }
 
+static void repacked(struct kv__query *q, const struct kv_reply *reply)
+{
+    if (!q->conn->conn) kv__query_drop(q);
+    else if (reply) kv__query_answer(q, reply);
+    else send_away(q);
+}
+
 static void may_read(struct node_read *r, int err, bool lease)
 {
     struct kv__query *q = r->arg;
@@ -336,6 +348,7 @@ static void may_read(struct node_read *r, int err, bool lease)
     else if (q->op.code == KV_CAS) kv__cas_compare(q, lease);
     else if (q->applied) kv__txn_fill(q);
     else if (q->op.code == KV_TXN) kv__txn_compare(q, lease);
+    else if (q->op.code == KV_REPACK_STEP) kv__repack_start(&q->server->queries->repacks, q, repacked);
     else execute(q, lease);
 }
 
@@ -527,6 +540,7 @@ void kv__query_payload(struct kv__query *q, struct kv__result *res)
 
 void kv__query_free_all(struct kv_server *s)
 {
+    kv__repack_free(&s->queries->repacks);
     for (struct list *l; (l = list_pop_front(&s->queries->active));) {
         struct kv__query *q = container_of(l, struct kv__query, link);
         q->reading = 0;

@@ -203,11 +203,14 @@ void kv__propose_refusal(struct kv_server *s, struct kv__conn *c, const struct k
     if (!cas) kv__conn_begin(c, 0);
 }
 
-void kv__propose_own(struct kv_server *s, const struct kv_op *op)
+void kv__propose_own(struct kv_server *s, const struct kv_op *op) { kv__propose_tagged(s, op, 0); }
+
+void kv__propose_tagged(struct kv_server *s, const struct kv_op *op, uint64_t tag)
 {
     struct buf bytes = {0};
     kv_op_encode(op, &bytes, NULL);
-    kv__batches_add(s, &(struct kv__record){.op = buf_slice(&bytes)}, op, 0, &(struct kv__waiter){.code = op->code});
+    kv__batches_add(s, &(struct kv__record){.op = buf_slice(&bytes)}, op, 0,
+                    &(struct kv__waiter){.id = tag, .code = op->code});
     buf_free(&bytes);
 }
 

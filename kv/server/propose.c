@@ -9,6 +9,7 @@
  * Where others do so without pause, that would go on for ever: after a few comparisons in vain all other changes wait in
  * the queue, until what is under way is applied and the next comparison decides. */
 #include "kv/server/data/defrag.h"
+#include "kv/server/data/repack.h"
 #include "kv/space/place.h"
 #include "kv/server/snapshots/delayed.h"
 #include "kv/server/batches.h"
@@ -101,7 +102,8 @@ static void release(struct kv_server *s, struct kv__waiter *w)
 {
     if (w->cas) kv__query_drop(w->cas);
     else if (w->conn) kv__conn_end(w->conn, w->bytes);
-    else if (w->code == KV_REWRITE) kv__defrag_finished(s);
+    else if (w->code == KV_REPACK && w->id) kv__repack_finished(kv__query_repacks(s), w->id);
+    else if (kv_is_rewrite(w->code)) kv__defrag_finished(s);
     else if (w->code == KV_SESSION_EXPIRE && w->id) s->batches->ends--;
     else if (w->code == KV_SESSION_EXPIRE) s->batches->sweeping = false;
     else kv__place_finished(s->place, w->code);

@@ -17,6 +17,8 @@ void kv__propose_refusal(struct kv_server *s, struct kv__conn *c, const struct k
                          int err, struct kv__query *cas);
 /* Proposes a change that has no session and gets no reply. */
 void kv__propose_own(struct kv_server *s, const struct kv_op *op);
+/* The same with a number by which its feature recognizes it when it ends. */
+void kv__propose_tagged(struct kv_server *s, const struct kv_op *op, uint64_t tag);
 /* Returns the comparison for which all other changes wait, or NULL. */
 const struct kv__query *kv__propose_alone(const struct kv_server *s);
 /* Ends that wait, if it is for `q`. */

@@ -173,6 +173,7 @@ void kv__query_init(struct kv_server *s);
 uint64_t kv__query_count(const struct kv_server *s);    /* since the server started */
 /* Returns the time of the last query in a named snapshot, or in their list. */
 uint64_t kv__query_snapshot_read_at(const struct kv_server *s);
+struct list *kv__query_repacks(struct kv_server *s);    /* the steps of kv/server/data/repack.h */
 struct kv__result *kv__query_scratch(struct kv_server *s); /* for a reply that is sent at once */
 struct kv__query *kv__query_new(struct kv__conn *c, const struct kv__call *call, struct slice op);
 void kv__query_start(struct kv__query *q);              /* as soon as there is room for its answer */

@@ -9,6 +9,7 @@
  * SESSION_CLOSE or with SESSION_EXPIRE, which the leader proposes and which is checked again here against the batch's
  * cluster time. */
 #include "fs/data/edits.h"
+#include "fs/data/repack.h"
 #include "kv/store/leases/kept.h"
 #include "kv/store/store.h"
 #include "kv/store/identities/confine.h"
@@ -367,8 +368,11 @@ static void rewrite(struct kv__store *st, const struct kv_op *op, uint64_t index
     struct fs_loc loc = {.index = index, .off = op->data.n ? (uint32_t)(op->data.p - entry) : 0};
     if (st->site != KV_SITE_PRIMARY) return;
     const struct fs_pack pack = kv_op_pack(op);
-    int err = pack.sizes ? fs_rewrite_packed(&st->fs, op->ino, op->off, &pack, op->off2, loc)
-                         : fs_rewrite(&st->fs, op->ino, op->off, (uint32_t)op->data.n, op->off2, loc);
+    const struct fs_piece copy = {.file_off = op->off, .len = (uint32_t)kv_op_plain_bytes(op), .loc = loc, .pack = pack};
+    int err;
+    if (op->code == KV_REPACK) err = fs_repack(&st->fs, op->ino, &copy, op->off2);
+    else if (pack.sizes) err = fs_rewrite_packed(&st->fs, op->ino, op->off, &pack, op->off2, loc);
+    else err = fs_rewrite(&st->fs, op->ino, op->off, copy.len, op->off2, loc);
     if (!err) st->local.rewritten_bytes += kv_op_plain_bytes(op);
     else if (st->fs.on_fragment) st->fs.on_fragment(st->fs.on_fragment_arg, op->ino);
 }
@@ -400,6 +404,7 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
         no_answer(st, pos, KV__SILENT);
         return 0;
     case KV_REWRITE:
+    case KV_REPACK:
         rewrite(st, &op, index, entry);
         no_answer(st, pos, KV__SILENT);
         return 0;

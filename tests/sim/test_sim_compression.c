@@ -4,6 +4,7 @@
 
 #include "kv/proto/entries.h"
 #include "kv/proto/packed.h"
+#include "kv/proto/repack.h"
 #include "kv/server/space/lost.h"
 #include "sim/codec.h"
 #include "tests/sim/cache_rig.h"
@@ -178,6 +179,7 @@ static void an_older_level_refuses_packed_data(void **state)
     file = rig_make(&rig.kv, FS_ROOT_INO, "f", S_IFREG);
     assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_COMPRESSION_SET, .mode = 1}), -EOPNOTSUPP);
     assert_int_equal(write_packed(false), -EOPNOTSUPP);
+    assert_int_equal(rig_call(&rig.kv, (struct kv_op){.code = KV_REPACK_STEP}), -EOPNOTSUPP);
 }
 
 /* ---- space ---- */
@@ -226,6 +228,156 @@ static void a_reservation_covers_plain_bytes(void **state)
         assert_int_equal(kv__writes_allocated_range(&leader()->store->fs, &packed), off == 0);
     }
     kv__packer_free(&packer);
+}
+
+static void take_snapshot(void) { run(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_CREATE, .name = slice_str("s")}); }
+
+static void leave_free(uint64_t bytes)
+{
+    rig_leave_free(&rig, bytes);
+    sim_sleep(rig.cluster, SETTLE_MS);
+}
+
+static uint64_t charged_bytes(void)
+{
+    struct fs_volume use;
+    assert_true(fs_volume_get(&leader()->store->fs, volume, &use));
+    return use.used.bytes;
+}
+
+static void excess_is_repacked_under_a_snapshot_once_there_is_space(void **state)
+{
+    enum { KEPT = 100 };
+    start(false);
+    run(&rig.kv, write_op(0, text, CALL));
+    take_snapshot();
+    for (uint64_t off = 0; off < CALL; off += BLOCK) run(&rig.kv, write_op(off + KEPT, noise, BLOCK - KEPT));
+    leave_free(0);
+    assert_true(charged_bytes() > CALL);
+    leave_free(1024ULL * MIB);
+    assert_int_equal(charged_bytes(), CALL);
+    expect_text(BLOCK, KEPT);
+}
+
+/* ---- rewriting on request ---- */
+
+static void start_with_plain_text(void)
+{
+    start(false);
+    set_compression(false);
+    run(&rig.kv, write_op(0, text, LARGE));
+    set_compression(true);
+    leave_free(1024ULL * MIB);
+}
+
+static void begin_step(uint32_t flags)
+{
+    static uint8_t inodes[sizeof file];
+    store_u64(inodes, file);
+    rig_begin(&rig.kv, (struct kv_op){.code = KV_REPACK_STEP, .flags = flags, .data = slice_of(inodes, sizeof inodes)});
+}
+
+static struct kv_repack_result finish_step(void)
+{
+    struct kv_repack_result result;
+    assert_int_equal(rig_finish(&rig.kv), 0);
+    assert_true(kv_repack_decode(buf_slice(&rig.kv.data), &result));
+    return result;
+}
+
+static struct kv_repack_result step(uint32_t flags)
+{
+    begin_step(flags);
+    return finish_step();
+}
+
+static void a_rewrite_follows_the_setting_and_keeps_the_rest(void **state)
+{
+    start_with_plain_text();
+    run(&rig.kv, (struct kv_op){.code = KV_FALLOCATE, .ino = file, .off = LARGE, .len = CALL});
+    run(&rig.kv, write_op(2ULL * LARGE, noise, CALL));
+    const struct fs_attr before = rig.kv.reply.attr;
+    assert_in_range(step(KV_REPACK_DRY_RUN).counts[KV_REPACK_AFTER], LARGE / (SHRINKS + 1), LARGE / (SHRINKS - 1));
+    assert_int_equal(live_bytes(), LARGE + CALL);
+    for (int on = 1; on >= 0; on--) {
+        set_compression(on);
+        const struct kv_repack_result result = step(0);
+        assert_int_equal(result.counts[KV_REPACK_REWRITTEN], LARGE);
+        assert_int_equal(live_bytes(), result.counts[KV_REPACK_AFTER] + CALL);
+        assert_true(on ? live_bytes() < LARGE / 2 : live_bytes() == LARGE + CALL);
+        assert_int_equal(step(0).counts[KV_REPACK_REWRITTEN], 0);
+        expect_text(0, LARGE);
+    }
+    run(&rig.kv, (struct kv_op){.code = KV_GETATTR, .ino = file});
+    const struct fs_attr *after = &rig.kv.reply.attr;
+    assert_true(after->version == before.version && after->ctime == before.ctime && after->blocks == before.blocks);
+    assert_int_equal(fs_reserved(&leader()->store->fs), CALL);
+}
+
+static void a_rewrite_skips_clones_and_invalid_blocks(void **state)
+{
+    start_with_plain_text();
+    const uint64_t clone = rig_make(&rig.kv, volume, "clone", S_IFREG);
+    run(&rig.kv, (struct kv_op){.code = KV_COPY_RANGE, .ino = file, .ino2 = clone, .len = LARGE});
+    assert_int_equal(step(0).counts[KV_REPACK_SHARED], LARGE);
+    assert_int_equal(live_bytes(), LARGE);
+    set_compression(false);
+    assert_int_equal(write_packed(true), 0);
+    assert_int_equal(step(0).counts[KV_REPACK_UNREADABLE], SMALL);
+    assert_int_equal(read_range(BLOCK, 1), -EIO);
+}
+
+static bool is_committing(void *server) { return kv__propose_in_flight(server); }
+static bool has_step(void *server) { return !list_empty(kv__query_repacks(server)); }
+
+static void a_rewrite_keeps_concurrent_writes(void **state)
+{
+    start_with_plain_text();
+    run(&rig.a, write_op(0, text, PAGE));
+    rig_begin(&rig.a, write_op(0, noise, CALL));
+    assert_true(sim_wait(rig.cluster, is_committing, leader(), SETTLE_MS));
+    assert_true(step(0).counts[KV_REPACK_CHANGED] > 0);
+    assert_int_equal(rig_finish(&rig.a), 0);
+    assert_int_equal(step(0).counts[KV_REPACK_CHANGED], 0);
+    assert_in_range(live_bytes(), CALL, LARGE / 2);
+    assert_int_equal(read_range(0, CALL), 0);
+    assert_memory_equal(rig.kv.data.p, noise, CALL);
+    expect_text(CALL, LARGE - CALL);
+}
+
+static void a_rewrite_stops_at_obstacles(void **state)
+{
+    start_with_plain_text();
+    take_snapshot();
+    sim_server_end(rig.cluster, follower(1), SIM_KILLED);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(step(0).obstacle, KV_REPACK_MEMBER);
+    sim_start_all(rig.cluster);
+    leave_free(0);
+    assert_int_equal(step(0).obstacle, KV_REPACK_SNAPSHOTS);
+    assert_int_equal(live_bytes(), LARGE);
+    leave_free(1024ULL * MIB);
+    const struct kv_repack_result result = step(0);
+    assert_int_equal(result.counts[KV_REPACK_REWRITTEN], LARGE);
+    assert_int_equal(live_bytes(), LARGE + result.counts[KV_REPACK_NEEDED]);
+    run(&rig.kv, write_op(0, text, LARGE));
+    set_compression(false);
+    run(&rig.kv, (struct kv_op){.code = KV_SNAPSHOT_OPEN});
+    assert_int_equal(step(0).obstacle, KV_REPACK_BACKUP);
+}
+
+static void a_rewrite_outlives_its_leader(void **state)
+{
+    start_with_plain_text();
+    begin_step(0);
+    assert_true(sim_wait(rig.cluster, has_step, leader(), SETTLE_MS));
+    sim_server_end(rig.cluster, follower(0), SIM_KILLED);
+    sim_start_all(rig.cluster);
+    finish_step();
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(step(0).obstacle, KV_REPACK_FREE);
+    assert_in_range(live_bytes(), 1, LARGE / (SHRINKS - 1));
+    expect_text(0, LARGE);
 }
 
 /* ---- links ---- */
@@ -280,6 +432,12 @@ int main(void)
         TEST(the_defragmenter_packs),
         TEST(the_defragmenter_frees_remnants),
         TEST(a_reservation_covers_plain_bytes),
+        TEST(excess_is_repacked_under_a_snapshot_once_there_is_space),
+        TEST(a_rewrite_follows_the_setting_and_keeps_the_rest),
+        TEST(a_rewrite_skips_clones_and_invalid_blocks),
+        TEST(a_rewrite_keeps_concurrent_writes),
+        TEST(a_rewrite_stops_at_obstacles),
+        TEST(a_rewrite_outlives_its_leader),
         TEST(shortened_writes_are_still_relayed_and_staged),
         TEST(zeros_do_not_make_a_slow_link_look_fast),
     };

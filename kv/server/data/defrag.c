@@ -3,12 +3,10 @@
 
 #include "fs/accounts/account.h"
 #include "fs/data/padding.h"
-#include "kv/proto/packed.h"
+#include "fs/data/repack.h"
 #include "kv/server/data/defrag.h"
-#include "kv/server/space/lost.h"
+#include "kv/server/data/rewrite.h"
 #include "kv/server/space/memory.h"
-#include "kv/server/space/space.h"
-#include "kv/space/shortage.h"
 #include "kv/store/space/copies.h"
 #include "kv/store/snapshots/named.h"
 
@@ -20,21 +18,11 @@ enum {
     QUEUE_MAX = 65536,         /* Beyond it, all files are scanned instead. */
     STEP_WORK = 2048,          /* files and extents examined between two pauses */
     BUSY_REST_FACTOR = 9,      /* While clients are active, rewriting takes a tenth of the time. */
-    SPARE_SEGMENTS = 8,        /* free space that is left to clients */
+    FREE_SHARE = 5,            /* Repacking what a snapshot has leaves this fraction of the space free. */
     SLIGHT_PADDING = 64,       /* Padding of up to this fraction of a run may use scarce space. */
 };
 #define PAUSE_NS    (10 * NS_PER_MS)
 #define REST_NS_MAX (2 * NS_PER_S)
-
-struct kv__rewrite {
-    bool active, packs;
-    struct kv_op op;
-    struct kv__result contents;
-    struct log_read *reads;
-    uint32_t first, issued, reading; /* pieces; `reads` starts at the first */
-    int err;
-    uint64_t started;
-};
 
 struct kv__defrag {
     struct timer timer;
@@ -53,6 +41,10 @@ struct kv__defrag {
     unsigned ticks;
     uint64_t sampled, settled; /* the applied index at the start of this period, and of the previous one */
     uint64_t activity;         /* a count of entries and queries, as of the last rewrite */
+    bool repacks;              /* The current file is in an extra pass, which removes its excess. */
+    bool excess_waits;         /* Some excess was left alone, because may_retain() did not hold. */
+    bool rewriting;
+    uint64_t started;
     struct kv__rewrite rewrite;
 };
 
@@ -110,89 +102,42 @@ static bool next_file(struct kv_server *s)
     }
     d->at = (struct fs_extent_at){.ino = ino};
     d->unpadded_until = 0;
+    d->repacks = fs_has_excess(&s->store->fs, ino);
     return ino != 0;
 }
 
 /* ---- rewriting one run ---- */
-
-static bool has_space(struct kv_server *s, uint64_t bytes)
-{
-    bytes += kv__flow_bytes(s) + kv__space_credit(s) + SPARE_SEGMENTS * node_room_step(s->node);
-    return bytes <= kv__space_available(s) && !shortage_refuses(node_gross_room(s->node), FS_RUN_BYTES_MAX);
-}
 
 void kv__defrag_finished(struct kv_server *s)
 {
     struct kv__defrag *d = s->defrag;
     uint64_t activity = s->store->local.applied + kv__query_count(s);
     bool busy = activity > d->activity + 1; /* The rewrite is an entry itself. */
-    uint64_t rest = (clock_now(s->clock) - d->rewrite.started) * (busy ? BUSY_REST_FACTOR : 1);
+    uint64_t rest = (clock_now(s->clock) - d->started) * (busy ? BUSY_REST_FACTOR : 1);
     d->activity = activity;
-    d->rewrite.active = false;
+    d->rewriting = false;
     continue_in(s, max_u64(PAUSE_NS, min_u64(rest, REST_NS_MAX)));
 }
 
-static void free_buffers(struct kv__rewrite *rewrite)
-{
-    kv__result_free(&rewrite->contents);
-    free(rewrite->reads);
-    rewrite->reads = NULL;
-}
-
 /* A run with lost data is left alone. One whose data is on an unreachable member is tried again. */
-static void propose(struct kv_server *s)
+static void propose(struct kv__rewrite *rewrite, const struct kv_op *op)
 {
-    struct kv__rewrite *rewrite = &s->defrag->rewrite;
-    rewrite->op.data = buf_slice(&rewrite->contents.data);
-    struct kv__packer packer = {0};
-    const struct kv_op op =
-        kv__pack(&packer, rewrite->packs && !rewrite->err ? s->config.compress : NULL, &rewrite->op);
+    struct kv_server *s = rewrite->server;
     if (rewrite->err == -ENOTCONN) enqueue(s, rewrite->op.ino);
     if (!rewrite->err && is_enabled(s))
-        kv__propose_own(s, &op);
+        kv__propose_own(s, op);
     else
         kv__defrag_finished(s);
-    kv__packer_free(&packer);
-    free_buffers(rewrite);
 }
 
-static void on_read(struct log_read *read, int err);
-
-static void read_more(struct kv_server *s)
+static void start_rewrite(struct kv_server *s, enum kv_code code, const struct fs_run *run)
 {
-    struct kv__rewrite *rewrite = &s->defrag->rewrite;
-    rewrite->first = rewrite->issued;
-    rewrite->reading = rewrite->err ? 0 : kv__piece_portion(&rewrite->contents, rewrite->first, KV_READ_PIECES);
-    free(rewrite->reads);
-    rewrite->reads = kv__piece_reads(&rewrite->contents, rewrite->first, rewrite->reading, on_read, s);
-    rewrite->issued += rewrite->reading;
-    if (rewrite->reading)
-        node_payloads(s->node, rewrite->reads, rewrite->reading);
-    else
-        propose(s);
-}
-
-static void on_read(struct log_read *read, int err)
-{
-    struct kv_server *s = read->arg;
-    const struct kv__rewrite *rewrite = &s->defrag->rewrite;
-    if (!err)
-        err = kv__lost_finish_piece(s, &rewrite->contents, rewrite->first + (uint32_t)(read - rewrite->reads), read);
-    if (err) s->defrag->rewrite.err = err;
-    if (--s->defrag->rewrite.reading == 0) read_more(s);
-}
-
-static void start_rewrite(struct kv_server *s, uint64_t ino, const struct fs_run *run)
-{
-    struct kv__rewrite *rewrite = &s->defrag->rewrite;
-    struct kv__result *contents = &rewrite->contents;
-    uint64_t fingerprint = fs_padded_fingerprint(&s->store->fs, ino, run->off, run->len);
-    *rewrite = (struct kv__rewrite){.active = true, .started = clock_now(s->clock)};
-    rewrite->op = kv_op_rewrite(ino, run->off, fingerprint);
-    kv__query(s->store, &(struct kv_op){.code = KV_READ, .ino = ino, .off = run->off, .len = run->len}, NULL, contents);
-    rewrite->err = contents->reply.status;
-    rewrite->packs = run->is_packed || fs_compression(&s->store->fs); /* A rewrite must not inflate a file. */
-    read_more(s);
+    struct kv__defrag *d = s->defrag;
+    bool packs = run->is_packed || fs_compression(&s->store->fs); /* A rewrite must not inflate a file. */
+    d->rewriting = true;
+    d->started = clock_now(s->clock);
+    d->rewrite = (struct kv__rewrite){.server = s, .code = code, .packs = packs, .ready = propose};
+    kv__rewrite_start(&d->rewrite, d->at.ino, run->off, run->len);
 }
 
 /* ---- the space for padding (fs/data/padding.h) ---- */
@@ -218,7 +163,7 @@ static bool has_schedule(const struct kv_server *s)
 
 static bool is_a_third_free(struct kv_server *s)
 {
-    return has_space(s, (fs_stored_bytes(&s->store->fs) + fs_snapshot_totals(&s->store->fs).retained) / 2);
+    return kv__rewrite_fits(s, (fs_stored_bytes(&s->store->fs) + fs_snapshot_totals(&s->store->fs).retained) / 2);
 }
 
 static bool account_affords(const struct fs_account *account, const struct padding *padding)
@@ -281,12 +226,7 @@ static bool is_fragmented(const struct kv_server *s, const struct fs_run *run)
 /* A rewrite gives a file its own copy of shared data, which must never fill the disks. */
 static bool may_copy(struct kv_server *s, uint64_t ino, const struct fs_run *run)
 {
-    return has_space(s, fs_stored_bytes(&s->store->fs)) || !fs_run_is_shared(&s->store->fs, ino, run);
-}
-
-static bool is_reachable(struct kv_server *s, uint64_t member)
-{
-    return member == s->config.node.id || node_member_report(s->node, member);
+    return kv__rewrite_fits(s, fs_stored_bytes(&s->store->fs)) || !fs_run_is_shared(&s->store->fs, ino, run);
 }
 
 /* Returns a hash of their ids, which is not 0. */
@@ -295,7 +235,7 @@ static uint64_t reachable_members(struct kv_server *s)
     struct raft_member members[RAFT_PEERS_MAX];
     uint64_t sum = 0;
     for (uint32_t i = node_members(s->node, members); i-- > 0;)
-        if (is_reachable(s, members[i].id)) sum += hash_mix(members[i].id);
+        if (kv__member_is_reachable(s, members[i].id)) sum += hash_mix(members[i].id);
     return sum | 1;
 }
 
@@ -315,7 +255,7 @@ static void check_reach(void *reach, const struct fs_piece *piece)
     struct band_members copies = band_copies(&band);
     r->band = band;
     r->cut_off = band.keepers.n > 0;
-    for (uint32_t i = 0; i < copies.n; i++) r->cut_off &= !is_reachable(r->server, copies.ids[i]);
+    for (uint32_t i = 0; i < copies.n; i++) r->cut_off &= !kv__member_is_reachable(r->server, copies.ids[i]);
 }
 
 /* Trying to read such a run would fetch its other parts in vain, on every pass. */
@@ -324,16 +264,6 @@ static bool is_cut_off(struct kv_server *s, uint64_t ino, const struct fs_run *r
     struct reach reach = {.server = s};
     if (kv__bands_count(s->store)) fs_read(&s->store->fs, ino, run->off, run->len, check_reach, &reach);
     return reach.cut_off;
-}
-
-/* A member that is off counts as it last reported, and as full if this process has never heard from it. */
-static bool may_be_full(struct kv_server *s, uint64_t id)
-{
-    const struct node_report *report = node_last_report(s->node, id);
-    if (kv__member_flags(s->store->map, id) & (MEMBER_WITNESS | MEMBER_OUT)) return false;
-    if (!report) return true;
-    struct shortage shortage = shortage_of(report, node_room_step(s->node), 0);
-    return !report->witness && shortage.level >= SHORTAGE_FULL && shortage_is_imposed(shortage);
 }
 
 /* A full member would drop its copy of a rewritten run, and could not store the new one. Runs that are newer than the
@@ -345,7 +275,7 @@ static void track_full_members(struct kv_server *s)
     struct raft_member members[RAFT_PEERS_MAX];
     struct band_members full = {0};
     for (uint32_t i = node_members(s->node, members); i-- > 0;)
-        if (may_be_full(s, members[i].id)) band_add(&full, members[i].id);
+        if (kv__member_may_be_full(s, members[i].id)) band_add(&full, members[i].id);
     if (band_same(&full, &d->full)) return;
     d->full = full;
     d->full_since = full.n ? s->store->local.applied : 0;
@@ -379,21 +309,45 @@ static uint32_t examine_run(struct kv_server *s)
     else if (is_cut_off(s, d->at.ino, &run))
         d->cut_off_among = d->cut_off_among ? d->cut_off_among : reachable_members(s);
     else if (may_copy(s, d->at.ino, &run))
-        start_rewrite(s, d->at.ino, &run);
+        start_rewrite(s, KV_REWRITE, &run);
     return run.extents;
+}
+
+static bool may_retain(struct kv_server *s)
+{
+    return s->store->level >= LEVEL_0_10 && kv__memory_is_ample(s) &&
+           kv__rewrite_allowance(s, FREE_SHARE) >= FS_RUN_BYTES_MAX;
+}
+
+/* Accounts pay for excess, and a database may never be idle or free of snapshots. So this waits for neither. */
+static uint32_t examine_excess(struct kv_server *s)
+{
+    struct kv__defrag *d = s->defrag;
+    struct fs_span span;
+    const struct fs_run *run = &span.run;
+    d->repacks = fs_next_span(&s->store->fs, d->at.ino, d->at.off, true, &span);
+    d->at.off = d->repacks ? run->off + run->len : 0;
+    if (!d->repacks) return 1;
+    if (!run->excess || (d->full_since && run->newest <= d->full_since)) return run->extents;
+    if (run->in_snapshot && (d->excess_waits || !may_retain(s)))
+        d->excess_waits = d->skipped = true;
+    else if (is_cut_off(s, d->at.ino, run))
+        d->cut_off_among = d->cut_off_among ? d->cut_off_among : reachable_members(s);
+    else if (span.kind == FS_SPAN_OWN || may_copy(s, d->at.ino, run))
+        start_rewrite(s, run->in_snapshot ? KV_REPACK : KV_REWRITE, run);
+    return run->extents;
 }
 
 static void step(struct timer *timer)
 {
     struct kv_server *s = timer->arg;
     struct kv__defrag *d = s->defrag;
-    if (!is_enabled(s) || !has_space(s, FS_RUN_BYTES_MAX)) return;
+    if (!is_enabled(s) || !kv__rewrite_fits(s, FS_RUN_BYTES_MAX)) return;
     if (!node_majority_has_room(s->node)) return; /* A rewrite could fill the spares of a full voter that returns. */
-    /* A backup would keep the old copy of everything that is rewritten. */
-    if (s->store->local.pins.n || fs_pin_newest(&s->store->fs)) return;
-    for (uint32_t work = 0; work < STEP_WORK; work += examine_run(s))
-        if (d->rewrite.active || (!d->at.ino && !next_file(s))) return;
-    if (!d->rewrite.active) continue_in(s, PAUSE_NS);
+    if (kv__rewrite_meets_backup(s)) return;
+    for (uint32_t work = 0; work < STEP_WORK; work += d->repacks ? examine_excess(s) : examine_run(s))
+        if (d->rewriting || (!d->at.ino && !next_file(s))) return;
+    if (!d->rewriting) continue_in(s, PAUSE_NS);
 }
 
 void kv__defrag_tick(struct kv_server *s)
@@ -411,6 +365,10 @@ void kv__defrag_tick(struct kv_server *s)
     }
     if (d->cut_off_among && d->cut_off_among != reachable_members(s)) {
         d->cut_off_among = 0;
+        d->scan_wanted = true;
+    }
+    if (d->excess_waits && may_retain(s)) {
+        d->excess_waits = false;
         d->scan_wanted = true;
     }
     if (has_an_obstacle_ended(s)) d->scan_wanted = true;
@@ -431,7 +389,7 @@ uint64_t kv__defrag_pending(const struct kv_server *s)
 
 bool kv__defrag_is_reading(const struct kv_server *s) { return s->defrag->rewrite.reading > 0; }
 
-bool kv__defrag_is_rewriting(const struct kv_server *s) { return s->defrag->rewrite.active; }
+bool kv__defrag_is_rewriting(const struct kv_server *s) { return s->defrag->rewriting; }
 
 /* A rewrite in progress ends by itself. */
 void kv__defrag_reset(struct kv_server *s)
@@ -458,7 +416,7 @@ void kv__defrag_init(struct kv_server *s)
 void kv__defrag_free(struct kv_server *s)
 {
     clock_disarm(s->clock, &s->defrag->timer);
-    free_buffers(&s->defrag->rewrite);
+    kv__rewrite_free(&s->defrag->rewrite);
     omap_free(s->defrag->queue);
     omap_free(s->defrag->postponed);
     free(s->defrag);

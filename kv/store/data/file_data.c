@@ -19,7 +19,7 @@ static void report_extent(const struct finder *f, struct slice data)
 
 static void report(const struct finder *f, enum kv_code code, struct slice data)
 {
-    if (code == KV_WRITE || code == KV_REWRITE || kv_stores_value(code) || code == KV_CAS) report_extent(f, data);
+    if (code == KV_WRITE || kv_is_rewrite(code) || kv_stores_value(code) || code == KV_CAS) report_extent(f, data);
 }
 
 /* The data of an import belongs to many extents, and each is judged by its own length. */

@@ -1,0 +1,125 @@
+/* rewrite.c - see rewrite.h. */
+#include "kv/server/data/rewrite.h"
+
+#include <stdlib.h>
+
+#include "fs/accounts/account.h"
+#include "fs/data/padding.h"
+#include "kv/proto/packed.h"
+#include "kv/server/space/lost.h"
+#include "kv/server/space/quotas.h"
+#include "kv/server/space/space.h"
+#include "kv/space/budget.h"
+#include "kv/store/space/copies.h"
+
+enum {
+    SPARE_SEGMENTS = 8, /* free space that is left to clients */
+    RETAINED_MARGIN_PERCENT = 5,
+};
+
+/* ---- the new copy ---- */
+
+void kv__rewrite_free(struct kv__rewrite *rewrite)
+{
+    kv__result_free(&rewrite->contents);
+    free(rewrite->reads);
+    rewrite->reads = NULL;
+}
+
+static void deliver(struct kv__rewrite *rewrite)
+{
+    struct kv__packer packer = {0};
+    rewrite->op.data = buf_slice(&rewrite->contents.data);
+    const struct kv_op op =
+        kv__pack(&packer, rewrite->packs && !rewrite->err ? rewrite->server->config.compress : NULL, &rewrite->op);
+    rewrite->ready(rewrite, &op);
+    kv__packer_free(&packer);
+    kv__rewrite_free(rewrite);
+}
+
+static void on_read(struct log_read *read, int err);
+
+static void read_more(struct kv__rewrite *rewrite)
+{
+    rewrite->first = rewrite->issued;
+    rewrite->reading = rewrite->err ? 0 : kv__piece_portion(&rewrite->contents, rewrite->first, KV_READ_PIECES);
+    free(rewrite->reads);
+    rewrite->reads = kv__piece_reads(&rewrite->contents, rewrite->first, rewrite->reading, on_read, rewrite);
+    rewrite->issued += rewrite->reading;
+    if (rewrite->reading)
+        node_payloads(rewrite->server->node, rewrite->reads, rewrite->reading);
+    else
+        deliver(rewrite);
+}
+
+static void on_read(struct log_read *read, int err)
+{
+    struct kv__rewrite *rewrite = read->arg;
+    uint32_t piece = rewrite->first + (uint32_t)(read - rewrite->reads);
+    if (!err) err = kv__lost_finish_piece(rewrite->server, &rewrite->contents, piece, read);
+    if (err) rewrite->err = err;
+    if (--rewrite->reading == 0) read_more(rewrite);
+}
+
+void kv__rewrite_start(struct kv__rewrite *rewrite, uint64_t ino, uint64_t off, uint32_t len)
+{
+    const struct kv__store *st = rewrite->server->store;
+    check(kv_is_rewrite(rewrite->code) && !rewrite->issued);
+    rewrite->op = kv_op_rewrite(ino, off, fs_padded_fingerprint(&st->fs, ino, off, len));
+    rewrite->op.code = rewrite->code;
+    kv__query(st, &(struct kv_op){.code = KV_READ, .ino = ino, .off = off, .len = len}, NULL, &rewrite->contents);
+    rewrite->err = rewrite->contents.reply.status;
+    read_more(rewrite);
+}
+
+/* ---- space ---- */
+
+static uint64_t left_to_clients(struct kv_server *s)
+{
+    return kv__flow_bytes(s) + kv__space_credit(s) + SPARE_SEGMENTS * node_room_step(s->node);
+}
+
+bool kv__rewrite_fits(struct kv_server *s, uint64_t bytes)
+{
+    return bytes + left_to_clients(s) <= kv__space_available(s) &&
+           !shortage_refuses(node_gross_room(s->node), FS_RUN_BYTES_MAX);
+}
+
+static bool limits_retained_data(const struct fs *fs)
+{
+    struct fs_account_iter it;
+    for (fs_account_iter_seek(&it, fs, 0); it.account.id; fs_account_iter_next(&it))
+        if (it.account.limit.retained) return true;
+    return false;
+}
+
+uint64_t kv__rewrite_allowance(struct kv_server *s, unsigned share)
+{
+    const struct fs *fs = &s->store->fs;
+    uint64_t spare = plan_minus(kv__space_available(s), left_to_clients(s));
+    uint64_t bytes = plan_minus(spare, (spare + fs_stored_bytes(fs) + fs_snapshot_totals(fs).retained) / share);
+    if (!limits_retained_data(fs)) return bytes;
+    const struct kv_statfs df = kv__space_statfs(s);
+    return min_u64(bytes, plan_minus(df.avail, df.total / 100 * (100 - KV_RETAINED_PERCENT + RETAINED_MARGIN_PERCENT)));
+}
+
+bool kv__rewrite_meets_backup(const struct kv_server *s)
+{
+    return s->store->local.pins.n || fs_pin_newest(&s->store->fs);
+}
+
+/* ---- members ---- */
+
+bool kv__member_is_reachable(struct kv_server *s, uint64_t id)
+{
+    return id == s->config.node.id || node_member_report(s->node, id);
+}
+
+bool kv__member_may_be_full(struct kv_server *s, uint64_t id)
+{
+    const struct node_report *report = node_last_report(s->node, id);
+    if (kv__member_flags(s->store->map, id) & (MEMBER_WITNESS | MEMBER_OUT)) return false;
+    if (!report) return true;
+    struct shortage shortage = shortage_of(report, node_room_step(s->node), 0);
+    return !report->witness && shortage.level >= SHORTAGE_FULL && shortage_is_imposed(shortage);
+}
