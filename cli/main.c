@@ -34,7 +34,7 @@ static const struct command commands[] = {
     {"mr", cmd_mr, "run MapReduce jobs on files"},
     {"quota", cmd_quota, "set and show the limits of users and groups"},
     {"volume", cmd_volume, "create, change, list and delete directories with limits"},
-    {"compression", cmd_compression, "show or set the compression of new data: compression [on|off]"},
+    {"compression", cmd_compression, "compress file data: compression [on|off|rewrite PATH]"},
     {"provisioner", cmd_provisioner, "provide volumes to Kubernetes"},
     {.name = "Monitor"},
     {"status", cmd_status, "show members, log positions, mounts and disk space"},

@@ -446,6 +446,16 @@ each of its members also has *witness* and *disks*.
 
 The JSON object has the fields *enabled*, *bytes*, *stored\_bytes*, *old\_clients* and *old\_standbys*.
 
+*compression rewrite* _PATH_ [*--dry-run*] [*--json*]
+	Bring the stored data of a file, or of all files below a directory, to the present setting. _PATH_ is as for *du*.
+	The identity must be able to write in the whole cluster. The exit code is 1 if the rewrite has stopped early or met
+	unreadable data. *--dry-run* only estimates the result.
+
+Its JSON object has *enabled*, *examined\_bytes*, *rewritten\_bytes*, *stored\_before\_bytes* and *stored\_after\_bytes*.
+*needed\_bytes* is the extra space that the rewrite takes, and *available\_bytes* is what it may take. *shared\_bytes*,
+*changed\_bytes* and *unreadable\_bytes* were skipped. If it stops, *obstacle* is space, snapshots, memory, backup, member
+or standby.
+
 ## member
 
 Here and in *transfer*, *scrub* and *token*, a member's host name can stand for its id. A renamed machine keeps the
@@ -924,6 +934,7 @@ Mounts a cluster. See *mount.quorumfs*(8).
 	Show the space and the inodes of a directory and its sub-directories, largest first. _PATH_ is in a mount, in the
 	cluster or in a snapshot. Its symbolic links are followed only in a mount. The default is the root, or the directory
 	of a sub-directory mount or confined identity. A file with several names counts under the first in byte order.
+	For each quota of these files or of the caller that is at least half used, show everything that counts against it.
 
 *--absolute*
 	_PATH_ starts at the root of the cluster, whatever this machine has mounted.
@@ -938,6 +949,11 @@ The JSON object has these fields. A name that is not UTF-8 is in a field with th
 
 path, bytes, inodes
 	The totals. Each entry of *directories* has the same fields and *depth*. Each of *users* has *user* and *uid*.
+
+quotas
+	Each of those quotas, however little is used, with *kind*, *name*, *id*, *limit\_bytes*, *limit\_inodes* and
+	*limit\_retained\_bytes*. The tree accounts for *bytes*, *inodes*, *excess\_bytes*, *xattr\_bytes* and *further\_names*.
+	The rest is in *elsewhere\_bytes*, *elsewhere\_inodes*, *deleted\_bytes*, *deleted\_inodes* and *retained\_bytes*.
 
 deleted\_open\_bytes, deleted\_open, freeing\_bytes, used\_bytes
 	Only for the root: deleted files that are still open, their *bytes* and *inodes* for each *mount*, deleted files that

@@ -2,6 +2,7 @@
 #include "admin/client/compression.h"
 
 #include "admin/client/admin.h"
+#include "cli/admin/rewrite.h"
 #include "cli/options.h"
 #include "util/json.h"
 #include "util/text.h"
@@ -11,7 +12,7 @@
 struct compression_args {
     const char *spec;
     uint64_t timeout_ms;
-    bool json;
+    bool json, dry_run;
 };
 
 #define FIELD(member) OPTION_FIELD(struct compression_args, member)
@@ -21,6 +22,7 @@ static const struct option_row options[] = {
     {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for the cluster (default 30s)", .min = 1,
      .max = KV_ADMIN_WAIT_MAX_MS},
     {"--json", OPTION_ON, FIELD(json), "print a JSON object"},
+    {"--dry-run", OPTION_ON, FIELD(dry_run), "with rewrite, only estimate the gain and the space that it needs"},
     {0},
 };
 
@@ -28,12 +30,14 @@ static const struct command_line command_line = {
     .name = "compression",
     .usage =
         "usage: quorumfs compression [on | off] [--json]\n"
+        "       quorumfs compression rewrite PATH [--dry-run] [--json]\n"
         "\n"
         "Shows or sets whether new file data is compressed with lz4, and prints the bytes of files beside the bytes "
-        "stored. Existing files stay as they are.\n",
-    .notes = "A change needs the role admin.\n",
+        "stored. Existing files stay as they are until `rewrite` brings those below PATH to the setting. A rewrite is "
+        "safe while programs use the files, and can be interrupted and repeated.\n",
+    .notes = "Changing the setting needs the role admin.\n",
     .options = options,
-    .operands = 1,
+    .operands = 2,
 };
 
 static json_t *names_with(const struct status *leader, const char *prefix)
@@ -80,6 +84,16 @@ static int change(struct admin *j, bool on, uint64_t timeout_ms)
     return code ? code : admin_find_leader(j);
 }
 
+static int rewrite(const struct compression_args *a, const char *path)
+{
+    struct cli_tree tree = {.spec = a->spec, .timeout_ms = a->timeout_ms};
+    if (!path) return usage_error("compression", "rewrite needs the PATH of a file or directory");
+    int code = cli_tree_open(&tree, "compression", path);
+    if (!code) code = rewrite_tree(&tree, a->dry_run, a->json);
+    cli_tree_close(&tree);
+    return code;
+}
+
 int cmd_compression(int argc, char **argv)
 {
     struct compression_args a = {.timeout_ms = DEFAULT_TIMEOUT_MS};
@@ -89,8 +103,14 @@ int cmd_compression(int argc, char **argv)
     int code = options_parse(&command_line, argc, argv, &a, &parsed);
     if (code) return code;
     const char *word = parsed.count ? parsed.operands[0] : NULL;
+    const char *path = parsed.count > 1 ? parsed.operands[1] : NULL;
+    if (word && strcmp(word, "rewrite") == 0) return rewrite(&a, path);
     if (word && strcmp(word, "on") != 0 && strcmp(word, "off") != 0)
         return usage_error("compression", "the setting must be on or off, not '%s'", text_show(slice_str(word)).text);
+    if (path)
+        return usage_error("compression", "unexpected argument '%s'; only rewrite takes a path",
+                           text_show(slice_str(path)).text);
+    if (a.dry_run) return usage_error("compression", "--dry-run applies only to rewrite");
     code = cluster_parse("compression", a.spec, &cluster);
     if (code) return code;
     cluster.patient = true;

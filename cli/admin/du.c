@@ -1,51 +1,51 @@
 /* du.c - `quorumfs du`: the space of directories and users, as the leader adds it up. */
 #include <stdlib.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
+#include "admin/client/identity.h"
+#include "admin/client/quotas.h"
 #include "admin/client/scan.h"
-#include "admin/client/scope.h"
-#include "admin/client/volumes.h"
+#include "cli/admin/tree.h"
 #include "cli/kv.h"
 #include "cli/names.h"
 #include "cli/options.h"
-#include "fs/accounts/account.h"
-#include "util/file.h"
 #include "util/text.h"
 
 #define COLUMNS "%8s %10s  "
 
-enum { DEFAULT_TIMEOUT_MS = 30 * 1000, FOUND_LINK = SCOPE_ELSEWHERE - 1 };
+enum { DEFAULT_TIMEOUT_MS = 30 * 1000 };
 
 static const char usage[] =
     "usage: quorumfs du [PATH] [-C CLUSTER] [--depth N] [--by user] [--json]\n"
     "\n"
     "Shows the space that a directory and its sub-directories use, largest first. It counts as du(1)\n"
     "does, but on a node, which is much faster. PATH is a path in a mount or in the cluster. For the\n"
-    "whole cluster, it also shows snapshots, running backups, and deleted files that are still open.\n";
+    "whole cluster, it also shows snapshots, running backups, and deleted files that are still open.\n"
+    "For each quota that is at least half used, it shows everything that counts against it.\n";
 
 struct du {
-    const char *spec;
-    uint64_t timeout_ms, depth;
-    bool by_user, json, absolute;
-    struct scope scope;
-    struct cli_client client;
-    struct buf start;              /* the path in the cluster, as "/a/b", or empty for the root */
+    struct cli_tree tree;
+    uint64_t depth;
+    bool by_user, json;
+    struct buf accounts;           /* for kv_quota_next() */
     struct buf path;               /* scratch space */
     bool whole;                    /* The start is the root of the current tree. */
     struct buf encoded;            /* holds the names of the items */
-    struct buf items[FS_DU_KINDS]; /* arrays of struct fs_du_item, largest first */
+    struct buf items[FS_DU_KINDS]; /* arrays of struct fs_du_item: largest first, or by id from FS_DU_CHARGED on */
 };
 
 #define FIELD(member) OPTION_FIELD(struct du, member)
 
 static const struct option_row options[] = {
-    OPTION_CLIENT(FIELD(spec)),
+    OPTION_CLIENT(FIELD(tree.spec)),
     {"-d, --depth N", OPTION_NUMBER, FIELD(depth),
      "show directories down to N levels below PATH (default 1, or 0 with --by)", .max = FS_DU_DEPTH_MAX},
     {"--by user", OPTION_CHOICE, FIELD(by_user), "also show the space of each owner", .min = 1, .choices = "user"},
-    {"--absolute", OPTION_ON, FIELD(absolute), "PATH starts at the root of the cluster, and never leads into a mount"},
+    {"--absolute", OPTION_ON, FIELD(tree.absolute),
+     "PATH starts at the root of the cluster, and never leads into a mount"},
     {"--json", OPTION_ON, FIELD(json), "print one JSON object"},
-    {"--timeout TIME", OPTION_TIME, FIELD(timeout_ms), "how long to wait for each reply of the cluster (default 30s)"},
+    {"--timeout TIME", OPTION_TIME, FIELD(tree.timeout_ms),
+     "how long to wait for each reply of the cluster (default 30s)"},
     {0},
 };
 
@@ -86,7 +86,7 @@ static int sort_items(struct du *du)
     struct reader in = reader_of(buf_slice(&du->encoded));
     for (struct fs_du_item item; kv_scan_item_next(&in, &item);)
         if (item.kind < FS_DU_KINDS) buf_append(&du->items[item.kind], &item, sizeof item);
-    for (enum fs_du_kind kind = FS_DU_PATH; kind < FS_DU_KINDS; kind++)
+    for (enum fs_du_kind kind = FS_DU_PATH; kind < FS_DU_CHARGED; kind++)
         if (count_of(du, kind)) qsort(du->items[kind].p, count_of(du, kind), sizeof(struct fs_du_item), largest_first);
     return in.bad ? fail(EXIT_FAILED, "the reply of the leader cannot be decoded") : 0;
 }
@@ -95,10 +95,76 @@ static int sort_items(struct du *du)
 static struct slice full_path(struct du *du, struct slice relative)
 {
     buf_clear(&du->path);
-    put_bytes(&du->path, buf_slice(&du->start));
-    if (relative.n || du->start.n == 0) put_u8(&du->path, '/');
+    put_bytes(&du->path, buf_slice(&du->tree.start));
+    if (relative.n || du->tree.start.n == 0) put_u8(&du->path, '/');
     put_bytes(&du->path, relative);
     return buf_slice(&du->path);
+}
+
+/* ---- quotas ---- */
+
+enum { CHARGE_KINDS = FS_DU_NAMES - FS_DU_CHARGED + 1, ELSEWHERE = CHARGE_KINDS, UNLINKED, RETAINED, PARTS };
+
+static const struct {
+    const char *label, *bytes_field, *inodes_field;
+} parts[PARTS] = {
+    {"  in this tree", "bytes", "inodes"},
+    {"  partly overwritten compressed blocks, which `quorumfs compression rewrite PATH` frees", "excess_bytes", NULL},
+    {"  extended attributes", "xattr_bytes", NULL},
+    {"  further names of files", NULL, "further_names"},
+    [ELSEWHERE] = {"  outside this tree", "elsewhere_bytes", "elsewhere_inodes"},
+    [UNLINKED] = {"in addition: deleted or unnamed files, which count while they are open", "deleted_bytes",
+                  "deleted_inodes"},
+    [RETAINED] = {"in addition: kept only by snapshots", "retained_bytes", NULL},
+};
+
+struct bill {
+    struct kv_quota quota;
+    struct fs_amount parts[PARTS];
+};
+
+static int compare_id(const void *id, const void *item)
+{
+    const uint64_t a = *(const uint64_t *)id, b = ((const struct fs_du_item *)item)->id;
+    return (a > b) - (a < b);
+}
+
+/* Returns whether the account pays for anything in the tree. */
+static bool itemize(const struct du *du, struct bill *bill)
+{
+    const struct fs_account *account = &bill->quota.account;
+    struct fs_amount rest = account->used;
+    bool pays = false;
+    for (unsigned i = 0; i < CHARGE_KINDS; i++) {
+        const size_t count = count_of(du, FS_DU_CHARGED + i);
+        const struct fs_du_item *item =
+            count ? bsearch(&account->id, du->items[FS_DU_CHARGED + i].p, count, sizeof *item, compare_id) : NULL;
+        bill->parts[i] = item ? item->amount : (struct fs_amount){0};
+        rest.bytes -= min_u64(rest.bytes, bill->parts[i].bytes);
+        rest.files -= min_u64(rest.files, bill->parts[i].files);
+        pays |= item != NULL;
+    }
+    bill->parts[ELSEWHERE] = rest;
+    bill->parts[UNLINKED] = account->unlinked;
+    bill->parts[RETAINED] = (struct fs_amount){.bytes = bill->quota.retained};
+    return pays;
+}
+
+/* Finds the next account that has a limit and concerns the tree or the caller. */
+static bool next_bill(const struct du *du, struct reader *in, struct bill *bill)
+{
+    const struct fs_account *a = &bill->quota.account;
+    while (kv_quota_next(in, &bill->quota)) {
+        if (a->id == FS_DEFAULT_ACCOUNT || !(a->limit.bytes || a->limit.files || a->limit.retained)) continue;
+        if (itemize(du, bill) || du->whole || a->id == fs_user(getuid()) || a->id == fs_group(getgid())) return true;
+    }
+    return false;
+}
+
+static bool is_half_used(const struct fs_account *a)
+{
+    return (a->limit.bytes && a->used.bytes + a->unlinked.bytes >= a->limit.bytes / 2) ||
+           (a->limit.files && a->used.files + a->unlinked.files >= a->limit.files / 2);
 }
 
 /* ---- text ---- */
@@ -133,6 +199,24 @@ static void print_retained(struct du *du)
     }
 }
 
+static void print_bill(struct du *du, const struct bill *bill)
+{
+    const struct fs_account *a = &bill->quota.account;
+    const struct slice none = slice_str("");
+    printf("\n" COLUMNS "QUOTA of the %s ", "SIZE", "INODES", fs_account_kind_name(a->id));
+    name_print(name_of_account(a->id, bill->quota.key, &du->path), 0);
+    char size[SIZE_TEXT_MAX];
+    const struct status_number files = {.known = a->limit.files > 0, .value = a->limit.files};
+    printf("\n" COLUMNS "limit\n", a->limit.bytes ? size_text(a->limit.bytes, size) : "-", shown_number(files).text);
+    print_row(a->used, "used", none);
+    for (unsigned i = 0; i < (a->limit.retained ? PARTS : RETAINED); i++)
+        if (bill->parts[i].bytes || bill->parts[i].files) print_row(bill->parts[i], parts[i].label, none);
+    if (a->limit.retained)
+        print_row((struct fs_amount){.bytes = a->limit.retained}, "limit on what snapshots keep", none);
+    if (bill->quota.refused)
+        printf(COLUMNS "writes fail because snapshots keep too much; see `quorumfs status`\n", "", "");
+}
+
 static void print_text(struct du *du)
 {
     const struct slice none = slice_str("");
@@ -140,6 +224,9 @@ static void print_text(struct du *du)
     print_items(du, FS_DU_PATH);
     if (du->by_user) printf("\n" COLUMNS "USER\n", "SIZE", "INODES");
     print_items(du, FS_DU_USER);
+    struct bill bill;
+    for (struct reader in = reader_of(buf_slice(&du->accounts)); next_bill(du, &in, &bill);)
+        if (bill.quota.refused || is_half_used(&bill.quota.account)) print_bill(du, &bill);
     if (!du->whole) return;
     printf("\n" COLUMNS "THE REST OF df\n", "SIZE", "INODES");
     print_row(total_of(du, FS_DU_UNLINKED), "deleted files that are still open", none);
@@ -152,6 +239,35 @@ static void print_text(struct du *du)
 }
 
 /* ---- JSON ---- */
+
+static void print_json_account(struct du *du, uint64_t id, struct slice key)
+{
+    kv_json_text("kind", fs_account_kind_name(id));
+    kv_json_bytes("name", name_of_account(id, key, &du->path));
+    kv_json_u64("id", fs_account_number(id));
+}
+
+static void print_json_bills(struct du *du)
+{
+    struct bill bill;
+    const struct fs_account *a = &bill.quota.account;
+    struct reader in = reader_of(buf_slice(&du->accounts));
+    kv_json_array("quotas");
+    for (size_t n = 0; next_bill(du, &in, &bill); n++) {
+        if (n) fputs(", ", stdout);
+        kv_json_begin();
+        print_json_account(du, a->id, bill.quota.key);
+        kv_json_u64("limit_bytes", a->limit.bytes);
+        kv_json_u64("limit_inodes", a->limit.files);
+        kv_json_u64("limit_retained_bytes", a->limit.retained);
+        for (unsigned i = 0; i < PARTS; i++) {
+            if (parts[i].bytes_field) kv_json_u64(parts[i].bytes_field, bill.parts[i].bytes);
+            if (parts[i].inodes_field) kv_json_u64(parts[i].inodes_field, bill.parts[i].files);
+        }
+        kv_json_end("");
+    }
+    kv_json_array_end("");
+}
 
 static void print_json_items(struct du *du, enum fs_du_kind kind, const char *name)
 {
@@ -167,9 +283,7 @@ static void print_json_items(struct du *du, enum fs_du_kind kind, const char *na
             kv_json_text("user", name_of_user((uid_t)item.id).text);
             kv_json_u64("uid", item.id);
         } else if (kind == FS_DU_RETAINED) {
-            kv_json_text("kind", fs_account_kind_name(item.id));
-            kv_json_bytes("name", name_of_account(item.id, item.name, &du->path));
-            kv_json_u64("id", fs_account_number(item.id));
+            print_json_account(du, item.id, item.name);
         } else {
             kv_json_bytes("mount", item.name);
         }
@@ -197,105 +311,50 @@ static void print_json(struct du *du)
         print_json_items(du, FS_DU_RETAINED, "retained");
         kv_json_u64("backup_bytes", total_of(du, FS_DU_BACKUPS).bytes);
     }
+    if (du->accounts.n) print_json_bills(du);
     kv_json_end("\n");
 }
 
-/* ---- finding the start ---- */
+/* ---- the command ---- */
 
-/* As on a mount, the name .snapshots leads to the snapshots unless a real entry has it. */
-static int look_up(void *arg, const struct kv_op *op, struct kv_reply *reply)
+static int fetch_accounts(struct du *du)
 {
-    struct du *du = arg;
-    int err = cli_call(&du->client, op, du->timeout_ms, reply, NULL);
-    if (err != -ENOENT || fs_tag_of(op->ino) || !slice_eq(op->name, slice_str(KV_SNAPSHOTS_NAME))) return err;
-    return cli_call(&du->client, &(struct kv_op){.code = KV_GETATTR, .ino = op->ino | FS_TAG_LIST}, du->timeout_ms,
-                    reply, NULL);
-}
-
-/* A relative path in a mount starts at the current directory, as for du(1). */
-static int translate(struct du *du, const char *given, char out[PATH_MAX])
-{
-    int code = given && given[0] != '/' ? scope_locate(&du->scope, given, out) : SCOPE_ELSEWHERE;
-    return code == SCOPE_ELSEWHERE ? scope_directory(&du->scope, given, true, out) : code;
-}
-
-/* Returns FOUND_LINK, without a message, if the path is or contains a symbolic link. */
-static int find_start(struct du *du, const char *path, struct fs_attr *at)
-{
-    const struct text_shown shown = text_show(slice_str(path));
-    buf_clear(&du->path);
-    buf_clear(&du->start);
-    size_t alias = volumes_alias_length(slice_str(path));
-    if (!kv_path_normalize(path + alias, &du->path))
-        return fail(EXIT_FAILED, "give the path %s without '..'", shown.text);
-    buf_append(&du->start, path, alias);
-    if (du->path.n) put_u8(&du->start, '/');
-    put_bytes(&du->start, buf_slice(&du->path));
-    int err = volumes_walk_with(look_up, du, buf_slice(&du->start), KV_PATH_FIND, at);
+    struct cli_tree *tree = &du->tree;
+    const struct kv_op own_volume = {.code = KV_QUOTA_GET, .ino = tree->top.ino};
+    uint64_t state;
+    if (!count_of(du, FS_DU_CHARGED)) return 0;
+    int err = cli_identity_volume()[0] ? cli_call(&tree->client, &own_volume, tree->timeout_ms, NULL, &du->accounts)
+                                       : quotas_fetch(&tree->client, tree->timeout_ms, &du->accounts, &state);
     if (err == -ETIMEDOUT) return fail(EXIT_UNREACHABLE, NO_ANSWER_TEXT);
-    if (S_ISLNK(at->mode)) return FOUND_LINK;
-    if (err) return fail(EXIT_FAILED, "cannot find %s in the cluster: %s", shown.text, err_text(err));
-    if (fs_tag_of(at->ino) == FS_TAG_LIST)
-        return fail(EXIT_FAILED, "%s lists the snapshots; name one of them, or see `quorumfs snapshot list`",
-                    shown.text);
-    return 0;
+    return err && err != -EOPNOTSUPP ? fail(EXIT_FAILED, "cannot read the quotas: %s", quotas_explain(err)) : 0;
 }
 
-/* The target of a link depends on where the cluster is mounted, so only the kernel can follow it. This is not the first
- * attempt, because it would hang without a quorum. */
-static int follow_links(struct du *du, const char *given, struct fs_attr *at)
+static int measure(struct du *du)
 {
-    char local[PATH_MAX], path[PATH_MAX];
-    const struct text_shown shown = text_show(buf_slice(&du->start));
-    int code = given ? scope_locate(&du->scope, given, path) : SCOPE_ELSEWHERE;
-    if (code == SCOPE_ELSEWHERE)
-        return fail(EXIT_FAILED, "%s is or contains a symbolic link; give its path in a mount", shown.text);
-    if (code) return code;
-    if (!realpath(given, local)) return fail(EXIT_FAILED, "cannot follow %s: %s", shown.text, strerror(errno));
-    code = scope_locate(&du->scope, local, path);
-    if (code == SCOPE_ELSEWHERE) return fail(EXIT_FAILED, "%s leads out of the cluster", shown.text);
-    if (!code) code = find_start(du, path, at);
-    return code == FOUND_LINK ? fail(EXIT_FAILED, "%s has just changed; try again", shown.text) : code;
-}
-
-static int measure(struct du *du, const char *given)
-{
-    char path[PATH_MAX];
-    struct fs_attr at = {.ino = FS_ROOT_INO};
-    int code = scope_open(&du->scope, &du->client, du->timeout_ms);
-    if (!code && !du->absolute) code = translate(du, given, path);
-    check(given || !du->absolute);
-    if (!code) code = find_start(du, du->absolute ? given : path, &at);
-    if (code == FOUND_LINK) code = follow_links(du, du->absolute ? NULL : given, &at);
-    if (code) return code;
-    du->whole = at.ino == FS_ROOT_INO;
-    const struct kv_op op = {.code = KV_DU, .ino = at.ino, .len = du->depth, .flags = du->by_user ? KV_DU_BY_USER : 0};
-    code = scan_run(&du->client, op, du->timeout_ms, "add up the space", &du->encoded);
-    return code ? code : sort_items(du);
+    const struct kv_op op = {
+        .code = KV_DU, .ino = du->tree.top.ino, .len = du->depth, .flags = du->by_user ? KV_DU_BY_USER : 0};
+    du->whole = op.ino == FS_ROOT_INO;
+    int code = scan_run(&du->tree.client, op, du->tree.timeout_ms, "add up the space", &du->encoded);
+    if (!code) code = sort_items(du);
+    return code ? code : fetch_accounts(du);
 }
 
 int cmd_du(int argc, char **argv)
 {
-    struct du du = {.timeout_ms = DEFAULT_TIMEOUT_MS};
+    struct du du = {.tree.timeout_ms = DEFAULT_TIMEOUT_MS};
     struct parsed_line parsed;
     int code = options_parse(&command_line, argc, argv, &du, &parsed);
     if (code) return code;
     const char *given = parsed.count ? parsed.operands[0] : NULL;
-    if (given && !given[0]) return usage_error("du", "the path is empty");
     if (!options_given(&parsed, "--depth")) du.depth = du.by_user ? 0 : 1;
-    if (du.absolute && !given) return usage_error("du", "--absolute needs a PATH");
-    du.absolute |= given && volumes_alias_length(slice_str(given));
-    char *local = given && !du.absolute ? file_absolute(given) : NULL;
-    code = scope_parse(&du.scope, "du", du.spec, local);
-    free(local);
-    if (code) return code;
-    cli_client_open(&du.client, &du.scope.cluster, "du");
-    code = measure(&du, given);
-    cli_client_close(&du.client);
+    if (du.tree.absolute && !given) return usage_error("du", "--absolute needs a PATH");
+    code = cli_tree_open(&du.tree, "du", given);
+    if (!code) code = measure(&du);
     if (!code) (du.json ? print_json : print_text)(&du);
     for (unsigned kind = 0; kind < FS_DU_KINDS; kind++) buf_free(&du.items[kind]);
     buf_free(&du.encoded);
-    buf_free(&du.start);
+    cli_tree_close(&du.tree);
+    buf_free(&du.accounts);
     buf_free(&du.path);
     return code ? code : kv_flush();
 }

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "fs/accounts/account.h"
+#include "fs/accounts/quota.h"
 #include "fs/inode.h"
 #include "fs/snapshots/pinned.h"
 
@@ -15,6 +15,7 @@ enum phase { START, TREE, UNLINKED, PINNED, SURVEY, RETAINED, SUMS, DONE };
 /* A directory that the walk is in. */
 struct ancestor {
     uint64_t ino;
+    bool is_charged; /* Some account may pay for its entries. */
     struct fs_amount amount;
     size_t name_at; /* the place in fs_du.path of its last visited entry */
 };
@@ -107,7 +108,9 @@ static struct ancestor *current(const struct fs_du *du) { return (struct ancesto
 static void enter(struct fs_du *du, uint64_t ino)
 {
     if (du->stack.n) put_u8(&du->path, '/');
-    buf_append(&du->stack, &(struct ancestor){.ino = ino, .name_at = du->path.n}, sizeof(struct ancestor));
+    struct ancestor dir = {.ino = ino, .name_at = du->path.n};
+    dir.is_charged = !fs_tag_of(du->request.ino) && (fs_accounting(&du->fs).generation || fs_volume_of(&du->fs, ino));
+    buf_append(&du->stack, &dir, sizeof dir);
     du->budget -= DIRECTORY_COST;
 }
 
@@ -138,11 +141,32 @@ static bool is_first_name(struct fs_du *du, const struct fs_attr *attr)
     return omap_count(du->linked) > known;
 }
 
+static void count_charges(struct fs_du *du, uint64_t ino)
+{
+    struct inode n;
+    if (fs__inode_get(du->fs.map, ino, &n)) return;
+    const struct fs_payers payers = fs__payers_of_inode(du->fs.map, &n);
+    const struct fs_amount plain = amount_of(&n.a), owned = fs__owned_amount(&du->fs, &n);
+    const uint64_t data = fs__charged_bytes(du->fs.map, &n);
+    if (fs__is_volume_root(&n)) add_to_sum(du, FS_DU_CHARGED, n.volume, (struct fs_amount){0});
+    du->budget -= (int64_t)((owned.bytes - data) / NAME_BYTES_PER_ROW);
+    for (unsigned payer = 0; payer < FS_PAYERS; payer++) {
+        const uint64_t id = payers.ids[payer];
+        if (!id) continue;
+        add_to_sum(du, FS_DU_CHARGED, id, plain);
+        if (data > plain.bytes) add_to_sum(du, FS_DU_EXCESS, id, (struct fs_amount){.bytes = data - plain.bytes});
+        if (payer == FS_PAYER_VOLUME) continue;
+        if (owned.bytes > data) add_to_sum(du, FS_DU_XATTRS, id, (struct fs_amount){.bytes = owned.bytes - data});
+        if (owned.files > 1) add_to_sum(du, FS_DU_NAMES, id, (struct fs_amount){.files = owned.files - 1});
+    }
+}
+
 static void count(struct fs_du *du, const struct fs_attr *attr)
 {
     du->budget--;
     if (!is_first_name(du, attr)) return;
     add(&current(du)->amount, amount_of(attr));
+    if (current(du)->is_charged) count_charges(du, attr->ino);
     if (du->request.by_user) add_to_sum(du, FS_DU_USER, attr->uid, amount_of(attr));
 }
 

@@ -19,6 +19,10 @@ enum fs_du_kind {
     FS_DU_SNAPSHOTS, /* data that only named snapshots keep */
     FS_DU_BACKUPS,   /* data that only backup pins keep */
     FS_DU_RETAINED,  /* the part of FS_DU_SNAPSHOTS that belongs to account `id`; `name` is the key of a volume */
+    FS_DU_CHARGED,   /* the part of the current tree that belongs to account `id`, which also pays for the next three */
+    FS_DU_EXCESS,    /* see fs/data/packing.h */
+    FS_DU_XATTRS,
+    FS_DU_NAMES, /* further names of files */
     FS_DU_KINDS,
 };
 

@@ -18,14 +18,12 @@ expect 0 '^compression: off; 3.0M of file data is stored in 3.0M' q compression 
 expect 2 "must be on or off, not 'zstd'" q compression zstd -C "$C"
 expect 0 '^compression: on; .*100%' q compression on -C "$C"
 
-say "the manual's command compresses existing files, and continues after one that it cannot write"
-before=$(stat -c '%i %y %b' "$M/logs/a file")
-for name in 0-locked z-locked; do head -c 8K expected >"$M/logs/$name"; done
-chattr +i "$M"/logs/*-locked
-expect 1 z-locked sh -ec "$(manual_example COMPRESSION "Compressing existing" | sed "s|/mnt/quorumfs|$M|")"
-chattr -i "$M"/logs/*-locked
-rm "$M"/logs/*-locked
-[ "$(stat -c '%i %y %b' "$M/logs/a file")" = "$before" ] || die "the file's attributes have changed"
+say "the manual's command compresses existing files, even immutable ones"
+chattr +i "$M/logs/a file"
+before=$(stat -c '%i %y %z %b' "$M/logs/a file")
+expect 0 '^rewrote 3.0M of 3.0M' sh -ec "$(manual_example COMPRESSION "Compressing existing" | sed "s|/mnt/quorumfs|$M|; s|^sudo quorumfs|$QFS|")"
+[ "$(stat -c '%i %y %z %b' "$M/logs/a file")" = "$before" ] || die "the file's attributes have changed"
+chattr -i "$M/logs/a file"
 until_ok 30 stores_below "$C" $((size / 4))
 stored=$(compression_field "$C" stored_bytes)
 rounding=$(($(compression_field "$C" bytes) - size))
