@@ -1,6 +1,7 @@
 /* files.c - see files.h. */
 #include "admin/client/files.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "util/file.h"
@@ -27,6 +28,9 @@ int files_remove(const char *path)
 
 int files_make_directory(const char *path, mode_t mode)
 {
+    mode_t mask = umask(S_IWGRP | S_IWOTH);
+    if (geteuid() != 0) umask(mask);
     int err = file_make_directories(path, 0755, mode);
+    umask(mask);
     return err ? fail(EXIT_FAILED, "cannot create the directory %s: %s", path, err_text(err)) : EXIT_OK;
 }

@@ -10,7 +10,8 @@ int files_read(const char *path, char **text);
 int files_write(const char *path, struct slice contents, mode_t mode);
 /* A missing file is not an error. */
 int files_remove(const char *path);
-/* Also creates missing parents. An existing directory is not an error. */
+/* Also creates missing parents. An existing directory is not an error. Root's umask does not apply, because the
+ * user of the service and those of a mount must be able to pass through the parents. */
 int files_make_directory(const char *path, mode_t mode);
 
 #endif

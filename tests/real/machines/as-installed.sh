@@ -11,7 +11,9 @@
 
 q init --dir m1 --address "$(addr 1)" ${MOUNT_OPTIONS:+--writeback} >/dev/null
 q join "$(q token create -C m1)" --dir m2 --address "$(addr 2)" ${MOUNT_OPTIONS:+--writeback} >/dev/null
-q join "$(q token create -C m1)" --dir m3 --address "$(addr 3)" ${MOUNT_OPTIONS:+--writeback} >/dev/null
+# Even with a strict umask, the user of a service could reach the data.
+(umask 077 && q join "$(q token create -C m1)" --dir m3 --data "$WORK/ssd/data" --address "$(addr 3)" ${MOUNT_OPTIONS:+--writeback} >/dev/null)
+expect 0 '^755 700 $' stat --printf '%a ' ssd ssd/data
 expect 1 "certificate is required" q kv -C "$(addr 2)" get file
 q snapshot schedule -C m1 --every 1s --keep 2
 MOUNT_A=$WORK/m2/mnt MOUNT_B=$WORK/m3/mnt CLUSTER=$WORK/m1
