@@ -42,7 +42,7 @@ def make_parser():
     tiers.add_argument("--old-kernel", action="store_true",
                        help="run the sharing and NFS cases, or the named real cases, on Debian's kernel under QEMU")
     tiers.add_argument("--systemd", action="store_true",
-                       help="install the Debian package on three containers that run systemd, and test it there")
+                       help="test the Debian package in booted containers: all or the named parts of tests/systemd/run")
     tiers.add_argument("--portable", action="store_true",
                        help="build the portable archives, and run all or the named parts of tests/portable/run")
     tiers.add_argument("--kubernetes", action="store_true",
@@ -87,8 +87,8 @@ def check_platform(parser, args):
         parser.error("--kubernetes can be combined only with --build-dir and --jobs")
     if args.old_kernel and args.list:
         parser.error("--list cannot be combined with --old-kernel; use --list sharing-")
-    if args.systemd and (args.list or args.names or args.real or args.build_dir):
-        parser.error("--systemd runs one test, builds its own packages, and takes no other arguments")
+    if args.systemd and (args.list or args.real or args.build_dir):
+        parser.error("--systemd builds its own packages, and can be combined only with the names of its parts")
 
 
 def implied_tier(args):
@@ -253,7 +253,7 @@ def main():
     args = parse_arguments()
     deadline(0)     # This rejects a bad factor before anything is installed.
     if args.systemd:
-        return platforms.run_under_systemd()
+        return platforms.run_under_systemd(args.names)
     if args.portable:
         return platforms.run_portable(args.names)
     if args.distro:

@@ -30,6 +30,7 @@
 #define USER      "quorumfs"
 #define NODE_CONF MACHINE_SYSTEM_DIR "/node.conf"
 #define FSTAB     "/etc/fstab"
+#define HELPER    "/sbin/mount.quorumfs"
 #define SUSPENDED MACHINE_SYSTEM_DIR "/suspended" /* holds the block of FSTAB while the machine is suspended */
 
 int system_check(const char *command)
@@ -312,7 +313,9 @@ static int start_mount(const struct machine *m)
     if (!code && (m->stage != STAGE_DONE || !has_entry(text, m->mount))) code = configure_mount(m);
     free(text);
     if (!code) code = files_remove(SUSPENDED);
-    return code ? code : systemd_control("start", m->mount);
+    if (code || systemd_control("start", m->mount) == EXIT_OK) return code;
+    if (access(HELPER, X_OK) == 0) return EXIT_FAILED;
+    return fail(EXIT_FAILED, HELPER " is missing; install quorumfs again while /sbin is writable");
 }
 
 /* The running mount changes before the reload, which would otherwise wait for an absent cluster. */

@@ -1,4 +1,4 @@
-# The services. debian/rules says which of them the package enables and restarts.
+# The services. debian/rules says which of them the package enables, and ../common.sh which of them an upgrade restarts.
 units = [
   'quorumfs.service',
   'quorumfs-kv.service',
@@ -20,4 +20,4 @@ configure_file(input: 'quorumfs-generator.in', output: 'quorumfs-generator', con
   install_dir: systemd_prefix / 'lib/systemd/system-generators', install_mode: 'rwxr-xr-x')
 install_data('sysusers.conf', rename: 'quorumfs.conf', install_dir: systemd_prefix / 'lib/sysusers.d')
 # Any change to node.conf makes dpkg stop an upgrade with a question on every configured machine.
-meson.add_install_script('activate', systemd_prefix, files('../node.conf'))
+meson.add_install_script('activate', systemd_prefix, files('../node.conf'), paths['libexecdir'] / 'quorumfs')

@@ -43,11 +43,12 @@ def run_on_old_kernel(args):
     return subprocess.call([script("old-kernel", "run"), os.path.join(build.path, "quorumfs"), *args.names])
 
 
-def run_under_systemd():
+def run_under_systemd(parts):
     require_root("--systemd")
     cache = os.path.join(TOP, "build-systemd")
     install_packages("--package", "--systemd")
-    return subprocess.call([script("systemd", "prepare"), cache]) or subprocess.call([script("systemd", "run"), cache])
+    return (subprocess.call([script("systemd", "prepare"), cache])
+            or subprocess.call([script("systemd", "run"), cache, *parts]))
 
 
 def run_portable(parts):
@@ -57,7 +58,7 @@ def run_portable(parts):
     cache = os.path.join(TOP, "build-portable-tests")
     install_packages("--portable", "--arm64")
     share_compiler_cache()
-    for arch in ("x86_64", "arm64") if not parts or "arm64" in parts else ("x86_64",):
+    for arch in ("x86_64", "arm64") if not parts or {"arm64", "arm64-start"} & set(parts) else ("x86_64",):
         run_quietly([os.path.join(TOP, "scripts", "package"), "--portable", "--arch", arch], **builder())
     return (subprocess.call([script("portable", "prepare"), cache])
             or subprocess.call([script("portable", "run"), cache, *parts]))

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016
-# certificates.sh - expired certificates and a wrong clock. `run` sources it on a healthy cluster of host1 to host3.
+# certificates.sh - expired certificates and a wrong clock. cluster.sh sources it on a healthy cluster of host1 to host3.
 
 say "all machines were off until their certificates expired"
 power_off 1 2 3

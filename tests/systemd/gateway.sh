@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# gateway.sh - the unit of `kv serve`. `run` sources it on a healthy cluster of host1 to host3.
+# gateway.sh - the unit of `kv serve`. cluster.sh sources it on a healthy cluster of host1 to host3.
 
 # api HOST PATH OPTION... calls that host's gateway. The containers have no curl.
 api() {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# hosts.sh - up to four containers that boot systemd from overlays of one Debian root, on a bridge in the test's own network
+# hosts.sh - up to five containers that boot systemd from overlays of one Debian root, on a bridge in the test's own network
 # namespace. It needs TOP, CACHE (see prepare) and WORK. ROOT selects another root directory in CACHE.
 
 # shellcheck source=tests/systemd/checks.sh
@@ -36,7 +36,7 @@ create() {
     mount -t overlay overlay -o "lowerdir=$CACHE/${ROOT:-root},upperdir=$layer/upper,workdir=$layer/work" "$root"
     echo "host$1" >"$root/etc/hostname"
     tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
-    { echo 127.0.0.1 localhost; printf '10.78.0.%d host%d\n' 1 1 2 2 3 3 4 4; } >"$root/etc/hosts"
+    { echo 127.0.0.1 localhost; printf '10.78.0.%d host%d\n' 1 1 2 2 3 3 4 4 5 5; } >"$root/etc/hosts"
     printf '[Match]\nName=host0\n[Network]\nAddress=10.78.0.%d/24\nLinkLocalAddressing=no\n' "$1" \
         >"$root/etc/systemd/network/10-host0.network"
     systemctl --quiet --root "$root" enable systemd-networkd.service
@@ -44,15 +44,17 @@ create() {
 }
 
 start_container() {
+    local bridge=br0
+    [ -z "${UNPLUGGED:-}" ] || { bridge=alone$1; ip link add "$bridge" up type bridge 2>/dev/null || true; }
     for group in "${cgroups[@]}"; do
         mkdir -p "$group/host$1.$BASHPID"
         echo $BASHPID >"$group/host$1.$BASHPID/cgroup.procs"
     done
-    exec systemd-nspawn -b --register=no --keep-unit --network-bridge=br0 --bind=/dev/fuse --resolv-conf=off \
+    exec systemd-nspawn -b --register=no --keep-unit --network-bridge="$bridge" --bind=/dev/fuse --resolv-conf=off \
         --console=read-only -M "host$1" -D "$WORK/host$1"
 }
 
-# boot N...
+# boot N... gives each host a network of its own if UNPLUGGED is set.
 boot() {
     local n
     for n; do

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016
-# machines.sh - a missing disk, a clone and new addresses. `run` sources it on a healthy cluster of host1 to host3.
+# machines.sh - a missing disk, a clone and new addresses. cluster.sh sources it on a healthy cluster of host1 to host3.
 
 say "the node does not start without the filesystem of its data"
 on 2 "systemctl stop quorumfs data.mount; mkdir /run/systemd/system/data.mount.d

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# no-mount.sh - a node without a mount. `run` sources it on a healthy cluster of host1 to host3.
+# no-mount.sh - a node without a mount. cluster.sh sources it on a healthy cluster of host1 to host3.
 
 say "a machine drops its mount, boots and is reinstalled without it, and gets it back"
 expect 0 "^not mounted" on 3 "quorumfs join --no-mount"

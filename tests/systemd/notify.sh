@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016
-# notify.sh - the health timer. `run` sources it on a healthy cluster of host1 to host3.
+# notify.sh - the health timer. cluster.sh sources it on a healthy cluster of host1 to host3.
 
 say "the timer reports a stopped node and its return, and resumes after a reboot"
 cat >>"$WORK/host1/etc/quorumfs/node.conf" <<'CONF'

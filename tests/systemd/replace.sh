@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016
-# replace.sh - a dead machine is replaced. `run` sources it on a healthy cluster of host1 to host3.
+# replace.sh - a dead machine is replaced. cluster.sh sources it on a healthy cluster of host1 to host3.
 
 say "a machine is reinstalled under its old name and address, and replaces itself with one token"
 power_off 3

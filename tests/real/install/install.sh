@@ -21,6 +21,7 @@ has_files() {
         [ -s "$1$2/$file" ] || die "$1$2/$file is missing"
     done
     expect 0 "^ExecStart=$2/bin/quorumfs node --config" cat "$1$2/lib/systemd/system/quorumfs.service"
+    has_linked_files "$1$2/share/doc/quorumfs"
     cmp "$TOP/packaging/node.conf" "$1/etc/quorumfs/node.conf"
     for file in quorumfs{,-kv,-mr,-node.conf} mount{,.fuse}.quorumfs; do expect 0 SYNOPSIS man -M "$1$2/share/man" "$file"; done
     for file in "$1$(realpath /sbin)"/mount{,.fuse}.quorumfs; do
@@ -32,6 +33,7 @@ has_files() {
 has_linked_files() {
     local page link
     for page in "$1"/*.md "$1"/docs/*.md "$1"/docs/dev/*.md; do
+        [ -s "$page" ] || die "$page is missing"
         while read -r link; do
             [ -s "${page%/*}/$link" ] || die "$page links to $link, which is not installed"
         done < <(grep -oP '\]\(\K[^):#]+(?=[)#])' "$page")
@@ -99,7 +101,6 @@ say "the package"
 expect 0 'libarchive13.*libmicrohttpd12' dpkg-deb --field quorumfs.deb Depends # dpkg-shlibdeps does not see these.
 quietly dpkg --no-triggers --path-include='*' -i quorumfs.deb
 has_files "" /usr
-has_linked_files /usr/share/doc/quorumfs
 works /usr
 expect 0 '^$' systemd-analyze verify --recursive-errors=no quorumfs.service quorumfs-{kv,mounts,provisioner}.service quorumfs-volume-plugin.{service,socket}
 expect 0 enabled systemctl is-enabled quorumfs-mounts.service
