@@ -43,6 +43,8 @@ jobs:
           scripts/setup --portable
           tests/portable/prepare /var/tmp/roots
           tests/portable/run /var/tmp/roots installer debian-12 debian-13 glibc-2.34
+      - name: Start the arm64 archive
+        run: tests/portable/run /var/tmp/roots arm64-start
       - name: Collect the source code, which the LGPL requires
         run: |
           mkdir dist/source
@@ -58,3 +60,31 @@ jobs:
             dist/*.deb
             dist/*.tar.gz*
             dist/source
+
+  # Only this job may write, and it runs no code of the repository.
+  draft:
+    if: github.ref_type == 'tag'
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: quorumfs
+          path: dist
+      # A repeated run replaces the files of its draft, but never those of a published release.
+      - name: Attach the files to a draft release
+        run: |
+          tag=$GITHUB_REF_NAME
+          if ! is_draft=$(gh release view "$tag" --json isDraft --jq .isDraft); then
+            gh release create "$tag" --draft --verify-tag --title "quorumfs ${tag#v}" --notes "debian/changelog lists the changes."
+          elif [ "$is_draft" != true ]; then
+            echo "The release $tag is already published, so its files were left unchanged." >&2
+            exit 1
+          fi
+          find dist -type f -exec gh release upload "$tag" --clobber {} +
