@@ -20,7 +20,7 @@ is_member() { is_set_up && [ "$(recorded id)" != 0 ]; }
 root_filesystems() {
     findmnt --raw --noheadings --types fuse.quorumfs --options user_id=0 --output MAJ:MIN,TARGET | awk '!seen[$1]++ { print $2 }'
 }
-fstab_mounts() { findmnt --fstab --raw --noheadings --types quorumfs,fuse.quorumfs --output TARGET || true; }
+fstab_mounts() { findmnt --fstab --raw --noheadings --types quorumfs,fuse.quorumfs --output "$1" || true; }
 unescape() { env printf %b "$1"; }
 quoted() { env printf %q "$1"; }
 
@@ -32,8 +32,8 @@ mounts_where() {
     wait
 }
 
-# hangs SECONDS COMMAND...
-hangs() { ! { timeout "$@" >/dev/null 2>&1 || [ $? != 124 ]; }; }
+# hangs SECONDS COMMAND... also succeeds if a soft mount has given up earlier.
+hangs() { { LC_ALL=C timeout "$@" >/dev/null || [ $? != 124 ] || echo timed out; } 2>&1 | grep -q 'timed out$'; }
 # lacks_cluster POINT [SECONDS]
 # The root of a mount may answer without the cluster, but the list of snapshots does not.
 lacks_cluster() { hangs "${2:-3}" ls "$1/.snapshots/"; }

@@ -253,7 +253,7 @@ static bool has_entry(char *text, const char *point)
     bool found = false;
     FILE *table = text[0] ? fmemopen(text, strlen(text), "r") : NULL;
     for (const struct mntent *e; !found && table && (e = getmntent(table));)
-        found = point ? strcmp(e->mnt_dir, point) == 0 : strstr(e->mnt_type, "quorumfs") != NULL;
+        found = point ? fstab_is_point(e->mnt_dir, point) : strstr(e->mnt_type, "quorumfs") != NULL;
     if (table) fclose(table);
     return found;
 }
