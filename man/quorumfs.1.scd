@@ -497,7 +497,8 @@ start on. On the machine itself, *ok-to-stop* accepts the new name at once.
 	How long to wait, also for a leader. A change that has started continues. By default, the command shows the progress of a
 	new member or of a move, and waits until there has been none for 60s.
 
-If only one copy will remain after a removal, its holder first verifies all of it. An interrupted removal loses no
+Before a running member is removed, the others read and repair their copies of its data. If every member keeps all
+data, that is a scrub at full speed, which *--force* omits and a repeated command starts again. An interrupted removal loses no
 copy, because the leaving member keeps its data until it is removed or short of space. The cluster cancels an
 unfinished removal if a repair needs that member. It also cancels one that lowers the number of copies, two minutes
 after the data has moved.

@@ -29,6 +29,7 @@ raft_sources = files(
   'data/omitted.c',
   'data/payload.c',
   'data/ranges.c',
+  'data/reading.c',
   'data/refill.c',
   'data/repair.c',
   'data/repair_tally.c',

@@ -39,7 +39,7 @@ struct sim_disk {
     struct list lane[DISK_LANES];               /* operations, by enum disk_lane, in order */
     uint64_t lane_free[DISK_LANES];
     uint32_t pending, slow;
-    uint64_t read_ns;
+    uint64_t read_ns, bytes_read;
     bool shut;
     struct timer timer;
     struct {
@@ -461,6 +461,7 @@ static void op_submit(struct disk *door, struct disk_io *io)
     uint64_t cost = prng_between(&d->rng, d->cfg.op_ns_min, max_u64(d->cfg.op_ns_min, d->cfg.op_ns_max));
     cost = (cost + bytes * d->cfg.mib_ns / MIB) * d->slow;
     if (io->op == DISK_READ) cost += d->read_ns;
+    if (io->op == DISK_READ) d->bytes_read += io->n;
     if (io->lane == DISK_LANE_IDLE) cost *= 4;  /* it rests, for half of the time or more */
     if (io->lane != DISK_LANE_READ) begin = max_u64(now, d->lane_free[io->lane]);
     io->door = begin + cost;
@@ -473,6 +474,7 @@ static int64_t op_try_read(struct disk *door, const char *name, uint64_t off, vo
 {
     struct sim_disk *d = container_of(door, struct sim_disk, door);
     if (prng_chance(&d->rng, d->cfg.wait_percent) || d->broken_ops >> DISK_READ & 1) return -EAGAIN;
+    d->bytes_read += n;
     return do_read(d, name, off, p, n);
 }
 
@@ -854,6 +856,7 @@ void sim_disk_limit_files(struct sim_disk *d, uint64_t count) { d->files_max = c
 void sim_disk_quota(struct sim_disk *d, uint64_t bytes) { d->quota = bytes; }
 bool sim_disk_serves_reads(const struct sim_disk *d) { return !d->hangs && !(d->broken_ops >> DISK_READ & 1); }
 void sim_disk_stats(const struct sim_disk *d, struct sim_disk_stats *out) { *out = d->stats; }
+uint64_t sim_disk_bytes_read(const struct sim_disk *d) { return d->bytes_read; }
 bool sim_disk_lies(const struct sim_disk *d) { return d->lie[0] != 0; }
 
 void sim_disk_hang(struct sim_disk *d, bool on)

@@ -101,6 +101,7 @@ void sim_disk_stats(const struct sim_disk *d, struct sim_disk_stats *out);
 
 uint64_t sim_disk_size(const struct sim_disk *d, const char *name);     /* 0: none */
 uint64_t sim_disk_used(const struct sim_disk *d);
+uint64_t sim_disk_bytes_read(const struct sim_disk *d);                 /* not counting disk_load() */
 uint64_t sim_disk_files(const struct sim_disk *d);
 uint64_t sim_disk_room(const struct sim_disk *d);                       /* what a new file can take, under all limits */
 uint64_t sim_disk_take_peak(struct sim_disk *d);                        /* the most that was used since the last call */

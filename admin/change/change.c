@@ -1,180 +1,7 @@
 /* change.c - runs the steps of a procedure. See change.h and step.h. */
 #include "admin/change/step.h"
 
-#include "admin/client/diagnose.h"
 #include "base/format.h"
-
-#define OUTAGE_MS       10000u /* that a running command sits out even if it has no --timeout */
-#define PROGRESS_MS     2000u
-#define REMOVAL_WAIT_MS 3000u /* at the leader; the removal is then judged again */
-
-/* ---- messages ---- */
-
-__attribute__((format(printf, 3, 0))) static void say(struct change *c, enum change_tone tone, const char *format,
-                                                      va_list args)
-{
-    struct buf text = {0};
-    buf_vprintf(&text, format, args);
-    c->output.say(c->output.arg, tone, 0, (const char *)text.p);
-    buf_free(&text);
-}
-
-/* A failure while the change is being undone ends it, and keeps the first exit code. */
-static enum step_result fail_silently(struct change *c, int code)
-{
-    check(code != EXIT_OK);
-    if (c->code) return STEP_LAST;
-    c->code = code;
-    return STEP_FAILED;
-}
-
-enum step_result change__fail(struct change *c, int code, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    say(c, CHANGE_PROBLEM, format, args);
-    va_end(args);
-    return fail_silently(c, code);
-}
-
-void change__warn(struct change *c, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    say(c, CHANGE_PROBLEM, format, args);
-    va_end(args);
-}
-
-void change__progress(struct change *c, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    say(c, CHANGE_PROGRESS, format, args);
-    va_end(args);
-    c->watch.shown_at = c->now;
-}
-
-bool change__progress_is_due(struct change *c)
-{
-    return !c->watch.shown_at || c->now - c->watch.shown_at >= PROGRESS_MS;
-}
-
-void change__result(struct change *c, uint64_t node, const char *text)
-{
-    c->output.say(c->output.arg, CHANGE_RESULT, node, text);
-}
-
-void change__show_forecast(struct change *c, const struct forecast_change *proposal)
-{
-    if (c->output.show_forecast) c->output.show_forecast(c->output.arg, proposal);
-}
-
-/* ---- time ---- */
-
-uint64_t change__track(struct change *c, uint64_t position)
-{
-    if (position != c->watch.position) c->watch.moved_at = c->now;
-    c->watch.position = position;
-    return c->now - c->watch.moved_at;
-}
-
-void change__extend_deadline(struct change *c)
-{
-    if (!c->intent.timeout_ms) c->deadline = c->now + ADMIN_TIMEOUT_MS;
-}
-
-/* ---- the members ---- */
-
-static const struct node_facts *find_member(const struct cluster_facts *f, uint64_t id)
-{
-    for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        if (n->is_member && n->member.id == id) return n;
-    return NULL;
-}
-
-const struct node_facts *change__member(const struct change *c, uint64_t id) { return find_member(c->in->facts, id); }
-
-const struct node_facts *change__leader(const struct change *c)
-{
-    check(c->in->facts->leader >= 0);
-    return &c->in->facts->nodes[c->in->facts->leader];
-}
-
-bool change__is_voter(const struct change *c, uint64_t id)
-{
-    const struct node_facts *n = change__member(c, id);
-    return n && (status_is(n->seat, "voter") || status_is(n->seat, "joining"));
-}
-
-const struct node_facts *change__other_learner(const struct change *c, uint64_t own)
-{
-    change__each_node(n, c)
-    {
-        if (n->is_member && !n->listed.votes && n->member.id != own && status_nonzero(n->status.leader)) return n;
-    }
-    return NULL;
-}
-
-enum step_result change__await_leader(struct change *c)
-{
-    const struct cluster_facts *f = c->in->facts;
-    if (f->leader >= 0) {
-        c->leaderless_at = c->now;
-        c->patient_until = c->now + OUTAGE_MS;
-        return STEP_DONE;
-    }
-    bool may_return = admin_expects_leader(f, c->now, &c->leaderless_at) || c->now < c->patient_until;
-    may_return |= c->in->patient && !diagnose_is_shut_out(f);
-    if (may_return && !change__is_late(c)) return STEP_PENDING;
-    if (c->output.explain_no_leader) c->output.explain_no_leader(c->output.arg);
-    return fail_silently(c, EXIT_UNREACHABLE);
-}
-
-/* ---- actions ---- */
-
-enum step_result change__request(struct change *c, struct change_action action, change_reply_fn *on_reply)
-{
-    check(action.verb != CHANGE_WAIT && !c->on_reply);
-    check(!c->intent.dry_run || action.verb == CHANGE_CHECK_PATHS);
-    c->action = action;
-    c->on_reply = on_reply;
-    return STEP_PENDING;
-}
-
-static enum step_result ran_locally(struct change *c, int code, const char *text) { return STEP_DONE; }
-
-enum step_result change__run_locally(struct change *c, enum change_verb verb, const char *path)
-{
-    return change__request(c, (struct change_action){.verb = verb, .path = path}, ran_locally);
-}
-
-enum step_result change__ask_leader(struct change *c, enum kv_admin_what what, uint64_t id, change_reply_fn *on_reply)
-{
-    uint64_t longest = what == KV_ADMIN_REMOVE ? REMOVAL_WAIT_MS : KV_ADMIN_WAIT_MAX_MS;
-    struct kv_admin_call call = {.what = what, .id = id};
-    call.wait_ms = (uint32_t)min_u64(plan_minus(c->deadline, c->now), longest);
-    memcpy(call.addr, change__leader(c)->member.addr, sizeof call.addr);
-    if (what == KV_ADMIN_ADD) snprintf(call.member_addr, sizeof call.member_addr, "%s", c->intent.addr);
-    return change__request(c, (struct change_action){.verb = CHANGE_SEND_ADMIN, .admin = call}, on_reply);
-}
-
-/* A node that replies gives a text. Without one, the connection has failed. */
-enum step_result change__conclude(struct change *c, int err, const char *text, const char *verb, const char *done)
-{
-    const struct kv_admin_call *call = &c->action.admin;
-    const char *why = text[0] ? text : err_text(err);
-    if (err == 0 || err == -EALREADY) {
-        change__result(c, call->id, err ? why : done);
-        return STEP_DONE;
-    }
-    bool leader_is_gone = err == QE_NOT_LEADER || (err != QE_FRAME && !text[0]);
-    bool is_early = err == -EAGAIN || err == -ETIMEDOUT || err == QE_BUSY;
-    if ((leader_is_gone || (is_early && call->what == KV_ADMIN_REMOVE)) && !change__is_late(c)) return STEP_PENDING;
-    return change__fail(c, leader_is_gone || is_early ? EXIT_UNREACHABLE : EXIT_FAILED,
-                        "cannot %s node %" PRIu64 ": %s", verb, call->id, why);
-}
-
-/* ---- stepping ---- */
 
 static void go_to(struct change *c, change_step_fn *const *step)
 {
@@ -210,11 +37,15 @@ struct change *change_new(const struct change_intent *intent, const struct chang
     return c;
 }
 
-void change_free(struct change *c) { free(c); }
+void change_free(struct change *c)
+{
+    if (c) free(c->scrubs);
+    free(c);
+}
 
 const char *change_node_to_ask(const struct change *c, const struct cluster_facts *facts)
 {
-    return c->intent.kind == CHANGE_DISKS || !find_member(facts, c->intent.node) ? c->intent.addr : NULL;
+    return c->intent.kind == CHANGE_DISKS || !change__find_member(facts, c->intent.node) ? c->intent.addr : NULL;
 }
 
 struct change_action change_step(struct change *c, const struct change_input *in)
@@ -241,7 +72,7 @@ void change_report(struct change *c, int outcome, struct slice text, uint64_t no
     c->on_reply = NULL;
     c->now = c->leaderless_at = now_ms;
     if (is_local) change__extend_deadline(c);
-    advance(c, is_local && outcome ? fail_silently(c, outcome) : on_reply(c, outcome, reason));
+    advance(c, is_local && outcome ? change__fail_silently(c, outcome) : on_reply(c, outcome, reason));
     free(reason);
 }
 

@@ -277,6 +277,15 @@ enum step_result change__undo_emptying(struct change *c)
     return change__run_locally(c, CHANGE_USE_STORE, c->intent.disks.removed);
 }
 
+/* What is left on a failed disk may be the only intact copy. */
+enum step_result change__verify_others(struct change *c)
+{
+    const struct status_disk *d = old_disk(c);
+    if (!d || !d->faulty || !d->used || is_in_place(c) || !has_leader(c) || lacks_nothing(c)) return STEP_DONE;
+    if (!change__waited(c)) change__extend_deadline(c);
+    return change__scrub_others(c, c->intent.node);
+}
+
 static enum step_result release(struct change *c)
 {
     const struct status_disk *d = old_disk(c);

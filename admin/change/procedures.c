@@ -76,11 +76,17 @@ static change_step_fn *const undo_members[] = {change__undo_drain, change__undo_
 
 /* The settings list a store before the node writes to it, and until the node has let go of it. */
 static change_step_fn *const disks[] = {
-    change__check_paths,       change__check_disk_space,
-    change__release_exchanged, change__add_store,
-    change__await_use,         change__empty_old,
-    change__release_old,       change__forget_old,
-    change__await_own_copies,  NULL,
+    change__check_paths,
+    change__check_disk_space,
+    change__release_exchanged,
+    change__add_store,
+    change__await_use,
+    change__empty_old,
+    change__verify_others,
+    change__release_old,
+    change__forget_old,
+    change__await_own_copies,
+    NULL,
 };
 
 static change_step_fn *const undo_disks[] = {change__undo_emptying, change__undo_new_store, NULL};

@@ -241,7 +241,7 @@ static enum step_result drain_was_set(struct change *c, int err, const char *tex
     const char *why = err_text(err);
     if (!err) {
         c->removal.started_drain = op->flags != 0;
-        if (c->removal.started_drain && c->removal.bytes) show_move(c, c->removal.bytes, 0);
+        if (c->removal.started_drain && c->watch.position) show_move(c, c->watch.position, 0);
         if (c->intent.kind == CHANGE_CANCEL_REMOVAL) change__result(c, op->ino, "stays a member, and keeps data again");
         return STEP_DONE;
     }
@@ -345,7 +345,7 @@ enum step_result change__begin_drain(struct change *c)
                      "note: node %" PRIu64
                      " had the only copy of %s; what is on the reused stores returns when this node has joined",
                      r->id, sized(v.member.last_copy_bytes).text);
-    r->bytes = v.bytes;
+    c->watch.position = v.bytes;
     bool moves = v.step != DRAIN_DONE && !r->abandons && !only_waits(&v);
     return moves && v.member.state != KV_MEMBER_DRAINING ? set_draining(c, r->id, true) : STEP_DONE;
 }
@@ -403,12 +403,19 @@ static enum step_result await_move(struct change *c, const struct view *v)
     return STEP_PENDING;
 }
 
+/* Without bands, no confirmation has made the others read their copies. */
+static bool has_full_copy(const struct change *c, const struct view *v)
+{
+    const struct node_facts *n = change__member(c, v->member.id);
+    return !v->status.placing && v->member.held_bytes && n && (n->answered || v->member.reachable);
+}
+
 enum step_result change__await_drain(struct change *c)
 {
     if (!needs_drain(c)) return STEP_DONE;
     const struct view v = look_at_drain(c);
     if (is_in_doubt(c, &v)) return STEP_PENDING;
-    if (v.step == DRAIN_DONE) return STEP_DONE;
+    if (v.step == DRAIN_DONE) return has_full_copy(c, &v) ? change__scrub_others(c, v.member.id) : STEP_DONE;
     if (is_inherited(c, &v)) return await_offers(c, &v);
     return v.step == DRAIN_MOVE ? await_move(c, &v) : give_up(c, &v);
 }

@@ -43,7 +43,6 @@ struct change_watch {
 struct change_removal {
     uint64_t id;         /* 0 makes the steps of a removal do nothing. */
     uint64_t since;      /* see removal_judge() */
-    uint64_t bytes;      /* that had to move when the drain began */
     uint64_t trusted_at; /* when the verdict was last beyond doubt */
     bool makes_way;      /* for a successor that cannot join before */
     bool announced, started_drain, was_member;
@@ -66,6 +65,7 @@ struct change {
 
     struct forecast_change proposal;
     struct change_removal removal;
+    struct change_scrubs *scrubs;
     uint64_t newcomer;  /* the learner that is awaited and promoted next, or 0 */
     bool is_new;        /* The node was no member when this command looked at it. */
     bool added;         /* This command has added the node or the disk, and nothing relies on it yet. */
@@ -73,10 +73,11 @@ struct change {
     bool resets_copies, began_emptying;
 };
 
-/* ---- change.c ---- */
+/* ---- step.c ---- */
 
 #define CHANGE_FORMAT(at) __attribute__((format(printf, at, (at) + 1)))
 CHANGE_FORMAT(3) enum step_result change__fail(struct change *c, int code, const char *format, ...);
+enum step_result change__fail_silently(struct change *c, int code);
 CHANGE_FORMAT(2) void change__warn(struct change *c, const char *format, ...);
 CHANGE_FORMAT(2) void change__progress(struct change *c, const char *format, ...);
 void change__result(struct change *c, uint64_t node, const char *text);
@@ -101,6 +102,7 @@ enum step_result change__await_leader(struct change *c);
     for (const struct node_facts *(n) = (c)->in->facts->nodes; (n) < (c)->in->facts->nodes + (c)->in->facts->n; (n)++)
 const struct node_facts *change__leader(const struct change *c);
 const struct node_facts *change__member(const struct change *c, uint64_t id); /* NULL if it is none */
+const struct node_facts *change__find_member(const struct cluster_facts *f, uint64_t id);
 bool change__is_voter(const struct change *c, uint64_t id);
 const struct node_facts *change__other_learner(const struct change *c, uint64_t own); /* that follows the leader */
 
@@ -125,9 +127,12 @@ change_step_fn change__plan_removal, change__begin_drain, change__await_drain, c
 enum step_result change__check_removal(struct change *c, const struct forecast_change *proposal);
 /* Warns if the removal lowers the number of copies. */
 void change__announce_removal(struct change *c, const struct forecast_change *proposal);
+/* scrub.c */
+/* Is done once the running storage members other than `id` have each been scrubbed, or at once with --force. */
+enum step_result change__scrub_others(struct change *c, uint64_t id);
 /* disks.c */
 change_step_fn change__await_node, change__check_paths, change__check_disk_space, change__release_exchanged,
-    change__add_store, change__await_use, change__empty_old, change__release_old, change__forget_old,
-    change__await_own_copies, change__undo_emptying, change__undo_new_store;
+    change__add_store, change__await_use, change__empty_old, change__verify_others, change__release_old,
+    change__forget_old, change__await_own_copies, change__undo_emptying, change__undo_new_store;
 
 #endif

@@ -57,7 +57,7 @@ static void classify_members(struct budget *b)
     }
 }
 
-/* Only the sole holder of a band verifies its copy, so the drain that leaves a single member needs bands. */
+/* The drain that leaves a single member needs bands, so that the leader knows when the last copy is verified. */
 static bool drains_to_one(const struct budget *b)
 {
     plan_for_each(m, b->reachable & ~b->eligible)

@@ -9,6 +9,7 @@
 #include "kv/space/place_view.h"
 #include "kv/store/space/copies.h"
 #include "kv/store/query.h"
+#include "raft/reread.h"
 
 #define PAUSE_NS          (20 * NS_PER_MS) /* between two rounds, */
 #define PAUSE_PER_BAND_NS 4000u            /* and this much more for each band */
@@ -265,6 +266,15 @@ static void keep_copies_while_draining(struct kv__place *pl)
     pl->is_draining = drains;
 }
 
+/* Data from before a drain or a change of members does not pass for new. This cannot wait for a tick either. */
+static void reread_before_changes(struct kv__place *pl)
+{
+    const struct plan_input *in = &pl->view.input;
+    if (in->nmembers && kv__member_flagged_after(pl->env.store->map, 0)) place_view_members(&pl->view, &pl->env);
+    for (uint32_t m = 0; m < in->nmembers; m++) node_reread_until(node_of(pl), in->members[m].drain_index);
+    node_reread_until(node_of(pl), node_members_index(node_of(pl)));
+}
+
 /* Returns whether readable data lacks a copy that no wait will bring back. A member that is not out yet may return. */
 static bool repair_lacks_members(const struct budget *b, const struct kv_copies_status *status)
 {
@@ -335,6 +345,7 @@ static void follow_settings(struct kv__place *pl)
     if (!changed || !pl->view.input.nmembers) return;
     place_view_members(&pl->view, &pl->env);
     pass_on_target(pl);
+    node_reread_until(node_of(pl), pl->env.store->local.applied);
 }
 
 void kv__place_applied(struct kv__place *pl)
@@ -364,7 +375,10 @@ void kv__place_reset(struct kv__place *pl)
 void kv__place_band_changed(struct kv__place *pl, uint64_t last)
 {
     place_view_band_changed(&pl->view, last);
-    if (node_of(pl)) keep_copies_while_draining(pl);
+    if (node_of(pl)) {
+        keep_copies_while_draining(pl);
+        reread_before_changes(pl);
+    }
     wake(pl);
 }
 

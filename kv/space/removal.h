@@ -1,7 +1,7 @@
 /* removal.h - decides from the members' status whether a member can be removed. It is pure.
  *
- * A member that runs goes only when the others have confirmed the target number of copies of its data. If one copy is
- * to remain, its holder verifies it before it confirms (raft/data/holding.h). */
+ * A member that runs goes only when the others have confirmed the target number of copies of its data. They read
+ * their copies before they confirm (raft/data/reading.h). Without bands, the command has them scrubbed instead. */
 #ifndef QFS_KV_SPACE_REMOVAL_H
 #define QFS_KV_SPACE_REMOVAL_H
 

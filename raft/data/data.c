@@ -21,6 +21,7 @@ struct node_data *data_new(const struct data_config *config)
     nd->trace = config->node->trace;
     nd->report = config->report;
     nd->queue = repair_new(nd->log, nd->clock, (struct repair_host){nd, start_fetch, note_result});
+    nd->reading = xcalloc(1, sizeof *nd->reading);
     damage_set_init(&nd->damage.set);
     data__fetch_init(nd);
     data__payload_init(nd);
@@ -50,6 +51,7 @@ void data_free(struct node_data *nd)
     data_state_replaced(nd);
     data__surplus_free(nd);
     data__scrub_free(nd);
+    free(nd->reading);
     free(nd);
 }
 
@@ -63,6 +65,7 @@ void data_update_report(struct node_data *nd, bool lags)
     has_data &= !nd->damage.unsettled;
     report->lost_bytes = damage_set_bytes(&nd->damage.set, DAMAGE_LOST);
     data__scrub_review(nd);
+    data__reading_tick(nd);
     data__fallback_review(nd);
     data__advance_whole_index(nd, data_lacks_nothing(nd));
     data__holding_doubt(nd);

@@ -95,6 +95,7 @@ void data_payload(struct node_data *nd, struct log_read *read);
 void data_band_changed(struct node_data *nd, const struct band *b);
 void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min);
 void data_keep_surplus(struct node_data *nd, uint64_t index);
+void data_reread_until(struct node_data *nd, uint64_t index);
 void data_linger(struct node_data *nd, struct node_range range);
 uint64_t data_scrub(struct node_data *nd, uint64_t rate);
 bool data_next_lost(const struct node_data *nd, struct node_range *at, uint64_t last);

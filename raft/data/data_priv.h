@@ -12,6 +12,7 @@
 #include "raft/data/linger.h"
 #include "raft/data/omitted.h"
 #include "raft/data/payload.h"
+#include "raft/data/reading.h"
 #include "raft/data/refill.h"
 #include "raft/data/scrub.h"
 #include "raft/data/surplus.h"
@@ -35,6 +36,7 @@ struct node_data {
     struct omitted omitted;
     struct fallback fallback;
     struct holding holding;
+    struct data_reading *reading;
     struct surplus surplus;
     struct linger linger;
     struct scrub scrub;

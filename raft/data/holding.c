@@ -9,6 +9,17 @@
 #define CLAIM_AGAIN_NS   (500 * NS_PER_MS)
 #define STALLED_NS       (1 * NS_PER_S)
 
+/* A walk over the ranges of one duty. */
+struct duty_check {
+    uint64_t last, serial;
+    struct log_position at;
+    struct log_verify verify;
+    struct log_range batch[LOG_VERIFY_RANGES];
+    uint32_t nbatch;
+    bool busy, singly; /* singly: the batch has failed, and its ranges are verified one by one */
+    bool repairs;      /* It awaits the repair of a range before its next batch. */
+};
+
 static uint64_t now(const struct node_data *nd) { return clock_now(nd->clock); }
 
 static void step_at(struct node_data *nd, uint64_t at) { clock_arm(nd->clock, &nd->holding.timer, at); }
@@ -65,7 +76,7 @@ static bool is_fulfilled(const struct duty *d) { return d->state == DUTY_COMPLET
 /* Starts or stops claiming, after a change of the duty or of its row. claim_step() also ends a fulfilled duty. */
 static void compare_with_row(struct node_data *nd, struct duty *d)
 {
-    bool differs = d->state != DUTY_UNCHECKED && d->differs[finding_of(d)];
+    bool differs = d->state != DUTY_UNCHECKED && d->state != DUTY_UNREAD && d->differs[finding_of(d)];
     if (differs && !list_empty(&d->claim_link)) return;
     list_remove(&d->claim_link);
     if (!differs && !is_fulfilled(d)) return;
@@ -77,6 +88,7 @@ static void compare_with_row(struct node_data *nd, struct duty *d)
 static void enter(struct node_data *nd, struct duty *d, enum duty_state state)
 {
     struct holding *h = &nd->holding;
+    if (d->reading && (state == DUTY_COMPLETE || state == DUTY_EXCUSED)) state = DUTY_UNREAD;
     d->state = state;
     d->in_doubt = false;
     d->serial = ++h->serials;
@@ -85,6 +97,9 @@ static void enter(struct node_data *nd, struct duty *d, enum duty_state state)
     if (state == DUTY_UNCHECKED) {
         list_push_back(&h->unchecked, &d->link);
         step_at(nd, 0);
+    } else if (state == DUTY_UNREAD) { /* The newest goes first, because writes may be waiting for it to settle. */
+        (d->reading == READING_NOW ? list_push_front : list_push_back)(&h->unread, &d->link);
+        step_at(nd, 0);
     } else if (state != DUTY_COMPLETE && d->holds) {
         list_push_back(&h->incomplete, &d->link);
         data__refill_poll(nd);
@@ -92,7 +107,7 @@ static void enter(struct node_data *nd, struct duty *d, enum duty_state state)
     compare_with_row(nd, d);
 }
 
-/* A copy is read before it is confirmed if it will be the only one, if it is left over from a time when no scrub
+/* The first check reads a copy if it will be the only one, if it is left over from a time when no scrub
  * covered it, or if it may have been retracted for corruption. */
 static bool must_verify(const struct node_data *nd, const struct band *b)
 {
@@ -120,6 +135,7 @@ static struct duty *duty_for(struct node_data *nd, const struct band *b)
     if (d->generation == b->generation) return d;
     d->generation = b->generation;
     d->verifies = must_verify(nd, b);
+    d->is_first = !b->keepers.n;
     d->backoff_ns = 0;
     enter(nd, d, DUTY_UNCHECKED);
     return d;
@@ -173,8 +189,9 @@ void data__holding_damaged(struct node_data *nd, uint64_t index, uint32_t bytes)
 {
     struct duty *d = duty_at(nd, index);
     if (!d || d->state == DUTY_UNCHECKED) return;
+    if (d->serial == nd->holding.read->serial && d->reading == READING_NOW) return; /* end_check() counts it. */
     d->missing += bytes;
-    if (bytes || d->state == DUTY_COMPLETE) enter(nd, d, DUTY_LACKING);
+    if (bytes || d->state == DUTY_COMPLETE || d->state == DUTY_UNREAD) enter(nd, d, DUTY_LACKING);
 }
 
 void data__holding_healed(struct node_data *nd, uint64_t index)
@@ -203,40 +220,53 @@ static bool is_current(const struct node_data *nd, const struct duty *d)
 bool data__holding_may_lack(const struct node_data *nd)
 {
     for (const struct duty *d = duty_from(&nd->holding, 0); d; d = duty_from(&nd->holding, d->last + 1))
-        if ((d->owed || !d->holds) && finding_of(d) == BAND_LACKING && is_current(nd, d)) return true;
+        if ((d->owed || !d->holds) && (d->state == DUTY_UNCHECKED || d->state == DUTY_LACKING) && is_current(nd, d))
+            return true;
     return false;
 }
 
 /* ---- checking ---- */
 
-static struct duty *first_unchecked(const struct holding *h)
+static bool yields(const struct node_data *nd, const struct duty *d)
 {
-    return list_empty(&h->unchecked) ? NULL : container_of(h->unchecked.next, struct duty, link);
+    return d->state == DUTY_UNREAD && d->reading == READING_AFTER_REPAIRS && data__reading_sees_repair(nd);
+}
+
+/* A copy that counts is repaired at once, and recorded as corrupt only if that fails. Otherwise one bad block would
+ * make the node incomplete, and a full cluster would settle its bands without it. */
+static void found_damage(struct node_data *nd, struct duty_check *c, struct duty *d, struct node_range range)
+{
+    if (d->state != DUTY_UNREAD) {
+        data__damage_corrupt(nd, range);
+        return;
+    }
+    d->reading = READING_NOW;
+    c->repairs = true;
+    repair_submit(nd->queue, (struct repair_request){.cause = REPAIR_COMPACTION, .range = range});
 }
 
 static void verified(struct log_verify *v, bool intact)
 {
     struct node_data *nd = v->arg;
-    struct holding *h = &nd->holding;
-    struct duty *d = first_unchecked(h);
-    h->check.busy = false;
+    struct duty_check *c = container_of(v, struct duty_check, verify);
+    struct duty *d = duty_of(&nd->holding, c->last, c->serial);
+    c->busy = false;
     step_at(nd, 0);
-    if (!d || d->serial != h->check.serial || (intact && !h->check.singly)) {
-        h->check.nbatch = 0;
-    } else if (!h->check.singly) {
-        h->check.singly = true;
+    if (!d || (intact && !c->singly)) {
+        c->nbatch = 0;
+    } else if (!c->singly) {
+        c->singly = true;
     } else {
-        const struct log_range *r = &h->check.batch[--h->check.nbatch];
-        if (!intact) data__damage_corrupt(nd, (struct node_range){r->index, r->off, r->n});
+        const struct log_range *r = &c->batch[--c->nbatch];
+        if (!intact) found_damage(nd, c, d, (struct node_range){r->index, r->off, r->n});
     }
 }
 
-static void verify_batch(struct node_data *nd)
+static void verify_batch(struct node_data *nd, struct duty_check *c)
 {
-    struct holding *h = &nd->holding;
-    uint32_t skipped = h->check.singly ? h->check.nbatch - 1 : 0;
-    h->check.busy = true;
-    log_verify_ranges(nd->log, &h->check.verify, h->check.batch + skipped, h->check.nbatch - skipped);
+    uint32_t skipped = c->singly ? c->nbatch - 1 : 0;
+    c->busy = true;
+    log_verify_ranges(nd->log, &c->verify, c->batch + skipped, c->nbatch - skipped);
 }
 
 static uint32_t absent_bytes(const struct node_data *nd, const struct log_range *r)
@@ -252,25 +282,28 @@ static uint32_t absent_bytes(const struct node_data *nd, const struct log_range 
 }
 
 /* Examines the next ranges of the band, and leaves those to be verified in the batch. Returns their number. */
-static uint32_t check_some(struct node_data *nd, struct duty *d)
+static uint32_t check_some(struct node_data *nd, struct duty_check *c, struct duty *d)
 {
-    struct holding *h = &nd->holding;
-    uint32_t count = log_list_used(nd->log, &h->check.at, d->last, h->check.batch);
-    h->check.singly = false;
+    uint32_t count = log_list_used(nd->log, &c->at, d->last, c->batch);
+    c->singly = false;
     for (uint32_t i = 0; i < count; i++) {
-        struct log_range r = h->check.batch[i];
+        struct log_range r = c->batch[i];
         uint32_t absent = absent_bytes(nd, &r);
         d->missing += absent;
-        if (d->verifies && absent < r.n) h->check.batch[h->check.nbatch++] = r;
+        if (absent == r.n) continue;
+        bool is_old = !d->is_first || r.index <= nd->reading->old_until;
+        d->has_old |= is_old;
+        if (d->state == DUTY_UNREAD ? is_old : d->verifies) c->batch[c->nbatch++] = r;
     }
     return count;
 }
 
-static void begin_check(struct holding *h, struct duty *d)
+static void begin_check(struct duty_check *c, struct duty *d)
 {
-    h->check.serial = d->serial;
-    h->check.at = (struct log_position){.index = d->first};
-    h->check.nbatch = 0;
+    c->last = d->last;
+    c->serial = d->serial;
+    c->at = (struct log_position){.index = d->first};
+    c->nbatch = 0;
     d->missing = 0;
 }
 
@@ -280,10 +313,20 @@ static bool may_have_freed(const struct node_data *nd)
     return log_tight(nd->log) && !nd->surplus.fenced && !log_awaits_store(nd->log) && !nd->report->degraded;
 }
 
+/* This follows the check, because the duties of an installed checkpoint begin before its members are known. */
+static void plan_reading(struct node_data *nd, struct duty *d)
+{
+    struct band b;
+    bool has_unread = d->state == DUTY_UNCHECKED && !d->verifies && d->has_old;
+    d->reading = has_unread && data__band_at(nd, d->last, &b) ? data__reading_need(nd, &b) : READING_NONE;
+    if (d->reading == READING_AFTER_REPAIRS) data__reading_expect_repair(nd);
+}
+
 static void end_check(struct node_data *nd, struct duty *d)
 {
     bool has_absent = d->missing > 0; /* A range that is partly absent also fails its verification. */
     d->missing += data__damage_bytes(nd, d->first, d->last, DAMAGE_CORRUPT);
+    plan_reading(nd, d);
     enter(nd, d, d->missing ? DUTY_LACKING : DUTY_COMPLETE);
     d->in_doubt = has_absent && d->differs[BAND_LACKING] && may_have_freed(nd);
     if (!d->in_doubt || d->holds) return;
@@ -291,28 +334,44 @@ static void end_check(struct node_data *nd, struct duty *d)
     data__refill_poll(nd);
 }
 
-/* Returns when the checks continue. */
+/* Takes one step of a check, and returns the number of ranges that it has listed. */
+static uint32_t advance(struct node_data *nd, struct duty_check *c, struct duty *d)
+{
+    if (d->serial != c->serial) begin_check(c, d);
+    if (c->nbatch)
+        verify_batch(nd, c);
+    else if (c->at.index <= d->last)
+        return (uint32_t)max_u64(check_some(nd, c, d), 1);
+    else
+        end_check(nd, d);
+    return 0;
+}
+
+/* Works through a queue of duties, and returns when that continues. */
+static uint64_t run_checks(struct node_data *nd, struct duty_check *c, const struct list *queue)
+{
+    for (uint32_t round = 0, ranges = 0; !c->busy && !list_empty(queue); round++) {
+        struct duty *d = duty_of(&nd->holding, c->last, c->serial);
+        if (!d || yields(nd, d)) d = container_of(queue->next, struct duty, link);
+        if (round == STEP_ROUNDS || ranges >= STEP_RANGES) return now(nd) + STEP_GAP_NS;
+        if (!data__refill_reached_goal(nd) || log_durable(nd->log) < d->last) return now(nd) + POLL_NS;
+        if (yields(nd, d)) return now(nd) + CLAIM_AGAIN_NS;
+        c->repairs &= !repair_idle(nd->queue, REPAIR_COMPACTION);
+        if (c->repairs && !c->nbatch) return now(nd) + POLL_NS;
+        ranges += advance(nd, c, d);
+    }
+    return UINT64_MAX;
+}
+
 static uint64_t check_step(struct node_data *nd)
 {
     struct holding *h = &nd->holding;
-    struct duty *d;
-    uint32_t ranges = 0;
-    for (uint32_t round = 0; !h->check.busy && (d = first_unchecked(h)); round++) {
-        if (round == STEP_ROUNDS || ranges >= STEP_RANGES) return now(nd) + STEP_GAP_NS;
-        if (!data__refill_reached_goal(nd) || log_durable(nd->log) < d->last) return now(nd) + POLL_NS;
-        if (d->serial != h->check.serial) begin_check(h, d);
-        if (h->check.nbatch)
-            verify_batch(nd);
-        else if (h->check.at.index <= d->last)
-            ranges += (uint32_t)max_u64(check_some(nd, d), 1);
-        else
-            end_check(nd, d);
-    }
+    uint64_t next = run_checks(nd, h->check, &h->unchecked);
     if (h->losses_pending && list_empty(&h->unchecked)) {
         h->losses_pending = false;
         data__refill_poll(nd);
     }
-    return UINT64_MAX;
+    return min_u64(next, run_checks(nd, h->read, &h->unread));
 }
 
 /* ---- claiming ---- */
@@ -530,9 +589,12 @@ void data__holding_init(struct node_data *nd)
 {
     struct holding *h = &nd->holding;
     h->timer = (struct timer){.fire = step, .arg = nd};
-    h->check.verify = (struct log_verify){.done = verified, .arg = nd};
+    h->check = xcalloc(1, sizeof *h->check);
+    h->read = xcalloc(1, sizeof *h->read);
+    h->check->verify = h->read->verify = (struct log_verify){.done = verified, .arg = nd};
     h->duties = omap_new();
     list_init(&h->unchecked);
+    list_init(&h->unread);
     list_init(&h->incomplete);
     list_init(&h->claims);
 }
@@ -542,6 +604,8 @@ void data__holding_free(struct node_data *nd)
     clock_disarm(nd->clock, &nd->holding.timer);
     end_all(&nd->holding);
     omap_free(nd->holding.duties);
+    free(nd->holding.check);
+    free(nd->holding.read);
 }
 
 /* The refill's count examines the counted copies, but it may begin late. A fenced node cannot wait for it, because it
@@ -550,6 +614,7 @@ void data__holding_begin(struct node_data *nd)
 {
     end_all(&nd->holding);
     nd->holding.losses_pending = false;
+    data_reread_until(nd, log_last(nd->log));
     for (struct band b = {0}; data__band_from(nd, b.last + 1, &b);) {
         bool counted = band_holding_of(&b, nd->cfg->id) == BAND_COMPLETE && band_owed_by(&b, nd->cfg->id);
         bool is_in_doubt = nd->surplus.fenced || has_damage(nd, b.first, b.last, DAMAGE_CORRUPT);

@@ -10,6 +10,9 @@
  * The check counts the absent ranges. On a sole holder, it also verifies the checksums of the others. The refill
  * (refill.h) fetches the lacking bands one at a time, those with fewest copies first, and tries excused ones again.
  *
+ * If another member is going to drop the band, the duty is UNREAD before it becomes COMPLETE or EXCUSED, until the node
+ * has read its copy (reading.h). That has a queue of its own, so that no check or fetch waits for it.
+ *
  * A node repeats its claim to the leader for as long as the row differs from what the node has found. Lost, repeated
  * and reordered claims are therefore harmless, and a node retracts a confirmation that a lost disk has made false.
  * That includes a keeper whose band is moving away, because its copy counts until the move has ended.
@@ -25,11 +28,12 @@
 
 #include "raft/log/drop.h"
 #include "raft/data/ranges.h"
+#include "raft/data/reading.h"
 
-enum duty_state { DUTY_UNCHECKED, DUTY_LACKING, DUTY_EXCUSED, DUTY_COMPLETE };
+enum duty_state { DUTY_UNCHECKED, DUTY_UNREAD, DUTY_LACKING, DUTY_EXCUSED, DUTY_COMPLETE };
 
 struct duty {
-    struct list link;       /* in holding.unchecked or holding.incomplete, unless it needs no pass */
+    struct list link;       /* in holding.unchecked, unread or incomplete, unless it needs no pass */
     struct list claim_link; /* in holding.claims while the row differs */
     uint64_t first, last, generation;
     uint64_t serial; /* changes when the result of a running check or pass no longer applies */
@@ -39,6 +43,9 @@ struct duty {
     uint32_t copies;
     bool owed; /* see band_owed_by() */
     bool verifies;
+    enum reading_need reading; /* that is still to be done */
+    bool is_first;             /* The band has never settled. */
+    bool has_old;              /* The check has found data here that is not new. */
     bool in_doubt;
     uint64_t missing; /* bytes that are absent or corrupt */
     uint64_t failed_at, backoff_ns, claim_at;
@@ -47,7 +54,7 @@ struct duty {
 struct holding {
     struct timer timer;
     struct omap *duties; /* last index to struct duty * */
-    struct list unchecked, incomplete, claims;
+    struct list unchecked, unread, incomplete, claims;
     uint64_t serials;
     uint64_t woken_at;   /* passes that failed before then are due again */
     bool last_failed;    /* the latest pass */
@@ -56,15 +63,7 @@ struct holding {
     uint64_t doubts_at;  /* when a follower that cannot check its bands disowns them, or 0 */
     bool knows_rows;     /* It is fenced, but has caught up with the bands. */
     struct log_commit_record commit;
-
-    struct { /* of the first unchecked duty */
-        uint64_t serial;
-        struct log_position at;
-        struct log_verify verify;
-        struct log_range batch[LOG_VERIFY_RANGES];
-        uint32_t nbatch;
-        bool busy, singly; /* singly: the batch has failed, and its ranges are verified one by one */
-    } check;
+    struct duty_check *check, *read; /* of an unchecked and of an unread duty */
 };
 
 /* What a refill pass has found out about a band. */

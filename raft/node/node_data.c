@@ -2,6 +2,7 @@
 #include "raft/log/grouping.h"
 #include "raft/log/store_change.h"
 #include "raft/node/node_priv.h"
+#include "raft/reread.h"
 
 static struct data_view view(void *arg)
 {
@@ -92,6 +93,8 @@ void node_band_changed(struct node *n, const struct band *band) { data_band_chan
 void node_set_copies(struct node *n, uint32_t target, uint32_t min) { data_set_copies(n->data, target, min); }
 
 void node_keep_surplus(struct node *n, uint64_t index) { data_keep_surplus(n->data, index); }
+
+void node_reread_until(struct node *n, uint64_t index) { data_reread_until(n->data, index); }
 
 void node_linger(struct node *n, struct node_range range) { data_linger(n->data, range); }
 

@@ -52,6 +52,7 @@ PUBLIC = ("admin/backup/choice.h admin/backup/mounted.h admin/change/run.h base/
           "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h "
           "kv/space/removal.h kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
           "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h raft/links.h "
+          "raft/reread.h "
           "raft/links/penalty.h raft/log/circulation.h raft/log/grouping.h raft/log/margin.h raft/log/rescue.h "
           "raft/log/store_change.h")
 

@@ -5,6 +5,7 @@ sim_laws_sources = files(
   'client.c',
   'command_stories.c',
   'commands.c',
+  'drop_stories.c',
   'endurance_stories.c',
   'faults.c',
   'finish.c',

@@ -181,6 +181,7 @@ static void test_stories(void **state)
     tell_stories(claim_stories);
     tell_stories(command_stories);
     tell_stories(model_stories);
+    tell_stories(drop_stories);
 }
 
 static void test_laws(void **state)

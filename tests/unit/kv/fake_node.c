@@ -6,6 +6,7 @@
 #include "raft/log/grouping.h"
 #include "raft/log/store_change.h"
 #include "raft/links.h"
+#include "raft/reread.h"
 
 struct fake_cluster *fake_cluster;
 
@@ -330,6 +331,7 @@ uint64_t node_backlog_seconds(struct node *n, const struct raft_peer_status *fol
 bool node_has_payloads(const struct node *n, const struct log_read *reads, size_t count) { return false; }
 void node_check_space(struct node *n) {}
 void node_recheck_space(struct node *n) {}
+void node_reread_until(struct node *n, uint64_t index) {}
 uint64_t node_room_step(const struct node *n) { return 1000; }
 
 void node_transfer(struct node *n, uint64_t to)

@@ -1,0 +1,88 @@
+/* scrub.c - has the other members read their copies before a command gives up one that no band has released.
+ *
+ * That is the copy of a member in a cluster without bands, or one on a failed disk. A scrub repairs damage from it
+ * while it is still there. */
+#include "admin/change/step.h"
+
+#define SCRUB_RATE ((uint64_t)4096 * MIB) /* The operator is waiting, so only the disks limit it. */
+#define SCRUBS_MAX ((size_t)2 * RAFT_PEERS_MAX)
+
+struct change_scrub {
+    uint64_t node;
+    uint64_t pass;       /* the node's scrub_passes at the end; 0 until it has accepted the request */
+    uint64_t damaged_at; /* when the pass was seen to have left damage */
+};
+
+struct change_scrubs {
+    struct change_scrub v[SCRUBS_MAX];
+    struct change_scrub *asked;
+};
+
+static struct change_scrub *scrub_of(struct change *c, uint64_t id)
+{
+    if (!c->scrubs) c->scrubs = xcalloc(1, sizeof *c->scrubs);
+    struct change_scrub *s = c->scrubs->v;
+    while (s->node && s->node != id && s < c->scrubs->v + SCRUBS_MAX - 1) s++;
+    if (s->node != id) *s = (struct change_scrub){.node = id};
+    return s;
+}
+
+/* A request that gets no reply is repeated. */
+static enum step_result was_requested(struct change *c, int err, const char *text)
+{
+    struct change_scrub *s = c->scrubs->asked;
+    if (!err) s->pass = strtoull(text, NULL, 10);
+    if (!err || !text[0]) return STEP_PENDING;
+    return change__fail(c, EXIT_FAILED, "cannot verify the copies on node %" PRIu64 ": %s", s->node, text);
+}
+
+static enum step_result request(struct change *c, const struct node_facts *n)
+{
+    struct change_action action = {.verb = CHANGE_SEND_ADMIN, .admin = {.what = KV_ADMIN_SCRUB, .id = SCRUB_RATE}};
+    c->scrubs->asked = scrub_of(c, n->member.id);
+    memcpy(action.admin.addr, n->member.addr, sizeof action.admin.addr);
+    return change__request(c, action, was_requested);
+}
+
+static bool can_scrub(const struct node_facts *n)
+{
+    return n->is_member && n->answered && !n->stranger && n->status.scrub_passes.known &&
+           !status_nonzero(n->status.witness);
+}
+
+/* The caller's verdict accounts for damage that remains, once the leader has heard of it. */
+static bool has_finished(struct change *c, const struct node_facts *n, struct change_scrub *s)
+{
+    if (!s->pass || n->status.scrub_passes.value < s->pass) return false;
+    if (!status_nonzero(n->status.scrub_last_unrepaired)) return true;
+    if (!s->damaged_at) {
+        s->damaged_at = c->now;
+        change__warn(c, "warning: node %" PRIu64 " has damage that it cannot repair; see `quorumfs status`", s->node);
+    }
+    return c->now - s->damaged_at >= CHANGE_REPORTS_MS;
+}
+
+enum step_result change__scrub_others(struct change *c, uint64_t id)
+{
+    const struct node_facts *slowest = NULL;
+    if (c->intent.force) return STEP_DONE;
+    change__each_node(n, c)
+    {
+        if (n->member.id == id || !can_scrub(n)) continue;
+        struct change_scrub *s = scrub_of(c, n->member.id);
+        if (has_finished(c, n, s)) continue;
+        if (change__is_late(c))
+            return change__fail(c, EXIT_UNREACHABLE,
+                                "node %" PRIu64 " has yet to verify its copies; repeat the command with more time",
+                                s->node);
+        bool was_forgotten = status_is(n->status.scrub_state, "idle") && !s->damaged_at; /* in a restart */
+        if (!s->pass || was_forgotten) return request(c, n);
+        if (status_is(n->status.scrub_state, "running")) change__extend_deadline(c);
+        if (!slowest || n->status.scrub_percent.value < slowest->status.scrub_percent.value) slowest = n;
+    }
+    if (!slowest) return STEP_DONE;
+    if (change__waited(c) >= CHANGE_REPORTS_MS && change__progress_is_due(c))
+        change__progress(c, "verifying the copies on node %" PRIu64 ": %" PRIu64 " %%", slowest->member.id,
+                         slowest->status.scrub_percent.value);
+    return STEP_PENDING;
+}

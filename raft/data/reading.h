@@ -1,0 +1,30 @@
+/* reading.h - decides whether and when a holder reads its copy of a band before it confirms it (holding.h).
+ *
+ * A holder reads its copy if the band's settling lets another member drop one. The only exception is new data on its
+ * way to its first holders, because reading back every write would double the work of the disks. Data is new for at
+ * most a minute, and only until the node restarts, a drain begins, or the members or the number of copies change. */
+#ifndef QFS_RAFT_DATA_READING_H
+#define QFS_RAFT_DATA_READING_H
+
+#include "raft/band.h"
+
+enum reading_need {
+    READING_NONE,
+    READING_AFTER_REPAIRS, /* Only absent members can drop a copy, so the reading frees no space for now. */
+    READING_NOW,
+};
+
+struct data_reading {
+    uint64_t old_until;             /* Later entries are new. */
+    uint64_t ages_until, ages_at;   /* its next value, and when that applies */
+    uint64_t fetched, fetch_end_at; /* the sum of the members' fetched_bytes, and when it counts as constant */
+};
+
+struct node_data;
+
+void data__reading_tick(struct node_data *nd); /* once a second */
+enum reading_need data__reading_need(const struct node_data *nd, const struct band *b);
+void data__reading_expect_repair(struct node_data *nd);
+bool data__reading_sees_repair(const struct node_data *nd);
+
+#endif

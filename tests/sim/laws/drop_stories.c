@@ -1,0 +1,229 @@
+/* drop_stories.c - stories in which copies are silently damaged before others are dropped. None runs a scrub. */
+#include "tests/sim/laws/story.h"
+
+enum { SETTLE_MS = 30000, STEP_MS = 50 };
+
+/* Damages every third of the member's copies. */
+static void damage(struct laws *w, unsigned id)
+{
+    struct laws_machine *m = story_machine(w, id);
+    struct laws_block b;
+    unsigned seen = 0;
+    laws_census(w);
+    laws_each_file(f, w)
+    {
+        if (!laws_locate(m, f, f->range.n / 2, &b) || b.replayed || seen++ % 3) continue;
+        story_corrupt(w, m, f);
+        REQUIRE(w, laws_copy_on(f, m)->state == COPY_DAMAGED);
+    }
+    REQUIRE(w, seen > 3);
+}
+
+static void require_intact(struct laws *w, struct laws_file *f, unsigned copies)
+{
+    if (laws_intact_copies(w, f) < copies)
+        laws_broken(w, LAW_NO_HARM, "fewer than %u intact copies remain of %s", copies, laws_describe(w, f).text);
+}
+
+/* Requires that copies are dropped, and that each drop leaves so many intact ones. */
+static void watch_drops(struct laws *w, unsigned copies)
+{
+    bool has_dropped = false;
+    for (uint64_t end = laws_now(w) + SETTLE_MS; laws_now(w) < end; laws_sleep(w, LAWS_TICK_MS)) {
+        laws_each_file(f, w) laws_each_machine(m, w)
+        {
+            has_dropped |= laws_copy_on(f, m)->dropped;
+            if (laws_copy_on(f, m)->dropped) require_intact(w, f, copies);
+        }
+    }
+    REQUIRE(w, has_dropped);
+}
+
+static struct laws *begin(uint64_t seed, const char *layout, uint32_t copies)
+{
+    struct laws *w = story_begin(seed, layout, copies, 2 * MIB);
+    laws_each_file(f, w) laws_each_machine(m, w) laws_copy_on(f, m)->dropped = false;
+    return w;
+}
+
+static void begin_join(struct laws *w)
+{
+    struct laws_machine *m = laws_unused_machine(w);
+    laws_provision(w, m, false);
+    laws_begin_command(w, (struct change_intent){CHANGE_ADD, .node = laws_id(m)});
+}
+
+/* ---- copies and rebalancing ---- */
+
+static void lower_copies(struct laws *w)
+{
+    damage(w, 2);
+    story_set_copies(w, 2);
+    watch_drops(w, 2);
+    laws_each_file(f, w) REQUIRE(w, laws_band_of(w, f).keepers.n == 2);
+    laws_free(w);
+}
+
+static void fewer_copies_are_read_first(uint64_t seed) { lower_copies(begin(seed, "000", 3)); }
+
+static void fewer_copies_of_bands_are_read_first(uint64_t seed) { lower_copies(begin(seed, "0101", 3)); }
+
+static void fewer_copies_are_read_on_full_disks(uint64_t seed)
+{
+    struct laws *w = begin(seed, "000", 3);
+    w->may_be_full = true;
+    for (unsigned id = 1; id <= 3; id++) story_leave_free(w, id, 8 * LAWS_SEGMENT);
+    int err;
+    while ((err = laws_write(w, FILE_BYTES)) == 0) REQUIRE(w, w->written < LAWS_WRITTEN_MAX);
+    REQUIRE(w, err == -ENOSPC);
+    damage(w, 2);
+    story_set_copies(w, 2);
+    watch_drops(w, 2);
+    story_write(w, FILE_BYTES);
+    laws_free(w);
+}
+
+static void rebalance_reads_the_copy_that_stays(uint64_t seed)
+{
+    struct laws *w = begin(seed, "000", 3);
+    story_write(w, MIB);
+    damage(w, 2);
+    begin_join(w);
+    watch_drops(w, 3);
+    laws_free(w);
+}
+
+/* ---- removals ---- */
+
+static void remove_third_member(struct laws *w, unsigned copies)
+{
+    bool was_there[LAWS_FILES_MAX] = {0};
+    damage(w, 2);
+    laws_each_file(f, w) was_there[f->number] = laws_copy_on(f, story_machine(w, 3))->state == COPY_INTACT;
+    laws_require_success(w, (struct change_intent){CHANGE_REMOVE, .leaves = 3});
+    laws_census(w);
+    REQUIRE(w, !story_machine(w, 3)->member);
+    laws_each_file(f, w) if (was_there[f->number]) require_intact(w, f, copies);
+    laws_free(w);
+}
+
+static void removal_reads_the_remaining_bands(uint64_t seed) { remove_third_member(begin(seed, "0000", 3), 3); }
+
+static void removal_reads_the_remaining_full_copies(uint64_t seed)
+{
+    remove_third_member(begin(seed, "000", KV_COPIES_ALL), 2);
+}
+
+static void remove_store(struct laws *w)
+{
+    laws_require_success(w, laws_disk_command(story_machine(w, 1), sim_store_path(0), false));
+    laws_each_file(f, w) REQUIRE(w, laws_read(w, f) == 0);
+    laws_free(w);
+}
+
+static void disk_removal_keeps_the_intact_copy(uint64_t seed)
+{
+    struct laws *w = begin(seed, "20w", 2);
+    damage(w, 2);
+    remove_store(w);
+}
+
+/* The store can still be read, but its machine has no other space for the data. */
+static void failed_disk_stays_until_the_others_are_read(uint64_t seed)
+{
+    struct laws *w = begin(seed, "10w", 2);
+    w->may_be_full = true;
+    story_require_two_copies(w, 60);
+    story_strike(w, 1, FAULT_STORE_READ_ONLY);
+    while (!laws_reports(w, PROBLEM_DISK_FAULTY, 1, "")) story_write(w, FILE_BYTES);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    struct laws_block b;
+    unsigned damaged = 0;
+    laws_each_file(f, w)
+    {
+        const struct laws_machine *m = story_machine(w, 1);
+        if (laws_copy_on(f, m)->state != COPY_INTACT || !laws_locate(m, f, f->range.n / 2, &b)) continue;
+        if (b.disk != m->server->disk && damaged++ < 3) story_corrupt(w, story_machine(w, 2), f);
+    }
+    REQUIRE(w, damaged);
+    remove_store(w);
+}
+
+/* ---- the cost ---- */
+
+static uint64_t bytes_read(struct laws *w)
+{
+    uint64_t bytes = 0;
+    laws_each_machine(m, w) bytes += m->used ? sim_disk_bytes_read(m->server->disk) : 0;
+    return bytes;
+}
+
+static bool all_have_copies(struct laws *w, unsigned copies)
+{
+    laws_census(w);
+    laws_each_file(f, w) if (laws_intact_copies(w, f) < copies) return false;
+    return true;
+}
+
+static void slow_down_reads(struct laws *w)
+{
+    laws_each_machine(m, w) if (m->used) sim_disk_slow_reads(m->server->disk, 10 * NS_PER_MS);
+}
+
+static void repair_precedes_the_reading(uint64_t seed)
+{
+    struct laws *w = begin(seed, "0000", 3);
+    uint64_t lost = 0, before = bytes_read(w), began = laws_now(w);
+    slow_down_reads(w);
+    laws_each_file(f, w) lost += laws_is_counted(w, f, story_machine(w, 4)) ? f->range.n : 0;
+    laws_switch_off(w, story_machine(w, 4));
+    for (; !all_have_copies(w, 3); laws_sleep(w, STEP_MS)) REQUIRE(w, laws_now(w) < began + LAWS_PATIENCE_MS);
+    sim_say(w->cluster, "cost: a repair of %" PRIu64 " KiB read %" PRIu64 " KiB and ended after %" PRIu64 " ms",
+            lost / KIB, (bytes_read(w) - before) / KIB, laws_now(w) - began);
+    REQUIRE(w, lost && bytes_read(w) - before < lost + lost / 2);
+    laws_free(w);
+}
+
+/* Each band that moves is read for the transfer, and by the keeper that stays. */
+static void rebalance_reads_each_copy_once(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 2, 3 * MIB);
+    uint64_t moved = 0, before = bytes_read(w), began = laws_now(w), took = 0;
+    slow_down_reads(w);
+    begin_join(w);
+    for (; laws_now(w) < began + SETTLE_MS / 2; laws_sleep(w, STEP_MS)) {
+        uint64_t kept = 0;
+        laws_each_file(f, w)
+        {
+            const struct band b = laws_band_of(w, f);
+            kept += band_has(&b.keepers, 4) ? f->range.n : 0;
+        }
+        if (kept > moved) took = laws_now(w) - began;
+        moved = kept;
+    }
+    sim_say(w->cluster, "cost: a rebalance of %" PRIu64 " KiB read %" PRIu64 " KiB and took %" PRIu64 " ms",
+            moved / KIB, (bytes_read(w) - before) / KIB, took);
+    REQUIRE(w, moved && bytes_read(w) - before < 3 * moved);
+    laws_free(w);
+}
+
+static void new_writes_are_not_read_back(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "00w", 2, 0);
+    uint64_t before = bytes_read(w);
+    story_write(w, MIB);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_each_file(f, w) REQUIRE(w, laws_band_of(w, f).keepers.n == 2);
+    sim_say(w->cluster, "cost: writing 1024 KiB read %" PRIu64 " KiB", (bytes_read(w) - before) / KIB);
+    REQUIRE(w, bytes_read(w) - before < MIB);
+    laws_free(w);
+}
+
+const struct story drop_stories[] = {
+    {STORY(fewer_copies_are_read_first)},         {STORY(fewer_copies_of_bands_are_read_first)},
+    {STORY(fewer_copies_are_read_on_full_disks)}, {STORY(rebalance_reads_the_copy_that_stays)},
+    {STORY(removal_reads_the_remaining_bands)},   {STORY(removal_reads_the_remaining_full_copies)},
+    {STORY(disk_removal_keeps_the_intact_copy)},  {STORY(failed_disk_stays_until_the_others_are_read)},
+    {STORY(repair_precedes_the_reading)},         {STORY(rebalance_reads_each_copy_once)},
+    {STORY(new_writes_are_not_read_back)},        {0},
+};
