@@ -327,7 +327,8 @@ an anti join without *--header*. If the input has neither, *--replace* does not 
 
 If the other table fits into three quarters of *--memory*, each worker loads it once and nothing is sorted.
 *--resume* then needs enough memory for it too. Otherwise both tables are shuffled, and may have any size. That also
-happens if the other table has a bad row or about a thousand files. *--dry-run* shows the method. The order of the
+happens if the other table has a bad row, or if a task would read more than 1,024 files. A task reads all files of the other
+table, and up to a sixteenth of the input's files if those are small. *--dry-run* shows the method. The order of the
 rows is not promised.
 
 In a chain, a job knows the quotes and the header that a join has written, also after a sort. A join after *--then*
@@ -530,8 +531,9 @@ With *--growing*, the job reads each file of *--input* up to the end of the last
 was planned. A line without a line end is incomplete. A compressed file is read whole, at the size that it had then.
 The last line of the job counts the bytes that it left.
 
-The job fails if a file that it still has to read is replaced or shortened, or if the first or last 64 KiB of the
-planned bytes change. *--resume* reads the same bytes, but *mr task* makes a new plan.
+The job fails if a file that it still has to read is renamed, replaced or shortened, or if the first or last 64 KiB of the
+planned bytes change. Every host must see the file with the same inode number, as in a mount of the cluster; a copy counts as
+a replacement. *--resume* reads the same bytes, but *mr task* makes a new plan.
 
 ## Selecting files
 

@@ -75,18 +75,6 @@ static bool has_all_parts(const char *path, const struct job *j)
     return all;
 }
 
-/* An absent file may be on a disk that is not mounted, unless its directory has changed since the job began. */
-static bool has_changed(const struct input_file *file, int64_t began_ns)
-{
-    struct stat st;
-    if (stat(file->path, &st) == 0) return mr__input_check_path(file, file->path) == -ESTALE;
-    if (errno != ENOENT) return false;
-    char *parent = mr__str(mr__parent(file->path));
-    bool deleted = stat(parent, &st) == 0 && mr__mtime(&st) >= began_ns;
-    free(parent);
-    return deleted;
-}
-
 /* Returns an input that the job still needs and that has changed, or NULL. The caller frees it. */
 static char *changed_input_of_job(const char *path)
 {
@@ -95,7 +83,8 @@ static char *changed_input_of_job(const char *path)
     struct stat st;
     if (stat(description, &st) == 0 && mr__jobfile_read(path, &f) && !has_all_parts(path, &f.job)) {
         for (size_t i = 0; i < f.plan.files_n && !changed; i++)
-            if (has_changed(&f.plan.files[i], mr__mtime(&st))) changed = str_printf("%s", f.plan.files[i].path);
+            if (mr__input_has_changed(&f.plan.files[i], mr__mtime(&st)))
+                changed = str_printf("%s", f.plan.files[i].path);
     }
     mr__jobfile_free(&f);
     free(description);

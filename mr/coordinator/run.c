@@ -634,8 +634,9 @@ static void say_how_to_go_on(const struct run *r)
 {
     if (!r->place.path || !r->ours) return;
     const char *path = r->chain ? r->chain->place->path : r->place.path;
-    if (!r->job.format.each && mr__input_change_is_cause(&r->plan, buf_slice(&r->why)))
-        mr__say("the job cannot be resumed with a changed input; the next run with this output removes %s", path);
+    if (!r->job.format.each && mr__input_change_is_cause(&r->plan, r->place.path, buf_slice(&r->why)))
+        mr__say("the job cannot be resumed with a changed or removed input; the next run with this output removes %s",
+                path);
     else if (is_refused_for_good(r))
         mr__say("resuming would fail in the same way; the next successful run with this output removes %s", path);
     else

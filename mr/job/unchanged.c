@@ -65,16 +65,35 @@ int mr__input_explain(const struct input_file *file, const struct format *f, int
     mr__input_error(why, err, file->path);
     if (err != -ESTALE) return err;
     if (file->mark)
-        buf_printf(why, ": it was replaced, shortened or overwritten, as when a log is rotated; start the job again");
+        buf_printf(why, ": it was replaced, shortened or overwritten, as when a log is rotated; start the job again, "
+                        "and only on hosts that see this same file, because --growing accepts no copy of it");
     else if (mr__input_may_grow(f) && stat(file->path, &st) == 0 && (uint64_t)st.st_size > file->size)
         buf_printf(why, "; if --input names a log that is being appended to, start the job again with --growing");
     return err;
 }
 
-bool mr__input_change_is_cause(const struct plan *p, struct slice why)
+bool mr__input_has_changed(const struct input_file *file, int64_t began_ns)
 {
-    if (!why.n || !memmem(why.p, why.n, MR_INPUT_CHANGED, strlen(MR_INPUT_CHANGED))) return false;
+    struct stat st;
+    if (stat(file->path, &st) == 0) return mr__input_check_path(file, file->path) == -ESTALE;
+    if (errno != ENOENT) return false;
+    char *parent = mr__str(mr__parent(file->path));
+    bool deleted = stat(parent, &st) == 0 && mr__mtime(&st) >= began_ns;
+    free(parent);
+    return deleted;
+}
+
+static bool mentions(struct slice why, const char *text) { return why.n && memmem(why.p, why.n, text, strlen(text)); }
+
+bool mr__input_change_is_cause(const struct plan *p, const char *job_dir, struct slice why)
+{
+    bool is_absent = mentions(why, "cannot read the input") && mentions(why, err_text(-ENOENT));
+    if (!is_absent && !mentions(why, MR_INPUT_CHANGED)) return false;
+    struct stat st;
+    char *description = str_printf("%s/job", job_dir);
+    int64_t began_ns = stat(description, &st) == 0 ? mr__mtime(&st) : INT64_MAX;
+    free(description);
     for (size_t i = 0; i < p->files_n; i++)
-        if (mr__input_check_path(&p->files[i], p->files[i].path) == -ESTALE) return true;
+        if (mr__input_has_changed(&p->files[i], began_ns)) return true;
     return false;
 }

@@ -14,7 +14,11 @@ int mr__input_check_path(const struct input_file *file, const char *path);
 /* Describes the error of a check, with the next step, and returns it. */
 int mr__input_explain(const struct input_file *file, const struct format *f, int err, struct buf *why);
 
-/* Returns true if `why` blames a changed input, and this machine also finds one. */
-bool mr__input_change_is_cause(const struct plan *p, struct slice why);
+/* Returns true if the file was changed, renamed or deleted. An absent file may be on a disk that is not mounted, so it
+ * counts only if its directory has changed since the job began. */
+bool mr__input_has_changed(const struct input_file *file, int64_t began_ns);
+
+/* Returns true if `why` blames a changed or absent input, and this machine also finds one. */
+bool mr__input_change_is_cause(const struct plan *p, const char *job_dir, struct slice why);
 
 #endif

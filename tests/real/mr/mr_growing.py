@@ -37,8 +37,30 @@ class Growing(JobCase):
             for how in "--local", "--workers=1":
                 write("in", LINES)
                 self.job(*meanwhile(change), "--growing", how=how, status=1)
-                self.assertIn("replaced, shortened or overwritten", self.said)
+                self.assertRegex(self.said, "replaced, shortened or overwritten.*accepts no copy")
                 self.assertFalse(os.path.exists("out"))
+
+    def test_a_removed_input_is_not_offered_for_resuming(self):
+        for change, how, *options in (("mv in in.1", "--local", "--growing"), ("rm in", "--workers=1", "--growing"),
+                                      ("gzip in", "--local", "--growing", "--then", *CAT),
+                                      ("rm other", "--workers=1", "--input=other")):
+            write("in", LINES)
+            write("other", "a\n")
+            self.job(*meanwhile(change), *options, how=how, status=1)
+            self.assertNotIn("--resume", self.said)
+            failed = self.said.split()[-1]
+            self.assertTrue(os.path.exists(failed))
+            write("in", "new\n")
+            self.assertEqual(self.job(*CAT), b"new\n")
+            self.assertFalse(os.path.exists(failed))
+
+    def test_a_job_is_resumed_when_the_disk_of_its_input_returns(self):
+        write("in/log", LINES)
+        self.refused("to resume", *meanwhile("[ -e returned ] || mv in away"), "--growing")
+        os.rename("away", "in")
+        write("returned", "")
+        self.mr("run", "--resume=out", "--local")
+        self.assertEqual(parts(), LINES)
 
     def test_only_complete_records_are_read(self):
         for complete, rest, options in (("a\r\n", "b", ""), ("a\r", "b", ""), ("a\n", "b" * 200000, ""),
