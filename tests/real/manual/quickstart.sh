@@ -41,18 +41,29 @@ refute grep 'without a mount' <<<"$said"
 until_ok 10 has_stopped
 umount /dev/fuse
 
-say "with FUSE, the job runs in the mount"
-expect 0 '^killed node' "${quickstart[@]}"
+say "with FUSE, the job runs in the mount, also through a link to the script and with CDPATH"
+ln -s source/scripts/quickstart link
+expect 0 '^killed node' env CDPATH=. ./link --dir "${D#"$PWD/"}" --input text
 has_counts
 kv get quickstart/in/text | cmp - text
 
-say "a failed run does not stop a cluster that it has not started"
+say "a failed run does not stop a cluster that it has not started, even without a majority, and keeps the earlier result"
+kill -9 "$(cat "$D/n1/lock")" "$(cat "$D/n2/lock")"
+has_no_majority() { ! pgrep -f -- "--data $D/n[12]"; }
+until_ok 10 has_no_majority
 expect 1 'failed while: copying' "${quickstart[@]}" --input missing
+test -e "$M/quickstart/out/part-00000"
 cmp "$M/quickstart/in/text" text
 
 say "it does not delete its input"
 expect 1 'Copy it elsewhere' "${quickstart[@]}" --input "$M/quickstart/in/text"
 cmp "$M/quickstart/in/text" text
+
+say "it does not delete files in the mount that it has not made"
+rm -r "$M"/quickstart/{.quickstart,out}
+echo mine >"$M/quickstart/in/mine"
+expect 1 'Move it away' "${quickstart[@]}"
+grep -x mine "$M/quickstart/in/mine"
 down
 
 say "it does not delete a local directory that it has not made"
