@@ -498,7 +498,8 @@ start on. On the machine itself, *ok-to-stop* accepts the new name at once.
 	new member or of a move, and waits until there has been none for 60s.
 
 Before a running member is removed, the others read and repair their copies of its data. If every member keeps all
-data, that is a scrub at full speed, which *--force* omits and a repeated command starts again. An interrupted removal loses no
+data, that is a scrub at full speed, which *--force* omits and a repeated command starts again. The command must
+reach every running storage member for it. An interrupted removal loses no
 copy, because the leaving member keeps its data until it is removed or short of space. The cluster cancels an
 unfinished removal if a repair needs that member. It also cancels one that lowers the number of copies, two minutes
 after the data has moved.

@@ -11,6 +11,7 @@ struct change_scrub {
     uint64_t node;
     uint64_t pass;       /* the node's scrub_passes at the end; 0 until it has accepted the request */
     uint64_t damaged_at; /* when the pass was seen to have left damage */
+    bool was_skipped;
 };
 
 struct change_scrubs {
@@ -44,10 +45,42 @@ static enum step_result request(struct change *c, const struct node_facts *n)
     return change__request(c, action, was_requested);
 }
 
+static bool stores_data(const struct change *c, const struct node_facts *n)
+{
+    struct kv_copies_status status;
+    copies_of_cluster(c->in->facts, &status);
+    const struct kv_member_copies *m = kv_copies_member(&status, n->member.id);
+    return n->is_member && !status_nonzero(n->status.witness) && !(m && m->witness);
+}
+
+/* A member that only the leader reaches is awaited, because the caller's verdict counts its copies. */
 static bool can_scrub(const struct node_facts *n)
 {
-    return n->is_member && n->answered && !n->stranger && n->status.scrub_passes.known &&
-           !status_nonzero(n->status.witness);
+    return n->answered ? !n->stranger && n->status.scrub_passes.known : !n->listed.silent;
+}
+
+static void skip(struct change *c, struct change_scrub *s)
+{
+    if (!s->was_skipped)
+        change__warn(c, "warning: node %" PRIu64 " cannot verify its copies now; run `quorumfs scrub` when it is back",
+                     s->node);
+    s->was_skipped = true;
+}
+
+static enum step_result time_out(struct change *c, const struct node_facts *n)
+{
+    return change__fail(c, EXIT_UNREACHABLE, "node %" PRIu64 " has yet to verify its copies; repeat the command %s",
+                        n->member.id, n->answered ? "with more time" : "when this machine can reach that node");
+}
+
+static void show_progress(struct change *c, const struct node_facts *n)
+{
+    if (n->answered)
+        change__progress(c, "verifying the copies on node %" PRIu64 ": %" PRIu64 " %%", n->member.id,
+                         n->status.scrub_percent.value);
+    else
+        change__progress(c, "waiting to verify the copies on node %" PRIu64 ", which does not answer at %s",
+                         n->member.id, n->member.addr);
 }
 
 /* The caller's verdict accounts for damage that remains, once the leader has heard of it. */
@@ -68,21 +101,20 @@ enum step_result change__scrub_others(struct change *c, uint64_t id)
     if (c->intent.force) return STEP_DONE;
     change__each_node(n, c)
     {
-        if (n->member.id == id || !can_scrub(n)) continue;
+        if (n->member.id == id || !stores_data(c, n)) continue;
         struct change_scrub *s = scrub_of(c, n->member.id);
         if (has_finished(c, n, s)) continue;
-        if (change__is_late(c))
-            return change__fail(c, EXIT_UNREACHABLE,
-                                "node %" PRIu64 " has yet to verify its copies; repeat the command with more time",
-                                s->node);
+        if (!can_scrub(n)) {
+            skip(c, s);
+            continue;
+        }
+        if (change__is_late(c)) return time_out(c, n);
         bool was_forgotten = status_is(n->status.scrub_state, "idle") && !s->damaged_at; /* in a restart */
-        if (!s->pass || was_forgotten) return request(c, n);
+        if (n->answered && (!s->pass || was_forgotten)) return request(c, n);
         if (status_is(n->status.scrub_state, "running")) change__extend_deadline(c);
         if (!slowest || n->status.scrub_percent.value < slowest->status.scrub_percent.value) slowest = n;
     }
     if (!slowest) return STEP_DONE;
-    if (change__waited(c) >= CHANGE_REPORTS_MS && change__progress_is_due(c))
-        change__progress(c, "verifying the copies on node %" PRIu64 ": %" PRIu64 " %%", slowest->member.id,
-                         slowest->status.scrub_percent.value);
+    if (change__waited(c) >= CHANGE_REPORTS_MS && change__progress_is_due(c)) show_progress(c, slowest);
     return STEP_PENDING;
 }
