@@ -10,6 +10,10 @@
 #include "admin/setup/recovered.h"
 #include "io/store.h"
 
+/* Descriptors: for the process itself, for each open directory, and for the files that io/disk_files.c caches of one.
+ */
+enum { OWN_FILES = 32, DIRECTORY_FILES = 4, CACHED_FILES = 256 };
+
 static int find_meta(const char *dir)
 {
     struct stat st;
@@ -41,14 +45,41 @@ static int check_readable(const char *path)
 {
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd >= 0) close(fd);
+    if (fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM))
+        return fail(EXIT_FAILED, "cannot read %s: %s", path, err_text(-errno));
     if (fd >= 0 || (errno != EACCES && errno != EPERM)) return EXIT_OK;
     return fail(EXIT_FAILED, "cannot read %s: %s. Repeat the command with sudo", path, err_text(-errno));
 }
 
-/* The log takes every file that it cannot read for a damaged one. */
-static int check_access(const char *dir)
+static uint64_t descriptors_for(const char *dir)
 {
-    int code = check_readable(dir);
+    uint64_t count = 0;
+    DIR *files = opendir(dir);
+    while (files && count < CACHED_FILES && readdir(files)) count++;
+    if (files) closedir(files);
+    return DIRECTORY_FILES + count;
+}
+
+/* A directory cannot close the cached files of another, so the limit must suffice for all of them. */
+static int check_descriptors(const struct survivors *all, const char *dir)
+{
+    uint64_t needed = OWN_FILES + descriptors_for(dir);
+    for (const struct survivor *s = all->v; s < all->v + all->n; s++) {
+        needed += descriptors_for(s->dir);
+        for (uint32_t i = 0; i < s->config.stores.n; i++) needed += descriptors_for(s->config.stores.dirs[i].path);
+    }
+    if (needed <= io_files_max()) return EXIT_OK;
+    return fail(EXIT_FAILED,
+                "cannot read %s: the limit of %" PRIu64
+                " open files is too low for these disks. Raise `ulimit -n`, and repeat the command",
+                dir, io_files_max());
+}
+
+/* The log takes every file that it cannot read for a damaged one. */
+static int check_access(const struct survivors *all, const char *dir)
+{
+    int code = check_descriptors(all, dir);
+    if (!code) code = check_readable(dir);
     DIR *files = opendir(dir);
     for (const struct dirent *file; files && !code && (file = readdir(files));)
         if (is_file_of_log(file->d_name)) code = check_readable(machine_path(dir, file->d_name).text);

@@ -178,7 +178,7 @@ static int refuse(const struct survivors *all, const char *dir, int err)
 
 int survivors_check_access(const struct survivors *all, const char *dir)
 {
-    return all->host->check_access ? all->host->check_access(dir) : EXIT_OK;
+    return all->host->check_access ? all->host->check_access(all, dir) : EXIT_OK;
 }
 
 struct access_check {

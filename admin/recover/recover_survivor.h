@@ -37,8 +37,8 @@ struct survivor_host {
     void (*close)(struct survivor *s);                     /* Closes the disks and the log, as far as they are open. */
     void (*wait)(void *loop); /* Runs callbacks, and returns at the latest when one has called wake(). */
     void (*wake)(void *loop);
-    /* Fails if the user may not read the directory or one of the log's files in it. It may be NULL. */
-    int (*check_access)(const char *dir);
+    /* Fails if permissions or limits prevent reading the directory or the log's files in it. It may be NULL. */
+    int (*check_access)(const struct survivors *all, const char *dir);
 };
 
 /* What differs when `backup` opens the directories. */
