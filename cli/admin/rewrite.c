@@ -21,6 +21,7 @@ enum {
     TERMINAL_MS = 250,
     LINE_MS = 10 * 1000,
     STOPPED = 1, /* beside 0 and the negative errors */
+    SETTING_CHANGED,
 };
 
 static const struct {
@@ -49,7 +50,7 @@ static const char *const count_names[KV_REPACK_COUNTS] = {
 
 struct rewrite {
     struct cli_tree *tree;
-    bool dry_run, terminal;
+    bool dry_run, terminal, knows_setting;
     struct buf directories, files; /* the u64 inode numbers that wait */
     struct omap *linked;           /* the visited files that have several names */
     uint64_t total_bytes, shown_ms;
@@ -83,6 +84,9 @@ static int run_step(struct rewrite *r, const struct kv_op *op, struct kv_repack_
     for (unsigned attempts = 0, waited_ms = 0;;) {
         int err = request(r, op, result);
         if (err) return err;
+        if (r->knows_setting && result->packs != r->sum.packs) return SETTING_CHANGED;
+        r->knows_setting = true;
+        r->sum.packs = result->packs;
         for (unsigned i = 0; i < KV_REPACK_EXAMINED; i++) r->sum.counts[i] += result->counts[i];
         show_progress(r);
         if (r->dry_run) return 0;
@@ -105,7 +109,6 @@ static int rewrite_files(struct rewrite *r)
         struct kv_repack_result result;
         int err = run_step(r, &op, &result);
         if (err) return err;
-        r->sum.packs = result.packs;
         r->sum.allowance = result.allowance;
         if (result.obstacle) {
             r->sum.obstacle = result.obstacle;
@@ -262,6 +265,11 @@ int rewrite_tree(struct cli_tree *tree, bool dry_run, bool json)
     int err = walk(&r);
     if (r.terminal) fputs("\r\033[K", stderr);
     if (err < 0) return report_error(err);
+    if (err == SETTING_CHANGED)
+        return fail(EXIT_FAILED,
+                    "the rewrite has stopped, because compression was turned %s meanwhile; repeat the command to "
+                    "bring the files to that setting",
+                    r.sum.packs ? "off" : "on");
     if (dry_run && !r.sum.obstacle && r.sum.counts[KV_REPACK_NEEDED] > r.sum.allowance)
         r.sum.obstacle = r.sum.packs ? KV_REPACK_SNAPSHOTS : KV_REPACK_SPACE;
     (json ? print_json : print_text)(&r);

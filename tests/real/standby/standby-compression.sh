@@ -6,7 +6,9 @@
 site home init
 site vault init --standby "$(token home)"
 for setting in on off on; do
-    on home compression $setting
+    expect 0 "is a standby.*compression off. on the source" on vault compression off
+    on home compression $setting 2>said
+    refute test -s said
     copy home vault
     expect 0 "^compression: $setting" on vault compression
 done
