@@ -14,6 +14,7 @@
 
 /* budget_df() holds back this fraction, four segments and the write-back credit. Segments have 16 MiB by default. */
 enum { HELD_FRACTION = 12, HELD_BYTES = 80 * MIB };
+enum { POLL_MS = 250, SETTLE_MS = 4000 };
 
 struct preflight {
     struct backup_job *job;
@@ -129,6 +130,18 @@ static bool may_fit(const struct preflight *p, uint64_t bytes)
     return bytes <= p->df.avail + p->df.avail / HELD_FRACTION + HELD_BYTES + p->retained;
 }
 
+/* The space of deleted files appears in `df` with a delay, so a refusal waits until that figure has stopped growing. */
+static void await_space(struct preflight *p, uint64_t dir, uint64_t bytes)
+{
+    uint64_t most = p->df.avail;
+    for (unsigned quiet_ms = 0; !p->job->err && !may_fit(p, bytes) && quiet_ms < SETTLE_MS; quiet_ms += POLL_MS) {
+        backup__run_for(p->job, POLL_MS * NS_PER_MS);
+        if (ask_free_space(p, dir) || p->df.avail < most + MIB) continue;
+        most = p->df.avail;
+        quiet_ms = 0;
+    }
+}
+
 static void check_disks(const struct preflight *p, bool compresses)
 {
     char size[SIZE_TEXT_MAX], available[SIZE_TEXT_MAX];
@@ -163,8 +176,10 @@ bool backup__preflight(struct backup_job *job, const struct backup_input *inputs
         p.packed = read_inputs(&p, true).peak;
     }
     bool compresses = kv_client_compression(job->kv) || demand.had_compression;
+    if (compresses) await_space(&p, dir, p.packed);
     if (demand.had_compression && may_fit(&p, p.packed))
         compresses = backup__compression_restore(job, is_cluster_empty);
+    if (!compresses) await_space(&p, dir, p.plain);
     check_disks(&p, compresses);
     return true;
 }
