@@ -492,12 +492,21 @@ static struct peer *take_guest(struct node *n, const struct hello *h)
     return p;
 }
 
-/* That is its second address where nobody knows another. */
+static bool is_in_own_list(const struct node *n, const char *addr)
+{
+    for (uint32_t i = 0; i < n->cfg.nmembers; i++)
+        if (strcmp(n->cfg.members[i].addr, addr) == 0) return true;
+    return false;
+}
+
+/* That is its second address where nobody knows another. An address must not outlast a clone that said it. One from this
+ * node's list stays, because a moved member that has no list says its recorded address. */
 static void says_where(struct peer *p, const char *addr)
 {
-    bool was_said = p->said[0] && strcmp(p->addrs[1], p->said) == 0; /* It must not outlast a clone that said it. */
-    bool free = !p->addrs[1][0] || node__has_moved(p->node);
-    if (addr[0] && (was_said || (free && strcmp(p->addrs[0], addr) != 0))) snprintf(p->addrs[1], ADDR_MAX, "%s", addr);
+    bool was_said = p->said[0] && strcmp(p->addrs[1], p->said) == 0;
+    bool free = !p->addrs[1][0] || was_said || node__has_moved(p->node);
+    bool replaces = strcmp(p->addrs[0], addr) != 0 ? free : was_said && !is_in_own_list(p->node, p->said);
+    if (addr[0] && replaces) snprintf(p->addrs[1], ADDR_MAX, "%s", addr);
     snprintf(p->said, ADDR_MAX, "%s", addr);
 }
 
