@@ -118,7 +118,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	the same name may ignore signals until that one is killed.
 
 	The option does not cover a bind mount of a directory below the mount point. Mount that directory with *subdir*
-	and *quickstat* instead.
+	and *quickstat* instead. Nor does it cover another filesystem that is mounted below the mount point; mount that
+	elsewhere, and link to it. Without the cluster, either kind of entry in /etc/fstab blocks systemd when it reloads.
 
 	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*. A remount can change it.
 

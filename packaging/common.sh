@@ -20,7 +20,17 @@ is_member() { is_set_up && [ "$(recorded id)" != 0 ]; }
 root_filesystems() {
     findmnt --raw --noheadings --types fuse.quorumfs --options user_id=0 --output MAJ:MIN,TARGET | awk '!seen[$1]++ { print $2 }'
 }
-fstab_mounts() { findmnt --fstab --raw --noheadings --types quorumfs,fuse.quorumfs --output "$1" || true; }
+fstab_entries() { findmnt --fstab --raw --noheadings --types quorumfs,fuse.quorumfs --output "$1" || true; }
+# These entries of /etc/fstab bind a directory of a mount, or lie in one. The option quickstat does not cover them.
+dependent_mounts() {
+    {
+        findmnt --raw --noheadings --types fuse.quorumfs --output TARGET,FSROOT || true
+        findmnt --fstab --raw --noheadings --output TARGET | sed 's|/*$||'
+    } | awk 'NF == 2 { root[$1] = $2; next }
+        { for (point in root) if (index($1, point "/") == 1 || ($1 == point && root[point] != "/")) { print; next } }'
+}
+# All of these need a cluster.
+fstab_mounts() { fstab_entries TARGET; dependent_mounts; }
 unescape() { env printf %b "$1"; }
 quoted() { env printf %q "$1"; }
 
