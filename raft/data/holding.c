@@ -294,6 +294,8 @@ static uint32_t check_some(struct node_data *nd, struct duty_check *c, struct du
         bool is_old = !d->is_first || r.index <= nd->reading->old_until;
         d->has_old |= is_old;
         if (d->state == DUTY_UNREAD ? is_old : d->verifies) c->batch[c->nbatch++] = r;
+        /* Reading back is part of the fetch. The leader would otherwise take a slow disk for a stalled one. */
+        if (d->state == DUTY_UNREAD && !d->owed) nd->report->fetched_bytes += r.n;
     }
     return count;
 }
@@ -317,8 +319,12 @@ static bool may_have_freed(const struct node_data *nd)
 static void plan_reading(struct node_data *nd, struct duty *d)
 {
     struct band b;
-    bool has_unread = d->state == DUTY_UNCHECKED && !d->verifies && d->has_old;
-    d->reading = has_unread && data__band_at(nd, d->last, &b) ? data__reading_need(nd, &b) : READING_NONE;
+    d->reading = READING_NONE;
+    if (d->state != DUTY_UNCHECKED || !data__band_at(nd, d->last, &b)) return;
+    if (d->missing && data__reading_follows_fetch(nd, &b))
+        d->reading = READING_NOW;
+    else if (!d->verifies && d->has_old)
+        d->reading = data__reading_need(nd, &b);
     if (d->reading == READING_AFTER_REPAIRS) data__reading_expect_repair(nd);
 }
 

@@ -44,3 +44,12 @@ enum reading_need data__reading_need(const struct node_data *nd, const struct ba
     }
     return need;
 }
+
+bool data__reading_follows_fetch(const struct node_data *nd, const struct band *b)
+{
+    if (!band_has(&b->holders, nd->cfg->id) || band_owed_by(b, nd->cfg->id)) return false;
+    for (const uint64_t *id = b->keepers.ids; id < b->keepers.ids + b->keepers.n; id++)
+        if (!band_has(&b->holders, *id) && !band_has(&b->lacking, *id) && nd->host.report(nd->host.arg, *id))
+            return true;
+    return false;
+}

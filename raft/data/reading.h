@@ -1,8 +1,9 @@
 /* reading.h - decides whether and when a holder reads its copy of a band before it confirms it (holding.h).
  *
- * A holder reads its copy if the band's settling lets another member drop one. The only exception is new data on its
+ * A holder reads its copy if the band's settling lets another member drop one. One exception is new data on its
  * way to its first holders, because reading back every write would double the work of the disks. Data is new for at
- * most a minute, and only until the node restarts, a drain begins, or the members or the number of copies change. */
+ * most a minute, and only until the node restarts, a drain begins, or the members or the number of copies change.
+ * The other is data that a repair has just fetched, because it replaces no copy that can be read. */
 #ifndef QFS_RAFT_DATA_READING_H
 #define QFS_RAFT_DATA_READING_H
 
@@ -24,6 +25,8 @@ struct node_data;
 
 void data__reading_tick(struct node_data *nd); /* once a second */
 enum reading_need data__reading_need(const struct node_data *nd, const struct band *b);
+/* Returns whether the node's new copy replaces one that is reachable and whole. */
+bool data__reading_follows_fetch(const struct node_data *nd, const struct band *b);
 void data__reading_expect_repair(struct node_data *nd);
 bool data__reading_sees_repair(const struct node_data *nd);
 

@@ -53,6 +53,14 @@ static void begin_join(struct laws *w)
     laws_begin_command(w, (struct change_intent){CHANGE_ADD, .node = laws_id(m)});
 }
 
+static void delay_reads(struct sim_server *s, uint64_t ms)
+{
+    sim_disk_slow_reads(s->disk, ms * NS_PER_MS);
+    for (unsigned i = 0; s->stores && i < s->stores->n; i++) sim_disk_slow_reads(s->stores->disks[i], ms * NS_PER_MS);
+}
+
+static void slow_down_reads(struct laws *w) { laws_each_machine(m, w) if (m->used) delay_reads(m->server, 10); }
+
 /* ---- copies and rebalancing ---- */
 
 static void lower_copies(struct laws *w)
@@ -90,6 +98,34 @@ static void rebalance_reads_the_copy_that_stays(uint64_t seed)
     damage(w, 2);
     begin_join(w);
     watch_drops(w, 3);
+    laws_free(w);
+}
+
+/* Returns a file that has reached the member's disk in a move that the member has yet to confirm. */
+static struct laws_file *find_arrival(struct laws *w, unsigned id)
+{
+    struct laws_block block;
+    laws_each_file(f, w)
+    {
+        const struct band b = laws_band_of(w, f);
+        if (!b.keepers.n || !band_has(&b.holders, id) || band_has(&b.confirmed, id)) continue;
+        if (laws_locate(story_machine(w, id), f, f->range.n / 2, &block) && !block.replayed) return f;
+    }
+    return NULL;
+}
+
+static void rebalance_reads_the_copy_that_arrives(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 2, 3 * MIB);
+    struct laws_file *moved;
+    laws_each_file(f, w) laws_each_machine(m, w) laws_copy_on(f, m)->dropped = false;
+    begin_join(w);
+    slow_down_reads(w);
+    for (uint64_t end = laws_now(w) + SETTLE_MS; !(moved = find_arrival(w, 4)); laws_sleep(w, 2))
+        REQUIRE(w, laws_now(w) < end);
+    story_corrupt(w, story_machine(w, 4), moved);
+    REQUIRE(w, laws_copy_on(moved, story_machine(w, 4))->state == COPY_DAMAGED);
+    watch_drops(w, 2);
     laws_free(w);
 }
 
@@ -154,7 +190,13 @@ static void failed_disk_stays_until_the_others_are_read(uint64_t seed)
 static uint64_t bytes_read(struct laws *w)
 {
     uint64_t bytes = 0;
-    laws_each_machine(m, w) bytes += m->used ? sim_disk_bytes_read(m->server->disk) : 0;
+    laws_each_machine(m, w)
+    {
+        if (!m->used) continue;
+        const struct sim_server *s = m->server;
+        bytes += sim_disk_bytes_read(s->disk);
+        for (unsigned i = 0; s->stores && i < s->stores->n; i++) bytes += sim_disk_bytes_read(s->stores->disks[i]);
+    }
     return bytes;
 }
 
@@ -163,11 +205,6 @@ static bool all_have_copies(struct laws *w, unsigned copies)
     laws_census(w);
     laws_each_file(f, w) if (laws_intact_copies(w, f) < copies) return false;
     return true;
-}
-
-static void slow_down_reads(struct laws *w)
-{
-    laws_each_machine(m, w) if (m->used) sim_disk_slow_reads(m->server->disk, 10 * NS_PER_MS);
 }
 
 static void repair_precedes_the_reading(uint64_t seed)
@@ -184,7 +221,7 @@ static void repair_precedes_the_reading(uint64_t seed)
     laws_free(w);
 }
 
-/* Each band that moves is read for the transfer, and by the keeper that stays. */
+/* Each band that moves is read for the transfer, by the keeper that stays, and by the new holder. */
 static void rebalance_reads_each_copy_once(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", 2, 3 * MIB);
@@ -207,6 +244,18 @@ static void rebalance_reads_each_copy_once(uint64_t seed)
     laws_free(w);
 }
 
+/* The leader takes bands away from a member that makes no progress for 20 seconds. */
+static void reading_back_counts_as_progress(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "000", 2, 3 * MIB);
+    uint64_t moved = 0;
+    begin_join(w);
+    laws_sleep(w, SETTLE_MS / 2);
+    laws_each_file(f, w) moved += laws_is_counted(w, f, story_machine(w, 4)) ? f->range.n : 0;
+    REQUIRE(w, moved && node_own_report(story_machine(w, 4)->server->node)->fetched_bytes > moved + moved / 2);
+    laws_free(w);
+}
+
 static void new_writes_are_not_read_back(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "00w", 2, 0);
@@ -225,5 +274,6 @@ const struct story drop_stories[] = {
     {STORY(removal_reads_the_remaining_bands)},   {STORY(removal_reads_the_remaining_full_copies)},
     {STORY(disk_removal_keeps_the_intact_copy)},  {STORY(failed_disk_stays_until_the_others_are_read)},
     {STORY(repair_precedes_the_reading)},         {STORY(rebalance_reads_each_copy_once)},
-    {STORY(new_writes_are_not_read_back)},        {0},
+    {STORY(new_writes_are_not_read_back)},        {STORY(rebalance_reads_the_copy_that_arrives)},
+    {STORY(reading_back_counts_as_progress)},     {0},
 };
