@@ -47,13 +47,7 @@ static int expire_names(int device, const struct notice *n)
     return err;
 }
 
-bool mount__notify_can_prune(const struct mount *m)
-{
-    uint32_t minor;
-    const uint8_t *offer = (const uint8_t *)m->ledger.head->init + sizeof(struct fuse_in_header);
-    memcpy(&minor, offer + offsetof(struct fuse_init_in, minor), sizeof minor);
-    return minor >= PRUNE_PROTOCOL_MINOR;
-}
+bool mount__notify_can_prune(const struct mount *m) { return mount__protocol_minor(&m->ledger) >= PRUNE_PROTOCOL_MINOR; }
 
 static int prune(int device, struct notice *n)
 {
