@@ -1,6 +1,7 @@
 executable('kvload', 'kvload.c', dependencies: cluster_dep, include_directories: root)
 executable('bench_store', 'bench_store.c', dependencies: kv_dep, include_directories: root)
 executable('fsops', 'fsops.c', dependencies: base_dep, include_directories: root)
+executable('bulkload', 'bulkload.c', dependencies: [base_dep, threads], include_directories: root)
 executable('delay', 'delay.c', include_directories: root)
 executable('populate', 'populate.c', dependencies: cluster_dep, include_directories: root)
 executable('inflate', 'inflate.c', dependencies: cluster_dep, include_directories: root)

@@ -4,7 +4,7 @@ import os
 import signal
 from pathlib import Path
 
-from .system import PORTS, System, run
+from .system import PORTS, Process, System, run
 
 
 class Passthrough(System):
@@ -35,9 +35,13 @@ class MooseFS(System):
         files["config"] = "".join(f"{key} = {value}\n" for key, value in options.items())
         for file, text in files.items():
             (folder / file).write_text(text)
-        self.spawn(*self.machine.on(host), program, "-f", "-c", folder / "config")
+        self.daemons[name] = self.spawn(*self.machine.on(host), program, "-f", "-c", folder / "config")
+
+    def servers(self) -> dict[str, Process]:
+        return self.daemons
 
     def start(self) -> None:
+        self.daemons: dict[str, Process] = {}
         run("ip", "address", "replace", f"{self.ALIAS}/32", "dev", "lo")
         files = {"metadata.mfs": "MFSM NEW", "exports": "10.0.0.0/8 / rw,alldirs,admin,maproot=0:0\n"}
         self.daemon(1, "mfsmaster", "master", files, EXPORTS_FILENAME=self.root / "master/exports")

@@ -62,6 +62,10 @@ class Network(Machine):
         run("tc", "qdisc", "replace", "dev", f"port{host}", *limit)
         run(*self.on(host), "tc", "qdisc", "replace", "dev", "eth0", *limit)
 
+    def lift_limit(self, host: int) -> None:
+        run("tc", "qdisc", "delete", "dev", f"port{host}", "root")
+        run(*self.on(host), "tc", "qdisc", "delete", "dev", "eth0", "root")
+
     def drop(self, sender: int, receiver: int, match: str = "") -> None:
         """Silently drops the packets that match an nftables expression."""
         run(*self.on(receiver), "nft", "add table ip faults;",

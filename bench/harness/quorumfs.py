@@ -58,6 +58,9 @@ class Quorumfs(System):
         return self.spawn(*self.command(node), "node", "--id", node, "--data", self.root / f"n{node}",
                           "--listen", self.addresses[node], "--cluster", self.members, "--new", *self.options_of(node))
 
+    def servers(self) -> dict[str, Process]:
+        return {f"n{node}": process for node, process in self.nodes.items()}
+
     def status(self) -> str:
         return run(*self.command(), "status", "-C", self.members, "--json")
 

@@ -91,6 +91,9 @@ class System:
     def start(self) -> None:
         """Starts the servers."""
 
+    def servers(self) -> dict[str, Process]:
+        return {}
+
     def mount_command(self, point: Path, host: int) -> list[object]:
         """Returns a command that mounts the system and stays in the foreground, or nothing for a local directory."""
         return []
