@@ -114,12 +114,16 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	user whom the last known permissions exclude can get EACCES at once. Processes outside the PID namespace of the
 	mount always wait for the attributes. If the mount may not inspect a process, as without CAP_SYS_PTRACE,
 	that process waits too, unless it belongs to root or to the mount's user. For those two, *access*(2), *chdir*(2) and
-	*inotify_add_watch*(2) of the mount point are then not checked again. A process that waits behind another one for
-	the same name may ignore signals until that one is killed.
+	*inotify_add_watch*(2) of the mount point are then not checked again. If the mount lacks that capability or
+	CAP_SYS_ADMIN, a process that waits behind another one for the same name may ignore signals until that one is killed.
 
-	The option does not cover a bind mount of a directory below the mount point. Mount that directory with *subdir*
-	and *quickstat* instead. Nor does it cover another filesystem that is mounted below the mount point; mount that
-	elsewhere, and link to it. Without the cluster, either kind of entry in /etc/fstab blocks systemd when it reloads.
+	The option also covers a bind mount of a directory, if it is in the mount's own mount namespace. That shows the
+	free space of the mount point and no extended attributes. Users other than root wait for its ACL if it may have
+	one. However, binding a directory needs the cluster, and systemd hangs meanwhile. In /etc/fstab, mount the
+	directory with *subdir* and *quickstat* instead.
+
+	The option covers neither a bind mount of a file, nor another filesystem that is mounted below the mount point.
+	Use a symbolic link instead. Without the cluster, either kind of entry in /etc/fstab blocks systemd when it reloads.
 
 	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*. A remount can change it.
 

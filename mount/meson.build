@@ -65,6 +65,7 @@ mount_sources = files(
   'ops/ops_xattr.c',
   'owed.c',
   'proc_status.c',
+  'quickstat/bound.c',
   'quickstat/last_known.c',
   'quickstat/recheck.c',
   'quickstat/replies.c',

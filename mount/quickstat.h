@@ -7,7 +7,9 @@
  *     If /proc shows nothing, all but root and the mount's user keep waiting, because no request follows access(2).
  *  2. Any other caller becomes unchecked. Its next use of the root waits for the cluster, and is then checked against
  *     the real permissions. A descriptor of the root is checked when it is first read.
- *  3. While a thread is unchecked, the kernel may cache neither the root's attributes nor its names. */
+ *  3. While a thread is unchecked, the kernel may cache neither the root's attributes nor its names.
+ *
+ * The same holds for a *bound* directory, which is the root of a bind mount. */
 #ifndef QFS_MOUNT_QUICKSTAT_H
 #define QFS_MOUNT_QUICKSTAT_H
 
@@ -34,7 +36,7 @@ void mount__last_known_note(struct mount *m, const struct kv_op *op, const struc
 
 /* ---- quickstat/unchecked.c ---- */
 
-/* Both return false unless `id` is the root. */
+/* Both return false unless `id` is the root or a bound directory. */
 bool mount__unchecked_exist(const struct mount *m, uint64_t id);
 bool mount__caller_is_unchecked(fuse_req_t req, uint64_t id);
 /* Takes each GETATTR that has obtained the real attributes. */
@@ -42,10 +44,10 @@ void mount__unchecked_clear(const struct request *r);
 
 /* ---- quickstat/recheck.c ---- */
 
-/* Takes over the request in the input buffer, and returns true. Its handler runs again once the root's real
- * permissions have granted the `rights`, and this function then returns false. */
-bool mount__recheck(fuse_req_t req, unsigned rights);
-/* For the LOOKUP of an unchecked caller. Returns true if it has made the kernel repeat the whole path instead. */
-bool mount__recheck_by_kernel(fuse_req_t req, uint64_t parent, const char *name);
+/* Takes over the request in the input buffer, and returns true. Its handler runs again once the real
+ * permissions of `id` have granted the `rights`, and this function then returns false. */
+bool mount__recheck(fuse_req_t req, uint64_t id, unsigned rights);
+/* Does that for a LOOKUP if its caller is unchecked, or makes the kernel repeat the whole path instead. */
+bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name);
 
 #endif

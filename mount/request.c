@@ -33,6 +33,7 @@ void mount__end(struct request *r)
     list_remove(&r->link);
     clock_disarm(m->clock, &r->interrupt.timer);
     clock_disarm(m->clock, &r->delay.timer);
+    clock_disarm(m->clock, &r->quickstat.timer);
     m->nactive--;
     mount__stats_end(r);
     if (m->nfree >= FREE_MAX) {

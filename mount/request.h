@@ -60,7 +60,11 @@ struct request {
     struct {
         struct timer timer;
         uint64_t since;
-    } delay; /* moved.c, loader.c, installer.c and quickstat/replies.c */
+    } delay; /* moved.c, loader.c and installer.c */
+    struct {
+        struct timer timer; /* It can run during a delay. */
+        uint64_t id;        /* of the node that the kernel has named */
+    } quickstat;
     struct {
         pid_t thread;
         int64_t ctime;

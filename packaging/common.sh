@@ -21,7 +21,7 @@ root_filesystems() {
     findmnt --raw --noheadings --types fuse.quorumfs --options user_id=0 --output MAJ:MIN,TARGET | awk '!seen[$1]++ { print $2 }'
 }
 fstab_entries() { findmnt --fstab --raw --noheadings --types quorumfs,fuse.quorumfs --output "$1" || true; }
-# These entries of /etc/fstab bind a directory of a mount, or lie in one. The option quickstat does not cover them.
+# These entries of /etc/fstab bind a directory of a mount, or lie in one. Mounting them needs the cluster.
 dependent_mounts() {
     {
         findmnt --raw --noheadings --types fuse.quorumfs --output TARGET,FSROOT || true

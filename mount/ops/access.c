@@ -19,7 +19,7 @@ static bool grants(fuse_req_t req, const struct permissions *p, unsigned rights)
 bool mount__refuse_access(fuse_req_t req, uint64_t id, unsigned rights)
 {
     struct mount *m = fuse_req_userdata(req);
-    if (mount__caller_is_unchecked(req, id)) return mount__recheck(req, rights);
+    if (mount__caller_is_unchecked(req, id)) return mount__recheck(req, id, rights);
     const struct permissions *p = mount__node_unconfirmed(m, id);
     if (!p || mount__check_of_thread(m, fuse_req_ctx(req)->pid)) return false;
     if (grants(req, p, rights)) return false;

@@ -70,7 +70,8 @@ void mount__op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 {
     if (to_set & FUSE_SET_ATTR_SIZE && mount__fence_handle(req, fi)) return;
     if (to_set & FUSE_SET_ATTR_SIZE && !fi && mount__refuse_access(req, ino, W_OK)) return;
-    if (to_set & FUSE_SET_ATTR_MTIME_NOW && mount__caller_is_unchecked(req, ino) && mount__recheck(req, W_OK)) return;
+    if (to_set & FUSE_SET_ATTR_MTIME_NOW && mount__caller_is_unchecked(req, ino) && mount__recheck(req, ino, W_OK))
+        return;
     struct request *r = mount__begin(req, KV_SETATTR, ino, finish_setattr);
     if (!r) return;
     struct kv_op *op = &r->call.op;

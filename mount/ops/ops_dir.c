@@ -245,16 +245,17 @@ static void accept_unchecked(struct mount *m, uint64_t id)
 {
     struct dir *d = mount__slot_object(&m->ledger, id);
     struct slot *slot = mount__slot(&m->ledger, id);
+    slot->unchecked = false;
+    if (d->ino != FUSE_ROOT_ID) return;
     mount__node_pin(m, mount__node_get(m, m->root.ino));
     mount__node_unpin(m, mount__node_find(m, d->ino));
     slot->target = d->stream.dir = d->parent = d->ino = m->root.ino;
-    slot->unchecked = false;
 }
 
 static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
 {
     if (mount__slot_of(req, fi)->unchecked) {
-        if (mount__recheck(req, R_OK)) return;
+        if (mount__recheck(req, ino, R_OK)) return;
         accept_unchecked(fuse_req_userdata(req), fi->fh);
     }
     struct request *r = mount__begin(req, KV_READDIR, ino, finish_page);

@@ -130,7 +130,7 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (own && own->inspection.by_handle) return mount__answer_err(req, -ESTALE);
     bool itself = strcmp(name, ".") == 0;
     bool named = !itself && strcmp(name, "..") != 0;
-    if (named && (mount__recheck_by_kernel(req, parent, name) || mount__refuse_access(req, parent, X_OK))) return;
+    if (named && (mount__recheck_lookup(req, parent, name) || mount__refuse_access(req, parent, X_OK))) return;
     struct request *r = mount__begin(req, itself ? KV_GETATTR : KV_LOOKUP, parent, finish_lookup);
     if (!r) return;
     if (named) mount__dentry_key(&r->dentry[0], parent, name);

@@ -1,27 +1,12 @@
-/* recheck.c - checks the request of an unchecked caller against the root's real permissions. */
+/* recheck.c - checks the request of an unchecked caller against the directory's real permissions. */
 #include <sys/stat.h>
 
 #include "fs/access.h"
 #include "mount/caller/caller.h"
+#include "mount/proc_status.h"
 #include "mount/quickstat/state.h"
 
-/* After ESTALE the kernel follows the path once more. The caller then waits in its GETATTR, where it holds no lock that
- * would make other callers unkillable. However, ESTALE for a cached name would detach the mounts below that name,
- * and a hidden caller may be in mkdir(2), which would return the error. */
-bool mount__recheck_by_kernel(fuse_req_t req, uint64_t parent, const char *name)
-{
-    struct mount *m = fuse_req_userdata(req);
-    if (!mount__caller_is_unchecked(req, parent) || m->quickstat->replaying) return false;
-    struct unchecked_thread *caller = quickstat__find_unchecked(m, fuse_req_ctx(req)->pid);
-    struct buf key = {0};
-    mount__dentry_key(&key, parent, name);
-    bool may_be_cached = m->nodes.incomplete || (key.n && mount__dentry_get(&m->nodes.dentries, buf_slice(&key)));
-    buf_free(&key);
-    if (may_be_cached || caller->is_hidden) return false;
-    caller->repeats_path = true;
-    mount__answer_err(req, -ESTALE);
-    return true;
-}
+#define STACK_TEXT_MAX 1024u
 
 static bool is_user(void *req, uint32_t uid) { return fuse_req_ctx(req)->uid == uid; }
 
@@ -60,19 +45,79 @@ static void finish_attributes(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0) return mount__reply_err(r, reply->status);
     r->attr = reply->attr;
-    r->call.op = quickstat__op_of(r->m, ROOT_ACL);
+    r->call.op = (struct kv_op){.code = KV_GETXATTR, .ino = r->call.op.ino, .name = slice_str(FS_XATTR_ACL_ACCESS)};
     r->finish = finish_acl;
     mount__send(r);
 }
 
-bool mount__recheck(fuse_req_t req, unsigned rights)
+static struct request *begin(fuse_req_t req, uint64_t id, unsigned rights)
+{
+    struct request *r = mount__begin(req, KV_GETATTR, id, finish_attributes);
+    if (!r) return NULL;
+    r->rights = rights;
+    mount__upgrade_keep(r);
+    return r;
+}
+
+bool mount__recheck(fuse_req_t req, uint64_t id, unsigned rights)
 {
     const struct mount *m = fuse_req_userdata(req);
     if (m->quickstat->replaying) return false;
-    struct request *r = mount__begin(req, KV_GETATTR, quickstat__root(m), finish_attributes);
+    struct request *r = begin(req, id, rights);
+    if (r) mount__send(r);
+    return true;
+}
+
+/* ---- lookups ----
+ *
+ * The lookup of a name that the kernel has not cached holds locks, for which other callers wait unkillably. After
+ * ESTALE the kernel follows the path once more, and the caller waits in its GETATTR, where it holds none. However,
+ * ESTALE for a cached name would detach the mounts below that name, and a hidden caller may be in mkdir(2), which
+ * would return the error. */
+
+static void repeat_path(struct request *r, const struct kv_reply *cancelled)
+{
+    struct unchecked_thread *caller = quickstat__find_unchecked(r->req, r->call.op.ino);
+    if (caller) caller->repeats_path = true;
+    mount__reply_err(r, -ESTALE);
+}
+
+static bool may_be_cached(const struct mount *m, uint64_t parent, const char *name)
+{
+    struct buf key = {0};
+    mount__dentry_key(&key, parent, name);
+    bool is_recorded = key.n && mount__dentry_get(&m->nodes.dentries, buf_slice(&key));
+    buf_free(&key);
+    return is_recorded || m->nodes.incomplete;
+}
+
+/* The request is the same for a cached name, but the kernel then sends it from fuse_dentry_revalidate(). Reading the
+ * stack needs CAP_SYS_ADMIN. */
+static void inspect_lookup(struct timer *timer)
+{
+    struct request *r = timer->arg;
+    char stack[STACK_TEXT_MAX] = "";
+    pid_t thread = fuse_req_ctx(r->req)->pid;
+    if (proc_is_runnable(thread)) return clock_arm(r->m->clock, timer, clock_now(r->m->clock) + CALLER_POLL_NS);
+    if (proc_read(thread, "stack", stack, sizeof stack - 1) <= 0 || !strstr(stack, " fuse_lookup_name+")) return;
+    r->finish = repeat_path;
+    mount__cancel(r);
+}
+
+bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name)
+{
+    struct mount *m = fuse_req_userdata(req);
+    const struct unchecked_thread *caller = quickstat__find_unchecked(req, parent);
+    if (!caller || m->quickstat->replaying) return false;
+    if (caller->is_hidden) return mount__recheck(req, parent, X_OK);
+    struct request *r = begin(req, parent, X_OK);
     if (!r) return true;
-    r->rights = rights;
-    mount__upgrade_keep(r);
-    mount__send(r);
+    if (may_be_cached(m, parent, name)) {
+        r->quickstat.timer = (struct timer){.fire = inspect_lookup, .arg = r};
+        clock_arm(m->clock, &r->quickstat.timer, 0);
+        mount__send(r);
+    } else {
+        repeat_path(r, NULL);
+    }
     return true;
 }

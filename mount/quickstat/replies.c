@@ -1,15 +1,14 @@
-/* replies.c - gives the last known reply to a query of the root once the cluster is silent. See mount/quickstat.h. */
+/* replies.c - gives the last known reply to a query once the cluster is silent. See mount/quickstat.h. */
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "kv/promise.h"
 #include "mount/caller/system_call.h"
 #include "mount/proc_status.h"
 #include "mount/quickstat/state.h"
-
-#define CALLER_POLL_NS NS_PER_MS
 
 /* ---- the cluster's silence ---- */
 
@@ -61,7 +60,7 @@ static void send_statfs(struct request *r, struct slice known)
 /* The invalidation keeps the kernel from caching an ACL. */
 static void send_xattr(struct request *r, struct slice known)
 {
-    mount__order_invalidate(r->m, quickstat__root(r->m));
+    mount__order_invalidate(r->m, r->call.op.ino);
     if (known.n == 0) return mount__reply_err(r, -ENODATA);
     mount__reply_xattr(r, known);
 }
@@ -91,7 +90,7 @@ static void send_last_known(struct request *r, const struct kv_reply *cancelled)
     check(query < ROOT_QUERIES);
     if (query == ROOT_STATFS) return send_statfs(r, buf_slice(&known->data[query]));
     if (query == ROOT_XATTRS) return mount__reply_xattr_names(r, buf_slice(&known->data[query]));
-    if (query == ROOT_ACL && !known->has_attr && quickstat__find_unchecked(r->m, caller_of(r))->is_hidden)
+    if (query == ROOT_ACL && !known->has_attr && quickstat__find_unchecked(r->req, r->call.op.ino)->is_hidden)
         return send_open_acl(r);
     if (query != ROOT_ATTR) return send_xattr(r, buf_slice(&known->data[query]));
     r->attr = known->attr;
@@ -99,7 +98,35 @@ static void send_last_known(struct request *r, const struct kv_reply *cancelled)
     mount__names_admit(r, send_attributes);
 }
 
+/* The invalidation makes the kernel pass the attributes on without installing them. */
+static void send_bound_attributes(struct request *r)
+{
+    mount__order_invalidate(r->m, r->quickstat.id);
+    mount__reply_attr(r, &r->attr, 0);
+}
+
+/* A bound directory has the attributes in r->attr, the root's space and no extended attributes. */
+static void send_bound(struct request *r, const struct kv_reply *cancelled)
+{
+    enum root_query query = quickstat__query_of(&r->call.op);
+    if (query == ROOT_STATFS) return send_last_known(r, cancelled);
+    if (query == ROOT_XATTRS) return mount__reply_xattr_names(r, slice_str(""));
+    if (query != ROOT_ATTR) return send_xattr(r, slice_str(""));
+    r->finish = finish_interrupted;
+    mount__names_admit(r, send_bound_attributes);
+}
+
 /* ---- waiting ---- */
+
+static bool is_root(const struct mount *m, uint64_t id) { return id == FUSE_ROOT_ID || id == m->root.ino; }
+
+/* Without the ACL of a bound directory, the kernel could refuse a user whom that ACL admits. */
+static bool needs_unknown_acl(const struct request *r)
+{
+    const struct node *n = mount__node_find(r->m, r->quickstat.id);
+    if (quickstat__query_of(&r->call.op) != ROOT_ACL || fuse_req_ctx(r->req)->uid == 0) return false;
+    return !n || !n->attr.ino || n->attr.has_xattr;
+}
 
 /* The mount's own threads and the NFS server pass replies on as current. A thread outside the mount's PID namespace
  * cannot be recognized when it returns. */
@@ -116,34 +143,49 @@ static void poll_request(struct timer *timer)
     struct mount *m = r->m;
     if (mount_silence(m) < SILENCE_ABSENT_NS || r->phase == REQUEST_NOTICE)
         return clock_arm(m->clock, timer, clock_now(m->clock) + SILENCE_POLL_NS);
+    struct fs_attr attr = {0};
+    bool at_root = is_root(m, r->quickstat.id);
+    int err = at_root ? 0 : quickstat__find_bound(m, r->quickstat.id, &attr);
+    if (err == -EAGAIN) return clock_arm(m->clock, timer, clock_now(m->clock) + SILENCE_POLL_NS);
+    if (err || (!at_root && needs_unknown_acl(r))) return;
     if (quickstat__query_of(&r->call.op) != ROOT_STATFS) {
         struct system_call call;
         if (needs_real_reply(r)) return;
-        int err = mount__system_call(m, caller_of(r), &call);
+        err = mount__system_call(m, caller_of(r), &call);
         if (err == -EAGAIN) return clock_arm(m->clock, timer, clock_now(m->clock) + CALLER_POLL_NS);
         if (err ? !controls_mount(r) : !system_call__examines(&call)) return;
-        quickstat__mark_unchecked(m, caller_of(r))->is_hidden = err != 0;
+        quickstat__mark_unchecked(r->req, r->call.op.ino)->is_hidden = err != 0;
     }
-    r->finish = send_last_known;
+    r->attr = attr;
+    r->finish = at_root ? send_last_known : send_bound;
     r->ordering.awaits_check = false; /* The check continues without this request. */
+    clock_disarm(m->clock, &r->delay.timer);
     mount__cancel(r);
 }
 
-static bool take_repetition(const struct request *r)
+static bool take_repetition(const struct request *r, uint64_t id)
 {
-    struct unchecked_thread *t = quickstat__find_unchecked(r->m, caller_of(r));
+    struct unchecked_thread *t = quickstat__find_unchecked(r->req, id);
     if (!t || !t->repeats_path) return false;
     t->repeats_path = false;
     return true;
 }
 
+static bool may_be_directory(const struct mount *m, uint64_t id)
+{
+    const struct node *n = mount__node_find(m, id);
+    return !n || !n->attr.ino || S_ISDIR(n->attr.mode);
+}
+
 void mount__quickstat_send(struct request *r, uint64_t id)
 {
     struct mount *m = r->m;
-    if (m->ledger.head->quickstat && id == quickstat__root(m) && quickstat__query_of(&r->call.op) != ROOT_QUERIES &&
-        !take_repetition(r)) {
-        r->delay.timer = (struct timer){.fire = poll_request, .arg = r};
-        clock_arm(m->clock, &r->delay.timer, m->quickstat->silence.probing ? 0 : clock_now(m->clock) + SILENCE_POLL_NS);
+    if (m->ledger.head->quickstat && may_be_directory(m, id) && quickstat__query_of(&r->call.op) != ROOT_QUERIES &&
+        !take_repetition(r, id)) {
+        r->quickstat.id = id;
+        r->quickstat.timer = (struct timer){.fire = poll_request, .arg = r};
+        clock_arm(m->clock, &r->quickstat.timer,
+                  m->quickstat->silence.probing ? 0 : clock_now(m->clock) + SILENCE_POLL_NS);
     }
     mount__send(r);
 }
@@ -183,5 +225,6 @@ void mount__quickstat_free(struct mount *m)
     struct quickstat *q = m->quickstat;
     list_for_each_safe(link, next, &q->unchecked) free(container_of(link, struct unchecked_thread, link));
     for (enum root_query i = 0; i < ROOT_QUERIES; i++) buf_free(&q->known.data[i]);
+    buf_free(&q->bound.attrs);
     free(q);
 }
