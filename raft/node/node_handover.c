@@ -1,4 +1,4 @@
-/* node_handover.c - moves the leadership away from a full disk, a witness, or a member with bad links. */
+/* node_handover.c - moves the leadership away from a full disk, a witness, a clone, or a member with bad links. */
 #include <inttypes.h>
 
 #include "raft/node/node_priv.h"
@@ -48,13 +48,40 @@ bool node_hand_over(struct node *n)
     return true;
 }
 
+static bool can_lead(const struct node *n, const struct raft_peer_status *peer)
+{
+    return peer->seat == RAFT_VOTING && peer->recent && peer->match + HEIR_LAG_ENTRIES >= n->commit;
+}
+
+static bool announces_other_address(const struct node *n)
+{
+    const struct raft_members *members = raft_members_now(n->core);
+    const char *announced = node__hello_addr(n);
+    int at = raft_members_find(members, n->cfg.id);
+    return at >= 0 && announced[0] && strcmp(announced, members->m[at].addr) != 0;
+}
+
+/* The peers return to the recorded address only under another leader, which has all that this node has committed. */
+void node__handover_from_clone(struct node *n, uint64_t challenger)
+{
+    struct raft_status status;
+    if (n->role != RAFT_LEADER || !announces_other_address(n)) return;
+    raft_status(n->core, &status);
+    if (status.transferee || status.joint || tried_lately(n)) return;
+    for (const struct raft_peer_status *p = status.peers; p < status.peers + status.npeers; p++) {
+        if (p->id != challenger || !can_lead(n, p)) continue;
+        trace_warn(n->trace, "node %" PRIu64 ": this node may be a clone; transferring leadership to node %" PRIu64,
+                   n->cfg.id, challenger);
+        hand_over_to(n, challenger);
+    }
+}
+
 /* A member with a full disk or worse links would hand the leadership back. */
 static bool can_relieve_witness(struct node *n, const struct raft_peer_status *peer)
 {
     const struct node_report *report = node_member_report(n, peer->id);
-    bool can_lead = peer->seat == RAFT_VOTING && peer->recent && peer->match + HEIR_LAG_ENTRIES >= n->commit;
     if (peer->late || links_compare(n->links, n->cfg.id, peer->id)) return false;
-    return can_lead && report && !report->witness && report->complete && report->free_bytes;
+    return can_lead(n, peer) && report && !report->witness && report->complete && report->free_bytes;
 }
 
 /* A witness has to fetch all data that is read from it, so it leads only until a storage member has caught up. */

@@ -36,5 +36,7 @@ void node__link_connected(struct peer *p);
 
 /* ---- node_handover.c ---- */
 void node__handover_tick(struct node *n);
+/* The member has a second connection under this node's id (clones.h). */
+void node__handover_from_clone(struct node *n, uint64_t challenger);
 
 #endif

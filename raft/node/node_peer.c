@@ -446,6 +446,7 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
         break;
     case RAFT_FRAME_CHALLENGE:
         if (p->out && p->greeted_at) (void)conn_send(p->out, RAFT_FRAME_PROOF, &payload, 1);
+        if (p->up) node__handover_from_clone(p->node, p->member.id);
         break;
     case RAFT_FRAME_PROOF:
         in_proof(p, payload);
