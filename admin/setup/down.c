@@ -21,6 +21,7 @@
 
 #define OPEN_FILES_MS 3000
 #define MOUNT_EXIT_MS 3000
+#define SILENT_MS     2000
 #define NODE_STOP_MS  10000
 #define POLL_MS       10
 
@@ -52,7 +53,13 @@ static bool may_be_writeback(pid_t pid)
     return found;
 }
 
-int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force)
+static void announce_wait(pid_t pid, uint64_t wait_ms)
+{
+    notice("waiting up to %" PRIu64 " s for the cluster to commit the last changes of the mount process %d",
+           wait_ms / 1000, pid);
+}
+
+int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force, const char *remedy)
 {
     int fd = open(pidfile, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return 0;
@@ -60,8 +67,13 @@ int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force)
     /* Any other mount has stored every change that returned, so killing it loses nothing. */
     bool writeback = may_be_writeback(pid);
     if (!writeback) wait_ms = min_u64(wait_ms, MOUNT_EXIT_MS);
+    uint64_t silent_ms = writeback ? min_u64(wait_ms, SILENT_MS) : wait_ms;
     /* The second SIGTERM makes the process give up on open files. It still stores its changes. */
-    bool gone = pid <= 0 || exits_on(pid, SIGTERM, fd, OPEN_FILES_MS) || exits_on(pid, SIGTERM, fd, wait_ms);
+    bool gone = pid <= 0 || exits_on(pid, SIGTERM, fd, OPEN_FILES_MS) || exits_on(pid, SIGTERM, fd, silent_ms);
+    if (!gone && wait_ms > silent_ms) {
+        announce_wait(pid, wait_ms);
+        gone = unlocked_within(fd, wait_ms - silent_ms);
+    }
     if (!gone && (force || !writeback)) {
         if (writeback) notice("killing the mount process %d; changes that it has not stored are lost", pid);
         proc_terminate_children(pid); /* Its guard would restart it. */
@@ -70,11 +82,9 @@ int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force)
     close(fd);
     if (gone) return 0;
     if (force || !writeback) return fail(EXIT_FAILED, "the mount process (pid %d) does not stop", pid);
-    return fail(
-        EXIT_FAILED,
-        "the mount process %d has not exited and may hold unsaved changes, so the nodes keep running. Start any "
-        "missing nodes with `quorumfs up` and try again, or discard the changes with `quorumfs down --force`",
-        pid);
+    return fail(EXIT_FAILED,
+                "the mount process %d has not exited and may hold unsaved changes, so the nodes keep running. %s", pid,
+                remedy);
 }
 
 static int await_flush(const char *record, pid_t pid, uint64_t wait_ms)
@@ -84,27 +94,24 @@ static int await_flush(const char *record, pid_t pid, uint64_t wait_ms)
     int err = mount_record_request_flush(fd, pid);
     for (uint64_t waited = 0; !err && !mount_record_is_flushed(fd); waited += POLL_MS) {
         if (waited >= wait_ms) err = -ETIMEDOUT;
+        if (!err && waited == SILENT_MS) announce_wait(pid, wait_ms);
         pause_ms(POLL_MS);
     }
     close(fd);
     return err;
 }
 
-static int flush_mount(const char *record, const struct down_args *a)
+static int flush_mount(const char *record, const struct down_args *a, const char *remedy)
 {
     pid_t pid = pidfile_holder(record);
     int err = pid > 0 && mount_record_is_writeback(record) ? await_flush(record, pid, a->wait_ms) : 0;
     if (!err) return 0;
     if (a->force) return fail(0, "the mount process %d has not confirmed that its changes are stored", pid);
-    return fail(EXIT_FAILED,
-                "the mount process %d may hold unsaved changes (%s), so the nodes keep running. %s and try again, or "
-                "use `quorumfs down --force`",
-                pid, err_text(err),
-                err == -ETIMEDOUT ? "Resume it if it is stopped, start any missing nodes with `quorumfs up`"
-                                  : "Unmount it");
+    return fail(EXIT_FAILED, "the mount process %d may hold unsaved changes (%s), so the nodes keep running. %s. %s",
+                pid, err_text(err), err == -ETIMEDOUT ? "Resume it if it is stopped" : "Unmount it first", remedy);
 }
 
-static int flush_mounts(const char *records, const struct down_args *a)
+static int flush_mounts(const char *records, const struct down_args *a, const char *remedy)
 {
     char record[UP_PATH_MAX + NAME_MAX + 1];
     int code = 0;
@@ -112,22 +119,22 @@ static int flush_mounts(const char *records, const struct down_args *a)
     if (!entries) return 0;
     for (struct dirent *e; !code && (e = readdir(entries));) {
         snprintf(record, sizeof record, "%s/%s", records, e->d_name);
-        code = flush_mount(record, a);
+        code = flush_mount(record, a, remedy);
     }
     closedir(entries);
     return code;
 }
 
 /* The mounts that `up` did not start keep running unless they are unmounted already. */
-int up_stop_mounts(const char *dir, uint64_t wait_ms, bool force)
+int up_stop_mounts(const char *dir, uint64_t wait_ms, bool force, const char *remedy)
 {
     const struct down_args *a = &(struct down_args){.dir = dir, .wait_ms = wait_ms, .force = force};
     char path[UP_PATH_MAX], record[PATH_MAX];
     snprintf(path, sizeof path, "%s/mnt.pid", dir);
-    int code = up_stop_mount(path, a->wait_ms, a->force);
+    int code = up_stop_mount(path, wait_ms, force, remedy);
     snprintf(path, sizeof path, "%s/" MOUNT_RECORDS_CLUSTER, dir);
-    if (!code) code = flush_mounts(path, a);
-    while (!code && mount_record_find_unmounted(path, record)) code = up_stop_mount(record, a->wait_ms, a->force);
+    if (!code) code = flush_mounts(path, a, remedy);
+    while (!code && mount_record_find_unmounted(path, record)) code = up_stop_mount(record, wait_ms, force, remedy);
     return code;
 }
 
@@ -200,7 +207,7 @@ int down_run(const struct down_args *a)
     if (lock < 0) return EXIT_FAILED;
     int code = check_kept_pages(cluster.dir, a->force);
     if (!code) code = kept_pages_check_unmounted(cluster.dir, a->force);
-    if (!code) code = up_stop_mounts(cluster.dir, a->wait_ms, a->force);
+    if (!code) code = up_stop_mounts(cluster.dir, a->wait_ms, a->force, UP_UNSENT_REMEDY);
     if (!code) {
         code = remove_dead_mount(cluster.dir);
         if (up_stop_http(cluster.dir)) code = EXIT_FAILED;

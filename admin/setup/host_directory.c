@@ -131,7 +131,10 @@ static int add_quickstat(const struct machine *m)
     return EXIT_OK;
 }
 
-static int unmount(const struct machine *m, bool force) { return up_stop_mounts(m->dir, UP_WAIT_MS, force); }
+static int unmount(const struct machine *m, bool force)
+{
+    return up_stop_mounts(m->dir, UP_WAIT_MS, force, HOST_UNSENT_REMEDY);
+}
 
 /* In a copy of the directory, a link leads to the data of the original's node. */
 static int remove_all(const struct machine *m)

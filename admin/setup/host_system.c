@@ -343,7 +343,7 @@ static int unmount(const struct machine *m, bool force)
                     err_text(-errno));
     int code = EXIT_OK;
     while (!code && mount_record_find_unmounted(MOUNT_RECORDS_SYSTEM, record))
-        code = up_stop_mount(record, UP_WAIT_MS, force);
+        code = up_stop_mount(record, UP_WAIT_MS, force, HOST_UNSENT_REMEDY);
     return code;
 }
 

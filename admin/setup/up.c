@@ -259,7 +259,7 @@ int up_start_mount(const char *dir, const char *point, const struct up_mount *a)
         return fail(EXIT_FAILED, "the mount process (pid %d) of %s does not answer: stop it (kill -9 %d) and run this again",
                     (int)holder, point, (int)holder);
     if (err != -ENOTCONN && err != -ECONNABORTED) return fail(EXIT_FAILED, "the mount at %s: %s", point, err_text(err));
-    if (up_stop_mount(pid, a->wait_ms, false)) return EXIT_FAILED; /* it lives, but unmounted, or it is dying */
+    if (up_stop_mount(pid, a->wait_ms, false, UP_UNSENT_REMEDY)) return EXIT_FAILED; /* it is unmounted, or dying */
     pid_t child = fork();
     if (child < 0) return fail(EXIT_FAILED, "cannot start a process: %s", err_text(-errno));
     if (child == 0) {

@@ -24,14 +24,20 @@ struct down_args {
 /* Stops the mount and the nodes of the directory. Returns an exit code. */
 int down_run(const struct down_args *args);
 
+#define UP_UNSENT_REMEDY                                                                                               \
+    "Start any missing nodes with `quorumfs up` and try again, or discard the changes with `quorumfs down --force`"
+#define HOST_UNSENT_REMEDY                                                                                             \
+    "Repeat this command when the cluster has a majority and free space. With --force, `leave` and `service suspend` " \
+    "discard the changes"
+
 /* Locks the directory against another `up` or `down`. Returns the descriptor that holds the lock, or a negative error.
  */
 int up_lock(const char *dir);
 /* Asks the mount process that locks `pidfile` to exit, and waits for it. A process that does not exit is killed,
- * but a write-back mount only with `force`. Returns an exit code. */
-int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force);
+ * but a write-back mount only with `force`. Otherwise the message ends with the `remedy`. Returns an exit code. */
+int up_stop_mount(const char *pidfile, uint64_t wait_ms, bool force, const char *remedy);
 /* Does that for the mount of `dir`, and waits for the cluster's other mounts to commit their changes. */
-int up_stop_mounts(const char *dir, uint64_t wait_ms, bool force);
+int up_stop_mounts(const char *dir, uint64_t wait_ms, bool force, const char *remedy);
 
 struct up_mount {
     bool writeback;
