@@ -163,6 +163,15 @@ static const struct {
            "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
            "backup-attempts delete exclude files-from grace include update decimal-mark join keep-formulas max-delete "
            "on with by compute limit missing where"},
+    /* 0.10.0 */
+    {"compression", "cluster dir json timeout dry-run"},
+    {"mr", "input output app map combine reduce reducers workers local replace force attempts split-size memory "
+           "task-timeout worker-timeout workdir listen json resume standby dry-run all only coordinator host "
+           "input-format record-size no-recursive no-decompress pipe output-format key-fields partition "
+           "field-separator sort-values skip-bad set encoding raw-input header compress sort-key file stateful columns "
+           "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
+           "backup-attempts delete exclude files-from grace include update decimal-mark join keep-formulas max-delete "
+           "on with by compute limit missing where fit-workers growing"},
 };
 
 const char *options_released(const char *command, unsigned nth)
