@@ -5,6 +5,9 @@
 # shellcheck source=tests/systemd/checks.sh
 . "$TOP/tests/systemd/checks.sh"
 
+# shellcheck disable=SC2034 # The parts use it.
+VERSION=$(sed -n "s/^  version: '\(.*\)',/\1/p" "$TOP/meson.build")
+
 # The hierarchies in which systemd tracks processes, each with the group that holds the containers.
 cgroups=()
 while read -r point type options; do

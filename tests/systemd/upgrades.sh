@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2016
+# shellcheck shell=bash disable=SC2016,SC2154
 # upgrades.sh - upgrades of the package from each earlier release. It replaces all hosts.
 
 say "an upgrade from 0.9.0 without a majority names the remaining steps"
@@ -19,6 +19,8 @@ eventually succeeds runs_new_program
 cut_off
 step_reload
 reconnect
+expect 0 "^Setting up quorumfs \(" on 2 "dpkg -i new.deb"
+[[ $said != *"cannot mount with"* ]] || die "$said"
 expect 0 "cannot mount with the option quickstat" on 2 "dpkg -i 0.9.0.deb"
 on 2 "sed -i s/,quickstat// /etc/fstab; systemctl daemon-reload; systemctl restart /mnt/quorumfs; grep -x shared /mnt/quorumfs/file"
 power_off 1 2

@@ -108,6 +108,11 @@ for file in old new; do
 done
 agree
 
+say "the commands of $RELEASE read a format level with two digits"
+expect 0 "^3 " "$OLD" status -C "$C"
+[[ $RELEASE = 0.[12].0 ]] || expect 0 '"format_level": "0.10.0"' "$OLD" status --json -C "$C"
+[[ $RELEASE = 0.[1-5].0 ]] || expect 0 "no warning" "$OLD" status --clear disk-errors -C "$C"
+
 say "the upgraded cluster takes a snapshot"
 q snapshot create -C "$C" upgraded
 mv "$M/old" "$M/renamed"
@@ -133,6 +138,7 @@ mv "$D/saved" "$D/n3"
 node 3 "${options[@]}"
 QFS=$OLD node 4 --join "$C"
 expect 1 "runs quorumfs $RELEASE" q member add "4=$(addr 4)" -C "$C" --timeout 5s
+[[ $RELEASE = 0.[12].0 ]] || expect 1 "runs quorumfs $RELEASE" "$OLD" member add "4=$(addr 4)" -C "$C" --timeout 5s
 agree
 
 if [[ $RELEASE != 0.[12].0 ]]; then
