@@ -241,7 +241,7 @@ static enum step_result drain_was_set(struct change *c, int err, const char *tex
     const char *why = err_text(err);
     if (!err) {
         c->removal.started_drain = op->flags != 0;
-        if (c->removal.started_drain && c->watch.position) show_move(c, c->watch.position, 0);
+        if (c->removal.started_drain && c->removal.bytes) show_move(c, c->removal.bytes, 0);
         if (c->intent.kind == CHANGE_CANCEL_REMOVAL) change__result(c, op->ino, "stays a member, and keeps data again");
         return STEP_DONE;
     }
@@ -345,7 +345,7 @@ enum step_result change__begin_drain(struct change *c)
                      "note: node %" PRIu64
                      " had the only copy of %s; what is on the reused stores returns when this node has joined",
                      r->id, sized(v.member.last_copy_bytes).text);
-    c->watch.position = v.bytes;
+    r->bytes = v.bytes;
     bool moves = v.step != DRAIN_DONE && !r->abandons && !only_waits(&v);
     return moves && v.member.state != KV_MEMBER_DRAINING ? set_draining(c, r->id, true) : STEP_DONE;
 }
@@ -426,15 +426,22 @@ enum step_result change__await_drain(struct change *c)
 static void count_remaining_voters(struct change *c)
 {
     struct change_removal *r = &c->removal;
-    r->voters = r->running = 0;
+    unsigned voters = 0, running = 0;
     change__each_node(n, c)
     {
         if (!n->listed.votes || n->member.id == r->id) continue;
-        r->voters++;
-        r->running += !n->stranger && status_is(n->status.standing, "voter");
+        voters++;
+        running += !n->stranger && status_is(n->status.standing, "voter");
     }
-    r->how_to_enlarge = facts_joined(c->in->facts) ? "Add a machine with `quorumfs token create` and `quorumfs join`."
-                                                   : "Add a voter with `quorumfs member add`.";
+    const char *how_to_enlarge = facts_joined(c->in->facts)
+                                     ? "Add a machine with `quorumfs token create` and `quorumfs join`."
+                                     : "Add a voter with `quorumfs member add`.";
+    r->warning[0] = 0;
+    if (!voters || running > voters / 2 + 1) return;
+    snprintf(r->warning, sizeof r->warning,
+             "the cluster will not survive a failure: %u of %.32s running, and it needs %u. %s", running,
+             counted(voters, "voter is", "voters are").text, voters / 2 + 1,
+             running < voters ? "Start the other voters." : how_to_enlarge);
 }
 
 static enum step_result was_removed(struct change *c, int err, const char *text)
@@ -443,10 +450,7 @@ static enum step_result was_removed(struct change *c, int err, const char *text)
     if (err == -ENOENT && r->was_member) err = 0; /* An earlier request has taken effect. */
     enum step_result result = change__conclude(c, err, text, "remove", "removed");
     if (result != STEP_DONE) return result;
-    if (r->voters && r->running <= r->voters / 2 + 1)
-        change__warn(c, "warning: the cluster will not survive a failure: %u of %s running, and it needs %u. %s",
-                     r->running, counted(r->voters, "voter is", "voters are").text, r->voters / 2 + 1,
-                     r->running < r->voters ? "Start the other voters." : r->how_to_enlarge);
+    if (r->warning[0]) change__warn(c, "warning: %s", r->warning);
     *r = (struct change_removal){0};
     return STEP_DONE;
 }

@@ -44,11 +44,11 @@ struct change_removal {
     uint64_t id;         /* 0 makes the steps of a removal do nothing. */
     uint64_t since;      /* see removal_judge() */
     uint64_t trusted_at; /* when the verdict was last beyond doubt */
+    uint64_t bytes;      /* that had to move when the drain began */
     bool makes_way;      /* for a successor that cannot join before */
     bool announced, started_drain, was_member;
-    bool abandons;            /* the data that has not moved */
-    unsigned voters, running; /* of the others; both 0 if the member has no vote */
-    const char *how_to_enlarge;
+    bool abandons;     /* the data that has not moved */
+    char warning[192]; /* follows the removal, unless it is empty */
 };
 
 struct change {
