@@ -221,7 +221,8 @@ static void repair_precedes_the_reading(uint64_t seed)
     laws_free(w);
 }
 
-/* Each band that moves is read for the transfer, by the keeper that stays, and by the new holder. */
+/* Each band that moves is read for the transfer, by the keeper that stays, and by the new holder. The new member
+ * may also fetch data that is unsettled in its checkpoint, which the holders then read before it drops that. */
 static void rebalance_reads_each_copy_once(uint64_t seed)
 {
     struct laws *w = story_begin(seed, "000", 2, 3 * MIB);
@@ -240,7 +241,7 @@ static void rebalance_reads_each_copy_once(uint64_t seed)
     }
     sim_say(w->cluster, "cost: a rebalance of %" PRIu64 " KiB read %" PRIu64 " KiB and took %" PRIu64 " ms",
             moved / KIB, (bytes_read(w) - before) / KIB, took);
-    REQUIRE(w, moved && bytes_read(w) - before < 3 * (moved + moved / 2));
+    REQUIRE(w, moved && bytes_read(w) - before < 3 * (moved + moved / 2) + MIB);
     laws_free(w);
 }
 
