@@ -32,6 +32,8 @@ enum {
     RAFT_FRAME_PROCESS,                 /* u64 process, u64 connection: the sender's introduction (raft/node/clones.h) */
     RAFT_FRAME_CHALLENGE,               /* u64 number, which the receiver returns on the connection that it has dialled */
     RAFT_FRAME_PROOF,                   /* that number */
+    RAFT_FRAME_AUDIT,                   /* u64 first index, u64 last index: asks for a RECEIPT (raft/data/receipts.h) */
+    RAFT_FRAME_RECEIPT,                 /* the same fields: the sender has read the file data of those entries */
 };
 
 /* Payload, by its place in the log. */
@@ -256,7 +258,7 @@ struct node_report {
     uint64_t complete;                  /* 1 if it is filled and keeps up with the log */
     uint64_t lost_bytes;                /* live data that it should have, and of which it found no copy */
     uint64_t degraded;                  /* 1 while one of its stores is missing or has failed */
-    uint64_t fetched_bytes;             /* file data that it has fetched and stored since it started */
+    uint64_t fetched_bytes;             /* file data that it has fetched since it started, plus what it has read back of that */
     uint64_t disowns;                   /* 1 if it has lost data, and does not know the current bands well enough to say which */
     uint64_t omitted_index;             /* Up to this entry it may lack unsettled data, although it is complete. 0: it does not. */
     uint64_t retracts;                  /* 1 while the bands may record a copy that it has lost */

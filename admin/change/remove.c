@@ -5,7 +5,8 @@
 
 #include "admin/client/member_name.h"
 
-#define OFFERS_MS 30000u /* for a successor to offer and confirm some of the data on its reused stores */
+#define OFFERS_MS  30000u /* for a successor to offer and confirm some of the data on its reused stores */
+#define READING_MS 10000u /* for a member to catch up and have its surplus copies read */
 
 /* ---- the verdict ---- */
 
@@ -324,6 +325,16 @@ static enum step_result give_up(struct change *c, const struct view *v)
     return STEP_DONE;
 }
 
+/* A member that has just returned has copies that no drain covers, because their bands have already moved. */
+static enum step_result await_reading(struct change *c, const struct view *v)
+{
+    const struct node_facts *n = change__member(c, v->member.id);
+    if (c->intent.force || v->member.state == KV_MEMBER_DRAINING) return STEP_DONE;
+    if (!n || !n->answered || n->stranger || !status_nonzero(n->status.unread_surplus)) return STEP_DONE;
+    if (change__waited(c) < READING_MS && !change__is_late(c)) return STEP_PENDING;
+    return change__scrub_others(c, v->member.id);
+}
+
 enum step_result change__begin_drain(struct change *c)
 {
     struct change_removal *r = &c->removal;
@@ -345,6 +356,8 @@ enum step_result change__begin_drain(struct change *c)
                      "note: node %" PRIu64
                      " had the only copy of %s; what is on the reused stores returns when this node has joined",
                      r->id, sized(v.member.last_copy_bytes).text);
+    enum step_result reading = await_reading(c, &v);
+    if (reading != STEP_DONE) return reading;
     r->bytes = v.bytes;
     bool moves = v.step != DRAIN_DONE && !r->abandons && !only_waits(&v);
     return moves && v.member.state != KV_MEMBER_DRAINING ? set_draining(c, r->id, true) : STEP_DONE;

@@ -1,7 +1,7 @@
 /* scrub.c - has the other members read their copies before a command gives up one that no band has released.
  *
- * That is the copy of a member in a cluster without bands, or one on a failed disk. A scrub repairs damage from it
- * while it is still there. */
+ * That is the copy of a member in a cluster without bands, one on a failed disk, or one that was replaced in its
+ * member's absence. A scrub repairs damage from it while it is still there. */
 #include "admin/change/step.h"
 
 #define SCRUB_RATE ((uint64_t)4096 * MIB) /* The operator is waiting, so only the disks limit it. */

@@ -1,4 +1,5 @@
 /* data.c - creates the parts of raft/data, and combines their figures. */
+#include "raft/data/audit.h"
 #include "raft/data/data_priv.h"
 
 static void start_fetch(void *nd, struct repair_fetch *request) { data__fetch(nd, request); }
@@ -22,6 +23,8 @@ struct node_data *data_new(const struct data_config *config)
     nd->report = config->report;
     nd->queue = repair_new(nd->log, nd->clock, (struct repair_host){nd, start_fetch, note_result});
     nd->reading = xcalloc(1, sizeof *nd->reading);
+    nd->reading->audits = data__audits_new(nd);
+    nd->reading->receipts = data__receipts_new();
     damage_set_init(&nd->damage.set);
     data__fetch_init(nd);
     data__payload_init(nd);
@@ -51,6 +54,8 @@ void data_free(struct node_data *nd)
     data_state_replaced(nd);
     data__surplus_free(nd);
     data__scrub_free(nd);
+    data__audits_free(nd->reading->audits);
+    data__receipts_free(nd->reading->receipts);
     free(nd->reading);
     free(nd);
 }
@@ -66,6 +71,7 @@ void data_update_report(struct node_data *nd, bool lags)
     report->lost_bytes = damage_set_bytes(&nd->damage.set, DAMAGE_LOST);
     data__scrub_review(nd);
     data__reading_tick(nd);
+    data__receipts_tick(nd);
     data__fallback_review(nd);
     data__advance_whole_index(nd, data_lacks_nothing(nd));
     data__holding_doubt(nd);

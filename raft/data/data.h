@@ -85,6 +85,8 @@ void data_released(struct node_data *nd, uint64_t entry); /* That entry has dele
 
 void data_fetch_requested(struct node_data *nd, uint64_t peer, struct conn *c, struct slice payload);
 void data_fetch_replied(struct node_data *nd, uint64_t peer, struct slice payload);
+void data_audit_requested(struct node_data *nd, struct slice payload);
+void data_receipt_received(struct node_data *nd, uint64_t member, struct slice payload);
 bool data_commits_stall(const struct node_data *nd);
 void data_claims_received(struct node_data *nd, uint64_t member, struct slice claims);
 void data_claims_void(struct node_data *nd, uint64_t member); /* on the leader, for a member that disowns them */
@@ -96,6 +98,7 @@ void data_band_changed(struct node_data *nd, const struct band *b);
 void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min);
 void data_keep_surplus(struct node_data *nd, uint64_t index);
 void data_reread_until(struct node_data *nd, uint64_t index);
+bool data_has_unread_surplus(const struct node_data *nd);
 void data_linger(struct node_data *nd, struct node_range range);
 uint64_t data_scrub(struct node_data *nd, uint64_t rate);
 bool data_next_lost(const struct node_data *nd, struct node_range *at, uint64_t last);
@@ -119,6 +122,9 @@ bool data_waits_only_for(struct node_data *nd, uint64_t id);
 bool data_may_drop(const struct node_data *nd, uint64_t as_of);
 /* Returns whether the other members' copies of the band, as of that entry, allow this node to delete its own. */
 bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space);
+/* Has those copies read, if this entry of the band needs that. Returns true while its deletion has to wait for them. */
+bool data_await_reading(struct node_data *nd, const struct band *b, uint64_t index, uint64_t as_of,
+                        bool short_of_space);
 /* Raises the minimum of copies until the node has applied the entry. */
 void data_raise_min_copies(struct node_data *nd, uint32_t min, uint64_t index);
 /* For tests, between two events. Returns NULL, or how the record of damage disagrees with what the node claims. */

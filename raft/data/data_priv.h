@@ -13,6 +13,7 @@
 #include "raft/data/omitted.h"
 #include "raft/data/payload.h"
 #include "raft/data/reading.h"
+#include "raft/data/receipts.h"
 #include "raft/data/refill.h"
 #include "raft/data/scrub.h"
 #include "raft/data/surplus.h"
@@ -45,11 +46,14 @@ struct node_data {
 
 static inline struct data_view data__view(const struct node_data *nd) { return nd->host.view(nd->host.arg); }
 
-/* ---- lookup.c ---- */
+/* ---- peers.c ---- */
 
 struct data_peer data__peer(const struct node_data *nd, uint64_t id); /* It is zeroed for an unknown id. */
 /* Lists the members, except those that are being removed. */
 uint32_t data__members(const struct node_data *nd, uint64_t ids[RAFT_PEERS_MAX]);
+
+/* ---- lookup.c ---- */
+
 /* Finds the first band that ends at or after the entry. */
 bool data__band_from(const struct node_data *nd, uint64_t index, struct band *out);
 /* Finds the band that contains the entry. */

@@ -332,6 +332,8 @@ static void end_check(struct node_data *nd, struct duty *d)
 {
     bool has_absent = d->missing > 0; /* A range that is partly absent also fails its verification. */
     d->missing += data__damage_bytes(nd, d->first, d->last, DAMAGE_CORRUPT);
+    if (!d->missing && (d->state == DUTY_UNREAD || d->verifies))
+        data__receipts_send(nd, (struct index_span){d->first, d->last});
     plan_reading(nd, d);
     enter(nd, d, d->missing ? DUTY_LACKING : DUTY_COMPLETE);
     d->in_doubt = has_absent && d->differs[BAND_LACKING] && may_have_freed(nd);
@@ -621,6 +623,7 @@ void data__holding_begin(struct node_data *nd)
     end_all(&nd->holding);
     nd->holding.losses_pending = false;
     data_reread_until(nd, log_last(nd->log));
+    data__receipts_forget(nd->reading->receipts);
     for (struct band b = {0}; data__band_from(nd, b.last + 1, &b);) {
         bool counted = band_holding_of(&b, nd->cfg->id) == BAND_COMPLETE && band_owed_by(&b, nd->cfg->id);
         bool is_in_doubt = nd->surplus.fenced || has_damage(nd, b.first, b.last, DAMAGE_CORRUPT);

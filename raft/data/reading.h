@@ -2,8 +2,9 @@
  *
  * A holder reads its copy if the band's settling lets another member drop one. One exception is new data on its
  * way to its first holders, because reading back every write would double the work of the disks. Data is new for at
- * most a minute, and only until the node restarts, a drain begins, or the members or the number of copies change.
- * The other is data that a repair has just fetched, because it replaces no copy that can be read. */
+ * most a minute, and only until the node restarts or loses contact with a member, a drain begins, or the members or
+ * the number of copies change. The other is data that a repair has just fetched, because it replaces no copy that can
+ * be read. */
 #ifndef QFS_RAFT_DATA_READING_H
 #define QFS_RAFT_DATA_READING_H
 
@@ -19,6 +20,9 @@ struct data_reading {
     uint64_t old_until;             /* Later entries are new. */
     uint64_t ages_until, ages_at;   /* its next value, and when that applies */
     uint64_t fetched, fetch_end_at; /* the sum of the members' fetched_bytes, and when it counts as constant */
+    uint64_t awaited_until;         /* see node_has_unread_surplus() */
+    struct data_audits *audits;
+    struct data_receipts *receipts;
 };
 
 struct node_data;

@@ -36,17 +36,47 @@ static bool row_is_reliable(const struct node_data *nd, const struct node_report
     return is_latest || (!holder->degraded && (holder->complete || !holder->missing_bytes));
 }
 
-bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space)
+static struct band_members counted_holders(const struct node_data *nd, const struct band *b, uint64_t as_of,
+                                           bool short_of_space)
 {
-    uint32_t needed = short_of_space ? nd->surplus.min : nd->surplus.target, copies = 0;
-    if (!needed || !band_surplus_on(b, nd->cfg->id)) return false;
-    if (!short_of_space && b->first <= nd->surplus.keep_until && nd->surplus.keep_until) return false;
+    struct band_members holders = {0};
     for (const uint64_t *id = b->confirmed.ids; id < b->confirmed.ids + b->confirmed.n; id++) {
         const struct node_report *report = nd->host.report(nd->host.arg, *id);
-        if (report && data__peer(nd, *id).is_member)
-            copies += short_of_space ? row_is_reliable(nd, report, as_of) : report->complete != 0;
+        if (!report || !data__peer(nd, *id).is_member) continue;
+        if (short_of_space ? row_is_reliable(nd, report, as_of) : report->complete != 0) band_add(&holders, *id);
     }
+    return holders;
+}
+
+bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space)
+{
+    uint32_t needed = short_of_space ? nd->surplus.min : nd->surplus.target;
+    if (!needed || !band_surplus_on(b, nd->cfg->id)) return false;
+    if (!short_of_space && b->first <= nd->surplus.keep_until && nd->surplus.keep_until) return false;
+    uint32_t copies = counted_holders(nd, b, as_of, short_of_space).n;
     return copies >= needed && copies >= nd->surplus.later_min;
+}
+
+static void note_unread(struct node_data *nd) { nd->reading->awaited_until = clock_now(nd->clock) + 3 * REVIEW_NS; }
+
+/* A copy whose band is moving back here becomes surplus again if a drain ends that move. */
+bool data_has_unread_surplus(const struct node_data *nd)
+{
+    for (struct band b = {0}; data__band_from(nd, b.last + 1, &b);) {
+        bool moves_here = band_wanted_by(&b, nd->cfg->id) && !band_owed_by(&b, nd->cfg->id);
+        if (!nd->surplus.current || (moves_here && log_stores_some(nd->log, b.first, b.last))) return true;
+    }
+    return clock_now(nd->clock) < nd->reading->awaited_until;
+}
+
+bool data_await_reading(struct node_data *nd, const struct band *b, uint64_t index, uint64_t as_of, bool short_of_space)
+{
+    if (index > nd->reading->old_until || !log_stores_some(nd->log, index, index)) return false;
+    const struct band_members holders = counted_holders(nd, b, as_of, short_of_space);
+    uint32_t min = short_of_space ? (uint32_t)max_u64(nd->surplus.min, nd->surplus.later_min) : 0;
+    if (data__receipts_collect(nd, b, &holders, min)) return false;
+    note_unread(nd);
+    return true;
 }
 
 /* This becomes true before a refill stops for lack of space, and before writes have to wait. */
@@ -64,6 +94,7 @@ static bool is_at_ease(const struct node_data *nd)
 static void keep(struct node_data *nd, uint64_t first, uint64_t last)
 {
     struct surplus *s = &nd->surplus;
+    if (!s->current) note_unread(nd);
     if (!s->kept.last) s->kept_at = clock_now(nd->clock);
     s->kept = (struct index_span){s->kept.last ? min_u64(s->kept.first, first) : first, max_u64(s->kept.last, last)};
 }
@@ -74,6 +105,23 @@ static void review_kept(struct node_data *nd)
     if (!s->kept.last || top(s) || (clock_now(nd->clock) < s->kept_at + REVIEW_NS && !is_short_of_space(nd))) return;
     data__surplus_review(nd, s->kept.first, s->kept.last);
     s->kept.last = 0;
+}
+
+/* Returns the index at which to continue. Entries without live data here need no reading. */
+static uint64_t drop_if_read(struct node_data *nd, const struct band *b, uint64_t first, uint64_t last,
+                             uint32_t *budget)
+{
+    uint64_t stored = log_skip_unstored(nd->log, first, last);
+    if (stored > first) {
+        last = stored - 1;
+    } else if (data_await_reading(nd, b, first, data__view(nd).applied, is_short_of_space(nd))) {
+        keep(nd, first, last);
+        return last + 1;
+    } else {
+        fallback_note_drop(&nd->fallback, data__view(nd).applied);
+    }
+    if (nd->cfg->watch && nd->cfg->watch->dropping) nd->cfg->watch->dropping(nd->cfg->watch->arg, first, last);
+    return log_drop(nd->log, first, last, budget);
 }
 
 /* Returns false if the node has to wait. */
@@ -91,11 +139,7 @@ static bool drop_some(struct node_data *nd, struct index_span *span, uint32_t *b
         keep(nd, max_u64(span->first, b.first), min_u64(last, b.last));
         span->first = b.last + 1;
     } else if (data_may_drop(nd, data__view(nd).applied)) {
-        uint64_t first = max_u64(span->first, b.first);
-        last = min_u64(last, b.last);
-        if (nd->cfg->watch && nd->cfg->watch->dropping) nd->cfg->watch->dropping(nd->cfg->watch->arg, first, last);
-        if (log_stores_some(nd->log, first, last)) fallback_note_drop(&nd->fallback, data__view(nd).applied);
-        span->first = log_drop(nd->log, first, last, budget);
+        span->first = drop_if_read(nd, &b, max_u64(span->first, b.first), min_u64(last, b.last), budget);
     } else {
         return false;
     }

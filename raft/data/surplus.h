@@ -2,7 +2,8 @@
  *
  * A settled row does not suffice, because its holders may have died since, or be fewer than the target. A copy goes
  * only while the target number of holders are reachable and complete. A node that is short of space gives up its copy
- * as soon as the minimum number are reachable. Any other copy is kept, serves reads, and is reviewed again.
+ * as soon as the minimum number are reachable. Unless the data is new (reading.h), those holders must also have just
+ * read it (receipts.h). Any other copy is kept, serves reads, and is reviewed again.
  *
  * The rows do not record such a copy. While no counted copy of its band is reachable, the node *offers* it to the
  * leader, which then assigns new holders. An offer is a claim of generation 0, so it never changes a row.

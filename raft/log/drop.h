@@ -11,6 +11,9 @@ uint64_t log_drop(struct log *log, uint64_t first, uint64_t last, uint32_t *budg
 /* Returns whether live data of one of these entries is stored here. It visits a bounded number of entries. */
 bool log_stores_some(struct log *log, uint64_t first, uint64_t last);
 
+/* Skips a bounded number of these entries that have no such data, and returns the next index. */
+uint64_t log_skip_unstored(struct log *log, uint64_t first, uint64_t last);
+
 /* Returns the part of log_capacity() that log_store() does not use, because a store is faulty. */
 uint64_t log_closed_to_moves(const struct log *log);
 

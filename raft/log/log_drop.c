@@ -24,17 +24,24 @@ uint64_t log_drop(struct log *log, uint64_t first, uint64_t last, uint32_t *budg
     return first;
 }
 
-bool log_stores_some(struct log *log, uint64_t first, uint64_t last)
+uint64_t log_skip_unstored(struct log *log, uint64_t first, uint64_t last)
 {
     enum { ENTRIES_MAX = 256 };
     struct place_at it;
-    for (unsigned i = 0; i < ENTRIES_MAX && raft__place_seek(&log->places, first, 0, &it); i++) {
-        const struct piece *p = raft__place_get(&log->places, &it);
-        if (!p || p->index > last) break;
-        if (p->seg != SEG_NONE && p->off < THIN_OFFSET && raft__place_live_of(&log->places, p->index)) return true;
+    for (unsigned i = 0; i < ENTRIES_MAX; i++) {
+        const struct piece *p =
+            raft__place_seek(&log->places, first, 0, &it) ? raft__place_get(&log->places, &it) : NULL;
+        if (!p || p->index > last) return last + 1;
+        if (p->seg != SEG_NONE && p->off < THIN_OFFSET && raft__place_live_of(&log->places, p->index)) return p->index;
         first = p->index + 1;
     }
-    return false;
+    return first;
+}
+
+bool log_stores_some(struct log *log, uint64_t first, uint64_t last)
+{
+    uint64_t index = log_skip_unstored(log, first, last);
+    return index <= last && log_skip_unstored(log, index, index) == index;
 }
 
 bool log_commit_recorded(struct log *log, struct log_commit_record *record, uint64_t index)

@@ -96,6 +96,8 @@ void node_keep_surplus(struct node *n, uint64_t index) { data_keep_surplus(n->da
 
 void node_reread_until(struct node *n, uint64_t index) { data_reread_until(n->data, index); }
 
+bool node_has_unread_surplus(const struct node *n) { return data_has_unread_surplus(n->data); }
+
 void node_linger(struct node *n, struct node_range range) { data_linger(n->data, range); }
 
 uint64_t node_scrub(struct node *n, uint64_t rate) { return data_scrub(n->data, rate); }

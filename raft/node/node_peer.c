@@ -441,6 +441,12 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
     case RAFT_FRAME_CLAIMS:
         data_claims_received(p->node->data, p->member.id, payload);
         break;
+    case RAFT_FRAME_AUDIT:
+        data_audit_requested(p->node->data, payload);
+        break;
+    case RAFT_FRAME_RECEIPT:
+        data_receipt_received(p->node->data, p->member.id, payload);
+        break;
     case RAFT_FRAME_PROCESS:
         in_process(p, payload);
         break;

@@ -60,22 +60,29 @@ struct keeping {
     struct node *node;
     log_range_fn *emit;
     void *ctx;
+    bool awaits_reading;
 };
 
 static void keep_unless_surplus(void *ctx, uint64_t index, uint32_t off, uint32_t len)
 {
-    const struct keeping *k = ctx;
+    struct keeping *k = ctx;
     struct node *n = k->node;
     const struct band *b = incoming_band(n, index);
-    if (!b || !data_can_spare(n->data, b, n->in.index, true) || n->in.index < n->applied || !data_may_drop(n->data, n->in.index))
+    if (!b || !data_can_spare(n->data, b, n->in.index, true) || n->in.index < n->applied || !data_may_drop(n->data, n->in.index)) {
         k->emit(k->ctx, index, off, len);
+    } else if (data_await_reading(n->data, b, index, n->in.index, true)) {
+        k->awaits_reading = true;
+        k->emit(k->ctx, index, off, len);
+    }
 }
 
 static void ranges_to_keep(void *arg, log_range_fn *emit, void *ctx)
 {
     struct node *n = arg;
+    struct keeping k = {.node = n, .emit = emit, .ctx = ctx};
     n->in.band.last = 0;
-    n->sm.restore_ranges(n->sm.arg, keep_unless_surplus, &(struct keeping){n, emit, ctx});
+    n->sm.restore_ranges(n->sm.arg, keep_unless_surplus, &k);
+    if (k.awaits_reading) n->offers.pause_ns = 0; /* The next attempt can free more. */
 }
 
 /* There is no space for it beside the old state. What it stands for is committed, so what it does not refer to is dead: only

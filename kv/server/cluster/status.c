@@ -16,6 +16,7 @@
 #include "kv/store/leases/interrupted.h"
 #include "kv/status.h"
 #include "raft/links.h"
+#include "raft/reread.h"
 #include "base/address.h"
 #include "base/format.h"
 #include "kv/server/standbys/standby.h"
@@ -334,6 +335,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     scrubbing(&st.scrub, out);
     kv__traffic_status(&s->traffic, out);
     waiting(&st, out);
+    STATUS_PUT(out, unread_surplus, node_has_unread_surplus(s->node));
     kv__lost_status(s, out);
     kv__cleared_status(s->store->map, out);
     contents(s, out);

@@ -185,6 +185,178 @@ static void failed_disk_stays_until_the_others_are_read(uint64_t seed)
     remove_store(w);
 }
 
+/* ---- copies that return after they were replaced ---- */
+
+/* The cluster keeps two copies, and its third member is about to be absent. */
+static struct laws *begin_absence(uint64_t seed, const char *layout)
+{
+    const struct kv_copies settings = {.copies = 2, .min = 1, .out_after_s = 5};
+    struct laws *w = begin(seed, layout, 2);
+    REQUIRE(w, laws_call(w, kv_op_copies_set(&settings, KV_COPIES_SET_ALL)) == 0);
+    story_elect(w, 1);
+    return w;
+}
+
+/* The newest files may stay outside any band. */
+static bool is_replaced(struct laws *w)
+{
+    bool has_bands = false;
+    laws_each_file(f, w)
+    {
+        const struct band b = laws_band_of(w, f);
+        has_bands |= b.holders.n > 0;
+        if (b.holders.n && !band_surplus_on(&b, 3)) return false;
+    }
+    return has_bands;
+}
+
+static void await_replacement(struct laws *w)
+{
+    for (uint64_t end = laws_now(w) + LAWS_PATIENCE_MS; !is_replaced(w); laws_sleep(w, LAWS_TICK_MS))
+        REQUIRE(w, laws_now(w) < end);
+    laws_sleep(w, LAWS_NOTICE_MS);
+    laws_each_file(f, w) laws_each_machine(m, w) laws_copy_on(f, m)->dropped = false;
+}
+
+static struct laws *replace_stopped_member(uint64_t seed)
+{
+    struct laws *w = begin_absence(seed, "000");
+    laws_switch_off(w, story_machine(w, 3));
+    await_replacement(w);
+    return w;
+}
+
+static bool third_has_dropped(struct laws *w)
+{
+    laws_each_file(f, w) if (laws_copy_on(f, story_machine(w, 3))->dropped) return true;
+    return false;
+}
+
+static void end_absence(struct laws *w)
+{
+    watch_drops(w, 2);
+    REQUIRE(w, third_has_dropped(w));
+    laws_free(w);
+}
+
+static void return_after_a_stop(uint64_t seed)
+{
+    struct laws *w = replace_stopped_member(seed);
+    damage(w, 2);
+    laws_switch_on(w, story_machine(w, 3));
+    end_absence(w);
+}
+
+static void return_after_a_partition(uint64_t seed)
+{
+    struct laws *w = begin_absence(seed, "000");
+    story_write(w, MIB);
+    story_strike(w, 3, FAULT_CUT_OFF);
+    await_replacement(w);
+    damage(w, 2);
+    laws_end_faults(w, UINT64_MAX);
+    end_absence(w);
+}
+
+static void pause_member(struct laws *w, unsigned id, bool on)
+{
+    story_machine(w, id)->unreachable = on;
+    sim_pause(w->cluster->world, story_machine(w, id)->server->at, on);
+}
+
+/* The others read for the lower number while they still count on the member, so their receipts await it. */
+static void return_after_a_pause(uint64_t seed)
+{
+    struct laws *w = begin(seed, "000", 3);
+    story_elect(w, 1);
+    pause_member(w, 3, true);
+    story_require_two_copies(w, 5);
+    await_replacement(w);
+    damage(w, 2);
+    pause_member(w, 3, false);
+    end_absence(w);
+}
+
+static void return_of_a_disk(uint64_t seed)
+{
+    struct laws *w = begin_absence(seed, "001");
+    story_strike(w, 3, FAULT_STORE_UNMOUNTED);
+    laws_sleep(w, SETTLE_MS);
+    laws_each_file(f, w) laws_each_machine(m, w) laws_copy_on(f, m)->dropped = false;
+    damage(w, 2);
+    laws_end_faults(w, UINT64_MAX);
+    watch_drops(w, 2);
+    laws_free(w);
+}
+
+static void return_amid_restarts(uint64_t seed)
+{
+    struct laws *w = replace_stopped_member(seed);
+    damage(w, 2);
+    delay_reads(story_machine(w, 2)->server, 300);
+    laws_switch_on(w, story_machine(w, 3));
+    for (unsigned id = 2; id <= 3; id++) {
+        laws_sleep(w, 5000);
+        laws_switch_off(w, story_machine(w, id));
+        laws_switch_on(w, story_machine(w, id));
+    }
+    delay_reads(story_machine(w, 2)->server, 0);
+    end_absence(w);
+}
+
+/* The member has to drop its copies before it can store the checkpoint that releases them. */
+static void return_with_a_full_disk(uint64_t seed)
+{
+    struct laws *w = begin_absence(seed, "000");
+    struct laws_machine *m = story_machine(w, 3);
+    w->may_be_full = m->small = true;
+    laws_switch_off(w, m);
+    story_write(w, MIB);
+    await_replacement(w);
+    damage(w, 2);
+    sim_disk_exhaust(m->server->disk, true);
+    story_leave_free(w, 3, 0);
+    laws_switch_on(w, m);
+    end_absence(w);
+}
+
+static void return_only_to_leave(uint64_t seed)
+{
+    struct laws *w = replace_stopped_member(seed);
+    delay_reads(story_machine(w, 2)->server, 200);
+    laws_switch_on(w, story_machine(w, 3));
+    remove_third_member(w, 2);
+}
+
+static void return_to_older_holders(uint64_t seed)
+{
+    struct laws *w = story_begin_at(LEVEL_0_9, seed, "000", 3, 2 * MIB);
+    laws_switch_off(w, story_machine(w, 3));
+    story_require_two_copies(w, 5);
+    await_replacement(w);
+    w->cluster->opt.node.level = LEVEL_0_10;
+    laws_switch_on(w, story_machine(w, 3));
+    end_absence(w);
+}
+
+static void return_waits_for_a_repair(uint64_t seed)
+{
+    struct laws *w = begin_absence(seed, "00000");
+    const struct sim_server *rebuilt = story_machine(w, 5)->server;
+    story_write(w, 2 * MIB);
+    laws_switch_off(w, story_machine(w, 3));
+    await_replacement(w);
+    story_set_copies(w, 2);
+    sim_limit_machine(w->cluster->net, rebuilt->at, 160 * KIB, 160 * KIB);
+    REQUIRE(w, laws_inject_lasting(w, story_machine(w, 5), FAULT_EMPTY_DISK));
+    laws_sleep(w, 1000);
+    laws_switch_on(w, story_machine(w, 3));
+    laws_sleep(w, 5000);
+    REQUIRE(w, node_own_report(rebuilt->node)->missing_bytes && !third_has_dropped(w));
+    sim_heal(w->cluster->net);
+    end_absence(w);
+}
+
 /* ---- the cost ---- */
 
 static uint64_t bytes_read(struct laws *w)
@@ -218,6 +390,25 @@ static void repair_precedes_the_reading(uint64_t seed)
     sim_say(w->cluster, "cost: a repair of %" PRIu64 " KiB read %" PRIu64 " KiB and ended after %" PRIu64 " ms",
             lost / KIB, (bytes_read(w) - before) / KIB, laws_now(w) - began);
     REQUIRE(w, lost && bytes_read(w) - before < lost + lost / 2);
+    laws_free(w);
+}
+
+static uint64_t bytes_read_by_others(struct laws *w)
+{
+    return bytes_read(w) - sim_disk_bytes_read(story_machine(w, 3)->server->disk);
+}
+
+/* Two holders read each band for the drop, and again if the member gets it back in a rebalance. */
+static void return_has_each_copy_read_once(uint64_t seed)
+{
+    struct laws *w = replace_stopped_member(seed);
+    uint64_t stored = 0, before = bytes_read_by_others(w);
+    laws_each_file(f, w) stored += laws_copy_on(f, story_machine(w, 3))->state == COPY_INTACT ? f->range.n : 0;
+    laws_switch_on(w, story_machine(w, 3));
+    laws_sleep(w, SETTLE_MS);
+    uint64_t cost = bytes_read_by_others(w) - before;
+    sim_say(w->cluster, "cost: a return with %" PRIu64 " KiB read %" PRIu64 " KiB", stored / KIB, cost / KIB);
+    REQUIRE(w, stored && cost < 5 * stored);
     laws_free(w);
 }
 
@@ -270,11 +461,28 @@ static void new_writes_are_not_read_back(uint64_t seed)
 }
 
 const struct story drop_stories[] = {
-    {STORY(fewer_copies_are_read_first)},         {STORY(fewer_copies_of_bands_are_read_first)},
-    {STORY(fewer_copies_are_read_on_full_disks)}, {STORY(rebalance_reads_the_copy_that_stays)},
-    {STORY(removal_reads_the_remaining_bands)},   {STORY(removal_reads_the_remaining_full_copies)},
-    {STORY(disk_removal_keeps_the_intact_copy)},  {STORY(failed_disk_stays_until_the_others_are_read)},
-    {STORY(repair_precedes_the_reading)},         {STORY(rebalance_reads_each_copy_once)},
-    {STORY(new_writes_are_not_read_back)},        {STORY(rebalance_reads_the_copy_that_arrives)},
-    {STORY(reading_back_counts_as_progress)},     {0},
+    {STORY(fewer_copies_are_read_first)},
+    {STORY(fewer_copies_of_bands_are_read_first)},
+    {STORY(fewer_copies_are_read_on_full_disks)},
+    {STORY(rebalance_reads_the_copy_that_stays)},
+    {STORY(removal_reads_the_remaining_bands)},
+    {STORY(removal_reads_the_remaining_full_copies)},
+    {STORY(disk_removal_keeps_the_intact_copy)},
+    {STORY(failed_disk_stays_until_the_others_are_read)},
+    {STORY(repair_precedes_the_reading)},
+    {STORY(rebalance_reads_each_copy_once)},
+    {STORY(new_writes_are_not_read_back)},
+    {STORY(rebalance_reads_the_copy_that_arrives)},
+    {STORY(reading_back_counts_as_progress)},
+    {STORY(return_after_a_stop)},
+    {STORY(return_after_a_partition)},
+    {STORY(return_after_a_pause)},
+    {STORY(return_of_a_disk)},
+    {STORY(return_amid_restarts)},
+    {STORY(return_with_a_full_disk)},
+    {STORY(return_only_to_leave)},
+    {STORY(return_to_older_holders)},
+    {STORY(return_waits_for_a_repair)},
+    {STORY(return_has_each_copy_read_once)},
+    {0},
 };

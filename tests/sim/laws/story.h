@@ -34,6 +34,9 @@ static inline struct laws_machine *story_machine(struct laws *w, unsigned id) { 
 void story_fail(struct laws *w, const char *function, int line, const char *condition);
 /* Starts a cluster as laws_new() does, writes so many bytes, and lets them settle. */
 struct laws *story_begin(uint64_t seed, const char *layout, uint32_t copies, uint64_t bytes);
+/* The same, with members that imitate an earlier release. */
+struct laws *story_begin_at(enum format_level level, uint64_t seed, const char *layout, uint32_t copies,
+                            uint64_t bytes);
 void story_write(struct laws *w, uint64_t bytes);
 void story_set_copies(struct laws *w, uint32_t copies);
 /* Sets both the number of copies and their minimum to two. */

@@ -332,6 +332,8 @@ bool node_has_payloads(const struct node *n, const struct log_read *reads, size_
 void node_check_space(struct node *n) {}
 void node_recheck_space(struct node *n) {}
 void node_reread_until(struct node *n, uint64_t index) {}
+
+bool node_has_unread_surplus(const struct node *n) { return false; }
 uint64_t node_room_step(const struct node *n) { return 1000; }
 
 void node_transfer(struct node *n, uint64_t to)
