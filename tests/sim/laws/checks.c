@@ -161,10 +161,26 @@ static void check_claimed_copies(struct laws *w, const struct kv_copies_status *
     w->false_claims = 0;
 }
 
+static void note_needed_copies(struct laws *w, struct laws_file *f)
+{
+    const struct band b = laws_band_of(w, f);
+    bool all_keep_it = !b.holders.n && !laws_copies(w)->placing;
+    laws_each_machine(m, w)
+    {
+        struct laws_copy *copy = laws_copy_on(f, m);
+        bool is_assigned = all_keep_it || (b.keepers.n && band_owed_by(&b, laws_id(m)));
+        if (copy->state == COPY_ABSENT)
+            copy->needed_at = 0;
+        else if (is_assigned || m->off || (m->unreachable && laws_now(w) >= copy->excused_until))
+            copy->needed_at = laws_now(w);
+    }
+}
+
 void laws_check_status(struct laws *w)
 {
     laws_survey(w);
     if (!laws_copies(w)) return;
+    laws_each_file(f, w) note_needed_copies(w, f);
     check_claimed_copies(w, laws_copies(w));
     if (status_nonzero(w->view.leader->snapshots_expired) && !w->may_be_full)
         laws_broken(w, LAW_NO_HARM, "a snapshot was deleted, although the disks can hold everything that was written");
@@ -201,9 +217,22 @@ unsigned laws_recent_target(const struct laws *w)
     return last;
 }
 
+/* Returns the copies that the cluster may count if it has read them since that time. */
+static unsigned copies_after_reading(struct laws *w, struct laws_file *f, uint64_t since)
+{
+    unsigned count = 0;
+    laws_each_machine(m, w)
+    {
+        const struct laws_copy *copy = laws_copy_on(f, m);
+        bool was_overlooked = laws_serves(m) && copy->state == COPY_DAMAGED && copy->damaged_at < since;
+        count += m->member && laws_now(w) < copy->excused_until && !was_overlooked;
+    }
+    return count;
+}
+
 void laws_check_drop(struct laws *w, struct laws_file *f, const struct laws_machine *m)
 {
-    unsigned left = laws_excused_copies(w, f);
+    unsigned left = copies_after_reading(w, f, laws_copy_on(f, m)->needed_at);
     if (left >= laws_recent_target(w)) return;
     laws_survey(w);
     unsigned storage = 0; /* The operator may not have seen a status since a removal lowered the target. */
@@ -251,7 +280,8 @@ void laws_check_removal(struct laws *w, const struct laws_machine *removed)
     laws_each_file(f, w)
     {
         if (laws_copy_on(f, removed)->state != COPY_INTACT || f->written_at >= removed->removal_begun_at) continue;
-        unsigned left = laws_excused_copies(w, f);
+        uint64_t since = min_u64(laws_copy_on(f, removed)->needed_at, removed->removal_begun_at + 1);
+        unsigned left = copies_after_reading(w, f, since);
         bool becomes_last = left == 1 && !laws_copy_on(f, removed)->surplus;
         if (becomes_last && !laws_intact_copies(w, f) && was_damaged_before(w, f, removed->removal_begun_at)) left = 0;
         if (left) left += resting_copies(w, f);

@@ -1,6 +1,7 @@
 /* client.c - changes the files of a run. */
 #include "tests/sim/laws/laws.h"
 
+#include "kv/proto/repack.h"
 #include "sim/check_log.h"
 #include "sim/codec.h"
 
@@ -114,6 +115,17 @@ int laws_delete(struct laws *w, struct laws_file *f)
 {
     const struct laws_text name = laws_name_of(f->number);
     return laws_call(w, (struct kv_op){.code = KV_DELETE, .name = slice_str(name.text)});
+}
+
+int laws_repack(struct laws *w, uint64_t ino)
+{
+    struct buf reply = {0};
+    struct kv_repack_result result = {0};
+    int err = laws_ask(w, (struct kv_op){.code = KV_REPACK_STEP, .data = slice_of(&ino, sizeof ino)}, &reply);
+    check(err || kv_repack_decode(buf_slice(&reply), &result));
+    w->repacked += result.counts[KV_REPACK_REWRITTEN];
+    buf_free(&reply);
+    return err;
 }
 
 int laws_take_snapshot(struct laws *w)

@@ -405,6 +405,11 @@ bool laws_inject_lasting(struct laws *w, struct laws_machine *m, enum laws_fault
     return begin(w, (struct laws_fault){&kinds[code], m, .ends_at = UINT64_MAX});
 }
 
+void laws_damage_before_change(struct laws *w)
+{
+    if (prng_chance(&w->rng, 40)) laws_inject_lasting(w, laws_any_member(w), FAULT_CORRUPT_BLOCKS);
+}
+
 /* An empty or damaged disk counts beside another fault until the cluster has repaired it. */
 bool laws_faults_overlap(struct laws *w)
 {

@@ -115,6 +115,7 @@ void laws_try_command(struct laws *w)
     } else if (is_calm(w) && laws_draw_command(w, &intent)) {
         struct laws_machine *unrelated = prng_chance(&w->rng, 40) ? stop_unrelated(w, &intent) : NULL;
         if (laws_is_safe(w, &intent)) {
+            laws_damage_before_change(w);
             laws_require_success(w, intent);
             safe_commands++;
         }

@@ -56,10 +56,11 @@ struct laws_copy {
     uint64_t location;      /* a hash of where it was when it was last read */
     uint64_t excused_until; /* The cluster may count it until then, because it cannot know better. */
     uint64_t damaged_at;
-    bool committed; /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
-    bool counted;   /* by the leader, when the last scrub began */
-    bool dropped;   /* It was intact until its node dropped it, and is still absent. */
-    bool surplus;   /* Its band had settled on other members when the removal of its machine began. */
+    uint64_t needed_at; /* when it was last assigned or out of reach; the others must be read later, before it goes */
+    bool committed;     /* Its node knows that. Otherwise a checkpoint from the leader may replace the entry. */
+    bool counted;       /* by the leader, when the last scrub began */
+    bool dropped;       /* It was intact until its node dropped it, and is still absent. */
+    bool surplus;       /* Its band had settled on other members when the removal of its machine began. */
 };
 
 /* One extent of a present file, which is all of the file until it is changed. Clones share one record. */
@@ -167,7 +168,7 @@ struct laws {
     struct laws_machine machines[SIM_SERVERS_MAX];
     struct laws_file files[LAWS_FILES_MAX];
     unsigned nfiles, next_number;
-    uint64_t written;
+    uint64_t written, repacked;
     struct kv_client *client;
     struct laws_fault faults[LAWS_FAULTS_MAX];
     unsigned nfaults;
@@ -236,6 +237,7 @@ int laws_write(struct laws *w, uint32_t bytes);
 int laws_delete(struct laws *w, struct laws_file *f);
 int laws_overwrite(struct laws *w, uint64_t ino, uint64_t off, uint32_t bytes);
 int laws_clone(struct laws *w, uint64_t ino);
+int laws_repack(struct laws *w, uint64_t ino);
 int laws_take_snapshot(struct laws *w);
 struct laws_text laws_name_of(unsigned number);
 struct slice laws_contents(const struct laws *w, struct node_range range);
@@ -267,6 +269,7 @@ unsigned laws_excused_copies(struct laws *w, struct laws_file *f); /* and those 
 /* ---- faults.c ---- */
 
 void laws_inject(struct laws *w);
+void laws_damage_before_change(struct laws *w); /* sometimes corrupts blocks of one member */
 bool laws_inject_lasting(struct laws *w, struct laws_machine *m, enum laws_fault_code code);
 /* Returns whether only two members serve, and the link between them is cut. */
 bool laws_is_split_pair(struct laws *w);

@@ -139,6 +139,7 @@ void laws_scrub(struct laws *w)
 void laws_operate(struct laws *w)
 {
     static void (*const others[])(struct laws *) = {cancel_removal, laws_set_copies, laws_set_copies, laws_scrub};
+    laws_damage_before_change(w);
     if (prng_chance(&w->rng, 60))
         begin_command(w);
     else

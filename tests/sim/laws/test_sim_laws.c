@@ -5,7 +5,7 @@
  *    damaged.
  * 2. The cluster makes nothing worse. No deletion of a copy and no removal of a running member leaves fewer copies
  *    than the target, except that a full member may go down to `--min`. No snapshot expires while the disks are large
- *    enough.
+ *    enough. A silently damaged copy does not count if the deleted one has been assigned or out of reach since.
  * 3. Redundancy returns. Every file regains as many copies as the healthy members can hold. For each copy that is
  *    still missing, health names a member that lacks it, and a fault that this member really has.
  * 4. Half broken is no worse than off. If writes fail for 30 seconds, they also fail with the faulty machine
@@ -79,6 +79,7 @@ static void change_files(struct laws *w)
     if (prng_chance(&w->rng, 30) && laws_take_snapshot(w)) return;
     for (uint64_t count = prng_between(&w->rng, 4, 16); count && w->nfiles; count--) {
         const struct laws_file f = w->files[prng_below(&w->rng, w->nfiles)];
+        if (sim_compresses(w->cluster->opt.seed) && prng_chance(&w->rng, 50) && laws_repack(w, f.ino)) return;
         if (change_file(w, f.ino) || (prng_chance(&w->rng, 30) && laws_read(w, &f))) return;
     }
     struct omap *names = omap_snapshot(w->model->manual);
@@ -108,7 +109,7 @@ static void take_step(struct laws *w)
     laws_sleep(w, prng_below(&w->rng, longest_pause));
 }
 
-static unsigned recovered_runs, rewritten_runs, lossy_runs;
+static unsigned recovered_runs, rewritten_runs, repacked_runs, lossy_runs;
 
 static void run_with(uint64_t seed, bool failing_disks)
 {
@@ -138,6 +139,7 @@ static void run_with(uint64_t seed, bool failing_disks)
     laws_read_everything(w);
     laws_check_healed(w);
     rewritten_runs += w->model->store->local.rewritten_bytes > 0;
+    repacked_runs += w->repacked > 0;
     lossy_runs += sim_has_lost_data(w->cluster);
     recovered_runs += w->recovered_all;
     laws_free(w);
@@ -157,7 +159,9 @@ static void test_laws_on_failing_disks(void **state)
 static void test_laws_with_compression(void **state)
 {
     sim_seeds(SIM_COMPRESSION_SEEDS, COVERING_SEEDS, run);
-    if (sim_seed_count(COVERING_SEEDS) >= COVERING_SEEDS) assert_true(sim_expanded_blocks() > 0);
+    print_message("%u runs have repacked a file\n", repacked_runs);
+    if (sim_seed_count(COVERING_SEEDS) < COVERING_SEEDS) return;
+    assert_true(sim_expanded_blocks() > 0 && repacked_runs >= COVERING_SEEDS / 4);
 }
 
 static void tell_stories(const struct story *stories)
