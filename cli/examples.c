@@ -12,6 +12,7 @@ static const char *const examples[] = {
     "cert renew alice.pem",
     "cert revoke alice.pem",
     "cert show alice.pem",
+    "compression rewrite /mnt/quorumfs/logs --dry-run",
     "compression on",
     "copies 3 --min 2",
     "disk list",
