@@ -119,8 +119,8 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 	The option also covers a bind mount of a directory, if it is in the mount's own mount namespace. That shows the
 	free space of the mount point and no extended attributes. Users other than root wait for its ACL if it may have
-	one. However, binding a directory needs the cluster, and systemd hangs meanwhile. In /etc/fstab, mount the
-	directory with *subdir* and *quickstat* instead.
+	one. Binding a directory needs the cluster, so give its entry in /etc/fstab the options *\_netdev* and *nofail*, and
+	a source without symbolic links. A boot then continues, and systemd binds the directory when the cluster is back.
 
 	The option covers neither a bind mount of a file, nor another filesystem that is mounted below the mount point.
 	Use a symbolic link instead. Without the cluster, either kind of entry in /etc/fstab blocks systemd when it reloads.
