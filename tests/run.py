@@ -15,8 +15,8 @@ import textwrap
 import time
 
 from runner import budget, catalog, changed, load, platforms, processes
-from runner.build import (OPTIMIZED, QUICKSTART, SANITIZED, Build, build_releases, install_packages, run_quietly,
-                          share_compiler_cache)
+from runner.build import (OPTIMIZED, QUICKSTART, SANITIZED, THREAD_SANITIZED, Build, build_releases, install_packages,
+                          run_quietly, share_compiler_cache)
 from runner.execute import deadline
 from runner.results import Results
 from runner.schedule import record_durations, recorded_durations, run_queue
@@ -36,9 +36,11 @@ def make_parser():
                        help="run what CI runs: lint, the test programs with sanitizers, the simulations, the labs, and "
                             "real cases from each area; this needs root, and installs no server")
     tiers.add_argument("--full", dest="tier", action="store_const", const="full",
-                       help="add to --gate the other real cases, the slowest programs and the mutants; this installs "
-                            "up to 3.5 GB of packages, among them servers, which are left disabled")
+                       help="add to --gate the other real cases, the slowest programs, the mutants and --tsan; this "
+                            "installs up to 3.5 GB of packages, among them servers, which are left disabled")
     tiers.add_argument("--long", dest="tier", action="store_const", const="long", help="add to --full: " + LEFT_TO_LONG)
+    tiers.add_argument("--tsan", action="store_true",
+                       help="run the cases of reads and writes, or the named real cases, under ThreadSanitizer")
     tiers.add_argument("--old-kernel", action="store_true",
                        help="run the sharing and NFS cases, or the named real cases, on Debian's kernel under QEMU")
     tiers.add_argument("--systemd", action="store_true",
@@ -81,6 +83,8 @@ def check_platform(parser, args):
         parser.error("--repeat and --load cannot be combined with --distro, --arm64, --old-kernel or --systemd")
     if args.portable and (selects or args.build_dir or args.distro or args.repeat != 1 or args.load):
         parser.error("--portable can be combined only with the names of its parts")
+    if args.tsan and (args.build_dir or args.changed or args.distro):
+        parser.error("--tsan cannot be combined with --build-dir, --changed or --distro")
     if args.arm64 and selects:
         parser.error("--arm64 can be combined only with names, --build-dir and --jobs")
     if args.kubernetes and (selects or args.names or args.distro):
@@ -110,6 +114,7 @@ def parse_arguments():
         parser.error("--record cannot be combined with --load or --long, because they change the durations")
     if args.kubernetes:
         args.real, args.names = True, ["real/kubernetes$"]
+    args.real |= args.tsan
     if args.tier == "basic":
         args.tier = implied_tier(args)
     args.one_build = args.tier in ("basic", "quick") or args.changed
@@ -152,14 +157,23 @@ def is_gate(args):
     return args.tier == "gate" and is_whole_tier(args)
 
 
+def main_build(args: argparse.Namespace) -> Build:
+    if args.build_dir:
+        return Build(args.build_dir)
+    return Build(*(THREAD_SANITIZED if args.tsan else QUICKSTART if args.one_build else OPTIMIZED))
+
+
 def run_tests(args, selection, base, results, phases):
     with phases.timing("builds"):
-        main = Build(args.build_dir) if args.build_dir else Build(*(QUICKSTART if args.one_build else OPTIMIZED))
+        main = main_build(args)
         by_build = select_programs(args, main, selection)
+        if is_whole_tier(args):
+            build = main if is_gate(args) else Build(*THREAD_SANITIZED)     # The gate only names these as left out.
+            by_build.setdefault(build, []).extend(catalog.cases(build, selection, base, tsan=True))
     programs = [test for tests in by_build.values() for test in tests]
     lint = [] if args.real else list(catalog.lint(main, selection))
     fuzzers = list(catalog.fuzzers(selection)) if args.tier == "long" and not (args.real or args.build_dir) else []
-    cases = list(catalog.cases(main, selection, base))
+    cases = list(catalog.cases(main, selection, base, main.finds_races))
     selection.require_matches()
     if args.list:
         print("\n".join(test.name for test in programs + lint + fuzzers + cases))
@@ -167,7 +181,7 @@ def run_tests(args, selection, base, results, phases):
     if is_gate(args) and not args.record:
         budget.require_durations((test.name for test in programs + cases), recorded_durations())
     # The compilers and the linters finish before the first test starts, so that they cannot make one late.
-    for_cases = targets_of(cases) if args.names or args.one_build else main.tools()
+    for_cases = targets_of(cases) if args.names or args.one_build or main.finds_races else main.tools()
     with phases.timing("builds"):
         for build, tests in by_build.items():
             build.make(targets_of(tests) + (for_cases if build is main else []), args.jobs)

@@ -18,6 +18,7 @@ OPTIMIZED = ("build-test", "-Dwerror=true", "-Dc_args=-g1")
 # GCC reports these two warnings for correct code when sanitizers are on.
 SANITIZED = ("build-asan", "-Dwerror=true", "-Ddebug=false", "-Doptimization=1", "-Db_sanitize=address,undefined",
              "-Dc_args=-g1 -Wno-format-truncation -Wno-maybe-uninitialized")
+THREAD_SANITIZED = ("build-tsan", "-Ddebug=false", "-Doptimization=1", "-Db_sanitize=thread", "-Dc_args=-g1")
 
 OLD_RELEASES = os.path.join(TOP, "tests", "real", "old", "build.sh")
 
@@ -74,6 +75,7 @@ class Build:
         self.outputs = {target["id"]: os.path.relpath(target["filename"][0], self.path)
                         for target in self.introspect("targets") if target["build_by_default"]}
         self.sanitized = "address" in self.option("b_sanitize")
+        self.finds_races = "thread" in self.option("b_sanitize")
 
     def option(self, name):
         return next(option["value"] for option in self.introspect("buildoptions") if option["name"] == name)

@@ -1,4 +1,5 @@
 """Lists the tests of each kind, and decides which of them a run includes."""
+import dataclasses
 import os
 import re
 import subprocess
@@ -6,7 +7,7 @@ import sys
 
 from . import TOP
 from .changed import all_cases
-from .execute import Test
+from .execute import Test, deadline
 
 # Each tier includes those before it.
 TIERS = ("quick", "gate", "full", "long")
@@ -20,6 +21,7 @@ SANITIZED = {"unit", "heavy"}
 MOUNT_VARIANTS = ("writeback", "inotify")
 VARIANT_TIERS = {"gate": "gate", "yes": "full", "long": "long"}
 CASE_LIMIT = 600
+TSAN_SLOWDOWN = 3
 LINT_LIMIT = 3600
 FUZZ_SECONDS = 60
 FUZZ = os.path.join(TOP, "scripts", "fuzz")
@@ -95,7 +97,7 @@ def programs(build, selection, wanted):
 
 
 def headers_of(text):
-    return dict(re.findall(r"^# (limit|tier|needs|alone|show|release|writeback|inotify): (\S+)$", text, re.M))
+    return dict(re.findall(r"^# (limit|tier|needs|alone|show|release|writeback|inotify|tsan): (\S+)$", text, re.M))
 
 
 def case_variants(path, headers):
@@ -121,7 +123,22 @@ def private_mounts():
     return prefix if subprocess.run([*prefix, "true"], stderr=subprocess.DEVNULL).returncode == 0 else []
 
 
-def cases(build, selection, base):
+def includes_tsan(selection: Selection, name: str, tier: str, headers: dict[str, str]) -> bool:
+    """A case without the header runs under ThreadSanitizer only if it is named."""
+    wanted = bool(selection.words) or headers.get("tsan") == "yes"
+    return wanted and selection.includes("tsan/" + name, max(tier, "full", key=TIERS.index))
+
+
+def under_tsan(case: Test) -> Test:
+    """GCC 12's ThreadSanitizer cannot start with the address randomization of some kernels."""
+    work = case.cwd + "-tsan"
+    return dataclasses.replace(case, name=case.name.replace("real/", "tsan/"), cwd=work, log=work + ".log",
+                               command=["setarch", "--addr-no-randomize", *case.command],
+                               limit=case.limit * TSAN_SLOWDOWN,
+                               env=case.env | {"QFS_DEADLINE_FACTOR": str(deadline(TSAN_SLOWDOWN))})
+
+
+def cases(build, selection, base, tsan=False):
     """Yields the selected cases of tests/real. Each needs quorumfs and the build targets that its text mentions."""
     # The system's programs come first, because a version manager's wrapper can take ten times as long to start Python.
     common = {"QFS": os.path.join(build.path, "quorumfs"), "TOP": TOP, "LC_ALL": "C", "TIER": selection.tier,
@@ -134,12 +151,13 @@ def cases(build, selection, base):
         targets = ("quorumfs", *(tool for tool in tools if os.path.basename(tool) in text))
         common.update(NEEDS=headers.get("needs", "root"), QFS_DECLARED_RELEASE=headers.get("release", "none"))
         for name, tier, env in case_variants(path, headers):
-            if selection.includes("real/" + name, tier):
+            if includes_tsan(selection, name, tier, headers) if tsan else selection.includes("real/" + name, tier):
                 work = os.path.join(base, name)
-                yield Test("real/" + name, [*launcher, path], work + ".log", int(headers.get("limit", CASE_LIMIT)),
-                           {**common, **env}, work, targets, scratch=True,
-                           alone=headers.get("alone") == "yes", show=headers.get("show") == "yes",
-                           releases=(headers["release"],) if "release" in headers else ())
+                case = Test("real/" + name, [*launcher, path], work + ".log", int(headers.get("limit", CASE_LIMIT)),
+                            {**common, **env}, work, targets, scratch=True,
+                            alone=headers.get("alone") == "yes", show=headers.get("show") == "yes",
+                            releases=(headers["release"],) if "release" in headers else ())
+                yield under_tsan(case) if tsan else case
 
 
 def lint(build, selection):

@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 
-from . import TOP, load, processes
+from . import TOP, load, processes, races
 
 EXIT_SKIPPED = 77
 FROZEN_LIMIT = 120              # seconds
@@ -80,7 +80,7 @@ class Thawer(threading.Thread):
 
 def spawn(test):
     """Returns the outcome and the processor time."""
-    env = {**os.environ, **test.env, "QFS_TEST_LOG": test.log}
+    env = {**os.environ, **test.env, "QFS_TEST_LOG": test.log, "TSAN_OPTIONS": races.options(test.log)}
     if test.scratch:
         env.update(WORK=test.cwd, TMPDIR=test.cwd)
     reader, writer = os.pipe()
@@ -105,6 +105,9 @@ def run_one(test):
     if thawer.thawed:
         run.outcome = f"processes were frozen for more than {thawer.limit} s: {thawer.thawed}"
     left = processes.reap(test.cwd, deadline(EXIT_GRACE)) if test.scratch else []
+    if reports := races.collect(test.log):
+        run.output += reports
+        run.outcome = run.outcome if run.failed else "ThreadSanitizer has made a report"
     if run.outcome == 0 and left:
         run.outcome = f"left running: {left}"
     if run.outcome == 0 and not re.search(test.expect, run.output):

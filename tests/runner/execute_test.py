@@ -16,9 +16,28 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import run  # noqa: E402
-from runner import TOP, execute, load, results, schedule  # noqa: E402
+from runner import TOP, catalog, execute, load, results, schedule  # noqa: E402
 
 QFS = os.path.realpath(sys.argv.pop())
+RACY = """
+#include <pthread.h>
+#include <signal.h>
+static long shared, done;
+static void *run(void *arg)
+{
+    shared++;
+    __atomic_store_n(&done, 1, __ATOMIC_RELAXED);
+    return arg;
+}
+int main(void)
+{
+    pthread_t thread;
+    pthread_create(&thread, 0, run, 0);
+    while (!__atomic_load_n(&done, __ATOMIC_RELAXED)) continue;
+    shared++;
+    raise(SIGKILL);
+}
+"""
 
 
 class Cases(unittest.TestCase):
@@ -76,6 +95,16 @@ class Cases(unittest.TestCase):
     def test_a_missed_deadline_shows_the_last_output(self):
         self.run_case(self.case("until_ok 0 sh -c 'echo not $((6 * 7)); false'"))
         self.assertIn("not 42", self.verdict())
+
+    def test_a_race_in_a_killed_daemon_fails_its_case(self) -> None:
+        (self.base / "racy.c").write_text(RACY)
+        case = self.case("cc -fsanitize=thread -pthread -o racy ../racy.c || skip no ThreadSanitizer\n"
+                         "./racy 2>/dev/null || true")
+        racy = self.run_case(catalog.under_tsan(case))
+        if racy.outcome == execute.EXIT_SKIPPED or "setarch: " in racy.output:      # Containers can forbid it.
+            self.skipTest(racy.output)
+        self.assertEqual(racy.outcome, "ThreadSanitizer has made a report")
+        self.assertRegex(self.verdict(), "SUMMARY: ThreadSanitizer: data race")
 
     def test_a_skip_is_repeated_at_the_end_with_its_reason(self):
         self.run_case(self.case("skip no such kernel"))

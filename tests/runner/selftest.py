@@ -81,6 +81,14 @@ class Tiers(unittest.TestCase):
             variants = catalog.case_variants("case.sh", {"tier": tier, "writeback": variant})
             self.assertEqual([run[:2] for run in variants], [("case", tier), ("case-writeback", expected)])
 
+    def test_thread_sanitizer_runs_the_marked_cases_in_the_full_suite_and_any_case_by_name(self) -> None:
+        def names(tier: str, *words: str) -> set[str]:
+            build = SimpleNamespace(path="build", tools=list)
+            return {case.name for case in catalog.cases(build, catalog.Selection(tier, words), "base", tsan=True)}
+        self.assertEqual(names("gate"), set())
+        self.assertEqual(names("full") & {"tsan/compression", "tsan/kv-cli"}, {"tsan/compression"})
+        self.assertEqual(names("full", "kv-cli$"), {"tsan/kv-cli"})
+
     def test_a_basic_test_that_has_disappeared_is_an_error(self):
         self.assertRaisesRegex(SystemExit, "real/lab-raft", catalog.Selection("basic", []).require_matches)
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 600
+# tsan: yes
 # Damaged files of one node - log segment, checkpoint, vote slots, truncated or with flipped bits: the node says so and is repaired
 # or refuses to start; never a wrong byte, a crash, or a loss while the others are clean.
 . "$TOP/tests/real/lib/lib.sh"

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tsan: yes
 # Stores on small filesystems: one node with an unmounted, a read-only, an added and a retired disk, and three nodes of
 # which one has a disk that dies and is replaced.
 # shellcheck source=tests/real/lib/lib.sh

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 200
+# tsan: yes
 # tier: gate
 # writeback: yes
 # The setting, what is shown about it, and every reader of compressed data.

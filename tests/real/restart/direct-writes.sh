@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # limit: 300
+# tsan: yes
 # writeback: yes
 # Direct writes to one file run in parallel and stay linearizable, also across a crash or an upgrade of the mount.
 # shellcheck source=tests/real/lib/lib.sh
