@@ -8,6 +8,7 @@ MIB=32
 mkdir -p "$D" "$M"
 node 1 --cluster "1=$C" --new --scrub-rate 1M --scrub-interval 20s
 head -c ${MIB}M /dev/urandom >"$WORK/source"
+leader >/dev/null
 q status -C "$C" >"$WORK/status"
 refute grep "cannot finish" "$WORK/status"
 
