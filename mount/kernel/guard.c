@@ -17,22 +17,25 @@
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* Gives the calling thread a private descriptor table that holds only the given descriptors. */
+/* Gives the calling thread a private descriptor table that holds only the given descriptors. The guard
+ * process keeps its table, because ThreadSanitizer's own thread would hold the old one open. */
 static void keep_only(const int *fds, size_t count)
 {
     int last = 0;
     for (size_t i = 0; i < count; i++) last = fds[i] > last ? fds[i] : last;
-    if (close_range((unsigned)last + 1, ~0U, CLOSE_RANGE_UNSHARE) != 0) { /* before Linux 5.9 */
-        if (unshare(CLONE_FILES) != 0 && gettid() != getpid()) return;
+    bool is_thread = gettid() != getpid();
+    if (close_range((unsigned)last + 1, ~0U, is_thread ? CLOSE_RANGE_UNSHARE : 0) != 0) { /* before Linux 5.9 */
+        if (is_thread && unshare(CLONE_FILES) != 0) return;
         closefrom(last + 1);
     }
     for (int fd = 0; fd < last; fd++) {
         bool kept = false;
         for (size_t i = 0; i < count; i++) kept |= fds[i] == fd;
-        if (!kept) close(fd);
+        if (!kept) syscall(SYS_close, fd); /* ThreadSanitizer assumes that close() affects all threads. */
     }
 }
 
