@@ -329,8 +329,8 @@ static enum step_result give_up(struct change *c, const struct view *v)
 static enum step_result await_reading(struct change *c, const struct view *v)
 {
     const struct node_facts *n = change__member(c, v->member.id);
-    if (c->intent.force || v->member.state == KV_MEMBER_DRAINING) return STEP_DONE;
-    if (!n || !n->answered || n->stranger || !status_nonzero(n->status.unread_surplus)) return STEP_DONE;
+    if (c->intent.force || !n || !n->answered || n->stranger || !status_nonzero(n->status.unread_surplus))
+        return STEP_DONE;
     if (change__waited(c) < READING_MS && !change__is_late(c)) return STEP_PENDING;
     return change__scrub_others(c, v->member.id);
 }
@@ -356,11 +356,11 @@ enum step_result change__begin_drain(struct change *c)
                      "note: node %" PRIu64
                      " had the only copy of %s; what is on the reused stores returns when this node has joined",
                      r->id, sized(v.member.last_copy_bytes).text);
-    enum step_result reading = await_reading(c, &v);
-    if (reading != STEP_DONE) return reading;
     r->bytes = v.bytes;
-    bool moves = v.step != DRAIN_DONE && !r->abandons && !only_waits(&v);
-    return moves && v.member.state != KV_MEMBER_DRAINING ? set_draining(c, r->id, true) : STEP_DONE;
+    bool starts = v.step != DRAIN_DONE && !r->abandons && !only_waits(&v) && v.member.state != KV_MEMBER_DRAINING;
+    /* A command that has no time left still starts the drain, and leaves the reading to its repetition. */
+    enum step_result reading = starts && change__is_late(c) ? STEP_DONE : await_reading(c, &v);
+    return starts && reading == STEP_DONE ? set_draining(c, r->id, true) : reading;
 }
 
 /* ---- waiting for the data ---- */

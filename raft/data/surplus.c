@@ -57,7 +57,10 @@ bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, 
     return copies >= needed && copies >= nd->surplus.later_min;
 }
 
-static void note_unread(struct node_data *nd) { nd->reading->awaited_until = clock_now(nd->clock) + 3 * REVIEW_NS; }
+static void note_unread(struct node_data *nd)
+{
+    nd->reading->awaited_until = max_u64(nd->reading->awaited_until, clock_now(nd->clock) + 3 * REVIEW_NS);
+}
 
 /* A copy whose band is moving back here becomes surplus again if a drain ends that move. */
 bool data_has_unread_surplus(const struct node_data *nd)
@@ -222,7 +225,14 @@ void data_set_copies(struct node_data *nd, uint32_t target, uint32_t min)
     offer_copies(nd);
 }
 
-void data_keep_surplus(struct node_data *nd, uint64_t index) { nd->surplus.keep_until = index; }
+/* A draining node asks for no receipts, so what is unread at the start stays so. */
+void data_keep_surplus(struct node_data *nd, uint64_t index)
+{
+    bool is_unread = data_has_unread_surplus(nd);
+    nd->surplus.keep_until = index;
+    nd->reading->awaited_until = index && is_unread ? UINT64_MAX : 0;
+    if (is_unread) note_unread(nd);
+}
 
 void data_raise_min_copies(struct node_data *nd, uint32_t min, uint64_t index)
 {

@@ -328,6 +328,15 @@ static void return_only_to_leave(uint64_t seed)
     remove_third_member(w, 2);
 }
 
+static void return_to_a_drain(uint64_t seed)
+{
+    struct laws *w = replace_stopped_member(seed);
+    REQUIRE(w, laws_call(w, kv_op_member_drain(3, true)) == 0);
+    laws_switch_on(w, story_machine(w, 3));
+    laws_sleep(w, LAWS_NOTICE_MS);
+    remove_third_member(w, 2);
+}
+
 static void return_to_older_holders(uint64_t seed)
 {
     struct laws *w = story_begin_at(LEVEL_0_9, seed, "000", 3, 2 * MIB);
@@ -484,5 +493,6 @@ const struct story drop_stories[] = {
     {STORY(return_to_older_holders)},
     {STORY(return_waits_for_a_repair)},
     {STORY(return_has_each_copy_read_once)},
+    {STORY(return_to_a_drain)},
     {0},
 };
