@@ -1,7 +1,7 @@
 /* frame.h - the frame that every connection carries: a 20-byte header and a payload.
  *
  *   0  u32  magic "QFS1"
- *   4  u8   type (see the users: raft/ takes 1..63, kv/ 64..127, mr/ 128..191)
+ *   4  u8   type (see the users: raft/ takes 1..63, kv/ 64..127, mr/ 128..191, io/ 255)
  *   5  u8   reserved, zero
  *   6  u16  group: the Raft group, 0 today
  *   8  u32  payload length, at most FRAME_PAYLOAD_MAX

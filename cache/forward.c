@@ -112,15 +112,25 @@ void cache__request_unpin(struct request *r)
 
 /* ---- forwarding ---- */
 
+static void on_shrunk(struct kv_call *call, size_t savings)
+{
+    struct request *r = call->arg;
+    r->savings = savings;
+    cache__turn_shrink(r->cache->requests.turns, &r->turn, savings);
+    cache__wake(r->cache);
+}
+
 static void send_op(struct request *r, const struct kv_op *op, void (*done)(struct kv_call *, const struct kv_reply *))
 {
     r->in_flight = true;
     r->sent = cache__pace_mark(r->cache->stream.pace, r->cache->now);
     r->call = (struct kv_call){.op = *op, .deadline = r->user->deadline, .done = done, .arg = r};
+    r->savings = 0;
     request_move(r, &r->cache->requests.sent);
-    kv_call(r->cache->client, &r->call);
-    r->savings = kv_call_savings(&r->call);
-    cache__turn_shrink(r->cache->requests.turns, &r->turn, r->savings);
+    if (op->code == KV_WRITE)
+        kv_call_in_place(r->cache->client, &r->call, on_shrunk);
+    else
+        kv_call(r->cache->client, &r->call);
 }
 
 void cache__request_end_turn(struct request *r, bool committed)

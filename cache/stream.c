@@ -95,6 +95,12 @@ static void on_committed(struct kv_call *call, const struct kv_reply *reply)
     cache__epoch_step(c);
 }
 
+static void on_shrunk(struct kv_call *call, size_t savings)
+{
+    container_of(call, struct chunk, call)->savings = savings;
+    cache__wake(call->arg);
+}
+
 static void send_chunk(struct cache *c, struct chunk *chunk)
 {
     struct stream *s = &c->stream;
@@ -105,11 +111,11 @@ static void send_chunk(struct cache *c, struct chunk *chunk)
                              .data = buf_slice(&chunk->records)};
     check(s->state == STREAM_FLOWING && !chunk->in_flight);
     chunk->call = (struct kv_call){.op = op, .done = on_committed, .arg = c};
+    chunk->savings = 0;
     chunk->sent = cache__pace_mark(s->pace, c->now);
     chunk->in_flight = true;
     s->calls++;
-    kv_call(c->client, &chunk->call);
-    chunk->savings = kv_call_savings(&chunk->call);
+    kv_call_in_place(c->client, &chunk->call, on_shrunk);
 }
 
 void cache__stream_flush(struct cache *c)

@@ -36,7 +36,7 @@ struct cache_tally {
 struct chunk {
     struct list link; /* in stream.chunks */
     struct kv_call call;
-    size_t savings; /* kv_call_savings() */
+    size_t savings; /* see kv_shrunk_fn */
     bool in_flight;
     uint64_t number, position;
     uint32_t work;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "io/io_priv.h"
+#include "io/offload.h"
 #include "util/fatal.h"
 
 static struct io__clock *of(struct clock *c) { return container_of(c, struct io__clock, base); }
@@ -39,7 +40,8 @@ static void op_arm(struct clock *c, struct timer *t, uint64_t at)
 
 static void op_disarm(struct clock *c, struct timer *t) { heap_remove(&of(c)->heap, &t->node); }
 
-static const struct clock_ops ops = {.now = op_now, .wall = op_wall, .arm = op_arm, .disarm = op_disarm};
+static const struct clock_ops ops = {.now = op_now, .wall = op_wall, .arm = op_arm, .disarm = op_disarm,
+                                     .offload = io__offload_start, .cancel = io__offload_cancel};
 
 /* Firing is the turn's work; here only the descriptor is made quiet again. */
 static void on_timerfd(uv_poll_t *p, int status, int events)

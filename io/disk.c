@@ -6,10 +6,13 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "io/direct.h"
 #include "io/disk_store.h"
+#include "io/disk_work.h"
 #include "io/elevator.h"
 #include "io/io_priv.h"
 #include "io/store.h"
+#include "io/thread.h"
 #include "util/fatal.h"
 
 #define READERS 4
@@ -93,6 +96,7 @@ static void run_lane(void *arg)
         if (has_elevator(l)) pass_turn(l, begun_ns);
         finish(l->disk, io);
     }
+    io__direct_release();
 }
 
 static void op_submit(struct disk *base, struct disk_io *io)
@@ -168,21 +172,13 @@ static int op_space(struct disk *base, struct disk_usage *out)
 static const struct disk_ops ops = {
     .submit = op_submit, .try_read = op_try_read, .list = op_list, .load = op_load, .space = op_space, .settle = op_settle};
 
-/* Signals are for the loop's thread. */
 static void start_lane(struct lane *l, struct io_disk *d, unsigned nthreads)
 {
-    /* The default stacks would take 8 MiB each of `ulimit -d`. */
-    const uv_thread_options_t options = {.flags = UV_THREAD_HAS_STACK_SIZE, .stack_size = MIB};
-    sigset_t all, old;
     l->disk = d;
     list_init(&l->queue);
     check(uv_mutex_init(&l->mutex) == 0 && uv_sem_init(&l->work, 0) == 0 && uv_cond_init(&l->turn) == 0);
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &old);
-    for (l->nthreads = 0; l->nthreads < nthreads; l->nthreads++) {
-        fatal_if_error(uv_thread_create_ex(&l->threads[l->nthreads], &options, run_lane, l), "start a disk thread");
-    }
-    pthread_sigmask(SIG_SETMASK, &old, NULL);
+    for (l->nthreads = 0; l->nthreads < nthreads; l->nthreads++)
+        fatal_if_error(io__thread_start(&l->threads[l->nthreads], run_lane, l), "start a disk thread");
 }
 
 /* What is queued is still done. */
@@ -290,6 +286,7 @@ struct store_door *io_store_open(struct io_loop *l, const char *dir, struct disk
     static const struct disk_ops store_ops = {.submit = op_submit};
     struct io_disk *d = disk_new(l, &store_ops);
     d->base.run = op_run;
+    d->base.withdraw = io__disk_withdraw;
     d->store = io__store_new(dir, of(data)->files);
     return &d->base;
 }

@@ -5,6 +5,7 @@
  * an unauthenticated cluster on one machine is never exposed. An explicit loopback address stays as it is. */
 #include <netdb.h>
 #include <strings.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "io/io_priv.h"
@@ -78,7 +79,8 @@ int io__listen_tcp(struct io__net *n, const char *addr, void (*accept)(void *arg
     if (e.movable && n->tls.ctx) return bind_everywhere(n, &e);
     err = bind_all(n, &e, &e.found);
     if (err) return err;
-    n->loopback = e;
+    n->loopback = xrealloc(n->loopback, sizeof e);
+    *n->loopback = e;
     if (e.movable)
         trace_warn(n->loop->trace,
                    "net: %s is a loopback address on this machine; other machines cannot connect unless "
@@ -89,9 +91,10 @@ int io__listen_tcp(struct io__net *n, const char *addr, void (*accept)(void *arg
 
 void io__listen_remote_peer(struct io__net *n, const char *peer)
 {
-    if (!n->loopback.id) return;
-    struct io__endpoint e = n->loopback;
-    n->loopback.id = 0;
+    if (!n->loopback) return;
+    struct io__endpoint e = *n->loopback;
+    free(n->loopback);
+    n->loopback = NULL;
     if (e.movable) {
         io__net_unlisten(n, &e);
         if (bind_everywhere(n, &e) == 0) return;

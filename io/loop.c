@@ -145,6 +145,7 @@ void io_loop_free(struct io_loop *l)
     io__tls_free(&l->net.tls);
     io__load_close(&l->load);
     heap_free(&l->clock.heap);
+    free(l->net.loopback);
     free(l->net.scratch);
     free(l);
 }

@@ -28,13 +28,17 @@ struct attributes {
     uint64_t runtime, deadline, period;
 };
 
-void io_prefer_latency(void)
+static void set_slice(uint32_t policy, uint64_t ns)
 {
     struct attributes a = {0};
     if (syscall(SYS_sched_getattr, 0, &a, sizeof a, 0) || a.policy != SCHED_OTHER) return;
-    a.runtime = SLICE_NS;
+    a.policy = policy;
+    a.runtime = ns;
     (void)syscall(SYS_sched_setattr, 0, &a, 0);
 }
+
+void io_prefer_latency(void) { set_slice(SCHED_OTHER, SLICE_NS); }
+void io__prefer_throughput(void) { set_slice(SCHED_BATCH, 0); }
 
 /* Some containers emulate the file through FUSE, which would be too slow. */
 void io__load_open(struct io__load *load)

@@ -9,6 +9,9 @@ struct io__load {
     long processors;
 };
 
+/* Makes the calling thread give way to the loops. */
+void io__prefer_throughput(void);
+
 void io__load_open(struct io__load *load);
 void io__load_close(struct io__load *load);
 /* Whether the machine has more runnable threads than processors at this moment. False if that is unknown. */

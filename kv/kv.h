@@ -283,9 +283,12 @@ struct kv_call {
 void kv_call(struct kv_client *c, struct kv_call *call);
 /* The same for a call that times out only after `silence_ms` without a transfer. 0 means no limit. */
 void kv_call_patiently(struct kv_client *c, struct kv_call *call, uint64_t silence_ms);
-/* Returns by how many bytes compression has shortened a call that has not ended yet. */
-size_t kv_call_savings(const struct kv_call *call);
-/* The same for an operation that has not been submitted. That takes as long as compressing it. */
+/* Learns by how many bytes compression has shortened a call. It must not use the client. */
+typedef void kv_shrunk_fn(struct kv_call *call, size_t savings);
+/* Like kv_call(), but the operation's bytes must stay unchanged until done(), so that a thread can compress them. If they
+ * shrink, `shrunk` is called, perhaps before this returns. */
+void kv_call_in_place(struct kv_client *c, struct kv_call *call, kv_shrunk_fn *shrunk);
+/* Returns by how many bytes compression would shorten an operation. That takes as long as compressing it. */
 size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op);
 /* done() is called with -EINTR before this returns. A change may still happen, as after -ETIMEDOUT, but not any more once a
  * later one has been answered. */

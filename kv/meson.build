@@ -81,6 +81,7 @@ kv_sources = files(
   'server/data/repack.c',
   'server/data/rewrite.c',
   'server/data/stage.c',
+  'server/data/unpack.c',
   'server/entries/entry_admit.c',
   'server/entries/listings.c',
   'server/identities/access.c',

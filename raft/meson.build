@@ -44,6 +44,7 @@ raft_sources = files(
   'links/penalty.c',
   'links/probe.c',
   'links/table.c',
+  'log/deferred.c',
   'log/grouping.c',
   'log/lineage.c',
   'log/log.c',

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #define TICK_NS    1000u
+#define OFFLOAD_NS 500000u
 #define MILLION    1000000
 #define STUCK      2000000u      /* steps at one instant: something re-arms itself for ever */
 #define WALL_START 1700000000ull /* seconds */
@@ -27,7 +28,7 @@ struct proc {
 struct sim_world {
     struct heap events;
     uint64_t now, steps, at_once, digest;
-    struct prng prng;
+    struct prng prng, threads;
     void (*changed)(void *arg, unsigned proc);
     void *changed_arg;
     void (*stepped)(void *arg);
@@ -70,7 +71,36 @@ static void op_arm(struct clock *c, struct timer *t, uint64_t at)
 
 static void op_disarm(struct clock *c, struct timer *t) { heap_remove(&of(c)->timers, &t->node); }
 
-static const struct clock_ops ops = {.now = op_now, .wall = op_wall, .arm = op_arm, .disarm = op_disarm};
+static void run_offloaded(struct offload *o) { o->work.run(o->work.arg, (struct work_part){0}); }
+
+static void complete_offloaded(struct timer *t)
+{
+    struct offload *o = t->arg;
+    o->done(o);
+}
+
+static void run_and_complete(struct timer *t)
+{
+    run_offloaded(t->arg);
+    complete_offloaded(t);
+}
+
+/* Work of any size is accepted or declined by chance. It runs as early or as late as a thread could run it. */
+static bool op_offload(struct clock *c, struct offload *o)
+{
+    struct prng *rng = &of(c)->world->threads;
+    if (prng_chance(rng, 20)) return false;
+    bool early = prng_chance(rng, 50);
+    if (early) run_offloaded(o);
+    o->timer = (struct timer){.fire = early ? complete_offloaded : run_and_complete, .arg = o};
+    op_arm(c, &o->timer, op_now(c) + prng_below(rng, OFFLOAD_NS));
+    return true;
+}
+
+static void op_cancel(struct clock *c, struct offload *o) { op_disarm(c, &o->timer); }
+
+static const struct clock_ops ops = {.now = op_now, .wall = op_wall, .arm = op_arm, .disarm = op_disarm,
+                                     .offload = op_offload, .cancel = op_cancel};
 
 struct clock *sim_clock(struct sim_world *w, unsigned proc)
 {
@@ -148,6 +178,7 @@ struct sim_world *sim_world_new(uint64_t seed)
 {
     struct sim_world *w = xcalloc(1, sizeof(*w));
     prng_seed(&w->prng, seed);
+    prng_seed(&w->threads, ~seed);
     w->running = -1;
     for (unsigned i = 0; i < SIM_PROCS_MAX; i++) {
         w->procs[i] = (struct proc){.base.ops = &ops, .world = w, .alive = true, .powered = true};

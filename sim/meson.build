@@ -10,7 +10,8 @@ sim_codec_dep = declare_dependency(link_with: static_library('qfs_sim_codec', 'c
   dependencies: kv_dep)
 
 # Clusters of production code in that world.
-sim_cluster_lib = static_library('qfs_sim_cluster', 'report.c', commit_c, 'disk.c', 'store.c', 'stores.c', 'cluster.c', 'box.c', 'integers.c', 'agree.c', 'story.c',
+sim_disk = files('disk.c', 'disk_work.c')
+sim_cluster_lib = static_library('qfs_sim_cluster', 'report.c', commit_c, sim_disk, 'store.c', 'stores.c', 'cluster.c', 'box.c', 'integers.c', 'agree.c', 'story.c',
   'assigner.c', 'remains.c', 'losses.c', 'check_bands.c', 'check_log.c', 'check_thin.c', 'check_copies.c', 'check_history.c', 'check_reasons.c', 'check_snapshots.c', 'linear.c', 'workload.c', 'watchers.c', 'faults.c', 'nemesis.c', 'nemesis_disk.c', 'nemesis_members.c', 'swarm.c', 'scene.c',
   'check_locks.c', 'check_replica.c', 'feature.c', 'feature_admin.c', 'feature_ops.c',
   'mounts/actor.c', 'mounts/check.c', 'mounts/draw.c', 'mounts/entries.c', 'mounts/rescued.c', 'mounts/run.c',

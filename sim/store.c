@@ -75,10 +75,12 @@ static int64_t run(struct store_door *door, struct disk_io *io)
     return -EINPROGRESS;
 }
 
+static void withdraw(struct store_door *door, struct disk_io *io) { io->withdrawn = true; }
+
 void sim_store_init(struct sim_store *s, struct clock *clock, struct sim_disk *mounted)
 {
     static const struct disk_ops ops = {.submit = submit};
-    *s = (struct sim_store){.door = {.disk.ops = &ops, .run = run},
+    *s = (struct sim_store){.door = {.disk.ops = &ops, .run = run, .withdraw = withdraw},
                             .mounted = mounted,
                             .bare = sim_disk_new(clock, &(struct sim_disk_config){.capacity = 64 * MIB}),
                             .clock = clock,

@@ -67,6 +67,7 @@ static void record_free(struct kv__ccall *q)
     uint32_t slot = (uint32_t)q->id;
     list_remove(&q->link);
     clock_disarm(c->clock, &q->deadline);
+    kv__packing_cancel(q->packing);
     kv__stage_drop(q);
     q->user->priv = NULL;
     c->slots[slot] = NULL;
@@ -248,7 +249,7 @@ static void pump_lane(struct kv_client *c, struct kv__lane *lane)
     while (!list_empty(&lane->queue) && conn_queued(c->conn) <= KV_CLIENT_SEND_HIGH) {
         struct kv__ccall *q = first_of(&lane->queue);
         if (!may_send(c, q)) return;
-        if (q->stage.state == KV_STAGE_WAITING) return;
+        if (q->packing || q->stage.state == KV_STAGE_WAITING) return;
         if (fail_unsupported(c, q)) continue;
         if (lane == &c->lane) {
             if (must_ask_first(c, q)) return keep_session(c);
@@ -307,45 +308,68 @@ static int too_large(const struct kv_op *op)
     return args & A_DATA && op->data.n > KV_DATA_MAX ? -EFBIG : 0;
 }
 
-/* Appends the operation to `out`, unless that is NULL, and returns the bytes saved. The caller's bytes stay plain. */
-static size_t encode_packed(const struct kv_client *c, const struct kv_op *op, struct buf *out)
+static fs_compress_fn *compressor(const struct kv_client *c)
+{
+    return c->protocol.wants & KV_WANTS_COMPRESSION ? c->config.compress : NULL;
+}
+
+size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op)
 {
     struct kv__packer packer = {0};
-    const struct kv_op packed = kv__pack(&packer, c->protocol.wants & KV_WANTS_COMPRESSION ? c->config.compress : NULL, op);
-    if (out) kv_op_encode(&packed, out, NULL);
+    const size_t savings = op->data.n - kv__pack(&packer, compressor(c), op).data.n;
     kv__packer_free(&packer);
-    return op->data.n - packed.data.n;
+    return savings;
 }
 
-size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op) { return encode_packed(c, op, NULL); }
-
-size_t kv_call_savings(const struct kv_call *call)
+/* The caller's bytes stay plain. */
+static void encode(struct kv__ccall *q, const struct kv_op *packed)
 {
-    const struct kv__ccall *q = call->priv;
-    return q ? q->savings : 0;
+    kv_op_encode(packed, &q->op, NULL);
+    q->savings = q->user->op.data.n - packed->data.n;
+    if (q->savings && q->shrunk) q->shrunk(q->user, q->savings);
+    kv__stage_start(q->client, q);
 }
 
-static void submit(struct kv_client *c, struct kv_call *call)
+static void on_packed(void *record, const struct kv_op *packed)
 {
-    struct kv__ccall *q = record_new(c, call);
-    q->savings = encode_packed(c, &call->op, &q->op);
+    struct kv__ccall *q = record;
+    q->packing = NULL;
+    encode(q, packed);
+    kv__client_pump(q->client);
+}
+
+static void pack(struct kv_client *c, struct kv__ccall *q)
+{
+    struct kv__packer packer = {0};
+    if (q->shrunk) q->packing = kv__packing_start(c->clock, compressor(c), &q->user->op, on_packed, q);
+    if (q->packing) return;
+    const struct kv_op packed = kv__pack(&packer, compressor(c), &q->user->op);
+    encode(q, &packed);
+    kv__packer_free(&packer);
+}
+
+static void enqueue(struct kv_client *c, struct kv__ccall *q)
+{
+    struct kv_call *call = q->user;
     list_push_back(needs_number(c, q) ? &c->lane.queue : &c->free_lane.queue, &q->link);
     if (call->deadline) clock_arm(c->clock, &q->deadline, call->deadline);
-    kv__stage_start(c, q);
+    pack(c, q);
     if (!kv__nearby_route(c, q, &call->op)) kv__client_pump(c);
 }
 
+static void submit(struct kv_client *c, struct kv_call *call) { enqueue(c, record_new(c, call)); }
+
 void kv__client_submit(struct kv_client *c, struct kv_call *call) { submit(c, call); }
 
-void kv_call(struct kv_client *c, struct kv_call *call)
+void kv_call(struct kv_client *c, struct kv_call *call) { kv_call_in_place(c, call, NULL); }
+
+void kv_call_in_place(struct kv_client *c, struct kv_call *call, kv_shrunk_fn *shrunk)
 {
     check(!c->dead && kv__op_info(call->op.code) && call->done);
     int err = c->closing ? QE_STOPPED : too_large(&call->op);
-    if (!err) {
-        submit(c, call);
-        return;
-    }
     struct kv__ccall *q = record_new(c, call);
+    q->shrunk = shrunk;
+    if (!err) return enqueue(c, q);
     q->err = err;
     list_push_back(&c->failed, &q->link);
     clock_arm(c->clock, &c->turn, 0);

@@ -30,7 +30,9 @@ struct kv__ccall {
     int err;                                /* in client.failed: its answer */
     uint64_t sent_at;
     struct buf op;
-    size_t savings;                         /* see kv_call_savings() */
+    size_t savings;                         /* see kv_shrunk_fn */
+    kv_shrunk_fn *shrunk;                   /* NULL unless the bytes stay in place */
+    struct kv__packing *packing;            /* While this is set, `op` is empty, and the lane waits. */
     struct kv__call_stage stage;
     struct timer deadline;
 };

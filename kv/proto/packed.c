@@ -14,6 +14,8 @@
  *    original write. */
 #include "kv/proto/packed.h"
 
+#include <stdlib.h>
+
 _Static_assert(KV_DATA_MAX == FS_PACK_BYTES_MAX, "a packed write has the same limit as a plain one");
 
 static bool pack_write(struct kv__packer *packer, fs_compress_fn *compress, struct kv_op *op)
@@ -61,6 +63,56 @@ void kv__packer_free(struct kv__packer *packer)
     buf_free(&packer->stored);
     buf_free(&packer->table);
     buf_free(&packer->chunk);
+}
+
+/* One thread packs a whole operation. Parts would skip other blocks, and a standby could not reproduce the tag. */
+struct kv__packing {
+    struct offload offload;
+    struct clock *clock;
+    fs_compress_fn *compress;
+    struct kv__packer packer;
+    struct kv_op op;
+    kv__packed_fn *done;
+    void *arg;
+};
+
+static void packing_free(struct kv__packing *p)
+{
+    kv__packer_free(&p->packer);
+    free(p);
+}
+
+static void run_packing(void *packing, struct work_part unused)
+{
+    struct kv__packing *p = packing;
+    p->op = kv__pack(&p->packer, p->compress, &p->op);
+}
+
+static void on_packed(struct offload *offload)
+{
+    struct kv__packing *p = container_of(offload, struct kv__packing, offload);
+    p->done(p->arg, &p->op);
+    packing_free(p);
+}
+
+struct kv__packing *kv__packing_start(struct clock *clock, fs_compress_fn *compress, const struct kv_op *op,
+                                      kv__packed_fn *done, void *arg)
+{
+    if (!compress || op->data.n < FS_PACK_BYTES_MIN) return NULL;
+    if (op->code != KV_LEASE_STREAM && !kv_may_pack(op->code)) return NULL;
+    struct kv__packing *p = xmalloc(sizeof *p);
+    *p = (struct kv__packing){.clock = clock, .compress = compress, .op = *op, .done = done, .arg = arg};
+    p->offload = (struct offload){.work = {run_packing, p}, .bytes = op->data.n, .done = on_packed};
+    if (offload_start(clock, &p->offload)) return p;
+    packing_free(p);
+    return NULL;
+}
+
+void kv__packing_cancel(struct kv__packing *packing)
+{
+    if (!packing) return;
+    offload_cancel(packing->clock, &packing->offload);
+    packing_free(packing);
 }
 
 size_t kv__packed_savings(const struct kv_op *op)

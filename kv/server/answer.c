@@ -11,6 +11,7 @@
 #include "kv/server/cluster/advice.h"
 #include "kv/server/data/any_node.h"
 #include "kv/server/data/repack.h"
+#include "kv/server/data/unpack.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/server/watches/feed.h"
 #include "kv/server/entries/listings.h"
@@ -36,7 +37,7 @@
 
 struct kv__queries {
     struct list active, unused;
-    struct list repacks;
+    struct list repacks, unpackings;
     uint32_t nunused;
     uint64_t count;
     uint64_t snapshot_read_at;
@@ -50,6 +51,7 @@ void kv__query_init(struct kv_server *s)
     list_init(&s->queries->active);
     list_init(&s->queries->unused);
     list_init(&s->queries->repacks);
+    list_init(&s->queries->unpackings);
     s->queries->listings = kv__listings_new(s->clock, kv__query_again);
 }
 
@@ -465,10 +467,13 @@ static uint32_t next_portion(struct kv__query *q, struct kv__result *res)
     q->passed = end;
     uint32_t n = end - q->portion;
     struct log_read *reads = kv__piece_reads(res, q->portion, n, NULL, NULL);
-    if (n != 1 || end < res->npieces) node_try_payloads(q->server->node, reads, n - (end < res->npieces));
+    if (n != 1 || end < res->npieces || reads->n >= LOG_LARGE_READ)
+        node_try_payloads(q->server->node, reads, n - (end < res->npieces));
     else if (node_try_payload(q->server->node, reads->index, reads->off, reads->n, reads->p) == 0) reads->n = 0;
     for (uint32_t i = 0; i < n && !q->read_err; i++) {
-        if (reads[i].n) res->pieces[q->portion + left++] = res->pieces[q->portion + i];
+        const struct kv__piece piece = res->pieces[q->portion + i];
+        bool unpacks_later = piece.table && piece.plain >= LOG_LARGE_READ;
+        if (reads[i].n || unpacks_later) res->pieces[q->portion + left++] = piece;
         else q->read_err = kv__lost_finish_piece(q->server, res, q->portion + i, &reads[i]);
     }
     free(reads);
@@ -477,22 +482,30 @@ static uint32_t next_portion(struct kv__query *q, struct kv__result *res)
 
 static void begin_reads(struct kv__query *q, uint32_t n);
 
-static void piece_read(struct log_read *r, int err)
+static uint32_t piece_of(const struct kv__query *q, const struct log_read *r) { return q->portion + (uint32_t)(r - q->reads); }
+
+static void piece_filled(struct log_read *r, int err)
 {
     struct kv__query *q = r->arg;
-    uint32_t number = q->portion + (uint32_t)(r - q->reads);
-    if (!err) err = kv__lost_finish_piece(q->server, &q->res, number, r);
     if (err && !q->read_err) {
         q->read_err = err;
-        q->read_bad = number;
+        q->read_bad = piece_of(q, r);
     }
-    if (q->reads_locally) kv__advice_read_ended(q->server);
     if (--q->reading > 0) return;
     free(q->reads);
     q->reads = NULL;
     uint32_t n = q->read_err || !q->conn->conn ? 0 : next_portion(q, &q->res);
     if (n) begin_reads(q, n);
     else payload_done(q, &q->res, q->read_err);
+}
+
+static void piece_read(struct log_read *r, int err)
+{
+    struct kv__query *q = r->arg;
+    const struct kv__unpack piece = {q->server, &q->res, piece_of(q, r), r, piece_filled};
+    if (q->reads_locally) kv__advice_read_ended(q->server);
+    if (err) piece_filled(r, err);
+    else kv__unpack_start(&q->server->queries->unpackings, &piece);
 }
 
 static void begin_reads(struct kv__query *q, uint32_t n)
@@ -540,6 +553,7 @@ void kv__query_payload(struct kv__query *q, struct kv__result *res)
 
 void kv__query_free_all(struct kv_server *s)
 {
+    kv__unpack_cancel_all(&s->queries->unpackings);
     kv__repack_free(&s->queries->repacks);
     for (struct list *l; (l = list_pop_front(&s->queries->active));) {
         struct kv__query *q = container_of(l, struct kv__query, link);

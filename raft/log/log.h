@@ -152,6 +152,8 @@ void log_read(struct log *log, struct log_read *r);
  * `n` of those reads to 0, and does not call done(). The second passes a read to single() if it cannot be merged or the
  * merged read fails. */
 void log_try_read_many(struct log *log, struct log_read *reads, size_t n);
+/* It leaves ranges of this size to the threads of the disk, even if the page cache has them. */
+enum { LOG_LARGE_READ = 256 * KIB };
 typedef void log_read_fn(void *arg, struct log_read *r);
 void log_read_many(struct log *log, struct log_read *reads, size_t n, log_read_fn *single, void *arg);
 bool log_has(const struct log *log, uint64_t index, uint32_t off, uint32_t n);

@@ -170,10 +170,10 @@ static int load_pages(struct log *log, struct image *im, uint64_t page0, uint32_
 {
     char first[DISK_NAME_MAX], second[DISK_NAME_MAX];
     names_of(im, first, second);
-    int err = raft__pages_load(log->disk, first, (uint32_t)page0, n, &log->scratch);
+    int err = raft__pages_load(log->disk, first, (uint32_t)page0, n, log->scratch);
     for (uint32_t i = 0; i < n && !err; i++) {
         struct page_tag tag;
-        uint8_t *page = log->scratch.p + (size_t)i * PAGE_BYTES;
+        uint8_t *page = log->scratch->p + (size_t)i * PAGE_BYTES;
         if (raft__page_check(page, PAGE_CKPT, im->index, (uint32_t)page0 + i, &tag)) continue;
         if (!load_page(log, im, second, page0 + i, page) && !rebuild_page(log, im, page0 + i, page)) return QE_CORRUPT;
         note_damage(log, im);
@@ -189,7 +189,7 @@ static int load_stream(struct log *log, struct image *im, uint64_t pos, uint8_t 
         int err = load_pages(log, im, page0, pages);
         if (err) return err;
         size_t step = min_u64(n, (page0 + pages) * PAGE_DATA - pos);
-        raft__stream_get(log->scratch.p, pos - page0 * PAGE_DATA, to, step);
+        raft__stream_get(log->scratch->p, pos - page0 * PAGE_DATA, to, step);
         to += step;
         pos += step;
         n -= step;
@@ -219,13 +219,13 @@ static int load_footer(struct log *log, struct image *im, uint64_t pages)
     struct image found = *im;
     struct page_tag tag;
     int err = pages < 2 || pages > UINT32_MAX ? QE_CORRUPT : load_pages(log, &found, pages - 1, 1);
-    if (!err && !(raft__page_check(log->scratch.p, PAGE_CKPT, im->index, (uint32_t)pages - 1, &tag) && tag.head)) err = QE_CORRUPT;
-    if (!err) err = foot_get(log->scratch.p + 8, im->index, &found);
+    if (!err && !(raft__page_check(log->scratch->p, PAGE_CKPT, im->index, (uint32_t)pages - 1, &tag) && tag.head)) err = QE_CORRUPT;
+    if (!err) err = foot_get(log->scratch->p + 8, im->index, &found);
     if (!err && found.pages != pages) err = QE_CORRUPT;
     if (!err) *im = found;
     if (err != QE_CORRUPT) return err;
     err = load_pages(log, im, 0, 1);
-    if (!err) err = foot_get(log->scratch.p + 8 + HEAD_BYTES, im->index, im);
+    if (!err) err = foot_get(log->scratch->p + 8 + HEAD_BYTES, im->index, im);
     if (!err) note_damage(log, im);
     return err;
 }
@@ -252,8 +252,8 @@ int raft__image_open(struct log *log, uint64_t index, uint64_t size, struct imag
 struct image *raft__image_find(struct log *log, const char *name, uint64_t size)
 {
     struct image *im = NULL;
-    if (raft__pages_load(log->disk, name, 0, 1, &log->scratch)) return NULL;
-    if (open_file(log, name, load_u64(log->scratch.p + 8 + 24), size, &im) == 0 && raft__image_verify(log, im) == 0) return im;
+    if (raft__pages_load(log->disk, name, 0, 1, log->scratch)) return NULL;
+    if (open_file(log, name, load_u64(log->scratch->p + 8 + 24), size, &im) == 0 && raft__image_verify(log, im) == 0) return im;
     raft__image_free(im);
     return NULL;
 }

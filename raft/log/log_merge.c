@@ -11,11 +11,16 @@ struct located {
     struct log_read *read;
 };
 
+static bool is_in_memory(const struct log *log, uint64_t index)
+{
+    return raft__is_full(log, index) && raft__ent(log, index)->data;
+}
+
 /* Returns false for a range that is in memory, missing, split by compaction or too large to gain from merging. */
 static bool locate(const struct log *log, struct log_read *read, struct located *out)
 {
     if (read->n == 0 || read->n > GROUP_PAGES_MAX / 2 * PAGE_DATA) return false;
-    if (raft__is_full(log, read->index) && raft__ent(log, read->index)->data) return false;
+    if (is_in_memory(log, read->index)) return false;
     const struct piece *piece = raft__place_find(&log->places, read->index, read->off);
     if (!piece || (uint64_t)read->off + read->n > (uint64_t)piece->off + piece->len) return false;
     uint32_t pos = piece->pos + (read->off - piece->off);
@@ -58,8 +63,8 @@ static void try_group(struct log *log, const struct group *group)
     const struct seg *seg = raft__seg_at(log, group->v->span.seg);
     struct page_tag tag;
     uint32_t bytes = group->pages * PAGE_BYTES;
-    raft__pages_reserve(&log->scratch, GROUP_PAGES_MAX);
-    uint8_t *pages = log->scratch.p;
+    raft__pages_reserve(log->scratch, GROUP_PAGES_MAX);
+    uint8_t *pages = log->scratch->p;
     if (raft__seg_try_read(log, seg, (uint64_t)group->first_page * PAGE_BYTES, pages, bytes) != bytes) return;
     for (uint32_t i = 0; i < group->pages; i++)
         if (!raft__page_check(pages + (size_t)i * PAGE_BYTES, seg->kind, seg->no, group->first_page + i, &tag)) return;
@@ -75,6 +80,7 @@ void log_try_read_many(struct log *log, struct log_read *reads, size_t n)
     struct located *v = xmalloc((n + 1) * sizeof *v);
     size_t found = 0;
     for (struct log_read *read = reads; read < reads + n; read++) {
+        if (read->n >= LOG_LARGE_READ && !is_in_memory(log, read->index)) continue;
         if (locate(log, read, &v[found]))
             found++;
         else if (log_try_read(log, read->index, read->off, read->n, read->p) == 0)

@@ -40,7 +40,7 @@ uint32_t raft__patch_pad(struct batch *b, struct slice recent)
     for (struct reader in = reader_of(recent); next_skeleton(&in, &skeleton);) {
         uint32_t n = LENGTH_BYTES + (uint32_t)skeleton.n;
         if (padded + n > padding_after(b->bytes)) continue;
-        raft__stream_put(b->mem.p + (size_t)b->lead * PAGE_BYTES, b->bytes + padded, skeleton.p - LENGTH_BYTES, n);
+        raft__stream_put(raft__batch_pages(b), b->bytes + padded, skeleton.p - LENGTH_BYTES, n);
         padded += n;
     }
     return padded;

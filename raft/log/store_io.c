@@ -168,6 +168,7 @@ void raft__store_control(struct store_dir *d)
 
 static void abandon(struct store_op *op)
 {
+    if (op->original && op->io.work.run) op->dir->door->withdraw(op->dir->door, &op->io);
     if (op->original && op->original != &op->dir->io) refuse(op->dir->log, op->original);
     if (op->original && op->mem) {
         op->kept = *op->mem;

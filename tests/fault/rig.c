@@ -63,7 +63,8 @@ static void clock_gate_arm(struct clock *c, struct timer *t, uint64_t at)
 }
 
 static void clock_gate_disarm(struct clock *c, struct timer *t) { clock_disarm(real_clock(c), t); }
-static const struct clock_ops clock_gate_ops = {clock_gate_now, clock_gate_wall, clock_gate_arm, clock_gate_disarm};
+static const struct clock_ops clock_gate_ops = {
+    .now = clock_gate_now, .wall = clock_gate_wall, .arm = clock_gate_arm, .disarm = clock_gate_disarm};
 
 /* An operation on its way. The disk runs on a clock of its own; done() is the server's again. */
 struct passing {

@@ -3,7 +3,6 @@
 kv_unit = meson.project_source_root() / 'tests' / 'unit' / 'kv'
 mr_unit = meson.project_source_root() / 'tests' / 'unit' / 'mr'
 cli = meson.project_source_root() / 'cli'
-sim_disk = meson.project_source_root() / 'sim' / 'disk.c'
 fuzz_targets = {
   'wire': [[], kv_dep],
   'store': [[], kv_dep],

@@ -6,7 +6,7 @@
 #include "fs/accounts/account.h"
 #include "fs/data/padding.h"
 #include "kv/proto/packed.h"
-#include "kv/server/space/lost.h"
+#include "kv/server/data/unpack.h"
 #include "kv/server/space/quotas.h"
 #include "kv/server/space/space.h"
 #include "kv/space/budget.h"
@@ -21,20 +21,32 @@ enum {
 
 void kv__rewrite_free(struct kv__rewrite *rewrite)
 {
+    if (rewrite->reading) kv__unpack_cancel_all(&rewrite->unpackings);
+    kv__packing_cancel(rewrite->packing);
+    rewrite->packing = NULL;
     kv__result_free(&rewrite->contents);
     free(rewrite->reads);
     rewrite->reads = NULL;
 }
 
-static void deliver(struct kv__rewrite *rewrite)
+static void deliver(void *arg, const struct kv_op *op)
+{
+    struct kv__rewrite *rewrite = arg;
+    rewrite->packing = NULL;
+    rewrite->ready(rewrite, op);
+    kv__rewrite_free(rewrite);
+}
+
+static void pack(struct kv__rewrite *rewrite)
 {
     struct kv__packer packer = {0};
+    fs_compress_fn *compress = rewrite->packs && !rewrite->err ? rewrite->server->config.compress : NULL;
     rewrite->op.data = buf_slice(&rewrite->contents.data);
-    const struct kv_op op =
-        kv__pack(&packer, rewrite->packs && !rewrite->err ? rewrite->server->config.compress : NULL, &rewrite->op);
-    rewrite->ready(rewrite, &op);
+    rewrite->packing = kv__packing_start(rewrite->server->clock, compress, &rewrite->op, deliver, rewrite);
+    if (rewrite->packing) return;
+    const struct kv_op op = kv__pack(&packer, compress, &rewrite->op);
+    deliver(rewrite, &op);
     kv__packer_free(&packer);
-    kv__rewrite_free(rewrite);
 }
 
 static void on_read(struct log_read *read, int err);
@@ -49,22 +61,32 @@ static void read_more(struct kv__rewrite *rewrite)
     if (rewrite->reading)
         node_payloads(rewrite->server->node, rewrite->reads, rewrite->reading);
     else
-        deliver(rewrite);
+        pack(rewrite);
+}
+
+static void on_filled(struct log_read *read, int err)
+{
+    struct kv__rewrite *rewrite = read->arg;
+    if (err) rewrite->err = err;
+    if (--rewrite->reading == 0) read_more(rewrite);
 }
 
 static void on_read(struct log_read *read, int err)
 {
     struct kv__rewrite *rewrite = read->arg;
-    uint32_t piece = rewrite->first + (uint32_t)(read - rewrite->reads);
-    if (!err) err = kv__lost_finish_piece(rewrite->server, &rewrite->contents, piece, read);
-    if (err) rewrite->err = err;
-    if (--rewrite->reading == 0) read_more(rewrite);
+    const uint32_t number = rewrite->first + (uint32_t)(read - rewrite->reads);
+    const struct kv__unpack piece = {rewrite->server, &rewrite->contents, number, read, on_filled};
+    if (err)
+        on_filled(read, err);
+    else
+        kv__unpack_start(&rewrite->unpackings, &piece);
 }
 
 void kv__rewrite_start(struct kv__rewrite *rewrite, uint64_t ino, uint64_t off, uint32_t len)
 {
     const struct kv__store *st = rewrite->server->store;
     check(kv_is_rewrite(rewrite->code) && !rewrite->issued);
+    list_init(&rewrite->unpackings);
     rewrite->op = kv_op_rewrite(ino, off, fs_padded_fingerprint(&st->fs, ino, off, len));
     rewrite->op.code = rewrite->code;
     kv__query(st, &(struct kv_op){.code = KV_READ, .ino = ino, .off = off, .len = len}, NULL, &rewrite->contents);

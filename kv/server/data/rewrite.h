@@ -15,6 +15,8 @@ struct kv__rewrite {
     int err;
     struct kv_op op;
     struct kv__result contents;
+    struct list unpackings;
+    struct kv__packing *packing;
     struct log_read *reads;
     uint32_t first, issued, reading; /* pieces; `reads` starts at the first */
 };

@@ -49,7 +49,7 @@ static void arm(struct clock *c, struct timer *t, uint64_t at)
     heap_insert(&f->timers, &t->node, max_u64(at, f->now));
 }
 
-static const struct clock_ops clock_ops = {now, wall, arm, disarm};
+static const struct clock_ops clock_ops = {.now = now, .wall = wall, .arm = arm, .disarm = disarm};
 
 void fake_later(struct fake *f, uint64_t delay, void (*fire)(void *arg), void *arg)
 {

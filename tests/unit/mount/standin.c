@@ -300,8 +300,8 @@ void kv_client_report_restarts(struct kv_client *c, uint32_t restarts) { abort()
 void kv_client_report_kept(struct kv_client *c, uint64_t files, uint64_t bytes, struct slice paths) {}
 void kv_client_continue(struct kv_client *c, const struct kv_position *position) { abort(); }
 void kv_client_succeed(struct kv_client *c, const struct kv_op *barrier) { abort(); }
+void kv_call_in_place(struct kv_client *c, struct kv_call *call, kv_shrunk_fn *shrunk) { kv_call(c, call); }
 size_t kv_client_savings(const struct kv_client *c, const struct kv_op *op) { return 0; }
-size_t kv_call_savings(const struct kv_call *call) { return 0; }
 uint64_t kv_client_traffic(const struct kv_client *c) { return 0; }
 bool kv_client_feed_wanted(const struct kv_client *c) { return false; }
 uint32_t kv_client_feed_lapses(const struct kv_client *c) { return 0; }

@@ -39,7 +39,7 @@ static inline void rig_arm(struct clock *c, struct timer *t, uint64_t at)
     heap_insert(&rc->heap, &t->node, at < rc->now ? rc->now : at);
 }
 static inline void rig_disarm(struct clock *c, struct timer *t) { heap_remove(&container_of(c, struct rig_clock, c)->heap, &t->node); }
-static const struct clock_ops rig_clock_ops = {rig_now, rig_wall, rig_arm, rig_disarm};
+static const struct clock_ops rig_clock_ops = {.now = rig_now, .wall = rig_wall, .arm = rig_arm, .disarm = rig_disarm};
 
 /* ---- the model ---- */
 

@@ -5,8 +5,8 @@ foreach name : ['clones', 'core_cluster', 'core_member', 'core_election', 'core_
 endforeach
 foreach name : ['log', 'log_page', 'log_place', 'log_ckpt', 'log_damage', 'log_faults', 'log_crash', 'log_numbers', 'log_reserve',
                'log_extend', 'log_wear', 'log_zeros']
-  test('raft-' + name, executable('test_raft_' + name, ['test_raft_' + name + '.c', '../../../sim/disk.c'], dependencies: [raft_dep, cmocka]),
+  test('raft-' + name, executable('test_raft_' + name, ['test_raft_' + name + '.c', sim_disk], dependencies: [raft_dep, cmocka]),
     suite: name in ['log_damage', 'log_faults'] ? ['optimized', 'slow'] : 'unit', timeout: 300)
 endforeach
-test('raft-log_stores', executable('test_raft_log_stores', ['test_raft_log_stores.c', '../../../sim/disk.c', '../../../sim/store.c'],
+test('raft-log_stores', executable('test_raft_log_stores', ['test_raft_log_stores.c', sim_disk, '../../../sim/store.c'],
   dependencies: [raft_dep, cmocka]), suite: 'unit', timeout: 300)

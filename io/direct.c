@@ -1,0 +1,48 @@
+/* direct.c - see direct.h. */
+#include "io/direct.h"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "io/disk_work.h"
+#include "io/huge.h"
+
+enum { SAMPLE_PAGES = 256, WORD_BITS = 64, BUFFER_BYTES = IO_HUGE_PAGE };
+
+static _Thread_local uint8_t *buffer;
+
+/* cachestat() would need Linux 6.5, and a read with RWF_NOWAIT starts read-ahead. */
+bool io__is_cached(int fd, uint64_t off, uint32_t n)
+{
+    unsigned char resident[SAMPLE_PAGES];
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE), pages = min_u64((n + page - 1) / page, SAMPLE_PAGES);
+    size_t cached = 0;
+    void *view = mmap(NULL, pages * page, PROT_NONE, MAP_SHARED, fd, (off_t)(off - off % page));
+    if (view == MAP_FAILED) return false;
+    if (mincore(view, pages * page, resident) == 0)
+        for (size_t i = 0; i < pages; i++) cached += resident[i] & 1;
+    munmap(view, pages * page);
+    return cached > pages / 2;
+}
+
+bool io__direct_choose(struct io__direct_history *history, const struct disk_io *io)
+{
+    if (io->n < IO_DIRECT_BYTES_MIN || io->n > BUFFER_BYTES) return false;
+    const uint64_t range = io->off / IO_DIRECT_BYTES_MIN, bit = UINT64_C(1) << range % WORD_BITS;
+    return !(atomic_fetch_xor(&history->ranges[range / WORD_BITS % IO_DIRECT_WORDS], bit) & bit);
+}
+
+bool io__direct_read(int fd, const struct disk_io *io)
+{
+    check(io->work.run && io->n <= BUFFER_BYTES);
+    if (fd < 0) return false;
+    if (!buffer) buffer = io__huge_alloc(BUFFER_BYTES);
+    return pread(fd, buffer, io->n, (off_t)io->off) == (ssize_t)io->n &&
+           io__disk_work(io, (struct work_part){buffer, 0, io->n});
+}
+
+void io__direct_release(void)
+{
+    if (buffer) io__huge_free(buffer, BUFFER_BYTES);
+    buffer = NULL;
+}
