@@ -275,6 +275,7 @@ int node_process_run(const struct node_args *args)
     struct process p = {.args = args, .config = args->config, .loop = io_loop_new()};
     reuse_data_buffers();
     io_prefer_latency();
+    io_share_replies(p.loop);
     io_trace_fd(&p.trace, STDERR_FILENO, args->level);
     io_loop_trace(p.loop, &p.trace);
     io_on_signal(p.loop, SIGHUP, on_hangup, &p);

@@ -49,6 +49,8 @@ const char *io_identity_path(void);     /* NULL: the variable is unset or empty 
 void io_tls_writers_only(struct io_loop *l);
 /* Moves the connections that this loop dials to a node of this machine to unix sockets, after their TLS handshake. */
 void io_tls_prefer_local(struct io_loop *l);
+/* Lets the unix sockets that this loop has accepted send large frames through shared memory. Call it once. */
+void io_share_replies(struct io_loop *l);
 /* Reads the identity file again, logs the result and disconnects peers that are no longer trusted. Returns false if the
  * loop does not use TLS. */
 bool io_tls_reload(struct io_loop *l);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "io/io_priv.h"
+#include "io/ring.h"
 #include "util/fatal.h"
 
 #define FILES_WANTED 65536u
@@ -146,10 +147,12 @@ void io_loop_free(struct io_loop *l)
     io__load_close(&l->load);
     heap_free(&l->clock.heap);
     free(l->net.loopback);
+    free(l->net.rings);
     free(l->net.scratch);
     free(l);
 }
 
 struct clock *io_clock(struct io_loop *l) { return &l->clock.base; }
 struct net *io_net(struct io_loop *l) { return &l->net.base; }
+void io_share_replies(struct io_loop *l) { l->net.rings = io__rings_new(io_clock(l)); }
 void io_loop_trace(struct io_loop *l, const struct trace *trace) { l->trace = trace; }

@@ -27,6 +27,7 @@ io_sources = files(
   'origin.c',
   'process.c',
   'resolve.c',
+  'ring.c',
   'scheduler.c',
   'sha256.c',
   'signal.c',

@@ -213,8 +213,8 @@ void io__conn_dial(struct io__conn *c)
             if (c->err == 0 || retry_later(c)) return;
         }
     } else {
-        while (c->next < c->found->n) {
-            c->err = connect_to(c, &c->found->v[c->next++]);
+        while (c->found->tried < c->found->n) {
+            c->err = connect_to(c, &c->found->v[c->found->tried++]);
             if (c->err == 0) return;
         }
     }

@@ -145,7 +145,7 @@ int io__resolve(struct io__conn *c)
 
 void io__resolve_abandoned(const struct io__conn *c)
 {
-    if (c->name) c->name->abandoned += c->next;
+    if (c->name && c->found) c->name->abandoned += c->found->tried;
 }
 
 void io__resolve_free(struct io__net *n)
