@@ -57,6 +57,7 @@ struct relay_transfer {
     uint64_t index;    /* 0 until it is proposed */
     uint64_t first_ns; /* the time that the first hop took, once it is done */
     bool alone;        /* The chain has one follower, so a race only watches whether pieces arrive. */
+    uint32_t piece_bytes;
     unsigned nhops;
     struct relay_hop hops[RAFT_PEERS_MAX];
     struct {
@@ -179,6 +180,8 @@ void relay__pace_check(struct node *n);
 
 /* ---- relay_pieces.c ---- */
 /* Sends all pieces along the hops from `first` on. */
+/* Chooses the size of the pieces. A transfer or stage keeps it, because its pieces may be sent twice. */
+uint32_t relay__piece_bytes(const struct node *n, size_t total);
 void relay__send(struct node *n, const struct relay_transfer *t, unsigned first);
 /* Sends all pieces of `data` along the route of `piece`, which also gives their id and holders. */
 void relay__send_data(struct node *n, struct relay_piece piece, struct slice data);

@@ -189,6 +189,7 @@ static int64_t start(struct node *n, struct slice data, uint32_t head, const cha
     uint64_t id = r->next++;
     struct relay_transfer *t = relay__at(r, id);
     *t = (struct relay_transfer){.id = id, .data = data, .started = now, .alone = chain.n == 1};
+    t->piece_bytes = relay__piece_bytes(n, data.n);
     for (unsigned i = 0; i < chain.n; i++) add_hop(t, chain.peers[i], (struct relay_reference){id, head});
     for (unsigned i = 0; i < holders->n; i++)
         add_hop(t, node__peer(n, holders->ids[i]), (struct relay_reference){holders->stage, head});

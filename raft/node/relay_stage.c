@@ -189,8 +189,10 @@ static void send_stage(struct node *n, struct relay_stage *s, bool direct)
     s->direct = !route.n;
     s->sent_at = clock_now(n->clock);
     put_u64(&route, n->leader);
-    const struct relay_piece piece = {
-        .transfer = s->assembly.id, .route = buf_slice(&route), .holders = slice_of(self, sizeof self)};
+    const struct relay_piece piece = {.transfer = s->assembly.id,
+                                      .piece_bytes = s->assembly.piece_bytes,
+                                      .route = buf_slice(&route),
+                                      .holders = slice_of(self, sizeof self)};
     relay__send_data(n, piece, blob_slice(s->assembly.data));
     buf_free(&route);
 }
@@ -210,6 +212,7 @@ uint64_t node_stage(struct node *n, struct blob *data)
         return 0;
     }
     s->assembly.data = data;
+    s->assembly.piece_bytes = relay__piece_bytes(n, data->n);
     s->sending = true;
     st->sending_bytes += data->n;
     relay__dial(node__peer(n, n->leader)); /* for the acknowledgement */
