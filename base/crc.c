@@ -69,17 +69,22 @@ SSE static inline uint64_t multiply(uint64_t crc, uint32_t factor)
     return _mm_crc32_u64(0, (uint64_t)_mm_cvtsi128_si64(product));
 }
 
-/* Takes whole triples of `block` bytes (a multiple of 8) off the input; by1 and by2 are x^(8 block - 33) and
+/* Takes whole triples of `block` bytes (a multiple of 16) off the input; by1 and by2 are x^(8 block - 33) and
  * x^(16 block - 33). */
 SSE static inline uint64_t triples(uint64_t a, const uint8_t **pp, size_t *n, size_t block, uint32_t by1, uint32_t by2)
 {
     const uint8_t *p = *pp;
     for (; *n >= 3 * block; p += 3 * block, *n -= 3 * block) {
         uint64_t b = 0, c = 0;
-        for (size_t i = 0; i < block; i += 8) {
-            a = _mm_crc32_u64(a, load64(p + i));
-            b = _mm_crc32_u64(b, load64(p + block + i));
-            c = _mm_crc32_u64(c, load64(p + 2 * block + i));
+        for (size_t i = 0; i < block; i += 16) {
+            /* The processor's own prefetching does not follow three streams within one page. */
+            __builtin_prefetch((const void *)((uintptr_t)p + 3 * block + 3 * i));
+#pragma GCC unroll 2
+            for (size_t k = 0; k < 16; k += 8) {
+                a = _mm_crc32_u64(a, load64(p + i + k));
+                b = _mm_crc32_u64(b, load64(p + block + i + k));
+                c = _mm_crc32_u64(c, load64(p + 2 * block + i + k));
+            }
         }
         a = multiply(a, by2) ^ multiply(b, by1) ^ c;
     }
