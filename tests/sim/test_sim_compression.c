@@ -419,6 +419,45 @@ static void zeros_do_not_make_a_slow_link_look_fast(void **state)
     run(&rig.a, (struct kv_op){0});
 }
 
+/* ---- offloading ---- */
+
+enum { OVERLAPPING = 24 };
+static unsigned shrunk_calls, ended_calls;
+static void count_shrunk(struct kv_call *call, size_t savings) { shrunk_calls++; }
+static void count_ended(struct kv_call *call, const struct kv_reply *reply) { ended_calls++; }
+
+/* Each write covers all but the first byte of the one before it. The last ones are withdrawn. */
+static void writes_keep_their_order_while_threads_pack_them(void **state)
+{
+    struct kv_call calls[OVERLAPPING];
+    const unsigned kept = OVERLAPPING * 2 / 3;
+    start(false);
+    for (unsigned i = 0; i < OVERLAPPING; i++) {
+        calls[i] = (struct kv_call){.op = write_op(i, text + (size_t)i * BLOCK, SMALL), .done = count_ended};
+        kv_call_in_place(rig.kv.client, &calls[i], count_shrunk);
+    }
+    assert_in_range(shrunk_calls, 0, OVERLAPPING / 2);
+    for (unsigned i = kept; i < OVERLAPPING; i++) assert_true(kv_withdraw(rig.kv.client, &calls[i]));
+    sim_sleep(rig.cluster, 1000);
+    assert_true(ended_calls == OVERLAPPING && shrunk_calls >= kept && shrunk_calls < OVERLAPPING);
+    assert_int_equal(read_range(0, LARGE), 0);
+    assert_int_equal(rig.kv.reply.data.n, kept - 1 + SMALL);
+    for (size_t i = 0; i < kept; i++) assert_int_equal(rig.kv.data.p[i], text[i * BLOCK]);
+}
+
+static void a_thread_finds_an_invalid_block_in_a_large_piece(void **state)
+{
+    struct kv__packer packer = {0};
+    start(false);
+    const struct kv_op plain = write_op(0, text, LARGE), packed = kv__pack(&packer, sim_compress, &plain);
+    packer.stored.p[0] = 0;
+    run(&rig.kv, packed);
+    kv__packer_free(&packer);
+    for (unsigned i = 0; i < 4; i++) assert_int_equal(read_range(0, LARGE), -EIO);
+    expect_text(BLOCK, LARGE - BLOCK);
+    assert_true(status_has("\ninvalid_blocks 1\n"));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, stop)
 
 int main(void)
@@ -440,6 +479,8 @@ int main(void)
         TEST(a_rewrite_outlives_its_leader),
         TEST(shortened_writes_are_still_relayed_and_staged),
         TEST(zeros_do_not_make_a_slow_link_look_fast),
+        TEST(writes_keep_their_order_while_threads_pack_them),
+        TEST(a_thread_finds_an_invalid_block_in_a_large_piece),
     };
     for (uint64_t i = 0; i < LARGE; i++) {
         text[i] = (uint8_t)hash_mix(1 + i / 2 / SHRINKS);

@@ -657,6 +657,30 @@ static void test_a_hanging_disk_stalls_neither_the_log_nor_reads(void **state)
     }
 }
 
+static void on_abandoned_read(struct log_read *read, int err) { *(int *)read->arg = err; }
+
+static void test_a_late_disk_leaves_the_buffer_of_an_abandoned_read_alone(void **state)
+{
+    static uint8_t buffer[ENTRY_BYTES], untouched[ENTRY_BYTES];
+    struct fixture f;
+    int err = 0;
+    set_up(&f, 13, "a");
+    fill(&f, 80);
+    struct log_read read = {.index = 1, .p = buffer, .done = on_abandoned_read, .arg = &err};
+    while (!f.r->sm.refs[read.index][0].len) read.index++;
+    read.off = f.r->sm.refs[read.index][0].off;
+    read.n = f.r->sm.refs[read.index][0].len;
+    sim_disk_hang(f.disk[0], true);
+    log_read_promptly(f.r->log, &read);
+    run_s(&f, 5);
+    assert_int_equal(err, -EAGAIN);
+    sim_disk_hang(f.disk[0], false);
+    run_s(&f, 2);
+    assert_memory_equal(buffer, untouched, sizeof buffer);
+    assert_whole(&f);
+    tear_down(&f);
+}
+
 /* Damages a page inside each of the first long ranges on the first store, and returns the number of bytes on them. */
 static uint64_t damage_pages(struct fixture *f, unsigned count, bool unreadable)
 {
@@ -1571,6 +1595,7 @@ int main(void)
         cmocka_unit_test(test_a_read_only_disk_is_evacuated),
         cmocka_unit_test(test_a_repaired_disk_is_used_again),
         cmocka_unit_test(test_each_write_error_of_a_move_is_survived),
+        cmocka_unit_test(test_a_late_disk_leaves_the_buffer_of_an_abandoned_read_alone),
         cmocka_unit_test(test_a_hanging_disk_stalls_neither_the_log_nor_reads),
         cmocka_unit_test(test_intact_data_does_not_move_back_to_a_returning_disk),
         cmocka_unit_test(test_a_returning_disk_repairs_the_copies_that_replaced_it),
