@@ -25,11 +25,18 @@ bool io__is_cached(int fd, uint64_t off, uint32_t n)
     return cached > pages / 2;
 }
 
+static size_t word_of(uint64_t off) { return off / IO_DIRECT_BYTES_MIN / WORD_BITS % IO_DIRECT_WORDS; }
+static uint64_t bit_of(uint64_t off) { return UINT64_C(1) << off / IO_DIRECT_BYTES_MIN % WORD_BITS; }
+
 bool io__direct_choose(struct io__direct_history *history, const struct disk_io *io)
 {
     if (io->n < IO_DIRECT_BYTES_MIN || io->n > BUFFER_BYTES) return false;
-    const uint64_t range = io->off / IO_DIRECT_BYTES_MIN, bit = UINT64_C(1) << range % WORD_BITS;
-    return !(atomic_fetch_xor(&history->ranges[range / WORD_BITS % IO_DIRECT_WORDS], bit) & bit);
+    return !(atomic_fetch_xor(&history->ranges[word_of(io->off)], bit_of(io->off)) & bit_of(io->off));
+}
+
+void io__direct_exclude(struct io__direct_history *history, uint64_t off)
+{
+    history->ranges[word_of(off)] |= bit_of(off);
 }
 
 bool io__direct_read(int fd, const struct disk_io *io)

@@ -10,7 +10,7 @@
 
 enum { IO_DIRECT_BYTES_MIN = 512 * KIB, IO_DIRECT_WORDS = 4 };
 
-/* The ranges of one file whose last uncached read was direct. It starts as a zeroed struct. */
+/* The ranges of one file whose next read fills the cache. It starts as a zeroed struct. */
 struct io__direct_history {
     _Atomic uint64_t ranges[IO_DIRECT_WORDS];
 };
@@ -19,6 +19,8 @@ struct io__direct_history {
 bool io__is_cached(int fd, uint64_t off, uint32_t n);
 /* Records a read of an uncached range, and returns whether it should be direct. */
 bool io__direct_choose(struct io__direct_history *history, const struct disk_io *io);
+/* Records that the kernel has begun to read this range into its cache. */
+void io__direct_exclude(struct io__direct_history *history, uint64_t off);
 /* Reads from a descriptor with O_DIRECT, and passes the bytes to the operation's work. After false, the caller reads
  * them in the ordinary way, which also finds the cause. */
 bool io__direct_read(int fd, const struct disk_io *io);

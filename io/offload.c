@@ -4,6 +4,7 @@
  * can all be waiting for a disk. */
 #include "io/offload.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "io/io_priv.h"
@@ -94,6 +95,7 @@ static struct io__workers *workers_new(struct io_loop *loop)
     list_init(&w->finished);
     check(uv_mutex_init(&w->mutex) == 0 && uv_cond_init(&w->queued) == 0 && uv_cond_init(&w->ran) == 0);
     check(uv_async_init(&loop->uv, &w->wake, on_wake) == 0); /* The loop has its event descriptor already. */
+    mallopt(M_ARENA_MAX, 1); /* The heap of each thread would take 64 MiB of `ulimit -v`. */
     const uint64_t wanted = min_u64(uv_available_parallelism(), THREADS_MAX);
     while (w->nthreads < wanted && io__thread_start(&w->threads[w->nthreads], run_worker, w) == 0) w->nthreads++;
     return w;

@@ -44,8 +44,11 @@ union rights {
 static uint8_t *payloads(const struct io__ring *ring) { return (uint8_t *)ring->head + IO_RING_HEAD; }
 static size_t align(size_t n, size_t unit) { return (n + unit - 1) / unit * unit; }
 
+/* A process with limited address space needs all of that for its own data. */
 static struct io__ring_head *map(int file)
 {
+    struct rlimit space;
+    if (getrlimit(RLIMIT_AS, &space) != 0 || space.rlim_cur != RLIM_INFINITY) return NULL;
     void *p = mmap(NULL, FILE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     return p == MAP_FAILED ? NULL : p;
 }

@@ -13,17 +13,16 @@ static struct plan plan_of(const struct disk_io *io)
     const uint64_t bits = hash64(io->off + io->n, io->name, strlen(io->name));
     return (struct plan){.early = bits & 1,
                          .backward = bits & 2,
-                         .elsewhere = bits & 4,
+                         .elsewhere = bits & 4 && io->op == DISK_WRITE,
                          .part_bytes = (1 + (uint32_t)((bits >> 3) % PART_BLOCKS_MAX)) * DISK_BLOCK};
 }
 
 static void run_elsewhere(const struct disk_io *io, struct work_part part)
 {
     uint8_t buffer[PART_BLOCKS_MAX * DISK_BLOCK];
-    if (io->op == DISK_READ) memmove(buffer, part.p, part.n);
-    memset(io->op == DISK_READ ? part.p : buffer, POISON, part.n);
+    memset(buffer, POISON, part.n);
     io->work.run(io->work.arg, (struct work_part){buffer, part.at, part.n});
-    if (io->op == DISK_WRITE) memmove(part.p, buffer, part.n);
+    memmove(part.p, buffer, part.n);
 }
 
 static bool run_parts(const struct disk_io *io, uint32_t bytes)
@@ -54,5 +53,5 @@ bool sim_work_before_write(const struct disk_io *io)
 
 int64_t sim_work_after_read(const struct disk_io *io, int64_t result)
 {
-    return !io->work.run || result <= 0 || run_parts(io, (uint32_t)result) ? result : -ECANCELED;
+    return result <= 0 || run_parts(io, (uint32_t)result) ? result : -ECANCELED;
 }

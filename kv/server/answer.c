@@ -34,6 +34,7 @@
 #include <stdlib.h>
 
 #define FREE_QUERIES_MAX 1024u
+#define THREADED_BYTES (10u * MIB)
 
 struct kv__queries {
     struct list active, unused;
@@ -457,6 +458,21 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
     kv__query_answer(q, &res->reply);
 }
 
+/* An answer holds its memory while it waits for a thread. Beyond this limit, the loop handles cached data itself. */
+static bool threads_have_room(const struct kv_server *s) { return kv__flow_load(s)->reads_bytes <= THREADED_BYTES; }
+
+/* Sets the length of each read that has succeeded to 0. */
+static void try_reads(struct kv_server *s, struct log_read *reads, uint32_t n)
+{
+    uint32_t tried = 0;
+    for (struct log_read *r = reads; r < reads + n; r++) {
+        bool goes_alone = r->n >= LOG_LARGE_READ ? !threads_have_room(s) : n == 1;
+        if (goes_alone && node_try_payload(s->node, r->index, r->off, r->n, r->p) == 0) r->n = 0;
+        tried += goes_alone;
+    }
+    if (tried < n) node_try_payloads(s->node, reads, n);
+}
+
 /* Fills in the next portion of the pieces. Those that would wait for the disk, how many it returns, are the first of it then; if
  * there is a next portion, so does the last one, so that the loop gets its turn. */
 static uint32_t next_portion(struct kv__query *q, struct kv__result *res)
@@ -467,12 +483,10 @@ static uint32_t next_portion(struct kv__query *q, struct kv__result *res)
     q->passed = end;
     uint32_t n = end - q->portion;
     struct log_read *reads = kv__piece_reads(res, q->portion, n, NULL, NULL);
-    if (n != 1 || end < res->npieces || reads->n >= LOG_LARGE_READ)
-        node_try_payloads(q->server->node, reads, n - (end < res->npieces));
-    else if (node_try_payload(q->server->node, reads->index, reads->off, reads->n, reads->p) == 0) reads->n = 0;
+    try_reads(q->server, reads, n - (end < res->npieces));
     for (uint32_t i = 0; i < n && !q->read_err; i++) {
         const struct kv__piece piece = res->pieces[q->portion + i];
-        bool unpacks_later = piece.table && piece.plain >= LOG_LARGE_READ;
+        bool unpacks_later = piece.table && piece.plain >= LOG_LARGE_READ && threads_have_room(q->server);
         if (reads[i].n || unpacks_later) res->pieces[q->portion + left++] = piece;
         else q->read_err = kv__lost_finish_piece(q->server, res, q->portion + i, &reads[i]);
     }
