@@ -179,9 +179,9 @@ void relay__pace_done(struct node *n, struct relay_transfer *t, unsigned hop, ui
 void relay__pace_check(struct node *n);
 
 /* ---- relay_pieces.c ---- */
-/* Sends all pieces along the hops from `first` on. */
 /* Chooses the size of the pieces. A transfer or stage keeps it, because its pieces may be sent twice. */
 uint32_t relay__piece_bytes(const struct node *n, size_t total);
+/* Sends all pieces along the hops from `first` on. */
 void relay__send(struct node *n, const struct relay_transfer *t, unsigned first);
 /* Sends all pieces of `data` along the route of `piece`, which also gives their id and holders. */
 void relay__send_data(struct node *n, struct relay_piece piece, struct slice data);

@@ -20,6 +20,7 @@ static void note_write(const struct disk_io *io, uint8_t *pages)
     static const uint8_t zeros[PAGE_BYTES];
     bool is_first = false;
     assert_in_range(io->off + io->n, 1, SEGMENT_PAGES * PAGE_BYTES);
+    if (io->work.run) io->work.run(io->work.arg, (struct work_part){io->p, 0, io->n});
     for (uint32_t at = 0; at < io->n; at += PAGE_BYTES) {
         uint8_t *page = &pages[(io->off + at) / PAGE_BYTES];
         bool is_zero = memcmp((const uint8_t *)io->p + at, zeros, PAGE_BYTES) == 0;
