@@ -92,12 +92,12 @@ static void stop_writer(struct writer *w)
     kv_client_free(w->client);
 }
 
-static struct run *begin_at_level(unsigned servers, enum format_level level)
+static struct run *begin_on_links(unsigned servers, enum format_level level, uint64_t bytes_per_s)
 {
     struct run *r = xcalloc(1, sizeof *r);
     struct sim_options o = scene_options(1, "relay");
     o.n = servers;
-    o.net.machine_bytes_per_s = LINK;
+    o.net.machine_bytes_per_s = bytes_per_s;
     o.node = (struct node_config){.lease_reads = true, .level = level, .log.segment_bytes = 2 * MIB};
     r->cluster = sim_cluster_new(&o);
     for (unsigned i = 0; i < VALUE_BYTES; i++) r->value[i] = (uint8_t)prng_u64(&r->cluster->rng);
@@ -108,6 +108,11 @@ static struct run *begin_at_level(unsigned servers, enum format_level level)
     for (unsigned i = 0, n = 0; i < servers; i++)
         if (i != r->leader) r->followers[n++] = i;
     return r;
+}
+
+static struct run *begin_at_level(unsigned servers, enum format_level level)
+{
+    return begin_on_links(servers, level, LINK);
 }
 
 static struct run *begin(unsigned servers) { return begin_at_level(servers, LEVEL_NEWEST); }
@@ -141,6 +146,33 @@ static struct node_status leader_status(const struct run *r)
     struct node_status status;
     sim_status(r->cluster, r->leader, &status);
     return status;
+}
+
+static uint32_t largest_received_piece(const struct run *r)
+{
+    const struct relay *relay = &kv_server_node(r->cluster->servers[r->followers[0]].kv)->relay;
+    uint64_t largest = 0;
+    for (unsigned i = 0; relay->assemblies && i < RELAY_SLOTS; i++)
+        largest = max_u64(largest, relay->assemblies[i].piece_bytes);
+    return (uint32_t)largest;
+}
+
+/* The first writes make the cluster measure its links. */
+static void test_only_fast_links_get_large_pieces(void **state)
+{
+    for (unsigned fast = 0; fast < 2; fast++) {
+        struct writer small;
+        struct run *r = begin_on_links(3, LEVEL_NEWEST, (fast ? 2500 : 1000) * MBIT);
+        for (unsigned i = 0; i < 12; i++) {
+            start_writer(r, &small, r->leader, (size_t)VALUE_BYTES, 1);
+            stop_writer(&small);
+            sim_sleep(r->cluster, 500);
+        }
+        start_writer(r, &r->bulk, r->leader, (size_t)VALUE_BYTES, 1);
+        sim_sleep(r->cluster, 20);
+        assert_int_equal(largest_received_piece(r) / KIB, fast ? 126 : 16);
+        end(r);
+    }
 }
 
 static void test_link_speed(void **state)
@@ -960,6 +992,7 @@ int main(void)
         cmocka_unit_test(test_only_its_owner_uses_a_stage),
         cmocka_unit_test(test_restricted_identities_stage_nothing),
         cmocka_unit_test(test_unused_stages_are_bounded_and_expire),
+        cmocka_unit_test(test_only_fast_links_get_large_pieces),
         cmocka_unit_test(test_random_faults),
     };
     if (getenv("QFS_ONLY")) cmocka_set_test_filter(getenv("QFS_ONLY"));
