@@ -98,10 +98,8 @@ const char *diagnose_level(const struct status *s)
 
 const char *diagnose_supported(const struct status *s)
 {
-    enum format_level level = LEVEL_NEWEST;
-    if (!s->format_supported) return level_release(s->format_level ? LEVEL_0_3 : s->formats ? LEVEL_0_2 : LEVEL_0_1);
-    while (level > LEVEL_0_1 && strverscmp(level_release(level), s->format_supported) > 0) level--;
-    return level_release(level);
+    if (s->format_supported) return s->format_supported;
+    return level_release(s->format_level ? LEVEL_0_3 : s->formats ? LEVEL_0_2 : LEVEL_0_1);
 }
 
 static void warn_of_snapshots(FILE *to, const struct node_facts *leader)
@@ -133,7 +131,7 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
     if (f->leader < 0) return;
     const struct node_facts *leader = &f->nodes[f->leader];
     const char *level = diagnose_level(&leader->status);
-    if (strcmp(level, level_release(LEVEL_NEWEST)) != 0)
+    if (strverscmp(level, level_release(LEVEL_NEWEST)) < 0)
         fprintf(to, "note: the cluster uses the formats of %s until every member is upgraded and running\n", level);
     warn_of_snapshots(to, leader);
 }

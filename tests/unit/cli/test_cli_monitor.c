@@ -10,6 +10,7 @@
 
 #include "base/format.h"
 #include "admin/client/copies.h"
+#include "admin/client/diagnose.h"
 #include "kv/space/removal.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/report.h"
@@ -506,6 +507,21 @@ static void test_a_removal_waits_for_confirmed_copies(void **state)
     assert_int_equal(step_for(&s, &c, "", true), DRAIN_MOVE);
 }
 
+static void test_a_later_release_does_not_count_as_an_earlier_one(void **state)
+{
+    static struct cluster_facts cluster = {.n = 1};
+    struct status *leader = &cluster.nodes[0].status;
+    for (unsigned is_earlier = 0; is_earlier < 2; is_earlier++) {
+        char text[512] = "";
+        FILE *out = fmemopen(text, sizeof text, "w");
+        leader->format_level = leader->format_supported = is_earlier ? "0.9.0" : "0.100.0";
+        diagnose_warnings(out, &cluster);
+        fclose(out);
+        assert_string_equal(diagnose_supported(leader), diagnose_level(leader));
+        assert_int_equal(strstr(text, "until every member is upgraded") != NULL, is_earlier);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -526,6 +542,7 @@ int main(void)
         cmocka_unit_test(test_what_a_removal_needs),
         cmocka_unit_test(test_a_member_that_is_down_is_no_full_copy),
         cmocka_unit_test(test_a_removal_waits_for_confirmed_copies),
+        cmocka_unit_test(test_a_later_release_does_not_count_as_an_earlier_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
