@@ -102,11 +102,15 @@ struct rival {
     struct conn *conn;
     struct hello hello;
     uint64_t challenge;
+    uint64_t heard; /* bytes of the challenged process when `silence` was armed */
+    struct timer silence;
 };
 
 static void drop_rival(struct peer *p)
 {
-    if (p->rival) node__hang_up(&p->rival->conn);
+    if (!p->rival) return;
+    clock_disarm(p->node->clock, &p->rival->silence);
+    node__hang_up(&p->rival->conn);
     free(p->rival);
     p->rival = NULL;
 }
@@ -393,12 +397,24 @@ static bool meets_challenge(const struct peer *p, struct slice proof)
     return p->rival && proof.n == sizeof(uint64_t) && load_u64(proof.p) == p->rival->challenge;
 }
 
-/* The connected process has announced a new address, while the rival claims the recorded one. That claim may be false, so
- * it is tried only at intervals. Another node must lead, because the rival lacks what the clone has acknowledged. */
-static bool yields_to_rival(const struct peer *p)
+/* The connected process has announced a new address, while the rival claims the recorded one. */
+static bool rival_claims_place(const struct peer *p)
+{
+    return p->dialled && strcmp(p->said, p->addrs[0]) != 0 && strcmp(p->rival->hello.addr, p->addrs[0]) == 0;
+}
+
+static void yield_to_rival(struct peer *p)
+{
+    p->dialled = 0;
+    conn_close(p->out); /* out_closed() admits the rival */
+}
+
+/* The rival's claim may be false, so it is tried only at intervals. Another node must lead, because the rival lacks what
+ * the clone has acknowledged. */
+static bool may_yield(const struct peer *p)
 {
     const struct node *n = p->node;
-    if (!p->dialled || strcmp(p->said, p->addrs[0]) == 0 || strcmp(p->rival->hello.addr, p->addrs[0]) != 0) return false;
+    if (!rival_claims_place(p)) return false;
     return n->leader && n->leader != p->member.id && clock_now(n->clock) >= p->up_at + CLONE_WINDOW_NS;
 }
 
@@ -406,9 +422,8 @@ static void in_proof(struct peer *p, struct slice payload)
 {
     if (!meets_challenge(p, payload)) return;
     if (node__clones_refused(&p->clones, p->rival->conn->peer, clock_now(p->node->clock))) report_clone(p);
-    if (!yields_to_rival(p)) return drop_rival(p);
-    p->dialled = 0;
-    conn_close(p->out); /* out_closed() admits the rival */
+    if (may_yield(p)) yield_to_rival(p);
+    else drop_rival(p);
 }
 
 static void in_frame(struct conn *c, uint8_t type, struct slice payload)
@@ -577,13 +592,29 @@ static void rival_closed(struct conn *c, int err)
     drop_rival(p);
 }
 
-/* It needs no timeout, because `out` either delivers the challenge or breaks. */
+static void await_silence(struct peer *p)
+{
+    p->rival->heard = p->in->moved;
+    clock_arm(p->node->clock, &p->rival->silence, clock_now(p->node->clock) + CLONE_WINDOW_NS);
+}
+
+/* A frozen clone keeps its connections open, but must not exclude the original for longer than one that is off. */
+static void on_silence(struct timer *timer)
+{
+    struct peer *p = timer->arg;
+    if (p->node->dead || !p->up || !rival_claims_place(p)) return;
+    if (p->in && p->in->moved != p->rival->heard) await_silence(p);
+    else yield_to_rival(p);
+}
+
 static void challenge(struct peer *p, struct conn *c, const struct hello *h)
 {
     static const struct conn_cb rival_cb = {.frame = rival_frame, .closed = rival_closed};
     uint8_t bytes[sizeof(uint64_t)];
     p->rival = xmalloc(sizeof *p->rival);
     *p->rival = (struct rival){.conn = c, .hello = *h, .challenge = prng_u64(&p->node->rng)};
+    p->rival->silence = (struct timer){.fire = on_silence, .arg = p};
+    await_silence(p);
     c->cb = &rival_cb;
     c->arg = p;
     store_u64(bytes, p->rival->challenge);
