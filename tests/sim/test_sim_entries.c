@@ -94,6 +94,36 @@ static void a_read_sees_what_a_write_back_mount_has_not_sent(void **state)
     }
 }
 
+static void remove_a_name_locally(uint64_t dir)
+{
+    for (unsigned tries = 0; tries == 0 || rig.a.took_ns; tries++) {
+        assert_true(tries < 100);
+        sim_sleep(rig.cluster, 100);
+        rig_make(&rig.a, dir, "other", S_IFDIR);
+        assert_int_equal(rig_call(&rig.a, (struct kv_op){.code = KV_RMDIR, .ino = dir, .name = slice_str("other")}), 0);
+    }
+    assert_true(cache_stats(rig.a.cache).uncommitted_bytes > 0);
+}
+
+static void the_index_of_an_absent_key_covers_the_unsent_changes_of_its_directory(void **state)
+{
+    static const char *const absent[] = {"none", "file/", "file/below", "pipe", "pipe/below"};
+    succeed(KV_VERB_SET, "file", "in the way", 0);
+    rig_make(&rig.kv, volume, "pipe", S_IFIFO);
+    for (size_t i = 0; i < sizeof absent / sizeof *absent; i++) {
+        for (enum kv_verb verb = KV_VERB_GET; verb <= KV_VERB_GET_TREE; verb++) {
+            const int outcome = verb == KV_VERB_GET ? KV_ENTRIES_FAILED : KV_ENTRIES_DONE;
+            remove_a_name_locally(warm(&rig.a, FS_ROOT_INO, "v"));
+            assert_int_equal(run(verb, absent[i], (struct slice){0}, 0), outcome);
+            const uint64_t index = reply.index;
+            sim_sleep(rig.cluster, 10000);
+            assert_int_equal(cache_stats(rig.a.cache).uncommitted_bytes, 0);
+            assert_int_equal(run(verb, absent[i], (struct slice){0}, 0), outcome);
+            assert_int_equal(index, reply.index);
+        }
+    }
+}
+
 static int look_up(uint64_t dir, const char *name)
 {
     return rig_call(&rig.b, (struct kv_op){.code = KV_LOOKUP, .ino = dir, .name = slice_str(name)});
@@ -242,6 +272,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_read_sees_what_a_write_back_mount_has_not_sent),
+        TEST(the_index_of_an_absent_key_covers_the_unsent_changes_of_its_directory),
         TEST(a_change_is_visible_on_a_caching_mount_when_it_returns),
         TEST(a_renewal_does_not_wait_for_a_silent_mount),
         TEST(no_outage_ends_a_session),

@@ -17,6 +17,7 @@ struct search {
     bool found;
     uint64_t entries_left; /* READDIR */
     bool reads_leased;     /* A request for entries passes an inode with an exclusive lease. */
+    bool returns_index;    /* The request is an ENTRY_READ. */
 };
 
 static void check_inode(void *ctx, uint64_t ino, enum kv_access access)
@@ -100,7 +101,8 @@ static bool is_exclusive(const struct search *s, uint64_t ino)
 }
 
 /* A mount can remove or replace a name locally only if it has exclusive leases on both the directory and the inode.
- * Other changes of a directory on the path do not concern the entry, and neither do those outside its volume. */
+ * Other changes of a directory on the path do not concern the entry, and neither do those outside its volume. An
+ * absent entry has the index of its deepest directory, even if a file is in its way. */
 static void check_entry_path(const void *search, enum kv_code code, struct slice path, bool alone)
 {
     struct search *s = *(struct search *const *)search;
@@ -112,6 +114,8 @@ static void check_entry_path(const void *search, enum kv_code code, struct slice
         uint64_t child = fs_child(&s->st->fs, at, slice_sub(path, start, end - start), &type);
         if (!child) break;
         if (is_exclusive(s, at) && fs_volume_of(&s->st->fs, child)) check_inode(s, child, KV_ACCESS_READ);
+        const bool is_in_the_way = !S_ISDIR(type) && (slash || !S_ISREG(type));
+        if (is_in_the_way && s->returns_index) check_inode(s, at, KV_ACCESS_READ);
         at = child;
     }
     check_inode(s, at, KV_ACCESS_READ);
@@ -178,6 +182,7 @@ bool kv__conflicts(const struct kv__store *st, uint64_t session, const struct kv
 {
     struct search s = {.st = st, .session = session, .report = report, .ctx = ctx};
     if (!st->leases.present || (!kv_is_change(op->code) && st->leases.writers == 0)) return false;
+    s.returns_index = op->code == KV_ENTRY_READ;
     bool has_entries = st->level >= LEVEL_0_9 && (op->code == KV_ENTRY_READ || kv__changes_entries(op->code));
     kv_footprint(&st->fs, op, has_entries ? check_entry_inode : check_inode, &s);
     if (s.reads_leased) kv__entries_paths(&st->fs, op, check_entry_path, &(struct search *){&s});
