@@ -188,6 +188,7 @@ static void judge(struct laws *w, struct laws_machine *m)
         laws_broken(w, LAW_FULL_MEMBER, "the full server %u has lost its last whole snapshot", laws_id(m));
     m->owes_snapshot |= m->small && r.has_whole_snapshot;
     m->was_hindered &= r.unreadable_bytes || r.index < sim_applied_last(w->cluster->checks);
+    m->was_hindered |= m->small || laws_has_link_fault(w, m); /* The next tick would be too late. */
     m->was_incomplete |= r.unreadable_bytes > 0;
     if (r.unreadable_bytes && !(m->was_hindered && admits_incomplete_state(m)))
         laws_broken(w, LAW_FULL_MEMBER,

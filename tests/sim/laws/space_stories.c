@@ -169,6 +169,21 @@ static void store_without_inodes_is_named(uint64_t seed)
     story_end(w);
 }
 
+/* The shortage begins after the member's last complete recovery, and takes effect before the checker's next tick. */
+static void sudden_shortage_is_admitted_at_once(uint64_t seed)
+{
+    struct laws *w = story_begin(seed, "002", 3, MIB);
+    struct laws_machine *m = story_machine(w, 3);
+    story_elect(w, 1);
+    REQUIRE(w, laws_inject_lasting(w, m, FAULT_NO_INODES));
+    while (!m->was_incomplete) {
+        REQUIRE(w, w->written < LAWS_WRITTEN_MAX - MIB && laws_write(w, FILE_BYTES / 2) == 0);
+        laws_try_full_member(w);
+    }
+    laws_end_faults(w, UINT64_MAX);
+    story_end(w);
+}
+
 /* df keeps some segments back, so it reaches zero while writes still succeed. */
 static void writes_fail_only_when_health_says_so(uint64_t seed)
 {
@@ -684,6 +699,7 @@ const struct story space_stories[] = {
     {STORY(lost_refusal_keeps_the_order_of_changes)},
     {STORY(one_short_member_costs_no_snapshot)},
     {STORY(store_without_inodes_is_named)},
+    {STORY(sudden_shortage_is_admitted_at_once)},
     {STORY(writes_fail_only_when_health_says_so)},
     {STORY(idle_log_returns_the_space_of_deleted_files)},
     {STORY(freed_member_catches_up_at_once)},
