@@ -21,7 +21,7 @@ static const char usage[] =
     "Shows the space that a directory and its sub-directories use, largest first. It counts as du(1)\n"
     "does, but on a node, which is much faster. PATH is a path in a mount or in the cluster. For the\n"
     "whole cluster, it also shows snapshots, running backups, and deleted files that are still open.\n"
-    "For each quota that is at least half used, it shows everything that counts against it.\n";
+    "Without --by, it shows everything that counts against each quota that is at least half used.\n";
 
 struct du {
     struct cli_tree tree;
@@ -217,6 +217,13 @@ static void print_bill(struct du *du, const struct bill *bill)
         printf(COLUMNS "writes fail because snapshots keep too much; see `quorumfs status`\n", "", "");
 }
 
+static void print_bills(struct du *du)
+{
+    struct bill bill;
+    for (struct reader in = reader_of(buf_slice(&du->accounts)); next_bill(du, &in, &bill);)
+        if (bill.quota.refused || is_half_used(&bill.quota.account)) print_bill(du, &bill);
+}
+
 static void print_text(struct du *du)
 {
     const struct slice none = slice_str("");
@@ -224,9 +231,7 @@ static void print_text(struct du *du)
     print_items(du, FS_DU_PATH);
     if (du->by_user) printf("\n" COLUMNS "USER\n", "SIZE", "INODES");
     print_items(du, FS_DU_USER);
-    struct bill bill;
-    for (struct reader in = reader_of(buf_slice(&du->accounts)); next_bill(du, &in, &bill);)
-        if (bill.quota.refused || is_half_used(&bill.quota.account)) print_bill(du, &bill);
+    if (!du->by_user) print_bills(du); /* Scripts expect one line for each user. */
     if (!du->whole) return;
     printf("\n" COLUMNS "THE REST OF df\n", "SIZE", "INODES");
     print_row(total_of(du, FS_DU_UNLINKED), "deleted files that are still open", none);
