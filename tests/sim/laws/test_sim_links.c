@@ -14,6 +14,7 @@
 #include "kv/server/server.h"
 #include "kv/space/forecast.h"
 #include "raft/links.h"
+#include "raft/node/node_priv.h"
 #include "sim/scene.h"
 
 #define LINK        (UINT64_C(3) * MIB) /* bytes per second */
@@ -632,6 +633,39 @@ static void a_witness_hands_over_only_to_a_member_that_is_ready(void **state)
 
 #define TEST(name) cmocka_unit_test_teardown(name, end)
 
+static unsigned samples_with_bytes;
+
+/* About once a second, a small frame waits for a delayed acknowledgement, which the simulated network does not have. */
+static uint64_t flow_with_delayed_acks(struct conn *c)
+{
+    enum { PERIOD_MS = 1010, DELAY_MS = 40 };
+    if (sim_ms(cluster) % PERIOD_MS >= DELAY_MS) return 0;
+    samples_with_bytes++;
+    return sim_ms(cluster) / PERIOD_MS;
+}
+
+static void a_frozen_follower_is_not_heard_through_its_kernel(void **state)
+{
+    static struct net_ops ops;
+    struct buf status = {0};
+    begin(3, 0);
+    struct conn *to_follower = node__peer(cluster->servers[0].node, 3)->out;
+    ops = *to_follower->ops;
+    ops.flow = flow_with_delayed_acks;
+    to_follower->ops = &ops;
+    sim_pause(cluster->world, 2, true);
+    sim_sleep(cluster, 1000);
+    for (unsigned i = 0; i < 120; i++, sim_sleep(cluster, 100)) {
+        char peer[64];
+        buf_clear(&status);
+        kv_server_status(cluster->servers[0].kv, &status);
+        assert_true(status_value(buf_slice(&status), "peer.3", peer, sizeof peer));
+        assert_non_null(strstr(peer, "silent"));
+    }
+    assert_true(samples_with_bytes > 0);
+    buf_free(&status);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -656,6 +690,7 @@ int main(int argc, char **argv)
         TEST(reads_avoid_a_slow_disk),
         TEST(reads_avoid_a_witness),
         TEST(a_burst_on_a_slow_link_delays_no_failover),
+        TEST(a_frozen_follower_is_not_heard_through_its_kernel),
         TEST(a_stalled_disk_is_no_backlog),
         TEST(full_load_is_no_backlog),
         TEST(a_witness_hands_over_only_to_a_member_that_is_ready),
