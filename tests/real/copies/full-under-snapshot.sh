@@ -7,24 +7,31 @@
 make_cluster --by-hand node,size=20M
 python3 -c 'import os, sys
 for i in range(1000): os.mknod(f"{sys.argv[1]}/f{i}")' "$M"
-for name in linked single growing; do echo data >"$M/$name"; done
-ln "$M/linked" "$M/link"
-setfattr -n user.note -v text "$M/single"
+for name in {linked,single}{1..20} growing; do echo data >"$M/$name"; done
+for n in {1..20}; do ln "$M/linked$n" "$M/link$n"; done
+setfattr -n user.note -v text "$M"/single*
 q snapshot create -C "$C" before
 for name in growing new; do echo data >>"$M/$name"; done
 
 take_free_space 1
 while sleep 0.1; do take_free_space 1; done &
 expect 1 "No space left" within 60 truncate -c -s 0 "$M"/f*
-expect 1 "No space left" within 10 cp /dev/null "$M/single"
-expect 1 "No space left" within 10 setfattr -x user.note "$M/single"
-expect 1 "No space left" within 10 rm "$M/link"
-expect 1 "delete files or snapshots" q kv -C "$C" delete link
-expect 1 "delete files or snapshots" q kv -C "$C" txn <<<"then delete link"
+# The metadata can shrink a little after a refusal, so a change that succeeds is repeated on the next file.
+n=1
+until_refused() {
+    for (( ; n < 20; n++)); do
+        within 10 "${@:1:$#-1}" "${!#}$n" || return
+    done
+}
+expect 1 "No space left" until_refused cp /dev/null "$M/single"
+expect 1 "No space left" until_refused setfattr -x user.note "$M/single"
+expect 1 "No space left" until_refused rm "$M/link"
+expect 1 "delete files or snapshots" until_refused "$QFS" kv -C "$C" delete link
+expect 1 "delete files or snapshots" until_refused sh -c "echo then delete \$0 | '$QFS' kv -C '$C' txn" link
 within 10 truncate -s 0 "$M/growing" "$M/new"
-within 10 rm "$M/single"
+within 10 rm "$M/single20"
 
 q snapshot delete -C "$C" before
-within 10 rm "$M/link"
+within 10 rm "$M/link20"
 within 10 truncate -c -s 0 "$M"/f99*
 kill $!
