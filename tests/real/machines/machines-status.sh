@@ -33,6 +33,8 @@ expect 0 '"mounts": 4' q status -C m1 --json
 expect 0 "^1$" sh -c "'$QFS' status -C m1 | grep -c host3:"
 
 say "--timeout replaces the usual wait for a member"
+until_ok 30 q transfer -C m1 1     # A busy machine may have elected node 2.
+until_ok 30 first_line_is "survives 1 failure: 3 of 3 voters working"
 kill -STOP "$(cat m2/n2/lock)"
 (sleep 2.5 && kill -CONT "$(cat m2/n2/lock)") &
 expect 0 "^2 +(follower|leader) " q status -C m1 --timeout 60s
