@@ -231,7 +231,7 @@ static void print_text(struct du *du)
     print_items(du, FS_DU_PATH);
     if (du->by_user) printf("\n" COLUMNS "USER\n", "SIZE", "INODES");
     print_items(du, FS_DU_USER);
-    if (!du->by_user) print_bills(du); /* Scripts expect one line for each user. */
+    print_bills(du);
     if (!du->whole) return;
     printf("\n" COLUMNS "THE REST OF df\n", "SIZE", "INODES");
     print_row(total_of(du, FS_DU_UNLINKED), "deleted files that are still open", none);
@@ -341,7 +341,8 @@ static int measure(struct du *du)
     du->whole = op.ino == FS_ROOT_INO;
     int code = scan_run(&du->tree.client, op, du->tree.timeout_ms, "add up the space", &du->encoded);
     if (!code) code = sort_items(du);
-    return code ? code : fetch_accounts(du);
+    const bool shows_quotas = du->json || !du->by_user; /* Scripts expect one line for each user. */
+    return code || !shows_quotas ? code : fetch_accounts(du);
 }
 
 int cmd_du(int argc, char **argv)
