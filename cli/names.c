@@ -6,13 +6,15 @@
 #include "admin/client/account_name.h"
 #include "util/text.h"
 
-void name_print(struct slice name, int width)
+void name_print(struct slice name, int width) { name_print_to(stdout, name, width); }
+
+void name_print_to(FILE *out, struct slice name, int width)
 {
     struct buf escaped = {0};
     text_escape(&escaped, name, "");
     for (int column = (int)text_columns(buf_slice(&escaped)); column < width; column++) put_u8(&escaped, ' ');
     put_u8(&escaped, '\0');
-    fputs((const char *)escaped.p, stdout);
+    fputs((const char *)escaped.p, out);
     buf_free(&escaped);
 }
 

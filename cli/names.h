@@ -3,11 +3,13 @@
 #define QFS_CLI_NAMES_H
 
 #include <limits.h>
+#include <stdio.h>
 
 #include "admin/client/words.h"
 
 /* Prints a name with its invisible characters escaped, and pads it to `width` columns. */
 void name_print(struct slice name, int width);
+void name_print_to(FILE *out, struct slice name, int width);
 int name_width(struct slice name);
 /* Returns the user's name on this machine, or else the number. */
 struct user_name {

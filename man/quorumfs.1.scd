@@ -936,7 +936,8 @@ Mounts a cluster. See *mount.quorumfs*(8).
 	Show the space and the inodes of a directory and its sub-directories, largest first. _PATH_ is in a mount, in the
 	cluster or in a snapshot. Its symbolic links are followed only in a mount. The default is the root, or the directory
 	of a sub-directory mount or confined identity. A file with several names counts under the first in byte order.
-	Without *--by*, show everything that counts against each quota of these files or of the caller that is at least half used.
+	Without *--by*, show on standard error what counts against each quota of these files or of the caller that is at
+	least half used.
 
 *--absolute*
 	_PATH_ starts at the root of the cluster, whatever this machine has mounted.

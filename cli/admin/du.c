@@ -21,7 +21,7 @@ static const char usage[] =
     "Shows the space that a directory and its sub-directories use, largest first. It counts as du(1)\n"
     "does, but on a node, which is much faster. PATH is a path in a mount or in the cluster. For the\n"
     "whole cluster, it also shows snapshots, running backups, and deleted files that are still open.\n"
-    "Without --by, it shows everything that counts against each quota that is at least half used.\n";
+    "Without --by, it shows on stderr what counts against each quota that is at least half used.\n";
 
 struct du {
     struct cli_tree tree;
@@ -169,13 +169,18 @@ static bool is_half_used(const struct fs_account *a)
 
 /* ---- text ---- */
 
-static void print_row(struct fs_amount amount, const char *label, struct slice name)
+static void print_row_to(FILE *out, struct fs_amount amount, const char *label, struct slice name)
 {
     char size[SIZE_TEXT_MAX];
     struct status_number inodes = {.known = amount.files > 0, .value = amount.files};
-    printf(COLUMNS "%s", size_text(amount.bytes, size), shown_number(inodes).text, label);
-    name_print(name, 0);
-    putchar('\n');
+    fprintf(out, COLUMNS "%s", size_text(amount.bytes, size), shown_number(inodes).text, label);
+    name_print_to(out, name, 0);
+    fputc('\n', out);
+}
+
+static void print_row(struct fs_amount amount, const char *label, struct slice name)
+{
+    print_row_to(stdout, amount, label, name);
 }
 
 static void print_items(struct du *du, enum fs_du_kind kind)
@@ -203,20 +208,22 @@ static void print_bill(struct du *du, const struct bill *bill)
 {
     const struct fs_account *a = &bill->quota.account;
     const struct slice none = slice_str("");
-    printf("\n" COLUMNS "QUOTA of the %s ", "SIZE", "INODES", fs_account_kind_name(a->id));
-    name_print(name_of_account(a->id, bill->quota.key, &du->path), 0);
+    fprintf(stderr, "\n" COLUMNS "QUOTA of the %s ", "SIZE", "INODES", fs_account_kind_name(a->id));
+    name_print_to(stderr, name_of_account(a->id, bill->quota.key, &du->path), 0);
     char size[SIZE_TEXT_MAX];
     const struct status_number files = {.known = a->limit.files > 0, .value = a->limit.files};
-    printf("\n" COLUMNS "limit\n", a->limit.bytes ? size_text(a->limit.bytes, size) : "-", shown_number(files).text);
-    print_row(a->used, "used", none);
+    fprintf(stderr, "\n" COLUMNS "limit\n", a->limit.bytes ? size_text(a->limit.bytes, size) : "-",
+            shown_number(files).text);
+    print_row_to(stderr, a->used, "used", none);
     for (unsigned i = 0; i < (a->limit.retained ? PARTS : RETAINED); i++)
-        if (bill->parts[i].bytes || bill->parts[i].files) print_row(bill->parts[i], parts[i].label, none);
+        if (bill->parts[i].bytes || bill->parts[i].files) print_row_to(stderr, bill->parts[i], parts[i].label, none);
     if (a->limit.retained)
-        print_row((struct fs_amount){.bytes = a->limit.retained}, "limit on what snapshots keep", none);
+        print_row_to(stderr, (struct fs_amount){.bytes = a->limit.retained}, "limit on what snapshots keep", none);
     if (bill->quota.refused)
-        printf(COLUMNS "writes fail because snapshots keep too much; see `quorumfs status`\n", "", "");
+        fprintf(stderr, COLUMNS "writes fail because snapshots keep too much; see `quorumfs status`\n", "", "");
 }
 
+/* These go to stderr, so that scripts read the same rows however full a quota is. */
 static void print_bills(struct du *du)
 {
     struct bill bill;
@@ -231,7 +238,6 @@ static void print_text(struct du *du)
     print_items(du, FS_DU_PATH);
     if (du->by_user) printf("\n" COLUMNS "USER\n", "SIZE", "INODES");
     print_items(du, FS_DU_USER);
-    print_bills(du);
     if (!du->whole) return;
     printf("\n" COLUMNS "THE REST OF df\n", "SIZE", "INODES");
     print_row(total_of(du, FS_DU_UNLINKED), "deleted files that are still open", none);
@@ -357,10 +363,12 @@ int cmd_du(int argc, char **argv)
     code = cli_tree_open(&du.tree, "du", given);
     if (!code) code = measure(&du);
     if (!code) (du.json ? print_json : print_text)(&du);
+    if (!code) code = kv_flush();
+    if (!code && !du.json) print_bills(&du);
     for (unsigned kind = 0; kind < FS_DU_KINDS; kind++) buf_free(&du.items[kind]);
     buf_free(&du.encoded);
     cli_tree_close(&du.tree);
     buf_free(&du.accounts);
     buf_free(&du.path);
-    return code ? code : kv_flush();
+    return code;
 }

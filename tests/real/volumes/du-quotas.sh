@@ -28,6 +28,9 @@ rm "$M/deleted"
 expect 1 'quota exceeded' upload
 expect 0 'K +- +partly overwritten.*quorumfs compression rewrite' q du "$M/app"
 echo "$said"
+# Scripts read the same rows however full a quota is.
+[ "$(q du -C "$C" | grep -c ' /app$')" = 1 ] || die "du names the volume twice"
+expect 0 ' /app/links$' tail -n 1 <(q du "$M/app/links")
 bill /app volume '.bytes < .limit_bytes and .bytes + .excess_bytes > .limit_bytes and .elsewhere_bytes == 0'
 bill /app user '[.xattr_bytes, .further_names, .elsewhere_bytes, .deleted_bytes] == [1000, 1, 4096, 4096]'
 bill / user '.elsewhere_bytes == 0 and .elsewhere_inodes == 0'
