@@ -48,10 +48,11 @@ enum step_result change__check_candidate(struct change *c)
             "a new one",
             addr, node->cluster, status_shown(leader->cluster));
     if (strverscmp(diagnose_supported(node), diagnose_level(leader)) < 0)
-        return change__fail(c, EXIT_FAILED,
-                            "the node at %s runs quorumfs %s, which cannot read the formats that this cluster uses; "
-                            "upgrade it first",
-                            addr, diagnose_supported(node));
+        return change__fail(
+            c, EXIT_FAILED,
+            "the node at %s runs quorumfs %s, which cannot read the formats that this cluster uses; "
+            "upgrade and restart it first (after `join --dir`, run `quorumfs down --dir DIR` and join again)",
+            addr, diagnose_supported(node));
     return STEP_DONE;
 }
 
