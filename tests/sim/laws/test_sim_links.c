@@ -654,7 +654,7 @@ static void a_frozen_follower_is_not_heard_through_its_kernel(void **state)
     ops.flow = flow_with_delayed_acks;
     to_follower->ops = &ops;
     sim_pause(cluster->world, 2, true);
-    sim_sleep(cluster, 1000);
+    sim_sleep(cluster, 2500);
     for (unsigned i = 0; i < 120; i++, sim_sleep(cluster, 100)) {
         char peer[64];
         buf_clear(&status);
