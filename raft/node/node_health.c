@@ -6,6 +6,7 @@
 #define COMPLETE_LAG_NS  (5 * NS_PER_S)
 #define BLOCKED_CHECKS   2u
 #define RESUME_SEGMENTS  UINT64_C(4)
+#define MUTE_NS          (2 * NS_PER_S) /* Every member sends a report each second. */
 #define STALL_NS         (5 * NS_PER_S)
 #define STALL_SENDING_NS (60 * NS_PER_S) /* while a large entry is crossing a slow link */
 
@@ -139,6 +140,16 @@ static bool is_sending_large_entry(const struct node *n, uint64_t now)
     return false;
 }
 
+/* The core counts a follower as heard while it accepts bytes, but the kernel of a frozen process does that too. */
+static void mark_mute_followers(struct node *n, struct raft_status *status, uint64_t now)
+{
+    const uint64_t patience = max_u64(MUTE_NS, n->cfg.election_ms * NS_PER_MS);
+    for (struct raft_peer_status *s = status->peers; s < status->peers + status->npeers; s++) {
+        const struct peer *p = node__peer(n, s->id);
+        if (p && now >= p->in_flow.at + patience) s->recent = false;
+    }
+}
+
 void node__health_status(struct node *n, struct node_status *out)
 {
     uint64_t now = clock_now(n->clock), patience = is_sending_large_entry(n, now) ? STALL_SENDING_NS : STALL_NS;
@@ -152,6 +163,7 @@ void node__health_status(struct node *n, struct node_status *out)
     out->forked = raft_forsaken(n->core);
     out->disk_full = !n->report.free_bytes;
     out->log_blocked = n->report.blocked;
+    if (n->role == RAFT_LEADER) mark_mute_followers(n, &out->raft, now);
     out->commit_stalled = n->role == RAFT_LEADER && n->commit < log_last(n->log) && now >= n->moved_at + patience;
     for (const struct peer *p = n->peers; p < n->peers + n->npeers; p++)
         if (p->used && node__clones_exist(&p->clones, now)) out->duplicate_id = p->member.id;

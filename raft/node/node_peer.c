@@ -339,20 +339,13 @@ static bool flows(struct flow *f, uint64_t moved, uint64_t now)
     return moved != f->whole && now < f->at + HALT_NS;
 }
 
-/* One sample proves nothing, because it can catch a small frame that the kernel of a frozen process still accepts. */
-static bool has_backlog(struct peer *p, uint64_t now)
-{
-    const bool had_bytes = p->out_flow.seen != 0;
-    return flows(&p->out_flow, conn_flow(p->out), now) && had_bytes;
-}
-
 static void tell_if_busy(struct peer *p, uint64_t now)
 {
     struct node *n = p->node;
     bool in = p->in && flows(&p->in_flow, p->in->moved, now);
     if (p->in && p->relay.in && flows(&p->piece_flow, p->relay.in->moved, now)) in = true;
     /* Only a leader sends what is large. An answer to a leader that has vanished is on its way for ever. */
-    bool out = n->role == RAFT_LEADER && p->out && has_backlog(p, now);
+    bool out = n->role == RAFT_LEADER && p->out && flows(&p->out_flow, conn_flow(p->out), now);
     if (in || out) tell_core(n, p->member.id, RAFT_EV_PEER_BUSY);
 }
 
@@ -437,7 +430,7 @@ static void in_frame(struct conn *c, uint8_t type, struct slice payload)
 {
     struct peer *p = c->arg;
     if (p->node->dead || p->in != c) return;
-    if (type != RAFT_FRAME_PIECE) p->in_flow.whole = c->moved;
+    if (type != RAFT_FRAME_PIECE) p->in_flow = (struct flow){c->moved, c->moved, clock_now(p->node->clock)};
     switch (type) {
     case RAFT_FRAME_MSG:
         in_msg(p, payload);

@@ -633,21 +633,30 @@ static void a_witness_hands_over_only_to_a_member_that_is_ready(void **state)
 
 #define TEST(name) cmocka_unit_test_teardown(name, end)
 
-static unsigned samples_with_bytes;
+static unsigned samples_with_bytes, burst_ms;
 
-/* About once a second, a small frame waits for a delayed acknowledgement, which the simulated network does not have. */
+/* About once a second, small frames wait for delayed acknowledgements, which the simulated network does not have. */
 static uint64_t flow_with_delayed_acks(struct conn *c)
 {
     enum { PERIOD_MS = 1010, DELAY_MS = 40 };
-    if (sim_ms(cluster) % PERIOD_MS >= DELAY_MS) return 0;
+    if (sim_ms(cluster) % PERIOD_MS >= DELAY_MS + burst_ms) return 0;
     samples_with_bytes++;
-    return sim_ms(cluster) / PERIOD_MS;
+    return sim_ms(cluster) / DELAY_MS;
+}
+
+static bool leader_shows_follower_as(const char *word)
+{
+    char peer[64];
+    struct buf status = {0};
+    kv_server_status(cluster->servers[0].kv, &status);
+    assert_true(status_value(buf_slice(&status), "peer.3", peer, sizeof peer));
+    buf_free(&status);
+    return strstr(peer, word);
 }
 
 static void a_frozen_follower_is_not_heard_through_its_kernel(void **state)
 {
     static struct net_ops ops;
-    struct buf status = {0};
     begin(3, 0);
     struct conn *to_follower = node__peer(cluster->servers[0].node, 3)->out;
     ops = *to_follower->ops;
@@ -656,14 +665,39 @@ static void a_frozen_follower_is_not_heard_through_its_kernel(void **state)
     sim_pause(cluster->world, 2, true);
     sim_sleep(cluster, 2500);
     for (unsigned i = 0; i < 120; i++, sim_sleep(cluster, 100)) {
-        char peer[64];
-        buf_clear(&status);
-        kv_server_status(cluster->servers[0].kv, &status);
-        assert_true(status_value(buf_slice(&status), "peer.3", peer, sizeof peer));
-        assert_non_null(strstr(peer, "silent"));
+        burst_ms = i < 60 ? 0 : 500; /* While clients write, one frame follows another. */
+        assert_true(leader_shows_follower_as("silent"));
     }
     assert_true(samples_with_bytes > 0);
-    buf_free(&status);
+}
+
+/* The heartbeats wait behind the entry, so only its progress shows that the follower is there. */
+static void a_paused_leader_survives_a_large_write_on_a_slow_link(void **state)
+{
+    begin(3, 0);
+    sim_server_end(cluster, 1, SIM_POWER_CUT); /* With one follower, the entry is not relayed in pieces. */
+    struct client *c = start(0, bulk_put(), 1);
+    c->stopped = true;
+    sim_sleep(cluster, 10000);
+    sim_limit_machine(cluster->net, 2, VALUE_BYTES / 4, VALUE_BYTES / 4);
+    for (unsigned pause_ms = 200; pause_ms <= 600; pause_ms += 50) {
+        const unsigned replies = c->replies;
+        struct node *leader = cluster->servers[0].node;
+        const uint64_t last = log_last(leader->log);
+        kv_call(c->kv, &c->calls[0]);
+        while (log_last(leader->log) == last) sim_step(cluster->world);
+        sim_pause(cluster->world, 0, true);
+        sim_sleep(cluster, pause_ms);
+        sim_pause(cluster->world, 0, false);
+        /* A real process handles its input before its timers, so the core runs before the link is sampled. */
+        node__step(leader, &(struct raft_event){.kind = RAFT_EV_TICK, .now = clock_now(leader->clock)});
+        sim_sleep(cluster, 3000);
+        assert_int_equal(c->replies, replies);
+        assert_int_equal(term(), first_term);
+        assert_true(leader_shows_follower_as("recent"));
+        sim_sleep(cluster, 20007);
+        assert_int_equal(c->replies, replies + 1);
+    }
 }
 
 int main(int argc, char **argv)
@@ -691,6 +725,7 @@ int main(int argc, char **argv)
         TEST(reads_avoid_a_witness),
         TEST(a_burst_on_a_slow_link_delays_no_failover),
         TEST(a_frozen_follower_is_not_heard_through_its_kernel),
+        TEST(a_paused_leader_survives_a_large_write_on_a_slow_link),
         TEST(a_stalled_disk_is_no_backlog),
         TEST(full_load_is_no_backlog),
         TEST(a_witness_hands_over_only_to_a_member_that_is_ready),
