@@ -68,6 +68,8 @@ void mount__ledger_open(struct ledger *l, int fd)
     l->head = mount_ledger_map(l->fd);
     check(l->head);
     grow(l, l->head->slots ? l->head->slots : SLOTS_MIN);
+    /* The id 0 means "no slot", but a crashed process may have damaged the generation. */
+    if (l->slots[0].kind != SLOT_FREE && mount__slot_id(l, 0) == 0) l->slots[0].generation = 1;
 }
 
 void mount__ledger_close(struct ledger *l)
