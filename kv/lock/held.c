@@ -30,9 +30,11 @@ void kv__lock_held_learn(struct lock_file *file)
         if (!holder->ranges_unknown) continue;
         holder->ranges_unknown = false;
         holder->held.n = 0;
-        for (const struct kv_lock *lock = file->table.v; lock != file->table.v + file->table.n; lock++)
+        for (size_t i = 0; i < file->table.n; i++) {
+            const struct kv_lock *lock = &file->table.v[i];
             if (lock->state == KV_LOCK_HELD && kv__lock_same_owner(lock, &holder->owner))
                 kv__lock_append(&holder->held, lock);
+        }
         kv__lock_held_publish(file, holder);
     }
 }
