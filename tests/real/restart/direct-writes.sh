@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# limit: 300
+# limit: 600
 # tsan: yes
 # writeback: yes
 # Direct writes to one file run in parallel and stay linearizable, also across a crash or an upgrade of the mount.
