@@ -5,7 +5,7 @@
 #include "admin/monitor/monitor.h"
 #include "cli/options.h"
 #include "admin/client/stores.h"
-#include "io/authority.h"
+#include "io/tls/authority.h"
 #include "admin/client/address.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/node_conf.h"

@@ -5,7 +5,7 @@
 
 #include "daemon/succession.h"
 #include "admin/client/renewal.h"
-#include "io/authority.h"
+#include "io/tls/authority.h"
 
 static bool is_known(const struct cluster *known, const struct raft_member *members, uint32_t n)
 {

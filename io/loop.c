@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "io/io_priv.h"
-#include "io/ring.h"
+#include "io/net/ring.h"
 #include "util/fatal.h"
 
 #define FILES_WANTED 65536u

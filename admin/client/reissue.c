@@ -7,7 +7,7 @@
 
 #include "base/format.h"
 #include "admin/client/machine.h"
-#include "io/authority.h"
+#include "io/tls/authority.h"
 
 void reissue_file(const char *path, const char *ca, const struct trace *trace)
 {

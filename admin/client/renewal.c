@@ -14,7 +14,7 @@
 #include "admin/client/enroll.h"
 #include "admin/client/machine.h"
 #include "admin/client/reissue.h"
-#include "io/authority.h"
+#include "io/tls/authority.h"
 
 #define CHECK_MAX_S   60  /* files may be replaced */
 #define CLOCK_WATCH_S 2   /* how often to look for a step of the wall clock */

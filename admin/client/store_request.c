@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "admin/client/machine.h"
-#include "io/store.h"
+#include "io/disk/store.h"
 #include "raft/log/store_change.h"
 
 #define REQUEST   "disk-request"

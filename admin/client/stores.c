@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/format.h"
-#include "io/store.h"
+#include "io/disk/store.h"
 #include "util/file.h"
 
 /* Drops the empty components and ".". Symbolic links stay, because resolving them would touch a disk that may hang. */

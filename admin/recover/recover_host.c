@@ -8,9 +8,10 @@
 
 #include "admin/client/stores.h"
 #include "admin/setup/recovered.h"
-#include "io/store.h"
+#include "io/disk/store.h"
 
-/* Descriptors: for the process itself, for each open directory, and for the files that io/disk_files.c caches of one.
+/* Descriptors: for the process itself, for each open directory, and for the files that io/disk/disk_files.c caches of
+ * one.
  */
 enum { OWN_FILES = 32, DIRECTORY_FILES = 4, CACHED_FILES = 256 };
 

@@ -8,7 +8,7 @@
 #include "admin/client/enroll.h"
 #include "admin/client/files.h"
 #include "admin/client/member_name.h"
-#include "io/authority.h"
+#include "io/tls/authority.h"
 #include "util/file.h"
 
 /* Nothing replaces the CA automatically, so it must outlive the cluster. */

@@ -11,7 +11,7 @@
 #include "admin/setup/data.h"
 #include "admin/setup/host.h"
 #include "admin/setup/replace.h"
-#include "io/authority.h"
+#include "io/tls/authority.h"
 #include "raft/log/store_change.h"
 #include "util/file.h"
 

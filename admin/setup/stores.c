@@ -1,7 +1,7 @@
 /* stores.c - see stores.h. */
 #include "admin/setup/stores.h"
 
-#include "io/store.h"
+#include "io/disk/store.h"
 #include "admin/monitor/disks.h"
 #include "admin/setup/data.h"
 #include "admin/setup/host.h"

@@ -5,7 +5,7 @@
 #include "admin/client/enroll.h"
 #include "admin/client/machine.h"
 #include "admin/client/renewal.h"
-#include "io/authority.h"
+#include "io/tls/authority.h"
 
 #define CA_DAYS    3650
 #define DAYS_MAX   36500

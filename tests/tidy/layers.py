@@ -46,7 +46,7 @@ PUBLIC = ("admin/backup/choice.h admin/backup/mounted.h admin/change/run.h base/
           "fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h fs/accounts/owners.h "
           "fs/data/edits.h fs/data/padding.h fs/data/repack.h "
           "fs/keys/entry.h fs/keys/entry_name.h fs/snapshots/delta.h "
-          "fs/snapshots/dry_run.h fs/varint.h io/authority.h io/library.h io/sha256.h io/store.h kv/enroll.h "
+          "fs/snapshots/dry_run.h fs/varint.h io/tls/authority.h io/library.h io/sha256.h io/disk/store.h kv/enroll.h "
           "kv/gateway/gateway.h kv/handover.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h kv/proto/kept.h "
           "kv/proto/compression.h kv/proto/limits.h kv/proto/quota.h kv/proto/repack.h "
           "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h "
@@ -107,8 +107,9 @@ SUBFOLDERS = {
     "sim/mounts": ".",
 }
 
-# The sub-folders of these folders only group files by subject. Every rule treats their files as those of the parent.
-GROUPED = "fs kv/server kv/store"
+# The sub-folders of these folders only group files by subject, unless they have a row above. Every rule treats their
+# files as those of the parent.
+GROUPED = "fs kv/server kv/store io"
 
 # The only folders that may include each library header. Pure folders may call no library at all.
 LIBRARIES = {
@@ -126,4 +127,4 @@ LIBRARIES = {
 def layer_of(folder: str) -> str:
     """Returns the folder whose rules apply to the files of this one."""
     parent = folder.rpartition("/")[0]
-    return parent if parent in GROUPED.split() else folder
+    return parent if parent in GROUPED.split() and folder not in SUBFOLDERS else folder

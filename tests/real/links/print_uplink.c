@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/base.h"
-#include "io/uplink.h"
+#include "io/net/uplink.h"
 
 int main(int argc, char **argv)
 {

@@ -131,7 +131,7 @@ static void test_write_and_read(void **state)
     free(q);
 }
 
-/* Of some sizes the LOG lane writes a copy (io/huge.h): of none a byte of an earlier write, or of another lane's. */
+/* Of some sizes the LOG lane writes a copy (io/disk/huge.h): of none a byte of an earlier write, or of another lane's. */
 static void test_durable_writes_of_all_sizes(void **state)
 {
     enum { MOST = 6 * MIB / DISK_BLOCK + 1 };

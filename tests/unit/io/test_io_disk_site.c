@@ -8,7 +8,7 @@
 #include <libmount.h>
 #include <stdio.h>
 
-#include "io/disk_site.h"
+#include "io/disk/disk_site.h"
 
 enum { ROOT = 1, VAR, DISK, BOUND, SPACED, INNER, TANK, TANK_A, TANK_B, TANK2, RPOOL_DATA, UNLISTED };
 

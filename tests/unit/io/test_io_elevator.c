@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "io/elevator.h"
+#include "io/disk/elevator.h"
 
 #define SLOW_NS (10 * NS_PER_MS)
 

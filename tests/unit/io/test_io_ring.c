@@ -3,7 +3,7 @@
 
 #include <sys/mman.h>
 
-#include "io/ring.h"
+#include "io/net/ring.h"
 
 enum { TYPE = 70, REPLY = MIB, WAITING_MAX = 128, STEPS = 600 };
 

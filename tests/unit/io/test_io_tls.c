@@ -3,7 +3,7 @@
 
 #include <sys/un.h>
 
-#include "io/ca.h"
+#include "io/tls/ca.h"
 
 #define HOUR_S 3600
 

@@ -7,9 +7,9 @@
 #include <semaphore.h>
 #include <sys/statfs.h>
 
-#include "io/direct.h"
+#include "io/disk/direct.h"
 #include "io/offload.h"
-#include "io/store.h"
+#include "io/disk/store.h"
 
 enum { LARGE = MIB + 2 * DISK_BLOCK, LINGER_US = 30000 };
 

@@ -1,5 +1,5 @@
 /* elevator.c - see elevator.h. */
-#include "io/elevator.h"
+#include "io/disk/elevator.h"
 
 #define SEEK_NS       (5 * NS_PER_MS)
 #define MEMORY_NS     (500 * NS_PER_MS)

@@ -1,5 +1,5 @@
 /* ring.c - see ring.h. */
-#include "io/ring.h"
+#include "io/net/ring.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

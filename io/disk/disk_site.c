@@ -1,5 +1,5 @@
 /* disk_site.c - see disk_site.h. Other filesystems are only looked up in tables, because one of them may hang. */
-#include "io/disk_site.h"
+#include "io/disk/disk_site.h"
 
 #include <fcntl.h>
 #include <libmount.h>
@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/format.h"
-#include "io/store.h"
+#include "io/disk/store.h"
 
 #define MOUNT_TABLE "/proc/self/mountinfo"
 #define ZFS_MAGIC   0x2fc12fc1u

@@ -4,7 +4,7 @@
  * issue in milliseconds, and the id of the machine in hexadecimal. Every renewal repeats it. */
 #include <inttypes.h>
 
-#include "io/ca.h"
+#include "io/tls/ca.h"
 
 /* Both are derived from one random UUID, under arcs that need no registration. Release 0.4.0 knows only the second one,
  * for whose 128-bit number Go rejects the whole certificate. */

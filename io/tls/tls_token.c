@@ -3,7 +3,7 @@
  * The key's identity is the encoded grant, from which a node derives the secret. The handshake then proves to both
  * sides that the other one knows the secret. Such a connection goes to the authority's listener, and never to the user
  * of the port. */
-#include "io/ca.h"
+#include "io/tls/ca.h"
 
 #define CONNECTION_NS (60 * NS_PER_S)
 

@@ -1,6 +1,6 @@
 /* tls.c - a loop's TLS configuration, and the rules for accepting a peer. Peers are identified by CA and role; host
  * names are not compared with certificates. Sessions are never resumed, so every connection verifies a certificate. */
-#include "io/ca.h"
+#include "io/tls/ca.h"
 #include "util/fatal.h"
 
 #include <sys/auxv.h>

@@ -1,5 +1,5 @@
 /* meter.c - see meter.h. */
-#include "io/meter.h"
+#include "io/net/meter.h"
 
 #include <linux/tcp.h> /* The C library's struct tcp_info lacks the newer fields. */
 #include <netinet/in.h>

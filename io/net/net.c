@@ -13,9 +13,9 @@
 #include <unistd.h>
 
 #include "io/io_priv.h"
-#include "io/local.h"
-#include "io/meter.h"
-#include "io/uplink.h"
+#include "io/net/local.h"
+#include "io/net/meter.h"
+#include "io/net/uplink.h"
 #include "base/address.h"
 
 #define ACCEPT_BURST   64

@@ -20,8 +20,8 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-#include "io/local.h"
-#include "io/tls.h"
+#include "io/net/local.h"
+#include "io/tls/tls.h"
 #include "util/boot_id.h"
 
 #define ALPN         "\016quorumfs-local" /* with its length */

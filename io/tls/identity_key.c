@@ -1,6 +1,6 @@
 /* identity_key.c - creates a key on the machine that will use it, and writes its identity file. */
 #include "base/format.h"
-#include "io/ca.h"
+#include "io/tls/ca.h"
 #include "util/file.h"
 
 struct io_key {

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "io/ca.h"
+#include "io/tls/ca.h"
 
 #define SERIAL_BITS 127
 /* A certificate starts before its issue, for machines whose clocks are behind. The share keeps a short-lived

@@ -3,7 +3,7 @@
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
 
-#include "io/ca.h"
+#include "io/tls/ca.h"
 #include "util/file.h"
 
 static struct io__authority *of(struct authority *base) { return container_of(base, struct io__authority, base); }

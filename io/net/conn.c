@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "io/io_priv.h"
-#include "io/ring.h"
+#include "io/net/ring.h"
 
 #define QUEUE_MAX  (64u * MIB)
 #define QUEUE_LOW  (1u * MIB)   /* drained() */

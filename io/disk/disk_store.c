@@ -1,5 +1,5 @@
 /* disk_store.c - see disk_store.h. */
-#include "io/disk_store.h"
+#include "io/disk/disk_store.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "io/disk_site.h"
+#include "io/disk/disk_site.h"
 #include "io/io_priv.h"
 
 #define EXACT_READ_MIN (32u * KIB) /* Smaller reads profit from the kernel's read-ahead. */

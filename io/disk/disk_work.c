@@ -1,5 +1,5 @@
 /* disk_work.c - see disk_work.h. */
-#include "io/disk_work.h"
+#include "io/disk/disk_work.h"
 
 #include <pthread.h>
 

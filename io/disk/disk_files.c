@@ -29,11 +29,11 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#include "io/cow.h"
-#include "io/direct.h"
-#include "io/disk_store.h"
-#include "io/disk_work.h"
-#include "io/huge.h"
+#include "io/disk/cow.h"
+#include "io/disk/direct.h"
+#include "io/disk/disk_store.h"
+#include "io/disk/disk_work.h"
+#include "io/disk/huge.h"
 #include "io/io_priv.h"
 
 #define FILES_MAX 256u

@@ -1,5 +1,5 @@
 /* huge.c - memory in huge pages, see huge.h. */
-#include "io/huge.h"
+#include "io/disk/huge.h"
 
 #include <pthread.h>
 #include <signal.h>

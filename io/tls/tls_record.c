@@ -3,7 +3,7 @@
  * OpenSSL works on memory here, so one system call moves many records. All connections of a loop share the ciphertext
  * buffers; a connection keeps only what the kernel did not accept. No close_notify is sent, because frames carry their
  * own length and a truncated one is never delivered. */
-#include "io/tls.h"
+#include "io/tls/tls.h"
 
 #define RECORD_BYTES  ((size_t)SSL3_RT_MAX_PLAIN_LENGTH)
 #define SEAL_BYTES    (16 * RECORD_BYTES) /* encrypted per system call */

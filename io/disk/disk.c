@@ -6,12 +6,12 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "io/direct.h"
-#include "io/disk_store.h"
-#include "io/disk_work.h"
-#include "io/elevator.h"
+#include "io/disk/direct.h"
+#include "io/disk/disk_store.h"
+#include "io/disk/disk_work.h"
+#include "io/disk/elevator.h"
 #include "io/io_priv.h"
-#include "io/store.h"
+#include "io/disk/store.h"
 #include "io/thread.h"
 #include "util/fatal.h"
 

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <unistd.h>
 
-#include "io/ca.h"
+#include "io/tls/ca.h"
 
 #define FILE_BYTES_MAX ((size_t)MIB)
 #define MESSAGE_MAX    (PATH_MAX + 512)

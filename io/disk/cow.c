@@ -1,5 +1,5 @@
 /* cow.c - see cow.h. */
-#include "io/cow.h"
+#include "io/disk/cow.h"
 
 #include <fcntl.h>
 #include <linux/fs.h>

@@ -5,7 +5,7 @@
  * closed, so that idle connections cannot keep clients out.
  *
  * If only one side uses TLS, the server sends a fixed plaintext notice and closes the connection. */
-#include "io/tls.h"
+#include "io/tls/tls.h"
 
 #define NOTICE_FRAME     66 /* with the layout of kv/'s REFUSED frame, which 0.1.0 clients display */
 #define FRAME_FIRST_BYTE 'Q'

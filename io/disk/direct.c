@@ -1,11 +1,11 @@
 /* direct.c - see direct.h. */
-#include "io/direct.h"
+#include "io/disk/direct.h"
 
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "io/disk_work.h"
-#include "io/huge.h"
+#include "io/disk/disk_work.h"
+#include "io/disk/huge.h"
 
 enum { SAMPLE_PAGES = 256, WORD_BITS = 64, BUFFER_BYTES = IO_HUGE_PAGE };
 

@@ -1,7 +1,7 @@
 /* uplink.c - see uplink.h. It follows a packet through the kernel's tables: the route names the next hop, the neighbour
  * table has its hardware address, and a bridge's forwarding table has the port for that. It uses rtnetlink(7), because
  * /sys may belong to another network namespace. */
-#include "io/uplink.h"
+#include "io/net/uplink.h"
 
 #include <linux/rtnetlink.h>
 #include <net/ethernet.h>

@@ -2,8 +2,8 @@
 #ifndef QFS_IO_CA_H
 #define QFS_IO_CA_H
 
-#include "io/authority.h"
-#include "io/tls.h"
+#include "io/tls/authority.h"
+#include "io/tls/tls.h"
 
 struct io__signer {
     EVP_PKEY *key;

@@ -1,5 +1,5 @@
 /* local.c - see local.h. */
-#include "io/local.h"
+#include "io/net/local.h"
 
 #include <ifaddrs.h>
 #include <netinet/in.h>
