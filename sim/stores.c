@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "raft/log/store_change.h"
-#include "sim/nemesis_priv.h"
+#include "sim/faults/nemesis_priv.h"
 
 #define PAUSE_MS 1500u
 #define WRITES   (1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)

@@ -3,7 +3,7 @@
 #ifndef QFS_TESTS_SIM_STORY_H
 #define QFS_TESTS_SIM_STORY_H
 
-#include "sim/history.h"
+#include "sim/check/history.h"
 
 struct raft;
 struct raft_event;

@@ -6,10 +6,10 @@
 #include "kv/server/server.h"
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
-#include "sim/assigner.h"
-#include "sim/check_bands.h"
-#include "sim/check_history.h"
-#include "sim/feature_admin.h"
+#include "sim/workload/assigner.h"
+#include "sim/check/check_bands.h"
+#include "sim/check/check_history.h"
+#include "sim/workload/feature_admin.h"
 #include "sim/stores.h"
 
 #define OPERATIONS 8000u

@@ -5,8 +5,8 @@
 #ifndef QFS_TESTS_SIM_SWARM_H
 #define QFS_TESTS_SIM_SWARM_H
 
-#include "sim/linear.h"
-#include "sim/nemesis.h"
+#include "sim/check/linear.h"
+#include "sim/faults/nemesis.h"
 
 struct sim_swarm {
     struct sim_options cluster;

@@ -7,10 +7,10 @@
 #include "raft/node/node_priv.h"
 #include "sim/lab/lab.h"
 #include "sim/box.h"
-#include "sim/check_history.h"
-#include "sim/check_log.h"
-#include "sim/linear.h"
-#include "sim/nemesis.h"
+#include "sim/check/check_history.h"
+#include "sim/check/check_log.h"
+#include "sim/check/linear.h"
+#include "sim/faults/nemesis.h"
 
 /* ---- clusters ---- */
 

@@ -6,7 +6,7 @@
 
 #include "sim/lab/host.h"
 #include "sim/box.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 _Static_assert(LAB_SERVERS_MAX <= SIM_SERVERS_MAX, "the titles' clusters fit");
 

@@ -2,7 +2,7 @@
  * calls and record the replies. */
 #include "sim/mounts/world.h"
 
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 #include "sim/codec.h"
 
 #define THINK_NS   (2 * NS_PER_MS)

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 #include "kv/store/entries/entries.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 #include "sim/codec.h"
 
 struct step {

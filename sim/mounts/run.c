@@ -1,6 +1,6 @@
 /* run.c - sets up a run with mounts, injects their faults and checks progress. See mounts.h. */
 #include "kv/proto/entry_sessions.h"
-#include "sim/assigner.h"
+#include "sim/workload/assigner.h"
 #include "sim/mounts/world.h"
 
 #include <stdlib.h>

@@ -11,9 +11,9 @@
 #include "kv/server/server.h"
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
-#include "sim/assigner.h"
-#include "sim/check_bands.h"
-#include "sim/nemesis_priv.h"
+#include "sim/workload/assigner.h"
+#include "sim/check/check_bands.h"
+#include "sim/faults/nemesis_priv.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
 

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "kv/store/leases/lease_table.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define ROOMY     (64ULL * MIB)
 #define PROMPT_NS (50 * NS_PER_MS)

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define ROOMY      (64ULL * MIB)
 #define TIGHT      (256ULL * KIB)

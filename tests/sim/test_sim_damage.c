@@ -13,7 +13,7 @@
 #include "raft/core/core_priv.h"
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
-#include "sim/remains.h"
+#include "sim/check/remains.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
 

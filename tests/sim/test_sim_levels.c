@@ -7,8 +7,8 @@
 
 #include "kv/server/cluster/upgrade.h"
 #include "raft/node/node_priv.h"
-#include "sim/check_history.h"
-#include "sim/check_log.h"
+#include "sim/check/check_history.h"
+#include "sim/check/check_log.h"
 #include "sim/scene.h"
 
 enum { SERVERS = 3, SETTLE_MS = 3000, SEEDS = 12 };

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "sim/linear.h"
+#include "sim/check/linear.h"
 
 #define NEVER UINT64_MAX
 

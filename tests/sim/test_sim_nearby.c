@@ -6,7 +6,7 @@
 
 #include "fs/snapshots/history.h"
 #include "kv/server/data/any_node.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define BYTES (96ULL * KIB)
 

@@ -11,7 +11,7 @@
 
 #include "raft/node/node_priv.h"
 #include "sim/agree.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define SEEDS 120u
 

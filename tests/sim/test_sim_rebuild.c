@@ -9,8 +9,8 @@
 
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
-#include "sim/check_copies.h"
-#include "sim/nemesis.h"
+#include "sim/check/check_copies.h"
+#include "sim/faults/nemesis.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
 

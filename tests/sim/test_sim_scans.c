@@ -7,7 +7,7 @@
 
 #include "cache/state.h"
 #include "kv/store/leases/lease_table.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define ROOMY           (64ULL * MIB)
 #define SMALL           (4ULL * MIB)

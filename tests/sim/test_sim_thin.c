@@ -10,7 +10,7 @@
 #include "kv/server/server.h"
 #include "kv/space/place.h"
 #include "raft/node/node_priv.h"
-#include "sim/remains.h"
+#include "sim/check/remains.h"
 #include "sim/scene.h"
 #include "sim/swarm.h"
 

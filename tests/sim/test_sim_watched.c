@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define FANOUT    6u
 #define DEPTH     4u

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "cache/wall.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define SLOW_LINK 87500u /* bytes per second: 700 kbit/s */
 

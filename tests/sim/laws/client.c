@@ -2,7 +2,7 @@
 #include "tests/sim/laws/laws.h"
 
 #include "kv/proto/repack.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 #include "sim/codec.h"
 
 #define CALL_NS (15 * NS_PER_S)

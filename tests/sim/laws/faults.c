@@ -2,7 +2,7 @@
 #include "tests/sim/laws/laws.h"
 
 #include "raft/node/node_priv.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define ALL_OPS        (1u << DISK_READ | 1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)
 #define SLOW_LINK      (UINT64_C(256) * KIB) /* bytes per second */

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "kv/store/store.h"
-#include "sim/check_log.h"
-#include "sim/losses.h"
-#include "sim/remains.h"
+#include "sim/check/check_log.h"
+#include "sim/check/losses.h"
+#include "sim/check/remains.h"
 #include "tests/sim/laws/survivors.h"
 
 struct trial {

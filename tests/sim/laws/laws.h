@@ -15,7 +15,7 @@
 
 #include "admin/change/change.h"
 #include "admin/monitor/health.h"
-#include "sim/losses.h"
+#include "sim/check/losses.h"
 #include "sim/stores.h"
 #include "tests/sim/laws/model.h"
 
@@ -140,7 +140,7 @@ struct laws_fault_kind {
     void (*end)(struct laws *w, struct laws_fault *f);   /* NULL: the cluster has to repair it */
     void (*tick)(struct laws *w, struct laws_fault *f);  /* optional */
     bool half_broken, unreachable;                       /* see struct laws_machine */
-    bool destroys;                                       /* file data; see sim/losses.h */
+    bool destroys;                                       /* file data; see sim/check/losses.h */
     bool failing_disk;                                   /* It is drawn only with laws.failing_disks. */
 };
 

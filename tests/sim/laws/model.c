@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 #include "sim/codec.h"
 
 bool laws_model_covers(struct slice name) { return name.n > 1 && name.p[0] == 'f' && isdigit(name.p[1]); }

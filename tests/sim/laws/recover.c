@@ -4,7 +4,7 @@
 #include "admin/recover/recover_return.h"
 #include "raft/data/data_priv.h"
 #include "raft/node/node_priv.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 #include "tests/sim/laws/full_member.h"
 #include "tests/sim/laws/survivors.h"
 

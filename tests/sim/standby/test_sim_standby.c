@@ -17,7 +17,7 @@
 #include "sim/scene.h"
 #include "tests/sim/standby/pair.h"
 #include "tests/sim/standby/tree.h"
-#include "sim/check_log.h"
+#include "sim/check/check_log.h"
 
 #define MIB64 ((uint64_t)MIB)
 
