@@ -4,7 +4,7 @@
 #ifndef QFS_BACKUP_COMPRESSION_H
 #define QFS_BACKUP_COMPRESSION_H
 
-#include "admin/backup/member.h"
+#include "admin/backup/archive/member.h"
 
 /* Adds the current setting to a member of a scan, if it is the top directory. */
 void backup__compression_describe(struct backup_job *job, struct backup__member *member);

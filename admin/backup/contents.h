@@ -2,7 +2,7 @@
 #ifndef QFS_BACKUP_CONTENTS_H
 #define QFS_BACKUP_CONTENTS_H
 
-#include "admin/backup/member.h"
+#include "admin/backup/archive/member.h"
 
 /* The members come from scans, and `tags` has the tag of each one's snapshot, or 0 for the current tree. Data that the
  * files share is not read. A file that cannot be read, or that has its holes elsewhere, counts as different. */

@@ -4,7 +4,7 @@
 #include "admin/backup/increment.h"
 #include "admin/backup/quotas.h"
 #include "admin/backup/unreadable.h"
-#include "admin/backup/writer.h"
+#include "admin/backup/archive/writer.h"
 #include "kv/proto/kept.h"
 
 struct creation {

@@ -2,7 +2,7 @@
 #include "admin/backup/demand.h"
 
 #include "admin/backup/increment.h"
-#include "admin/backup/reader.h"
+#include "admin/backup/archive/reader.h"
 #include "util/lz4_block.h"
 
 static uint64_t measure_data(struct backup__demand *d, struct backup__reader *reader)

@@ -9,7 +9,7 @@
 #ifndef QFS_BACKUP_PIPELINE_H
 #define QFS_BACKUP_PIPELINE_H
 
-#include "admin/backup/member.h"
+#include "admin/backup/archive/member.h"
 
 struct backup__pipeline {
     struct backup_job *job;

@@ -5,7 +5,7 @@
 #ifndef QFS_BACKUP_QUOTAS_H
 #define QFS_BACKUP_QUOTAS_H
 
-#include "admin/backup/member.h"
+#include "admin/backup/archive/member.h"
 #include "kv/proto/quota.h"
 
 /* Appends all accounts with their use, in the format of kv_quota_next(). */

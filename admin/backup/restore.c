@@ -9,7 +9,7 @@
 #include "admin/backup/pipeline.h"
 #include "admin/backup/preflight.h"
 #include "admin/backup/quotas.h"
-#include "admin/backup/reader.h"
+#include "admin/backup/archive/reader.h"
 #include "admin/backup/volumes.h"
 
 /* An open directory. Its times are set when it is closed, because creating an entry changes them. */

@@ -1,7 +1,7 @@
 /* scan.c - see scan.h. */
 #include "admin/backup/scan.h"
 
-#include "admin/backup/seal.h"
+#include "admin/backup/archive/seal.h"
 
 #define PAGE_BYTES ((uint64_t)256 * 1024)
 

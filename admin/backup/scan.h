@@ -2,7 +2,7 @@
 #ifndef QFS_BACKUP_SCAN_H
 #define QFS_BACKUP_SCAN_H
 
-#include "admin/backup/member.h"
+#include "admin/backup/archive/member.h"
 
 /* A tree that the cluster can scan: a named snapshot, or the one that this client has pinned. */
 struct backup__tree {

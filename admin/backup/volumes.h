@@ -5,7 +5,7 @@
 #ifndef QFS_BACKUP_VOLUMES_H
 #define QFS_BACKUP_VOLUMES_H
 
-#include "admin/backup/member.h"
+#include "admin/backup/archive/member.h"
 
 struct backup__volumes {
     struct backup_job *job;

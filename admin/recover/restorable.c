@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "admin/backup/choice.h"
+#include "admin/backup/undelete/choice.h"
 #include "base/format.h"
 #include "util/text.h"
 

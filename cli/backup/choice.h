@@ -3,7 +3,7 @@
 #ifndef QFS_CLI_CHOICE_H
 #define QFS_CLI_CHOICE_H
 
-#include "admin/backup/choice.h"
+#include "admin/backup/undelete/choice.h"
 #include "cli/backup/resolve.h"
 
 struct choice {

@@ -3,7 +3,7 @@
 #ifndef QFS_CLI_BACKUP_UNDELETE_CHECK_H
 #define QFS_CLI_BACKUP_UNDELETE_CHECK_H
 
-#include "admin/backup/choice.h"
+#include "admin/backup/undelete/choice.h"
 
 /* Replaces an unreadable version of a regular file with the newest readable one, and says so. Returns whether *version
  * is known to be readable. */

@@ -2,7 +2,7 @@
 #ifndef QFS_CLI_BACKUP_UNDELETE_TEXT_H
 #define QFS_CLI_BACKUP_UNDELETE_TEXT_H
 
-#include "admin/backup/choice.h"
+#include "admin/backup/undelete/choice.h"
 
 /* A function for backup_job.warn. */
 void undelete_warn(struct backup_job *job, const char *text);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/backup/mounted.h"
+#include "admin/backup/undelete/mounted.h"
 #include "admin/client/cluster_spec.h"
 #include "admin/client/machine.h"
 #include "admin/client/words.h"

@@ -1,7 +1,7 @@
 /* fuzz_pax.c - the extended headers of a tar archive. What is left for libarchive must be a valid header of the same
  * length, with nothing more to take. */
-#include "admin/backup/pax.h"
-#include "admin/backup/seal.h"
+#include "admin/backup/archive/pax.h"
+#include "admin/backup/archive/seal.h"
 #include "base/format.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -40,7 +40,7 @@ PRIVATE = {
 MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admin/recover"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = ("admin/backup/choice.h admin/backup/mounted.h admin/change/run.h base/address.h base/authority.h "
+PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/change/run.h base/address.h base/authority.h "
           "base/backoff.h base/base64.h base/calendar.h base/contention.h base/format.h base/json_reader.h "
           "base/utf8.h base/version.h cache/kept.h cache/loans.h fs/access.h "
           "fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h fs/accounts/owners.h "
@@ -109,7 +109,7 @@ SUBFOLDERS = {
 
 # The sub-folders of these folders only group files by subject, unless they have a row above. Every rule treats their
 # files as those of the parent.
-GROUPED = "fs kv/server kv/store io sim"
+GROUPED = "fs kv/server kv/store io sim admin/backup"
 
 # The only folders that may include each library header. Pure folders may call no library at all.
 LIBRARIES = {

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "admin/backup/pax.h"
-#include "admin/backup/seal.h"
+#include "admin/backup/archive/pax.h"
+#include "admin/backup/archive/seal.h"
 
 static void assert_text(struct slice actual, const char *expected)
 {

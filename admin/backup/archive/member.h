@@ -1,0 +1,54 @@
+/* member.h - the metadata of an archive member, and its translation to and from libarchive. */
+#ifndef QFS_BACKUP_MEMBER_H
+#define QFS_BACKUP_MEMBER_H
+
+#include <sys/stat.h>
+
+#include "admin/backup/job.h"
+#include "fs/accounts/marks.h"
+#include "admin/backup/archive/libarchive.h"
+#include "admin/backup/archive/pax.h"
+
+/* A directory has this attribute while undelete works on it. See copier.h. */
+#define UNFINISHED_XATTR FS_TRUSTED_MARK
+/* See undo_point.c. */
+#define UNDO_XATTR_PREFIX "trusted.quorumfs.undo."
+/* See quotas.h. The name continues with the id of an account, or with 0 for the member's volume. */
+#define QUOTA_XATTR_PREFIX "trusted.quorumfs.quota."
+/* See compression.h. */
+#define COMPRESSION_XATTR "trusted.quorumfs.compression"
+
+struct backup__member {
+    struct buf path; /* normalized; empty for the top directory */
+    struct buf link; /* the target of a symlink, or the earlier member that a hard link refers to */
+    bool hard_link;
+    struct fs_attr attr;
+    struct buf xattrs; /* slice32 name and slice32 value of each, including ACLs */
+    struct buf ranges; /* for writing: the struct kv_file_range of its data, ascending and not adjacent */
+};
+
+void backup__member_free(struct backup__member *member);
+void backup__member_add_xattr(struct backup__member *member, struct slice name, struct slice value);
+/* tar or an older release restores settings as real attributes, which must not pass for current ones. */
+void backup__member_remove_xattrs(struct backup__member *member, bool (*matches)(struct slice name));
+bool backup__member_has_xattr(const struct backup__member *member, const char *name);
+bool backup__member_get_xattr(const struct backup__member *member, const char *name, struct slice *value);
+bool backup__member_is_volume(const struct backup__member *member);
+/* Returns whether the member is the root of a volume whose contents snapshots leave out. */
+bool backup__member_is_excluded(const struct backup__member *member);
+/* Returns whether an attribute of this name describes the member to quorumfs itself. Such attributes are not copied. */
+bool backup__member_is_mark(const struct backup__member *member, struct slice name);
+bool backup__xattr_has_prefix(struct slice name, const char *prefix);
+/* Fills a cleared entry, except for holes. It takes as many attributes from `xattrs` as fit into one header. */
+void backup__member_to_entry(struct backup__member *member, struct reader *xattrs, struct archive_entry *entry);
+/* Replaces the member. Returns NULL, or the reason why the entry cannot be restored. `own` is true in a backup. */
+const char *backup__member_from_entry(struct backup__member *member, struct archive_entry *entry,
+                                      struct backup__pax *pax, bool own);
+
+/* acl.c */
+/* If the attribute is an ACL, adds the text form that `tar --acls` uses. */
+void backup__acl_to_entry(struct slice name, struct slice value, struct archive_entry *entry);
+/* Adds the ACLs that the entry has only as text. Returns NULL or the reason for a failure. */
+const char *backup__acl_from_entry(struct backup__member *member, struct archive_entry *entry, struct backup__pax *pax);
+
+#endif

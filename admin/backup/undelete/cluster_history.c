@@ -1,0 +1,99 @@
+/* cluster_history.c - the history of a path, read with an identity. See choice.h. */
+#include "admin/backup/undelete/choice.h"
+#include "admin/backup/scan.h"
+
+#define COMPARED_MAX 1000000u
+
+static struct backup_cluster_history *cluster_of(struct backup_history *h)
+{
+    return container_of(h, struct backup_cluster_history, history);
+}
+
+const struct fs_snapshot *backup_snapshot_of(const struct backup_cluster_history *h, size_t age)
+{
+    check(age < h->history.count);
+    return &h->snapshots[h->history.count - 1 - age];
+}
+
+static bool find_version(struct backup_history *history, size_t age, struct backup_version *out)
+{
+    const struct backup_cluster_history *h = cluster_of(history);
+    const struct fs_snapshot *s = backup_snapshot_of(h, age);
+    out->snapshot = s->name;
+    out->taken_s = s->time / (int64_t)NS_PER_S;
+    return !h->job->err && backup_find(h->job, s, h->path, &out->attr, NULL) == 0;
+}
+
+/* Returns the age of the snapshot that a run in a mount has named in its mark, or the number of snapshots if that is
+ * gone. Returns SIZE_MAX if the directory has no such mark. */
+static size_t read_mark_of_user(const struct backup_cluster_history *h, uint64_t tag, const struct fs_attr *dir)
+{
+    struct backup__request request = {.reply.status = -ENODATA};
+    const struct kv_op op = {.code = KV_GETXATTR, .ino = dir->ino | tag, .name = slice_str(FS_USER_MARK)};
+    if (S_ISDIR(dir->mode) && dir->has_xattr && !h->job->err) backup__start(h->job, &request, &op);
+    size_t age = backup__finish(h->job, &request) < 0 ? SIZE_MAX : 0;
+    while (age < h->history.count && !slice_eq(backup_snapshot_of(h, age)->name, request.reply.data)) age++;
+    buf_free(&request.data);
+    return age;
+}
+
+static bool is_unfinished(struct backup_history *history, const struct backup_version *version)
+{
+    const struct backup_cluster_history *h = cluster_of(history);
+    const struct fs_snapshot *s = backup_snapshot_of(h, version->age);
+    return backup_unfinished(h->job, s, &version->attr) ||
+           read_mark_of_user(h, fs_snapshot_tag(s->id), &version->attr) != SIZE_MAX;
+}
+
+static size_t find_interrupted(struct backup_history *history, const char *target)
+{
+    const struct backup_cluster_history *h = cluster_of(history);
+    struct fs_attr dir;
+    size_t age = 0;
+    uint32_t id = backup_find(h->job, NULL, target, &dir, NULL) ? 0 : backup_unfinished(h->job, NULL, &dir);
+    while (age < history->count && backup_snapshot_of(h, age)->id != id) age++;
+    return id ? age : min_u64(read_mark_of_user(h, 0, &dir), history->count);
+}
+
+static void count_pair(void *ctx, struct backup__member *older, struct backup__member *newer)
+{
+    struct backup_count *count = ctx;
+    count->compared++;
+    count->missing += !newer;
+}
+
+/* A comparison only leads to a note, so nothing but an interruption makes the job fail. */
+static bool compare_versions(struct backup_history *history, const struct backup_version *older,
+                             const struct backup_version *newer, struct backup_count *out)
+{
+    const struct backup_cluster_history *h = cluster_of(history);
+    struct backup_job *job = h->job;
+    struct backup__tree trees[2];
+    struct buf key = {0};
+    job->action = "compare";
+    for (unsigned i = 0; i < 2; i++) {
+        backup__tree_open(job, backup_snapshot_of(h, (i ? newer : older)->age), &trees[i]);
+        backup__tree_follow(job, &trees[i]);
+    }
+    if (backup__path_argument(job, h->path, &key) == 0) backup__scan_both(job, trees, &key, count_pair, out);
+    buf_free(&key);
+    int err = job->err;
+    if (err) out->missing = 0;
+    if (err != -EINTR) job->err = 0;
+    return !err || err == -ESTALE; /* The snapshot has just been deleted. */
+}
+
+static int find_unreadable(struct backup_history *history, const struct backup_version *version,
+                           struct backup_check *check)
+{
+    const struct backup_cluster_history *h = cluster_of(history);
+    return backup_find_unreadable(h->job, backup_snapshot_of(h, version->age), h->path, check);
+}
+
+struct backup_cluster_history backup_cluster_history(struct backup_job *job, const struct fs_snapshot *snapshots,
+                                                     size_t count, const char *path)
+{
+    static const struct backup_history_ops ops = {find_version, is_unfinished, find_interrupted, compare_versions,
+                                                  find_unreadable};
+    return (struct backup_cluster_history){{&ops, count, COMPARED_MAX}, job, snapshots, path};
+}

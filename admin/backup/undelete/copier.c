@@ -1,0 +1,388 @@
+/* copier.c - see copier.h. */
+#include "admin/backup/undelete/copier.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "admin/backup/volumes.h"
+
+/* The value of UNFINISHED_XATTR is the id of the snapshot, followed by this if the copy has created the directory. */
+#define CREATED_SUFFIX " created"
+
+struct mark {
+    uint32_t snapshot; /* 0: there is no mark */
+    bool created;
+};
+
+/* ---- marks ---- */
+
+static struct mark read_mark(struct backup_job *job, uint64_t tag, const struct fs_attr *dir)
+{
+    struct backup__request request = {0};
+    struct mark mark = {0};
+    uint64_t id;
+    if (!S_ISDIR(dir->mode) || !dir->has_xattr) return mark;
+    backup__start(job, &request,
+                  &(struct kv_op){.code = KV_GETXATTR, .ino = dir->ino | tag, .name = slice_str(UNFINISHED_XATTR)});
+    int err = backup__finish(job, &request);
+    size_t digits = backup__decimal(request.reply.data, &id);
+    if (err >= 0 && id <= UINT32_MAX) mark = (struct mark){(uint32_t)id, digits < request.reply.data.n};
+    if (err < 0 && err != -ENODATA && err != -ENOENT && err != -ESTALE)
+        backup_fail(job, err, "cannot read the attributes of a directory: %s", err_text(err));
+    buf_free(&request.data);
+    return mark;
+}
+
+uint32_t backup_unfinished(struct backup_job *job, const struct fs_snapshot *snapshot, const struct fs_attr *dir)
+{
+    return read_mark(job, snapshot ? fs_snapshot_tag(snapshot->id) : 0, dir).snapshot;
+}
+
+static void set_mark(struct backup__copier *c, struct backup__directory *dir, bool created)
+{
+    char text[sizeof "4294967295" CREATED_SUFFIX];
+    snprintf(text, sizeof text, "%" PRIu32 "%s", c->job->snapshot->id, created ? CREATED_SUFFIX : "");
+    backup__inode_change(
+        dir->inode, &(struct kv_op){.code = KV_SETXATTR, .name = slice_str(UNFINISHED_XATTR), .data = slice_str(text)});
+    dir->marked = true;
+}
+
+static bool has_space_for_mark(const struct backup__member *member)
+{
+    unsigned fields = 0;
+    for (struct reader in = reader_of(buf_slice(&member->xattrs)); reader_left(&in); fields++) get_slice32(&in);
+    return fields / 2 < FS_XATTR_MAX;
+}
+
+void backup__copier_begin_change(struct backup__copier *c)
+{
+    if (!c->top_may_be_marked) return;
+    c->top_may_be_marked = false;
+    set_mark(c, (struct backup__directory *)(c->stack.p + c->top) - 1, false);
+}
+
+/* No program has a use for the sticky bit on an object that only its owner can access. */
+static uint32_t bare_mode(uint32_t mode) { return (mode & (S_IFMT | S_IRWXU)) | S_ISVTX; }
+
+bool backup__copier_is_bare(const struct backup__copier *c, const struct fs_attr *wanted, const struct fs_attr *found)
+{
+    if ((wanted->mode & S_IFMT) != (found->mode & S_IFMT) || S_ISREG(found->mode)) return false;
+    if (found->ino == wanted->ino || found->mtime != found->btime || found->uid != wanted->uid) return false;
+    if (S_ISLNK(found->mode)) return c->resuming && found->size == wanted->size;
+    return (found->mode & (S_ISVTX | S_IRWXG | S_IRWXO)) == S_ISVTX && found->size == 0 && found->rdev == wanted->rdev;
+}
+
+/* A run in a mount leaves its directories so until it has filled them. */
+static bool is_left_by_user(const struct backup__copier *c, const struct fs_attr *wanted, const struct fs_attr *found)
+{
+    return found->ino >= c->job->snapshot->next_ino && found->uid == wanted->uid && found->mode != wanted->mode &&
+           (found->mode & ~(uint32_t)S_ISGID) == bare_mode(S_IFDIR | S_IRWXU);
+}
+
+/* ---- directories ---- */
+
+struct backup__directory *backup__copier_current(struct backup__copier *c)
+{
+    check(c->stack.n > 0);
+    return (struct backup__directory *)(c->stack.p + c->stack.n) - 1;
+}
+
+static struct backup__directory *push(struct backup__copier *c, struct backup__inode *inode,
+                                      const struct backup__member *member)
+{
+    const struct backup__directory dir = {.inode = inode,
+                                          .path_length = member->path.n,
+                                          .mtime = member->attr.mtime,
+                                          .implicit = backup__member_has_xattr(member, KV_SNAPSHOT_IMPLICIT)};
+    buf_append(&c->stack, &dir, sizeof dir);
+    return backup__copier_current(c);
+}
+
+static void pop(struct backup__copier *c)
+{
+    struct backup__directory *dir = backup__copier_current(c);
+    const struct kv_op time = {
+        .code = KV_SETATTR, .flags = FS_SET_MTIME | (dir->implicit ? FS_SET_IMPLICIT : 0), .mtime = dir->mtime};
+    const struct kv_op unmark = {.code = KV_REMOVEXATTR, .name = slice_str(UNFINISHED_XATTR)};
+    if (c->stack.n == c->top) backup__pipeline_drain(&c->pipeline);
+    if (dir->sets_mtime) backup__inode_conclude(dir->inode, &time);
+    if (dir->marked) backup__inode_conclude(dir->inode, &unmark);
+    if (dir->marked && dir->may_have_user_mark)
+        backup__inode_conclude(dir->inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = slice_str(FS_USER_MARK)});
+    if (dir->is_merged) backup__merge_leave(&c->merge);
+    backup__inode_release(dir->inode);
+    c->stack.n -= sizeof *dir;
+}
+
+/* `found` is NULL if the current directory gets the member's permissions. */
+static void merge_directory(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *found)
+{
+    const struct backup__guard past = backup__member_guard(member);
+    backup__merge_enter(&c->merge, past, found ? backup__read_guard(c->job, found) : past);
+    backup__copier_current(c)->is_merged = true;
+}
+
+static void complete_directory(struct backup__copier *c, const struct backup__member *member)
+{
+    struct backup__directory *dir = backup__copier_current(c);
+    if (has_space_for_mark(member)) set_mark(c, dir, true);
+    if (c->replaces && backup__member_is_volume(member) && backup__pipeline_drain(&c->pipeline) == 0)
+        backup__volumes_revive(c->job, member, &c->shown, backup__inode_number(dir->inode));
+    backup__inode_restore(dir->inode, member, false);
+    dir->sets_mtime = true;
+    c->job->progress.entries++;
+}
+
+void backup__copier_enter(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *dir)
+{
+    struct mark mark = read_mark(c->job, 0, dir);
+    struct backup__inode *inode = backup__inode_existing(&c->pipeline, dir->ino, buf_slice(&c->shown));
+    bool completes =
+        mark.created || backup__copier_is_bare(c, &member->attr, dir) || is_left_by_user(c, &member->attr, dir);
+    if (completes) backup__copier_begin_change(c);
+    push(c, inode, member)->marked = mark.snapshot != 0;
+    merge_directory(c, member, completes || c->replaces ? NULL : dir);
+    if (completes) backup__inode_reset(inode, S_IFDIR);
+    if (completes) complete_directory(c, member);
+    if (c->stack.n != c->top) return;
+    c->resuming = mark.snapshot != 0;
+    backup__copier_current(c)->may_have_user_mark = dir->has_xattr && !(dir->flags & FS_FLAGS_PROTECTING);
+    c->top_may_be_marked = !completes && !(dir->flags & FS_FLAGS_PROTECTING) && has_space_for_mark(member);
+}
+
+/* ---- objects ---- */
+
+int backup__copier_look_up(struct backup__copier *c, struct slice name, struct fs_attr *out)
+{
+    struct kv_reply reply;
+    const struct backup__directory *dir = backup__copier_current(c);
+    if (dir->is_new) return -ENOENT;
+    const struct kv_op op = {
+        .code = name.n ? KV_LOOKUP : KV_GETATTR, .ino = backup__inode_number(dir->inode), .name = name};
+    int err = backup__call(c->job, &op, &reply);
+    if (err && err != -ENOENT) backup__restore_failed(c->job, err, backup__text(&c->shown));
+    *out = reply.attr;
+    return err;
+}
+
+static struct backup__inode *copy_file(struct backup__copier *c, const struct backup__member *member, struct slice name,
+                                       const struct backup__saved *replaces)
+{
+    const struct fs_attr *attr = &member->attr;
+    const struct kv_op copy = {
+        .code = KV_COPY_RANGE, .ino = attr->ino | fs_snapshot_tag(c->job->snapshot->id), .len = attr->size};
+    struct backup__inode *file =
+        backup__file_begin(backup__copier_current(c)->inode, attr, name, buf_slice(&c->shown), replaces);
+    if (attr->size) backup__inode_change(file, &copy);
+    backup__inode_restore(file, member, false);
+    backup__file_end(file);
+    c->job->progress.bytes += attr->size;
+    return file;
+}
+
+static struct backup__inode *create(struct backup__copier *c, const struct backup__member *member, struct slice name,
+                                    uint64_t linked)
+{
+    struct kv_op op = backup__creation(member, name, linked);
+    op.mode = bare_mode(member->attr.mode);
+    return backup__inode_create(backup__copier_current(c)->inode, &op, buf_slice(&c->shown));
+}
+
+static void copy_directory(struct backup__copier *c, const struct backup__member *member, struct slice name)
+{
+    push(c, create(c, member, name, 0), member)->is_new = true;
+    merge_directory(c, member, NULL);
+    complete_directory(c, member);
+    if (backup__member_is_volume(member) && !c->replaces)
+        backup__warn(c->job,
+                     PATH_FORMAT " was a volume, but is restored as a plain directory. To get the volume back, remove "
+                                 "the directory and use --replace --from '%.*s' on its original path",
+                     backup__text(&c->shown), (int)c->job->snapshot->name.n, (const char *)c->job->snapshot->name.p);
+}
+
+static bool is_admitted(struct backup__copier *c, const struct backup__member *member)
+{
+    return backup__merge_admits(&c->merge, backup__text(&c->shown), backup__member_guard(member));
+}
+
+/* A copy under another path stays independent of the original. */
+static bool links_again(struct backup__copier *c, const struct backup__member *member, struct slice name)
+{
+    if (member->attr.nlink < 2 || !slice_eq(buf_slice(&c->from), buf_slice(&c->to))) return false;
+    if (backup__pipeline_drain(&c->pipeline)) return false;
+    return backup__copier_link_again(c, member, backup__inode_number(backup__copier_current(c)->inode), name);
+}
+
+void backup__copier_copy(struct backup__copier *c, struct backup__member *member, struct slice name,
+                         const struct backup__saved *replaces)
+{
+    const struct fs_attr *attr = &member->attr;
+    struct slice key = slice_of(&attr->ino, sizeof attr->ino), copy;
+    struct backup__inode *inode;
+    if (!is_admitted(c, member)) return backup__copier_skip(c, member);
+    backup__copier_begin_change(c);
+    const uint64_t tagged = attr->ino | fs_snapshot_tag(c->job->snapshot->id);
+    struct omap *shared = attr->flags & FS_FLAGS_PROTECTING ? NULL : c->job->links; /* Such a file takes no new name. */
+    member->hard_link = omap_get(c->copies, key, &copy) ||
+                        (replaces && shared && omap_get(shared, slice_of(&tagged, sizeof tagged), &copy));
+    if (S_ISDIR(attr->mode)) return copy_directory(c, member, name);
+    c->job->progress.entries++;
+    backup__note_copied(c->job, attr);
+    if (!member->hard_link && !replaces && links_again(c, member, name)) return;
+    if (member->hard_link) {
+        if (replaces) backup__file_remove(backup__copier_current(c)->inode, name, buf_slice(&c->shown), replaces);
+        inode = create(c, member, name, load_u64(copy.p));
+    } else if (S_ISREG(attr->mode)) {
+        inode = copy_file(c, member, name, replaces);
+    } else {
+        inode = create(c, member, name, 0);
+        backup__inode_restore(inode, member, false);
+    }
+    if (!member->hard_link && attr->nlink > 1 && backup__pipeline_drain(&c->pipeline) == 0) {
+        uint64_t ino = backup__inode_number(inode);
+        omap_put(c->copies, key, slice_of(&ino, sizeof ino));
+        if (shared) omap_put(shared, slice_of(&tagged, sizeof tagged), slice_of(&ino, sizeof ino));
+    }
+    backup__inode_release(inode);
+}
+
+void backup__copier_skip(struct backup__copier *c, const struct backup__member *member)
+{
+    buf_clear(&c->skipped);
+    put_bytes(&c->skipped, buf_slice(&member->path));
+}
+
+/* ---- the walk ---- */
+
+/* Recreates or completes one directory above the top with all its attributes. Its mode alone could grant more than its
+ * ACL did. `found` is NULL if it is missing. Returns false if the snapshot has no such directory. */
+static bool copy_parent(struct backup__copier *c, struct slice name, const struct fs_attr *found)
+{
+    struct backup__scan scan;
+    struct backup__tree tree = c->tree;
+    tree.optional = true;
+    struct buf key = {0};
+    kv_path_normalize(backup__text(&c->shown), &key);
+    backup__scan_open(&scan, c->job, tree, &key);
+    bool exists = backup__scan_next(&scan) && S_ISDIR(scan.member.attr.mode);
+    if (exists && found) backup__copier_enter(c, &scan.member, found);
+    if (exists && !found && is_admitted(c, &scan.member)) copy_directory(c, &scan.member, name);
+    backup__scan_close(&scan);
+    buf_free(&key);
+    return exists;
+}
+
+static void open_parents(struct backup__copier *c)
+{
+    const struct backup__member plain = {0};
+    struct slice path = buf_slice(&c->to);
+    bool in_place = slice_eq(buf_slice(&c->from), path);
+    kv_path_last(&path);
+    push(c, backup__inode_existing(&c->pipeline, FS_ROOT_INO, slice_str("/")), &plain);
+    while (path.n && !c->job->err && !c->merge.refused) {
+        struct fs_attr attr = {0};
+        struct slice name = kv_path_next(&path);
+        put_u8(&c->shown, '/');
+        put_bytes(&c->shown, name);
+        bool exists = backup__copier_look_up(c, name, &attr) == 0;
+        bool may_be_ours =
+            exists && in_place && S_ISDIR(attr.mode) && attr.btime > c->job->snapshot->time &&
+            ((attr.mode & ~(uint32_t)S_ISGID) == bare_mode(attr.mode) || read_mark(c->job, 0, &attr).created);
+        if (in_place && (!exists || may_be_ours) && copy_parent(c, name, exists ? &attr : NULL)) continue;
+        if (exists)
+            push(c, backup__inode_existing(&c->pipeline, attr.ino, buf_slice(&c->shown)), &plain);
+        else
+            backup_fail(c->job, -ENOENT,
+                        "the cluster has no directory " PATH_FORMAT
+                        "; --to needs a path in an existing directory of a mount",
+                        backup__text(&c->shown) + 1);
+    }
+}
+
+static void visit_member(struct backup__copier *c, struct backup__member *member, backup__copier_fn *visit)
+{
+    struct slice parent = buf_slice(&member->path);
+    if (c->skipped.n && kv_path_contains(buf_slice(&c->skipped), parent)) return;
+    kv_path_last(&parent);
+    while (backup__copier_current(c)->path_length > parent.n) pop(c);
+    buf_clear(&c->shown);
+    put_u8(&c->shown, '/');
+    put_bytes(&c->shown, buf_slice(&c->to));
+    if (c->to.n && member->path.n) put_u8(&c->shown, '/');
+    put_bytes(&c->shown, buf_slice(&member->path));
+    struct slice path = buf_slice(&c->shown);
+    visit(c, member, kv_path_last(&path));
+}
+
+void backup__copier_run(struct backup__copier *c, backup__copier_fn *visit)
+{
+    struct backup__scan scan;
+    open_parents(c);
+    if (c->job->err || c->merge.refused) return;
+    size_t parents = c->stack.n;
+    c->top = parents + sizeof(struct backup__directory);
+    backup__scan_open(&scan, c->job, c->tree, &c->from);
+    while (backup__scan_next(&scan)) {
+        visit_member(c, &scan.member, visit);
+        if (c->stack.n == parents) break; /* The top has not been entered. */
+    }
+    backup__scan_close(&scan);
+}
+
+int backup__copier_open(struct backup__copier *c, struct backup_job *job, const char *from, const char *to)
+{
+    *c = (struct backup__copier){.job = job, .copies = omap_new(), .merge.job = job};
+    job->action = "restore";
+    backup__pipeline_init(&c->pipeline, job);
+    backup__tree_open(job, job->snapshot, &c->tree);
+    backup__tree_follow(job, &c->tree);
+    backup__path_argument(job, from, &c->from);
+    if (backup__path_argument(job, to, &c->to) == 0) backup__copier_enter_parents(c);
+    return job->err;
+}
+
+/* Returns the length of the path of the outermost parent that this copy has made for its top, or 0. */
+static size_t created_length(const struct backup__copier *c)
+{
+    const struct backup__directory *open = (const struct backup__directory *)c->stack.p;
+    struct slice rest = buf_slice(&c->to);
+    kv_path_last(&rest);
+    for (size_t i = 1; i < c->stack.n / sizeof *open && rest.n; i++) {
+        struct slice name = kv_path_next(&rest);
+        if (open[i].is_new) return (size_t)(name.p + name.n - c->to.p);
+    }
+    return 0;
+}
+
+/* Removes the directories that the copy has made at and above its top, unless it has restored something in them. */
+static void remove_empty_directories(struct backup__copier *c, size_t created)
+{
+    struct backup_job job = *c->job;
+    struct kv_reply reply;
+    job.err = 0;
+    for (struct slice path = buf_slice(&c->to); path.n >= created;) {
+        struct fs_attr parent = {.ino = FS_ROOT_INO};
+        struct slice name = kv_path_last(&path);
+        int err = backup__walk(&job, path, KV_PATH_FIND, &parent);
+        if (!err) err = backup__call(&job, &(struct kv_op){.code = KV_RMDIR, .ino = parent.ino, .name = name}, &reply);
+        if (err && err != -ENOENT) return;
+    }
+    c->job->changed = false;
+}
+
+int backup__copier_close(struct backup__copier *c)
+{
+    size_t created = created_length(c);
+    while (c->stack.n) pop(c);
+    backup__pipeline_finish(&c->pipeline);
+    if (created && (c->job->err == -EDQUOT || c->job->err == -ENOSPC)) remove_empty_directories(c, created);
+    backup__merge_finish(&c->merge);
+    backup__survivors_free(&c->survivors);
+    omap_free(c->copies);
+    buf_free(&c->from);
+    buf_free(&c->to);
+    buf_free(&c->stack);
+    buf_free(&c->skipped);
+    buf_free(&c->shown);
+    return c->job->err;
+}

@@ -1,0 +1,85 @@
+/* copier.h - copies objects from a snapshot into the current tree, sharing their data. The caller decides which.
+ *
+ * A copy can stop at any point, and the next one recognizes what is left to do:
+ *
+ *   regular file   It is whole or absent (pipeline.h).
+ *   directory      It has UNFINISHED_XATTR, which names the snapshot, until its entries and times are complete. The top
+ *                  directory has it even if it existed before, and keeps it until everything below is complete.
+ *   other objects  They, and a directory before it has that attribute, are recognized by the state in which they were
+ *                  created. */
+#ifndef QFS_BACKUP_COPIER_H
+#define QFS_BACKUP_COPIER_H
+
+#include "admin/backup/pipeline.h"
+#include "admin/backup/scan.h"
+#include "admin/backup/undelete/survivors.h"
+
+struct backup__directory {
+    struct backup__inode *inode;
+    size_t path_length;
+    int64_t mtime; /* in the snapshot */
+    bool implicit;
+    bool is_new;             /* It has no entries but those that this copier adds. */
+    bool sets_mtime;         /* when it is closed */
+    bool is_merged;          /* It has a level in copier.merge. */
+    bool may_have_user_mark; /* from a run in a mount that this one completes */
+    bool marked;             /* with UNFINISHED_XATTR */
+};
+
+struct backup__copier {
+    struct backup_job *job;
+    struct backup__pipeline pipeline;
+    struct buf from, to;
+    struct omap *copies; /* from an inode with several names to the number of its copy */
+    bool resuming;       /* An earlier copy into the top directory has not finished. */
+    bool replaces;       /* Directories get their attributes, and a deleted volume does not become a plain one. */
+    struct backup__merge merge;
+    struct buf shown; /* the path in the current tree of the object being copied */
+    /* The remaining fields are private. */
+    struct backup__tree tree;
+    struct backup__survivors survivors;
+    struct buf stack;   /* struct backup__directory, from the root down to the current one */
+    struct buf skipped; /* a directory of the snapshot whose entries are not wanted */
+    size_t top;         /* the size of the stack when the top directory is the current one; 0: it is not open */
+    bool top_may_be_marked;
+};
+
+/* Takes the paths. Returns job->err; the caller closes the copier in any case. */
+int backup__copier_open(struct backup__copier *c, struct backup_job *job, const char *from, const char *to);
+/* Calls `visit` for each object of the snapshot, with its directory as the current one. The function must copy the
+ * object, enter it or skip it. Missing directories above the top are recreated only if `to` is the original path. */
+typedef void backup__copier_fn(struct backup__copier *c, struct backup__member *member, struct slice name);
+void backup__copier_run(struct backup__copier *c, backup__copier_fn *visit);
+/* Waits for all changes. Returns job->err. */
+int backup__copier_close(struct backup__copier *c);
+
+struct backup__directory *backup__copier_current(struct backup__copier *c);
+/* Finds a name in the current directory. Only -ENOENT does not make the job fail. The root has the empty name. */
+int backup__copier_look_up(struct backup__copier *c, struct slice name, struct fs_attr *out);
+/* Creates the object if merge.h admits it, and enters it if it is a directory.
+ * `replaces` is the regular file of that name, or NULL. */
+void backup__copier_copy(struct backup__copier *c, struct backup__member *member, struct slice name,
+                         const struct backup__saved *replaces);
+/* Enters a directory that exists, and completes it if an earlier copy has not. */
+void backup__copier_enter(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *dir);
+void backup__copier_skip(struct backup__copier *c, const struct backup__member *member);
+/* Must precede each change that the caller makes itself. */
+void backup__copier_begin_change(struct backup__copier *c);
+/* Returns whether an object may be one that was created for the member and has not received its attributes. */
+bool backup__copier_is_bare(const struct backup__copier *c, const struct fs_attr *wanted, const struct fs_attr *found);
+
+/* ---- copier_guards.c ---- */
+
+struct backup__guard backup__member_guard(const struct backup__member *member);
+/* The inode's number has the tag of its snapshot, if it is in one. */
+struct backup__guard backup__read_guard(struct backup_job *job, const struct fs_attr *attr);
+/* Enters the directories above the top in c->merge. It changes nothing in the cluster. */
+void backup__copier_enter_parents(struct backup__copier *c);
+
+/* ---- copier_links.c ---- */
+
+/* Gives the member's survivor this name. Returns false if the member has to be copied. */
+bool backup__copier_link_again(struct backup__copier *c, const struct backup__member *member, uint64_t dir,
+                               struct slice name);
+
+#endif

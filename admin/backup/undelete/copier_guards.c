@@ -1,0 +1,88 @@
+/* copier_guards.c - reads the permissions of the directories above a copy, for the rules of merge.h. */
+#include "admin/backup/undelete/copier.h"
+
+struct backup__guard backup__member_guard(const struct backup__member *member)
+{
+    struct slice acl = {0};
+    if (!backup__member_get_xattr(member, FS_XATTR_ACL_ACCESS, &acl)) acl.n = 0;
+    return backup__guard_of(member->attr.uid, member->attr.gid, member->attr.mode, acl);
+}
+
+static bool read_xattr(struct backup_job *job, const struct fs_attr *attr, const char *name,
+                       struct backup__request *request)
+{
+    if (!attr->has_xattr || job->err) return false;
+    backup__start(job, request, &(struct kv_op){.code = KV_GETXATTR, .ino = attr->ino, .name = slice_str(name)});
+    return backup__finish(job, request) >= 0;
+}
+
+struct backup__guard backup__read_guard(struct backup_job *job, const struct fs_attr *attr)
+{
+    struct backup__request request = {0};
+    struct slice acl = read_xattr(job, attr, FS_XATTR_ACL_ACCESS, &request) ? request.reply.data : slice_str("");
+    struct backup__guard guard = backup__guard_of(attr->uid, attr->gid, attr->mode, acl);
+    guard.is_stand_in = S_ISDIR(attr->mode) && read_xattr(job, attr, STAND_IN_XATTR, &request);
+    buf_free(&request.data);
+    return guard;
+}
+
+static bool look_up_directory(struct backup_job *job, struct slice name, struct fs_attr *at)
+{
+    struct kv_reply reply;
+    const struct kv_op op = {.code = name.n ? KV_LOOKUP : KV_GETATTR, .ino = at->ino, .name = name};
+    if (backup__call(job, &op, &reply) || !S_ISDIR(reply.attr.mode)) return false;
+    *at = reply.attr;
+    return true;
+}
+
+/* Enters the existing directories above the target except the last, which it returns. *missing gets the number of the
+ * others. */
+static struct backup__guard enter_present(struct backup__copier *c, unsigned *missing)
+{
+    struct backup__guard last = {0};
+    struct fs_attr at = {.ino = FS_ROOT_INO};
+    struct slice rest = buf_slice(&c->to), name = slice_str("");
+    kv_path_last(&rest);
+    for (*missing = 0;; name = kv_path_next(&rest)) {
+        if (*missing || !look_up_directory(c->job, name, &at)) {
+            ++*missing;
+        } else {
+            backup__merge_enter(&c->merge, (struct backup__guard){0}, last);
+            last = backup__read_guard(c->job, &at);
+        }
+        if (!rest.n) return last;
+    }
+}
+
+/* Enters the directories above the source, except the `skipped` innermost ones and the next, which it returns. It
+ * climbs from the parent, because that may have had another place. A confined identity finds none above its volume. */
+static struct backup__guard enter_past(struct backup__copier *c, unsigned skipped)
+{
+    struct backup__guard innermost = {0};
+    struct fs_attr at;
+    struct slice parent = buf_slice(&c->from);
+    struct buf path = {0};
+    kv_path_last(&parent);
+    put_u8(&path, '/');
+    put_bytes(&path, parent);
+    bool found = backup_find(c->job, c->job->snapshot, backup__text(&path), &at, NULL) == 0;
+    at.ino |= fs_snapshot_tag(c->job->snapshot->id);
+    for (unsigned up = 0; found; up++) {
+        if (up == skipped) innermost = backup__read_guard(c->job, &at);
+        if (up > skipped) backup__merge_enter(&c->merge, backup__read_guard(c->job, &at), (struct backup__guard){0});
+        found = fs_untagged(at.ino) != FS_ROOT_INO && look_up_directory(c->job, slice_str(".."), &at);
+    }
+    buf_free(&path);
+    return innermost;
+}
+
+void backup__copier_enter_parents(struct backup__copier *c)
+{
+    const struct backup__guard none = {0};
+    bool in_place = slice_eq(buf_slice(&c->from), buf_slice(&c->to));
+    unsigned missing = 0;
+    const struct backup__guard present = c->to.n ? enter_present(c, &missing) : none;
+    const struct backup__guard past = c->from.n ? enter_past(c, in_place ? missing : 0) : none;
+    backup__merge_enter_parent(&c->merge, past, present, in_place);
+    c->job->action = "restore";
+}

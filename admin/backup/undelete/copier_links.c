@@ -1,0 +1,110 @@
+/* copier_links.c - links a file again that still has another name. See survivors.h. */
+#include "admin/backup/contents.h"
+#include "admin/backup/undelete/copier.h"
+
+struct walk {
+    struct backup__copier *copier;
+    struct buf top;      /* of this walk */
+    struct buf dir_path; /* the directory of the previous lookup, */
+    struct fs_attr dir;  /* which is zero if it does not exist now */
+};
+
+static bool survives_as(struct backup_job *job, const struct backup__member *member, const struct fs_attr *found)
+{
+    const struct fs_attr *wanted = &member->attr;
+    if (!found->nlink ||
+        !backup__may_survive(wanted, backup__member_guard(member), found, backup__read_guard(job, found)))
+        return false;
+    if (!S_ISREG(wanted->mode) || (found->ino == wanted->ino && found->version == wanted->version)) return true;
+    const struct backup__member present = {.attr = *found, .ranges = member->ranges};
+    return found->blocks == wanted->blocks &&
+           backup__same_contents(job, member, &present, (uint64_t[]){fs_snapshot_tag(job->snapshot->id), 0});
+}
+
+/* Finds what is now at the path of a member. */
+static bool look_up(struct walk *w, const struct backup__member *member, struct fs_attr *out)
+{
+    struct backup_job *job = w->copier->job;
+    struct buf path = {0};
+    put_bytes(&path, buf_slice(&w->top));
+    if (w->top.n && member->path.n) put_u8(&path, '/');
+    put_bytes(&path, buf_slice(&member->path));
+    struct slice parent = buf_slice(&path), name = kv_path_last(&parent);
+    if (!slice_eq(parent, buf_slice(&w->dir_path))) {
+        buf_clear(&w->dir_path);
+        put_bytes(&w->dir_path, parent);
+        w->dir = (struct fs_attr){.ino = FS_ROOT_INO};
+        if (backup__walk(job, parent, KV_PATH_FIND, &w->dir)) w->dir.ino = 0;
+    }
+    struct kv_reply reply = {0};
+    const struct kv_op op = {.code = KV_LOOKUP, .ino = w->dir.ino, .name = name};
+    bool found = w->dir.ino && backup__call(job, &op, &reply) == 0;
+    *out = reply.attr;
+    buf_free(&path);
+    return found;
+}
+
+static void try_file(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *found)
+{
+    if (survives_as(c->job, member, found))
+        backup__survivors_add(&c->survivors, member->attr.ino, slice_of(&found->ino, sizeof found->ino));
+}
+
+/* A scan cannot leave out a part. No link leads out of a volume, and a confined identity may not look there. */
+static bool walk(struct backup__survivors *s, unsigned up)
+{
+    struct backup__copier *c = container_of(s, struct backup__copier, survivors);
+    struct walk w = {.copier = c, .dir.ino = FS_ROOT_INO};
+    struct backup__scan scan;
+    struct backup__tree tree = c->tree;
+    struct slice top = buf_slice(&c->from), covered = slice_str("");
+    for (unsigned i = 0; i < up; i++) covered = kv_path_last(&top);
+    bool is_last = top.n == 0;
+    put_bytes(&w.top, top);
+    tree.optional = true;
+    backup__scan_open(&scan, c->job, tree, &w.top);
+    while (backup__survivors_go_on(s) && backup__scan_next(&scan)) {
+        const struct backup__member *member = &scan.member;
+        is_last |= member->path.n == 0 && backup__member_is_volume(member);
+        if (up && kv_path_contains(covered, buf_slice(&member->path))) continue;
+        struct fs_attr found;
+        uint64_t names = S_ISDIR(member->attr.mode) ? 1 : member->attr.nlink;
+        if (backup__survivors_visit(s, member->attr.ino, names) && look_up(&w, member, &found))
+            try_file(c, member, &found);
+    }
+    backup__scan_close(&scan);
+    buf_free(&w.top);
+    buf_free(&w.dir_path);
+    return !is_last && !c->job->err;
+}
+
+/* The file itself is found by its number, which usually saves the search outside the top. */
+static bool find_survivor(struct backup__copier *c, const struct backup__member *member, struct slice *out)
+{
+    struct backup__survivors *s = &c->survivors;
+    struct kv_reply itself;
+    const uint64_t ino = member->attr.ino;
+    s->walk = walk;
+    backup__survivors_search(s, true);
+    if (backup__survivor_of(s, ino, out)) return true;
+    if (backup__call(c->job, &(struct kv_op){.code = KV_GETATTR, .ino = ino}, &itself) == 0 &&
+        itself.attr.btime == member->attr.btime && backup__survivors_accept_renamed(s, ino, itself.attr.nlink))
+        try_file(c, member, &itself.attr);
+    if (!backup__survivor_of(s, ino, out)) backup__survivors_search(s, false);
+    return backup__survivor_of(s, ino, out);
+}
+
+/* The link waits for its reply, because the survivor may be gone by now, or be in another volume than the directory. */
+bool backup__copier_link_again(struct backup__copier *c, const struct backup__member *member, uint64_t dir,
+                               struct slice name)
+{
+    struct slice survivor;
+    struct kv_reply reply;
+    if (!find_survivor(c, member, &survivor)) return false;
+    const struct kv_op link = {.code = KV_LINK, .ino = load_u64(survivor.p), .ino2 = dir, .name = name};
+    int err = backup__call(c->job, &link, &reply);
+    if (err == -ENOENT || err == -EXDEV || err == -EMLINK || err == -EPERM) return false;
+    if (err) backup__restore_failed(c->job, err, backup__text(&c->shown));
+    c->job->changed |= err != -EROFS;
+    return true;
+}

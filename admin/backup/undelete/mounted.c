@@ -1,0 +1,213 @@
+/* mounted.c - see mounted.h. */
+#include "admin/backup/undelete/mounted.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "admin/backup/undelete/mounted_files.h"
+#include "base/format.h"
+#include "fs/accounts/marks.h"
+#include "kv/path.h"
+
+enum { COMPARED_MAX = 100000 };
+
+static bool is_dot_name(const char *name) { return strcmp(name, ".") == 0 || strcmp(name, "..") == 0; }
+
+char *mounted_version_path(const struct mounted_versions *all, const struct mounted_version *version)
+{
+    return str_printf("%s/%s%s", all->list, version->snapshot, version->path);
+}
+
+/* It follows no symbolic link, which could lead out of the snapshot. */
+static int examine(const struct mounted_versions *all, struct mounted_version *version)
+{
+    char *path = mounted_version_path(all, version);
+    struct stat *st = &version->st;
+    int err = 0;
+    for (char *slash = path + strlen(all->list); !err && (slash = strchr(slash + 1, '/')); *slash = '/') {
+        *slash = '\0';
+        err = lstat(path, st) ? -errno : S_ISDIR(st->st_mode) ? 0 : -ENOENT;
+    }
+    if (!err && (lstat(path, st) || (!S_ISLNK(st->st_mode) && eaccess(path, R_OK)))) err = -errno;
+    free(path);
+    return err;
+}
+
+/* Appends "/NAME" to the path of a directory in a snapshot, if one of its entries is that inode. */
+static bool append_name_of(struct buf *path, uint64_t ino)
+{
+    DIR *dir = opendir((const char *)path->p);
+    if (!dir) return false;
+    const struct dirent *entry = readdir(dir);
+    while (entry && (fs_untagged(entry->d_ino) != ino || is_dot_name(entry->d_name))) entry = readdir(dir);
+    bool found = entry != NULL;
+    if (found) buf_printf(path, "/%s", entry->d_name);
+    closedir(dir);
+    return found;
+}
+
+/* Gives the directories on the path the names that they had in the snapshot. It finds only those that have stayed in
+ * their parent. Returns whether the version's path has changed. */
+static bool follow_renames(const struct mounted_versions *all, struct mounted_version *version)
+{
+    struct buf past = {0}, present = {0};
+    buf_printf(&past, "%s/%s", all->list, version->snapshot);
+    buf_printf(&present, "%.*s", (int)(strlen(all->list) - strlen("/" KV_SNAPSHOTS_NAME)), all->list);
+    size_t root = past.n;
+    for (const char *name = all->path, *end; *name; name = end) {
+        struct stat now, then;
+        end = strchrnul(name + 1, '/');
+        int length = (int)(end - name);
+        buf_printf(&present, "%.*s", length, name);
+        char *same = str_printf("%s%.*s", (const char *)past.p, length, name);
+        bool differs = lstat((const char *)present.p, &now) == 0 && S_ISDIR(now.st_mode) &&
+                       (lstat(same, &then) || fs_untagged(then.st_ino) != now.st_ino);
+        free(same);
+        if (differs && append_name_of(&past, now.st_ino))
+            version->unchanged = strlen(end);
+        else
+            buf_printf(&past, "%.*s", length, name);
+    }
+    bool changed = version->unchanged < strlen(all->path) && past.n - root < PATH_MAX;
+    if (changed) memcpy(version->path, past.p + root, past.n - root + 1);
+    buf_free(&past);
+    buf_free(&present);
+    return changed;
+}
+
+/* Tags have the order of the snapshots too, until they wrap around. */
+static void find_age(const struct mounted_versions *all, struct mounted_version *version)
+{
+    char name[sizeof KV_SNAPSHOT_AGE_XATTR "65535"];
+    uint8_t value[2 * sizeof(uint64_t)];
+    version->order = version->st.st_ino >> FS_TAG_SHIFT;
+    snprintf(name, sizeof name, KV_SNAPSHOT_AGE_XATTR "%u", (uint16_t)version->order);
+    if (getxattr(all->list, name, value, sizeof value) != sizeof value) return;
+    version->order = load_u64(value);
+    version->taken_s = (int64_t)(load_u64(value + sizeof(uint64_t)) / NS_PER_S);
+}
+
+static int add_version(struct mounted_versions *all, const char *snapshot)
+{
+    struct mounted_version version = {.unchanged = strlen(all->path)};
+    if (is_dot_name(snapshot)) return 0;
+    memcpy(version.path, all->path, sizeof version.path);
+    snprintf(version.snapshot, sizeof version.snapshot, "%s", snapshot);
+    all->snapshots++;
+    int err = examine(all, &version);
+    if (err == -ENOENT && !all->from[0] && follow_renames(all, &version)) err = examine(all, &version);
+    all->denied |= err == -EACCES;
+    if (err) return err == -EACCES || err == -ENOENT || err == -ESTALE ? 0 : err;
+    find_age(all, &version);
+    all->v = xrealloc(all->v, (all->history.count + 1) * sizeof version);
+    all->v[all->history.count++] = version;
+    return 0;
+}
+
+static int newest_first(const void *a, const void *b)
+{
+    const struct mounted_version *x = a, *y = b;
+    return (x->order < y->order) - (x->order > y->order);
+}
+
+size_t mounted_versions_named(const struct mounted_versions *all, const char *snapshot)
+{
+    size_t age = 0;
+    while (age < all->history.count && strcmp(all->v[age].snapshot, snapshot) != 0) age++;
+    return age;
+}
+
+/* ---- the history of a path ---- */
+
+static const struct mounted_versions *versions_of(struct backup_history *h)
+{
+    return container_of(h, struct mounted_versions, history);
+}
+
+static bool find_version(struct backup_history *h, size_t age, struct backup_version *out)
+{
+    const struct mounted_version *v = &versions_of(h)->v[age];
+    out->snapshot = slice_str(v->snapshot);
+    out->taken_s = v->taken_s;
+    out->attr = mounted__attributes_of(&v->st);
+    return true;
+}
+
+static bool is_unfinished(struct backup_history *h, const struct backup_version *version)
+{
+    char *path = mounted_version_path(versions_of(h), &versions_of(h)->v[version->age]);
+    bool is_marked = lgetxattr(path, FS_USER_MARK, NULL, 0) > 0;
+    free(path);
+    return is_marked;
+}
+
+static size_t find_interrupted(struct backup_history *h, const char *target)
+{
+    char snapshot[FS_NAME_MAX + 1] = "";
+    bool is_marked = lgetxattr(target, FS_USER_MARK, snapshot, FS_NAME_MAX) > 0;
+    return is_marked ? mounted_versions_named(versions_of(h), snapshot) : h->count;
+}
+
+static bool compare_versions(struct backup_history *h, const struct backup_version *older,
+                             const struct backup_version *newer, struct backup_count *out)
+{
+    const struct mounted_versions *all = versions_of(h);
+    char *old_top = mounted_version_path(all, &all->v[older->age]);
+    char *new_top = mounted_version_path(all, &all->v[newer->age]);
+    FTS *walk = fts_open((char *[]){old_top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT, NULL);
+    for (const FTSENT *entry; walk && out->compared < h->compared_max && (entry = fts_read(walk));) {
+        struct stat st;
+        if (entry->fts_info == FTS_DP || entry->fts_info == FTS_DNR) continue;
+        char *other = str_printf("%s%s", new_top, entry->fts_path + strlen(old_top));
+        out->missing += lstat(other, &st) && errno == ENOENT;
+        out->compared++;
+        free(other);
+    }
+    if (walk) fts_close(walk);
+    free(old_top);
+    free(new_top);
+    return out->compared < h->compared_max;
+}
+
+static int find_unreadable(struct backup_history *h, const struct backup_version *version, struct backup_check *check)
+{
+    char *top = mounted_version_path(versions_of(h), &versions_of(h)->v[version->age]);
+    FTS *walk = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    int err = walk ? 0 : -errno;
+    for (const FTSENT *entry; walk && (entry = fts_read(walk));) {
+        if (entry->fts_info != FTS_F) continue;
+        uint64_t ino = fs_untagged(entry->fts_statp->st_ino);
+        if (check->only && !omap_get(check->only, slice_of(&ino, sizeof ino), &(struct slice){0})) continue;
+        if (!mounted__is_unreadable(AT_FDCWD, entry->fts_path, check)) continue;
+        check->unreadable++;
+        if (check->report) check->report(check, slice_str(entry->fts_path + strlen(top) + (entry->fts_level > 0)));
+    }
+    if (walk) fts_close(walk);
+    free(top);
+    return err;
+}
+
+int mounted_versions_find(struct mounted_versions *all)
+{
+    static const struct backup_history_ops ops = {find_version, is_unfinished, find_interrupted, compare_versions,
+                                                  find_unreadable};
+    struct stat st;
+    struct dirent **names;
+    all->history = (struct backup_history){.ops = &ops, .compared_max = COMPARED_MAX};
+    if (lstat(all->list, &st)) return errno == ENOENT ? -EOPNOTSUPP : -errno;
+    if (fs_tag_of(st.st_ino) != FS_TAG_LIST) return -EOPNOTSUPP; /* Somebody has created an entry of that name. */
+    int count = scandir(all->list, &names, NULL, NULL), err = 0;
+    if (count < 0) return -errno;
+    for (int i = 0; i < count; i++) {
+        if (!err) err = add_version(all, names[i]->d_name);
+        free(names[i]);
+    }
+    free(names);
+    if (all->history.count) qsort(all->v, all->history.count, sizeof *all->v, newest_first);
+    return err;
+}

@@ -1,0 +1,46 @@
+/* mounted.h - undelete for a user who has no identity, from the directory .snapshots of a mount.
+ *
+ * Only ordinary system calls are used, so the kernel decides what the user may see and create. */
+#ifndef QFS_BACKUP_MOUNTED_H
+#define QFS_BACKUP_MOUNTED_H
+
+#include <limits.h>
+#include <sys/stat.h>
+
+#include "admin/backup/undelete/choice.h"
+
+struct mounted_version {
+    char snapshot[FS_NAME_MAX + 1];
+    char path[PATH_MAX]; /* within the snapshot, where a directory above it may have had another name */
+    size_t unchanged;    /* the number of bytes at its end that lie below all such directories */
+    uint64_t order;
+    int64_t taken_s; /* 0 if the leader is too old to say */
+    struct stat st;
+};
+
+struct mounted_versions {
+    /* The caller sets these fields and zeroes the rest. */
+    char list[PATH_MAX];        /* the directory .snapshots */
+    char path[PATH_MAX];        /* within a snapshot: "/a/b" or "" */
+    char current[PATH_MAX];     /* the same on this machine, outside .snapshots */
+    char from[FS_NAME_MAX + 1]; /* the snapshot through which the given path leads, or "" */
+
+    struct backup_history history; /* of the versions that the user may read */
+    struct mounted_version *v;     /* by age; the caller frees it */
+    size_t snapshots;
+    bool denied; /* Some snapshot has not let the user look. */
+};
+
+/* Returns -EOPNOTSUPP if the mount has no .snapshots. */
+int mounted_versions_find(struct mounted_versions *all);
+/* Returns the age of the version in that snapshot, or all->history.count. */
+size_t mounted_versions_named(const struct mounted_versions *all, const char *snapshot);
+/* Returns the version's path on this machine, which the caller frees. */
+char *mounted_version_path(const struct mounted_versions *all, const struct mounted_version *version);
+
+/* Copies what is missing at the absolute path `target` from a version, as backup_undelete() does. An entry that is
+ * denied causes a warning and does not stop it. */
+int mounted_undelete(struct backup_job *job, const struct mounted_versions *all, const struct mounted_version *version,
+                     const char *target);
+
+#endif

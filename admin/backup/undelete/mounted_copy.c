@@ -1,0 +1,419 @@
+/* mounted_copy.c - copies what a file or tree lacks from .snapshots, with the caller's own permissions.
+ *
+ * A file gets its name when it is complete, and nothing is overwritten. A new directory is private and sticky until it
+ * is complete, by which a repeated run recognizes it. Meanwhile, the top directory records the snapshot's name. The
+ * tree is written through descriptors, so that another user of a shared directory cannot redirect the copy with a
+ * symbolic link. */
+#include "admin/backup/undelete/mounted.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "admin/backup/undelete/mounted_files.h"
+#include "admin/backup/undelete/mounted_links.h"
+#include "base/format.h"
+#include "fs/accounts/marks.h"
+
+#define BARE_MODE (S_ISVTX | S_IRWXU)
+
+struct copy {
+    const char *snapshot;
+    struct backup_job *job;
+    struct backup__merge merge;
+    struct mounted__links *survivors; /* NULL for a copy under another path, which stays independent */
+    struct omap *links;               /* the place of the copy, for each inode with several names */
+    int top;                          /* the target if it is an open directory, and otherwise -1 */
+    bool marked;
+    bool resuming; /* An earlier run has left its mark on the target. */
+};
+
+/* One object. The names are relative to the two directories. */
+struct entry {
+    int from_dir, to_dir;
+    const char *from, *to;
+    const char *path;  /* of the copy */
+    const char *route; /* Above the target, this leads to it, as "/a/b". It is "" at the target, and NULL below. */
+    struct stat st;
+};
+
+static int result_of(long returned) { return returned < 0 ? -errno : 0; }
+
+/* ---- attributes ---- */
+
+static int copy_xattr(int from, int to, const char *name)
+{
+    static char value[FS_XATTR_VALUE_MAX];
+    ssize_t size = fgetxattr(from, name, value, sizeof value);
+    if (size >= 0) return result_of(fsetxattr(to, name, value, (size_t)size, 0));
+    if (errno != ENODATA) return -errno;
+    return fgetxattr(to, name, NULL, 0) < 0 ? 0 : result_of(fremovexattr(to, name)); /* It has been inherited. */
+}
+
+static int copy_user_xattrs(int from, int to)
+{
+    static char names[FS_XATTR_LIST_MAX];
+    ssize_t size = flistxattr(from, names, sizeof names);
+    int err = result_of(size);
+    for (const char *name = names; !err && name < names + size; name += strlen(name) + 1)
+        if (strncmp(name, "user.", strlen("user.")) == 0 && strcmp(name, FS_USER_MARK) != 0)
+            err = copy_xattr(from, to, name);
+    return err;
+}
+
+/* A copy must not lend the caller's rights to a program, or the original group's rights to another group. */
+static mode_t mode_of_copy(const struct stat *st, bool same_group)
+{
+    mode_t mode = st->st_mode & ALLPERMS;
+    if (st->st_uid != geteuid() && !S_ISDIR(st->st_mode)) mode &= ~(mode_t)(S_ISUID | S_ISGID);
+    return same_group ? mode : mode & (~(mode_t)(S_ISGID | S_IRWXG) | (mode & S_IRWXO) << 3);
+}
+
+static void count(struct copy *c, const struct stat *st, bool same_group)
+{
+    c->job->progress.entries++;
+    c->job->adopted += !same_group || st->st_uid != geteuid();
+}
+
+/* The mode comes last, because it ends a directory's unfinished state. */
+static int copy_attributes(struct copy *c, int from, int to, const struct stat *st)
+{
+    bool same_group = fchown(to, (uid_t)-1, st->st_gid) == 0;
+    int err = same_group || errno == EPERM || errno == EINVAL ? copy_user_xattrs(from, to) : -errno;
+    if (!err && S_ISDIR(st->st_mode)) err = copy_xattr(from, to, FS_XATTR_ACL_DEFAULT);
+    if (!err) err = result_of(futimens(to, (struct timespec[]){st->st_atim, st->st_mtim}));
+    if (!err) err = copy_xattr(from, to, FS_XATTR_ACL_ACCESS);
+    if (!err) err = result_of(fchmod(to, mode_of_copy(st, same_group)));
+    if (!err) count(c, st, same_group);
+    return err;
+}
+
+/* ---- marks ---- */
+
+/* The user may be unable to mark a directory of somebody else. A repeated run then chooses a snapshot anew. */
+static void mark(struct copy *c)
+{
+    if (c->top < 0 || c->marked) return;
+    fsetxattr(c->top, FS_USER_MARK, c->snapshot, strlen(c->snapshot), 0);
+    c->marked = true;
+}
+
+static bool is_bare(const struct stat *st)
+{
+    return st->st_uid == geteuid() && (st->st_mode & ~(mode_t)S_ISGID) == (S_IFDIR | BARE_MODE);
+}
+
+/* ---- files ---- */
+
+/* Before Linux 6.1, the unfinished file needs a name. */
+static int write_file(struct copy *c, const struct entry *e, int from)
+{
+    char name[sizeof ".undelete-0123456789abcdef"];
+    int to = openat(e->to_dir, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    bool named = to < 0 && errno == EOPNOTSUPP;
+    if (named) {
+        snprintf(name, sizeof name, ".undelete-%016llx", (unsigned long long)io_random());
+        to = openat(e->to_dir, name, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    }
+    if (to < 0) return -errno;
+    int err = mounted__copy_contents(from, to, e->st.st_size);
+    if (!err) err = copy_attributes(c, from, to, &e->st);
+    if (!err) err = mounted__link(to, e->to_dir, e->to);
+    if (named) unlinkat(e->to_dir, name, 0);
+    return close(to) && !err ? -errno : err;
+}
+
+static int copy_file(struct copy *c, const struct entry *e)
+{
+    int from = openat(e->from_dir, e->from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (from < 0) return -errno;
+    int err = write_file(c, e, from);
+    close(from);
+    return err;
+}
+
+static int copy_fifo(struct copy *c, const struct entry *e)
+{
+    const int flags = O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC;
+    int from = openat(e->from_dir, e->from, flags);
+    if (from < 0) return -errno;
+    int to = mkfifoat(e->to_dir, e->to, S_IRUSR | S_IWUSR) ? -1 : openat(e->to_dir, e->to, flags);
+    int err = to < 0 ? -errno : copy_attributes(c, from, to, &e->st);
+    if (to >= 0) close(to);
+    close(from);
+    return err;
+}
+
+static int copy_special(struct copy *c, const struct entry *e)
+{
+    char target[FS_SYMLINK_MAX + 1] = "";
+    bool is_link = S_ISLNK(e->st.st_mode);
+    if (is_link && readlinkat(e->from_dir, e->from, target, FS_SYMLINK_MAX) < 0) return -errno;
+    mode_t private = e->st.st_mode & (S_IFMT | S_IRWXU);
+    if (is_link ? symlinkat(target, e->to_dir, e->to) : mknodat(e->to_dir, e->to, private, e->st.st_rdev))
+        return -errno;
+    bool same_group = fchownat(e->to_dir, e->to, (uid_t)-1, e->st.st_gid, AT_SYMLINK_NOFOLLOW) == 0;
+    count(c, &e->st, same_group);
+    if (!is_link && fchmodat(e->to_dir, e->to, mode_of_copy(&e->st, same_group), AT_SYMLINK_NOFOLLOW)) return -errno;
+    return result_of(
+        utimensat(e->to_dir, e->to, (struct timespec[]){e->st.st_atim, e->st.st_mtim}, AT_SYMLINK_NOFOLLOW));
+}
+
+static bool looks_equal(const struct stat *a, const struct stat *b)
+{
+    return (a->st_mode & S_IFMT) == (b->st_mode & S_IFMT) && a->st_size == b->st_size &&
+           a->st_mtim.tv_sec == b->st_mtim.tv_sec && a->st_mtim.tv_nsec == b->st_mtim.tv_nsec;
+}
+
+static struct slice link_key(const struct entry *e) { return slice_of(&e->st.st_ino, sizeof e->st.st_ino); }
+
+static void remember_link(struct copy *c, const struct entry *e)
+{
+    struct stat copy;
+    if (e->st.st_nlink < 2 || strlen(e->path) >= PATH_MAX) return;
+    if (fstatat(e->to_dir, e->to, &copy, AT_SYMLINK_NOFOLLOW) || copy.st_uid != geteuid()) return;
+    struct buf place = {0};
+    mounted__put_place(&place, copy.st_ino, e->path);
+    omap_put(c->links, link_key(e), buf_slice(&place));
+    buf_free(&place);
+}
+
+static void note_copied(struct copy *c, const struct entry *e)
+{
+    const struct fs_attr attr = mounted__attributes_of(&e->st);
+    backup__note_copied(c->job, &attr);
+}
+
+static int copy_leaf(struct copy *c, const struct entry *e)
+{
+    struct slice first;
+    note_copied(c, e);
+    if ((c->survivors && e->st.st_nlink > 1 && mounted__link_again(c->survivors, &e->st, e->to_dir, e->to)) ||
+        (omap_get(c->links, link_key(e), &first) && mounted__link_from(first, e->to_dir, e->to))) {
+        c->job->progress.entries++;
+        return 0;
+    }
+    int err = S_ISREG(e->st.st_mode) ? copy_file(c, e) : S_ISFIFO(e->st.st_mode) ? copy_fifo(c, e) : copy_special(c, e);
+    if (!err) remember_link(c, e);
+    return err;
+}
+
+static int keep(struct copy *c, const struct entry *e, const struct stat *found)
+{
+    bool equal = looks_equal(&e->st, found);
+    if (e->route && !equal) return e->route[0] ? -ENOTDIR : -EEXIST;
+    if (equal && found->st_ino != fs_untagged(e->st.st_ino)) remember_link(c, e);
+    if (equal && c->resuming) note_copied(c, e);
+    c->job->kept++;
+    return 0;
+}
+
+/* ---- directories ---- */
+
+static int visit(struct copy *c, struct entry *e);
+
+static int visit_child(struct copy *c, const struct entry *parent, struct entry child, struct slice name)
+{
+    char *path = str_printf("%s/%.*s", parent->path, (int)name.n, (const char *)name.p);
+    child.path = path;
+    child.from = child.to = strrchr(path, '/') + 1;
+    int err = visit(c, &child);
+    free(path);
+    return err;
+}
+
+static int visit_children(struct copy *c, const struct entry *e, DIR *from, int to)
+{
+    struct entry child = {.from_dir = dirfd(from), .to_dir = to};
+    if (e->route && e->route[0]) {
+        child.route = strchrnul(e->route + 1, '/');
+        return visit_child(c, e, child, slice_of(e->route + 1, (size_t)(child.route - e->route - 1)));
+    }
+    for (;;) {
+        errno = 0;
+        const struct dirent *next = readdir(from);
+        if (!next) return -errno;
+        if (strcmp(next->d_name, ".") == 0 || strcmp(next->d_name, "..") == 0) continue;
+        int err = visit_child(c, e, child, slice_str(next->d_name));
+        if (err) return err;
+    }
+}
+
+static int fill_directory(struct copy *c, const struct entry *e, DIR *from, bool exists)
+{
+    struct stat st;
+    if (!exists && mkdirat(e->to_dir, e->to, BARE_MODE)) return -errno;
+    int to = openat(e->to_dir, e->to, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (to < 0) return -errno;
+    bool is_top = e->route && !e->route[0];
+    bool is_own = fstat(to, &st) == 0 && st.st_uid == geteuid(); /* Another user may have replaced the new one. */
+    bool unfinished = is_own && (!exists || (is_bare(&st) && !is_bare(&e->st)));
+    const struct backup__guard past = mounted__guard_of(dirfd(from));
+    backup__merge_enter(&c->merge, past, unfinished ? past : mounted__guard_of(to));
+    if (is_top) c->top = to;
+    if (is_top) c->resuming = fgetxattr(to, FS_USER_MARK, NULL, 0) >= 0;
+    if (unfinished) mark(c);
+    bool stands_in = unfinished && c->survivors && e->st.st_uid != geteuid();
+    if (stands_in) fsetxattr(to, STAND_IN_XATTR, "", 0, 0);
+    int err = visit_children(c, e, from, to);
+    backup__merge_leave(&c->merge);
+    if (!err && is_top && fgetxattr(to, FS_USER_MARK, NULL, 0) >= 0) fremovexattr(to, FS_USER_MARK);
+    if (err && stands_in && e->st.st_mode & S_IWUSR)
+        copy_attributes(c, dirfd(from), to, &e->st); /* for its real owner */
+    if (!err && unfinished) err = copy_attributes(c, dirfd(from), to, &e->st);
+    if (is_top) c->top = -1;
+    close(to);
+    return err;
+}
+
+static int copy_directory(struct copy *c, const struct entry *e, bool exists)
+{
+    int fd = openat(e->from_dir, e->from, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *from = fd < 0 ? NULL : fdopendir(fd);
+    int err = from ? fill_directory(c, e, from, exists) : -errno;
+    if (from)
+        closedir(from);
+    else if (fd >= 0)
+        close(fd);
+    return err;
+}
+
+/* ---- the tree ---- */
+
+static int copy_entry(struct copy *c, struct entry *e)
+{
+    struct stat found;
+    if (fstatat(e->from_dir, e->from, &e->st, AT_SYMLINK_NOFOLLOW)) return -errno;
+    if (fstatat(e->to_dir, e->to, &found, AT_SYMLINK_NOFOLLOW) == 0)
+        return S_ISDIR(e->st.st_mode) && S_ISDIR(found.st_mode) ? copy_directory(c, e, true) : keep(c, e, &found);
+    if (errno != ENOENT) return -errno;
+    const struct backup__guard guard = backup__guard_of(e->st.st_uid, e->st.st_gid, e->st.st_mode, slice_str(""));
+    if (!backup__merge_admits(&c->merge, e->path, guard)) return 0;
+    mark(c);
+    return S_ISDIR(e->st.st_mode) ? copy_directory(c, e, false) : copy_leaf(c, e);
+}
+
+static int fail_at(struct copy *c, const char *path, int err)
+{
+    if (err == -EEXIST)
+        return backup_fail(c->job, err,
+                           PATH_FORMAT " exists, and undelete never overwrites; name another path with --to", path);
+    return backup_fail(c->job, err, "cannot restore " PATH_FORMAT ": %s", path,
+                       err == -ESTALE ? "it or its snapshot has just been deleted" : strerror(-err));
+}
+
+static int visit(struct copy *c, struct entry *e)
+{
+    int err = copy_entry(c, e);
+    if (!err || c->job->err) return err;
+    bool is_lost = err == -EIO && S_ISREG(e->st.st_mode) &&
+                   mounted__is_unreadable(e->from_dir, e->from, &(struct backup_check){0});
+    if (err == -EEXIST && !e->route) return 0; /* Below the target, a program has just created it. */
+    if (err != -EACCES && err != -EPERM && !is_lost) return fail_at(c, e->path, err);
+    backup__warn(c->job, "cannot restore " PATH_FORMAT ": %s", e->path, strerror(-err));
+    c->job->denied += !is_lost;
+    c->job->damaged += is_lost;
+    return 0;
+}
+
+/* Returns how many bytes at the end of the target lie below its first directory that is missing or unfinished. Only the
+ * last `most` bytes are considered. */
+static size_t route_length(char *target, size_t most)
+{
+    struct stat st;
+    for (char *slash = target + strlen(target) - most; *slash && (slash = strchr(slash + 1, '/'));) {
+        *slash = '\0';
+        bool needs_copy = lstat(target, &st) ? errno == ENOENT : is_bare(&st);
+        *slash = '/';
+        if (needs_copy) return strlen(slash);
+    }
+    return 0;
+}
+
+/* A failure shows when the target is created. */
+static void make_parents(char *target)
+{
+    for (char *slash = target; (slash = strchr(slash + 1, '/')); *slash = '/') {
+        *slash = '\0';
+        mkdir(target, ACCESSPERMS);
+    }
+}
+
+/* Returns the length of the longest part of a path that exists. */
+static size_t existing_length(const char *target)
+{
+    struct stat st;
+    char *path = str_printf("%s", target);
+    for (char *slash; lstat(path, &st) && errno == ENOENT && (slash = strrchr(path, '/'));) *slash = '\0';
+    size_t length = strlen(path);
+    free(path);
+    return length;
+}
+
+static void remove_empty_directories(const char *target, size_t existed)
+{
+    char *path = str_printf("%s", target);
+    for (char *slash; strlen(path) > existed && (slash = strrchr(path, '/')); *slash = '\0') rmdir(path);
+    free(path);
+}
+
+/* Enters the directories above a path by themselves, except its parent, which it returns. */
+static struct backup__guard enter_parents(struct copy *c, const char *path, bool is_past)
+{
+    const struct backup__guard none = {0};
+    struct backup__guard last = none;
+    for (const char *slash = path; slash; slash = strchr(slash + 1, '/')) {
+        char *dir = str_printf("%.*s/", (int)(slash - path), path);
+        backup__merge_enter(&c->merge, is_past ? last : none, is_past ? none : last);
+        last = mounted__guard_at(dir);
+        free(dir);
+    }
+    return last;
+}
+
+static void visit_first(struct copy *c, const char *from, const char *to, const char *route, bool in_place)
+{
+    const char *name = strrchr(to, '/') + 1;
+    char *parent = str_printf("%.*s", (int)(name - to), to);
+    struct entry e = {.from_dir = AT_FDCWD, .from = from, .to = name, .path = to, .route = route};
+    e.to_dir = open(parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (e.to_dir < 0) {
+        fail_at(c, to, -errno);
+    } else {
+        const struct backup__guard past = enter_parents(c, from, true);
+        enter_parents(c, to, false);
+        backup__merge_enter_parent(&c->merge, past, mounted__guard_of(e.to_dir), in_place);
+        visit(c, &e);
+        close(e.to_dir);
+    }
+    free(parent);
+}
+
+int mounted_undelete(struct backup_job *job, const struct mounted_versions *all, const struct mounted_version *version,
+                     const char *target)
+{
+    struct copy c = {.snapshot = version->snapshot, .job = job, .merge.job = job, .links = omap_new(), .top = -1};
+    char *from = mounted_version_path(all, version), *to = str_printf("%s", target);
+    bool in_place = strcmp(target, all->current) == 0;
+    size_t route = in_place ? route_length(to, min_u64(strlen(to), version->unchanged)) : 0;
+    if (in_place) c.survivors = mounted__links_new(all, version);
+    size_t existed = existing_length(target);
+    mode_t mask = umask(0);
+    umask(mask & ~(mode_t)S_IRWXU); /* The user must be able to fill what this copy creates. */
+    if (!in_place) make_parents(to);
+    from[strlen(from) - route] = '\0';
+    to[strlen(to) - route] = '\0';
+    visit_first(&c, from, to, target + strlen(to), in_place);
+    umask(mask);
+    backup__merge_finish(&c.merge);
+    if (job->err && !job->progress.entries) remove_empty_directories(target, existed);
+    job->changed = job->progress.entries > 0 || existing_length(target) > existed;
+    mounted__links_free(c.survivors);
+    omap_free(c.links);
+    free(from);
+    free(to);
+    return job->err;
+}

@@ -1,0 +1,245 @@
+/* replace.c - makes a file or tree equal to a snapshot by carrying out a plan.
+ *
+ * The removals come first, because they free space. Directories and unchanged files keep their inodes, so volumes,
+ * mounts and open files stay valid. Repeating an interrupted run makes a new plan for what is left. */
+#include "admin/backup/undelete/copier.h"
+#include "admin/backup/undelete/plan.h"
+#include "admin/backup/quotas.h"
+#include "admin/backup/volumes.h"
+
+struct replacement {
+    struct backup__copier copier;
+    struct backup__plan plan;
+    size_t next; /* the first step that the copier has not reached */
+};
+
+/* ---- removals ---- */
+
+/* A file is replaced in one step if its volume can hold the old and the new files together. */
+static bool has_space_for_both(struct replacement *r, uint64_t dir)
+{
+    struct backup__request request = {0};
+    struct kv_statfs space = {0};
+    const struct fs_amount *needed = &r->plan.needed;
+    backup__start(r->copier.job, &request, &(struct kv_op){.code = KV_VOLUME_STATFS, .ino = dir});
+    bool known = backup__finish(r->copier.job, &request) >= 0 && kv_statfs_decode(request.reply.data, &space) == 0;
+    buf_free(&request.data);
+    return known && (!space.limit.bytes || space.used.bytes + needed->bytes <= space.limit.bytes) &&
+           (!space.limit.files || space.used.files + needed->files <= space.limit.files);
+}
+
+static bool fits_quota(const struct fs_account *a, struct fs_amount added, struct fs_amount freed)
+{
+    return (!a->limit.bytes || !added.bytes || a->used.bytes + added.bytes <= a->limit.bytes + freed.bytes) &&
+           (!a->limit.files || !added.files || a->used.files + added.files <= a->limit.files + freed.files);
+}
+
+/* Returns the ids of the users and groups whose quota holds the result, but not both versions. If any quota is too
+ * small for the result, there are none, because files that are removed first could not all be restored. */
+static struct omap *find_cramped_owners(struct replacement *r)
+{
+    struct omap *cramped = omap_new();
+    struct buf entries = {0};
+    struct kv_quota entry;
+    bool fits = true;
+    backup__quotas_list(r->copier.job, &entries);
+    for (struct reader in = reader_of(buf_slice(&entries)); kv_quota_next(&in, &entry);) {
+        struct backup__turnover sum;
+        struct slice id = slice_of(&entry.account.id, sizeof entry.account.id), stored;
+        if (!omap_get(r->plan.owners, id, &stored)) continue;
+        memcpy(&sum, stored.p, sizeof sum);
+        fits &= fits_quota(&entry.account, sum.added, sum.freed);
+        if (!fits_quota(&entry.account, sum.added, (struct fs_amount){0})) omap_put(cramped, id, slice_str(""));
+    }
+    buf_free(&entries);
+    if (fits) return cramped;
+    omap_free(cramped);
+    return omap_new();
+}
+
+static bool has_owner_in(const struct omap *accounts, const struct backup__step *step)
+{
+    struct slice unused;
+    uint64_t user = fs_user(step->uid), group = fs_group(step->gid);
+    return omap_get(accounts, slice_of(&user, sizeof user), &unused) ||
+           omap_get(accounts, slice_of(&group, sizeof group), &unused);
+}
+
+/* A directory needs no check of its version, because it can be removed only when it is empty. */
+static void remove_path(struct replacement *r, const struct backup__step *step, uint64_t parent)
+{
+    struct backup__copier *c = &r->copier;
+    struct buf shown = {0};
+    put_u8(&shown, '/');
+    put_bytes(&shown, buf_slice(&c->to));
+    if (c->to.n && step->path.n) put_u8(&shown, '/');
+    put_bytes(&shown, buf_slice(&step->path));
+    struct slice rest = buf_slice(&shown);
+    struct backup__inode *dir = backup__inode_existing(&c->pipeline, parent, rest);
+    struct slice name = kv_path_last(&rest);
+    if (step->is_directory)
+        backup__inode_change(dir, &(struct kv_op){.code = KV_RMDIR, .name = name});
+    else
+        backup__file_remove(dir, name, buf_slice(&shown), &(struct backup__saved){step->ino, step->version});
+    backup__inode_release(dir);
+    buf_free(&shown);
+}
+
+/* Any other step could free the space for a file's kept pages, and their write would stop the rollback. */
+static bool goes_first(const struct replacement *r, const struct backup__step *step)
+{
+    return step->has_kept_pages && r->plan.count > 1;
+}
+
+static void remove_files_with_kept_pages(struct replacement *r, uint64_t top_parent)
+{
+    for (size_t i = 0; i < r->plan.count && !r->copier.job->err; i++) {
+        struct backup__step *step = &r->plan.steps[i];
+        if (!goes_first(r, step)) continue;
+        check(step->action == ACTION_REMOVE || step->action == ACTION_REPLACE);
+        remove_path(r, step, step->parent ? step->parent : top_parent);
+        if (step->action == ACTION_REPLACE) step->action = ACTION_ADD;
+    }
+}
+
+/* The steps are taken backwards, so that a directory is empty when its turn comes. */
+static void remove_surplus(struct replacement *r, uint64_t top_parent)
+{
+    uint64_t checked = 0;
+    bool has_space = false, has_quotas = false;
+    struct omap *cramped = find_cramped_owners(r);
+    remove_files_with_kept_pages(r, top_parent);
+    for (size_t i = r->plan.count; i-- > 0 && !r->copier.job->err;) {
+        struct backup__step *step = &r->plan.steps[i];
+        uint64_t parent = step->parent ? step->parent : top_parent;
+        if (goes_first(r, step)) continue;
+        if (step->action == ACTION_REPLACE && parent != checked) {
+            has_space = has_space_for_both(r, checked = parent);
+            has_quotas = omap_count(cramped) && backup__quotas_apply(r->copier.job, parent);
+        }
+        bool holds_both = has_space && !(has_quotas && has_owner_in(cramped, step));
+        if (step->action != ACTION_REMOVE && (step->action != ACTION_REPLACE || holds_both)) continue;
+        remove_path(r, step, parent);
+        if (step->action == ACTION_REPLACE) step->action = ACTION_ADD;
+    }
+    omap_free(cramped);
+    backup__pipeline_drain(&r->copier.pipeline);
+}
+
+/* ---- copies ---- */
+
+static const struct backup__step *take_step(struct replacement *r, const struct backup__member *member)
+{
+    static const struct backup__step keep = {.action = ACTION_KEEP};
+    while (r->next < r->plan.count && r->plan.steps[r->next].action == ACTION_REMOVE) r->next++;
+    if (r->next == r->plan.count || !slice_eq(buf_slice(&r->plan.steps[r->next].path), buf_slice(&member->path)))
+        return &keep;
+    return &r->plan.steps[r->next++];
+}
+
+static void set_attributes(struct backup__copier *c, const struct backup__member *member,
+                           const struct backup__step *step)
+{
+    struct backup__inode *inode = backup__inode_existing(&c->pipeline, step->ino, buf_slice(&c->shown));
+    backup__copier_begin_change(c);
+    backup__inode_reset(inode, member->attr.mode);
+    for (struct reader in = reader_of(buf_slice(&step->surplus_xattrs)); reader_left(&in);)
+        backup__inode_change(inode, &(struct kv_op){.code = KV_REMOVEXATTR, .name = get_slice32(&in)});
+    backup__inode_restore(inode, member, false);
+    backup__inode_release(inode);
+}
+
+static void enter_directory(struct replacement *r, const struct backup__member *member, struct slice name)
+{
+    struct backup__copier *c = &r->copier;
+    struct fs_attr dir;
+    int err = backup__copier_look_up(c, name, &dir);
+    if (!err && !S_ISDIR(dir.mode)) err = -ENOTDIR;
+    if (err) return (void)backup__restore_failed(c->job, err, backup__text(&c->shown));
+    backup__copier_enter(c, member, &dir);
+    bool is_stale = dir.mtime != member->attr.mtime || (member->path.n == 0 && r->plan.count);
+    backup__copier_current(c)->sets_mtime |= is_stale && !(dir.flags & FS_FLAGS_PROTECTING);
+}
+
+static bool creates_top(const struct backup__plan *plan)
+{
+    return plan->count && plan->steps[0].path.n == 0 && plan->steps[0].action != ACTION_ATTRIBUTES;
+}
+
+static void replace_object(struct backup__copier *c, struct backup__member *member, struct slice name)
+{
+    struct replacement *r = container_of(c, struct replacement, copier);
+    uint64_t parent = backup__inode_number(backup__copier_current(c)->inode);
+    bool is_top = member->path.n == 0;
+    /* The top directory is marked before anything is removed, so that a repeated run uses the same snapshot. */
+    bool top_stays = is_top && S_ISDIR(member->attr.mode) && !creates_top(&r->plan);
+    if (top_stays) enter_directory(r, member, name);
+    if (top_stays && r->plan.count) backup__copier_begin_change(c);
+    if (is_top) remove_surplus(r, parent);
+    const struct backup__step *step = take_step(r, member);
+    const struct backup__saved saved = {step->ino, step->version};
+    if (step->action == ACTION_ADD || step->action == ACTION_REPLACE) {
+        backup__copier_current(c)->sets_mtime |= !is_top;
+        backup__copier_copy(c, member, name, step->action == ACTION_REPLACE ? &saved : NULL);
+    } else if (step->action == ACTION_SKIP) {
+        backup__warn(c->job, PATH_FORMAT " stays as it is, because snapshots leave out this volume",
+                     backup__text(&c->shown));
+        backup__copier_skip(c, member);
+    } else {
+        if (S_ISDIR(member->attr.mode) && !is_top) enter_directory(r, member, name);
+        if (step->action == ACTION_ATTRIBUTES) set_attributes(c, member, step);
+    }
+}
+
+int backup_replace_check(struct backup_job *job, const char *path, backup_diff_fn *report, void *ctx, struct buf *files)
+{
+    struct replacement r = {0};
+    if (backup__copier_open(&r.copier, job, path, path) == 0 && backup__volumes_exclude(job, buf_slice(&r.copier.to)))
+        backup_fail(job, -EPERM,
+                    PATH_FORMAT " is in a volume that snapshots leave out, so its present state cannot be saved; "
+                                "restore it under another path with --to",
+                    path);
+    if (!job->err) backup__plan_make(&r.plan, job, NULL, &r.copier.to, report, ctx);
+    if (!job->err && creates_top(&r.plan)) backup__merge_may_fill(&r.copier.merge, path);
+    job->progress.entries = r.plan.changes;
+    put_bytes(files, buf_slice(&r.plan.files));
+    backup__plan_free(&r.plan);
+    return backup__copier_close(&r.copier);
+}
+
+int backup_replace(struct backup_job *job, const char *path)
+{
+    struct replacement r = {0};
+    if (backup__copier_open(&r.copier, job, path, path) == 0 &&
+        backup__plan_make(&r.plan, job, job->since, &r.copier.to, NULL, NULL) == 0) {
+        omap_free(r.copier.copies);
+        r.copier.copies = r.plan.links;
+        r.plan.links = NULL;
+        r.copier.replaces = true;
+        backup__copier_run(&r.copier, replace_object);
+    }
+    backup__copier_close(&r.copier);
+    job->progress.entries = r.plan.changes;
+    backup__plan_free(&r.plan);
+    return job->err;
+}
+
+bool backup_replace_withdraw(struct backup_job *job, const char *path)
+{
+    struct fs_attr before, now;
+    struct kv_reply reply;
+    struct backup__plan plan = {0};
+    struct buf key = {0};
+    int was_absent = backup_find(job, job->since, path, &before, NULL),
+        is_absent = backup_find(job, NULL, path, &now, NULL);
+    if (was_absent || is_absent) return was_absent == -ENOENT && is_absent == -ENOENT;
+    job->snapshot = job->since;
+    bool is_unchanged = !backup__path_argument(job, path, &key) &&
+                        !backup__plan_make(&plan, job, NULL, &key, NULL, NULL) && !plan.changes;
+    if (is_unchanged && backup_unfinished(job, NULL, &now) && !backup_unfinished(job, job->since, &before))
+        backup__call(job, &(struct kv_op){.code = KV_REMOVEXATTR, .ino = now.ino, .name = slice_str(UNFINISHED_XATTR)},
+                     &reply);
+    backup__plan_free(&plan);
+    buf_free(&key);
+    return is_unchanged;
+}

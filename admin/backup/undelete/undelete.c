@@ -1,0 +1,70 @@
+/* undelete.c - copies what a file or tree lacks from a snapshot.
+ *
+ * Every object is created exclusively. Where a directory exists already, it keeps its attributes and its entries, and
+ * it gets those that it lacks. */
+#include "admin/backup/undelete/copier.h"
+
+/* Returns whether an object looks like the result of an earlier undelete. */
+static bool is_copy(const struct backup__copier *c, const struct fs_attr *wanted, const struct fs_attr *found)
+{
+    return found->ino >= c->job->snapshot->next_ino && found->mode == wanted->mode && found->uid == wanted->uid &&
+           found->size == wanted->size && found->mtime == wanted->mtime;
+}
+
+/* The protecting flags are set last, so an interrupted run has not set them. */
+static bool lacks_protection(const struct backup__copier *c, const struct fs_attr *wanted, const struct fs_attr *found)
+{
+    return wanted->flags & FS_FLAGS_PROTECTING && !(found->flags & FS_FLAGS_PROTECTING) && is_copy(c, wanted, found);
+}
+
+static void complete(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *found,
+                     bool bare)
+{
+    struct backup__inode *inode = backup__inode_existing(&c->pipeline, found->ino, buf_slice(&c->shown));
+    if (bare) backup__inode_reset(inode, found->mode);
+    if (bare)
+        backup__inode_restore(inode, member, false);
+    else
+        backup__inode_set_flags(inode, member->attr.flags);
+    backup__inode_release(inode);
+    c->job->progress.entries++;
+}
+
+static void keep(struct backup__copier *c, const struct backup__member *member, const struct fs_attr *found)
+{
+    const struct fs_attr *wanted = &member->attr;
+    bool bare = !S_ISDIR(found->mode) && backup__copier_is_bare(c, wanted, found);
+    bool unfinished = bare || lacks_protection(c, wanted, found);
+    if (unfinished) complete(c, member, found, bare);
+    if (S_ISDIR(wanted->mode) && S_ISDIR(found->mode)) return backup__copier_enter(c, member, found);
+    bool is_ours = bare || is_copy(c, wanted, found);
+    if (is_ours && wanted->nlink > 1 && !(found->flags & FS_FLAGS_PROTECTING))
+        omap_put(c->copies, slice_of(&wanted->ino, sizeof wanted->ino), slice_of(&found->ino, sizeof found->ino));
+    if (is_ours && c->resuming) backup__note_copied(c->job, wanted); /* The interrupted run has not verified it. */
+    bool is_unchanged = found->ino == wanted->ino && found->version == wanted->version;
+    if (member->path.n == 0 && !is_ours && !is_unchanged)
+        backup_fail(
+            c->job, -EEXIST, PATH_FORMAT " exists, and undelete never overwrites; %sname another path with --to",
+            backup__text(&c->shown), slice_eq(buf_slice(&c->from), buf_slice(&c->to)) ? "use --replace, or " : "");
+    c->job->kept += !unfinished;
+    backup__copier_skip(c, member);
+}
+
+static void restore_object(struct backup__copier *c, struct backup__member *member, struct slice name)
+{
+    struct fs_attr found;
+    int err = backup__copier_look_up(c, name, &found);
+    if (err == -ENOENT)
+        backup__copier_copy(c, member, name, NULL);
+    else if (!err)
+        keep(c, member, &found);
+    /* The earlier run may have lacked nothing but the removal of its mark. */
+    if (member->path.n == 0 && c->resuming && c->job->progress.entries == 0) c->job->progress.entries++;
+}
+
+int backup_undelete(struct backup_job *job, const char *from, const char *to)
+{
+    struct backup__copier copier;
+    if (backup__copier_open(&copier, job, from, to) == 0) backup__copier_run(&copier, restore_object);
+    return backup__copier_close(&copier);
+}
