@@ -6,7 +6,7 @@
 #include "cli/options.h"
 #include "util/caller.h"
 #include "util/interrupt.h"
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "admin/client/account_name.h"
+#include "admin/client/host/account_name.h"
 #include "util/text.h"
 
 void name_print(struct slice name, int width) { name_print_to(stdout, name, width); }

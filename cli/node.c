@@ -1,10 +1,10 @@
 /* node.c - the options of `quorumfs node`. */
 #include "daemon/node_process.h"
-#include "admin/client/identity.h"
-#include "admin/client/reissue.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/identities/reissue.h"
 #include "admin/monitor/monitor.h"
 #include "cli/options.h"
-#include "admin/client/stores.h"
+#include "admin/client/host/stores.h"
 #include "io/tls/authority.h"
 #include "admin/client/address.h"
 #include "admin/setup/clone.h"

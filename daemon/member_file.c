@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "util/file.h"
 
 #define CHECK_NS NS_PER_S

@@ -2,17 +2,17 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
-#include "admin/client/machine.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/host/machine.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/monitor.h"
 #include "base/version.h"
 #include "daemon/member_file.h"
 #include "daemon/memory_watch.h"
 #include "daemon/node_process.h"
-#include "admin/client/store_request.h"
-#include "admin/client/stores.h"
-#include "admin/client/renewal.h"
+#include "admin/client/host/store_request.h"
+#include "admin/client/host/stores.h"
+#include "admin/client/identities/renewal.h"
 #include "io/tls/authority.h"
 #include "io/disk/store.h"
 #include "kv/enroll.h"

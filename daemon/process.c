@@ -8,13 +8,13 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "base/version.h"
 #include "daemon/log.h"
-#include "admin/client/mount_record.h"
+#include "admin/client/host/mount_record.h"
 #include "daemon/upgrade.h"
 #include "daemon/upkeep.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "util/fatal.h"
 #include "util/lz4_block.h"
 #include "util/text.h"

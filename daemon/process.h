@@ -13,7 +13,7 @@ struct mount_args {
     bool helper; /* started by mount(8) */
     bool foreground, dry_run, sloppy, verbose, upgrade;
     struct mount_config config;
-    struct buf fixed_options; /* the lines for the record of the mount (admin/client/mount_record.h) */
+    struct buf fixed_options; /* the lines for the record of the mount (admin/client/host/mount_record.h) */
 };
 
 struct succession;

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "base/backoff.h"
 
 #define CHECK_NS NS_PER_S

@@ -8,7 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 #include "base/version.h"
 
 #define VARIABLE(name) "QUORUMFS_MOUNT_" name

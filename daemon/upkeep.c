@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "daemon/succession.h"
-#include "admin/client/renewal.h"
+#include "admin/client/identities/renewal.h"
 #include "io/tls/authority.h"
 
 static bool is_known(const struct cluster *known, const struct raft_member *members, uint32_t n)

@@ -4,7 +4,7 @@
 #ifndef QFS_DAEMON_UPKEEP_H
 #define QFS_DAEMON_UPKEEP_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 struct mount_upkeep {
     struct io_loop *loop;

@@ -1,8 +1,8 @@
 /* add.c - the steps that examine a node, add it as a learner, and give it a vote. */
 #include "admin/change/step.h"
 
-#include "admin/client/catch_up.h"
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/catch_up.h"
+#include "admin/client/reports/diagnose.h"
 #include "admin/client/member_name.h"
 
 #define SAME_SPACE_DIVISOR 100    /* The figures of equal disks differ by less than this part of their size. */

@@ -1,7 +1,7 @@
 /* join.c - the steps that only `quorumfs join` has. It runs on the machine of the new node. */
 #include "admin/change/step.h"
 
-#include "admin/client/catch_up.h"
+#include "admin/client/reports/catch_up.h"
 
 #define CONTACT_MS 15000u  /* without contact between the leader and the new node */
 #define CUTTING_MS 120000u /* for the leader to assign the existing data to the members */

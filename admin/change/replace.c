@@ -1,7 +1,7 @@
 /* replace.c - the steps that connect the addition of one member with the removal of another. */
 #include "admin/change/step.h"
 
-#include "admin/client/catch_up.h"
+#include "admin/client/reports/catch_up.h"
 
 #define QUIET_MS 2000u /* A shorter repair shows no progress. */
 

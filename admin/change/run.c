@@ -1,9 +1,9 @@
 /* run.c - see run.h. */
 #include "admin/change/run.h"
 
-#include "admin/client/at_risk.h"
-#include "admin/client/copies.h"
-#include "admin/client/preview.h"
+#include "admin/client/reports/at_risk.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/reports/preview.h"
 
 #define POLL_MS      150u
 #define RETRY_MS     20u /* after an action, which the next step may repeat */

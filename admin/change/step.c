@@ -1,7 +1,7 @@
 /* step.c - the functions that the steps share. See step.h. */
 #include "admin/change/step.h"
 
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/diagnose.h"
 #include "base/format.h"
 
 #define OUTAGE_MS       10000u /* that a running command sits out even if it has no --timeout */

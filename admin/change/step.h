@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "admin/change/change.h"
-#include "admin/client/copies.h"
-#include "admin/client/preview.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/reports/preview.h"
 
 #define CHANGE_REPORTS_MS 3000u /* until a node has measured its disks, and the leader has heard of it */
 #define CHANGE_STUCK_MS   5000u /* A new leader needs the members' reports before it can move anything. */

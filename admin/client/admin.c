@@ -4,7 +4,7 @@
  * helps, and says why not. If the leader changes meanwhile the next one is asked, so each command can be repeated after
  * any interruption and goes on where things stand. */
 #include "admin/client/admin.h"
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/diagnose.h"
 #include "base/format.h"
 
 #include <jansson.h>

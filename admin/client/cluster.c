@@ -2,9 +2,9 @@
 #include "admin/client/cluster.h"
 #include "admin/client/address.h"
 #include "admin/client/cluster_spec.h"
-#include "admin/client/identity.h"
-#include "admin/client/mount_table.h"
-#include "admin/client/machine.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/host/mount_table.h"
+#include "admin/client/host/machine.h"
 #include "util/lz4_block.h"
 
 #include <limits.h>

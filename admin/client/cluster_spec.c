@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "admin/client/address.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 bool cluster_spec_is_mount(const char *path, struct mount_entry *out)
 {

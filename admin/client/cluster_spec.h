@@ -2,7 +2,7 @@
 #ifndef QFS_CLUSTER_SPEC_H
 #define QFS_CLUSTER_SPEC_H
 
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 
 #define CLUSTER_DEFAULT_PORT "7100"
 

@@ -5,7 +5,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 static const char *host_in(const struct status *s, uint64_t id)
 {

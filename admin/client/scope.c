@@ -14,7 +14,7 @@
 
 #include "admin/client/address.h"
 #include "admin/client/cluster_spec.h"
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/client/volumes.h"
 #include "kv/proto/standby.h"
 #include "mount/mount.h"

@@ -8,7 +8,7 @@
 #define QFS_CLUSTER_SCOPE_H
 
 #include "admin/client/cluster.h"
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 #include "kv/path.h"
 
 #define SCOPE_ELSEWHERE (-1)

@@ -1,9 +1,9 @@
 /* health.c - decides whether a cluster is healthy. problems.def has the texts, and docs/TROUBLESHOOTING.md the rules.
  */
 #include "admin/monitor/health.h"
-#include "admin/client/diagnose.h"
-#include "admin/client/catch_up.h"
-#include "admin/client/copies.h"
+#include "admin/client/reports/diagnose.h"
+#include "admin/client/reports/catch_up.h"
+#include "admin/client/reports/copies.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/memory.h"

@@ -5,10 +5,10 @@
 #include <unistd.h>
 
 #include "admin/client/address.h"
-#include "admin/client/diagnose.h"
-#include "admin/client/identity.h"
-#include "admin/client/machine.h"
-#include "admin/client/mount_probe.h"
+#include "admin/client/reports/diagnose.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/host/machine.h"
+#include "admin/client/host/mount_probe.h"
 #include "admin/monitor/health.h"
 #include "base/format.h"
 #include "util/pidfile.h"

@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "admin/client/account_name.h"
+#include "admin/client/host/account_name.h"
 #include "admin/client/address.h"
 #include "admin/client/survey.h"
 #include "admin/monitor/health.h"

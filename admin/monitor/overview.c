@@ -1,7 +1,7 @@
 /* overview.c - the JSON document that the status page shows. */
 #include <stdlib.h>
 
-#include "admin/client/copies.h"
+#include "admin/client/reports/copies.h"
 #include "admin/monitor/clients.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"

@@ -2,7 +2,7 @@
 #include "admin/monitor/placement.h"
 
 #include "base/format.h"
-#include "admin/client/copies.h"
+#include "admin/client/reports/copies.h"
 #include "admin/monitor/remedy.h"
 #include "util/json.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "admin/client/account_name.h"
+#include "admin/client/host/account_name.h"
 #include "admin/client/words.h"
 
 char *quotas_local_name(const struct status *leader, uint64_t account)

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "admin/client/copies.h"
+#include "admin/client/reports/copies.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/standby.h"
 

@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "admin/client/catch_up.h"
-#include "admin/client/copies.h"
+#include "admin/client/reports/catch_up.h"
+#include "admin/client/reports/copies.h"
 #include "admin/monitor/placement.h"
 #include "admin/monitor/remedy.h"
 #include "kv/space/shortage.h"

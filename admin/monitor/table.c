@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#include "admin/client/copies.h"
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/reports/diagnose.h"
 #include "admin/client/member_name.h"
 
 #define ROW "%-4s %-10s %-8s %-*s%6s %12s %12s %9s %9s %10s  %s%s\n"

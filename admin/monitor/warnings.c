@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "admin/client/account_name.h"
-#include "admin/client/copies.h"
-#include "admin/client/identity.h"
+#include "admin/client/host/account_name.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/identities/identity.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/memory.h"
 #include "admin/monitor/placement.h"

@@ -2,7 +2,7 @@
 #ifndef QFS_RECOVER_ADOPT_H
 #define QFS_RECOVER_ADOPT_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* Refuses m->data unless it holds the intact only member of a cluster. It changes no file, and gives `m` the node's id
  * and stores. Returns an exit code. */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "admin/client/stores.h"
+#include "admin/client/host/stores.h"
 #include "admin/client/words.h"
 #include "admin/recover/recover.h"
 #include "admin/recover/recover_host.h"

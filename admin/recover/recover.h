@@ -2,7 +2,7 @@
 #ifndef QFS_RECOVER_RECOVER_H
 #define QFS_RECOVER_RECOVER_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "admin/recover/recover_data.h"
 
 struct recovery {

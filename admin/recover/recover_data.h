@@ -4,7 +4,7 @@
 #define QFS_CLI_ADMIN_RECOVER_DATA_H
 
 #include "admin/recover/recover_survivor.h"
-#include "admin/client/at_risk.h"
+#include "admin/client/reports/at_risk.h"
 
 struct recover_source {
     struct log *log;      /* NULL if it has none that can be opened */

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/client/stores.h"
+#include "admin/client/host/stores.h"
 #include "admin/setup/recovered.h"
 #include "io/disk/store.h"
 

@@ -3,7 +3,7 @@
 #define QFS_RECOVER_RESTORABLE_H
 
 #include "admin/backup/backup.h"
-#include "admin/client/at_risk.h"
+#include "admin/client/reports/at_risk.h"
 
 /* A zeroed list is empty. */
 struct restorable {

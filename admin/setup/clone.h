@@ -3,7 +3,7 @@
 #ifndef QFS_SETUP_CLONE_H
 #define QFS_SETUP_CLONE_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* Who replies under the machine's node id, at the address that the cluster has for it. */
 enum clone_reply {

@@ -3,7 +3,7 @@
 #ifndef QFS_SETUP_DATA_H
 #define QFS_SETUP_DATA_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 #define DATA_MARKER "meta" /* the file that every data directory has */
 

@@ -9,7 +9,7 @@
 
 #include "admin/change/run.h"
 #include "admin/client/files.h"
-#include "admin/client/store_request.h"
+#include "admin/client/host/store_request.h"
 #include "admin/monitor/disks.h"
 #include "admin/setup/data.h"
 #include "admin/setup/host.h"

@@ -9,10 +9,10 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
-#include "admin/client/kept_pages.h"
-#include "admin/client/mount_record.h"
-#include "admin/client/proc.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/kept_pages.h"
+#include "admin/client/host/mount_record.h"
+#include "admin/client/host/proc.h"
+#include "admin/client/host/machine.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/up.h"
 #include "mount/mount.h"

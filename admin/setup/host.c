@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "admin/client/address.h"
-#include "admin/client/diagnose.h"
-#include "admin/client/identity.h"
+#include "admin/client/reports/diagnose.h"
+#include "admin/client/identities/identity.h"
 #include "admin/setup/up.h"
 #include "admin/setup/membership.h"
 #include "mount/mount.h"

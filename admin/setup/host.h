@@ -3,7 +3,7 @@
 #ifndef QFS_SETUP_HOST_H
 #define QFS_SETUP_HOST_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 #define HOST_MEMBERS_BYTES (RAFT_PEERS_MAX * (ADDR_MAX + 24))
 

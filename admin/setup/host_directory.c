@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/client/files.h"
 #include "admin/setup/fstab.h"
 #include "admin/setup/host.h"

@@ -12,9 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/client/mount_record.h"
+#include "admin/client/host/mount_record.h"
 #include "admin/client/files.h"
-#include "admin/client/kept_pages.h"
+#include "admin/client/host/kept_pages.h"
 #include "admin/setup/fstab.h"
 #include "admin/setup/host.h"
 #include "admin/setup/up.h"

@@ -5,7 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/client/enroll.h"
+#include "admin/client/identities/enroll.h"
 #include "admin/client/files.h"
 #include "admin/client/member_name.h"
 #include "io/tls/authority.h"

@@ -2,7 +2,7 @@
 #ifndef QFS_SETUP_IDENTITIES_H
 #define QFS_SETUP_IDENTITIES_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* For `init`: creates the CA and the identities, and sets m->token. */
 int identities_create(struct machine *m);

@@ -2,11 +2,11 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "admin/client/kept_pages.h"
+#include "admin/client/host/kept_pages.h"
 #include "admin/setup/host.h"
 #include "admin/setup/identities.h"
 #include "admin/client/files.h"
-#include "admin/client/revocation.h"
+#include "admin/client/identities/revocation.h"
 #include "admin/setup/membership.h"
 #include "admin/setup/rejoin.h"
 #include "admin/setup/setup.h"

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/client/at_risk.h"
-#include "admin/client/preview.h"
+#include "admin/client/reports/at_risk.h"
+#include "admin/client/reports/preview.h"
 #include "admin/setup/host.h"
 
 int membership_open(const struct machine *m, struct admin *a)

@@ -4,7 +4,7 @@
 #define QFS_SETUP_MEMBERSHIP_H
 
 #include "admin/change/run.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* Opens a client for the machine's cluster. The caller closes it, also after a failure. */
 int membership_open(const struct machine *m, struct admin *a);

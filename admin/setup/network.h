@@ -3,7 +3,7 @@
 #define QFS_SETUP_NETWORK_H
 
 #include "admin/client/cluster_spec.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 #define NETWORK_PORT CLUSTER_DEFAULT_PORT
 

@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/client/copies.h"
-#include "admin/client/identity.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/identities/identity.h"
 #include "admin/setup/data.h"
 #include "util/file.h"
 #include "util/text.h"

@@ -3,7 +3,7 @@
 #ifndef QFS_SETUP_READ_ONLY_H
 #define QFS_SETUP_READ_ONLY_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* Returns true if the filesystem refuses every write to this data directory. */
 bool read_only_data(const char *dir);

@@ -14,8 +14,8 @@
 
 #include "admin/client/address.h"
 #include "admin/client/admin.h"
-#include "admin/client/diagnose.h"
-#include "admin/client/mount_record.h"
+#include "admin/client/reports/diagnose.h"
+#include "admin/client/host/mount_record.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/host.h"
 #include "admin/setup/network.h"

@@ -2,7 +2,7 @@
 #ifndef QFS_SETUP_READDRESS_H
 #define QFS_SETUP_READDRESS_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "admin/setup/setup.h"
 
 /* The caller holds the machine's lock. Prints its error and returns an exit code. */

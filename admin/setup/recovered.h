@@ -2,7 +2,7 @@
 #ifndef QFS_SETUP_RECOVERED_H
 #define QFS_SETUP_RECOVERED_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* Returns true if a machine on this host has its data in `data`, and loads that machine. */
 bool recovered_find_machine(const char *data, struct machine *m);

@@ -2,7 +2,7 @@
 #include "admin/setup/rejoin.h"
 
 #include "admin/client/address.h"
-#include "admin/client/enroll.h"
+#include "admin/client/identities/enroll.h"
 #include "base/format.h"
 #include "util/text.h"
 

@@ -2,7 +2,7 @@
 #ifndef QFS_SETUP_REJOIN_H
 #define QFS_SETUP_REJOIN_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* Finds the rights of the machine, which must still have its identities. Returns false if they are unknown. */
 bool rejoin_find_grant(const struct machine *m, struct token_grant *out);

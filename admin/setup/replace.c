@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/client/copies.h"
-#include "admin/client/revocation.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/identities/revocation.h"
 #include "admin/setup/membership.h"
 
 int replace_recall(const struct machine *m, struct token_grant *grant)

@@ -3,7 +3,7 @@
 #ifndef QFS_SETUP_REPLACE_H
 #define QFS_SETUP_REPLACE_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* An unfinished `join` may be repeated with another token, or without one. This restores the member from the one that
  * was used. */

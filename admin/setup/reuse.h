@@ -5,7 +5,7 @@
 #define QFS_SETUP_REUSE_H
 
 #include "admin/client/admin.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 /* Also sets the owner of the directory, which may be empty. `replaces` is a member that this machine replaces, or 0. */
 int reuse_store(struct admin *a, const struct machine *m, const char *path, uint64_t replaces);

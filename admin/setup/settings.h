@@ -3,7 +3,7 @@
 #ifndef QFS_SETUP_SETTINGS_H
 #define QFS_SETUP_SETTINGS_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "admin/setup/setup.h"
 
 /* One run of `init` or `join`. */

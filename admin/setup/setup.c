@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "admin/client/admin.h"
-#include "admin/client/copies.h"
-#include "admin/client/enroll.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/identities/enroll.h"
 #include "admin/client/files.h"
 #include "admin/setup/host.h"
 #include "admin/setup/identities.h"

@@ -2,7 +2,7 @@
 #ifndef QFS_SETUP_STARTER_H
 #define QFS_SETUP_STARTER_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 struct starter {
     const char *dir;

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "admin/client/cluster.h"
-#include "admin/client/program.h"
+#include "admin/client/host/program.h"
 #include "util/file.h"
 
 int systemd_control(const char *verb, const char *object)

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/client/enroll.h"
+#include "admin/client/identities/enroll.h"
 #include "admin/client/files.h"
 #include "admin/setup/identities.h"
 #include "base/address.h"

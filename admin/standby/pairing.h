@@ -1,13 +1,13 @@
 /* pairing.h - what lets a machine connect to the other cluster. Functions that return an exit code print their error.
  *
- * The machine joins that cluster as a read-only client, in a directory of the usual layout (admin/client/machine.h)
- * with one further file of settings. A pairing is prepared beside the machine's own files, and then moved to
- * MACHINE_PAIRING, where the node finds it and starts the service. The machine's own cluster keeps a copy of the
- * settings, which a new token inherits, also on another machine or after a promotion. */
+ * The machine joins that cluster as a read-only client, in a directory of the usual layout
+ * (admin/client/host/machine.h) with one further file of settings. A pairing is prepared beside the machine's own
+ * files, and then moved to MACHINE_PAIRING, where the node finds it and starts the service. The machine's own cluster
+ * keeps a copy of the settings, which a new token inherits, also on another machine or after a promotion. */
 #ifndef QFS_ADMIN_STANDBY_PAIRING_H
 #define QFS_ADMIN_STANDBY_PAIRING_H
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "admin/standby/site.h"
 
 struct pairing {

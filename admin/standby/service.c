@@ -4,7 +4,7 @@
  */
 #include <unistd.h>
 
-#include "admin/client/renewal.h"
+#include "admin/client/identities/renewal.h"
 #include "admin/standby/commands.h"
 #include "util/pidfile.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "admin/client/kept_pages.h"
+#include "admin/client/host/kept_pages.h"
 #include "base/format.h"
 
 #define TURN_NS        (100 * NS_PER_MS)

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "admin/client/revocation.h"
+#include "admin/client/identities/revocation.h"
 #include "admin/client/words.h"
 #include "admin/standby/commands.h"
 #include "util/text.h"

@@ -4,7 +4,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "admin/client/enroll.h"
+#include "admin/client/identities/enroll.h"
 #include "admin/client/volumes.h"
 #include "admin/client/words.h"
 #include "admin/standby/commands.h"

@@ -1,10 +1,10 @@
 /* cert.c - `quorumfs cert`: creates a CA, and issues, renews and revokes identities. */
 #include "cli/admin/revoke.h"
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "cli/options.h"
-#include "admin/client/enroll.h"
-#include "admin/client/machine.h"
-#include "admin/client/renewal.h"
+#include "admin/client/identities/enroll.h"
+#include "admin/client/host/machine.h"
+#include "admin/client/identities/renewal.h"
 #include "io/tls/authority.h"
 
 #define CA_DAYS    3650

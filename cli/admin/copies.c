@@ -1,10 +1,10 @@
 /* copies.c - `quorumfs copies`: shows or sets how many members keep each byte. */
-#include "admin/client/copies.h"
+#include "admin/client/reports/copies.h"
 
 #include "cli/options.h"
 #include "admin/client/admin.h"
-#include "admin/client/diagnose.h"
-#include "admin/client/preview.h"
+#include "admin/client/reports/diagnose.h"
+#include "admin/client/reports/preview.h"
 #include "admin/monitor/placement.h"
 
 #define DEFAULT_TIMEOUT_MS 30000

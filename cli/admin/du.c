@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/client/quotas.h"
 #include "admin/client/scan.h"
 #include "cli/admin/tree.h"

@@ -3,9 +3,9 @@
 #include "cli/options.h"
 #include "admin/change/run.h"
 #include "admin/client/address.h"
-#include "admin/client/copies.h"
+#include "admin/client/reports/copies.h"
 #include "admin/client/member_name.h"
-#include "admin/client/revocation.h"
+#include "admin/client/identities/revocation.h"
 #include "util/json.h"
 
 #include <jansson.h>

@@ -7,8 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
-#include "admin/client/machine.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/host/machine.h"
 #include "admin/monitor/alert.h"
 #include "admin/monitor/local.h"
 #include "admin/setup/node_conf.h"

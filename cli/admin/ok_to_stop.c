@@ -4,11 +4,11 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "admin/client/copies.h"
-#include "admin/client/diagnose.h"
-#include "admin/client/kept_pages.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/reports/diagnose.h"
+#include "admin/client/host/kept_pages.h"
 #include "admin/client/member_name.h"
-#include "admin/client/preview.h"
+#include "admin/client/reports/preview.h"
 
 #define POLL_MS 500
 

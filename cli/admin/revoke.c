@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
-#include "admin/client/revocation.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/identities/revocation.h"
 
 struct revocation {
     const struct cluster *cluster;

@@ -5,7 +5,7 @@
 #include <jansson.h>
 #include <unistd.h>
 
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/diagnose.h"
 #include "admin/client/member_name.h"
 #include "admin/monitor/standby.h"
 #include "cli/admin/scrub_damage.h"

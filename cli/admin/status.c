@@ -1,7 +1,7 @@
 /* status.c - `quorumfs status`: asks every member and prints a table, or JSON. */
 #include "cli/options.h"
-#include "admin/client/copies.h"
-#include "admin/client/preview.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/reports/preview.h"
 #include "admin/monitor/disks.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/local.h"
@@ -9,7 +9,7 @@
 #include "admin/monitor/slow.h"
 #include "admin/monitor/table.h"
 #include "admin/client/compression.h"
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/diagnose.h"
 #include "cli/admin/scrub.h"
 #include "cli/admin/status_clear.h"
 #include "admin/client/member_name.h"

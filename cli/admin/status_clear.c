@@ -1,7 +1,7 @@
 /* status_clear.c - see status_clear.h. */
 #include "cli/admin/status_clear.h"
 
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/diagnose.h"
 #include "admin/monitor/health.h"
 #include "util/text.h"
 

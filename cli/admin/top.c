@@ -4,9 +4,9 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "admin/client/diagnose.h"
-#include "admin/client/identity.h"
-#include "admin/client/mount_table.h"
+#include "admin/client/reports/diagnose.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/host/mount_table.h"
 #include "admin/monitor/clients.h"
 #include "cli/admin/top_text.h"
 #include "cli/kv.h"

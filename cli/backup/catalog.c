@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "admin/client/kept_pages.h"
+#include "admin/client/host/kept_pages.h"
 #include "kv/proto/standby.h"
 
 int catalog_failed(int err, const char *action)

@@ -7,14 +7,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/client/kept_pages.h"
+#include "admin/client/host/kept_pages.h"
 #include "base/format.h"
 #include "cli/backup/advice.h"
 #include "cli/backup/in_use.h"
 #include "cli/backup/undelete_text.h"
 #include "cli/backup/undelete_user.h"
 #include "cli/kv.h"
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "kv/proto/standby.h"
 #include "kv/path.h"
 

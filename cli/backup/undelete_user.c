@@ -6,7 +6,7 @@
 
 #include "admin/backup/undelete/mounted.h"
 #include "admin/client/cluster_spec.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "admin/client/words.h"
 #include "cli/backup/resolve.h"
 #include "cli/backup/undelete_check.h"

@@ -1,7 +1,7 @@
 /* kv_list.c - `quorumfs kv list`: page by page. Each page is one consistent view, and the next begins behind the last
  * key, so a listing of any length needs no more memory than a page. */
 #include "cli/kv.h"
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "admin/client/address.h"
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/client/scope.h"
 #include "admin/monitor/http_listen.h"
 #include "admin/monitor/libmicrohttpd.h"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/client/scope.h"
 #include "cli/kv/kv_echo.h"
 #include "cli/kv/kv_reach.h"

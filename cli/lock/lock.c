@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 #include "cli/lock/once.h"
 #include "cli/options.h"
 #include "mount/lock_lease.h"

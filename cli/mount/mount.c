@@ -7,9 +7,9 @@
 
 #include "admin/client/address.h"
 #include "cli/mount/mount_caller.h"
-#include "admin/client/mount_record.h"
+#include "admin/client/host/mount_record.h"
 #include "cli/mount/mount_upgrade.h"
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "cli/options.h"
 #include "admin/client/scope.h"
 #include "daemon/identify.h"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "admin/client/proc.h"
+#include "admin/client/host/proc.h"
 
 enum { OPT_OPERAND = 1, OPT_MERGING = 256 };
 

@@ -1,7 +1,7 @@
 /* mount_check.c - checks the mount options that `init` and `join` store for later. */
 #include "cli/cli.h"
 #include "cli/mount/mount_options.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 int mount_check_options(const char *command, const char *options, bool writeback)
 {

@@ -8,9 +8,9 @@
 #include "base/address.h"
 #include "base/format.h"
 #include "cli/cli.h"
-#include "admin/client/identity.h"
-#include "admin/client/machine.h"
-#include "admin/client/mount_record.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/host/machine.h"
+#include "admin/client/host/mount_record.h"
 
 #define IDENTITY_FIELD "\nidentity "
 

@@ -1,6 +1,6 @@
 /* down.c - the options of `quorumfs down`. */
 #include "cli/options.h"
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/setup/up.h"
 
 #define FIELD(member) OPTION_FIELD(struct down_args, member)

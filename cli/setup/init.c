@@ -3,8 +3,8 @@
 
 #include "cli/options.h"
 #include "admin/client/compression.h"
-#include "admin/client/enroll.h"
-#include "admin/client/machine.h"
+#include "admin/client/identities/enroll.h"
+#include "admin/client/host/machine.h"
 #include "admin/recover/adopt.h"
 #include "admin/setup/setup.h"
 #include "cli/setup/standby.h"

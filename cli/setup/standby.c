@@ -1,7 +1,7 @@
 /* standby.c - the options of `quorumfs standby`. */
 #include "cli/setup/standby.h"
 
-#include "admin/client/enroll.h"
+#include "admin/client/identities/enroll.h"
 #include "base/address.h"
 #include "cli/cli.h"
 

@@ -6,10 +6,10 @@
 #include "cli/options.h"
 #include "admin/client/admin.h"
 #include "admin/change/run.h"
-#include "admin/client/identity.h"
-#include "admin/client/machine.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/host/machine.h"
 #include "admin/client/member_name.h"
-#include "admin/client/revocation.h"
+#include "admin/client/identities/revocation.h"
 #include "admin/standby/commands.h"
 
 struct token_args {

@@ -1,6 +1,6 @@
 /* up.c - the options of `quorumfs up`. */
 #include "cli/options.h"
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/monitor/monitor.h"
 #include "admin/setup/up.h"
 

@@ -1,7 +1,7 @@
 /* directory.c - see directory.h. */
 #include "cli/volume/directory.h"
 
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 
 int volume_directory_parse(const char *command, const struct parsed_line *parsed, struct driver *driver)
 {

@@ -5,7 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "admin/client/program.h"
+#include "admin/client/host/program.h"
 #include "base/format.h"
 #include "util/file.h"
 #include "util/text.h"

@@ -8,7 +8,7 @@
 
 #include "base/format.h"
 #include "admin/client/cluster.h"
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 #include "daemon/volume/attempt.h"
 #include "util/file.h"
 

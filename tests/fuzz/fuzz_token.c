@@ -1,6 +1,6 @@
 /* fuzz_token.c - join tokens, as the text that a user pastes and as the grant that a TLS handshake carries. What is
  * accepted must encode to the same bytes, because the secret covers the encoding. */
-#include "admin/client/enroll.h"
+#include "admin/client/identities/enroll.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { TEXT, SEALED, GRANT, KINDS };

@@ -109,7 +109,7 @@ SUBFOLDERS = {
 
 # The sub-folders of these folders only group files by subject, unless they have a row above. Every rule treats their
 # files as those of the parent.
-GROUPED = "fs kv/server kv/store io sim admin/backup"
+GROUPED = "fs kv/server kv/store io sim admin/backup admin/client"
 
 # The only folders that may include each library header. Pure folders may call no library at all.
 LIBRARIES = {

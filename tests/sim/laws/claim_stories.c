@@ -2,7 +2,7 @@
  */
 #include "tests/sim/laws/story.h"
 
-#include "admin/client/catch_up.h"
+#include "admin/client/reports/catch_up.h"
 #include "tests/sim/laws/full_member.h"
 
 #include "raft/data/data_priv.h"

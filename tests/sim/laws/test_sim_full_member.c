@@ -8,7 +8,7 @@
 #include <cmocka.h>
 #undef fail /* The commands have a function of that name. */
 
-#include "admin/client/catch_up.h"
+#include "admin/client/reports/catch_up.h"
 #include "raft/node/node_priv.h"
 #include "sim/scene.h"
 #include "tests/sim/laws/full_member.h"

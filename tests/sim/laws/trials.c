@@ -1,7 +1,7 @@
 /* trials.c - the checks that switch machines off and see what a client can do. */
 #include "tests/sim/laws/laws.h"
 
-#include "admin/client/preview.h"
+#include "admin/client/reports/preview.h"
 #include "admin/monitor/health.h"
 
 #define SMALL_WRITE 8192u

@@ -9,8 +9,8 @@
 #undef fail /* cli.h declares a function of this name. */
 
 #include "base/format.h"
-#include "admin/client/copies.h"
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/copies.h"
+#include "admin/client/reports/diagnose.h"
 #include "kv/space/removal.h"
 #include "admin/monitor/health.h"
 #include "admin/monitor/report.h"

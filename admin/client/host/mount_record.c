@@ -1,5 +1,5 @@
 /* mount_record.c - files through which other commands find running mount processes. */
-#include "admin/client/mount_record.h"
+#include "admin/client/host/mount_record.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "admin/client/cluster.h"
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 #include "util/file.h"
 
 #define PREFIX_MAX 32

@@ -1,5 +1,5 @@
 /* catch_up.c - see catch_up.h. */
-#include "admin/client/catch_up.h"
+#include "admin/client/reports/catch_up.h"
 
 #include "base/format.h"
 #include "admin/client/words.h"

@@ -2,7 +2,7 @@
 #ifndef QFS_CLUSTER_MOUNT_PROBE_H
 #define QFS_CLUSTER_MOUNT_PROBE_H
 
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 
 /* Returns true if the kernel refuses calls on the mount. `dir` is the directory of its cluster, or "". A mount that has
  * a running process on record is not touched, and any other one gets at most `wait_ms`. */

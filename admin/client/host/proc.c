@@ -1,5 +1,5 @@
 /* proc.c - see proc.h. */
-#include "admin/client/proc.h"
+#include "admin/client/host/proc.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* diagnose.c - see diagnose.h. */
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/diagnose.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/client/words.h"
 #include "base/format.h"
 

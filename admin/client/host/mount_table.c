@@ -1,5 +1,5 @@
 /* mount_table.c - see mount_table.h. */
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_table.h"
 
 #include <libmount.h>
 #include <stdio.h>

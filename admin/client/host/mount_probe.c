@@ -1,13 +1,13 @@
 /* mount_probe.c - see mount_probe.h. A thread makes the call, because a node is too large to fork for each check. */
-#include "admin/client/mount_probe.h"
+#include "admin/client/host/mount_probe.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/xattr.h>
 
-#include "admin/client/machine.h"
-#include "admin/client/mount_record.h"
+#include "admin/client/host/machine.h"
+#include "admin/client/host/mount_record.h"
 #include "base/format.h"
 #include "mount/mount.h"
 

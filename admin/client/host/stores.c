@@ -1,5 +1,5 @@
 /* stores.c - see stores.h. */
-#include "admin/client/stores.h"
+#include "admin/client/host/stores.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* program.c - see program.h. */
-#include "admin/client/program.h"
+#include "admin/client/host/program.h"
 
 #include "admin/client/cluster.h"
 

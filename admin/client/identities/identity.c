@@ -1,5 +1,5 @@
 /* identity.c - see identity.h. */
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 
 #include <limits.h>
 #include <locale.h>
@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "admin/client/address.h"
-#include "admin/client/reissue.h"
+#include "admin/client/identities/reissue.h"
 
 #define OPTION           "--identity"
 #define EXPIRY_WARNING_S (INT64_C(30) * 24 * 3600)

@@ -1,5 +1,5 @@
 /* store_request.c - see store_request.h. The file holds the verb and the path, and its sender keeps it locked. */
-#include "admin/client/store_request.h"
+#include "admin/client/host/store_request.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "io/disk/store.h"
 #include "raft/log/store_change.h"
 

@@ -1,10 +1,10 @@
 /* revocation.c - see revocation.h. */
-#include "admin/client/revocation.h"
+#include "admin/client/identities/revocation.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 
 #define LEAVE_MS       15000
 #define LEAVE_ATTEMPTS 3

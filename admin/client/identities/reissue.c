@@ -1,12 +1,12 @@
 /* reissue.c - see reissue.h. */
-#include "admin/client/reissue.h"
+#include "admin/client/identities/reissue.h"
 
 #include <dirent.h>
 #include <fnmatch.h>
 #include <stdlib.h>
 
 #include "base/format.h"
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 #include "io/tls/authority.h"
 
 void reissue_file(const char *path, const char *ca, const struct trace *trace)

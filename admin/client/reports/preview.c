@@ -1,7 +1,7 @@
 /* preview.c - see preview.h. */
-#include "admin/client/preview.h"
+#include "admin/client/reports/preview.h"
 
-#include "admin/client/copies.h"
+#include "admin/client/reports/copies.h"
 #include "util/json.h"
 
 struct forecast preview_forecast(const struct cluster_facts *f, const struct forecast_change *change)

@@ -1,5 +1,5 @@
 /* copies.c - see copies.h. */
-#include "admin/client/copies.h"
+#include "admin/client/reports/copies.h"
 
 struct safety_view copies_view(const struct cluster_facts *f)
 {

@@ -1,6 +1,6 @@
 /* token_text.c - the text of a join token: a prefix, and then in base 32 the token, the addresses of the members and a
  * checksum. The alphabet needs no quoting in a shell, and a double click selects the whole word. */
-#include "admin/client/enroll.h"
+#include "admin/client/identities/enroll.h"
 
 #include <inttypes.h>
 #include "base/format.h"

@@ -3,8 +3,8 @@
 #ifndef QFS_CLUSTER_REVOCATION_H
 #define QFS_CLUSTER_REVOCATION_H
 
-#include "admin/client/enroll.h"
-#include "admin/client/machine.h"
+#include "admin/client/identities/enroll.h"
+#include "admin/client/host/machine.h"
 
 /* The caller frees `v`, also after a failure. */
 struct machine_list {

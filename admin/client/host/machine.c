@@ -1,12 +1,12 @@
 /* machine.c - see machine.h. */
-#include "admin/client/machine.h"
+#include "admin/client/host/machine.h"
 
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
+#include "admin/client/identities/identity.h"
 #include "admin/client/files.h"
 #include "base/address.h"
 #include "base/format.h"

@@ -1,5 +1,5 @@
 /* kept_pages.c - see kept_pages.h. */
-#include "admin/client/kept_pages.h"
+#include "admin/client/host/kept_pages.h"
 
 #include <jansson.h>
 #include <pthread.h>
@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "admin/client/address.h"
-#include "admin/client/identity.h"
-#include "admin/client/machine.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/host/machine.h"
 #include "admin/client/member_name.h"
-#include "admin/client/mount_record.h"
-#include "admin/client/mount_table.h"
+#include "admin/client/host/mount_record.h"
+#include "admin/client/host/mount_table.h"
 #include "admin/client/words.h"
 #include "mount/mount.h"
 #include "util/fatal.h"

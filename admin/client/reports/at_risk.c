@@ -1,9 +1,9 @@
 /* at_risk.c - see at_risk.h. */
-#include "admin/client/at_risk.h"
+#include "admin/client/reports/at_risk.h"
 
 #include <stdlib.h>
 
-#include "admin/client/copies.h"
+#include "admin/client/reports/copies.h"
 #include "util/text.h"
 
 #define RANGES_PER_SEARCH 65536u

@@ -1,9 +1,9 @@
 /* enroll.c - see enroll.h. */
-#include "admin/client/enroll.h"
+#include "admin/client/identities/enroll.h"
 
 #include <stdlib.h>
 
-#include "admin/client/diagnose.h"
+#include "admin/client/reports/diagnose.h"
 
 #define ATTEMPT_MS    10000
 #define ELECTION_MS   200

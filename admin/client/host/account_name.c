@@ -1,5 +1,5 @@
 /* account_name.c - see account_name.h. */
-#include "admin/client/account_name.h"
+#include "admin/client/host/account_name.h"
 
 #include <grp.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* renewal.c - see renewal.h. */
-#include "admin/client/renewal.h"
+#include "admin/client/identities/renewal.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -10,10 +10,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/client/identity.h"
-#include "admin/client/enroll.h"
-#include "admin/client/machine.h"
-#include "admin/client/reissue.h"
+#include "admin/client/identities/identity.h"
+#include "admin/client/identities/enroll.h"
+#include "admin/client/host/machine.h"
+#include "admin/client/identities/reissue.h"
 #include "io/tls/authority.h"
 
 #define CHECK_MAX_S   60  /* files may be replaced */
