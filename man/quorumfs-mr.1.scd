@@ -898,7 +898,7 @@ that variable, unless the job has *--attempts 1*. A shared object always gets a 
 Programs also get the environment of the coordinator, which is *mr run* or the latest *--resume*.
 A worker keeps only the variables that describe
 its machine: HOME, USER, HOSTNAME, DISPLAY, SSH\_\*, SLURM\_\*, CUDA\_VISIBLE\_DEVICES, your own
-MR\_WORKER\_\* and the others in mr/job/environment.c. The environment is never stored, nor sent over
+MR\_WORKER\_\* and the others in mr/job/programs/environment.c. The environment is never stored, nor sent over
 TCP without TLS. There, a worker started by hand uses its own. It is refused if its locale, TZ or a
 variable that the programs or their scripts name differs from the job's; any other difference causes a
 warning.

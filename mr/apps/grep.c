@@ -12,7 +12,7 @@
 #include "mr/apps/flags.h"
 #include "mr/apps/pattern.h"
 #include "mr/job/warning.h"
-#include "mr/job/context.h"
+#include "mr/job/programs/context.h"
 #include "mr/util.h"
 
 #define KEY_TAIL 9u /* the NUL and the offset */

@@ -1,5 +1,5 @@
 /* ii.c - inverted index: for each word (as in wc.c) "<number of documents> <documents>", the documents sorted and
- * separated by commas. A document is an input file (mr/job/document.h). An example of an application with state, too. */
+ * separated by commas. A document is an input file (mr/job/plan/document.h). An example of an application with state, too. */
 #include "mr/mr.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* plain.c - sum and identity. */
 #include "mr/apps/apps.h"
 #include "mr/decimal.h"
-#include "mr/job/context.h"
+#include "mr/job/programs/context.h"
 #include "mr/util.h"
 
 static bool is_blank(struct slice key, struct mr_bytes value)

@@ -14,7 +14,7 @@
 
 #include "mr/apps/apps.h"
 #include "mr/apps/flags.h"
-#include "mr/job/context.h"
+#include "mr/job/programs/context.h"
 #include "mr/tables/rows.h"
 
 struct sorting {

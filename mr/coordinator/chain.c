@@ -16,7 +16,7 @@
  * beyond the last stage that is there.
  *
  * Failure modes: those of jobs. */
-#include "mr/job/chain.h"
+#include "mr/job/state/chain.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -25,8 +25,8 @@
 #include "mr/coordinator/fit.h"
 #include "mr/coordinator/reclaim.h"
 #include "mr/coordinator/resume.h"
-#include "mr/job/access.h"
-#include "mr/job/handoff.h"
+#include "mr/job/state/access.h"
+#include "mr/job/state/handoff.h"
 #include "mr/util.h"
 
 struct chain {

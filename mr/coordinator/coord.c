@@ -19,7 +19,7 @@
 #include "mr/coordinator/face.h"
 #include "mr/coordinator/state.h"
 #include "mr/job/msg.h"
-#include "mr/job/named.h"
+#include "mr/job/programs/named.h"
 #include "mr/job/warning.h"
 #include "mr/loop.h"
 #include "mr/util.h"

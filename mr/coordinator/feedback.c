@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/each/update_files.h"
-#include "mr/job/chain.h"
+#include "mr/job/state/chain.h"
 #include "mr/each/each.h"
 #include "mr/job/name_map.h"
 #include "mr/util.h"

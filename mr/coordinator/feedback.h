@@ -3,7 +3,7 @@
 #define QFS_MR_COORDINATOR_FEEDBACK_H
 
 #include "mr/each/update.h"
-#include "mr/job/earlier.h"
+#include "mr/job/plan/earlier.h"
 
 /* An mr_earlier_fn. It finds the outputs that the same programs have made from the current input, as a line with the
  * date in its output does. */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/cut.h"
+#include "mr/job/plan/cut.h"
 #include "mr/job/validate.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"

@@ -2,8 +2,8 @@
 #include "mr/coordinator/idle_advice.h"
 
 #include "mr/coordinator/fit.h"
-#include "mr/job/cut.h"
-#include "mr/job/lengths.h"
+#include "mr/job/plan/cut.h"
+#include "mr/job/plan/lengths.h"
 #include "mr/util.h"
 
 static void put_name(struct buf *b, const struct input_file *file)

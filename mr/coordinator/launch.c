@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "mr/job/environment.h"
+#include "mr/job/programs/environment.h"
 #include "mr/job/launched.h"
 #include "mr/job/warning.h"
 #include "mr/key.h"

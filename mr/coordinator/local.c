@@ -12,7 +12,7 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/output.h"
-#include "mr/job/address.h"
+#include "mr/job/state/address.h"
 #include "mr/util.h"
 #include "util/interrupt.h"
 #include "util/supervisor.h"

@@ -6,7 +6,7 @@
 #include "mr/coordinator/output.h"
 #include "mr/each/each.h"
 #include "mr/job/name_map.h"
-#include "mr/job/omitted.h"
+#include "mr/job/plan/omitted.h"
 #include "mr/each/results.h"
 #include "mr/util.h"
 

@@ -31,10 +31,10 @@
 #include <unistd.h>
 
 #include "mr/boundary.h"
-#include "mr/job/access.h"
-#include "mr/job/journal.h"
-#include "mr/job/omitted.h"
-#include "mr/job/owner.h"
+#include "mr/job/state/access.h"
+#include "mr/job/state/journal.h"
+#include "mr/job/plan/omitted.h"
+#include "mr/job/state/owner.h"
 #include "mr/each/results.h"
 #include "mr/task/task.h"
 #include "mr/util.h"

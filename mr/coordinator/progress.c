@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
-#include "mr/job/cut.h"
+#include "mr/job/plan/cut.h"
 #include "mr/each/each.h"
 #include "mr/job/warning.h"
 #include "mr/task/space.h"

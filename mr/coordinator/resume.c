@@ -17,10 +17,10 @@
 #include <sys/stat.h>
 
 #include "mr/each/each_job.h"
-#include "mr/job/chainfile.h"
+#include "mr/job/state/chainfile.h"
 #include "mr/job/warning.h"
 #include "mr/worker/estate.h"
-#include "mr/job/journal.h"
+#include "mr/job/state/journal.h"
 #include "mr/coordinator/standby.h"
 #include "mr/task/piece.h"
 #include "mr/util.h"

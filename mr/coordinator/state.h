@@ -7,7 +7,7 @@
 #include "io/io.h"
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/scribe.h"
-#include "mr/job/environment.h"
+#include "mr/job/programs/environment.h"
 
 /* A directory with map outputs: a worker's own, or what one has left. */
 struct home {

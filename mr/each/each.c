@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/document.h"
-#include "mr/job/environment.h"
+#include "mr/job/plan/document.h"
+#include "mr/job/programs/environment.h"
 #include "mr/job/name_map.h"
 #include "mr/each/naming.h"
 #include "mr/job/warning.h"

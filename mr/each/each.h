@@ -7,7 +7,7 @@
 #define QFS_MR_EACH_EACH_H
 
 #include "mr/job/job.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 
 /* Returns the part of the file's path after the directory that --input names. */
 const char *mr__each_name(const struct input_file *file);

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "mr/coordinator/losses.h"
-#include "mr/job/access.h"
+#include "mr/job/state/access.h"
 #include "mr/each/each.h"
-#include "mr/job/omitted.h"
+#include "mr/job/plan/omitted.h"
 #include "mr/each/results.h"
 #include "mr/util.h"
 

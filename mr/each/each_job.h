@@ -4,7 +4,7 @@
 
 #include "mr/coordinator/coord.h"
 #include "mr/coordinator/ticker.h"
-#include "mr/job/journal.h"
+#include "mr/job/state/journal.h"
 #include "mr/each/results.h"
 
 /* Appends the commands that the job would run. */

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "mr/input/source.h"
-#include "mr/job/access.h"
+#include "mr/job/state/access.h"
 #include "mr/each/each.h"
 #include "mr/each/results.h"
 #include "mr/job/warning.h"

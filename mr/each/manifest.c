@@ -5,7 +5,7 @@
 
 #include "mr/job/name_map.h"
 #include "mr/each/origin.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "mr/util.h"
 
 #define SPARE_RECORDS 64U

@@ -3,7 +3,7 @@
 #ifndef QFS_MR_EACH_ORIGIN_H
 #define QFS_MR_EACH_ORIGIN_H
 
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 
 struct mr_origin {
     const char *root;    /* the directory to which the input's name is relative; the root directory is "" */

@@ -10,7 +10,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "mr/job/omitted.h"
+#include "mr/job/plan/omitted.h"
 #include "mr/util.h"
 
 #define TASK_PREFIX  "map-"

@@ -17,11 +17,11 @@
 
 #include "mr/each/each_job.h"
 #include "mr/each/update_files.h"
-#include "mr/job/access.h"
+#include "mr/job/state/access.h"
 #include "mr/each/each.h"
 #include "mr/job/name_map.h"
 #include "mr/each/naming.h"
-#include "mr/job/omitted.h"
+#include "mr/job/plan/omitted.h"
 #include "mr/each/origin.h"
 #include "mr/each/results.h"
 #include "mr/util.h"

@@ -7,7 +7,7 @@
 #include "mr/input/decode.h"
 #include "mr/tables/join.h"
 #include "mr/tables/layout.h"
-#include "mr/job/shipped.h"
+#include "mr/job/programs/shipped.h"
 #include "mr/job/validate.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"

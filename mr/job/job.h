@@ -3,7 +3,7 @@
 #define QFS_MR_JOB_H
 
 #include "mr/job/format.h"
-#include "mr/job/program.h"
+#include "mr/job/programs/program.h"
 #include "mr/settings.h"
 
 #define MR_REDUCERS_MAX 65536u

@@ -1,7 +1,7 @@
 /* mismatch.c - see mismatch.h. Each check returns a message, or NULL if it finds nothing. */
 #include "mr/job/mismatch.h"
 
-#include "mr/job/environment.h"
+#include "mr/job/programs/environment.h"
 #include "mr/job/validate.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"

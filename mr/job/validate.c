@@ -5,8 +5,8 @@
 #include "mr/job/mismatch.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
-#include "mr/job/script.h"
-#include "mr/job/split.h"
+#include "mr/job/programs/script.h"
+#include "mr/job/plan/split.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
 

@@ -5,9 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/document.h"
+#include "mr/job/plan/document.h"
 #include "mr/lab/lab.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
 

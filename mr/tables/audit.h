@@ -3,8 +3,8 @@
 #define QFS_MR_TABLES_AUDIT_H
 
 #include "mr/job/job.h"
-#include "mr/job/journal.h"
-#include "mr/job/split.h"
+#include "mr/job/state/journal.h"
+#include "mr/job/plan/split.h"
 #include "mr/tables/account.h"
 
 struct mr_audit {

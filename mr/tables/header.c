@@ -6,7 +6,7 @@
 
 #include "mr/apps/apps.h"
 #include "mr/tables/layout.h"
-#include "mr/job/context.h"
+#include "mr/job/programs/context.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
 #include "mr/util.h"

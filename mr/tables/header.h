@@ -5,7 +5,7 @@
 
 #include "mr/tables/columns.h"
 #include "mr/job/job.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "mr/tables/rows.h"
 
 /* Reads the first header of a new job's input, and completes the job's format. Returns 0, or an error and `why`. */

@@ -7,7 +7,7 @@
 #define QFS_MR_TABLES_JOIN_H
 
 #include "mr/job/job.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 
 #define MR_JOIN_COLUMNS_MAX (1U << 20)
 #define MR_JOIN_MATCHED     "join:matched_rows" /* counts the rows of the input that have a match; absent if none has */

@@ -5,7 +5,7 @@
  * of each. */
 #include <stdlib.h>
 
-#include "mr/job/cut.h"
+#include "mr/job/plan/cut.h"
 #include "mr/tables/join.h"
 #include "mr/tables/join_rows.h"
 #include "mr/job/warning.h"

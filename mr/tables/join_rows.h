@@ -5,7 +5,7 @@
 #ifndef QFS_MR_TABLES_JOIN_ROWS_H
 #define QFS_MR_TABLES_JOIN_ROWS_H
 
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "mr/tables/account.h"
 
 struct mr_join_scan {

@@ -5,7 +5,7 @@
  * is left out of a minimum, maximum or mean, but its key stays. */
 #include "mr/apps/apps.h"
 #include "mr/decimal.h"
-#include "mr/job/context.h"
+#include "mr/job/programs/context.h"
 #include "mr/util.h"
 
 static struct slice text_of(struct mr_bytes bytes) { return slice_of(bytes.p, bytes.n); }

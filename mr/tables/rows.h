@@ -3,7 +3,7 @@
 #ifndef QFS_MR_TABLES_ROWS_H
 #define QFS_MR_TABLES_ROWS_H
 
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "mr/tables/account.h"
 #include "mr/tables/columns.h"
 #include "mr/tables/missing.h"

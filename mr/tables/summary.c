@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "mr/apps/apps.h"
-#include "mr/job/context.h"
+#include "mr/job/programs/context.h"
 #include "mr/tables/date.h"
 #include "mr/tables/groups.h"
 #include "mr/tables/rows.h"

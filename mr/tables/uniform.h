@@ -5,7 +5,7 @@
 #ifndef QFS_MR_TABLES_UNIFORM_H
 #define QFS_MR_TABLES_UNIFORM_H
 
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "mr/tables/missing.h"
 
 /* With a `sign`, every number in `column` has it. Without one, no row ends after that column, the header's last. */

@@ -2,7 +2,7 @@
 #ifndef QFS_MR_ENVIRON_H
 #define QFS_MR_ENVIRON_H
 
-#include "mr/job/program.h"
+#include "mr/job/programs/program.h"
 
 struct environment {
     char **v;                          /* "NAME=value", NULL at the end */

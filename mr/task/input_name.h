@@ -6,8 +6,8 @@
 #ifndef QFS_MR_TASK_INPUT_NAME_H
 #define QFS_MR_TASK_INPUT_NAME_H
 
-#include "mr/job/program.h"
-#include "mr/job/split.h"
+#include "mr/job/programs/program.h"
+#include "mr/job/plan/split.h"
 
 /* Sets the paths in `c` for the file `f`. `*opens_input` says whether a command is known to open its input by name, and
  * is set when the mapper shows that it does. */

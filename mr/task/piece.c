@@ -8,7 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "mr/job/access.h"
+#include "mr/job/state/access.h"
 #include "mr/job/warning.h"
 #include "mr/task/part.h"
 #include "mr/task/space.h"

@@ -14,10 +14,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/environment.h"
-#include "mr/job/shipped.h"
-#include "mr/job/split.h"
-#include "mr/job/tree.h"
+#include "mr/job/programs/environment.h"
+#include "mr/job/programs/shipped.h"
+#include "mr/job/plan/split.h"
+#include "mr/job/programs/tree.h"
 #include "mr/util.h"
 
 #define COPIED_BYTES     ((off_t)MIB)

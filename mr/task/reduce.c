@@ -5,7 +5,7 @@
  * line cannot carry: keys with TAB or LF and values with LF, towards a command. */
 #include <stdlib.h>
 
-#include "mr/job/context.h"
+#include "mr/job/programs/context.h"
 #include "mr/task/environ.h"
 #include "mr/tables/lookalike.h"
 #include "mr/task/reporter.h"

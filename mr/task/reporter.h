@@ -7,7 +7,7 @@
 #ifndef QFS_MR_REPORTER_H
 #define QFS_MR_REPORTER_H
 
-#include "mr/job/program.h"
+#include "mr/job/programs/program.h"
 #include "mr/task/environ.h"
 #include "mr/task/stream.h"
 

@@ -11,9 +11,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/cut.h"
+#include "mr/job/plan/cut.h"
 #include "mr/shuffle/collect.h"
-#include "mr/job/shipped.h"
+#include "mr/job/programs/shipped.h"
 #include "mr/task/guard.h"
 #include "mr/task/private.h"
 #include "mr/shuffle/shuffle.h"

@@ -15,7 +15,7 @@
 
 #include "mr/job/format.h"
 #include "mr/each/results.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "mr/job/warning.h"
 #include "mr/task/activity.h"
 #include "mr/util.h"

@@ -3,7 +3,7 @@
 
 #include <link.h>
 
-#include "mr/job/script.h"
+#include "mr/job/programs/script.h"
 #include "mr/task/task.h"
 #include "mr/util.h"
 

@@ -14,7 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "mr/job/access.h"
+#include "mr/job/state/access.h"
 #include "mr/each/each.h"
 #include "mr/tables/join.h"
 #include "mr/job/validate.h"
@@ -31,7 +31,7 @@
 #include "mr/task/skip.h"
 #include "mr/task/space.h"
 #include "mr/task/unkey.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "mr/tables/account.h"
 #include "mr/tables/groups.h"
 #include "mr/util.h"

@@ -3,10 +3,10 @@
 #define QFS_MR_TASK_H
 
 #include "mr/job/job.h"
-#include "mr/job/journal.h"
+#include "mr/job/state/journal.h"
 #include "mr/sched/sched.h"
 #include "mr/shuffle/shuffle.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 
 #define MR_STDERR_MAX (64u * 1024)     /* of a failed attempt's stderr, its end is kept */
 

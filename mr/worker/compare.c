@@ -1,4 +1,5 @@
-/* compare.c - compares this machine's copies of the files that the job names (mr/job/named.h) with the coordinator's.
+/* compare.c - compares this machine's copies of the files that the job names (mr/job/programs/named.h) with the
+ * coordinator's.
  *
  * A large file takes long to read, so a pool thread does that. The worker asks for tasks only after the comparison. */
 #include "mr/worker/state.h"

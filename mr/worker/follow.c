@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "io/io.h"
-#include "mr/job/chain.h"
-#include "mr/job/jobdir.h"
+#include "mr/job/state/chain.h"
+#include "mr/job/state/jobdir.h"
 #include "mr/key.h"
 #include "mr/util.h"
 #include "mr/worker/session.h"

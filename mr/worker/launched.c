@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "io/io.h"
-#include "mr/job/environment.h"
-#include "mr/job/jobdir.h"
-#include "mr/job/jobfile.h"
+#include "mr/job/programs/environment.h"
+#include "mr/job/state/jobdir.h"
+#include "mr/job/state/jobfile.h"
 #include "mr/key.h"
 #include "mr/util.h"
 #include "mr/worker/locate.h"

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/address.h"
-#include "mr/job/environment.h"
-#include "mr/job/jobfile.h"
+#include "mr/job/state/address.h"
+#include "mr/job/programs/environment.h"
+#include "mr/job/state/jobfile.h"
 #include "mr/job/msg.h"
 #include "mr/loop.h"
 #include "mr/util.h"

@@ -21,7 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/address.h"
+#include "mr/job/state/address.h"
 #include "mr/loop.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "mr/job/owner.h"
+#include "mr/job/state/owner.h"
 
 #define STEPS_PER_TASK 3
 

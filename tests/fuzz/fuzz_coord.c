@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "mr/coordinator/coord.h"
-#include "mr/job/jobdir.h"
-#include "mr/job/owner.h"
+#include "mr/job/state/jobdir.h"
+#include "mr/job/state/owner.h"
 #include "tests/fuzz/fuzz_job.h"
 
 #define WORKERS 3u

@@ -7,10 +7,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mr/job/chainfile.h"
+#include "mr/job/state/chainfile.h"
 #include "mr/job/job.h"
-#include "mr/job/jobfile.h"
-#include "mr/job/journal.h"
+#include "mr/job/state/jobfile.h"
+#include "mr/job/state/journal.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/task/task.h"
 #include "mr/util.h"

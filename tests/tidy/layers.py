@@ -40,21 +40,19 @@ PRIVATE = {
 MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admin/recover"
 
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
-PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/change/run.h base/address.h base/authority.h "
-          "base/backoff.h base/base64.h base/calendar.h base/contention.h base/format.h base/json_reader.h "
-          "base/utf8.h base/version.h cache/kept.h cache/loans.h fs/access.h "
-          "fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h fs/accounts/owners.h "
-          "fs/data/edits.h fs/data/padding.h fs/data/repack.h "
-          "fs/keys/entry.h fs/keys/entry_name.h fs/snapshots/delta.h "
-          "fs/snapshots/dry_run.h fs/varint.h io/tls/authority.h io/library.h io/sha256.h io/disk/store.h kv/enroll.h "
-          "kv/gateway/gateway.h kv/handover.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h kv/proto/kept.h "
-          "kv/proto/compression.h kv/proto/limits.h kv/proto/quota.h kv/proto/repack.h "
-          "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h "
-          "kv/space/removal.h kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
-          "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h raft/links.h "
-          "raft/reread.h "
-          "raft/links/penalty.h raft/log/circulation.h raft/log/grouping.h raft/log/margin.h raft/log/rescue.h "
-          "raft/log/store_change.h")
+PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/change/run.h base/address.h "
+          "base/authority.h base/backoff.h base/base64.h base/calendar.h base/contention.h base/format.h "
+          "base/json_reader.h base/utf8.h base/version.h cache/kept.h cache/loans.h fs/access.h "
+          "fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h fs/accounts/owners.h fs/data/edits.h "
+          "fs/data/padding.h fs/data/repack.h fs/keys/entry.h fs/keys/entry_name.h fs/snapshots/delta.h "
+          "fs/snapshots/dry_run.h fs/varint.h io/disk/store.h io/library.h io/sha256.h io/tls/authority.h "
+          "kv/enroll.h kv/gateway/gateway.h kv/handover.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h "
+          "kv/proto/compression.h kv/proto/kept.h kv/proto/limits.h kv/proto/quota.h kv/proto/repack.h "
+          "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h kv/space/removal.h kv/space/safety.h "
+          "kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h mount/ops/ops_quota.h "
+          "mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h raft/links.h raft/links/penalty.h "
+          "raft/log/circulation.h raft/log/grouping.h raft/log/margin.h raft/log/rescue.h raft/log/store_change.h "
+          "raft/reread.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.
@@ -79,7 +77,7 @@ SUBFOLDERS = {
     "mount/restart": ". kernel ops",
     "mount/session": ". caller kernel ops",
     "mr/sched": ".",
-    "mr/apps": ". job/warning.h job/context.h tables/rows.h",
+    "mr/apps": ". job/warning.h job/programs/context.h tables/rows.h",
     "mr/input": ". job/format.h job/warning.h",
     "mr/shuffle": ". job tables/query.h",
     "mr/job": ". apps/apps.h input sched shuffle worker/workdir.h each/each.h each/origin.h each/results.h "
@@ -109,7 +107,7 @@ SUBFOLDERS = {
 
 # The sub-folders of these folders only group files by subject, unless they have a row above. Every rule treats their
 # files as those of the parent.
-GROUPED = "fs kv/server kv/store io sim admin/backup admin/client"
+GROUPED = "fs kv/server kv/store io sim admin/backup admin/client mr/job"
 
 # The only folders that may include each library header. Pure folders may call no library at all.
 LIBRARIES = {

@@ -2,7 +2,7 @@
 #include <zlib.h>
 
 #include "mr/coordinator/fit.h"
-#include "mr/job/cut.h"
+#include "mr/job/plan/cut.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define ROUNDS 300

@@ -3,9 +3,9 @@
 #include <signal.h>
 
 #include "mr/shuffle/collect.h"
-#include "mr/job/program.h"
+#include "mr/job/programs/program.h"
 #include "mr/shuffle/shuffle.h"
-#include "mr/job/split.h"
+#include "mr/job/plan/split.h"
 #include "tests/unit/mr/test_mr.h"
 
 static struct counters counters;

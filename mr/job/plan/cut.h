@@ -1,0 +1,20 @@
+/* cut.h - turns the files of a plan into map tasks: large files are split, and small files are grouped. */
+#ifndef QFS_MR_JOB_CUT_H
+#define QFS_MR_JOB_CUT_H
+
+#include "mr/job/plan/split.h"
+
+/* Fills in the splits of a plan that has its files. Returns 0, or a negative error and `why`. */
+int mr__plan_cut(struct plan *p, uint64_t split_bytes, const struct format *f, const struct plan_options *o,
+                 struct buf *why);
+
+/* Returns the bytes of all files that the task reads. */
+uint64_t mr__plan_task_bytes(const struct plan *p, const struct split *s);
+
+/* Estimates the bytes that the task's mapper gets. All tiny tasks count alike. */
+uint64_t mr__plan_task_work(const struct plan *p, const struct format *f, const struct split *s);
+
+/* Appends a description of the task's input. */
+void mr__plan_describe(struct buf *out, const struct plan *p, const struct split *s);
+
+#endif

@@ -1,0 +1,253 @@
+/* shipped.c - see shipped.h. */
+#include "mr/job/programs/shipped.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mr/job/state/jobfile.h"
+#include "mr/job/programs/script.h"
+#include "mr/job/programs/tree.h"
+#include "mr/util.h"
+
+#define COPY_BYTES ((size_t)256 * KIB)
+
+static const char *base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}
+
+/* Returns the index of the file with this name, or files->count. */
+static uint32_t find(const struct shipped *files, const char *name)
+{
+    uint32_t i = 0;
+    while (i < files->count && strcmp(base_name(files->paths[i]), name) != 0) i++;
+    return i;
+}
+
+static bool is_file_name(const char *name) { return *name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0; }
+
+static int check_readable(void *unused, const struct mr_tree_entry *e)
+{
+    return access(e->path, R_OK) < 0 ? -errno : 0;
+}
+
+static int check_file(const struct shipped *earlier, const char *given, const char *path, struct buf *why)
+{
+    uint32_t twin = find(earlier, base_name(path));
+    if (access(given, R_OK) < 0)
+        buf_printf(why, "cannot read --file %s: %s", given, err_text(-errno));
+    else if (!is_file_name(base_name(path)))
+        buf_printf(why, "--file %s does not end in a name for its copy; name the files and directories in it", given);
+    else if (twin < earlier->count)
+        buf_printf(why, "--file %s has the same name as %s; rename one of them", given, earlier->paths[twin]);
+    else
+        return mr__tree_walk(path, check_readable, NULL, why);
+    return -EINVAL;
+}
+
+int mr__shipped_check_output(const struct job *j, const char *output, struct buf *why)
+{
+    char *copy = str_printf("%s", output), *parent = j->files.count ? realpath(dirname(copy), NULL) : NULL;
+    int rc = 0;
+    for (uint32_t i = 0; parent && i < j->files.count && rc == 0; i++) {
+        char *path = realpath(j->files.paths[i], NULL);
+        if (path && strncmp(parent, path, strlen(path)) == 0 && strchr("/", parent[strlen(path)])) {
+            buf_printf(why, "the output is inside --file %s; choose an --output outside it", j->files.paths[i]);
+            rc = -EINVAL;
+        }
+        free(path);
+    }
+    free(parent);
+    free(copy);
+    return rc;
+}
+
+int mr__shipped_make(const struct mr_settings *s, struct shipped *out, struct buf *why)
+{
+    *out = (struct shipped){0};
+    if (!s || s->files_n == 0) return 0;
+    if (s->files_n > MR_SHIPPED_MAX) {
+        buf_printf(why, "--file may be given at most %u times", MR_SHIPPED_MAX);
+        return -EINVAL;
+    }
+    out->paths = xcalloc(s->files_n, sizeof *out->paths);
+    for (size_t i = 0; i < s->files_n; i++) {
+        char *path = file_absolute(s->files[i]);
+        for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';) path[--n] = 0;
+        uint32_t twin = find(out, base_name(path));
+        bool repeated = twin < out->count && strcmp(out->paths[twin], path) == 0;
+        int rc = repeated ? 0 : check_file(out, s->files[i], path, why);
+        if (repeated || rc < 0)
+            free(path);
+        else
+            out->paths[out->count++] = path;
+        if (rc == 0) continue;
+        mr__shipped_free(out);
+        return rc;
+    }
+    return 0;
+}
+
+void mr__shipped_free(struct shipped *files)
+{
+    for (uint32_t i = 0; i < files->count; i++) free(files->paths[i]);
+    free(files->paths);
+    *files = (struct shipped){0};
+}
+
+void mr__shipped_encode(struct buf *b, const struct shipped *files)
+{
+    if (files->count == 0) return;
+    put_u32(b, files->copy);
+    for (uint32_t i = 0; i < files->count; i++) mr__put_text(b, files->paths[i]);
+}
+
+void mr__shipped_decode(struct reader *r, struct shipped *files)
+{
+    files->copy = get_u32(r);
+    files->paths = xcalloc(MR_SHIPPED_MAX, sizeof *files->paths);
+    do {
+        char *path = mr__get_text(r);
+        if (path) files->paths[files->count++] = path;
+        if (!path || *path != '/' || !is_file_name(base_name(path))) r->bad = true;
+    } while (!r->bad && reader_left(r) && files->count < MR_SHIPPED_MAX);
+}
+
+/* ---- copies ---- */
+
+static int copy_content(int from, int to)
+{
+    uint8_t *bytes = xmalloc(COPY_BYTES);
+    int64_t n = 1;
+    int rc = 0;
+    for (uint64_t offset = 0; rc == 0 && n > 0; offset += (uint64_t)n) {
+        n = file_read_at(from, bytes, COPY_BYTES, offset);
+        rc = n < 0 ? (int)n : file_write_all(to, bytes, (size_t)n);
+    }
+    free(bytes);
+    return rc;
+}
+
+int mr__copy_file(const char *from, const char *to, bool durable)
+{
+    struct stat st;
+    int out = -1, rc = 0, in = open(from, O_RDONLY | O_CLOEXEC);
+    if (in < 0) return -errno;
+    if (fstat(in, &st) < 0 ||
+        (out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, (st.st_mode & ACCESSPERMS) | S_IRUSR | S_IXUSR)) < 0)
+        rc = -errno;
+    if (rc == 0) rc = copy_content(in, out);
+    if (rc == 0 && futimens(out, (struct timespec[]){st.st_atim, st.st_mtim}) < 0) rc = -errno;
+    if (rc == 0 && durable) rc = file_sync(out);
+    if (out >= 0 && close(out) < 0 && rc == 0) rc = -errno;
+    close(in);
+    return rc;
+}
+
+const char *mr__shipped_name(const struct job *j, uint32_t index) { return base_name(j->files.paths[index]); }
+
+static char *path_in(const struct job *j, uint32_t copy, uint32_t index)
+{
+    if (copy == 0) return str_printf("%s", j->files.paths[index]);
+    char *home = mr__job_home(j), *path = str_printf("%s/files-%u/%s", home, copy - 1, mr__shipped_name(j, index));
+    free(home);
+    return path;
+}
+
+char *mr__shipped_path(const struct job *j, uint32_t index) { return path_in(j, j->files.copy, index); }
+
+static int store_entry(void *root, const struct mr_tree_entry *e)
+{
+    char *to = str_printf("%s%s", (const char *)root, e->suffix);
+    int rc = e->is_directory ? file_make_directories(to, S_IRWXU, e->mode | S_IRWXU) : mr__copy_file(e->path, to, true);
+    free(to);
+    return rc;
+}
+
+static int sync_entry(void *unused, const struct mr_tree_entry *e)
+{
+    return e->is_directory ? file_sync_directory(e->path) : 0;
+}
+
+static int store_file(const struct job *j, uint32_t epoch, uint32_t index, const char *directory, struct buf *why)
+{
+    char *from = path_in(j, 0, index), *to = str_printf("%s/%s", directory, mr__shipped_name(j, index));
+    for (uint32_t copy = epoch; copy > 0 && access(from, F_OK) < 0; copy--) {
+        free(from);
+        from = path_in(j, copy, index);
+    }
+    int rc = mr__tree_walk(from, store_entry, to, why);
+    if (rc == 0) rc = mr__tree_walk(to, sync_entry, NULL, why);
+    if (rc < 0) buf_printf(why, " (while filling %s)", directory);
+    free(from);
+    free(to);
+    return rc;
+}
+
+int mr__shipped_store(struct job *j, uint32_t epoch, struct buf *why)
+{
+    if (j->files.count == 0) return 0;
+    char *home = mr__job_home(j), *directory = str_printf("%s/files-%u", home, epoch);
+    char *incomplete = str_printf("%s.new", directory);
+    int rc = file_make_directories(incomplete, 0777, 0777);
+    for (uint32_t i = 0; i < j->files.count && rc == 0; i++) rc = store_file(j, epoch, i, incomplete, why);
+    if (rc == 0) rc = file_sync_directory(incomplete);
+    if (rc == 0 && rename(incomplete, directory) < 0) rc = -errno;
+    if (rc < 0 && why->n == 0) buf_printf(why, "cannot write to the job's directory %s: %s", home, err_text(rc));
+    if (rc == 0) j->files.copy = epoch + 1;
+    free(incomplete);
+    free(directory);
+    free(home);
+    return rc;
+}
+
+/* ---- programs ---- */
+
+/* Returns the path of the regular file that a task finds under a relative name, or NULL. The caller frees it. */
+static char *find_program(const struct job *j, const char *name)
+{
+    struct stat st;
+    char *first = mr__str(slice_of(name, strcspn(name, "/")));
+    uint32_t index = find(&j->files, first);
+    char *root = index < j->files.count ? mr__shipped_path(j, index) : NULL;
+    const char *rest = name + strlen(first);
+    char *path = root ? str_printf("%s%s", root, rest) : NULL;
+    free(root);
+    free(first);
+    if (path && (stat(path, &st) == 0 ? S_ISREG(st.st_mode) : !*rest)) return path;
+    free(path);
+    return NULL;
+}
+
+int mr__shipped_open_program(const struct job *j, const char *text, enum program_role role, struct program *out,
+                             struct buf *why)
+{
+    if (j->files.count == 0 || mr__program_is_built_in(text)) return mr__program_open(text, role, out, why);
+    const char *start = text + strspn(text, " \t");
+    char *word = mr__str(slice_of(start, strcspn(start, " \t\n;|&<>")));
+    bool shared = mr__program_is_shared_object(text);
+    const char *name = shared ? base_name(word) : word + (strncmp(word, "./", 2) == 0 ? 2 : 0);
+    char *path = find_program(j, name);
+    int rc = -ENOENT;
+
+    *out = (struct program){0};
+    if (shared) {
+        rc = mr__program_open(path ? path : text, role, out, why);
+    } else if (path) {
+        out->command = text;
+        rc = mr__script_check(path, why);
+    } else if (*word != '/' && strchr(word, '/') && !strpbrk(word, "$~=`'\"(")) {
+        buf_printf(why, "with --file, a task's directory holds only those files; add --file %s and write --%s ./%s",
+                   word, role == PROGRAM_EACH ? "" : mr__role_names[role], base_name(word));
+    } else {
+        rc = mr__program_open(text, role, out, why);
+    }
+    free(path);
+    free(word);
+    return rc;
+}

@@ -1,0 +1,291 @@
+/* handoff.c - see handoff.h. */
+#include "mr/job/state/handoff.h"
+
+#include <fcntl.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "mr/tables/layout.h"
+#include "mr/job/state/chain.h"
+#include "mr/tables/join.h"
+#include "mr/tables/account.h"
+#include "mr/tables/query.h"
+#include "mr/util.h"
+
+/* A join and a summary write TABs, and know the names of their columns. */
+static bool makes_table(const struct format *f) { return f->table.join.kind || mr__summarizes(f); }
+
+static bool copies_rows(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (f->output != MR_OUT_LINES) return false;
+    if (f->order.map_only) return strcmp(j->map, "identity") == 0;
+    return f->order.by_mapper && strcmp(j->reduce, "sort") == 0;
+}
+
+static bool copies_json_cells(const struct job *j)
+{
+    return j->format.input == MR_IN_JSONL && j->format.table.columns && copies_rows(j);
+}
+
+/* Returns the separator of a result that is known to have the quotes of CSV, or 0. */
+static uint8_t quoted_separator(const struct job *j)
+{
+    const struct format *f = &j->format;
+    if (mr__writes_csv(f)) return ',';
+    if (!f->table.join.quotes && !copies_json_cells(j)) return 0;
+    return makes_table(f) ? '\t' : f->separator;
+}
+
+/* This is not stored, because it follows from the jobs of the chain. */
+static void pass_quotes(const struct job *earlier, struct job *later)
+{
+    struct format *to = &later->format;
+    uint8_t separator = quoted_separator(earlier);
+    if (separator && to->input == MR_IN_CSV && to->separator == separator && copies_rows(later))
+        to->table.join.quotes = true;
+}
+
+/* A quoted field of a join's result may hold a TAB or a newline, so the next job must know about the quotes. */
+static bool needs_csv(const struct job *earlier, const struct mr_options *o, const struct mr_settings *s)
+{
+    struct program map = {0};
+    struct buf unused = {0};
+    if (!quoted_separator(earlier) || mr__writes_csv(&earlier->format)) return false;
+    if (s->record_lines > 1 || (o->separator && (uint8_t)o->separator != quoted_separator(earlier))) return false;
+    bool reads_files = o->map && mr__program_is_shared_object(o->map) &&
+                       mr__program_open(o->map, PROGRAM_MAP, &map, &unused) == 0 && map.app->unit == MR_FILE;
+    mr__program_close(&map);
+    buf_free(&unused);
+    return !reads_files && (o->input_format == MR_IN_LINES || o->input_format == MR_IN_CSV);
+}
+
+void mr__handoff_options(const struct job *earlier, struct mr_options *o, struct mr_settings *s, struct buf *words)
+{
+    /* Raw output has no records, and the other two options say how the user wants the bytes to be read. */
+    if (earlier->format.output == MR_OUT_RAW || s->extras.encoding || s->extras.raw_input) return;
+    if (s->join.with_n) return; /* Its options also describe the other table; see connect_join(). */
+    if (needs_csv(earlier, o, s)) {
+        o->input_format = MR_IN_CSV;
+        o->separator = (char)quoted_separator(earlier);
+        buf_printf(words, " --input-format csv --field-separator '%s'", o->separator == ',' ? "," : "\\t");
+    }
+    if (o->input_format != MR_IN_LINES) return;
+    if (earlier->format.output == MR_OUT_PAIRS) {
+        o->input_format = MR_IN_PAIRS;
+        buf_printf(words, " --input-format pairs");
+    } else if (mr__writes_csv(&earlier->format)) {
+        o->input_format = MR_IN_CSV;
+        buf_printf(words, " --input-format csv");
+    } else {
+        s->extras.raw_input = true;
+        buf_printf(words, " --raw-input");
+    }
+}
+
+/* A program of the user may print a header of its own, and a plain copy of the input keeps the one that it had. */
+static bool may_write_header(const struct job *j)
+{
+    if (j->format.table.copies_header || j->format.table.output_header.n) return true;
+    if (!j->format.order.map_only) return !mr__program_is_built_in(j->reduce);
+    return !mr__program_is_built_in(j->map) || !mr__has_names(&j->format);
+}
+
+static bool writes_tabs(const struct job *j)
+{
+    if (makes_table(&j->format) || mr__program_summary(j->reduce)) return true;
+    return mr__program_is_built_in(j->reduce) && text_word_position("sum wc ii", j->reduce) >= 0;
+}
+
+/* The user's options describe the other table. They describe the input only if the previous job does not. */
+static int connect_join(const struct job *earlier, struct format *to, struct buf *why)
+{
+    if (earlier->format.output != MR_OUT_LINES) {
+        buf_printf(why, "a join reads a table, so the job before it needs --output-format lines");
+        return -EINVAL;
+    }
+    uint8_t separator = quoted_separator(earlier);
+    bool is_known = separator || writes_tabs(earlier);
+    if (is_known) {
+        to->input = separator ? MR_IN_CSV : MR_IN_LINES;
+        to->separator = separator ? separator : '\t';
+        to->table.escape = 0;
+        to->table.layout.finds_separator = false;
+        to->table.join.quotes |= to->input == MR_IN_CSV;
+    }
+    if (is_known || !earlier->format.text.untouched) {
+        free(to->text.encoding);
+        to->text.encoding = NULL;
+    }
+    if (!to->text.encoding) {
+        to->text.untouched = to->input == MR_IN_LINES;
+        to->text.normalize = to->input == MR_IN_CSV;
+    }
+    return mr__join_check_other(to, why);
+}
+
+int mr__handoff_connect(struct job *earlier, struct job *later, bool asked_for_raw, struct buf *why)
+{
+    struct format *from = &earlier->format, *to = &later->format;
+    int rc = to->table.join.kind ? connect_join(earlier, to, why) : 0;
+    if (rc < 0) return rc;
+    if (mr__summarizes(from) && to->table.layout.numbers == NUMBERS_COMMA) {
+        buf_printf(why, "a summary writes its figures with a decimal point; omit --decimal-mark in the job after it");
+        return -EINVAL;
+    }
+    bool has_names = mr__summarizes(from) || copies_json_cells(earlier) || (from->table.join.kind && from->text.header);
+    if (has_names && to->text.header && !from->table.output_header.n) from->table.copies_header = true;
+    if (to->text.header && !may_write_header(earlier)) {
+        buf_printf(why, "--header after --then would drop the first record of each part, because the job before it "
+                        "writes no header; give that job --output-header, or omit --header");
+        return -EINVAL;
+    }
+    pass_quotes(earlier, later);
+    from->table.csv.keeps_formulas = mr__writes_csv(from); /* No spreadsheet opens it. */
+    from->chain.omits_header = !to->text.header && (from->table.copies_header || from->table.output_header.n);
+    from->chain.hides_rows = from->table.join.kind || (from->skip_bad && mr__reads_table(from));
+    to->chain.exact_lines = to->text.untouched && !asked_for_raw;
+    /* CSV keeps CRLF as its line end, so it cannot be raw input. */
+    to->chain.exact_csv =
+        to->input == MR_IN_CSV && to->text.normalize && !to->text.encoding && from->output == MR_OUT_LINES;
+    if (to->chain.exact_csv) to->text.normalize = false;
+    return 0;
+}
+
+/* ---- numbers in doubt ---- */
+
+static char *doubt_path(const char *output) { return str_printf("%s.doubt", output); }
+
+static bool is_in_doubt(const char *output)
+{
+    char *path = doubt_path(output);
+    bool absent = access(path, F_OK) < 0 && errno == ENOENT;
+    free(path);
+    return !absent;
+}
+
+/* Outside a join, semicolons that the user has named keep the reading of release 0.7.0. */
+static bool reads_doubtful_table(const struct format *f, struct slice warnings)
+{
+    return mr__layout_reported(warnings, ';') || f->table.layout.numbers == NUMBERS_COMMA ||
+           (f->table.join.kind && f->table.join.other.dialect.separator == ';');
+}
+
+int mr__handoff_note_numbers(const struct job *j, struct slice warnings, bool saw_doubt, const char *input,
+                             const char *output, struct buf *why)
+{
+    const struct format *f = &j->format;
+    if (f->sums || f->table.summary || mr__summarizes(f)) return 0; /* Its results are plain numbers. */
+    if (!saw_doubt && !reads_doubtful_table(f, warnings) && !(input && is_in_doubt(input))) return 0;
+    char *path = doubt_path(output);
+    int fd = open(path, O_RDONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, DEFFILEMODE);
+    int rc = fd < 0 ? -errno : file_sync_parent(path);
+    if (fd >= 0) close(fd);
+    if (rc < 0) buf_printf(why, "cannot create %s: %s", path, err_text(rc));
+    free(path);
+    return rc;
+}
+
+void mr__handoff_numbers(const char *output, struct job *later)
+{
+    struct format *to = &later->format;
+    bool reads_numbers = to->order.by_mapper || mr__query_reads_numbers(to->table.query) ||
+                         ((to->sums || to->order.keys_n) && strcmp(later->map, "identity") == 0);
+    if (reads_numbers && !to->table.layout.numbers && is_in_doubt(output)) to->table.layout.numbers = NUMBERS_EITHER;
+}
+
+void mr__handoff_remove(const char *output)
+{
+    char *path = doubt_path(output);
+    mr__rmtree(output);
+    unlink(path);
+    free(path);
+}
+
+/* ---- one task alone ---- */
+
+/* The options of the printed command cannot say that the two tables of a join have different formats. */
+int mr__handoff_task(const char *input, struct job *j, struct buf *why)
+{
+    struct chainfile chain = {0};
+    struct slice parent = mr__parent(input);
+    if (parent.n == 0) return 0;
+    char *directory = mr__str(slice_of(parent.p, parent.n - 1));
+    bool in_chain = mr__chain_is(directory) && mr__chain_read(directory, &chain);
+    int rc = 0;
+    for (uint32_t i = 0; in_chain && i < chain.n; i++) {
+        char *output = mr__chain_output(directory, i);
+        if (i) pass_quotes(&chain.v[i - 1].job, &chain.v[i].job);
+        if (strcmp(output, input) == 0) {
+            if (j->format.table.join.kind) rc = mr__handoff_connect(&chain.v[i].job, j, false, why);
+            mr__handoff_numbers(output, j);
+        }
+        free(output);
+    }
+    mr__chainfile_free(&chain);
+    free(directory);
+    return rc;
+}
+
+/* ---- the account ---- */
+
+static bool is_alias(json_t *counters, const char *name)
+{
+    bool found = false;
+    for (void *at = json_object_iter(counters); at && !found; at = json_object_iter_next(counters, at)) {
+        const char *other = json_object_iter_key(at);
+        char *alias = mr__counters_alias(other);
+        found = strcmp(alias, name) == 0 && strcmp(other, name) != 0 &&
+                json_equal(json_object_iter_value(at), json_object_get(counters, name));
+        free(alias);
+    }
+    return found;
+}
+
+/* Keeps a counter of this job's account, or one that has the prefix of an earlier job already. */
+static bool keep_in_account(const char *name, json_int_t value, uint32_t job, struct buf *out)
+{
+    size_t prefix = strspn(name, "job0123456789_");
+    if (!mr__account_has_counter(name + prefix)) return false;
+    buf_printf(out, ",\n  \"");
+    if (!prefix) buf_printf(out, "job%u_", job);
+    buf_printf(out, "%s\": %" JSON_INTEGER_FORMAT, name, value);
+    return true;
+}
+
+static int read_counters(const char *path, uint32_t job, struct counters *out)
+{
+    static const char *const built_in[] = {
+#define X(name, text) text,
+        MR_COUNTERS(X)
+#undef X
+    };
+    struct buf text = {0};
+    int rc = file_read(path, SIZE_MAX, &text);
+    json_t *counters = rc == 0 ? json_loadb((const char *)text.p, text.n, 0, NULL) : NULL;
+    buf_free(&text);
+    if (rc == 0 && !json_is_object(counters)) rc = QE_CORRUPT;
+    out->built_in[MR_SKIPPED] = (uint64_t)json_integer_value(json_object_get(counters, built_in[MR_SKIPPED]));
+    for (size_t i = 0; rc == 0 && i < MR_COUNTERS_BUILT_IN; i++) json_object_del(counters, built_in[i]);
+    for (void *at = json_object_iter(counters); at; at = json_object_iter_next(counters, at)) {
+        const char *name = json_object_iter_key(at);
+        json_int_t value = json_integer_value(json_object_iter_value(at));
+        if (!keep_in_account(name, value, job, &out->earlier_accounts) && !is_alias(counters, name))
+            mr__counters_add(out, slice_str(name), value);
+    }
+    json_decref(counters);
+    return rc;
+}
+
+int mr__handoff_read_account(const char *output, uint32_t job, struct counters *out, struct buf *why)
+{
+    char *counters = str_printf("%s/_counters", output), *skipped = str_printf("%s/_skipped", output);
+    int rc = read_counters(counters, job, out);
+    if (rc == 0 && out->built_in[MR_SKIPPED]) rc = file_read(skipped, SIZE_MAX, &out->skipped);
+    if (rc < 0) buf_printf(why, "cannot read the counters and skipped records in %s: %s", output, err_text(rc));
+    free(counters);
+    free(skipped);
+    return rc;
+}
