@@ -90,9 +90,8 @@ static void send_moment(struct kv__conn *c)
 {
     if (!c->mount_mode || c->version < kv_version_of(LEVEL_0_6)) return;
     struct kv__era era = kv__era_current(c->server->store);
-    if (era.latest.era == c->known_era && era.latest.index == c->known_index) return;
-    c->known_era = era.latest.era;
-    c->known_index = era.latest.index;
+    if (era.latest.era == c->known_moment.era && era.latest.index == c->known_moment.index) return;
+    c->known_moment = era.latest;
     struct buf *out = kv__out(c);
     put_u64(out, era.latest.era);
     put_u64(out, era.latest.id);

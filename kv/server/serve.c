@@ -243,6 +243,7 @@ static void on_unsupported(struct kv__conn *c, const struct kv__call *call, enum
 
 static void dispatch(struct kv__conn *c, const struct kv__call *call, const struct kv_op *op, struct slice bytes)
 {
+    kv__refusals_inherit(c, call);
     kv__orphans_note_call(c, op);
     kv__clients_count_call(c, op);
     int denied = kv__access_op(c, op);

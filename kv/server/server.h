@@ -9,6 +9,7 @@
 #define QFS_KV_SERVER_H
 
 #include "kv/server/space/admit.h"
+#include "kv/proto/era.h"
 #include "kv/proto/limits.h"
 #include "kv/server/conn.h"
 #include "kv/server/flow.h"
@@ -56,7 +57,8 @@ struct kv__conn {
     enum format_level known_level;                 /* reported in its last HELLO_ACK */
     uint8_t mount_mode;                     /* of its last HELLO */
     uint32_t restarts;                      /* likewise */
-    uint64_t known_era, known_index;        /* of the last MOMENT that it was sent */
+    struct kv_moment known_moment;          /* the last MOMENT that it was sent */
+    uint64_t next_seq;                      /* above every number that its changes have had */
     bool paused;                            /* not read from */
     bool choked;                            /* because it brought a change when there were too many */
     bool away;                              /* a call of it was sent away, so all others are */

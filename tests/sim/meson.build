@@ -42,6 +42,8 @@ test('sim-defrag', executable('test_sim_defrag', 'test_sim_defrag.c', 'cache_rig
   suite: 'heavy', timeout: 600)
 test('sim-reserve', executable('test_sim_reserve', 'test_sim_reserve.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: 'unit', timeout: 600)
+test('sim-refusals', executable('test_sim_refusals', 'test_sim_refusals.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
+  suite: 'unit', timeout: 600)
 test('sim-relay', executable('test_sim_relay', 'test_sim_relay.c', 'cache_rig.c', dependencies: [sim_cluster_dep, cmocka]),
   suite: ['optimized', 'slow'], timeout: 600)
 foreach name : ['compression', 'kept', 'kept_rule', 'new_files', 'scans', 'turns', 'writeback', 'writeback_timing']

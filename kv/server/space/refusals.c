@@ -51,6 +51,18 @@ static void drop_received(struct debt *d, const struct kv__call *call)
     d->refusals.n = kept * sizeof *all;
 }
 
+/* Returns NULL if the client has exceeded its window. */
+static struct debt *owe(struct kv__conn *c, const struct kv__call *call, uint64_t seq, int err)
+{
+    struct debt *d = debt_of(c);
+    if (!d) d = debt_new(c);
+    drop_received(d, call);
+    if (count_of(d) == KV_WINDOW) return NULL;
+    const struct refusal refusal = {.session = call->session, .seq = seq, .err = err};
+    buf_append(&d->refusals, &refusal, sizeof refusal);
+    return d;
+}
+
 /* No call has the id 0, so the client ignores the second reply. */
 static void propose_all(struct debt *d)
 {
@@ -81,14 +93,25 @@ bool kv__refusals_defer(struct kv__conn *c, const struct kv__call *call, int err
     if (c->version < kv_version_of(LEVEL_0_8)) return false;
     if (shortage_suffices(node_room(s->node), node_room_step(s->node))) return false;
     if (!kv__session_load(s->store->map, call->session, &session) || session.dormant) return false;
-    struct debt *d = debt_of(c);
-    if (!d) d = debt_new(c);
-    drop_received(d, call);
-    if (count_of(d) == KV_WINDOW) return false;
-    const struct refusal refusal = {.session = call->session, .seq = call->seq, .err = err};
-    buf_append(&d->refusals, &refusal, sizeof refusal);
-    keep_alive(d, &session);
-    return true;
+    struct debt *d = owe(c, call, call->seq, err);
+    if (d) keep_alive(d, &session);
+    return d != NULL;
+}
+
+/* A new leader may not have applied the session or an answer yet. A refusal after an answer changes nothing. */
+void kv__refusals_inherit(struct kv__conn *c, const struct kv__call *call)
+{
+    if (!call->session || call->seq < c->next_seq) return;
+    const struct omap *map = c->server->store->map;
+    const uint64_t first = max_u64(c->next_seq, call->floor);
+    c->next_seq = call->seq + 1;
+    if (first >= call->seq || call->seq - call->floor >= KV_WINDOW) return;
+    struct kv__session session;
+    const bool known = kv__session_load(map, call->session, &session);
+    for (uint64_t seq = first; seq < call->seq; seq++) {
+        struct slice answer;
+        if (!known || !kv__answer_get(map, &session, seq, &answer)) owe(c, call, seq, -ENOSPC);
+    }
 }
 
 void kv__refusals_propose(struct kv__conn *c, const struct kv__call *call)
