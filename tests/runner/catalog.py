@@ -173,4 +173,4 @@ def fuzzers(selection):
         if selection.includes("fuzz/" + name, "long"):
             yield Test("fuzz/" + name, [FUZZ, name, str(FUZZ_SECONDS)],
                        os.path.join(TOP, "build-fuzz", f"test-{name}.log"), CASE_LIMIT, {"FUZZ_FRESH": "1"},
-                       targets=(name,), expect=r"number_of_executed_units: \d{3,}")
+                       targets=(name,), expect=r": \d{2,} new inputs")
