@@ -28,11 +28,11 @@ jobs:
         run: |
           apt-get update
           apt-get install -y --no-install-recommends ca-certificates git zstd
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # scripts/lint reads the history of its list of exempt files.
           persist-credentials: false
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: /var/cache/tests
           key: gate-${{ github.sha }}

@@ -22,10 +22,10 @@ jobs:
           sed -i 's/^Types: deb$/& deb-src/' /etc/apt/sources.list.d/debian.sources
           apt-get update
           apt-get install -y --no-install-recommends ca-certificates git
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           generate-run-shell: false
@@ -52,7 +52,7 @@ jobs:
           cd dist/source
           for archive in ../*.tar.gz; do tar -xOf "$archive" --wildcards '*/SOURCES'; done |
             grep -E '^(fuse3|gmp)=' | sort -u | xargs apt-get source --download-only
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: quorumfs
           if-no-files-found: error
@@ -73,7 +73,7 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: quorumfs
           path: dist
