@@ -21,6 +21,7 @@ raft_sources = files(
   'data/damage.c',
   'data/damage_set.c',
   'data/data.c',
+  'data/drop_rule.c',
   'data/fallback.c',
   'data/fetch.c',
   'data/fetch_reply.c',

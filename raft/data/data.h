@@ -118,13 +118,10 @@ bool data_lacks_nothing(const struct node_data *nd);
 uint64_t data_own_room(const struct node_data *nd); /* log_room() without the space that missing data will take */
 /* Returns true if the node has all that the others have, except for this member, which is unreachable. */
 bool data_waits_only_for(struct node_data *nd, uint64_t id);
-/* Returns whether the bands as of this entry are at least as new as every confirmation that this node has ever sent. */
-bool data_may_drop(const struct node_data *nd, uint64_t as_of);
-/* Returns whether the other members' copies of the band, as of that entry, allow this node to delete its own. */
-bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space);
-/* Has those copies read, if this entry of the band needs that. Returns true while its deletion has to wait for them. */
-bool data_await_reading(struct node_data *nd, const struct band *b, uint64_t index, uint64_t as_of,
-                        bool short_of_space);
+/* Returns whether the node may free an entry to make space for the checkpoint that has this row of its band. Otherwise
+ * it sets *awaits_receipts if only the holders' reading is missing, which it has requested. */
+bool data_drops_for_checkpoint(struct node_data *nd, const struct band *b, uint64_t index, uint64_t checkpoint,
+                               bool *awaits_receipts);
 /* Raises the minimum of copies until the node has applied the entry. */
 void data_raise_min_copies(struct node_data *nd, uint32_t min, uint64_t index);
 /* For tests, between two events. Returns NULL, or how the record of damage disagrees with what the node claims. */

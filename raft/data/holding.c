@@ -434,7 +434,7 @@ static bool has_certain_loss(const struct node_data *nd)
 bool data__holding_disowns(struct node_data *nd, bool lags)
 {
     struct holding *h = &nd->holding;
-    h->knows_rows = nd->surplus.fenced && (h->knows_rows || data_may_drop(nd, data__view(nd).applied));
+    h->knows_rows = nd->surplus.fenced && (h->knows_rows || data__knows_confirmations(nd, data__view(nd).applied));
     if (data__view(nd).receiving && has_certain_loss(nd)) return true; /* It sends no claims meanwhile. */
     return cannot_check(nd) || (nd->surplus.fenced && !h->knows_rows) || (lags && log_awaits_store(nd->log));
 }

@@ -3,8 +3,6 @@
 
 #define VALID_NS     (60 * NS_PER_S)
 #define ASK_AGAIN_NS (1 * NS_PER_S)
-#define LAPSE_NS     (3 * NS_PER_S) /* Something that happens once a second has stopped. */
-#define PATIENCE_NS  (10 * NS_PER_S)
 #define OPEN_BANDS   4u /* are asked for at a time */
 #define URGENT_BANDS 64u
 
@@ -28,7 +26,10 @@ struct data_receipts {
 
 static uint64_t now(const struct node_data *nd) { return clock_now(nd->clock); }
 
-static bool was_paused(const struct node_data *nd) { return now(nd) > nd->reading->receipts->ticked_at + LAPSE_NS; }
+static bool was_paused(const struct node_data *nd)
+{
+    return now(nd) > nd->reading->receipts->ticked_at + DROP_LAPSE_NS;
+}
 
 static struct collection load(const struct node_data *nd, struct index_span band)
 {
@@ -90,36 +91,34 @@ static bool may_ask(const struct node_data *nd, const struct collection *c, bool
     return c->is_open || nd->reading->receipts->open < (is_urgent ? URGENT_BANDS : OPEN_BANDS);
 }
 
-/* A holder of an earlier release sends no receipts, so its confirmation has to suffice. */
-static bool has_read(const struct node_data *nd, const struct collection *c, uint64_t id)
+struct drop_receipts data__receipts_of(const struct node_data *nd, const struct band *b)
 {
-    const struct data_peer peer = data__peer(nd, id);
-    return band_has(&c->readers, id) || (peer.out && peer.level < LEVEL_0_10);
+    const struct collection c = load(nd, (struct index_span){b->first, b->last});
+    return (struct drop_receipts){.readers = c.readers,
+                                  .reviewed_at = nd->reading->receipts->ticked_at,
+                                  .has_asked = c.asked_at != 0,
+                                  .first_asked_at = c.first_asked_at};
 }
 
-bool data__receipts_collect(struct node_data *nd, const struct band *b, const struct band_members *holders,
-                            uint32_t min)
+void data__receipts_ask(struct node_data *nd, const struct band *b, const struct band_members *holders, bool is_urgent)
 {
     struct data_receipts *r = nd->reading->receipts;
     const struct index_span band = {b->first, b->last};
     struct collection c = load(nd, band);
-    struct band_members missing = {0};
-    if (was_paused(nd)) return false;
+    if (!may_ask(nd, &c, is_urgent)) return;
     for (const uint64_t *id = holders->ids; id < holders->ids + holders->n; id++)
-        if (!has_read(nd, &c, *id)) band_add(&missing, *id);
-    bool is_overdue = min && c.asked_at && now(nd) > c.first_asked_at + PATIENCE_NS;
-    if (!missing.n || (is_overdue && holders->n - missing.n >= min)) {
-        if (c.is_open) save(r, band, c, false);
-        return true;
-    }
-    if (!may_ask(nd, &c, min > 0)) return false;
-    for (const uint64_t *id = missing.ids; id < missing.ids + missing.n; id++)
         if (!band_has(&r->doubted, *id)) send_span(data__peer(nd, *id), RAFT_FRAME_AUDIT, band);
     if (!c.asked_at) c.first_asked_at = now(nd);
     c.asked_at = now(nd);
     c.expires_at = now(nd) + VALID_NS;
     save(r, band, c, true);
-    return false;
+}
+
+void data__receipts_stop_asking(struct node_data *nd, const struct band *b)
+{
+    const struct index_span band = {b->first, b->last};
+    const struct collection c = load(nd, band);
+    if (c.is_open) save(nd->reading->receipts, band, c, false);
 }
 
 /* ---- forgetting ---- */
@@ -143,7 +142,7 @@ static void follow_contacts(struct node_data *nd, struct data_receipts *r)
 /* A node that lacks the space for a checkpoint can use its receipts only at the end of its next attempt. */
 static bool awaits_checkpoint(const struct node_data *nd)
 {
-    return data__view(nd).receiving || now(nd) < data__view(nd).retry_at + PATIENCE_NS;
+    return data__view(nd).receiving || now(nd) < data__view(nd).retry_at + DROP_PATIENCE_NS;
 }
 
 void data__receipts_tick(struct node_data *nd)
@@ -157,7 +156,7 @@ void data__receipts_tick(struct node_data *nd)
         memcpy(&band, omap_iter_key(&it).p, sizeof band);
         struct collection c = load(nd, band);
         for (uint32_t i = 0; i < r->doubted.n; i++) band_remove(&c.readers, r->doubted.ids[i]);
-        save(r, band, c, c.is_open && now(nd) < c.asked_at + LAPSE_NS);
+        save(r, band, c, c.is_open && now(nd) < c.asked_at + DROP_LAPSE_NS);
         if (now(nd) > c.expires_at && !(c.asked_at && awaits_checkpoint(nd))) omap_del(r->bands, omap_iter_key(&it));
     }
     omap_free(before);

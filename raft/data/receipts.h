@@ -7,6 +7,7 @@
 #ifndef QFS_RAFT_DATA_RECEIPTS_H
 #define QFS_RAFT_DATA_RECEIPTS_H
 
+#include "raft/data/drop_rule.h"
 #include "raft/data/surplus.h"
 
 struct data_receipts;
@@ -17,10 +18,10 @@ void data__receipts_tick(struct node_data *nd);      /* once a second */
 void data__receipts_forget(struct data_receipts *r); /* Copies may have returned with a disk. */
 void data__receipts_send(struct node_data *nd, struct index_span band);
 bool data__span_decode(struct slice payload, struct index_span *out); /* of AUDIT or RECEIPT */
-/* Returns whether these holders have read the band. Otherwise it asks them, and the caller tries again within a second.
- * A node that is short of space passes the minimum of copies, for which it settles after ten seconds. Any other node
- * passes 0, and waits until no member is fetching. */
-bool data__receipts_collect(struct node_data *nd, const struct band *b, const struct band_members *holders,
-                            uint32_t min);
+struct drop_receipts data__receipts_of(const struct node_data *nd, const struct band *b);
+/* Asks these holders to read the band, and the caller repeats that within a second. Unless it is urgent, the request
+ * waits until no member is fetching. */
+void data__receipts_ask(struct node_data *nd, const struct band *b, const struct band_members *holders, bool is_urgent);
+void data__receipts_stop_asking(struct node_data *nd, const struct band *b);
 
 #endif

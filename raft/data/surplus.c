@@ -21,40 +21,10 @@ static void step_in(struct node_data *nd, uint64_t ns)
 
 /* A restart replays old rows, and a fenced node may have lost the newer ones. Either would delete a copy that it has
  * confirmed since. A fenced node knows all of them once it has the entry that the leader appended for it. */
-bool data_may_drop(const struct node_data *nd, uint64_t as_of)
+bool data__knows_confirmations(const struct node_data *nd, uint64_t as_of)
 {
     if (nd->surplus.fenced) return raft_fence_goal(nd->core) && as_of >= raft_fence_goal(nd->core);
     return as_of >= min_u64(nd->surplus.floor, log_last(nd->log));
-}
-
-/* A holder that lacks data has retracted the bands concerned, but a node that is catching up has yet to see that. A
- * holder that has lost a disk is complete again once it has been released from those bands. */
-static bool row_is_reliable(const struct node_data *nd, const struct node_report *holder, uint64_t as_of)
-{
-    if (holder->disowns || holder->retracts) return false;
-    bool is_latest = data__view(nd).leader && as_of >= raft_known_commit(nd->core);
-    return is_latest || (!holder->degraded && (holder->complete || !holder->missing_bytes));
-}
-
-static struct band_members counted_holders(const struct node_data *nd, const struct band *b, uint64_t as_of,
-                                           bool short_of_space)
-{
-    struct band_members holders = {0};
-    for (const uint64_t *id = b->confirmed.ids; id < b->confirmed.ids + b->confirmed.n; id++) {
-        const struct node_report *report = nd->host.report(nd->host.arg, *id);
-        if (!report || !data__peer(nd, *id).is_member) continue;
-        if (short_of_space ? row_is_reliable(nd, report, as_of) : report->complete != 0) band_add(&holders, *id);
-    }
-    return holders;
-}
-
-bool data_can_spare(struct node_data *nd, const struct band *b, uint64_t as_of, bool short_of_space)
-{
-    uint32_t needed = short_of_space ? nd->surplus.min : nd->surplus.target;
-    if (!needed || !band_surplus_on(b, nd->cfg->id)) return false;
-    if (!short_of_space && b->first <= nd->surplus.keep_until && nd->surplus.keep_until) return false;
-    uint32_t copies = counted_holders(nd, b, as_of, short_of_space).n;
-    return copies >= needed && copies >= nd->surplus.later_min;
 }
 
 static void note_unread(struct node_data *nd)
@@ -72,13 +42,64 @@ bool data_has_unread_surplus(const struct node_data *nd)
     return clock_now(nd->clock) < nd->reading->awaited_until;
 }
 
-bool data_await_reading(struct node_data *nd, const struct band *b, uint64_t index, uint64_t as_of, bool short_of_space)
+/* Describes the entry of a band whose row is that of the entry `as_of`. */
+static struct drop_case case_of(const struct node_data *nd, const struct band *b, uint64_t index, uint64_t as_of,
+                                bool is_short)
 {
-    if (index > nd->reading->old_until || !log_stores_some(nd->log, index, index)) return false;
-    const struct band_members holders = counted_holders(nd, b, as_of, short_of_space);
-    uint32_t min = short_of_space ? (uint32_t)max_u64(nd->surplus.min, nd->surplus.later_min) : 0;
-    if (data__receipts_collect(nd, b, &holders, min)) return false;
-    note_unread(nd);
+    const struct surplus *s = &nd->surplus;
+    const struct data_view view = data__view(nd);
+    struct drop_case c = {.band = b,
+                          .self = nd->cfg->id,
+                          .now = clock_now(nd->clock),
+                          .receipts = data__receipts_of(nd, b),
+                          .target = s->target,
+                          .min = s->min,
+                          .later_min = s->later_min,
+                          .keep_until = s->keep_until,
+                          .is_short = is_short,
+                          .keeps_fallback = nd->fallback.state == FALLBACK_KEPT,
+                          .row_is_recent = s->current,
+                          .row_is_latest = view.leader && as_of >= raft_known_commit(nd->core),
+                          .knows_confirmations = as_of >= view.applied && data__knows_confirmations(nd, as_of),
+                          .is_old = index <= nd->reading->old_until,
+                          .is_stored = log_stores_some(nd->log, index, index)};
+    for (uint32_t i = 0; i < b->confirmed.n; i++) {
+        const struct data_peer peer = data__peer(nd, b->confirmed.ids[i]);
+        c.holders[i].report = peer.is_member ? nd->host.report(nd->host.arg, peer.id) : NULL;
+        c.holders[i].predates_receipts = peer.out && peer.level < LEVEL_0_10;
+    }
+    return c;
+}
+
+/* Applies the rule, and asks for the receipts that it misses. */
+static enum drop_verdict decide(struct node_data *nd, const struct drop_case *c)
+{
+    const struct drop_decision decision = data__drop_decide(c);
+    if (decision.unread.n) data__receipts_ask(nd, c->band, &decision.unread, c->is_short);
+    if (decision.verdict == DROP_AWAITS_RECEIPTS) note_unread(nd);
+    if (decision.verdict == DROP_ALLOWED && data__drop_needs_receipts(c)) data__receipts_stop_asking(nd, c->band);
+    return decision.verdict;
+}
+
+/* Asserts that the rule allows the drop, and that the case covers all of these entries. It does not describe them
+ * again, because a report or a receipt may have become too old since the decision. */
+static void check_drop(const struct node_data *nd, const struct drop_case *c, uint64_t first, uint64_t last)
+{
+    check(data__drop_decide(c).verdict == DROP_ALLOWED);
+    check(c->band->first <= first && first <= last && last <= c->band->last);
+    check(!band_has(&c->band->holders, nd->cfg->id));
+    check(data__drop_needs_receipts(c) || first > nd->reading->old_until || !log_stores_some(nd->log, first, last));
+}
+
+bool data_drops_for_checkpoint(struct node_data *nd, const struct band *b, uint64_t index, uint64_t checkpoint,
+                               bool *awaits_receipts)
+{
+    if (!band_surplus_on(b, nd->cfg->id)) return false; /* This only saves time. */
+    const struct drop_case c = case_of(nd, b, index, checkpoint, true);
+    enum drop_verdict verdict = decide(nd, &c);
+    *awaits_receipts |= verdict == DROP_AWAITS_RECEIPTS;
+    if (verdict != DROP_ALLOWED) return false;
+    check_drop(nd, &c, index, index);
     return true;
 }
 
@@ -86,12 +107,6 @@ bool data_await_reading(struct node_data *nd, const struct band *b, uint64_t ind
 static bool is_short_of_space(const struct node_data *nd)
 {
     return log_room(nd->log) < max_u64(2 * (uint64_t)nd->cfg->log.segment_bytes, nd->cfg->log.tight_bytes);
-}
-
-/* A node that has space drops nothing on obsolete rows, or that its last complete state needs. */
-static bool is_at_ease(const struct node_data *nd)
-{
-    return nd->surplus.current && nd->fallback.state != FALLBACK_KEPT;
 }
 
 static void keep(struct node_data *nd, uint64_t first, uint64_t last)
@@ -110,19 +125,14 @@ static void review_kept(struct node_data *nd)
     s->kept.last = 0;
 }
 
-/* Returns the index at which to continue. Entries without live data here need no reading. */
-static uint64_t drop_if_read(struct node_data *nd, const struct band *b, uint64_t first, uint64_t last,
-                             uint32_t *budget)
+/* Returns the index at which to continue. A case without live data covers the entries up to the next that has some. */
+static uint64_t drop(struct node_data *nd, const struct drop_case *c, uint64_t first, uint64_t last, uint32_t *budget)
 {
-    uint64_t stored = log_skip_unstored(nd->log, first, last);
-    if (stored > first) {
-        last = stored - 1;
-    } else if (data_await_reading(nd, b, first, data__view(nd).applied, is_short_of_space(nd))) {
-        keep(nd, first, last);
-        return last + 1;
-    } else {
+    if (c->is_stored)
         fallback_note_drop(&nd->fallback, data__view(nd).applied);
-    }
+    else
+        last = log_skip_unstored(nd->log, first, last) - 1;
+    check_drop(nd, c, first, last);
     if (nd->cfg->watch && nd->cfg->watch->dropping) nd->cfg->watch->dropping(nd->cfg->watch->arg, first, last);
     return log_drop(nd->log, first, last, budget);
 }
@@ -136,17 +146,23 @@ static bool drop_some(struct node_data *nd, struct index_span *span, uint32_t *b
     --*budget;
     if (span->first > last || !data__band_from(nd, span->first, &b) || b.first > last) {
         nd->surplus.spans.n -= sizeof *span;
-    } else if (!band_surplus_on(&b, nd->cfg->id)) {
-        span->first = b.last + 1;
-    } else if (!data_can_spare(nd, &b, data__view(nd).applied, is_short) || !(is_at_ease(nd) || is_short)) {
-        keep(nd, max_u64(span->first, b.first), min_u64(last, b.last));
-        span->first = b.last + 1;
-    } else if (data_may_drop(nd, data__view(nd).applied)) {
-        span->first = drop_if_read(nd, &b, max_u64(span->first, b.first), min_u64(last, b.last), budget);
-    } else {
-        return false;
+        return true;
     }
-    return true;
+    if (!band_surplus_on(&b, nd->cfg->id)) {
+        span->first = b.last + 1;
+        return true;
+    }
+    uint64_t first = max_u64(span->first, b.first);
+    const struct drop_case c = case_of(nd, &b, first, data__view(nd).applied, is_short);
+    enum drop_verdict verdict = decide(nd, &c);
+    last = min_u64(last, b.last);
+    if (verdict == DROP_ALLOWED) {
+        span->first = drop(nd, &c, first, last, budget);
+    } else if (verdict != DROP_AWAITS_LOG) {
+        keep(nd, first, last);
+        span->first = last + 1;
+    }
+    return verdict != DROP_AWAITS_LOG;
 }
 
 static void step(struct timer *t)

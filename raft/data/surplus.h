@@ -1,9 +1,6 @@
 /* surplus.h - deletes this node's copies of the bands that have settled on other members.
  *
- * A settled row does not suffice, because its holders may have died since, or be fewer than the target. A copy goes
- * only while the target number of holders are reachable and complete. A node that is short of space gives up its copy
- * as soon as the minimum number are reachable. Unless the data is new (reading.h), those holders must also have just
- * read it (receipts.h). Any other copy is kept, serves reads, and is reviewed again.
+ * drop_rule.h decides which copies may go. Any other copy is kept, serves reads, and is reviewed again.
  *
  * The rows do not record such a copy. While no counted copy of its band is reachable, the node *offers* it to the
  * leader, which then assigns new holders. An offer is a claim of generation 0, so it never changes a row.
@@ -40,6 +37,8 @@ struct node_data;
 
 void data__surplus_init(struct node_data *nd);
 void data__surplus_free(struct node_data *nd);
+/* Returns whether the bands as of this entry are at least as new as every confirmation that this node has ever sent. */
+bool data__knows_confirmations(const struct node_data *nd, uint64_t as_of);
 /* Surplus data may have appeared in these entries. */
 void data__surplus_review(struct node_data *nd, uint64_t first, uint64_t last);
 

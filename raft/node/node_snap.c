@@ -68,12 +68,8 @@ static void keep_unless_surplus(void *ctx, uint64_t index, uint32_t off, uint32_
     struct keeping *k = ctx;
     struct node *n = k->node;
     const struct band *b = incoming_band(n, index);
-    if (!b || !data_can_spare(n->data, b, n->in.index, true) || n->in.index < n->applied || !data_may_drop(n->data, n->in.index)) {
-        k->emit(k->ctx, index, off, len);
-    } else if (data_await_reading(n->data, b, index, n->in.index, true)) {
-        k->awaits_reading = true;
-        k->emit(k->ctx, index, off, len);
-    }
+    if (b && data_drops_for_checkpoint(n->data, b, index, n->in.index, &k->awaits_reading)) return;
+    k->emit(k->ctx, index, off, len);
 }
 
 static void ranges_to_keep(void *arg, log_range_fn *emit, void *ctx)

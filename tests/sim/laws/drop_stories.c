@@ -1,4 +1,6 @@
 /* drop_stories.c - stories in which copies are silently damaged before others are dropped. None runs a scrub. */
+#include "raft/data/data_priv.h"
+#include "raft/node/node_priv.h"
 #include "tests/sim/laws/story.h"
 
 enum { SETTLE_MS = 30000, STEP_MS = 50 };
@@ -366,6 +368,64 @@ static void return_waits_for_a_repair(uint64_t seed)
     end_absence(w);
 }
 
+/* ---- receipts ---- */
+
+/* The holders read for the drain, but the member keeps its copies until that is cancelled, two minutes later. */
+static void old_receipts_allow_no_drop(uint64_t seed)
+{
+    struct laws *w = begin(seed, "000", 2);
+    REQUIRE(w, laws_call(w, kv_op_member_drain(3, true)) == 0);
+    await_replacement(w);
+    laws_sleep(w, 4 * SETTLE_MS);
+    damage(w, 2);
+    REQUIRE(w, laws_call(w, kv_op_member_drain(3, false)) == 0);
+    end_absence(w);
+}
+
+/* Has the second member audit the band, and returns whether the first gets a receipt. */
+static bool audit_gives_receipt(struct laws *w, const struct band *b)
+{
+    struct node_data *asker = story_machine(w, 1)->server->node->data;
+    const struct band_members holder = {.n = 1, .ids = {2}};
+    data__receipts_forget(asker->reading->receipts);
+    data__receipts_ask(asker, b, &holder, true);
+    laws_sleep(w, SETTLE_MS);
+    const struct drop_receipts receipts = data__receipts_of(asker, b);
+    return band_has(&receipts.readers, 2);
+}
+
+static struct laws_file *find_on_both(struct laws *w)
+{
+    struct laws_block block;
+    laws_census(w);
+    laws_each_file(f, w)
+    {
+        bool is_on_both = laws_band_of(w, f).keepers.n == 2;
+        for (unsigned id = 1; id <= 2; id++)
+            is_on_both &= laws_locate(story_machine(w, id), f, f->range.n / 2, &block) && !block.replayed;
+        if (is_on_both) return f;
+    }
+    return NULL;
+}
+
+static void failed_repair_gives_no_receipt(uint64_t seed)
+{
+    struct laws *w = begin(seed, "00w", 2);
+    struct laws_file *f = find_on_both(w);
+    REQUIRE(w, f);
+    struct band b = laws_band_of(w, f);
+    story_corrupt(w, story_machine(w, 2), f);
+    REQUIRE(w, laws_intact_copies(w, f) == 1);
+    REQUIRE(w, audit_gives_receipt(w, &b));
+    laws_census(w);
+    REQUIRE(w, laws_intact_copies(w, f) == 2);
+
+    for (unsigned id = 1; id <= 2; id++) story_corrupt(w, story_machine(w, id), f);
+    REQUIRE(w, laws_intact_copies(w, f) == 0);
+    REQUIRE(w, !audit_gives_receipt(w, &b));
+    laws_free(w);
+}
+
 /* ---- the cost ---- */
 
 static uint64_t bytes_read(struct laws *w)
@@ -494,5 +554,7 @@ const struct story drop_stories[] = {
     {STORY(return_waits_for_a_repair)},
     {STORY(return_has_each_copy_read_once)},
     {STORY(return_to_a_drain)},
+    {STORY(old_receipts_allow_no_drop)},
+    {STORY(failed_repair_gives_no_receipt)},
     {0},
 };
