@@ -102,9 +102,9 @@ const char *kv_client_explain(const struct kv_client *c, char out[KV_EXPLANATION
     return out;
 }
 
-/* When the list is full, the address that was learned first goes. */
 const char *kv_client_address(const struct kv_client *c) { return c->target; }
 
+/* When the list is full, the address that was learned first goes. */
 void kv_client_add_address(struct kv_client *c, const char *addr)
 {
     check(strlen(addr) < ADDR_MAX);
