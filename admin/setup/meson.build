@@ -24,6 +24,7 @@ setup_sources = files(
   'starter.c',
   'stores.c',
   'systemd.c',
+  'unmount.c',
   'up.c',
 )
 setup_deps = [change_dep, mount_dep]

@@ -13,6 +13,7 @@
 #include "admin/setup/network.h"
 #include "admin/setup/readdress.h"
 #include "admin/setup/stores.h"
+#include "admin/setup/unmount.h"
 #include "util/path.h"
 
 #define HTTP_OFF "off"
@@ -189,7 +190,7 @@ static int correct_mount_options(struct setup *s)
 {
     struct machine *m = &s->machine;
     if (!s->request.mount_options || strcmp(s->request.mount_options, m->mount_options) == 0) return EXIT_OK;
-    int code = m->stage >= STAGE_MEMBER ? host_of(m)->unmount(m, false) : EXIT_OK;
+    int code = m->stage >= STAGE_MEMBER ? unmount_if_unused(m) : EXIT_OK;
     if (code) return code;
     take_mount_options(&s->request, m);
     return machine_save(m, m->stage == STAGE_DONE ? STAGE_MEMBER : m->stage);
@@ -216,7 +217,7 @@ static int drop_mount(struct setup *s, const struct machine *m)
 {
     s->restart = true;
     if (m->stage < STAGE_MEMBER) return EXIT_OK;
-    int code = host_of(m)->unmount(m, false);
+    int code = unmount_if_unused(m);
     return code ? code : host_of(m)->remove_mount(m);
 }
 
