@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "base/disk_advice.h"
 #include "base/format.h"
 #include "kv/kv.h"
 
@@ -19,10 +20,40 @@ struct status_line {
     const char *key, *value;
 };
 
+/* The parser decodes the words on which readers decide, and keeps their text for display. The value 0 stands for a
+ * word that is missing, or that only a later release knows. */
+enum status_seat {
+    STATUS_SEAT_OTHER,
+    STATUS_SEAT_VOTER,
+    STATUS_SEAT_LEARNER,
+    STATUS_SEAT_JOINING,
+    STATUS_SEAT_LEAVING
+};
+enum status_standing { STATUS_STANDING_OTHER, STATUS_UNFORMED, STATUS_FENCED, STATUS_VOTER };
+enum status_data {
+    STATUS_DATA_OTHER,
+    STATUS_DATA_CHECKING,
+    STATUS_DATA_REFILLING,
+    STATUS_DATA_INCOMPLETE,
+    STATUS_DATA_COMPLETE,
+};
+enum status_scrub { STATUS_SCRUB_OTHER, STATUS_SCRUB_IDLE, STATUS_SCRUB_WAITING, STATUS_SCRUB_RUNNING };
+enum status_site { STATUS_SITE_OTHER, STATUS_SITE_STANDBY, STATUS_SITE_DEMOTED };
+enum status_link_state { STATUS_LINK_OTHER, STATUS_LINK_OK, STATUS_LINK_LOSSY, STATUS_LINK_SLOW, STATUS_LINK_DOWN };
+
+struct status_decoded {
+    enum status_standing standing;
+    enum status_data file_data;
+    enum status_scrub scrub_state;
+    enum status_site site;
+    bool leads, disk_is_late, uses_tls, has_extended_formats;
+};
+
 /* member.ID SEAT fenced|sound ADDRESS */
 struct status_member {
     uint64_t id;
     const char *seat, *addr;
+    enum status_seat decoded_seat;
     bool fenced;
 };
 
@@ -30,13 +61,14 @@ struct status_member {
 struct status_peer {
     uint64_t id, match;
     const char *state;
-    bool silent;
+    bool silent, needs_checkpoint;
 };
 
 /* link.ID STATE RATE BACKLOG */
 struct status_link {
     uint64_t peer;
-    const char *state;        /* of the direction towards the peer */
+    const char *state; /* of the direction towards the peer */
+    enum status_link_state decoded_state;
     uint64_t rate;            /* bytes per second; 0 if it has not been measured */
     uint64_t backlog_seconds; /* that the peer needs to catch up; only the leader knows them */
 };
@@ -47,12 +79,15 @@ struct status_host {
     const char *name;
 };
 
-/* disk.N STATE SIZE FREE USED PATH, followed by disk_note.N NOTE and disk_errors.N READ WRITE CHECKSUM */
+/* disk.N STATE SIZE FREE USED PATH, followed by disk_note.N NOTE, disk_advice.N STEP CAUSE_BYTES COMMAND_AT and
+ * disk_errors.N READ WRITE CHECKSUM */
 struct status_disk {
     unsigned number; /* 0 holds the data directory, and the others are stores */
     const char *state, *path;
-    const char *exact_path; /* see struct status_volume; the line is disk_path.N */
-    const char *note;       /* the cause of a fault and the next step, or NULL */
+    const char *exact_path;    /* see struct status_volume; the line is disk_path.N */
+    const char *note;          /* the cause of a fault and the next step, or NULL */
+    struct disk_advice advice; /* Its positions lie within the note. */
+    int decoded_state;         /* an enum log_disk_state, or -1 */
     uint64_t size, free, used;
     struct status_number read_errors, write_errors, checksum_errors;
     uint64_t errors_since; /* from disk_errors_since.N TIME; 0 if the counters restart with the node */
@@ -109,6 +144,8 @@ struct status_standby {
     uint64_t dialer; /* the node of this cluster that runs the transfers, or 0 */
     bool has_copy, promoted, damaged;
     const char *name, *error; /* error: NULL if the last transfer worked */
+    struct slice cause;       /* the part of the error that is free of file names */
+    bool unreached;           /* The transfer gets no reply from one of the clusters. */
 };
 
 /* Keys with these prefixes name the clients and standbys that are too old to compress. They are only in status.lines.
@@ -128,6 +165,7 @@ struct status {
 #define NUMBER(name, page) struct status_number name;
 #define METRIC(name, ...)  struct status_number name;
 #include "kv/status_fields.def"
+    struct status_decoded decoded;
     struct kv_copies_status *copies; /* the decoded copies_status, which only a leader has; or NULL */
     STATUS_LIST(status_member) members;
     STATUS_LIST(status_peer) peers;
@@ -158,6 +196,10 @@ static inline bool status_equals(struct status_number n, uint64_t value) { retur
 static inline bool status_at_least(struct status_number n, uint64_t min) { return n.known && n.value >= min; }
 static inline bool status_below(struct status_number n, uint64_t limit) { return n.known && n.value < limit; }
 static inline bool status_is(const char *text, const char *value) { return text && strcmp(text, value) == 0; }
+static inline bool status_disk_is(const struct status_disk *d, enum log_disk_state state)
+{
+    return d && d->decoded_state == (int)state;
+}
 
 static inline uint64_t status_or(struct status_number n, uint64_t fallback) { return n.known ? n.value : fallback; }
 static inline const char *status_shown(const char *text) { return text ? text : "-"; }

@@ -62,7 +62,7 @@ static void count_reused_stores(struct change *c, const struct status *node)
     for (size_t i = 1; i < node->disks.n; i++) {
         const struct status_disk *d = &node->disks.v[i];
         c->brings_stores |= d->used > 0;
-        if (!change_store_is(d, LOG_DISK_SCANNING) || !d->note) continue;
+        if (!status_disk_is(d, LOG_DISK_SCANNING) || !d->note) continue;
         c->proposal.join.capacity += d->used + d->free;
         c->proposal.join.disk_bytes += d->size;
     }

@@ -101,7 +101,6 @@ int change_exit_code(const struct change *c);
 bool change_keeps_majority(const struct cluster_facts *f, uint64_t id);
 /* These read a node's status. The first may return NULL, which the others accept. */
 const struct status_disk *change_find_store(const struct status *node, const char *path);
-bool change_store_is(const struct status_disk *d, enum log_disk_state state);
 bool change_store_works(const struct status_disk *d);
 
 #endif

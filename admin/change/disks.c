@@ -2,7 +2,6 @@
 #include "admin/change/step.h"
 
 #include "admin/monitor/disks.h"
-#include "raft/log/store_change.h"
 
 #define NOTICE_MS   10000u  /* for the node to notice a change */
 #define REPORTED_MS 2000u   /* for the leader to learn of it */
@@ -19,15 +18,7 @@ const struct status_disk *change_find_store(const struct status *node, const cha
     return NULL;
 }
 
-bool change_store_is(const struct status_disk *d, enum log_disk_state state)
-{
-    return d && status_is(d->state, log_disk_state_name(state));
-}
-
-bool change_store_works(const struct status_disk *d)
-{
-    return d && !d->faulty && !change_store_is(d, LOG_DISK_RETIRED);
-}
+bool change_store_works(const struct status_disk *d) { return d && !d->faulty && !status_disk_is(d, LOG_DISK_RETIRED); }
 
 static const struct status_disk *old_disk(const struct change *c)
 {
@@ -43,7 +34,7 @@ static bool is_in_place(const struct change *c) { return strcmp(c->intent.disks.
 
 static bool has_leader(const struct change *c) { return c->in->facts->leader >= 0; }
 
-static bool has_only_damage(const struct status_disk *d) { return status_is(d->note, STORE_ONLY_DAMAGE); }
+static bool has_only_damage(const struct status_disk *d) { return d->advice.step == DISK_STEP_REVIEW_DAMAGE; }
 
 static bool abandons_damage(const struct change *c, const struct status_disk *d)
 {
@@ -74,7 +65,7 @@ static uint64_t lacking_bytes(const struct change *c, bool counts_lost)
 
 static bool lacks_nothing(const struct change *c)
 {
-    return has_leader(c) && status_is(c->in->node->file_data, "complete") && !lacking_bytes(c, true);
+    return has_leader(c) && c->in->node->decoded.file_data == STATUS_DATA_COMPLETE && !lacking_bytes(c, true);
 }
 
 /* Only the members to which lost data is assigned look for it, so the report of another one may be all there is. */
@@ -82,7 +73,8 @@ static bool is_loss_reported(const struct change *c)
 {
     bool by_any = false;
     change__each_node(n, c) by_any |= n->answered && status_nonzero(n->status.lost_parts);
-    return status_nonzero(c->in->node->lost_parts) || (by_any && status_is(c->in->node->file_data, "complete"));
+    return status_nonzero(c->in->node->lost_parts) ||
+           (by_any && c->in->node->decoded.file_data == STATUS_DATA_COMPLETE);
 }
 
 /* Returns for how long the figure has not changed. */
@@ -147,7 +139,7 @@ static struct forecast_change propose(const struct change *c)
     size_t faulty = 0;
     for (size_t i = 0; i < c->in->node->disks.n; i++) faulty += c->in->node->disks.v[i].faulty;
     struct forecast_change p = {.disk = {.member = c->intent.node, .ends_fault = old && old->faulty && faulty == 1}};
-    if (old && change_store_is(old, LOG_DISK_OK) && !is_in_place(c)) p.disk.removed_bytes = old->used + old->free;
+    if (old && status_disk_is(old, LOG_DISK_OK) && !is_in_place(c)) p.disk.removed_bytes = old->used + old->free;
     if (!change_store_works(new_disk(c))) p.disk.added_bytes = c->intent.disks.added_bytes;
     return p;
 }
@@ -173,7 +165,7 @@ static enum step_result check_own_space(struct change *c)
     const struct forecast_change proposal = propose(c);
     uint64_t space = proposal.disk.added_bytes;
     for (const struct status_disk *d = disks; d < disks + c->in->node->disks.n; d++)
-        if (d != old && change_store_is(d, LOG_DISK_OK))
+        if (d != old && status_disk_is(d, LOG_DISK_OK))
             space += d == disks ? plan_minus(d->free, d->size / 2) : d->free;
     if (!old || !proposal.disk.removed_bytes || c->intent.force || old->used <= space) return STEP_DONE;
     if (change__waited(c) < NOTICE_MS) return STEP_PENDING;
@@ -220,9 +212,9 @@ enum step_result change__await_use(struct change *c)
 {
     const char *path = c->intent.disks.added;
     const struct status_disk *d = new_disk(c);
-    bool is_scanning = change_store_is(d, LOG_DISK_SCANNING);
-    if (d && (d->used || change_store_is(d, LOG_DISK_OK))) c->added = false;
-    if (!path[0] || change_store_is(d, LOG_DISK_OK)) return STEP_DONE;
+    bool is_scanning = status_disk_is(d, LOG_DISK_SCANNING);
+    if (d && (d->used || status_disk_is(d, LOG_DISK_OK))) c->added = false;
+    if (!path[0] || status_disk_is(d, LOG_DISK_OK)) return STEP_DONE;
     if (d && is_scanning && d->used) {
         report(c, path, d->used, "of earlier data is being scanned");
         c->watch.unhindered_at = c->now;
@@ -230,7 +222,8 @@ enum step_result change__await_use(struct change *c)
     if (c->now - c->watch.unhindered_at < (is_scanning ? STALL_MS : NOTICE_MS)) return STEP_PENDING;
     struct disk_note note = note_of(c, d);
     /* The node's advice for a failed disk does not apply to one that is taken back. */
-    if (c->added && change_store_is(d, LOG_DISK_FAILED)) note.text[strcspn(note.text, ";")] = 0;
+    if (c->added && status_disk_is(d, LOG_DISK_FAILED) && d->advice.cause_bytes)
+        snprintf(note.text, sizeof note.text, "%.*s", (int)d->advice.cause_bytes, d->note);
     return change__fail(c, EXIT_FAILED, "the node does not use %s: %s", path, note.text);
 }
 
@@ -266,7 +259,7 @@ enum step_result change__empty_old(struct change *c)
     uint64_t stalled = report(c, d->path, d->used, "left to move");
     if (abandons_damage(c, d) || (d->faulty && (stalled > NOTICE_MS || lacks_nothing(c)))) return STEP_DONE;
     if (stalled > (d->note ? NOTICE_MS : STALL_MS)) return refuse_remaining_data(c, d);
-    if (!change_store_is(d, LOG_DISK_OK)) return STEP_PENDING;
+    if (!status_disk_is(d, LOG_DISK_OK)) return STEP_PENDING;
     c->began_emptying = true;
     return tell_node(c, CHANGE_EMPTY_STORE, c->intent.disks.removed);
 }
@@ -322,7 +315,7 @@ enum step_result change__await_own_copies(struct change *c)
     bool has_loss = has_leader(c) && is_loss_reported(c);
     uint64_t bytes = lacking_bytes(c, !has_loss), stalled = report(c, path, bytes, "left to fetch");
     if (stalled >= REPORTED_MS && lacks_nothing(c)) return STEP_DONE;
-    if (!has_leader(c) && stalled > NOTICE_MS && status_is(c->in->node->file_data, "complete")) {
+    if (!has_leader(c) && stalled > NOTICE_MS && c->in->node->decoded.file_data == STATUS_DATA_COMPLETE) {
         change__warn(c, "note: %s is in use, but no leader is reachable to confirm the copies; see `quorumfs status`",
                      path);
         return STEP_DONE;

@@ -7,7 +7,7 @@ bool change_keeps_majority(const struct cluster_facts *f, uint64_t id)
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
         if (!n->listed.votes || n->member.id == id) continue;
         voters++;
-        available += n->answered && !n->stranger && !n->listed.fenced && status_is(n->status.standing, "voter");
+        available += n->answered && !n->stranger && !n->listed.fenced && n->status.decoded.standing == STATUS_VOTER;
     }
     return available > voters / 2;
 }

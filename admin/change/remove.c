@@ -275,7 +275,7 @@ static enum step_result cancel_earlier_drain(struct change *c, uint64_t id)
 {
     const struct change_action action = {.verb = CHANGE_SEND_OP, .op = kv_op_member_drain(id, false)};
     const struct node_facts *member = change__member(c, id);
-    if (!member || status_is(member->seat, "leaving") || change__is_late(c)) return refuse_second_drain(c, id);
+    if (!member || member->decoded_seat == STATUS_SEAT_LEAVING || change__is_late(c)) return refuse_second_drain(c, id);
     return change__request(c, action, earlier_drain_was_cancelled);
 }
 
@@ -382,7 +382,7 @@ static enum step_result time_out(struct change *c, const struct view *v)
 static bool is_scanning(const struct node_facts *n)
 {
     for (size_t i = 0; n && i < n->status.disks.n; i++)
-        if (change_store_is(&n->status.disks.v[i], LOG_DISK_SCANNING)) return true;
+        if (status_disk_is(&n->status.disks.v[i], LOG_DISK_SCANNING)) return true;
     return false;
 }
 
@@ -444,7 +444,7 @@ static void count_remaining_voters(struct change *c)
     {
         if (!n->listed.votes || n->member.id == r->id) continue;
         voters++;
-        running += !n->stranger && status_is(n->status.standing, "voter");
+        running += !n->stranger && n->status.decoded.standing == STATUS_VOTER;
     }
     const char *how_to_enlarge = facts_joined(c->in->facts)
                                      ? "Add a machine with `quorumfs token create` and `quorumfs join`."
@@ -481,7 +481,7 @@ enum step_result change__remove(struct change *c)
     struct change_removal *r = &c->removal;
     if (!r->id) return STEP_DONE;
     const struct node_facts *member = change__member(c, r->id);
-    enum step_result drained = member && !status_is(member->seat, "leaving") ? check_drained(c) : STEP_DONE;
+    enum step_result drained = member && member->decoded_seat != STATUS_SEAT_LEAVING ? check_drained(c) : STEP_DONE;
     if (drained != STEP_DONE) return drained;
     /* With no time left to wait for the outcome, the command could not say whether the member has gone. */
     if (member && r->started_drain && !r->was_member && change__is_late(c))

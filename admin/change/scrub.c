@@ -109,9 +109,9 @@ enum step_result change__scrub_others(struct change *c, uint64_t id)
             continue;
         }
         if (change__is_late(c)) return time_out(c, n);
-        bool was_forgotten = status_is(n->status.scrub_state, "idle") && !s->damaged_at; /* in a restart */
+        bool was_forgotten = n->status.decoded.scrub_state == STATUS_SCRUB_IDLE && !s->damaged_at; /* in a restart */
         if (n->answered && (!s->pass || was_forgotten)) return request(c, n);
-        if (status_is(n->status.scrub_state, "running")) change__extend_deadline(c);
+        if (n->status.decoded.scrub_state == STATUS_SCRUB_RUNNING) change__extend_deadline(c);
         if (!slowest || n->status.scrub_percent.value < slowest->status.scrub_percent.value) slowest = n;
     }
     if (!slowest) return STEP_DONE;

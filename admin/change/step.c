@@ -106,7 +106,7 @@ const struct node_facts *change__leader(const struct change *c)
 bool change__is_voter(const struct change *c, uint64_t id)
 {
     const struct node_facts *n = change__member(c, id);
-    return n && (status_is(n->seat, "voter") || status_is(n->seat, "joining"));
+    return n && (n->decoded_seat == STATUS_SEAT_VOTER || n->decoded_seat == STATUS_SEAT_JOINING);
 }
 
 const struct node_facts *change__other_learner(const struct change *c, uint64_t own)

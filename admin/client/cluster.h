@@ -101,6 +101,7 @@ struct node_facts {
     bool is_member;              /* according to the leader, or to the newest configuration */
     struct safety_member listed; /* what that node says about it; listed.status is NULL */
     char seat[16];               /* "voter", "learner", "joining", "leaving", "-": no member */
+    enum status_seat decoded_seat;
 };
 struct cluster_facts {
     struct node_facts nodes[2 * RAFT_PEERS_MAX];

@@ -87,7 +87,7 @@ static int best_of(const struct cluster_facts *f, int who, bool leads)
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         if (who >= 0 && is_stranger(n, &f->nodes[who])) continue;
-        if (!n->answered || (leads && !status_is(n->status.role, "leader"))) continue;
+        if (!n->answered || (leads && !n->status.decoded.leads)) continue;
         uint64_t v = status_or(leads ? n->status.term : n->status.members_index, 0);
         if (best < 0 || v > most) {
             most = v;
@@ -114,6 +114,7 @@ static void take_member(const struct facts_source *source, struct cluster_facts 
     n->member = m;
     n->is_member = true;
     snprintf(n->seat, sizeof n->seat, "%s", seat);
+    n->decoded_seat = row->decoded_seat;
     n->listed = safety_member_of(from, row);
 }
 
@@ -128,6 +129,7 @@ static void forget_words(struct cluster_facts *f)
     for (unsigned i = 0; i < f->n; i++) {
         f->nodes[i].is_member = f->nodes[i].listed.votes = false;
         memcpy(f->nodes[i].seat, "-", 2);
+        f->nodes[i].decoded_seat = STATUS_SEAT_OTHER;
     }
 }
 
@@ -145,8 +147,8 @@ static void count(struct cluster_facts *f, int who)
         n->stranger = who >= 0 && is_stranger(n, &f->nodes[who]);
         f->voters += n->listed.votes;
         if (!n->listed.votes || !n->answered || n->stranger) continue;
-        const char *standing = status_shown(n->status.standing);
-        *(!strcmp(standing, "fenced") ? &f->fenced : !strcmp(standing, "unformed") ? &f->empty : &f->sound) += 1;
+        enum status_standing standing = n->status.decoded.standing;
+        *(standing == STATUS_FENCED ? &f->fenced : standing == STATUS_UNFORMED ? &f->empty : &f->sound) += 1;
     }
 }
 
@@ -173,14 +175,14 @@ void facts_collect(const struct facts_source *source, const struct cluster *clus
     f->leader = leads >= 0 && f->sound + f->fenced > f->voters / 2 ? who : -1;
 }
 
-/* ", "-separated behind `title`: those voters that do not answer, or that answer with this standing. */
-static void name_voters(FILE *to, const struct cluster_facts *f, const char *title, const char *standing)
+/* ", "-separated behind `title`: those voters that do not answer, or that answer and are fenced. */
+static void name_voters(FILE *to, const struct cluster_facts *f, const char *title, bool fenced)
 {
     for (unsigned i = 0; i < f->n; i++) {
         const struct node_facts *n = &f->nodes[i];
         bool there = n->answered && !n->stranger;
-        if (!n->listed.votes || there != (standing != NULL)) continue;
-        if (standing && !status_is(n->status.standing, standing)) continue;
+        if (!n->listed.votes || there != fenced) continue;
+        if (fenced && n->status.decoded.standing != STATUS_FENCED) continue;
         fprintf(to, "%snode %llu (%s)", title, (unsigned long long)n->member.id, n->member.addr);
         title = ", ";
     }
@@ -205,15 +207,15 @@ char *facts_missing(const struct cluster_facts *f)
     check(to);
     if (f->empty && !f->sound && !f->fenced) {
         fprintf(to, "%u of %u voters answer and have no data yet; a new cluster forms only when all of them run", f->empty, f->voters);
-        name_voters(to, f, "; missing: ", NULL);
+        name_voters(to, f, "; missing: ", false);
     } else if (f->fenced == f->voters && all_blank(f)) {
         fprintf(to, "all %u voters are empty but fenced, probably because one was started with an old data "
                     "directory. They hold no data, so stop them, move their data directories aside and start them again", f->voters);
     } else {
         fprintf(to, "%u of %s, %s needed", f->sound, counted(f->voters, "voter answers", "voters answer").text,
                 counted(f->voters / 2 + 1, "is", "are").text);
-        name_voters(to, f, "; missing: ", NULL);
-        name_voters(to, f, "; not counted, because the disk was lost or damaged: ", "fenced");
+        name_voters(to, f, "; missing: ", false);
+        name_voters(to, f, "; not counted, because the disk was lost or damaged: ", true);
     }
     check(fclose(to) == 0);
     return text;

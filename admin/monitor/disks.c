@@ -20,25 +20,25 @@ const struct status_disk *disks_of_log(const struct node_facts *n)
 }
 
 /* A command that ends a note has the disk's path, which the node can quote only if it has no unusual characters. */
-static void put_final_command(struct buf *out, const char *command, const struct node_facts *n, const char *path)
+static void put_final_command(struct buf *out, const struct node_facts *n, const struct status_disk *disk)
 {
-    if (strncmp(command, "touch ", strlen("touch ")) == 0) {
-        text_shell_option(out, "touch", path);
+    if (disk->advice.step == DISK_STEP_CONSENT) {
+        text_shell_option(out, "touch", disk->exact_path);
         buf_printf(out, "/" STORE_CONSENT);
         return;
     }
-    bool adds = strncmp(command, "quorumfs disk add ", strlen("quorumfs disk add ")) == 0;
-    text_shell_option(out, adds ? "quorumfs disk add" : "quorumfs disk replace", path);
+    bool adds = disk->advice.step == DISK_STEP_ADD;
+    text_shell_option(out, adds ? "quorumfs disk add" : "quorumfs disk replace", disk->exact_path);
     if (n->status.machine_dir) text_shell_option(out, "--dir", n->status.machine_dir);
 }
 
-/* A command is either in backquotes, or follows "run: " and ends the note. */
+/* A command either ends the note, or is in backquotes. */
 struct disk_note disks_note(const struct node_facts *n, const struct status_disk *disk)
 {
     struct disk_note note;
     struct buf text = {0};
-    const char *rest = disk->note, *final = strstr(rest, "run: quorumfs disk ");
-    if (!final && strstr(rest, STORE_CONSENT)) final = strstr(rest, "run: touch ");
+    const char *rest = disk->note;
+    bool final = disk->advice.command_at != 0;
     for (const char *command; !final && n->status.machine_dir && (command = strstr(rest, "`quorumfs disk "));) {
         const char *end = strchrnul(command + 1, '`');
         buf_printf(&text, "%.*s", (int)(end - rest), rest);
@@ -46,8 +46,8 @@ struct disk_note disks_note(const struct node_facts *n, const struct status_disk
         rest = end;
     }
     if (final) {
-        buf_printf(&text, "%.*srun:", (int)(final - rest), rest);
-        put_final_command(&text, final + strlen("run: "), n, disk->exact_path);
+        buf_printf(&text, "%.*s", (int)disk->advice.command_at - 1, rest);
+        put_final_command(&text, n, disk);
     } else {
         buf_printf(&text, "%s", rest);
     }
@@ -123,11 +123,11 @@ json_t *disks_json(const struct node_facts *n)
 
 static enum problem_remedy remedy_of(const struct node_facts *n, const struct status_disk *disk)
 {
-    if (status_is(disk->state, "hanging")) return REMEDY_CHECK_DISK;
-    if (status_is(disk->state, "foreign")) return REMEDY_CORRECT_DISK;
-    if (disk->note && strstr(disk->note, "quorumfs disk add")) return REMEDY_DISK_NOTE; /* The disk can stay. */
+    if (status_disk_is(disk, LOG_DISK_HANGING)) return REMEDY_CHECK_DISK;
+    if (status_disk_is(disk, LOG_DISK_FOREIGN)) return REMEDY_CORRECT_DISK;
+    if (disk->advice.step == DISK_STEP_ADD) return REMEDY_DISK_NOTE; /* The disk can stay. */
     if (!status_nonzero(n->status.tls_ca)) return REMEDY_ACCEPT_BY_HAND;
-    return status_is(disk->state, "missing") ? REMEDY_MOUNT_DISK : REMEDY_USUAL;
+    return status_disk_is(disk, LOG_DISK_MISSING) ? REMEDY_MOUNT_DISK : REMEDY_USUAL;
 }
 
 static void add_problem(void *list, const struct node_facts *n, const struct status_disk *disk)
@@ -135,7 +135,7 @@ static void add_problem(void *list, const struct node_facts *n, const struct sta
     if (!disk->faulty) return;
     struct disk_note note = disk->note ? disks_note(n, disk) : (struct disk_note){""};
     PROBLEM_ADD(list, DISK_FAULTY, .node = n, .kind = "disk", .name = disk->exact_path, .detail = disk->state,
-                .remedy = remedy_of(n, disk), .advice = note.text, .grade = status_is(disk->state, "failed"));
+                .remedy = remedy_of(n, disk), .advice = note.text, .grade = status_disk_is(disk, LOG_DISK_FAILED));
 }
 
 void disks_problems(struct problems *list, const struct node_facts *n) { disks_each(n, add_problem, list); }

@@ -14,7 +14,7 @@
 struct metric {
     const char *name, *type;
     void (*write)(FILE *to, const struct metric *m, const struct node_facts *n);
-    const char *key; /* for placed(), link_is() and field_value() */
+    const char *key; /* for placed() and field_value() */
     const char *help;
 };
 
@@ -48,17 +48,17 @@ static void answered(FILE *to, const struct metric *m, const struct node_facts *
 
 static void leads(FILE *to, const struct metric *m, const struct node_facts *n)
 {
-    if (n->status.role) sample(to, m, n, status_is(n->status.role, "leader"));
+    if (n->status.role) sample(to, m, n, n->status.decoded.leads);
 }
 
 static void fenced(FILE *to, const struct metric *m, const struct node_facts *n)
 {
-    if (n->status.standing) sample(to, m, n, status_is(n->status.standing, "fenced"));
+    if (n->status.standing) sample(to, m, n, n->status.decoded.standing == STATUS_FENCED);
 }
 
 static void active(FILE *to, const struct metric *m, const struct node_facts *n)
 {
-    if (n->status.scrub_state) sample(to, m, n, !status_is(n->status.scrub_state, "idle"));
+    if (n->status.scrub_state) sample(to, m, n, n->status.decoded.scrub_state != STATUS_SCRUB_IDLE);
 }
 
 static void version(FILE *to, const struct metric *m, const struct node_facts *n)
@@ -96,7 +96,7 @@ static void put_labelled(FILE *to, const struct metric *m, const struct node_fac
 static void write_peers(FILE *to, const struct metric *m, const struct node_facts *n, bool lag)
 {
     const struct status *s = &n->status;
-    if (!status_is(s->role, "leader") || !s->commit.known) return;
+    if (!s->decoded.leads || !s->commit.known) return;
     for (size_t i = 0; i < s->peers.n; i++) {
         const struct status_peer *peer = &s->peers.v[i];
         uint64_t value = lag ? s->commit.value - min_u64(s->commit.value, peer->match) : !peer->silent;
@@ -108,11 +108,25 @@ static void peer_lag(FILE *to, const struct metric *m, const struct node_facts *
 
 static void peer_up(FILE *to, const struct metric *m, const struct node_facts *n) { write_peers(to, m, n, false); }
 
-/* The key is a state. */
-static void link_is(FILE *to, const struct metric *m, const struct node_facts *n)
+static void link_is(FILE *to, const struct metric *m, const struct node_facts *n, enum status_link_state state)
 {
     for (size_t i = 0; i < n->status.links.n; i++)
-        put_labelled(to, m, n, "peer", n->status.links.v[i].peer, status_is(n->status.links.v[i].state, m->key));
+        put_labelled(to, m, n, "peer", n->status.links.v[i].peer, n->status.links.v[i].decoded_state == state);
+}
+
+static void link_down(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    link_is(to, m, n, STATUS_LINK_DOWN);
+}
+
+static void link_slow(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    link_is(to, m, n, STATUS_LINK_SLOW);
+}
+
+static void link_lossy(FILE *to, const struct metric *m, const struct node_facts *n)
+{
+    link_is(to, m, n, STATUS_LINK_LOSSY);
 }
 
 static void link_rate(FILE *to, const struct metric *m, const struct node_facts *n)
@@ -123,7 +137,7 @@ static void link_rate(FILE *to, const struct metric *m, const struct node_facts 
 
 static void peer_backlog(FILE *to, const struct metric *m, const struct node_facts *n)
 {
-    for (size_t i = 0; status_is(n->status.role, "leader") && i < n->status.links.n; i++)
+    for (size_t i = 0; n->status.decoded.leads && i < n->status.links.n; i++)
         put_labelled(to, m, n, "peer", n->status.links.v[i].peer, n->status.links.v[i].backlog_seconds);
 }
 
@@ -212,9 +226,9 @@ static const struct metric metrics[] = {
     {"peer_up", "gauge", peer_up, NULL, "1 if the leader has heard from the peer within an election timeout."},
     {"peer_lag_entries", "gauge", peer_lag, NULL, "Committed entries that the peer lacks, according to the leader."},
     {"peer_backlog_seconds", "gauge", peer_backlog, NULL, "The leader's estimate of the time to store those entries."},
-    {"link_down", "gauge", link_is, "down", "1 if the node and the peer cannot exchange full packets."},
-    {"link_slow", "gauge", link_is, "slow", "1 if the link to the peer is much slower than the others."},
-    {"link_lossy", "gauge", link_is, "lossy", "1 if the link to the peer loses packets although it is not full."},
+    {"link_down", "gauge", link_down, NULL, "1 if the node and the peer cannot exchange full packets."},
+    {"link_slow", "gauge", link_slow, NULL, "1 if the link to the peer is much slower than the others."},
+    {"link_lossy", "gauge", link_lossy, NULL, "1 if the link to the peer loses packets although it is not full."},
     {"link_bytes_per_second", "gauge", link_rate, NULL, "The last measured rate of the link to the peer, or 0."},
     {"commit_duration_seconds", "histogram", commit_histogram, NULL, "Time from proposing a log entry to applying it."},
     {"store_size_bytes", "gauge", per_disk, NULL, "Size of the filesystem of a store or of the data directory."},

@@ -114,7 +114,8 @@ void remedy_for_catching_up(const struct cluster_facts *f, struct problem_case *
         c->remedy = REMEDY_START_OTHERS;
     } else if (has_faulty_disk(f) && status_nonzero(s->snapshot_waits_bytes)) {
         c->remedy = REMEDY_REPAIR_DISKS;
-    } else if (status_is(s->file_data, "incomplete") || (s->members.n == 1 && status_nonzero(s->missing_bytes))) {
+    } else if (s->decoded.file_data == STATUS_DATA_INCOMPLETE ||
+               (s->members.n == 1 && status_nonzero(s->missing_bytes))) {
         c->remedy = remedy_for_loss(f);
     }
 }

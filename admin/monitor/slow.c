@@ -28,9 +28,9 @@ struct link_faults {
 static void count_direction(struct link_faults *sum, const struct node_facts *from, const struct node_facts *to)
 {
     struct status_link link = status_link_to(&from->status, to->member.id);
-    sum->down += status_is(link.state, "down");
-    sum->lossy += status_is(link.state, "lossy");
-    if (!status_is(link.state, "slow")) return;
+    sum->down += link.decoded_state == STATUS_LINK_DOWN;
+    sum->lossy += link.decoded_state == STATUS_LINK_LOSSY;
+    if (link.decoded_state != STATUS_LINK_SLOW) return;
     sum->slow++;
     sum->rate = max_u64(sum->rate, link.rate);
 }

@@ -9,7 +9,7 @@
 
 bool standby_is_site(const struct cluster_facts *f)
 {
-    return f->leader >= 0 && status_is(f->nodes[f->leader].status.site, "standby");
+    return f->leader >= 0 && f->nodes[f->leader].status.decoded.site == STATUS_SITE_STANDBY;
 }
 
 const char *standby_with_copy(const struct cluster_facts *f)
@@ -47,7 +47,6 @@ static void put_dialer_option(struct buf *out, const struct cluster_facts *f, co
             text_shell_option(out, "--dir", n->status.machine_dir);
 }
 
-/* Only the part of an error before its semicolon is free of file names. */
 static void check_standby(struct problems *list, const struct cluster_facts *f, const struct status_standby *standby,
                           const char *dir_option)
 {
@@ -67,10 +66,9 @@ static void check_standby(struct problems *list, const struct cluster_facts *f, 
                                         : "`quorumfs standby push TOKEN` on another machine here, with the token from "
                                           "`quorumfs standby demote` on the standby");
     if (!standby->error || list->n > before) return;
-    const struct slice cause = text_trim(slice_of(standby->error, strcspn(standby->error, ";(")));
-    bool unreached = memmem(cause.p, cause.n, KV_STANDBY_UNREACHED, strlen(KV_STANDBY_UNREACHED));
-    PROBLEM_ADD(list, STANDBY_STOPPED, .kind = "standby", .name = standby->name, .detail = text_show(cause).text,
-                .remedy = unreached ? REMEDY_REACH_CLUSTER : REMEDY_USUAL, .advice = dir_option);
+    PROBLEM_ADD(list, STANDBY_STOPPED, .kind = "standby", .name = standby->name,
+                .detail = text_show(text_trim(standby->cause)).text,
+                .remedy = standby->unreached ? REMEDY_REACH_CLUSTER : REMEDY_USUAL, .advice = dir_option);
 }
 
 void standby_problems(struct problems *list, const struct cluster_facts *f)
@@ -83,7 +81,7 @@ void standby_problems(struct problems *list, const struct cluster_facts *f)
         check_standby(list, f, &leader->standbys.v[i], (const char *)option.p);
         buf_free(&option);
     }
-    if (status_is(leader->site, "demoted")) PROBLEM_ADD(list, DEMOTED, .remedy = REMEDY_USUAL);
+    if (leader->decoded.site == STATUS_SITE_DEMOTED) PROBLEM_ADD(list, DEMOTED, .remedy = REMEDY_USUAL);
 }
 
 /* The caller frees the text. */
@@ -109,7 +107,7 @@ static void print_standby(FILE *to, const struct status_standby *standby)
 
 void standby_print(FILE *to, const struct status *leader)
 {
-    if (status_is(leader->site, "standby"))
+    if (leader->decoded.site == STATUS_SITE_STANDBY)
         fputs("this cluster is a standby; the newest files are under `latest` in its mount\n", to);
     for (size_t i = 0; i < leader->standbys.n; i++) print_standby(to, &leader->standbys.v[i]);
     for (size_t i = 0; i < leader->former_standbys.n; i++)

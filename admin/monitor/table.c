@@ -11,8 +11,8 @@
 
 const char *status_role(const struct cluster_facts *f, const struct node_facts *n)
 {
-    if (status_is(n->status.standing, "unformed")) return "unformed";
-    if (status_is(n->status.standing, "fenced")) return "fenced";
+    if (n->status.decoded.standing == STATUS_UNFORMED) return "unformed";
+    if (n->status.decoded.standing == STATUS_FENCED) return "fenced";
     return !n->is_member ? "none" : !n->listed.votes ? "learner" : copies_is_witness(f, n) ? "witness" : "voter";
 }
 

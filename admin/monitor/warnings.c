@@ -266,7 +266,7 @@ static void check_deleted_snapshots(struct problems *list, const struct status *
 
 static void check_disk_removal(void *list, const struct node_facts *n, const struct status_disk *disk)
 {
-    if (status_is(disk->state, "retiring") || status_is(disk->state, "retired"))
+    if (status_disk_is(disk, LOG_DISK_RETIRING) || status_disk_is(disk, LOG_DISK_RETIRED))
         PROBLEM_ADD(list, DISK_REMOVAL_UNFINISHED, .node = n, .kind = "disk", .name = disk->exact_path,
                     .remedy = status_nonzero(n->status.tls_ca) ? REMEDY_USUAL : REMEDY_DROP_STORE_OPTION);
 }

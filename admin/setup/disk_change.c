@@ -149,10 +149,10 @@ static int use_store(struct command *c, const char *path)
     bool listed = stores_find(&c->m.stores, path) >= 0;
     int code = files_make_directory(path, 0700);
     if (!code)
-        code = d && !change_store_is(d, LOG_DISK_FOREIGN) ? host_of(&c->m)->give(&c->m, path)
-                                                          : reuse_store(&c->admin, &c->m, path, 0);
+        code = d && !status_disk_is(d, LOG_DISK_FOREIGN) ? host_of(&c->m)->give(&c->m, path)
+                                                         : reuse_store(&c->admin, &c->m, path, 0);
     if (!code) code = files_remove(machine_path(path, LOG_STORE_RETIRE).text);
-    if (!code && d && change_store_is(d, LOG_DISK_FAILED) && (d->size || data_is_store(path)))
+    if (!code && d && status_disk_is(d, LOG_DISK_FAILED) && (d->size || data_is_store(path)))
         code = files_write(machine_path(path, LOG_STORE_NEW).text, slice_str(""), 0644);
     if (!code && !listed) {
         memcpy(c->m.stores.path[c->m.stores.n++], path, strlen(path) + 1);
@@ -178,7 +178,7 @@ static int empty_store(struct command *c, const char *path)
 
 static int release_store(struct command *c, const char *path)
 {
-    c->was_emptied |= change_store_is(find(c, path), LOG_DISK_RETIRED);
+    c->was_emptied |= status_disk_is(find(c, path), LOG_DISK_RETIRED);
     if (path == c->added) name_closed_directory(c, path);
     return store_request_send(c->m.data, STORE_REQUEST_REMOVE, path);
 }

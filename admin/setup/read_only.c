@@ -63,7 +63,7 @@ static bool others_have_quorum(const struct cluster_facts *f, uint64_t id)
 {
     unsigned others = 0;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++)
-        others += n->member.id != id && n->listed.votes && !n->stranger && status_is(n->status.standing, "voter");
+        others += n->member.id != id && n->listed.votes && !n->stranger && n->status.decoded.standing == STATUS_VOTER;
     return others > f->voters / 2;
 }
 

@@ -180,7 +180,7 @@ static void name_dialers(const struct machine *m, struct cluster_facts *f)
     for (size_t i = 0; own && i < own->status.standbys.n; i++) {
         const struct status_standby *standby = &own->status.standbys.v[i];
         if (standby->dialer || standby->promoted) continue;
-        bool is_source = !status_is(own->status.site, "standby");
+        bool is_source = own->status.decoded.site != STATUS_SITE_STANDBY;
         printf("%s%s dials this cluster. If none of the addresses that it knows is left, run this on the machine there "
                "that runs the transfers:\n\n    quorumfs address --peer %s%s\n\n",
                is_source ? "The standby " : "The source", is_source ? text_show(slice_str(standby->name)).text : "",

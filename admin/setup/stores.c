@@ -119,8 +119,7 @@ struct search {
 static void note_use(void *arg, const struct node_facts *n, const struct status_disk *disk)
 {
     struct search *search = arg;
-    if (strcmp(disk->path, search->path) == 0 && strcmp(disk->state, log_disk_state_name(LOG_DISK_RETIRED)) != 0)
-        search->in_use = true;
+    if (strcmp(disk->path, search->path) == 0 && !status_disk_is(disk, LOG_DISK_RETIRED)) search->in_use = true;
 }
 
 static int check_retired(const struct machine *m, const char *path)

@@ -171,7 +171,7 @@ static int wait_for_nodes(struct nodes *n)
 static bool all_unformed(const struct cluster_facts *f)
 {
     for (unsigned i = 0; i < f->n; i++)
-        if (!f->nodes[i].answered || !status_is(f->nodes[i].status.standing, "unformed")) return false;
+        if (!f->nodes[i].answered || f->nodes[i].status.decoded.standing != STATUS_UNFORMED) return false;
     return true;
 }
 

@@ -121,7 +121,7 @@ static int await_report(struct own_site *own, const uint8_t machine[IDENTITY_ID_
         const struct text_shown name = text_show(slice_str(progress->name));
         uint64_t silent_s = site_age_s(standby->seen_at > started ? standby->seen_at : started);
         if (progress->origin.id && progress->origin.id >= wanted) {
-            if (strcmp(progress->error, KV_STANDBY_WITHHELD) == 0)
+            if (kv_standby_fault_of(progress->error) == KV_FAULT_WITHHELD)
                 return fail(EXIT_FAILED, "standby %s lacks " KV_STANDBY_WITHHELD, name.text);
             print_arrival(progress);
             return EXIT_OK;

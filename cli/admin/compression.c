@@ -81,7 +81,7 @@ static int change(struct admin *j, bool on, uint64_t timeout_ms)
     struct cluster members = j->cluster;
     admin_leader_first(j, &members);
     int code = compression_set(&members, on, timeout_ms);
-    if (!code && status_is(j->f.nodes[j->f.leader].status.site, "standby"))
+    if (!code && j->f.nodes[j->f.leader].status.decoded.site == STATUS_SITE_STANDBY)
         fprintf(stderr,
                 "quorumfs: warning: this cluster is a standby, so the next transfer replaces this setting with its "
                 "source's; run `quorumfs compression %s` on the source, or here after a promotion\n",

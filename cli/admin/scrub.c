@@ -91,9 +91,9 @@ static void poll_target(struct target *t, uint64_t timeout_ms)
         t->running = false;
         bool is_intact = status_equals(n->status.scrub_last_unrepaired, 0) && !status_nonzero(n->status.invalid_blocks);
         t->code = is_intact ? EXIT_OK : EXIT_FAILED;
-    } else if (status_is(n->status.scrub_state, "running")) {
+    } else if (n->status.decoded.scrub_state == STATUS_SCRUB_RUNNING) {
         t->active_ms = now_ms(t->loop);
-    } else if (status_is(n->status.scrub_state, "idle")) {
+    } else if (n->status.decoded.scrub_state == STATUS_SCRUB_IDLE) {
         abandon(t, EXIT_FAILED, "a restart ended the pass; run the command again");
     } else if (now_ms(t->loop) - t->active_ms >= timeout_ms) {
         abandon(t, EXIT_UNREACHABLE,
@@ -108,7 +108,7 @@ static void print_progress(const struct run *r, bool terminal)
         fprintf(stderr, "%s node %" PRIu64, t == r->targets ? "" : ",", t->node->member.id);
         if (!t->running)
             fputs(t->error[0] ? " failed" : " done", stderr);
-        else if (status_is(t->node->status.scrub_state, "running"))
+        else if (t->node->status.decoded.scrub_state == STATUS_SCRUB_RUNNING)
             fprintf(stderr, " %s%%", shown_number(t->node->status.scrub_percent).text);
         else
             fputs(" waiting", stderr);

@@ -33,7 +33,7 @@ static void print_node(const struct node_facts *n)
     } else {
         printf("no pass yet");
     }
-    if (!status_is(n->status.scrub_state, "idle"))
+    if (n->status.decoded.scrub_state != STATUS_SCRUB_IDLE)
         printf("; %s at %s%%", status_shown(n->status.scrub_state), shown_number(n->status.scrub_percent).text);
     else if (status_nonzero(n->status.scrub_due))
         print_time("; next ", n->status.scrub_due.value);

@@ -46,6 +46,17 @@ uint64_t kv_standby_next_step(const struct kv_op *op)
     return what.n ? hash64(step, what.p, what.n) : step;
 }
 
+struct slice kv_standby_cause_of(const char *error) { return slice_of(error, strcspn(error, ";(")); }
+
+enum kv_standby_fault kv_standby_fault_of(const char *error)
+{
+    const struct slice cause = kv_standby_cause_of(error);
+    if (!error[0]) return KV_FAULT_NONE;
+    if (strcmp(error, KV_STANDBY_WITHHELD) == 0) return KV_FAULT_WITHHELD;
+    bool is_unreached = memmem(cause.p, cause.n, KV_STANDBY_UNREACHED, strlen(KV_STANDBY_UNREACHED));
+    return is_unreached ? KV_FAULT_UNREACHED : KV_FAULT_OTHER;
+}
+
 struct kv_standby_progress kv_site_progress(const struct kv_site_state *state)
 {
     struct kv_standby_progress progress = state->progress;

@@ -15,11 +15,11 @@
 #define KV_STANDBY_SET_MAX   16384U
 /* A standby proves with its site key, a random secret, that a new token is for the same cluster as an earlier one. */
 #define KV_SITE_KEY_BYTES 16U
-/* The error of a standby that copies everything else. */
+/* Both clusters store the error of a transfer as text alone, so these two texts are part of the format and cannot be
+ * reworded. Only kv_standby_fault_of() looks for them. The first is the error of a standby that copies everything else.
+ * The second follows the title of a cluster that does not reply. */
 #define KV_STANDBY_WITHHELD                                                                                            \
     "the files that the source cannot read; all others arrive, and `quorumfs standby verify` names these"
-
-/* Follows the title of a cluster in the error of a transfer that gets no reply from it. */
 #define KV_STANDBY_UNREACHED " cannot be reached"
 
 /* ---- deltas ---- */
@@ -191,9 +191,15 @@ enum {
  * remember the origin has gone back in time, or is another cluster. */
 enum { KV_HAS_ORIGIN = 1, KV_HAS_TARGET = 2, KV_REMEMBERS_ORIGIN = 4 };
 
+enum kv_standby_fault { KV_FAULT_NONE, KV_FAULT_WITHHELD, KV_FAULT_UNREACHED, KV_FAULT_OTHER };
+
+enum kv_standby_fault kv_standby_fault_of(const char *error);
+/* Returns the start of an error, which is free of file names. A semicolon or a parenthesis ends it. */
+struct slice kv_standby_cause_of(const char *error);
+
 static inline bool kv_standby_has_failed(const struct kv_standby_progress *progress)
 {
-    return progress->error[0] && strcmp(progress->error, KV_STANDBY_WITHHELD) != 0;
+    return kv_standby_fault_of(progress->error) > KV_FAULT_WITHHELD;
 }
 
 /* Returns the progress of a standby as its status and its reports show it. */

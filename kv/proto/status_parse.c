@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "kv/proto/quota.h"
+#include "kv/proto/standby.h"
 
 #define FIELD(field, shown) .name = #field, .offset = offsetof(struct status, field), .page = STATUS_##shown
 
@@ -97,6 +98,28 @@ static const char *hex_text(struct parser *p)
     return p->rest;
 }
 
+/* Takes the words of an enum in its order, without the value 0. */
+#define DECODE(text, ...) decode(text, (const char *const[]){__VA_ARGS__, NULL})
+
+static unsigned decode(const char *text, const char *const *words)
+{
+    for (unsigned i = 0; words[i]; i++)
+        if (status_is(text, words[i])) return i + 1;
+    return 0;
+}
+
+static struct status_decoded decode_fields(const struct status *s)
+{
+    return (struct status_decoded){.standing = DECODE(s->standing, "unformed", "fenced", "voter"),
+                                   .file_data = DECODE(s->file_data, "checking", "refilling", "incomplete", "complete"),
+                                   .scrub_state = DECODE(s->scrub_state, "idle", "waiting", "running"),
+                                   .site = DECODE(s->site, "standby", "demoted"),
+                                   .leads = status_is(s->role, "leader"),
+                                   .disk_is_late = status_is(s->disk, "late"),
+                                   .uses_tls = status_is(s->tls, "on"),
+                                   .has_extended_formats = status_is(s->formats, "extended")};
+}
+
 /* ---- numbered lines ---- */
 
 /* The capacity of a list is the next power of two. */
@@ -110,6 +133,7 @@ static void *grown(void *rows, size_t count, size_t size)
 static void take_member(struct parser *p, uint64_t id)
 {
     struct status_member member = {.id = id, .seat = word(p)};
+    member.decoded_seat = DECODE(member.seat, "voter", "learner", "joining", "leaving");
     member.fenced = status_is(word(p), "fenced");
     member.addr = p->rest;
     if (!p->bad && strlen(member.addr) < ADDR_MAX) APPEND(p->out->members, member);
@@ -118,6 +142,7 @@ static void take_member(struct parser *p, uint64_t id)
 static void take_peer(struct parser *p, uint64_t id)
 {
     struct status_peer peer = {.id = id, .state = word(p)};
+    peer.needs_checkpoint = status_is(peer.state, "snapshot");
     peer.match = number(p);
     peer.silent = !status_is(word(p), "recent");
     if (!p->bad) APPEND(p->out->peers, peer);
@@ -126,6 +151,7 @@ static void take_peer(struct parser *p, uint64_t id)
 static void take_link(struct parser *p, uint64_t id)
 {
     struct status_link link = {.peer = id, .state = word(p)};
+    link.decoded_state = DECODE(link.state, "ok", "lossy", "slow", "down");
     link.rate = number(p);
     link.backlog_seconds = number(p);
     if (!p->bad) APPEND(p->out->links, link);
@@ -137,18 +163,19 @@ static void take_host(struct parser *p, uint64_t id)
     APPEND(p->out->hosts, host);
 }
 
-/* A state of a later release counts as a fault. */
-static bool is_healthy(const char *state)
+static int decode_disk_state(const char *text)
 {
-    for (enum log_disk_state healthy = LOG_DISK_OK; healthy < LOG_DISK_MISSING; healthy++)
-        if (strcmp(state, log_disk_state_name(healthy)) == 0) return true;
-    return false;
+    for (enum log_disk_state state = LOG_DISK_OK; state <= LOG_DISK_FOREIGN; state++)
+        if (strcmp(text, log_disk_state_name(state)) == 0) return (int)state;
+    return -1;
 }
 
+/* A state of a later release counts as a fault. */
 static void take_disk(struct parser *p, uint64_t id)
 {
     struct status_disk disk = {.number = (unsigned)id, .state = word(p)};
-    disk.faulty = !is_healthy(disk.state);
+    disk.decoded_state = decode_disk_state(disk.state);
+    disk.faulty = disk.decoded_state < 0 || disk.decoded_state >= LOG_DISK_MISSING;
     disk.size = number(p);
     disk.free = number(p);
     disk.used = number(p);
@@ -161,10 +188,50 @@ static void take_disk_path(struct parser *p, uint64_t id)
     if (p->out->disks.n) p->out->disks.v[p->out->disks.n - 1].exact_path = hex_text(p);
 }
 
+/* Nodes up to 0.10.0 send a note without its advice. These are their texts, whatever later releases write. */
+static struct disk_advice advice_in_old_note(const char *note)
+{
+    static const struct {
+        const char *text;
+        enum disk_step step;
+    } endings[] = {{"run: quorumfs disk add ", DISK_STEP_ADD},
+                   {"run: quorumfs disk replace ", DISK_STEP_REPLACE},
+                   {"run: touch ", DISK_STEP_CONSENT}};
+    struct disk_advice advice = {.cause_bytes = (uint32_t)strcspn(note, ";")};
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+        const char *ending = strstr(note, endings[i].text);
+        if (!ending) continue;
+        advice.step = endings[i].step;
+        advice.command_at = (uint32_t)((size_t)(ending - note) + strlen("run: "));
+        return advice;
+    }
+    if (strstr(note, "`quorumfs disk add`")) advice.step = DISK_STEP_ADD;
+    if (strstr(note, "only data that cannot be read is left on it;") == note) advice.step = DISK_STEP_REVIEW_DAMAGE;
+    return advice;
+}
+
 static void take_disk_note(struct parser *p, uint64_t id)
 {
-    for (size_t i = 0; i < p->out->disks.n; i++)
-        if (p->out->disks.v[i].number == id) p->out->disks.v[i].note = p->rest;
+    for (size_t i = 0; i < p->out->disks.n; i++) {
+        struct status_disk *disk = &p->out->disks.v[i];
+        if (disk->number != id) continue;
+        disk->note = p->rest;
+        disk->advice = advice_in_old_note(disk->note); /* The next line of a later node replaces it. */
+    }
+}
+
+/* The command of an unknown step stays as the node has written it. */
+static void take_disk_advice(struct parser *p, uint64_t id)
+{
+    uint64_t step = number(p), cause_bytes = number(p), command_at = number(p);
+    for (size_t i = 0; i < p->out->disks.n && !p->bad; i++) {
+        struct status_disk *disk = &p->out->disks.v[i];
+        if (disk->number != id || !disk->note || max_u64(cause_bytes, command_at) > strlen(disk->note)) continue;
+        disk->advice = (struct disk_advice){.cause_bytes = (uint32_t)cause_bytes};
+        if (step >= DISK_STEPS) continue;
+        disk->advice.step = (enum disk_step)step;
+        disk->advice.command_at = (uint32_t)command_at;
+    }
 }
 
 static void take_disk_errors(struct parser *p, uint64_t id)
@@ -267,7 +334,11 @@ static void take_standby(struct parser *p, uint64_t id)
 
 static void take_standby_error(struct parser *p, uint64_t id)
 {
-    if (id && id <= p->out->standbys.n) p->out->standbys.v[id - 1].error = p->rest;
+    if (!id || id > p->out->standbys.n) return;
+    struct status_standby *standby = &p->out->standbys.v[id - 1];
+    standby->error = p->rest;
+    standby->cause = kv_standby_cause_of(standby->error);
+    standby->unreached = kv_standby_fault_of(standby->error) == KV_FAULT_UNREACHED;
 }
 
 static void take_standby_damaged(struct parser *p, uint64_t id)
@@ -310,6 +381,7 @@ static const struct {
     {"account_omitted", take_account_omitted},
     {"client", take_client},
     {"disk", take_disk},
+    {"disk_advice", take_disk_advice},
     {"disk_errors", take_disk_errors},
     {"disk_errors_since", take_disk_errors_since},
     {"disk_note", take_disk_note},
@@ -392,6 +464,7 @@ void status_parse(struct slice text, struct status *out)
         p.bad = false;
         take_numbered(&p, memcpy(key + size, key, (size_t)(rest - key)));
     }
+    out->decoded = decode_fields(out);
     if (out->copies_status) out->copies = decode_copies(out->copies_status);
 }
 

@@ -42,7 +42,7 @@ MODULES = "util daemon admin/standby admin/client admin/monitor admin/setup admi
 # Public headers other than FOLDER/FOLDER.h. mr/mr.h is installed for applications, so it cannot use our own types.
 PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/change/run.h base/address.h "
           "base/authority.h base/backoff.h base/base64.h base/calendar.h base/contention.h base/format.h "
-          "base/json_reader.h base/utf8.h base/version.h cache/kept.h cache/loans.h fs/access.h "
+          "base/disk_advice.h base/json_reader.h base/utf8.h base/version.h cache/kept.h cache/loans.h fs/access.h "
           "fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h fs/accounts/owners.h fs/data/edits.h "
           "fs/data/padding.h fs/data/repack.h fs/keys/entry.h fs/keys/entry_name.h fs/snapshots/delta.h "
           "fs/snapshots/dry_run.h fs/varint.h io/disk/store.h io/library.h io/sha256.h io/tls/authority.h "

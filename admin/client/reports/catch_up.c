@@ -21,7 +21,8 @@ char *catch_up_text(const struct node_facts *n)
     if (missing && status_nonzero(n->status.snapshot_lacks_bytes)) return missing_text(n, missing, 0);
     if (missing) return missing_text(n, missing, status_or(n->status.refill_seconds, 0));
     if (status_nonzero(n->status.no_complete_state)) return str_printf("has no complete state to recover from");
-    return status_is(n->status.file_data, "checking") ? str_printf("is checking that it has all file data") : NULL;
+    return n->status.decoded.file_data == STATUS_DATA_CHECKING ? str_printf("is checking that it has all file data")
+                                                               : NULL;
 }
 
 uint64_t catch_up_position(const struct node_facts *n)

@@ -93,7 +93,7 @@ bool diagnose_partial_view(FILE *to, const char *prefix, const struct cluster_fa
 const char *diagnose_level(const struct status *s)
 {
     if (s->format_level) return s->format_level;
-    return level_release(status_is(s->formats, "extended") ? LEVEL_0_2 : LEVEL_0_1);
+    return level_release(s->decoded.has_extended_formats ? LEVEL_0_2 : LEVEL_0_1);
 }
 
 const char *diagnose_supported(const struct status *s)
@@ -117,7 +117,7 @@ void diagnose_warnings(FILE *to, const struct cluster_facts *f)
     struct identity self;
     bool plaintext = false, secured = false;
     for (const struct node_facts *n = f->nodes; n < f->nodes + f->n; n++) {
-        if (status_is(n->status.tls, "on"))
+        if (n->status.decoded.uses_tls)
             secured = true;
         else if (n->answered && !address_is_local(n->member.addr))
             plaintext = true;

@@ -1,4 +1,7 @@
 /* The typed status: what a server writes, and what a reader makes of missing and malformed lines. */
+#include <stdio.h>
+
+#include "kv/proto/standby.h"
 #include "kv/status.h"
 #include "world.h"
 
@@ -13,6 +16,95 @@ static void a_missing_number_is_not_zero(void **state)
     assert_null(s.role);
     assert_string_equal(s.lines.v[s.lines.n - 1].key, "newer");
     assert_string_equal(s.lines.v[s.lines.n - 1].value, "7");
+    status_free(&s);
+}
+
+__attribute__((format(printf, 2, 3))) static void parse(struct status *s, const char *format, ...)
+{
+    char text[1000];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    status_parse(slice_str(text), s);
+}
+
+#define ASSERT_DECODED(line, member, value) (parse(&s, "%s", line), assert_int_equal(s.member, value))
+
+static void words_are_decoded(void **state)
+{
+    struct status s = {0};
+    ASSERT_DECODED("role leader", decoded.leads, true);
+    ASSERT_DECODED("role follower", decoded.leads, false);
+    ASSERT_DECODED("standing unformed", decoded.standing, STATUS_UNFORMED);
+    ASSERT_DECODED("standing fenced", decoded.standing, STATUS_FENCED);
+    ASSERT_DECODED("standing voter", decoded.standing, STATUS_VOTER);
+    ASSERT_DECODED("standing newer", decoded.standing, STATUS_STANDING_OTHER);
+    ASSERT_DECODED("id 1", decoded.standing, STATUS_STANDING_OTHER);
+    ASSERT_DECODED("file_data checking", decoded.file_data, STATUS_DATA_CHECKING);
+    ASSERT_DECODED("file_data refilling", decoded.file_data, STATUS_DATA_REFILLING);
+    ASSERT_DECODED("file_data incomplete", decoded.file_data, STATUS_DATA_INCOMPLETE);
+    ASSERT_DECODED("file_data complete", decoded.file_data, STATUS_DATA_COMPLETE);
+    ASSERT_DECODED("scrub_state idle", decoded.scrub_state, STATUS_SCRUB_IDLE);
+    ASSERT_DECODED("scrub_state running", decoded.scrub_state, STATUS_SCRUB_RUNNING);
+    ASSERT_DECODED("site standby", decoded.site, STATUS_SITE_STANDBY);
+    ASSERT_DECODED("site demoted", decoded.site, STATUS_SITE_DEMOTED);
+    ASSERT_DECODED("disk late", decoded.disk_is_late, true);
+    ASSERT_DECODED("tls on", decoded.uses_tls, true);
+    ASSERT_DECODED("tls local", decoded.uses_tls, false);
+    ASSERT_DECODED("formats extended", decoded.has_extended_formats, true);
+    ASSERT_DECODED("member.1 voter sound a:1", members.v[0].decoded_seat, STATUS_SEAT_VOTER);
+    ASSERT_DECODED("member.1 joining sound a:1", members.v[0].decoded_seat, STATUS_SEAT_JOINING);
+    ASSERT_DECODED("member.1 leaving sound a:1", members.v[0].decoded_seat, STATUS_SEAT_LEAVING);
+    ASSERT_DECODED("peer.2 snapshot 0 recent", peers.v[0].needs_checkpoint, true);
+    ASSERT_DECODED("link.2 lossy 0 0", links.v[0].decoded_state, STATUS_LINK_LOSSY);
+    ASSERT_DECODED("link.2 slow 0 0", links.v[0].decoded_state, STATUS_LINK_SLOW);
+    ASSERT_DECODED("link.2 down 0 0", links.v[0].decoded_state, STATUS_LINK_DOWN);
+    ASSERT_DECODED("disk.1 retired 0 0 0 /a", disks.v[0].faulty, false);
+    ASSERT_DECODED("disk.1 foreign 0 0 0 /a", disks.v[0].decoded_state, LOG_DISK_FOREIGN);
+    ASSERT_DECODED("disk.1 newer 0 0 0 /a", disks.v[0].faulty, true);
+    status_free(&s);
+}
+
+static void a_code_overrides_the_words_of_a_note(void **state)
+{
+    static const struct {
+        const char *note, *code;
+        struct disk_advice advice;
+    } rows[] = {
+        {"bad; so run: quorumfs disk add /a", "", {DISK_STEP_ADD, 3, 13}},
+        {"bad; so run: quorumfs disk replace /a", "", {DISK_STEP_REPLACE, 3, 13}},
+        {"bad; so run: touch /a/use-this-filesystem", "", {DISK_STEP_CONSENT, 3, 13}},
+        {"bad; use it with `quorumfs disk add`, or not", "", {DISK_STEP_ADD, 3, 0}},
+        {"only data that cannot be read is left on it; run", "", {DISK_STEP_REVIEW_DAMAGE, 43, 0}},
+        {"bad; so run: quorumfs disk add /a", "0 0 0", {DISK_STEP_OTHER, 0, 0}},
+        {"any; other; words", "2 10 12", {DISK_STEP_REPLACE, 10, 12}},
+        {"any other words", "4 0 0", {DISK_STEP_REVIEW_DAMAGE, 0, 0}},
+        {"a later step", "99 1 8", {DISK_STEP_OTHER, 1, 0}},
+        {"short", "1 1 6", {DISK_STEP_OTHER, 5, 0}},
+    };
+    struct status s = {0};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        parse(&s, "disk.1 failed 9 5 4 /a\ndisk_note.1 %s\ndisk_advice.1 %s\n", rows[i].note, rows[i].code);
+        assert_int_equal(s.disks.v[0].advice.step, rows[i].advice.step);
+        assert_int_equal(s.disks.v[0].advice.cause_bytes, rows[i].advice.cause_bytes);
+        assert_int_equal(s.disks.v[0].advice.command_at, rows[i].advice.command_at);
+    }
+    status_free(&s);
+}
+
+/* Clusters of earlier releases have stored these texts. */
+static void the_stored_errors_of_a_standby_keep_their_meaning(void **state)
+{
+    struct status s = {0};
+    assert_int_equal(kv_standby_fault_of(""), KV_FAULT_NONE);
+    assert_int_equal(kv_standby_fault_of("the files that the source cannot read; all others arrive, and "
+                                         "`quorumfs standby verify` names these"),
+                     KV_FAULT_WITHHELD);
+    assert_int_equal(kv_standby_fault_of("a copy failed; see /it cannot be reached"), KV_FAULT_OTHER);
+    parse(&s, "standby.1 0 0 0 0 1 far\nstandby_error.1 the source cannot be reached (no reply)\n");
+    assert_true(s.standbys.v[0].unreached);
+    assert_true(slice_eq(s.standbys.v[0].cause, slice_str("the source cannot be reached ")));
     status_free(&s);
 }
 
@@ -72,6 +164,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_missing_number_is_not_zero),
         cmocka_unit_test(numbered_lines_become_rows),
+        cmocka_unit_test(words_are_decoded),
+        cmocka_unit_test(a_code_overrides_the_words_of_a_note),
+        cmocka_unit_test(the_stored_errors_of_a_standby_keep_their_meaning),
         cmocka_unit_test(a_leader_writes_exactly_the_declared_fields),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -105,7 +105,7 @@ static bool survives(const char *members)
     for (const char *m = members; *m; m++) {
         struct node_facts *n = &f.nodes[f.n++];
         *n = (struct node_facts){.member.id = f.n, .is_member = true, .listed.votes = *m != 'l', .answered = *m != 'd'};
-        if (n->answered) n->status.standing = *m == 'f' ? "fenced" : "voter";
+        if (n->answered) n->status.decoded.standing = *m == 'f' ? STATUS_FENCED : STATUS_VOTER;
     }
     bool result = change_keeps_majority(&f, 1);
     facts_free(&f);
