@@ -366,6 +366,23 @@ static void a_rewrite_stops_at_obstacles(void **state)
     assert_int_equal(step(0).obstacle, KV_REPACK_BACKUP);
 }
 
+/* Another program fills one disk. The majority has space, so only the rule for single members stops the rewrite. */
+static void a_rewrite_waits_for_a_full_member(void **state)
+{
+    start_with_plain_text();
+    const unsigned full = follower(1);
+    struct sim_disk *disk = rig.cluster->servers[full].disk;
+    sim_disk_occupy(disk, 1024ULL * MIB);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    const struct kv_repack_result result = step(0);
+    assert_int_equal(result.obstacle, KV_REPACK_MEMBER);
+    assert_int_equal(result.member, full + 1);
+    assert_int_equal(live_bytes(), LARGE);
+    sim_disk_occupy(disk, 0);
+    sim_sleep(rig.cluster, SETTLE_MS);
+    assert_int_equal(step(0).counts[KV_REPACK_REWRITTEN], LARGE);
+}
+
 static void a_rewrite_outlives_its_leader(void **state)
 {
     start_with_plain_text();
@@ -476,6 +493,7 @@ int main(void)
         TEST(a_rewrite_skips_clones_and_invalid_blocks),
         TEST(a_rewrite_keeps_concurrent_writes),
         TEST(a_rewrite_stops_at_obstacles),
+        TEST(a_rewrite_waits_for_a_full_member),
         TEST(a_rewrite_outlives_its_leader),
         TEST(shortened_writes_are_still_relayed_and_staged),
         TEST(zeros_do_not_make_a_slow_link_look_fast),

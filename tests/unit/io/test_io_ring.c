@@ -1,6 +1,7 @@
 /* Replies in shared memory: their contents, the limits on memory, older clients, and clients that misbehave. */
 #include "helper.h"
 
+#include <fcntl.h>
 #include <sys/mman.h>
 
 #include "io/net/ring.h"
@@ -163,6 +164,43 @@ static void a_client_affects_only_its_own_replies(void **state)
     close(file);
 }
 
+/* Offers memory as a node would, and returns whether the client has mapped it. */
+static bool is_mapped(int seals, off_t bytes)
+{
+    int file = memfd_create("offer", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    assert_true(file >= 0 && ftruncate(file, bytes) == 0 && fcntl(file, F_ADD_SEALS, seals) == 0);
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(sizeof file)];
+    } rights = {.bytes = {0}};
+    rights.header =
+        (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof file), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+    memcpy(CMSG_DATA(&rights.header), &file, sizeof file);
+    const struct msghdr offer = {
+        .msg_iov = &one_byte, .msg_iovlen = 1, .msg_control = &rights, .msg_controllen = sizeof rights};
+    assert_int_equal(sendmsg(a->sockets[0], &offer, 0), 1);
+    io__ring_free(a->client);
+    a->client = NULL;
+    accept_ring(a);
+    uint32_t mapped;
+    assert_int_equal(pread(file, &mapped, sizeof mapped, offsetof(struct io__ring_head, mapped)), sizeof mapped);
+    close(file);
+    return mapped != 0;
+}
+
+/* Memory that is too short, or can become so, would end the client with SIGBUS. */
+static void only_sealed_memory_of_the_right_size_is_mapped(void **state)
+{
+    enum { SEALS = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL, BYTES = IO_RING_HEAD + IO_RING_BYTES };
+    accept_ring(a);
+    assert_true(is_mapped(SEALS, BYTES));
+    assert_false(is_mapped(0, BYTES));
+    assert_false(is_mapped(SEALS & ~F_SEAL_SHRINK, BYTES));
+    assert_false(is_mapped(SEALS & ~F_SEAL_GROW, BYTES));
+    assert_false(is_mapped(SEALS & ~F_SEAL_SEAL, BYTES));
+    assert_false(is_mapped(SEALS, IO_RING_HEAD));
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -170,6 +208,7 @@ int main(void)
         T(replies_stay_intact_until_they_are_consumed),
         T(memory_is_bounded_and_returns_when_idle),
         T(an_older_client_gets_no_notice),
+        T(only_sealed_memory_of_the_right_size_is_mapped),
         T(damage_is_detected),
         T(a_client_affects_only_its_own_replies),
     };
