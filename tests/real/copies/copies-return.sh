@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # limit: 300
 # A member returns after its copies were replaced, and one of the others has gone bad unnoticed. That is repaired before
 # the member drops its own, so the files survive the loss of the third machine.

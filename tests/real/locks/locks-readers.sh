@@ -1,47 +1,18 @@
 #!/usr/bin/env bash
+# tier: gate
 # limit: 400
-# release: 0.9.0
-# Readers on several mounts lock without commits once the nodes are upgraded. Their locks survive upgrades of a mount,
-# and exclude a writer on a mount of 0.9.0.
-# shellcheck source=tests/real/lib/lib.sh
-. "$TOP/tests/real/lib/lib.sh"
-OLD=$("$TOP/tests/real/old/build.sh" 0.9.0)
-C=$(addr 1)
-QFS=$OLD node 1 --cluster "1=$C" --new
-ln -s "$OLD" quorumfs
-mkdir old upgraded new
-for mount in old upgraded; do QFS=$WORK/quorumfs mount_at --pidfile $mount.pid --log $mount.log "$C" $mount; done
-mount_at --pidfile new.pid --log new.log "$C" new
-
-commits() { q status --json -C "$C" | jq '[.. | .commit? | numbers] | max'; }
-# Takes 200 shared locks on each of two mounts, and succeeds if that has cost few log entries.
-reading_is_local() {
-    local before
-    before=$(commits)
-    python3 - <<'END' || die "a shared lock has failed"
-import fcntl
-files = [open("new/file"), open("upgraded/file")]
-for operation in [fcntl.LOCK_SH | fcntl.LOCK_NB, fcntl.LOCK_UN] * 200:
-    for file in files:
-        fcntl.flock(file, operation)
-END
-    (($(commits) - before < 50))
-}
-
-touch old/file
+# Readers on several mounts lock without commits. Their locks are listed, survive an upgrade of their mount, and exclude
+# a writer.
+# shellcheck source=tests/real/lib/readers.sh
+. "$TOP/tests/real/lib/readers.sh"
+node 1 --cluster "1=$C" --new
+mkdir upgraded new
+for mount in upgraded new; do mount_at --pidfile $mount.pid --log $mount.log "$C" $mount; done
+touch new/file
 exec 5<upgraded/file
 flock --shared 5
-ln -sf "$QFS" quorumfs
-q mount --upgrade upgraded
-[ "/proc/$(<upgraded.pid)/exe" -ef "$QFS" ] || die "the old program is still running"
-refute reading_is_local
-
-say "the node is upgraded"
-end 1
-node 1 --cluster "1=$C" 5<&-
 until_ok 30 reading_is_local
-flock --nonblock --shared old/file true
-refute flock --nonblock old/file true
+refute flock --nonblock new/file true
 
 say "a listing shows the lock under a read delegation"
 until_ok 30 reading_is_local
@@ -50,10 +21,10 @@ expect 0 '^held +flock +read .* file$' q locks -C "$C"
 say "a mount is upgraded with a read delegation"
 until_ok 30 reading_is_local
 q mount --upgrade upgraded
-for mount in upgraded new old; do refute flock --nonblock $mount/file true; done
+for mount in upgraded new; do refute flock --nonblock $mount/file true; done
 until_ok 30 reading_is_local
 flock --unlock 5
 flock --nonblock 5
-for mount in new old; do refute flock --nonblock --shared $mount/file true; done
+refute flock --nonblock --shared new/file true
 exec 5<&-
-flock --wait "$(deadline 10)" old/file true
+flock --wait "$(deadline 10)" new/file true

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # writeback: yes
 # --growing reads the complete records of a live log, also while another mount appends, and notices a rotation.
 # shellcheck source=tests/real/lib/lib.sh

@@ -1,4 +1,5 @@
 #!/usr/bin/env bash
+# tier: gate
 # limit: 600
 # tsan: yes
 # writeback: yes
