@@ -1190,7 +1190,7 @@ Reads, changes and watches files as keys, without a mount. See *quorumfs-kv*(1).
 
 ## mr
 
-Runs MapReduce jobs. See *quorumfs-mr*(1).
+Runs MapReduce jobs. See *quorumfs-mr*(1), *quorumfs-mr-tables*(1) and *quorumfs-mr-each*(1).
 
 ## sim
 

@@ -9,7 +9,8 @@ from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[2]
 PROGRAM = sys.argv[1]
-OWN_PAGES = {"kv": "quorumfs-kv.1", "mr": "quorumfs-mr.1", "mount": "mount.quorumfs.8"}
+OWN_PAGES = {"kv": ["quorumfs-kv.1"], "mr": ["quorumfs-mr.1", "quorumfs-mr-tables.1", "quorumfs-mr-each.1"],
+             "mount": ["mount.quorumfs.8"]}
 HISTORY_PAGES = {"UPGRADING.md", "FORMATS.md"}
 MEASURED_PAGES = {"README.md", "PERFORMANCE.md"}
 # Released programs and example files send users to these pages and headings.
@@ -74,7 +75,7 @@ def check_commands():
     require(commands, complete(""), "the completion")
     count = 0
     for command in commands:
-        text = page(OWN_PAGES[command]) if command in OWN_PAGES else sections.get(command, "")
+        text = "".join(map(page, OWN_PAGES[command])) if command in OWN_PAGES else sections.get(command, "")
         count += check_command([command], bold_words(sections["COMMON OPTIONS"] + text), bold_words(main))
         check_documented_options_exist(command, text)
     assert len(commands) > 10 and count > 90, "the help texts were not parsed"

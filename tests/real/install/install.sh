@@ -23,7 +23,7 @@ has_files() {
     expect 0 "^ExecStart=$2/bin/quorumfs node --config" cat "$1$2/lib/systemd/system/quorumfs.service"
     has_linked_files "$1$2/share/doc/quorumfs"
     cmp "$TOP/packaging/node.conf" "$1/etc/quorumfs/node.conf"
-    for file in quorumfs{,-kv,-mr,-node.conf} mount{,.fuse}.quorumfs; do expect 0 SYNOPSIS man -M "$1$2/share/man" "$file"; done
+    for file in quorumfs{,-kv,-mr{,-tables,-each},-node.conf} mount{,.fuse}.quorumfs; do expect 0 SYNOPSIS man -M "$1$2/share/man" "$file"; done
     for file in "$1$(realpath /sbin)"/mount{,.fuse}.quorumfs; do
         [ "$file" -ef "$1$2/bin/quorumfs" ] || die "$file does not lead to the program"
     done
