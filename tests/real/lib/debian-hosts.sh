@@ -15,15 +15,37 @@ export -f ssh scp
 # on N SCRIPT
 on() { ssh "host$1" env N="$1" HOME="$WORK/home$1" PATH="/usr/sbin:$PATH" timeout "$(deadline 100)" bash -ec "cd; $2"; }
 
-teardown() {
+# processes_of PIDFILE... lists the processes of those machines.
+processes_of() {
     local file namespace process
-    for file in "$WORK"/host?.pid; do
+    for file in "$@"; do
         namespace=/proc/$(cat "$file")/ns/net
         if [ "$namespace" -ef /proc/self/ns/net ]; then continue; fi
         for process in /proc/[0-9]*; do
             if [ "$process/ns/net" -ef "$namespace" ]; then echo "${process#/proc/}"; fi
         done
-    done | xargs -r kill -9 || true
+    done
+}
+teardown() { processes_of "$WORK"/host?.pid | xargs -r kill -9 || true; }
+
+# lose_machine N cuts the machine off and kills its processes. Its programs run for a moment in between, so that they
+# can acknowledge whatever the mount has accepted without the cluster.
+lose_machine() {
+    ip link set "port$1" down
+    sleep 2
+    processes_of "$WORK/host$1.pid" | xargs kill -9 2>/dev/null || true
+    rm "$WORK/host$1.pid"
+}
+
+# in_background N LOG SCRIPT starts a script on that machine.
+in_background() { ssh "host$1" env HOME="$WORK/home$1" PATH="/usr/sbin:$PATH" bash -ec "cd; $3" >>"$D/log/$2" 2>&1 & }
+
+# installed PROGRAM... fails the case if one is missing.
+installed() {
+    local program
+    for program in "$@"; do
+        PATH=/usr/sbin:$PATH command -v "$program" >/dev/null || die "$program is not installed; run scripts/setup --tests"
+    done
 }
 
 power_on() {
@@ -59,4 +81,12 @@ power_on_with_package() {
             id quorumfs >/dev/null 2>&1 || useradd --system --user-group quorumfs
             echo "# a comment" >/etc/fstab'
     done
+}
+
+# form_cluster [OPTION...] runs `init` on host1 and `join` on the next two machines, each with these options.
+form_cluster() {
+    local n
+    on 1 "quorumfs init $*"
+    for n in 2 3; do on $n "quorumfs join $(on 1 "quorumfs token create") $*"; done
+    until_ok 60 on 2 "quorumfs status --check"
 }

@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# limit: 400
+# rclone serves a directory as docs/S3.md says, on machines whose main mounts use write-back. Every upload that it has
+# acknowledged survives the loss of its machine.
+# shellcheck disable=SC2016 # The scripts for `on` are expanded on the machines.
+# shellcheck source=tests/real/lib/s3.sh
+. "$TOP/tests/real/lib/s3.sh"
+power_on_with_package
+form_cluster --writeback
+for n in 1 2; do
+    on $n "$(manual_example S3 "Serving a directory")"
+    serve_s3 $n
+done
+
+say "a request needs the secret"
+on 1 "s3 bucket -X PUT"
+expect 22 403 on 1 "SECRET=wrong s3 bucket"
+expect 22 'error: 40' on 1 'curl -sS --fail $ENDPOINT/bucket'
+
+say "objects are files, and each server sees the changes of other machines at once"
+expect 22 404 on 2 "s3 bucket/note"
+on 1 "s3 bucket/note -X PUT --data-binary first"
+expect 0 '^first$' on 2 "s3 bucket/note"
+on 3 "cd /mnt/quorumfs/s3/bucket; grep -x first note; echo second version >note"
+expect 0 '^second version$' on 2 "s3 bucket/note"
+
+say "the machine is lost during uploads, of which one had several parts"
+head -c 11M /dev/urandom >large
+on 1 'rclone copyto "$WORK/large" :s3:bucket/large --s3-provider Rclone --s3-endpoint $ENDPOINT --s3-env-auth=false \
+    --s3-access-key-id ACCESS --s3-secret-access-key SECRET --s3-upload-cutoff 5M --s3-use-multipart-uploads=true'
+in_background 1 uploads 'for ((n = 1; ; n++)); do s3 bucket/new/$n -X PUT --data-binary "object $n"; echo $n >>"$WORK/acknowledged"; done'
+uploads=$!
+until_ok 120 grep -x 30 acknowledged
+kill -0 $uploads
+lose_machine 1
+expect 0 'degraded' on 2 "s3 bucket/after -X PUT --data-binary after; quorumfs status"
+on 2 's3 bucket/large | cmp - "$WORK/large"'
+on 2 'while read -r n; do s3 bucket/new/$n; echo; done <"$WORK/acknowledged"' | diff <(sed 's/^/object /' acknowledged) -
