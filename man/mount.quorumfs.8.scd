@@ -111,11 +111,13 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	To test whether a mount works, list it with *ls*(1) instead.
 
 	Calls that use the files still wait, and are checked against the real permissions when the cluster is back. A
-	user whom the last known permissions exclude can get EACCES at once. Processes outside the PID namespace of the
-	mount always wait for the attributes. If the mount may not inspect a process, as without CAP_SYS_PTRACE,
-	that process waits too, unless it belongs to root or to the mount's user. For those two, *access*(2), *chdir*(2) and
-	*inotify_add_watch*(2) of the mount point are then not checked again. If the mount lacks that capability or
-	CAP_SYS_ADMIN, a process that waits behind another one for the same name may ignore signals until that one is killed.
+	user whom the last known permissions exclude can get EACCES at once.
+
+	Mount as root, outside any container, to get these quick replies for all programs. Programs outside the mount's PID
+	namespace still hang in *stat*(2). If the mount lacks CAP_SYS_PTRACE, so do those of users other than root and the
+	mount's owner. For these two, *access*(2), *chdir*(2) and *inotify_add_watch*(2) of the mount point then succeed or
+	fail by the last known permissions. Without that capability or CAP_SYS_ADMIN, you may be unable to kill the second
+	of two programs that wait for the same name; kill the first one too.
 
 	The option also covers a bind mount of a directory, if it is in the mount's own mount namespace. That shows the
 	free space of the mount point and no extended attributes. Users other than root wait for its ACL if it may have

@@ -36,7 +36,8 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 	*QUORUMFS_IDENTITY*, and then the identity that *init* or *join* gave this machine.
 
 *--json*
-	Print one JSON object. Most commands that report something have this option.
+	Print one JSON object. Most commands that report something have this option. *snapshot diff* prints one object on
+	each line.
 
 *--timeout* _TIME_
 	How long *token*, *copies*, *compression*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the
