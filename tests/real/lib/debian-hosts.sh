@@ -28,10 +28,11 @@ processes_of() {
 }
 teardown() { processes_of "$WORK"/host?.pid | xargs -r kill -9 || true; }
 
-# lose_machine N cuts the machine off and kills its processes. Its programs run for a moment in between, so that they
-# can acknowledge whatever the mount has accepted without the cluster.
+# lose_machine N [COMMAND...] cuts the machine off, runs the command, and kills the machine's processes. Its programs run
+# for a moment in between, so that they can acknowledge whatever the mount accepts without the cluster.
 lose_machine() {
     ip link set "port$1" down
+    "${@:2}"
     sleep 2
     processes_of "$WORK/host$1.pid" | xargs kill -9 2>/dev/null || true
     rm "$WORK/host$1.pid"
