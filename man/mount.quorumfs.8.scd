@@ -163,8 +163,7 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *readfrom*=_NODE_
 	The source of file data. With *nearest*, the default, it is a node on this machine or else a random follower.
-	With *leader*, reads and large writes go directly to the leader. Reads return current data either way. If a
-	follower hangs, or lags as it can after large writes, the mount asks the leader.
+	With *leader*, reads and large writes go directly to the leader. Reads return current data either way.
 
 *log*=_FILE_
 	Append log messages to _FILE_. The default is syslog with the facility daemon, or standard error in
@@ -173,12 +172,7 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 # CACHE
 
 The limit of *cache* includes the mount's table of inodes, but not a few MiB of code and buffers. Metadata may
-take half, at about 500 bytes per file. An inode's metadata is freed after 5 minutes without use, and so is a small
-file that has been read. Other data is freed after 30 s without reads or writes.
-
-The mount reads ahead of forward, backward and strided readers. It also fetches ahead of a program that works
-through a tree, such as *du* or *grep -r*. That includes the contents of files of up to 128 KiB, except in
-snapshots.
+take half, at about 500 bytes per file. Unused data is freed after 30 s, and unused metadata after 5 minutes.
 
 # WRITE-BACK
 
@@ -186,8 +180,6 @@ The uncommitted data is limited to what the mount has recently committed in half
 
 A single write that exceeds the limit is synchronous. Readers on other mounts do not wait for it, and
 conflicting changes wait up to 3 s.
-
-Consecutive writes to adjacent bytes of one file are merged into writes of up to 1 MiB, which saves memory on the nodes.
 
 # RESCUED CHANGES
 

@@ -6,7 +6,7 @@ quorumfs-internals - storage rules and resource limits of quorumfs
 
 # DESCRIPTION
 
-This page describes how nodes use their disks and memory, and has the rules for cases that users rarely meet.
+This page has the rules and limits that users rarely meet.
 
 # STORAGE
 
@@ -61,9 +61,8 @@ Locking or releasing an existing key takes nothing from the reserve. A new sessi
 the volume has 1,024 of either.
 
 Ordinary puts cannot use the reserve while mounts hold 256 deleted files of the volume, or while the metadata cannot
-grow at all. If other programs have filled the disks, an ordinary put of more than 256 bytes fails. A transaction
-that takes or checks a lock can store such a value only while the log has spare space. If it fails too, free space
-on those disks.
+grow at all. On disks that other programs have filled, a transaction that takes or checks a lock can store more than
+256 bytes only while the log has spare space.
 
 ## Faulty disks
 
@@ -80,8 +79,6 @@ or scrub.
 
 ## Rebuilding a node
 
-A rebuild continues after a restart or a leader change.
-
 A rebuild needs a quorum without the empty node, with two exceptions. In a cluster of four, two other
 voters are enough if one of them has remained the leader since before the loss. The same holds for the
 other voter in a cluster of two, where an empty node cannot return in any other way.
@@ -90,18 +87,14 @@ If the new disk is too small, the node continues within minutes after you add sp
 
 ## Defragmentation
 
-The leader rewrites ranges that consist of many small pieces, a few seconds after their last write and at up to 50
-MiB/s. Contents, *SEEK\_HOLE*, times, versions, watches and caches are not affected.
+The leader rewrites ranges that consist of many small pieces, at up to 50 MiB/s and without changing the file. It
+pauses during a backup and while space is short. It normally skips data that a snapshot has, because the snapshot
+would retain a second copy, and older data while another program keeps a member's disk full, because that member
+would lose its copy.
+Files that share data each get their own copy, but only if *df* shows more space available than used.
 
-Rewriting pauses during a backup and while space is short. It skips data that a snapshot has, because the snapshot
-would retain a second copy. It also skips older data while another program keeps a member's disk full, because that
-member would lose its copy. Files that share data each get their own copy, but only if *df* shows more space
-available than used. The excess of a compressed file is removed even if a snapshot has the data; see COMPRESSION.md.
-
-Programs such as *rsync -S* leave tiny holes, each of which splits an extent. The leader therefore fills a hole or
-reservation with zeros if it contains no aligned block of 4 KiB. The zeros count in *du* and in quotas, but never
-exceed a quota. With a snapshot schedule and ample space and memory, such ranges are rewritten even if snapshots
-have them, unless a *--retained* limit applies.
+The leader also fills holes that contain no aligned block of 4 KiB, as *rsync -S* leaves them, because each costs an
+extent. The zeros count in *du* and in quotas, but never exceed a quota.
 
 In *status --json*, the leader's *defrag\_pending* is 0 when it has finished.
 
@@ -163,8 +156,8 @@ checkpoint, a leader with free space also keeps the log that this follower needs
 
 # MEMORY
 
-Besides the metadata, a node needs 32 bytes per stored range and 16 bytes per retained log entry. Its resident size
-can rise for a while under a constant load, as it fills 32 MiB of cached log and 16 MiB of watch history.
+Besides the metadata, a node needs 32 bytes per stored range and 16 bytes per retained log entry. It also caches up to
+32 MiB of log and 16 MiB of watch history.
 
 A node watches the RAM of its machine or container, the limits of its control groups (such as
 *MemoryMax=*), and *ulimit -d* and *-v*. It warns when less than a quarter of a limit is left, unless it

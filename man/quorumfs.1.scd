@@ -37,11 +37,12 @@ units are binary, so 10G, 10g, 10GB, 10Gi and 10GiB are the same.
 
 *--json*
 	Print one JSON object. Most commands that report something have this option. *snapshot diff* prints one object on
-	each line.
+	each line. In *du* and *locks*, a name that is not UTF-8 is in a field with the suffix *\_base64*.
 
 *--timeout* _TIME_
 	How long *token*, *copies*, *compression*, *quota*, *volume*, *snapshot*, *undelete* and *du* wait for the
-	cluster, also while it has no leader or no member replies. The default is 30s.
+	cluster, also while it has no leader or no member replies. The default is 30s. *cert* and *locks* wait 10s by default.
+	*status*, *top* and *notify* wait this long for each member's reply, by default 1500ms, or 5s for *notify*.
 
 *-h*, *--help*
 	Print the usage of a command.
@@ -117,7 +118,7 @@ the installed systemd services. It never overwrites a cluster. Repeat it after a
 	Vote, but keep file data only until the other members have it. A machine without data disks that replaces
 	a witness becomes one too.
 
-A machine whose disks are too small for its part of the data is refused, and the message names an amount that suffices.
+A machine whose disks are too small for its part of the data is refused.
 
 With *copies auto*, removing a storage member can lower the number of copies from three to two. The next storage
 machine that joins restores the third copy. If three voters have remained and that copy would not fit,
@@ -161,8 +162,7 @@ missing.
 Undoes *init* or *join*: it moves the node's data to the other members, unmounts, removes the node,
 revokes the machine, and deletes its identities and settings. The data directory and the data disks are kept.
 
-It changes nothing if the cluster would lose its majority, or if the data cannot move. On a clone, it leaves the
-original's membership alone.
+It changes nothing if the cluster would lose its majority, or if the data cannot move.
 
 *--force*
 	Leave even if the mount is in use or keeps refused pages, the cluster cannot be reached, this is its last node, or
@@ -171,10 +171,6 @@ original's membership alone.
 *--dry-run*
 	Print the space and the failures survived, before and after, and change nothing.
 	The exit code is 1 if the change would be refused.
-
-A clone is recognized by its /etc/machine-id, by its address, and by which process replies under the
-node's id. A machine that only mounts is recognized by its machine id, or while its original is
-connected to the leader from another address.
 
 ## address
 
@@ -214,11 +210,8 @@ the machine.
 *--no-mount*
 	Start only the nodes.
 
-*--writeback*
-	Mount in write-back mode; see *mount.quorumfs*(8).
-
-*--compression*
-	Compress new file data, as after *compression on*.
+*--writeback*, *--compression*
+	As for *init*.
 
 *--http* _HOST_:_PORT_
 	Serve the pages of *node --http* from a separate process that survives the loss of any node. It has the metrics
@@ -356,9 +349,6 @@ or a quorum.
 *--clear* _CODE_
 	Clear these warnings for the whole cluster until the event recurs. It applies to disk-errors, writes-rescued,
 	snapshots-deleted, join-unfinished and limit-near (members, data disks, standbys), and needs the role admin.
-
-*--timeout* _TIME_
-	How long to wait for each member's reply. The default is 1500ms.
 
 In JSON, *slow* lists slow links and disks that do not change the verdict. Each member has *links*, with the
 *peer*, *state*, *bytes\_per\_second* and *backlog\_seconds* of each.
@@ -512,9 +502,7 @@ A removal is refused before anything moves in these cases:
 - A dead member has the only copy of some data.
 - Another removal is unfinished, and both together would lower the number of copies.
 
-The leader refuses a change that overlaps another, reuses an id or address, promotes a learner that has
-not caught up, or would leave more than nine members, too few working voters, or too few voters that
-have their file data.
+The leader also refuses a change that overlaps another, reuses an id or address, or would leave too few working voters.
 
 ## scrub
 
@@ -608,8 +596,7 @@ Limits users and groups; see VOLUMES.md.
 
 ## volume
 
-See VOLUMES.md. All subcommands but *list* need the role admin. With *--absolute*, _PATH_ starts at the root of
-the cluster, whatever this machine has mounted.
+See VOLUMES.md. All subcommands but *list* need the role admin. *--absolute* is as for *du*.
 
 *volume create*|*set* _PATH_ [*--size* _SIZE_] [*--files* _N_] [*--retained* _SIZE_] [*--no-user-quotas*|*--user-quotas*]
 	Make a new or empty directory a volume, or change its limits. 0 means no limit. With *--no-snapshots*, *create*
@@ -684,8 +671,7 @@ of the tree. It reports a directory as changed only for its owner, permissions o
 *undelete* [*--from* _NAME_] [*--to* _PATH_] [*--no-verify*] [*--timeout* _TIME_] _PATH_...
 	Restore each file or tree from the newest snapshot that has it, or from _NAME_. The command never overwrites: a
 	directory that still exists gets only the entries that it lacks. A file is restored whole or not at all, and
-	repeating the command completes an interrupted one. It exits with 4 if no snapshot has a _PATH_, and with 1 if
-	there was nothing to restore.
+	repeating the command completes an interrupted one. It exits with 1 if there was nothing to restore.
 
 	The command restores nothing into a directory whose owner is now neither its owner in the snapshot nor the caller,
 	and then exits with 1; use *--to*. It does complete a directory that another user has restored, if that user could
@@ -778,9 +764,6 @@ A confined identity can use *--replace* only with *--dry-run*.
 
 *-q*, *--quiet*
 	Print only errors and warnings.
-
-While write-back mounts commit their changes for a backup, they write synchronously, so that a busy one
-cannot delay it forever. A confined identity makes them commit only in its volume.
 
 A backup continues through a leader change, unless the new leader has loaded a newer checkpoint, as
 after a restart. A failed backup releases its space at once. If the process is killed, stopped or
@@ -895,8 +878,8 @@ recent copies, and takes the snapshots of its own schedule when a copy arrives.
 	Print the name, role, serial number and expiry of a certificate.
 
 *cert renew* [*--if-due*] [_FILE_]
-	Replace the key and certificate of an identity, with the help of a node that holds its CA. The exit
-	code is 4 if none does. With *--if-due*, do so only after two thirds of the certificate's life.
+	Replace the key and certificate of an identity, with the help of a node that holds its CA. With *--if-due*, do so only
+	after two thirds of the certificate's life.
 
 *cert revoke* _FILE_ | *--serial* _HEX_
 	Make all nodes reject a certificate and its renewals, and close their connections. This needs the
@@ -908,9 +891,6 @@ recent copies, and takes the snapshots of its own schedule when a copy arrives.
 
 *cert list* [*--machines*]
 	Print the revoked certificates, or the machines and their ids.
-
-*--timeout* _TIME_
-	How long *renew*, *revoke* and *list* wait for the cluster. The default is 10s.
 
 One wrong clock cannot replace good certificates. An automatic renewal must be due by the clocks of a
 majority of the voters, and the signing node's clock must be within five minutes of theirs.
@@ -949,7 +929,7 @@ Mounts a cluster. See *mount.quorumfs*(8).
 *--by* user
 	Also show the space of each owner. The names are those of this machine.
 
-The JSON object has these fields. A name that is not UTF-8 is in a field with the suffix *\_base64*.
+The JSON object has these fields.
 
 path, bytes, inodes
 	The totals. Each entry of *directories* has the same fields and *depth*. Each of *users* has *user* and *uid*.
@@ -986,11 +966,7 @@ The leader runs at most 16 such scans at once, including those of *snapshot dele
 *--once*
 	Print one report and exit. Otherwise a terminal is updated every second until you press q.
 
-*--timeout* _TIME_
-	Wait this long for the reply of each member. The default is 1500ms.
-
-*--json*
-	Print one JSON object with these fields, and exit.
+With *--json*, the command prints these fields once:
 
 interval\_ms
 	The time that the rates cover.
@@ -1103,9 +1079,6 @@ answer or the cluster has no quorum. The exit status is 1 if the command fails.
 *--state* _FILE_
 	Keep the known problems in _FILE_ instead of /run/quorumfs-notify.state.
 
-*--timeout* _TIME_
-	Wait this long for each member's reply. The default is 5s.
-
 A *NOTIFY* command that fails or takes more than two minutes runs again at the next check. After a reboot, a
 lasting problem is reported once more.
 
@@ -1123,7 +1096,7 @@ terminal, it is in a new process group, which it does not lead. SIGSTOP keeps *q
 lock, and so ends the command.
 
 The exit code is that of the command, 128 plus the signal that ended it, or 126 or 127 if it could not be run. It is 3 if
-the lock was lost, and 5 if *--wait* expired.
+the lock was lost.
 
 *--wait* _DURATION_
 	Give up after this time, also during an outage. With 0, give up if the lock is held, or with code 3 if the
@@ -1144,15 +1117,11 @@ Lists the holders of file locks on all mounts, and the waiters in queue order. L
 have the kind *key*, and the session's machine in place of the mount. In JSON, their *pid* is 0, and *name* is that of
 the session.
 
-*--timeout* _TIME_
-	Wait this long for the cluster. The default is 10s.
-
 The state is *unknown*, without further details, if the mount that manages the file's locks did not
 report them in time. The pid is that on the holder's machine; for *flock*, it names the thread.
 
 The JSON object is *{"locks": [...]}*, with the table's columns in lower case, plus *session* and *inode*.
-*end* is null for EOF, and *path* for an unlinked file. A name that is not UTF-8 appears as *path\_base64*
-or *mount\_base64*.
+*end* is null for EOF, and *path* for an unlinked file.
 
 ## verify
 
@@ -1163,7 +1132,7 @@ shared directory on any filesystem, usually through different mounts. They must 
 compares times from one clock. Before Linux 6.6, mount with *-o strict*.
 
 The workloads overwrite, append to, rename, create and lock files in a scratch subdirectory, and as root also change
-permissions. Every write has a unique value, so the check is exact. A violation prints a counterexample and exits
+permissions. A violation prints a counterexample and exits
 with 1. Mappings, listings and durability are not checked. You can kill nodes and pause mounts during a run, but a
 pause of 10 seconds may fence a mount, which counts as a failure.
 
