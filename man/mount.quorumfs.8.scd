@@ -115,9 +115,9 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 	Mount as root, outside any container, to get these quick replies for all programs. Programs outside the mount's PID
 	namespace still hang in *stat*(2). If the mount lacks CAP_SYS_PTRACE, so do those of users other than root and the
-	mount's owner. For these two, *access*(2), *chdir*(2) and *inotify_add_watch*(2) of the mount point then succeed or
-	fail by the last known permissions. Without that capability or CAP_SYS_ADMIN, you may be unable to kill the second
-	of two programs that wait for the same name; kill the first one too.
+	mount's owner. For root and that owner, *access*(2), *chdir*(2) and *inotify_add_watch*(2) of the mount point then
+	succeed or fail by the last known permissions. If the mount lacks either that capability or CAP_SYS_ADMIN, you may be
+	unable to kill the second of two programs that wait for the same name; kill the first one too.
 
 	The option also covers a bind mount of a directory, if it is in the mount's own mount namespace. That shows the
 	free space of the mount point and no extended attributes. Users other than root wait for its ACL if it may have
