@@ -25,7 +25,7 @@ void placement_print(FILE *to, const struct kv_copies_status *status)
     fprintf(to, "copies: %s", copies_setting(settings).text);
     if (settings->copies != status->effective) fprintf(to, " (now %" PRIu32 ")", status->effective);
     if (status->reports_pending) {
-        fputs("; the members have just started, and have yet to report theirs\n", to);
+        fputs("; the members have just started, and have not yet reported which data they hold\n", to);
         return;
     }
     if (status->survives)

@@ -246,7 +246,7 @@ static void print_text(struct du *du)
     print_row(used_in_df(du), "in total, which df shows as used", none);
     print_row(total_of(du, FS_DU_SNAPSHOTS), "kept only by snapshots; df's size is that much smaller", none);
     print_retained(du);
-    print_row(total_of(du, FS_DU_BACKUPS), "kept only by running backups; likewise", none);
+    print_row(total_of(du, FS_DU_BACKUPS), "kept only by running backups; df's size is that much smaller", none);
 }
 
 /* ---- JSON ---- */
