@@ -110,6 +110,7 @@ mr_sources = files(
   'sched/sched.c',
   'shuffle/collect.c',
   'shuffle/merge.c',
+  'shuffle/misorder.c',
   'shuffle/order.c',
   'shuffle/shuffle.c',
   'shuffle/sort.c',

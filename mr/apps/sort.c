@@ -95,8 +95,9 @@ static struct slice key_of(struct sorting *s, struct slice line)
     uint32_t flags = (s->numeric ? SORT_NUMERIC : 0u) | (s->reverse ? SORT_REVERSE : 0u);
 
     buf_clear(&c->out);
+    c->json_numbers = s->context->json_numbers;
     for (const struct sort_key *k = order->keys; k < order->keys + order->keys_n; k++)
-        mr__collator_append(c, k->flags ? k->flags : flags, select_key(s, k, line));
+        mr__collator_append(c, mr__collator_flags(c, k->flags ? k->flags : flags, (size_t)(k - order->keys)), select_key(s, k, line));
     if (order->keys_n) return buf_slice(&c->out);
     if (s->field) line = select_key(s, &field, line);
     if (!s->field && s->numeric && mr__rows_column(s->context->rows, 1))

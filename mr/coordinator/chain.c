@@ -347,8 +347,13 @@ static int check_finished(struct chain *c, uint32_t i)
     struct buf unused = {0};
     char *output = mr__chain_output(c->place.path, i), *path = mr__jobdir_find(output, &unused);
     uint32_t epochs = path ? mr__jobdir_last_epoch(path) + 1 : 0;
-    bool changed = path && mr__fingerprint_compare(&c->file.v[i].job, path, epochs).reduce == epochs;
+    const struct job *j = &c->file.v[i].job;
+    struct valid_epochs valid = mr__fingerprint_compare(j, path, epochs);
+    bool changed = path && valid.reduce == epochs;
 
+    if (path && valid.json_order == epochs && j->format.input == MR_IN_JSONL && j->format.order.keys_n)
+        mr__say("warning: an earlier release has finished job %u, and sorted the numbers of JSON as text unless the "
+                "--sort-key has n; start the chain again if that matters", i + 1);
     if (changed)
         buf_printf(&c->why, "a program of job %u has changed since that job finished; start the chain again, or add "
                             "--force to keep the old program's result", i + 1);

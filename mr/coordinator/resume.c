@@ -22,6 +22,7 @@
 #include "mr/worker/estate.h"
 #include "mr/job/state/journal.h"
 #include "mr/coordinator/standby.h"
+#include "mr/tables/header.h"
 #include "mr/task/piece.h"
 #include "mr/util.h"
 #include "mr/worker/workdir.h"
@@ -248,10 +249,15 @@ static uint32_t check_pieces(struct replay *p)
 static void compare_programs(struct run *r)
 {
     r->valid = mr__fingerprint_compare(&r->job, r->place.path, r->place.epoch);
-    if (r->valid.map == r->place.epoch)
+    if (mr__header_order_json(&r->job) && r->valid.json_order > r->valid.map) {
+        r->valid.map = r->valid.json_order;
+        r->valid.reduce = (uint32_t)max_u64(r->valid.reduce, r->valid.map);
+        mr__say("an earlier release has sorted the numbers of JSON as text, so its tasks run again");
+    } else if (r->valid.map == r->place.epoch) {
         mr__say("the map or combine program has changed since the job last ran, so all tasks run again");
-    else if (r->valid.reduce == r->place.epoch)
+    } else if (r->valid.reduce == r->place.epoch) {
         mr__say("the reduce program has changed since the job last ran, so all reduce tasks run again");
+    }
 }
 
 /* The files of `mr each` do not depend on each other, so a repaired script costs none of them. */

@@ -9,6 +9,7 @@
 #include "mr/job/sortkey.h"
 #include "mr/job/version_order.h"
 #include "mr/job/warning.h"
+#include "mr/tables/date.h"
 #include "mr/util.h"
 
 enum { SIGN_NEGATIVE = 0x7f, SIGN_ZERO = 0x80, SIGN_POSITIVE = 0x81 };
@@ -224,9 +225,6 @@ struct slice mr__collator_transform(struct collator *c, uint32_t flags, struct s
     return buf_slice(&c->scratch);
 }
 
-/* The kinds of cell keep this order in a reverse sort too. */
-enum cell_kind { CELL_NUMBER = 1, CELL_TEXT, CELL_EMPTY };
-
 static bool put_infinity(struct buf *out, struct slice cell)
 {
     char *copy = mr__str(cell), *end;
@@ -237,41 +235,91 @@ static bool put_infinity(struct buf *out, struct slice cell)
     return is_infinite;
 }
 
-/* Transforms a cell into c->scratch. Cells such as 12kg keep the order of sort(1) among themselves. */
-static enum cell_kind transform_cell(struct collator *c, uint32_t flags, struct slice cell)
+static bool put_number(struct collator *c, struct slice cell)
 {
     struct decimal number;
-    struct slice plain = cell;
+    bool is_number = c->numbers != NUMBERS_COMMA && mr__decimal_parse(cell, &number);
+    if (!is_number && mr__number_read(c->numbers, &cell, &c->filtered, &(unsigned){0}))
+        is_number = mr__decimal_parse(cell, &number);
+    if (is_number) mr__decimal_put_ordered(&c->scratch, &number);
+    return is_number;
+}
+
+/* Without --decimal-mark, 192.168.100.200 is an address. */
+enum sort_kind mr__collator_value(struct collator *c, struct slice cell)
+{
+    struct slice bare = cell = text_trim(cell);
+    struct buf space = {0};
+    __int128 instant;
     buf_clear(&c->scratch);
-    if (cell.n == 0) return CELL_EMPTY;
+    if (cell.n == 0) return SORT_KIND_EMPTY;
+    if (mr__date_parse(cell, &instant)) {
+        store_be64(buf_extend(&c->scratch, sizeof(uint64_t)), (uint64_t)(instant >> 64));
+        store_be64(buf_extend(&c->scratch, sizeof(uint64_t)), (uint64_t)instant);
+        return SORT_KIND_DATE;
+    }
+    bool is_address = c->numbers != NUMBERS_COMMA && mr__count(cell, '.') == 3 && mr__find(cell, ',') == cell.n;
+    if (c->numbers && !is_address) mr__number_take_sign(&bare, &space);
+    bool is_number = !is_address && put_number(c, bare);
+    buf_free(&space);
+    if (!is_number) put_bytes(&c->scratch, cell);
+    return is_number ? SORT_KIND_NUMBER : SORT_KIND_TEXT;
+}
+
+static enum sort_kind transform_time(struct collator *c, struct slice cell)
+{
+    enum sort_kind kind = mr__collator_value(c, cell);
+    if (kind != SORT_KIND_TEXT || !c->warnings || c->warned_number) return kind;
+    c->warned_number = true;
+    mr__warn(c->warnings, "'%s' is neither an ISO date nor a number, and sorts after those", text_show(cell).text);
+    return kind;
+}
+
+/* Only the mapper sort, which has made its numbers plain, can check that a whole column has one sign. */
+static void warn_of_text(struct collator *c, struct slice cell)
+{
+    struct slice bare = cell;
+    const char *advice = "";
+    if (!c->warnings || c->warned_number) return;
+    c->warned_number = true;
+    if (mr__date_parse(cell, &(__int128){0}))
+        advice = "; the option t sorts dates, as in --sort-key NAME:t";
+    else if (c->numbers && mr__number_take_sign(&bare, &c->filtered) && mr__is_number(bare))
+        advice = "; --app sort reads a sign that every number of the column has";
+    mr__warn(c->warnings, "'%s' is not a plain number and sorts after the numbers%s", text_show(cell).text, advice);
+}
+
+/* Transforms a cell into c->scratch. Cells such as 12kg keep the order of sort(1) among themselves. */
+static enum sort_kind transform_cell(struct collator *c, uint32_t flags, struct slice cell)
+{
+    if (flags & SORT_TIME) return transform_time(c, cell);
+    buf_clear(&c->scratch);
+    if (cell.n == 0) return SORT_KIND_EMPTY;
     if (flags & SORT_HUMAN) {
         size_t used = put_human(&c->scratch, cell);
         check_number(c, cell, used);
-        return used ? CELL_NUMBER : CELL_TEXT;
+        return used ? SORT_KIND_NUMBER : SORT_KIND_TEXT;
     }
-    if ((c->numbers != NUMBERS_COMMA && mr__decimal_parse(cell, &number)) ||
-        (mr__number_read(c->numbers, &plain, &c->filtered, &(unsigned){0}) && mr__decimal_parse(plain, &number))) {
-        mr__decimal_put_ordered(&c->scratch, &number);
-        return CELL_NUMBER;
-    }
-    if (flags & SORT_GENERAL && put_infinity(&c->scratch, cell)) return CELL_NUMBER;
+    if (put_number(c, cell) || (flags & SORT_GENERAL && put_infinity(&c->scratch, cell))) return SORT_KIND_NUMBER;
     (flags & SORT_GENERAL ? put_float : put_decimal)(&c->scratch, cell);
-    if (c->warnings && !c->warned_number)
-        mr__warn(c->warnings, "'%s' is not a plain number and sorts after the numbers", text_show(cell).text);
-    c->warned_number = true;
-    return CELL_TEXT;
+    warn_of_text(c, cell);
+    return SORT_KIND_TEXT;
 }
 
-/* A zero byte is written as 00 FF, and 00 00 ends the key. */
+/* A zero byte is written as 00 FF, and 00 00 ends the key. An empty cell of JSON counts as text, so that it follows the
+ * numbers but keeps its place among strings. */
 void mr__collator_append(struct collator *c, uint32_t flags, struct slice text)
 {
-    if (flags & SORT_CELL) put_u8(&c->out, (uint8_t)transform_cell(c, flags, text_trim(text)));
-    text = flags & SORT_CELL ? buf_slice(&c->scratch) : mr__collator_transform(c, flags, text);
+    bool is_cell = flags & (SORT_CELL | SORT_TIME);
+    if (flags & SORT_KIND_FIRST)
+        put_u8(&c->out, (uint8_t)(is_cell ? transform_cell(c, flags, text_trim(text)) : SORT_KIND_TEXT));
+    text = is_cell ? buf_slice(&c->scratch) : mr__collator_transform(c, flags, text);
     size_t start = c->out.n;
-    for (size_t i = 0; i < text.n; i++) {
-        put_u8(&c->out, text.p[i]);
-        if (text.p[i] == 0) put_u8(&c->out, UINT8_MAX);
-    }
+    buf_reserve(&c->out, 2 * text.n + 2);
+    uint8_t *to = c->out.p + start;
+    for (size_t i = 0; i < text.n; i++)
+        if ((*to++ = text.p[i]) == 0) *to++ = UINT8_MAX;
+    c->out.n = (size_t)(to - c->out.p);
     put_u16(&c->out, 0);
     if (flags & SORT_REVERSE) invert(&c->out, start);
 }

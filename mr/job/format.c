@@ -100,6 +100,24 @@ bool mr__flag_is_set(const struct format *f, const char *name)
     return value && text_word_position("1 yes true", value) >= 0;
 }
 
+uint32_t mr__sort_flags(const struct format *f, const struct sort_key *key)
+{
+    if (key->flags || !f->order.by_mapper) return key->flags;
+    return (mr__flag_is_set(f, "numeric") ? SORT_NUMERIC : 0U) | (mr__flag_is_set(f, "reverse") ? SORT_REVERSE : 0U);
+}
+
+/* A name such as 2024 could also be a position. */
+bool mr__sorts_by_name(const struct format *f, uint32_t index)
+{
+    const char *text = f->table.key_texts[index];
+    struct sort_key key;
+    struct buf unused = {0};
+    bool is_named =
+        text && (mr__sort_key_parse(text, &key, &unused) < 0 || key.from.field != f->order.keys[index].from.field);
+    buf_free(&unused);
+    return is_named;
+}
+
 /* ---- as bytes ---- */
 
 void mr__format_encode(struct buf *b, const struct format *f)

@@ -169,6 +169,18 @@ static inline struct dialect mr__key_dialect(const struct format *f)
     return mr__has_quotes(f) && (f->key_fields > 1 || f->table.columns) ? MR_TABS : mr__input_dialect(f);
 }
 
+/* Returns how a comparison of keys reads the numbers in the cells of the input. */
+static inline enum number_style mr__cell_numbers(const struct format *f)
+{
+    if (f->input == MR_IN_JSONL) return NUMBERS_UNCHANGED;
+    return f->table.layout.numbers ? f->table.layout.numbers : NUMBERS_FOUND;
+}
+
+/* Returns the flags of a key, which the parameters of the mapper sort give to one that has none. */
+uint32_t mr__sort_flags(const struct format *f, const struct sort_key *key);
+/* Returns true if the user has given the sort key `index` as the name of a column. */
+bool mr__sorts_by_name(const struct format *f, uint32_t index);
+
 extern const struct format mr__format_default;
 
 /* Checks the options; 0 or -EINVAL and `why`. */

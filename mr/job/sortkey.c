@@ -6,7 +6,7 @@
 #include "mr/util.h"
 
 #define POSITION_MAX (1U << 30)
-#define KINDS        (SORT_NUMERIC | SORT_GENERAL | SORT_HUMAN | SORT_MONTH)
+#define KINDS        (SORT_NUMERIC | SORT_GENERAL | SORT_HUMAN | SORT_MONTH | SORT_TIME)
 #define TEXT_KINDS   (SORT_DICTIONARY | SORT_PRINTABLE | SORT_VERSION | SORT_RANDOM)
 
 static bool take_number(const char **text, uint32_t least, uint32_t *out)
@@ -21,7 +21,7 @@ static bool take_number(const char **text, uint32_t least, uint32_t *out)
 
 static bool take_position(const char **text, bool end, struct sort_position *out, uint32_t *flags)
 {
-    static const char letters[] = "nghMrfdibbVR"; /* in the order of enum sort_flag */
+    static const char letters[] = "nghMrfdibbVRnt"; /* in the order of enum sort_flag */
     if (!take_number(text, 1, &out->field)) return false;
     if (**text == '.') {
         ++*text;
@@ -38,7 +38,7 @@ static bool take_position(const char **text, bool end, struct sort_position *out
 static const char *key_problem(const struct sort_key *key)
 {
     int kinds = __builtin_popcount(key->flags & KINDS) + ((key->flags & TEXT_KINDS) != 0);
-    if (key->from.field == 0 || key->flags >= 2 * SORT_CELL) return "a value is out of range";
+    if (key->from.field == 0 || key->flags >= 2 * SORT_JSON) return "a value is out of range";
     if (key->to.field && key->to.field < key->from.field) return "the key ends before it starts";
     return kinds > 1 ? "its options are incompatible" : NULL;
 }
@@ -55,7 +55,7 @@ int mr__sort_key_parse(const char *text, struct sort_key *out, struct buf *why)
     const char *problem =
         ok && *at == 0
             ? key_problem(out)
-            : "expected F[.C][OPTS][,F[.C][OPTS]] with positions from 1 and OPTS from bdfghiMnRrV, such as 2,2nr";
+            : "expected F[.C][OPTS][,F[.C][OPTS]] with positions from 1 and OPTS from " SORT_OPTIONS ", such as 2,2nr";
     if (!problem) return 0;
     buf_printf(why, "invalid --sort-key '%s': %s", text, problem);
     return -EINVAL;

@@ -22,7 +22,21 @@ enum sort_flag {
     SORT_VERSION = 1 << 10,   /* V */
     SORT_RANDOM = 1 << 11,    /* R */
     SORT_CELL = 1 << 12,      /* n, g or h on a named column: other text and then empty cells follow the numbers */
+    SORT_TIME = 1 << 13,      /* t: dates, numbers, other text and empty cells, in this order */
+    SORT_JSON = 1 << 14,      /* The numbers of JSON come first, by value. Its other cells compare as text. */
 };
+
+#define SORT_OPTIONS    "bdfghiMnRrtV"
+#define SORT_KIND_FIRST (SORT_CELL | SORT_TIME | SORT_JSON) /* An encoded key starts with its enum sort_kind. */
+
+/* The kinds of cell keep this order in a reverse sort too. Stored keys have these values. */
+enum sort_kind { SORT_KIND_DATE, SORT_KIND_NUMBER, SORT_KIND_TEXT, SORT_KIND_EMPTY };
+
+/* Returns true if the flags choose none of the orders for numbers, dates, months, versions or words. */
+static inline bool mr__sorts_bytes(uint32_t flags)
+{
+    return !(flags & ~(uint32_t)(SORT_REVERSE | SORT_BLANKS | SORT_END_BLANKS | SORT_FOLD));
+}
 
 /* A key without flags takes those of the whole sort. */
 static inline bool mr__sorts_numbers(uint32_t flags, bool numeric_sort)
@@ -40,6 +54,11 @@ struct sort_key {
     uint32_t flags;
 };
 
+static inline bool mr__key_is_field(const struct sort_key *key)
+{
+    return key->to.field == key->from.field && key->from.character <= 1 && !key->to.character;
+}
+
 /* Parses F[.C][OPTS][,F[.C][OPTS]]. Returns 0, or -EINVAL and `why`. */
 int mr__sort_key_parse(const char *text, struct sort_key *out, struct buf *why);
 void mr__sort_key_encode(struct buf *b, const struct sort_key *key);
@@ -50,6 +69,7 @@ struct collator {
     struct dialect dialect;
     struct buf *warnings;      /* gets the first missing field and the first invalid number; may be NULL */
     enum number_style numbers; /* for SORT_CELL, unless the mapper has made the numbers plain */
+    uint32_t json_numbers;     /* a bit for each sort key whose cell is a number of JSON */
     struct buf out;
     struct buf unquoted, filtered, scratch;
     bool warned_field, warned_number;
@@ -63,6 +83,15 @@ struct slice mr__collator_select(struct collator *c, const struct sort_key *key,
 /* Returns bytes that compare as `text` does under `flags`, apart from SORT_REVERSE. They are valid until the next call.
  */
 struct slice mr__collator_transform(struct collator *c, uint32_t flags, struct slice text);
+
+/* Reads a cell as min and max do, and leaves bytes in c->scratch that order the cells of its kind. */
+enum sort_kind mr__collator_value(struct collator *c, struct slice cell);
+
+/* Returns the flags under which the current cell of the sort key `index` is appended. */
+static inline uint32_t mr__collator_flags(const struct collator *c, uint32_t flags, size_t index)
+{
+    return flags & SORT_JSON && c->json_numbers >> index & 1 ? (flags & SORT_REVERSE) | SORT_NUMERIC | SORT_CELL : flags;
+}
 
 /* Appends the transformed text to c->out with a terminator, so that a further key can follow it. */
 void mr__collator_append(struct collator *c, uint32_t flags, struct slice text);

@@ -15,6 +15,7 @@
 
 #include "mr/decimal.h"
 #include "mr/shuffle/arena.h"
+#include "mr/shuffle/misorder.h"
 #include "mr/shuffle/order.h"
 #include "mr/shuffle/shuffle.h"
 #include "mr/shuffle/sort.h"
@@ -111,6 +112,8 @@ static bool too_large(struct collect *c, struct slice key, size_t value_n, bool 
     c->err = -EMSGSIZE;
     return true;
 }
+
+void mr__collect_json_numbers(struct collect *c, uint32_t keys) { c->wrapper.collator.json_numbers = keys; }
 
 static void add_entry(struct collect *c, struct slice key, struct slice value)
 {
@@ -403,6 +406,19 @@ static size_t write_sum(struct run_writer *w, const struct sort_entry *v, size_t
     return max_u64(count, 1);
 }
 
+/* No reducer will see the entries that --limit drops. */
+static void watch_order(struct collect *c)
+{
+    struct mr_misorder *misorder = mr__misorder_new(c->o.format, c->o.warnings);
+    struct slice key, value;
+    for (size_t i = 0; misorder && i < c->entries_n; i++) {
+        if (i + AHEAD < c->entries_n) __builtin_prefetch(c->entries[i + AHEAD].record);
+        sort_record(&c->entries[i], &key, &value);
+        mr__misorder_add(misorder, key);
+    }
+    mr__misorder_free(misorder);
+}
+
 /* Keeps the sorted entries that can be among the first of --limit. */
 static void apply_limit(struct collect *c)
 {
@@ -410,6 +426,7 @@ static void apply_limit(struct collect *c)
     bool unique = mr__flag_is_set(c->o.format, "unique");
     size_t kept = 0;
     if (c->entries_n <= limit) return;
+    watch_order(c);
     for (size_t i = 0; i < c->entries_n && kept < limit; i++)
         if (!unique || !kept || !same_key(&c->entries[kept - 1], &c->entries[i])) c->entries[kept++] = c->entries[i];
     c->entries_n = kept;

@@ -39,9 +39,23 @@ bool mr__order_regroups_ties(const struct format *f)
     return false;
 }
 
-static void append_key(struct collator *c, const struct sort_key *key, struct slice text)
+static void append_key(struct collator *c, const struct format *f, const struct sort_key *key, struct slice text)
 {
-    mr__collator_append(c, key->flags, mr__collator_select(c, key, text));
+    uint32_t flags = mr__collator_flags(c, key->flags, (size_t)(key - f->order.keys));
+    mr__collator_append(c, flags, mr__collator_select(c, key, text));
+}
+
+/* It follows encode(). */
+size_t mr__order_segments(const struct format *f, const struct sort_key *keys[MR_ORDER_SEGMENTS_MAX])
+{
+    const struct sort_key *next = f->order.keys, *end = next + f->order.keys_n;
+    size_t count = 0;
+    while (next < end && (f->order.by_mapper || !lies_in_value(f, next))) keys[count++] = next++;
+    if (f->order.by_mapper) return count;
+    if (count) keys[count++] = NULL;
+    for (const struct sort_key *k = f->order.keys; k < end; k++)
+        if (k >= next || reaches_value(f, k)) keys[count++] = k;
+    return count;
 }
 
 /* The leading sort keys order the pair's key, and the key itself breaks their ties, which keeps equal keys together.
@@ -53,7 +67,7 @@ static size_t encode(struct order_wrapper *w, const struct format *f, struct sli
     struct collator *c = &w->collator;
     c->dialect = mr__key_dialect(f);
     if (!f->sums) c->numbers = f->table.layout.numbers ? f->table.layout.numbers : NUMBERS_FOUND;
-    for (; next < end && !lies_in_value(f, next); next++) append_key(c, next, key);
+    for (; next < end && !lies_in_value(f, next); next++) append_key(c, f, next, key);
     if (next > f->order.keys) mr__collator_append(c, 0, key);
     size_t grouping = c->out.n;
     buf_clear(&w->value);
@@ -61,7 +75,7 @@ static size_t encode(struct order_wrapper *w, const struct format *f, struct sli
     if (value.n) put_u8(&w->value, '\t');
     put_bytes(&w->value, value);
     for (const struct sort_key *k = f->order.keys; k < end; k++)
-        if (k >= next || reaches_value(f, k)) append_key(c, k, buf_slice(&w->value));
+        if (k >= next || reaches_value(f, k)) append_key(c, f, k, buf_slice(&w->value));
     return grouping ? grouping : c->out.n;
 }
 

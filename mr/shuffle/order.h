@@ -20,6 +20,11 @@ bool mr__order_separates_keys(const struct format *f);
  * together then gives another order than sort(1). */
 bool mr__order_regroups_ties(const struct format *f);
 
+#define MR_ORDER_SEGMENTS_MAX (2 * MR_SORT_KEYS_MAX + 1)
+
+/* Lists the sort keys whose encodings form a stored key, with NULL for the pair's own key. Returns their number. */
+size_t mr__order_segments(const struct format *f, const struct sort_key *keys[MR_ORDER_SEGMENTS_MAX]);
+
 /* Start with a zeroed wrapper. */
 struct order_wrapper {
     struct collator collator;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <utf8proc.h>
 
+#include "mr/job/sortkey.h"
 #include "mr/util.h"
 
 /* Reads the fields of a record in turn. */
@@ -143,7 +144,7 @@ bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, str
 static bool are_options(struct slice text)
 {
     for (size_t i = 0; i < text.n; i++)
-        if (!strchr(MR_SORT_OPTIONS, text.p[i])) return false;
+        if (!strchr(SORT_OPTIONS, text.p[i])) return false;
     return true;
 }
 

@@ -4,8 +4,6 @@
 
 #include "mr/input/fields.h"
 
-#define MR_SORT_OPTIONS "bdfghiMnRrV"
-
 /* A sort key NAME[,NAME][:OPTS]. A position counts from 1, and is -1 if several columns have the name. */
 struct named_key {
     int from, to;

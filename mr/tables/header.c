@@ -46,10 +46,9 @@ static bool is_reachable(const struct format *f, size_t column, size_t columns)
 /* A numeric key that names its column reads the cells as a summary does. */
 static void mark_cell_key(const struct format *f, struct sort_key *key)
 {
-    if (!key->flags && f->order.by_mapper && mr__flag_is_set(f, "numeric"))
-        key->flags = SORT_NUMERIC | (mr__flag_is_set(f, "reverse") ? SORT_REVERSE : 0U);
-    if (!(key->flags & (SORT_NUMERIC | SORT_GENERAL | SORT_HUMAN))) return;
-    key->flags |= SORT_CELL;
+    uint32_t flags = mr__sort_flags(f, key);
+    if (!(flags & (SORT_NUMERIC | SORT_GENERAL | SORT_HUMAN))) return;
+    key->flags = flags | SORT_CELL;
     key->to = key->from;
 }
 
@@ -63,13 +62,13 @@ static int resolve_key(struct format *f, uint32_t i, struct slice header, struct
     bool named = mr__key_named(mr__input_dialect(f), header, text, !numbered, &k);
     int rc = -EINVAL;
     buf_clear(&numeric);
-    if (numbered && (!named || f->order.keys[i].from.field <= columns)) {
+    if (numbered && (!named || (f->order.keys[i].from.field <= columns && !(f->order.keys[i].flags & SORT_TIME)))) {
         rc = 0;
     } else if (!named) {
         buf_printf(
             why,
             "invalid --sort-key '%s': expected field numbers such as 2,2nr, or NAME[,NAME][:OPTS] with names from "
-            "the header '%s' and OPTS from " MR_SORT_OPTIONS,
+            "the header '%s' and OPTS from " SORT_OPTIONS,
             text, text_show(header).text);
     } else if (k.from < 0 || k.to < 0) {
         buf_printf(why, "invalid --sort-key '%s': the header has that name several times; use a field number", text);
@@ -84,12 +83,34 @@ static int resolve_key(struct format *f, uint32_t i, struct slice header, struct
     return rc;
 }
 
+/* A combiner loses the types of cells. A reducer that groups must get the number 1 and the string "1" together. */
+static bool knows_type(const struct job *j, const struct sort_key *key)
+{
+    const struct format *f = &j->format;
+    if (f->order.by_mapper) return true;
+    if (strcmp(j->map, "identity") != 0 || j->combine) return false;
+    return key->from.field > f->key_fields || strcmp(j->reduce, "sort") == 0 || strcmp(j->reduce, "identity") == 0;
+}
+
+bool mr__header_order_json(struct job *j)
+{
+    struct format *f = &j->format;
+    bool found = false;
+    for (struct sort_key *key = f->order.keys; f->input == MR_IN_JSONL && key < f->order.keys + f->order.keys_n; key++) {
+        uint32_t flags = mr__sort_flags(f, key);
+        if (mr__sorts_bytes(flags) && mr__key_is_field(key) && knows_type(j, key)) key->flags = flags | SORT_JSON;
+        found |= (key->flags & SORT_JSON) != 0;
+    }
+    return found;
+}
+
 static int resolve_keys(struct job *j, struct slice header, struct buf *why)
 {
     struct format *f = &j->format;
     int rc = 0;
     for (uint32_t i = 0; rc == 0 && i < f->order.keys_n; i++)
         if (f->table.key_texts[i]) rc = resolve_key(f, i, header, why);
+    mr__header_order_json(j);
     bool groups =
         mr__program_is_built_in(j->reduce) && strcmp(j->reduce, "sort") != 0 && strcmp(j->reduce, "identity") != 0;
     if (rc < 0 || !groups || !mr__order_separates_keys(f)) return rc;

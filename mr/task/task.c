@@ -24,6 +24,7 @@
 #include "mr/task/input_name.h"
 #include "mr/tables/join_task.h"
 #include "mr/task/lab_files.h"
+#include "mr/shuffle/misorder.h"
 #include "mr/shuffle/order.h"
 #include "mr/task/part.h"
 #include "mr/task/piece.h"
@@ -403,11 +404,13 @@ static int run_reduce(struct running *r)
     if (rc < 0)
         rc = merge_error(r, rc, failed);
     else if ((rc = mr__part_open(&out, r->at->output ? NULL : path, c.format, &r->result->why)) == 0) {
-        struct sorted *s = mr__merge_sorted(in);
+        struct mr_misorder *misorder = mr__misorder_new(c.format, &r->result->counters.warnings);
+        struct sorted *s = mr__misorder_watch(misorder, mr__merge_sorted(in), t->no);
         if (!r->at->output && r->job->attempts) mr__access_adopt_part(path, r->job->attempts);
         if (r->at->weigh) r->at->weigh(r->at->arg, mr__merge_bytes(in));
         rc = mr__part_close(&out, reduce_pairs(r, s, &out.sink), &r->result->counters);
         if (s->err) rc = merge_error(r, s->err, mr__merge_failed(in));
+        mr__misorder_free(misorder);
         if (rc < 0 && !r->at->output) unlink(path);
     }
     if (in) {

@@ -81,8 +81,8 @@ SUBFOLDERS = {
     "mr/input": ". job/format.h job/warning.h",
     "mr/shuffle": ". job tables/query.h",
     "mr/job": ". apps/apps.h input sched shuffle worker/workdir.h each/each.h each/origin.h each/results.h "
-              "tables/account.h tables/cells.h tables/join.h tables/layout.h tables/lookup.h tables/number.h "
-              "tables/query.h tables/rows.h",
+              "tables/account.h tables/cells.h tables/date.h tables/join.h tables/layout.h tables/lookup.h "
+              "tables/number.h tables/query.h tables/rows.h",
     "mr/tables": ". input job shuffle apps/apps.h apps/pattern.h task/skip.h task/task.h",
     "mr/each": ". job coordinator/coord.h coordinator/feedback.h coordinator/losses.h coordinator/output.h "
                "coordinator/reclaim.h coordinator/standby.h coordinator/ticker.h input/source.h task/environ.h "

@@ -1,5 +1,5 @@
 /* fingerprint.c - see fingerprint.h. The file holds two u64 hashes: of the mapper with the combiner, and of the
- * reducer. Paths are not hashed, because they depend on the mount point. */
+ * reducer. One byte follows them since release 0.11.0. Paths are not hashed, because they depend on the mount point. */
 #include "mr/job/programs/fingerprint.h"
 
 #include <fnmatch.h>
@@ -14,7 +14,8 @@
 #include "mr/util.h"
 
 #define HASHED_BYTES ((size_t)16 * MIB) /* A larger file is identified by its size and modification time. */
-#define RECORD_BYTES (2 * sizeof(uint64_t))
+#define HASHES_BYTES (2 * sizeof(uint64_t))
+#define RECORD_BYTES (HASHES_BYTES + 1)
 
 struct fingerprint {
     uint64_t hash;
@@ -89,13 +90,14 @@ static void compare_epoch(const struct fingerprints *now, const char *path, uint
     struct stat st;
     bool map = false;
     bool reduce = false;
-    if (file_read(programs, RECORD_BYTES, &record) == 0 && record.n == RECORD_BYTES) {
+    if (file_read(programs, RECORD_BYTES, &record) == 0 && record.n >= HASHES_BYTES) {
         map = load_u64(record.p) != now->map.hash;
         reduce = load_u64(record.p + sizeof(uint64_t)) != now->reduce.hash;
     } else if (stat(owner, &st) == 0) {
         map = now->map.modified > mr__mtime(&st);
         reduce = now->reduce.modified > mr__mtime(&st);
     }
+    if (record.n == HASHES_BYTES) valid->json_order = epoch + 1;
     if (map) valid->map = epoch + 1;
     if (map || reduce) valid->reduce = epoch + 1;
     buf_free(&record);
@@ -114,7 +116,7 @@ struct valid_epochs mr__fingerprint_compare(const struct job *j, const char *pat
 int mr__fingerprint_record(const struct job *j, const struct jobdir *d, struct buf *why)
 {
     struct fingerprints now = fingerprints_of(j);
-    uint8_t record[RECORD_BYTES];
+    uint8_t record[RECORD_BYTES] = {[HASHES_BYTES] = 1};
     store_u64(record, now.map.hash);
     store_u64(record + sizeof(uint64_t), now.reduce.hash);
     int rc = mr__write_new(d->own, "programs", slice_of(record, sizeof record));
