@@ -2,6 +2,7 @@
 #include "mr/apps/apps.h"
 #include "mr/decimal.h"
 #include "mr/job/programs/context.h"
+#include "mr/tables/rows.h"
 #include "mr/util.h"
 
 static bool is_blank(struct slice key, struct mr_bytes value)
@@ -80,7 +81,7 @@ static void emit_cells(struct mr_ctx *c, struct slice key, struct slice value, b
 static bool lacks_summand(struct mr_ctx *c, struct slice key, bool has_value)
 {
     const struct format *f = mr__context_task(c)->format;
-    if (has_value || !f->sums || text_trim(key).n == 0) return false;
+    if (has_value || !f->sums || mr__pads_rows(f) || text_trim(key).n == 0) return false;
     c->fail(c, "%s: the record '%s' has no value %safter its key; check --field-separator, --key-fields and --columns",
             mr__context_task(c)->path, text_show(key).text, f->table.summary ? "" : "to sum ");
     return true;

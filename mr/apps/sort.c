@@ -57,6 +57,7 @@ static int sort_begin(struct mr_ctx *c)
     s->left = mr__limit(s->format);
     s->collator.dialect = s->format->extended ? mr__input_dialect(s->format) : MR_TABS;
     s->collator.warnings = task->counters ? &task->counters->warnings : NULL;
+    s->collator.warned_field = mr__pads_rows(s->format);
     s->whole = !s->format->order.keys_n && !s->field && !s->bytes && !s->numeric && !s->reverse;
     s->head = s->bytes && !s->field && !s->numeric && !s->reverse;
     return 0;

@@ -9,19 +9,21 @@ typedef uint8_t byte_vector __attribute__((vector_size(2 * sizeof(uint64_t))));
 
 static bool is_blank(uint8_t byte) { return byte == ' ' || byte == '\t'; }
 
-void mr__blanks_squeeze(struct dialect d, struct slice record, struct buf *out)
+size_t mr__blanks_squeeze(struct dialect d, struct slice record, struct buf *out)
 {
     check(d.separator == ' ');
     buf_reserve(out, record.n + 1);
     uint8_t *start = out->p + out->n, *to = start;
+    size_t fields = 0;
     for (size_t at = 0; at < record.n; at++) {
         if (is_blank(record.p[at])) continue;
         size_t close = d.csv && record.p[at] == '"' ? mr__closing_quote(d, record, at) : at;
-        if (to > start) *to++ = ' ';
+        if (fields++) *to++ = ' ';
         while (at < close) *to++ = record.p[at++];
         while (at < record.n && !is_blank(record.p[at])) *to++ = record.p[at++];
     }
     out->n += (size_t)(to - start);
+    return fields;
 }
 
 /* Examines BLOCK_BYTES and the byte before them. */

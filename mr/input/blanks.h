@@ -5,8 +5,8 @@
 
 #include "mr/input/fields.h"
 
-/* Appends the fields of a record with one space between them. */
-void mr__blanks_squeeze(struct dialect d, struct slice record, struct buf *out);
+/* Appends the fields of a record with one space between them, and returns their number. */
+size_t mr__blanks_squeeze(struct dialect d, struct slice record, struct buf *out);
 
 /* Returns the offset of the first line in which a further space moves one of the first `fields`, or lines.n. */
 size_t mr__blanks_find_run(struct dialect d, struct slice lines, uint32_t fields);

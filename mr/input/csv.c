@@ -27,6 +27,12 @@ static bool ends_field(const struct csv_scan *s, size_t at)
     return s->text[at] == '\r' && (s->lone_cr || at + 1 == s->length || s->text[at + 1] == '\n');
 }
 
+static bool is_broken(const struct csv_scan *s)
+{
+    return mr__is_log(s->dialect) && (s->closed < s->length || s->at_end) &&
+           mr__quote_is_broken(s->dialect, slice_of(s->text, s->length), s->opened, s->closed);
+}
+
 size_t mr__csv_scan(struct csv_scan *s)
 {
     size_t complete = 0, next_lf = 0;
@@ -42,6 +48,11 @@ size_t mr__csv_scan(struct csv_scan *s)
         if (s->opened == s->length) return s->at_end ? s->length : complete;
         s->closed = mr__closing_quote(s->dialect, slice_of(s->text, s->length), s->opened);
         if (next_lf <= s->opened) next_lf = find(s, s->opened, s->length, '\n');
+        if (is_broken(s)) {
+            s->has_broken_quote = true;
+            s->closed = next_lf - 1;
+            continue;
+        }
         s->quotes_line_end |= next_lf < s->closed;
         if (s->closed == s->length) {
             if (s->at_end) s->fault = CSV_UNCLOSED;

@@ -1,6 +1,7 @@
 /* csv.h - checks CSV text as it is read, and finds where its records end.
  *
- * Only a separator or a line end may follow a closing quote. Everything between the quotes is data, including CR. */
+ * Only a separator or a line end may follow a closing quote. Everything between the quotes is data, including CR. A log
+ * (fields.h) has no faults, but may have bad records. */
 #ifndef QFS_MR_INPUT_CSV_H
 #define QFS_MR_INPUT_CSV_H
 
@@ -18,6 +19,7 @@ struct csv_scan {
     bool lone_cr; /* Outside quotes, a CR without LF ends a record. It is replaced with LF. */
 
     bool quotes_line_end; /* some quoted field has a LF */
+    bool has_broken_quote; /* in a log */
     enum csv_fault fault;
     size_t opened, closed; /* the quotes of the faulty field */
 };

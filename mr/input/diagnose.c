@@ -209,6 +209,15 @@ void mr__diagnose_split(const struct format *f, const char *path, struct buf *wa
              f->text.header ? "" : ", and --header if its first line names the columns");
 }
 
+void mr__explain_broken_quote(struct dialect d, struct slice record, struct buf *why)
+{
+    buf_printf(why, "the line is cut off or has a stray quote: '%s'; ", text_show(record).text);
+    if (!d.escape && memmem(record.p, record.n, "\\\"", 2))
+        buf_printf(why, "it writes \\\" inside quotes, so use --csv-escape '\\'");
+    else
+        buf_printf(why, "correct it, or use --skip-bad");
+}
+
 void mr__explain_text_after_quote(const struct source *s, const struct csv_scan *scan, uint64_t offset, struct buf *why)
 {
     struct slice rest = slice_after(slice_of(scan->text, scan->length), scan->closed);

@@ -34,6 +34,9 @@ void mr__diagnose_grep_prefix(const char *path, struct slice records, struct buf
 /* Checks the options for a file that is cut into several splits. */
 void mr__diagnose_split(const struct format *f, const char *path, struct buf *warnings);
 
+/* Describes a record for which mr__has_broken_quote() is true, and the remedy. */
+void mr__explain_broken_quote(struct dialect d, struct slice record, struct buf *why);
+
 /* Describes the fault CSV_TEXT_AFTER_QUOTE of a scan that started at `offset` of the stream. */
 void mr__explain_text_after_quote(const struct source *s, const struct csv_scan *scan, uint64_t offset,
                                   struct buf *why);

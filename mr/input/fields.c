@@ -26,12 +26,34 @@ size_t mr__closing_quote(struct dialect d, struct slice text, size_t open)
     return at;
 }
 
+/* A quote at the start of a field in a later line opens that field. */
+bool mr__quote_is_broken(struct dialect d, struct slice text, size_t open, size_t close)
+{
+    if (close == text.n) return true;
+    uint8_t before = text.p[close - 1], after = close + 1 < text.n ? text.p[close + 1] : '\n';
+    if (!mr__borders_field(d, after) && after != '\n' && after != '\r') return true;
+    return mr__borders_field(d, before) && find_from(slice_of(text.p, close), open, '\n') < close;
+}
+
+bool mr__has_broken_quote(struct dialect d, struct slice record)
+{
+    for (size_t at = 0; (at = find_from(record, at, '"')) < record.n; at++) {
+        if (at > 0 && !mr__borders_field(d, record.p[at - 1])) continue;
+        size_t open = at;
+        at = mr__closing_quote(d, record, open);
+        if (mr__quote_is_broken(d, record, open, at)) return true;
+    }
+    return false;
+}
+
 size_t mr__csv_record_end(struct dialect d, struct slice text)
 {
     size_t end = mr__find(text, '\n');
     for (size_t at = 0; (at = find_from(slice_of(text.p, end), at, '"')) < end; at++) {
         if (at > 0 && !mr__borders_field(d, text.p[at - 1])) continue;
-        at = mr__closing_quote(d, text, at);
+        size_t open = at;
+        at = mr__closing_quote(d, text, open);
+        if (mr__is_log(d) && mr__quote_is_broken(d, text, open, at)) return end;
         if (at == text.n) return MR_CSV_UNCLOSED;
         if (at > end) end = find_from(text, at, '\n');
     }

@@ -25,8 +25,15 @@ static inline bool mr__borders_field(struct dialect d, uint8_t byte)
 /* Returns the offset of the quote that closes the one at `open`, or text.n. */
 size_t mr__closing_quote(struct dialect d, struct slice text, size_t open);
 
+/* Spaces separate the fields of a log, whose lines may be cut off. A quote that does not enclose a valid field then
+ * makes its line a bad record, instead of breaking the rest of the file. */
+static inline bool mr__is_log(struct dialect d) { return d.csv && d.separator == ' '; }
+/* Returns true for such a quote. `close` is the result of mr__closing_quote(). */
+bool mr__quote_is_broken(struct dialect d, struct slice text, size_t open, size_t close);
+bool mr__has_broken_quote(struct dialect d, struct slice record);
+
 /* Returns the offset of the LF that ends the first CSV record, text.n if there is no such LF, or MR_CSV_UNCLOSED if
- * the text ends inside a quoted field. */
+ * the text ends inside a quoted field and is no log. */
 #define MR_CSV_UNCLOSED SIZE_MAX
 size_t mr__csv_record_end(struct dialect d, struct slice text);
 

@@ -43,13 +43,16 @@ struct mr_evidence {
     struct mr_example example; /* for MR_SHOWS_BOTH */
 };
 
-/* What is counted for each condition of --where, and for JSON Lines. Journals store these values. */
+/* What is counted for each condition of --where, for JSON Lines and for logs. Journals store these values. */
 enum mr_tally_kind {
     MR_TALLY_FILTERED,  /* rows that fail this condition and no earlier one */
     MR_TALLY_EQUAL,     /* the first cell of a task that equals its text */
     MR_TALLY_RESPELLED, /* the first that differs from it only in spelling */
     MR_TALLY_OBJECTS,   /* valid lines; there is only one such tally */
     MR_TALLY_ABSENT,    /* those that lack this path */
+    MR_TALLY_BROKEN,    /* bad rows that --where could not even test; this and the next kinds have one tally */
+    MR_TALLY_SHORT,     /* rows in which --field-separator blanks has read a missing field as empty */
+    MR_TALLY_SHIFTED,   /* the first time of a task that was converted to UTC */
     MR_TALLY_KINDS
 };
 

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "mr/job/name_map.h"
 #include "mr/job/warning.h"
@@ -47,6 +48,7 @@ bool mr__audit_total(const struct mr_audit *audit, struct mr_account *total)
     }
     complete_conditions(audit->job->format.table.query, total);
     if (audit->job->format.input == MR_IN_JSONL) mr__tallies_extend(total, MR_TALLY_OBJECTS, 1);
+    for (enum mr_tally_kind kind = MR_TALLY_BROKEN; kind < MR_TALLY_KINDS; kind++) mr__tallies_extend(total, kind, 1);
     return true;
 }
 
@@ -196,26 +198,39 @@ static struct text_shown show_path(const struct mr_audit *audit, size_t index)
     return shown;
 }
 
+static bool is_unknown_path(const struct mr_account *total, size_t index)
+{
+    uint64_t absent = mr__tally(total, MR_TALLY_ABSENT, index)->count;
+    return absent && absent == mr__tally(total, MR_TALLY_OBJECTS, 0)->count;
+}
+
+/* A member may occur only in the rows that --where asks for, so an empty result says nothing about a path. */
 static bool explain_unknown_path(const struct mr_audit *audit, const struct mr_account *total, struct buf *why)
 {
-    for (size_t i = 0; i < counted_paths(audit, total); i++) {
-        const struct mr_row_tally *absent = mr__tally(total, MR_TALLY_ABSENT, i);
-        if (!absent->count || absent->count != mr__tally(total, MR_TALLY_OBJECTS, 0)->count) continue;
+    for (size_t i = 0; mr__account_used(total) && i < counted_paths(audit, total); i++) {
+        if (!is_unknown_path(total, i)) continue;
+        char *condition = str_printf("%s!=", show_path(audit, i).text);
         buf_printf(why,
                    "no line has the path '%s', so nothing was published; write the exact names of the members, as in "
-                   "request.uri, and end the path at an array\n  the first object is in ",
-                   show_path(audit, i).text);
-        put_place(audit, absent->first.place, true, why);
+                   "request.uri, and end the path at an array, or add --where %s to read only the lines that have it\n"
+                   "  the first object is in ",
+                   show_path(audit, i).text, text_word(condition).text);
+        put_place(audit, mr__tally(total, MR_TALLY_ABSENT, i)->first.place, true, why);
+        free(condition);
         return true;
     }
     return false;
 }
 
-static void put_absences(const struct mr_audit *audit, const struct mr_account *total, struct buf *lines)
+static void put_absences(const struct mr_audit *audit, const struct mr_account *total, struct buf *warnings,
+                         struct buf *lines)
 {
     for (size_t i = 0; i < counted_paths(audit, total); i++) {
         const struct mr_row_tally *absent = mr__tally(total, MR_TALLY_ABSENT, i);
         if (!absent->count) continue;
+        if (is_unknown_path(total, i))
+            mr__warn(warnings, "no line has the path '%s'; if some should, write the exact names of the members",
+                     show_path(audit, i).text);
         buf_printf(lines, "%" PRIu64 " row%s without the path '%s'", absent->count, absent->count == 1 ? "" : "s",
                    show_path(audit, i).text);
         end_with_row(audit, absent, lines);
@@ -224,11 +239,28 @@ static void put_absences(const struct mr_audit *audit, const struct mr_account *
 
 /* ---- rows ---- */
 
+static void put_log_notes(const struct mr_audit *audit, const struct mr_account *total, struct buf *lines)
+{
+    const struct mr_row_tally *lacking = mr__tally(total, MR_TALLY_SHORT, 0);
+    const struct mr_row_tally *shifted = mr__tally(total, MR_TALLY_SHIFTED, 0);
+    if (lacking->count) {
+        buf_printf(lines, "%" PRIu64 " row%s with a missing field, which is read as empty", lacking->count,
+                   lacking->count == 1 ? "" : "s");
+        end_with_row(audit, lacking, lines);
+    }
+    if (!shifted->count) return;
+    buf_printf(lines, "times converted to UTC");
+    end_with_row(audit, &(struct mr_row_tally){UINT64_MAX, shifted->first}, lines);
+}
+
+/* If --where has dropped every whole row, a few cut lines do not show that the options are wrong. */
 static bool explain_no_rows(const struct mr_audit *audit, const struct mr_account *total, struct buf *why)
 {
     const uint64_t *n = total->counts;
     enum mr_cause cause = n[MR_OTHER_SKIPPED] && !total->other_used ? MR_OTHER_SKIPPED : MR_ROWS_SKIPPED;
     if (cause == MR_ROWS_SKIPPED && (!n[cause] || (mr__account_used(total) && total->has_data) || n[MR_ROWS_UNMATCHED]))
+        return false;
+    if (cause == MR_ROWS_SKIPPED && n[MR_ROWS_FILTERED] && n[cause] == mr__tally(total, MR_TALLY_BROKEN, 0)->count)
         return false;
     struct mr_place place = total->examples[cause].place;
     if (place.task >= audit->plan->splits_n) return false;
@@ -360,6 +392,7 @@ void mr__audit_report(const struct mr_audit *audit, bool json, struct buf *warni
     else
         mr__account_summary(summary, &total, audit->job->format.table.join.kind);
     report_rows(audit, &total, warnings, lines);
-    put_absences(audit, &total, lines);
+    put_absences(audit, &total, warnings, lines);
+    put_log_notes(audit, &total, lines);
     mr__account_clear(&total);
 }

@@ -256,10 +256,13 @@ int mr__selection_open(const char *option, struct selection *s, struct dialect d
 bool mr__selection_apply(struct selection *s, struct slice *record)
 {
     struct cursor c = {.dialect = s->dialect, .rest = *record};
-    struct slice field;
+    struct slice field = {0};
     buf_clear(&s->fields);
     for (uint32_t i = 0; i < s->highest; i++) {
-        if (!next_field(&c, &field)) return false;
+        if (!next_field(&c, &field)) {
+            if (!s->pads) return false;
+            field.n = 0;
+        }
         buf_append(&s->fields, &field, sizeof field);
     }
     buf_clear(&s->out);

@@ -43,6 +43,7 @@ struct selection {
     size_t width; /* the fields of the header, if a name refers to it; otherwise 0 */
     bool by_name; /* the list has no numbers, so the order of a file's columns does not matter */
     bool unquote; /* the caller may set this to get the fields without their CSV quoting */
+    bool pads;    /* and this to get an empty field for one that a record lacks */
     struct buf fields, out, space;
 };
 

@@ -264,6 +264,7 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     if (sorts_by_name(f) || (mr__filters(f) && mr__layout_applies(f)))
         selection->width = mr__fields_count(dialect, header);
     selection->unquote = mr__app_scans_text(map->app);
+    selection->pads = mr__pads_rows(f);
     header.n = min_u64(header.n, HEADER_BYTES_MAX);
     if (rc < 0 || !t->source || (selection->by_name && !filters_by_number(f))) return rc;
     if (mr__layout_applies(f) ? mr__headers_alike(mr__input_dialect(f), first, dialect, header)

@@ -26,6 +26,7 @@ struct rows {
     size_t width;
     bool *is_key; /* by column */
     bool saw_short_row, saw_padded_key;
+    bool may_be_broken; /* a quote in the current chunk */
 
     /* The current row: */
     struct slice record;
@@ -94,7 +95,7 @@ static bool take_row(struct rows *r, struct slice *chunk)
     struct format_record record;
     struct mr_row row;
     r->offset += r->length;
-    if (mr__row_scan(r->dialect, *chunk, &row) && row.fields <= r->width &&
+    if (!r->may_be_broken && mr__row_scan(r->dialect, *chunk, &row) && row.fields <= r->width &&
         (row.starts[row.fields] == row.length || !r->format.text.untouched)) {
         r->record = slice_of(chunk->p, row.starts[row.fields] - 1);
         r->fields = row.fields;
@@ -247,6 +248,7 @@ static int give_row(struct rows *r)
     const struct mr_query *query = r->scan->format->table.query;
     common->account->read++;
     common->place.offset = r->offset;
+    if (r->may_be_broken && mr__rows_is_broken(common, r->record)) return skip_or_fail(r);
     if (common->conditions_n || r->scan->format->chain.hides_rows) mr__rows_observe_copy(common, r->record);
     if (is_blank(r)) {
         mr__rows_note(common, MR_ROWS_BLANK);
@@ -297,6 +299,7 @@ static int scan_rows(struct rows *r, const struct mr_join_table *table)
     if (rc == 0) rc = mr__split_reach(r->in, r->scan->progress, r->scan->arg, r->scan->why);
     while (rc == 0 && (rc = mr__split_next(r->in, &chunk, &r->offset, r->scan->why)) > 0) {
         r->length = 0;
+        r->may_be_broken = mr__split_may_have_broken_quote(r->in);
         saw_spaces = saw_spaces || mr__rows_warn_of_spaces(r->common, UINT32_MAX, chunk, r->offset);
         for (rc = 0; rc == 0 && take_row(r, &chunk);) rc = give_row(r);
         r->scan->progress(r->scan->arg, mr__split_taken(r->in));

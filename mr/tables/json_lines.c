@@ -48,6 +48,7 @@ enum mr_verdict mr__json_lines_read(struct mr_rows *r, struct mr_json_row *json,
     }
     if (fault) {
         explain(r, json, fault, text_trim(line));
+        mr__rows_tally(r, MR_TALLY_BROKEN);
         return MR_ROW_BAD;
     }
     mr__tally_note(mr__tally(r->account, MR_TALLY_OBJECTS, 0), &r->place, (struct slice){0});

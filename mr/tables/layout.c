@@ -7,6 +7,7 @@
 
 #include <strings.h>
 
+#include "mr/input/blanks.h"
 #include "mr/tables/columns.h"
 #include "mr/tables/date.h"
 #include "mr/job/warning.h"
@@ -344,6 +345,83 @@ int mr__layout_find(const struct format *f, const char *path, struct slice text,
     out->other_case = s.best->names.exact < s.best->names.found;
     return fits(s.best);
 }
+
+/* ---- the rows below the header ---- */
+
+bool mr__layout_uses_header(const struct format *f)
+{
+    if (!f->tagged || f->record_lines) return false;
+    return (f->table.copies_header && !f->chain.omits_header) || count_names(f, MR_TABS, slice_str("")).wanted;
+}
+
+/* A spare separator at the end of a line is no column. */
+static size_t count_columns(struct dialect d, struct slice record)
+{
+    while (record.n && record.p[record.n - 1] == d.separator) record.n--;
+    return mr__fields_count(d, record);
+}
+
+/* Returns the fields of a row if none of the first ones matches the header, and otherwise 0. It prefers a row that has
+ * one field less. */
+static size_t find_other_width(const struct format *f, struct slice header, struct slice text, bool whole)
+{
+    struct search s = {.format = f, .text = text, .whole = whole};
+    struct walk w = {.dialect = mr__record_dialect(f)};
+    size_t width = mr__fields_count(w.dialect, header), named = count_columns(w.dialect, header), other = 0;
+    struct buf squeezed = {0};
+    struct slice row;
+    for (uint32_t rows = 0; rows < RIVAL_LINES && w.at < text.n && next_record(&s, &w, true, &row);) {
+        if (text_trim(row).n == 0 || (row.p[0] == '#' && header.p[0] == '#')) continue;
+        if (w.dialect.blanks) {
+            buf_clear(&squeezed);
+            mr__blanks_squeeze(mr__input_dialect(f), row, &squeezed);
+            row = buf_slice(&squeezed);
+        }
+        size_t fields = mr__fields_count(w.dialect, row);
+        if (fields >= named && count_columns(w.dialect, row) <= width) {
+            other = 0;
+            break;
+        }
+        if (rows++ == 0 || fields + 1 == named) other = fields;
+    }
+    buf_free(&squeezed);
+    return other;
+}
+
+/* The mapper compares each row with the header if it selects or sorts by a name, and so does a join. */
+static bool checks_each_row(const struct format *f)
+{
+    struct name_count filter = {0};
+    if (mr__divides_at_blanks(f) && mr__filters(f))
+        mr__columns_count(MR_TABS, f->table.query->tested, slice_str(""), &filter);
+    return f->table.join.kind || count_names(f, MR_TABS, slice_str("")).wanted > filter.wanted;
+}
+
+/* Logs announce their columns with a word such as #fields, which would give each name the number of the next column. */
+int mr__layout_check_rows(const struct format *f, const char *path, struct slice header, struct slice text, bool whole,
+                          struct buf *warnings, struct buf *why)
+{
+    struct dialect d = mr__input_dialect(f);
+    struct format_record line;
+    if (!mr__format_record(f, &header, &line) || count_columns(d, line.text) < 2) return 0;
+    size_t fields = find_other_width(f, line.text, text, whole), named = count_columns(d, line.text);
+    if (fields && fields + 1 == named && line.text.p[0] == '#' && count_names(f, d, line.text).found) {
+        buf_printf(why,
+                   "the header of %s starts with '%s' and has one field more than the rows, so the names may be off by "
+                   "one; omit --header, leave out the comments with --where '1!~^#', and give the columns by their "
+                   "numbers in the rows",
+                   path, text_show(slice_of(line.text.p, mr__fields_length(d, line.text, 1))).text);
+        if (mr__divides_at_blanks(f) || f->separator == (d.csv ? ',' : '\t')) return -EINVAL;
+        buf_printf(why, ", with --field-separator '%s'", text_show(slice_of(&f->separator, 1)).text);
+        return -EINVAL;
+    }
+    if (fields && !checks_each_row(f))
+        mr__warn(warnings, "%s has %zu fields in its header but %zu in its rows, so the names may not fit the columns",
+                 path, named, fields);
+    return 0;
+}
+
+/* ---- warnings ---- */
 
 static void put_separator_kind(struct buf *kind, uint8_t separator)
 {

@@ -24,6 +24,12 @@ bool mr__layout_applies(const struct format *f);
 int mr__layout_find(const struct format *f, const char *path, struct slice text, bool whole, struct layout *out,
                     struct buf *warnings, struct buf *why);
 
+/* Returns true if the job finds columns in the header, or copies it. */
+bool mr__layout_uses_header(const struct format *f);
+/* Compares the header, with its line end, to the first rows in the text below it. Returns 0, or -EINVAL and `why`. */
+int mr__layout_check_rows(const struct format *f, const char *path, struct slice header, struct slice text, bool whole,
+                          struct buf *warnings, struct buf *why);
+
 /* Adds a warning for each assumption. */
 void mr__layout_report(const struct layout *layout, const char *path, struct buf *warnings);
 /* Returns true if the warnings say that some file was found to have this separator. */

@@ -214,7 +214,7 @@ int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why
     if (!summarizes && !rewrites && !given->where_n && !given->missing && !given->limit) return 0;
     struct mr_query *q = j->format.table.query = xmalloc(sizeof *q);
     *q = (struct mr_query){.by = copy_of(given->by), .missing = copy_of(given->missing), .limit = given->limit};
-    q->blanks = given->blanks;
+    q->blanks = q->pads = given->blanks;
     if (q->blanks) j->format.table.layout.finds_header = false;
     if (summarizes) q->compute = copy_of(given->compute ? given->compute : "count");
     for (size_t i = 0; i < given->where_n; i++) buf_append(&q->where, given->where[i], strlen(given->where[i]) + 1);
@@ -258,6 +258,9 @@ void mr__query_free(struct mr_query *q)
     free(q);
 }
 
+/* The byte that holds these is left out if it is 0. */
+enum { HAS_BLANKS = 1, HAS_PADS = 2, HAS_ALL = 3 };
+
 void mr__query_encode(struct buf *b, const struct mr_query *q)
 {
     if (!q) return;
@@ -266,7 +269,8 @@ void mr__query_encode(struct buf *b, const struct mr_query *q)
     mr__put_text(b, q->missing);
     put_slice32(b, buf_slice(&q->where));
     put_u64(b, q->limit);
-    if (q->blanks) put_u8(b, 1);
+    uint8_t flags = (q->blanks ? HAS_BLANKS : 0) | (q->pads ? HAS_PADS : 0);
+    if (flags) put_u8(b, flags);
 }
 
 void mr__query_decode(struct reader *r, struct format *f)
@@ -278,8 +282,10 @@ void mr__query_decode(struct reader *r, struct format *f)
     q->missing = mr__get_text(r);
     put_bytes(&q->where, get_slice32(r));
     q->limit = get_u64(r);
-    q->blanks = reader_left(r) > 0;
-    if (q->blanks && (get_u8(r) != 1 || f->separator != ' ')) r->bad = true;
+    uint8_t flags = reader_left(r) ? get_u8(r) : 0;
+    q->blanks = flags & HAS_BLANKS;
+    q->pads = flags & HAS_PADS;
+    if (flags > HAS_ALL || (q->blanks ? f->separator != ' ' : q->pads)) r->bad = true;
     if (r->bad || (q->where.n && q->where.p[q->where.n - 1]) || parse(f, &unused) < 0) r->bad = true;
     buf_free(&unused);
 }

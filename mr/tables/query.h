@@ -44,6 +44,7 @@ struct mr_query {
     struct buf where;             /* each condition with a NUL */
     uint64_t limit;               /* 0: none */
     bool blanks;                  /* --field-separator blanks */
+    bool pads;                    /* With it, a missing field is empty, unless an earlier release started the job. */
 
     struct mr_condition *conditions;
     size_t conditions_n;
@@ -60,6 +61,7 @@ struct mr_query {
 static inline bool mr__summarizes(const struct format *f) { return f->table.query && f->table.query->compute; }
 static inline bool mr__filters(const struct format *f) { return f->table.query && f->table.query->conditions_n; }
 static inline bool mr__divides_at_blanks(const struct format *f) { return f->table.query && f->table.query->blanks; }
+static inline bool mr__pads_rows(const struct format *f) { return f->table.query && f->table.query->pads; }
 
 /* Returns the dialect that finds the ends of records, whose blanks have not been squeezed yet. */
 static inline struct dialect mr__record_dialect(const struct format *f)

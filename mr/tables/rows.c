@@ -6,6 +6,7 @@
 
 #include "mr/apps/pattern.h"
 #include "mr/input/blanks.h"
+#include "mr/input/diagnose.h"
 #include "mr/tables/date.h"
 #include "mr/tables/layout.h"
 #include "mr/tables/uniform.h"
@@ -123,6 +124,13 @@ int mr__rows_close(struct mr_rows *r, int rc, struct buf *why)
 
 /* ---- whole rows ---- */
 
+void mr__rows_tally(struct mr_rows *r, enum mr_tally_kind kind)
+{
+    if (!r->task->counters || r->account != r->task->counters->account) return;
+    mr__tallies_extend(r->account, kind, 1);
+    mr__tally_note(mr__tally(r->account, kind, 0), &r->place, (struct slice){0});
+}
+
 /* Counting the lines for each of many skipped rows would take too long. */
 void mr__rows_explain(const struct mr_rows *r, struct buf *why)
 {
@@ -152,12 +160,17 @@ void mr__rows_count(struct mr_rows *r, struct slice chunk)
         r->account->read += mr__count(chunk, '\n') + (chunk.p[chunk.n - 1] != '\n');
 }
 
+uint32_t mr__rows_highest(const struct mr_rows *r, uint32_t least)
+{
+    for (size_t i = 0; i < r->columns_n; i++) least = (uint32_t)max_u64(least, r->columns[i].evidence.column);
+    return least;
+}
+
 bool mr__rows_warn_of_spaces(const struct mr_rows *r, uint32_t last, struct slice chunk, uint64_t offset)
 {
     struct buf place = {0};
     if (r->dialect.separator != ' ' || !r->task->counters || mr__divides_at_blanks(r->task->format)) return false;
-    for (size_t i = 0; i < r->columns_n; i++) last = (uint32_t)max_u64(last, r->columns[i].evidence.column);
-    size_t at = mr__blanks_find_run(r->dialect, chunk, last);
+    size_t at = mr__blanks_find_run(r->dialect, chunk, mr__rows_highest(r, last));
     if (at == chunk.n) return false;
     mr__split_locate(r->in, r->task->path, offset + at, &place);
     mr__warn(&r->task->counters->warnings,
@@ -165,6 +178,15 @@ bool mr__rows_warn_of_spaces(const struct mr_rows *r, uint32_t last, struct slic
              "--field-separator blanks divides lines as awk does",
              (const char *)place.p);
     buf_free(&place);
+    return true;
+}
+
+bool mr__rows_is_broken(struct mr_rows *r, struct slice record)
+{
+    if (!mr__has_broken_quote(mr__record_dialect(mr__split_format(r->in)), record)) return false;
+    buf_clear(&r->problem);
+    mr__explain_broken_quote(r->dialect, record, &r->problem);
+    mr__rows_tally(r, MR_TALLY_BROKEN);
     return true;
 }
 
@@ -198,12 +220,11 @@ struct slice mr__rows_trim(struct mr_rows *r, struct slice record)
 
 struct mr_line mr__rows_divide(struct mr_rows *r, struct slice record)
 {
-    size_t at = 0, highest = 0, fields = 0;
-    for (size_t i = 0; i < r->columns_n; i++) highest = max_u64(highest, r->columns[i].evidence.column);
+    size_t at = 0, highest = mr__rows_highest(r, 0), fields = 0;
     buf_clear(&r->starts);
     buf_append(&r->starts, &at, sizeof at);
-    for (; at <= record.n && fields < highest; fields++) {
-        at += mr__fields_length(r->dialect, slice_after(record, at), 1) + 1;
+    for (; fields < highest && (at <= record.n || mr__pads_rows(r->task->format)); fields++) {
+        at += at <= record.n ? mr__fields_length(r->dialect, slice_after(record, at), 1) + 1 : 1;
         buf_append(&r->starts, &at, sizeof at);
     }
     return (struct mr_line){record.p, (const size_t *)r->starts.p, fields};
@@ -309,7 +330,8 @@ void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct s
 {
     struct slice bare = cell;
     if (!r->dialect.csv && mr__starts_with(cell, slice_str("\""))) {
-        buf_printf(out, "; --input-format csv removes the quotes");
+        buf_printf(out, "; --input-format csv removes the quotes%s",
+                   r->dialect.separator == ' ' ? ", and counts each quoted field as one column" : "");
     } else if (column->asked && mr__number_take_sign(&bare, &r->bare) && mr__is_number(bare)) {
         buf_printf(out, "; a currency or percent sign is read only if every number of the column has it");
         if (r->task->skip) {

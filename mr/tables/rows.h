@@ -70,6 +70,9 @@ static inline void mr__rows_note(struct mr_rows *r, enum mr_cause cause)
         mr__account_note(r->account, cause, 1, r->place, (struct slice){0});
 }
 
+/* Counts the current row in a kind that has one tally. */
+void mr__rows_tally(struct mr_rows *r, enum mr_tally_kind kind);
+
 /* Appends the place of the current row and its `problem`. */
 void mr__rows_explain(const struct mr_rows *r, struct buf *why);
 
@@ -81,10 +84,15 @@ struct text_shown mr__rows_column_name(const struct mr_rows *r, uint32_t column)
 /* Counts the rows of a chunk that the mapper does not take one by one. */
 void mr__rows_count(struct mr_rows *r, struct slice chunk);
 
+/* Returns the highest declared column, or `least` if that is higher. */
+uint32_t mr__rows_highest(const struct mr_rows *r, uint32_t least);
+
 /* Warns and returns true if the separator is a single space, and a run of spaces in the chunk moves a declared column
  * or one up to `last`. Two spaces may also enclose an empty cell, so that is no error. */
 bool mr__rows_warn_of_spaces(const struct mr_rows *r, uint32_t last, struct slice chunk, uint64_t offset);
 
+/* Returns true and a `problem` if the record is a line of a log with a broken quote. */
+bool mr__rows_is_broken(struct mr_rows *r, struct slice record);
 /* Returns true for white space, and below a header also for an empty row of a spreadsheet. The row of a JSON object is
  * never blank. */
 bool mr__rows_is_blank(const struct mr_rows *r, struct slice record);

@@ -59,19 +59,19 @@ static inline bool is_plain_number(struct slice value)
 
 static bool reads_table(const struct format *f) { return f->separator != '\t' || f->table.columns; }
 
-/* `app` is NULL for a command. */
+/* `app` is NULL for a command. With blanks, the user has counted the columns as awk does. */
 static bool may_cut_quotes(const struct mr_app *app, const struct program_context *c)
 {
     const struct format *f = c->format;
-    if (!mr__reads_lines(f) || mr__has_quotes(f) || (c->skip && c->skip->trial)) return false;
+    if (!mr__reads_lines(f) || mr__has_quotes(f) || mr__divides_at_blanks(f) || (c->skip && c->skip->trial)) return false;
     if (reads_table(f)) return true;
     if (app == &mr__app_sort) return f->order.keys_n || mr__format_param(f, "key");
     return app == &mr__app_identity && !f->order.map_only;
 }
 
 /* Returns true if it has warned. A quote may also be plain data, so this is no error. */
-static bool warn_of_cut_quote(const struct program_context *c, const struct split_reader *in, struct slice lines,
-                              uint64_t offset)
+static bool warn_of_cut_quote(const struct mr_app *app, const struct program_context *c, const struct split_reader *in,
+                              struct slice lines, uint64_t offset)
 {
     const struct format *f = mr__split_format(in);
     struct buf place = {0};
@@ -80,8 +80,12 @@ static bool warn_of_cut_quote(const struct program_context *c, const struct spli
     mr__split_locate(in, c->path, offset + at, &place);
     mr__warn(&c->counters->warnings,
              "%s has a quoted field that is cut at a separator or line end, so the result may be wrong; use "
-             "--input-format csv%s",
-             (const char *)place.p, f->separator == '\t' ? " --field-separator '\\t'" : "");
+             "--input-format csv%s%s",
+             (const char *)place.p,
+             f->separator == '\t'  ? " --field-separator '\\t'"
+             : f->separator == ' ' ? " and count each quoted field as one column"
+                                   : "",
+             f->separator == ' ' && app ? ", or keep awk's columns with --field-separator blanks" : "");
     buf_free(&place);
     return true;
 }
@@ -93,6 +97,7 @@ struct rewriting {
     struct mr_json_row json;
     struct slice line; /* the current record */
     struct buf row;
+    size_t fields, used; /* with blanks: those of the row, and the highest that the job uses */
     bool keeps_line; /* the row serves only to test or sort the line */
 };
 
@@ -106,6 +111,7 @@ struct mapping {
     struct mr_column *summand;   /* of the mapper identity; may be NULL */
     const struct split_reader *in;
     const struct format *file; /* the job's format with the separator of this file */
+    bool may_be_broken;        /* a quote in the current chunk */
     struct buf converted;
     struct rewriting *rewriting;    /* NULL: each record is a row as it stands */
     const struct mr_record *record; /* the current one; NULL if the application has no single record */
@@ -219,7 +225,8 @@ static bool fits_header(struct mapping *m, const struct mr_record *r)
     size_t fields = m->width ? mr__fields_count(mr__input_dialect(m->file), text) : 0;
     if (fields == m->width) return true;
     if (fields < m->width) {
-        if (m->short_row.fields || text_trim(text).n == 0 || (m->selection && fields < m->selection->highest)) return true;
+        bool is_bad = m->selection && !m->selection->pads && fields < m->selection->highest;
+        if (m->short_row.fields || text_trim(text).n == 0 || is_bad) return true;
         m->short_row.offset = r->offset;
         m->short_row.fields = fields;
         return true;
@@ -229,6 +236,7 @@ static bool fits_header(struct mapping *m, const struct mr_record *r)
     bool quoted = mr__reads_lines(f) && mr__fields_find_cut(f->separator, text, true) < text.n;
     refuse_record(m, r, problem, quoted ? "use --input-format csv to keep its quoted field whole"
                                         : "correct it, give column numbers instead of names, or use --skip-bad");
+    mr__rows_tally(m->x.rows, MR_TALLY_BROKEN);
     free(problem);
     return false;
 }
@@ -333,9 +341,11 @@ static int map_columns(const struct mr_app *app, struct context *x, struct mr_re
     }
     if (m->width || (m->totals && !m->selection)) r->text = mr__bytes(text = mr__rows_trim(rows, text));
     if (!fits_header(m, r)) return 1;
+    if (m->rewriting && m->rewriting->fields < m->rewriting->used && text.n) mr__rows_tally(rows, MR_TALLY_SHORT);
     if (rows->conditions_n) {
         struct mr_line line = mr__rows_divide(rows, text);
         enum mr_verdict verdict = mr__rows_filter(rows, line);
+        if (verdict == MR_ROW_BAD && line.fields < mr__rows_highest(rows, 0)) mr__rows_tally(rows, MR_TALLY_BROKEN);
         if (verdict != MR_ROW_KEPT) return verdict == MR_ROW_BAD ? mr__context_refuse_row(x) : 0;
         mr__rows_count_tested(rows, line, m->selection);
     }
@@ -390,7 +400,7 @@ static enum mr_verdict rewrite_record(struct mapping *m, struct mr_record *r)
     if (m->file->input == MR_IN_JSONL)
         verdict = mr__json_lines_read(m->x.rows, &w->json, w->line, &w->row);
     else
-        mr__blanks_squeeze(m->x.rows->dialect, w->line, &w->row);
+        w->fields = mr__blanks_squeeze(m->x.rows->dialect, w->line, &w->row);
     if (verdict == MR_ROW_KEPT && may_go_fast(m) && mr__fast_rows_take_one(m->fast, &w->row)) return MR_ROW_DROPPED;
     if (w->json.count && m->file->order.keys_n) mark_json_numbers(m);
     r->text = mr__bytes(buf_slice(&w->row));
@@ -428,12 +438,14 @@ static int map_record(const struct mr_app *app, struct context *x, struct mr_rec
     size_t error_at = x->why->n;
     uint64_t counted[MR_CAUSES]; /* The cells of a skipped row do not count as altered. */
     if (s) memcpy(counted, x->rows->account->counts, sizeof counted);
-    enum mr_verdict verdict = m->rewriting ? rewrite_record(m, r) : MR_ROW_KEPT;
+    bool is_broken = m->may_be_broken && mr__rows_is_broken(x->rows, record->text);
+    enum mr_verdict verdict = is_broken ? MR_ROW_BAD : m->rewriting ? rewrite_record(m, r) : MR_ROW_KEPT;
     int result = verdict == MR_ROW_BAD ? mr__context_refuse_row(x) : 0;
     if (verdict == MR_ROW_KEPT) result = s && s->survey ? map_surveyed(app, x, r) : map_columns(app, x, r);
     if (x->failed && !x->is_ambiguous && s && s->in_place && mr__skip_in_place(x->c, x->why, error_at)) {
         memcpy(x->rows->account->counts, counted, sizeof counted);
-        mr__rows_observe(x->rows, mr__rows_divide(x->rows, m->rewriting ? buf_slice(&m->rewriting->row) : record->text));
+        struct slice row = m->rewriting ? buf_slice(&m->rewriting->row) : record->text;
+        if (!is_broken) mr__rows_observe(x->rows, mr__rows_divide(x->rows, row));
         x->failed = false;
         result = 0;
     }
@@ -454,7 +466,7 @@ static int map_records(const struct mr_app *app, struct context *x, struct mr_re
     if (f->input == MR_IN_FILES) return map_record(app, x, r, &record); /* an empty one, too */
     if (m->fast) mr__fast_rows_begin(m->fast, chunk, base);
     while (result == 0 && !x->failed) {
-        if (may_go_fast(m) && !m->rewriting) rest = mr__fast_rows_take(m->fast, rest);
+        if (may_go_fast(m) && !m->rewriting && !m->may_be_broken) rest = mr__fast_rows_take(m->fast, rest);
         if (!mr__format_record(f, &rest, &record)) break;
         r->offset = base + (uint64_t)(record.raw.p - chunk.p);
         result = map_record(app, x, r, &record);
@@ -543,13 +555,15 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     if (mr__split_is_text(in) && (!mr__app_scans_text(app) || f->input == MR_IN_CSV || f->record_lines)) m.x.cleaned = &cleaned;
     rc = app->begin ? mr__context_result(&m.x, app->begin(&m.x.pub), "begin") : 0;
     if (app->unit == MR_LINE) m.record = &r;
-    bool checks_quotes = may_cut_quotes(app, c) && !warn_of_cut_quote(c, in, mr__split_header(in), 0);
+    bool checks_quotes = may_cut_quotes(app, c) && !warn_of_cut_quote(app, c, in, mr__split_header(in), 0);
     bool saw_spaces = false;
     uint32_t last_used = mr__header_last_used(app, selection, rows);
+    if (mr__pads_rows(f)) rewriting.used = mr__rows_highest(rows, last_used == UINT32_MAX ? 0 : last_used);
     while (rc == 0 && (rc = mr__split_next(in, &chunk, &r.offset, why)) > 0) {
         uint64_t taken = mr__split_taken(in);
+        m.may_be_broken = mr__split_may_have_broken_quote(in);
         saw_spaces = saw_spaces || mr__rows_warn_of_spaces(rows, last_used, chunk, r.offset);
-        checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, r.offset);
+        checks_quotes = checks_quotes && !warn_of_cut_quote(app, c, in, chunk, r.offset);
         if (r.offset == mr__split_header(in).n) check_first_column(&m, chunk);
         rc = mr__context_result(&m.x, map_chunk(app, &m.x, &r, chunk), "map");
         if (rc == 0) rc = mr__collect_result(out, why);
@@ -644,14 +658,20 @@ static void output_to_collect(void *arg, struct slice bytes)
 struct feed {
     const struct format *format;
     struct stream *stream;
+    struct mr_rows *rows; /* set while the chunk may have a broken quote */
     bool text;
     bool has_data; /* a record that was put one by one is not blank */
     struct buf records, cleaned;
 };
 
-static int put_record(struct feed *feed, const struct format_record *r, struct buf *why)
+static int put_record(struct feed *feed, const struct format_record *r, uint64_t off, struct buf *why)
 {
     const struct format *f = feed->format;
+    if (feed->rows && mr__rows_is_broken(feed->rows, r->text)) {
+        feed->rows->place.offset = off;
+        mr__rows_explain(feed->rows, why);
+        return -ECANCELED;
+    }
     feed->has_data = feed->has_data || text_trim(r->text).n;
     if (f->pipe == MR_PIPE_PAIRS)
         mr__format_put_pair(&feed->records, r->key, record_text(f, r, feed->text ? &feed->cleaned : NULL));
@@ -670,15 +690,14 @@ static int make_feed(struct feed *feed, struct skip *skip, struct slice *chunk, 
     struct slice rest = *chunk;
     int rc = 0;
 
-    if (!skip && f->pipe == MR_PIPE_LINES && f->input != MR_IN_PAIRS) return 0;
+    if (!skip && !feed->rows && f->pipe == MR_PIPE_LINES && f->input != MR_IN_PAIRS) return 0;
     buf_clear(&feed->records);
     if (f->input == MR_IN_FILES) {
-        if (admit(skip, off, chunk->n)) rc = put_record(feed, &record, why);
+        if (admit(skip, off, chunk->n)) rc = put_record(feed, &record, off, why);
     } else {
-        while (rc == 0 && !mr__skip_is_full(skip) && mr__format_record(f, &rest, &record))
-            if (admit(skip, off + (uint64_t)(record.raw.p - chunk->p), record.raw.n) &&
-                (!skip || !skip->survey || mr__survey_admits(skip->survey, record.raw)))
-                rc = put_record(feed, &record, why);
+        for (; rc == 0 && !mr__skip_is_full(skip) && mr__format_record(f, &rest, &record); off += record.raw.n)
+            if (admit(skip, off, record.raw.n) && (!skip || !skip->survey || mr__survey_admits(skip->survey, record.raw)))
+                rc = put_record(feed, &record, off, why);
     }
     *chunk = buf_slice(&feed->records);
     return rc;
@@ -715,8 +734,9 @@ static int map_command(const struct program *p, const struct program_context *c,
     int rc = mr__stream_open(&o, &feed.stream, why);
     if (rc == 0 && c->format->text.header) rc = feed_chunk(&feed, NULL, mr__split_header(in), 0, why);
     while (rc == 0 && !mr__skip_is_full(c->skip) && (rc = mr__split_next(in, &chunk, &off, why)) > 0) {
-        checks_quotes = checks_quotes && !warn_of_cut_quote(c, in, chunk, off);
+        checks_quotes = checks_quotes && !warn_of_cut_quote(NULL, c, in, chunk, off);
         if (!c->skip || !c->skip->trial) mr__rows_count(rows, chunk);
+        feed.rows = mr__split_may_have_broken_quote(in) ? rows : NULL;
         rc = feed_chunk(&feed, c->skip, chunk, off, why);
         if (rc == 0) rc = output_result(&output, c, why);
         c->counters->built_in[MR_INPUT_BYTES] += mr__split_taken(in);

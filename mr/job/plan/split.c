@@ -204,7 +204,11 @@ static int take_header(struct split_reader *r, struct buf *why)
     }
     r->given = first.raw.n;
     r->counted = 0;
-    return 0;
+    if (!mr__layout_uses_header(r->format)) return 0;
+    int whole = copy_head(r, HEAD_BYTES, why);
+    if (whole < 0) return whole;
+    return mr__layout_check_rows(r->format, r->file.path, buf_slice(&r->header), buf_slice(&r->table.head), whole,
+                                 &r->warnings, why);
 }
 
 /* A later split reads the header as a split of one byte at the start of the file. */
@@ -631,6 +635,8 @@ bool mr__split_may_quote_lines(const struct split_reader *r)
 {
     return mr__reads_exact_csv(r->format) ? r->csv.quotes_line_end : r->format->input == MR_IN_CSV;
 }
+
+bool mr__split_may_have_broken_quote(const struct split_reader *r) { return r->csv.has_broken_quote; }
 
 struct input_file mr__split_file(const struct split_reader *r) { return *r->planned; }
 

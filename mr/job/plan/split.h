@@ -157,6 +157,8 @@ bool mr__split_is_text(const struct split_reader *r);
 const struct format *mr__split_format(const struct split_reader *r);
 /* Returns false if each line of the last chunk is known to be one row. */
 bool mr__split_may_quote_lines(const struct split_reader *r);
+/* Returns false if mr__has_broken_quote() is false for every record of the last chunk. */
+bool mr__split_may_have_broken_quote(const struct split_reader *r);
 /* Returns how the file's header was found. It is zeroed if the job names no columns. */
 const struct layout *mr__split_layout(const struct split_reader *r);
 /* Returns the file. Its path lives as long as the reader. */
