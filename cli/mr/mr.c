@@ -32,6 +32,26 @@ static int settle_map_only(struct mr_args *a)
     return 0;
 }
 
+/* Without a mapper, the options for tables say what to do. */
+static void choose_mapper(struct mr_args *a)
+{
+    struct mr_options *o = &a->o;
+    if (o->map || a->with.count) return;
+    if (!o->reduce && (a->query.by || a->query.compute))
+        o->map = o->reduce = "summary";
+    else if (!o->reduce && !a->map_only && a->sort_keys.count)
+        o->map = o->reduce = "sort";
+    else if (a->query.where_n || a->s.columns || a->sort_keys.count)
+        o->map = "identity";
+    if (!o->map || o->reduce) return;
+    if (o->reducers > 1)
+        fprintf(stderr, "quorumfs mr: warning: a filter keeps the order of its input, and writes a part for each task "
+                        "instead of %u parts; omit --reducers, or add --sort-key\n", o->reducers);
+    o->reduce = "none";
+    o->reducers = 0;
+    a->planning.fits_reducers = false;
+}
+
 /* HOST:PORT and unix:PATH are addresses; everything else is a job. */
 static bool is_address(const char *s)
 {
@@ -75,6 +95,7 @@ static int check_job(struct mr_args *a, const char *name, unsigned of)
     if (o->standby) return usage_error("mr", "--standby requires --resume JOB");
     if (o->inputs_n == 0 && !a->s.selection.files_from) return usage_error("mr", "%s needs --input FILES", name);
     if (!o->output && of != OF_TASK) return usage_error("mr", "%s needs --output DIR", name);
+    choose_mapper(a);
     if (!o->map) return usage_error("mr", "%s needs --map PROGRAM (or --app)", name);
     if (settle_map_only(a) != 0) return EXIT_USAGE;
     if (!o->reduce) return usage_error("mr", "%s needs --reduce PROGRAM, or --reducers 0 for a map-only job", name);
@@ -93,6 +114,9 @@ static int run_jobs(const char *hosts, const struct mr_options *o, struct mr_set
 {
     const char *job = o->resume ? o->resume : o->output;
     const char *address = !o->listen && (hosts || s->launcher) ? "*" : o->listen;
+    if (!o->resume && strcmp(o->output, "-") == 0)
+        fprintf(stderr, "quorumfs mr: warning: a job writes no result to stdout, so --output - makes a directory named -; "
+                        "print it with: cat ./-/%s\n", s->command ? "*" : "part-*");
     int code = mr_identity_for_job(job, address, hosts, s);
     if (code == 0) code = mr_hosts_prepare(hosts, job, s);
     mr_tls_expect(address);

@@ -189,7 +189,8 @@ static const struct option_row options[] = {
      .verbs = TASKS, .tag = DEFINES},
 
     OPTION_HEADING("Summaries (--app summary):"),
-    {"--by COLUMNS", OPTION_CALL, FIELD(query.by), "group the rows by these columns (default: one row of totals)",
+    {"--by COLUMNS", OPTION_CALL, FIELD(query.by), 
+     "group by these columns, or by minute:, hour:, day: or month: of one (default: one row of totals)",
      .call = take_items, .verbs = TASKS, .tag = DEFINES},
     {"--compute LIST", OPTION_CALL, FIELD(query.compute),
      "count (default), or count, sum, min, max or mean of a column, as in count,sum:units,mean:price",
@@ -215,7 +216,7 @@ static const struct option_row options[] = {
     {"--sort-key KEY", OPTION_LIST, FIELD(sort_keys),
      "order by a key as in `sort -k`, such as 2,2nr, or by a column, such as price:nr; may be repeated", .verbs = TASKS,
      .tag = DEFINES},
-    {"--limit N", OPTION_NUMBER, FIELD(query.limit), "with --app sort, write only the first N rows", .min = 1,
+    {"--limit N", OPTION_NUMBER, FIELD(query.limit), "write only the first N rows of a sort or summary", .min = 1,
      .verbs = TASKS, .tag = DEFINES},
     {"--sort-values", OPTION_ON, FIELD(o.sort_values), "sort the values of each key by their bytes", .verbs = TASKS,
      .tag = DEFINES},
@@ -324,6 +325,8 @@ static const char usage[] =
     "that reads stdin and prints \"key TAB value\" lines, a shared object (LIB.so), or a built-in application:\n"
     "wc, ii (inverted index), grep, sort, identity, join or summary. --reduce and --combine also take sum, count,\n"
     "min, max, mean and none, and --combine takes distinct.\n"
+    "A job without a program summarizes if it has --by, sorts if it has --sort-key, and otherwise copies\n"
+    "what --where and --columns select.\n"
     "--then starts another job on the output of the previous one.\n";
 
 /* ---- advice ---- */

@@ -130,6 +130,7 @@ static int make_plan(struct run *r)
     if (r->job.format.each) r->job.reducers = 0;
     if (rc == 0 && r->job.format.each) rc = mr__each_check(&r->job, &r->plan, &r->why);
     if (rc == 0 && how.is_update) rc = mr__update_plan(r);
+    mr__job_limit_parts(&r->job, &r->plan.warnings);
     mr__job_warn(&r->job, &r->plan.warnings);
     mr__fit_note_rerun(r);
     return rc;

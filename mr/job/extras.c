@@ -45,6 +45,7 @@ static int parse_keys(struct format *f, const struct mr_extras *x, const struct 
         buf_printf(why, "--sort-key may be given at most %u times", MR_SORT_KEYS_MAX);
         return -EINVAL;
     }
+    if (map == &mr__app_summary) return 0; /* Its keys order the result, and belong to its query. */
     for (; rc == 0 && f->order.keys_n < x->sort_keys_n; f->order.keys_n++)
         rc = parse_key(f, x->sort_keys[f->order.keys_n], may_name, why);
     return rc;

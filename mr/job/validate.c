@@ -184,6 +184,25 @@ int mr__job_validate(const struct job *j, const struct mr_options *o, const stru
     return -EINVAL;
 }
 
+/* With a mapper that only copies, --task-records has no other use than to size the parts. */
+void mr__job_limit_parts(struct job *j, struct buf *warnings)
+{
+    const struct format *f = &j->format;
+    const char *cause = mr__one_part_cause(f);
+    bool copies = mr__program_is_built_in(j->map) || strcmp(j->map, "cat") == 0;
+    if (cause && j->reducers > 1) {
+        mr__warn(warnings, "%s writes one part instead of %u; omit --reducers", cause, j->reducers);
+        j->reducers = 1;
+    }
+    if (!f->order.map_only || f->each || j->planning.fits_reducers) return;
+    if (f->table.join.kind && j->reducers > j->maps && j->maps)
+        mr__warn(warnings, "this join needs no shuffle, and fills only %u of its %u parts; lower --split-size to fill more",
+                 j->maps, j->reducers);
+    else if (!f->table.join.kind && f->task_records && copies && j->maps > j->reducers)
+        mr__warn(warnings, "a map-only job writes at most %u parts, so its %u tasks share them; for more, give --reducers N "
+                 "to a job with a reducer, such as --app sort", j->reducers, j->maps);
+}
+
 /* Hadoop properties that change the result of a job there, and the options that replace them. */
 static const struct {
     const char *property, *option;

@@ -7,6 +7,9 @@
 /* `o` shows which options the user gave. Returns 0, or -EINVAL and `why`. */
 int mr__job_validate(const struct job *j, const struct mr_options *o, const struct programs *p, struct buf *why);
 
+/* Gives a planned job one part if it can have no more, and warns if the user has asked for more than it makes. */
+void mr__job_limit_parts(struct job *j, struct buf *warnings);
+
 /* Adds warnings (warning.h) about settings that are valid but often a mistake. */
 void mr__job_warn(const struct job *j, struct buf *warnings);
 

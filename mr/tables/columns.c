@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <utf8proc.h>
 
-#include "mr/job/sortkey.h"
+#include "mr/tables/query.h"
 #include "mr/util.h"
 
 /* Reads the fields of a record in turn. */
@@ -198,12 +198,18 @@ char mr__take_name(const char **text, const char *stops, struct slice *name)
     return after;
 }
 
+static enum mr_period take_period(struct header_index *index, struct slice *name)
+{
+    return mr__find(*name, ':') == name->n || look_up(index, *name, true) ? MR_NO_PERIOD : mr__period_take(name);
+}
+
 void mr__columns_count(struct dialect d, const char *list, struct slice header, struct name_count *count)
 {
     struct header_index index = {.dialect = d, .header = header};
     struct cursor c = list_cursor(list);
     int64_t number;
     for (struct slice name; next_name(&c, &name);) {
+        take_period(&index, &name);
         if (mr__number(name, &number)) continue;
         count->wanted++;
         count->exact += look_up(&index, name, false) != 0;
@@ -239,18 +245,40 @@ static int add_column(struct selection *s, struct slice name, struct header_inde
     return -EINVAL;
 }
 
-int mr__selection_open(const char *option, struct selection *s, struct dialect d, const char *list, struct slice header,
-                       const char *path, struct buf *why)
+/* The first `keys` names may have a period. */
+static int add_columns(struct selection *s, const char *list, size_t keys, struct slice header, const char *path,
+                       struct buf *why)
 {
     struct cursor c = list_cursor(list);
+    struct header_index index = {.dialect = s->dialect, .header = header};
+    size_t count = mr__fields_count(c.dialect, c.rest);
     int rc = 0;
-    *s = (struct selection){.option = option, .dialect = d, .by_name = true};
-    s->columns = xcalloc(mr__fields_count(c.dialect, c.rest), sizeof *s->columns);
-    struct header_index index = {.dialect = d, .header = header};
-    for (struct slice name; rc == 0 && next_name(&c, &name);) rc = add_column(s, name, &index, path, why);
+    s->columns = xcalloc(count, sizeof *s->columns);
+    if (keys) s->periods = xcalloc(count, sizeof *s->periods);
+    for (struct slice name; rc == 0 && next_name(&c, &name);) {
+        if (s->count < keys) s->periods[s->count] = take_period(&index, &name);
+        rc = add_column(s, name, &index, path, why);
+    }
     free_index(&index);
     buf_free(&c.space);
     return rc;
+}
+
+int mr__selection_open(const char *option, struct selection *s, struct dialect d, const char *list, struct slice header,
+                       const char *path, struct buf *why)
+{
+    *s = (struct selection){.option = option, .dialect = d, .by_name = true};
+    return add_columns(s, list, 0, header, path, why);
+}
+
+const char *mr__selection_option(const struct format *f) { return mr__summarizes(f) ? "--by or --compute" : "--columns"; }
+
+int mr__selection_of_job(const struct format *f, struct selection *s, struct dialect d, struct slice header,
+                         const char *path, struct buf *why)
+{
+    const struct mr_query *q = f->table.query;
+    *s = (struct selection){.option = mr__selection_option(f), .dialect = d, .by_name = true, .pads = mr__pads_rows(f)};
+    return add_columns(s, f->table.columns, q && q->has_periods ? q->keys_n : 0, header, path, why);
 }
 
 bool mr__selection_apply(struct selection *s, struct slice *record)
@@ -265,6 +293,7 @@ bool mr__selection_apply(struct selection *s, struct slice *record)
         }
         buf_append(&s->fields, &field, sizeof field);
     }
+    s->rest = c.rest;
     buf_clear(&s->out);
     buf_reserve(&s->out, 1);
     for (size_t i = 0; i < s->count; i++) {
@@ -276,8 +305,15 @@ bool mr__selection_apply(struct selection *s, struct slice *record)
     return true;
 }
 
+struct slice mr__selection_next(const struct selection *s, size_t index)
+{
+    if (s->columns[index] < s->highest) return ((const struct slice *)s->fields.p)[s->columns[index]];
+    return slice_of(s->rest.p, mr__fields_length(s->dialect, s->rest, 1));
+}
+
 void mr__selection_free(struct selection *s)
 {
+    free(s->periods);
     free(s->columns);
     buf_free(&s->fields);
     buf_free(&s->out);

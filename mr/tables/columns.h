@@ -2,7 +2,8 @@
 #ifndef QFS_MR_TABLES_COLUMNS_H
 #define QFS_MR_TABLES_COLUMNS_H
 
-#include "mr/input/fields.h"
+#include "mr/job/format.h"
+#include "mr/tables/date.h"
 
 /* A sort key NAME[,NAME][:OPTS]. A position counts from 1, and is -1 if several columns have the name. */
 struct named_key {
@@ -38,6 +39,7 @@ struct selection {
     const char *option; /* for messages */
     struct dialect dialect;
     uint32_t *columns; /* from 1 */
+    enum mr_period *periods; /* of each column; NULL if none has one */
     size_t count;
     uint32_t highest;
     size_t width; /* the fields of the header, if a name refers to it; otherwise 0 */
@@ -45,6 +47,7 @@ struct selection {
     bool unquote; /* the caller may set this to get the fields without their CSV quoting */
     bool pads;    /* and this to get an empty field for one that a record lacks */
     struct buf fields, out, space;
+    struct slice rest; /* of the last record, after the highest column */
 };
 
 /* Resolves a comma-separated list of names and numbers. A name that no column has exactly may differ in its letter
@@ -52,8 +55,15 @@ struct selection {
  * selection in either case. */
 int mr__selection_open(const char *option, struct selection *s, struct dialect d, const char *list, struct slice header,
                        const char *path, struct buf *why);
+/* The same for --columns, or for the --by and --compute of a summary. A key such as hour:ts selects the column ts,
+ * unless a column has that whole name. */
+int mr__selection_of_job(const struct format *f, struct selection *s, struct dialect d, struct slice header,
+                         const char *path, struct buf *why);
+const char *mr__selection_option(const struct format *f);
 /* Replaces a record with its selected fields, which are valid until the next call. Returns false if it lacks one. */
 bool mr__selection_apply(struct selection *s, struct slice *record);
+/* Returns the field of that record which follows the selected one at `index`. It may be empty. */
+struct slice mr__selection_next(const struct selection *s, size_t index);
 void mr__selection_free(struct selection *s);
 
 #endif

@@ -22,6 +22,7 @@ struct mr_fast_rows {
     struct dialect dialect;
     size_t least, most; /* fields of an ordinary row */
     bool keeps_cr;
+    bool has_bare_key; /* The key is one field as it stands. */
     bool looks_first;  /* A row may be dropped, or be blank although it has all keys. */
     bool minds_breaks; /* A key with a TAB, CR or quote needs care. */
     bool may_break;    /* The chunk may have one outside quotes. */
@@ -59,6 +60,7 @@ struct mr_fast_rows *mr__fast_rows_new(struct mr_rows *rows, const struct select
                                   .least = max_u64(selection->width, selection->count ? selection->highest : count),
                                   .most = selection->width ? selection->width : SIZE_MAX,
                                   .keeps_cr = f->text.untouched,
+                                  .has_bare_key = keys_n == 1 && !selection->periods,
                                   .looks_first = rows->conditions_n || !keys_n,
                                   .minds_breaks = summarizes || keys_n > 1,
                                   .keys_n = keys_n,
@@ -119,14 +121,25 @@ INLINE bool find_key_field(const struct mr_fast_rows *fast, const struct mr_row 
     return make_plain(fast, fast->fields[i].index, field) && !(fast->may_break && has_break(*field));
 }
 
+static bool put_period(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, size_t i, struct slice cell)
+{
+    size_t next = fast->fields[i].index + 1;
+    fast->rows->place.offset = fast->chunk_end - text.n;
+    return mr__rows_period(fast->rows, fast->selection->periods[i], cell,
+                           next < row->fields ? mr__row_field(row, text, next) : slice_str(""), &fast->key);
+}
+
 INLINE bool find_key(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, struct slice *key)
 {
-    if (__builtin_expect(fast->keys_n == 1, true)) return find_key_field(fast, row, text, 0, key);
+    if (__builtin_expect(fast->has_bare_key, true)) return find_key_field(fast, row, text, 0, key);
     buf_clear(&fast->key);
     for (size_t i = 0; i < fast->keys_n; i++) {
         if (!find_key_field(fast, row, text, i, key)) return false;
         if (i) put_u8(&fast->key, '\t');
-        put_bytes(&fast->key, *key);
+        if (!fast->selection->periods || !fast->selection->periods[i])
+            put_bytes(&fast->key, *key);
+        else if (!put_period(fast, row, text, i, *key))
+            return false;
     }
     *key = buf_slice(&fast->key);
     return true;

@@ -5,15 +5,15 @@
 #include <stdlib.h>
 
 #include "mr/apps/apps.h"
+#include "mr/tables/json_lines.h"
 #include "mr/tables/layout.h"
+#include "mr/tables/summary_header.h"
 #include "mr/job/programs/context.h"
 #include "mr/job/warning.h"
 #include "mr/shuffle/order.h"
 #include "mr/util.h"
 
 #define HEADER_BYTES_MAX MIB /* Every worker gets the header in one message. */
-
-static const char *option_of(const struct format *f) { return mr__summarizes(f) ? "--by or --compute" : "--columns"; }
 
 static int read_first_header(struct format *f, const struct plan *plan, struct buf *why)
 {
@@ -58,7 +58,8 @@ static int resolve_key(struct format *f, uint32_t i, struct slice header, struct
     struct named_key k;
     struct buf numeric = {0};
     size_t columns = mr__fields_count(mr__input_dialect(f), header);
-    bool numbered = mr__sort_key_parse(text, &f->order.keys[i], &numeric) == 0;
+    bool has_positions = f->input != MR_IN_JSONL || f->table.columns;
+    bool numbered = has_positions && mr__sort_key_parse(text, &f->order.keys[i], &numeric) == 0;
     bool named = mr__key_named(mr__input_dialect(f), header, text, !numbered, &k);
     int rc = -EINVAL;
     buf_clear(&numeric);
@@ -161,45 +162,30 @@ static int make_output_header(struct job *j, struct slice header, struct buf *wh
     return rc;
 }
 
-static void put_name(struct format *f, const char *function, struct dialect d, struct slice names, size_t column)
-{
-    struct buf name = {0}, space = {0};
-    if (function) buf_printf(&name, "%s_", function);
-    put_bytes(&name, text_trim(mr__fields_at(d, names, (uint32_t)column + 1, &space)));
-    mr__put_between_tabs(&f->table.output_header, buf_slice(&name), f->table.join.quotes);
-    buf_free(&name);
-    buf_free(&space);
-}
-
-/* `names` has those of the keys and then those of the values. */
-static void make_summary_header(struct format *f, struct dialect d, struct slice names)
-{
-    const struct mr_query *q = f->table.query;
-    for (size_t i = 0; i < q->keys_n + q->figures_n; i++) {
-        const struct mr_figure *figure = i < q->keys_n ? NULL : &q->figures[i - q->keys_n];
-        if (i) put_u8(&f->table.output_header, '\t');
-        if (!figure)
-            put_name(f, NULL, d, names, i);
-        else if (figure->function == MR_ROW_COUNT)
-            put_bytes(&f->table.output_header, slice_str("count"));
-        else
-            put_name(f, mr__function_name(figure->function), d, names, q->keys_n + figure->value);
-    }
-}
-
 static struct slice first_header(const struct format *f)
 {
     return buf_slice(f->input == MR_IN_JSONL ? &f->table.query->paths : &f->table.header);
 }
 
 /* A wrong name is reported before any task runs. */
-static int check_names(const struct format *f, const char *option, const char *list, struct buf *why)
+static int check_conditions(const struct format *f, struct buf *why)
 {
     struct selection unused;
-    if (!list || (f->text.header && !f->table.source)) return 0;
-    int rc = mr__selection_open(option, &unused, mr__input_dialect(f), list, first_header(f), f->table.source, why);
+    int rc = mr__selection_open("--where", &unused, mr__input_dialect(f), f->table.query->tested, first_header(f),
+                                f->table.source, why);
     mr__selection_free(&unused);
     return rc;
+}
+
+/* Replaces the header with its selected names. */
+static int select_names(const struct format *f, struct selection *selection, struct slice *header, struct buf *why)
+{
+    int rc = mr__selection_of_job(f, selection, mr__input_dialect(f), *header, f->table.source, why);
+    selection->pads = false;
+    if (rc < 0 || !mr__has_names(f) || mr__selection_apply(selection, header)) return rc;
+    buf_printf(why, "%s selects column %u, but the header of %s is '%s'; check --field-separator",
+               mr__selection_option(f), selection->highest, f->table.source, text_show(*header).text);
+    return -EINVAL;
 }
 
 int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why)
@@ -207,27 +193,18 @@ int mr__header_plan(struct job *j, const struct plan *plan, struct buf *why)
     struct format *f = &j->format;
     struct selection selection = {0};
     int rc = f->tagged && f->text.header ? read_first_header(f, plan, why) : 0;
-    if (rc == 0 && mr__filters(f)) rc = check_names(f, "--where", f->table.query->tested, why);
-    if (rc == 0 && mr__summarizes(f) && !f->table.source) {
-        rc = check_names(f, option_of(f), f->table.columns, why);
-        if (f->table.copies_header)
-            make_summary_header(f, MR_COMMAS, slice_str(f->table.columns ? f->table.columns : ""));
-    }
-    if (rc < 0 || !(f->table.source || (f->input == MR_IN_JSONL && !mr__summarizes(f)))) return rc;
+    if (rc == 0 && f->input == MR_IN_JSONL && mr__json_lines_name_period(f, plan)) rc = mr__query_drop_periods(f, why);
+    bool is_empty = f->text.header && !f->table.source, has_names = mr__has_names(f) && !is_empty;
     struct slice header = first_header(f);
-    if (f->table.columns)
-        rc = mr__selection_open(option_of(f), &selection, mr__input_dialect(f), f->table.columns, header,
-                                f->table.source, why);
-    if (rc == 0 && f->table.columns && !mr__selection_apply(&selection, &header)) {
-        buf_printf(why, "%s selects column %u, but the header of %s is '%s'; check --field-separator", option_of(f),
-                   selection.highest, f->table.source, text_show(header).text);
-        rc = -EINVAL;
+    if (rc == 0 && mr__filters(f) && !is_empty) rc = check_conditions(f, why);
+    if (rc == 0 && f->table.columns && (has_names || (mr__summarizes(f) && !is_empty)))
+        rc = select_names(f, &selection, &header, why);
+    if (rc == 0 && mr__summarizes(f)) {
+        rc = mr__summary_header_plan(f, f->table.source && f->table.columns ? &selection : NULL, header, why);
+    } else if (rc == 0 && has_names) {
+        rc = resolve_keys(j, header, why);
+        if (rc == 0 && f->table.copies_header) rc = make_output_header(j, header, why);
     }
-    if (rc == 0) rc = resolve_keys(j, header, why);
-    if (rc == 0 && f->table.copies_header && mr__summarizes(f))
-        make_summary_header(f, mr__input_dialect(f), header);
-    else if (rc == 0 && f->table.copies_header)
-        rc = make_output_header(j, header, why);
     mr__selection_free(&selection);
     return rc;
 }
@@ -260,11 +237,10 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     struct slice header, first = buf_slice(&t->header);
     if (!mr__split_header_text(in, &header) && f->text.header) return 0;
     if (f->input == MR_IN_JSONL) header = first_header(f);
-    int rc = t->columns ? mr__selection_open(option_of(f), selection, dialect, t->columns, header, c->path, why) : 0;
+    int rc = t->columns ? mr__selection_of_job(f, selection, dialect, header, c->path, why) : 0;
     if (sorts_by_name(f) || (mr__filters(f) && mr__layout_applies(f)))
         selection->width = mr__fields_count(dialect, header);
     selection->unquote = mr__app_scans_text(map->app);
-    selection->pads = mr__pads_rows(f);
     header.n = min_u64(header.n, HEADER_BYTES_MAX);
     if (rc < 0 || !t->source || (selection->by_name && !filters_by_number(f))) return rc;
     if (mr__layout_applies(f) ? mr__headers_alike(mr__input_dialect(f), first, dialect, header)
@@ -278,7 +254,7 @@ int mr__header_check(const struct program *map, const struct program_context *c,
     }
     buf_printf(why, DIFFERENT_HEADERS "; correct the file, or select the columns by name with %s", c->path,
                text_show(header).text, t->source, text_show(first).text,
-               filters_by_number(f) ? "--where" : option_of(f));
+               filters_by_number(f) ? "--where" : mr__selection_option(f));
     return -EINVAL;
 }
 

@@ -4,6 +4,46 @@
 #include "base/json_reader.h"
 #include "mr/util.h"
 
+#define SEARCHED_BYTES MIB
+#define FILE_BYTES_MIN (64U * KIB) /* It limits the number of searched files. */
+
+/* Hardly any log has such a name, so most lines need no parsing. */
+static bool has_period_member(struct mr_json_row *json, struct slice line, struct buf *row)
+{
+    for (const struct mr_json_cell *cell = json->cells; cell < json->cells + json->count; cell++) {
+        struct slice column = cell->path;
+        if (!mr__period_take(&column) || !memmem(line.p, line.n, cell->path.p, mr__find(cell->path, ':') + 1)) continue;
+        buf_clear(row);
+        if (mr__json_row_read(json, line, row) == MR_JSON_VALID && cell->is_present) return true;
+    }
+    return false;
+}
+
+/* A file that cannot be read fails later, with a message. */
+bool mr__json_lines_name_period(const struct format *f, const struct plan *plan)
+{
+    struct buf names = {0}, scratch = {0};
+    struct mr_json_row json;
+    bool found = false;
+    if (!f->table.query->has_periods) return false;
+    mr__json_header(slice_str(f->table.columns), &names);
+    mr__json_row_open(&json, buf_slice(&names));
+    for (size_t i = 0, searched = 0; i < plan->files_n && searched < SEARCHED_BYTES && !found; i++) {
+        struct split_reader *in = NULL;
+        struct slice chunk = {0};
+        if (mr__split_open(&plan->files[i], 0, min_u64(plan->files[i].size, SEARCHED_BYTES), f, &in, &scratch) == 0 &&
+            mr__split_next(in, &chunk, &(uint64_t){0}, &scratch) > 0)
+            searched += max_u64(chunk.n, FILE_BYTES_MIN);
+        for (struct format_record line; !found && mr__format_record(f, &chunk, &line);)
+            found = has_period_member(&json, line.text, &scratch);
+        mr__split_close(in);
+    }
+    mr__json_row_free(&json);
+    buf_free(&names);
+    buf_free(&scratch);
+    return found;
+}
+
 void mr__json_lines_open(struct mr_rows *r, struct mr_json_row *json)
 {
     mr__json_row_open(json, mr__rows_names(r));

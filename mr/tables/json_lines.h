@@ -6,6 +6,9 @@
 #include "mr/tables/json_row.h"
 #include "mr/tables/rows.h"
 
+/* Returns true if a line near the start of the input has a member with the very name of a key such as hour:ts. */
+bool mr__json_lines_name_period(const struct format *f, const struct plan *plan);
+
 /* Free `json` with mr__json_row_free(). */
 void mr__json_lines_open(struct mr_rows *r, struct mr_json_row *json);
 

@@ -34,13 +34,35 @@ static bool add_name(struct buf *list, struct slice name)
     return true;
 }
 
+/* The column of a period may be quoted, as in hour:"sent, UTC". The list then gets the quotes around both. */
+static bool add_key(struct buf *list, struct slice name)
+{
+    struct slice column = name;
+    enum mr_period period = mr__period_take(&column);
+    if (!period || column.n == 0 || column.p[0] != '"') return add_name(list, name);
+    char *quoted = str_printf("\"%s:%.*s", mr__period_name(period), (int)column.n - 1, column.p + 1);
+    bool ok = add_name(list, slice_str(quoted));
+    free(quoted);
+    return ok;
+}
+
+static bool names_period(const char *by)
+{
+    struct slice name;
+    for (bool more = by != NULL; more;) {
+        more = mr__take_name(&by, ",", &name);
+        if (mr__period_take(&name)) return true;
+    }
+    return false;
+}
+
 static const char *parse_keys(struct mr_query *q, struct buf *columns)
 {
     const char *text = q->by;
     for (bool more = text != NULL; more; q->keys_n++) {
         struct slice name;
         more = mr__take_name(&text, ",", &name);
-        if (!add_name(columns, name)) return "names or numbers of columns, with commas between them";
+        if (!add_key(columns, name)) return "names or numbers of columns, with commas between them";
     }
     return q->keys_n > MR_QUERY_ITEMS_MAX ? TOO_MANY : NULL;
 }
@@ -181,11 +203,37 @@ static int parse_options(struct format *f, struct buf *why)
     return rc;
 }
 
+static void add_columns(const struct format *f, struct buf *list)
+{
+    const struct mr_query *q = f->table.query;
+    struct slice columns = slice_str(f->table.columns), name;
+    const char *by = q->by;
+    for (size_t i = 0; q->has_periods && i < q->keys_n; i++) {
+        mr__take_name(&by, ",", &name);
+        mr__period_take(&name);
+        add_name(list, name);
+    }
+    if (q->has_periods) columns = slice_after(columns, mr__fields_length(MR_COMMAS, columns, (uint32_t)q->keys_n));
+    put_bytes(list, columns);
+}
+
+/* Without --columns, the sort keys of whole lines have the form PATH or PATH:OPTS. */
+static void add_sort_keys(const struct format *f, struct buf *list)
+{
+    for (uint32_t i = 0; i < f->order.keys_n && f->table.key_texts[i]; i++) {
+        const char *text = f->table.key_texts[i], *colon = strrchr(text, ':');
+        bool has_options = colon && !colon[1 + strspn(colon + 1, SORT_OPTIONS)];
+        if (i) put_u8(list, ',');
+        mr__put_quoted(MR_COMMAS, "", has_options ? slice_of(text, (size_t)(colon - text)) : slice_str(text), list);
+    }
+}
+
 static int collect_paths(struct format *f, struct buf *why)
 {
     struct mr_query *q = f->table.query;
     struct buf list = {0};
-    if (f->table.columns) buf_printf(&list, "%s", f->table.columns);
+    buf_clear(&q->paths);
+    (f->table.columns ? add_columns : add_sort_keys)(f, &list);
     if (q->tested) buf_printf(&list, "%s%s", list.n ? "," : "", q->tested);
     if (q->missing) mr__missing_put_columns(q->missing, &list);
     int count = mr__json_header(buf_slice(&list), &q->paths);
@@ -217,11 +265,28 @@ int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why
     q->blanks = q->pads = given->blanks;
     if (q->blanks) j->format.table.layout.finds_header = false;
     if (summarizes) q->compute = copy_of(given->compute ? given->compute : "count");
+    q->has_periods = names_period(q->by);
+    for (size_t i = 0; summarizes && i < s->extras.sort_keys_n; i++)
+        buf_append(&q->order, s->extras.sort_keys[i], strlen(s->extras.sort_keys[i]) + 1);
     for (size_t i = 0; i < given->where_n; i++) buf_append(&q->where, given->where[i], strlen(given->where[i]) + 1);
     int rc = parse(&j->format, why);
     for (size_t i = 0; rc == 0 && i < q->conditions_n; i++)
         rc = verdict("--where", q->conditions[i].text, check_text(&j->format, &q->conditions[i]), why);
     return rc < 0 ? rc : mr__query_compile(q, why);
+}
+
+int mr__query_drop_periods(struct format *f, struct buf *why)
+{
+    f->table.query->has_periods = false;
+    return collect_paths(f, why);
+}
+
+const char *mr__one_part_cause(const struct format *f)
+{
+    const struct mr_query *q = f->table.query;
+    if (mr__summarizes(f) && !q->by) return "a summary without --by";
+    if (q && q->limit) return "a job with --limit";
+    return mr__ranks(f) ? "a summary with --sort-key" : NULL;
 }
 
 int mr__query_compile(struct mr_query *q, struct buf *why)
@@ -253,13 +318,14 @@ void mr__query_free(struct mr_query *q)
     free(q->tested);
     free(q->figures);
     free(q->demands);
+    buf_free(&q->order);
     buf_free(&q->where);
     buf_free(&q->paths);
     free(q);
 }
 
 /* The byte that holds these is left out if it is 0. */
-enum { HAS_BLANKS = 1, HAS_PADS = 2, HAS_ALL = 3 };
+enum { HAS_BLANKS = 1, HAS_PADS = 2, HAS_PERIODS = 4, HAS_ORDER = 8, HAS_ALL = 15 };
 
 void mr__query_encode(struct buf *b, const struct mr_query *q)
 {
@@ -269,8 +335,21 @@ void mr__query_encode(struct buf *b, const struct mr_query *q)
     mr__put_text(b, q->missing);
     put_slice32(b, buf_slice(&q->where));
     put_u64(b, q->limit);
-    uint8_t flags = (q->blanks ? HAS_BLANKS : 0) | (q->pads ? HAS_PADS : 0);
+    uint8_t flags = (q->blanks ? HAS_BLANKS : 0) | (q->pads ? HAS_PADS : 0) | (q->has_periods ? HAS_PERIODS : 0) |
+                    (q->order.n ? HAS_ORDER : 0);
     if (flags) put_u8(b, flags);
+    if (!q->order.n) return;
+    put_slice32(b, buf_slice(&q->order));
+    put_u8(b, (uint8_t)q->ranks_n);
+    for (size_t i = 0; i < q->ranks_n; i++) mr__sort_key_encode(b, &q->ranks[i]);
+}
+
+static void decode_order(struct reader *r, struct mr_query *q)
+{
+    put_bytes(&q->order, get_slice32(r));
+    size_t ranks = get_u8(r), texts = mr__count(buf_slice(&q->order), 0);
+    if (!q->compute || !texts || q->order.p[q->order.n - 1] || texts > MR_SORT_KEYS_MAX || ranks > texts) r->bad = true;
+    while (!r->bad && q->ranks_n < ranks) mr__sort_key_decode(r, &q->ranks[q->ranks_n++]);
 }
 
 void mr__query_decode(struct reader *r, struct format *f)
@@ -285,6 +364,9 @@ void mr__query_decode(struct reader *r, struct format *f)
     uint8_t flags = reader_left(r) ? get_u8(r) : 0;
     q->blanks = flags & HAS_BLANKS;
     q->pads = flags & HAS_PADS;
+    q->has_periods = flags & HAS_PERIODS;
+    if (flags & HAS_ORDER) decode_order(r, q);
+    if (q->has_periods && (!q->by || !q->compute)) r->bad = true;
     if (flags > HAS_ALL || (q->blanks ? f->separator != ' ' : q->pads)) r->bad = true;
     if (r->bad || (q->where.n && q->where.p[q->where.n - 1]) || parse(f, &unused) < 0) r->bad = true;
     buf_free(&unused);

@@ -1,4 +1,5 @@
-/* query.h - the options --by, --compute, --where, --missing and --limit. A job stores them as the user wrote them. */
+/* query.h - the options --by, --compute, --where, --missing and --limit, and the --sort-key of a summary. A job stores
+ * them as the user wrote them. */
 #ifndef QFS_MR_TABLES_QUERY_H
 #define QFS_MR_TABLES_QUERY_H
 
@@ -40,11 +41,15 @@ struct mr_figure {
 enum mr_demand { MR_ANY_TEXT, MR_NUMBER_OR_DATE, MR_NUMBER };
 
 struct mr_query {
+    struct buf order;             /* each --sort-key of a summary with a NUL */
     char *by, *compute, *missing; /* `compute` is NULL unless the job is a summary */
     struct buf where;             /* each condition with a NUL */
     uint64_t limit;               /* 0: none */
     bool blanks;                  /* --field-separator blanks */
     bool pads;                    /* With it, a missing field is empty, unless an earlier release started the job. */
+    bool has_periods;             /* A key such as hour:ts is not the name of a member of JSON. */
+    struct sort_key ranks[MR_SORT_KEYS_MAX]; /* header.h makes them from `order` */
+    size_t ranks_n;
 
     struct mr_condition *conditions;
     size_t conditions_n;
@@ -71,10 +76,20 @@ static inline struct dialect mr__record_dialect(const struct format *f)
     return d;
 }
 
+/* Returns the number of sorted pairs that the job needs. */
 static inline uint64_t mr__limit(const struct format *f)
 {
-    return f->table.query && f->table.query->limit ? f->table.query->limit : UINT64_MAX;
+    return f->table.query && f->table.query->limit && !mr__summarizes(f) ? f->table.query->limit : UINT64_MAX;
 }
+
+/* Returns true for a summary with --sort-key or --limit. */
+static inline bool mr__ranks(const struct format *f)
+{
+    return mr__summarizes(f) && (f->table.query->order.n || f->table.query->limit);
+}
+
+/* Returns a phrase for the reason why the job has only one part, or NULL if it may have several. */
+const char *mr__one_part_cause(const struct format *f);
 
 const char *mr__function_name(enum mr_function function);
 
@@ -83,6 +98,8 @@ const char *mr__function_name(enum mr_function function);
 int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct buf *why);
 /* Sets the query of a job whose format is otherwise complete, if it has one. Returns 0, or -EINVAL and `why`. */
 int mr__query_define(struct job *j, const struct mr_settings *s, struct buf *why);
+/* Makes keys such as hour:ts the names of members of JSON. Returns 0, or -EINVAL and `why`. */
+int mr__query_drop_periods(struct format *f, struct buf *why);
 /* Compiles the patterns, once in each process. Returns 0, or -EINVAL and `why`. */
 int mr__query_compile(struct mr_query *q, struct buf *why);
 void mr__query_free(struct mr_query *q);

@@ -1,4 +1,5 @@
 /* query_programs.c - checks that a query (query.h) suits the programs and the other options of its job. */
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "mr/tables/query.h"
@@ -33,16 +34,32 @@ static const char *check_summary(const struct mr_options *o, const struct mr_set
     if (o->output_format != MR_OUT_LINES) return "a summary writes a table; use --output-format lines or csv";
     if (s->columns || o->key_fields > 1)
         return "a summary takes its columns from --by and --compute; omit --columns and --key-fields";
-    if (o->partition || o->sort_values || s->extras.sort_keys_n)
-        return "a summary takes no --sort-key, --sort-values or --partition; sort its result with --then --app sort";
-    return !q->by && o->reducers > 1 ? "without --by, a summary has only one row; omit --reducers" : NULL;
+    if (o->partition || o->sort_values)
+        return "a summary takes no --sort-values or --partition; order its result with --sort-key";
+    return NULL;
 }
 
 static const char *check_limit(const struct mr_options *o)
 {
-    if (!is_named(o->map, "sort") || !is_named(o->reduce, "sort") || combines(o))
-        return "--limit applies only to --app sort, as in --then --app sort --sort-key 2,2nr --limit 10";
-    return o->reducers > 1 ? "--limit writes one part; omit --reducers" : NULL;
+    if (is_named(o->map, "sort") && is_named(o->reduce, "sort") && !combines(o)) return NULL;
+    return "--limit applies only to a summary and to --app sort, as in --then --app sort --sort-key 2,2nr --limit 10";
+}
+
+/* A line of JSON has no field that could be given by its position. */
+static bool names_paths(const struct mr_options *o, const struct mr_extras *x)
+{
+    for (size_t i = 0; i < o->params_n; i++)
+        if (mr__starts_with(slice_str(o->params[i]), slice_str("key="))) return false;
+    for (size_t i = 0; i < x->sort_keys_n; i++)
+        if (isdigit((unsigned char)*x->sort_keys[i]) && strchr(x->sort_keys[i], ',')) return false;
+    return true;
+}
+
+static bool copies_lines(const struct mr_options *o, const struct mr_settings *s)
+{
+    if (s->csv_output || o->output_format != MR_OUT_LINES || s->output_header) return false;
+    if (is_named(o->map, "identity")) return is_named(o->reduce, "none");
+    return is_named(o->map, "sort") && is_named(o->reduce, "sort") && names_paths(o, &s->extras);
 }
 
 static const char *check_json(const struct mr_options *o, const struct mr_settings *s,
@@ -52,9 +69,7 @@ static const char *check_json(const struct mr_options *o, const struct mr_settin
         return "--input-format jsonl applies only to the built-in mappers; omit it, and your mapper gets each line";
     if (s->extras.header || o->separator || q->decimal_mark)
         return "JSON defines its own names and numbers; omit --header, --field-separator and --decimal-mark";
-    bool copies_lines = is_named(o->map, "identity") && is_named(o->reduce, "none") && !s->csv_output &&
-                        o->output_format == MR_OUT_LINES && !s->output_header;
-    if (s->columns || is_named(o->map, MR_SUMMARY_PROGRAM) || copies_lines) return NULL;
+    if (s->columns || is_named(o->map, MR_SUMMARY_PROGRAM) || copies_lines(o, s)) return NULL;
     return "this job needs --columns with the paths to read from JSON, as in --columns status,request.uri";
 }
 
@@ -64,7 +79,7 @@ int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct 
     bool summarizes = asks_for_summary(o, s, q), reads_cells = summarizes || q->where_n || q->missing || q->blanks;
     const char *problem = summarizes ? check_summary(o, s, q) : NULL;
     if (summarizes) o->map = o->reduce = MR_SUMMARY_PROGRAM;
-    if (!problem && q->limit) problem = check_limit(o);
+    if (!problem && q->limit && !summarizes) problem = check_limit(o);
     if (!problem && q->blanks && o->map && !mr__program_is_built_in(o->map))
         problem = "--field-separator blanks applies only to the built-in mappers; another mapper divides its own lines";
     if (!problem && reads_cells && o->map && !mr__program_is_built_in(o->map))

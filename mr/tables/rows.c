@@ -326,6 +326,15 @@ bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *
     return true;
 }
 
+bool mr__rows_period(struct mr_rows *r, enum mr_period period, struct slice cell, struct slice next, struct buf *out)
+{
+    struct mr_log_time time;
+    if (!mr__log_time_parse(cell, r->dialect.separator == ' ' ? next : slice_str(""), &time)) return false;
+    if (time.is_shifted && !mr__tallies(r->account, MR_TALLY_SHIFTED)) mr__rows_tally(r, MR_TALLY_SHIFTED);
+    mr__period_put(out, period, time);
+    return true;
+}
+
 void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out)
 {
     struct slice bare = cell;
@@ -485,7 +494,7 @@ static bool is_tested_earlier(const struct mr_rows *r, size_t index, bool as_num
 
 static bool mapper_empties(const struct mr_rows *r, const struct selection *selection, uint32_t column)
 {
-    if (!selection || !selection->count) return !mr__summarizes(r->task->format) && !reads_json(r);
+    if (!selection || !selection->count) return !mr__summarizes(r->task->format) && (!reads_json(r) || r->task->format->order.keys_n);
     for (size_t i = 0; i < selection->count; i++)
         if (selection->columns[i] == column) return true;
     return selection->unquote;

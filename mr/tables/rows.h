@@ -37,6 +37,7 @@ struct mr_rows {
     struct mr_column *columns; /* one for each condition, and then those of the mapper */
     size_t columns_n, conditions_n;
     struct mr_missing *missing;
+    const struct selection *selection; /* The mapper's caller sets it for a summary. */
     struct buf starts, cell, bare, number, emptied;
     struct buf copied;  /* a byte of MR_COPIES bits for each column */
     struct buf problem; /* why a row was refused */
@@ -123,7 +124,9 @@ struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, cons
 /* Replaces a number with its plain form, which is valid until the next call, and leaves other text alone. Returns false
  * and a `problem` if the number has no certain meaning. With `is_used`, it counts a cell that it alters. */
 bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *cell, bool is_used);
-/* Appends the remedy for a cell that has remained something other than a number. */
+/* Appends the period of a cell that is not empty. `next` is the field after it. Returns false if it is no time. */
+bool mr__rows_period(struct mr_rows *r, enum mr_period period, struct slice cell, struct slice next, struct buf *out);
+/* Appends the remedy for a cell that has remained something other than a number or time. */
 void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out);
 
 /* Returns true if mr__rows_number() would do nothing, provided that the cell has only digits, a point and a minus. */

@@ -48,6 +48,30 @@ static bool add_key(struct summary *s, struct slice cell)
     return false;
 }
 
+/* A header that is read as a row explains more than its cell does. */
+static void advise(struct mr_rows *rows, const struct mr_column *column, struct slice cell)
+{
+    if (!mr__has_names(rows->task->format) && rows->place.offset <= strlen("\ufeff") && !(cell.n && cell.p[0] == '"'))
+        buf_printf(&rows->problem, "; add --header if this line names the columns");
+    else
+        mr__rows_advise(rows, column, cell, &rows->problem);
+}
+
+static bool add_period(struct summary *s, size_t key, struct slice cell)
+{
+    struct mr_rows *rows = s->context->rows;
+    const struct selection *selection = rows->selection;
+    cell = text_trim(cell);
+    if (cell.n == 0 || mr__rows_period(rows, selection->periods[key], cell, mr__selection_next(selection, key), &s->line))
+        return true;
+    buf_printf(&rows->problem,
+               "'%s' in column %s is not a time such as 2024-05-31T08:15:00Z, [31/May/2024:08:15:00 +0200] or "
+               "1717143300 (seconds since 1970)",
+               text_show(cell).text, mr__rows_column_name(rows, selection->columns[key]).text);
+    advise(rows, &(struct mr_column){.evidence.column = selection->columns[key]}, cell);
+    return false;
+}
+
 static bool read_value(struct summary *s, uint32_t value, struct slice cell, struct mr_term *term)
 {
     struct mr_rows *rows = s->context->rows;
@@ -68,10 +92,7 @@ static bool read_value(struct summary *s, uint32_t value, struct slice cell, str
     buf_printf(&rows->problem, "'%s' in column %s is not a number such as 12, -0.5 or 1e6%s", text_show(cell).text,
                mr__rows_column_name(rows, column->evidence.column).text,
                demand == MR_NUMBER ? "" : ", or a date such as 2024-05-31");
-    if (!mr__has_names(rows->task->format) && rows->place.offset <= strlen("\ufeff"))
-        buf_printf(&rows->problem, "; add --header if this line names the columns");
-    else
-        mr__rows_advise(rows, column, cell, &rows->problem);
+    advise(rows, column, cell);
     return false;
 }
 
@@ -88,8 +109,9 @@ static int summary_map(struct mr_ctx *c, const struct mr_record *r)
     buf_clear(&s->texts);
     buf_clear(&rows->problem);
     for (size_t i = 0; ok && i < s->query->keys_n; i++) {
+        struct slice cell = mr__fields_take(rows->dialect, &rest, &more, &s->space);
         if (i) put_u8(&s->line, '\t');
-        ok = add_key(s, mr__fields_take(rows->dialect, &rest, &more, &s->space));
+        ok = rows->selection->periods && rows->selection->periods[i] ? add_period(s, i, cell) : add_key(s, cell);
     }
     for (uint32_t i = 0; ok && i < s->query->values_n; i++)
         ok = read_value(s, i, mr__fields_take(rows->dialect, &rest, &more, &s->space), &terms[i]);

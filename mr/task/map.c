@@ -302,6 +302,10 @@ static bool select_cells(struct mapping *m, const struct mr_record *r, struct sl
 {
     bool unquotes = m->selection && m->selection->unquote;
     if (m->rewriting && m->rewriting->keeps_line) {
+        if (m->file->order.keys_n && m->x.rows->missing->markers.n) {
+            mr__rows_empty_missing(m->x.rows, *text, NULL);
+            m->x.fields = &m->x.rows->emptied;
+        }
         *text = m->rewriting->line;
         return true;
     }
@@ -538,6 +542,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     m.identity = app == &mr__app_identity;
     m.totals = mr__summarizes(f) || (m.identity && (f->sums || counts(f)) && mr__reads_table(f));
     m.x.rows = rows;
+    rows->selection = selection;
     open_rewriting(&m, &rewriting);
     mr__header_keys(app, selection, rows);
     mr__header_numbers(app, selection, rows);

@@ -23,6 +23,8 @@
 #include "mr/each/each_task.h"
 #include "mr/task/input_name.h"
 #include "mr/tables/join_task.h"
+#include "mr/tables/query.h"
+#include "mr/tables/ranking.h"
 #include "mr/task/lab_files.h"
 #include "mr/shuffle/misorder.h"
 #include "mr/shuffle/order.h"
@@ -39,7 +41,7 @@
 #include "util/fatal.h"
 
 #define TOUCH_PAIRS 1024u
-#define JOIN_SHARE  4u /* A join's reducer uses this fraction of the memory for the rows of one key. */
+#define ROWS_SHARE  4u /* A reducer uses this fraction of the memory for a join's rows of one key, or for a ranking. */
 
 char *mr__map_output(const char *dir, uint32_t no, uint32_t attempt)
 {
@@ -328,12 +330,22 @@ static int reduce_lines(struct running *r, struct sorted *keyed, struct sink *ou
     return rc;
 }
 
-static int reduce_join(struct running *r, struct sorted *in, struct sink *out)
+/* A join and a ranked summary keep rows, which may have to spill. */
+static int reduce_rows(struct running *r, struct sorted *in, struct sink *out)
 {
     struct program_context c = context_of(r);
+    struct buf *why = &r->result->why;
     char *name = str_printf("reduce-%u-%u-rows", r->task->no, r->task->attempt);
-    struct merge_options space = {.dir = r->at->dir, .name = name, .memory = r->job->memory / JOIN_SHARE};
-    int rc = mr__join_reduce(&c, &space, in, out, &r->result->why);
+    struct merge_options space = {
+        .dir = r->at->dir, .name = name, .memory = r->job->memory / ROWS_SHARE, .touch = touch, .arg = r};
+    int rc;
+    if (c.format->table.join.kind) {
+        rc = mr__join_reduce(&c, &space, in, out, why);
+    } else {
+        struct mr_ranking *ranking = mr__ranking_new(&c, &space);
+        rc = mr__program_reduce(&r->programs->reduce, PROGRAM_REDUCE, &c, in, mr__ranking_sink(ranking), why);
+        rc = mr__ranking_finish(ranking, rc, out, why);
+    }
     free(name);
     return rc;
 }
@@ -349,8 +361,8 @@ static int reduce_pairs(struct running *r, struct sorted *stored, struct sink *o
     if (c.format->order.removes_keys) return reduce_lines(r, in, out);
     r->result->counters.heavy = xcalloc(1, sizeof *r->result->counters.heavy);
     mr__heavy_begin(&watch, in, r->result->counters.heavy);
-    int rc = c.format->table.join.kind
-                 ? reduce_join(r, &watch.sorted, out)
+    int rc = c.format->table.join.kind || mr__ranks(c.format)
+                 ? reduce_rows(r, &watch.sorted, out)
                  : mr__program_reduce(&r->programs->reduce, PROGRAM_REDUCE, &c, &watch.sorted, out, &r->result->why);
     mr__heavy_end(&watch);
     return rc;

@@ -149,7 +149,7 @@ class Mistakes(JobCase):
 
     def test_a_path_must_occur_in_some_file(self):
         write("in/a", LOG)
-        for option in "--by=r.U", "--compute=count:r.U", "--where=r.U!=", "--missing=r.U=NA":
+        for option in "--by=r.U", "--compute=count:r.U", "--where=r.U!=x", "--missing=r.U=NA":
             self.refused("no line has the path 'r.U'", *SUMMARY, option)
             self.assertFalse(Path("out").exists())
         write("in/b", '{"r":{"U":"x"}}\n')
@@ -191,7 +191,7 @@ class Mistakes(JobCase):
     def test_options_that_do_not_apply(self):
         write("in", LOG)
         mistakes = {"--app=summary --header": "omit --header", "--app=summary --decimal-mark=,": "omit",
-                    "--app=sort": "needs --columns", "--app=sort --columns=s,": "expected paths",
+                    "--sort-key=2,2": "needs --columns", "--app=sort --columns=s,": "expected paths",
                     "--map=cat --reducers=0": "built-in mappers", "--app=join --with=in --on=s": "after --then"}
         for options, message in mistakes.items():
             self.refused(message, JSONL, *options.split())

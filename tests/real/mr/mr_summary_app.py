@@ -164,7 +164,7 @@ class Options(JobCase):
                     '--by="town': "invalid --by", "--by=city": "names 'city'", "--where=city=x": "--where names",
                     "--where=units": "quotes for the shell", "--where=town==x": "one of =", "--where=units>1,5": "1234",
                     "--where=town~(": "regular expression", "--where=town>1": "line 2: --where cannot compare 'Oslo'",
-                    "--limit=1": "--then --app sort", "--columns=town": "omit --columns", "--reducers=2": "one row",
+                    "--sort-key=town": "has the columns 'count'", "--columns=town": "omit --columns",
                     "--compute=sum:day": "not a number", "--compute=count" + ",count" * 1000: "at most 1000"}
         for option, message in mistakes.items():
             self.refused(message, *SUMMARY, option)

@@ -1,0 +1,94 @@
+/* ranking.c - see ranking.h. The rows are sorted like the pairs of a map task, so ties keep the order of their keys. */
+#include "mr/tables/ranking.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "mr/shuffle/collect.h"
+#include "mr/tables/query.h"
+#include "mr/util.h"
+
+struct mr_ranking {
+    struct sink sink;
+    const struct format *format;
+    struct merge_options space;
+    struct collator collator;
+    struct collect *rows;
+    struct format *plain; /* for the collector, which needs only the limit */
+};
+
+/* Figures have a decimal point, while keys are copied from the input. */
+static void take_row(struct sink *sink, struct slice row)
+{
+    struct mr_ranking *r = container_of(sink, struct mr_ranking, sink);
+    const struct mr_query *q = r->format->table.query;
+    struct collator *c = &r->collator;
+    struct buf *warnings = c->warnings;
+    buf_clear(&c->out);
+    for (const struct sort_key *key = q->ranks; key < q->ranks + q->ranks_n; key++) {
+        bool by_value = !(key->flags & ~(uint32_t)SORT_REVERSE) && mr__key_is_field(key);
+        c->numbers = key->from.field > q->keys_n ? NUMBERS_UNCHANGED : mr__cell_numbers(r->format);
+        c->warnings = by_value ? NULL : warnings;
+        mr__collator_append(c, key->flags | (by_value ? SORT_TIME : 0U), mr__collator_select(c, key, row));
+    }
+    c->warnings = warnings;
+    mr__collect_pair(r->rows, buf_slice(&c->out), row);
+    sink->err = mr__collect_error(r->rows, &(struct slice){0});
+}
+
+struct mr_ranking *mr__ranking_new(const struct program_context *c, const struct merge_options *space)
+{
+    struct mr_ranking *r = xmalloc(sizeof *r);
+    *r = (struct mr_ranking){.sink.line = take_row, .format = c->format, .space = *space};
+    r->collator.dialect = (struct dialect){.separator = '\t', .csv = c->format->table.join.quotes};
+    r->collator.warnings = &c->counters->warnings;
+    buf_reserve(&r->collator.out, 1);
+    r->plain = memcpy(xmalloc(sizeof *r->plain), &mr__format_default, sizeof *r->plain);
+    r->plain->table.query = xcalloc(1, sizeof *r->plain->table.query);
+    r->plain->table.query->limit = c->format->table.query->limit;
+    r->rows = mr__collect_new(&(struct collect_options){.parts = 1,
+                                                        .format = r->plain,
+                                                        .memory = space->memory,
+                                                        .dir = space->dir,
+                                                        .name = space->name,
+                                                        .touch = space->touch,
+                                                        .arg = space->arg});
+    return r;
+}
+
+struct sink *mr__ranking_sink(struct mr_ranking *r) { return &r->sink; }
+
+static int write_rows(struct mr_ranking *r, char *path, struct sink *out)
+{
+    const uint64_t touch_rows = 1024;
+    struct merge *merge;
+    struct slice key, row;
+    int rc = mr__merge_open(&(struct run_source){.path = path, .parts = 1}, 1, &r->space, &merge, &(size_t){0});
+    if (rc < 0) return rc;
+    struct sorted *in = mr__merge_sorted(merge);
+    for (uint64_t n = 0; n < mr__limit(r->plain) && out->err == 0 && in->next(in, &key, &row); n++) {
+        out->line(out, row);
+        if (n % touch_rows == 0) r->space.touch(r->space.arg);
+    }
+    rc = out->err ? out->err : in->err;
+    mr__merge_close(merge);
+    return rc;
+}
+
+int mr__ranking_finish(struct mr_ranking *r, int rc, struct sink *out, struct buf *why)
+{
+    char *path = str_printf("%s/%s", r->space.dir, r->space.name);
+    bool is_own_error = rc == 0 || r->sink.err;
+    if (rc == 0) rc = mr__collect_finish(r->rows, path, NULL, NULL);
+    mr__collect_free(r->rows);
+    if (rc == 0) rc = write_rows(r, path, out);
+    if (rc < 0 && is_own_error && why->n == 0)
+        buf_printf(why, "cannot sort the summary in %s: %s", r->space.dir, err_text(rc));
+    unlink(path);
+    free(path);
+    mr__collator_free(&r->collator);
+    mr__format_free(r->plain);
+    free(r->plain);
+    free(r);
+    return rc;
+}
