@@ -165,9 +165,7 @@ void mr__decimal_complain_as(struct buf *why, const char *verb, struct slice key
     if (value.n == 0)
         buf_printf(why, "the mapper must print a key, a TAB and a number");
     else
-        buf_printf(why,
-                   "expected a number such as 12, -0.5 or 1e6, of at most %d digits (--header skips a header line)",
-                   MR_DECIMAL_DIGITS_MAX);
+        buf_printf(why, "expected a number such as 12, -0.5 or 1e6, of at most %d digits", MR_DECIMAL_DIGITS_MAX);
 }
 
 void mr__sum_init(struct decimal_sum *s)

@@ -82,8 +82,9 @@ static bool lacks_summand(struct mr_ctx *c, struct slice key, bool has_value)
 {
     const struct format *f = mr__context_task(c)->format;
     if (has_value || !f->sums || mr__pads_rows(f) || text_trim(key).n == 0) return false;
-    c->fail(c, "%s: the record '%s' has no value %safter its key; check --field-separator, --key-fields and --columns",
-            mr__context_task(c)->path, text_show(key).text, f->table.summary ? "" : "to sum ");
+    c->fail(c, "%s: the record '%s' has no value %safter its key; check %s--key-fields and --columns",
+            mr__context_task(c)->path, text_show(key).text, f->table.summary ? "" : "to sum ",
+            f->input == MR_IN_JSONL ? "" : "--field-separator, ");
     return true;
 }
 
@@ -110,7 +111,7 @@ static int map_csv_fields(struct mr_ctx *c, const struct format *f, struct slice
         size_t n = mr__fields_length(d, rest, 1);
         struct slice field = mr__fields_unquote(d, slice_of(rest.p, n), &space);
         ok = mr__find(field, '\t') == field.n;
-        if (!ok) c->fail(c, "the key field '%s' contains a TAB; use a mapper that replaces it", text_show(field).text);
+        if (!ok) c->fail(c, "the key field '%s' contains a TAB; use --app summary --by COLUMNS, which quotes it", text_show(field).text);
         mr__context_check_padding(container_of(c, struct context, pub), field);
         if (i) put_u8(&key, '\t');
         put_bytes(&key, field);

@@ -63,8 +63,15 @@ static int resolve_key(struct format *f, uint32_t i, struct slice header, struct
     bool named = mr__key_named(mr__input_dialect(f), header, text, !numbered, &k);
     int rc = -EINVAL;
     buf_clear(&numeric);
-    if (numbered && (!named || (f->order.keys[i].from.field <= columns && !(f->order.keys[i].flags & SORT_TIME)))) {
+    if (numbered && !named && f->input == MR_IN_JSONL && f->order.keys[i].from.field > columns) {
+        buf_printf(why, "invalid --sort-key '%s': the rows have only %zu fields; add its path to --columns", text, columns);
+    } else if (numbered && (!named || (f->order.keys[i].from.field <= columns && !(f->order.keys[i].flags & SORT_TIME)))) {
         rc = 0;
+    } else if (!named && f->table.columns) {
+        buf_printf(why,
+                   "invalid --sort-key '%s': expected field numbers such as 2,2nr, or NAME[,NAME][:OPTS] with OPTS from " SORT_OPTIONS
+                   "; add its column to --columns, which selects '%s'",
+                   text, text_show(header).text);
     } else if (!named) {
         buf_printf(
             why,

@@ -128,12 +128,19 @@ static void emit(struct mr_ctx *c, struct mr_bytes key, struct mr_bytes value)
     mr__collect_pair(x->arg, slice_of(key.p, key.n), slice_of(value.p, value.n));
 }
 
+static void complain_of_value(const struct format *f, struct slice key, struct slice value, struct buf *out)
+{
+    mr__decimal_complain_as(out, mr__summary_verb(f->table.summary), key, value);
+    bool may_have_header = !mr__has_names(f) && (f->input == MR_IN_LINES || f->input == MR_IN_CSV) && !f->record_lines;
+    if (value.n && may_have_header) buf_printf(out, " (--header skips a header line)");
+}
+
 static void refuse_summand(struct mapping *m, struct slice key, struct slice value)
 {
     const struct program_context *c = m->x.c;
     struct buf *text = &m->x.rows->problem;
     buf_clear(text);
-    mr__decimal_complain_as(text, mr__summary_verb(c->format->table.summary), key, value);
+    complain_of_value(c->format, key, value, text);
     if (m->summand && mr__reads_table(c->format))
         mr__rows_advise(m->x.rows, m->summand, value, text);
     else if (!c->skip)
@@ -605,7 +612,7 @@ static void collect_summand(struct command_output *o, struct slice key, struct s
         if (o->survey) mr__survey_good_pair(o->survey);
         mr__collect_pair(o->out, key, value);
     } else if (o->unsummable.n == 0 && !(o->survey && mr__survey_bad_pair(o->survey, key, value))) {
-        mr__decimal_complain_as(&o->unsummable, mr__summary_verb(o->format->table.summary), key, value);
+        complain_of_value(o->format, key, value, &o->unsummable);
     }
 }
 

@@ -6,10 +6,13 @@ import re
 import shlex
 import signal
 import subprocess
+import sys
 import time
 import unittest
 from pathlib import Path
 
+import advice_tables
+from advice_list import advice_in
 from deadlines import scaled
 from mr_case import CAT, QFS, JobCase, counters, parts, script, tool, write
 
@@ -136,21 +139,95 @@ ROWS = [
 ]
 
 
+FOLLOWED = []
+# A new piece of advice in these files fails the test until it is followed here.
+SOURCES = ("mr/*.c", "mr/apps/*.c", "mr/input/*.c", "mr/job/*.c", "mr/shuffle/*.c", "mr/tables/*.c", "mr/task/map.c",
+           "mr/task/part.c", "mr/job/plan/split.c", "mr/job/state/handoff.c", "cli/mr/mr.c", "cli/mr/mr_options.c")
+# These need the job of an earlier release, used-up ports, a volume, a row of a million fields or damaged map output.
+UNREACHED = ("an earlier release started", "ports needs a free port", "is a volume or a mount point",
+             "is too long for a join", "map task is damaged")
+
+
+def write_input(data):
+    """A file without a text is removed."""
+    for name, text in (data if isinstance(data, dict) else {"in": data}).items():
+        if text is None:
+            os.remove(name)
+        else:
+            write(name, text)
+
+
 class Advice(JobCase):
+    def mr(self, *args, status=0):
+        FOLLOWED.append(super().mr(*args, status=status))
+        return self.said
+
     def follow(self, options, advice, corrected, output):
         command = [QFS, "mr", "run", "--input=in", "--output=out", "--replace", "--local", "--attempts=1"]
         done = subprocess.run(command + shlex.split(options), capture_output=True, text=True)
         self.assertIn(advice, done.stderr)
+        FOLLOWED.append(done.stderr)
+        if isinstance(corrected, tuple):
+            data, corrected = corrected
+            write_input(data)
         self.mr(*command[2:], *shlex.split(f"{options} {corrected[1:]}" if corrected[0] == "+" else corrected))
         self.assertNotRegex(self.said, "warning: (?!.* overrides it)")  # A correction may repeat the wrong option.
         self.assertEqual(parts().decode().replace(os.getcwd() + "/", ""), output)
 
     def test_options(self):
-        for data, *row in ROWS:
+        for data, *row in ROWS + advice_tables.ROWS:
             with self.subTest(row[0]):
                 self.setUp()
-                write("in", data)
+                write_input(data)
                 self.follow(*row)
+
+    def test_each_format(self):
+        for forms, table, options, advice, correction, output in advice_tables.FORMAT_ROWS:
+            data, corrected = correction if isinstance(correction, tuple) else (table, correction)
+            for form in forms.split():
+                with self.subTest(options, form=form):
+                    self.setUp()
+                    write_input(advice_tables.render(form, table))
+                    reading, separator = advice_tables.FORMATS[form]
+                    following = corrected if corrected[0] == "+" else f"{reading} {corrected}"
+                    self.follow(f"{reading} {options}", advice, (advice_tables.render(form, data), following),
+                                output.replace("~", separator))
+
+    def test_a_path_that_may_be_absent(self):
+        write("in", '{"k":1}\n')
+        job = "--input-format=jsonl", "--by=error"
+        self.refused("no line has the path", *job)
+        advice = shlex.split(re.search(r"add (--where \S+)", self.said)[1])
+        self.assertEqual(self.job(*job, *advice, warning="no line has the path"), b"")
+
+    def test_output_to_stdout(self):
+        write("in", PAIRS)
+        self.mr("run", "--local", "--input=in", "--output=-", "--app=sort")
+        self.assertEqual(self.run_printed("print it with"), SORTED)
+
+    def test_coordinator_without_an_address(self):
+        write("in", PAIRS)
+        self.assertIn("use mr run", self.mr("coordinator", "--local", "--input=in", "--output=out", *CAT, status=2))
+        self.assertEqual(self.job(*CAT).decode(), PAIRS)
+
+    def test_shared_objects(self):
+        write("in", PAIRS)
+        write("keys.c", '#include "mr.h"\nstatic int keys(struct mr_ctx *c, struct mr_bytes key, struct mr_values *v)'
+              "{ c->emit_line(c, key); return 0; }\n"
+              "static int map(struct mr_ctx *c, const struct mr_record *r) { c->emit_number(c, r->text, 1); return 0; }"
+              "const struct mr_app mr_application = {.abi = MR_ABI, .unit = MR_FILE, .map = map, .reduce = keys};\n")
+        tool("cc", "-shared", "-fPIC", "-I", os.environ["TOP"] + "/mr", "-o", "keys.so", "keys.c")
+        self.follow("--map sort --sort-key 2,2 --reduce ./keys.so", "use --app sort --then",
+                    "--app sort --sort-key 2,2 --then --map identity --reduce ./keys.so", "a\nb\n")
+        self.follow("--app ./keys.so --input-format csv", "omit --input-format", "--app ./keys.so", PAIRS + "\n")
+
+    def test_join_that_resumes_with_less_memory(self):
+        write("in", "7\n")
+        write("other", "".join(f"{n}\t{'x' * 99}\n" for n in range(70000)))
+        self.with_fault("-e", "inject=renameat2:signal=KILL", job=("--app=join", "--with=other", "--on=1"))
+        self.mr("run", "--local", "--resume=out", "--memory=8M", status=1)
+        self.mr("run", "--local", "--resume=out", *re.search(r"--memory \S+", self.said)[0].split())
+        self.assertEqual(parts(), b"7\t" + b"x" * 99 + b"\n")
 
     def test_different_headers(self):
         write("in/a", "k,v\na,1\n")
@@ -265,9 +342,9 @@ class Advice(JobCase):
         self.mr("run", "--standby", "--resume=out", "--local")
         self.assertEqual(parts().decode(), PAIRS)
 
-    def with_fault(self, *fault):
+    def with_fault(self, *fault, job=CAT):
         """Runs a job while strace injects a fault, and returns its messages."""
-        job = QFS, "mr", "run", "--local", "--input=in", "--output=out", "--replace", *CAT
+        job = QFS, "mr", "run", "--local", "--input=in", "--output=out", "--replace", *job
         done = subprocess.run(["strace", "-f", "-o", "trace", *fault, *job], capture_output=True, text=True)
         self.assertNotEqual(done.returncode, 0)
         return done.stderr
@@ -367,4 +444,11 @@ class Advice(JobCase):
         self.assertEqual(parts().decode(), SORTED)
 
 
-unittest.main()
+passed = unittest.main(exit=False).result.wasSuccessful()
+said = "\n".join(FOLLOWED)
+for source, piece in advice_in(*SOURCES) if len(sys.argv) == 1 else []:
+    text = re.sub(r"\\(.)", r"\1", piece)
+    if not re.search(piece, said) and not any(words in text for words in UNREACHED):
+        print(f"no test follows this advice of {source}: {text}")
+        passed = False
+sys.exit(not passed)

@@ -1,0 +1,224 @@
+"""The advice about tables, in the form of the rows in mr_advice.py.
+
+The input is a text, or the texts of several files by their names. A correction may be a pair of new input and options.
+A row of FORMAT_ROWS is followed in each input format that it names."""
+import json
+import re
+
+SUM = "--map identity --reduce sum"
+CSV = "--input-format csv --header"
+JOIN = "--app join --with other --on k"
+BY_NUMBER = "--app join --with other --on 1 --input-format csv"
+TOTAL = "--app summary --by k --compute sum:v"
+PAIRS = "b\t1\na\t2\n"
+SORTED = "a\t2\nb\t1\n"
+TABLES = {"in": "k\tv\na\t1\n", "other": "k\tw\na\t2\n"}
+JOINED = "a\t1\t2\n"
+LOG = '1.2.3.4 [31/May/2024:08:15:00 +0000] "GET /a HTTP/1.1" 200 "7" "A b"\n'
+ZEEK = "#path\tconn\n#fields\tk\tport\tv\tother\n#types\ta\tb\tc\td\na\t80\t1\t9\na\t81\t2\t9\n#close\tnow\n"
+LOG_FORMAT = "--input-format csv --field-separator blanks"
+
+# The options, and the separator between the cells of a row.
+FORMATS = {"lines": ("--header", "\t"), "csv": (CSV, ","), "blanks": ("--field-separator blanks --header", " "),
+           "log": (LOG_FORMAT + " --header", " "), "jsonl": ("--input-format jsonl", "\t")}
+ALL = " ".join(FORMATS)
+TEXT = "lines csv blanks log"
+
+
+def render(form, table):
+    """A table has slashes between its rows and bars between its cells. A row that starts with ! is copied."""
+    if isinstance(table, dict):
+        return {name: render(form, text) for name, text in table.items()}
+    names, *rows = (row.split("|") for row in table.split(" / "))
+    separator = FORMATS[form][1]
+
+    def cell(text):
+        if form == "jsonl":
+            return text if re.fullmatch(r"-?\d+(\.\d+)?", text) else json.dumps(text)
+        return f'"{text}"' if separator in text else text
+
+    def line(row):
+        if row[0].startswith("!"):
+            return row[0][1:]
+        if form == "jsonl":
+            return "{" + ",".join(f'"{name}":{cell(text)}' for name, text in zip(names, row)) + "}"
+        return separator.join(map(cell, row))
+    return "".join(line(row) + "\n" for row in (rows if form == "jsonl" else [names, *rows]))
+
+
+# Each has the formats first. In the output, ~ stands for the separator of the format.
+FORMAT_ROWS = [
+    (ALL, "k|v / a|1 / a|NA", TOTAL, "--missing v=NA reads", "+--missing v=NA", "a\t1\n"),
+    (ALL, "k|v / a|1 / a|NA", TOTAL, "--skip-bad N leaves", "+--skip-bad 1", "a\t1\n"),
+    (ALL, "k|v / a|1 / a|NA", SUM + " --columns k,v", "--missing v=NA reads", "+--missing v=NA", "a\t1\n"),
+    (ALL, "k|v / a|1 / b|NA", "--columns k --where v>0", "--missing v=NA reads", "+--missing v=NA", "a\n"),
+    (ALL, "t / 0 / NA", "--by day:t", "--missing t=NA reads", "+--missing t=NA", "\t1\n1970-01-01\t1\n"),
+    (ALL, "t / 0 / 1717143300000", "--by day:t", "--skip-bad N leaves", "+--skip-bad 1", "1970-01-01\t1\n"),
+    (ALL, "k|v / NA|1 / a|NA", TOTAL + " --missing NA", "as in --missing COLUMN=TEXT", TOTAL + " --missing v=NA",
+     "NA\t1\na\t0\n"),
+    (TEXT, "k|v / a|1 / a|NA", TOTAL + " --missing NA,w=NA", "correct the name", TOTAL + " --missing v=NA", "a\t1\n"),
+    (ALL, "k|v / a|x", TOTAL + " --skip-bad 1", "check the options", "--by k --compute count:v", "a\t1\n"),
+    (ALL, "k|v / a|0 / a|2024-05-31", "--compute max:v", "placeholders with --missing", "+--missing v=0",
+     "2024-05-31\n"),
+    ("lines csv", "k|v / a|1 / A|2", TOTAL, "correct the input", ("k|v / a|1 / a|2", TOTAL), "a\t3\n"),
+    (ALL, "k|v / a|5.0", "--where v=5 --compute count", "or use <, <=", "--where v>=5 --where v<=5 --compute count",
+     "1\n"),
+    (ALL, "k|v / A|1", "--where k=a --compute count", "a pattern with ~", "--where k~^[aA]$ --compute count", "1\n"),
+    (ALL, "k|v / =a|1", "--columns v --where k==a", "such a character, use ~", "--columns v --where k~^=a", "1\n"),
+    ("csv log jsonl", "k|v / 'a'|1", "--columns v --where \"k='a'\"", "if they are data, use ~",
+     "--columns v --where \"k~^'a'\"", "1\n"),
+    (ALL, "v / +9 / +10", "--columns v --sort-key v", "write --sort-key v:n", "--columns v --sort-key v:n", "+9\n+10\n"),
+    (TEXT, "v / 9 / 10", "--sort-key 1,1r --limit 1", "write --sort-key 1,1nr", "--sort-key 1,1nr --limit 1", "10\n"),
+    (ALL, "k / 9 / 10", "--map identity --reduce count --columns k --sort-key k", "write --sort-key k:n",
+     "--map identity --reduce count --columns k --sort-key k:n", "9\t1\n10\t1\n"),
+    (ALL, "t / 2024-06-01 / 2024-05-31", "--columns t --sort-key t:n", "--sort-key NAME:t",
+     "--columns t --sort-key t:t", "2024-05-31\n2024-06-01\n"),
+    (TEXT, "v / $10 / $9", "--reduce sort --sort-key v:n", "--app sort reads a sign", "--app sort --sort-key v:n",
+     "$9\n$10\n"),
+    (TEXT, "k|v / a|$1 / a|2", TOTAL + " --skip-bad 1", "run without --skip-bad", ("k|v / a|$1 / a|$2", TOTAL),
+     "a\t3\n"),
+    (TEXT, {"in/a": "k|v / a|$1", "in/b": "k|v / a|2"}, TOTAL, "the same sign", ({"in/b": "k|v / a|$2"}, TOTAL),
+     "a\t3\n"),
+    (TEXT, "k|v / a|1,234", TOTAL, "with --decimal-mark ','; give one", "+--decimal-mark .", "a\t1234\n"),
+    (TEXT, "k|v / a|1,5", TOTAL + " --decimal-mark .", "correct it", ("k|v / a|1.5", "+"), "a\t1.5\n"),
+    (TEXT, "v|w / 1,5|1.200", "--compute sum:v,sum:w", "give --decimal-mark", "+--decimal-mark ,", "1.5\t1200\n"),
+    (TEXT, "v / 1,234 / 9", "--reduce sort --sort-key v:n", "use --app sort with --decimal-mark",
+     "--app sort --sort-key v:n --decimal-mark . --limit 1", "9\n"),
+    (TEXT, "k|v / 1.234|1", "--by k --decimal-mark ,", "in the original table",
+     "--where k>1000 --compute count --decimal-mark ,", "1\n"),
+    (TEXT, "k|v / a|1,5", TOTAL + " --decimal-mark , --then --sort-key 2,2n --decimal-mark ,", "omit --decimal-mark",
+     TOTAL + " --decimal-mark , --then --sort-key 2,2n", "a\t1.5\n"),
+    (TEXT, "k|v / a|1 / a|1|x", TOTAL, "give column numbers", "--by 1 --compute sum:2", "a\t2\n"),
+    (TEXT, "k|v / a|1 / a|1|x", TOTAL, "or use --skip-bad", "+--skip-bad 1", "a\t1\n"),
+    ("lines csv", "k|v / a|1 / b", "--where 2>0", "or use --skip-bad", "+--skip-bad 1", "a~1\n"),
+    ("log", 'k|v / a|1 / !"a b', TOTAL, "or use --skip-bad", "+--skip-bad 1", "a\t1\n"),
+    ("jsonl", 'k|v / a|1 / !{"k":', TOTAL, "or use --skip-bad", "+--skip-bad 1", "a\t1\n"),
+    (TEXT, "b|2 / a|1", "--by 1 --compute sum:2", "omit --header if it is data", ("k|v / b|2 / a|1", "+"),
+     "a\t1\nb\t2\n"),
+    (TEXT, {"in/a": "k|v / a|1", "in/b": "v|k / 2|a"}, "--by 1 --compute sum:2", "select the columns by name", TOTAL,
+     "a\t3\n"),
+    ("lines csv log jsonl", "k|v / a|2 / b|1", SUM + " --columns k,v --sort-key v:n", "--then --app sort",
+     SUM + " --columns k,v --then --app sort --sort-key 2,2n", PAIRS),
+    (ALL, "k|v / a|2 / b|1", "--columns k --sort-key v", "add its column to --columns", "+--columns k,v", "b~1\na~2\n"),
+    ("csv log jsonl", "k|v|w / a|x|2 / a|x|1", "--reduce sort --columns k,v,w --sort-key k --sort-key w:n",
+     "raise --key-fields", "+--key-fields 3", "a\tx\t1\na\tx\t2\n"),
+    (ALL, "k|v / a|1 / a|2", "--map identity --reduce count --columns k,v", "--app summary --by COLUMNS",
+     "--app summary --by k,v", "a\t1\t1\na\t2\t1\n"),
+    (ALL, "k|v / a|1", TOTAL + " --columns k", "omit --columns", TOTAL, "a\t1\n"),
+    (ALL, "k|v / a|1 / b|2", TOTAL + " --sort-values", "with --sort-key", TOTAL + " --sort-key sum_v:r", "b\t2\na\t1\n"),
+    (ALL, "k|v / a|1 / b|2", "--by k --sort-key sum_v:r", "--compute adds others", "+--compute sum:v", "b\t2\na\t1\n"),
+    (ALL, "k|v / a|1", TOTAL + " --reduce cat", "after --then", TOTAL + " --then --map cat --reduce cat", "a\t1\n"),
+    (ALL, "k|v / a|1", TOTAL + " --output-format raw", "--output-format lines or csv", TOTAL + " --output-format csv",
+     "k,sum_v\na,1\n"),
+    (ALL, "k|v / a|1", TOTAL + " --limit 1 --reducers 2", "omit --reducers", TOTAL + " --limit 1", "a\t1\n"),
+    (ALL, "k|v / b|1 / a|1", "--columns k --reducers 2", "or add --sort-key", "+--sort-key k", "a\nb\n"),
+    ("lines csv jsonl", "k|v / a|1 / b|2", "--map 'cat >/dev/null; echo x' --reducers 0 --where v>1", "give them to a first job",
+     "--map identity --reducers 0 --where v>1 --then --map 'grep -c b' --reducers 0", "1\n"),
+    ("jsonl", "k|v / a|1", "--by K", "write the exact names", "--by k", "a\t1\n"),
+    ("jsonl", "k|v / a|1", "--where K=a --by k", "if some should, write the exact names", "--where k=a --by k",
+     "a\t1\n"),
+    ("jsonl", "k|v / a|1", TOTAL + " --header", "omit --header", TOTAL, "a\t1\n"),
+    ("jsonl", "k|v / a|1", SUM, "needs --columns", "+--columns k,v", "a\t1\n"),
+    ("jsonl", "k|v / a|1", SUM + " --columns k", "check --key-fields and --columns", SUM + " --columns k,v", "a\t1\n"),
+    ("jsonl", "k|v / a|1", "--columns k --sort-key 2,2", "add its path to --columns", "+--columns k,v", "a\t1\n"),
+    ("csv log jsonl", "k|j / a\tb c|x", "--reduce count --columns k,j --key-fields 2", "use --app summary --by",
+     "--app summary --by k,j", '"a\tb c"\tx\t1\n'),
+    ("lines csv", "k|v / a|1 / k|v", "--by k", "remove that row", ("k|v / a|1", "+"), "a\t1\n"),
+    ("lines csv", "k|v / a|1 / Total|1", TOTAL, "remove that row", ("k|v / a|1", "+"), "a\t1\n"),
+]
+
+ROWS = [
+    # Logs.
+    (LOG, "--by 7 --field-separator ' '", "keep awk's columns with --field-separator blanks",
+     "--by 7 --field-separator blanks", "200\t1\n"),
+    (LOG, "--by 7 --field-separator ' '", "use --input-format csv and count each quoted field as one column",
+     "--by 5 --field-separator ' ' --input-format csv", "200\t1\n"),
+    (LOG, "--compute sum:8 --field-separator blanks", "--input-format csv removes the quotes, and counts each quoted",
+     "--compute sum:6 " + LOG_FORMAT, "7\n"),
+    ('a "b \\"c\\" d"\n', "--by 2 " + LOG_FORMAT, "use --csv-escape '\\'", "+--csv-escape '\\'", 'b "c" d\t1\n'),
+    ("a  1\n", "--by 2 --field-separator ' '", "--field-separator blanks", "--by 2 --field-separator blanks", "1\t1\n"),
+    (ZEEK, TOTAL + " --header", "--where '1!~^#'", "--by 1 --compute sum:3 --where '1!~^#'", "a\t3\n"),
+    (ZEEK.replace("\t", ";"), TOTAL + " --header", "with --field-separator ';'",
+     "--by 1 --compute sum:3 --where '1!~^#' --field-separator ';'", "a\t3\n"),
+    ("a  1\n", "--map cat --reducers 0 --field-separator blanks", "let your mapper divide",
+     "--map \"awk '{ print $2 }'\" --reducers 0", "1\n"),
+    ("/in:0:a\t1\n", "--by 1", "use --where 'COLUMN~REGEX'", (PAIRS, "--by 1 --where 1~a"), "a\t1\n"),
+    ('{"k":1}\n', "--input-format jsonl --map cat --reducers 0", "omit it", "--map cat --reducers 0", '{"k":1}\n'),
+    ('{"k":1}\n', "--by k", "use --input-format jsonl", "+--input-format jsonl", "1\t1\n"),
+    ("k\tv\na\t1\n", "--by 1 --compute sum:2", "add --header", "+--header", "a\t1\n"),
+    (PAIRS, "--by 1 --record-lines 2", "without --record-lines", "--by 1", "a\t1\nb\t1\n"),
+    # Headers and text.
+    ("k,v\n\"a\",1\n", TOTAL + " --header", "use --input-format csv", "+--input-format csv", "a\t1\n"),
+    ('k,v\n1, "a"\n', "--columns v " + CSV, "remove the space", ('k,v\n1,"a"\n', "+"), '"a"\n'),
+    ("a\n\ufeffb\n", "--app sort", "give those as the input", ({"in": None, "in/a": "a\n", "in/b": "\ufeffb\n"}, "+"),
+     "a\nb\n"),
+    ("é\n", "--app sort --encoding latin1", "--encoding utf-8,latin1", "--app sort --encoding utf-8,latin1", "é\n"),
+    ("k;v\na;1.234\n", CSV + " --columns k,v --output-format csv", "give --decimal-mark to the job that reads it",
+     CSV + " --field-separator ';' --decimal-mark , " + TOTAL, "a\t1234\n"),
+    ("Sales\nb,1\na,2\n", CSV + " --app sort", "remove any lines above", ("k,v\nb,1\na,2\n", "+"), "a,2\nb,1\n"),
+    ("k\nk,v\na,1\n", CSV + " --columns k --field-separator ,", "remove any lines above", ("k,v\na,1\n", "+"), "a\n"),
+    ("x,1,2\n\nk,v\na,1\n", CSV + " --app sort", "remove any lines above", ("k,v\na,1\n", "+"), "a,1\n"),
+    ("x,k,y;k;z\n1,a,2;b;3\n", "--header --by k", "choose one with", "+--field-separator ';'", "b\t1\n"),
+    ("k\nk,v\na,1\n", CSV + " --by k", "make the header the first line", ("k,v\na,1\n", "+--field-separator ,"),
+     "a\t1\n"),
+    ("x,y\nk,v\na,1\n", CSV + " --by k", "remove the lines above", ("k,v\na,1\n", "+"), "a\t1\n"),
+    ("k,v\na,1\n", "--header --app sort --output-format csv", "may need --input-format csv", "+--input-format csv",
+     "k,v\na,1\n"),
+    ("a,1\n", "--input-format csv --map cat --reducers 0 --output-format csv", "omit the option",
+     "--input-format csv --map cat --reducers 0", "a,1\n"),
+    ("a,3,100\n", SUM + " --input-format csv", "with --columns", "+--columns 1,3", "a\t100\n"),
+    # Joins.
+    (TABLES, JOIN + " --header --columns k", "--then --columns LIST, with --header for names",
+     JOIN + " --header --then --columns w --header", "2\n"),
+    ({"in": "k  v\na  1\n", "other": "k,w\na,2\n"}, JOIN + " --header --field-separator blanks", "make a table first",
+     "--header --field-separator blanks --map identity --reducers 0 --columns k,v --output-format csv "
+     f"--then {JOIN} {CSV}", JOINED),
+    (TABLES, JOIN + " --header --input-format pairs", "use --input-format lines", JOIN + " --header", JOINED),
+    (TABLES, JOIN + " --header --sort-key 2,2", "--then --app sort", JOIN + " --header --then --app sort --sort-key 2,2",
+     JOINED),
+    (TABLES, JOIN + " --header --reduce cat", "after --then", JOIN + " --header --then --map cat --reduce cat", JOINED),
+    (TABLES, JOIN + " --header --output-format raw", "--output-format lines", JOIN + " --header", JOINED),
+    (TABLES, JOIN + " --header --reducers 0", "omit --reducers 0", JOIN + " --header", JOINED),
+    ({**TABLES, "in": "k\tv\na\t1\na\t1\n"}, JOIN + " --header --reducers 2", "lower --split-size", "+--split-size 8",
+     2 * JOINED),
+    ({"in": TABLES["in"], "other/.keep": ""}, JOIN + " --header", "check that it is mounted",
+     ({"other/.keep": None, "other/a": TABLES["other"]}, "+"), JOINED),
+    ({**TABLES, "other": ""}, JOIN + " --header", "written completely", (TABLES, "+"), JOINED),
+    ({"in": "k,v\na,1\n", "other": "k,w\na,2\n"}, "--app join --with other --on 1", "--input-format csv",
+     "+--input-format csv --header", JOINED),
+    ({"in": "1,a\n", "other": "2,a\n"}, "--app join --with other --on 2", "check --field-separator",
+     "+--field-separator ,", "1\ta\t2\n"),
+    ({"in/a": "k\tv\na\t1\n", "in/b": "k\tx\nb\t1\n", "other": TABLES["other"]}, JOIN + " --header", "correct the file",
+     ({"in/b": "k\tv\nb\t1\n"}, "+"), JOINED),
+    ({"in/a": "k\tv\na\t1\n", "in/b": "x\ty\tk\nb\t1\t1\n", "other": TABLES["other"]}, JOIN + " --header",
+     "correct the file", ({"in/b": "k\tv\nb\t1\n"}, "+"), JOINED),
+    ({"in": "a\t1\n", "other": "a,2\n"}, f"--app sort --then {BY_NUMBER}", "--output-format csv",
+     f"--app sort --output-format csv --then {BY_NUMBER}", JOINED),
+    # Programs that do not suit each other.
+    ("a\na\n", "--map identity --combine distinct --reduce sort", "--set unique=1", "+--set unique=1", "a\n"),
+    (PAIRS, "--map identity --combine sum --reduce identity", "use --reduce sum", SUM, SORTED),
+    (PAIRS, "--app sort --output-format raw", "omit it", "--app sort", SORTED),
+    (PAIRS, "--app sort --sort-key 1,1 --combine cat", "omit it", "--app sort --sort-key 1,1", SORTED),
+    ("ba", "--app sort --record-size 1", "--output-format raw", "+--output-format raw", "ab"),
+    ("b\ta\t", "--map identity --reduce identity --record-size 2 --output-format raw", "use --app sort",
+     "--app sort --record-size 2 --output-format raw", "a\tb\t"),
+    ("a\t1\na\t2\n", "--map cat --reduce sort --sort-key 1,1 --set unique=1", "--reducers 0 --then --app sort",
+     "--map cat --reducers 0 --then --app sort --sort-key 1,1 --set unique=1", "a\t1\n"),
+    (PAIRS, "--map cat --reduce sort --reducers 2", "add --partition range", "+--partition range", SORTED),
+    ("A\t2\na\t1\n", "--map cat --reduce sort --sort-key 1,1f --sort-key 2,2", "raise --key-fields", "+--key-fields 2",
+     "a\t1\nA\t2\n"),
+    ("a a\n", "--map wc --reducers 0", "use --app wc", "--app wc", "a\t2\n"),
+    (PAIRS, "--map grep --reduce cat --set pattern=a", "awk '/PATTERN/'", "--map \"awk '/a/'\" --reduce cat", "a\t2\n"),
+    ("\1\0\0\0\1\0\0\0a1", "--app sort --input-format pairs", "use --map identity", "+--map identity", "a\t1\n"),
+    ("a\t1\na\t3\n", "--map identity --combine sum --reduce mean", "omit --combine", "--map identity --reduce mean",
+     "a\t2\n"),
+    (PAIRS, "--map grep --set pattern=a --reduce sum", "filter a table with --where", SUM + " --where 1~a", "a\t2\n"),
+    (PAIRS, "--app sort --input-format files --growing", "read a snapshot",
+     "--app sort --input-format files --output-format raw", PAIRS),
+    ("a\n" * 33, "--map identity --reducers 0 --task-records 1", "such as --app sort", "--app sort --reducers 33",
+     "a\n" * 33),
+    ({"in/a": PAIRS, "in/b": "c\n"}, "--app sort --include a b", "repeat the option",
+     "--app sort --include a --include b", SORTED + "c\n"),
+    ({"in/a": PAIRS}, "--app sort --include b", "check --include", "--app sort --include a", SORTED),
+    (PAIRS, "--map 'printf a' --reducers 0", "use --output-format raw", "+--output-format raw", "a"),
+]
