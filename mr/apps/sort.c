@@ -98,7 +98,7 @@ static struct slice key_of(struct sorting *s, struct slice line)
     buf_clear(&c->out);
     c->json_numbers = s->context->json_numbers;
     for (const struct sort_key *k = order->keys; k < order->keys + order->keys_n; k++)
-        mr__collator_append(c, mr__collator_flags(c, k->flags ? k->flags : flags, (size_t)(k - order->keys)), select_key(s, k, line));
+        mr__collator_append_key(c, (size_t)(k - order->keys), k->flags ? k->flags : flags, select_key(s, k, line));
     if (order->keys_n) return buf_slice(&c->out);
     if (s->field) line = select_key(s, &field, line);
     if (!s->field && s->numeric && mr__rows_column(s->context->rows, 1))

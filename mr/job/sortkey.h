@@ -87,13 +87,14 @@ struct slice mr__collator_transform(struct collator *c, uint32_t flags, struct s
 /* Reads a cell as min and max do, and leaves bytes in c->scratch that order the cells of its kind. */
 enum sort_kind mr__collator_value(struct collator *c, struct slice cell);
 
-/* Returns the flags under which the current cell of the sort key `index` is appended. */
-static inline uint32_t mr__collator_flags(const struct collator *c, uint32_t flags, size_t index)
-{
-    return flags & SORT_JSON && c->json_numbers >> index & 1 ? (flags & SORT_REVERSE) | SORT_NUMERIC | SORT_CELL : flags;
-}
-
 /* Appends the transformed text to c->out with a terminator, so that a further key can follow it. */
 void mr__collator_append(struct collator *c, uint32_t flags, struct slice text);
+
+/* The same for the text of the sort key `index`, which may be a number of JSON that --missing has not emptied. */
+static inline void mr__collator_append_key(struct collator *c, size_t index, uint32_t flags, struct slice text)
+{
+    bool is_number = flags & SORT_JSON && c->json_numbers >> index & 1 && text.n;
+    mr__collator_append(c, is_number ? (flags & SORT_REVERSE) | SORT_NUMERIC | SORT_CELL : flags, text);
+}
 
 #endif

@@ -11,7 +11,7 @@
 /* One piece of a stored key; see mr__collator_append(). */
 struct segment {
     uint32_t key, flags;
-    bool is_watched, is_named;
+    bool is_watched, is_named, is_last;
 };
 
 struct cell {
@@ -48,6 +48,7 @@ struct mr_misorder *mr__misorder_new(const struct format *f, struct buf *warning
     struct mr_misorder m = {.format = f, .warnings = warnings};
     for (size_t i = 0, count = mr__order_segments(f, keys); warnings && i < count; i++) {
         m.segments[i] = segment_of(f, keys[i]);
+        m.segments[i].is_last = i + 1 == count;
         if (m.segments[i].is_watched) m.segments_n = i + 1;
     }
     return m.segments_n ? memcpy(xmalloc(sizeof m), &m, sizeof m) : NULL;
@@ -67,13 +68,14 @@ void mr__misorder_free(struct mr_misorder *m)
 
 /* ---- cells ---- */
 
-static uint8_t mask_of(const struct segment *s) { return s->flags & SORT_REVERSE ? UINT8_MAX : 0; }
-static size_t kind_bytes(const struct segment *s) { return (s->flags & SORT_KIND_FIRST) != 0; }
+static inline uint8_t mask_of(const struct segment *s) { return s->flags & SORT_REVERSE ? UINT8_MAX : 0; }
+static inline size_t kind_bytes(const struct segment *s) { return (s->flags & SORT_KIND_FIRST) != 0; }
 
 /* Returns the segment at the start of `rest` without its terminator. The boundary of a part may have been shortened,
  * and the result is then all of `rest`. */
 static struct slice first_segment(const struct segment *s, struct slice rest)
 {
+    if (s->is_last && rest.n >= 2 && rest.p[rest.n - 1] == mask_of(s)) return slice_of(rest.p, rest.n - 2);
     for (size_t at = kind_bytes(s); at < rest.n; at += 2) {
         at += mr__find(slice_after(rest, at), mask_of(s));
         if (at + 1 < rest.n && rest.p[at + 1] == mask_of(s)) return slice_of(rest.p, at);
@@ -99,7 +101,7 @@ static bool have_one_form(struct slice a, struct slice b, uint8_t mask)
     return true;
 }
 
-static bool starts_with_letter(struct slice text, uint8_t mask)
+static inline bool starts_with_letter(struct slice text, uint8_t mask)
 {
     return text.n && (uint8_t)(((text.p[0] ^ mask) | ('a' - 'A')) - 'a') <= 'z' - 'a';
 }

@@ -41,8 +41,7 @@ bool mr__order_regroups_ties(const struct format *f)
 
 static void append_key(struct collator *c, const struct format *f, const struct sort_key *key, struct slice text)
 {
-    uint32_t flags = mr__collator_flags(c, key->flags, (size_t)(key - f->order.keys));
-    mr__collator_append(c, flags, mr__collator_select(c, key, text));
+    mr__collator_append_key(c, (size_t)(key - f->order.keys), key->flags, mr__collator_select(c, key, text));
 }
 
 /* It follows encode(). */

@@ -1,11 +1,13 @@
 """Checks how the cells of a table are divided, ranked, compared and emptied."""
+import datetime
+import json
 import random
 import re
 import shlex
 import unittest
 from decimal import Decimal
 
-from mr_case import JobCase, counters, tool, write
+from mr_case import JobCase, counters, parts, tool, write
 
 CSV = "--input-format=csv", "--header"
 SUMMARY = "--app=summary", *CSV
@@ -20,6 +22,99 @@ def random_cell(rng):
     value = Decimal(f"{rng.choice('+-')}{digits}e{rng.choice([-400, -9, -2, -1, 0, 0, 3, 400])}")
     forms = [f"{value:f}", f"{value:e}", f"{value:+E}", f" {value:f} ", f'"{value:f}"']
     return rng.choice(forms + [f'"{value:,f}"'] * ("." in forms[0])), value
+
+
+def random_time(rng):
+    instant = datetime.datetime(2023, 12, 31, 22, tzinfo=datetime.UTC) + datetime.timedelta(
+        seconds=rng.choice([0, 1800 * rng.randrange(9), rng.randrange(10 ** 8) / 4]))
+    zoned = instant.astimezone(datetime.timezone(datetime.timedelta(minutes=rng.choice([0, 60, -330]))))
+    return rng.choice([zoned.isoformat(), zoned.isoformat(" "), instant.isoformat()[:-6]]), instant
+
+
+def random_amount(rng, form):
+    value = Decimal(rng.randrange(-999, 10 ** rng.randrange(3, 8))) / 100
+    return form(value), value
+
+
+# Each kind of value has a source of cells, and the option that sorts them by value.
+KINDS = {
+    "integers": (lambda rng: (str(n := rng.randrange(10 ** rng.randrange(1, 4))), n), "n"),
+    "padded": (lambda rng: (f"{(n := rng.randrange(999)):03}", n), "n"),
+    "decimals": (lambda rng: random_amount(rng, "{:.2f}".format), "n"),
+    "exponents": (lambda rng: (text := f"{rng.randrange(1, 10)}e{rng.randrange(-3, 4)}", Decimal(text)), "n"),
+    "commas": (lambda rng: random_amount(rng, lambda v: f"{v:.2f}".replace(".", ",")), "n"),
+    "thousands": (lambda rng: random_amount(rng, "{:,.2f}".format), "n"),
+    "percents": (lambda rng: random_amount(rng, "{:.2f}%".format), "n"),
+    "days": (lambda rng: (f"{(t := random_time(rng)[1]):%F}", t.date()), "t"),
+    "zones": (random_time, "t"),
+}
+
+
+class Agreement(JobCase):
+    """A sort, min, max and --where give one order, or the sort says how to get it."""
+
+    def ranked(self, *options):
+        self.mr("run", "--local", "--input=in", "--output=out", "--replace", "--split-size=200", *options)
+        return [int(re.search(r"\d+", row)[0]) for row in parts().decode().splitlines()]
+
+    def check(self, rng, kind, form):
+        source, letter = KINDS[kind]
+        cells = [source(rng) for _ in range(rng.choice([2, 3, 40]))]
+        texts, values = zip(*cells, *[("", None)] * rng.choice([0, 0, 2]))
+        if form == "csv":
+            write("in", "k,v\n" + "".join(f'{n},"{text}"\n' for n, text in enumerate(texts)))
+        else:
+            quote = json.dumps if form == "strings" else lambda text: text or "null"
+            write("in", "".join(f'{{"k":{n},"v":{quote(text)}}}\n' for n, text in enumerate(texts)))
+        reading = CSV if form == "csv" else ["--input-format=jsonl"]
+        reverse = rng.random() < 0.5
+        rows = range(len(cells))
+        by_value = sorted(rows, key=values.__getitem__, reverse=reverse) + list(range(len(cells), len(texts)))
+        by_text = sorted(range(len(texts)), key=texts.__getitem__, reverse=reverse)
+        how, count = rng.choice([("--reducers=1", None), ("--reducers=3", None), ("--limit=1", 1)])
+        found = self.ranked(*reading, how, "--sort-key=v" + ":r" * reverse)
+        self.assertEqual(found, (by_value if form == "numbers" else by_text)[:count])
+        advice = re.search(r"warning: .*write --sort-key (\S+)", self.said)
+        if [values[n] for n in found] != [values[n] for n in by_value[:count]]:
+            self.assertTrue(advice, self.said)
+        if form == "numbers" or [values[n] for n in by_text] == [values[n] for n in by_value]:
+            self.assertNotIn("warning", self.said)
+        key = f"v:{letter}{'r' * reverse}"
+        self.assertEqual(advice[1] if advice else key, key)
+        self.assertEqual(self.ranked(*reading, how, f"--sort-key={key}"), by_value[:count])
+        figure = "max:v" if reverse else "min:v"
+        extreme = self.job(*reading, f"--compute={figure}").decode().strip()
+        self.assertEqual(self.ranked(*reading, f"--where=v{'<>'[reverse]}={extreme}"),
+                         [n for n in rows if values[n] == values[by_value[0]]])
+        groups = self.ranked(*reading, "--by=k", f"--compute={figure}", f"--sort-key={figure}" + ":r" * reverse)
+        self.assertEqual([values[n] for n in groups], [values[n] for n in by_value])
+
+    def test_every_kind_of_value(self):
+        forms = {"csv": KINDS, "numbers": ["integers", "decimals", "exponents"],
+                 "strings": ["integers", "padded", "exponents", "days", "zones"]}
+        for form, kinds in forms.items():
+            for kind in kinds:
+                for seed in range(4):
+                    with self.subTest(form=form, kind=kind, seed=seed):
+                        self.check(random.Random(f"{form}{kind}{seed}"), kind, form)
+
+    def test_json_keeps_the_order_of_strings(self):
+        values = ["10", '"b"', "null", "-1e3", '"a"', "9.5", "true"]
+        write("in", "".join(f'{{"k":{n},"v":{value}}}\n' for n, value in enumerate(values)))
+        for job in [], ["--columns=k,v"], ["--columns=k,v", "--reduce=sort"]:
+            self.assertEqual(self.ranked("--input-format=jsonl", *job, "--sort-key=v"), [3, 5, 0, 2, 4, 1, 6])
+            self.assertEqual(self.ranked("--input-format=jsonl", *job, "--sort-key=v:r"), [0, 5, 3, 6, 1, 4, 2])
+        self.assertEqual(self.ranked("--input-format=jsonl", "--sort-key=v", "--missing=v=9.5")[:4], [3, 0, 2, 5])
+
+    def test_only_the_key_that_decides_is_examined(self):
+        write("in", "k,v,w\n1,a,9\n2,b,10\n3,b,9\n")
+        self.job(*SORT, "--sort-key=k", "--sort-key=w")
+        self.job(*SORT, "--sort-key=v:r", "--sort-key=w", warning="'w' compares text, so '10' comes before '9'")
+
+    def test_neighbors_in_different_parts(self):
+        write("in", "v\n10\n11\n8\n9\n")
+        self.job(*SORT, "--sort-key=v", "--reducers=2", warning="'11' comes before '8'")
+        self.assertEqual(tool("cat", "out/part-00000"), b"10\n11\n")
 
 
 class Ranks(JobCase):
