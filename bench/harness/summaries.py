@@ -3,7 +3,8 @@
 Each system has two workers or threads, reads from the cache of one write-back mount, and must write and sync the same
 figures. The growth is the processor time against that for a tenth of the rows. Processor times leave out the servers.
 With --baseline, the row "others" compares the processor time of other jobs on a tenth of the rows with that build's.
-The row "json" sums by key over 100 MB of JSON Lines, with --memory 64M, and repeats that with one cut line in 1,000."""
+The row "json" sums by key over 100 MB of JSON Lines, with --memory 64M, and repeats that with one cut line in 1,000.
+The row "hours" counts the requests for each hour of that log."""
 import argparse
 import contextlib
 import json
@@ -23,13 +24,14 @@ from .workloads import timed
 
 MEASUREMENTS = 10_000_000
 KEYS = {"few": 400, "many": 1_000_000}
-ROWS = [*KEYS, "others", "json"]
+ROWS = [*KEYS, "others", "json", "hours"]
 LOG_BYTES = 100_000_000
 CUT_EVERY = 1000
 COLUMNS = ["quorumfs, s", "Speed against DuckDB", "DuckDB's processor time", "Growth"]
 SUMMARY = "--app=summary --by=station --compute=min:degrees,mean:degrees,max:degrees"
 OTHERS = {**{name: f"--map=identity --reduce={name} --columns=station,degrees" for name in ("sum", "mean")},
-          "sort": "--app=sort --sort-key=degrees:n", "copy": "--map=identity --reducers=0 --output-format=csv",
+          "sort": "--app=sort --sort-key=degrees:n", "text sort": "--app=sort --sort-key=station",
+          "copy": "--map=identity --reducers=0 --output-format=csv",
           "where": "--app=summary --where=degrees!=0.5 --where=degrees>-40 --by=station",
           "cat": "--map=cat --reducers=0", "wc": "--app=wc", "join": "--app=join --with=other.csv --on=station",
           "shuffled join": "--app=join --with=other.csv --on=station --memory=8M"}
@@ -45,6 +47,16 @@ DUCKDB_JSON: list[object] = [
     "copy (select request.uri, sum(size) from read_ndjson('all.jsonl', "
     "columns = {request: 'struct(uri varchar)', size: 'bigint'}) group by 1) "
     "to 'peer/part-00000' (header false, delimiter '\t')"]
+DUCKDB_HOURS: list[object] = [
+    "duckdb", "-bail", "-c",
+    "set threads = 2; set preserve_insertion_order = false; "
+    "copy (select strftime(hour, '%Y-%m-%dT%H:00'), requests from ("
+    "select date_trunc('hour', make_timestamp(floor(ts)::bigint * 1000000)) as hour, count(*) as requests "
+    "from read_ndjson('all.jsonl', columns = {ts: 'double'}) group by 1)) "
+    "to 'peer/part-00000' (header false, delimiter '\t')"]
+# The options of each job on the log, and DuckDB's equivalent.
+LOG_JOBS = {"json": ("--by=request.uri --compute=sum:size", DUCKDB_JSON), "hours": ("--by=hour:ts", DUCKDB_HOURS)}
+LOG_TITLES = {"json": "Sum by key in JSON Lines", "hours": "Requests for each hour in JSON Lines"}
 
 
 def write_table(name: str, rows: float, keys: int) -> None:
@@ -120,7 +132,8 @@ def log_line() -> str:
     return json.dumps(record, separators=(",", ":")) + "\n"
 
 
-def compare_json(settings: Settings, rounds: int) -> list[str]:
+def compare_json(row: str, settings: Settings, rounds: int) -> list[str]:
+    options, duckdb = LOG_JOBS[row]
     run("sh", "-c", "rm -f *.csv")
     random.seed(1)
     lines = [log_line() for _ in range(int(LOG_BYTES * settings.scale / 10 / len(log_line())) + 2)]
@@ -129,15 +142,15 @@ def compare_json(settings: Settings, rounds: int) -> list[str]:
     for output, name, text in ("own", "all", lines * 10), ("tenth", "tenth", lines), ("cut", "cut", cut * 10):
         Path(f"{name}.jsonl").write_text("".join(text))
         commands[output] = [settings.build / "quorumfs", "mr", "run", "--app=summary", "--input-format=jsonl",
-                            f"--input={name}.jsonl", "--by=request.uri", "--compute=sum:size", "--memory=64M",
+                            f"--input={name}.jsonl", *options.split(), "--memory=64M",
                             f"--output={output}", "--replace", "--workers=2"]
     commands["cut"].append("--skip-bad=1000000")
     if shutil.which("duckdb"):
-        commands["peer"] = DUCKDB_JSON
+        commands["peer"] = duckdb
     own, tenth, skipping, *peer = take_turns(commands, rounds)
     if json.loads(Path("cut/_counters").read_text())["skipped_records"] != 10 * len(lines[::CUT_EVERY]):
         raise Failure("the job did not skip exactly the cut lines")
-    return [*describe(own, tenth, peer), f"{skipping.processor / max(own.processor, 0.01):.2f}x"]
+    return [LOG_TITLES[row], *describe(own, tenth, peer), f"{skipping.processor / max(own.processor, 0.01):.2f}x"]
 
 
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
@@ -150,6 +163,5 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
                 yield markdown([["Keys", *COLUMNS], *speeds])
             if "others" in args.rows and args.baseline:
                 yield markdown([["Job", "Processor, s", "Against the baseline"], *compare_others(settings, rounds)])
-            if "json" in args.rows:
-                yield markdown([["Input", *COLUMNS, "Processor time with cut lines"],
-                                ["JSON Lines", *compare_json(settings, rounds)]])
+            if logs := [compare_json(row, settings, rounds) for row in args.rows if row in LOG_JOBS]:
+                yield markdown([["Job", *COLUMNS, "Processor time with cut lines"], *logs])
