@@ -15,6 +15,9 @@ quorumfs-mr-tables - summarize, join, filter and sort tables with MapReduce jobs
 This page describes jobs that read or write tables: CSV, JSON Lines, and lines that are divided into fields.
 *quorumfs-mr*(1) has the options and rules that apply to all jobs.
 
+A job needs no mapper if its options say what to do. With *--by* or *--compute* it is a summary, and with *--sort-key* a
+sort. With only *--where* or *--columns*, it copies the selected rows in their order, or gives them to *--reduce*.
+
 # TABLE OPTIONS
 
 *--header*
@@ -44,8 +47,8 @@ This page describes jobs that read or write tables: CSV, JSON Lines, and lines t
 
 *--field-separator* _C_|*blanks*
 	The character between fields. Without it, a job that names columns finds the separator of each file.
-	With *blanks*, a built-in mapper other than join divides lines at runs of spaces and TABs, as *awk*(1) does, and a
-	header is always the first line. A sort or filter keeps the spacing of its lines, unless it has *--columns* or
+	With *blanks*, a built-in mapper other than join divides lines at runs of spaces and TABs, as *awk*(1) does. A
+	missing field is empty, and a header is always the first line. A sort or filter keeps the spacing of its lines, unless it has *--columns* or
 	*--missing*. A single space as _C_ causes a warning if a run of spaces moves a column that the job uses.
 
 *--keep-formulas*
@@ -57,12 +60,17 @@ This page describes jobs that read or write tables: CSV, JSON Lines, and lines t
 
 *--by* _COLUMN_,...
 	The columns whose bytes define a group, by name or number. Without it, the result is one row of totals.
+	*minute:*, *hour:*, *day:* or *month:* before a column groups by that period; see *Periods*.
 
 *--compute* _FIGURE_,...
 	*count* is the number of rows, and the default. *count*:_COLUMN_ counts the cells that are not empty. The other
 	figures are *sum*, *min*, *max* and *mean*, each followed by a colon and a column.
 
-Both options may be repeated. Put a name that contains a comma in double quotes.
+*--sort-key* _NAME_[:_OPTS_], *--limit* _N_
+	Order the rows of the result, and write only the first _N_, as one part. A key is a column of the result, such as
+	count:r, sum\_units or sum:units, or its position. Numbers and dates sort by value, and empty cells come last.
+
+The first three options may be repeated. Put a name that contains a comma in double quotes.
 
 Figures are printed as by the reducers of the same names, and a sum cannot overflow. Empty cells are left out. If a
 group has no other cells, its sum is 0 and its minimum, maximum and mean are empty. A row with one unreadable cell is bad
@@ -74,6 +82,15 @@ one column fails the job.
 
 The result has TABs and quotes like that of a join. Its header has names such as town, count and sum\_units. It is
 written for *--output-header*, for CSV output with *--header*, and for a next job that has *--header*.
+
+## Periods
+
+A period such as *--by hour:ts* reads ISO times, times such as [31/May/2024:08:15:00 +0200], and seconds since 1970. Any other
+text makes the row bad. Where spaces divide the fields, the next field may hold the time of an ISO date, or the zone of the
+second form. Periods are in UTC, and are written as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31 and 2024-05.
+
+A column that has the very name hour:ts takes precedence. In JSON Lines, such a member must occur in the first MiB of the
+input, or be written in double quotes.
 
 # JOINS
 
@@ -126,8 +143,8 @@ Without *--with*, *--app join* runs a program of that name from PATH or a *--fil
 
 CSV is never split inside a quoted field. The default separator is a comma. Commands receive records with their quotes, while
 sort and identity remove the quotes from the fields that they use. Every byte inside quotes is kept,
-including CR. An unclosed quote, or text after a closing one, fails the job with its file and line. The
-mapper identity joins several *--key-fields* with TABs.
+including CR. An unclosed quote, or text after a closing one, fails the job with its file and line. If the
+separator is a space or *blanks*, as in an access log, it only makes that line bad. The mapper identity joins several *--key-fields* with TABs.
 
 *--header* applies to CSV and to plain lines. A file whose header differs from the first file's fails a
 job that uses sort or identity or copies the header, and causes a warning otherwise. With the mappers sort
@@ -137,6 +154,8 @@ line is dropped if it repeats that header.
 If *--columns* has only names, the files may order their columns differently. With names, a row with
 more fields than the header is bad, and one with fewer causes a warning with its file and line.
 A separator after the header's last column is ignored, with a warning, if no row of the file ends without one.
+A header that the job copies or searches causes a warning if it fits none of the first 20 rows. One that starts with # and has one
+field too many, like the #fields of Zeek, is refused.
 
 A spreadsheet saves an empty row as several empty fields. With *--header*, it counts as a blank line in a join, in a
 summary, with *--where*, and where the mapper identity feeds a reducer such as count.
@@ -150,10 +169,11 @@ Strings are decoded, numbers keep their digits, and arrays and objects are their
 writes. Null and absent members are empty. A string such as "12.5" counts as a number, but the rules of *Numbers* do not apply.
 
 A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels. Blank lines are
-ignored. If no line has some path, the job fails after its tasks have run. Convert an array or indented JSON with *jq -c*.
+ignored. If no line has some path, the job fails after its tasks have run, or only warns if no row passes *--where*.
+Convert an array or indented JSON with *jq -c*.
 
 The format serves a summary, and the other built-in mappers with *--columns*, whose rows have TABs and quotes like those of
-a join. A join must follow after *--then*. Without *--columns*, *--map identity --reducers 0* copies the lines that pass *--where*.
+a join. A join must follow after *--then*. Without *--columns*, a filter and a sort keep their lines whole.
 
 ## Conditions
 

@@ -220,7 +220,7 @@ tasks.
 	Order keys as *sort -k* does, for example 2,2nr, or by a column, as in price:nr. It can be repeated.
 
 *--limit* _N_
-	With *--app sort*, write only the first _N_ rows, as one part.
+	With a sort or a summary, write only the first _N_ rows, as one part.
 
 *--sort-values*
 	Sort the values of each key in byte order.
@@ -390,7 +390,8 @@ reason, up to 1 MiB for each task.
 Range boundaries come from running the mapper on a sample. For CSV and files that cannot be split, the
 sample is up to 64 MiB from the starts of the splits.
 
-The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r and V. Unlike in sort(1), R shuffles the
+The options of *--sort-key* are b, d, f, g, h, i, M, n, R, r, t and V. The option t sorts ISO dates and
+seconds since 1970 by their time, and other text and empty cells after them. Unlike in sort(1), R shuffles the
 keys the same way in every run. Fields are separated by *--field-separator*. With
 CSV input, a key of several *--key-fields* is divided at TABs. A missing field or an invalid number
 causes a warning.
@@ -398,6 +399,10 @@ causes a warning.
 With n or g, a key that names its column reads numbers exactly and with exponents, as a summary does. With these
 options or h, other text follows the numbers and empty cells come last, also with r. A key that is given by its
 position has the order of sort(1), where n reads an empty cell as 0.
+
+Without such options, a key compares text. The exception is a number of JSON Lines, which sorts by value and before all
+other cells, unless a reducer groups by it. If the order of text differs from that of a column's numbers or dates,
+the job warns and names the option for the latter. For a key that is given by its position, it does so only with *--limit*.
 
 The application grep takes POSIX extended regular expressions with \\w, \\s, \\b, \\< and \\>, and
 compares Unicode characters in NFC. Its time is linear in the line length, except with back references
