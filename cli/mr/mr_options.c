@@ -189,7 +189,7 @@ static const struct option_row options[] = {
      .verbs = TASKS, .tag = DEFINES},
 
     OPTION_HEADING("Summaries (--app summary):"),
-    {"--by COLUMNS", OPTION_CALL, FIELD(query.by), 
+    {"--by COLUMNS", OPTION_CALL, FIELD(query.by),
      "group by these columns, or by minute:, hour:, day: or month: of one (default: one row of totals)",
      .call = take_items, .verbs = TASKS, .tag = DEFINES},
     {"--compute LIST", OPTION_CALL, FIELD(query.compute),

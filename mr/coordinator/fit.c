@@ -27,10 +27,7 @@ static uint32_t count_workers(const struct mr_options *o, const struct mr_settin
     return workers ? workers : cpus;
 }
 
-bool mr__fit_has_one_part(const struct job *j)
-{
-    return mr__one_part_cause(&j->format) != NULL;
-}
+bool mr__fit_has_one_part(const struct job *j) { return mr__one_part_cause(&j->format) != NULL; }
 
 struct plan_fit mr__fit_job(struct job *j, const struct mr_options *o, const struct mr_settings *s)
 {

@@ -18,7 +18,7 @@ struct csv_scan {
     bool at_end;  /* no text follows */
     bool lone_cr; /* Outside quotes, a CR without LF ends a record. It is replaced with LF. */
 
-    bool quotes_line_end; /* some quoted field has a LF */
+    bool quotes_line_end;  /* some quoted field has a LF */
     bool has_broken_quote; /* in a log */
     enum csv_fault fault;
     size_t opened, closed; /* the quotes of the faulty field */

@@ -52,10 +52,10 @@ int mr__sort_key_parse(const char *text, struct sort_key *out, struct buf *why)
         at++;
         ok = take_position(&at, true, &out->to, &out->flags);
     }
-    const char *problem =
-        ok && *at == 0
-            ? key_problem(out)
-            : "expected F[.C][OPTS][,F[.C][OPTS]] with positions from 1 and OPTS from " SORT_OPTIONS ", such as 2,2nr";
+    const char *problem = ok && *at == 0
+                              ? key_problem(out)
+                              : "expected F[.C][OPTS][,F[.C][OPTS]] with positions from 1 and OPTS from " SORT_OPTIONS
+                                ", such as 2,2nr";
     if (!problem) return 0;
     buf_printf(why, "invalid --sort-key '%s': %s", text, problem);
     return -EINVAL;

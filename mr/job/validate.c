@@ -196,11 +196,14 @@ void mr__job_limit_parts(struct job *j, struct buf *warnings)
     }
     if (!f->order.map_only || f->each || j->planning.fits_reducers) return;
     if (f->table.join.kind && j->reducers > j->maps && j->maps)
-        mr__warn(warnings, "this join needs no shuffle, and fills only %u of its %u parts; lower --split-size to fill more",
+        mr__warn(warnings,
+                 "this join needs no shuffle, and fills only %u of its %u parts; lower --split-size to fill more",
                  j->maps, j->reducers);
     else if (!f->table.join.kind && f->task_records && copies && j->maps > j->reducers)
-        mr__warn(warnings, "a map-only job writes at most %u parts, so its %u tasks share them; for more, give --reducers N "
-                 "to a job with a reducer, such as --app sort", j->reducers, j->maps);
+        mr__warn(warnings,
+                 "a map-only job writes at most %u parts, so its %u tasks share them; for more, give --reducers N "
+                 "to a job with a reducer, such as --app sort",
+                 j->reducers, j->maps);
 }
 
 /* Hadoop properties that change the result of a job there, and the options that replace them. */

@@ -271,7 +271,10 @@ int mr__selection_open(const char *option, struct selection *s, struct dialect d
     return add_columns(s, list, 0, header, path, why);
 }
 
-const char *mr__selection_option(const struct format *f) { return mr__summarizes(f) ? "--by or --compute" : "--columns"; }
+const char *mr__selection_option(const struct format *f)
+{
+    return mr__summarizes(f) ? "--by or --compute" : "--columns";
+}
 
 int mr__selection_of_job(const struct format *f, struct selection *s, struct dialect d, struct slice header,
                          const char *path, struct buf *why)

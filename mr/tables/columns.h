@@ -38,7 +38,7 @@ bool mr__headers_alike(struct dialect da, struct slice a, struct dialect db, str
 struct selection {
     const char *option; /* for messages */
     struct dialect dialect;
-    uint32_t *columns; /* from 1 */
+    uint32_t *columns;       /* from 1 */
     enum mr_period *periods; /* of each column; NULL if none has one */
     size_t count;
     uint32_t highest;

@@ -17,7 +17,10 @@ struct scan {
     bool bad;
 };
 
-INLINE struct scan scan_of(struct slice text) { return (struct scan){text.p, text.n ? text.p + text.n : text.p, false}; }
+INLINE struct scan scan_of(struct slice text)
+{
+    return (struct scan){text.p, text.n ? text.p + text.n : text.p, false};
+}
 INLINE bool at_end(const struct scan *s) { return s->p == s->end; }
 INLINE bool is_done(const struct scan *s) { return at_end(s) && !s->bad; }
 INLINE bool at_digit(const struct scan *s) { return !at_end(s) && *s->p >= '0' && *s->p <= '9'; }
@@ -224,7 +227,7 @@ void mr__period_put(struct buf *out, enum mr_period period, struct mr_log_time t
     uint32_t of_year = of_era - (365 * years + years / 4 - years / 100), months = (5 * of_year + 2) / 153;
     uint32_t year = days / ERA_DAYS * 400 + years + (months > 9) - 400;
     check(period != MR_NO_PERIOD && year < 10000);
-    uint8_t *to = memcpy(buf_extend(out, strlen(form)), form, strlen(form));
+    uint8_t *to = memcpy(buf_extend(out, sizeof form - 1), form, sizeof form - 1);
     store_pair(to, year / 100);
     store_pair(to + strlen("00"), year % 100);
     store_pair(to + strlen("0000-"), months > 9 ? months - 9 : months + 3);

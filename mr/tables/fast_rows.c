@@ -121,7 +121,8 @@ INLINE bool find_key_field(const struct mr_fast_rows *fast, const struct mr_row 
     return make_plain(fast, fast->fields[i].index, field) && !(fast->may_break && has_break(*field));
 }
 
-static bool put_period(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, size_t i, struct slice cell)
+static bool put_period(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, size_t i,
+                       struct slice cell)
 {
     size_t next = fast->fields[i].index + 1;
     fast->rows->place.offset = fast->chunk_end - text.n;

@@ -64,13 +64,15 @@ static int resolve_key(struct format *f, uint32_t i, struct slice header, struct
     int rc = -EINVAL;
     buf_clear(&numeric);
     if (numbered && !named && f->input == MR_IN_JSONL && f->order.keys[i].from.field > columns) {
-        buf_printf(why, "invalid --sort-key '%s': the rows have only %zu fields; add its path to --columns", text, columns);
-    } else if (numbered && (!named || (f->order.keys[i].from.field <= columns && !(f->order.keys[i].flags & SORT_TIME)))) {
+        buf_printf(why, "invalid --sort-key '%s': the rows have only %zu fields; add its path to --columns", text,
+                   columns);
+    } else if (numbered &&
+               (!named || (f->order.keys[i].from.field <= columns && !(f->order.keys[i].flags & SORT_TIME)))) {
         rc = 0;
     } else if (!named && f->table.columns) {
         buf_printf(why,
-                   "invalid --sort-key '%s': expected field numbers such as 2,2nr, or NAME[,NAME][:OPTS] with OPTS from " SORT_OPTIONS
-                   "; add its column to --columns, which selects '%s'",
+                   "invalid --sort-key '%s': expected field numbers such as 2,2nr, or NAME[,NAME][:OPTS] with OPTS "
+                   "from " SORT_OPTIONS "; add its column to --columns, which selects '%s'",
                    text, text_show(header).text);
     } else if (!named) {
         buf_printf(
@@ -104,7 +106,8 @@ bool mr__header_order_json(struct job *j)
 {
     struct format *f = &j->format;
     bool found = false;
-    for (struct sort_key *key = f->order.keys; f->input == MR_IN_JSONL && key < f->order.keys + f->order.keys_n; key++) {
+    for (struct sort_key *key = f->order.keys; f->input == MR_IN_JSONL && key < f->order.keys + f->order.keys_n;
+         key++) {
         uint32_t flags = mr__sort_flags(f, key);
         if (mr__sorts_bytes(flags) && mr__key_is_field(key) && knows_type(j, key)) key->flags = flags | SORT_JSON;
         found |= (key->flags & SORT_JSON) != 0;

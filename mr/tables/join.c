@@ -46,7 +46,8 @@ static const char *check_options(const struct mr_options *o, const struct mr_set
         return "a join reads tables; use --input-format lines or csv, without --record-lines";
     if (o->output_format == MR_OUT_PAIRS || o->output_format == MR_OUT_RAW)
         return "a join writes a table; use --output-format lines or csv";
-    if (s->columns) return "a join keeps all columns; select some in a second job: --then --columns LIST, with --header for names";
+    if (s->columns)
+        return "a join keeps all columns; select some in a second job: --then --columns LIST, with --header for names";
     if (o->key_fields > 1 || o->partition || o->sort_values || s->extras.sort_keys_n)
         return "a join takes its key from --on, and promises no order; omit --key-fields, --partition, --sort-key and "
                "--sort-values, and sort the result with --then --app sort";

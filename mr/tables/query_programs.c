@@ -81,8 +81,9 @@ int mr__query_resolve(struct mr_options *o, const struct mr_settings *s, struct 
     if (summarizes) o->map = o->reduce = MR_SUMMARY_PROGRAM;
     if (!problem && q->limit && !summarizes) problem = check_limit(o);
     if (!problem && q->blanks && o->map && !mr__program_is_built_in(o->map))
-        problem = "--field-separator blanks applies only to the built-in mappers; omit it, and let your mapper divide and "
-                  "select its lines";
+        problem =
+            "--field-separator blanks applies only to the built-in mappers; omit it, and let your mapper divide and "
+            "select its lines";
     if (!problem && reads_cells && o->map && !mr__program_is_built_in(o->map))
         problem = "--where and --missing apply only to the built-in mappers; give them to a first job with --map "
                   "identity --reducers 0, and --output-header if it has --header; start this one with --then";

@@ -8,7 +8,8 @@ CONVERSION = re.compile(r"%[.*\d]*(?:ll|z)?[a-z]|%$")
 VERBS = ("add|check|choose|convert|correct|decompress|divide|extract|filter|free|give|install|leave|lower|make|move|"
          "name|omit|open|order|pass|print|put|quote|raise|read|remove|rename|repair|restore|run|save|select|separate|"
          "set|sort|start|use|wait|write")
-ADVICE = re.compile(rf"(?:; |^, or )(?:(?:to|for|if) [^;]*?, )?(?:(?:{VERBS}) |--[a-z]|the (?:option|job may|file may))")
+ADVICE = re.compile(r"(?:; |^, or )(?:(?:to|for|if) [^;]*?, )?"
+                    rf"(?:(?:{VERBS}) |--[a-z]|the (?:option|job may|file may))")
 
 
 def advice_in(*patterns):

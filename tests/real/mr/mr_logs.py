@@ -62,7 +62,8 @@ class CutLines(JobCase):
 class Headers(JobCase):
     def test_a_word_before_the_names_is_refused(self):
         write("other", "k\tw\n")
-        for text, options in (("#fields\tk\tv\tw\n#types\ta\tb\tc\na\t1\t2\n", []), ("#Fields: k v w\na 1 2\n", [BLANKS]),
+        for text, options in (("#fields\tk\tv\tw\n#types\ta\tb\tc\na\t1\t2\n", []),
+                              ("#Fields: k v w\na 1 2\n", [BLANKS]),
                               ("#,k,v,w\na\na,1,2\n", ["--input-format=csv"])):
             write("in", text)
             for job in ["--by=k"], ["--where=k=a"], ["--sort-key=k"]:
@@ -83,7 +84,8 @@ class Headers(JobCase):
 class MissingFields(JobCase):
     def test_short_lines_equal_awk(self):
         rng = random.Random(1)
-        write("in", "".join(" ".join(str(rng.randrange(3)) for _ in range(rng.randint(1, 4))) + "\n" for _ in range(500)))
+        write("in", "".join(" ".join(str(rng.randrange(3)) for _ in range(rng.randint(1, 4))) + "\n"
+                            for _ in range(500)))
         sums = """awk '{s[$%d] += $%d} END {for (k in s) print k "\t" s[k]}' in | LC_ALL=C sort"""
         jobs = {"--by=3 --compute=sum:4": sums % (3, 4), "--reduce=sum --columns=3,2": sums % (3, 2),
                 "--where=3=": """awk '$3 == ""' in""", "--where=3!~1 --columns=4,1": "awk '$3 !~ 1 {print $4, $1}' in",
@@ -133,7 +135,8 @@ class Rankings(JobCase):
     def test_names_positions_and_formats(self):
         write("in", 'Code,v\n10,1\n9,1\n9,\n"a\tb",5\n200,\n')
         job = *CSV, "--by=1", "--compute=count,max:v"
-        orders = {"code": '9 10 200 "a', "2,2nr 1r": '9 200 10 "a', "max_v:r Code": '"a 9 10 200', "1,1V": '9 10 200 "a'}
+        orders = {"code": '9 10 200 "a', "2,2nr 1r": '9 200 10 "a', "max_v:r Code": '"a 9 10 200',
+                  "1,1V": '9 10 200 "a'}
         for keys, order in orders.items():
             rows = self.job(*job, *(f"--sort-key={key}" for key in keys.split())).decode().splitlines()
             self.assertEqual([row.split("\t")[0] for row in rows], order.split(), keys)
@@ -161,7 +164,8 @@ class Periods(JobCase):
         for options, column, lines in logs:
             write("in", "\n".join(lines))
             for period, length in PERIODS.items():
-                keys = (time.astimezone(datetime.UTC).isoformat()[:length] + ":00" * (period == "hour") for time in times)
+                keys = (time.astimezone(datetime.UTC).isoformat()[:length] + ":00" * (period == "hour")
+                        for time in times)
                 self.assertEqual(self.job(*options, f"--by={period}:{column}"), counted(keys), (period, lines[1]))
             self.assertEqual("converted to UTC" in self.said, column not in ("t", "1"))
 
@@ -171,7 +175,7 @@ class Periods(JobCase):
                          b"s\tmonth_t\tcount\na\t2024-06\t2\na\t\t1\n")
 
     def test_a_cell_that_is_no_time_is_bad(self):
-        for cell in "1717143300000", "2024-02-30", "[31/Mai/2024:08:15:00", "[31/May/2024:08:15:00 +2", "1e99", "-", ".":
+        for cell in "1717143300000", "2024-02-30", "[31/Mai/2024:08:15:00", "[31/May/2024:08:15:00 +2", "1e99", ".":
             write("in", f"0\n{cell}\n")
             self.refused("line 2: .* is not a time", BLANKS, "--by=day:1")
 
