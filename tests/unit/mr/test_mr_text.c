@@ -2,6 +2,7 @@
 #include "mr/coordinator/progress.h"
 #include "mr/input/decode.h"
 #include "mr/job/plan/split.h"
+#include "mr/tables/layout.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define ROUNDS 600
@@ -197,6 +198,27 @@ static void numbers_are_read_only_with_certainty(void **state)
     buf_free(&space);
 }
 
+/* The second line is cut directly after a quote, which could pass for the end of the first line's field. */
+static void a_cut_line_of_a_log_is_one_record(void **state)
+{
+    const struct dialect log = {.separator = ' ', .csv = true};
+    const char *const texts[] = {"a \"x\nb \"y\"\n", "a \"x\nb \"\n", "a \"x\nb\n"};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        assert_int_equal(mr__csv_record_end(log, slice_str(texts[i])), strlen("a \"x"));
+    assert_int_equal(mr__csv_record_end(log, slice_str("a \"x\ny\" b\n")), strlen("a \"x\ny\" b"));
+}
+
+static void a_word_before_the_names_is_refused(void **state)
+{
+    char columns[] = "k";
+    struct format f = {.separator = '\t', .tagged = true, .text.header = true, .table.columns = columns};
+    struct slice header = slice_str("#fields\tk\tv\n");
+    struct buf warnings = {0}, why = {0};
+    assert_int_equal(mr__layout_check_rows(&f, "log", header, slice_str("1\ta\t2\n"), true, &warnings, &why), 0);
+    assert_int_equal(mr__layout_check_rows(&f, "log", header, slice_str("a\t2\n"), true, &warnings, &why), -EINVAL);
+    buf_free(&why);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(any_split),
@@ -204,6 +226,8 @@ int main(void)
                                        cmocka_unit_test(line_ends_across_reads),
                                        cmocka_unit_test(characters_across_reads),
                                        cmocka_unit_test(every_split_finds_the_same_header),
+                                       cmocka_unit_test(a_cut_line_of_a_log_is_one_record),
+                                       cmocka_unit_test(a_word_before_the_names_is_refused),
                                        cmocka_unit_test(numbers_are_read_only_with_certainty)};
     return cmocka_run_group_tests(tests, test_begin, test_end);
 }
