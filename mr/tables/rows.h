@@ -37,7 +37,6 @@ struct mr_rows {
     struct mr_column *columns; /* one for each condition, and then those of the mapper */
     size_t columns_n, conditions_n;
     struct mr_missing *missing;
-    const struct selection *selection; /* The mapper's caller sets it for a summary. */
     struct buf starts, cell, bare, number, emptied;
     struct buf copied;  /* a byte of MR_COPIES bits for each column */
     struct buf problem; /* why a row was refused */

@@ -60,7 +60,7 @@ static void advise(struct mr_rows *rows, const struct mr_column *column, struct 
 static bool add_period(struct summary *s, size_t key, struct slice cell)
 {
     struct mr_rows *rows = s->context->rows;
-    const struct selection *selection = rows->selection;
+    const struct selection *selection = s->context->selection;
     cell = text_trim(cell);
     if (cell.n == 0 ||
         mr__rows_period(rows, selection->periods[key], cell, mr__selection_next(selection, key), &s->line))
@@ -102,6 +102,7 @@ static int summary_map(struct mr_ctx *c, const struct mr_record *r)
 {
     struct summary *s = c->user;
     struct mr_rows *rows = s->context->rows;
+    const enum mr_period *periods = s->context->selection->periods;
     struct mr_groups *groups = s->context->c->groups;
     struct mr_term *terms = mr__groups_terms(groups);
     struct slice rest = slice_of(r->text.p, r->text.n);
@@ -112,7 +113,7 @@ static int summary_map(struct mr_ctx *c, const struct mr_record *r)
     for (size_t i = 0; ok && i < s->query->keys_n; i++) {
         struct slice cell = mr__fields_take(rows->dialect, &rest, &more, &s->space);
         if (i) put_u8(&s->line, '\t');
-        ok = rows->selection->periods && rows->selection->periods[i] ? add_period(s, i, cell) : add_key(s, cell);
+        ok = periods && periods[i] ? add_period(s, i, cell) : add_key(s, cell);
     }
     for (uint32_t i = 0; ok && i < s->query->values_n; i++)
         ok = read_value(s, i, mr__fields_take(rows->dialect, &rest, &more, &s->space), &terms[i]);

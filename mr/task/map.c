@@ -549,7 +549,7 @@ static int map_app(const struct mr_app *app, const struct program_context *c, st
     m.identity = app == &mr__app_identity;
     m.totals = mr__summarizes(f) || (m.identity && (f->sums || counts(f)) && mr__reads_table(f));
     m.x.rows = rows;
-    rows->selection = selection;
+    m.x.selection = selection;
     open_rewriting(&m, &rewriting);
     mr__header_keys(app, selection, rows);
     mr__header_numbers(app, selection, rows);

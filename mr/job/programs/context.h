@@ -17,6 +17,7 @@ struct context {
     uint64_t seen_ns;
     struct buf *cleaned;               /* map: space for mr__clean_lines(); NULL if the input needs no cleaning */
     struct mr_rows *rows;              /* map: of the current file */
+    const struct selection *selection; /* map: likewise; it may be inactive */
     const struct buf *fields;          /* map: the current row, if the record has another form; otherwise NULL */
     uint32_t json_numbers;             /* map: of the current row, as in struct collator */
     bool has_padded_key;               /* map: the user has been told of it */
