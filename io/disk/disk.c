@@ -4,12 +4,14 @@
  * and puts it on the list of finished ones, which the loop drains before it would block, or, if it sleeps, when the
  * uv_async wakes it. LOG, BULK and IDLE have one thread each, which makes their order; READ has several and no order. */
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "io/disk/direct.h"
 #include "io/disk/disk_store.h"
 #include "io/disk/disk_work.h"
 #include "io/disk/elevator.h"
+#include "io/disk/hot_dir.h"
 #include "io/io_priv.h"
 #include "io/disk/store.h"
 #include "io/thread.h"
@@ -39,6 +41,7 @@ struct io_disk {
     bool closed;
     struct io__files *files; /* of the data directory */
     struct io__store *store; /* or of a store */
+    int hot_parent;          /* without either, the data directory that has this cache directory */
     struct lane lanes[DISK_LANES];
     uv_async_t wake;
     uv_mutex_t mutex; /* of `finished` */
@@ -86,13 +89,18 @@ static void pass_turn(struct lane *l, uint64_t begun_ns)
     uv_mutex_unlock(&l->mutex);
 }
 
+static int64_t run(struct io_disk *d, const struct disk_io *io)
+{
+    return d->store ? io__store_run(d->store, io) : d->files ? io__files_run(d->files, io) : io__hot_run(d->hot_parent, io);
+}
+
 static void run_lane(void *arg)
 {
     struct lane *l = arg;
     for (struct list *i; (i = take(l));) {
         uint64_t begun_ns = uv_hrtime();
         struct disk_io *io = container_of(i, struct disk_io, link);
-        io->door = (uint64_t)(l->disk->store ? io__store_run(l->disk->store, io) : io__files_run(l->disk->files, io));
+        io->door = (uint64_t)run(l->disk, io);
         if (has_elevator(l)) pass_turn(l, begun_ns);
         finish(l->disk, io);
     }
@@ -172,13 +180,22 @@ static int op_space(struct disk *base, struct disk_usage *out)
 static const struct disk_ops ops = {
     .submit = op_submit, .try_read = op_try_read, .list = op_list, .load = op_load, .space = op_space, .settle = op_settle};
 
-static void start_lane(struct lane *l, struct io_disk *d, unsigned nthreads)
+static void init_lane(struct lane *l, struct io_disk *d)
 {
     l->disk = d;
     list_init(&l->queue);
     check(uv_mutex_init(&l->mutex) == 0 && uv_sem_init(&l->work, 0) == 0 && uv_cond_init(&l->turn) == 0);
-    for (l->nthreads = 0; l->nthreads < nthreads; l->nthreads++)
-        fatal_if_error(io__thread_start(&l->threads[l->nthreads], run_lane, l), "start a disk thread");
+}
+
+static int start_threads(struct io_disk *d, enum disk_lane lane)
+{
+    struct lane *l = &d->lanes[lane];
+    int err = 0;
+    while (!err && l->nthreads < (lane == DISK_LANE_READ ? READERS : 1)) {
+        err = io__thread_start(&l->threads[l->nthreads], run_lane, l);
+        l->nthreads += !err;
+    }
+    return err;
 }
 
 /* What is queued is still done. */
@@ -191,7 +208,7 @@ static void stop_lane(struct lane *l)
     uv_mutex_destroy(&l->mutex);
 }
 
-static struct io_disk *disk_new(struct io_loop *l, const struct disk_ops *disk_ops)
+static struct io_disk *disk_without_threads(struct io_loop *l, const struct disk_ops *disk_ops)
 {
     struct io_disk *d = xcalloc(1, sizeof(*d));
     d->base.disk.ops = disk_ops;
@@ -200,11 +217,15 @@ static struct io_disk *disk_new(struct io_loop *l, const struct disk_ops *disk_o
     list_init(&d->finished);
     check(uv_mutex_init(&d->mutex) == 0);
     fatal_if_error(uv_async_init(&l->uv, &d->wake, on_wake), "create an event descriptor");
-    start_lane(&d->lanes[DISK_LANE_LOG], d, 1);
-    start_lane(&d->lanes[DISK_LANE_BULK], d, 1);
-    start_lane(&d->lanes[DISK_LANE_IDLE], d, 1);
-    start_lane(&d->lanes[DISK_LANE_READ], d, READERS);
+    for (int i = 0; i < DISK_LANES; i++) init_lane(&d->lanes[i], d);
     list_push_back(&l->disks, &d->link);
+    return d;
+}
+
+static struct io_disk *disk_new(struct io_loop *l, const struct disk_ops *disk_ops)
+{
+    struct io_disk *d = disk_without_threads(l, disk_ops);
+    for (enum disk_lane lane = 0; lane < DISK_LANES; lane++) fatal_if_error(start_threads(d, lane), "start a disk thread");
     return d;
 }
 
@@ -255,6 +276,43 @@ void io_disk_close(struct disk *base)
     uv_cond_destroy(&d->ended);
     uv_mutex_destroy(&d->mutex);
     uv_close((uv_handle_t *)&d->wake, on_closed);
+}
+
+/* ---- the cache directory ---- */
+
+/* Most nodes have no copies, so a lane gets its threads when it is first used. */
+static void hot_submit(struct disk *base, struct disk_io *io)
+{
+    struct io_disk *d = of(base);
+    if (d->closed) return;
+    int err = start_threads(d, io->lane);
+    if (d->lanes[io->lane].nthreads) {
+        op_submit(base, io);
+        return;
+    }
+    io->door = (uint64_t)err;
+    atomic_fetch_add(&d->running, 1);
+    finish(d, io);
+}
+
+static int hot_list(struct disk *base, void (*each)(void *arg, const char *name, uint64_t size), void *arg)
+{
+    return io__hot_list(of(base)->hot_parent, each, arg);
+}
+
+static int64_t hot_load(struct disk *base, const char *name, uint64_t off, void *p, size_t n)
+{
+    struct disk_io io = {.op = DISK_READ, .off = off, .p = p, .n = (uint32_t)n};
+    snprintf(io.name, sizeof io.name, "%s", name);
+    return io__hot_run(of(base)->hot_parent, &io);
+}
+
+struct disk *io_hot_open(struct io_loop *l, struct disk *data)
+{
+    static const struct disk_ops hot_ops = {.submit = hot_submit, .list = hot_list, .load = hot_load};
+    struct io_disk *d = disk_without_threads(l, &hot_ops);
+    d->hot_parent = io__files_dir(of(data)->files);
+    return &d->base.disk;
 }
 
 /* ---- stores ---- */

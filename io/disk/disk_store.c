@@ -34,6 +34,7 @@ struct io__store *io__store_new(const char *path, const struct io__files *data)
     store->data_filesystem = io__filesystem_of(io__files_dir(data));
     store->marked_ns = modified_ns(data, LIST);
     store->read_only = io__files_read_only(data);
+    store->data_dir = store->read_only ? -1 : fcntl(io__files_dir(data), F_DUPFD_CLOEXEC, 0);
     return store;
 }
 
@@ -46,6 +47,7 @@ static void release(struct io__store *store)
 void io__store_free(struct io__store *store)
 {
     release(store);
+    if (store->data_dir >= 0) close(store->data_dir);
     free(store);
 }
 
@@ -80,6 +82,7 @@ static int probe(struct io__store *store, bool create, struct disk_probe *out)
     out->filesystem = store->filesystem;
     out->with_data = store->filesystem == store->data_filesystem;
     out->doubt = store->doubt;
+    out->slower = !out->with_data && io__speed_is_slower(&store->speed);
     struct disk_usage usage = {0};
     err = io__files_space(store->files, &usage);
     out->total = usage.total;
@@ -88,7 +91,7 @@ static int probe(struct io__store *store, bool create, struct disk_probe *out)
     return err;
 }
 
-static void add_file(void *list, const char *name, uint64_t size)
+void io__list_file(void *list, const char *name, uint64_t size)
 {
     struct disk_file file = {.size = size};
     snprintf(file.name, sizeof file.name, "%s", name);
@@ -115,16 +118,26 @@ static int64_t read_request(struct io__store *store, const struct disk_io *io)
     return made_ns && made_ns < store->marked_ns ? -ETIME : result;
 }
 
+/* The disk is now known to be this node's, it is awake, and it has yet to get data. */
+static void marker_written(struct io__store *store)
+{
+    store->marked_ns = modified_ns(store->files, MARKER);
+    if (store->filesystem != store->data_filesystem)
+        io__speed_measure(&store->speed, io__files_dir(store->files), store->data_dir);
+}
+
 static int64_t run_on_file(struct io__store *store, const struct disk_io *io)
 {
     bool is_marker = strcmp(io->name, MARKER) == 0;
     if (store->read_only && io->op != DISK_READ) return io->op == DISK_SYNC ? 0 : -EROFS;
     if (io->op == DISK_READ && is_marker) return read_marker(store, io);
     if (io->op == DISK_READ && is_request(io->name)) return read_request(store, io);
+    uint64_t begun_ns = uv_hrtime();
     if (io->op == DISK_READ && !io->uncached && io->n >= EXACT_READ_MIN)
         io__files_prefetch(store->files, io->name, io->off, io->n);
     int64_t result = io__files_run(store->files, io);
-    if (is_marker && result > 0) store->marked_ns = modified_ns(store->files, MARKER);
+    if (io->op == DISK_READ) io__speed_note_read(&store->speed, io->n, uv_hrtime() - begun_ns);
+    if (is_marker && result > 0) marker_written(store);
     atomic_store(&store->idle, false);
     return result;
 }
@@ -137,5 +150,5 @@ int64_t io__store_run(struct io__store *store, const struct disk_io *io)
         return 0;
     }
     check(store->files);
-    return io->op == DISK_LIST ? io__files_list(store->files, add_file, io->p) : run_on_file(store, io);
+    return io->op == DISK_LIST ? io__files_list(store->files, io__list_file, io->p) : run_on_file(store, io);
 }

@@ -2,7 +2,7 @@
 #ifndef QFS_IO_DISK_STORE_H
 #define QFS_IO_DISK_STORE_H
 
-#include "base/base.h"
+#include "io/disk/speed.h"
 
 struct io__files;
 
@@ -15,12 +15,15 @@ struct io__store {
     uint64_t marked_ns; /* when a store was last taken into use here, at the latest */
     bool read_only;     /* like its data directory */
     atomic_bool idle;   /* The disk has returned the marker, and has had no work since. */
+    int data_dir;       /* its own descriptor of the data directory, or -1 */
+    struct io__speed speed;
     char path[];
 };
 
 struct io__store *io__store_new(const char *path, const struct io__files *data);
 void io__store_free(struct io__store *store);
 int64_t io__store_run(struct io__store *store, const struct disk_io *io);
+void io__list_file(void *list, const char *name, uint64_t size); /* appends a struct disk_file to the struct buf */
 
 /* In disk_files.c. The directory itself is locked, so opening it writes nothing to an unused mount point. */
 int io__files_open_store(const char *dir, bool create, bool read_only, struct io__files **out);

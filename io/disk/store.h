@@ -11,6 +11,9 @@ struct store_door *io_store_open(struct io_loop *l, const char *dir, struct disk
  * must exit without freeing anything. */
 bool io_store_close(struct store_door *door);
 
+/* Returns the cache directory (base/doors.h) of a disk from io_disk_open(). Close it first, with io_disk_close(). */
+struct disk *io_hot_open(struct io_loop *l, struct disk *data);
+
 /* These block, and take absolute paths that need not exist. */
 bool io_store_has_consent(const char *dir); /* see STORE_CONSENT */
 /* Returns disk_probe.doubt for a store of the node with this data directory. */
