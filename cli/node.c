@@ -9,6 +9,7 @@
 #include "admin/client/address.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/node_conf.h"
+#include "raft/log/hot.h"
 #include "util/file.h"
 
 #include <libgen.h>
@@ -43,6 +44,11 @@ static const char *take_trail(void *field, const char *value)
     if (!parse_bytes(value, bytes)) return "a size such as 64M";
     *bytes = max_u64(*bytes, 1); /* 0 would select the default */
     return NULL;
+}
+
+static const char *take_ssd_cache(void *field, const char *value)
+{
+    return parse_bytes(strcmp(value, "off") == 0 ? "0" : value, field) ? NULL : "a size such as 20G, or off";
 }
 
 static const char *take_segment(void *field, const char *value)
@@ -97,6 +103,9 @@ static const struct option_row options[] = {
     {"--scrub-interval TIME", OPTION_CALL, FIELD(config.node.scrub.interval_s),
      "verify all data on disk this often, or never with `off` (default 7d)", .call = take_scrub_interval},
     {"--scrub-rate SIZE", OPTION_SIZE, FIELD(config.node.scrub.rate), "the bytes that a scrub reads per second (default 32M)", .min = 1 << 20},
+    {"--ssd-cache SIZE", OPTION_CALL, FIELD(ssd_cache_bytes),
+     "limit the copies that --data keeps of small files and databases on slower data disks, or keep none with `off` "
+     "(default: while half of its disk is free)", .call = take_ssd_cache},
     {"--checkpoint SIZE", OPTION_SIZE, FIELD(config.node.checkpoint_bytes), "take a checkpoint after this much new log (default 64M)",
      .min = 1000},
     {"--eager", OPTION_ON, FIELD(config.node.checkpoint_eager), "take it even if the checkpoint is larger than that log"},
@@ -209,6 +218,7 @@ static int parse_options(int argc, char **argv, struct node_options *o)
 {
     free(o->stores.items);
     *o = (struct node_options){.node = {.config.node = {.lease_reads = true, .form_ms = FORM_MS}, .level = TRACE_INFO}};
+    o->node.ssd_cache_bytes = LOG_HOT_UNLIMITED;
     return options_parse(&command_line, argc, argv, o, NULL);
 }
 

@@ -17,6 +17,7 @@
 #include "io/disk/store.h"
 #include "kv/enroll.h"
 #include "kv/status.h"
+#include "raft/log/hot.h"
 #include "raft/log/store_change.h"
 #include "admin/client/address.h"
 #include "daemon/standby_service.h"
@@ -225,10 +226,14 @@ static void open_and_serve(struct process *p, struct buf *why)
     p->config.node.log.zero_ahead_bytes = io_disk_copies_on_write(disk) ? 0 : LOG_ZERO_AHEAD_BYTES;
     stores_open(p->loop, disk, &p->config.node.log.stores);
     p->stores = (struct store_receiver){.loop = p->loop, .disk = disk, .config = &p->config.node.log.stores};
-    if (kv_server_new(disk, io_net(p->loop), io_clock(p->loop), &p->config, &p->server, why))
+    if (kv_server_new(disk, io_net(p->loop), io_clock(p->loop), &p->config, &p->server, why)) {
         p->code = fail(EXIT_FAILED, "node %" PRIu64 " (%s): %.*s", p->config.node.id, data, (int)why->n, why->p);
-    else
+    } else {
+        struct disk *hot = io_hot_open(p->loop, disk);
+        log_hot_start(node_log(kv_server_node(p->server)), hot, p->args->ssd_cache_bytes);
         serve(p);
+        io_disk_close(hot);
+    }
     if (p->code && p->args->ca && address_is_missing(p->config.listen))
         fail(p->code, "this machine does not have the address %s; restore it, or run `quorumfs address NEW_ADDRESS`",
              p->config.listen);

@@ -9,6 +9,7 @@ struct node_args {
     const char *data, *http, *ca, *advertise, *member_file;
     const char *members, *join; /* the values of --cluster and --join */
     struct cluster cluster;     /* whichever of the two was given */
+    uint64_t ssd_cache_bytes;   /* the limit for log_hot_start() */
     enum trace_level level;
     bool validate; /* only check the options and the identity */
 };

@@ -321,6 +321,10 @@ reloads its identity.
 *--scrub-rate* _SIZE_
 	The bytes that a scrub reads per second, at least 1M. The default is 32M.
 
+*--ssd-cache* _SIZE_
+	Limit the copies that *--data* keeps of small files and databases on slower data disks, or delete them with *off*.
+	By default, they grow while half of its disk is free. See "Disks" in COPIES.md.
+
 *--checkpoint* _SIZE_
 	Take a checkpoint after this much new log, or later if the checkpoint is
 	large. The default is 64M.
@@ -363,7 +367,8 @@ The changes apply to the running node of a machine that *init* or *join* has set
 and after, and report their progress on standard error.
 
 *disk list* [*--timeout* _TIME_]
-	Show the disks of all members, with their read, write and checksum errors. Wait up to _TIME_ for each member.
+	Show the disks of all members, with their read, write and checksum errors, and the size and hit rate of the SSD
+	cache. Wait up to _TIME_ for each member.
 
 *disk add* _DIR_
 	Keep file data on the disk that is mounted at _DIR_, and make the node's user its owner. It must be empty,

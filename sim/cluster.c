@@ -18,6 +18,7 @@
 #include "sim/check/check_bands.h"
 #include "sim/check/check_log.h"
 #include "sim/codec.h"
+#include "sim/hot.h"
 #include "sim/stores.h"
 #include "sim/story.h"
 
@@ -360,6 +361,7 @@ int sim_server_try_start(struct sim_cluster *c, unsigned i)
         buf_free(&why);
         return err;
     }
+    if (s->stores && s->stores->hot) sim_hot_start(s->stores->hot);
     if (!c->opt.unwatched) sim_checks_recovered(c->checks, s);
     sim_status(c, i, &st);
     if (st.damaged && !s->suspect) sim_fail(c, "server %u finds damage, but there were only crashes", i + 1);

@@ -48,6 +48,10 @@ void sim_disk_wipe(struct sim_disk *d);
 /* All files are deleted, while operations go on. */
 void sim_disk_empty(struct sim_disk *d);
 
+/* Makes the disk a cache directory (base/doors.h) that takes its space from `host`. */
+void sim_disk_nest(struct sim_disk *d, struct sim_disk *host);
+void sim_disk_list_file(void *list, const char *name, uint64_t size); /* appends a struct disk_file to the struct buf */
+
 /* ---- faults ---- */
 
 enum sim_disk_fault {

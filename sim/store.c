@@ -21,21 +21,15 @@ static int probe(struct sim_store *s, struct disk_probe *out)
                                .inodes = usage.inodes,
                                .filesystem = s->filesystem ? s->filesystem : (uintptr_t)s->open,
                                .with_data = s->mounted && s->with_data,
+                               .slower = s->slower,
                                .doubt = s->mounted ? NULL : "it is on the root filesystem"};
     return 0;
-}
-
-static void add_file(void *list, const char *name, uint64_t size)
-{
-    struct disk_file file = {.size = size};
-    snprintf(file.name, sizeof file.name, "%s", name);
-    buf_append(list, &file, sizeof file);
 }
 
 static int64_t perform(struct sim_store *s, struct disk_io *io)
 {
     if (io->op == DISK_PROBE) return probe(s, io->p);
-    if (io->op == DISK_LIST) return disk_list(sim_disk_door(s->open), add_file, io->p);
+    if (io->op == DISK_LIST) return disk_list(sim_disk_door(s->open), sim_disk_list_file, io->p);
     if (io->op != DISK_RELEASE) return sim_disk_run(s->open, io);
     check(!s->open || sim_disk_pending(s->open) == 0);
     s->open = NULL;

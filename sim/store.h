@@ -10,6 +10,7 @@ struct sim_store {
     struct sim_disk *bare;    /* the mount point's own directory, on the root filesystem */
     uint64_t filesystem;      /* of a mounted disk; 0: one of its own */
     bool with_data;           /* a mounted disk counts as the filesystem of the data directory */
+    bool slower;              /* see struct disk_probe */
     bool (*admit)(void *arg); /* is asked before each operation, which is dropped if it returns false; may be NULL */
     void *arg;
 

@@ -5,6 +5,7 @@
 
 #include "raft/log/store_change.h"
 #include "sim/faults/nemesis_priv.h"
+#include "sim/hot.h"
 
 #define PAUSE_MS 1500u
 #define WRITES   (1u << DISK_WRITE | 1u << DISK_SYNC | 1u << DISK_ALLOC | 1u << DISK_REMOVE)
@@ -39,7 +40,9 @@ struct sim_stores *sim_stores_new(struct sim_server *s, bool (*admit)(void *serv
     for (uint64_t count = prng_between(rng, s->at == 0, SIM_STORES_MAX); stores->n < count;) {
         uint64_t seed = prng_u64(rng);
         sim_stores_add(stores, s, seed, prng_between(rng, 2, 16) * MIB, admit);
+        stores->places[stores->n - 1].slower = seed % 4;
     }
+    stores->hot = sim_hot_new(s, admit);
     return stores;
 }
 
@@ -63,12 +66,14 @@ void sim_stores_free(struct sim_stores *stores)
         sim_store_free(&stores->places[i]);
         sim_disk_free(stores->disks[i]);
     }
+    if (stores) sim_hot_free(stores->hot);
     free(stores);
 }
 
 void sim_stores_end(struct sim_stores *stores, bool power_cut)
 {
     for (unsigned i = 0; stores && i < stores->n; i++) sim_store_end(&stores->places[i], power_cut);
+    if (stores && stores->hot) sim_hot_end(stores->hot, power_cut);
 }
 
 void sim_stores_configure(struct sim_stores *stores, struct log_stores_config *config)
@@ -141,6 +146,7 @@ static void next_fault(struct sim_event *e)
     struct sim_cluster *c = f->nemesis->cluster;
     struct sim_server *s = &c->servers[prng_below(&f->rng, c->opt.n)];
     if (s->stores->n) strike(f, s, (unsigned)prng_below(&f->rng, s->stores->n));
+    sim_hot_strike(s->stores->hot);
     sim_at(c->world, e, sim_now(c->world) + prng_below(&f->rng, PAUSE_MS) * NS_PER_MS);
 }
 
@@ -157,8 +163,10 @@ void sim_store_faults_stop(struct sim_store_faults *f)
 {
     struct sim_cluster *c = f->nemesis->cluster;
     sim_cancel(c->world, &f->next);
-    for (struct sim_server *s = c->servers; s < c->servers + c->opt.n && s->stores; s++)
+    for (struct sim_server *s = c->servers; s < c->servers + c->opt.n && s->stores; s++) {
         for (unsigned i = 0; i < s->stores->n; i++) repair_or_replace(s->stores, i);
+        if (s->stores->hot) sim_hot_mend(s->stores->hot);
+    }
 }
 
 void sim_stores_check(struct sim_cluster *c)

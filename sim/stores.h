@@ -14,6 +14,7 @@ struct sim_stores {
     struct sim_store places[SIM_STORES_MAX];
     struct sim_disk *disks[SIM_STORES_MAX];
     bool unlisted[SIM_STORES_MAX]; /* The node's settings omit it. */
+    struct sim_hot *hot;           /* NULL unless sim_stores_new() has made them */
 };
 
 const char *sim_store_path(unsigned i);

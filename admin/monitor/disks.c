@@ -81,6 +81,23 @@ void disks_print(FILE *to, const struct cluster_facts *f)
         if (n->is_member) disks_each(n, print_row, &table);
 }
 
+/* Returns false if the node has had no use for the cache. */
+static bool has_ssd_cache(const struct node_facts *n, const struct status_disk *disk)
+{
+    return disk->number == 0 &&
+           (status_nonzero(n->status.ssd_cache_bytes) || status_nonzero(n->status.ssd_cache_hits) ||
+            status_nonzero(n->status.ssd_cache_misses));
+}
+
+static void print_ssd_cache(FILE *to, const struct status *status)
+{
+    char size[SIZE_TEXT_MAX];
+    uint64_t hits = status_or(status->ssd_cache_hits, 0), reads = hits + status_or(status->ssd_cache_misses, 0);
+    fprintf(to, "     SSD cache: %s, counted as free", size_text(status_or(status->ssd_cache_bytes, 0), size));
+    if (reads) fprintf(to, "; hit rate %" PRIu64 "%% (%" PRIu64 " of %" PRIu64 ")", hits * 100 / reads, hits, reads);
+    fputc('\n', to);
+}
+
 static void print_with_errors(void *to, const struct node_facts *n, const struct status_disk *disk)
 {
     char node[32], size[SIZE_TEXT_MAX], available[SIZE_TEXT_MAX], used[SIZE_TEXT_MAX];
@@ -89,6 +106,7 @@ static void print_with_errors(void *to, const struct node_facts *n, const struct
             size_text(disk->free, available), size_text(disk->used, used), shown_number(disk->read_errors).text,
             shown_number(disk->write_errors).text, shown_number(disk->checksum_errors).text, disk->path);
     if (disk->note) fprintf(to, "     %s\n", disks_note(n, disk).text);
+    if (has_ssd_cache(n, disk)) print_ssd_cache(to, &n->status);
 }
 
 void disks_print_list(FILE *to, const struct cluster_facts *f)
@@ -112,6 +130,11 @@ static void add_json(void *list, const struct node_facts *n, const struct status
                                           disk->note ? report_string(disks_note(n, disk).text) : NULL, "read_errors",
                                           count_json(disk->read_errors), "write_errors", count_json(disk->write_errors),
                                           "checksum_errors", count_json(disk->checksum_errors)));
+    if (!has_ssd_cache(n, disk)) return;
+    json_object_set_new(json_array_get(list, json_array_size(list) - 1), "ssd_cache",
+                        json_pack("{so so so}", "size_bytes", count_json(n->status.ssd_cache_bytes), "hits",
+                                  count_json(n->status.ssd_cache_hits), "misses",
+                                  count_json(n->status.ssd_cache_misses)));
 }
 
 json_t *disks_json(const struct node_facts *n)

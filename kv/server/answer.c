@@ -30,6 +30,7 @@
 #include "kv/server/standbys/standby.h"
 #include "kv/store/standbys/standby.h"
 #include "raft/links.h"
+#include "raft/log/store_change.h"
 
 #include <stdlib.h>
 
@@ -522,10 +523,19 @@ static void piece_read(struct log_read *r, int err)
     else kv__unpack_start(&q->server->queries->unpackings, &piece);
 }
 
+static bool is_small(const struct kv__query *q)
+{
+    bool of_one_file = q->op.code == KV_READ || q->op.code == KV_READ_AT || q->op.code == KV_READ_PROBE;
+    return log_hot_note_read(node_log(q->server->node),
+                             (struct log_file_range){of_one_file ? q->op.ino : 0, q->op.off, q->res.reply.data.n});
+}
+
 static void begin_reads(struct kv__query *q, uint32_t n)
 {
     struct kv_server *s = q->server;
     q->reads = kv__piece_reads(&q->res, q->portion, n, piece_read, q);
+    const bool small = is_small(q);
+    for (uint32_t i = 0; i < n; i++) q->reads[i].small = small;
     q->reading = n;
     q->reads_locally = node_has_payloads(s->node, q->reads, n);
     if (q->reads_locally) kv__advice_reads_began(s, n);

@@ -169,9 +169,11 @@ static void sm_fatal(void *arg, int err, const char *text)
     s->config.fatal(s->config.fatal_arg, err, text);
 }
 
-static void store_wrote(void *arg, struct node_range range, uint64_t ino)
+static void store_wrote(void *arg, const struct log_file_write *write)
 {
-    node_note_file(((struct kv_server *)arg)->node, range.index, range.off, range.n, ino);
+    struct node *node = ((struct kv_server *)arg)->node;
+    if (write->range.file && !write->rewrites) node_note_file(node, write->index, write->off, write->len, write->range.file);
+    log_hot_note_write(node_log(node), write);
 }
 
 static void store_live(void *arg, uint64_t index, int64_t delta)

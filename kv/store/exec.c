@@ -19,6 +19,7 @@
 #include "kv/store/identities/revoked.h"
 #include "kv/store/standbys/standby.h"
 #include "kv/store/space/volumes.h"
+#include "kv/store/data/wrote.h"
 
 #include <stdlib.h>
 
@@ -111,15 +112,22 @@ static bool meets_condition(const struct kv__store *st, const struct kv_op *op)
     return fs_getattr(&st->fs, op->ino, &attr) != 0 || op->flags == kv_if_version(attr.version);
 }
 
-/* A change that is only tried out has no on_live. */
 static int write_op(struct kv__store *st, struct fs_ctx *ctx, const struct kv_op *op, struct fs_loc loc, struct kv_reply *r)
 {
     if (!meets_condition(st, op)) return QE_MISMATCH;
     const struct fs_pack pack = kv_op_pack(op);
     int err = pack.sizes ? fs_write_packed(&st->fs, ctx, op->ino, op->off, op->flags & 1, &pack, loc, &r->attr, &r->off)
                          : fs_write(&st->fs, ctx, op->ino, op->off, op->flags & 1, op->data, loc, &r->attr, &r->off);
-    if (!err && st->fs.on_live && st->cb.wrote)
-        st->cb.wrote(st->cb.arg, (struct node_range){loc.index, loc.off, (uint32_t)op->data.n}, op->ino);
+    const struct log_file_range range = {op->ino, r->off, kv_op_plain_bytes(op)};
+    if (!err) kv__store_wrote(st, &(struct log_file_write){loc.index, loc.off, (uint32_t)op->data.n, range, .file_size = r->attr.size});
+    return err;
+}
+
+static int put_op(struct kv__store *st, struct fs_ctx *ctx, const struct kv_op *op, enum kv_code how, struct fs_loc loc,
+                  struct fs_attr *out)
+{
+    int err = (how == KV_PUT ? fs_put : how == KV_REPLACE ? fs_replace : fs_append)(&st->fs, ctx, op->name, op->data, loc, out);
+    if (!err) kv__store_wrote_value(st, loc, op->data, out);
     return err;
 }
 
@@ -190,14 +198,14 @@ bool kv__exec_unwatched(struct kv__store *st, const struct kv_op *op, uint64_t i
     case KV_TMPFILE: err = tmpfile_op(st, &ctx, op, &r->attr); break;
     case KV_SETFLAGS: err = fs_setflags(fs, &ctx, op->ino, op->flags, op->mode, &r->attr); break;
     case KV_RELEASE: err = release(st, &ctx, op->data); break;
-    case KV_PUT: err = fs_put(fs, &ctx, op->name, op->data, loc, &r->attr); break;
-    case KV_REPLACE: err = fs_replace(fs, &ctx, op->name, op->data, loc, &r->attr); break;
-    case KV_APPEND: err = fs_append(fs, &ctx, op->name, op->data, loc, &r->attr); break;
+    case KV_PUT:
+    case KV_REPLACE:
+    case KV_APPEND: err = put_op(st, &ctx, op, op->code, loc, &r->attr); break;
     case KV_DELETE: err = fs_delete(fs, &ctx, op->name); break;
     case KV_CAS:
         err = compare(st, op, &undecided);
         if (err || undecided) break;
-        err = (kv_effect_of(op) == KV_REPLACE ? fs_replace : fs_put)(fs, &ctx, op->name, op->data, loc, &r->attr);
+        err = put_op(st, &ctx, op, kv_effect_of(op) == KV_REPLACE ? KV_REPLACE : KV_PUT, loc, &r->attr);
         break;
     case KV_TXN: return kv__txn_exec(st, op, &ctx, index, entry, r);
     case KV_ENTRY_CHANGE:

@@ -24,6 +24,7 @@
 #include "kv/store/identities/ownership.h"
 #include "kv/store/standbys/standby.h"
 #include "kv/store/identities/tokens.h"
+#include "kv/store/data/wrote.h"
 
 #include <stdlib.h>
 
@@ -375,6 +376,9 @@ static void rewrite(struct kv__store *st, const struct kv_op *op, uint64_t index
     else err = fs_rewrite(&st->fs, op->ino, op->off, copy.len, op->off2, loc);
     if (!err) st->local.rewritten_bytes += kv_op_plain_bytes(op);
     else if (st->fs.on_fragment) st->fs.on_fragment(st->fs.on_fragment_arg, op->ino);
+    struct fs_attr attr;
+    if (err || fs_getattr(&st->fs, op->ino, &attr)) return;
+    kv__store_wrote(st, &(struct log_file_write){loc.index, loc.off, (uint32_t)op->data.n, {op->ino, op->off, copy.len}, attr.size, true});
 }
 
 static void change_machines(struct kv__store *st, const struct kv_op *op)

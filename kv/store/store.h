@@ -11,6 +11,7 @@
 #include "kv/store/snapshots/pins.h"
 #include "kv/store/session.h"
 #include "kv/proto/wire.h"
+#include "raft/log/hot.h"
 
 enum kv__outcome {
     KV__ANSWER,                 /* the reply */
@@ -34,7 +35,7 @@ struct kv__store_cb {
     /* A standby's source has sent the bytes of this range again. May be NULL. */
     void (*supplied)(void *arg, struct node_range range, const uint8_t *bytes);
     /* These bytes were written to a file. May be NULL. */
-    void (*wrote)(void *arg, struct node_range range, uint64_t ino);
+    void (*wrote)(void *arg, const struct log_file_write *write);
 };
 
 /* The part of the store that differs between replicas. Applying an entry may report to it, but must not read it. The

@@ -6,6 +6,7 @@
 #include "kv/store/txn.h"
 
 #include "kv/store/watches/changes.h"
+#include "kv/store/data/wrote.h"
 
 /* ---- conditions ---- */
 
@@ -93,6 +94,7 @@ static int change(struct kv__store *st, const struct fs_ctx *ctx, const struct k
                                       : fs_append(&st->fs, ctx, s->key, s->value, loc, &attr);
     if (err && !(err == -ENOENT && s->code == KV_DELETE)) return err;
     put_head(out, s->code, err, &attr);
+    if (s->code != KV_DELETE) kv__store_wrote_value(st, loc, s->value, &attr);
     if (!err && !idle) kv__changes_key(st, s->code == KV_DELETE ? KV_EVENT_DELETE : KV_EVENT_PUT, s->key, &attr);
     return 0;
 }

@@ -44,8 +44,9 @@ static bool ask(struct fetch *f, uint32_t slot)
     store_u32(payload + 16, range.off);
     store_u32(payload + 20, range.n);
     store_u64(payload + 24, f->settled);
-    payload[32] = FETCH_PROBE;
-    struct slice v = slice_of(payload, f->repair->request.probes ? 33 : f->settled ? 32 : 24);
+    payload[32] = f->repair->request.probes ? FETCH_PROBE : FETCH_SMALL;
+    bool has_flag = f->repair->request.probes || (f->repair->request.small && peer.level >= LEVEL_0_8);
+    struct slice v = slice_of(payload, has_flag ? 33 : f->settled ? 32 : 24);
     if (conn_send(peer.out, RAFT_FRAME_FETCH, &v, 1)) return false;
     f->at_peer = peer.id;
     f->received = peer.out->moved;

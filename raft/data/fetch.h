@@ -19,6 +19,7 @@
 #include "raft/data/data.h"
 
 #define FETCH_PROBE 1u
+#define FETCH_SMALL 2u /* in its place: log_read.small. Releases 0.8.0 to 0.10.0 ignore it. */
 
 struct fetch {
     struct list link;

@@ -118,6 +118,7 @@ static void reply_read(struct log_read *r, int err)
     struct data_peer peer = data__peer(a->data, a->peer);
     struct slice bytes = slice_of(a->bytes, err ? 0 : r->n);
     bool absent = err == QE_GONE;
+    if (!err && r->damaged && !r->staged) data_damaged(a->data, (struct node_range){r->index, r->off, r->n});
     if (err == QE_CORRUPT && r->run < r->n) err = describe_parts(a, 0, r->run, &bytes);
     if (err == QE_CORRUPT && !r->staged && !log_may_regain_data(a->data->log))
         data__damage_corrupt(a->data, (struct node_range){r->index, r->off, r->n});
@@ -151,12 +152,12 @@ void data_fetch_requested(struct node_data *nd, uint64_t peer, struct conn *c, s
     uint64_t id = get_u64(&r), index = get_u64(&r);
     uint32_t off = get_u32(&r), len = get_u32(&r);
     uint64_t settled = reader_left(&r) ? get_u64(&r) : 0;
-    bool probes = reader_left(&r) && get_u8(&r) == FETCH_PROBE;
+    uint8_t flag = reader_left(&r) ? get_u8(&r) : 0;
     if (!reader_done(&r) || len == 0 || len > FETCH_BYTES_MAX) {
         conn_close(c);
         return;
     }
-    if (probes) {
+    if (flag == FETCH_PROBE) {
         reply_to_probe(nd, c, id, (struct node_range){index, off, len});
         return;
     }
@@ -171,5 +172,6 @@ void data_fetch_requested(struct node_data *nd, uint64_t peer, struct conn *c, s
     *a = (struct reply){.data = nd, .conn = c, .id = id, .peer = peer, .settled = settled};
     a->read = (struct log_read){.index = index, .off = off, .n = len, .p = a->bytes, .done = reply_read, .arg = a};
     a->read.staged = !sure;
+    a->read.small = flag == FETCH_SMALL;
     log_read(nd->log, &a->read);
 }

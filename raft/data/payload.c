@@ -96,6 +96,7 @@ static void on_local_read(struct log_read *attempt, int err)
         return;
     }
     read->run = attempt->run;
+    if (!err && attempt->damaged) data_damaged(nd, (struct node_range){read->index, read->off, read->n});
     free(local);
     if ((err != QE_CORRUPT && err != QE_GONE) || !read->n) {
         read->done(read, err);
@@ -112,6 +113,7 @@ void data_payload(struct node_data *nd, struct log_read *read)
     local->data = nd;
     local->read = (struct log_read){
         .index = read->index, .off = read->off, .n = read->n, .p = read->p, .done = on_local_read, .arg = read};
+    local->read.small = read->small;
     log_read_promptly(nd->log, &local->read);
 }
 

@@ -352,7 +352,7 @@ void repair_supply(struct repair_queue *q, struct repair_request request, const 
 void repair_read(struct repair_queue *q, struct log_read *read, int err, bool forwards)
 {
     struct repair_request request = {
-        .cause = REPAIR_READ, .range = {read->index, read->off, read->n}, .forwards = forwards};
+        .cause = REPAIR_READ, .range = {read->index, read->off, read->n}, .forwards = forwards, .small = read->small};
     struct ticket *ticket = xmalloc(sizeof *ticket);
     *ticket = (struct ticket){.read = read};
     note_local_failure(enqueue(q, request, ticket), read, err);

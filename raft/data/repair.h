@@ -27,6 +27,7 @@ struct repair_request {
     bool spare_leader; /* The leader is asked last. */
     bool forwards;     /* The data is not stored. */
     bool probes;  /* Only `leader` is asked, and only whether the range is deleted. It yields OBSOLETE or WAITING. */
+    bool small;   /* see log_read.small */
     bool corrupt; /* The local copy is damaged, as opposed to absent. */
 };
 

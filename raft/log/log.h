@@ -140,6 +140,8 @@ struct log_read {
     uint32_t off, n;
     uint8_t *p;                                     /* n bytes, the caller's until done */
     bool staged;                                    /* of what a snapshot that is being received has brought so far */
+    bool small;                                     /* It belongs to a small query, so its pages deserve a copy (hot.h). */
+    bool damaged;                                   /* Set before done(0): a copy has stood in for damaged bytes. */
     uint32_t run;                                   /* After QE_CORRUPT, so many bytes at the start are all intact or all damaged. */
     void (*done)(struct log_read *r, int err);      /* 0; QE_CORRUPT: rotten here; QE_GONE: not here */
     void *arg;

@@ -359,7 +359,9 @@ static void move_part(struct log *log, const struct pay_item *item, uint32_t off
     if (data != item->data) memcpy(data->p, item->data->p + off, data->n);
     log->moved_bytes += data->n;
     log->gc.out++;
-    raft__pay_put(log, item_new(item->index, item->off + off, data));
+    struct pay_item *part = item_new(item->index, item->off + off, data);
+    part->has_copy = item->has_copy;
+    raft__pay_put(log, part);
 }
 
 static void move_chunk(struct log *log, const struct chunk *c)
@@ -397,6 +399,7 @@ static void chunk_read(struct job *j)
         }
     }
     g->reading = false;
+    for (size_t i = 0; i < c->n; i++) c->v[i]->has_copy = j->v[i].has_copy;
     move_chunk(log, c);
     chunk_free(log, c);
     raft__job_free(j);
@@ -458,6 +461,7 @@ static void walk_step(struct log *log)
     struct job *j = raft__job_new(log, chunk_read, NULL);
     j->priv = c;
     j->drop = chunk_drop;
+    j->moves = j->rescues = true;
     for (const struct piece *p; looked < STEP_ITEMS && bytes < limit && (p = next_piece(log, s)); looked++) {
         g->at_index = p->index;
         g->at_off = p->off + (p->len ? p->len : 1);     /* its parts, should it be cut before the next step, are copied now */

@@ -128,6 +128,7 @@ static void start_group(struct log *log, const struct group *group, log_read_fn 
     memcpy(members->v, group->v, group->n * sizeof *group->v);
     struct job *job = raft__job_new(log, on_group_read, arg);
     job->prompt = true;
+    job->small = group->v->read->small;
     job->priv = members;
     job->drop = drop_members;
     for (size_t i = 0; i < group->n; i++) raft__job_span(job, group->v[i].span);

@@ -154,8 +154,31 @@ static bool deserves_outline(const struct log *log)
     return log->redundancy.on;
 }
 
-/* Gathers items; returns the bytes of records. */
-static uint64_t build(struct log *log, uint32_t first, bool outlined)
+/* The runs of pages of a batch that get a copy (hot.h). */
+struct copied_runs {
+    uint32_t n;
+    struct hot_pages v[OUTLINE_ROWS];
+};
+
+static bool deserves_copy(const struct log *log, const struct pay_item *it, const struct record *r)
+{
+    return raft__seg_gets_copies(log, raft__seg_at(log, log->pay.seg)) &&
+           (it->has_copy || raft__hints_select(&log->stores.hot->hints, r->index, r->off, r->len));
+}
+
+static void add_copied(struct copied_runs *runs, uint64_t seg, uint32_t pos, uint32_t len)
+{
+    struct hot_pages *last = runs->n ? &runs->v[runs->n - 1] : NULL;
+    if (!last || last->first + last->n < pos / PAGE_DATA) {
+        check(runs->n < OUTLINE_ROWS);
+        last = &runs->v[runs->n++];
+        *last = (struct hot_pages){.seg = seg, .first = pos / PAGE_DATA};
+    }
+    last->n = raft__stream_pages((uint64_t)pos + len) - last->first;
+}
+
+/* Gathers items; returns the bytes of records. The pages that get a copy are not deferred. */
+static uint64_t build(struct log *log, uint32_t first, bool outlined, struct copied_runs *copied)
 {
     struct pay *p = &log->pay;
     struct seg *s = raft__seg_at(log, p->seg);
@@ -169,7 +192,10 @@ static uint64_t build(struct log *log, uint32_t first, bool outlined)
         uint32_t len = (uint32_t)min_u64(rest, left - used - RECORD_HEAD);
         struct record r = {.index = it->index, .kind = KIND_PIECE, .len = len, .off = it->off + it->at,
                            .total = it->off + it->data->n};
-        uint32_t pos = raft__deferred_add(&p->batch, &r, it->data, it->at);
+        bool copies = deserves_copy(log, it, &r);
+        uint32_t pos = copies ? raft__batch_add(&p->batch, &r, it->data->p + it->at)
+                              : raft__deferred_add(&p->batch, &r, it->data, it->at);
+        if (copies) add_copied(copied, s->no, first * PAGE_DATA + pos, len);
         item_place(log, it, p->seg, first * PAGE_DATA + pos, len);
         raft__seg_note(s, it->index);
         used += RECORD_HEAD + len;
@@ -208,7 +234,7 @@ static void written(struct disk_io *io, int64_t result)
     raft__log_wake(log);
 }
 
-static void write_items(struct log *log, uint32_t first, bool outlined)
+static void write_items(struct log *log, uint32_t first, bool outlined, const struct copied_runs *copied)
 {
     struct pay *p = &log->pay;
     struct seg *s = raft__seg_at(log, p->seg);
@@ -221,6 +247,8 @@ static void write_items(struct log *log, uint32_t first, bool outlined)
                               .pages = s->pages, .first_seq = h.seq, .prev_seg = s->no};
         raft__seg_head_put(p->batch.mem.p, &sh);
     }
+    for (const struct hot_pages *run = copied->v; run < copied->v + copied->n; run++)
+        raft__hot_put(raft__hot(log), *run, p->batch.mem.p + (size_t)(run->first - p->page) * PAGE_BYTES);
     p->io = (struct disk_io){.op = DISK_WRITE, .lane = DISK_LANE_BULK, .p = p->batch.mem.p,
                              .off = (uint64_t)p->page * PAGE_BYTES, .n = p->batch.mem.n * PAGE_BYTES,
                              .work = raft__deferred_work(&p->batch), .done = written, .arg = log};
@@ -390,8 +418,9 @@ void raft__pay_turn(struct log *log)
     if (!queued || (!p->want_sync && p->queued < READ_BYTES_MAX)) return;       /* a batch begins a page: wait for more */
     bool outlined = deserves_outline(log);
     uint32_t first = (p->page ? p->page : 1) + outlined;
-    if (p->seg != SEG_NONE && build(log, first, outlined)) {
-        write_items(log, first, outlined);
+    struct copied_runs copied = {0};
+    if (p->seg != SEG_NONE && build(log, first, outlined, &copied)) {
+        write_items(log, first, outlined, &copied);
         return;
     }
     if (p->seg != SEG_NONE && p->unsynced) {        /* the old segment is closed durable */

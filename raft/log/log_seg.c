@@ -420,6 +420,7 @@ static void free_in_store(struct log *log, struct seg *s)
     uint64_t bytes = (uint64_t)s->pages * PAGE_BYTES;
     if (store && store->readable) store->bytes -= bytes;
     if (store) store->freed_at = log->next_no;
+    if (store) raft__hot_forget(raft__hot(log), s->no);
     raft__seg_name(name, s->kind, s->no);
     if (store && store->trusted && !log->cfg.stores.inspect) raft__remove_from_store(log, store, name, bytes);
     raft__seg_remove(log, s);
@@ -495,6 +496,7 @@ void raft__space_check(struct log *log)
     uint64_t total, avail;
     log->space_at = clock_now(log->clock);
     if (raft__data_space(log, &total, &avail)) return;
+    const uint64_t all_avail = avail;
     avail /= max_u64(log->cfg.sharers, 1);
     log->disk_bytes = total / max_u64(log->cfg.sharers, 1);
     avail -= min_u64(avail, raft__data_kept_free(log));
@@ -511,6 +513,7 @@ void raft__space_check(struct log *log)
     bool tight = log_tight(log), full = avail < need || log->denied || log->lane.stalled;
     log->room = full ? 0 : (avail - need) / 2; /* the rest may be lost at segments' ends: an entry goes to one, if it can */
     raft__data_limit(log, reserve);
+    raft__hot_fit(raft__hot(log), total, all_avail, log_tight(log));
     log->stores.crowded = avail <= max_u64(next, min_u64(raft__next_ckpt_bytes(log), log->cfg.segment_bytes)) / 2 || log->denied;
     if (log->room) log->gc.futile = log->borrowed = 0;
     if ((log_tight(log) && !tight) || (log->room && raft__reserve_due(log))) raft__gc_wake(log);
@@ -532,7 +535,7 @@ uint64_t log_lacks(const struct log *log, uint64_t bytes, uint64_t ranges)
     if (raft__data_space(log, &total, &avail)) return 0;
     avail -= min_u64(avail, raft__data_kept_free(log));
     avail += (log->nspares + 1) * log->cfg.segment_bytes;       /* and what is left of the segment that was begun */
-    avail += raft__stores_free_bytes(log);
+    avail += raft__stores_free_bytes(log) + raft__hot_spare_bytes(raft__hot(log));
     return need <= avail ? 0 : need - avail + raft__next_ckpt_lacks(log) + log_space_margin(need, log->cfg.segment_bytes);
 }
 
@@ -542,5 +545,5 @@ uint64_t log_room(struct log *log)
     uint64_t in_stores = raft__stores_free_bytes(log);
     in_stores -= min_u64(in_stores, raft__stores_retiring(log));
     if (log->stores.crowded && !raft__stores_relieve(log)) in_stores = 0;
-    return log->room == UINT64_MAX ? log->room : log->room + in_stores / 2;
+    return log->room == UINT64_MAX ? log->room : raft__room_without_copies(log) + in_stores / 2;
 }

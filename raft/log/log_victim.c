@@ -135,7 +135,8 @@ static bool is_due(const struct log *log, enum victim_tier tier)
     if (in_stores ? !raft__stores_have_room(log) : log_tight(log) || size > log->disk_bytes) return true;
     if (tier == VICTIM_SPARSE && g->dead[VICTIM_SPARSE] > log->cfg.compact_slack_bytes) return true;
     if (log->room == UINT64_MAX) return false; /* The disk does not report its space. */
-    uint64_t unused = 2 * log->room + in_stores, hidden = g->dead[VICTIM_SPARSE] + g->dead[VICTIM_DENSE];
+    uint64_t unused = 2 * raft__room_without_copies(log) + in_stores;
+    uint64_t hidden = g->dead[VICTIM_SPARSE] + g->dead[VICTIM_DENSE];
     if (unused < size / PACKED_FREE_DIVISOR) return true;
     return tier != VICTIM_PACKED && unused < size / DENSE_FREE_DIVISOR && hidden > unused / DENSE_HIDDEN_DIVISOR;
 }

@@ -23,6 +23,14 @@ struct store *raft__store_of(const struct log *log, uint64_t seg)
     return NULL;
 }
 
+uint64_t raft__stores_stamp(const struct log *log)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < log->stores.nknown; i++)
+        sum += hash_mix(log->stores.known[i]->id + hash_mix(log->stores.known[i]->generation));
+    return sum | 1;
+}
+
 struct store_dir *raft__store_dir_at(const struct log *log, const char *path)
 {
     for (uint32_t i = 0; i < log->cfg.stores.n; i++)
@@ -145,6 +153,7 @@ static void soon_fired(struct timer *t)
     follow_cluster(log);
     for (uint32_t i = 0; i < log->cfg.stores.n; i++) raft__store_dir_advance(&all->dirs[i]);
     raft__store_list_turn(log);
+    raft__hot_stamp(raft__hot(log), raft__stores_stamp(log));
 }
 
 static void sync_fired(struct timer *t) { raft__log_wake(t->arg); }
@@ -159,6 +168,7 @@ static void tick_fired(struct timer *t)
         d->probe_due = true;
         d->scan_ticks = raft__trusted(log) < d->scan_after && !raft__installing(log) ? d->scan_ticks + 1 : 0;
     }
+    raft__hot_tick(raft__hot(log));
     raft__space_check(log);
     raft__log_wake(log);
     raft__stores_wake(log);
@@ -205,6 +215,8 @@ void raft__stores_init(struct log *log)
     all->tick = (struct timer){.fire = tick_fired, .arg = log};
     all->soon = (struct timer){.fire = soon_fired, .arg = log};
     all->sync = (struct timer){.fire = sync_fired, .arg = log};
+    all->hot = xcalloc(1, sizeof *all->hot);
+    all->hot->files = raft__hot_new();
     all->dirs = xcalloc(LOG_STORES_MAX, sizeof *all->dirs);
     for (uint32_t i = 0; i < config->n; i++) raft__store_dir_init(&all->dirs[i], log, config->dirs[i]);
 }
@@ -254,4 +266,7 @@ void raft__stores_free(struct log *log)
     raft__pages_free(&all->list.mem);
     free(all->dirs);
     free(all->report);
+    raft__hints_free(&all->hot->hints);
+    raft__hot_free(all->hot->files);
+    free(all->hot);
 }

@@ -388,6 +388,7 @@ static enum store_step marker_written(struct store_dir *d, int64_t result)
     d->marker_err = 0;
     d->store->horizon = d->warned_id = 0;
     d->store->generation = d->valid_from = d->marker.generation;
+    d->probe_due |= raft__hot_is_on(raft__hot(d->log)); /* It now tells whether the disk is slower. */
     raft__store_list_change(d->log, d->store);
     return d->has_new ? STORE_REMOVE_NEW : STORE_IDLE;
 }

@@ -15,6 +15,8 @@
 #define QFS_RAFT_LOG_STORE_PRIV_H
 
 #include "raft/log/disks.h"
+#include "raft/log/hot_files.h"
+#include "raft/log/hot_hints.h"
 #include "raft/log/lineage.h"
 #include "raft/log/pages.h"
 #include "raft/log/store_change.h"
@@ -146,6 +148,11 @@ struct store_list {
     struct disk_io io;
 };
 
+struct stores_hot {
+    struct hot_hints hints;
+    struct hot_files *files;
+};
+
 struct stores {
     struct store *known[STORES_KNOWN_MAX];
     uint32_t nknown;
@@ -163,6 +170,7 @@ struct stores {
     struct timer tick, soon, sync;
     uint64_t sync_at; /* see shares_sync() in log_pay.c */
     struct log_disk *report;
+    struct stores_hot *hot;
 };
 
 /* ---- store.c ---- */
@@ -172,6 +180,7 @@ void raft__stores_open(struct log *log); /* Blocks. The places must have been re
 void raft__stores_free(struct log *log);
 void raft__stores_wake(struct log *log);
 void raft__stores_changed(struct log *log);
+uint64_t raft__stores_stamp(const struct log *log); /* changes with the generation of any store; never 0 */
 struct store *raft__store_add(struct log *log);
 /* Returns the store of a segment number, or NULL. */
 struct store *raft__store_of(const struct log *log, uint64_t seg);

@@ -48,6 +48,7 @@ void raft__store_lose(struct log *log, struct seg *s)
     store->npieces -= s->npieces;
     s->store = NULL;
     s->lost = true;
+    raft__hot_forget(raft__hot(log), s->no);
     raft__seg_touch(log, s);
     raft__gc_wake(log);
 }

@@ -166,7 +166,7 @@ static bool wants_stores(const struct log *log)
 /* The data directory is often on the root filesystem, so it stands in for stores only while it is half empty. */
 bool raft__data_has_room(const struct log *log)
 {
-    return !log_tight(log) && (!wants_stores(log) || 2 * log->room > log->disk_bytes / 2);
+    return !log_tight(log) && (!wants_stores(log) || 2 * raft__room_without_copies(log) > log->disk_bytes / 2);
 }
 
 static bool lacks_store(const struct log *log)
@@ -181,7 +181,7 @@ static bool lacks_store(const struct log *log)
 uint64_t log_closed_to_moves(const struct log *log)
 {
     if (!lacks_store(log)) return 0;
-    return min_u64(2 * min_u64(log->room, log->disk_bytes) + log->file_bytes, log->disk_bytes / 2);
+    return min_u64(2 * min_u64(raft__room_without_copies(log), log->disk_bytes) + log->file_bytes, log->disk_bytes / 2);
 }
 
 /* New writes stay in the data directory while no store can take them. If the loss of a store is the cause, they must
@@ -257,6 +257,12 @@ static struct disk_usage measure_data(const struct log *log)
     return disk_measure(log->disk, &usage) ? (struct disk_usage){.inodes = UINT64_MAX} : usage;
 }
 
+/* The logs that share a disk are assumed to have equally many copies. */
+static uint64_t with_copies_free(const struct log *log, uint64_t total, uint64_t avail)
+{
+    return min_u64(total, avail + raft__hot_spare_bytes(raft__hot(log)) * max_u64(log->cfg.sharers, 1));
+}
+
 static enum log_obstacle data_obstacle(const struct log *log, struct disk_usage usage)
 {
     return obstacle_of(usage, log->cfg.segment_bytes, log->denied || log->lane.stalled);
@@ -287,12 +293,13 @@ void log_space(struct log *log, struct log_space *out)
     if (data.total && raft__usable_bytes(data.avail, data.inodes, log->cfg.segment_bytes) < log->room)
         raft__space_check(log); /* The disk has filled since the last check. */
     log_room(log);
-    *out = (struct log_space){.log_room = log->room, .store_free = raft__stores_free_bytes(log)};
+    *out = (struct log_space){.log_room = raft__room_without_copies(log), .store_free = raft__stores_free_bytes(log)};
     out->degraded = lacks_store(log);
     out->data_total = data.total;
     out->data_avail = raft__usable_bytes(data.avail, data.inodes, log->cfg.segment_bytes);
     out->exhausted = log->denied || (data.total && raft__lacks_segment(log, out->data_avail));
     out->state_limit = raft__reserve_state_limit(log, out->exhausted);
+    out->data_avail = with_copies_free(log, data.total, out->data_avail);
     find_obstacle(log, data, out);
     out->total = out->data_total;
     out->avail = out->data_avail;
@@ -400,7 +407,7 @@ uint32_t log_disks(struct log *log, const struct log_disk **out)
     *disk = (struct log_disk){.path = path ? path : "-",
                               .note = obstacle_note(data_obstacle(log, data)),
                               .size = data.total,
-                              .free = data.avail,
+                              .free = with_copies_free(log, data.total, data.avail),
                               .used = log->file_bytes + raft__reserve_bytes(log),
                               .errors = log->meta.wear.errors};
     list_for_each(l, &log->images) disk->used += container_of(l, struct image, link)->pages * PAGE_BYTES;

@@ -16,6 +16,7 @@
 #include "kv/store/leases/interrupted.h"
 #include "kv/status.h"
 #include "raft/links.h"
+#include "raft/log/store_change.h"
 #include "raft/reread.h"
 #include "base/address.h"
 #include "base/format.h"
@@ -122,6 +123,14 @@ static void storage(const struct node_status *st, struct buf *out)
     STATUS_PUT(out, snapshots_installed, st->snapshots_installed);
     STATUS_PUT(out, repairs, st->repairs);
     STATUS_PUT(out, damaged, st->damaged);
+}
+
+static void ssd_cache(struct log_hot_stats stats, struct buf *out)
+{
+    STATUS_PUT(out, ssd_cache_bytes, stats.bytes);
+    STATUS_PUT(out, ssd_cache_hits, stats.hits);
+    STATUS_PUT(out, ssd_cache_misses, stats.misses);
+    STATUS_PUT(out, ssd_cache_written_bytes, stats.written_bytes);
 }
 
 static void scrubbing(const struct node_scrub_status *st, struct buf *out)
@@ -329,6 +338,7 @@ void kv_server_status(struct kv_server *s, struct buf *out)
     links(s, &st.raft, out);
     kv__machines_status(s, out);
     storage(&st, out);
+    ssd_cache(log_hot_stats(node_log(s->node)), out);
     shortage_put_status(shortage_of(node_own_report(s->node), node_room_step(s->node), omap_bytes(s->store->map)), out);
     disks(&st, out);
     copies(s, &st, out);

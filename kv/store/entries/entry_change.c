@@ -4,6 +4,7 @@
 #include "kv/store/entries/entry_locks.h"
 #include "kv/store/entries/entry_reserve.h"
 #include "kv/store/leases/kept_rows.h"
+#include "kv/store/data/wrote.h"
 
 /* See kv_entry_step_is_compared(). */
 static bool has_value(const struct kv__store *st, const struct kv__found *found, const struct kv__entry_state *state)
@@ -83,6 +84,7 @@ static int write_value(const struct kv__entry_writer *w, struct kv__found *found
     feed_before(w, &op, &before);
     int err = found->file.obstacle ? nest(w, slice_of(op.name.p, found->file.obstacle)) : 0;
     if (!err) err = fs_replace(&w->st->fs, &w->ctx, op.name, value, loc, &found->file.attr);
+    if (!err) kv__store_wrote_value(w->st, loc, value, &found->file.attr);
     feed_after(w, &op, err, &before);
     return err;
 }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "raft/log/hot.h"
 #include "raft/log/grouping.h"
 #include "raft/log/store_change.h"
 #include "raft/links.h"
@@ -399,6 +400,9 @@ uint32_t node_seats(const struct node *n, struct node_seat out[RAFT_PEERS_MAX]) 
 uint64_t node_member_room(const struct node *n, uint64_t id) { return UINT64_MAX; }
 struct node_report *node_own_report(struct node *n) { return &n->report; }
 struct log *node_log(struct node *n) { return NULL; }
+void log_hot_note_write(struct log *log, const struct log_file_write *write) {}
+bool log_hot_note_read(struct log *log, struct log_file_range range) { return false; }
+struct log_hot_stats log_hot_stats(const struct log *log) { return (struct log_hot_stats){0}; }
 int node_checkpoint_load(struct log *log, int (*each)(void *arg, struct slice block), void *arg) { return -EIO; }
 const struct node_report *node_member_report(struct node *n, uint64_t id) { return NULL; }
 const struct node_report *node_last_report(struct node *n, uint64_t id) { return NULL; }

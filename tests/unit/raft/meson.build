@@ -8,5 +8,7 @@ foreach name : ['log', 'log_page', 'log_place', 'log_ckpt', 'log_damage', 'log_f
   test('raft-' + name, executable('test_raft_' + name, ['test_raft_' + name + '.c', sim_disk], dependencies: [raft_dep, cmocka]),
     suite: name in ['log_damage', 'log_faults'] ? ['optimized', 'slow'] : 'unit', timeout: 300)
 endforeach
-test('raft-log_stores', executable('test_raft_log_stores', ['test_raft_log_stores.c', sim_disk, '../../../sim/store.c'],
-  dependencies: [raft_dep, cmocka]), suite: 'unit', timeout: 300)
+foreach name : ['log_hot', 'log_stores']
+  test('raft-' + name, executable('test_raft_' + name, ['test_raft_' + name + '.c', sim_disk, '../../../sim/store.c'],
+    dependencies: [raft_dep, cmocka]), suite: 'unit', timeout: 300)
+endforeach
