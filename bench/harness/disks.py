@@ -4,12 +4,15 @@ import contextlib
 import json
 import os
 import random
+import re
 import shutil
+import sqlite3
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from .quorumfs import Quorumfs
+from .quorumfs import OLD_MODES, Quorumfs
 from .report import markdown
 from .system import Process, Settings, is_mounted, load_result, run, stop
 
@@ -19,11 +22,16 @@ SMALL_BYTES = 32 * 1024
 STORAGE_NODES = (1, 2)
 FILLER_MIB = 160        # pushes the measured files out of the log
 JOURNAL_SECONDS = 6     # ext4 commits its journal every five seconds
+PROBES = 300            # random reads in a row of the SSD cache's table
+THUMBNAIL_BYTES = 16000
+ROW_BYTES = 1000
 
 Cost = dict[str, float]
 
 
 class Cluster(Quorumfs):
+    ssd_cache: str | None = "off"   # None is the node's default
+
     def disk(self, node: int) -> Path:
         return self.root / f"disk{node}"
 
@@ -44,6 +52,8 @@ class Cluster(Quorumfs):
 
     def start_node(self, node: int) -> Process:
         role = ["--store", self.disk(node) / "store"] if node in STORAGE_NODES else ["--witness"]
+        if self.ssd_cache and self.name not in OLD_MODES:
+            role += ["--ssd-cache", self.ssd_cache]
         return self.spawn(*self.command(node), "node", "--id", node, "--data", self.root / f"n{node}", *role,
                           "--listen", self.addresses[node], "--cluster", self.members, "--new")
 
@@ -65,6 +75,22 @@ class Cluster(Quorumfs):
             for path in [*self.disk(node).glob("store/pay-*"), *self.disk(node).glob("plain")]:
                 with open(path, "rb") as file:
                     os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def restart(self) -> None:
+        """Leaves no file data in the memory of the mount, the nodes or the data disks' filesystems."""
+        self.unmount(self.point)
+        for node in STORAGE_NODES:
+            stop(self.nodes[node])
+            self.nodes[node] = self.start_node(node)
+        self.wait_for("all voters", self.healthy)
+        self.wait_for("the leader", self.lead_from_first_node)
+        self.mount(self.point)
+        self.settle()
+
+    def age(self) -> None:
+        write_together([self.point / "filler"], FILLER_MIB)
+        self.settle()
+        self.restart()
 
     def read(self, path: Path) -> Cost:
         self.settle()
@@ -142,6 +168,85 @@ def rows_of(system: Cluster, mib: int) -> Iterator[list[str]]:
     yield [system.name, "Requests to an idle store, per minute", f"{idle['requests'] * 60 / idle['s']:.0f}", "", ""]
 
 
+def execute(database: Path, statement: str, keys: list[int]) -> None:
+    with contextlib.closing(sqlite3.connect(database)) as connection, connection:
+        connection.execute("CREATE TABLE IF NOT EXISTS t(k INTEGER PRIMARY KEY, v)")
+        for key in keys:
+            connection.execute(statement, (key,)).fetchall()
+
+
+def small_file_figures(system: Cluster, count: int, film_mib: int) -> Iterator[tuple[str, float]]:
+    def probe() -> None:
+        for number in draw.sample(range(count), min(count, PROBES)):
+            (files / str(number)).read_bytes()
+
+    def probe_beside_film() -> None:
+        with ThreadPoolExecutor() as pool:
+            playing = pool.submit(run, "dd", f"if={film}", "of=/dev/null", "bs=1M")
+            probe()
+            playing.result()
+
+    draw, files, film = random.Random(1), system.point / "thumbnails", system.point / "film"
+    files.mkdir()
+    for number in range(count):
+        (files / str(number)).write_bytes(os.urandom(THUMBNAIL_BYTES))
+    write_together([film], film_mib)
+    system.age()
+    yield f"Seeks for {PROBES} random small files", system.cost(probe)["seeks"]
+    system.restart()
+    yield "The same beside a film", system.cost(probe_beside_film)["seeks"]
+
+
+def database_figures(system: Cluster, rows: int) -> Iterator[tuple[str, float]]:
+    def query(count: int) -> None:
+        execute(database, "SELECT length(v) FROM t WHERE k = ?", draw.choices(range(rows), k=count))
+
+    draw, database = random.Random(1), system.point / "database"
+    execute(database, f"INSERT INTO t VALUES (?, randomblob({ROW_BYTES}))", list(range(rows)))
+    system.age()
+    query(2 * PROBES)
+    system.restart()
+    yield f"Seeks for {PROBES} queries of a database in use", system.cost(lambda: query(PROBES))["seeks"]
+    for _ in range(max(1, rows // 1600)):
+        execute(database, f"UPDATE t SET v = randomblob({ROW_BYTES}) WHERE k = ?", draw.choices(range(rows), k=100))
+    system.wait_for("defragmentation",
+                    lambda: not any(member.get("defrag_pending") for member in json.loads(system.status())["members"]))
+    system.age()
+    yield "The same after updates and defragmentation", system.cost(lambda: query(PROBES))["seeks"]
+
+
+def cost_figures(system: Cluster, mib: int) -> Iterator[tuple[str, float]]:
+    def commit() -> None:
+        with open(system.point / "database", "r+b", 0) as file:
+            for page in random.Random(1).choices(range(os.fstat(file.fileno()).st_size // 4096), k=PROBES):
+                os.pwrite(file.fileno(), os.urandom(4096), page * 4096)
+                os.fsync(file)
+
+    large = system.point / "large"
+    yield "Large write, MiB/s", mib / system.cost(lambda: write_together([large], mib))["s"]
+    yield "Small commits per second", PROBES / system.cost(commit)["s"]
+    system.age()
+    yield "Large read, MiB/s", mib / system.read(large)["s"]
+    status = Path(f"/proc/{system.nodes[1].pid}/status").read_text()
+    yield "Memory of the node after that, MiB", int(re.findall(r"RssAnon:\s*(\d+)", status)[0]) / 1024
+
+
+def ssd_cache_table(mode: str, root: Path, settings: Settings) -> str:
+    """Each probe follows a restart. The last column permits a tenth of the database."""
+    rows, mib = max(4000, int(64000 * settings.scale)), max(8, int(512 * settings.scale))
+    limits = {"Off": "off", "Default": None, "A tenth of the working set": str(rows * ROW_BYTES // 10)}
+    table: dict[str, list[str]] = {}
+    for limit in limits.values():
+        system = Cluster(mode, root / "cluster", settings)
+        system.ssd_cache = limit
+        with system.running():
+            system.mount(system.point)
+            for label, figure in [*small_file_figures(system, rows // 32, max(8, mib // 4)),
+                                  *database_figures(system, rows), *cost_figures(system, mib)]:
+                table.setdefault(label, [label]).append(f"{figure:.0f}")
+    return markdown([[f"SSD cache, {mode}", *limits], *table.values()])
+
+
 def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterator[str]:
     rows = [["Mode", "Workload", "Against ext4's read speed", "By the disk's busy time", "Seeks per MiB"]]
     for mode in args.systems:
@@ -149,3 +254,4 @@ def measure(args: argparse.Namespace, root: Path, settings: Settings) -> Iterato
         with system.running():
             rows += rows_of(system, max(8, int(512 * settings.scale)))
     yield markdown(rows)
+    yield from (ssd_cache_table(mode, root, settings) for mode in args.systems if mode not in OLD_MODES)
