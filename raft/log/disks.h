@@ -7,6 +7,7 @@
 #define QFS_RAFT_LOG_DISKS_H
 
 #include "base/base.h"
+#include "base/disk_advice.h"
 
 #define LOG_STORES_MAX     24u
 #define LOG_STORE_PATH_MAX 256u /* including the NUL */
@@ -51,6 +52,7 @@ struct log_disk_errors {
 struct log_disk {
     const char *path;
     const char *note; /* the cause of the state and the next step, or "" */
+    struct disk_advice advice;
     enum log_disk_state state;
     uint64_t size, free; /* of its filesystem; 0 if that is unknown */
     uint64_t used;       /* by this log's files */

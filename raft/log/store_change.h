@@ -5,7 +5,6 @@
 #include "raft/log/disks.h"
 
 #define LOG_STORE_MARKER_BYTES (2u * DISK_BLOCK)
-#define STORE_ONLY_DAMAGE      "only data that cannot be read is left on it; run `quorumfs scrub --list-damaged`"
 
 /* Returns the position in log_stores_config.dirs for a further directory, -EEXIST or -ENOSPC. The log no longer uses
  * the door that was at this position. */

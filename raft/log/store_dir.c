@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/format.h"
 #include "raft/log/log_priv.h"
 
 #define SCAN_PAGES    (16u * MIB / PAGE_BYTES) /* more than the largest batch */
@@ -28,16 +29,32 @@ void raft__store_dir_report(struct store_dir *d, enum log_disk_state problem, co
         trace_line(d->log->trace, problem >= LOG_DISK_MISSING ? TRACE_WARN : TRACE_INFO, "log: store %s: %s", d->path,
                    note);
     d->problem = problem;
+    d->advice = (struct disk_advice){0};
     memcpy(d->note, note, sizeof note);
 }
 
-struct store_word raft__store_word(const struct store_dir *d)
+void raft__store_dir_advise(struct store_dir *d, enum log_disk_state problem, enum disk_step step, const char *purpose,
+                            const char *format, ...)
 {
-    struct store_word word = {0};
-    char *to = word.text;
-    for (const char *c = d->path; *c; *to++ = *c++)
-        if (strchr(" !\"#$&'()*;<>?[\\]^`{|}~", *c)) *to++ = '\\';
-    return word;
+    static const char *const commands[DISK_STEPS] = {[DISK_STEP_ADD] = "quorumfs disk add",
+                                                     [DISK_STEP_REPLACE] = "quorumfs disk replace",
+                                                     [DISK_STEP_CONSENT] = "touch"};
+    char cause[STORE_NOTE_MAX / 4];
+    struct buf note = {0};
+    va_list args;
+    check(commands[step] != NULL);
+    va_start(args, format);
+    vsnprintf(cause, sizeof cause, format, args);
+    va_end(args);
+    buf_printf(&note, "%s; %s, run: ", cause, purpose);
+    const struct disk_advice advice = {step, (uint32_t)strlen(cause), (uint32_t)note.n};
+    buf_printf(&note, "%s ", commands[step]);
+    for (const char *c = d->path; *c; c++)
+        buf_printf(&note, "%s%c", strchr(" !\"#$&'()*;<>?[\\]^`{|}~", *c) ? "\\" : "", *c);
+    raft__store_dir_report(d, problem, "%s%s", (const char *)note.p,
+                           step == DISK_STEP_CONSENT ? "/" STORE_CONSENT : "");
+    d->advice = advice;
+    buf_free(&note);
 }
 
 /* A compaction may have copied data to this store, and must not delete the original now. */
@@ -77,20 +94,15 @@ void raft__store_dir_fail(struct store_dir *d, int err, const char *what)
     d->failed = true;
     if (d->store && d->errors.read >= STORE_READ_ERRORS_MAX && !d->dead) set_worn(d, true);
     if (err == -EACCES)
-        raft__store_dir_report(d, LOG_DISK_FAILED,
-                               "the node's user may not write to it; to set its owner, run: quorumfs disk add %s",
-                               raft__store_word(d).text);
+        raft__store_dir_advise(d, LOG_DISK_FAILED, DISK_STEP_ADD, "to set its owner",
+                               "the node's user may not write to it");
     else if (err == QE_CLUSTER)
-        raft__store_dir_report(d, LOG_DISK_FAILED,
-                               "it has newer writes than the recovered cluster, so it is only read; to delete those "
-                               "writes and use it again, run: quorumfs disk add %s",
-                               raft__store_word(d).text);
+        raft__store_dir_advise(d, LOG_DISK_FAILED, DISK_STEP_ADD, "to delete those writes and use it again",
+                               "it has newer writes than the recovered cluster, so it is only read");
     else
-        raft__store_dir_report(
-            d, LOG_DISK_FAILED,
-            "%s failed: %s; its data is being copied elsewhere. After mounting a new disk in its place, "
-            "run: quorumfs disk replace %s",
-            what, err_text(err), raft__store_word(d).text);
+        raft__store_dir_advise(d, LOG_DISK_FAILED, DISK_STEP_REPLACE,
+                               "its data is being copied elsewhere. After mounting a new disk in its place",
+                               "%s failed: %s", what, err_text(err));
     if (d->store) distrust(d);
 }
 

@@ -14,7 +14,7 @@
 
 #include "raft/log/log_priv.h"
 
-#define AFTER_REPLACING "if the disk was replaced or emptied, run: quorumfs disk replace %s"
+#define AFTER_REPLACING "if the disk was replaced or emptied"
 #define NOT_OURS        "; correct --store, or move its files aside, since they may be last copies"
 
 static struct store *store_by_id(const struct log *log, uint64_t id)
@@ -52,14 +52,14 @@ void raft__store_report_absent(struct store_dir *d, int err)
     else if (err == QE_BUSY)
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "another process or another --store uses this directory");
     else if (err == -ESTALE || (store && err == -ENOENT))
-        raft__store_dir_report(d, LOG_DISK_MISSING, "its files are not there; mount the disk, or " AFTER_REPLACING,
-                               raft__store_word(d).text);
+        raft__store_dir_advise(d, LOG_DISK_MISSING, DISK_STEP_REPLACE, "mount the disk, or " AFTER_REPLACING,
+                               "its files are not there");
     else if (err == -ENOENT)
         raft__store_dir_report(d, LOG_DISK_MISSING, "the directory does not exist; mount its disk, or create it");
     else
-        raft__store_dir_report(d, LOG_DISK_FAILED,
-                               "the directory cannot be read: %s; check the disk and its owner, or " AFTER_REPLACING,
-                               err_text(err), raft__store_word(d).text);
+        raft__store_dir_advise(d, LOG_DISK_FAILED, DISK_STEP_REPLACE,
+                               "check the disk and its owner, or " AFTER_REPLACING, "the directory cannot be read: %s",
+                               err_text(err));
 }
 
 static uint64_t former_horizon(const struct store_dir *d)
@@ -186,10 +186,8 @@ static void match_empty(struct store_dir *d, struct store *former)
     else if (former && !d->has_new)
         raft__store_report_absent(d, -ENOENT);
     else if (d->probe.doubt)
-        raft__store_dir_report(d, LOG_DISK_MISSING,
-                               "%s; mount its disk, or to keep file data on this filesystem anyway, run: "
-                               "touch %s/" STORE_CONSENT,
-                               d->probe.doubt, raft__store_word(d).text);
+        raft__store_dir_advise(d, LOG_DISK_MISSING, DISK_STEP_CONSENT,
+                               "mount its disk, or to keep file data on this filesystem anyway", "%s", d->probe.doubt);
     else
         create(d);
 }
@@ -213,9 +211,8 @@ void raft__store_match(struct store_dir *d)
     } else if (is_former && d->has_new) {
         if (d->log->stores.adopting) adopt(d, former);
     } else if (is_former) {
-        raft__store_dir_report(d, LOG_DISK_FAILED,
-                               "its marker cannot be read; to use its data anyway, run: quorumfs disk add %s",
-                               raft__store_word(d).text);
+        raft__store_dir_advise(d, LOG_DISK_FAILED, DISK_STEP_ADD, "to use its data anyway",
+                               "its marker cannot be read");
     } else if (number) {
         raft__store_dir_report(d, LOG_DISK_FOREIGN, "it has the data of an unknown store" NOT_OURS);
     } else if (d->marker_err != -ENOENT) {

@@ -97,6 +97,7 @@ struct store_dir {
     struct store *store;
     enum log_disk_state problem; /* LOG_DISK_OK: none */
     char note[STORE_NOTE_MAX];
+    struct disk_advice advice;
     bool open, create, probe_due;
     bool failed; /* it has given errors; this lasts until the disk is unmounted, or declared new */
     bool parked; /* it has failed and holds nothing, so it is left alone while its marker has `parked_id` */
@@ -211,11 +212,10 @@ void raft__store_dir_advance(struct store_dir *d);
 /* Sets the state that the operator sees, and logs it if it is new. */
 __attribute__((format(printf, 3, 4))) void raft__store_dir_report(struct store_dir *d, enum log_disk_state problem,
                                                                   const char *format, ...);
-/* Returns the path as one word of a shell command. */
-struct store_word {
-    char text[2 * LOG_STORE_PATH_MAX];
-};
-struct store_word raft__store_word(const struct store_dir *d);
+/* Reports a problem whose note has the formatted cause, the `purpose`, and then the step's command with the path. */
+__attribute__((format(printf, 5, 6))) void raft__store_dir_advise(struct store_dir *d, enum log_disk_state problem,
+                                                                  enum disk_step step, const char *purpose,
+                                                                  const char *format, ...);
 void raft__store_dir_detach(struct store_dir *d);
 void raft__store_dir_fail(struct store_dir *d, int err, const char *what);
 void raft__store_dir_forked(struct store_dir *d); /* The scan has met an entry beyond the store's horizon. */

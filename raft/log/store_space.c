@@ -371,7 +371,8 @@ static const char *obstacle_note(enum log_obstacle obstacle)
 
 static struct log_disk describe(const struct store_dir *d)
 {
-    struct log_disk disk = {.path = d->path, .note = d->note, .state = d->problem, .errors = d->errors};
+    struct log_disk disk = {
+        .path = d->path, .note = d->note, .advice = d->advice, .state = d->problem, .errors = d->errors};
     const struct store *known = d->store ? d->store : raft__store_absent_from(d->log, d->path);
     if (known && known->errors.since) disk.errors = known->errors;
     if (!d->store) {
@@ -382,12 +383,17 @@ static struct log_disk describe(const struct store_dir *d)
     disk.size = d->probe.total;
     disk.free = d->probe.avail;
     disk.used = d->store->bytes;
-    if ((d->has_retire || d->failed) && !d->dead && has_only_damage(d)) disk.note = STORE_ONLY_DAMAGE;
+    if ((d->has_retire || d->failed) && !d->dead && has_only_damage(d)) {
+        disk.note = "only data that cannot be read is left on it; run `quorumfs scrub --list-damaged`";
+        disk.advice = (struct disk_advice){.step = DISK_STEP_REVIEW_DAMAGE};
+    }
     if (disk.state != LOG_DISK_OK) return disk;
     if (d->has_retire) {
         disk.state = LOG_DISK_RETIRING;
-        if (raft__drain_lacks_room(d->log))
+        if (raft__drain_lacks_room(d->log)) {
             disk.note = "no other disk has room for its data; run `quorumfs disk add DIR`, or delete files";
+            disk.advice = (struct disk_advice){0};
+        }
     } else if (d->nqueued || !raft__store_writable(d->log, d->store)) {
         disk.state = LOG_DISK_SCANNING;
     } else if (!disk.note[0]) {
@@ -416,7 +422,8 @@ uint32_t log_disks(struct log *log, const struct log_disk **out)
     for (uint32_t i = 0; i < all->nknown; i++) {
         const struct store *store = all->known[i];
         if (store->dir || store->retired || raft__store_dir_at(log, store->path)) continue;
-        *++disk = (struct log_disk){.path = store->path, .note = STORE_NOT_GIVEN, .state = LOG_DISK_MISSING};
+        *++disk = (struct log_disk){
+            .path = store->path, .note = STORE_NOT_GIVEN, .advice.step = DISK_STEP_ADD, .state = LOG_DISK_MISSING};
     }
     *out = all->report;
     return (uint32_t)(disk - all->report) + 1;

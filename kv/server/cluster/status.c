@@ -96,7 +96,11 @@ static void disks(const struct node_status *st, struct buf *out)
         for (const char *c = d->path; *c; c++) put_u8(out, (uint8_t)*c < ' ' ? '?' : (uint8_t)*c);
         put_u8(out, '\n');
         exact_path(out, "disk_path", i, slice_str(d->path));
-        if (d->note[0]) buf_printf(out, "disk_note.%u %s\n", i, d->note);
+        if (d->note[0]) {
+            buf_printf(out, "disk_note.%u %s\n", i, d->note);
+            line(out, "disk_advice.%u %d %" PRIu32 " %" PRIu32, i, d->advice.step, d->advice.cause_bytes,
+                 d->advice.command_at);
+        }
         line(out, "disk_errors.%u %" PRIu64 " %" PRIu64 " %" PRIu64, i, d->errors.read, d->errors.write,
              d->errors.checksum);
         if (d->errors.since) line(out, "disk_errors_since.%u %" PRIu32, i, d->errors.since);

@@ -834,7 +834,7 @@ static void test_a_damaged_disk_keeps_only_its_bad_pages(void **state)
         assert_int_equal(disk_at(&f, 0).errors.checksum, !unreadable * BAD_PAGES);
         sim_store_touch(&f.place[0], LOG_STORE_RETIRE);
         run_s(&f, 5);
-        assert_string_equal(disk_at(&f, 0).note, STORE_ONLY_DAMAGE);
+        assert_int_equal(disk_at(&f, 0).advice.step, DISK_STEP_REVIEW_DAMAGE);
         restart(&f, "");
         assert_int_equal(absent_bytes(&f), damaged);
         tear_down(&f);
@@ -855,7 +855,7 @@ static void test_damage_is_never_called_a_lack_of_room(void **state)
             assert_true(rig_step(f.r));
             assert_null(strstr(disk_at(&f, 0).note, "room"));
         }
-        assert_string_equal(disk_at(&f, 0).note, STORE_ONLY_DAMAGE);
+        assert_int_equal(disk_at(&f, 0).advice.step, DISK_STEP_REVIEW_DAMAGE);
         log_look_again(f.r->log);
     }
     tear_down(&f);
@@ -1409,7 +1409,11 @@ static void test_newer_writes_are_kept_until_the_operator_has_been_warned(void *
             start_without_entries(&f);
             run_s(&f, 15);
             assert_state(&f, 0, FAILED);
-            assert_non_null(strstr(disk_at(&f, 0).note, "newer writes"));
+            const struct log_disk disk = disk_at(&f, 0);
+            assert_non_null(strstr(disk.note, "newer writes"));
+            assert_int_equal(disk.advice.step, DISK_STEP_ADD);
+            assert_ptr_equal(disk.note + disk.advice.cause_bytes, strchr(disk.note, ';'));
+            assert_ptr_equal(disk.note + disk.advice.command_at, strstr(disk.note, "quorumfs disk add /"));
             assert_int_equal(count_segments(f.disk[0]), segments);
         }
         sim_store_touch(&f.place[0], LOG_STORE_NEW);
