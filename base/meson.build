@@ -8,6 +8,7 @@ base_sources = files(
   'calendar.c',
   'check.c',
   'contention.c',
+  'locality.c',
   'crc.c',
   'cursor.c',
   'err.c',

@@ -83,7 +83,7 @@ enum verdict cache__read(struct cache *c, struct entry *e, const struct kv_op *o
     c->data_used = c->now;
     if (e->scan.expected && cache__has_start(c, e->ino)) cache__scan_read(c, e, false);
     if (gap == end) {
-        cache__read_ahead(c, e, off, end, attr.size);
+        cache__read_ahead(c, e, op, attr.size);
         *reply = (struct kv_reply){.data = cache__ranges_read(&c->data, e->ino, off, end, c->now)};
         return VERDICT_DONE;
     }

@@ -1,4 +1,5 @@
 /* local.c - answers queries, and with write-back executes changes, on the replica. */
+#include "base/locality.h"
 #include "cache/quota.h"
 
 #include <sys/stat.h>
@@ -250,6 +251,7 @@ static enum verdict try_copy(struct cache *c, const struct kv_op *op, bool may_a
 enum verdict cache__try_local(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     enum verdict verdict = VERDICT_FORWARD;
+    if (op->code == KV_GETXATTR && locality_is_name(op->name)) return verdict; /* The replica has no bands. */
     if (kv_reads_snapshot(op)) return cache__snapshots_query(c->snapshots, op, c->now, reply) ? VERDICT_DONE : verdict;
     if (c->epoch.state != EPOCH_ACTIVE) return verdict;
     if (!kv_is_change(op->code)) {

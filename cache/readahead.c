@@ -5,6 +5,7 @@
  *
  * Data that was read only once is evicted first. The first pass over a large file takes at most three quarters of
  * the cache. If a file or tree does not fit, its start stays for the next pass. */
+#include "cache/readahead.h"
 #include "cache/state.h"
 
 #define WINDOW_MAX  (3 * CACHE_BLOCK)
@@ -21,6 +22,7 @@ struct reading {
     struct run *run;
     uint64_t off, end; /* of the current read */
     uint64_t size;     /* of the file */
+    uint64_t stop;     /* Nothing is read ahead from here on. */
 };
 
 /* All readers together get a quarter of the cache, so that they do not evict each other's data before it is read. */
@@ -40,7 +42,7 @@ static void follow_run(const struct reading *r)
     uint64_t unit = window >= 2 * CACHE_BLOCK ? CACHE_BLOCK : SMALL_FETCH;
     window = max_u64(window, min_u64(SMALL_FETCH, r->cache->config.bytes / 4));
     uint64_t off = run->backward ? (run->start - min_u64(run->start, window)) / unit * unit : run->end;
-    uint64_t end = run->backward ? run->start : min_u64(r->size, round_up(run->end + window, unit));
+    uint64_t end = run->backward ? run->start : min_u64(r->stop, round_up(run->end + window, unit));
     cache__prefetch(r->cache, r->entry, off, end, unit);
 }
 
@@ -52,8 +54,8 @@ static void follow_series(const struct reading *r)
     uint64_t depth = min_u64(min_u64(2 * ((uint64_t)run->streak + 1), RECORDS_MAX), limit / max_u64(length, 1));
     for (; run->planned < depth; run->planned++) {
         uint64_t off = run->start + (run->planned + 1) * (uint64_t)run->stride;
-        if (off >= r->size) break;
-        uint64_t end = min_u64(r->size, round_up(off + length, FETCH_PAGE));
+        if (off >= r->stop) break;
+        uint64_t end = min_u64(r->stop, round_up(off + length, FETCH_PAGE));
         cache__prefetch(r->cache, r->entry, off / FETCH_PAGE * FETCH_PAGE, end, CACHE_BLOCK);
     }
 }
@@ -86,10 +88,12 @@ static bool is_sequential(const struct run *run, bool missed)
     return !run->stride || length > run->expected || (missed && run->streak) || run->expected > WINDOW_MAX;
 }
 
-void cache__read_ahead(struct cache *c, const struct entry *e, uint64_t off, uint64_t end, uint64_t size)
+void cache__read_ahead(struct cache *c, const struct entry *e, const struct kv_op *op, uint64_t size)
 {
+    uint64_t off = min_u64(op->off, size), end = min_u64(off + op->len, size);
     if (off == end || (size <= SMALL_FETCH && !cache__pattern_find(&c->patterns, e->ino))) return;
     struct reading r = {.cache = c, .entry = e, .off = off, .end = end, .size = size};
+    r.stop = min_u64(size, cache_read_ahead_limit(op));
     r.pattern = cache__pattern(&c->patterns, e->ino, c->now);
     bool missed = r.pattern->missed;
     r.run = cache__pattern_note(&c->patterns, r.pattern, off, end);

@@ -349,8 +349,8 @@ void cache__data_changed(struct cache *c, const struct kv_op *op, const struct k
 void cache__data_truncate(struct cache *c, uint64_t ino, uint64_t size);
 
 /* ---- readahead.c ---- */
-/* Reacts to a read of [off, end) that is about to be served from a file of the given size. */
-void cache__read_ahead(struct cache *c, const struct entry *e, uint64_t off, uint64_t end, uint64_t size);
+/* Reacts to a READ that is about to be served from a file of the given size. */
+void cache__read_ahead(struct cache *c, const struct entry *e, const struct kv_op *op, uint64_t size);
 
 /* ---- kernel.c ---- */
 /* Completes a call that was answered locally. */

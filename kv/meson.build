@@ -174,6 +174,7 @@ kv_sources = files(
   'store/snapshots/pin_query.c',
   'store/snapshots/pins.c',
   'store/space/at_risk.c',
+  'store/space/keepers.c',
   'store/space/bands.c',
   'store/space/copies.c',
   'store/space/payers.c',

@@ -60,6 +60,7 @@ mount_sources = files(
   'ops/ops_lock.c',
   'ops/ops_lock_lease.c',
   'ops/ops_name.c',
+  'ops/ops_locality.c',
   'ops/ops_quota.c',
   'ops/ops_sync.c',
   'ops/ops_xattr.c',

@@ -25,6 +25,7 @@ struct handle {
     struct list link;                 /* mount.handles */
     uint64_t id;                      /* of its slot in the ledger, which has its flags */
     struct node *node;
+    uint64_t read_end;                /* of LOCALITY_IOC_READ_END; a restart forgets it */
 };
 
 /* ---- files without a name (owed.c) ---- */

@@ -4,6 +4,7 @@
  * reached a version which was current during the call therefore returns data that was also current during the call. The
  * caller knows such a version if it holds a lease. Otherwise the client asks the leader for it with READ_PROBE. */
 #include "kv/client/client.h"
+#include "kv/reader.h"
 
 #define REMOTE_FACTOR 16u /* A second request over the network pays off only for larger reads. */
 
@@ -82,6 +83,15 @@ void kv__nearby_source_replied(struct kv__source *source, struct kv__ccall *q, c
     }
     *(source->local ? &stats->local_bytes : &stats->follower_bytes) += reply->data.n;
     kv__client_finish(q, reply);
+}
+
+void kv_client_describe_reader(struct kv_client *c, struct locality *out)
+{
+    const struct kv__source *source = kv__nearby_choose(c);
+    bool is_local = source ? source->local : c->nearby.leader_is_local;
+    bool is_witness = (source ? source->advice : c->nearby.leader_advice) & KV_ADVICE_WITNESS;
+    out->cluster = c->cluster;
+    out->reader = !is_local || is_witness ? 0 : source ? source->member.id : c->nearby.leader;
 }
 
 struct kv_read_stats kv_client_read_stats(const struct kv_client *c) { return c->nearby.stats; }

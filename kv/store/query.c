@@ -1,6 +1,7 @@
 /* query.c - answers queries from the map. File bytes that are in the log are left as gaps, named by pieces, for the
  * server to fill in (it knows the node, this file does not); everything else is complete when kv__query() returns. */
 #include "kv/store/query.h"
+#include "base/locality.h"
 #include "fs/data/edits.h"
 #include "kv/store/locks/locks.h"
 #include "kv/store/space/at_risk.h"
@@ -10,6 +11,7 @@
 #include "kv/store/snapshots/named.h"
 #include "kv/store/identities/revoked.h"
 #include "kv/store/standbys/standby.h"
+#include "kv/store/space/keepers.h"
 #include "kv/store/space/volumes.h"
 
 #include <stdio.h>
@@ -223,7 +225,9 @@ void kv__query(const struct kv__store *st, const struct kv_op *op, const struct 
     case KV_READ_PROBE: err = probe(fs, op, res); break;
     case KV_EDITS: err = fs->local.edits ? edits(fs, op, res) : -EINVAL; break;
     case KV_SEEK: err = seek(st, op, res); break;
-    case KV_GETXATTR: err = fs_getxattr(fs, op->ino, op->name, &r->data); break;
+    case KV_GETXATTR:
+        err = locality_is_name(op->name) ? kv__keepers_query(st, op, res) : fs_getxattr(fs, op->ino, op->name, &r->data);
+        break;
     case KV_LISTXATTR: err = listxattr(st, op, res); break;
     case KV_STATFS:
     case KV_VOLUME_STATFS: err = statfs_numbers(st, op->ino, disk, res); break;

@@ -2,6 +2,7 @@
  *
  * Direct reads and writes bypass the kernel's pages, so they keep the pages of a mapped file up to date here. Files
  * that have no cached pages skip those steps. */
+#include "cache/readahead.h"
 #include "mount/caller/loader.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/mapped.h"
@@ -35,6 +36,7 @@ static void send_read(struct request *r)
     r->finish = finish_read;
     r->overwrite.serial = r->node->overwritten.serial;
     r->call.op = (struct kv_op){.code = KV_READ, .ino = r->node->ino, .off = r->off, .len = r->size};
+    cache_limit_read_ahead(&r->call.op, mount__handle_of(r->req, &r->fi)->read_end);
     mount__send(r);
 }
 
@@ -59,6 +61,7 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
     if (!page_fault && mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_READ, ino, refresh_then_read);
     if (!r) return;
+    r->fi.fh = fi->fh;
     r->node = mount__handle_of(req, fi)->node;
     r->off = (uint64_t)off;
     r->size = min_u64(size, KV_DATA_MAX);

@@ -6,6 +6,7 @@
 #include "mount/lock_lease.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
+#include "mount/ops/ops_locality.h"
 
 #include <linux/capability.h>
 #include <linux/fs.h>
@@ -74,6 +75,8 @@ void mount__op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned command, void *arg
 {
     if (command == MOUNT_IOC_LOCK_LEASE || command == MOUNT_IOC_LOCK_FENCE)
         return mount__lock_lease_ioctl(req, ino, command, fi);
+    if (command == LOCALITY_IOC_READ_END && in_size >= sizeof(uint64_t))
+        return mount__set_read_end(req, ino, fi, load_u64(in));
     if (command == FS_IOC_SETFLAGS && in_size >= sizeof(uint32_t)) return set_flags(req, ino, load_u32(in), FLAGS);
     if (command == FS_IOC_FSSETXATTR && in_size >= sizeof(struct fsxattr)) return set_xflags(req, ino, in);
     if (command != FS_IOC_GETFLAGS && command != FS_IOC_FSGETXATTR) return mount__answer_err(req, -ENOTTY);

@@ -8,6 +8,7 @@
 #include "mount/kernel/mapped.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
+#include "mount/ops/ops_locality.h"
 #include "mount/ops/ops_quota.h"
 #include "mount/proc_status.h"
 #include "mount/quickstat.h"
@@ -130,6 +131,7 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     if (strcmp(name, MOUNT_ACTIVITY_XATTR) == 0) return get_virtual(req, ino, size, mount__activity_reply);
     if (strcmp(name, MOUNT_QUICKSTAT_XATTR) == 0) return get_virtual(req, ino, size, mount__quickstat_enable);
     if (strcmp(name, MOUNT_NOQUICKSTAT_XATTR) == 0) return get_virtual(req, ino, size, mount__quickstat_disable);
+    if (locality_is_name(slice_str(name))) return mount__locality_request(req, ino, name, size);
     if (mount__quota_name(name, &skipped)) return get_quotas(req, ino, size, skipped);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);
     bool may_exist = is_stored(req, name) || (is_acl(name) && mount__caller_is_unchecked(req, ino));

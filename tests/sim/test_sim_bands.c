@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/locality.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
 #include "raft/data/data_priv.h"
@@ -196,7 +197,8 @@ static void end_request(struct request *r, int status)
     struct slice got = buf_slice(&r->data);
     struct reader results = reader_of(got);
     if (r->call.op.code == KV_TXN && kv_txn_next(&results, &first)) got = first.value;
-    if (!status && r->call.op.code != KV_CAS) assert_true(slice_eq(got, slice_of(value, sizeof value)));
+    if (!status && r->call.op.code != KV_CAS && r->call.op.code != KV_APPEND)
+        assert_true(slice_eq(got, slice_of(value, sizeof value)));
     sim_kill(cluster->world, SIM_CLIENT_PROC + 1);
     kv_client_free(r->kv);
     buf_free(&r->data);
@@ -615,10 +617,51 @@ static void test_members_come_and_go(void **state)
     assert_true(churned.drops > 0 && churned.faults.n[SIM_FAULT_CHURN] > 0);
 }
 
+static struct locality where_is(uint64_t ino, uint64_t off, uint64_t len)
+{
+    char name[LOCALITY_NAME_BYTES];
+    struct kv__result result = {0};
+    struct locality locality;
+    locality_name(name, off, len);
+    kv__query(leader()->store, &(struct kv_op){.code = KV_GETXATTR, .ino = ino, .name = slice_str(name)}, NULL, &result);
+    assert_int_equal(result.reply.status, 0);
+    assert_true(locality_decode(result.reply.data, &locality));
+    kv__result_free(&result);
+    return locality;
+}
+
+static void tells_which_members_keep_a_range(uint64_t seed)
+{
+    const struct kv_op append = {.code = KV_APPEND, .name = slice_str("log"), .data = slice_of(value, sizeof value)};
+    struct fs_attr file;
+    start(seed, "locality", 3);
+    expect(append, 0);
+    uint64_t first = new_band('a', "12");
+    expect(append, 0);
+    new_band('b', "23");
+    expect(append, 0);
+    assert_int_equal(fs_walk(&leader()->store->fs, append.name, &file), 0);
+
+    struct locality l = where_is(file.ino, 0, 2ULL * VALUE_BYTES);
+    assert_int_equal(l.everywhere, 0);
+    for (unsigned id = 1; id <= 3; id++) assert_int_equal(locality_keeper(&l, id)->share, id == 2 ? 100 : 50);
+    l = where_is(file.ino, 2ULL * VALUE_BYTES, INT64_MAX);
+    assert_true(l.everywhere == 100 && l.count == 0);
+    l = where_is(file.ino, INT64_MAX, INT64_MAX);
+    assert_true(l.everywhere == 0 && l.count == 0);
+
+    reassign(first, "3");
+    AWAIT(is_settled(first));
+    l = where_is(file.ino, 0, VALUE_BYTES);
+    assert_true(l.count == 1 && l.keepers[0].member == 3 && l.keepers[0].share == 100);
+    finish();
+}
+
 #define SCENARIOS(X)                                                                                                   \
     X(rows_follow_the_rules)                                                                                           \
     X(frees_space_and_forwards)                                                                                        \
     X(transaction_reads_what_it_deletes)                                                                               \
+    X(tells_which_members_keep_a_range)                                                                                \
     X(reads_wait_for_keepers)                                                                                          \
     X(lost_band_is_an_error)                                                                                           \
     X(unsettled_band_is_kept)                                                                                          \

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "cache/readahead.h"
+
 #define ROOMY    (256ULL * MIB)
 #define RECORD   (8ULL * KIB)
 #define MARK_GAP (1ULL * MIB)
@@ -114,6 +116,26 @@ static void random_reads_fetch_little_more_than_they_need(void **state)
     struct file f = leased_file(&r, "f", 256ULL * MIB);
     for (unsigned i = 0; i < 4 * READS; i++) waits(&f, prng_below(&rng, f.size / RECORD) * RECORD, RECORD);
     assert_in_range(cache_stats(r.a.cache).bytes, 3 * RECORD * READS, 5 * RECORD * READS);
+    rig_stop(&r);
+}
+
+static void nothing_is_read_ahead_beyond_the_announced_end(void **state)
+{
+    struct rig r;
+    rig_start(&r, false, ROOMY);
+    struct file f = leased_file(&r, "f", 64ULL * MIB);
+    unsigned n = 0;
+    for (uint64_t start = 0; start < f.size; start += 16ULL * MIB) { /* They also form a strided series. */
+        for (uint64_t off = start; off < start + 5ULL * MIB; off += MIB) {
+            struct kv_op op = {.code = KV_READ, .ino = f.ino, .off = off, .len = MIB};
+            cache_limit_read_ahead(&op, start + 5ULL * MIB);
+            assert_int_equal(rig_call(&r.a, op), 0);
+            n += r.a.took_ns > 0;
+            sim_sleep(r.cluster, 100);
+        }
+    }
+    assert_in_range(n, 4, 12); /* The last reads of each range were read ahead. */
+    assert_int_equal(kv_client_read_stats(r.a.client).leader_bytes, 20ULL * MIB);
     rig_stop(&r);
 }
 
@@ -277,6 +299,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(regular_patterns_are_read_ahead),
         cmocka_unit_test(random_reads_fetch_little_more_than_they_need),
+        cmocka_unit_test(nothing_is_read_ahead_beyond_the_announced_end),
         cmocka_unit_test(many_readers_share_a_small_cache),
         cmocka_unit_test(a_stream_replaces_an_earlier_one_and_serves_its_second_pass),
         cmocka_unit_test(a_long_stream_keeps_its_start_and_spares_other_data),

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "fs/snapshots/history.h"
+#include "kv/reader.h"
 #include "kv/server/data/any_node.h"
 #include "sim/check/check_log.h"
 
@@ -105,6 +106,17 @@ static void a_machine_without_a_node_uses_a_follower(void **state)
 {
     struct scene *s = *state;
     assert_int_equal(read_expecting(&s->rig.b, read_op(s), 'a').follower_bytes, BYTES);
+}
+
+static void only_a_local_node_is_named_as_the_reader(void **state)
+{
+    struct scene *s = *state;
+    struct locality near, far;
+    kv_client_describe_reader(s->rig.a.client, &near);
+    kv_client_describe_reader(s->rig.b.client, &far);
+    assert_int_equal(near.reader, s->follower + 1);
+    assert_int_equal(far.reader, 0);
+    assert_true(near.cluster && near.cluster == far.cluster);
 }
 
 static void a_lagging_node_serves_only_unchanged_ranges(void **state)
@@ -317,6 +329,7 @@ int main(void)
         SCENE(a_lease_holder_does_not_need_the_leader),
         SCENE(without_a_lease_only_large_reads_leave_the_leader),
         SCENE(a_machine_without_a_node_uses_a_follower),
+        SCENE(only_a_local_node_is_named_as_the_reader),
         SCENE(a_lagging_node_serves_only_unchanged_ranges),
         SCENE(a_read_recalls_uncommitted_changes),
         SCENE(a_node_without_a_leader_stops_serving),

@@ -193,7 +193,7 @@ static int query_inode(const struct kv__store *st, const struct fs *tree, const 
 {
     struct kv_op plain = *op;
     plain.ino = fs_untagged(op->ino);
-    kv__query(&(struct kv__store){.fs = *tree, .local.as_of = st->local.as_of}, &plain, NULL, res);
+    kv__query(&(struct kv__store){.map = st->map, .fs = *tree, .local.as_of = st->local.as_of}, &plain, NULL, res);
     if (res->reply.attr.ino) res->reply.attr.ino |= fs_tag_of(op->ino);
     if (op->code == KV_READDIR && res->reply.status == 0) tag_entries(res, fs_tag_of(op->ino));
     if (op->code == KV_LOOKUP && plain.ino == FS_ROOT_INO && slice_eq(op->name, slice_str("..")))

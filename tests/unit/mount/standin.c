@@ -1,6 +1,7 @@
 /* standin.c - the loop, the clock and the client of standin.h. Everything of the mounts runs on the loop's thread under
  * one lock. */
 #include "standin.h"
+#include "kv/reader.h"
 #include "kv/promise.h"
 
 #include <poll.h>
@@ -295,6 +296,7 @@ bool kv_client_extended(const struct kv_client *c) { return true; }
 enum format_level kv_client_level(const struct kv_client *c) { return LEVEL_0_2; }
 const char *kv_client_waiting(const struct kv_client *c, char out[KV_EXPLANATION_MAX]) { return 0; }
 bool kv_client_is_local(const struct kv_client *c) { return false; }
+void kv_client_describe_reader(struct kv_client *c, struct locality *out) {}
 bool kv_client_position(const struct kv_client *c, struct kv_position *out) { return false; }
 void kv_client_report_restarts(struct kv_client *c, uint32_t restarts) { abort(); }
 void kv_client_report_kept(struct kv_client *c, uint64_t files, uint64_t bytes, struct slice paths) {}

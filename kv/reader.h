@@ -1,0 +1,11 @@
+/* reader.h - says where the reads of a client go. */
+#ifndef QFS_KV_READER_H
+#define QFS_KV_READER_H
+
+#include "base/locality.h"
+#include "kv/kv.h"
+
+/* Sets the cluster and the reader. There is no reader if the node that serves the reads is remote or a witness. */
+void kv_client_describe_reader(struct kv_client *c, struct locality *out);
+
+#endif
