@@ -9,10 +9,10 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "util/cgroup.h"
 #include "util/file.h"
 #include "util/node_census.h"
 
-#define ROOT         "/sys/fs/cgroup"
 #define SYSTEM_BYTES (UINT64_C(256) * MIB) /* of the RAM, for the kernel and a mount */
 
 enum { LIMITED_GROUPS = 8 }; /* whose count of nodes is remembered */
@@ -84,8 +84,9 @@ static uint64_t reclaimable(const char *group, bool unified)
            number_after(&stat, "\nslab_reclaimable ", 0);
 }
 
-static void consider_group(struct memory_survey *s, const char *group, bool unified)
+static void consider_group(void *survey, const char *group, bool unified)
 {
+    struct memory_survey *s = survey;
     uint64_t limit = number_in(group, unified ? "memory.max" : "memory.limit_in_bytes", UINT64_MAX);
     if (unified) limit = min_u64(limit, number_in(group, "memory.high", UINT64_MAX));
     if (limit > s->ram) return;
@@ -98,24 +99,6 @@ static void consider_group(struct memory_survey *s, const char *group, bool unif
                                  .own = s->resident,
                                  .may_swap = s->has_swap && may_swap};
     consider(s, bound, used - min_u64(used, reclaimable(group, unified)), limit / count_nodes(s, group));
-}
-
-/* A line of /proc/self/cgroup is "ID:CONTROLLERS:GROUP". Version 2 names no controllers. A container may see only its
- * own group, at the root. The walk ends there, so it finds that limit as well. */
-static void consider_hierarchy(struct memory_survey *s, char *line)
-{
-    char group[PATH_MAX];
-    strsep(&line, ":");
-    char *controllers = strsep(&line, ":");
-    if (!line) return;
-    bool unified = !*controllers, has_memory = unified;
-    while (controllers && !has_memory) has_memory = strcmp(strsep(&controllers, ","), "memory") == 0;
-    const char *root = unified ? ROOT : ROOT "/memory";
-    if (!has_memory || snprintf(group, sizeof group, "%s%s", root, line) >= (int)sizeof group) return;
-    for (char *end = group + strlen(group); end; end = strrchr(group + strlen(root), '/')) {
-        *end = '\0';
-        consider_group(s, group, unified);
-    }
 }
 
 static void consider_rlimit(struct memory_survey *s, unsigned resource, const char *name, uint64_t used)
@@ -146,8 +129,7 @@ static struct memory_survey survey(unsigned nodes)
     consider(&s, ram, s.ram - min_u64(s.ram, number_after(&file, "\nMemAvailable:", s.ram / KIB) * KIB),
              (s.ram - min_u64(s.ram / 4, SYSTEM_BYTES)) / nodes);
 
-    load(&file, "/proc/self", "cgroup");
-    for (char *rest = file.text; rest;) consider_hierarchy(&s, strsep(&rest, "\n"));
+    cgroup_walk("memory", consider_group, &s);
     return s;
 }
 

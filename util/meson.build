@@ -1,11 +1,13 @@
 util_sources = files(
   'caller.c',
+  'cgroup.c',
   'descendants.c',
   'fatal.c',
   'file.c',
   'interrupt.c',
   'lz4_block.c',
   'memory.c',
+  'processors.c',
   'mounts.c',
   'node_census.c',
   'number.c',
