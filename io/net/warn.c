@@ -1,9 +1,14 @@
 /* warn.c - logs why connections fail. Peers retry continually and anybody can connect, so each combination of peer and
  * error is logged once a minute, and the number of combinations is bounded. */
+#include "io/net/warn.h"
 #include "io/io_priv.h"
 #include "base/address.h"
 
 #define REPEAT_NS (60 * NS_PER_S)
+
+static bool (*is_expected_of_dial)(int err);
+
+void io_expect_dial_errors(bool (*is_expected)(int err)) { is_expected_of_dial = is_expected; }
 
 bool io__warn_due(struct io__net *n, struct slice subject, int err)
 {
@@ -24,6 +29,7 @@ static bool worth_logging(const struct io__conn *c, int err)
     if (!err || err == QE_STOPPED) return false;
     if (c->state == IO_CONN_OPEN) return err == QE_FRAME || err == QE_TLS || identity_error(err);
     if (!c->addr) return err != -ECONNRESET; /* port probes connect and close */
+    if (is_expected_of_dial && is_expected_of_dial(err)) return false;
     return !address_unix_path(c->addr) || err == -EACCES;
 }
 
