@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/base64.h"
 #include "mr/boundary.h"
 
 char *mr__str(struct slice s)
@@ -58,6 +59,22 @@ static int append_json(const char *text, size_t n, void *b)
 {
     buf_append(b, text, n);
     return 0;
+}
+
+void mr__json_base64(struct buf *b, struct slice s)
+{
+    put_u8(b, '"');
+    base64_encode(s, b);
+    put_u8(b, '"');
+}
+
+void mr__json_name(struct buf *b, const char *name, const char *value)
+{
+    buf_printf(b, "%s\"%s\": ", b->n && b->p[b->n - 1] == '{' ? "" : ", ", name);
+    mr__json_str(b, slice_str(value));
+    if (mr__is_utf8(slice_str(value))) return;
+    buf_printf(b, ", \"%s_base64\": ", name);
+    mr__json_base64(b, slice_str(value));
 }
 
 void mr__json_str(struct buf *b, struct slice s)

@@ -42,6 +42,10 @@ static inline struct slice mr__parent(const char *path)
     return slice_of(path, slash ? (size_t)(slash + 1 - path) : 0);
 }
 void mr__json_str(struct buf *b, struct slice s);     /* with the quotes; bytes that are no UTF-8 become "?" */
+/* Appends a member to an open object. A value that is not UTF-8 also appears, exactly, in a member NAME_base64. */
+void mr__json_name(struct buf *b, const char *name, const char *value);
+void mr__json_base64(struct buf *b, struct slice s); /* with the quotes */
+static inline bool mr__is_utf8(struct slice s) { return text_valid_prefix(s) == s.n; }
 bool mr__number(struct slice s, int64_t *out);                   /* the whole of s is a decimal number that fits */
 #define MR_DECIMAL_MAX 20u                                       /* "-9223372036854775808" */
 struct slice mr__decimal(char space[MR_DECIMAL_MAX], int64_t n); /* what mr__number() reads; it lies in `space` */

@@ -99,9 +99,9 @@ static void say_published(const struct chain *c, unsigned long long skipped)
 {
     struct buf b = {0};
     if (c->how->json) {
-        buf_printf(&b, "{\"event\": \"done\", \"seconds\": %.3f, \"stages\": %u, \"output\": ",
+        buf_printf(&b, "{\"event\": \"done\", \"seconds\": %.3f, \"stages\": %u",
                    (double)(mr__now() - c->began) / (double)NS_PER_S, c->file.n);
-        mr__json_str(&b, slice_str(c->place.output));
+        mr__json_name(&b, "output", c->place.output);
         buf_printf(&b, ", \"skipped_records\": %llu}\n", skipped);
     } else {
         buf_printf(&b, "%s: made by %u jobs", c->place.output, c->file.n);

@@ -11,6 +11,7 @@
 #include "mr/loop.h"
 #include "mr/util.h"
 #include "util/caller.h"
+#include "util/processors.h"
 #include "util/suspend.h"
 
 #define DEATHS_MAX     10U             /* in a row, and as many again for each worker that is wanted */
@@ -21,8 +22,7 @@ uint32_t mr__children_wanted(const struct run *r)
 {
     long n = r->o->workers;
     if (n == 0 && r->launch) return 0;
-    if (n == 0) n = sysconf(_SC_NPROCESSORS_ONLN);
-    return n < 0 ? 0 : n == 0 ? 1 : (uint32_t)n;
+    return n < 0 ? 0 : n == 0 ? processors_usable() : (uint32_t)n;
 }
 
 static void on_child_exited(void *arg, int64_t status, int signum)
@@ -33,7 +33,6 @@ static void on_child_exited(void *arg, int64_t status, int signum)
     suspend_remove_follower(ch->pid);
     list_remove(&ch->link);
     free(ch);
-    c->children_n--;
     if (c->state == LEAVING) {
         mr__coord_end_loop(c);
         return;
@@ -97,7 +96,6 @@ static int spawn_one(struct coord *c)
     ch->pid = io_child_pid(ch->process);
     suspend_add_follower(ch->pid);
     list_push_back(&c->children, &ch->link);
-    c->children_n++;
     return 0;
 }
 
@@ -119,11 +117,12 @@ static uint32_t adopted(const struct coord *c)
 void mr__children_spawn(struct timer *t)
 {
     struct coord *c = t->arg;
-    uint32_t others = c->run->restored[SCHED_MAP] ? adopted(c) : 0;
-    while (c->state == WORKING && c->children_n + others < c->wanted) {
+    uint32_t workers = c->run->restored[SCHED_MAP] ? adopted(c) : 0;
+    list_for_each(it, &c->children) workers++;
+    for (; c->state == WORKING && workers < c->wanted; workers++) {
         int rc = spawn_one(c);
         if (rc == 0) continue;
-        if (c->children_n) return; /* the others will have to do */
+        if (!list_empty(&c->children)) return; /* the others will have to do */
         buf_printf(&c->run->why, "cannot start a worker process: %s", err_text(rc));
         mr__coord_leave(c, MR_EXIT_FAILED);
     }

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #include "mr/coordinator/face.h"
+#include "mr/coordinator/idle_advice.h"
 #include "mr/coordinator/state.h"
 #include "mr/job/msg.h"
 #include "mr/job/programs/named.h"
@@ -75,7 +76,7 @@ static void show_face(struct coord *c)
 
 void mr__coord_end_loop(struct coord *c)
 {
-    if (c->state == LEAVING && list_empty(&c->children) && !c->writes) io_loop_stop(c->loop);
+    if (c->state == LEAVING && list_empty(&c->children) && !c->writes && !mr__sites_are_busy(c)) io_loop_stop(c->loop);
 }
 
 static void on_written(void *arg)
@@ -89,7 +90,7 @@ static void on_goodbye_over(struct timer *t)
 {
     struct coord *c = t->arg;
     list_for_each(it, &c->children) io_child_kill(container_of(it, struct child, link)->process, SIGKILL);
-    if (c->state != PUBLISHING && !c->writes) return;
+    if (c->state != PUBLISHING && !c->writes && (c->code == MR_EXIT_OK || !mr__sites_are_busy(c))) return;
     if (c->state == PUBLISHING)
         buf_printf(&c->run->why,
                    "stopped while publishing the output; mr status shows whether it was published");
@@ -108,21 +109,26 @@ static void leave_it_to_others(struct coord *c)
     c->state = LEAVING;
     c->code = MR_EXIT_FAILED;
     c->given_away = true;
+    mr__sites_stop(c);
     mr__coord_end_loop(c);
+}
+
+static void write_later(void *scribe, const char *dir, const char *name, struct slice text)
+{
+    mr__scribe_file(scribe, dir, name, text);
 }
 
 /* Everything but our children's end is behind us. */
 void mr__coord_leave(struct coord *c, int code)
 {
-    const struct jobdir *above = c->run->place.above;
     struct buf nothing = {0};
     if (c->state == LEAVING) return;
     c->state = LEAVING;
     c->code = code;
+    mr__sites_stop(c);
     if (code != MR_EXIT_OK && c->run->ours) {
         show_face(c);
-        mr__scribe_file(c->scribe, c->run->place.own, "failed", buf_slice(&c->run->why));
-        if (above) mr__scribe_file(c->scribe, above->own, "failed", buf_slice(&c->run->why));
+        mr__run_record_failure(c->run, write_later, c->scribe);
     }
     list_for_each(it, &c->peers)
     {
@@ -183,7 +189,7 @@ static void on_published(void *arg)
         put_bytes(&c->run->why, buf_slice(&c->publish_why));
     } else {
         show_face(c);
-        mr__run_report(c->run, &f);
+        mr__run_report(c->run, &f, mr__sites_local_share(c));
         c->over = true;
         io_work(c->loop, clean, on_cleaned, c);
     }
@@ -212,6 +218,7 @@ static void give_up(struct coord *c, const struct sched_effect *e)
         on_lost(c, -ESTALE);
         return;
     }
+    if (r) mr__run_note_failed_task(c->run, r);
     mr__notices_drop_failures(&c->run->progress.notices);
     if (r && r->outcome == TASK_FAILED)
         mr__report(why, c->run->o, &c->run->job, &c->run->plan, r, attempts, c->result_from);
@@ -308,7 +315,8 @@ static void commit(struct coord *c, const struct sched_effect *e)
 {
     struct peer *by = c->result ? c->result_in->keeper : NULL;
     check(by && by->id == e->worker);
-    c->run->idle.phases[e->phase].last_task = e->task;
+    if (e->ran_ns) mr__idle_note_commit(c->run, e, by->name, &c->result->counters);
+    if (e->ran_ns && e->phase == SCHED_MAP) mr__sites_note_run(by, e);
     if (e->phase == SCHED_MAP && !c->run->job.format.each) {
         c->held_in[e->task] = c->result_in;
         c->held_attempt[e->task] = e->attempt;
@@ -344,6 +352,7 @@ static void carry_out(struct coord *c, const struct sched_effect *e)
             assign_reduce(c, p, e);
         break;
     case SCHED_CANCEL:
+        mr__idle_note_cancel(c->run, e, p->name);
         cancel(p, e);
         break;
     case SCHED_EVICT:
@@ -424,6 +433,7 @@ static void coord_free(struct coord *c)
     mr__workdir_sweep(c->run->o->workdir, c->over ? c->run->job.id : NULL); /* of workers that were killed */
     while (!list_empty(&c->children)) free(container_of(list_pop_front(&c->children), struct child, link));
     mr__homes_free(c, true);
+    mr__sites_free(c);
     sched_free(c->sched);
     free(c->held_in);
     free(c->held_attempt);
@@ -465,6 +475,7 @@ int mr__coordinate(struct run *r)
     c.held_attempt = xcalloc(r->plan.splits_n + 1, sizeof *c.held_attempt);
     c.sched = mr__run_sched(r, now(&c));
     if (mr__coord_listen(&c) == 0) {
+        mr__sites_start(&c);
         io_on_signal(c.loop, SIGINT, on_signal, &c);
         io_on_signal(c.loop, SIGTERM, on_signal, &c);
         mr__scribe_beat(c.scribe);

@@ -10,6 +10,7 @@
 #include "mr/sched/idle.h"
 
 #define MR_ATTEMPTS_DEFAULT 4u
+#define MR_BACKUP_S         15u /* No attempt gets a backup sooner. */
 
 /* A task that an earlier coordinator's journal says is done. */
 struct restored {
@@ -26,6 +27,8 @@ struct in_chain {
     int *asked;                        /* a signal to end that came when this job was all but done */
     struct launch *launch;             /* may be NULL */
 };
+
+enum { RUN_LACKS_SPACE = 1, RUN_INPUT_CHANGED = 2 };
 
 struct run {
     const struct mr_options *o;
@@ -57,6 +60,7 @@ struct run {
     struct piece *pieces;              /* by map task; NULL while the job uses none (mr/task/piece.h) */
     struct mr_update *update;          /* NULL without --update */
     struct buf why;                    /* why it failed */
+    unsigned causes;                   /* of that failure: RUN_ flags */
 };
 
 #define MR_TASK_WEIGHT MIB /* what a task costs beside its bytes */
@@ -68,6 +72,7 @@ static inline bool mr__run_outdated(const struct run *r, enum sched_phase phase,
 }
 
 bool mr__run_starts_once(const struct run *r, enum sched_phase phase);
+bool mr__run_makes_backups(const struct run *r);
 struct sched *mr__run_sched(const struct run *r, uint64_t now);
 void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct task *out);
 /* Adds the pieces to a reduce task whose number is set. */
@@ -89,14 +94,20 @@ bool mr__run_has_part(const struct run *r, uint32_t no, uint32_t attempt, uint64
 bool mr__run_skips_too_many(struct run *r);
 /* The output appears; after it, mr__run_clean(). */
 int mr__run_publish(struct run *r, struct buf *why);
-/* Prints the last warnings and the summary of a job that was published. */
-void mr__run_report(struct run *r, const struct sched_facts *facts);
+/* Prints the last warnings and the summary of a job that was published. `local_share` is negative if it is unknown. */
+void mr__run_report(struct run *r, const struct sched_facts *facts, double local_share);
 void mr__run_clean(struct run *r);
 /* The journal's words for mr__run_commit(); `holder` has a map output. */
 void mr__run_journal(struct buf *b, enum sched_phase phase, uint32_t task, uint32_t attempt, const char *holder,
                      const struct task_result *result);
 /* The job is not ours any more: says what happened to it. True: it is over, for everybody. */
 bool mr__run_lost(struct run *r, int err);
+
+/* Notes the causes of the failed task that ends the job. */
+void mr__run_note_failed_task(struct run *r, const struct task_result *result);
+/* Calls write() for each file that records the failure. */
+void mr__run_record_failure(const struct run *r,
+                            void (*write)(void *arg, const char *dir, const char *name, struct slice text), void *arg);
 
 void mr__stopped_by(struct buf *why, int signum);
 /* The job, or chain, in the directory `path`. */

@@ -2,21 +2,25 @@
 #include "mr/coordinator/fit.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "mr/job/plan/cut.h"
+#include "mr/job/plan/lengths.h"
 #include "mr/job/validate.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
+#include "util/processors.h"
 
 #define UNKNOWN_WORKERS 16U          /* assumed for a launcher, and for workers that are started by hand */
 #define DEFAULT_LEAST   (2ULL * MIB) /* A built-in mapper needs only milliseconds for less. */
 
+/* The tasks of a compressed file decompress it one and a half times if there are two, and twice if there are three. */
+#define FAST_STREAM_TASKS 2U
+#define NEGLIGIBLE_NS     (50 * NS_PER_MS)
+
 /* Only an explicit `auto` is worth a further login on each host. Returns 0 if the number is unknown. */
 static uint32_t count_workers(const struct mr_options *o, const struct mr_settings *s, bool is_explicit)
 {
-    long online = sysconf(_SC_NPROCESSORS_ONLN);
-    uint32_t cpus = online > 0 ? (uint32_t)online : 1, workers = o->workers > 0 ? (uint32_t)o->workers : 0;
+    uint32_t cpus = processors_usable(), workers = o->workers > 0 ? (uint32_t)o->workers : 0;
     size_t hosts = s ? s->hosts_n : 0;
     bool has_launcher = s && s->launcher;
     if (o->only) return is_explicit ? cpus : 0;
@@ -40,12 +44,13 @@ struct plan_fit mr__fit_job(struct job *j, const struct mr_options *o, const str
     if (!p->fits_splits)
         return (struct plan_fit){
             .workers = by_default && p->workers > 1 ? p->workers : 0, .rounds = 1, .least = DEFAULT_LEAST};
-    /* Each task of a compressed file decompresses all that precedes its share, which only a slow mapper hides. */
+    /* A built-in mapper is too fast to hide repeated decompression. The speed of another shows only when it runs. */
     bool is_fast = mr__program_is_built_in(j->map);
     return (struct plan_fit){.workers = p->workers,
                              .rounds = is_fast ? 2 : MR_FIT_ROUNDS,
                              .least = 1,
-                             .stream_tasks = is_fast || p->workers == 1 ? p->workers : 2 * p->workers};
+                             .stream_tasks = is_fast || p->workers == 1 ? p->workers : 2 * p->workers,
+                             .large_stream_tasks = is_fast ? FAST_STREAM_TASKS : 0};
 }
 
 void mr__fit_note_rerun(struct run *r)
@@ -69,4 +74,17 @@ void mr__fit_order(const struct run *r, struct sched *s)
         sizes[i] = mr__plan_task_work(&r->plan, &r->job.format, &r->plan.splits[i]);
     sched_largest_first(s, sizes);
     free(sizes);
+}
+
+void mr__fit_streams(const struct run *r, struct sched *s)
+{
+    const struct plan *p = &r->plan;
+    if (r->job.format.table.join.kind) return; /* Its tasks open their files anew. */
+    for (uint32_t first = 0, count; first < p->splits_n; first += count) {
+        const struct input_file *file = &p->files[p->splits[first].file];
+        for (count = 1; first + count < p->splits_n && p->splits[first + count].file == p->splits[first].file;) count++;
+        if (!file->stream_bytes || count <= FAST_STREAM_TASKS) continue;
+        uint64_t ns = mr__lengths_unpack_ns(file, &r->job.format);
+        sched_share_stream(s, first, count, ns * count < NEGLIGIBLE_NS ? 0 : ns);
+    }
 }

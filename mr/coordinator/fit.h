@@ -20,4 +20,7 @@ bool mr__fit_has_one_part(const struct job *j);
 /* Makes the scheduler start the largest map tasks first. */
 void mr__fit_order(const struct run *r, struct sched *s);
 
+/* Afterwards, makes it limit the workers that decompress the same file (mr/sched/shares.h). */
+void mr__fit_streams(const struct run *r, struct sched *s);
+
 #endif

@@ -4,7 +4,22 @@
 #include "mr/coordinator/fit.h"
 #include "mr/job/plan/cut.h"
 #include "mr/job/plan/lengths.h"
+#include "mr/job/programs/environment.h"
 #include "mr/util.h"
+
+#define SLOW_FACTOR 2
+
+void mr__idle_note_commit(struct run *r, const struct sched_effect *e, const char *host, const struct counters *c)
+{
+    uint64_t bytes = e->phase == SCHED_MAP ? mr__plan_task_work(&r->plan, &r->job.format, &r->plan.splits[e->task])
+                                           : c->built_in[MR_SHUFFLE_BYTES];
+    sched_idle_finished(&r->idle, e, bytes, host);
+}
+
+void mr__idle_note_cancel(struct run *r, const struct sched_effect *e, const char *host)
+{
+    sched_idle_cancelled(&r->idle, e, host);
+}
 
 static void put_name(struct buf *b, const struct input_file *file)
 {
@@ -17,16 +32,53 @@ static bool is_undivided_stream(const struct run *r, const struct split *s)
     return mr__lengths_sample(&r->plan.files[s->file], &r->job.format) > 0;
 }
 
+/* Returns true if the last task's file has shares, but its mapper is too fast for all workers to have taken them. */
+static bool is_bound_by_unpacking(const struct run *r, const struct sched_idle_phase *p)
+{
+    const struct split *s = &r->plan.splits[p->last.task];
+    const struct input_file *file = &r->plan.files[s->file];
+    if (!file->stream_bytes) return false;
+    if (mr__program_is_built_in(r->job.map)) return true;
+    double whole_ns = (double)p->last.ns * (double)file->size / (double)s->len;
+    return whole_ns < 2.0 * p->workers * (double)mr__lengths_unpack_ns(file, &r->job.format);
+}
+
+/* Returns false if the last task was not slow for its size, or if nothing can be done about its worker. */
+static bool put_slow_worker(struct buf *b, const struct run *r, enum sched_phase phase)
+{
+    const struct sched_idle_phase *p = &r->idle.phases[phase];
+    const struct sched_timing *last = &p->last;
+    double slowness = sched_idle_slowness(p);
+    bool lacks_backups = !mr__run_makes_backups(r), has_others = r->idle.has_several_hosts;
+    if (!last->was_overtaken && (slowness < SLOW_FACTOR || (!lacks_backups && !has_others))) return false;
+    if (r->job.format.each)
+        put_name(b, &r->plan.files[last->task]);
+    else
+        buf_printf(b, "%s task %u", phase == SCHED_MAP ? "map" : "reduce", last->task);
+    if (last->was_overtaken)
+        buf_printf(b, " ran on %s until a backup attempt overtook it", text_show(slice_str(last->host)).text);
+    else
+        buf_printf(b, " took %.0f times as long on %s as its size explains", slowness, text_show(slice_str(last->host)).text);
+    if (has_others) buf_printf(b, ": leave that host out if it is slow");
+    if (!lacks_backups) return true;
+    bool needs_option = r->job.format.order.map_only && mr__is_command(r->job.map) && !r->job.format.backup_attempts;
+    bool needs_attempts = r->o->attempts == 1;
+    buf_printf(b, "%s use %s%s%s to repeat such a task after %u s, if its program may run twice at once",
+               has_others ? ", or" : ":", needs_attempts ? "--attempts 2" : "", needs_attempts && needs_option ? " " : "",
+               needs_option ? "--backup-attempts" : "", MR_BACKUP_S);
+    return true;
+}
+
 static void put_map_cause(struct buf *b, const struct run *r, const struct sched_idle_phase *p, bool is_whole)
 {
-    const struct input_file *file = &r->plan.files[r->plan.splits[p->last_task].file];
+    const struct input_file *file = &r->plan.files[r->plan.splits[p->last.task].file];
     if (is_whole || r->job.format.input == MR_IN_FILES) {
         put_name(b, file);
         buf_printf(b, " is %sone task", is_whole ? "compressed or not UTF-8, and so is " : "");
     } else if (r->job.maps < p->workers) {
         buf_printf(b, "the input made only %u map task%s", r->job.maps, r->job.maps == 1 ? "" : "s");
     } else {
-        buf_printf(b, "map task %u, in ", p->last_task);
+        buf_printf(b, "map task %u, in ", p->last.task);
         put_name(b, file);
         buf_printf(b, ", ended long after the others");
     }
@@ -35,7 +87,7 @@ static void put_map_cause(struct buf *b, const struct run *r, const struct sched
 static void put_map_remedy(struct buf *b, const struct run *r, const struct sched_idle_phase *p, bool is_whole)
 {
     const struct job *j = &r->job;
-    const struct split *last = &r->plan.splits[p->last_task];
+    const struct split *last = &r->plan.splits[p->last.task];
     const struct input_file *file = &r->plan.files[last->file];
     uint64_t bytes = mr__plan_task_bytes(&r->plan, last);
     bool is_large = is_whole || file->is_uncut || bytes > r->plan.bytes / MR_FIT_ROUNDS / p->workers;
@@ -56,6 +108,21 @@ static void put_map_remedy(struct buf *b, const struct run *r, const struct sche
                    (unsigned long long)max_u64(1, bytes / p->workers));
 }
 
+static void put_map_advice(struct buf *b, const struct run *r, const struct sched_idle_phase *p)
+{
+    const struct split *last = &r->plan.splits[p->last.task];
+    bool is_whole = is_undivided_stream(r, last);
+    if (is_whole ? mr__program_is_built_in(r->job.map) : is_bound_by_unpacking(r, p)) {
+        put_name(b, &r->plan.files[last->file]);
+        buf_printf(b, " is compressed or not UTF-8, and the mapper is too fast for all workers to share it: store it "
+                      "as plain UTF-8, or as several files");
+    } else if (is_whole || !put_slow_worker(b, r, SCHED_MAP)) {
+        put_map_cause(b, r, p, is_whole);
+        buf_printf(b, ": ");
+        put_map_remedy(b, r, p, is_whole);
+    }
+}
+
 static void put_reduce_advice(struct buf *b, const struct job *j, const struct sched_idle_phase *p)
 {
     if (mr__fit_has_one_part(j) || (j->format.order.map_only && !j->format.table.join.kind)) {
@@ -70,7 +137,7 @@ static void put_reduce_advice(struct buf *b, const struct job *j, const struct s
         buf_printf(b,
                    "reduce task %u ended long after the others: raise --reducers, or use --combine if one key has "
                    "most of the values",
-                   p->last_task);
+                   p->last.task);
     }
 }
 
@@ -83,11 +150,8 @@ static void put_advice(struct buf *b, const struct run *r, const struct sched_fa
     if (tasks >= p->workers && (facts->lost || r->o->resume)) {
         buf_printf(b, "few tasks were left after an interruption");
     } else if (phase == SCHED_MAP) {
-        bool is_whole = is_undivided_stream(r, &r->plan.splits[p->last_task]);
-        put_map_cause(b, r, p, is_whole);
-        buf_printf(b, ": ");
-        put_map_remedy(b, r, p, is_whole);
-    } else {
+        put_map_advice(b, r, p);
+    } else if (!put_slow_worker(b, r, phase)) {
         put_reduce_advice(b, &r->job, p);
     }
 }

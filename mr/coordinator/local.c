@@ -28,6 +28,7 @@ struct local {
     bool assigned, over;
     int code;
     uint64_t beaten;
+    struct split_file input;
     struct task_result *result; /* while a step is about it */
 };
 
@@ -86,7 +87,7 @@ static void finish(struct local *l)
     if (rc == -ESTALE) mr__run_lost(l->run, rc);
     if (rc < 0) return;
     l->code = MR_EXIT_OK;
-    mr__run_report(l->run, &f);
+    mr__run_report(l->run, &f, -1);
     mr__run_clean(l->run);
 }
 
@@ -99,6 +100,7 @@ static void give_up(struct local *l, const struct sched_effect *e)
         mr__run_lost(l->run, -ESTALE);
         return;
     }
+    mr__run_note_failed_task(l->run, l->result);
     mr__notices_drop_failures(&l->run->progress.notices);
     mr__report(&l->run->why, l->run->o, &l->run->job, &l->run->plan, l->result, attempts, NULL);
 }
@@ -174,7 +176,7 @@ static void make_task(struct local *l, const struct sched_effect *e, struct task
 static void run_assigned(struct local *l)
 {
     static const enum sched_event_kind kinds[] = {SCHED_DONE, SCHED_FAILED, SCHED_STARVED, SCHED_STARVED};
-    struct task_place at = {.dir = l->run->dir, .touch = touch, .idle = idle, .arg = l};
+    struct task_place at = {.dir = l->run->dir, .input = &l->input, .touch = touch, .idle = idle, .arg = l};
     struct sched_effect e = l->next;
     struct task_result result;
     struct task t;
@@ -222,7 +224,7 @@ static int open_programs(struct run *r, struct programs *out)
 
 int mr__run_local(struct run *r)
 {
-    struct local l = {.run = r, .code = MR_EXIT_FAILED};
+    struct local l = {.run = r, .code = MR_EXIT_FAILED, .input.fd = -1};
     struct sigaction stop = {.sa_handler = on_stop, .sa_flags = SA_RESTART}, old_int, old_term;
 
     asked = 0;
@@ -246,6 +248,7 @@ int mr__run_local(struct run *r)
         sigaction(SIGTERM, &old_term, NULL);
         r->asked = asked;
     }
+    mr__split_forget(&l.input);
     mr__programs_close(&l.programs);
     sched_free(l.sched);
     free(l.held_attempt);

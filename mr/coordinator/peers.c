@@ -149,6 +149,7 @@ static int take_hello(struct peer *p, struct slice payload)
     p->conn->guest = false;
     clock_disarm(io_clock(c->loop), &p->stranger);
     welcome(p);
+    if (c->state == WORKING) mr__sites_ask_worker(p);
     uint32_t machine = (uint32_t)hash64(1, p->host, strlen(p->host));
     mr__coord_step(c, (struct sched_event){.kind = SCHED_ARRIVED, .worker = p->id, .machine = machine});
     mr__reach_joined(p);
@@ -346,14 +347,28 @@ static int take_adopted(struct peer *p, struct slice payload)
     return rc;
 }
 
+static void note_life(struct peer *p)
+{
+    bool joins = p->beats && !p->owes_site && !p->takes_tasks;
+    p->takes_tasks |= joins;
+    mr__coord_step(p->c, (struct sched_event){.kind = joins ? SCHED_JOINED : SCHED_HEARD, .worker = p->id, .site = p->site});
+}
+
+static void take_reader(struct peer *p, uint64_t cluster, uint64_t member)
+{
+    p->site = mr__sites_of_reader(p->c, cluster, member);
+    p->owes_site = false;
+    note_life(p);
+}
+
 /* The first one comes behind what the worker has to tell of its own map outputs: they are not made again. */
 static void take_beat(struct peer *p, uint64_t bytes, uint64_t weight)
 {
     struct buf nothing = {0};
     if (weight) sched_weigh_running(p->c->sched, p->id, MR_TASK_WEIGHT + weight);
     mr__progress_bytes(&p->c->run->progress, bytes);
-    mr__coord_step(p->c, (struct sched_event){.kind = p->beats ? SCHED_HEARD : SCHED_JOINED, .worker = p->id});
     p->beats = true;
+    note_life(p);
     if (p->c->state != LEAVING) mr__coord_send(p, MR_BEAT, &nothing);
 }
 
@@ -368,6 +383,9 @@ static void on_frame(struct conn *conn, uint8_t type, struct slice payload)
         rc = take_hello(p, payload);
     } else if (p->joined && type == MR_BEAT && payload.n == 16) {
         take_beat(p, load_u64(payload.p), load_u64(payload.p + 8));
+        rc = 0;
+    } else if (p->owes_site && type == MR_READER && payload.n == 16) {
+        take_reader(p, load_u64(payload.p), load_u64(payload.p + 8));
         rc = 0;
     } else if (p->joined && type == MR_DIGEST && payload.n == 8) {
         take_digest(p, (struct environment_digest){load_u32(payload.p), load_u32(payload.p + 4)});

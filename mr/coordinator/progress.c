@@ -12,7 +12,6 @@
 #include "mr/job/plan/cut.h"
 #include "mr/each/each.h"
 #include "mr/job/warning.h"
-#include "mr/task/space.h"
 #include "mr/util.h"
 
 #define TERMINAL_NS  (100 * NS_PER_MS)
@@ -134,8 +133,7 @@ void mr__progress_begin(struct progress *p, const struct run *r)
                            .maps = (uint32_t)plan->splits_n,
                            .reduces = r->job.reducers,
                            .plan = plan,
-                           .updates = r->update != NULL,
-                           .deletes = r->job.update.deletes,
+                           .update = r->update ? &r->job : NULL,
                            .notices = {.warnings = &plan->warnings, .holds_failures = !r->o->json},
                            .excerpts = &r->excerpts,
                            .has_unchecked_pipeline = !r->job.format.pipefail && has_pipeline(&r->job),
@@ -150,8 +148,7 @@ void mr__progress_begin(struct progress *p, const struct run *r)
         put_event(&b, p, "start");
         buf_printf(&b, ", \"job\": \"%s\", \"files\": %zu, \"bytes\": %llu, \"map_tasks\": %u, \"reduce_tasks\": %u",
                    r->job.id, plan->files_n, (unsigned long long)plan->bytes, p->maps, p->reduces);
-        buf_printf(&b, ", \"directory\": ");
-        mr__json_str(&b, slice_str(p->directory));
+        mr__json_name(&b, "directory", p->directory);
         buf_printf(&b, "}\n");
         print(1, &b);
     } else if (p->each) {
@@ -367,7 +364,7 @@ static void put_update(struct buf *b, const struct progress *p)
     buf_printf(b, "; %llu unchanged", unchanged);
     if (deleted)
         buf_printf(b, "; the results of %llu deleted input%s %s", deleted, s_of(deleted),
-                   p->deletes ? "were removed" : "stay without --delete");
+                   p->update->update.deletes ? "were removed" : "stay without --delete");
     unsigned long long foreign = p->plan->update.foreign_n;
     if (foreign) buf_printf(b, "; the results of %llu file%s from another --input stay", foreign, s_of(foreign));
 }
@@ -377,7 +374,7 @@ static void put_other_files(struct buf *b, const struct progress *p)
 {
     const struct plan *plan = p->plan;
     unsigned long long excluded = plan->excluded_n;
-    if (p->updates) put_update(b, p);
+    if (p->update) put_update(b, p);
     if (p->json)
         buf_printf(b, ", \"excluded_files\": %llu", excluded);
     else if (excluded)
@@ -399,8 +396,7 @@ void mr__progress_done(struct progress *p, const struct counters *c, const struc
     p->bytes = n[MR_INPUT_BYTES];
     if (p->json) {
         put_event(&b, p, p->stages ? "stage_done" : "done");
-        buf_printf(&b, ", \"output\": ");
-        mr__json_str(&b, slice_str(p->output));
+        mr__json_name(&b, "output", p->output);
         if (p->each) buf_printf(&b, ", \"files\": %llu", (unsigned long long)n[MR_OUTPUT_LINES]);
         put_other_files(&b, p);
         put_bytes(&b, rows);
@@ -439,8 +435,7 @@ void mr__progress_failed(struct progress *p, struct slice why)
         put_event(&b, p, "failed");
         buf_printf(&b, ", \"why\": ");
         mr__json_str(&b, why);
-        buf_printf(&b, ", \"directory\": ");
-        mr__json_str(&b, slice_str(p->directory));
+        mr__json_name(&b, "directory", p->directory);
         buf_printf(&b, "}\n");
         print(1, &b);
     }
@@ -449,21 +444,26 @@ void mr__progress_failed(struct progress *p, struct slice why)
 
 static void put_member(struct buf *b, const char *name, const char *value)
 {
-    if (!value) return;
-    buf_printf(b, ", \"%s\": ", name);
-    mr__json_str(b, slice_str(value));
+    if (value) mr__json_name(b, name, value);
+}
+
+static void put_names(struct buf *b, const char *member, char *const *names, void (*put)(struct buf *b, struct slice s))
+{
+    buf_printf(b, ", \"%s\": [", member);
+    for (size_t i = 0; names[i]; i++) {
+        if (i) buf_printf(b, ", ");
+        put(b, slice_str(names[i]));
+    }
+    put_u8(b, ']');
 }
 
 static void put_deletions(struct buf *b, const struct plan *plan)
 {
     char **removals = mr__string_vector(buf_slice(&plan->update.removals));
-    buf_printf(b, ", \"unchanged_files\": %llu, \"deletions_over_limit\": %llu, \"deletions\": [",
+    buf_printf(b, ", \"unchanged_files\": %llu, \"deletions_over_limit\": %llu",
                (unsigned long long)plan->unchanged_n, (unsigned long long)plan->update.spared_n);
-    for (size_t i = 0; removals[i]; i++) {
-        if (i) buf_printf(b, ", ");
-        mr__json_str(b, slice_str(removals[i]));
-    }
-    put_u8(b, ']');
+    put_names(b, "deletions", removals, mr__json_str);
+    if (!mr__is_utf8(buf_slice(&plan->update.removals))) put_names(b, "deletions_base64", removals, mr__json_base64);
     free(removals);
 }
 
@@ -484,8 +484,8 @@ void mr__progress_plan(const struct job *j, const struct in_chain *chain, const 
                    (unsigned long long)plan->bytes, plan->splits_n);
     for (size_t i = 0; plan && i < plan->splits_n; i++) {
         const struct split *s = &plan->splits[i];
-        buf_printf(&b, "%s{\"file\": ", i ? ", " : "");
-        mr__json_str(&b, slice_str(plan->files[s->file].path));
+        buf_printf(&b, "%s{", i ? ", " : "");
+        mr__json_name(&b, "file", plan->files[s->file].path);
         buf_printf(&b, ", \"offset\": %llu, \"bytes\": %llu", (unsigned long long)s->off,
                    (unsigned long long)mr__plan_task_bytes(plan, s));
         if (s->more) buf_printf(&b, ", \"files\": %u", s->more + 1);
@@ -546,7 +546,7 @@ static void report_file(struct buf *b, const struct mr_options *o, const struct 
     mr__each_describe(b, j, file, o->output);
     if (host) buf_printf(b, "\n  host:    %s", host);
     if (!o->local) put_stderr(b, buf_slice(&r->err));
-    if (j->format.skip_bad || mr__space_named_in(buf_slice(&r->why))) return;
+    if (j->format.skip_bad || r->lacks_space) return;
     buf_printf(b, "\n  if the file is bad, repair it and resume the job, or leave it out:\n    ");
     text_shell_quote(b, program_invocation_name);
     buf_printf(b, " mr each --skip-bad 1 --resume ");

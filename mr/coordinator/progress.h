@@ -26,7 +26,7 @@ struct progress {
     uint64_t phase_began, phase_bytes;
     uint32_t phase_done;
     const struct plan *plan;
-    bool updates, deletes;
+    const struct job *update;          /* NULL without --update */
     struct notices notices;
     struct mr_excerpts *const *excerpts; /* of the run */
     bool has_unchecked_pipeline;

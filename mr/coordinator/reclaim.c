@@ -38,12 +38,20 @@ void mr__reclaim_await(const char *output, uint64_t before, uint64_t bytes)
     while (free_bytes(output) < before + bytes - bytes / 8 && mr__now() < deadline) usleep(AWAIT_PAUSE_US);
 }
 
+static char *read_last(const char *path, const char *name)
+{
+    char *file = str_printf("%s/epoch-%u/%s", path, mr__jobdir_last_epoch(path), name), *text = file_read_text(file);
+    free(file);
+    return text;
+}
+
+/* Releases before 0.11.0 record only the message, and so may a coordinator whose disk is full. */
 static void note_lack_of_space(void *lacked, const char *path)
 {
-    char *name = str_printf("%s/epoch-%u/failed", path, mr__jobdir_last_epoch(path)), *why = file_read_text(name);
-    *(bool *)lacked |= why && mr__space_named_in(slice_str(why));
+    char *cause = read_last(path, MR_CAUSE_FILE), *why = cause ? NULL : read_last(path, "failed");
+    *(bool *)lacked |= cause ? strcmp(cause, MR_CAUSE_SPACE) == 0 : why && mr__space_named_in(slice_str(why));
+    free(cause);
     free(why);
-    free(name);
 }
 
 bool mr__reclaim_is_needed(const char *output, uint64_t bytes)
@@ -78,16 +86,15 @@ static bool has_all_parts(const char *path, const struct job *j)
 /* Returns an input that the job still needs and that has changed, or NULL. The caller frees it. */
 static char *changed_input_of_job(const char *path)
 {
-    char *description = str_printf("%s/job", path), *changed = NULL;
+    char *changed = NULL;
     struct jobfile f = {0};
-    struct stat st;
-    if (stat(description, &st) == 0 && mr__jobfile_read(path, &f) && !has_all_parts(path, &f.job)) {
+    int64_t began_ns = mr__job_began(path);
+    if (began_ns != INT64_MAX && mr__jobfile_read(path, &f) && !has_all_parts(path, &f.job)) {
         for (size_t i = 0; i < f.plan.files_n && !changed; i++)
-            if (mr__input_has_changed(&f.plan.files[i], mr__mtime(&st)))
+            if (mr__input_has_changed(&f.plan.files[i], began_ns))
                 changed = str_printf("%s", f.plan.files[i].path);
     }
     mr__jobfile_free(&f);
-    free(description);
     return changed;
 }
 

@@ -18,4 +18,9 @@ bool mr__reclaim_runs(const char *output, const char *workdir);
 uint64_t mr__reclaim_begin(const char *output);
 void mr__reclaim_await(const char *output, uint64_t before, uint64_t bytes);
 
+/* A coordinator that fails writes this file beside `failed`, with one of the two words. */
+#define MR_CAUSE_FILE  "cause"
+#define MR_CAUSE_SPACE "space"
+#define MR_CAUSE_OTHER "other"
+
 #endif

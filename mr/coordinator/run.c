@@ -39,6 +39,7 @@
 #include "mr/shuffle/shuffle.h"
 #include "mr/task/compress.h"
 #include "mr/task/piece.h"
+#include "mr/task/space.h"
 #include "mr/task/unkey.h"
 #include "mr/tables/audit.h"
 #include "mr/tables/query.h"
@@ -49,7 +50,6 @@
 #define SPLIT_DEFAULT (16ull * MIB)
 #define MAP_ONLY_PARTS 32u /* at most; each part opens every map output */
 #define LOSSES        10u /* for each attempt that a task has of its own */
-#define BACKUP_NS     (15 * NS_PER_S)
 #define COMPANY_NS    (10 * NS_PER_S) /* for launched workers to join */
 #define RETURN_NS     (3 * NS_PER_S) /* for workers to find a new coordinator */
 
@@ -202,7 +202,7 @@ bool mr__run_starts_once(const struct run *r, enum sched_phase phase)
 }
 
 /* The command of a map-only job often writes files of its own, which a second attempt at the same time would damage. */
-static bool makes_backup_attempts(const struct run *r)
+bool mr__run_makes_backups(const struct run *r)
 {
     const struct format *f = &r->job.format;
     return attempts_of(r) > 1 && (f->backup_attempts || !f->order.map_only || !mr__is_command(r->job.map));
@@ -220,7 +220,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
                              .attempts = attempts_of(r),
                              .losses = LOSSES * attempts_of(r),
                              .silence_ns = 8 * r->job.beat_ns,
-                             .backup_ns = makes_backup_attempts(r) ? BACKUP_NS : 0,
+                             .backup_ns = mr__run_makes_backups(r) ? MR_BACKUP_S * NS_PER_S : 0,
                              .shared = r->job.format.each,
                              .once = {mr__run_starts_once(r, SCHED_MAP), mr__run_starts_once(r, SCHED_REDUCE)},
                              .company_ns = r->job.format.skip_bad && expects_several_machines(r) ? COMPANY_NS : 0,
@@ -239,6 +239,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
         if (r->restored[SCHED_REDUCE] && r->restored[SCHED_REDUCE][i].done)
             sched_restore(s, SCHED_REDUCE, i, r->restored[SCHED_REDUCE][i].attempt);
     mr__fit_order(r, s);
+    mr__fit_streams(r, s);
     return s;
 }
 
@@ -457,12 +458,13 @@ int mr__run_publish(struct run *r, struct buf *why)
         rc = mr__each_publish(r, &all, ticker, why);
     else if (rc == 0)
         rc = mr__output_publish(&r->place, r->o->replace, r->final_attempts, r->job.reducers, &all, why);
+    if (mr__space_is_error(rc)) r->causes |= RUN_LACKS_SPACE;
     mr__ticker_stop(ticker);
     mr__counters_free(&all);
     return rc;
 }
 
-void mr__run_report(struct run *r, const struct sched_facts *facts)
+void mr__run_report(struct run *r, const struct sched_facts *facts, double local_share)
 {
     const struct counters *counters = mr__run_so_far(r);
     bool matches_nothing = r->job.format.table.join.kind && counters->user_n == 0; /* It has only MR_JOIN_MATCHED. */
@@ -473,6 +475,8 @@ void mr__run_report(struct run *r, const struct sched_facts *facts)
     struct buf rows = {0}, examples = {0};
     mr__audit_report(&audit, r->o->json, &r->plan.warnings, &rows, &examples);
     if (r->job.planning.growing) mr__growing_report(&r->plan, r->o->json, &rows);
+    if (local_share >= 0 && r->o->json) buf_printf(&rows, ", \"local_share\": %.3f", local_share);
+    if (local_share >= 0 && !r->o->json) buf_printf(&rows, "; %.0f %% of the input was local", 100 * local_share);
     mr__idle_report(r, facts, &rows);
     mr__progress_done(&r->progress, counters, facts, buf_slice(&rows), buf_slice(&examples));
     buf_free(&rows);
@@ -499,6 +503,7 @@ bool mr__run_lost(struct run *r, int err)
     bool over = false;
 
     if (err != -ESTALE) {
+        if (mr__space_is_error(err)) r->causes |= RUN_LACKS_SPACE;
         buf_printf(&r->why, "cannot write to the job's directory %s: %s", r->place.path, err_text(err));
         return false;
     }
@@ -635,7 +640,7 @@ static void say_how_to_go_on(const struct run *r)
 {
     if (!r->place.path || !r->ours) return;
     const char *path = r->chain ? r->chain->place->path : r->place.path;
-    if (!r->job.format.each && mr__input_change_is_cause(&r->plan, r->place.path, buf_slice(&r->why)))
+    if (r->causes & RUN_INPUT_CHANGED)
         mr__say("the job cannot be resumed with a changed or removed input; the next run with this output removes %s",
                 path);
     else if (is_refused_for_good(r))
@@ -644,12 +649,45 @@ static void say_how_to_go_on(const struct run *r)
         mr__say_how_to_go_on(path, r->o->workdir);
 }
 
+static bool reads_changed_input(const struct run *r, uint32_t map)
+{
+    int64_t began_ns = mr__job_began(r->place.path);
+    bool has_changed = false;
+    struct task t;
+    mr__run_map_task(r, map, 0, &t);
+    for (uint32_t i = 0; i <= t.more_n && !has_changed; i++) {
+        struct input_file file = mr__task_file(&t, i);
+        has_changed = mr__input_has_changed(&file, began_ns);
+    }
+    mr__task_free(&t);
+    return has_changed;
+}
+
+/* Another program reports a lack of space only in its messages. */
+void mr__run_note_failed_task(struct run *r, const struct task_result *result)
+{
+    if (result->lacks_space || mr__space_named_in(buf_slice(&result->err))) r->causes |= RUN_LACKS_SPACE;
+    if (result->phase == SCHED_MAP && !r->job.format.each && reads_changed_input(r, result->no))
+        r->causes |= RUN_INPUT_CHANGED;
+}
+
+void mr__run_record_failure(const struct run *r,
+                            void (*write)(void *arg, const char *dir, const char *name, struct slice text), void *arg)
+{
+    const char *const dirs[] = {r->place.own, r->place.above ? r->place.above->own : NULL};
+    for (size_t i = 0; i < 2 && dirs[i]; i++) {
+        write(arg, dirs[i], "failed", buf_slice(&r->why));
+        write(arg, dirs[i], MR_CAUSE_FILE, slice_str(r->causes & RUN_LACKS_SPACE ? MR_CAUSE_SPACE : MR_CAUSE_OTHER));
+    }
+}
+
+static void write_now(void *arg, const char *dir, const char *name, struct slice text) { mr__write_file(dir, name, text); }
+
 /* For `mr status`; a coordinator does it by its scribe. */
 static void keep_failure(const struct run *r)
 {
     if (!r->o->local || !r->place.path || !r->ours) return;
-    mr__write_file(r->place.own, "failed", buf_slice(&r->why));
-    if (r->place.above) mr__write_file(r->place.above->own, "failed", buf_slice(&r->why));
+    mr__run_record_failure(r, write_now, NULL);
 }
 
 void mr__run_leave(struct run *r)

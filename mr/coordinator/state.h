@@ -1,6 +1,6 @@
 /* state.h - the state of a running coordinator, and the calls between its parts: the scheduler's effects and the end of
  * the job (coord.c), its listener (listen.c), the workers that it starts (children.c), the messages of workers
- * (peers.c), their directories (homes.c) and the connections between them (reach.c). */
+ * (peers.c), their directories (homes.c), the connections between them (reach.c) and the data near them (sites.c). */
 #ifndef QFS_MR_COORDINATOR_STATE_H
 #define QFS_MR_COORDINATOR_STATE_H
 
@@ -23,7 +23,8 @@ struct peer {
     struct list link;
     struct coord *c;
     struct conn *conn;
-    bool joined, beats; /* beats: it has said what it has, and takes tasks */
+    bool joined, beats; /* beats: it has said what it has */
+    bool takes_tasks;
     uint32_t id;        /* while joined, for the scheduler; never used again */
     pid_t pid;
     char *host, *addr;
@@ -32,6 +33,8 @@ struct peer {
     bool probed;             /* a worker of another machine has been asked to connect to it */
     bool dismissed;          /* nothing more is read from it */
     struct home *own;
+    sched_sites site;
+    bool owes_site; /* It has yet to reply to MR_LOCATE. */
     struct timer stranger; /* until it has joined */
     bool claims;           /* to be done with a reduce task; the last one: */
     uint32_t claimed_no, claimed_attempt;
@@ -54,7 +57,7 @@ struct coord {
     enum coord_state state;
     int code;
     struct list peers, homes, children;
-    uint32_t next_id, children_n, wanted, deaths;
+    uint32_t next_id, wanted, deaths;
     char *addr, *host;     /* where our children find us; what they call this machine */
     struct home **held_in; /* by map task: where its output is, or was */
     uint32_t *held_attempt;
@@ -69,6 +72,7 @@ struct coord {
     uint64_t staffed;      /* when a launch began, or last had a worker */
     bool reported_absence; /* of workers, since then */
     struct scribe *scribe;
+    struct sites *sites;   /* NULL: no task prefers a machine */
     uint64_t shown[FACES]; /* hashes of what people see in the job's directory */
     struct buf publish_why;
     int publish_rc;
@@ -113,6 +117,20 @@ void mr__reach_joined(struct peer *p);
 void mr__reach_probe(struct peer *from, struct peer *to);
 /* `from` has failed to connect to the worker with this number. */
 void mr__reach_blocked(struct peer *from, uint32_t target, const char *address, const char *error);
+
+/* ---- sites.c ---- */
+/* Asks where the first tasks' input is, which blocks, and continues in the background. */
+void mr__sites_start(struct coord *c);
+void mr__sites_stop(struct coord *c);
+/* Returns true while a thread is asking. It calls mr__coord_end_loop() when it has stopped. */
+bool mr__sites_are_busy(const struct coord *c);
+void mr__sites_free(struct coord *c);
+void mr__sites_ask_worker(struct peer *p);
+sched_sites mr__sites_of_reader(struct coord *c, uint64_t cluster, uint64_t member);
+/* Takes the effect that commits an attempt of a map task. */
+void mr__sites_note_run(const struct peer *p, const struct sched_effect *e);
+/* Returns the share of the input that the tasks' own machines keep, or a negative number if it is unknown. */
+double mr__sites_local_share(const struct coord *c);
 
 /* ---- homes.c ---- */
 /* Records that `p` serves the directory, and takes `dir`. */

@@ -60,8 +60,7 @@ static const char *state_word(const char *path, const struct job_look *l, const 
 
 static void put_member(struct buf *b, const char *name, const char *value)
 {
-    buf_printf(b, ", \"%s\": ", name);
-    mr__json_str(b, slice_str(value ? value : ""));
+    mr__json_name(b, name, value ? value : "");
 }
 
 static void report_one(void *arg, const char *path)

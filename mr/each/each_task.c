@@ -36,6 +36,7 @@ struct attempt {
     struct reporter reporter;
     struct buf last_error; /* the last line of stderr */
     int reported_lack;     /* ENOSPC or EDQUOT if the command's messages have its text */
+    bool lacks_space;      /* by its messages or by the state of the disks */
     bool bad_input;        /* the failure may be the input's fault */
     struct buf *why;
 };
@@ -240,7 +241,9 @@ static int run_and_judge(struct attempt *a, bool may_skip)
     int rc = run_command(a);
     if (rc == 0 || !(a->bad_input || a->reported_lack)) return rc;
     if (!may_skip && a->bad_input && a->job->format.skip_bad) return rc; /* The second run decides. */
-    if (lacks_space(a, may_skip ? max_u64(mr__space_written(), before) - before : 0, began))
+    bool is_full = lacks_space(a, may_skip ? max_u64(mr__space_written(), before) - before : 0, began);
+    a->lacks_space = is_full || a->reported_lack;
+    if (is_full)
         a->bad_input = false;
     else if (a->reported_lack)
         buf_printf(a->why, "; it reported \"%s\"; free some space and resume the job", strerror(a->reported_lack));
@@ -292,6 +295,7 @@ int mr__each_run(const struct job *j, const struct task *t, const struct program
         skip_input(&a);
         rc = 0;
     }
+    result->lacks_space = rc < 0 && a.lacks_space;
     result->counters.built_in[MR_INPUT_BYTES] = t->size;
     buf_free(&a.last_error);
     free(a.output);

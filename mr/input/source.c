@@ -11,7 +11,7 @@
 int mr__input_error(struct buf *why, int err, const char *path)
 {
     if (err == -ESTALE)
-        buf_printf(why, "the input %s " MR_INPUT_CHANGED, path);
+        buf_printf(why, "the input %s changed while the job ran", path);
     else
         buf_printf(why, "cannot read the input %s: %s", path, err_text(err));
     return err;
@@ -184,18 +184,19 @@ void mr__source_close(struct source *s)
     buf_free(&s->pending);
 }
 
-uint64_t mr__source_estimate(struct source *s, uint64_t sample)
+uint64_t mr__source_estimate(struct source *s, uint64_t least, uint64_t most)
 {
     struct buf text = {0}, unused = {0};
     uint64_t length = 0;
     int rc = 0;
-    for (; rc == 0 && !s->eof && length < sample; length += text.n) {
+    for (; rc == 0 && !s->eof && length < max_u64(least, most); length += text.n) {
+        if (length >= least && mr__source_consumed(s) >= s->size / 4) break;
         buf_clear(&text);
         rc = mr__source_read(s, STEP_BYTES, &text, &unused);
     }
     buf_free(&text);
     buf_free(&unused);
-    uint64_t consumed = s->offset - (s->packed.bytes.n - s->packed.used);
+    uint64_t consumed = mr__source_consumed(s);
     return rc < 0 || consumed == 0 ? 0 : mr__scale(length, s->size, consumed);
 }
 

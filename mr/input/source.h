@@ -47,8 +47,12 @@ void mr__source_seek(struct source *s, uint64_t offset);
 /* Appends about `want` bytes, and at least one unless it sets `eof`. Returns 0, or a negative error and `why`. */
 int mr__source_read(struct source *s, size_t want, struct buf *out, struct buf *why);
 
-/* Reads about `sample` bytes of a new source, and returns the likely length of the whole stream, or 0 on an error. */
-uint64_t mr__source_estimate(struct source *s, uint64_t sample);
+/* Returns the bytes of the file from which the delivered part of the stream was made. */
+static inline uint64_t mr__source_consumed(const struct source *s) { return s->offset - (s->packed.bytes.n - s->packed.used); }
+
+/* Returns the likely length of a new source's stream, or 0 on an error. It reads about `least` bytes of the stream, and
+ * then up to `most` within the first quarter of the file. */
+uint64_t mr__source_estimate(struct source *s, uint64_t least, uint64_t most);
 
 /* Finds the file offset after the last line end of an uncompressed source, which is 0 if it has none. Returns 0, or a
  * negative error and `why`. */
@@ -65,8 +69,6 @@ int mr__source_is_utf8(const struct source *s, struct buf *why);
 
 /* Returns the compression that the name of a file implies, whatever its contents. */
 enum packing mr__packing_by_name(const struct format *f, const char *path);
-
-#define MR_INPUT_CHANGED "changed while the job ran"
 
 /* Describes `err` for an input file and returns it. -ESTALE means that the file has changed. */
 int mr__input_error(struct buf *why, int err, const char *path);

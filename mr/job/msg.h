@@ -8,7 +8,7 @@
 
 #include "base/base.h"
 
-#define MR_PROTOCOL 11 /* without a suffix, because launched.h makes a string of it */
+#define MR_PROTOCOL 12 /* without a suffix, because launched.h makes a string of it */
 
 enum mr__msg {
     MR_HELLO = 128,      /* worker: u32 MR_PROTOCOL, u32 pid, text host, text directory, text address to fetch from
@@ -44,6 +44,8 @@ enum mr__msg {
     MR_PROBE = 149,      /* coordinator: u32 number of another worker, text its address: try to fetch from it */
     MR_BLOCKED = 150,    /* worker: u32 that number, text the address that it dialled, text the error */
     MR_DATA_ZSTD = 151,  /* instead of an MR_DATA of up to 256 KiB: its payload as one zstd frame */
+    MR_LOCATE = 152,     /* coordinator, after MR_WELCOME: text path of an input. The worker gets no task until it sends */
+    MR_READER = 153,     /* worker: u64 cluster, u64 member that serves its reads of that file locally (0: none) */
     /* The lab's calls (lab.h): one connection a call, whoever dials asks. */
     MR_LAB_REGISTER = 160,   /* worker to master: text, its address; answer: */
     MR_LAB_REGISTERED = 161, /* nothing */

@@ -4,13 +4,25 @@
 
 #include "mr/sched/sched.h"
 
+#define SCHED_HOST_BYTES 80U
+
+/* An attempt that has finished its task, or that a backup has overtaken. */
+struct sched_timing {
+    uint32_t task;
+    uint64_t ns, bytes;
+    bool was_overtaken;
+    char host[SCHED_HOST_BYTES];
+};
+
 /* Only time in which some task runs is counted. */
 struct sched_idle_phase {
     uint64_t ns;
     uint64_t mostly_idle_ns;     /* At least half of the workers had no task. */
     double worker_ns, unused_ns; /* summed over the workers */
     uint32_t workers;            /* the most at one time */
-    uint32_t last_task;          /* the one that finished last; the driver sets it */
+    struct sched_timing last;    /* of the task that finished last */
+    uint32_t earlier_n;          /* the tasks before it, and their sums */
+    double earlier_ns, earlier_bytes;
 };
 
 /* A zeroed one has seen nothing. */
@@ -19,10 +31,18 @@ struct sched_idle {
     enum sched_phase phase;
     uint32_t workers, busy;
     uint64_t since;
+    bool has_several_hosts;
 };
 
 /* Call it after each step of the scheduler. */
 void sched_idle_observe(struct sched_idle *idle, enum sched_phase phase, const struct sched_facts *facts, uint64_t now);
+
+/* Call the first when an attempt finishes its task, and the second for one that was cancelled then. */
+void sched_idle_finished(struct sched_idle *idle, const struct sched_effect *e, uint64_t bytes, const char *host);
+void sched_idle_cancelled(struct sched_idle *idle, const struct sched_effect *e, const char *host);
+
+/* Returns how many times longer the last task ran than its size explains, or 0 if there is nothing to compare. */
+double sched_idle_slowness(const struct sched_idle_phase *p);
 
 /* Returns the unused share of the workers' time, from 0 to 1. */
 double sched_idle_share(const struct sched_idle_phase *p);

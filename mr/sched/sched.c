@@ -16,10 +16,13 @@
 #include <stdlib.h>
 
 #include "mr/sched/blame.h"
+#include "mr/sched/queue.h"
+#include "mr/sched/shares.h"
 
-#define TICK_NS  (1 * NS_PER_S) /* while a backup may become due */
-#define NOBODY   UINT32_MAX
-#define LOOK_MAX 128u
+#define TICK_NS        (1 * NS_PER_S)    /* while a backup may become due */
+#define STREAM_TICK_NS (100 * NS_PER_MS) /* while a worker may soon be admitted to a stream */
+#define WAITS_MAX      5U
+#define NOBODY         UINT32_MAX
 
 enum task_state { IDLE, RUNNING, DONE, AWAITED };
 
@@ -33,7 +36,7 @@ struct attempt {
 };
 
 struct task {
-    struct list queued; /* while IDLE */
+    struct sched_stream *stream; /* of which it is a share, or NULL */
     enum task_state state;
     uint32_t next_attempt, failures, losses;
     struct place *failed_at; /* or made an output there that nobody could reach */
@@ -52,19 +55,31 @@ struct worker {
     uint64_t heard;
     bool joined;       /* it takes tasks */
     struct task *task; /* what it does; NULL: it is free */
+    sched_sites site;
+    uint64_t waits_until; /* at least, for the tasks of other sites; 0: it has not yet wanted one */
+    struct sched_reader reader;
+};
+
+/* Why a free worker may leave an idle map task to others. */
+struct restraint {
+    uint64_t wait_ns, prolonged_until;
+    uint32_t missing_machines;
+    uint32_t site_workers[SCHED_SITES_MAX];
+    struct list streams;
+    uint64_t review_at; /* when such a worker may get a task after all */
 };
 
 struct sched {
     struct sched_config config;
     struct task *tasks[2]; /* by phase */
-    struct list idle[2];
+    struct sched_queue *idle[2];
+    struct restraint *restraint;
     uint32_t done[2];
     uint64_t spent_ns[2], spent_weight[2]; /* time and weight of the attempts that won: what is usual */
     uint32_t awaited;
     uint64_t grace_end; /* when the wait for one of those may be over */
     struct worker *workers;
     size_t workers_n, workers_cap;
-    uint32_t running; /* tasks with an attempt */
     uint64_t now, steps;
     struct machines machines;
     uint64_t company_end;
@@ -86,15 +101,17 @@ struct sched *sched_new(const struct sched_config *config, uint64_t now)
     s->now = now;
     s->grace_end = UINT64_MAX;
     s->company_end = now + config->company_ns;
+    s->restraint = xcalloc(1, sizeof *s->restraint);
+    s->restraint->review_at = UINT64_MAX;
+    list_init(&s->restraint->streams);
     for (enum sched_phase p = SCHED_MAP; p <= SCHED_REDUCE; p++) {
-        list_init(&s->idle[p]);
+        s->idle[p] = mr__queue_new(phase_size(s, p));
         s->tasks[p] = xcalloc(phase_size(s, p) + 1, sizeof *s->tasks[p]);
         for (uint32_t i = 0; i < phase_size(s, p); i++) {
             struct task *t = &s->tasks[p][i];
             t->run[0].worker = t->run[1].worker = NOBODY;
             t->next_attempt = config->first_attempt;
             t->weight = 1;
-            list_push_back(&s->idle[p], &t->queued);
         }
     }
     return s;
@@ -109,7 +126,10 @@ void sched_free(struct sched *s)
             free(s->tasks[p][i].reports.v);
         }
         free(s->tasks[p]);
+        mr__queue_free(s->idle[p]);
     }
+    for (struct list *it; (it = list_pop_front(&s->restraint->streams));) free(container_of(it, struct sched_stream, link));
+    free(s->restraint);
     free(s->workers);
     free(s->machines.v);
     free(s->out);
@@ -131,7 +151,7 @@ void sched_restore(struct sched *s, enum sched_phase phase, uint32_t task, uint3
     check(phase <= SCHED_REDUCE && task < phase_size(s, phase));
     struct task *t = &s->tasks[phase][task];
     check(t->state == IDLE);
-    list_remove(&t->queued);
+    mr__queue_remove(s->idle[phase], task);
     t->done_by = NOBODY;
     t->done_attempt = attempt;
     t->state = DONE;
@@ -156,6 +176,42 @@ void sched_weigh(struct sched *s, enum sched_phase phase, uint32_t task, uint64_
 {
     check(phase <= SCHED_REDUCE && task < phase_size(s, phase));
     s->tasks[phase][task].weight = max_u64(weight, 1);
+    mr__queue_weigh(s->idle[phase], task, max_u64(weight, 1));
+}
+
+void sched_place(struct sched *s, uint32_t map, sched_sites sites)
+{
+    check(map < s->config.maps && sites >> SCHED_SITES_MAX == 0);
+    mr__queue_place(s->idle[SCHED_MAP], map, sites);
+}
+
+void sched_favor_sites(struct sched *s, uint64_t wait_ns, uint32_t machines)
+{
+    s->restraint->wait_ns = wait_ns;
+    s->restraint->missing_machines = machines;
+}
+
+void sched_prolong_wait(struct sched *s) { s->restraint->prolonged_until = s->now + s->restraint->wait_ns; }
+
+/* Queues the next share if the previous one has started. It comes last, because its readers take it out of turn. */
+static void offer_share(struct sched *s, struct sched_stream *stream)
+{
+    uint32_t offered = stream->next;
+    while (stream->next < stream->end && s->tasks[SCHED_MAP][stream->next].state != IDLE) stream->next++;
+    if (stream->next > offered && stream->next < stream->end) mr__queue_push_back(s->idle[SCHED_MAP], stream->next);
+}
+
+void sched_share_stream(struct sched *s, uint32_t first, uint32_t count, uint64_t unpack_ns)
+{
+    struct sched_stream *stream = xmalloc(sizeof *stream);
+    check(s->steps == 0 && count && first + count <= s->config.maps);
+    *stream = (struct sched_stream){.first = first, .end = first + count, .next = first, .unpack_ns = unpack_ns};
+    list_push_back(&s->restraint->streams, &stream->link);
+    for (uint32_t i = first; i < stream->end; i++) {
+        s->tasks[SCHED_MAP][i].stream = stream;
+        if (i > first) mr__queue_remove(s->idle[SCHED_MAP], i);
+    }
+    offer_share(s, stream);
 }
 
 struct ranked {
@@ -180,11 +236,8 @@ void sched_largest_first(struct sched *s, const uint64_t *sizes)
         v[i] = (struct ranked){sizes[i] >> dropped << dropped, &s->tasks[SCHED_MAP][i]};
     }
     qsort(v, s->config.maps, sizeof *v, by_rank);
-    for (uint32_t i = 0; i < s->config.maps; i++) {
-        if (v[i].task->state != IDLE) continue;
-        list_remove(&v[i].task->queued);
-        list_push_back(&s->idle[SCHED_MAP], &v[i].task->queued);
-    }
+    for (uint32_t i = 0; i < s->config.maps; i++)
+        if (v[i].task->state == IDLE) mr__queue_push_back(s->idle[SCHED_MAP], (uint32_t)(v[i].task - s->tasks[SCHED_MAP]));
     free(v);
 }
 
@@ -255,6 +308,12 @@ static void emit(struct sched *s, enum sched_effect_kind kind, uint32_t worker, 
     s->facts.over = kind == SCHED_FINISH || kind == SCHED_GIVE_UP;
 }
 
+static void emit_end(struct sched *s, enum sched_effect_kind kind, const struct task *t, const struct attempt *a)
+{
+    emit(s, kind, a->worker, t, a->no);
+    s->out[s->out_n - 1].ran_ns = s->now - a->began + 1;
+}
+
 static struct worker *find_worker(struct sched *s, uint32_t id)
 {
     for (size_t i = 0; i < s->workers_n; i++)
@@ -277,10 +336,18 @@ static void remember_failure(struct task *t, const struct worker *w)
 
 /* ---- from state to state ---- */
 
+/* A task that has failed does not wait for its sites, so that a hopeless job ends soon. */
 static void to_idle(struct sched *s, struct task *t)
 {
     t->state = IDLE;
-    list_push_front(&s->idle[phase_of(s, t)], &t->queued);
+    (t->failures || t->reports.n ? mr__queue_push_urgent : mr__queue_push_front)(s->idle[phase_of(s, t)], number_of(s, t));
+}
+
+static void from_idle(struct sched *s, struct task *t, enum task_state state)
+{
+    t->state = state;
+    mr__queue_remove(s->idle[phase_of(s, t)], number_of(s, t));
+    if (t->stream) offer_share(s, t->stream);
 }
 
 /* The attempt is over, however it went; its worker, if it is still there, is free. */
@@ -288,9 +355,9 @@ static void end_attempt(struct sched *s, struct task *t, struct attempt *a)
 {
     struct worker *w = find_worker(s, a->worker);
     if (w) w->task = NULL;
+    if (w) mr__reader_end(&w->reader, s->now);
     a->worker = NOBODY;
     if (t->run[0].worker != NOBODY || t->run[1].worker != NOBODY) return;
-    s->running--;
     if (t->state == RUNNING) to_idle(s, t);
 }
 
@@ -334,6 +401,9 @@ static void remove_worker(struct sched *s, struct worker *w)
     struct task *t = w->task;
     uint32_t id = w->id;
 
+    mr__reader_end(&w->reader, s->now);
+    mr__reader_start(&w->reader, NULL, 0, s->now);
+    if (w->site) s->restraint->site_workers[__builtin_ctz(w->site)]--;
     *w = s->workers[--s->workers_n];
     if (t) {
         struct attempt *a = attempt_of(t, id);
@@ -360,12 +430,24 @@ static void arrived(struct sched *s, const struct sched_event *e)
     s->workers[s->workers_n++] = (struct worker){.id = e->worker, .machine = e->machine, .heard = s->now};
 }
 
+static void joined(struct sched *s, struct worker *w, sched_sites site)
+{
+    bool is_new_machine = true;
+    check(site >> SCHED_SITES_MAX == 0 && (site & (site - 1)) == 0);
+    if (w->joined) return;
+    for (size_t i = 0; i < s->workers_n; i++) is_new_machine &= !s->workers[i].joined || s->workers[i].machine != w->machine;
+    if (is_new_machine && s->restraint->missing_machines) s->restraint->missing_machines--;
+    if (site) s->restraint->site_workers[__builtin_ctz(site)]++;
+    w->site = site;
+    w->joined = true;
+}
+
 static void cancel_others(struct sched *s, struct task *t)
 {
     for (int i = 0; i < 2; i++) {
         struct attempt *a = &t->run[i];
         if (a->worker == NOBODY) continue;
-        emit(s, SCHED_CANCEL, a->worker, t, a->no);
+        emit_end(s, SCHED_CANCEL, t, a);
         end_attempt(s, t, a);
     }
 }
@@ -398,7 +480,7 @@ static void done(struct sched *s, struct task *t, struct attempt *a, uint64_t di
     s->done[p]++;
     s->spent_ns[p] += s->now - a->began;
     s->spent_weight[p] += t->weight;
-    emit(s, SCHED_COMMIT, a->worker, t, a->no);
+    emit_end(s, SCHED_COMMIT, t, a);
     end_attempt(s, t, a);
     cancel_others(s, t);
     if (p == SCHED_MAP) compare(s, t, digest);
@@ -542,7 +624,7 @@ static void held(struct sched *s, const struct sched_event *e, bool joined_worke
         return;
     }
     if (t->state == AWAITED) s->awaited--;
-    if (t->state == IDLE) list_remove(&t->queued);
+    if (t->state == IDLE) from_idle(s, t, DONE);
     if (!moved) s->done[SCHED_MAP]++;
     t->state = DONE;
     t->done_by = e->worker;
@@ -575,7 +657,7 @@ static void handle(struct sched *s, const struct sched_event *e)
         break;
     case SCHED_JOINED:
         if (!w) arrived(s, e);
-        find_worker(s, e->worker)->joined = true;
+        joined(s, find_worker(s, e->worker), e->site);
         break;
     case SCHED_LEFT:
         if (w)
@@ -631,7 +713,7 @@ static enum sched_phase open_phase(const struct sched *s)
 /* So long the task may take for its weight. */
 static uint64_t patience(const struct sched *s, enum sched_phase p, const struct task *t)
 {
-    double usual = (double)s->spent_ns[p] / (double)s->spent_weight[p];
+    double usual = s->spent_weight[p] ? (double)s->spent_ns[p] / (double)s->spent_weight[p] : 0;
     double ns = 3 * usual * (double)t->weight;
     return max_u64(s->config.backup_ns, ns < 1e18 ? (uint64_t)ns : (uint64_t)1e18);
 }
@@ -642,10 +724,13 @@ static struct task *straggler(struct sched *s, enum sched_phase p, const struct 
     struct task *worst = NULL;
     uint64_t most = 0;
 
-    if (!s->config.backup_ns || !s->spent_weight[p]) return NULL;
+    /* Nothing shows how long a sole reduce task should take, so only another machine can prove that its own is slow. */
+    bool is_sole = p == SCHED_REDUCE && !s->spent_weight[p] && s->done[p] + 1 == s->config.reduces;
+    if (!s->config.backup_ns || (!s->spent_weight[p] && !is_sole)) return NULL;
     for (size_t i = 0; i < s->workers_n; i++) {
         struct task *t = s->workers[i].task;
         if (!t || phase_of(s, t) != p) continue;
+        if (is_sole && (t->failures || s->workers[i].machine == w->machine)) continue;
         /* No backup is to be its last failure, nor is a sick worker to use up all but that. */
         if (t->failures && (t->failures + 1 >= s->config.attempts || (t->failures > 1 && has_failed_at(t, w)))) continue;
         if (t->run[0].worker != NOBODY && t->run[1].worker != NOBODY) continue;
@@ -661,13 +746,11 @@ static void assign(struct sched *s, struct worker *w, struct task *t)
 {
     struct attempt *a = attempt_of(t, NOBODY);
     check(a && !w->task);
-    if (t->state == IDLE) {
-        list_remove(&t->queued);
-        t->state = RUNNING;
-        s->running++;
-    } else {
+    if (t->state == IDLE)
+        from_idle(s, t, RUNNING);
+    else
         s->facts.backups++;
-    }
+    mr__reader_start(&w->reader, t->stream, number_of(s, t), s->now);
     *a = (struct attempt){.worker = w->id, .no = t->next_attempt++, .began = s->now, .step = s->steps};
     w->task = t;
     s->facts.assigned++;
@@ -686,17 +769,43 @@ static bool may_take(const struct sched *s, const struct worker *w, const struct
     return !other;
 }
 
-/* Its next task; NULL: none now. One that has failed at so many of those that come first is sick enough to wait. */
-static struct task *pick(const struct sched *s, enum sched_phase p, const struct worker *w)
+struct picking {
+    struct sched *s;
+    enum sched_phase phase;
+    const struct worker *w;
+};
+
+static void review_by(struct sched *s, uint64_t at) { s->restraint->review_at = min_u64(s->restraint->review_at, at); }
+
+static bool may_pick(void *arg, uint32_t task)
 {
-    uint32_t looked = 0;
-    list_for_each(it, &s->idle[p])
-    {
-        struct task *t = container_of(it, struct task, queued);
-        if (may_take(s, w, t)) return t;
-        if (++looked == LOOK_MAX) break;
-    }
-    return NULL;
+    const struct picking *p = arg;
+    const struct task *t = &p->s->tasks[p->phase][task];
+    bool adds_reader = t->stream && t->stream->next == task && p->w->reader.stream != t->stream;
+    if (!adds_reader || mr__readers_may_grow(t->stream, p->s->now)) return may_take(p->s, p->w, t);
+    review_by(p->s, p->s->now + STREAM_TICK_NS);
+    return false;
+}
+
+static bool waits_for_sites(struct sched *s, struct worker *w)
+{
+    const struct restraint *r = s->restraint;
+    if (!w->waits_until) w->waits_until = s->now + r->wait_ns;
+    uint64_t until = min_u64(max_u64(w->waits_until, r->prolonged_until), w->waits_until + (WAITS_MAX - 1) * r->wait_ns);
+    if (s->now < until) review_by(s, until);
+    return s->now < until;
+}
+
+/* Its next task; NULL: none now. */
+static struct task *pick(struct sched *s, enum sched_phase p, struct worker *w)
+{
+    struct picking picking = {s, p, w};
+    const struct sched_stream *own = p == SCHED_MAP ? w->reader.stream : NULL;
+    if (own && own->next < own->end && may_pick(&picking, own->next)) return &s->tasks[p][own->next];
+    struct sched_taker taker = {w->site, s->restraint->site_workers, w->site && s->restraint->missing_machines, may_pick, &picking};
+    struct sched_choice choice = mr__queue_choose(s->idle[p], &taker);
+    if (choice.task == SCHED_NO_TASK) return NULL;
+    return choice.is_remote && waits_for_sites(s, w) ? NULL : &s->tasks[p][choice.task];
 }
 
 static uint32_t running_on(const struct sched *s, uint32_t machine)
@@ -729,6 +838,7 @@ static uint32_t assign_up_to(struct sched *s, uint32_t load)
 /* The least busy machines come first, so that few tasks use many links and processors. */
 static void assign_all(struct sched *s)
 {
+    s->restraint->review_at = UINT64_MAX;
     for (uint32_t load = 0; (load = assign_up_to(s, load));) continue;
 }
 
@@ -762,8 +872,8 @@ uint64_t sched_deadline(const struct sched *s)
     if (s->workers_n) at = min_u64(at, s->now + s->config.silence_ns / 4);
     if (s->now < s->company_end) at = min_u64(at, s->company_end);
     if (s->awaited) at = min_u64(at, s->grace_end);
-    if (s->config.backup_ns && s->running) at = min_u64(at, s->now + TICK_NS);
-    return at;
+    if (s->config.backup_ns && sched_facts(s).busy) at = min_u64(at, s->now + TICK_NS);
+    return min_u64(at, s->restraint->review_at);
 }
 
 size_t sched_step(struct sched *s, const struct sched_event *e, uint64_t now)

@@ -15,13 +15,17 @@
 
 enum sched_phase { SCHED_MAP, SCHED_REDUCE };
 
+/* A set of machines that keep input data, with one bit for each (queue.h). */
+#define SCHED_SITES_MAX 16U
+typedef uint32_t sched_sites;
+
 struct sched_config {
     uint32_t maps, reduces;        /* without reduce tasks, the map outputs are the result and must be `shared` */
     uint32_t attempts;             /* a task's own failures until the job is given up */
     uint32_t losses;               /* the same for attempts that ended by no fault of its own (dead workers ...) */
     uint64_t silence_ns;           /* a worker not heard of for so long is evicted */
     uint64_t backup_ns;            /* an attempt that runs so long, and for its weight thrice the mean, gets a second
-                                    * one; 0: never */
+                                    * one, and so does a sole reduce task, on another machine; 0: never */
     uint32_t first_attempt;        /* attempts are numbered from here: no number of an earlier coordinator's */
     uint64_t grace_ns;             /* so long map outputs are awaited, restored ones and those of workers that have left,
                                     * before their tasks run again */
@@ -52,6 +56,7 @@ struct sched_event {
     uint32_t worker, task, attempt;
     uint32_t map, output;          /* a map task, and its attempt */
     uint32_t machine;              /* of a new worker: any number, the same for all that may be sick together */
+    sched_sites site;              /* JOINED: the one whose data it reads without the network, or none */
     uint64_t digest;               /* of a map output (DONE, HELD): the same for the same pairs */
     uint64_t skipped;              /* the same: records on which a user's mapper failed (blame.h) */
     bool has_pairs;                /* the same: it is not empty */
@@ -75,6 +80,7 @@ struct sched_effect {
     enum sched_effect_kind kind;
     enum sched_phase phase;
     uint32_t worker, task, attempt;
+    uint64_t ran_ns;               /* COMMIT and CANCEL: how long the attempt ran; 0 for a map output that was HELD */
 };
 
 struct sched;
@@ -90,6 +96,16 @@ void sched_remember(struct sched *s, uint32_t map, uint64_t digest);
 /* Before the first step: queues the map tasks by their `sizes`, the largest first. Sizes that agree in their eight
  * leading bits keep their order, so that the splits of a file are read from its start. */
 void sched_largest_first(struct sched *s, const uint64_t *sizes);
+/* Before the first step, and after that call: these map tasks are the shares of a file that takes `unpack_ns` to
+ * decompress (shares.h). */
+void sched_share_stream(struct sched *s, uint32_t first, uint32_t count, uint64_t unpack_ns);
+/* At any time: these sites keep the input of the map task. */
+void sched_place(struct sched *s, uint32_t map, sched_sites sites);
+/* A worker that finds only tasks of other sites waits for `wait_ns`, once, and then takes them. Until workers of so
+ * many `machines` have arrived, that includes the tasks of sites without workers. */
+void sched_favor_sites(struct sched *s, uint64_t wait_ns, uint32_t machines);
+/* A task has run faster than a slow network could have fed it. The wait starts again, up to five times its length. */
+void sched_prolong_wait(struct sched *s);
 /* How much work a task is beside the others of its phase (bytes, say); 1 if nothing is said. */
 void sched_weigh(struct sched *s, enum sched_phase phase, uint32_t task, uint64_t weight);
 void sched_weigh_running(struct sched *s, uint32_t worker, uint64_t weight);   /* the reduce task that it runs, if any */

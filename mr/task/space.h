@@ -19,7 +19,9 @@ int mr__space_look_back(const struct job *j, const char *input, uint64_t began, 
 /* Returns true if the path is in a mount of quorumfs. */
 bool mr__space_is_quorumfs(const char *path);
 
-/* Returns ENOSPC or EDQUOT if the text has the message of that error, and otherwise 0. The additions above have one. */
+/* Returns ENOSPC or EDQUOT if another program's output has the message of that error, and otherwise 0. */
 int mr__space_named_in(struct slice text);
+
+static inline bool mr__space_is_error(int err) { return err == -ENOSPC || err == -EDQUOT; }
 
 #endif

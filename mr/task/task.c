@@ -443,6 +443,7 @@ static int judge_space(const struct running *r, const char *temporary, uint64_t 
     if (rc == -ENOSPC || rc == -EDQUOT || (rc == 0 && !r->result->counters.built_in[MR_SKIPPED])) return rc;
     int lack = searched ? mr__space_check(temporary, min_u64(r->task->len, r->job->memory), &cause) : 0;
     if (!lack) lack = mr__space_look_back(r->job, r->task->path, began, &cause);
+    r->result->lacks_space = lack != 0;
     if (lack && searched) buf_clear(why);
     if (lack) buf_printf(why, "%s%.*s", why->n ? "; " : "", (int)cause.n, cause.p);
     buf_free(&cause);
@@ -522,6 +523,7 @@ void mr__task_run(const struct job *j, const struct programs *p, const struct ta
 {
     struct running r = {j, p, t, at, out, NULL};
     struct piece_work piece = piece_work_of(&r);
+    if (t->phase == SCHED_REDUCE && at->input) mr__split_forget(at->input); /* A decompressor may hold much memory. */
     int rc = run_naming_input(r);
     if (rc == 0 && t->phase == SCHED_MAP && t->uses_pieces) mr__piece_write(&piece);
     if (rc == 0) {
@@ -529,6 +531,7 @@ void mr__task_run(const struct job *j, const struct programs *p, const struct ta
         return;
     }
     if (out->outcome == TASK_DONE) out->outcome = TASK_FAILED;
+    out->lacks_space |= mr__space_is_error(rc);
     if (out->why.n == 0) buf_printf(&out->why, "%s", err_text(rc));
     struct buf shown = {0}, lines = {0}; /* Warnings often explain the failure. */
     mr__warnings_group(buf_slice(&out->counters.warnings), &shown, false, &lines);

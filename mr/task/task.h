@@ -72,6 +72,7 @@ struct task_result {
     enum sched_phase phase;
     uint32_t no, attempt;
     enum task_outcome outcome;
+    bool lacks_space;                  /* A full disk or quota has caused the failure. */
     uint64_t *lost;                    /* mr__output_tag()s */
     size_t lost_n;
     uint64_t digest;                   /* of a map output (shuffle.h) */

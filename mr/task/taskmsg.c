@@ -4,6 +4,8 @@
 #include "mr/task/task.h"
 #include "mr/util.h"
 
+#define LACKS_SPACE 0x80U /* in the byte of the outcome */
+
 void mr__task_free(struct task *t)
 {
     free(t->path);
@@ -178,7 +180,7 @@ void mr__result_encode(struct buf *b, const struct task_result *r)
     put_u8(b, (uint8_t)r->phase);
     put_u32(b, r->no);
     put_u32(b, r->attempt);
-    put_u8(b, (uint8_t)r->outcome);
+    put_u8(b, (uint8_t)(r->outcome | (r->lacks_space ? LACKS_SPACE : 0)));
     put_u64(b, r->digest);
     put_u32(b, (uint32_t)r->lost_n);
     for (size_t i = 0; i < r->lost_n; i++) put_u64(b, r->lost[i]);
@@ -198,6 +200,8 @@ int mr__result_decode(struct slice in, struct task_result *out)
     out->no = get_u32(&r);
     out->attempt = get_u32(&r);
     uint8_t outcome = get_u8(&r);
+    out->lacks_space = outcome & LACKS_SPACE;
+    outcome &= (uint8_t)~LACKS_SPACE;
     out->digest = get_u64(&r);
     uint32_t lost_n = get_u32(&r);
     for (uint32_t i = 0; i < lost_n && !r.bad; i++) {

@@ -17,6 +17,7 @@
 #include "mr/task/task.h"
 #include "mr/util.h"
 #include "util/caller.h"
+#include "util/processors.h"
 #include "util/supervisor.h"
 
 #define TOUCH_NS (100 * NS_PER_MS)
@@ -142,6 +143,7 @@ int mr_executor(void)
     int rc = 0, null = open("/dev/null", O_RDONLY | O_CLOEXEC);
 
     caller_state();
+    processors_renice_session();
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     signal(SIGPIPE, SIG_IGN);
     x.in = fcntl(0, F_DUPFD_CLOEXEC, 3);

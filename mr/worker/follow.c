@@ -11,7 +11,9 @@
 #include "mr/util.h"
 #include "mr/worker/session.h"
 #include "util/caller.h"
+#include "util/processors.h"
 
+#define NICENESS    5 /* A node on the same machine then gets three quarters of a processor that both want. */
 #define POLL_MS     100
 #define PLANNING_NS (600 * NS_PER_S) /* for a chain's coordinator to begin the next job */
 
@@ -138,6 +140,7 @@ int mr__worker_follow(const struct worker_setup *setup)
     bool discarded = false;
     int code = MR_EXIT_FAILED;
 
+    processors_be_nicer(NICENESS);
     if (!name) return work_on(setup, NULL, &discarded);
     do { /* A new job with the same output discards an interrupted one, and is then the job to wait for. */
         char *path = setup->settings.wait && !discarded ? await_job(name) : mr__jobdir_find(name, &why);

@@ -4,7 +4,6 @@
  * It reports a problem and still exits with status 0, because a scheduler may end all tasks when one fails. */
 #include "mr/job/launched.h"
 
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -17,6 +16,7 @@
 #include "mr/util.h"
 #include "mr/worker/locate.h"
 #include "mr/worker/session.h"
+#include "util/processors.h"
 
 #define ENVIRONMENT_MAX (16U * MIB)
 
@@ -100,13 +100,6 @@ static bool find_key(const char *directory)
     return false;
 }
 
-static uint32_t usable_cpus(void)
-{
-    cpu_set_t set;
-    long count = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : sysconf(_SC_NPROCESSORS_ONLN);
-    return count > 0 ? (uint32_t)count : 1;
-}
-
 int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_mount)
 {
     int64_t slots;
@@ -118,7 +111,7 @@ int mr_launched(int count, char *const *arguments, mr_identity_fn *identity_of_m
     }
     struct worker_setup setup = {
         .options.workdir = *arguments[LAUNCHED_WORKDIR] ? arguments[LAUNCHED_WORKDIR] : NULL,
-        .settings.slots = slots ? (uint32_t)slots : usable_cpus(),
+        .settings.slots = slots ? (uint32_t)slots : processors_usable(),
         .launched = true,
         .watches_stdin = *arguments[LAUNCHED_STDIN] != 0,
     };

@@ -215,23 +215,10 @@ void mr__worker_silent(struct timer *t)
         conn_close(w->conn);
 }
 
-/* These mean that nothing listens at the address, as opposed to a coordinator that rejects this worker. */
-static const int absent_errors[] = {-ECONNREFUSED, -ENOENT, -ETIMEDOUT, -EHOSTUNREACH, -ENETUNREACH, QE_HOST};
-
-static bool is_absent(int err)
+bool mr__worker_is_absence(int err)
 {
-    for (size_t i = 0; i < sizeof absent_errors / sizeof *absent_errors; i++)
-        if (err == absent_errors[i]) return true;
-    return err == 0;
-}
-
-/* A worker tries several addresses, and explains it only if none works. */
-void mr__worker_network_warning(void *arg, enum trace_level level, const char *text)
-{
-    const char *reason = strstr(text, "cannot connect to ") ? strrchr(text, ':') : NULL;
-    for (size_t i = 0; reason && i < sizeof absent_errors / sizeof *absent_errors; i++)
-        if (strstr(reason, err_text(absent_errors[i]))) return;
-    mr__say("%s", text);
+    return err == 0 || err == -ECONNREFUSED || err == -ENOENT || err == -ETIMEDOUT || err == -EHOSTUNREACH ||
+           err == -ENETUNREACH || err == QE_HOST;
 }
 
 static void on_closed(struct conn *c, int err)
@@ -251,7 +238,7 @@ static void on_closed(struct conn *c, int err)
     if (err == QE_PEER_MISSING && !w->known && w->setup->settings.found_identity && mr__uses_tls(w->coordinator))
         mr__worker_stop(w, SESSION_NEEDS_PLAIN);
     if (w->stopped) return;
-    if (!w->place && !(w->setup->settings.wait && is_absent(err))) {
+    if (!w->place && !(w->setup->settings.wait && mr__worker_is_absence(err))) {
         mr__say("cannot reach the coordinator at %s: %s", w->coordinator, err_text(err ? err : -ECONNRESET));
         mr__worker_stop(w, MR_EXIT_FAILED);
         return;

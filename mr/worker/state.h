@@ -86,7 +86,8 @@ void mr__worker_beat(struct timer *t);
 void mr__worker_silent(struct timer *t);
 void mr__worker_seek(struct timer *t);
 void mr__worker_dial(struct worker *w);
-void mr__worker_network_warning(void *arg, enum trace_level level, const char *text);
+/* Returns true if the error means that nothing listens at an address, and not that a peer rejects this worker. */
+bool mr__worker_is_absence(int err);
 struct addresses mr__worker_addresses(const struct worker *w, const struct job_look *look);
 bool mr__worker_job_ended(const struct worker *w, int rc, const struct job_look *l);
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "mr/job/msg.h"
+#include "mr/job/plan/where.h"
 #include "mr/util.h"
 
 static void on_touch(void *arg, uint64_t bytes) { ((struct worker *)arg)->bytes += bytes; }
@@ -103,6 +104,24 @@ static int take_cancel(struct worker *w, struct slice payload)
     return 0;
 }
 
+static int take_locate(struct worker *w, struct slice payload)
+{
+    struct reader r = reader_of(payload);
+    struct slice name = get_slice16(&r);
+    struct locality locality;
+    struct buf b = {0};
+    if (!reader_done(&r)) return -EBADMSG;
+    char *path = mr__str(name);
+    mr__repath_in(&path, &w->moved);
+    bool is_known = mr__where_is_range(path, 0, 0, &locality);
+    put_u64(&b, is_known ? locality.cluster : 0);
+    put_u64(&b, is_known ? locality.reader : 0);
+    mr__worker_send(w, MR_READER, &b);
+    buf_free(&b);
+    free(path);
+    return 0;
+}
+
 int mr__worker_take_task(struct worker *w, uint8_t type, struct slice payload)
 {
     switch (type) {
@@ -116,6 +135,8 @@ int mr__worker_take_task(struct worker *w, uint8_t type, struct slice payload)
         return mr__worker_take_adopt(w, payload);
     case MR_PROBE:
         return mr__worker_take_probe(w, payload);
+    case MR_LOCATE:
+        return take_locate(w, payload);
     case MR_BEAT:
         return payload.n == 0 ? 0 : -EBADMSG;
     default:

@@ -13,6 +13,7 @@
  *
  * This file starts and ends a session; state.h lists the other parts. */
 #include "base/address.h"
+#include "io/net/warn.h"
 #include "mr/job/ports.h"
 #include "mr/worker/state.h"
 
@@ -142,10 +143,9 @@ int mr__worker_session(const struct worker_setup *setup, char **place)
     struct buf why = {0};
     int lock;
 
-    static const struct trace warnings = {.level = TRACE_INFO, .line = mr__worker_network_warning};
     w.loop = mr__loop_new();
     list_init(&w.probes);
-    io_loop_trace(w.loop, &warnings);
+    io_expect_dial_errors(mr__worker_is_absence); /* It tries several addresses, and explains it if none works. */
     w.server.clock = io_clock(w.loop);
     w.seek = (struct timer){.fire = mr__worker_seek, .arg = &w};
     w.silence = (struct timer){.fire = mr__worker_silent, .arg = &w};
@@ -176,6 +176,7 @@ int mr__worker_session(const struct worker_setup *setup, char **place)
     }
     buf_free(&why);
     worker_free(&w);
+    io_expect_dial_errors(NULL);
     *place = w.place;
     return w.code;
 }

@@ -14,6 +14,7 @@
 #define EXPANSION       5U            /* assumed for a compressed file that was not measured */
 #define SCANNED_STEP    (64ULL * KIB) /* Smaller fitted splits are cut between records, so that none is empty. */
 #define SHARE_MIN       256U          /* bytes of a stream for one task */
+#define SMALL_STREAM    (256ULL * KIB) /* Decompressing it costs less than starting a task. */
 
 struct cutter {
     struct plan *plan;
@@ -174,6 +175,8 @@ static int cut_stream(struct cutter *c, uint32_t file)
     struct input_file *f = &c->plan->files[file];
     if (!f->stream_bytes) f->stream_bytes = mr__lengths_sample(f, c->format);
     uint64_t wanted = divide_up(f->stream_bytes, max_u64(c->step, SHARE_MIN));
+    uint32_t most = c->options->fit.large_stream_tasks;
+    if (most && f->stream_bytes > SMALL_STREAM) wanted = min_u64(wanted, most);
     uint64_t tasks = max_u64(1, min_u64(wanted, min_u64(c->stream_tasks, f->size)));
     int rc = 0;
     for (uint64_t i = 0; i < tasks && rc == 0; i++) {

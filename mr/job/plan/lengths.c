@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "mr/input/source.h"
@@ -12,20 +13,41 @@
 #define SAMPLES_BYTES (64ULL * MIB) /* of text, which the files share by their sizes */
 #define SAMPLE_MIN    (2ULL * MIB)  /* more than two blocks of bzip2 */
 
-static uint64_t sample(const struct input_file *file, const struct format *f, uint64_t bytes)
+static uint64_t thread_ns(void)
+{
+    struct timespec t = {0};
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+/* Sets the file's `stream_bytes` and `unpack_ns`. */
+static void sample(struct input_file *file, const struct format *f, uint64_t bytes)
 {
     struct source s = {
         .format = f, .path = file->path, .fd = open(file->path, O_RDONLY | O_CLOEXEC), .size = file->size};
     struct buf unused = {0};
+    uint64_t began = thread_ns();
     bool is_stream = s.fd >= 0 && mr__source_open(&s, &unused) == 0 && !mr__source_seekable(&s);
-    uint64_t length = is_stream ? mr__source_estimate(&s, max_u64(bytes, SAMPLE_MIN)) : 0;
+    file->stream_bytes = is_stream ? mr__source_estimate(&s, SAMPLE_MIN, bytes) : 0;
+    file->unpack_ns = file->stream_bytes ? mr__scale(thread_ns() - began, file->size, mr__source_consumed(&s)) : 0;
     mr__source_close(&s);
     if (s.fd >= 0) close(s.fd);
     buf_free(&unused);
-    return length;
 }
 
-uint64_t mr__lengths_sample(const struct input_file *file, const struct format *f) { return sample(file, f, 0); }
+uint64_t mr__lengths_sample(const struct input_file *file, const struct format *f)
+{
+    struct input_file copy = *file;
+    sample(&copy, f, 0);
+    return copy.stream_bytes;
+}
+
+uint64_t mr__lengths_unpack_ns(const struct input_file *file, const struct format *f)
+{
+    struct input_file copy = *file;
+    if (!copy.unpack_ns) sample(&copy, f, 0);
+    return copy.unpack_ns;
+}
 
 static int largest_first(const void *a, const void *b)
 {
@@ -60,7 +82,7 @@ void mr__lengths_estimate(struct plan *p, const struct format *f)
     qsort(files, p->files_n, sizeof(struct input_file *), largest_first);
     for (size_t i = 0; i < p->files_n && files[i]->size; i++) {
         if (i < SAMPLED_FILES)
-            files[i]->stream_bytes = sample(files[i], f, mr__scale(SAMPLES_BYTES, files[i]->size, total));
+            sample(files[i], f, mr__scale(SAMPLES_BYTES, files[i]->size, total));
         else
             extrapolate(files[i], files);
     }

@@ -12,4 +12,7 @@ void mr__lengths_estimate(struct plan *p, const struct format *f);
 /* Returns the estimate for one file from a short sample, or 0 if the file is seekable or cannot be read. */
 uint64_t mr__lengths_sample(const struct input_file *file, const struct format *f);
 
+/* Estimates the processor time for reading all of such a stream. Returns 0 if it cannot be read. */
+uint64_t mr__lengths_unpack_ns(const struct input_file *file, const struct format *f);
+
 #endif

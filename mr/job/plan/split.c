@@ -11,8 +11,10 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/locality.h"
 #include "mr/input/csv.h"
 #include "mr/input/diagnose.h"
 #include "mr/input/blanks.h"
@@ -56,6 +58,7 @@ struct split_reader {
     struct buf header, warnings;
     struct csv_scan csv;  /* of the last window */
     bool checked_conversion, checked_numbers;
+    bool has_failed;
     struct {
         struct format format; /* a shallow copy with this file's separator */
         struct layout layout; /* zeroed if the job names no columns */
@@ -84,7 +87,10 @@ static int fill(struct split_reader *r, uint64_t n, struct buf *why)
 {
     compact(r);
     uint64_t from = r->at + r->buf.n;
-    if (r->end > from && r->end - from < n) n = r->end - from + LINE_BYTES;
+    if (from >= r->end)
+        n = min_u64(n, from - r->end + LINE_BYTES); /* It doubles until the last line ends. */
+    else if (r->end - from < n)
+        n = r->end - from + LINE_BYTES;
     return mr__source_read(&r->source, (size_t)n, &r->buf, why);
 }
 
@@ -109,11 +115,29 @@ static int skip_to_line(struct split_reader *r, struct buf *why)
     return 0;
 }
 
+static void close_file(struct split_file *file)
+{
+    if (file->fd >= 0) close(file->fd);
+    free(file->path);
+    *file = (struct split_file){.fd = -1};
+}
+
+static void free_reader(struct split_reader *r)
+{
+    close_file(&r->file);
+    mr__source_close(&r->source);
+    buf_free(&r->buf);
+    buf_free(&r->header);
+    buf_free(&r->table.head);
+    buf_free(&r->warnings);
+    free(r->planned);
+    free(r);
+}
+
 void mr__split_forget(struct split_file *kept)
 {
-    if (kept->fd >= 0) close(kept->fd);
-    free(kept->path);
-    *kept = (struct split_file){.fd = -1};
+    if (kept->stream) free_reader(kept->stream);
+    close_file(kept);
 }
 
 static int check_unchanged(const struct split_reader *r, struct buf *why)
@@ -131,7 +155,10 @@ static int open_file(struct split_reader *r, const char *path, struct buf *why)
         return 0;
     }
     r->file.path = mr__str(slice_str(path));
+    if (k) mr__split_forget(k);
     r->file.fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool is_probe = r->end == 1 && !k && r->planned->size > 2ULL * LINE_BYTES; /* It needs only the file's head. */
+    if (is_probe && r->file.fd >= 0) posix_fadvise(r->file.fd, 0, 0, POSIX_FADV_RANDOM);
     return check_unchanged(r, why);
 }
 
@@ -245,6 +272,35 @@ static void start_share(struct split_reader *r)
     r->at = 0;
 }
 
+/* Returns the kept reader if it has not passed this share. */
+static struct split_reader *continue_stream(struct split_file *kept, const struct input_file *file, uint64_t off,
+                                            uint64_t len, const struct format *f)
+{
+    struct split_reader *r = kept ? kept->stream : NULL;
+    if (!r || strcmp(r->file.path, file->path) != 0 || off < r->share.to) return NULL;
+    if (file->stream_bytes != r->planned->stream_bytes || mr__input_check(file, r->file.fd) < 0) return NULL;
+    bool has_own_separator = r->format == &r->table.format;
+    kept->stream = NULL;
+    r->format = r->source.format = f;
+    if (has_own_separator) adopt_layout(r);
+    r->share.from = off;
+    r->share.to = off + len;
+    r->share.is_ahead = true;
+    r->end = stream_offset(r, off);
+    r->left = UINT64_MAX;
+    buf_clear(&r->warnings);
+    return r;
+}
+
+/* A mount would otherwise fetch megabytes of the next split, which may be kept on another machine. Other filesystems
+ * refuse the call. */
+static void limit_read_ahead(const struct split_reader *r)
+{
+    uint64_t end = r->end + LINE_BYTES;
+    if (r->planned->size > 2ULL * LINE_BYTES && (r->at || end < r->planned->size))
+        (void)ioctl(r->file.fd, LOCALITY_IOC_READ_END, &end);
+}
+
 static int start_reading(struct split_reader *r, struct buf *why)
 {
     bool header = r->format->text.header;
@@ -256,6 +312,8 @@ static int start_reading(struct split_reader *r, struct buf *why)
     } else if (!mr__split_seekable(r)) {
         if (r->at) return mr__input_error(why, -ESTALE, r->file.path);
         r->end = UINT64_MAX;
+    } else {
+        limit_read_ahead(r);
     }
     if (r->at) {
         rc = header ? fetch_header(r, why) : 0;
@@ -272,6 +330,7 @@ static int start_reading(struct split_reader *r, struct buf *why)
 int mr__split_reopen(struct split_file *kept, const struct input_file *file, uint64_t off,
                      uint64_t len, const struct format *f, struct split_reader **out, struct buf *why)
 {
+    if ((*out = continue_stream(kept, file, off, len, f))) return 0;
     struct split_reader *r = xcalloc(1, sizeof *r);
 
     *r = (struct split_reader){.format = f, .kept = kept, .end = off + len, .at = off};
@@ -282,6 +341,7 @@ int mr__split_reopen(struct split_file *kept, const struct input_file *file, uin
     r->planned->name = NULL;
     if (rc == 0) rc = start_reading(r, why);
     if (rc < 0) {
+        r->has_failed = true;
         mr__split_close(r);
         return rc;
     }
@@ -554,13 +614,16 @@ int mr__split_reach(struct split_reader *r, void (*touch)(void *arg, uint64_t by
     r->begun = true;
     r->counted = r->share.from;
     r->end = stream_offset(r, r->share.to);
+    r->has_failed |= rc < 0;
     return rc;
 }
 
 int mr__split_next(struct split_reader *r, struct slice *chunk, uint64_t *off, struct buf *why)
 {
     int rc = mr__split_reach(r, NULL, NULL, why);
-    return rc < 0 ? rc : next_chunk(r, chunk, off, why);
+    if (rc == 0) rc = next_chunk(r, chunk, off, why);
+    r->has_failed |= rc < 0;
+    return rc;
 }
 
 uint64_t mr__split_complete_bytes(struct split_reader *r)
@@ -652,17 +715,14 @@ bool mr__split_header_text(const struct split_reader *r, struct slice *text)
 void mr__split_close(struct split_reader *r)
 {
     if (!r) return;
-    if (r->kept) {
-        mr__split_forget(r->kept);
-        *r->kept = r->file;
-    } else {
-        mr__split_forget(&r->file);
+    if (r->kept) mr__split_forget(r->kept);
+    if (r->kept && r->share.to && r->share.to < r->planned->size && !r->has_failed) {
+        r->kept->stream = r;
+        return;
     }
-    mr__source_close(&r->source);
-    buf_free(&r->buf);
-    buf_free(&r->header);
-    buf_free(&r->table.head);
-    buf_free(&r->warnings);
-    free(r->planned);
-    free(r);
+    if (r->kept) {
+        *r->kept = r->file;
+        r->file = (struct split_file){.fd = -1};
+    }
+    free_reader(r);
 }

@@ -18,6 +18,7 @@ struct input_file {
     char *name;                        /* its path where the job began; NULL: the same as `path` */
     uint64_t stamp;                    /* mr__each_stamp() when the job was planned; 0: not known */
     uint64_t stream_bytes;             /* lengths.h: the estimated length of a file that is not seekable; 0: none */
+    uint64_t unpack_ns;                /* lengths.h: the estimated time to read that stream; not stored */
     uint64_t mark, unfinished_bytes;   /* growing.h; the mark is 0 without --growing, and `size` excludes those bytes */
     bool is_uncut;                     /* It is larger than a split, but is one task. This is not stored. */
 };
@@ -96,6 +97,7 @@ struct plan_fit {
     uint32_t rounds;                   /* the least number of tasks for each worker */
     uint64_t least;                    /* the smallest split size */
     uint32_t stream_tasks;             /* the most tasks for a file that is not seekable; 0: it is not even measured */
+    uint32_t large_stream_tasks;       /* a lower limit unless that file is small; 0: none */
 };
 struct plan_options {
     struct plan_fit fit;
@@ -127,7 +129,8 @@ int mr__split_open(const struct input_file *file, uint64_t off, uint64_t len,
 /* A file that stays open behind a split, for another one of it: in a mount, opening costs more than a short split. */
 struct split_file {
     char *path;
-    int fd; /* -1: none */
+    int fd;                      /* -1: none */
+    struct split_reader *stream; /* in place of both: the reader of a share, which can go on to a later one */
 };
 /* The same over kept->fd, if it is that file and unchanged; its file is kept when it is closed. */
 int mr__split_reopen(struct split_file *kept, const struct input_file *file, uint64_t off,

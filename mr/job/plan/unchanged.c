@@ -83,17 +83,11 @@ bool mr__input_has_changed(const struct input_file *file, int64_t began_ns)
     return deleted;
 }
 
-static bool mentions(struct slice why, const char *text) { return why.n && memmem(why.p, why.n, text, strlen(text)); }
-
-bool mr__input_change_is_cause(const struct plan *p, const char *job_dir, struct slice why)
+int64_t mr__job_began(const char *job_dir)
 {
-    bool is_absent = mentions(why, "cannot read the input") && mentions(why, err_text(-ENOENT));
-    if (!is_absent && !mentions(why, MR_INPUT_CHANGED)) return false;
     struct stat st;
     char *description = str_printf("%s/job", job_dir);
     int64_t began_ns = stat(description, &st) == 0 ? mr__mtime(&st) : INT64_MAX;
     free(description);
-    for (size_t i = 0; i < p->files_n; i++)
-        if (mr__input_has_changed(&p->files[i], began_ns)) return true;
-    return false;
+    return began_ns;
 }

@@ -18,7 +18,7 @@ int mr__input_explain(const struct input_file *file, const struct format *f, int
  * counts only if its directory has changed since the job began. */
 bool mr__input_has_changed(const struct input_file *file, int64_t began_ns);
 
-/* Returns true if `why` blames a changed or absent input, and this machine also finds one. */
-bool mr__input_change_is_cause(const struct plan *p, const char *job_dir, struct slice why);
+/* Returns that time for the job in this directory, or INT64_MAX if it is unknown. */
+int64_t mr__job_began(const char *job_dir);
 
 #endif

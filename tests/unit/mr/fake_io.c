@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "io/net/warn.h"
+
 #define PID_NONE   0x3fff0000    /* above all that the kernel gives */
 #define PIPE_BYTES (1024 * 1024) /* what a child is given within one event has to fit: nobody reads meanwhile */
 #define SOON       (50 * NS_PER_US)
@@ -32,6 +34,7 @@ struct net *io_net(struct io_loop *l) { return &l->f.net; }
 void io_loop_stop(struct io_loop *l) { l->stopped = true; }
 void io_loop_run(struct io_loop *l) { fake_io_play(l); }
 void io_loop_trace(struct io_loop *l, const struct trace *trace) {}
+void io_expect_dial_errors(bool (*is_expected)(int err)) {}
 void io_tls_writers_only(struct io_loop *l) {}
 const char *io_identity_path(void) { return NULL; }
 bool io_tls_reload(struct io_loop *l) { return false; }

@@ -3,6 +3,7 @@
 
 #include "mr/coordinator/fit.h"
 #include "mr/job/plan/cut.h"
+#include "mr/util.h"
 #include "tests/unit/mr/test_mr.h"
 
 #define ROUNDS 300
@@ -19,13 +20,14 @@ static struct input_file write_gzip(struct slice text)
 }
 
 /* Appends each record with its offset and the header. Returns the bytes of the file that the split has counted. */
-static uint64_t read_split(const struct input_file *file, struct split s, const struct format *f, struct buf *out)
+static uint64_t read_split(const struct input_file *file, struct split s, const struct format *f, struct split_file *kept,
+                           struct buf *out)
 {
     struct split_reader *r;
     struct buf why = {0};
     struct slice chunk;
     uint64_t at, taken = 0;
-    assert_int_equal(mr__split_open(file, s.off, s.len, f, &r, &why), 0);
+    assert_int_equal(mr__split_reopen(kept, file, s.off, s.len, f, &r, &why), 0);
     for (; mr__split_next(r, &chunk, &at, &why) > 0; taken += mr__split_taken(r)) {
         for (struct format_record record; mr__format_record(f, &chunk, &record); at += record.raw.n) {
             put_u64(out, at);
@@ -60,14 +62,18 @@ static void shares_have_each_record_once_whatever_the_estimate(void **state)
     prng_seed(&r, 1);
     for (int round = 0; round < ROUNDS; round++) {
         struct buf text = {0}, whole = {0}, shares = {0};
+        struct split_file kept[2] = {{.fd = -1}, {.fd = -1}};
         struct format f = random_input(&r, &text);
         struct input_file file = write_gzip(buf_slice(&text));
-        read_split(&file, (struct split){.len = file.size}, &f, &whole);
+        read_split(&file, (struct split){.len = file.size}, &f, NULL, &whole);
         file.stream_bytes = prng_between(&r, 1, 3 * text.n);
         for (struct split s = {0}; s.off < file.size; s.off += s.len) {
             s.len = min_u64(prng_between(&r, 1, 12), file.size - s.off);
-            assert_int_equal(read_split(&file, s, &f, &shares), s.len);
+            uint64_t worker = prng_below(&r, 3); /* The third has no kept reader. */
+            assert_int_equal(read_split(&file, s, &f, worker < 2 ? &kept[worker] : NULL, &shares), s.len);
         }
+        mr__split_forget(&kept[0]);
+        mr__split_forget(&kept[1]);
         assert_true(whole.n && slice_eq(buf_slice(&shares), buf_slice(&whole)));
         buf_free(&text);
         buf_free(&whole);
@@ -90,6 +96,39 @@ static void reaching_a_share_is_progress(void **state)
     assert_int_equal(mr__split_reach(r, count_touch, &touches, &why), 0);
     assert_int_equal(touches, 4);
     mr__split_close(r);
+    buf_free(&text);
+}
+
+/* Returns how many chunks the reader had to pass. */
+static unsigned open_quarter(struct split_file *kept, const struct input_file *file, uint64_t quarter)
+{
+    struct buf why = {0};
+    struct split_reader *r;
+    struct slice chunk;
+    unsigned touches = 0;
+    uint64_t length = file->size / 4, at;
+    assert_int_equal(mr__split_reopen(kept, file, quarter * length, length, &mr__format_default, &r, &why), 0);
+    assert_int_equal(mr__split_reach(r, count_touch, &touches, &why), 0);
+    assert_int_equal(mr__split_next(r, &chunk, &at, &why), 1);
+    assert_int_equal(at, mr__scale(quarter * length, file->stream_bytes, file->size));
+    while (mr__split_next(r, &chunk, &at, &why) > 0) continue;
+    mr__split_close(r);
+    return touches;
+}
+
+static void a_worker_continues_its_stream_only_forward(void **state)
+{
+    struct buf text = {0};
+    struct split_file kept = {.fd = -1};
+    memset(buf_extend(&text, (size_t)4 * MIB), '\n', (size_t)4 * MIB);
+    struct input_file file = write_gzip(buf_slice(&text));
+    file.stream_bytes = text.n - KIB;
+    assert_true(open_quarter(&kept, &file, 1) >= 1);
+    assert_int_equal(open_quarter(&kept, &file, 2), 0);
+    assert_true(open_quarter(&kept, &file, 2) >= 2);
+    assert_int_equal(open_quarter(&kept, &file, 0), 0);
+    assert_true(open_quarter(&kept, &file, 3) >= 2);
+    mr__split_forget(&kept);
     buf_free(&text);
 }
 
@@ -146,7 +185,7 @@ static void only_long_idleness_is_notable(void **state)
 static void any_files_keep_the_workers_busy(void **state)
 {
     enum { FILES_MAX = 70 };
-    struct plan_options options = {.fit = {WORKERS, MR_FIT_ROUNDS, 1, 2 * WORKERS}};
+    struct plan_options options = {.fit = {WORKERS, MR_FIT_ROUNDS, 1, 2 * WORKERS, 0}};
     struct format f = {.extended = true};
     char *paths[FILES_MAX];
     struct prng r;
@@ -175,6 +214,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(shares_have_each_record_once_whatever_the_estimate),
+        cmocka_unit_test(a_worker_continues_its_stream_only_forward),
         cmocka_unit_test(reaching_a_share_is_progress), cmocka_unit_test(the_largest_task_starts_first),
         cmocka_unit_test(only_long_idleness_is_notable), cmocka_unit_test(any_files_keep_the_workers_busy)};
     return cmocka_run_group_tests(tests, test_begin, test_end);

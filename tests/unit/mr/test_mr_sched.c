@@ -1153,7 +1153,7 @@ static void join(struct model *m, struct model_worker *w)
     m->homes[w->life].id = w->id;
     for (uint32_t h = 1; h <= m->next_life; h++)
         if (adopt(m, w, h)) say_what_is_in(m, w, h);
-    feed(m, (struct sched_event){.kind = SCHED_JOINED, .worker = w->id});
+    feed(m, (struct sched_event){.kind = SCHED_JOINED, .worker = w->id, .site = 1U << w->machine % 4});
     find_keepers(m);
 }
 
@@ -1199,6 +1199,10 @@ static void replay(struct model *m)
         m->final_attempts[i] = by[SCHED_REDUCE][i];
         restored_reduces++;
     }
+    /* Sites and streams only delay tasks, so every rule must hold with them too. */
+    sched_favor_sites(s, S, 2);
+    for (uint32_t i = 0; i < MAPS; i++) sched_place(s, i, (uint32_t)(now / S + i) % 8);
+    if (now / S % 2) sched_share_stream(s, 1, MAPS / 2, 5 * S);
 }
 
 /* The coordinator is gone, for ever or until it wakes up; all its connections and what was on them are. */
