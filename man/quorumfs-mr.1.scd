@@ -110,7 +110,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 # RESOURCE OPTIONS
 
 *--workers* _N_
-	The number of local workers. The default is one for each processor, or none with the next two options.
+	The number of local workers. The default is one for each processor that the job may use, or none with the next
+	two options. Workers add 5 to their nice value.
 
 *--hosts* _HOST_[:_N_],...
 	Start _N_ workers on each host through ssh, by default one for each processor. The name *cluster*
@@ -306,13 +307,14 @@ file's name. A smaller *--split-size* gives more tasks.
 With *auto*, the job first logs in to each host that has no number in *--hosts* to count its processors. A resumed job
 keeps its plan. In a chain, each job needs its own options.
 
-A compressed or converted file gets at most two tasks for each worker. Each task decompresses the file from its start and
-discards what precedes its share, so this pays only if the mapper is slower than the decompression.
+A compressed or converted file gets at most two tasks for each worker, or two in all with a built-in mapper. Every worker that
+takes one decompresses the file from its start, so further workers join in only if the mapper is much slower than that.
 
 Without *--split-size*, a job with a built-in mapper divides uncompressed input evenly among the workers, down to 2M
 each. It does not if its parts could change, as with *--reducers 0*, another combiner or several ranges.
 
-With several workers, the largest map tasks start first. If at least half of the workers are idle for more than three
+With several workers, the largest map tasks start first, preferably on a host that keeps their input. An idle worker waits
+about a second before it takes the tasks of other hosts, or up to five while those finish faster than 100 Mbit/s. If at least half of the workers are idle for more than three
 seconds and a tenth of a phase, the job's last line names the cause and the option that helps.
 
 ## Growing files
@@ -438,7 +440,8 @@ counts excluded\_files, and for an update unchanged\_files and deleted\_inputs. 
 over the job, the old one exits with 1.
 
 The events done and stage\_done have the idle share of the workers' time in map\_idle and reduce\_idle, and any advice in
-idle\_advice. With *--growing*, they count unfinished\_bytes and appended\_bytes.
+idle\_advice. On several hosts, local\_share is the share of the input that was read on a host that keeps it. A name that is
+not UTF-8 also appears in a field with the suffix \_base64. With *--growing*, they count unfinished\_bytes and appended\_bytes.
 
 Errors that retries overcome appear only with *--json*; the last line names their hosts.
 
@@ -560,7 +563,7 @@ now/progress, now/progress.json
 now/tasks
 	The state of each task; above 2,000 tasks, only running and failed ones.
 
-now/counters, now/failed
+now/counters, now/failed, now/cause
 	The counters so far, and why the last coordinator failed.
 
 now/heaviest
