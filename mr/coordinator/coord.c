@@ -475,7 +475,7 @@ int mr__coordinate(struct run *r)
     c.held_attempt = xcalloc(r->plan.splits_n + 1, sizeof *c.held_attempt);
     c.sched = mr__run_sched(r, now(&c));
     if (mr__coord_listen(&c) == 0) {
-        mr__sites_start(&c);
+        mr__sites_start(&c, mr__coord_end_loop);
         io_on_signal(c.loop, SIGINT, on_signal, &c);
         io_on_signal(c.loop, SIGTERM, on_signal, &c);
         mr__scribe_beat(c.scribe);

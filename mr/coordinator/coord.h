@@ -72,7 +72,6 @@ static inline bool mr__run_outdated(const struct run *r, enum sched_phase phase,
 }
 
 bool mr__run_starts_once(const struct run *r, enum sched_phase phase);
-bool mr__run_makes_backups(const struct run *r);
 struct sched *mr__run_sched(const struct run *r, uint64_t now);
 void mr__run_map_task(const struct run *r, uint32_t no, uint32_t attempt, struct task *out);
 /* Adds the pieces to a reduce task whose number is set. */

@@ -5,6 +5,7 @@
 
 #include "mr/job/plan/cut.h"
 #include "mr/job/plan/lengths.h"
+#include "mr/job/programs/environment.h"
 #include "mr/job/validate.h"
 #include "mr/tables/query.h"
 #include "mr/util.h"
@@ -62,6 +63,13 @@ void mr__fit_note_rerun(struct run *r)
     r->own = *r->o;
     r->own.rerun = r->rerun = str_printf("%s --fit-workers %u", r->o->rerun, p->workers);
     r->o = &r->own;
+}
+
+/* The command of a map-only job often writes files of its own, which a second attempt at the same time would damage. */
+bool mr__fit_makes_backups(const struct run *r)
+{
+    const struct format *f = &r->job.format;
+    return r->o->attempts != 1 && (f->backup_attempts || !f->order.map_only || !mr__is_command(r->job.map));
 }
 
 void mr__fit_order(const struct run *r, struct sched *s)

@@ -17,6 +17,9 @@ void mr__fit_note_rerun(struct run *r);
 /* Returns true if the job can have only one part. */
 bool mr__fit_has_one_part(const struct job *j);
 
+/* Returns true if a slow task gets a backup attempt. */
+bool mr__fit_makes_backups(const struct run *r);
+
 /* Makes the scheduler start the largest map tasks first. */
 void mr__fit_order(const struct run *r, struct sched *s);
 

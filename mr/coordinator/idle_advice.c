@@ -49,7 +49,7 @@ static bool put_slow_worker(struct buf *b, const struct run *r, enum sched_phase
     const struct sched_idle_phase *p = &r->idle.phases[phase];
     const struct sched_timing *last = &p->last;
     double slowness = sched_idle_slowness(p);
-    bool lacks_backups = !mr__run_makes_backups(r), has_others = r->idle.has_several_hosts;
+    bool lacks_backups = !mr__fit_makes_backups(r), has_others = r->idle.has_several_hosts;
     if (!last->was_overtaken && (slowness < SLOW_FACTOR || (!lacks_backups && !has_others))) return false;
     if (r->job.format.each)
         put_name(b, &r->plan.files[last->task]);

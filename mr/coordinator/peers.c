@@ -69,6 +69,15 @@ static void welcome(struct peer *p)
     buf_free(&b);
 }
 
+static void ask_for_site(struct peer *p)
+{
+    struct buf b = {0};
+    put_slice16(&b, slice_str(mr__sites_input(p->c)));
+    mr__coord_send(p, MR_LOCATE, &b);
+    p->owes_site = true;
+    buf_free(&b);
+}
+
 /* A worker that was not sent the environment uses its own, which must agree with that of the other workers. These have
  * the coordinator's if it started them. Otherwise the first worker sets the standard. */
 static void take_digest(struct peer *p, struct environment_digest digest)
@@ -149,7 +158,7 @@ static int take_hello(struct peer *p, struct slice payload)
     p->conn->guest = false;
     clock_disarm(io_clock(c->loop), &p->stranger);
     welcome(p);
-    if (c->state == WORKING) mr__sites_ask_worker(p);
+    if (c->state == WORKING && c->sites) ask_for_site(p);
     uint32_t machine = (uint32_t)hash64(1, p->host, strlen(p->host));
     mr__coord_step(c, (struct sched_event){.kind = SCHED_ARRIVED, .worker = p->id, .machine = machine});
     mr__reach_joined(p);

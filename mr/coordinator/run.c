@@ -201,13 +201,6 @@ bool mr__run_starts_once(const struct run *r, enum sched_phase phase)
     return phase == SCHED_MAP ? mr__is_command(j->map) || mr__is_command(j->combine) : mr__is_command(j->reduce);
 }
 
-/* The command of a map-only job often writes files of its own, which a second attempt at the same time would damage. */
-bool mr__run_makes_backups(const struct run *r)
-{
-    const struct format *f = &r->job.format;
-    return attempts_of(r) > 1 && (f->backup_attempts || !f->order.map_only || !mr__is_command(r->job.map));
-}
-
 static bool expects_several_machines(const struct run *r)
 {
     return r->launch && (r->settings->launcher || r->settings->hosts_n + (r->o->workers > 0) > 1);
@@ -220,7 +213,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
                              .attempts = attempts_of(r),
                              .losses = LOSSES * attempts_of(r),
                              .silence_ns = 8 * r->job.beat_ns,
-                             .backup_ns = mr__run_makes_backups(r) ? MR_BACKUP_S * NS_PER_S : 0,
+                             .backup_ns = mr__fit_makes_backups(r) ? MR_BACKUP_S * NS_PER_S : 0,
                              .shared = r->job.format.each,
                              .once = {mr__run_starts_once(r, SCHED_MAP), mr__run_starts_once(r, SCHED_REDUCE)},
                              .company_ns = r->job.format.skip_bad && expects_several_machines(r) ? COMPANY_NS : 0,

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "mr/coordinator/state.h"
-#include "mr/job/msg.h"
 #include "mr/job/plan/cut.h"
 #include "mr/job/plan/where.h"
 #include "mr/util.h"
@@ -32,6 +31,7 @@ struct question {
 
 struct sites {
     struct coord *coord;
+    void (*stopped)(struct coord *c);
     const char *path; /* of an input in the cluster; NULL until one is found */
     uint64_t cluster, members[SCHED_SITES_MAX];
     struct placed_task *tasks;
@@ -123,15 +123,16 @@ static void take_batch(void *sites)
     for (size_t i = 0; i < s->replies_n; i++) take_reply(s, s->questions[s->asked++].task, &s->replies[i]);
     s->is_asking = s->path && s->asked < s->questions_n && !s->stops;
     if (s->is_asking) io_work(c->loop, ask_batch, take_batch, s);
-    mr__coord_end_loop(c);
+    if (!s->is_asking) s->stopped(c);
 }
 
-void mr__sites_start(struct coord *c)
+void mr__sites_start(struct coord *c, void (*stopped)(struct coord *c))
 {
     const struct run *r = c->run;
     if (!r->launch && !r->o->listen) return;
     struct sites *s = c->sites = xcalloc(1, sizeof *s);
     s->coord = c;
+    s->stopped = stopped;
     s->tasks = xcalloc(r->plan.splits_n + 1, sizeof *s->tasks);
     uint64_t bytes = list_questions(s);
     uint32_t machines = r->launch ? (uint32_t)r->settings->hosts_n + (c->wanted > 0) : 0;
@@ -159,15 +160,7 @@ void mr__sites_free(struct coord *c)
 
 /* ---- workers ---- */
 
-void mr__sites_ask_worker(struct peer *p)
-{
-    struct buf b = {0};
-    if (!p->c->sites) return;
-    put_slice16(&b, slice_str(p->c->sites->path));
-    mr__coord_send(p, MR_LOCATE, &b);
-    p->owes_site = true;
-    buf_free(&b);
-}
+const char *mr__sites_input(const struct coord *c) { return c->sites->path; }
 
 sched_sites mr__sites_of_reader(struct coord *c, uint64_t cluster, uint64_t member)
 {

@@ -119,13 +119,14 @@ void mr__reach_probe(struct peer *from, struct peer *to);
 void mr__reach_blocked(struct peer *from, uint32_t target, const char *address, const char *error);
 
 /* ---- sites.c ---- */
-/* Asks where the first tasks' input is, which blocks, and continues in the background. */
-void mr__sites_start(struct coord *c);
+/* Asks where the first tasks' input is, which blocks, and continues in the background until stopped(). */
+void mr__sites_start(struct coord *c, void (*stopped)(struct coord *c));
 void mr__sites_stop(struct coord *c);
-/* Returns true while a thread is asking. It calls mr__coord_end_loop() when it has stopped. */
+/* Returns true while a thread is asking. */
 bool mr__sites_are_busy(const struct coord *c);
 void mr__sites_free(struct coord *c);
-void mr__sites_ask_worker(struct peer *p);
+/* Returns the input about which each worker asks its own mount. */
+const char *mr__sites_input(const struct coord *c);
 sched_sites mr__sites_of_reader(struct coord *c, uint64_t cluster, uint64_t member);
 /* Takes the effect that commits an attempt of a map task. */
 void mr__sites_note_run(const struct peer *p, const struct sched_effect *e);

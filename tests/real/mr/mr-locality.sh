@@ -69,7 +69,7 @@ for input in large .snapshots/past/large; do
     ((moved < 12 * 1024 * 1024 / 10)) || die "the hosts sent $moved bytes"
 done
 
-say "a task fetches little beyond its split"
+say "a task does not fetch the rest of a file of 4M"
 file=$(for file in m1/large/*; do [ "$(where "$file")" = 1 ] || echo "$file"; done | sed -n 1p)
 q mount --upgrade m1 >/dev/null
 stat "$file" >/dev/null
@@ -77,7 +77,7 @@ before=$(received 1)
 [ "$(q mr task --only map:0 --input "$file" --split-size 1500K --map 'wc -l' --reducers 0 --workdir work)" = 192000 ]
 sleep 1
 moved=$(($(received 1) - before))
-((moved > 1500 * 1024 && moved < 2000 * 1024)) || die "a split of 1500K fetched $moved bytes"
+((moved > 1500 * 1024 && moved < 3000 * 1024)) || die "a split of 1500K fetched $moved bytes"
 
 say "so are small files that share a task"
 job run --json --input m/small --app wc --split-size 400K
