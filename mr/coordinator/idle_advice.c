@@ -58,14 +58,15 @@ static bool put_slow_worker(struct buf *b, const struct run *r, enum sched_phase
     if (last->was_overtaken)
         buf_printf(b, " ran on %s until a backup attempt overtook it", text_show(slice_str(last->host)).text);
     else
-        buf_printf(b, " took %.0f times as long on %s as its size explains", slowness, text_show(slice_str(last->host)).text);
+        buf_printf(b, " took %.0f times as long on %s as its size explains", slowness,
+                   text_show(slice_str(last->host)).text);
     if (has_others) buf_printf(b, ": leave that host out if it is slow");
     if (!lacks_backups) return true;
     bool needs_option = r->job.format.order.map_only && mr__is_command(r->job.map) && !r->job.format.backup_attempts;
     bool needs_attempts = r->o->attempts == 1;
     buf_printf(b, "%s use %s%s%s to repeat such a task after %u s, if its program may run twice at once",
-               has_others ? ", or" : ":", needs_attempts ? "--attempts 2" : "", needs_attempts && needs_option ? " " : "",
-               needs_option ? "--backup-attempts" : "", MR_BACKUP_S);
+               has_others ? ", or" : ":", needs_attempts ? "--attempts 2" : "",
+               needs_attempts && needs_option ? " " : "", needs_option ? "--backup-attempts" : "", MR_BACKUP_S);
     return true;
 }
 

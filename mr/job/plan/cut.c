@@ -6,14 +6,14 @@
 #include "mr/job/plan/lengths.h"
 #include "mr/util.h"
 
-#define TASKS_MAX       (1U << 20)    /* The coordinator needs about half a KiB for each. */
-#define UNGROUPED_FILES 48U           /* Up to this many files get a task each. */
-#define GROUPS_MIN      16U           /* Grouping leaves about this many tasks to run in parallel. */
-#define GROWTH_MAX      4U            /* of the split size, as long as that many tasks remain */
-#define FILE_COST       4096U         /* A file counts as at least this many bytes of its group. */
-#define EXPANSION       5U            /* assumed for a compressed file that was not measured */
-#define SCANNED_STEP    (64ULL * KIB) /* Smaller fitted splits are cut between records, so that none is empty. */
-#define SHARE_MIN       256U          /* bytes of a stream for one task */
+#define TASKS_MAX       (1U << 20)     /* The coordinator needs about half a KiB for each. */
+#define UNGROUPED_FILES 48U            /* Up to this many files get a task each. */
+#define GROUPS_MIN      16U            /* Grouping leaves about this many tasks to run in parallel. */
+#define GROWTH_MAX      4U             /* of the split size, as long as that many tasks remain */
+#define FILE_COST       4096U          /* A file counts as at least this many bytes of its group. */
+#define EXPANSION       5U             /* assumed for a compressed file that was not measured */
+#define SCANNED_STEP    (64ULL * KIB)  /* Smaller fitted splits are cut between records, so that none is empty. */
+#define SHARE_MIN       256U           /* bytes of a stream for one task */
 #define SMALL_STREAM    (256ULL * KIB) /* Decompressing it costs less than starting a task. */
 
 struct cutter {

@@ -47,6 +47,16 @@ for host in \$HOSTS; do
 done
 END
 traffic() { echo $(($(sent 1) + $(sent 2) + $(sent 3))); }
+# The members may still be moving bands.
+is_quiet() {
+    local before
+    before=$(traffic)
+    sleep 4
+    (($(traffic) - before < 500000))
+}
+until_ok 60 is_quiet
+[ "$(for file in m1/large/*; do where "$file"; done | sort | xargs)" = "1 2 3" ] || die "the files have moved"
+
 # job VERB OPTION... runs it with empty caches, and sets `moved` and `summary`.
 job() {
     local host before
