@@ -32,9 +32,11 @@ const char *node__level_text(enum format_level level)
     case LEVEL_0_9:
         return PREFIX ".10";
     case LEVEL_0_10:
+        return PREFIX ".11";
+    case LEVEL_0_11:
         break;
     }
-    return PREFIX ".11";
+    return PREFIX ".12";
 }
 
 enum format_level node__level_parse(const char *text)
