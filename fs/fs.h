@@ -114,6 +114,13 @@ struct fs {
     /* Called when a change may have fragmented a file. May be NULL. */
     void (*on_fragment)(void *arg, uint64_t ino);
     void *on_fragment_arg;
+    /* Reports each change of fs_snapshot_totals.retained, for data of the log entry `index`. `swept` is false if a file
+     * has dropped or regained the data. May be NULL. */
+    void (*on_retained)(void *arg, uint64_t index, int64_t bytes, bool swept);
+    void *on_retained_arg;
+    /* Called when the sessions that have yet to release a file have changed. May be NULL. */
+    void (*on_debt)(void *arg, uint64_t ino);
+    void *on_debt_arg;
     /* Extents and files freed, and extents copied, about, since the caller set it to 0, as for each entry of the log: see
      * fs_sweep. */
     uint64_t freed;
@@ -257,6 +264,10 @@ uint32_t fs_owed(const struct fs *fs, uint64_t session, uint64_t after, uint64_t
  * What is beyond that waits, and each call frees as much of it. */
 void fs_sweep(struct fs *fs);
 bool fs_unswept(const struct fs *fs);                       /* does anything wait? */
+/* Returns whether fs_sweep() has yet to free data that files have dropped. */
+bool fs_sweeps_files(const struct fs *fs);
+/* Returns the first session above `after` that has yet to release some file, or 0. */
+uint64_t fs_next_debtor(const struct fs *fs, uint64_t after);
 
 /* ---- pins of backups (fs/snapshots/pinned.h) ---- */
 #define FS_PINS_MAX 16u
@@ -265,6 +276,8 @@ bool fs_pin_allowed(const struct fs *fs, uint64_t owner);   /* The owner has a p
 void fs_pin(struct fs *fs, uint64_t owner, uint64_t index);
 void fs_unpin(struct fs *fs, uint64_t owner);               /* The owner need not have a pin. */
 uint64_t fs_pin_newest(const struct fs *fs);                /* Returns its index, or 0. */
+/* Returns the data that only pins keep. What they took over before LEVEL_0_11 is not counted. */
+uint64_t fs_pinned_bytes(const struct fs *fs);
 
 /* ---- key/value view ----
  * A key is a path without leading slash: ENOENT, EISDIR, ENOTDIR, ENAMETOOLONG, EINVAL ("", "a//b", "a/", ".").

@@ -143,3 +143,11 @@ bool fs__next_row(struct omap_iter *it, int kind, uint64_t id)
 {
     return omap_next(it) && fs__key_of(omap_iter_key(it), kind, id);
 }
+
+uint64_t fs__next_id(const struct omap *map, int kind, uint64_t after)
+{
+    struct omap_iter it;
+    struct key k;
+    bool found = after < UINT64_MAX && omap_seek(&it, map, fs__key_id(&k, kind, after + 1));
+    return found && fs__key_of_kind(omap_iter_key(&it), kind) ? fs__key_get_id(omap_iter_key(&it)) : 0;
+}

@@ -42,5 +42,7 @@ bool fs__key_second(struct slice key, uint64_t *second);
 bool fs__seek_rows(struct omap_iter *it, const struct omap *map, int kind, uint64_t id);
 /* To the next row while it is of the same kind and id. */
 bool fs__next_row(struct omap_iter *it, int kind, uint64_t id);
+/* Returns the first id above `after` that has a row of this kind, or 0. */
+uint64_t fs__next_id(const struct omap *map, int kind, uint64_t after);
 
 #endif

@@ -84,6 +84,11 @@ static bool anyone_to_ask(const struct omap *map, const struct fs_ctx *ctx, bool
     return false;
 }
 
+static void report_debt(const struct fs *fs, uint64_t ino)
+{
+    if (fs->on_debt) fs->on_debt(fs->on_debt_arg, ino);
+}
+
 static void owe(struct omap *map, uint64_t session, uint64_t ino)
 {
     struct key k;
@@ -171,6 +176,7 @@ void fs__unname_apply(struct unname *u, struct fs *fs, const struct fs_ctx *ctx,
     if (u->asks) fs->local.orphaned_bytes += u->inode->a.blocks * BLOCK_BYTES;
     if (u->asks) owe_all(fs->map, ctx, held, u->inode);
     else if (u->nameless) owe(fs->map, 0, u->inode->a.ino);
+    if (u->asks) report_debt(fs, u->inode->a.ino);
 }
 
 void fs__unname_free(struct unname *u) { fs__funeral_free(&u->funeral); }
@@ -196,6 +202,7 @@ static void answer(struct fs *fs, uint64_t session, uint64_t ino)
     struct omap_iter it;
     omap_del(fs->map, fs__key_pair(&k, ROW_OWING, session, ino));
     if (!omap_del(fs->map, fs__key_pair(&k, ROW_OWED, ino, session))) return;
+    report_debt(fs, ino);
     if (!fs__seek_rows(&it, fs->map, ROW_OWED, ino)) bury(fs, ino);
 }
 
@@ -226,17 +233,15 @@ static void answer_all(struct fs *fs, uint64_t session)
     }
 }
 
+uint64_t fs_next_debtor(const struct fs *fs, uint64_t after) { return fs__next_id(fs->map, ROW_OWING, after); }
+
 /* The first session that owes and is not registered any more; 0: none. */
 static uint64_t ended_debtor(const struct omap *map)
 {
-    struct omap_iter it;
     struct key k;
     struct slice none;
-    for (uint64_t s = 1; s && omap_seek(&it, map, fs__key_id(&k, ROW_OWING, s)); s++) {
-        if (!fs__key_of_kind(omap_iter_key(&it), ROW_OWING)) return 0;
-        s = fs__key_get_id(omap_iter_key(&it));
+    for (uint64_t s = 0; (s = fs__next_id(map, ROW_OWING, s));)
         if (!omap_get(map, fs__key_id(&k, ROW_MOUNT, s), &none)) return s;
-    }
     return 0;
 }
 
@@ -257,11 +262,16 @@ void fs_sweep(struct fs *fs)
     fs__account_sweep(fs);
 }
 
-bool fs_unswept(const struct fs *fs)
+bool fs_sweeps_files(const struct fs *fs)
 {
     uint64_t ino;
-    return fs_owed(fs, 0, 0, &ino, 1) || ended_debtor(fs->map) || fs__discard_pending(fs->map) ||
-           fs_snapshot_totals(fs).sweeping || fs__pinned_sweeping(fs->map) || fs__account_unswept(fs);
+    return fs_owed(fs, 0, 0, &ino, 1) || fs__discard_pending(fs->map);
+}
+
+bool fs_unswept(const struct fs *fs)
+{
+    return fs_sweeps_files(fs) || ended_debtor(fs->map) || fs_snapshot_totals(fs).sweeping ||
+           fs__pinned_sweeping(fs->map) || fs__account_unswept(fs);
 }
 
 void fs_session_add(struct fs *fs, uint64_t session)

@@ -197,6 +197,8 @@ static void adjust(struct fs *fs, struct fs_loc loc, uint32_t len, int64_t step,
     compute(&a, &rows);
     store(fs->map, loc.index, &rows, &a.out);
     if (a.retained) fs__retained_add(fs->map, a.retained);
+    if (a.retained && fs->on_retained)
+        fs->on_retained(fs->on_retained_arg, loc.index, a.retained, step != 1 && step != -1);
     runs_free(&a.out);
     runs_free(&rows);
 }

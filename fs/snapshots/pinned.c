@@ -14,6 +14,7 @@ struct pins {
     struct {
         uint64_t owner, index;
     } v[FS_PINS_MAX];
+    uint64_t bytes; /* of all pinned ranges */
 };
 
 /* ---- pins ---- */
@@ -23,6 +24,7 @@ static void load_pins(const struct omap *map, struct pins *out)
     struct slice row;
     out->sweeping = false;
     out->n = 0;
+    out->bytes = 0;
     if (!omap_get(map, slice_of(PINS_KEY, sizeof PINS_KEY), &row)) return;
     struct reader in = reader_of(row);
     out->sweeping = get_u8(&in);
@@ -30,6 +32,7 @@ static void load_pins(const struct omap *map, struct pins *out)
         out->v[out->n].owner = get_u64(&in);
         out->v[out->n].index = get_u64(&in);
     }
+    if (reader_left(&in)) out->bytes = get_u64(&in);
 }
 
 static void save_pins(struct omap *map, const struct pins *pins)
@@ -40,6 +43,7 @@ static void save_pins(struct omap *map, const struct pins *pins)
         put_u64(&row, pins->v[i].owner);
         put_u64(&row, pins->v[i].index);
     }
+    if (pins->bytes) put_u64(&row, pins->bytes);
     if (pins->n || pins->sweeping)
         omap_put(map, slice_of(PINS_KEY, sizeof PINS_KEY), buf_slice(&row));
     else
@@ -74,6 +78,13 @@ uint64_t fs_pin_newest(const struct fs *fs)
     struct pins pins;
     load_pins(fs->map, &pins);
     return newest_pin(&pins, UINT64_MAX);
+}
+
+uint64_t fs_pinned_bytes(const struct fs *fs)
+{
+    struct pins pins;
+    load_pins(fs->map, &pins);
+    return pins.bytes;
 }
 
 void fs_pin(struct fs *fs, uint64_t owner, uint64_t index)
@@ -131,10 +142,14 @@ bool fs__pinned_at(const struct omap_iter *it, struct pinned_range *out)
 bool fs__keep_if_pinned(struct fs *fs, struct fs_loc loc, uint32_t len)
 {
     uint8_t key[RANGE_KEY_MAX], row[sizeof len];
-    uint64_t newest = fs_pin_newest(fs);
+    struct pins pins;
+    load_pins(fs->map, &pins);
+    uint64_t newest = newest_pin(&pins, UINT64_MAX);
     if (!newest || loc.index > newest) return false;
     store_u32(row, len);
     omap_put(fs->map, range_key(key, newest, loc), slice_of(row, sizeof row));
+    pins.bytes += len;
+    if (fs->level >= LEVEL_0_11) save_pins(fs->map, &pins);
     return true;
 }
 
@@ -166,11 +181,10 @@ void fs__pinned_sweep(struct fs *fs)
     struct pinned_range range = {0};
     load_pins(fs->map, &pins);
     if (!pins.sweeping) return;
-    for (; next_obsolete(fs->map, &pins, &range); fs->freed++) {
-        if (fs->freed >= fs__step(fs)) return;
+    for (; (pins.sweeping = next_obsolete(fs->map, &pins, &range)) && fs->freed < fs__step(fs); fs->freed++) {
+        pins.bytes -= min_u64(pins.bytes, range.len);
         omap_del(fs->map, range_key(key, range.newest, range.loc));
         if (fs__payload_check(fs->map, range.loc, range.len, true) == 0) fs__payload_release(fs, range.loc, range.len);
     }
-    pins.sweeping = false;
     save_pins(fs->map, &pins);
 }

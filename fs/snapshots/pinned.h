@@ -5,7 +5,8 @@
  * those that have restarted or joined since. fs_sweep() drops the ranges that no open pin needs.
  *
  *   key                          value
- *   h                            u8 1 while ranges may be obsolete; u64 owner and u64 index of each pin, oldest first
+ *   h                            u8 1 while ranges may be obsolete; u64 owner and u64 index of each pin, oldest first;
+ *                                from LEVEL_0_11, u64 bytes of the ranges unless that is 0
  *   h | newest | index | offset  u32 length; `newest` was the newest pin when the data lost its last reference
  *
  * A range is needed while there is a pin from `index` to `newest`. */

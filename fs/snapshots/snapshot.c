@@ -173,6 +173,19 @@ static void put_record(struct omap *map, const struct fs_snapshot *snapshot)
     buf_free(&row);
 }
 
+/* The counters include the files that have no name. The limit keeps the entry from stalling every node. */
+static void omit_nameless(const struct fs *fs, struct fs_snapshot *snapshot)
+{
+    enum { EXAMINED_MAX = 100000 };
+    struct inode n;
+    uint64_t ino = 0;
+    for (unsigned i = 0; i < EXAMINED_MAX && (ino = fs__next_id(fs->map, ROW_OWED, ino)); i++) {
+        if (fs__inode_get(fs->map, ino, &n) || n.a.nlink) continue;
+        snapshot->files -= snapshot->files > 0;
+        snapshot->bytes -= min_u64(snapshot->bytes, n.a.blocks * BLOCK_BYTES);
+    }
+}
+
 int fs_snapshot_create(struct fs *fs, struct fs_snapshot *snapshot)
 {
     struct snapshot_state state;
@@ -189,6 +202,7 @@ int fs_snapshot_create(struct fs *fs, struct fs_snapshot *snapshot)
     snapshot->next_ino = counters.next_ino;
     snapshot->files = counters.files;
     snapshot->bytes = counters.blocks * BLOCK_BYTES;
+    if (fs->level >= LEVEL_0_11) omit_nameless(fs, snapshot);
     put_record(fs->map, snapshot);
     state.totals.last_id = snapshot->id;
     state.totals.count++;

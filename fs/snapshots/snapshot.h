@@ -29,7 +29,7 @@ struct fs_snapshot {
     uint64_t index;        /* of the log entry that created it */
     int64_t time;          /* ns since 1970 */
     uint64_t next_ino;     /* it has no inode with this or a higher number */
-    uint64_t files, bytes; /* as in struct fs_usage */
+    uint64_t files, bytes; /* as in struct fs_usage; from LEVEL_0_11, only of files that have a name */
     struct slice name;     /* borrows from the map */
 };
 

@@ -269,18 +269,37 @@ static void spare_newest(const struct fs_yield *survey, struct slot *slots, uint
     }
 }
 
-bool fs_yield_choose(const struct fs_yield *survey, const struct fs *fs, uint64_t bytes, fs_deletable_fn *deletable,
-                     void *ctx, struct buf *ids)
+/* The caller frees the result. */
+static struct slot *new_slots(const struct fs_yield *survey, const struct fs *fs, fs_deletable_fn *deletable, void *ctx)
 {
     struct slot *slots = xcalloc(survey->count + 1, sizeof *slots);
-    size_t before = ids->n;
-    check(bytes > 0 && survey->cursor_bytes == 0);
+    check(survey->cursor_bytes == 0);
     for (uint32_t at = 0, open_from = 0; at < survey->count; at++) {
         struct fs_snapshot snapshot;
         slots[at].gone = !fs_snapshot_get(fs, survey->members[at].id, &snapshot);
         if (!slots[at].gone && !deletable(ctx, &snapshot)) open_from = at + 1;
         slots[at].open_from = open_from;
     }
+    return slots;
+}
+
+uint64_t fs_yield_kept(const struct fs_yield *survey, const struct fs *fs, fs_deletable_fn *deletable, void *ctx)
+{
+    struct slot *slots = new_slots(survey, fs, deletable, ctx);
+    struct omap_iter it;
+    uint64_t kept = 0;
+    for (omap_seek(&it, survey->spans, slice_of("", 1)); it.valid; omap_next(&it))
+        if (!is_freeable(slots, span_of(omap_iter_value(&it)))) kept += span_of(omap_iter_value(&it)).bytes;
+    free(slots);
+    return kept;
+}
+
+bool fs_yield_choose(const struct fs_yield *survey, const struct fs *fs, uint64_t bytes, fs_deletable_fn *deletable,
+                     void *ctx, struct buf *ids)
+{
+    struct slot *slots = new_slots(survey, fs, deletable, ctx);
+    size_t before = ids->n;
+    check(bytes > 0);
     uint64_t total = freeable_bytes(survey, slots);
     if (total >= bytes) spare_newest(survey, slots, total - bytes, ids);
     free(slots);

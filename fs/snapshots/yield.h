@@ -29,5 +29,7 @@ bool fs_yield_step(struct fs_yield *survey, const struct fs *fs);
 typedef bool fs_deletable_fn(void *ctx, const struct fs_snapshot *snapshot);
 bool fs_yield_choose(const struct fs_yield *survey, const struct fs *fs, uint64_t bytes, fs_deletable_fn *deletable,
                      void *ctx, struct buf *ids);
+/* Returns the bytes that would still be retained if all deletable snapshots were gone. */
+uint64_t fs_yield_kept(const struct fs_yield *survey, const struct fs *fs, fs_deletable_fn *deletable, void *ctx);
 
 #endif

@@ -44,15 +44,16 @@ PUBLIC = ("admin/backup/undelete/choice.h admin/backup/undelete/mounted.h admin/
           "base/authority.h base/backoff.h base/base64.h base/calendar.h base/contention.h base/disk_advice.h "
           "base/format.h base/json_reader.h base/locality.h base/utf8.h base/version.h cache/kept.h cache/loans.h "
           "cache/readahead.h fs/access.h fs/accounts/account.h fs/accounts/du.h fs/accounts/marks.h "
-          "fs/accounts/owners.h fs/data/edits.h fs/data/padding.h fs/data/repack.h fs/keys/entry.h "
-          "fs/keys/entry_name.h fs/snapshots/delta.h fs/snapshots/dry_run.h fs/varint.h io/disk/store.h io/library.h "
-          "io/net/warn.h io/sha256.h io/tls/authority.h kv/enroll.h kv/gateway/gateway.h kv/handover.h kv/offline.h "
-          "kv/path.h kv/promise.h kv/proto/close.h kv/proto/compression.h kv/proto/kept.h kv/proto/limits.h "
-          "kv/proto/quota.h kv/proto/repack.h kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h "
-          "kv/reader.h kv/space/removal.h kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h "
-          "mount/lock_lease.h mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h "
-          "mr/tls.h raft/links.h raft/links/penalty.h raft/log/circulation.h raft/log/grouping.h raft/log/hot.h "
-          "raft/log/margin.h raft/log/rescue.h raft/log/store_change.h raft/reread.h")
+          "fs/accounts/owners.h fs/data/abandoned.h fs/data/edits.h fs/data/padding.h fs/data/repack.h "
+          "fs/keys/entry.h fs/keys/entry_name.h fs/snapshots/delta.h fs/snapshots/dry_run.h fs/varint.h "
+          "io/disk/store.h io/library.h io/net/warn.h io/sha256.h io/tls/authority.h kv/enroll.h "
+          "kv/gateway/gateway.h kv/handover.h kv/offline.h kv/path.h kv/promise.h kv/proto/close.h "
+          "kv/proto/compression.h kv/proto/kept.h kv/proto/limits.h kv/proto/quota.h kv/proto/repack.h "
+          "kv/proto/scan.h kv/proto/standby.h kv/proto/tight.h kv/proto/vouch.h kv/reader.h kv/space/removal.h "
+          "kv/space/safety.h kv/space/shortage.h kv/status.h mount/activity.h mount/lock_lease.h "
+          "mount/ops/ops_quota.h mount/proc_status.h mount/restart.h mr/settings.h mr/text.h mr/tls.h raft/links.h "
+          "raft/links/penalty.h raft/log/circulation.h raft/log/grouping.h raft/log/hot.h raft/log/margin.h "
+          "raft/log/rescue.h raft/log/store_change.h raft/reread.h")
 
 # What each sub-folder may include inside its top-level folder: a sibling, one header of a sibling, or "." for the
 # files directly in the top-level folder.

@@ -53,6 +53,8 @@ int kv__trial(struct kv__store *st, uint64_t session, const struct kv_op *op)
     struct omap *before = omap_snapshot(st->map);
     st->fs.on_live = NULL;
     st->fs.on_fragment = NULL;
+    st->fs.on_retained = NULL;
+    st->fs.on_debt = NULL;
     st->fs.freed = 0;
     int err = kv__session_load(st->map, session, &st->cur) ? try_as_current(st, op) : QE_SESSION;
     st->cur.id = 0;

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "fs/data/abandoned.h"
 #include "fs/data/discard.h"
 #include "fs/snapshots/history.h"
 #include "fs/snapshots/yield.h"
@@ -569,6 +570,93 @@ static void test_only_snapshots_that_free_enough_are_chosen(void **state)
     world_free(w);
 }
 
+static void test_a_snapshot_counts_only_files_that_have_a_name(void **state)
+{
+    static const uint8_t data[2 * 512];
+    for (enum format_level level = LEVEL_0_10; level <= LEVEL_0_11; level++) {
+        struct world *w = start();
+        struct fs_snapshot snapshot;
+        w->fs.level = level;
+        fs_session_add(&w->fs, MOUNT);
+        assert_int_equal(world_put(w, "named", data, sizeof data), 0);
+        assert_int_equal(world_put(w, "open", data, sizeof data), 0);
+        assert_int_equal(fs_delete(&w->fs, &w->ctx, S("open")), 0);
+        assert_true(fs_snapshot_get(&w->fs, take(w, "s"), &snapshot));
+        assert_int_equal(snapshot.files, level == LEVEL_0_10 ? 2 : 1); /* Nodes of 0.10.0 must get the same row. */
+        assert_int_equal(snapshot.bytes, snapshot.files * sizeof data);
+        world_free(w);
+    }
+}
+
+static void test_pinned_bytes_are_counted_from_their_level_on(void **state)
+{
+    static const uint8_t data[FILE_BYTES];
+    struct world *w = start();
+    world_log(w, S("A real log has no entry 0."));
+    assert_int_equal(world_put(w, "a", data, sizeof data), 0);
+    assert_int_equal(world_put(w, "b", data, sizeof data), 0);
+    fs_pin(&w->fs, 1, w->entries);
+    w->fs.level = LEVEL_0_10;
+    assert_int_equal(fs_delete(&w->fs, &w->ctx, S("a")), 0);
+    assert_int_equal(fs_pinned_bytes(&w->fs), 0);
+    w->fs.level = LEVEL_0_11;
+    assert_int_equal(fs_delete(&w->fs, &w->ctx, S("b")), 0);
+    assert_int_equal(fs_pinned_bytes(&w->fs), sizeof data);
+    fs_pin(&w->fs, 2, w->entries + 1);
+    fs_unpin(&w->fs, 2);
+    assert_int_equal(fs_pinned_bytes(&w->fs), sizeof data);
+    fs_unpin(&w->fs, 1);
+    sweep(w);
+    assert_int_equal(fs_pinned_bytes(&w->fs), 0);
+    world_check(w);
+    world_free(w);
+}
+
+static void touch_abandoned(void *count, uint64_t ino) { fs_abandoned_touch(count, ino); }
+
+static void put_and_delete(struct world *w, unsigned files)
+{
+    static const uint8_t data[FILE_BYTES];
+    while (files--) {
+        assert_int_equal(world_put(w, "f", data, sizeof data), 0);
+        w->fs.freed = 0;
+        assert_int_equal(fs_delete(&w->fs, &w->ctx, S("f")), 0);
+    }
+}
+
+static void test_abandoned_files_are_counted_once_and_then_followed(void **state)
+{
+    enum { FILES = 2000, PRESENT = MOUNT + 1 };
+    struct world *w = start();
+    uint8_t absent[sizeof(uint64_t)];
+    uint64_t ino;
+    store_u64(absent, MOUNT);
+    world_log(w, S("A real log has no entry 0."));
+    fs_session_add(&w->fs, MOUNT);
+    put_and_delete(w, FILES);
+    struct fs_abandoned *count = fs_abandoned_new((struct fs_abandoned_scope){slice_of(absent, sizeof absent), 0});
+    w->fs.on_debt = touch_abandoned;
+    w->fs.on_debt_arg = count;
+    assert_false(fs_abandoned_step(count, &w->fs));
+    put_and_delete(w, 1);
+    while (!fs_abandoned_step(count, &w->fs)) continue;
+    assert_int_equal(fs_abandoned_bytes(count), (FILES + 1) * FILE_BYTES);
+
+    fs_session_add(&w->fs, PRESENT);
+    put_and_delete(w, 1);
+    assert_true(fs_abandoned_step(count, &w->fs));
+    assert_int_equal(fs_abandoned_bytes(count), (FILES + 1) * FILE_BYTES);
+    assert_int_equal(fs_owed(&w->fs, PRESENT, 0, &ino, 1), 1);
+    fs_release(&w->fs, &(struct fs_ctx){.session = PRESENT}, ino);
+    assert_true(fs_abandoned_step(count, &w->fs));
+    assert_int_equal(fs_abandoned_bytes(count), (FILES + 2) * FILE_BYTES);
+
+    release_all(w);
+    assert_int_equal(fs_abandoned_bytes(count), 0);
+    fs_abandoned_free(count);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -586,6 +674,9 @@ int main(void)
         cmocka_unit_test(test_a_copy_passes_newer_rows_by_their_gaps),
         cmocka_unit_test(test_a_copy_takes_a_bounded_number_of_extents),
         cmocka_unit_test(test_only_snapshots_that_free_enough_are_chosen),
+        cmocka_unit_test(test_a_snapshot_counts_only_files_that_have_a_name),
+        cmocka_unit_test(test_pinned_bytes_are_counted_from_their_level_on),
+        cmocka_unit_test(test_abandoned_files_are_counted_once_and_then_followed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
