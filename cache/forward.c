@@ -431,6 +431,7 @@ static void order_query(struct request *r)
     struct footprint f = cache__footprint(c, &r->op);
     r->chunk = f.n ? 0 : c->stream.last_change;
     for (unsigned i = 0; i < f.n; i++) r->chunk = max_u64(r->chunk, f.entry[i]->chunk);
+    if (r->op.code == KV_STATFS || r->op.code == KV_VOLUME_STATFS) r->chunk = cache__stream_last_removal(c);
     r->overtakes = r->op.code == KV_LOOKUP;
 }
 

@@ -9,6 +9,7 @@
 #define READDIR_WEIGHT  64u
 #define LOCAL_WRITE_MAX ((uint64_t)1 * MIB)
 #define LOCAL_COPY_MAX  ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
+#define LOCAL_UNLINK_MAX ((uint64_t)8 * MIB) /* The removal of a larger file shows at once in df on other mounts. */
 
 /* Whether no change in flight uses the inode's only name. A blind change then cannot touch it. */
 static bool is_anchored(const struct cache *c, const struct entry *e)
@@ -160,6 +161,18 @@ static void note_names(const struct footprint *f, const struct kv_op *op)
     }
 }
 
+/* Returns the space of the named files that the change could remove or shorten. */
+static uint64_t removable_bytes(const struct footprint *f, const struct kv_op *op)
+{
+    struct fs_attr attr;
+    uint64_t bytes = 0;
+    if (op->code == KV_WRITE) return 0;
+    for (unsigned i = 0; i < f->n; i++)
+        if (fs_getattr(f->cache->fs, f->entry[i]->ino, &attr) == 0 && S_ISREG(attr.mode) && attr.nlink)
+            bytes += attr.blocks * S_BLKSIZE;
+    return bytes;
+}
+
 static void execute(const struct footprint *f, const struct kv_op *op, enum cache_admission admission,
                     struct kv_reply *reply)
 {
@@ -169,6 +182,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, enum cach
     unsigned nbases = find_bases(f, bases);
     /* The store applies the change with exactly this time, so programs never see a timestamp change afterwards. */
     int64_t time = cache__wall_next(&c->wall, c->now, clock_wall(c->clock), kv_client_leader_time(c->client));
+    uint64_t removable = removable_bytes(f, op);
     kv_replica_change(c->replica, op, c->epoch.next_ino, time, reply);
     if (reply->status < 0) return;
     uint64_t created = kv_created(op, reply);
@@ -179,6 +193,7 @@ static void execute(const struct footprint *f, const struct kv_op *op, enum cach
     if (!chunk) chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
     c->stream.write.file_size = reply->attr.size;
     c->stats.local_changes++;
+    if (removable) cache__stream_freed(c, chunk, removable - min_u64(removable, removable_bytes(f, op)));
     /* Other processes can see the change now, but the kernel updates its attributes only when the caller resumes. */
     if (op->code == KV_WRITE || op->code == KV_SETATTR) cache__invalidate(c, f->entry[0]);
     for (unsigned i = 0; i < f->n; i++) mark_changed(c, f->entry[i], chunk);
@@ -210,6 +225,7 @@ static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may
     if (cache__stream_too_slow(c, op)) return VERDICT_FORWARD;
     struct footprint f = cache__footprint(c, op);
     if (uses_damaged_file(&f, op)) return VERDICT_FORWARD;
+    if (op->code == KV_UNLINK && removable_bytes(&f, op) >= LOCAL_UNLINK_MAX) return VERDICT_FORWARD;
     enum verdict verdict = check_leases(&f, op, may_ask);
     if (verdict == VERDICT_FORWARD) return verdict;
     if ((op->code == KV_CREATE || op->code == KV_MKNOD) && c->epoch.next_ino == c->epoch.end_ino) {

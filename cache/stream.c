@@ -63,6 +63,20 @@ void cache__stream_measure(struct cache *c, struct pace_mark sent, uint64_t byte
         contention_measure(&c->leases.commit_ns, c->now - sent.time);
 }
 
+void cache__stream_freed(struct cache *c, uint64_t chunk, uint64_t bytes)
+{
+    struct bulk *bulk = c->stream.bulk;
+    if (!bytes) return;
+    bulk->freed_bytes = bytes + (bulk->freed_chunk > c->stream.committed ? bulk->freed_bytes : 0);
+    bulk->freed_chunk = chunk;
+}
+
+uint64_t cache__stream_last_removal(const struct cache *c)
+{
+    const struct stream *s = &c->stream;
+    return s->bulk->freed_bytes >= MIB ? min_u64(s->bulk->freed_chunk, s->last_change) : 0;
+}
+
 uint64_t cache__stream_recall_ns(const struct cache *c)
 {
     const struct stream *s = &c->stream;
@@ -239,7 +253,7 @@ uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t 
         clock_arm(c->clock, &s->timer, c->now + CHANGE_DELAY_NS);
     }
     s->last_change = s->sent + 1;
-    if (op->data.n >= BULK_BYTES) s->bulk_ino = op->ino;
+    if (op->data.n >= BULK_BYTES) s->bulk->ino = op->ino;
     s->write = (struct open_write){.op = {.ino = op->ino, .off = op->off, .flags = op->flags, .caller = op->caller},
                                    .at = s->records.n,
                                    .written_at = c->now};
@@ -254,7 +268,7 @@ uint64_t cache__stream_merge(struct cache *c, const struct kv_op *op, int64_t ct
     struct stream *s = &c->stream;
     if (!continues(&s->write, op)) return 0;
     check(s->state == STREAM_FLOWING && s->last_change == s->sent + 1);
-    if (op->data.n >= BULK_BYTES) s->bulk_ino = op->ino;
+    if (op->data.n >= BULK_BYTES) s->bulk->ino = op->ino;
     size_t padding = padding_before(&s->write, op);
     struct buf padded = {0};
     if (padding) {
@@ -309,7 +323,7 @@ static uint64_t sent_bytes(const struct stream *s)
 void cache__stream_syncing(struct cache *c, uint64_t ino)
 {
     struct stream *s = &c->stream;
-    if (ino != s->bulk_ino && s->last_change > s->committed) s->short_until = c->now + SHORT_QUEUE_NS;
+    if (ino != s->bulk->ino && s->last_change > s->committed) s->short_until = c->now + SHORT_QUEUE_NS;
 }
 
 /* Another user's next sync will wait for the whole queue. */
@@ -450,6 +464,7 @@ void cache__stream_init(struct cache *c)
     list_init(&c->stream.chunks);
     c->stream.pace = xmalloc(sizeof *c->stream.pace);
     cache__pace_init(c->stream.pace);
+    c->stream.bulk = xcalloc(1, sizeof *c->stream.bulk);
     c->stream.timer = (struct timer){.fire = on_timer, .arg = c};
 }
 
@@ -464,4 +479,5 @@ void cache__stream_free(struct cache *c)
     buf_free(&s->records);
     buf_free(&s->bases);
     free(s->pace);
+    free(s->bulk);
 }

@@ -66,6 +66,12 @@ struct open_write {
     uint64_t written_at;
 };
 
+/* The latest large changes, for which other calls wait. */
+struct bulk {
+    uint64_t ino;                      /* the file of the last large write */
+    uint64_t freed_bytes, freed_chunk; /* The chunks up to this one, unless committed, free at most so much. */
+};
+
 enum stream_state { STREAM_FLOWING, STREAM_STOPPED, STREAM_RESUMING };
 
 /* Chunks are numbered from 1 over the lifetime of the cache. Their positions count from 0 in each epoch. */
@@ -86,7 +92,7 @@ struct stream {
     uint64_t bytes; /* the records of `chunks` */
     uint32_t calls; /* the chunks that are in flight */
     struct pace *pace;
-    uint64_t bulk_ino;    /* the file of the last large change */
+    struct bulk *bulk;
     uint64_t short_until; /* The queue stays short until then, because other files are being synced. */
     struct timer timer;
     struct kv_call recovery; /* in flight while the stream is resuming */
@@ -122,6 +128,10 @@ void cache__stream_measure(struct cache *c, struct pace_mark sent, uint64_t byte
 uint64_t cache__stream_recall_ns(const struct cache *c);
 /* The last uncommitted chunk that may change the result of the READ, or 0. */
 uint64_t cache__stream_last_overlap(const struct cache *c, const struct kv_op *read);
+/* Notes that a change in this chunk has removed so much file data. */
+void cache__stream_freed(struct cache *c, uint64_t chunk, uint64_t bytes);
+/* Returns the chunk that a statfs has to wait for, or 0. Only removals of a megabyte or more in all delay it. */
+uint64_t cache__stream_last_removal(const struct cache *c);
 /* Whether this change alone would take too long to commit. */
 bool cache__stream_too_slow(struct cache *c, const struct kv_op *op);
 /* Classifies a program's call for gaps.h. Code 0 is a sync. */
