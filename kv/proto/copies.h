@@ -84,7 +84,7 @@ struct kv_copies_status {
     uint64_t moving_bytes;                        /* still to be copied for repairs, drains and rebalancing */
     uint64_t move_rate;                           /* bytes per second, recently */
     uint64_t short_bytes;                         /* lacks a copy; excludes fresh writes and mere moves */
-    uint64_t size_bytes, avail_bytes;             /* as df shows them, while `placing` */
+    uint64_t size_bytes, avail_bytes;             /* see budget_df() */
     uint64_t bands;
     enum kv_stuck stuck;  /* why some repair or move cannot finish; `move_rate` is then 0 */
     bool reports_pending; /* The members have just started, so copies may exist that are not counted yet. */

@@ -396,6 +396,7 @@ enum kv_contents {
     /* See kv/store/space/copies.h. */ \
     X(MEMBER_MARK, 203, CHANGE, 0_4, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_FLAGS | A_MODE, 0) \
     X(MEMBER_SILENT, 205, CHANGE, 0_7, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_LEN, 0) \
+    X(MEMBER_SPACE, 206, CHANGE, 0_11, ADMIN, LEADER, NEVER, NONE, NONE, A_INO | A_OFF | A_LEN, 0) \
     X(COPIES_RECORD, 184, CHANGE, 0_5, ADMIN, LEADER, NEVER, NONE, NONE, A_LEN, 0) \
     \
     /* -- Bands (kv/store/space/bands.h). OFF and OFF2 are the first and the last index. -- */ \

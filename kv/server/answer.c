@@ -21,8 +21,7 @@
 #include "kv/server/space/scans.h"
 #include "kv/space/place.h"
 #include "kv/server/server.h"
-#include "kv/server/space/memory.h"
-#include "kv/server/space/space.h"
+#include "kv/server/space/available.h"
 #include "kv/store/entries/entries.h"
 #include "kv/server/leases/unsaved.h"
 #include "kv/store/leases/kept.h"
@@ -36,6 +35,7 @@
 
 #define FREE_QUERIES_MAX 1024u
 #define THREADED_BYTES (10u * MIB)
+#define RETRY_NS (2 * NS_PER_MS)
 
 struct kv__queries {
     struct list active, unused;
@@ -45,7 +45,10 @@ struct kv__queries {
     uint64_t snapshot_read_at;
     struct kv__result scratch;
     struct kv__listings *listings;
+    struct timer retry;     /* for the statfs calls that wait */
 };
+
+static void retry_statfs(struct timer *timer);
 
 void kv__query_init(struct kv_server *s)
 {
@@ -55,6 +58,7 @@ void kv__query_init(struct kv_server *s)
     list_init(&s->queries->repacks);
     list_init(&s->queries->unpackings);
     s->queries->listings = kv__listings_new(s->clock, kv__query_again);
+    s->queries->retry = (struct timer){.fire = retry_statfs, .arg = s};
 }
 
 uint64_t kv__query_count(const struct kv_server *s) { return s->queries->count; }
@@ -236,6 +240,42 @@ static bool must_wait(struct kv__query *q, size_t bytes)
     return true;
 }
 
+/* The query lets others pass until kv__query_release_absent(). */
+static void set_aside(struct kv__query *q)
+{
+    struct kv__conn *c = q->conn;
+    kv__query_pause(q);
+    list_push_back(&c->absent, &q->link);
+    c->refs++;
+    kv__query_release_held(c);
+    kv__conn_unref(c);
+}
+
+static bool is_statfs(const struct kv__query *q) { return q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS; }
+
+static void retry_statfs(struct timer *timer)
+{
+    struct kv_server *s = timer->arg;
+    list_for_each_safe(link, after, &s->conns) {
+        struct kv__conn *c = container_of(link, struct kv__conn, link);
+        list_for_each_safe(waiting, next, &c->absent) {
+            if (!is_statfs(container_of(waiting, struct kv__query, link))) continue;
+            list_remove(waiting);
+            list_push_front(&c->held, waiting);
+        }
+        c->refs++;
+        kv__query_release_held(c);
+        kv__conn_unref(c);
+    }
+}
+
+static void postpone_statfs(struct kv__query *q)
+{
+    struct kv_server *s = q->server;
+    clock_arm(s->clock, &s->queries->retry, (clock_now(s->clock) / RETRY_NS + 1) * RETRY_NS);
+    set_aside(q);
+}
+
 /* ---- reading the state ---- */
 
 /* A file of very many extents is looked through in several turns; if it was cut meanwhile, from the beginning. */
@@ -277,8 +317,7 @@ static void execute(struct kv__query *q, bool lease)
     struct kv__result *res = &s->queries->scratch;
     struct kv_statfs disk = {0};
     if (kv_reads_snapshot(&q->op)) s->queries->snapshot_read_at = clock_now(s->clock);
-    if (q->op.code == KV_STATFS || q->op.code == KV_VOLUME_STATFS) disk = kv__space_statfs(s);
-    if (disk.total && q->conn->mount_mode) disk.limit.files = kv__memory_files_max(s);
+    if (is_statfs(q) && !kv__available_query(q, &disk)) return postpone_statfs(q);
     if (kv__any_node_op(q->op.code)) kv__any_node_query(s, &q->op, res);
     else if (kv__is_scan(q->op.code)) kv__scans_query(q, res);
     else if (q->op.code == KV_RELEASE_ASK) kv__orphans_query(q->conn, res);
@@ -428,14 +467,9 @@ static void payload_done(struct kv__query *q, struct kv__result *res, int err)
     bool settled = q->applied, died = may_pass && kv__piece_died(q, &res->pieces[q->read_bad]);
     /* Rotten or missing here, and no peer to ask: the tick tries again; others go on. */
     if (err == -ENOTCONN && !died) {
-        struct kv__conn *c = q->conn;
         kv__propose_yield(q);
-        kv__query_pause(q);
         kv__result_free(&q->res);
-        list_push_back(&c->absent, &q->link);
-        c->refs++;
-        kv__query_release_held(c);
-        kv__conn_unref(c);
+        set_aside(q);
         return;
     }
     /* What has died is not lost: the file has other bytes now. */
@@ -577,6 +611,7 @@ void kv__query_payload(struct kv__query *q, struct kv__result *res)
 
 void kv__query_free_all(struct kv_server *s)
 {
+    clock_disarm(s->clock, &s->queries->retry);
     kv__unpack_cancel_all(&s->queries->unpackings);
     kv__repack_free(&s->queries->repacks);
     for (struct list *l; (l = list_pop_front(&s->queries->active));) {

@@ -180,7 +180,8 @@ static void store_live(void *arg, uint64_t index, int64_t delta)
 {
     struct kv_server *s = arg;
     node_live_add(s->node, index, delta);
-    if (delta < 0) kv__admit_note_death(s, (uint64_t)-delta);
+    kv__admit_note_live(s, delta);
+    if (delta < 0) kv__place_data_died(s->place);
     else kv__place_data_added(s->place, (uint64_t)delta);
 }
 
@@ -258,8 +259,6 @@ static struct kv_server *create(struct net *net, struct clock *clock, const stru
     kv__lost_init(s);
     kv__admit_init(s);
     kv__memory_init(s);
-    kv__orphans_init(s);
-    kv__snapshots_init(s);
     kv__quotas_init(s);
     kv__blocked_init(s);
     kv__clients_init(s);
@@ -273,6 +272,8 @@ static struct kv_server *create(struct net *net, struct clock *clock, const stru
                               .replies_with = store_replies_with};
     s->store = kv__store_new(&cb);
     kv__space_init(s);
+    kv__orphans_init(s);
+    kv__snapshots_init(s);
     kv__defrag_init(s);
     return s;
 }

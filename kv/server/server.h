@@ -68,7 +68,7 @@ struct kv__conn {
     size_t unsent;                          /* as counted in kv__load.unsent_bytes */
     size_t busy;                            /* bytes of answers being gathered */
     struct list held;                       /* queries that wait for room */
-    struct list absent;                     /* and for a member that may have their bytes, until the next tick */
+    struct list absent;                     /* and for a member that may have their bytes, or a statfs for its figures */
     struct kv__blocked blocked;             /* calls that wait for a lease */
     struct list delayed;                    /* replies: see delayed.h */
     struct kv__applicant applicant;
@@ -106,7 +106,7 @@ struct kv__query {
     uint32_t portion, passed;               /* pieces that are done, and those that are read now end before `passed` */
     int read_err;
     uint32_t read_bad;                      /* the piece that it is about */
-    uint64_t poll_until;                    /* LEASE_POLL: when it is answered without a recall */
+    uint64_t poll_until;                    /* LEASE_POLL: when it is answered without a recall; STATFS: at the latest */
     uint64_t parked_at;                     /* blocked.c: when it began to wait */
     unsigned tries;
     unsigned undecided;                     /* how often a change came back to be compared again */

@@ -351,12 +351,13 @@ static uint64_t reached_by_majority(const struct budget *b, const uint64_t value
 
 struct budget_balance budget_balance(const struct budget *b)
 {
-    uint64_t sizes[RAFT_PEERS_MAX] = {0}, frees[RAFT_PEERS_MAX] = {0};
+    uint64_t sizes[RAFT_PEERS_MAX] = {0}, frees[RAFT_PEERS_MAX] = {0}, rooms[RAFT_PEERS_MAX] = {0};
     bool bounded = b->placing || b->settings.copies != KV_COPIES_ALL || b->settings.min > 1;
     plan_for_each(m, b->all)
     {
         sizes[m] = b->members[m].disk_bytes;
         frees[m] = b->members[m].free_bytes;
+        rooms[m] = plan_minus(b->members[m].capacity, b->open_bytes);
     }
     return (struct budget_balance){.bounded = bounded,
                                    .placing = b->placing,
@@ -365,12 +366,21 @@ struct budget_balance budget_balance(const struct budget *b)
                                    .available = budget_available(b),
                                    .size = bounded ? budget_size(b) : reached_by_majority(b, sizes, b->present),
                                    .log_free = reached_by_majority(b, frees, b->reachable),
+                                   .log_room = reached_by_majority(b, rooms, b->reachable),
                                    .segment_bytes = b->segment_bytes};
 }
 
 static uint64_t free_bytes(const struct budget_balance *b)
 {
     return min_u64(b->placing ? UINT64_MAX : b->log_free, b->bounded ? b->available : UINT64_MAX);
+}
+
+/* The same once dead data has been compacted. A reservation takes no disk blocks, so it need not wait for that. */
+static uint64_t room_bytes(const struct budget_balance *b)
+{
+    struct budget_balance compacted = *b;
+    compacted.log_free = max_u64(b->log_free, b->log_room);
+    return free_bytes(&compacted);
 }
 
 /* Returns the free space that is needed to write the reserved bytes and `more`. */
@@ -384,16 +394,27 @@ static uint64_t pending_bytes(const struct budget_balance *b) { return b->promis
 
 uint64_t budget_unreserved(const struct budget_balance *b) { return plan_minus(free_bytes(b), held_back(b, 0)); }
 
+static uint64_t reservable(const struct budget_balance *b, uint64_t space, uint64_t pending)
+{
+    if (b->waits_in_vain) return 0; /* The holders may have space, but no write gets through the logs. */
+    uint64_t slack = b->segment_bytes + min_u64(KV_LEASE_CREDIT, space / CREDIT_DIVISOR);
+    uint64_t left = plan_minus(space, slack + pending + MARGIN_SEGMENTS * b->segment_bytes);
+    uint64_t all = left / (OVERHEAD_DIVISOR + 1) * OVERHEAD_DIVISOR; /* the inverse of held_back() */
+    return plan_minus(all, b->promised.reserved);
+}
+
 struct kv_statfs budget_df(const struct budget_balance *b)
 {
-    uint64_t slack = b->segment_bytes + min_u64(KV_LEASE_CREDIT, free_bytes(b) / CREDIT_DIVISOR);
-    uint64_t left = plan_minus(free_bytes(b), slack + pending_bytes(b) + MARGIN_SEGMENTS * b->segment_bytes);
-    uint64_t reservable = left / (OVERHEAD_DIVISOR + 1) * OVERHEAD_DIVISOR; /* the inverse of held_back() */
-    struct kv_statfs df = {.total = b->size, .avail = plan_minus(reservable, b->promised.reserved)};
+    struct kv_statfs df = {.total = b->size, .avail = reservable(b, free_bytes(b), pending_bytes(b))};
     /* A member that is away limits the size, but not what can be written now. */
     if (b->bounded) df.total = max_u64(df.total, df.avail);
-    if (b->waits_in_vain) df.avail = 0; /* The holders may have space, but no write gets through the logs. */
     return df;
+}
+
+uint64_t budget_offer(const struct budget_balance *b, uint64_t returning)
+{
+    uint64_t room = room_bytes(b);
+    return reservable(b, room + min_u64(returning, UINT64_MAX - room), 0);
 }
 
 static bool copies_fit(const struct budget_balance *b, uint64_t bytes)
@@ -405,7 +426,7 @@ bool budget_fits(const struct budget_balance *b, uint64_t bytes)
 {
     uint64_t needed = pending_bytes(b) + bytes;
     if (!copies_fit(b, needed)) return false;
-    return !b->promised.reserved || needed + b->unreported / OVERHEAD_DIVISOR <= budget_unreserved(b);
+    return !b->promised.reserved || needed + b->unreported / OVERHEAD_DIVISOR + held_back(b, 0) <= room_bytes(b);
 }
 
 bool budget_refuses_writes(const struct budget_balance *b)
@@ -423,10 +444,16 @@ bool budget_fits_reserved(const struct budget_balance *b, uint64_t bytes)
 bool budget_fits_reservation(const struct budget_balance *b, uint64_t bytes, uint64_t reserves)
 {
     uint64_t needed = pending_bytes(b) + bytes;
-    return copies_fit(b, needed) && (!reserves || needed + held_back(b, reserves) <= free_bytes(b));
+    return copies_fit(b, needed) && (!reserves || needed + held_back(b, reserves) <= room_bytes(b));
+}
+
+bool budget_has_margin(const struct budget_balance *b, uint64_t bytes, uint64_t reserves)
+{
+    uint64_t margin = max_u64(held_back(b, reserves), MARGIN_SEGMENTS * b->segment_bytes);
+    return shortage_space_for(pending_bytes(b) + bytes) + b->unreported / OVERHEAD_DIVISOR + margin <= room_bytes(b);
 }
 
 uint64_t budget_shortfall(const struct budget_balance *b, uint64_t bytes, uint64_t reserves)
 {
-    return plan_minus(shortage_space_for(bytes) + held_back(b, reserves), free_bytes(b));
+    return plan_minus(shortage_space_for(bytes) + held_back(b, reserves), room_bytes(b));
 }

@@ -105,6 +105,7 @@ struct budget_balance {
     bool waits_in_vain;   /* see budget_waits_in_vain() */
     uint64_t available, size, segment_bytes;
     uint64_t log_free; /* what the logs of a majority can take */
+    uint64_t log_room; /* what they can take once they have reused the space of dead data */
 
     /* budget_balance() leaves these to the caller. */
     bool provisional;    /* Some member has not reported yet, as for a few seconds after a start. */
@@ -115,8 +116,11 @@ struct budget_balance {
 struct budget_balance budget_balance(const struct budget *b);
 /* Returns the bytes that new files can still use. */
 uint64_t budget_unreserved(const struct budget_balance *b);
-/* Returns the figures of df. A reservation of all available bytes is granted. */
+/* Returns the size, and the bytes that could be reserved without any wait. */
 struct kv_statfs budget_df(const struct budget_balance *b);
+/* Returns the bytes that df shows on a mount: those that could be reserved once dead data has been compacted, the
+ * write-back credit has been returned, and `returning` more bytes have died. */
+uint64_t budget_offer(const struct budget_balance *b, uint64_t returning);
 /* Returns whether a change of this size fits beside the promised space. */
 bool budget_fits(const struct budget_balance *b, uint64_t bytes);
 /* Returns whether a large write would be refused even if no other change were in flight. */
@@ -125,6 +129,8 @@ bool budget_refuses_writes(const struct budget_balance *b);
 bool budget_fits_reserved(const struct budget_balance *b, uint64_t bytes);
 /* The same for a change that also reserves space. */
 bool budget_fits_reservation(const struct budget_balance *b, uint64_t bytes, uint64_t reserves);
+/* Returns whether the change would leave a margin once dead data has been compacted. */
+bool budget_has_margin(const struct budget_balance *b, uint64_t bytes, uint64_t reserves);
 /* Returns how much more free space a refused change needs, not counting the changes in flight. */
 uint64_t budget_shortfall(const struct budget_balance *b, uint64_t bytes, uint64_t reserves);
 

@@ -59,7 +59,7 @@ struct forecast {
     unsigned copies;   /* the target */
     unsigned survives; /* Any so many further members can stop without a fault. */
     uint64_t bytes_by_copies[RAFT_PEERS_MAX + 1];
-    uint64_t size_bytes, avail_bytes; /* as df shows them */
+    uint64_t size_bytes, avail_bytes; /* see budget_df() */
     uint64_t excess_bytes;            /* data that does not fit in `copies` copies, so that the change cannot finish */
     uint64_t too_small;               /* with an excess: the member that is most short of space */
     bool too_small_is_unknown;        /* It is absent, and the leader has no report of its size. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/format.h"
+#include "kv/space/absence.h"
 #include "kv/space/pace.h"
 #include "kv/space/place_view.h"
 #include "kv/store/space/copies.h"
@@ -24,7 +25,7 @@ struct kv__place {
     struct kv__place_env env;
     bool leading, has_leader;
     bool is_draining; /* this node */
-    struct place_view view;
+    struct place_view *view;
     struct timer timer;
     bool armed;
     uint64_t round_at;
@@ -36,7 +37,10 @@ struct kv__place {
     /* From the last survey. */
     bool surveyed;
     struct budget_balance balance;
-    uint64_t added_bytes; /* since then */
+    struct budget_balance lasting; /* the same if the members that are expected back were there */
+    bool lacks_sizes;              /* Nothing is known about the space of some voter. */
+    uint64_t added_bytes;          /* since then */
+    bool has_deaths;               /* likewise */
     uint64_t cut_bytes, transit_bytes;
     uint64_t paced[RAFT_PEERS_MAX];
     uint32_t npaced;
@@ -58,24 +62,33 @@ static bool is_enabled(const struct kv__place *pl)
 
 /* ---- rounds ---- */
 
+static struct budget_balance balance_of(const struct kv__place *pl, const struct budget *b)
+{
+    struct budget_balance balance = budget_balance(b);
+    if (!pl->view->only_witnesses) return balance;
+    balance.bounded = balance.keeps_snapshots = true;
+    balance.available = 0;
+    return balance;
+}
+
 static void survey(struct kv__place *pl, struct plan *p)
 {
-    struct plan_input *in = &pl->view.input;
-    place_view_update(&pl->view, &pl->env);
+    struct plan_input *in = &pl->view->input;
+    place_view_update(pl->view, &pl->env);
     in->cut = NULL;
     plan_survey(p, in);
-    pl->balance = budget_balance(&p->budget);
-    if (pl->view.only_witnesses) {
-        pl->balance.bounded = pl->balance.keeps_snapshots = true;
-        pl->balance.available = 0;
-    }
+    struct budget expected = p->budget;
+    pl->lacks_sizes = !absence_ignore(&expected, pl->view->members, pl->env.store->map);
+    pl->balance = balance_of(pl, &p->budget);
+    pl->lasting = balance_of(pl, &expected);
     /* Members report their progress only since 0.5.0. */
-    if (pl->env.store->level >= LEVEL_0_5) plan_for_each(m, p->fetching) pl->view.members[m].fetching = true;
+    if (pl->env.store->level >= LEVEL_0_5) plan_for_each(m, p->fetching) pl->view->members[m].fetching = true;
     pl->surveyed = true;
     /* A leader that is being removed no longer counts, and those that remain may still be marked as out. */
     bool is_leaving = pl->leading && !budget_find(&p->budget, pl->env.config->node.id);
-    pl->balance.provisional = pl->view.awaits_reports || is_leaving;
+    pl->balance.provisional = pl->view->awaits_reports || is_leaving;
     pl->added_bytes = 0;
+    pl->has_deaths = false;
     pl->cut_bytes = p->budget.cut_bytes;
     pl->npaced = 0;
     plan_for_each(m, budget_paced(&p->budget)) pl->paced[pl->npaced++] = in->members[m].id;
@@ -91,7 +104,7 @@ static void describe(struct kv__place *pl, struct kv_copies_status *out)
     survey(pl, &plan);
     plan_decide(&plan);
     plan_describe(&plan, out);
-    out->move_rate = out->moving_bytes && !out->stuck ? pl->view.moved_bytes / max_u64(pl->moving_ticks, 1) : 0;
+    out->move_rate = out->moving_bytes && !out->stuck ? pl->view->moved_bytes / max_u64(pl->moving_ticks, 1) : 0;
 }
 
 static void propose(struct kv__place *pl, struct kv_op op)
@@ -102,7 +115,7 @@ static void propose(struct kv__place *pl, struct kv_op op)
 
 static void mark_member(struct kv__place *pl, const struct plan *p, unsigned m)
 {
-    const struct place_member *seen = &pl->view.members[m];
+    const struct place_member *seen = &pl->view->members[m];
     uint64_t id = seen->id;
     unsigned flags = kv__member_flags(pl->env.store->map, id) & ~(unsigned)MEMBER_DRAINING;
     bool is_overdue = p->budget.placing && seen->silent_ticks >= p->in->settings.out_after_s;
@@ -120,7 +133,7 @@ static void mark_member(struct kv__place *pl, const struct plan *p, unsigned m)
 /* A process that has never heard from the member continues the count of earlier leaders. */
 static void record_silence(struct kv__place *pl, const struct plan *p, unsigned m)
 {
-    struct place_member *seen = &pl->view.members[m];
+    struct place_member *seen = &pl->view->members[m];
     uint32_t recorded = kv__member_silence(pl->env.store->map, seen->id);
     uint64_t step =
         min_u64(max_u64(p->in->settings.out_after_s / SILENCE_STEPS, SILENCE_STEP_MIN_S), SILENCE_STEP_MAX_S);
@@ -128,6 +141,13 @@ static void record_silence(struct kv__place *pl, const struct plan *p, unsigned 
     if (!seen->has_reported && seen->silent_ticks < recorded) seen->silent_ticks = recorded;
     bool is_due = p->budget.placing && !(p->budget.out & plan_one(m)) && seen->silent_ticks >= recorded + step;
     if (is_due || (recorded && seen->reachable)) propose(pl, kv__op_member_silent(seen->id, seen->silent_ticks));
+}
+
+static void record_space(struct kv__place *pl, const struct plan *p, unsigned m)
+{
+    const struct plan_member *member = &p->budget.members[m];
+    if (pl->env.store->level >= LEVEL_0_11 && absence_needs_record(&p->budget, m, pl->env.store->map))
+        propose(pl, kv__op_member_space(member->id, (struct member_space){member->capacity, member->disk_bytes}));
 }
 
 static void end_abandoned_drain(struct kv__place *pl, struct place_member *member)
@@ -143,10 +163,11 @@ static void end_abandoned_drain(struct kv__place *pl, struct place_member *membe
 static void mark_members(struct kv__place *pl, const struct plan *p)
 {
     plan_for_each(m, p->budget.all) record_silence(pl, p, m);
+    plan_for_each(m, p->budget.all) record_space(pl, p, m);
     plan_for_each(m, p->budget.all) mark_member(pl, p, m);
-    plan_for_each(m, p->budget.all) end_abandoned_drain(pl, &pl->view.members[m]);
+    plan_for_each(m, p->budget.all) end_abandoned_drain(pl, &pl->view->members[m]);
     for (uint64_t id = 0; (id = kv__member_flagged_after(pl->env.store->map, id));)
-        if (place_view_find(&pl->view, id) < 0) propose(pl, kv__op_member_mark(id, MEMBER_FLAGS_ALL, 0));
+        if (place_view_find(pl->view, id) < 0) propose(pl, kv__op_member_mark(id, MEMBER_FLAGS_ALL, 0));
 }
 
 static bool auto_is_unrecorded(const struct kv__place *pl, const struct budget *b)
@@ -157,7 +178,7 @@ static bool auto_is_unrecorded(const struct kv__place *pl, const struct budget *
 /* A member that has not reported yet may be a witness. */
 static void record_auto_copies(struct kv__place *pl, const struct budget *b)
 {
-    if (auto_is_unrecorded(pl, b) && !pl->view.awaits_reports) propose(pl, kv__op_copies_record(budget_auto_copies(b)));
+    if (auto_is_unrecorded(pl, b) && !pl->view->awaits_reports) propose(pl, kv__op_copies_record(budget_auto_copies(b)));
 }
 
 static void propose_action(struct kv__place *pl, const struct plan *p, const struct plan_action *action)
@@ -176,16 +197,16 @@ static uint64_t find_cut(void *store, uint64_t first, uint64_t max_bytes, uint64
 /* A witness waits for the data of its thin entries to settle, and a trickle of small writes must not prevent that. */
 static bool is_idle(const struct kv__place *pl)
 {
-    const struct plan_input *in = &pl->view.input;
+    const struct plan_input *in = &pl->view->input;
     for (unsigned m = 0; m < in->nmembers; m++)
-        if (plan_omits(&in->members[m], in->open_first) && pl->view.members[m].omitted_ticks >= IDLE_TICKS) return true;
+        if (plan_omits(&in->members[m], in->open_first) && pl->view->members[m].omitted_ticks >= IDLE_TICKS) return true;
     return pl->idle_ticks >= IDLE_TICKS;
 }
 
 static void run_round(struct timer *timer)
 {
     struct kv__place *pl = timer->arg;
-    struct plan_input *in = &pl->view.input;
+    struct plan_input *in = &pl->view->input;
     struct plan plan;
     pl->armed = false;
     if (!pl->leading || !is_enabled(pl)) return;
@@ -203,14 +224,14 @@ static void run_round(struct timer *timer)
     for (uint32_t i = 0; i < plan.nactions; i++) propose_action(pl, &plan, &plan.actions[i]);
     bool is_moving = plan.waiting_bytes > 0;
     plan_for_each(m, plan.budget.reachable) is_moving |= plan.incoming[m] > 0;
-    if (!is_moving) pl->view.moved_bytes = pl->moving_ticks = 0;
+    if (!is_moving) pl->view->moved_bytes = pl->moving_ticks = 0;
 }
 
 static void wake(struct kv__place *pl)
 {
     if (!pl->leading || pl->armed) return;
     pl->armed = true;
-    clock_arm(pl->env.clock, &pl->timer, pl->round_at + PAUSE_NS + PAUSE_PER_BAND_NS * pl->view.input.nbands);
+    clock_arm(pl->env.clock, &pl->timer, pl->round_at + PAUSE_NS + PAUSE_PER_BAND_NS * pl->view->input.nbands);
 }
 
 /* ---- events ---- */
@@ -219,6 +240,7 @@ struct kv__place *kv__place_new(const struct kv__place_env *env)
 {
     struct kv__place *pl = xcalloc(1, sizeof *pl);
     pl->env = *env;
+    pl->view = xcalloc(1, sizeof *pl->view);
     pl->timer = (struct timer){.fire = run_round, .arg = pl};
     return pl;
 }
@@ -226,7 +248,8 @@ struct kv__place *kv__place_new(const struct kv__place_env *env)
 void kv__place_free(struct kv__place *pl)
 {
     clock_disarm(pl->env.clock, &pl->timer);
-    place_view_forget_bands(&pl->view);
+    place_view_forget_bands(pl->view);
+    free(pl->view);
     free(pl);
 }
 
@@ -242,7 +265,7 @@ static void warn_only_witnesses(struct kv__place *pl)
 /* Returns the budget without any data, which needs no survey. */
 static struct budget bare_budget(const struct kv__place *pl)
 {
-    const struct plan_input *in = &pl->view.input;
+    const struct plan_input *in = &pl->view->input;
     struct budget b = {.settings = kv__copies_load(pl->env.store->map), .nmembers = in->nmembers};
     memcpy(b.members, in->members, sizeof b.members);
     budget_derive(&b);
@@ -269,8 +292,8 @@ static void keep_copies_while_draining(struct kv__place *pl)
 /* Data from before a drain or a change of members does not pass for new. This cannot wait for a tick either. */
 static void reread_before_changes(struct kv__place *pl)
 {
-    const struct plan_input *in = &pl->view.input;
-    if (in->nmembers && kv__member_flagged_after(pl->env.store->map, 0)) place_view_members(&pl->view, &pl->env);
+    const struct plan_input *in = &pl->view->input;
+    if (in->nmembers && kv__member_flagged_after(pl->env.store->map, 0)) place_view_members(pl->view, &pl->env);
     for (uint32_t m = 0; m < in->nmembers; m++) node_reread_until(node_of(pl), in->members[m].drain_index);
     node_reread_until(node_of(pl), node_members_index(node_of(pl)));
 }
@@ -296,10 +319,10 @@ static void watch_drains(struct kv__place *pl)
         const struct kv_member_copies *member = &status.members[m];
         bool is_drained =
             b.k < b.kept && member->state == KV_MEMBER_DRAINING && !member->held_bytes && !status.moving_bytes;
-        pl->view.members[m].drained_ticks = is_drained ? pl->view.members[m].drained_ticks + 1 : 0;
+        pl->view->members[m].drained_ticks = is_drained ? pl->view->members[m].drained_ticks + 1 : 0;
         bool can_help = draining & b.complete & ~b.degraded & plan_one(m) && !b.members[m].leaving;
         bool is_needed = can_help && (member->stuck || !member->held_bytes) && repair_lacks_members(&b, &status);
-        pl->view.members[m].needed_ticks = is_needed ? pl->view.members[m].needed_ticks + 1 : 0;
+        pl->view->members[m].needed_ticks = is_needed ? pl->view->members[m].needed_ticks + 1 : 0;
     }
 }
 
@@ -317,19 +340,19 @@ static bool should_hand_over(struct kv__place *pl)
 void kv__place_tick(struct kv__place *pl)
 {
     if (!is_enabled(pl)) return;
-    if (pl->has_leader) place_view_tick(&pl->view, &pl->env);
-    place_view_members(&pl->view, &pl->env);
+    if (pl->has_leader) place_view_tick(pl->view, &pl->env);
+    place_view_members(pl->view, &pl->env);
     pass_on_target(pl);
     keep_copies_while_draining(pl);
     watch_drains(pl);
-    if (pl->view.only_witnesses) warn_only_witnesses(pl);
+    if (pl->view->only_witnesses) warn_only_witnesses(pl);
     if (should_hand_over(pl)) node_hand_over(node_of(pl));
     pl->recent_bytes /= 2;
     pl->idle_ticks += pl->idle_ticks < IDLE_TICKS;
     pl->expects_change = false;
     if (++pl->moving_ticks == RATE_TICKS) {
         pl->moving_ticks /= 2;
-        pl->view.moved_bytes /= 2;
+        pl->view->moved_bytes /= 2;
     }
     wake(pl);
 }
@@ -338,19 +361,19 @@ void kv__place_tick(struct kv__place *pl)
  * the members, which a checkpoint may have replaced since the last tick. */
 static void follow_settings(struct kv__place *pl)
 {
-    struct kv_copies *known = &pl->view.input.settings;
+    struct kv_copies *known = &pl->view->input.settings;
     const struct kv_copies settings = kv__copies_load(pl->env.store->map);
     bool changed = settings.min != known->min || settings.copies != known->copies;
     *known = settings;
-    if (!changed || !pl->view.input.nmembers) return;
-    place_view_members(&pl->view, &pl->env);
+    if (!changed || !pl->view->input.nmembers) return;
+    place_view_members(pl->view, &pl->env);
     pass_on_target(pl);
     node_reread_until(node_of(pl), pl->env.store->local.applied);
 }
 
 void kv__place_applied(struct kv__place *pl)
 {
-    place_view_forget_retractions(&pl->view);
+    place_view_forget_retractions(pl->view);
     follow_settings(pl);
     if (!pl->leading || pl->env.store->level < LEVEL_0_4) return;
     bool is_cut_due = pl->balance.placing && kv__bands_open_bytes(pl->env.store) >= pl->cut_bytes;
@@ -365,16 +388,16 @@ void kv__place_role(struct kv__place *pl, bool leading, bool has_leader)
 
 void kv__place_reset(struct kv__place *pl)
 {
-    place_view_forget_bands(&pl->view);
+    place_view_forget_bands(pl->view);
     pl->surveyed = false;
     pl->pace = pace_of_new_leader(clock_now(pl->env.clock));
-    pl->view.moved_bytes = pl->moving_ticks = 0;
+    pl->view->moved_bytes = pl->moving_ticks = 0;
     pl->members_index = UINT64_MAX;
 }
 
 void kv__place_band_changed(struct kv__place *pl, uint64_t last)
 {
-    place_view_band_changed(&pl->view, last);
+    place_view_band_changed(pl->view, last);
     if (node_of(pl)) {
         keep_copies_while_draining(pl);
         reread_before_changes(pl);
@@ -384,7 +407,7 @@ void kv__place_band_changed(struct kv__place *pl, uint64_t last)
 
 void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_claim *claim)
 {
-    place_view_claimed(&pl->view, member, claim);
+    place_view_claimed(pl->view, member, claim);
 }
 
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
@@ -394,10 +417,12 @@ void kv__place_data_added(struct kv__place *pl, uint64_t bytes)
     pl->idle_ticks = 0;
 }
 
+void kv__place_data_died(struct kv__place *pl) { pl->has_deaths = true; }
+
 void kv__place_finished(struct kv__place *pl, enum kv_code code)
 {
     bool is_placement = code == KV_BAND_ASSIGN || code == KV_BAND_DELETE || code == KV_MEMBER_MARK ||
-                        code == KV_MEMBER_SILENT || code == KV_COPIES_RECORD;
+                        code == KV_MEMBER_SILENT || code == KV_MEMBER_SPACE || code == KV_COPIES_RECORD;
     if (is_placement && pl->in_flight && --pl->in_flight == 0) wake(pl);
 }
 
@@ -407,7 +432,7 @@ void kv__place_status(struct kv__place *pl, struct kv_copies_status *out)
 {
     describe(pl, out);
     struct kv_statfs df = kv__place_df(pl);
-    out->reports_pending = place_view_is_starting(&pl->view) && (out->short_bytes || !df.avail);
+    out->reports_pending = place_view_is_starting(pl->view) && (out->short_bytes || !df.avail);
     out->size_bytes = df.total;
     out->avail_bytes = df.avail;
 }
@@ -431,13 +456,19 @@ void kv__place_query(struct kv__place *pl, struct kv__result *res)
 
 /* ---- space ---- */
 
+static struct budget_balance less_new_data(const struct kv__place *pl, struct budget_balance b)
+{
+    b.available = plan_minus(b.available, pl->added_bytes);
+    b.log_room = plan_minus(b.log_room, pl->added_bytes);
+    b.unreported = 2 * pl->recent_bytes; /* A report can be older than the last tick. */
+    return b;
+}
+
 static struct budget_balance placed_balance(struct kv__place *pl)
 {
     struct plan plan;
     if (!pl->surveyed) survey(pl, &plan);
-    struct budget_balance b = pl->balance;
-    b.available = plan_minus(b.available, pl->added_bytes);
-    b.unreported = b.placing ? 2 * pl->recent_bytes : 0; /* A report can be older than the last tick. */
+    struct budget_balance b = less_new_data(pl, pl->balance);
     /* For a few seconds after a start, only the acknowledgements tell how much space there is. */
     if (b.provisional) b.available = max_u64(b.available, node_room(node_of(pl)));
     b.keeps_snapshots |= node_awaits_store(node_of(pl)); /* The survey learns of that only a second later. */
@@ -448,7 +479,7 @@ static struct budget_balance placed_balance(struct kv__place *pl)
 static uint64_t own_room(struct kv__place *pl)
 {
     struct node *node = node_of(pl);
-    for (const struct place_member *m = pl->view.members; m < pl->view.members + pl->view.input.nmembers; m++)
+    for (const struct place_member *m = pl->view->members; m < pl->view->members + pl->view->input.nmembers; m++)
         if (node_member_report(node, m->id) == node_own_report(node)) return node_member_room(node, m->id);
     return UINT64_MAX;
 }
@@ -474,7 +505,8 @@ struct budget_balance kv__place_balance(struct kv__place *pl)
 void kv__place_recheck(struct kv__place *pl)
 {
     node_recheck_space(node_of(pl));
-    for (const struct place_member *m = pl->view.members; m < pl->view.members + pl->view.input.nmembers; m++) {
+    if (pl->has_deaths) pl->surveyed = false;
+    for (const struct place_member *m = pl->view->members; m < pl->view->members + pl->view->input.nmembers; m++) {
         const struct node_report *report = node_member_report(node_of(pl), m->id);
         if (m->reachable && report && report->free_bytes > m->report.free_bytes) pl->surveyed = false;
     }
@@ -491,6 +523,18 @@ struct kv_statfs kv__place_df(struct kv__place *pl)
         b.size = own && own->disk_bytes ? own->disk_bytes : status.disk_total;
     }
     return budget_df(&b);
+}
+
+struct budget_balance kv__place_lasting(struct kv__place *pl)
+{
+    if (pl->has_deaths || pl->lacks_sizes) pl->surveyed = false;
+    const struct budget_balance present = kv__place_balance(pl);
+    if (pl->env.store->level < LEVEL_0_4 || !pl->lasting.size) return present;
+    struct budget_balance b = less_new_data(pl, pl->lasting);
+    b.log_free = 0;
+    b.provisional = present.provisional && pl->lacks_sizes;
+    b.promised = present.promised;
+    return b;
 }
 
 /* A leader with a full disk stays in office only if no other member can take over. */
@@ -529,10 +573,10 @@ int kv__place_admit(struct kv__place *pl, const struct kv_op *op)
     if (op->code != KV_MEMBER_DRAIN && op->code != KV_COPIES_SET) return 0;
     pl->expects_change = true;
     if (op->code != KV_MEMBER_DRAIN) return 0;
-    place_view_members(&pl->view, &pl->env);
-    int member = place_view_find(&pl->view, op->ino);
+    place_view_members(pl->view, &pl->env);
+    int member = place_view_find(pl->view, op->ino);
     if (member < 0) return -ENOENT;
-    return op->flags && is_last_storage(&pl->view.input, (unsigned)member, false) ? -EPERM : 0;
+    return op->flags && is_last_storage(&pl->view->input, (unsigned)member, false) ? -EPERM : 0;
 }
 
 /* A member that has just connected or restarted has yet to report. */
@@ -546,7 +590,7 @@ static bool awaits_report(const struct plan_input *in, uint64_t except)
 /* Operations in flight could make it the only holder of a band, so they are awaited. Later rounds see it leaving. */
 int kv__place_may_remove(struct kv__place *pl, uint64_t id, bool forced, struct buf *why)
 {
-    const struct place_view *view = &pl->view;
+    const struct place_view *view = pl->view;
     struct kv_copies_status status;
     if (!pl->leading || !is_enabled(pl)) return 0;
     describe(pl, &status);

@@ -34,6 +34,7 @@ void kv__place_band_changed(struct kv__place *pl, uint64_t last);
 /* Notes an offer (raft/data/surplus.h) or a claim that is not committed yet. */
 void kv__place_claimed(struct kv__place *pl, uint64_t member, const struct band_claim *claim);
 void kv__place_data_added(struct kv__place *pl, uint64_t bytes);
+void kv__place_data_died(struct kv__place *pl);
 /* An operation that the leader proposed by itself was applied or lost. */
 void kv__place_finished(struct kv__place *pl, enum kv_code code);
 
@@ -51,6 +52,9 @@ struct budget_balance kv__place_balance(struct kv__place *pl);
 /* The balance can be a second old. After this call, it includes the space that members are known to have gained. */
 void kv__place_recheck(struct kv__place *pl);
 struct kv_statfs kv__place_df(struct kv__place *pl);
+/* Returns the balance for budget_offer(). It includes every deletion so far, and the members that are expected back
+ * (absence.h). It is provisional while the leader awaits the first report of a voter whose space is not known. */
+struct budget_balance kv__place_lasting(struct kv__place *pl);
 /* Decides whether the logs can take `bytes` now. Returns 0, -EAGAIN to wait, or -ENOSPC if waiting has been in vain. */
 int kv__place_pace(struct kv__place *pl, uint64_t bytes);
 /* Returns whether kv__place_pace() would refuse a large write, because waiting frees no space. */

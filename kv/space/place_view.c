@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "kv/store/space/copies.h"
 #include "kv/store/store.h"
 #include "raft/links.h"
 
@@ -63,7 +62,12 @@ static void take_report(struct place_member *member, const struct kv__place_env 
 {
     const struct node_report *report = node_member_report(*env->node, member->id);
     member->reachable = report && (report->disk_bytes || report->capacity); /* This node's is empty at first. */
-    if (!member->reachable) return;
+    if (!member->reachable) {
+        member->present_ticks = 0;
+        return;
+    }
+    if (report->complete && !report->degraded)
+        member->whole = (struct member_space){report->capacity, report->disk_bytes};
     if (has_recovered(&member->report, report, env)) member->waiting_ticks = member->shunned_ticks = 0;
     if (report->omitted_index != member->report.omitted_index) member->omitted_ticks = 0;
     member->report = *report;
@@ -189,6 +193,7 @@ void place_view_tick(struct place_view *v, const struct kv__place_env *env)
     v->ticks += v->ticks < REPORTING_TICKS;
     for (struct place_member *m = v->members; m < v->members + v->input.nmembers; m++) {
         m->silent_ticks += m->silent_ticks < UINT32_MAX;
+        m->present_ticks += m->present_ticks < UINT32_MAX;
         m->omitted_ticks += m->omitted_ticks < UINT32_MAX;
         watch_lag(m, &status.raft);
         watch_progress(v, m);

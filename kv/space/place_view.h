@@ -6,11 +6,14 @@
 
 #include "kv/space/place.h"
 #include "kv/space/place_plan.h"
+#include "kv/store/space/copies.h"
 
 struct place_member {
     uint64_t id;
     struct node_report report; /* the latest one */
+    struct member_space whole; /* from the last report in which it had all its disks and its data */
     bool has_reported, reachable;
+    uint32_t present_ticks; /* since it was last out of reach */
     uint32_t silent_ticks;  /* while there was a leader */
     bool fetching;          /* see plan.fetching; the caller sets it */
     uint32_t waiting_ticks; /* for which it has been fetching without progress */

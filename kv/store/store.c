@@ -445,6 +445,7 @@ static int apply_record(struct kv__store *st, const struct kv__record *rec, uint
     case KV_COPIES_RECORD:
     case KV_MEMBER_MARK:
     case KV_MEMBER_SILENT:
+    case KV_MEMBER_SPACE:
         if (st->level >= kv__op_info(op.code)->level) kv__copies_exec(st->map, &op);
         no_answer(st, pos, KV__SILENT);
         return 0;

@@ -2,6 +2,7 @@
 #include "base/version.h"
 #include "kv/server/cluster/clients.h"
 #include "kv/server/data/defrag.h"
+#include "kv/server/space/available.h"
 #include "kv/server/space/lost.h"
 #include "kv/server/server.h"
 #include "kv/server/identities/machines.h"
@@ -308,6 +309,9 @@ static void copies(struct kv_server *s, const struct node_status *st, struct buf
     const struct budget_balance balance = kv__place_balance(s->place);
     STATUS_PUT(out, writes_refused, budget_refuses_writes(&balance));
     STATUS_PUT(out, writes_refused_by_logs, kv__place_logs_refuse(s->place));
+    const struct kv__available available = kv__available(s);
+    STATUS_PUT(out, free_bytes, available.df.avail);
+    STATUS_PUT(out, free_snapshot_bytes, available.snapshot_bytes);
     kv__place_census(s->place, &census);
     census_encode(&census, &encoded);
     put_hex(out, STATUS_KEY(census), &encoded);

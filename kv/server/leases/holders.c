@@ -129,7 +129,7 @@ void kv__leases_tick(struct kv_server *s)
 static bool has_room_for_credit(struct kv_server *s)
 {
     uint64_t needed = kv__flow_bytes(s) + 2 * (kv__space_credit(s) + KV_LEASE_CREDIT);
-    if (shortage_refuses(node_gross_room(s->node), needed)) return false;
+    if (kv__admit_wants_credit(s) || shortage_refuses(node_gross_room(s->node), needed)) return false;
     return needed <= kv__space_available(s) && kv__memory_has_credit(s);
 }
 

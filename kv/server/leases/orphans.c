@@ -3,12 +3,14 @@
 
 #include <stdlib.h>
 
+#include "fs/data/abandoned.h"
 #include "kv/server/space/memory.h"
 #include "kv/server/space/space.h"
 #include "kv/store/locks/locks.h"
 
 #define SILENT_NS    (500 * NS_PER_MS)
 #define NOTABLE_SIZE ((uint64_t)8 * MIB)
+#define UNUSED_NS    (60 * NS_PER_S) /* A count of abandoned files is kept this long. */
 
 enum {
     COUNTED_MAX = 4096,
@@ -19,10 +21,36 @@ struct kv__releases {
     uint64_t orphaned_bytes; /* fs.local.orphaned_bytes when the mounts were last asked */
     uint64_t start_index;    /* the end of the log when this node started, or 0 until that is known */
     uint64_t start_time;     /* the cluster time when it had applied a later entry, or 0 */
+    uint64_t settled_bytes;  /* fs.local.orphaned_bytes when a statfs last stopped waiting */
+    uint64_t open_bytes;     /* that mounts still hold although a statfs has waited for them */
+    struct fs_abandoned *abandoned; /* may be NULL */
+    uint64_t abandoned_term, abandoned_at; /* when it was last used */
 };
 
-void kv__orphans_init(struct kv_server *s) { s->releases = xcalloc(1, sizeof *s->releases); }
-void kv__orphans_free(struct kv_server *s) { free(s->releases); }
+static void on_debt(void *arg, uint64_t ino)
+{
+    struct kv__releases *r = arg;
+    if (r->abandoned) fs_abandoned_touch(r->abandoned, ino);
+}
+
+static void forget_abandoned(struct kv__releases *r)
+{
+    fs_abandoned_free(r->abandoned);
+    r->abandoned = NULL;
+}
+
+void kv__orphans_init(struct kv_server *s)
+{
+    s->releases = xcalloc(1, sizeof *s->releases);
+    s->store->fs.on_debt = on_debt;
+    s->store->fs.on_debt_arg = s->releases;
+}
+
+void kv__orphans_free(struct kv_server *s)
+{
+    forget_abandoned(s->releases);
+    free(s->releases);
+}
 
 static void note_start(struct kv_server *s)
 {
@@ -44,6 +72,11 @@ static bool can_be_asked(const struct kv__conn *c)
     return c->conn && c->releaser.primary && c->session && fs_owed(&c->server->store->fs, c->session, 0, &ino, 1);
 }
 
+static bool is_responsive(const struct kv__conn *c, uint64_t now)
+{
+    return can_be_asked(c) && (!c->releaser.asked_at || now - c->releaser.asked_at < SILENT_NS);
+}
+
 struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t account)
 {
     struct kv_server *s = caller->server;
@@ -58,8 +91,7 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t acc
     list_for_each(link, &s->conns)
     {
         const struct kv__conn *c = container_of(link, struct kv__conn, link);
-        if (c == caller || !can_be_asked(c) || (c->releaser.asked_at && now - c->releaser.asked_at >= SILENT_NS))
-            continue;
+        if (c == caller || !is_responsive(c, now)) continue;
         orphans.awaited |= c->releaser.asked_at != 0;
         orphans.uncounted |= !fs_session_holdings(&s->store->fs, c->session, account, seen, &budget, &orphans.held);
     }
@@ -93,6 +125,58 @@ void kv__orphans_query(const struct kv__conn *caller, struct kv__result *res)
     kv__orphans_ask(caller->server);
     kv__query_blank(caller->server->store, res);
     res->reply.off = kv__orphans_count(caller, 0).held.files > 0;
+}
+
+bool kv__orphans_settling(const struct kv__conn *caller, bool overdue)
+{
+    struct kv_server *s = caller->server;
+    struct kv__releases *r = s->releases;
+    uint64_t orphaned = s->store->fs.local.orphaned_bytes;
+    bool has_news = orphaned - r->settled_bytes >= MIB;
+    if (!has_news && !r->open_bytes) return false;
+    if (has_news && orphaned != r->orphaned_bytes) kv__orphans_ask(s);
+    const struct kv__orphans orphans = kv__orphans_count(caller, 0);
+    r->open_bytes = min_u64(r->open_bytes, orphans.held.bytes);
+    if (!has_news) return false;
+    bool holds_more = orphans.uncounted || orphans.held.bytes - r->open_bytes >= MIB;
+    if (holds_more && !overdue) return true;
+    if (holds_more) r->open_bytes = orphans.held.bytes;
+    r->settled_bytes = orphaned;
+    return false;
+}
+
+/* Appends the u64 ids of the sessions that have yet to release some file, and that do not reply. */
+static void list_absent(struct kv_server *s, struct buf *sessions)
+{
+    struct slice none;
+    uint64_t now = clock_now(s->clock), id = fs_next_debtor(&s->store->fs, 0);
+    if (!id) return;
+    struct omap *responsive = omap_new();
+    list_for_each(link, &s->conns)
+    {
+        const struct kv__conn *c = container_of(link, struct kv__conn, link);
+        if (is_responsive(c, now)) omap_put(responsive, slice_of(&c->session, sizeof c->session), slice_str(""));
+    }
+    for (; id; id = fs_next_debtor(&s->store->fs, id))
+        if (!omap_get(responsive, slice_of(&id, sizeof id), &none)) put_u64(sessions, id);
+    omap_free(responsive);
+}
+
+bool kv__orphans_abandoned(struct kv_server *s, uint64_t kept_index, uint64_t *bytes)
+{
+    struct kv__releases *r = s->releases;
+    struct buf sessions = {0};
+    list_absent(s, &sessions);
+    const struct fs_abandoned_scope scope = {.sessions = buf_slice(&sessions), .kept_index = kept_index};
+    if (r->abandoned && (r->abandoned_term != s->term || !fs_abandoned_has_scope(r->abandoned, scope)))
+        forget_abandoned(r);
+    if (!r->abandoned && sessions.n) r->abandoned = fs_abandoned_new(scope);
+    buf_free(&sessions);
+    r->abandoned_term = s->term;
+    r->abandoned_at = clock_now(s->clock);
+    bool is_complete = !r->abandoned || fs_abandoned_step(r->abandoned, &s->store->fs);
+    *bytes = r->abandoned ? fs_abandoned_bytes(r->abandoned) : 0;
+    return is_complete;
 }
 
 static struct slice name_of(const struct kv__session *session) { return slice_of(session->name, session->name_n); }
@@ -142,6 +226,7 @@ void kv__orphans_find_replaced(struct kv_server *s, struct buf *sessions)
 void kv__orphans_tick(struct kv_server *s)
 {
     note_start(s);
+    if (clock_now(s->clock) - s->releases->abandoned_at > UNUSED_NS) forget_abandoned(s->releases);
     if (s->leading && s->store->fs.local.orphaned_bytes - s->releases->orphaned_bytes >= NOTABLE_SIZE)
         kv__orphans_ask(s);
 }

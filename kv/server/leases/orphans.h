@@ -33,6 +33,12 @@ struct kv__orphans kv__orphans_count(const struct kv__conn *caller, uint64_t acc
 void kv__orphans_ask(struct kv_server *s);
 /* Sends KV_FRAME_RELEASE_NOW, and never closes the connection. */
 void kv__orphans_prompt(struct kv__conn *c);
+/* Returns true if a statfs should wait, because mounts are about to release a megabyte or more. If it is `overdue`, the
+ * files count as open instead, and no later call waits for them. */
+bool kv__orphans_settling(const struct kv__conn *caller, bool overdue);
+/* Stores the space of the removed files that only silent or disconnected mounts keep (fs/data/abandoned.h). Returns
+ * false while that count is incomplete. */
+bool kv__orphans_abandoned(struct kv_server *s, uint64_t kept_index, uint64_t *bytes);
 /* Replies to RELEASE_ASK. */
 void kv__orphans_query(const struct kv__conn *caller, struct kv__result *res);
 /* While the cluster is nearly full, this lists the mounts that are gone although their sessions have not expired, as

@@ -13,6 +13,7 @@
 
 /* A lack of space must last this long, because a leader whose own disk is full hands over instead. */
 #define CONFIRM_NS (3 * NS_PER_S)
+#define PROVEN_NS  (300 * NS_PER_MS) /* instead, if the reports of the members show it */
 #define RECLAIM_NS (KV_REUSE_TICKS * KV_TICK_NS)
 #define PAUSE_NS   (2 * NS_PER_MS) /* between the steps of a survey */
 #define FRESH_NS   (10 * NS_PER_S) /* A survey is used for this long. */
@@ -31,13 +32,14 @@ struct kv__expiry {
     bool surveyed;           /* It is complete. */
     uint64_t surveyed_at;
     uint64_t retained, swept_bytes, pinned; /* when it began */
+    struct kv__expendable *expendable;
 };
 
-static bool is_confirmed(struct kv__expiry *e, uint64_t now)
+static bool has_lasted(struct kv__expiry *e, uint64_t now, uint64_t ns)
 {
     if (!e->short_seen || now - e->short_seen > 2 * KV_TICK_NS) e->short_since = now;
     e->short_seen = now;
-    return now - e->short_since >= CONFIRM_NS;
+    return now - e->short_since >= ns;
 }
 
 static uint64_t unawaited_bytes(const struct kv_server *s)
@@ -166,6 +168,11 @@ static void expire(struct kv_server *s, struct slice ids)
     drop_survey(s);
 }
 
+struct kv__expendable_count kv__snapshots_expendable(const struct kv_server *s)
+{
+    return kv__expendable_count(s->expiry->expendable);
+}
+
 uint64_t kv__snapshots_reclaim_until(const struct kv_server *s) { return s->expiry->reclaim_until; }
 
 bool kv__snapshots_may_help(struct kv_server *s)
@@ -175,19 +182,21 @@ bool kv__snapshots_may_help(struct kv_server *s)
     return totals.retained || awaits_deletion(s, &totals, clock_now(s->clock));
 }
 
-bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes)
+bool kv__snapshots_make_space(struct kv_server *s, uint64_t bytes, bool proven)
 {
     struct fs_snapshot_totals totals = fs_snapshot_totals(&s->store->fs);
     uint64_t now = clock_now(s->clock);
     struct buf ids = {0};
     note_sweep(s);
+    if (proven) s->expiry->reclaim_until = 0;
     bool hopeless = bytes > totals.retained + unawaited_bytes(s);
     if (!hopeless && awaits_deletion(s, &totals, now)) return true;
     if (!hopeless && !survey(s, totals.retained)) return true;
     bool helps = !hopeless && choose(s, bytes, &ids);
     if (!helps) explain(s, &totals, now);
     /* If the leader can hand over, only its own disk lacks the space. */
-    bool is_certain = helps && is_confirmed(s->expiry, now) && now >= s->expiry->doubted_at + CONFIRM_NS;
+    bool is_certain = helps && has_lasted(s->expiry, now, proven ? PROVEN_NS : CONFIRM_NS) &&
+                      now >= s->expiry->doubted_at + CONFIRM_NS;
     if (is_certain && !kv__space_hand_over(s)) expire(s, buf_slice(&ids));
     buf_free(&ids);
     return helps;
@@ -199,12 +208,13 @@ void kv__snapshots_tick(struct kv_server *s)
 {
     int64_t wall = clock_wall(s->clock);
     note_sweep(s); /* A follower may lead before the space is back. */
+    kv__expendable_count(s->expiry->expendable);
     if (!s->leading || clock_now(s->clock) - s->expiry->surveyed_at > FRESH_NS) drop_survey(s);
     if (!s->leading || s->store->level < LEVEL_0_3) return;
     /* A log that has met a full disk reports its space again only after its next attempt to write. */
     if (kv__place_balance(s->place).keeps_snapshots) s->expiry->doubted_at = clock_now(s->clock);
     bool is_short = s->store->fs.newest.id && kv__space_available(s) < node_room_step(s->node);
-    if (is_short && is_confirmed(s->expiry, clock_now(s->clock))) kv__space_hand_over(s);
+    if (is_short && has_lasted(s->expiry, clock_now(s->clock), CONFIRM_NS)) kv__space_hand_over(s);
     if (node_commits_stall(s->node)) return;
     if (fs_snapshots_retirable(&s->store->fs)) kv__propose_own(s, &(struct kv_op){.code = KV_SNAPSHOT_RETIRE});
     kv__last_whole_review(s);
@@ -214,10 +224,15 @@ void kv__snapshots_tick(struct kv_server *s)
     kv__propose_own(s, &due);
 }
 
-void kv__snapshots_init(struct kv_server *s) { s->expiry = xcalloc(1, sizeof *s->expiry); }
+void kv__snapshots_init(struct kv_server *s)
+{
+    s->expiry = xcalloc(1, sizeof *s->expiry);
+    s->expiry->expendable = kv__expendable_new(s->store, s->clock);
+}
 
 void kv__snapshots_free(struct kv_server *s)
 {
     drop_survey(s);
+    kv__expendable_free(s->expiry->expendable);
     free(s->expiry);
 }

@@ -16,6 +16,7 @@
 
 #define RELEASE_NS       (1500 * NS_PER_MS) /* A change waits this long for mounts to release files. */
 #define RELEASE_AGAIN_NS (50 * NS_PER_MS)   /* It waits only this long if such a wait has just been in vain. */
+#define CREDIT_NS        (8 * NS_PER_S)     /* A change waits this long for mounts to return their credit. */
 #define RECENT_NS        (10 * NS_PER_S)
 #define REUSE_NS         (KV_REUSE_TICKS * KV_TICK_NS)
 #define RETRY_MIN_NS     (2 * NS_PER_MS)
@@ -26,6 +27,9 @@ struct kv__admission {
     struct omap *waits;            /* the hash of a change to the time when it began to wait; may be NULL */
     uint64_t died[KV_REUSE_TICKS]; /* bytes of the log in each of the last ticks */
     unsigned tick;
+    uint64_t unused_bytes;        /* what has died, less what has been written since */
+    uint64_t credit_wanted_until; /* No credit is granted before this time. */
+    uint64_t unreturned_credit;   /* for which a change has waited in vain */
     struct kv__resends *resends;
 };
 
@@ -201,13 +205,34 @@ static uint64_t recently_died(const struct kv__admission *admission)
     return bytes;
 }
 
+/* Returns 0 if the wait is in vain, as for a mount that has died. */
+static int await_credit(const struct applicant *a)
+{
+    struct kv__admission *admission = a->server->admission;
+    struct kv__holder holder;
+    uint64_t credit = kv__space_credit(a->server);
+    if (time_waited(a) >= CREDIT_NS) admission->unreturned_credit = credit;
+    if (credit <= admission->unreturned_credit) return 0;
+    admission->credit_wanted_until = a->now + KV_TICK_NS;
+    bool sends_again = a->op->code != KV_LEASE_RESUME && kv__holder_load(a->server->store->map, a->session, &holder);
+    return sends_again ? QE_LEASED : KV__ADMIT_WAIT;
+}
+
+bool kv__admit_wants_credit(const struct kv_server *s)
+{
+    return clock_now(s->clock) < s->admission->credit_wanted_until;
+}
+
 /* Less than a segment frees nothing on a disk, but a reservation ends with its file. */
 static int admit_to_disks(struct applicant *a)
 {
     struct kv_server *s = a->server;
     const struct fs *fs = &s->store->fs;
     if (fs_inos_exhausted(fs)) return -ENOSPC;
-    uint64_t shortfall = kv__space_shortfall(s, a->op), useful = max_u64(shortfall, node_room_step(s->node));
+    const struct kv__space_lack lack = kv__space_lack(s, a->op);
+    int delay = lack.only_credit ? await_credit(a) : 0;
+    if (delay) return delay;
+    uint64_t shortfall = lack.bytes, useful = max_u64(shortfall, node_room_step(s->node));
     uint64_t died = recently_died(s->admission), retained = fs_snapshot_totals(fs).retained;
     a->orphans = kv__orphans_count(a->conn, 0);
     a->counted = 0;
@@ -218,13 +243,18 @@ static int admit_to_disks(struct applicant *a)
     bool snapshots = (may_expire || balance.provisional) && kv__snapshots_may_help(s);
     /* The deletion of a snapshot starts the wait again, or it could be in vain for a change that has waited long. */
     bool patient = time_waited(a) < REUSE_NS || a->now < kv__snapshots_reclaim_until(s);
-    bool reuses = (died >= useful || fs_unswept(fs)) && patient;
+    bool has_room = lack.has_margin && may_expire && !balance.placing;
+    bool reuses = (died >= useful || has_room || fs_unswept(fs)) && patient;
     if (!releases && !reuses && !snapshots) return -ENOSPC;
     if (kv__trial(s->store, a->session, a->op) != 0) return -ENOSPC; /* It would fail even with the space. */
     int verdict = releases ? await_release(a) : 0;
     if (verdict) return verdict;
-    if (reuses || (snapshots && balance.provisional)) return KV__ADMIT_WAIT;
-    return may_expire && kv__snapshots_make_space(s, useful) ? KV__ADMIT_WAIT : -ENOSPC;
+    if (snapshots && balance.provisional) return KV__ADMIT_WAIT;
+    /* Once new data has taken most of the space of the dead data, a wait for the rest would only stall the writer. */
+    bool is_reused = died < node_room_step(s->node) || s->admission->unused_bytes < died / 2;
+    bool proven = snapshots && balance.size && !lack.has_margin && is_reused && !fs_unswept(fs);
+    bool expires = may_expire && (proven || !reuses) && kv__snapshots_make_space(s, useful, proven);
+    return expires || reuses ? KV__ADMIT_WAIT : -ENOSPC;
 }
 
 /* ---- memory ---- */
@@ -321,13 +351,21 @@ int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int 
     return verdict;
 }
 
-void kv__admit_note_death(struct kv_server *s, uint64_t bytes) { s->admission->died[s->admission->tick] += bytes; }
+void kv__admit_note_live(struct kv_server *s, int64_t bytes)
+{
+    struct kv__admission *admission = s->admission;
+    uint64_t died = bytes < 0 ? (uint64_t)-bytes : 0, written = bytes > 0 ? (uint64_t)bytes : 0;
+    admission->died[admission->tick] += died;
+    admission->unused_bytes = plan_minus(admission->unused_bytes + died, written);
+}
 
 void kv__admit_tick(struct kv_server *s)
 {
     struct kv__admission *admission = s->admission;
     admission->tick = (admission->tick + 1) % KV_REUSE_TICKS;
     admission->died[admission->tick] = 0;
+    admission->unused_bytes = min_u64(admission->unused_bytes, recently_died(admission));
+    admission->unreturned_credit = min_u64(admission->unreturned_credit, kv__space_credit(s));
     forget_abandoned(admission, clock_now(s->clock));
     kv__resends_tick(admission->resends, clock_now(s->clock));
 }

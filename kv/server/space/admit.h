@@ -2,12 +2,13 @@
  *
  * A change that does not fit waits only for space that is on its way, in this order:
  *
- *   1. deleted files that mounts have not released yet (orphans.h). This also applies to a volume's quota.
- *   2. data that has died in the last few seconds, and that the logs have not reused yet.
- *   3. scheduled snapshots (snapshots.h). After a start, that decision waits for the members' first reports.
+ *   1. write-back credit, which the leader then withdraws.
+ *   2. deleted files that mounts have not released yet (orphans.h). This also applies to a volume's quota.
+ *   3. dead data that the logs have not reused yet.
+ *   4. scheduled snapshots (snapshots.h). After a start, that decision waits for the members' first reports.
  *
- * A waiting change holds up the later changes of its session, but in step 1 a mount must be able to send its RELEASE.
- * A lease holder therefore gets QE_LEASED and sends the change again, and other mounts' RELEASE may overtake. */
+ * A waiting change holds up the later changes of its session, but in steps 1 and 2 a mount must be able to give up what
+ * it holds. A lease holder therefore gets QE_LEASED and sends the change again, and other mounts' RELEASE may overtake. */
 #ifndef QFS_KV_SERVER_ADMIT_H
 #define QFS_KV_SERVER_ADMIT_H
 
@@ -29,7 +30,10 @@ enum { KV__ADMIT_WAIT = 1 };
 int kv__admit(struct kv__conn *c, uint64_t session, const struct kv_op *op, int refusal);
 /* Returns whether the change need not wait for earlier ones of its connection that wait for space. */
 bool kv__admit_overtakes(const struct kv__conn *c, const struct kv_op *op);
-void kv__admit_note_death(struct kv_server *s, uint64_t bytes);
+/* Returns whether a change is waiting for the write-back credit. */
+bool kv__admit_wants_credit(const struct kv_server *s);
+/* So many bytes of the log have come to life, or have died if the number is negative. */
+void kv__admit_note_live(struct kv_server *s, int64_t bytes);
 void kv__admit_tick(struct kv_server *s);
 void kv__admit_init(struct kv_server *s);
 void kv__admit_free(struct kv_server *s);

@@ -61,12 +61,6 @@ static uint64_t new_reservations(struct kv_server *s, const struct kv_op *op)
     return bytes ? bytes + kv__propose_sum(s, bytes_to_reserve) : 0;
 }
 
-uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op)
-{
-    struct budget_balance balance = kv__place_balance(s->place);
-    return budget_shortfall(&balance, op->data.n, bytes_to_reserve(&s->store->fs, op));
-}
-
 static bool logs_take(const struct kv_server *s, const struct budget_balance *b, uint64_t bytes)
 {
     return b->placing || !shortage_refuses(node_gross_room(s->node), b->promised.in_flight + bytes);
@@ -82,6 +76,19 @@ static bool fits(struct kv_server *s, const struct budget_balance *b, const stru
     }
     return b->promised.reserved && kv__writes_allocated_range(fs, op) && budget_fits_reserved(b, bytes) &&
            logs_take(s, b, bytes);
+}
+
+struct kv__space_lack kv__space_lack(struct kv_server *s, const struct kv_op *op)
+{
+    enum { HEADER_BYTES = 128 }; /* an estimate */
+    struct budget_balance b = kv__place_balance(s->place);
+    uint64_t reserves = bytes_to_reserve(&s->store->fs, op), bytes = HEADER_BYTES + op->data.n;
+    struct kv__space_lack lack = {.bytes = budget_shortfall(&b, op->data.n, reserves),
+                                  .has_margin = budget_has_margin(&b, bytes, reserves)};
+    if (!b.promised.credit || fits(s, &b, op, bytes)) return lack;
+    b.promised.credit = 0;
+    lack.only_credit = fits(s, &b, op, bytes);
+    return lack;
 }
 
 /* A change that fits may still have to wait until earlier data has settled and left the logs. Waiting changes do not

@@ -13,14 +13,19 @@ uint64_t kv__space_credit(const struct kv_server *s);
 /* Returns the bytes that new files can still use. */
 uint64_t kv__space_available(struct kv_server *s);
 
-/* Returns the size and the available bytes that df reports. A reservation of all available bytes is granted. */
+/* Returns the size and the available bytes that need no wait. available.h has the figures of df. */
 struct kv_statfs kv__space_statfs(struct kv_server *s);
 
 /* Transfers leadership if that would let a refused change fit. Returns true while the transfer runs. */
 bool kv__space_hand_over(struct kv_server *s);
 
-/* Returns how much more free space a refused change needs, not counting the changes in flight. */
-uint64_t kv__space_shortfall(struct kv_server *s, const struct kv_op *op);
+/* Why a change was refused. */
+struct kv__space_lack {
+    uint64_t bytes;   /* how much more free space it needs, not counting the changes in flight */
+    bool only_credit; /* It would fit if the write-back credit were returned. */
+    bool has_margin;  /* see budget_has_margin() */
+};
+struct kv__space_lack kv__space_lack(struct kv_server *s, const struct kv_op *op);
 
 /* Returns 0, an error if the change must be refused, or KV__ADMIT_WAIT. `bytes` is its encoded size. */
 int kv__space_admit(struct kv_server *s, const struct kv_op *op, size_t bytes);

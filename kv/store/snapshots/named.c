@@ -307,6 +307,13 @@ bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *s
     return snapshot->kind != KV_SNAPSHOT_MANUAL && !kv__is_held(st->map, snapshot->id);
 }
 
+bool kv__named_protected(const struct kv__store *st, const struct fs_snapshot *snapshot)
+{
+    if (snapshot->kind == KV_SNAPSHOT_HIDDEN) return st->site != KV_SITE_PRIMARY;
+    return snapshot->kind == KV_SNAPSHOT_MANUAL || snapshot->id <= kv__site_past(st).kept_through ||
+           kv__named_when_full(st) == KV_WHEN_FULL_KEEP;
+}
+
 static void expire(struct kv__store *st, uint64_t id)
 {
     struct schedule_row row = load_row(st->map);

@@ -21,6 +21,8 @@ int kv__named_exec(struct kv__store *st, const struct kv_op *op, uint64_t index,
 bool kv__named_due(const struct kv__store *st, uint64_t now_s);
 /* Returns whether a snapshot may be deleted because the disks are full. */
 bool kv__named_expirable(const struct kv__store *st, const struct fs_snapshot *snapshot);
+/* Returns whether a snapshot outlasts full disks even when no session holds it and no standby needs it. */
+bool kv__named_protected(const struct kv__store *st, const struct fs_snapshot *snapshot);
 /* Ends the session's holds, and deletes the snapshots that have outlived their schedule because of them. */
 void kv__named_session_ends(struct kv__store *st, uint64_t session);
 struct kv_snapshot_summary kv__named_summary(const struct kv__store *st);

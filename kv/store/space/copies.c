@@ -26,19 +26,29 @@ struct kv_copies kv__copies_load(const struct omap *map)
     return in.bad || kv_copies_problem(&settings) ? defaults : settings;
 }
 
-unsigned kv__member_flags(const struct omap *map, uint64_t id)
+struct member_row {
+    unsigned flags;
+    uint32_t silence;
+    struct member_space space;
+};
+
+static struct member_row load_member(const struct omap *map, uint64_t id)
 {
     struct member_key key;
+    struct member_row member = {0};
     struct slice row;
-    return omap_get(map, key_of(id, &key), &row) && row.n ? row.p[0] : 0;
+    if (!omap_get(map, key_of(id, &key), &row)) return member;
+    struct reader in = reader_of(row);
+    member.flags = get_u8(&in);
+    member.silence = get_u32(&in);
+    member.space.capacity = get_u64(&in);
+    member.space.disk_bytes = get_u64(&in);
+    return member;
 }
 
-uint32_t kv__member_silence(const struct omap *map, uint64_t id)
-{
-    struct member_key key;
-    struct slice row;
-    return omap_get(map, key_of(id, &key), &row) && row.n > sizeof(uint32_t) ? load_u32(row.p + 1) : 0;
-}
+unsigned kv__member_flags(const struct omap *map, uint64_t id) { return load_member(map, id).flags; }
+uint32_t kv__member_silence(const struct omap *map, uint64_t id) { return load_member(map, id).silence; }
+struct member_space kv__member_space(const struct omap *map, uint64_t id) { return load_member(map, id).space; }
 
 uint64_t kv__member_flagged_after(const struct omap *map, uint64_t after)
 {
@@ -89,24 +99,43 @@ static int set_copies(struct omap *map, const struct kv_op *op)
     return 0;
 }
 
-static int save_member(struct omap *map, uint64_t id, unsigned flags, uint64_t silence)
+static int save_member(struct omap *map, uint64_t id, const struct member_row *member)
 {
     struct member_key key;
-    uint8_t row[1 + sizeof(uint32_t)] = {(uint8_t)flags};
-    if (id == 0 || silence > UINT32_MAX) return -EINVAL;
-    store_u32(row + 1, (uint32_t)silence);
-    if (flags || silence)
-        omap_put(map, key_of(id, &key), slice_of(row, silence ? sizeof row : 1));
+    struct buf row = {0};
+    if (id == 0) return -EINVAL;
+    put_u8(&row, (uint8_t)member->flags);
+    if (member->silence || member->space.disk_bytes) put_u32(&row, member->silence);
+    if (member->space.disk_bytes) {
+        put_u64(&row, member->space.capacity);
+        put_u64(&row, member->space.disk_bytes);
+    }
+    if (member->flags || row.n > 1)
+        omap_put(map, key_of(id, &key), buf_slice(&row));
     else
         omap_del(map, key_of(id, &key));
+    buf_free(&row);
     return 0;
 }
 
 static int mark(struct omap *map, uint64_t id, unsigned mask, unsigned flags)
 {
     if (mask & ~(unsigned)MEMBER_FLAGS_ALL || flags & ~mask) return -EINVAL;
-    uint32_t silence = mask == MEMBER_FLAGS_ALL ? 0 : kv__member_silence(map, id);
-    return save_member(map, id, (kv__member_flags(map, id) & ~mask) | flags, silence);
+    struct member_row member = mask == MEMBER_FLAGS_ALL ? (struct member_row){0} : load_member(map, id);
+    member.flags = (member.flags & ~mask) | flags;
+    return save_member(map, id, &member);
+}
+
+static int record_member(struct omap *map, const struct kv_op *op)
+{
+    struct member_row member = load_member(map, op->ino);
+    if (op->code == KV_MEMBER_SPACE)
+        member.space = (struct member_space){.capacity = op->off, .disk_bytes = op->len};
+    else if (op->len > UINT32_MAX)
+        return -EINVAL;
+    else
+        member.silence = (uint32_t)op->len;
+    return save_member(map, op->ino, &member);
 }
 
 int kv__copies_exec(struct omap *map, const struct kv_op *op)
@@ -114,7 +143,7 @@ int kv__copies_exec(struct omap *map, const struct kv_op *op)
     if (op->code == KV_COPIES_SET) return set_copies(map, op);
     if (op->code == KV_COPIES_RECORD) return record_copies(map, op->len);
     if (op->code == KV_MEMBER_MARK) return mark(map, op->ino, op->mode, op->flags);
-    if (op->code == KV_MEMBER_SILENT) return save_member(map, op->ino, kv__member_flags(map, op->ino), op->len);
+    if (op->code == KV_MEMBER_SILENT || op->code == KV_MEMBER_SPACE) return record_member(map, op);
     check(op->code == KV_MEMBER_DRAIN);
     return op->flags > 1 ? -EINVAL : mark(map, op->ino, MEMBER_DRAINING, op->flags ? MEMBER_DRAINING : 0);
 }

@@ -1,7 +1,8 @@
 /* copies.h - the replicated inputs of placement: the settings, and the role and state of each member.
  *
  *     COPIES                   u32 copies, u32 min, u32 out_after_s, and u32 recorded unless it is 0
- *     MEMBER_FLAGS  ordered id u8 flags, and u32 seconds of silence unless they are 0
+ *     MEMBER_FLAGS  ordered id u8 flags, u32 seconds of silence, and from LEVEL_0_11 u64 capacity and u64 disk bytes;
+ *                              the silence and the space are left out if only zeros would follow
  *
  * A cluster without the first row has the default settings. A member without a row has no flags. */
 #ifndef QFS_KV_STORE_COPIES_H
@@ -11,13 +12,19 @@
 
 enum { MEMBER_WITNESS = 1, MEMBER_OUT = 2, MEMBER_DRAINING = 4, MEMBER_FLAGS_ALL = 7 };
 
+/* As in struct node_report. Both are 0 if they are not known. */
+struct member_space {
+    uint64_t capacity, disk_bytes;
+};
+
 struct kv_copies kv__copies_load(const struct omap *map);
 unsigned kv__member_flags(const struct omap *map, uint64_t id);
 uint32_t kv__member_silence(const struct omap *map, uint64_t id);
+struct member_space kv__member_space(const struct omap *map, uint64_t id);
 /* Returns the lowest id above `after` that has a row, or 0. */
 uint64_t kv__member_flagged_after(const struct omap *map, uint64_t after);
 
-/* The leader gives the flags in `mask` the values in `flags`. A mask of all flags also ends the silence. */
+/* The leader gives the flags in `mask` the values in `flags`. A mask of all flags deletes the rest of the row. */
 static inline struct kv_op kv__op_member_mark(uint64_t id, unsigned mask, unsigned flags)
 {
     return (struct kv_op){.code = KV_MEMBER_MARK, .ino = id, .mode = mask, .flags = flags};
@@ -29,13 +36,19 @@ static inline struct kv_op kv__op_member_silent(uint64_t id, uint32_t seconds)
     return (struct kv_op){.code = KV_MEMBER_SILENT, .ino = id, .len = seconds};
 }
 
+/* The leader records a member's space, so that df counts it even if the member is away after a restart of all nodes. */
+static inline struct kv_op kv__op_member_space(uint64_t id, struct member_space space)
+{
+    return (struct kv_op){.code = KV_MEMBER_SPACE, .ino = id, .off = space.capacity, .len = space.disk_bytes};
+}
+
 /* The leader records the number that `auto` stands for. Setting the copies again clears it. */
 static inline struct kv_op kv__op_copies_record(uint32_t copies)
 {
     return (struct kv_op){.code = KV_COPIES_RECORD, .len = copies};
 }
 
-/* Executes COPIES_SET, COPIES_RECORD, MEMBER_DRAIN, MEMBER_MARK or MEMBER_SILENT. Returns 0 or -EINVAL. */
+/* Executes COPIES_SET, COPIES_RECORD, or one of the operations MEMBER_*. Returns 0 or -EINVAL. */
 int kv__copies_exec(struct omap *map, const struct kv_op *op);
 
 #endif

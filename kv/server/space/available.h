@@ -1,0 +1,26 @@
+/* available.h - the free space that df and `status` show.
+ *
+ * Programs delete files when this figure is low, and a deletion cannot be repeated as a refused write can. The figure
+ * therefore counts the data that the cluster would keep, and ignores every state that ends by itself:
+ *
+ * - data that is dead but not compacted yet, changes in flight, and write-back credit (kv/space/budget.h)
+ * - the absence of a member that has not been given up (kv/space/absence.h)
+ * - data that only a running backup, an absent mount (orphans.h) or expendable snapshots (expendable.h) keep
+ *
+ * Admission makes a change wait for this space (admit.h). The leader's own decisions use the space that is free now. */
+#ifndef QFS_KV_SERVER_AVAILABLE_H
+#define QFS_KV_SERVER_AVAILABLE_H
+
+#include "kv/server/server.h"
+
+struct kv__available {
+    struct kv_statfs df;     /* only `total` and `avail` */
+    uint64_t snapshot_bytes; /* the part of df.avail that only the deletion of snapshots would free */
+    bool pending;            /* The leader is still collecting the figures. */
+};
+
+struct kv__available kv__available(struct kv_server *s);
+/* Stores the figures for a statfs. Returns false if the query has to be executed again in a moment. */
+bool kv__available_query(struct kv__query *q, struct kv_statfs *out);
+
+#endif

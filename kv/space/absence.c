@@ -1,0 +1,68 @@
+/* absence.c - see absence.h. */
+#include "kv/space/absence.h"
+
+/* Other programs change a capacity all the time. A record may be off by a segment, or by this part of the capacity. */
+enum { TOLERANCE_DIVISOR = 256 };
+enum { STARTING_TICKS = 30 };
+
+static bool is_expected(const struct budget *b, unsigned m, const struct place_member *seen)
+{
+    return !b->members[m].reachable && !b->members[m].out && seen->silent_ticks < b->settings.out_after_s;
+}
+
+static struct member_space largest_space(const struct budget *b)
+{
+    struct member_space largest = {0};
+    plan_for_each(m, b->all)
+    {
+        const struct plan_member *member = &b->members[m];
+        if (member->capacity > largest.capacity) largest = (struct member_space){member->capacity, member->disk_bytes};
+    }
+    return largest;
+}
+
+static void set_space(struct plan_member *member, struct member_space space)
+{
+    member->capacity = min_u64(space.capacity, LOG_CAPACITY_MAX);
+    member->disk_bytes = min_u64(space.disk_bytes, LOG_CAPACITY_MAX);
+    member->shortage = (struct shortage){0};
+}
+
+/* A node reports before all its data disks have been mounted or have spun up. */
+static bool is_starting(const struct place_member *seen)
+{
+    bool is_whole = seen->report.complete && !seen->report.degraded;
+    return seen->reachable && !is_whole && seen->present_ticks < STARTING_TICKS;
+}
+
+bool absence_ignore(struct budget *b, const struct place_member *seen, const struct omap *map)
+{
+    const struct member_space largest = largest_space(b);
+    bool knows_all = true;
+    plan_for_each(m, b->all)
+    {
+        struct plan_member *member = &b->members[m];
+        const struct member_space usual = seen[m].whole.disk_bytes ? seen[m].whole : kv__member_space(map, member->id);
+        if (is_starting(&seen[m]) && usual.disk_bytes > member->disk_bytes) set_space(member, usual);
+        if (!is_expected(b, m, &seen[m])) continue;
+        if (!seen[m].has_reported) {
+            if (!usual.disk_bytes && !member->voter) continue;
+            knows_all &= usual.disk_bytes != 0;
+            set_space(member, usual.disk_bytes ? usual : largest);
+        }
+        member->reachable = member->present = true;
+        member->complete = seen[m].report.complete;
+        member->degraded = seen[m].report.degraded;
+    }
+    budget_derive(b);
+    return knows_all;
+}
+
+bool absence_needs_record(const struct budget *b, unsigned member, const struct omap *map)
+{
+    const struct plan_member *m = &b->members[member];
+    if (!b->placing || !m->complete || m->degraded || shortage_is_imposed(m->shortage) || !m->disk_bytes) return false;
+    const struct member_space recorded = kv__member_space(map, m->id);
+    uint64_t error = max_u64(m->capacity, recorded.capacity) - min_u64(m->capacity, recorded.capacity);
+    return !recorded.disk_bytes || error > max_u64(b->segment_bytes, m->capacity / TOLERANCE_DIVISOR);
+}

@@ -1,0 +1,512 @@
+/* df on a mount falls only when something is written or capacity is given up, and all of its figure can be used.
+ *
+ * The test keeps its own list of the files and of what protects them, and compares that with the replies to statfs. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include <cmocka.h>
+
+#include "kv/server/server.h"
+#include "kv/store/snapshots/named.h"
+#include "sim/scene.h"
+#include "sim/stores.h"
+
+enum { SEGMENT = 128 * KIB, WRITE_BYTES = 15000, FILE_BYTES = 80 * WRITE_BYTES, DISK_BYTES = 40 * MIB };
+enum { SERVERS = 3, FILES_MAX = 64, KEPT_MAX = 12, STEPS = 40, PATIENCE_MS = 60000, OUT_AFTER_S = 120 };
+/* A member's capacity follows its open and spare segments. */
+enum { NOISE = 4 * SEGMENT };
+
+struct party {
+    unsigned proc;
+    struct kv_client *client;
+    struct kv_call call, release;
+    int status; /* 1 until the reply */
+    uint64_t ino;
+    struct buf reply, owed;
+    bool releasing, asked_again;
+    uint64_t open; /* a file that it does not release */
+};
+
+static struct {
+    struct sim_cluster *c;
+    struct party a, b, backup; /* A does all the work, and B is another mount. */
+    struct prng rng;
+    uint64_t live, in_manual; /* a bit for each file */
+    unsigned next;
+    uint64_t empty; /* the figure without any file */
+    bool b_is_paused, backup_runs, has_manual;
+} w;
+
+#define REQUIRE(condition) ((condition) ? (void)0 : sim_fail(w.c, "line %d: %s", __LINE__, #condition))
+
+/* ---- the clients ---- */
+
+static void list_owed(void *arg);
+
+static void released(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct party *p = call->arg;
+    p->releasing = false;
+    if (p->asked_again) list_owed(p);
+}
+
+static void listed(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct party *p = call->arg;
+    buf_clear(&p->owed);
+    for (struct reader in = reader_of(reply->data); reader_left(&in);) {
+        uint64_t ino = get_u64(&in);
+        if (ino != p->open) put_u64(&p->owed, ino);
+    }
+    if (!p->owed.n) return released(call, reply);
+    p->release = (struct kv_call){.op = {.code = KV_RELEASE, .data = buf_slice(&p->owed)}, .done = released, .arg = p};
+    kv_call(p->client, &p->release);
+}
+
+static void list_owed(void *arg)
+{
+    struct party *p = arg;
+    p->asked_again = p->releasing;
+    if (p->releasing) return;
+    p->releasing = true;
+    p->release =
+        (struct kv_call){.op = {.code = KV_OWED, .off = kv_client_session(p->client)}, .done = listed, .arg = p};
+    kv_call(p->client, &p->release);
+}
+
+static void replied(struct kv_call *call, const struct kv_reply *reply)
+{
+    struct party *p = call->arg;
+    p->status = reply->status < 0 ? reply->status : 0;
+    p->ino = reply->attr.ino;
+    buf_clear(&p->reply);
+    put_bytes(&p->reply, reply->data);
+}
+
+static int ask(struct party *p, struct kv_op op)
+{
+    p->status = 1;
+    p->call = (struct kv_call){.op = op, .done = replied, .arg = p};
+    kv_call(p->client, &p->call);
+    REQUIRE(sim_wait(w.c, scene_answered, &p->status, PATIENCE_MS));
+    return p->status;
+}
+
+static void run(struct kv_op op) { assert_int_equal(ask(&w.a, op), 0); }
+
+static void attach(struct party *p, unsigned number, bool mount)
+{
+    const char *addrs[SERVERS] = {w.c->servers[0].addr, w.c->servers[1].addr, w.c->servers[2].addr};
+    const struct kv_client_config config = {.addrs = addrs,
+                                            .naddrs = SERVERS,
+                                            .mount = mount,
+                                            .mount_mode = mount ? KV_MOUNT : 0,
+                                            .seed = number,
+                                            .owed = list_owed,
+                                            .arg = p};
+    p->proc = SIM_CLIENT_PROC + number;
+    if (!sim_alive(w.c->world, p->proc)) sim_start(w.c->world, p->proc);
+    p->client = kv_client_new(sim_net_door(w.c->net, p->proc), sim_clock(w.c->world, p->proc), &config);
+    REQUIRE(ask(p, (struct kv_op){.code = KV_RELEASE}) == 0);
+}
+
+static void detach(struct party *p)
+{
+    sim_kill(w.c->world, p->proc);
+    p->asked_again = false;
+    kv_client_free(p->client);
+    buf_free(&p->reply);
+    buf_free(&p->owed);
+}
+
+static uint64_t now_ms(void) { return sim_now(w.c->world) / NS_PER_MS; }
+
+static uint64_t df(void)
+{
+    struct kv_statfs out;
+    run((struct kv_op){.code = KV_VOLUME_STATFS, .ino = FS_ROOT_INO});
+    REQUIRE(kv_statfs_decode(buf_slice(&w.a.reply), &out) == 0);
+    return out.avail;
+}
+
+static const struct fs *leader_fs(void)
+{
+    df();
+    return &w.c->servers[sim_leader(w.c)].kv->store->fs;
+}
+
+static void begin_with(uint64_t seed, const char *title, uint32_t copies, unsigned stores)
+{
+    struct sim_options o = scene_options(seed, title);
+    o.n = o.members = SERVERS;
+    o.node.log.segment_bytes = SEGMENT;
+    w = (typeof(w)){.c = sim_cluster_new(&o)};
+    prng_seed(&w.rng, seed);
+    for (struct sim_server *s = w.c->servers; s < w.c->servers + SERVERS; s++) {
+        sim_disk_capacity(s->disk, stores ? DISK_BYTES / 2 : DISK_BYTES);
+        for (unsigned i = 0; i < stores; i++) sim_server_add_store(s, DISK_BYTES / stores);
+    }
+    sim_start_all(w.c);
+    attach(&w.a, 0, true);
+    attach(&w.b, 1, true);
+    attach(&w.backup, 2, false);
+    run(kv_op_copies_set(&(struct kv_copies){copies, 1, OUT_AFTER_S, 0}, KV_COPIES_SET_ALL));
+    sim_sleep(w.c, 4000);
+    w.empty = df();
+    REQUIRE(w.empty > DISK_BYTES / 4 * 3);
+}
+
+static void begin(uint64_t seed, const char *title, uint32_t copies) { begin_with(seed, title, copies, 0); }
+
+static void end(void)
+{
+    detach(&w.a);
+    detach(&w.b);
+    detach(&w.backup);
+    sim_cluster_free(w.c);
+}
+
+/* ---- files and snapshots ---- */
+
+static struct kv_op on_name(enum kv_code code, const char *name)
+{
+    return (struct kv_op){.code = code, .ino = FS_ROOT_INO, .name = slice_str(name), .mode = S_IFREG};
+}
+
+static uint64_t create(const char *name)
+{
+    run(on_name(KV_MKNOD, name));
+    return w.a.ino;
+}
+
+/* Returns the longest time that one write has taken. */
+static uint64_t fill(uint64_t ino, uint64_t bytes)
+{
+    static const uint8_t data[WRITE_BYTES] = {1};
+    uint64_t longest_ms = 0;
+    for (uint64_t off = 0; off < bytes; off += WRITE_BYTES) {
+        uint64_t began = now_ms();
+        struct slice part = slice_of(data, min_u64(WRITE_BYTES, bytes - off));
+        run((struct kv_op){.code = KV_WRITE, .ino = ino, .off = off, .data = part});
+        longest_ms = max_u64(longest_ms, now_ms() - began);
+    }
+    return longest_ms;
+}
+
+static const char *name_of(unsigned file)
+{
+    static char name[16];
+    snprintf(name, sizeof name, "f%u", file);
+    return name;
+}
+
+static uint64_t kept_files(void) { return (uint64_t)__builtin_popcountll(w.live | w.in_manual); }
+
+static void add_file(void)
+{
+    if (w.next == FILES_MAX || kept_files() >= KEPT_MAX) return;
+    fill(create(name_of(w.next)), FILE_BYTES);
+    w.live |= UINT64_C(1) << w.next++;
+}
+
+static void remove_oldest(void)
+{
+    if (!w.live) return;
+    run(on_name(KV_UNLINK, name_of((unsigned)__builtin_ctzll(w.live))));
+    w.live &= w.live - 1;
+}
+
+static void schedule(uint32_t every_s, uint32_t keep)
+{
+    struct buf data = {0};
+    kv_schedule_encode(&(struct kv_schedule){.every_s = every_s, .keep = {[KV_SNAPSHOT_EVERY] = keep}}, &data);
+    run((struct kv_op){.code = KV_SNAPSHOT_SCHEDULE, .data = buf_slice(&data)});
+    buf_free(&data);
+}
+
+static void toggle_manual_snapshot(void)
+{
+    run(on_name(w.has_manual ? KV_SNAPSHOT_DELETE : KV_SNAPSHOT_CREATE, "manual"));
+    w.has_manual = !w.has_manual;
+    w.in_manual = w.has_manual ? w.live : 0;
+}
+
+/* ---- the property ---- */
+
+/* The log's overhead and the slack take a part of each byte that is freed. */
+static void check_figure(void)
+{
+    uint64_t kept = kept_files() * FILE_BYTES, shown = df();
+    if (shown + kept + NOISE < w.empty || shown + kept / 10 * 8 > w.empty + NOISE)
+        sim_fail(w.c, "df shows %llu of %llu bytes while the cluster keeps %llu", (unsigned long long)shown,
+                 (unsigned long long)w.empty, (unsigned long long)kept);
+}
+
+static void watch(uint64_t ms)
+{
+    for (uint64_t until = now_ms() + ms; now_ms() < until; sim_sleep(w.c, 200)) check_figure();
+}
+
+static unsigned any_server(void) { return (unsigned)prng_between(&w.rng, 0, SERVERS - 1); }
+
+static void restart(unsigned server)
+{
+    sim_server_end(w.c, server, SIM_KILLED);
+    watch(8000);
+    remove_oldest();
+    check_figure();
+    sim_server_start(w.c, server);
+    watch(3000);
+}
+
+static void restart_leader(void) { restart((unsigned)sim_leader(w.c)); }
+static void restart_any(void) { restart(any_server()); }
+
+static void restart_all_but_one(void)
+{
+    unsigned late = any_server();
+    sim_end_all(w.c, SIM_KILLED);
+    for (unsigned i = 0; i < SERVERS; i++)
+        if (i != late) sim_server_start(w.c, i);
+    watch(8000);
+    sim_server_start(w.c, late);
+    watch(3000);
+}
+
+static void toggle_other_mount(void)
+{
+    w.b_is_paused = !w.b_is_paused;
+    sim_pause(w.c->world, w.b.proc, w.b_is_paused);
+    if (!w.b_is_paused) sim_sleep(w.c, 2000); /* Until it has released its files, they may be open. */
+}
+
+static void toggle_backup(void)
+{
+    w.backup_runs = !w.backup_runs;
+    REQUIRE(ask(&w.backup, (struct kv_op){.code = w.backup_runs ? KV_SNAPSHOT_OPEN : KV_SESSION_CLOSE}) == 0);
+    if (w.backup_runs) return;
+    detach(&w.backup);
+    w.backup = (struct party){0};
+    attach(&w.backup, 2, false);
+}
+
+static void idle(void) { watch(3000); }
+
+static void end_passing_states(void)
+{
+    if (w.b_is_paused) toggle_other_mount();
+    if (w.backup_runs) toggle_backup();
+    watch(10000);
+}
+
+static uint32_t copies_for(uint64_t seed) { return (const uint32_t[]){KV_COPIES_AUTO, 2, KV_COPIES_ALL}[seed % 3]; }
+
+static void follows_only_what_is_kept(uint64_t seed)
+{
+    static void (*const steps[])(void) = {add_file,      add_file,      add_file,           add_file,
+                                          remove_oldest, remove_oldest, idle,               restart_leader,
+                                          restart_any,   toggle_backup, toggle_other_mount, restart_all_but_one,
+                                          toggle_manual_snapshot};
+    begin(seed, __func__, copies_for(seed));
+    schedule(5, 20);
+    for (unsigned i = 0; i < STEPS; i++) {
+        steps[prng_between(&w.rng, 0, sizeof steps / sizeof *steps - 1)]();
+        check_figure();
+    }
+    end_passing_states();
+    uint64_t offered = df(), file = create("all");
+    if (seed % 2) run((struct kv_op){.code = KV_FALLOCATE, .ino = file, .len = offered});
+    fill(file, offered);
+    REQUIRE(df() < offered / 8);
+    end();
+}
+
+/* ---- single rules ---- */
+
+static void add_files(unsigned count)
+{
+    while (count--) add_file();
+}
+
+static void remove_and_check(unsigned count)
+{
+    while (count--) {
+        remove_oldest();
+        check_figure();
+    }
+}
+
+static void rises_despite_snapshots_a_backup_and_an_absent_mount(uint64_t seed)
+{
+    begin(seed, __func__, copies_for(seed));
+    add_files(12);
+    remove_and_check(3);
+    toggle_backup();
+    remove_and_check(3);
+    REQUIRE(fs_pinned_bytes(leader_fs()) == 3ULL * FILE_BYTES);
+    schedule(3600, 2);
+    watch(2000);
+    remove_and_check(3);
+    REQUIRE(fs_snapshot_totals(leader_fs()).retained == 3ULL * FILE_BYTES);
+    toggle_other_mount();
+    remove_and_check(3);
+    REQUIRE(fs_next_debtor(leader_fs(), 0));
+    watch(70000);
+    REQUIRE(!fs_next_debtor(leader_fs(), 0)); /* Its session has expired. */
+    toggle_backup();
+    watch(2000);
+    REQUIRE(fs_pinned_bytes(leader_fs()) == 0);
+    end();
+}
+
+static void protected_snapshots_free_nothing(uint64_t seed)
+{
+    begin(seed, __func__, copies_for(seed));
+    add_files(4);
+    toggle_manual_snapshot();
+    add_files(4);
+    schedule(3600, 2);
+    watch(2000);
+    remove_and_check(8);
+    restart_all_but_one();
+    uint64_t manual = w.in_manual;
+    run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_KEEP});
+    w.in_manual = (UINT64_C(1) << w.next) - 1;
+    check_figure();
+    run((struct kv_op){.code = KV_WHEN_FULL_SET, .mode = KV_WHEN_FULL_DELETE});
+    w.in_manual = manual;
+    check_figure();
+    toggle_manual_snapshot();
+    check_figure();
+    end();
+}
+
+static void an_absent_mount_frees_only_unshared_data(uint64_t seed)
+{
+    const uint64_t bytes = 4ULL * FILE_BYTES;
+    begin(seed, __func__, KV_COPIES_AUTO);
+    uint64_t original = create("original");
+    fill(original, bytes);
+    run((struct kv_op){.code = KV_COPY_RANGE, .ino = original, .ino2 = create("clone"), .len = bytes});
+    run((struct kv_op){.code = KV_FALLOCATE, .ino = create("reserved"), .len = bytes});
+    toggle_other_mount();
+    sim_sleep(w.c, 3000);
+    uint64_t before = df();
+    run(on_name(KV_UNLINK, "clone"));
+    assert_in_range(df(), before - NOISE, before + NOISE);
+    run(on_name(KV_UNLINK, "original"));
+    assert_in_range(df(), before + bytes / 10 * 8, before + bytes);
+    run(on_name(KV_UNLINK, "reserved"));
+    assert_in_range(df(), before + 2 * bytes / 10 * 8, before + 2 * bytes);
+    end();
+}
+
+static void an_open_file_delays_one_call(uint64_t seed)
+{
+    begin(seed, __func__, KV_COPIES_AUTO);
+    add_files(4);
+    run(on_name(KV_LOOKUP, name_of(0)));
+    w.b.open = w.a.ino;
+    w.in_manual = 1;
+    remove_oldest();
+    uint64_t began = now_ms();
+    check_figure();
+    assert_in_range(now_ms() - began, 1000, 1200);
+    began = now_ms();
+    remove_and_check(3);
+    assert_in_range(now_ms() - began, 0, 500);
+    end();
+}
+
+static void a_member_counts_until_it_is_given_up(uint64_t seed)
+{
+    begin(seed, __func__, 2);
+    sim_server_end(w.c, any_server(), SIM_KILLED);
+    watch((OUT_AFTER_S - 5) * UINT64_C(1000));
+    sim_sleep(w.c, 15000);
+    assert_in_range(df(), w.empty / 10 * 6, w.empty / 10 * 7);
+    end();
+}
+
+/* The other members are larger, so no guess would give the same figure. */
+static void a_restart_forgets_no_capacity(uint64_t seed)
+{
+    begin(seed, __func__, 2);
+    sim_disk_capacity(w.c->servers[0].disk, DISK_BYTES / 2);
+    sim_sleep(w.c, 4000);
+    w.empty = df();
+    sim_end_all(w.c, SIM_KILLED);
+    for (unsigned i = 1; i < SERVERS; i++) sim_server_start(w.c, i);
+    watch(10000);
+    end();
+}
+
+static void data_disks_count_through_restarts(uint64_t seed)
+{
+    begin_with(seed, __func__, copies_for(seed), 2);
+    add_files(4);
+    restart_leader();
+    restart_any();
+    restart_all_but_one();
+    unsigned late = any_server();
+    struct sim_stores *stores = w.c->servers[late].stores;
+    sim_server_end(w.c, late, SIM_KILLED);
+    watch(2000);
+    stores->places[0].mounted = NULL;
+    sim_server_start(w.c, late);
+    watch(10000);
+    REQUIRE(node_own_report(w.c->servers[late].kv->node)->degraded);
+    stores->places[0].mounted = stores->disks[0];
+    watch(40000);
+    end();
+}
+
+/* It keeps the cluster 95 % full, so its new files need the space of snapshots again and again. */
+static void a_recorder_pauses_briefly(uint64_t seed)
+{
+    uint64_t longest_ms = 0;
+    unsigned oldest = 0;
+    begin(seed, __func__, copies_for(seed));
+    schedule(2, 100);
+    for (unsigned file = 0; file < 3 * w.empty / FILE_BYTES; file++) {
+        while (df() < w.empty / 20 + FILE_BYTES) run(on_name(KV_UNLINK, name_of(oldest++)));
+        longest_ms = max_u64(longest_ms, fill(create(name_of(file)), FILE_BYTES));
+        sim_sleep(w.c, 1000);
+    }
+    REQUIRE(kv__named_summary(w.c->servers[sim_leader(w.c)].kv->store).expired >= 5);
+    assert_in_range(longest_ms, 1, 1500);
+    end();
+}
+
+#define SCENARIO(name, seeds)                                                                                          \
+    static void test_##name(void **state) { sim_seeds(1, seeds, name); }
+SCENARIO(follows_only_what_is_kept, 6)
+SCENARIO(rises_despite_snapshots_a_backup_and_an_absent_mount, 3)
+SCENARIO(protected_snapshots_free_nothing, 1)
+SCENARIO(an_absent_mount_frees_only_unshared_data, 1)
+SCENARIO(an_open_file_delays_one_call, 1)
+SCENARIO(a_member_counts_until_it_is_given_up, 1)
+SCENARIO(a_restart_forgets_no_capacity, 1)
+SCENARIO(data_disks_count_through_restarts, 3)
+SCENARIO(a_recorder_pauses_briefly, 3)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_follows_only_what_is_kept),
+        cmocka_unit_test(test_rises_despite_snapshots_a_backup_and_an_absent_mount),
+        cmocka_unit_test(test_protected_snapshots_free_nothing),
+        cmocka_unit_test(test_an_absent_mount_frees_only_unshared_data),
+        cmocka_unit_test(test_an_open_file_delays_one_call),
+        cmocka_unit_test(test_a_member_counts_until_it_is_given_up),
+        cmocka_unit_test(test_a_restart_forgets_no_capacity),
+        cmocka_unit_test(test_data_disks_count_through_restarts),
+        cmocka_unit_test(test_a_recorder_pauses_briefly),
+    };
+    cmocka_set_test_filter(getenv("QFS_ONLY"));
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
