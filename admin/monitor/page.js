@@ -262,7 +262,9 @@ function drawStatus(status, previous) {
   byId("snapshots").textContent = leader?.snapshots ? `${count(leader.snapshots)} (${bytes(leader.snapshot_bytes)})` : count(leader?.snapshots);
   const pooled = status.copies?.size_bytes > 0;
   byId("free-title").textContent = pooled ? "Free for new files" : "Free on the fullest disk";
-  byId("free").textContent = bytes(pooled ? status.copies.available_bytes : Math.min(...answering.map(m => m.disk_avail)));
+  const free = pooled ? leader?.free_bytes ?? status.copies.available_bytes : Math.min(...answering.map(m => m.disk_avail));
+  const inSnapshots = leader?.free_snapshot_bytes ? ` (${bytes(leader.free_snapshot_bytes)} in snapshots)` : "";
+  byId("free").textContent = bytes(free) + inSnapshots;
   byId("members").replaceChildren(...status.members.sort((a, b) => a.id - b.id).map(m => memberRow(m, status.leader)));
   drawCopies(status, leader);
   drawDisks(status.members);

@@ -59,12 +59,25 @@ static uint64_t available_bytes(const struct cluster_facts *f, const struct kv_c
     return max_u64(copies->avail_bytes, safety_forecast(&view, NULL).avail_bytes);
 }
 
+/* The warning begins at four fifths, because the program that fills the disks sees no shortage. */
+static void check_snapshots_at_risk(struct problems *list, const struct status *leader, uint64_t size)
+{
+    enum { LEFT_DIVISOR = 5 };
+    uint64_t in_snapshots = status_or(leader->free_snapshot_bytes, 0);
+    uint64_t left = plan_minus(status_or(leader->free_bytes, 0), in_snapshots);
+    bool matters = in_snapshots >= size / 100 || fullness_of(left, size).grade;
+    if (in_snapshots && matters && left < size / LEFT_DIVISOR)
+        PROBLEM_ADD(list, SNAPSHOTS_AT_RISK, .amount = sized(left).text, .detail = sized(in_snapshots).text,
+                    .grade = fullness_of(left, size).grade);
+}
+
 static void check_cluster_space(struct problems *list, const struct cluster_facts *f)
 {
     const struct kv_copies_status *copies = f->nodes[f->leader].status.copies;
     if (!copies || problems_find(list, PROBLEM_TOO_FEW_MEMBERS, 0)) return;
     uint64_t size = min_u64(copies->size_bytes, placement_limits_space(copies) ? UINT64_MAX : size_of_majority(f));
     uint64_t available = available_bytes(f, copies);
+    check_snapshots_at_risk(list, &f->nodes[f->leader].status, size);
     struct fullness full = fullness_of(available, size);
     if (!full.grade) return;
     char *retainers = quotas_name_retainers(&f->nodes[f->leader].status, copies->size_bytes / 100);

@@ -66,8 +66,11 @@ static void print_space(const struct cluster_facts *f)
            shown_count(leader->status.files, "file", "files").text,
            shown_count(leader->status.dirs, "directory", "directories").text,
            known ? "the cluster" : "the leader's disk",
-           (known ? sized(copies.avail_bytes) : shown_size(leader->status.disk_avail)).text,
+           (known ? sized(status_or(leader->status.free_bytes, copies.avail_bytes)) : shown_size(leader->status.disk_avail)).text,
            (known ? sized(copies.size_bytes) : shown_size(leader->status.disk_total)).text);
+    if (status_nonzero(leader->status.free_snapshot_bytes))
+        printf("  %s of that free space is in scheduled snapshots, which are deleted when new files need it\n",
+               shown_size(leader->status.free_snapshot_bytes).text);
     if (compression_is_used(&leader->status)) compression_print(stdout, &leader->status);
     if (known) placement_print(stdout, &copies);
     preview_suggest_copies(stdout, f);
