@@ -482,6 +482,23 @@ static void a_recorder_pauses_briefly(uint64_t seed)
     end();
 }
 
+/* The logs are full of recent data that dies, so they need a checkpoint before they can take more. */
+static void dead_data_is_used_before_snapshots(uint64_t seed)
+{
+    begin(seed, __func__, copies_for(seed));
+    add_files(2);
+    schedule(3600, 2);
+    sim_sleep(w.c, 2000);
+    remove_and_check(2);
+    uint64_t bytes = df() - 2ULL * FILE_BYTES;
+    for (unsigned round = 0; round < 2; round++) {
+        fill(create("large"), bytes);
+        run(on_name(KV_UNLINK, "large"));
+    }
+    REQUIRE(fs_snapshot_totals(leader_fs()).retained == 2ULL * FILE_BYTES);
+    end();
+}
+
 #define SCENARIO(name, seeds)                                                                                          \
     static void test_##name(void **state) { sim_seeds(1, seeds, name); }
 SCENARIO(follows_only_what_is_kept, 6)
@@ -493,6 +510,7 @@ SCENARIO(a_member_counts_until_it_is_given_up, 1)
 SCENARIO(a_restart_forgets_no_capacity, 1)
 SCENARIO(data_disks_count_through_restarts, 3)
 SCENARIO(a_recorder_pauses_briefly, 3)
+SCENARIO(dead_data_is_used_before_snapshots, 3)
 
 int main(void)
 {
@@ -506,6 +524,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_forgets_no_capacity),
         cmocka_unit_test(test_data_disks_count_through_restarts),
         cmocka_unit_test(test_a_recorder_pauses_briefly),
+        cmocka_unit_test(test_dead_data_is_used_before_snapshots),
     };
     cmocka_set_test_filter(getenv("QFS_ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -41,7 +41,8 @@ expect 0 "user $BOB  .cannot write" own_quota bob bob
 expect 0 "[0-9]M +- +of the user $BOB" q du -C "$C"
 grep 'in the volume /bob' <<<"$said"
 q du -C "$C" --json | jq -e ".retained[] | select(.kind == \"user\" and .id == $BOB) | .bytes == $retained"
-fallocate -l $(($(df --output=avail . | tail -1) - 20000))K reserved
+in_snapshots=$(q status -C "$C" --json | jq '.members[0].free_snapshot_bytes')
+fallocate -l $(($(df --output=avail . | tail -1) - in_snapshots / 1024 - 20000))K reserved
 advises cluster-filling "--retained.*--no-snapshots"
 q status -C "$C" | grep -E "full.*snapshots retain .* user $BOB and .* volume /bob"
 
