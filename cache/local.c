@@ -4,12 +4,12 @@
 
 #include <sys/stat.h>
 
-#define GRANT_WAIT_NS   (100 * NS_PER_MS) /* Queries must work even if nothing can be committed. */
-#define PAUSE_WAIT_NS   (50 * NS_PER_MS)  /* A scan of a large directory waits for such a pause after a recall. */
-#define READDIR_WEIGHT  64u
-#define LOCAL_WRITE_MAX ((uint64_t)1 * MIB)
-#define LOCAL_COPY_MAX  ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
-#define LOCAL_UNLINK_MAX ((uint64_t)8 * MIB) /* The removal of a larger file shows at once in df on other mounts. */
+#define GRANT_WAIT_NS    (100 * NS_PER_MS) /* Queries must work even if nothing can be committed. */
+#define PAUSE_WAIT_NS    (50 * NS_PER_MS)  /* A scan of a large directory waits for such a pause after a recall. */
+#define READDIR_WEIGHT   64u
+#define LOCAL_WRITE_MAX  ((uint64_t)1 * MIB)
+#define LOCAL_COPY_MAX   ((uint64_t)256 * KIB) /* Larger copies share extents in the store, at the price of a commit. */
+#define LOCAL_UNLINK_MAX ((uint64_t)8 * MIB)   /* The removal of a larger file shows at once in df on other mounts. */
 
 /* Whether no change in flight uses the inode's only name. A blind change then cannot touch it. */
 static bool is_anchored(const struct cache *c, const struct entry *e)

@@ -178,7 +178,8 @@ static bool auto_is_unrecorded(const struct kv__place *pl, const struct budget *
 /* A member that has not reported yet may be a witness. */
 static void record_auto_copies(struct kv__place *pl, const struct budget *b)
 {
-    if (auto_is_unrecorded(pl, b) && !pl->view->awaits_reports) propose(pl, kv__op_copies_record(budget_auto_copies(b)));
+    if (auto_is_unrecorded(pl, b) && !pl->view->awaits_reports)
+        propose(pl, kv__op_copies_record(budget_auto_copies(b)));
 }
 
 static void propose_action(struct kv__place *pl, const struct plan *p, const struct plan_action *action)
@@ -199,7 +200,8 @@ static bool is_idle(const struct kv__place *pl)
 {
     const struct plan_input *in = &pl->view->input;
     for (unsigned m = 0; m < in->nmembers; m++)
-        if (plan_omits(&in->members[m], in->open_first) && pl->view->members[m].omitted_ticks >= IDLE_TICKS) return true;
+        if (plan_omits(&in->members[m], in->open_first) && pl->view->members[m].omitted_ticks >= IDLE_TICKS)
+            return true;
     return pl->idle_ticks >= IDLE_TICKS;
 }
 

@@ -307,9 +307,18 @@ static uint32_t copies_for(uint64_t seed) { return (const uint32_t[]){KV_COPIES_
 
 static void follows_only_what_is_kept(uint64_t seed)
 {
-    static void (*const steps[])(void) = {add_file,      add_file,      add_file,           add_file,
-                                          remove_oldest, remove_oldest, idle,               restart_leader,
-                                          restart_any,   toggle_backup, toggle_other_mount, restart_all_but_one,
+    static void (*const steps[])(void) = {add_file,
+                                          add_file,
+                                          add_file,
+                                          add_file,
+                                          remove_oldest,
+                                          remove_oldest,
+                                          idle,
+                                          restart_leader,
+                                          restart_any,
+                                          toggle_backup,
+                                          toggle_other_mount,
+                                          restart_all_but_one,
                                           toggle_manual_snapshot};
     begin(seed, __func__, copies_for(seed));
     schedule(5, 20);

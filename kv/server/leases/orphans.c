@@ -18,12 +18,12 @@ enum {
 };
 
 struct kv__releases {
-    uint64_t orphaned_bytes; /* fs.local.orphaned_bytes when the mounts were last asked */
-    uint64_t start_index;    /* the end of the log when this node started, or 0 until that is known */
-    uint64_t start_time;     /* the cluster time when it had applied a later entry, or 0 */
-    uint64_t settled_bytes;  /* fs.local.orphaned_bytes when a statfs last stopped waiting */
-    uint64_t open_bytes;     /* that mounts still hold although a statfs has waited for them */
-    struct fs_abandoned *abandoned; /* may be NULL */
+    uint64_t orphaned_bytes;               /* fs.local.orphaned_bytes when the mounts were last asked */
+    uint64_t start_index;                  /* the end of the log when this node started, or 0 until that is known */
+    uint64_t start_time;                   /* the cluster time when it had applied a later entry, or 0 */
+    uint64_t settled_bytes;                /* fs.local.orphaned_bytes when a statfs last stopped waiting */
+    uint64_t open_bytes;                   /* that mounts still hold although a statfs has waited for them */
+    struct fs_abandoned *abandoned;        /* may be NULL */
     uint64_t abandoned_term, abandoned_at; /* when it was last used */
 };
 
