@@ -491,20 +491,27 @@ static void a_recorder_pauses_briefly(uint64_t seed)
     end();
 }
 
-/* The logs are full of recent data that dies, so they need a checkpoint before they can take more. */
+/* Slow disks keep the logs full for a while after a deletion. */
 static void dead_data_is_used_before_snapshots(uint64_t seed)
 {
-    begin(seed, __func__, copies_for(seed));
+    static const uint8_t data[WRITE_BYTES] = {1};
+    begin(seed, __func__, KV_COPIES_ALL);
     add_files(2);
     schedule(3600, 2);
     sim_sleep(w.c, 2000);
     remove_and_check(2);
-    uint64_t bytes = df() - 2ULL * FILE_BYTES;
-    for (unsigned round = 0; round < 2; round++) {
-        fill(create("large"), bytes);
-        run(on_name(KV_UNLINK, "large"));
-    }
+    uint32_t id = leader_fs()->newest.id;
+    run(kv_op_snapshot_hold(id));
+    struct kv_op write = {.code = KV_WRITE, .ino = create("large"), .data = slice_of(data, sizeof data)};
+    while (ask(&w.a, write) == 0) write.off += sizeof data;
+    assert_int_equal(w.a.status, -ENOSPC);
+    run(kv_op_snapshot_unhold(id));
+    sim_sleep(w.c, 5000);
+    for (unsigned i = 0; i < SERVERS; i++) sim_disk_slow(w.c->servers[i].disk, 500);
+    run(on_name(KV_UNLINK, "large"));
+    uint64_t longest_ms = fill(create("next"), FILE_BYTES);
     REQUIRE(fs_snapshot_totals(leader_fs()).retained == 2ULL * FILE_BYTES);
+    assert_in_range(longest_ms, 500, PATIENCE_MS);
     end();
 }
 
@@ -519,7 +526,7 @@ SCENARIO(a_member_counts_until_it_is_given_up, 1)
 SCENARIO(a_restart_forgets_no_capacity, 1)
 SCENARIO(data_disks_count_through_restarts, 3)
 SCENARIO(a_recorder_pauses_briefly, 3)
-SCENARIO(dead_data_is_used_before_snapshots, 3)
+SCENARIO(dead_data_is_used_before_snapshots, 1)
 
 int main(void)
 {
