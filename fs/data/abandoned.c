@@ -100,6 +100,14 @@ static void visit_run(void *ctx, const struct run *run)
         v->bytes += hi - lo;
 }
 
+/* A snapshot keeps nothing of a file that was removed before it, or that is in a volume without snapshots. */
+static uint64_t kept_index_of(const struct fs_abandoned *count, const struct fs *fs, const struct inode *n)
+{
+    struct fs_snapshot later;
+    bool is_hidden = fs_snapshot_next(fs, fs__hidden_from_now(fs, n->contents) - 1, &later);
+    return is_hidden && later.index <= count->kept_index ? 0 : count->kept_index;
+}
+
 /* Continues with the file count->at, and takes one from *rows for each extent. */
 static void examine(struct fs_abandoned *count, const struct fs *fs, unsigned *rows)
 {
@@ -111,7 +119,7 @@ static void examine(struct fs_abandoned *count, const struct fs *fs, unsigned *r
     uint64_t ino = count->at.ino;
     count->at.ino = 0;
     if (!is_abandoned(count, fs, ino) || fs__inode_get(fs->map, ino, &n)) return;
-    uint64_t kept_index = fs__volume_excluded(fs->map, n.volume) ? 0 : count->kept_index;
+    uint64_t kept_index = kept_index_of(count, fs, &n);
     int got = fs__extent_first(&it, fs->map, n.contents, count->at.off, &e);
     for (; got > 0 && *rows; got = fs__extent_next(&it, &e), --*rows) {
         if (e.reserved) v.bytes += e.len;

@@ -394,6 +394,21 @@ static void protected_snapshots_free_nothing(uint64_t seed)
     end();
 }
 
+static void a_later_snapshot_keeps_no_removed_file(uint64_t seed)
+{
+    begin(seed, __func__, KV_COPIES_AUTO);
+    add_files(4);
+    schedule(3600, 2);
+    watch(2000);
+    toggle_other_mount();
+    remove_and_check(4);
+    toggle_manual_snapshot();
+    check_figure();
+    end_passing_states();
+    REQUIRE(fs_snapshot_totals(leader_fs()).retained == 4ULL * FILE_BYTES);
+    end();
+}
+
 static void an_absent_mount_frees_only_unshared_data(uint64_t seed)
 {
     const uint64_t bytes = 4ULL * FILE_BYTES;
@@ -520,6 +535,7 @@ static void dead_data_is_used_before_snapshots(uint64_t seed)
 SCENARIO(follows_only_what_is_kept, 6)
 SCENARIO(rises_despite_snapshots_a_backup_and_an_absent_mount, 3)
 SCENARIO(protected_snapshots_free_nothing, 1)
+SCENARIO(a_later_snapshot_keeps_no_removed_file, 1)
 SCENARIO(an_absent_mount_frees_only_unshared_data, 1)
 SCENARIO(an_open_file_delays_one_call, 1)
 SCENARIO(a_member_counts_until_it_is_given_up, 1)
@@ -534,6 +550,7 @@ int main(void)
         cmocka_unit_test(test_follows_only_what_is_kept),
         cmocka_unit_test(test_rises_despite_snapshots_a_backup_and_an_absent_mount),
         cmocka_unit_test(test_protected_snapshots_free_nothing),
+        cmocka_unit_test(test_a_later_snapshot_keeps_no_removed_file),
         cmocka_unit_test(test_an_absent_mount_frees_only_unshared_data),
         cmocka_unit_test(test_an_open_file_delays_one_call),
         cmocka_unit_test(test_a_member_counts_until_it_is_given_up),

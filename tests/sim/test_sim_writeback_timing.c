@@ -180,7 +180,7 @@ static void change_after_seeing(enum sight sight, int64_t step)
         do assert_int_equal(rig_call(&r.b, named(KV_LOOKUP, dir, "f")), 0);
         while (r.b.took_ns);
     } else if (sight == PAST_THE_CACHE) { /* as the grant of a lock arrives */
-        struct kv_call call = {.op = {.code = KV_STATFS}, .done = expect_success};
+        struct kv_call call = {.op = {.code = KV_GETATTR, .ino = target}, .done = expect_success};
         assert_int_equal(rig_call(&r.a, SYNC), 0);
         kv_call(r.b.client, &call);
         sim_sleep(r.cluster, 5);

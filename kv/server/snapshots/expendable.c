@@ -10,6 +10,7 @@
 #define PAUSE_NS   (2 * NS_PER_MS) /* between the steps of a survey */
 #define PENDING_NS NS_PER_S
 #define REPEAT_NS  (60 * NS_PER_S) /* after a survey during which the protected data has changed */
+#define DOUBT_NS   (90 * NS_PER_S) /* The session of an absent mount has ended by then. */
 #define NEVER      UINT64_MAX
 
 /* The protection of a snapshot changes only together with one of these. */
@@ -27,6 +28,7 @@ struct kv__expendable {
     uint64_t retained; /* by the reports. It is wrong after a rollback and after a restore. */
     struct fs_yield *survey;
     uint64_t began_at, due_at;
+    uint64_t doubt_until; /* Files that were removed before the newest protected snapshot may be freed until then. */
     struct timer timer;
 };
 
@@ -59,6 +61,7 @@ static void follow_rules(struct kv__expendable *x)
         if (s.id <= x->rules.last_id) earlier = all;
     }
     if (earlier != x->fingerprint) x->due_at = 0;
+    if (all != earlier && fs_next_debtor(&x->store->fs, 0)) x->doubt_until = clock_now(x->clock) + DOUBT_NS;
     x->fingerprint = all;
     x->rules = rules;
 }
@@ -73,6 +76,7 @@ static void on_retained(void *arg, uint64_t index, int64_t bytes, bool swept)
         x->protected_bytes += (uint64_t)bytes;
     else
         x->protected_bytes -= min_u64(x->protected_bytes, (uint64_t)-bytes);
+    if (clock_now(x->clock) < x->doubt_until) x->due_at = 0;
     if (x->survey) x->due_at = min_u64(x->due_at, clock_now(x->clock) + REPEAT_NS);
 }
 
