@@ -29,7 +29,7 @@ static plan_set excused_members(const struct safety_view *v, const struct budget
 {
     plan_set excused = 0;
     for (const struct safety_member *m = v->members; m < v->members + v->nmembers; m++)
-        if (m->status && status_is(m->status->file_data, "incomplete")) excused |= budget_find(b, m->id);
+        if (m->status && m->status->decoded.file_data == STATUS_DATA_INCOMPLETE) excused |= budget_find(b, m->id);
     return b->placing ? 0 : excused & ~b->degraded;
 }
 

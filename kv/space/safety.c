@@ -10,7 +10,7 @@ static const struct status *newest_leader(const struct status *const *replies, u
 {
     const struct status *leader = NULL;
     for (unsigned i = 0; i < count; i++) {
-        if (!status_is(replies[i]->role, "leader")) continue;
+        if (!replies[i]->decoded.leads) continue;
         if (!leader || status_or(replies[i]->term, 0) > status_or(leader->term, 0)) leader = replies[i];
     }
     return leader;
@@ -19,14 +19,15 @@ static const struct status *newest_leader(const struct status *const *replies, u
 struct safety_member safety_member_of(const struct status *source, const struct status_member *row)
 {
     struct safety_member m = {.id = row->id};
-    m.votes = status_is(row->seat, "voter") || status_is(row->seat, "leaving") || status_is(row->seat, "joining");
-    if (!status_is(source->role, "leader")) return m;
+    m.votes = row->decoded_seat == STATUS_SEAT_VOTER || row->decoded_seat == STATUS_SEAT_LEAVING ||
+              row->decoded_seat == STATUS_SEAT_JOINING;
+    if (!source->decoded.leads) return m;
     m.fenced = row->fenced;
     for (size_t i = 0; i < source->peers.n; i++) {
         if (source->peers.v[i].id != m.id) continue;
         m.silent = source->peers.v[i].silent;
         m.match = source->peers.v[i].match;
-        m.needs_checkpoint = status_is(source->peers.v[i].state, "snapshot");
+        m.needs_checkpoint = source->peers.v[i].needs_checkpoint;
     }
     if (status_equals(source->id, m.id)) m.match = status_or(source->persisted, 0);
     return m;
@@ -65,8 +66,8 @@ bool safety_log_is_full(const struct status *status)
 
 bool safety_is_catching_up(const struct status *status)
 {
-    return !status_is(status->standing, "voter") || status_nonzero(status->snapshot_blocks_left) ||
-           status_is(status->file_data, "checking") || status_is(status->file_data, "refilling");
+    return status->decoded.standing != STATUS_VOTER || status_nonzero(status->snapshot_blocks_left) ||
+           status->decoded.file_data == STATUS_DATA_CHECKING || status->decoded.file_data == STATUS_DATA_REFILLING;
 }
 
 bool safety_has_faulty_disk(const struct status *status)
@@ -80,11 +81,11 @@ enum safety_fault safety_fault_of(const struct status *status)
 {
     if (!status) return SAFETY_DOWN;
     if (status_nonzero(status->forked)) return SAFETY_FORKED;
-    if (status_is(status->standing, "unformed")) return SAFETY_UNFORMED;
-    if (status_is(status->standing, "fenced")) return SAFETY_FENCED;
+    if (status->decoded.standing == STATUS_UNFORMED) return SAFETY_UNFORMED;
+    if (status->decoded.standing == STATUS_FENCED) return SAFETY_FENCED;
     if (!status_nonzero(status->leader)) return SAFETY_LEADERLESS;
     if (safety_log_is_full(status)) return SAFETY_LOG_FULL;
-    if (status_is(status->disk, "late")) return SAFETY_DISK_STALLED;
+    if (status->decoded.disk_is_late) return SAFETY_DISK_STALLED;
     return status_nonzero(status->commit_stalled) ? SAFETY_COMMIT_STALLED : SAFETY_SOUND;
 }
 
@@ -116,7 +117,7 @@ static unsigned majority_of(const struct safety_view *v)
 static bool is_sound(const struct safety_member *m)
 {
     if (!m->votes || !m->status) return false;
-    return !status_is(m->status->standing, "fenced") && !status_is(m->status->standing, "unformed");
+    return m->status->decoded.standing != STATUS_FENCED && m->status->decoded.standing != STATUS_UNFORMED;
 }
 
 bool safety_has_majority(const struct safety_view *v)
@@ -154,7 +155,7 @@ static bool is_working(const struct safety_member *m)
 {
     if (m->silent || m->fenced || safety_node_fault(m->status) || safety_is_catching_up(m->status)) return false;
     return !status_nonzero(m->status->missing_bytes) ||
-           (status_is(m->status->file_data, "incomplete") && !safety_has_faulty_disk(m->status));
+           (m->status->decoded.file_data == STATUS_DATA_INCOMPLETE && !safety_has_faulty_disk(m->status));
 }
 
 unsigned safety_working_voters(const struct safety_view *v)
@@ -248,8 +249,8 @@ static void recount_full_copies(struct census *c)
 static bool is_serving(const struct safety_member *m)
 {
     return m->status && !m->silent && !m->fenced && !status_nonzero(m->status->forked) &&
-           status_is(m->status->standing, "voter") && !status_is(m->status->file_data, "checking") &&
-           !status_is(m->status->disk, "late");
+           m->status->decoded.standing == STATUS_VOTER && m->status->decoded.file_data != STATUS_DATA_CHECKING &&
+           !m->status->decoded.disk_is_late;
 }
 
 static uint64_t backlog_ms(const struct safety_view *v, const struct safety_member *m)
@@ -260,7 +261,7 @@ static uint64_t backlog_ms(const struct safety_view *v, const struct safety_memb
 
 static bool is_down(const struct safety_member *from, const struct safety_member *to)
 {
-    return from->status && status_is(status_link_to(from->status, to->id).state, "down");
+    return from->status && status_link_to(from->status, to->id).decoded_state == STATUS_LINK_DOWN;
 }
 
 static plan_set cut_from(const struct safety_view *v, const struct budget *b, const struct safety_member *m)
