@@ -47,7 +47,7 @@ void mount__unchecked_clear(const struct request *r);
 /* Takes over the request in the input buffer, and returns true. Its handler runs again once the real
  * permissions of `id` have granted the `rights`, and this function then returns false. */
 bool mount__recheck(fuse_req_t req, uint64_t id, unsigned rights);
-/* Does that for a LOOKUP if its caller is unchecked, or makes the kernel repeat the whole path instead. */
+/* Does that for the LOOKUP of an unchecked caller, or makes the kernel repeat the whole path instead. */
 bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name);
 
 #endif

@@ -27,6 +27,7 @@ void mount__end(struct request *r)
     mount__names_end_change(r);
     bool resolved = !list_empty(&r->resolving);
     list_remove(&r->resolving);
+    if (r->lookup_slot) mount__slot_free(&m->ledger, r->lookup_slot);
     buf_free(&r->dentry[0]);
     buf_free(&r->dentry[1]);
     buf_free(&r->data);

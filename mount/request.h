@@ -64,6 +64,7 @@ struct request {
     struct {
         struct timer timer; /* It can run during a delay. */
         uint64_t id;        /* of the node that the kernel has named */
+        int refusal;        /* the error that a LOOKUP leaves to its caller's next request */
     } quickstat;
     struct {
         pid_t thread;
@@ -104,6 +105,7 @@ struct request {
     bool must_complete;        /* EINTR would be wrong: a step has taken effect, or a page fault is waiting */
     bool overtaken;            /* a CREATE for which a release did not wait */
     bool renamed;              /* a LOOKUP during which this mount has moved or replaced the name */
+    uint64_t lookup_slot;      /* of a LOOKUP that mount__nested_watch() has recorded */
     uint64_t resolve_serial;   /* its place in mount.resolving */
     uint64_t unsure;           /* mount.unsure when an OPEN asked whether the session is open */
     uint64_t shrinks;          /* node->pages.shrinks before `attr` was fetched */

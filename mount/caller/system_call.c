@@ -67,3 +67,11 @@ bool system_call__examines(const struct system_call *call)
         return false;
     }
 }
+
+bool system_call__opens_path(const struct system_call *call)
+{
+#ifdef SYS_open
+    if (call->number == SYS_open) return call->arguments[1] & O_PATH;
+#endif
+    return call->number == SYS_openat && call->arguments[2] & O_PATH;
+}

@@ -4,11 +4,14 @@
  * process. If the process is killed then, the blocked thread keeps /dev/fuse open, so the kernel never fails that
  * request and both sides hang. Two measures break the cycle:
  *
- *  - Notifier threads have their own descriptor tables and use a clone of the device. The main descriptor therefore
- *    closes when the other threads die, which fails the requests that the mount has already read.
- *  - A small child process fails the requests that the mount has not read, until the last notifier thread is gone.
+ *  - Notifier threads have their own descriptor tables and use a clone of the device, so they do not hold the main
+ *    descriptor open.
+ *  - When the other threads have died, a small child process closes the last copy of the main descriptor, which fails
+ *    the requests that the mount has already read. Some lookups need a reply first (nested.h). The child then fails
+ *    the requests that the mount has not read, until the last notifier thread is gone.
  *
  * If the mount is to be restarted, the child starts a successor instead, which answers those requests. */
+#include "mount/nested.h"
 #include "mount/state.h"
 
 #include <fcntl.h>
@@ -68,18 +71,23 @@ static void rename_process(void)
     memcpy(program_invocation_name, name, sizeof name);
 }
 
-static _Noreturn void run_guard(const struct mount *m, int device, int loop_alive, int threads_alive)
+static _Noreturn void run_guard(const struct mount *m, int session_fd, int device, int loop_alive, int threads_alive)
 {
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
     setsid(); /* survives a signal to the mount's process group */
     rename_process();
-    keep_only((int[]){device, loop_alive, threads_alive, m->ledger.fd, m->restart_argv ? STDERR_FILENO : -1}, 5);
+    int log = m->restart_argv ? STDERR_FILENO : -1;
+    const int kept[] = {session_fd, device, loop_alive, threads_alive, m->ledger.fd, log};
+    keep_only(kept, sizeof kept / sizeof *kept);
     if (chdir("/") != 0) _exit(1);
     struct pollfd loop = {.fd = loop_alive};
     while (poll(&loop, 1, -1) < 0 && errno == EINTR) continue;
-    if (m->ledger.head->guard != getpid() || (m->restart_argv && mount__start_successor(m, device))) _exit(0);
+    if (m->ledger.head->guard != getpid()) _exit(0);
+    mount__nested_after_crash(m, session_fd);
+    close(session_fd);
+    if (m->restart_argv && mount__start_successor(m, device)) _exit(0);
     struct pollfd fds[] = {{.fd = threads_alive}, {.fd = device, .events = POLLIN}};
     while (poll(fds, 2, -1) > 0 && !fds[0].revents && fail_one_request(device)) continue;
     _exit(0);
@@ -112,7 +120,7 @@ int mount__guard_start(struct mount *m, int session_fd)
     int loop[2] = {-1, -1}, threads[2] = {-1, -1};
     g->device = mount__clone_device(session_fd);
     g->pid = g->device >= 0 && pipe2(loop, O_CLOEXEC) == 0 && pipe2(threads, O_CLOEXEC) == 0 ? fork() : -1;
-    if (g->pid == 0) run_guard(m, g->device, loop[0], threads[0]);
+    if (g->pid == 0) run_guard(m, session_fd, g->device, loop[0], threads[0]);
     int err = g->pid < 0 ? -errno : 0;
     if (g->device < 0) g->device = fcntl(session_fd, F_DUPFD_CLOEXEC, 0);
     close(loop[0]);

@@ -153,6 +153,10 @@ bool mount__node_had_permissions(const struct nodes *t, const struct fs_attr *at
 void mount__dentries_init(struct dentries *d);
 void mount__dentries_free(struct dentries *d);
 void mount__dentry_key(struct buf *key, uint64_t parent, const char *name);
+static inline struct slice mount__dentry_name(struct slice dentry)
+{
+    return slice_sub(dentry, sizeof(uint64_t), dentry.n - sizeof(uint64_t));
+}
 uint64_t mount__dentry_get(const struct dentries *d, struct slice dentry); /* 0 if it is not recorded */
 uint64_t mount__dentry_set(struct dentries *d, struct slice dentry,
                            uint64_t ino); /* 0 removes; returns the old inode */

@@ -9,9 +9,10 @@
 
 #include "mount/request.h"
 
-/* Both return true if they have answered the request with EACCES, or have passed it to mount__recheck().
+/* These return true if they have answered the request with an error, or have passed it to mount__recheck().
  * `rights` consists of R_OK, W_OK and X_OK. */
 bool mount__refuse_access(fuse_req_t req, uint64_t id, unsigned rights);
 bool mount__refuse_open(fuse_req_t req, uint64_t id, int flags);
+bool mount__refuse_lookup(fuse_req_t req, uint64_t parent, const char *name);
 
 #endif

@@ -1,8 +1,8 @@
 /* ops_name.c - operations on names: lookup, forget, mknod and its kin, link, unlink, rmdir, rename, readlink. */
 #include "mount/kernel/checks.h"
+#include "mount/nested.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
-#include "mount/quickstat.h"
 #include "mount/state.h"
 
 #include <sys/stat.h>
@@ -130,10 +130,10 @@ void mount__op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     if (own && own->inspection.by_handle) return mount__answer_err(req, -ESTALE);
     bool itself = strcmp(name, ".") == 0;
     bool named = !itself && strcmp(name, "..") != 0;
-    if (named && (mount__recheck_lookup(req, parent, name) || mount__refuse_access(req, parent, X_OK))) return;
+    if (named && mount__refuse_lookup(req, parent, name)) return;
     struct request *r = mount__begin(req, itself ? KV_GETATTR : KV_LOOKUP, parent, finish_lookup);
     if (!r) return;
-    if (named) mount__dentry_key(&r->dentry[0], parent, name);
+    if (named) mount__nested_watch(r, name);
     mount__owed_hold(r);
     r->call.op.name = slice_str(name);
     if (own && is_name_of(r, own->node)) return find_inspected(r, own->node);

@@ -3,6 +3,7 @@
 
 #include "fs/access.h"
 #include "mount/caller/caller.h"
+#include "mount/nested.h"
 #include "mount/proc_status.h"
 #include "mount/quickstat/state.h"
 
@@ -23,6 +24,8 @@ static void replay(struct request *r)
 {
     struct mount *m = r->m;
     struct buf request = r->data;
+    uint64_t slot = r->lookup_slot; /* It stays until the handler has its own. */
+    r->lookup_slot = 0;
     r->data = (struct buf){0};
     r->timing.operation = NULL;
     mount__answer_none(r->req);
@@ -31,19 +34,68 @@ static void replay(struct request *r)
     m->quickstat->replaying = true;
     mount__replay(m, buf_slice(&request));
     m->quickstat->replaying = false;
+    if (slot) mount__slot_free(&m->ledger, slot);
     buf_free(&request);
 }
 
+/* ---- refusals ----
+ *
+ * The lookup of a name above a nested filesystem cannot return the real error (nested.h). It succeeds instead, and the
+ * caller gets the error from its next request, which is about the directory of that name. */
+
+/* A caller that repeats its call after EINTR waits in its GETATTR, and gets the real error there. */
+static void interrupt_lookup(struct request *r)
+{
+    struct unchecked_thread *caller = quickstat__find_unchecked(r->req, r->call.op.ino);
+    if (caller) caller->repeats_path = true;
+    mount__reply_err(r, -EINTR);
+}
+
+static void refuse_in(struct request *r, struct fs_attr dir)
+{
+    if (!S_ISDIR(dir.mode)) return interrupt_lookup(r);
+    quickstat__mark_unchecked(r->req, dir.ino)->refusal = r->quickstat.refusal;
+    mount__order_invalidate(r->m, dir.ino);
+    mount__order_entry(r, &dir);
+}
+
+static void finish_refused_lookup(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return interrupt_lookup(r);
+    struct fs_attr dir = reply->attr;
+    dir.ino = mount__alias_under(r->m, dir.ino, r->call.op.ino);
+    refuse_in(r, dir);
+}
+
+static void refuse(struct request *r, int status)
+{
+    struct slice dentry = buf_slice(&r->dentry[0]);
+    bool is_check = status == -EACCES || status == -ETIMEDOUT;
+    enum nesting nesting = is_check ? mount__nesting_of(r->m, dentry) : NESTING_NONE;
+    if (nesting == NESTING_NONE) return mount__reply_err(r, status);
+    const struct unchecked_thread *caller = quickstat__find_unchecked(r->req, r->call.op.ino);
+    if (nesting == NESTING_AT || !caller || !caller->asks_again) return interrupt_lookup(r);
+    r->quickstat.refusal = status;
+    const struct node *known = mount__node_find(r->m, mount__dentry_get(&r->m->nodes.dentries, dentry));
+    if (known) return refuse_in(r, known->attr);
+    if (status == -ETIMEDOUT) return interrupt_lookup(r);
+    r->call.op = (struct kv_op){.code = KV_LOOKUP, .ino = r->call.op.ino, .name = mount__dentry_name(dentry)};
+    r->finish = finish_refused_lookup;
+    mount__send(r);
+}
+
+/* ---- the check ---- */
+
 static void finish_acl(struct request *r, const struct kv_reply *reply)
 {
-    if (reply->status < 0 && reply->status != -ENODATA) return mount__reply_err(r, reply->status);
-    if (!is_permitted(r, reply->status < 0 ? (struct slice){0} : reply->data)) return mount__reply_err(r, -EACCES);
+    if (reply->status < 0 && reply->status != -ENODATA) return refuse(r, reply->status);
+    if (!is_permitted(r, reply->status < 0 ? (struct slice){0} : reply->data)) return refuse(r, -EACCES);
     replay(r);
 }
 
 static void finish_attributes(struct request *r, const struct kv_reply *reply)
 {
-    if (reply->status < 0) return mount__reply_err(r, reply->status);
+    if (reply->status < 0) return refuse(r, reply->status);
     r->attr = reply->attr;
     r->call.op = (struct kv_op){.code = KV_GETXATTR, .ino = r->call.op.ino, .name = slice_str(FS_XATTR_ACL_ACCESS)};
     r->finish = finish_acl;
@@ -82,15 +134,6 @@ static void repeat_path(struct request *r, const struct kv_reply *cancelled)
     mount__reply_err(r, -ESTALE);
 }
 
-static bool may_be_cached(const struct mount *m, uint64_t parent, const char *name)
-{
-    struct buf key = {0};
-    mount__dentry_key(&key, parent, name);
-    bool is_recorded = key.n && mount__dentry_get(&m->nodes.dentries, buf_slice(&key));
-    buf_free(&key);
-    return is_recorded || m->nodes.incomplete;
-}
-
 /* The request is the same for a cached name, but the kernel then sends it from fuse_dentry_revalidate(). Reading the
  * stack needs CAP_SYS_ADMIN. */
 static void inspect_lookup(struct timer *timer)
@@ -108,11 +151,13 @@ bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name)
 {
     struct mount *m = fuse_req_userdata(req);
     const struct unchecked_thread *caller = quickstat__find_unchecked(req, parent);
-    if (!caller || m->quickstat->replaying) return false;
-    if (caller->is_hidden) return mount__recheck(req, parent, X_OK);
+    if (m->quickstat->replaying) return false;
     struct request *r = begin(req, parent, X_OK);
     if (!r) return true;
-    if (may_be_cached(m, parent, name)) {
+    mount__nested_watch(r, name);
+    if (caller->is_hidden) {
+        mount__send(r);
+    } else if (mount__name_may_be_cached(m, buf_slice(&r->dentry[0]))) {
         r->quickstat.timer = (struct timer){.fire = inspect_lookup, .arg = r};
         clock_arm(m->clock, &r->quickstat.timer, 0);
         mount__send(r);

@@ -154,7 +154,9 @@ static void poll_request(struct timer *timer)
         err = mount__system_call(m, caller_of(r), &call);
         if (err == -EAGAIN) return clock_arm(m->clock, timer, clock_now(m->clock) + CALLER_POLL_NS);
         if (err ? !controls_mount(r) : !system_call__examines(&call)) return;
-        quickstat__mark_unchecked(r->req, r->call.op.ino)->is_hidden = err != 0;
+        struct unchecked_thread *t = quickstat__mark_unchecked(r->req, r->call.op.ino);
+        t->is_hidden = err != 0;
+        t->asks_again = !err && !system_call__opens_path(&call);
     }
     r->attr = attr;
     r->finish = at_root ? send_last_known : send_bound;
@@ -180,6 +182,8 @@ static bool may_be_directory(const struct mount *m, uint64_t id)
 void mount__quickstat_send(struct request *r, uint64_t id)
 {
     struct mount *m = r->m;
+    int refusal = quickstat__take_refusal(r->req, id);
+    if (refusal) return mount__reply_err(r, refusal);
     if (m->ledger.head->quickstat && may_be_directory(m, id) && quickstat__query_of(&r->call.op) != ROOT_QUERIES &&
         !take_repetition(r, id)) {
         r->quickstat.id = id;

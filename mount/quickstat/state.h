@@ -32,7 +32,9 @@ struct unchecked_thread {
     pid_t id;
     uint64_t dir; /* the inode of a bound directory, or 0 for the root */
     unsigned idle_polls;
+    int refusal;       /* The thread's next query of the directory fails with this error. */
     bool is_hidden;    /* Its system call is unknown. */
+    bool asks_again;   /* Its system call sends a request about whatever directory it finds. */
     bool repeats_path; /* Its next GETATTR of the directory has to wait. */
 };
 
@@ -61,5 +63,7 @@ struct kv_op quickstat__op_of(const struct mount *m, enum root_query query);
 /* unchecked.c */
 struct unchecked_thread *quickstat__mark_unchecked(fuse_req_t req, uint64_t id);
 struct unchecked_thread *quickstat__find_unchecked(fuse_req_t req, uint64_t id);
+/* Returns the thread's refusal or 0, and forgets it. */
+int quickstat__take_refusal(fuse_req_t req, uint64_t id);
 
 #endif

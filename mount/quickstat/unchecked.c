@@ -48,6 +48,14 @@ void mount__unchecked_clear(const struct request *r)
     if (t) forget(t);
 }
 
+int quickstat__take_refusal(fuse_req_t req, uint64_t id)
+{
+    struct unchecked_thread *t = quickstat__find_unchecked(req, id);
+    int refusal = t ? t->refusal : 0;
+    if (refusal) forget(t);
+    return refusal;
+}
+
 /* A thread that waits for the directory's lock or for the lookup of another thread has no request. */
 static bool may_be_at_dir(const struct mount *m, const struct unchecked_thread *t)
 {

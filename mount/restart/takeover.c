@@ -160,6 +160,7 @@ static void restore_slots(struct mount *m)
         if (l->slots[i].kind == SLOT_FILE) l->objects[i] = mount__handle_restore(m, id);
         if (l->slots[i].kind == SLOT_DIRECTORY) l->objects[i] = mount__dir_restore(m, id);
         if (l->slots[i].kind == SLOT_CLOSED || l->slots[i].kind == SLOT_CHANGED) mount__slot_free(l, id);
+        if (l->slots[i].kind == SLOT_LOOKUP) mount__slot_free(l, id);
         if (l->slots[i].kind == SLOT_FORMER_HOLDER) mount__fence_restore_holder(m, id);
     }
 }
