@@ -99,6 +99,8 @@ void cache_cancel(struct cache *c, struct kv_call *call);
 /* Cancels the call only if it has not taken effect and never will. Returns whether it did. */
 bool cache_withdraw(struct cache *c, struct kv_call *call);
 
+/* Whether a GETATTR of the inode would be answered without recalling another mount's lease. */
+bool cache_is_leased(struct cache *c, uint64_t ino);
 /* Whether the kernel may keep these attributes for CACHE_KERNEL_NS. Call it from the done() of a query. */
 bool cache_lend_attr(struct cache *c, const struct fs_attr *attr);
 /* Returns for how long the deletion of the inode's snapshot cannot complete. */

@@ -93,6 +93,8 @@ static bool is_leased(void *cache, uint64_t dir)
     return e && (e->level >= KV_LEASE_ATTR || (e->demand.asking && !e->demand.withdrawn));
 }
 
+bool cache_is_leased(struct cache *c, uint64_t ino) { return is_leased(cache__enter(c), ino); }
+
 static bool has_inode(void *cache, uint64_t ino)
 {
     const struct cache *c = cache;

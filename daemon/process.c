@@ -10,6 +10,7 @@
 
 #include "admin/client/identities/identity.h"
 #include "base/version.h"
+#include "daemon/last_known.h"
 #include "daemon/log.h"
 #include "admin/client/host/mount_record.h"
 #include "daemon/upgrade.h"
@@ -290,6 +291,7 @@ static void create_records(struct process *p)
 
 static void start_serving(struct process *p)
 {
+    char last_known[PATH_MAX];
     struct buf why = {0};
     struct mount_options o = p->args->config.mount;
     o.trace = &p->log.trace;
@@ -298,6 +300,7 @@ static void start_serving(struct process *p)
         o.restart_argv = succession_argv(p->succession, SUCCESSION_RESTARTED);
     snprintf(p->program, sizeof p->program, "%s (quorumfs " QFS_VERSION ")", succession_program());
     o.program = p->program;
+    o.last_known = last_known_file(p->cluster, &o, last_known) ? last_known : NULL;
     if (mount_new(io_clock(p->loop), &o, &p->mount, &why) != 0) {
         report(p, EXIT_FAILED, "cannot mount at %s: %.*s", o.mountpoint, (int)why.n, why.p);
         buf_free(&why);

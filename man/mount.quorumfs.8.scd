@@ -106,9 +106,14 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 
 *quickstat*, *noquickstat*
 	With *quickstat*, programs such as systemd, *df*(1) and *ls -l /mnt* can examine the mount point while the
-	cluster is unavailable. Within a second, they get the attributes and the free space that the mount last knew.
-	Until the mount process has reached its cluster, that is a directory of root with mode 755 and no free space.
-	To test whether a mount works, list it with *ls*(1) instead.
+	cluster is unavailable. After 2.5 seconds of silence, they get the attributes and the free space that the mount last
+	knew, also after a boot. To test whether a mount works, list it with *ls*(1) instead. A mount that has never reached
+	its cluster shows a directory of root with mode 710, and returns EAGAIN for the free space and extended attributes.
+
+	Programs that change or copy attributes, such as *chmod*, *chown*, *setfacl*, *cp*, *rsync* and *tar*, wait for the
+	real ones. If any other program has received permissions that prove to be out of date, it gets ECANCELED when it lists
+	or changes the directory. So does the next change of the directory's attributes in the same session. Repeat the
+	command. The mount cannot stop such a program from storing what it received elsewhere.
 
 	Calls that use the files still wait, and are checked against the real permissions when the cluster is back. A
 	user whom the last known permissions exclude can get EACCES at once.
@@ -119,13 +124,15 @@ Unmount with *umount*(8), or as an ordinary user with *fusermount3 -u*. During a
 	succeed or fail by the last known permissions. If the mount lacks either that capability or CAP_SYS_ADMIN, you may be
 	unable to kill the second of two programs that wait for the same name; kill the first one too.
 
-	The option also covers a bind mount of a directory, if it is in the mount's own mount namespace. That shows the
-	free space of the mount point and no extended attributes. Users other than root wait for its ACL if it may have
-	one. Binding a directory needs the cluster, so give its entry in /etc/fstab the options *\_netdev* and *nofail*, and
+	The option also covers a bind mount of a directory, if it is in the mount's own mount namespace. Binding a
+	directory needs the cluster, so give its entry in /etc/fstab the options *\_netdev* and *nofail*, and
 	a source without symbolic links. A boot then continues, and systemd binds the directory when the cluster is back.
 
 	The option covers neither a bind mount of a file, nor another filesystem that is mounted below the mount point.
 	Use a symbolic link instead. Without the cluster, either kind of entry in /etc/fstab blocks systemd when it reloads.
+
+	The mount stores these replies in the folder last-known of a directory made with *--dir*, and otherwise in
+	/var/cache/quorumfs, or for an ordinary user in ~/.cache/quorumfs. The files may be deleted.
 
 	The default is *noquickstat*, but *quorumfs init* and *join* set *quickstat*. A remount can change it.
 

@@ -31,6 +31,7 @@ struct mount_options {
     bool writeback;                    /* changes return before they are committed */
     bool inotify;                      /* programs get inotify events for the changes of other sessions */
     bool quickstat;                    /* the mount point can be examined without the cluster (quickstat.h) */
+    const char *last_known;            /* the file that keeps the replies of quickstat across boots, or NULL */
     uint64_t cache_bytes;              /* 0: no cache and no leases */
     struct cache_allocator cache_blocks;
     bool shared_locks_only;           /* the identity is read-only, so the nodes refuse its exclusive locks */

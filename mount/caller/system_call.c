@@ -32,14 +32,10 @@ static bool opens_to_examine(uint64_t flags)
     return flags & O_PATH || !(flags & (O_ACCMODE | O_CREAT | O_DIRECTORY));
 }
 
-bool system_call__examines(const struct system_call *call)
+bool system_call__returns_attributes(const struct system_call *call)
 {
     switch (call->number) {
 #ifdef SYS_stat
-    case SYS_access:
-        return (int)call->arguments[1] == F_OK;
-    case SYS_open:
-        return opens_to_examine(call->arguments[1]);
     case SYS_stat:
     case SYS_lstat:
 #endif
@@ -48,11 +44,28 @@ bool system_call__examines(const struct system_call *call)
 #endif
     case SYS_fstat:
     case SYS_statx:
+        return true;
+    default:
+        return false;
+    }
+}
+
+bool system_call__returns_xattr(const struct system_call *call)
+{
+    uint64_t n = call->number;
+    return n == SYS_getxattr || n == SYS_lgetxattr || n == SYS_fgetxattr || n == CALL_GETXATTRAT;
+}
+
+bool system_call__examines(const struct system_call *call)
+{
+    switch (call->number) {
+#ifdef SYS_stat
+    case SYS_access:
+        return (int)call->arguments[1] == F_OK;
+    case SYS_open:
+        return opens_to_examine(call->arguments[1]);
+#endif
     case SYS_statfs:
-    case SYS_getxattr:
-    case SYS_lgetxattr:
-    case SYS_fgetxattr:
-    case CALL_GETXATTRAT:
     case SYS_listxattr:
     case SYS_llistxattr:
     case SYS_flistxattr:
@@ -64,7 +77,7 @@ bool system_call__examines(const struct system_call *call)
     case SYS_openat:
         return opens_to_examine(call->arguments[2]);
     default:
-        return false;
+        return system_call__returns_attributes(call) || system_call__returns_xattr(call);
     }
 }
 

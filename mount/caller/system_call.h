@@ -15,6 +15,9 @@ struct system_call {
 int mount__system_call(struct mount *m, pid_t thread, struct system_call *out);
 /* Returns whether programs use this call to examine a file. The kernel repeats each such call once after ESTALE. */
 bool system_call__examines(const struct system_call *call);
+/* These recognize the families of stat(2) and getxattr(2). */
+bool system_call__returns_attributes(const struct system_call *call);
+bool system_call__returns_xattr(const struct system_call *call);
 /* Returns whether it is an open(2) with O_PATH, which asks nothing about the file that it finds. */
 bool system_call__opens_path(const struct system_call *call);
 

@@ -254,6 +254,7 @@ static void accept_unchecked(struct mount *m, uint64_t id)
 
 static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
 {
+    if (mount__refuse_misled(req, ino, USE_ENTRIES, NULL)) return;
     if (mount__slot_of(req, fi)->unchecked) {
         if (mount__recheck(req, ino, R_OK)) return;
         accept_unchecked(fuse_req_userdata(req), fi->fh);

@@ -3,6 +3,7 @@
  * The kernel checks access to each namespace and enforces ACLs. It reads an ACL again whenever it refreshes the inode's
  * attributes, so a change on another mount takes effect at once. ACLs and capabilities need an upgraded cluster,
  * because older nodes neither inherit nor clear them. */
+#include "kv/promise.h"
 #include "mount/activity.h"
 #include "mount/caller/owner.h"
 #include "mount/kernel/mapped.h"
@@ -33,6 +34,13 @@ static bool is_stored(fuse_req_t req, const char *name)
     return has_prefix(name, "user.") || has_prefix(name, "trusted.") || has_prefix(name, "security.");
 }
 
+/* Without a connection, the cluster's format level may be unknown. */
+static bool is_connected(fuse_req_t req)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    return kv_client_traffic(m->client) != 0;
+}
+
 /* The mode governs only this namespace. */
 static bool refuse_access(fuse_req_t req, fuse_ino_t ino, const char *name, unsigned rights)
 {
@@ -48,7 +56,7 @@ static void finish_changed(struct request *r, const struct kv_reply *reply)
 void mount__op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
     if (!is_stored(req, name)) return mount__answer_err(req, -EOPNOTSUPP);
-    if (refuse_access(req, ino, name, W_OK)) return;
+    if (mount__refuse_misled(req, ino, USE_ATTRIBUTES, NULL) || refuse_access(req, ino, name, W_OK)) return;
     struct request *r = mount__begin(req, KV_SETXATTR, ino, finish_changed);
     if (!r) return;
     r->call.op.name = slice_str(name);
@@ -62,7 +70,7 @@ void mount__op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
     if (!is_stored(req, name))
         return mount__answer_err(req, strcmp(name, FS_XATTR_CAPABILITY) ? -EOPNOTSUPP : -ENODATA);
-    if (refuse_access(req, ino, name, W_OK)) return;
+    if (mount__refuse_misled(req, ino, USE_ATTRIBUTES, NULL) || refuse_access(req, ino, name, W_OK)) return;
     struct request *r = mount__begin(req, KV_REMOVEXATTR, ino, finish_changed);
     if (!r) return;
     r->call.op.name = slice_str(name);
@@ -134,7 +142,7 @@ void mount__op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
     if (locality_is_name(slice_str(name))) return mount__locality_request(req, ino, name, size);
     if (mount__quota_name(name, &skipped)) return get_quotas(req, ino, size, skipped);
     if (strcmp(name, MOUNT_UPGRADE_XATTR) == 0) return get_virtual(req, ino, size, mount__upgrade_request);
-    bool may_exist = is_stored(req, name) || (is_acl(name) && mount__caller_is_unchecked(req, ino));
+    bool may_exist = is_stored(req, name) || (is_acl(name) && !is_connected(req));
     if (!may_exist) return mount__answer_err(req, is_interpreted(name) ? -ENODATA : -EOPNOTSUPP);
     if (refuse_access(req, ino, name, R_OK)) return;
     struct request *r =

@@ -1,6 +1,7 @@
 /* bound.c - finds the directories that are bound in the mount's namespace. The kernel holds their attributes for as
  * long as they are mounted, whereas the mount loses its nodes in a crash and in a walk of a large tree. */
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
@@ -52,26 +53,55 @@ static int search(const void *mount)
     return 0;
 }
 
+static const struct fs_attr *find_attr(const struct mount *m, uint64_t ino)
+{
+    const struct buf *found = &m->quickstat->bound.attrs;
+    const struct fs_attr *attrs = (const struct fs_attr *)found->p;
+    for (size_t i = 0; i < found->n / sizeof *attrs; i++)
+        if (attrs[i].ino == mount__shown_inode(&m->root, ino)) return &attrs[i];
+    return NULL;
+}
+
 static void on_searched(struct mount *m, const struct notice *notice)
 {
-    m->quickstat->bound.searching = false;
-    m->quickstat->bound.valid_until = clock_now(m->clock) + VALID_NS;
+    struct quickstat *q = m->quickstat;
+    const struct fs_attr *attrs = (const struct fs_attr *)q->bound.attrs.p;
+    q->bound.searching = false;
+    q->bound.valid_until = clock_now(m->clock) + VALID_NS;
+    for (size_t i = 0; i < q->bound.attrs.n / sizeof *attrs; i++)
+        quickstat__get_known(m, quickstat__dir_of(m, attrs[i].ino | fs_tag_of(m->root.ino)));
+    list_for_each_safe(link, next, &q->known)
+    {
+        struct known_dir *known = container_of(link, struct known_dir, link);
+        if (!known->dir || find_attr(m, known->dir)) continue;
+        if (known->refresh.calling) mount__call_cancel(m, &known->refresh.call);
+        quickstat__drop_known(known);
+        quickstat__save_soon(m);
+    }
+}
+
+static void start_search(struct mount *m)
+{
+    m->quickstat->bound.searching = true;
+    buf_clear(&m->quickstat->bound.attrs);
+    mount__notify(m, &(struct notice){.run = search, .arg = m, .done = on_searched});
+}
+
+void quickstat__watch_bound(struct mount *m)
+{
+    struct bound_dirs *bound = &m->quickstat->bound;
+    struct pollfd table = {.fd = bound->table_fd, .events = POLLPRI};
+    if (bound->searching || (table.fd >= 0 && poll(&table, 1, 0) <= 0)) return;
+    if (table.fd < 0) bound->table_fd = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
+    start_search(m);
 }
 
 int quickstat__find_bound(struct mount *m, uint64_t id, struct fs_attr *out)
 {
     struct bound_dirs *bound = &m->quickstat->bound;
-    if (!bound->searching && clock_now(m->clock) >= bound->valid_until) {
-        bound->searching = true;
-        buf_clear(&bound->attrs);
-        mount__notify(m, &(struct notice){.run = search, .arg = m, .done = on_searched});
-    }
+    if (!bound->searching && clock_now(m->clock) >= bound->valid_until) start_search(m);
     if (bound->searching) return -EAGAIN;
-    for (size_t at = 0; at < bound->attrs.n; at += sizeof *out) {
-        memcpy(out, bound->attrs.p + at, sizeof *out);
-        if (out->ino != mount__shown_inode(&m->root, mount__inode_of(id))) continue;
-        out->ino = id;
-        return 0;
-    }
-    return -ENOENT;
+    const struct fs_attr *found = find_attr(m, mount__inode_of(id));
+    if (found) *out = *found;
+    return found ? 0 : -ENOENT;
 }

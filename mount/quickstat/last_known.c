@@ -1,11 +1,8 @@
-/* last_known.c - keeps the latest replies about the root. They are also fetched in advance, because no program may have
- * examined the mount point before an outage. */
+/* last_known.c - keeps the latest real replies about the root and the bound directories. */
+#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "mount/quickstat/state.h"
-
-#define UNKNOWN_MODE (S_IFDIR | 0755)
-#define REFETCH_NS   NS_PER_S /* A busy root costs only one round of queries in this time. */
 
 static const struct {
     enum kv_code code;
@@ -28,70 +25,79 @@ enum root_query quickstat__query_of(const struct kv_op *op)
     return ROOT_QUERIES;
 }
 
-struct kv_op quickstat__op_of(const struct mount *m, enum root_query query)
+struct kv_op quickstat__op_of(const struct mount *m, uint64_t dir, enum root_query query)
 {
     check(query < ROOT_QUERIES);
     if (query == ROOT_STATFS && kv_client_level(m->client) < LEVEL_0_3) return (struct kv_op){.code = KV_STATFS};
     return (struct kv_op){
-        .code = queries[query].code, .ino = quickstat__root(m), .name = slice_str(queries[query].name)};
+        .code = queries[query].code, .ino = dir ? dir : quickstat__root(m), .name = slice_str(queries[query].name)};
 }
 
-static void fetch_from(struct mount *m, enum root_query first, uint64_t delay)
+/* ---- the directories ---- */
+
+struct known_dir *quickstat__find_known(const struct mount *m, uint64_t dir)
 {
-    struct last_known *known = &m->quickstat->known;
-    if (!m->ledger.head->quickstat || m->stopping || first >= known->next) return;
-    known->next = first;
-    if (!known->calling) clock_arm(m->clock, &known->timer, clock_now(m->clock) + delay);
+    list_for_each(link, &m->quickstat->known)
+    {
+        struct known_dir *known = container_of(link, struct known_dir, link);
+        if (known->dir == dir) return known;
+    }
+    return NULL;
 }
 
-void mount__last_known_fetch(struct mount *m)
+struct known_dir *quickstat__get_known(struct mount *m, uint64_t dir)
 {
-    if (m->root.ino) fetch_from(m, ROOT_ATTR, 0);
+    struct known_dir *known = quickstat__find_known(m, dir);
+    if (known) return known;
+    known = xcalloc(1, sizeof *known);
+    known->m = m;
+    known->dir = dir;
+    list_push_back(&m->quickstat->known, &known->link);
+    return known;
 }
 
-static void note_attributes(struct mount *m, const struct fs_attr *attr)
+void quickstat__drop_known(struct known_dir *known)
 {
-    struct last_known *known = &m->quickstat->known;
-    if (attr->has_xattr && attr->ctime != known->attr.ctime) fetch_from(m, ROOT_XATTRS, REFETCH_NS);
-    for (enum root_query i = ROOT_XATTRS; i < ROOT_QUERIES && !attr->has_xattr; i++) buf_clear(&known->data[i]);
-    known->attr = *attr;
-    known->has_attr = true;
+    check(!known->refresh.calling);
+    list_remove(&known->link);
+    for (enum root_query i = 0; i < ROOT_QUERIES; i++) buf_free(&known->data[i]);
+    free(known);
+}
+
+/* ---- real replies ---- */
+
+/* New times alone are not worth a write to the disk. */
+static void take(struct mount *m, uint64_t dir, enum root_query query, const struct fs_attr *attr, struct slice data)
+{
+    const struct told_reply real = told__reply_of(query, attr, data);
+    struct known_dir *known = quickstat__find_known(m, dir);
+    told__prove(&m->quickstat->told, dir, real, clock_now(m->clock));
+    if (!known) return;
+    const struct told_reply old = told__reply_of(query, &known->attr, buf_slice(&known->data[query]));
+    if (!(known->has & QUERY_BIT(query)) || old.digest != real.digest) quickstat__save_soon(m);
+    if (query == ROOT_ATTR && attr->has_xattr && !known->attr.has_xattr) known->has &= ~XATTR_QUERIES;
+    if (query == ROOT_ATTR) known->attr = *attr;
+    known->has |= QUERY_BIT(query);
+    buf_clear(&known->data[query]);
+    put_bytes(&known->data[query], data);
+}
+
+void quickstat__note(struct mount *m, uint64_t dir, enum root_query query, const struct kv_reply *reply)
+{
+    const struct slice none = slice_str("");
+    bool is_absent = reply->status == -ENODATA && queries[query].code == KV_GETXATTR;
+    if (reply->status < 0 && !is_absent) return;
+    take(m, dir, query, &reply->attr, query == ROOT_ATTR || is_absent ? none : reply->data);
+    if (query != ROOT_ATTR || reply->attr.has_xattr) return;
+    for (enum root_query i = ROOT_XATTRS; i < ROOT_QUERIES; i++) take(m, dir, i, NULL, none);
 }
 
 void mount__last_known_note(struct mount *m, const struct kv_op *op, const struct kv_reply *reply)
 {
-    if ((op->ino != m->root.ino && op->code != KV_STATFS) || (reply->status < 0 && reply->status != -ENODATA)) return;
-    if (op->code == KV_GETATTR || op->code == KV_SETATTR) return note_attributes(m, &reply->attr);
-    enum root_query query = quickstat__query_of(op);
-    if (query == ROOT_QUERIES) return;
-    struct buf *data = &m->quickstat->known.data[query];
-    buf_clear(data);
-    if (reply->status >= 0) put_bytes(data, reply->data);
-}
-
-static void on_fetched(struct kv_call *call, const struct kv_reply *reply)
-{
-    struct mount *m = call->arg;
-    struct last_known *known = &m->quickstat->known;
-    mount__last_known_note(m, &call->op, reply);
-    known->calling = false;
-    if (known->next >= ROOT_XATTRS && !known->attr.has_xattr) known->next = ROOT_QUERIES;
-    if (known->next < ROOT_QUERIES) clock_arm(m->clock, &known->timer, 0);
-}
-
-static void fetch_next(struct timer *timer)
-{
-    struct mount *m = timer->arg;
-    struct last_known *known = &m->quickstat->known;
-    check(!known->calling);
-    known->calling = true;
-    known->call = (struct kv_call){.op = quickstat__op_of(m, known->next++), .done = on_fetched, .arg = m};
-    mount__call(m, &known->call);
-}
-
-void quickstat__known_init(struct mount *m)
-{
-    m->quickstat->known = (struct last_known){.attr = {.ino = FUSE_ROOT_ID, .mode = UNKNOWN_MODE, .nlink = 2},
-                                              .timer = {.fire = fetch_next, .arg = m},
-                                              .next = ROOT_QUERIES};
+    enum root_query query = op->code == KV_SETATTR ? ROOT_ATTR : quickstat__query_of(op);
+    if (query == ROOT_QUERIES || (query == ROOT_ATTR && !S_ISDIR(reply->attr.mode))) return;
+    /* A request from before the first connection has not asked about the volume. */
+    if (op->code == KV_STATFS && kv_client_level(m->client) >= LEVEL_0_3) return;
+    uint64_t dir = op->code == KV_STATFS ? 0 : quickstat__dir_of(m, op->ino);
+    if (quickstat__find_known(m, dir)) quickstat__note(m, dir, query, reply);
 }

@@ -1,4 +1,4 @@
-/* recheck.c - checks the request of an unchecked caller against the directory's real permissions. */
+/* recheck.c - holds the request of a caller that has had a quick reply, until the real replies allow it. */
 #include <sys/stat.h>
 
 #include "fs/access.h"
@@ -13,14 +13,14 @@ static bool is_user(void *req, uint32_t uid) { return fuse_req_ctx(req)->uid == 
 
 static bool is_in_group(void *req, uint32_t gid) { return mount__caller_in_group(req, gid); }
 
-static bool is_permitted(const struct request *r, struct slice acl)
+bool quickstat__permits(fuse_req_t req, const struct fs_attr *dir, struct slice acl, unsigned rights)
 {
-    const struct fs_attr closed = {.mode = S_IFDIR, .uid = r->attr.uid}; /* Only a capability opens it. */
-    return fs_grants(&r->attr, acl, (struct fs_process){is_user, is_in_group, r->req}, r->rights) ||
-           mount__caller_may(r->req, &closed, r->rights, 0, RIGHTS_GRANTED);
+    const struct fs_attr closed = {.mode = S_IFDIR, .uid = dir->uid}; /* Only a capability opens it. */
+    return fs_grants(dir, acl, (struct fs_process){is_user, is_in_group, req}, rights) ||
+           mount__caller_may(req, &closed, rights, 0, RIGHTS_GRANTED);
 }
 
-static void replay(struct request *r)
+static void replay(struct request *r, bool is_checked)
 {
     struct mount *m = r->m;
     struct buf request = r->data;
@@ -31,7 +31,7 @@ static void replay(struct request *r)
     mount__answer_none(r->req);
     mount__end(r);
     mount__root_translate(&m->root, request.p, request.n);
-    m->quickstat->replaying = true;
+    m->quickstat->replaying = is_checked;
     mount__replay(m, buf_slice(&request));
     m->quickstat->replaying = false;
     if (slot) mount__slot_free(&m->ledger, slot);
@@ -89,8 +89,9 @@ static void refuse(struct request *r, int status)
 static void finish_acl(struct request *r, const struct kv_reply *reply)
 {
     if (reply->status < 0 && reply->status != -ENODATA) return refuse(r, reply->status);
-    if (!is_permitted(r, reply->status < 0 ? (struct slice){0} : reply->data)) return refuse(r, -EACCES);
-    replay(r);
+    struct slice acl = reply->status < 0 ? (struct slice){0} : reply->data;
+    if (!quickstat__permits(r->req, &r->attr, acl, r->rights)) return refuse(r, -EACCES);
+    replay(r, true);
 }
 
 static void finish_attributes(struct request *r, const struct kv_reply *reply)
@@ -150,8 +151,10 @@ static void inspect_lookup(struct timer *timer)
 bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name)
 {
     struct mount *m = fuse_req_userdata(req);
-    const struct unchecked_thread *caller = quickstat__find_unchecked(req, parent);
+    struct unchecked_thread *caller = quickstat__find_unchecked(req, parent);
     if (m->quickstat->replaying) return false;
+    if (caller->first_told) told__withdraw(&m->quickstat->told, caller->dir, caller->first_told);
+    caller->first_told = 0;
     struct request *r = begin(req, parent, X_OK);
     if (!r) return true;
     mount__nested_watch(r, name);
@@ -164,5 +167,45 @@ bool mount__recheck_lookup(fuse_req_t req, uint64_t parent, const char *name)
     } else {
         repeat_path(r, NULL);
     }
+    return true;
+}
+
+/* ---- misled callers ---- */
+
+static void finish_proof(struct request *r, const struct kv_reply *reply)
+{
+    enum root_query query = quickstat__query_of(&r->call.op);
+    bool is_absent = reply->status == -ENODATA && r->call.op.code == KV_GETXATTR;
+    if (reply->status < 0 && !is_absent) return mount__reply_err(r, reply->status);
+    quickstat__note(r->m, quickstat__dir_of(r->m, r->call.op.ino), query, reply);
+    replay(r, false);
+}
+
+/* The kernel repeats a call after ESTALE, and turns EAGAIN from a SETXATTR into EOPNOTSUPP, which programs ignore. The
+ * invalidation lets the mount see the caller's next stat(2). */
+bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, const struct timespec *mtime)
+{
+    struct mount *m = fuse_req_userdata(req);
+    struct told *told = &m->quickstat->told;
+    uint64_t dir = quickstat__dir_of(m, id);
+    enum root_query needed;
+    if (!told__concerns(told, dir, clock_now(m->clock))) return false;
+    const struct told_caller caller = quickstat__caller_of(req, dir);
+    int verdict = told__judge(told, caller, use, mtime, &needed);
+    if (verdict == 0) return false;
+    if (verdict < 0) {
+        trace_warn(m->trace,
+                   "mount: process %d gets ECANCELED, because it may be using attributes of inode %llu that were out of "
+                   "date during an outage; repeat its command",
+                   (int)caller.process, (unsigned long long)mount__inode_of(id));
+        mount__order_invalidate(m, id);
+        mount__answer_err(req, verdict);
+        return true;
+    }
+    struct request *r = begin(req, id, 0);
+    if (!r) return true;
+    r->call.op = quickstat__op_of(m, dir, needed);
+    r->finish = finish_proof;
+    mount__send(r);
     return true;
 }

@@ -6,9 +6,13 @@
 #include <unistd.h>
 
 #include "kv/promise.h"
+#include "mount/caller/program.h"
 #include "mount/caller/system_call.h"
 #include "mount/proc_status.h"
 #include "mount/quickstat/state.h"
+
+/* Without a right for the group, the kernel would ignore the ACL of send_open_acl(). */
+#define UNKNOWN_MODE (S_IFDIR | S_IRWXU | S_IXGRP)
 
 /* ---- the cluster's silence ---- */
 
@@ -26,7 +30,7 @@ uint64_t mount_silence(struct mount *m)
         silence__sample(&q->silence, kv_client_traffic(m->client), clock_now(m->clock));
         return q->silence.length;
     }
-    q->probe = (struct kv_call){.op = quickstat__op_of(m, ROOT_STATFS), .done = on_probed, .arg = q};
+    q->probe = (struct kv_call){.op = quickstat__op_of(m, 0, ROOT_STATFS), .done = on_probed, .arg = q};
     kv_call(m->client, &q->probe);
     q->silence = silence__begin(kv_client_traffic(m->client), clock_now(m->clock));
     return 0;
@@ -50,10 +54,17 @@ static void send_attributes(struct request *r)
     mount__reply_attr(r, &r->attr, 0);
 }
 
+/* The invalidation makes the kernel pass the attributes on without installing them. */
+static void send_bound_attributes(struct request *r)
+{
+    mount__order_invalidate(r->m, r->quickstat.id);
+    mount__reply_attr(r, &r->attr, 0);
+}
+
 static void send_statfs(struct request *r, struct slice known)
 {
     struct kv_statfs space;
-    if (known.n == 0 || kv_statfs_decode(known, &space) != 0) space = (struct kv_statfs){0};
+    if (kv_statfs_decode(known, &space) != 0) return mount__reply_err(r, -EAGAIN);
     mount__reply_statfs(r, &space);
 }
 
@@ -65,9 +76,9 @@ static void send_xattr(struct request *r, struct slice known)
     mount__reply_xattr(r, known);
 }
 
-/* The kernel would refuse open(O_CREAT) by the made-up mode of an unknown root. This ACL leaves the decision to
- * mount__recheck(). */
-static void send_open_acl(struct request *r)
+/* The kernel would refuse all but root by the closed mode of an unknown root. This ACL, which only the kernel gets,
+ * leaves the decision to mount__recheck(). */
+static void send_open_acl(struct request *r, const struct kv_reply *cancelled)
 {
     static const uint16_t tags[] = {ACL_USER_OBJ, ACL_GROUP_OBJ, ACL_OTHER};
     struct buf *acl = &r->m->scratch;
@@ -83,58 +94,111 @@ static void send_open_acl(struct request *r)
 
 static void finish_interrupted(struct request *r, const struct kv_reply *reply) { mount__reply_err(r, reply->status); }
 
+static bool is_root(const struct mount *m, uint64_t id) { return id == FUSE_ROOT_ID || id == m->root.ino; }
+
+static uint64_t dir_of(const struct request *r)
+{
+    return is_root(r->m, r->quickstat.id) ? 0 : mount__inode_of(r->quickstat.id);
+}
+
+/* Returns false if the reply has never been known. The attributes are in r->attr. */
+static bool find_reply(const struct request *r, enum root_query query, struct slice *data)
+{
+    const struct known_dir *known = quickstat__find_known(r->m, dir_of(r));
+    const struct node *n = mount__node_find(r->m, r->quickstat.id);
+    bool is_known = known && known->has & QUERY_BIT(query);
+    *data = is_known ? buf_slice(&known->data[query]) : slice_str("");
+    if (is_known || query == ROOT_ATTR) return true;
+    return query != ROOT_STATFS && n && n->attr.ino && !n->attr.has_xattr;
+}
+
+static bool has_attributes(const struct request *r)
+{
+    return dir_of(r) || quickstat__find_known(r->m, 0)->has & QUERY_BIT(ROOT_ATTR);
+}
+
 static void send_last_known(struct request *r, const struct kv_reply *cancelled)
 {
-    const struct last_known *known = &r->m->quickstat->known;
+    struct slice data;
     enum root_query query = quickstat__query_of(&r->call.op);
     check(query < ROOT_QUERIES);
-    if (query == ROOT_STATFS) return send_statfs(r, buf_slice(&known->data[query]));
-    if (query == ROOT_XATTRS) return mount__reply_xattr_names(r, buf_slice(&known->data[query]));
-    if (query == ROOT_ACL && !known->has_attr && quickstat__find_unchecked(r->req, r->call.op.ino)->is_hidden)
-        return send_open_acl(r);
-    if (query != ROOT_ATTR) return send_xattr(r, buf_slice(&known->data[query]));
-    r->attr = known->attr;
+    if (!find_reply(r, query, &data)) return mount__reply_err(r, -EAGAIN);
+    if (query == ROOT_STATFS) return send_statfs(r, data);
+    if (query == ROOT_XATTRS) return mount__reply_xattr_names(r, data);
+    if (query != ROOT_ATTR) return send_xattr(r, data);
     r->finish = finish_interrupted;
-    mount__names_admit(r, send_attributes);
+    mount__names_admit(r, dir_of(r) ? send_bound_attributes : send_attributes);
 }
 
-/* The invalidation makes the kernel pass the attributes on without installing them. */
-static void send_bound_attributes(struct request *r)
+/* For a bound directory, `attr` already holds the kernel's attributes, which serve until the mount knows others. */
+static void choose_attributes(const struct request *r, struct fs_attr *attr)
 {
-    mount__order_invalidate(r->m, r->quickstat.id);
-    mount__reply_attr(r, &r->attr, 0);
-}
-
-/* A bound directory has the attributes in r->attr, the root's space and no extended attributes. */
-static void send_bound(struct request *r, const struct kv_reply *cancelled)
-{
-    enum root_query query = quickstat__query_of(&r->call.op);
-    if (query == ROOT_STATFS) return send_last_known(r, cancelled);
-    if (query == ROOT_XATTRS) return mount__reply_xattr_names(r, slice_str(""));
-    if (query != ROOT_ATTR) return send_xattr(r, slice_str(""));
-    r->finish = finish_interrupted;
-    mount__names_admit(r, send_bound_attributes);
+    const struct known_dir *known = quickstat__find_known(r->m, dir_of(r));
+    if (!has_attributes(r)) *attr = (struct fs_attr){.mode = UNKNOWN_MODE, .nlink = 2};
+    if (known && known->has & QUERY_BIT(ROOT_ATTR)) *attr = known->attr;
+    attr->ino = dir_of(r) ? r->quickstat.id : quickstat__root(r->m);
 }
 
 /* ---- waiting ---- */
-
-static bool is_root(const struct mount *m, uint64_t id) { return id == FUSE_ROOT_ID || id == m->root.ino; }
-
-/* Without the ACL of a bound directory, the kernel could refuse a user whom that ACL admits. */
-static bool needs_unknown_acl(const struct request *r)
-{
-    const struct node *n = mount__node_find(r->m, r->quickstat.id);
-    if (quickstat__query_of(&r->call.op) != ROOT_ACL || fuse_req_ctx(r->req)->uid == 0) return false;
-    return !n || !n->attr.ino || n->attr.has_xattr;
-}
 
 /* The mount's own threads and the NFS server pass replies on as current. A thread outside the mount's PID namespace
  * cannot be recognized when it returns. */
 static bool needs_real_reply(const struct request *r)
 {
     struct proc_status status;
-    if (!caller_of(r) || mount__export_from_nfs(r)) return true;
+    if (!caller_of(r) || mount__export_from_nfs(r) || program__passes_attributes_on(caller_of(r))) return true;
     return proc_status(caller_of(r), &status) && status.process == getpid();
+}
+
+/* Otherwise only the kernel uses the reply, to check permissions. `call` is NULL if it is unknown. The kernel needs no
+ * ACL to check the owner, which is root while the attributes are unknown. */
+static bool reaches_program(const struct request *r, enum root_query query, const struct system_call *call)
+{
+    if (query == ROOT_ATTR) return !call || system_call__returns_attributes(call);
+    if (query != ROOT_ACL) return true;
+    return call ? system_call__returns_xattr(call) : !has_attributes(r) && fuse_req_ctx(r->req)->uid == 0;
+}
+
+static void note_told(struct request *r, struct unchecked_thread *t, enum root_query query, struct slice data)
+{
+    const struct told_caller caller = quickstat__caller_of(r->req, dir_of(r));
+    bool is_first = told__add(&r->m->quickstat->told, caller, told__reply_of(query, &r->attr, data));
+    struct known_dir *known = quickstat__find_known(r->m, dir_of(r));
+    if (known) quickstat__refresh_all(known);
+    if (query == ROOT_ATTR && is_first) t->first_told = caller.process;
+}
+
+static void cancel_with(struct request *r, void (*finish)(struct request *r, const struct kv_reply *cancelled))
+{
+    r->finish = finish;
+    r->ordering.awaits_check = false; /* The check continues without this request. */
+    clock_disarm(r->m->clock, &r->delay.timer);
+    mount__cancel(r);
+}
+
+/* Such a caller may be in any system call, which old permissions must not refuse. */
+static bool excludes_hidden_caller(const struct request *r, const struct fs_attr *attr)
+{
+    struct slice acl;
+    return has_attributes(r) && find_reply(r, ROOT_ACL, &acl) && !quickstat__permits(r->req, attr, acl, X_OK);
+}
+
+/* The kernel's own check waits for an unknown ACL, because it could refuse a user whom that ACL admits. */
+static void reply_quickly(struct request *r, const struct system_call *call, struct fs_attr attr)
+{
+    struct slice data;
+    enum root_query query = quickstat__query_of(&r->call.op);
+    bool is_known = find_reply(r, query, &data), is_told = reaches_program(r, query, call);
+    if (!is_known && !is_told && has_attributes(r)) return;
+    choose_attributes(r, &attr);
+    if (!call && excludes_hidden_caller(r, &attr)) return;
+    struct unchecked_thread *t = quickstat__mark_unchecked(r->req, r->call.op.ino);
+    t->is_hidden = !call;
+    t->asks_again = call && !system_call__opens_path(call);
+    if (query == ROOT_ATTR) t->first_told = 0;
+    r->attr = attr;
+    if (is_known && is_told) note_told(r, t, query, data);
+    cancel_with(r, is_known || is_told ? send_last_known : send_open_acl);
 }
 
 static void poll_request(struct timer *timer)
@@ -144,25 +208,15 @@ static void poll_request(struct timer *timer)
     if (mount_silence(m) < SILENCE_ABSENT_NS || r->phase == REQUEST_NOTICE)
         return clock_arm(m->clock, timer, clock_now(m->clock) + SILENCE_POLL_NS);
     struct fs_attr attr = {0};
-    bool at_root = is_root(m, r->quickstat.id);
-    int err = at_root ? 0 : quickstat__find_bound(m, r->quickstat.id, &attr);
+    int err = dir_of(r) ? quickstat__find_bound(m, r->quickstat.id, &attr) : 0;
     if (err == -EAGAIN) return clock_arm(m->clock, timer, clock_now(m->clock) + SILENCE_POLL_NS);
-    if (err || (!at_root && needs_unknown_acl(r))) return;
-    if (quickstat__query_of(&r->call.op) != ROOT_STATFS) {
-        struct system_call call;
-        if (needs_real_reply(r)) return;
-        err = mount__system_call(m, caller_of(r), &call);
-        if (err == -EAGAIN) return clock_arm(m->clock, timer, clock_now(m->clock) + CALLER_POLL_NS);
-        if (err ? !controls_mount(r) : !system_call__examines(&call)) return;
-        struct unchecked_thread *t = quickstat__mark_unchecked(r->req, r->call.op.ino);
-        t->is_hidden = err != 0;
-        t->asks_again = !err && !system_call__opens_path(&call);
-    }
-    r->attr = attr;
-    r->finish = at_root ? send_last_known : send_bound;
-    r->ordering.awaits_check = false; /* The check continues without this request. */
-    clock_disarm(m->clock, &r->delay.timer);
-    mount__cancel(r);
+    if (err) return;
+    if (quickstat__query_of(&r->call.op) == ROOT_STATFS) return cancel_with(r, send_last_known);
+    if (needs_real_reply(r)) return;
+    struct system_call call;
+    err = mount__system_call(m, caller_of(r), &call);
+    if (err == -EAGAIN) return clock_arm(m->clock, timer, clock_now(m->clock) + CALLER_POLL_NS);
+    if (err ? controls_mount(r) : system_call__examines(&call)) reply_quickly(r, err ? NULL : &call, attr);
 }
 
 static bool take_repetition(const struct request *r, uint64_t id)
@@ -208,27 +262,37 @@ void mount__quickstat_enable(struct request *r) { set_option(r, true); }
 
 void mount__quickstat_disable(struct request *r) { set_option(r, false); }
 
-void mount__quickstat_init(struct mount *m)
+void mount__quickstat_init(struct mount *m, const char *file)
 {
-    m->quickstat = xcalloc(1, sizeof *m->quickstat);
-    list_init(&m->quickstat->unchecked);
-    quickstat__known_init(m);
+    struct quickstat *q = m->quickstat = xcalloc(1, sizeof *q);
+    list_init(&q->known);
+    list_init(&q->unchecked);
+    q->bound.table_fd = -1;
+    quickstat__get_known(m, 0);
+    quickstat__stored_init(m, file);
 }
 
 void mount__quickstat_stop(struct mount *m)
 {
     struct quickstat *q = m->quickstat;
     if (q->silence.probing) kv_cancel(m->client, &q->probe);
-    if (q->known.calling) mount__call_cancel(m, &q->known.call);
-    clock_disarm(m->clock, &q->known.timer);
+    list_for_each(link, &q->known)
+    {
+        struct known_dir *known = container_of(link, struct known_dir, link);
+        if (known->refresh.calling) mount__call_cancel(m, &known->refresh.call);
+    }
+    clock_disarm(m->clock, &q->refresh);
     clock_disarm(m->clock, &q->unchecked_poll);
 }
 
 void mount__quickstat_free(struct mount *m)
 {
     struct quickstat *q = m->quickstat;
+    quickstat__stored_free(m);
     list_for_each_safe(link, next, &q->unchecked) free(container_of(link, struct unchecked_thread, link));
-    for (enum root_query i = 0; i < ROOT_QUERIES; i++) buf_free(&q->known.data[i]);
+    list_for_each_safe(link, next, &q->known) quickstat__drop_known(container_of(link, struct known_dir, link));
+    if (q->bound.table_fd >= 0) close(q->bound.table_fd);
     buf_free(&q->bound.attrs);
+    buf_free(&q->told.records);
     free(q);
 }

@@ -4,65 +4,102 @@
 
 #include "mount/quickstat.h"
 #include "mount/quickstat/silence.h"
+#include "mount/quickstat/told.h"
 #include "mount/state.h"
 
 #define CALLER_POLL_NS NS_PER_MS /* until the caller of a request has gone to sleep */
 
-/* The queries that stat(1), df(1) and `ls -l` make of a mount point, in the order in which they are fetched. */
-enum root_query { ROOT_ATTR, ROOT_STATFS, ROOT_XATTRS, ROOT_ACL, ROOT_DEFAULT_ACL, ROOT_LABEL, ROOT_QUERIES };
-
-struct last_known {
+/* The last known replies about the root or a bound directory. */
+struct known_dir {
+    struct list link;
+    struct mount *m;
+    uint64_t dir; /* as from quickstat__dir_of() */
+    unsigned has; /* a bit for each query whose reply is known */
     struct fs_attr attr;
-    struct buf data[ROOT_QUERIES]; /* empty if the reply is unknown or the extended attribute is absent */
-    struct kv_call call;
-    struct timer timer;
-    enum root_query next;
-    bool calling;
-    bool has_attr; /* Otherwise `attr` is made up. */
+    struct buf data[ROOT_QUERIES]; /* empty if the extended attribute is absent */
+    struct {
+        struct kv_call call;
+        unsigned wanted; /* a bit for each query that is still to be sent in this round */
+        bool calling;
+        uint64_t pause, due; /* from the loss of the lease to the next round, and its time or 0 */
+        uint64_t space_due;
+        int64_t xattrs_ctime; /* at which the extended attributes were fetched */
+    } refresh;
 };
 
 struct bound_dirs {
     struct buf attrs; /* of struct fs_attr, with the inode numbers of stat(2). It belongs to a running search. */
     uint64_t valid_until;
+    int table_fd; /* of the mount table, or -1 */
     bool searching;
 };
 
 struct unchecked_thread {
     struct list link;
     pid_t id;
-    uint64_t dir; /* the inode of a bound directory, or 0 for the root */
+    uint64_t dir; /* as from quickstat__dir_of() */
     unsigned idle_polls;
     int refusal;       /* The thread's next query of the directory fails with this error. */
     bool is_hidden;    /* Its system call is unknown. */
     bool asks_again;   /* Its system call sends a request about whatever directory it finds. */
     bool repeats_path; /* Its next GETATTR of the directory has to wait. */
+    pid_t first_told;  /* its process, if only the thread's latest GETATTR has told that the attributes */
 };
 
 struct quickstat {
-    struct last_known known;
+    struct list known; /* The root is the first. */
+    struct timer refresh;
+    uint64_t round_due;
+    struct stored *stored;
     struct bound_dirs bound;
     struct silence silence;
     struct kv_call probe;
     struct list unchecked;
     struct timer unchecked_poll;
+    struct told told;
     bool replaying; /* a request that has passed mount__recheck() */
 };
 
 /* Until a sub-directory has been found, requests carry the kernel's own number for the root. */
 static inline uint64_t quickstat__root(const struct mount *m) { return m->root.ino ? m->root.ino : FUSE_ROOT_ID; }
 
-/* bound.c. Returns 0 with the kernel's attributes, -ENOENT unless `id` is a bound directory, or -EAGAIN while it is
- * finding out. */
+/* Returns the inode of a node id, or 0 for the root, whose number changes when a sub-directory mount finds it. */
+static inline uint64_t quickstat__dir_of(const struct mount *m, uint64_t id)
+{
+    return id == quickstat__root(m) ? 0 : mount__inode_of(id);
+}
+
+/* bound.c. quickstat__find_bound() returns 0 with the kernel's attributes, -ENOENT unless `id` is a bound directory, or
+ * -EAGAIN while it is finding out. Each search adds and removes known directories. */
 int quickstat__find_bound(struct mount *m, uint64_t id, struct fs_attr *out);
+/* Starts a search if the mount table has changed. */
+void quickstat__watch_bound(struct mount *m);
 
 /* last_known.c. quickstat__query_of() ignores the inode, and returns ROOT_QUERIES for any other operation. */
-void quickstat__known_init(struct mount *m);
 enum root_query quickstat__query_of(const struct kv_op *op);
-struct kv_op quickstat__op_of(const struct mount *m, enum root_query query);
+struct kv_op quickstat__op_of(const struct mount *m, uint64_t dir, enum root_query query);
+struct known_dir *quickstat__find_known(const struct mount *m, uint64_t dir); /* NULL */
+struct known_dir *quickstat__get_known(struct mount *m, uint64_t dir);        /* made if it is not there */
+void quickstat__drop_known(struct known_dir *known);
+/* Takes a real reply. */
+void quickstat__note(struct mount *m, uint64_t dir, enum root_query query, const struct kv_reply *reply);
+
+/* recheck.c. `acl` is empty if the directory has none. */
+bool quickstat__permits(fuse_req_t req, const struct fs_attr *dir, struct slice acl, unsigned rights);
+
+/* refresh.c. Fetches all replies as soon as the cluster is back, which proves the quick ones. */
+void quickstat__refresh_all(struct known_dir *known);
+
+/* stored.c. The files are read and written on notifier threads, except by quickstat__stored_free(). */
+void quickstat__stored_init(struct mount *m, const char *file);
+void quickstat__load(struct mount *m);
+void quickstat__save_soon(struct mount *m);
+void quickstat__stored_free(struct mount *m);
 
 /* unchecked.c */
 struct unchecked_thread *quickstat__mark_unchecked(fuse_req_t req, uint64_t id);
 struct unchecked_thread *quickstat__find_unchecked(fuse_req_t req, uint64_t id);
+struct told_caller quickstat__caller_of(fuse_req_t req, uint64_t dir);
 /* Returns the thread's refusal or 0, and forgets it. */
 int quickstat__take_refusal(fuse_req_t req, uint64_t id);
 

@@ -1,6 +1,7 @@
 /* unchecked.c - lists the threads that the kernel may have admitted to a directory by its last known permissions. A
  * thread stays listed until it obtains the real ones, or until its system call must have ended. */
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "mount/proc_status.h"
 #include "mount/quickstat/state.h"
@@ -8,19 +9,13 @@
 #define POLL_NS    NS_PER_S
 #define IDLE_POLLS 3u /* A single poll can miss a request that the mount has not read yet. */
 
-/* The root's number changes when a sub-directory mount finds it. */
-static uint64_t dir_of(const struct mount *m, uint64_t id)
-{
-    return id == quickstat__root(m) ? 0 : mount__inode_of(id);
-}
-
 struct unchecked_thread *quickstat__find_unchecked(fuse_req_t req, uint64_t id)
 {
     const struct mount *m = fuse_req_userdata(req);
     list_for_each(link, &m->quickstat->unchecked)
     {
         struct unchecked_thread *t = container_of(link, struct unchecked_thread, link);
-        if (t->id == fuse_req_ctx(req)->pid && t->dir == dir_of(m, id)) return t;
+        if (t->id == fuse_req_ctx(req)->pid && t->dir == quickstat__dir_of(m, id)) return t;
     }
     return NULL;
 }
@@ -29,12 +24,20 @@ bool mount__unchecked_exist(const struct mount *m, uint64_t id)
 {
     list_for_each(link, &m->quickstat->unchecked)
     {
-        if (container_of(link, struct unchecked_thread, link)->dir == dir_of(m, id)) return true;
+        if (container_of(link, struct unchecked_thread, link)->dir == quickstat__dir_of(m, id)) return true;
     }
     return false;
 }
 
 bool mount__caller_is_unchecked(fuse_req_t req, uint64_t id) { return quickstat__find_unchecked(req, id); }
+
+struct told_caller quickstat__caller_of(fuse_req_t req, uint64_t dir)
+{
+    struct proc_status status;
+    pid_t thread = fuse_req_ctx(req)->pid;
+    if (!thread) return (struct told_caller){dir, 0, -1};
+    return (struct told_caller){dir, proc_status(thread, &status) ? status.process : thread, getsid(thread)};
+}
 
 static void forget(struct unchecked_thread *t)
 {
@@ -44,8 +47,12 @@ static void forget(struct unchecked_thread *t)
 
 void mount__unchecked_clear(const struct request *r)
 {
+    struct told *told = &r->m->quickstat->told;
     struct unchecked_thread *t = quickstat__find_unchecked(r->req, r->call.op.ino);
     if (t) forget(t);
+    uint64_t dir = quickstat__dir_of(r->m, r->call.op.ino);
+    if (told__concerns(told, dir, clock_now(r->m->clock)))
+        told__correct(told, dir, quickstat__caller_of(r->req, dir).process);
 }
 
 int quickstat__take_refusal(fuse_req_t req, uint64_t id)
@@ -63,7 +70,7 @@ static bool may_be_at_dir(const struct mount *m, const struct unchecked_thread *
     list_for_each(link, &m->active)
     {
         const struct request *r = container_of(link, struct request, link);
-        if (fuse_req_ctx(r->req)->pid == t->id && dir_of(m, r->call.op.ino) == t->dir) return true;
+        if (fuse_req_ctx(r->req)->pid == t->id && quickstat__dir_of(m, r->call.op.ino) == t->dir) return true;
     }
     return proc_status(t->id, &status) && status.state == 'D';
 }
@@ -95,7 +102,7 @@ struct unchecked_thread *quickstat__mark_unchecked(fuse_req_t req, uint64_t id)
     if (!t) {
         t = xcalloc(1, sizeof *t);
         t->id = thread;
-        t->dir = dir_of(m, id);
+        t->dir = quickstat__dir_of(m, id);
         list_push_back(&q->unchecked, &t->link);
     }
     t->idle_polls = 0;

@@ -138,7 +138,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     mount__nodes_init(&m->nodes, o->cache_bytes);
     mount__owed_init(m);
     mount__checks_init(m);
-    mount__quickstat_init(m);
+    mount__quickstat_init(m, o->last_known);
     mount__notify_init(m, mount_fd(m));
 out:
     if (err) {

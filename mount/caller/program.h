@@ -1,0 +1,11 @@
+/* program.h - recognizes the few programs that the mount treats differently, by the name of the calling thread. */
+#ifndef QFS_MOUNT_CALLER_PROGRAM_H
+#define QFS_MOUNT_CALLER_PROGRAM_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* Whether the program exists to change a file's attributes, or to copy them to another file or an archive. */
+bool program__passes_attributes_on(pid_t thread);
+
+#endif
