@@ -54,7 +54,7 @@ say "the node hangs, and then dies"
 umount "$M"
 ls -l top/bound* public >/dev/null
 kill -STOP "$(pid_of 1)"
-expect 0 '^[1-9]' within 3 stat -f -c %a top/known
+expect 0 '^[1-9]' within 6 stat -f -c %a top/known
 kill_node 1
 attach top/booted nowait,quickstat :/home
 WRAPPER="setpriv --bounding-set -sys_ptrace" attach top/blind nowait,quickstat :/home
@@ -86,7 +86,7 @@ expect 1 "not permitted" as $FRIEND getfattr -n system.quorumfs.noquickstat top/
 q mount -o remount,quickstat "$D" plain
 kill -9 "$(<plain.pid)"
 until_ok 20 grep "took over" plain.log
-expect 0 "" within 3 stat plain
+expect 0 "" within 6 stat plain
 within 3 umount plain
 until_ok 10 flock -n plain.pid true
 

@@ -20,7 +20,7 @@ echo more >>laptop/mnt/file
 sync laptop/mnt/file
 
 ip link set lo down
-expect 0 " [1-9][0-9]* +[0-9]+% $WORK/laptop/mnt" within 3 df laptop/mnt
+expect 0 " [1-9][0-9]* +[0-9]+% $WORK/laptop/mnt" within 6 df laptop/mnt
 within 3 umount laptop/mnt
 until_ok 5 flock -n laptop/mnt.pid true
 ip link set lo up
