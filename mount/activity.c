@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "mount/caller/caller.h"
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "util/json.h"
 #include "util/text.h"
 
@@ -67,11 +67,8 @@ static struct tally *find_tally(struct tally table[SLOTS], uint64_t key, uid_t u
 static struct tally *thread_tally(const struct request *r)
 {
     struct tally *t = find_tally(r->m->stats.activity->current.threads, r->timing.thread, r->timing.uid);
-    struct proc_status status;
-    if (!t->used && proc_status((pid_t)t->key, &status)) {
-        t->subject = (uint64_t)status.process;
-        memcpy(t->command, status.name, sizeof t->command);
-    }
+    pid_t process = t->used ? 0 : thread__describe((pid_t)t->key, t->command);
+    if (process) t->subject = (uint64_t)process;
     t->used = true;
     return t;
 }

@@ -3,9 +3,9 @@
  * The cluster refuses every change of the ended session. This file keeps such changes out of the next session. A lock
  * often guards other files than the one it is on, so all handles that were open are fenced. Requests by path carry no
  * handle; they are matched to the former lock holders by process id. */
+#include "mount/caller/thread.h"
 #include "mount/locks.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -51,13 +51,6 @@ void mount__fence_remove_holders(struct mount *m, uint64_t handle)
     }
 }
 
-static bool is_thread_of(pid_t tid, uint32_t pid)
-{
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%u/task/%d", pid, (int)tid);
-    return tid > 0 && ((uint32_t)tid == pid || access(path, F_OK) == 0);
-}
-
 /* Returns whether the caller is a former holder that must get EIO, and notes that it has been warned. */
 static bool warn_caller(fuse_req_t req, bool again)
 {
@@ -66,7 +59,8 @@ static bool warn_caller(fuse_req_t req, bool again)
     list_for_each(l, &m->locks.former_holders)
     {
         struct slot *holder = mount__slot(&m->ledger, holder_of(l)->slot);
-        if ((holder->warned && !again) || !is_thread_of(fuse_req_ctx(req)->pid, holder->pid)) continue;
+        if ((holder->warned && !again) || !thread__belongs_to(fuse_req_ctx(req)->pid, (pid_t)holder->pid))
+            continue;
         holder->warned = true;
         refused = true;
     }

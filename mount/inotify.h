@@ -7,7 +7,7 @@
  *   events.c     follows the feed and drives the rest     queue.c      merges changes and infers closes (pure)
  *   plan.c       chooses the calls for a change (pure)    postponed.c  keeps changes whose names are in use (pure)
  *   helper.c     makes the calls                          replies.c    replies to the helper
- *   gate.c       guards the entries that a call drops     users.c      searches /proc for their users
+ *   gate.c       guards the entries that a call drops     (caller/users.h searches /proc for their users)
  *   creations.c  guards the names that programs create    hints.c      reports this mount's closes to other mounts
  *   view.c       finds out what the kernel holds
  *

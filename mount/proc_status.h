@@ -1,4 +1,5 @@
-/* proc_status.h - reads /proc/PID/status and its neighbors, for the mount and its command line. */
+/* proc_status.h - reads /proc/PID/status, for the mount and its command line. caller/ implements it, and caller/thread.h
+ * has the mount's other questions about threads. */
 #ifndef QFS_MOUNT_PROC_STATUS_H
 #define QFS_MOUNT_PROC_STATUS_H
 
@@ -22,10 +23,6 @@ struct proc_status {
 bool proc_status_parse(const char *text, struct proc_status *out);
 /* `pid` may be a thread id. Returns false if the process cannot be inspected. */
 bool proc_status(pid_t pid, struct proc_status *out);
-/* Reads the start of /proc/TID/NAME. Returns the number of bytes, or a negative errno. */
-ssize_t proc_read(pid_t tid, const char *name, void *out, size_t size);
-/* Returns the thread's CPU time in ns, which differs whenever it has run, or 0 if the kernel does not report it. */
-uint64_t proc_run_time(pid_t thread);
 /* Whether the thread is running or waiting for a CPU. */
 bool proc_is_runnable(pid_t thread);
 /* Returns ns of a clock that stops while the machine is suspended, like threads and the kernel's timeouts. */

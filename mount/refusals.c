@@ -1,9 +1,8 @@
 /* refusals.c - see refusals.h. */
 #include "mount/refusals.h"
 
-#include <signal.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "util/descendants.h"
 
 #define ANCESTORS_MAX 64u
@@ -31,7 +30,7 @@ static void prune(struct refusals *r)
     for (bool more = omap_seek(&it, r->by_process, slice_str("")); more; more = omap_next(&it)) {
         pid_t pid;
         memcpy(&pid, omap_iter_key(&it).p, sizeof pid);
-        if (kill(pid, 0) == 0 || errno != ESRCH) omap_put(alive, omap_iter_key(&it), omap_iter_value(&it));
+        if (!thread__has_ended(pid)) omap_put(alive, omap_iter_key(&it), omap_iter_value(&it));
     }
     omap_free(r->by_process);
     r->by_process = alive;
@@ -43,11 +42,9 @@ static bool note_ancestors(struct refusals *r, pid_t pid, uint64_t now)
 {
     for (unsigned i = 0; i < ANCESTORS_MAX; i++) {
         struct task task = {0};
-        struct proc_status status;
         if (!find_task(r, pid, &task) || now - task.read_at >= TRUSTED_NS) {
-            if (!proc_status(pid, &status)) return false;
+            if (!thread__find_above(pid, &task.above)) return false;
             task.read_at = now;
-            task.above = status.process == pid ? status.parent : status.process;
         }
         task.refused_at = now;
         omap_put(r->by_process, slice_of(&pid, sizeof pid), slice_of(&task, sizeof task));
@@ -68,11 +65,9 @@ void refusals_note(struct refusals *r, uid_t uid, pid_t thread, uint64_t now)
 
 uint64_t refusals_last(const struct refusals *r, uid_t uid, pid_t thread)
 {
-    struct proc_status status;
     struct task task;
     uint64_t last = max_u64(r->by_user[0], r->by_user[uid % REFUSALS_USER_BUCKETS]);
-    if (r->by_process && proc_status(thread, &status) && find_task(r, status.process, &task))
-        last = max_u64(last, task.refused_at);
+    if (r->by_process && find_task(r, thread__process(thread), &task)) last = max_u64(last, task.refused_at);
     return max_u64(last, uid == 0 ? r->of_unknown : 0);
 }
 

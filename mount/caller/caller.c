@@ -9,13 +9,12 @@
 #include "mount/caller/caller.h"
 
 #include <linux/capability.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/proc.h"
 
-enum { PROC_PATH_MAX = 48, ID_MAP_MAX = 4096, DECIMAL = 10 };
+enum { ID_MAP_MAX = 4096, DECIMAL = 10 };
 
 bool mount__caller_in_group(fuse_req_t req, uint32_t gid)
 {
@@ -32,12 +31,11 @@ bool mount__caller_in_group(fuse_req_t req, uint32_t gid)
 
 static bool shares_user_namespace(pid_t tid)
 {
-    char path[PROC_PATH_MAX];
+    char path[PROC_PATH_BYTES];
     struct stat ours;
     struct stat theirs;
-    snprintf(path, sizeof path, "/proc/%d/ns/user", (int)tid);
     if (stat("/proc/self/ns/user", &ours) != 0) return true; /* the kernel has no user namespaces */
-    return stat(path, &theirs) == 0 && ours.st_ino == theirs.st_ino;
+    return stat(proc_path(path, tid, "ns/user"), &theirs) == 0 && ours.st_ino == theirs.st_ino;
 }
 
 static bool maps_user(pid_t tid, uint32_t uid)

@@ -9,8 +9,8 @@
 #include <link.h>
 #include <sys/syscall.h>
 
+#include "mount/caller/proc.h"
 #include "mount/caller/system_call.h"
-#include "mount/proc_status.h"
 #include "mount/state.h"
 
 #define LOADER_CODE_BYTES ((uint64_t)256 * KIB)

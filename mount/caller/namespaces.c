@@ -2,17 +2,16 @@
 #include "mount/caller/namespaces.h"
 
 #include <dirent.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/proc.h"
 #include "util/mounts.h"
 #include "util/path.h"
 
 #define VALID_NS NS_PER_S
 
-enum { HASHED_BYTES = 24, PROC_PATH_MAX = 48, DECIMAL = 10 };
+enum { HASHED_BYTES = 24, DECIMAL = 10 };
 
 struct nested_name {
     uint64_t hash;
@@ -61,10 +60,9 @@ static void add_table(pid_t process)
 /* Another user's process shows its table, but not which namespace that is. */
 static bool is_new_namespace(pid_t process, struct buf *seen)
 {
-    char path[PROC_PATH_MAX];
+    char path[PROC_PATH_BYTES];
     struct stat st;
-    snprintf(path, sizeof path, "/proc/%d/ns/mnt", (int)process);
-    if (stat(path, &st) != 0) return errno != ENOENT;
+    if (stat(proc_path(path, process, "ns/mnt"), &st) != 0) return errno != ENOENT;
     for (size_t at = 0; at < seen->n; at += sizeof(uint64_t))
         if (load_u64(seen->p + at) == st.st_ino) return false;
     put_u64(seen, st.st_ino);

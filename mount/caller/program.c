@@ -1,8 +1,10 @@
 /* program.c - see program.h. */
 #include "mount/caller/program.h"
 
-#include "mount/proc_status.h"
+#include "mount/caller/proc.h"
 #include "util/text.h"
+
+#define ARGUMENTS_MAX 4096u
 
 bool program__passes_attributes_on(pid_t thread)
 {
@@ -10,4 +12,24 @@ bool program__passes_attributes_on(pid_t thread)
                                 "cp mv install rsync tar bsdtar cpio bsdcpio pax zip mksquashfs";
     struct proc_status status;
     return proc_status(thread, &status) && text_word_position(names, status.name) >= 0;
+}
+
+static bool is_named(pid_t thread, const char *name)
+{
+    struct proc_status status;
+    return proc_status(thread, &status) && strcmp(status.name, name) == 0;
+}
+
+bool program__is_umount(pid_t thread) { return is_named(thread, "umount"); }
+
+/* Reading the arguments takes a lock of the process, which only another thread could hold. ls has none. */
+bool program__is_ls_without_labels(pid_t thread)
+{
+    char words[ARGUMENTS_MAX] = "";
+    if (!is_named(thread, "ls")) return false;
+    ssize_t size = proc_read(thread, "cmdline", words, sizeof words);
+    if (size <= 0 || size == sizeof words) return false;
+    for (const char *word = words; word < words + size; word += strlen(word) + 1)
+        if (strncmp(word, "--con", strlen("--con")) == 0 || (word[0] == '-' && strchr(word, 'Z'))) return false;
+    return true;
 }

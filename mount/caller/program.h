@@ -7,5 +7,8 @@
 
 /* Whether the program exists to change a file's attributes, or to copy them to another file or an archive. */
 bool program__passes_attributes_on(pid_t thread);
+bool program__is_umount(pid_t thread);
+/* Whether it is ls(1) without an option that shows security labels. */
+bool program__is_ls_without_labels(pid_t thread);
 
 #endif

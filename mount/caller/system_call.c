@@ -6,7 +6,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/proc.h"
 #include "mount/state.h"
 
 enum { CALL_GETXATTRAT = 464, CALL_LISTXATTRAT = 465 }; /* Linux 6.13 */

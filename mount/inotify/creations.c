@@ -4,8 +4,7 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#include "mount/inotify/users.h"
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/state.h"
 
 #define POLL_NS      NS_PER_MS
@@ -58,7 +57,7 @@ static bool has_finished(const struct creations *c, enum thread_state state)
 static bool has_run(struct creator *t)
 {
     uint64_t before = t->run_time;
-    t->run_time = proc_run_time(t->thread);
+    t->run_time = thread__run_time(t->thread);
     return !before || before != t->run_time;
 }
 
@@ -68,7 +67,7 @@ static bool has_creator(struct creations *c)
     bool found = false, stalled = false;
     for (struct creator *t = c->creators; t < c->creators + CREATORS_MAX; t++) {
         if (!t->thread || t->name_hash != hash) continue;
-        enum thread_state state = users__state(t->thread);
+        enum thread_state state = thread__state(t->thread);
         if (c->polls >= POLLS_MAX || has_finished(c, state)) {
             t->thread = 0;
             continue;
@@ -124,7 +123,7 @@ static void on_timer(struct timer *timer)
 {
     struct creations *c = timer->arg;
     if (!c->helper) return c->ready(c->arg);
-    enum thread_state state = users__state(c->helper);
+    enum thread_state state = thread__state(c->helper);
     count_poll(c, state == THREAD_RUNNABLE);
     list_for_each(link, &c->waiters) c->m->stats.timer_waits += c->polls >= POLLS_MAX;
     if (state == THREAD_BLOCKED || c->polls >= POLLS_MAX) return creations__resume(c);

@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "mount/inotify/users.h"
+#include "mount/caller/thread.h"
+#include "mount/caller/users.h"
 #include "mount/state.h"
 
 #define POLL_NS   NS_PER_MS
@@ -73,7 +74,7 @@ static bool is_being_reached(const struct gate *g, const struct replay_target *t
         if (r->call.op.ino == ino || is_key_of(target, buf_slice(&r->dentry[0]))) return true;
     }
     for (const struct walker *w = g->walkers; w < g->walkers + USERS_THREADS_MAX; w++)
-        if (w->ino == ino && now < w->since + CLOSED_NS && users__state(w->thread) == THREAD_RUNNABLE) return true;
+        if (w->ino == ino && now < w->since + CLOSED_NS && thread__state(w->thread) == THREAD_RUNNABLE) return true;
     return false;
 }
 

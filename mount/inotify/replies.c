@@ -1,4 +1,5 @@
 /* replies.c - starts the helper, gives it orders and replies to its requests. inotify.h lists the invariants. */
+#include "mount/caller/thread.h"
 #include "mount/inotify/replay.h"
 
 #include <linux/fuse.h>
@@ -502,7 +503,7 @@ static bool is_dead_helper(struct replay *r, uint32_t thread)
 {
     for (size_t at = 0; at < r->dead_helpers.n; at += sizeof(uint64_t)) {
         const struct slot *slot = mount__slot(&r->m->ledger, load_u64(r->dead_helpers.p + at));
-        if (slot->pid == thread && tgkill((pid_t)slot->target, (pid_t)thread, 0) == 0) return true;
+        if (slot->pid == thread && thread__runs_in((pid_t)thread, (pid_t)slot->target)) return true;
     }
     return false;
 }
@@ -557,7 +558,7 @@ static void note_dead_helpers(struct replay *r)
     for (uint32_t i = 0; i < l->count; i++) {
         const struct slot *slot = &l->slots[i];
         if (slot->kind != SLOT_HELPER) continue;
-        if (tgkill((pid_t)slot->target, (pid_t)slot->pid, 0) == 0)
+        if (thread__runs_in((pid_t)slot->pid, (pid_t)slot->target))
             put_u64(&r->dead_helpers, mount__slot_id(l, i));
         else
             mount__slot_free(l, mount__slot_id(l, i));

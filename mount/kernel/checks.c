@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/state.h"
 
 #define PATIENCE_NS    NS_PER_S
@@ -110,9 +110,8 @@ static struct request *waiter_for_count(struct list *waiters)
 
 static bool waits_for_lock(const struct mount_check *c)
 {
-    struct proc_status status;
     pid_t thread = c->inspection.thread;
-    return thread && !c->attr.ino && !request_of_inspector(c) && proc_status(thread, &status) && status.state == 'D';
+    return thread && !c->attr.ino && !request_of_inspector(c) && thread__state(thread) == THREAD_BLOCKED;
 }
 
 /* Callers that wait for a link count usually hold the lock of a directory, so they give way to an inspector that needs

@@ -9,9 +9,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "cache/loans.h"
-#include "mount/kernel/entrances.h"
-#include "mount/proc_status.h"
+#include "mount/caller/entrances.h"
+#include "mount/caller/thread.h"
 
 #define HANDLE_TYPE_FUSE 0x81 /* a node id and a generation */
 
@@ -37,9 +36,9 @@ bool inspector__may_open_nodes(void)
 
 static void await_installer(struct inspection *job, pid_t thread)
 {
-    uint64_t installed_at = proc_run_time(thread) + LOANS_INSTALL_NS;
+    uint64_t mark = thread__install_mark(thread);
     for (int ms = 0; ms < INSTALLER_WAIT_MS; ms++) {
-        if (!proc_is_runnable(thread) || proc_run_time(thread) >= installed_at) return;
+        if (thread__has_installed(thread, mark)) return;
         poll(NULL, 0, 1);
     }
     job->timed_out = true;

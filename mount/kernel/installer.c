@@ -1,7 +1,7 @@
 /* installer.c - see installer.h. */
 #include "mount/kernel/installer.h"
 
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/state.h"
 
 #define POLL_NS (NS_PER_MS / 2)
@@ -9,8 +9,7 @@
 /* During a refresh, the thread may not have got its reply yet. */
 static bool has_installed(const struct request *r, const struct node *n)
 {
-    pid_t thread = r->installer.thread;
-    return !n->refreshes && (!proc_is_runnable(thread) || proc_run_time(thread) >= r->installer.done_at_run_ns);
+    return !n->refreshes && thread__has_installed(r->installer.thread, r->installer.done_at_run_ns);
 }
 
 static void poll_installer(struct timer *timer)
@@ -39,7 +38,7 @@ void mount__installer_await(struct request *r, void (*resend)(struct request *r)
     check(p->installer && r->ordering.phase == ORDER_NONE);
     r->installer.thread = p->installer;
     r->installer.ctime = r->node->attr.ctime;
-    r->installer.done_at_run_ns = proc_run_time(p->installer) + LOANS_INSTALL_NS;
+    r->installer.done_at_run_ns = thread__install_mark(p->installer);
     r->ordering.resume = resend;
     r->phase = REQUEST_PARKED;
     r->delay.since = clock_now(r->m->clock);

@@ -194,9 +194,6 @@ const struct kv_reply *mount__alias_restore(struct request *r, const struct kv_r
 
 /* size.c. It sends requests to this mount, so only a notifier thread may call it. */
 void mount__size_reload(pid_t caller, dev_t device, uint64_t ino);
-/* Calls use() for the caller's descriptors of the inode, as names in /proc, until it returns true. */
-typedef bool descriptor_fn(int dir, const char *name, void *arg);
-bool mount__with_descriptor(pid_t caller, dev_t device, uint64_t ino, descriptor_fn *use, void *arg);
 
 /* guard.c. If mount__guard_start() fails, g->device still works, but without the protection. */
 int mount__guard_start(struct mount *m, int session_fd);

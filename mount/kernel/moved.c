@@ -1,5 +1,5 @@
 /* moved.c - replies to the lookup of a directory, which another mount may have moved. moves.h makes the decisions. */
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/state.h"
 
 #include <stdlib.h>
@@ -34,8 +34,7 @@ static bool is_waiting(void *arg, pid_t caller)
     {
         if (caller_id(container_of(l, struct request, link)) == caller) return true;
     }
-    struct proc_status status;
-    return proc_status(caller, &status) && status.state == 'D';
+    return thread__state(caller) == THREAD_BLOCKED;
 }
 
 static void keep_ticking(struct mount *m)

@@ -2,12 +2,11 @@
 #include "mount/kernel/names.h"
 
 #include <linux/fuse.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/quickstat.h"
 #include "mount/state.h"
 #include "util/fatal.h"
@@ -39,13 +38,13 @@ static bool has_alias(struct mount *m, uint64_t id)
 
 static struct loans_probe probe_thread(void *mount, int32_t thread)
 {
-    struct proc_status status;
-    if (!proc_status(thread, &status)) {
-        bool ended = kill(thread, 0) != 0 && errno == ESRCH;
+    enum thread_state state;
+    if (!thread__find_state(thread, &state)) {
+        bool ended = thread__has_ended(thread);
         return (struct loans_probe){.idle = ended, .blocked = !ended};
     }
-    if (status.state != 'R' && status.state != 'D') return (struct loans_probe){.idle = true};
-    return (struct loans_probe){.blocked = status.state == 'D', .run_ns = proc_run_time(thread)};
+    if (state == THREAD_IDLE) return (struct loans_probe){.idle = true};
+    return (struct loans_probe){.blocked = state == THREAD_BLOCKED, .run_ns = thread__run_time(thread)};
 }
 
 /* The other requests can be asynchronous, or come from a page fault or a security module in the middle of a call. */

@@ -3,7 +3,7 @@
 
 #include <unistd.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 
 /* A slot has the thread id, a flag, a serial number, and the low half of the inode number. */
 #define REPLYING (UINT64_C(1) << 23)
@@ -31,13 +31,13 @@ static void outwait_thread(_Atomic uint64_t *slot, uint64_t reply, uint64_t dead
     pid_t thread = (pid_t)(reply & (REPLYING - 1));
     uint64_t passed_at = 0;
     for (unsigned blocked = 0; (*slot & ~REPLYING) == reply && blocked < BLOCKED_POLLS; usleep(POLL_US)) {
-        struct proc_status status;
+        enum thread_state state;
         if (proc_clock() >= deadline) return;
         if (*slot & REPLYING) continue;
-        if (!proc_status(thread, &status)) return (void)atomic_compare_exchange_strong(slot, &reply, 0);
-        if (status.state != 'R' && status.state != 'D') break;
-        blocked += status.state == 'D';
-        uint64_t run_ns = proc_run_time(thread);
+        if (!thread__find_state(thread, &state)) return (void)atomic_compare_exchange_strong(slot, &reply, 0);
+        if (state == THREAD_IDLE) break;
+        blocked += state == THREAD_BLOCKED;
+        uint64_t run_ns = thread__run_time(thread);
         if (!passed_at) passed_at = run_ns + READ_NS;
         if (!run_ns || run_ns >= passed_at) break;
     }

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "mount/caller/thread.h"
 #include "mount/state.h"
 
 /* The kernel accepts no size during a local call that extends the file, and that call may be waiting for the pages. */
@@ -46,7 +47,7 @@ static int run_probe(const void *arg)
 {
     struct size_probe *p = (struct size_probe *)arg;
     mount__outwait_raiser(p->pages);
-    if (!mount__with_descriptor(p->caller, p->device, p->ino, probe_descriptor, p)) return -ENOENT;
+    if (!thread__with_descriptor(p->caller, p->device, p->ino, probe_descriptor, p)) return -ENOENT;
     return p->kernel_size > p->end ? -EAGAIN : 0;
 }
 

@@ -6,16 +6,14 @@
 #include "kv/promise.h"
 #include "mount/activity.h"
 #include "mount/caller/owner.h"
+#include "mount/caller/program.h"
 #include "mount/kernel/mapped.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"
 #include "mount/ops/ops_locality.h"
 #include "mount/ops/ops_quota.h"
-#include "mount/proc_status.h"
 #include "mount/quickstat.h"
 #include "mount/state.h"
-
-#define ARGUMENTS_MAX 4096u
 
 static bool has_prefix(const char *name, const char *prefix) { return strncmp(name, prefix, strlen(prefix)) == 0; }
 
@@ -92,24 +90,12 @@ static void finish_get_interpreted(struct request *r, const struct kv_reply *rep
     finish_getxattr(r, reply);
 }
 
-/* Reading the arguments takes a lock of the process, which only another thread could hold. ls has none. */
-static bool is_ls_without_labels(pid_t caller)
-{
-    struct proc_status status;
-    char words[ARGUMENTS_MAX] = "";
-    if (!proc_status(caller, &status) || strcmp(status.name, "ls") != 0) return false;
-    ssize_t size = proc_read(caller, "cmdline", words, sizeof words);
-    if (size <= 0 || size == sizeof words) return false;
-    for (const char *word = words; word < words + size; word += strlen(word) + 1)
-        if (has_prefix(word, "--con") || (word[0] == '-' && strchr(word, 'Z'))) return false;
-    return true;
-}
-
 /* ls -l asks for the label of every file until it gets EOPNOTSUPP. Programs that show or copy labels get ENODATA. */
 static void finish_get_label(struct request *r, const struct kv_reply *reply)
 {
     pid_t caller = fuse_req_ctx(r->req)->pid;
-    if (reply->status == -ENODATA && !r->m->strict && caller != r->m->label_reader && is_ls_without_labels(caller))
+    if (reply->status == -ENODATA && !r->m->strict && caller != r->m->label_reader &&
+        program__is_ls_without_labels(caller))
         return mount__reply_err(r, -EOPNOTSUPP);
     r->m->label_reader = caller;
     finish_getxattr(r, reply);

@@ -3,11 +3,9 @@
 
 #include "fs/access.h"
 #include "mount/caller/caller.h"
+#include "mount/caller/thread.h"
 #include "mount/nested.h"
-#include "mount/proc_status.h"
 #include "mount/quickstat/state.h"
-
-#define STACK_TEXT_MAX 1024u
 
 static bool is_user(void *req, uint32_t uid) { return fuse_req_ctx(req)->uid == uid; }
 
@@ -135,15 +133,12 @@ static void repeat_path(struct request *r, const struct kv_reply *cancelled)
     mount__reply_err(r, -ESTALE);
 }
 
-/* The request is the same for a cached name, but the kernel then sends it from fuse_dentry_revalidate(). Reading the
- * stack needs CAP_SYS_ADMIN. */
 static void inspect_lookup(struct timer *timer)
 {
     struct request *r = timer->arg;
-    char stack[STACK_TEXT_MAX] = "";
     pid_t thread = fuse_req_ctx(r->req)->pid;
     if (proc_is_runnable(thread)) return clock_arm(r->m->clock, timer, clock_now(r->m->clock) + CALLER_POLL_NS);
-    if (proc_read(thread, "stack", stack, sizeof stack - 1) <= 0 || !strstr(stack, " fuse_lookup_name+")) return;
+    if (!thread__looks_up_new_name(thread)) return;
     r->finish = repeat_path;
     mount__cancel(r);
 }

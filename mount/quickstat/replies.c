@@ -8,7 +8,7 @@
 #include "kv/promise.h"
 #include "mount/caller/program.h"
 #include "mount/caller/system_call.h"
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/quickstat/state.h"
 
 /* Without a right for the group, the kernel would ignore the ACL of send_open_acl(). */
@@ -145,9 +145,8 @@ static void choose_attributes(const struct request *r, struct fs_attr *attr)
  * cannot be recognized when it returns. */
 static bool needs_real_reply(const struct request *r)
 {
-    struct proc_status status;
     if (!caller_of(r) || mount__export_from_nfs(r) || program__passes_attributes_on(caller_of(r))) return true;
-    return proc_status(caller_of(r), &status) && status.process == getpid();
+    return thread__process(caller_of(r)) == getpid();
 }
 
 /* Otherwise only the kernel uses the reply, to check permissions. `call` is NULL if it is unknown. The kernel needs no

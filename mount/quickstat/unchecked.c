@@ -1,9 +1,8 @@
 /* unchecked.c - lists the threads that the kernel may have admitted to a directory by its last known permissions. A
  * thread stays listed until it obtains the real ones, or until its system call must have ended. */
 #include <stdlib.h>
-#include <unistd.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/thread.h"
 #include "mount/quickstat/state.h"
 
 #define POLL_NS    NS_PER_S
@@ -33,10 +32,8 @@ bool mount__caller_is_unchecked(fuse_req_t req, uint64_t id) { return quickstat_
 
 struct told_caller quickstat__caller_of(fuse_req_t req, uint64_t dir)
 {
-    struct proc_status status;
-    pid_t thread = fuse_req_ctx(req)->pid;
-    if (!thread) return (struct told_caller){dir, 0, -1};
-    return (struct told_caller){dir, proc_status(thread, &status) ? status.process : thread, getsid(thread)};
+    pid_t thread = fuse_req_ctx(req)->pid, process = thread__process(thread);
+    return (struct told_caller){dir, process ? process : thread, thread ? thread__session(thread) : -1};
 }
 
 static void forget(struct unchecked_thread *t)
@@ -66,13 +63,12 @@ int quickstat__take_refusal(fuse_req_t req, uint64_t id)
 /* A thread that waits for the directory's lock or for the lookup of another thread has no request. */
 static bool may_be_at_dir(const struct mount *m, const struct unchecked_thread *t)
 {
-    struct proc_status status;
     list_for_each(link, &m->active)
     {
         const struct request *r = container_of(link, struct request, link);
         if (fuse_req_ctx(r->req)->pid == t->id && quickstat__dir_of(m, r->call.op.ino) == t->dir) return true;
     }
-    return proc_status(t->id, &status) && status.state == 'D';
+    return thread__state(t->id) == THREAD_BLOCKED;
 }
 
 static void poll_threads(struct timer *timer)

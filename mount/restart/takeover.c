@@ -2,9 +2,9 @@
  *
  * The session continues in both cases. After a crash, only what is open, locked or marked is known. The consequences
  * are written to the ledger before anything else is changed, so a second crash at any point has the same result. */
+#include "mount/caller/program.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
-#include "mount/proc_status.h"
 #include "util/fatal.h"
 
 #include <linux/fuse.h>
@@ -113,11 +113,9 @@ static void distrust_pages(struct mount *m)
 bool mount__let_unmount(fuse_req_t req, uint64_t ino)
 {
     const struct mount *m = fuse_req_userdata(req);
-    struct proc_status caller;
     if (!m->ledger.head->restarts || (ino != m->root.ino && ino != FS_ROOT_INO)) return false;
     bool connected = kv_client_session(m->client) && !kv_client_succeeding(m->client);
-    if (connected || !proc_status(fuse_req_ctx(req)->pid, &caller)) return false;
-    if (strcmp(caller.name, "umount") != 0) return false;
+    if (connected || !program__is_umount(fuse_req_ctx(req)->pid)) return false;
     mount__answer_err(req, -ENOTCONN);
     return true;
 }

@@ -19,6 +19,7 @@ ALLOWED = set("""memcpy memmove memset memcmp memchr memrchr memmem strlen strcm
     __stack_chk_fail _GLOBAL_OFFSET_TABLE_ getauxval __cpu_model __cpu_indicator_init __assert_fail fprintf __fprintf_chk fputs fflush stderr fwrite
     strcspn strstr strtoull __isoc23_strtoull strtoul __popcountdi2""".split())
 ONLY_IN_CHECK = {"fprintf", "__fprintf_chk", "fputs", "fflush", "stderr", "fwrite", "abort"}
+EXAMINES_PROCESS = r'"/proc("|/%)|caller/proc\.h|\.state [=!]= \''
 
 slips = []
 
@@ -46,6 +47,8 @@ def check_file(top, path):
             slip(path, i, "unfinished by its own words")
         if "\t" in line:
             slip(path, i, "a tab")
+        if top == "mount" and "/mount/caller/" not in path and re.search(EXAMINES_PROCESS, line):
+            slip(path, i, "only mount/caller/ examines other processes; add a question to caller/thread.h")
 
 
 def check_include(top, path, i, kind, target):

@@ -1,5 +1,5 @@
 /* entrances.c - see entrances.h. */
-#include "mount/kernel/entrances.h"
+#include "mount/caller/entrances.h"
 
 #include <dirent.h>
 #include <limits.h>

@@ -1,7 +1,7 @@
 /* users.h - searches /proc for the uses of a directory entry that FUSE does not report: working directories, O_PATH
  * descriptors and mounts. */
-#ifndef QFS_MOUNT_INOTIFY_USERS_H
-#define QFS_MOUNT_INOTIFY_USERS_H
+#ifndef QFS_MOUNT_CALLER_USERS_H
+#define QFS_MOUNT_CALLER_USERS_H
 
 #include <limits.h>
 #include <sys/types.h>
@@ -22,13 +22,5 @@ struct users_query {
 
 /* Returns true if the entry may be in use. It can block, so only a notifier thread may call it. */
 bool users__exist(const struct users_query *query);
-
-enum thread_state {
-    THREAD_IDLE, /* It sleeps, waits for a reply of the mount, or cannot be found. */
-    THREAD_RUNNABLE,
-    THREAD_BLOCKED, /* It cannot be interrupted, as when it waits for a lock of the kernel. */
-};
-
-enum thread_state users__state(pid_t thread);
 
 #endif

@@ -1,34 +1,17 @@
 /* users.c - see users.h. */
-#include "mount/inotify/users.h"
+#include "mount/caller/users.h"
 
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "mount/proc_status.h"
+#include "mount/caller/proc.h"
 #include "util/mounts.h"
 #include "util/path.h"
-
-#define PROC_PATH_BYTES 48
-
-static const char *proc_path(char path[PROC_PATH_BYTES], pid_t process, const char *file)
-{
-    snprintf(path, PROC_PATH_BYTES, "/proc/%d/%s", process, file);
-    return path;
-}
-
-enum thread_state users__state(pid_t thread)
-{
-    struct proc_status status;
-    if (!proc_status(thread, &status)) return THREAD_IDLE;
-    if (status.state == 'R') return THREAD_RUNNABLE;
-    return status.state == 'D' ? THREAD_BLOCKED : THREAD_IDLE;
-}
 
 /* ---- working directories and descriptors ---- */
 

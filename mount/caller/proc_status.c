@@ -9,9 +9,10 @@
 #include <unistd.h>
 
 #include "base/base.h"
+#include "mount/caller/proc.h"
 #include "util/now.h"
 
-enum { PROC_PATH_MAX = 48, SCHEDSTAT_MAX = 80, DECIMAL = 10, HEX = 16, FS_UID_COLUMN = 3 };
+enum { DECIMAL = 10, HEX = 16, FS_UID_COLUMN = 3 };
 
 /* Returns the text after the label and its tab, or "". The kernel escapes newlines in a process name. */
 static const char *field(const char *text, const char *label)
@@ -60,9 +61,8 @@ bool proc_status_parse(const char *text, struct proc_status *out)
 
 bool proc_status(pid_t pid, struct proc_status *out)
 {
-    char path[PROC_PATH_MAX];
-    snprintf(path, sizeof path, "/proc/%d/status", (int)pid);
-    FILE *file = fopen(path, "re");
+    char path[PROC_PATH_BYTES];
+    FILE *file = fopen(proc_path(path, pid, "status"), "re");
     if (!file) return false;
     char *text = NULL;
     size_t capacity = 0;
@@ -74,9 +74,8 @@ bool proc_status(pid_t pid, struct proc_status *out)
 
 ssize_t proc_read(pid_t tid, const char *name, void *out, size_t size)
 {
-    char path[PROC_PATH_MAX];
-    snprintf(path, sizeof path, "/proc/%d/%s", (int)tid, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    char path[PROC_PATH_BYTES];
+    int fd = open(proc_path(path, tid, name), O_RDONLY | O_CLOEXEC);
     if (fd < 0) return -errno;
     ssize_t n = read(fd, out, size);
     if (n < 0) n = -errno;
@@ -84,25 +83,4 @@ ssize_t proc_read(pid_t tid, const char *name, void *out, size_t size)
     return n;
 }
 
-/* The time lags while the thread is running, so the number of its time slices is added. */
-uint64_t proc_run_time(pid_t thread)
-{
-    char text[SCHEDSTAT_MAX] = "";
-    const char *slices = proc_read(thread, "schedstat", text, sizeof text - 1) > 0 ? strrchr(text, ' ') : NULL;
-    return slices ? strtoull(text, NULL, DECIMAL) + strtoull(slices, NULL, DECIMAL) : 0;
-}
-
-bool proc_is_runnable(pid_t thread)
-{
-    struct proc_status status;
-    return proc_status(thread, &status) && status.state == 'R';
-}
-
 uint64_t proc_clock(void) { return now_ns(CLOCK_MONOTONIC); }
-
-bool proc_shows_threads(void)
-{
-    char self[PROC_PATH_MAX] = "";
-    if (readlink("/proc/self", self, sizeof self - 1) <= 0) return false;
-    return strtol(self, NULL, DECIMAL) == getpid() && proc_run_time(getpid()) > 0;
-}

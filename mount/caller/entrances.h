@@ -1,7 +1,7 @@
 /* entrances.h - finds the ways by which a process can reach a mount without its mount point. A container keeps its bind
  * mount, and a program its descriptors, after the mount point has been detached, moved or covered. */
-#ifndef QFS_MOUNT_KERNEL_ENTRANCES_H
-#define QFS_MOUNT_KERNEL_ENTRANCES_H
+#ifndef QFS_MOUNT_CALLER_ENTRANCES_H
+#define QFS_MOUNT_CALLER_ENTRANCES_H
 
 #include <sys/types.h>
 
