@@ -90,8 +90,6 @@ void mount__ledger_committed(struct ledger *l, uint64_t change);
 struct slot *mount__slot_find(const struct ledger *l, uint64_t id);
 /* The offset of the saved state in the file. */
 off_t mount__ledger_end(const struct ledger *l);
-/* The kernel's minor version of the FUSE protocol, from its INIT request. */
-uint32_t mount__protocol_minor(const struct ledger *l);
 
 static inline uint64_t mount__slot_id(const struct ledger *l, uint32_t index)
 {

@@ -54,7 +54,6 @@ struct mount {
     bool debug, dead;
     bool strict, pagecache;
     pid_t label_reader;               /* the last caller that needed true replies about labels (ops_xattr.c) */
-    bool callers_hidden;              /* this process may not inspect its callers' system calls (system_call.c) */
     bool stopping;                    /* mount_free() is failing the remaining requests */
     struct kernel_features kernel;
     struct list handles;

@@ -30,10 +30,10 @@ static uint64_t loader_address(pid_t tid)
 }
 
 /* musl's loader is also its C library, so the address proves nothing there. It never passes exactly these flags. */
-static enum opener classify(struct mount *m, pid_t tid)
+static enum opener classify(pid_t tid)
 {
     struct system_call call;
-    int err = mount__system_call(m, tid, &call);
+    int err = system_call__read(tid, &call);
     if (err == -EAGAIN) return OPENER_RUNNING;
     if (err || call.number != SYS_openat || call.arguments[2] != (O_RDONLY | O_CLOEXEC)) return OPENER_OTHER;
     uint64_t loader = loader_address(tid);
@@ -45,7 +45,7 @@ static void poll_opener(struct timer *timer)
 {
     struct request *r = timer->arg;
     uint64_t now = clock_now(r->m->clock);
-    enum opener opener = classify(r->m, fuse_req_ctx(r->req)->pid);
+    enum opener opener = classify(fuse_req_ctx(r->req)->pid);
     if (opener == OPENER_RUNNING && now - r->delay.since < WAIT_MAX_NS) {
         r->phase = REQUEST_PARKED;
         clock_arm(r->m->clock, timer, now + POLL_NS);
@@ -61,7 +61,7 @@ void mount__loader_identify(struct request *r, void (*resume)(struct request *r)
     const struct mount *m = r->m;
     bool eligible = m->kernel.direct_mmap && !m->strict && (r->fi.flags & O_ACCMODE) == O_RDONLY;
     r->loader.confirmed = eligible && r->fi.flags & OPEN_FOR_EXEC;
-    if (!eligible || r->loader.confirmed || !r->node->pages.elf || m->callers_hidden) return resume(r);
+    if (!eligible || r->loader.confirmed || !r->node->pages.elf || system_call__is_hidden()) return resume(r);
     r->loader.resume = resume;
     r->delay.since = clock_now(m->clock);
     r->delay.timer = (struct timer){.fire = poll_opener, .arg = r};

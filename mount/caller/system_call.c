@@ -7,16 +7,19 @@
 #include <unistd.h>
 
 #include "mount/caller/proc.h"
-#include "mount/state.h"
 
 enum { CALL_GETXATTRAT = 464, CALL_LISTXATTRAT = 465 }; /* Linux 6.13 */
 
-int mount__system_call(struct mount *m, pid_t thread, struct system_call *out)
+static bool is_forbidden; /* It holds for the whole process. */
+
+bool system_call__is_hidden(void) { return is_forbidden; }
+
+int system_call__read(pid_t thread, struct system_call *out)
 {
     char text[256] = "", *next = text;
-    ssize_t size = m->callers_hidden ? -EPERM : proc_read(thread, "syscall", text, sizeof text - 1);
+    ssize_t size = is_forbidden ? -EPERM : proc_read(thread, "syscall", text, sizeof text - 1);
     /* Yama refuses the file to ordinary users, and logs each attempt. */
-    if (size == -EPERM && geteuid() != 0) m->callers_hidden = true;
+    if (size == -EPERM && geteuid() != 0) is_forbidden = true;
     if (size <= 0) return -EPERM;
     if (strcmp(text, "running\n") == 0) return -EAGAIN;
     out->number = strtoull(next, &next, 0);

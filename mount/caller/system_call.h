@@ -12,7 +12,9 @@ struct system_call {
 };
 
 /* Returns 0, -EAGAIN until the thread has gone to sleep, or -EPERM if it cannot be inspected. */
-int mount__system_call(struct mount *m, pid_t thread, struct system_call *out);
+int system_call__read(pid_t thread, struct system_call *out);
+/* Whether this process has been found unable to inspect any caller. */
+bool system_call__is_hidden(void);
 /* Returns whether programs use this call to examine a file. The kernel repeats each such call once after ESTALE. */
 bool system_call__examines(const struct system_call *call);
 /* These recognize the families of stat(2) and getxattr(2). */

@@ -161,7 +161,7 @@ static bool evict(struct mount *m, uint64_t ino)
     struct slice dentry = find_name(&m->nodes.dentries, ino, &storage);
     struct node *n = mount__node_find(m, ino);
     if (dentry.n == 0) return false;
-    bool prunes = n && n->prunes < PRUNES_MAX && mount__notify_can_prune(m);
+    bool prunes = n && n->prunes < PRUNES_MAX && m->kernel.can_prune;
     if (!prunes && !is_being_resolved(m, dentry)) {
         put_u64(&m->nodes.dentries.evicting, ino); /* for its other names */
         return mount__dentry_drop(m, ino, &(struct notice){.done = evict_next});

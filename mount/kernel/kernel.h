@@ -209,6 +209,5 @@ void mount__notify(struct mount *m, const struct notice *notice); /* copies it; 
 /* For notifier threads. Waits until a larger size that is on its way has reached the kernel. Returns pages->raiser. */
 pid_t mount__outwait_raiser(const struct pages *pages);
 void mount__notify_collect(struct mount *m);
-bool mount__notify_can_prune(const struct mount *m);
 
 #endif

@@ -11,7 +11,6 @@
 #include "mount/state.h"
 #include "util/fatal.h"
 
-#define INIT_HAS_EXPIRE_ONLY (UINT64_C(1) << 35) /* Debian's Linux 6.1 has it too. */
 #define POLL_NS              (NS_PER_MS / 2)
 #define EXPIRIES_MAX         4u /* They can wait for a request that needs a notifier thread itself. */
 
@@ -88,14 +87,14 @@ void mount__names_note_request(struct mount *m, const struct fuse_in_header *req
 
 bool mount__names_lends_files(const struct request *r)
 {
-    return r->m->names.enabled && r->m->names.can_expire && thread_of(r);
+    return r->m->names.enabled && r->m->kernel.can_expire && thread_of(r);
 }
 
 double mount__names_lend(const struct request *r, const struct fs_attr *attr)
 {
     struct mount *m = r->m;
     bool directory = attr && S_ISDIR(attr->mode);
-    if (!m->names.enabled || !r->dentry[0].n || (!directory && !m->names.can_expire)) return 0;
+    if (!m->names.enabled || !r->dentry[0].n || (!directory && !m->kernel.can_expire)) return 0;
     struct loans_name at = name_in(&r->dentry[0]);
     if (directory) loans_found_directory(cache_loans(m->cache), at, attr->ino);
     if (has_alias(m, parent_in(&r->dentry[0])) || (directory && has_alias(m, attr->ino))) return 0;
@@ -236,7 +235,7 @@ static bool start_expiry(void *mount, uint64_t dir, struct slice names, uint64_t
     struct mount *m = mount;
     unsigned running = 0;
     list_for_each(link, &m->names.expiries) running++;
-    if (!m->names.can_expire || running == EXPIRIES_MAX || has_alias(m, dir)) return false;
+    if (!m->kernel.can_expire || running == EXPIRIES_MAX || has_alias(m, dir)) return false;
     struct expiry *e = xmalloc(sizeof *e + names.n);
     e->ticket = ticket;
     memcpy(e->names, names.p, names.n);
@@ -257,7 +256,6 @@ void mount__names_init(struct mount *m)
 {
     struct lent_names *names = &m->names;
     names->enabled = m->cache_config.bytes && !m->strict && !m->replays_changes && proc_shows_threads();
-    names->can_expire = (m->kernel.offered & INIT_HAS_EXPIRE_ONLY) != 0;
     names->summary = mmap(NULL, sizeof *names->summary, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     fatal_unless(names->summary != MAP_FAILED, "allocate shared memory");
     names->poll = (struct timer){.fire = on_poll, .arg = m};

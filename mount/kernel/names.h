@@ -9,7 +9,6 @@ struct request;
 
 struct lent_names {
     bool enabled;
-    bool can_expire;               /* the kernel has FUSE_EXPIRE_ONLY */
     struct loans_summary *summary; /* shared with the guard process */
     struct list held;              /* requests */
     struct timer poll;

@@ -14,7 +14,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { NOTIFY_PRUNE = 9, PRUNE_PROTOCOL_MINOR = 45 }; /* Linux 6.18 */
+enum { NOTIFY_PRUNE = 9 };
 enum { LOWERING_POLLS = 5000, LOWERING_POLL_US = 200 };
 enum { ENTRY_EXPIRE_ONLY = 1 };
 
@@ -46,8 +46,6 @@ static int expire_names(int device, const struct notice *n)
         err = invalidate_name(device, n->id, names + at, ENTRY_EXPIRE_ONLY);
     return err;
 }
-
-bool mount__notify_can_prune(const struct mount *m) { return mount__protocol_minor(&m->ledger) >= PRUNE_PROTOCOL_MINOR; }
 
 static int prune(int device, struct notice *n)
 {

@@ -213,7 +213,7 @@ static void poll_request(struct timer *timer)
     if (quickstat__query_of(&r->call.op) == ROOT_STATFS) return cancel_with(r, send_last_known);
     if (needs_real_reply(r)) return;
     struct system_call call;
-    err = mount__system_call(m, caller_of(r), &call);
+    err = system_call__read(caller_of(r), &call);
     if (err == -EAGAIN) return clock_arm(m->clock, timer, clock_now(m->clock) + CALLER_POLL_NS);
     if (err ? controls_mount(r) : system_call__examines(&call)) reply_quickly(r, err ? NULL : &call, attr);
 }

@@ -4,7 +4,6 @@
 
 #include <fcntl.h>
 #include <stdatomic.h>
-#include <linux/fuse.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -138,12 +137,4 @@ struct slot *mount__slot_find(const struct ledger *l, uint64_t id)
     uint32_t index = (uint32_t)id;
     bool live = index < l->count && l->slots[index].kind != SLOT_FREE && mount__slot_id(l, index) == id;
     return live ? &l->slots[index] : NULL;
-}
-
-uint32_t mount__protocol_minor(const struct ledger *l)
-{
-    uint32_t minor;
-    const uint8_t *offer = (const uint8_t *)l->head->init + sizeof(struct fuse_in_header);
-    memcpy(&minor, offer + offsetof(struct fuse_init_in, minor), sizeof minor);
-    return minor;
 }

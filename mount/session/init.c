@@ -12,7 +12,10 @@
 #include <poll.h>
 #include <unistd.h>
 
+#define INIT_HAS_EXPIRE_ONLY      (UINT64_C(1) << 35) /* Debian's Linux 6.1 has it too. */
 #define INIT_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36) /* Linux 6.6 */
+#define PARALLEL_PROTOCOL_MINOR   40u                 /* Linux 6.9 */
+#define PRUNE_PROTOCOL_MINOR      45u                 /* Linux 6.18 */
 #define REQUEST_WAIT_MS           10000
 #define READAHEAD_KIB             1024u
 #define BACKGROUND_MAX            512u /* A RELEASE waits in the kernel while so much asynchronous I/O is in progress. */
@@ -56,12 +59,16 @@ static int receive_request(struct mount *m)
     return 0;
 }
 
-static int read_offer(struct mount *m, struct slice request)
+static int read_offer(struct mount *m, struct slice request, uint64_t *offered)
 {
     struct fuse_init_in init = {0};
     const size_t header = sizeof(struct fuse_in_header);
     memcpy(&init, request.p + header, min_u64(request.n - header, sizeof init));
-    m->kernel.offered = init.flags | (init.flags & FUSE_INIT_EXT ? (uint64_t)init.flags2 << 32 : 0);
+    *offered = init.flags | (init.flags & FUSE_INIT_EXT ? (uint64_t)init.flags2 << 32 : 0);
+    m->kernel = (struct kernel_features){.direct_mmap = *offered & INIT_DIRECT_IO_ALLOW_MMAP,
+                                         .parallel_writes = init.minor >= PARALLEL_PROTOCOL_MINOR,
+                                         .can_expire = *offered & INIT_HAS_EXPIRE_ONLY,
+                                         .can_prune = init.minor >= PRUNE_PROTOCOL_MINOR};
     if (init.flags & FUSE_AUTO_INVAL_DATA) return 0;
     fuse_log(FUSE_LOG_ERR, "this kernel lacks FUSE_AUTO_INVAL_DATA; upgrade it\n");
     return -EOPNOTSUPP;
@@ -84,9 +91,9 @@ static int capture_reply(struct mount *m, struct slice request, struct init_repl
     return err ? err : reply->header.error;
 }
 
-static int send_reply(struct mount *m, struct init_reply *reply)
+static int send_reply(struct mount *m, uint64_t offered, struct init_reply *reply)
 {
-    uint64_t flags = m->kernel.offered & (patched_flags | FUSE_INIT_EXT);
+    uint64_t flags = offered & (patched_flags | FUSE_INIT_EXT);
     reply->init.flags |= (uint32_t)flags;
     reply->init.flags2 |= (uint32_t)(flags >> 32);
     reply->init.max_pages = mount__request_pages(MOUNT_IO_MAX, (unsigned)getpagesize());
@@ -99,14 +106,15 @@ int mount__negotiate(struct mount *m)
 {
     const struct mount_ledger *ledger = m->ledger.head;
     struct init_reply reply = {0};
+    uint64_t offered = 0;
     bool answered = ledger->init_size != 0;
     int flags = fcntl(mount_fd(m), F_GETFL);
     if (flags < 0 || fcntl(mount_fd(m), F_SETFL, flags | O_NONBLOCK) != 0) return -errno;
     int err = answered ? 0 : receive_request(m);
     struct slice request = slice_of(ledger->init, ledger->init_size);
-    if (!err) err = read_offer(m, request);
+    if (!err) err = read_offer(m, request, &offered);
     if (!err) err = capture_reply(m, request, &reply);
-    return err || answered ? err : send_reply(m, &reply);
+    return err || answered ? err : send_reply(m, offered, &reply);
 }
 
 static void warn_about_old_kernel(const struct mount *m)
@@ -129,6 +137,5 @@ void mount__op_init(void *mount, struct fuse_conn_info *conn)
     conn->max_background = BACKGROUND_MAX;
     conn->congestion_threshold = BACKGROUND_CONGESTED;
     conn->time_gran = 1;
-    m->kernel.direct_mmap = (m->kernel.offered & INIT_DIRECT_IO_ALLOW_MMAP) != 0;
     if (!m->kernel.direct_mmap) warn_about_old_kernel(m);
 }

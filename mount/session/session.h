@@ -7,9 +7,12 @@
 
 /* ---- the INIT exchange (init.c) ---- */
 
+/* All that depends on the kernel's version. docs/dev/KERNEL.md gives the fall-backs. */
 struct kernel_features {
-    uint64_t offered; /* protocol flags of the INIT request */
-    bool direct_mmap; /* direct_io handles support MAP_SHARED */
+    bool direct_mmap;     /* direct_io handles support MAP_SHARED */
+    bool parallel_writes; /* Parallel direct writes are safe beside a shared mapping. */
+    bool can_expire;      /* FUSE_EXPIRE_ONLY */
+    bool can_prune;       /* FUSE_NOTIFY_PRUNE */
     bool statx;       /* the request that is being dispatched arrived as STATX */
 };
 
