@@ -26,7 +26,7 @@ begin_outage() {
 all_are_mounted() {
     for point in soft hard; do
         for path in service/local/file top/file settings; do expect 0 '^local$' cat "$point/$path"; done
-        expect 0 '^local$' nsenter --mount --target "$container" cat "$WORK/$point/private/local/file"
+        expect 0 '^local$' nsenter --mount --root --target "$container" cat "$WORK/$point/private/local/file"
     done
 }
 
