@@ -20,6 +20,7 @@
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -54,6 +55,47 @@ static bool fail_one_request(int device)
     return write(device, &reply, sizeof reply) >= 0 || errno != ENODEV;
 }
 
+/* The copy of the main descriptor waits in a socket, from which an upgrade can take it back. Otherwise a previous guard
+ * that is stopped would keep the requests of the new program pending after a crash. */
+struct parcel {
+    struct msghdr message;
+    struct iovec data;
+    char byte;
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(int))];
+};
+
+static struct msghdr *parcel_init(struct parcel *p)
+{
+    *p = (struct parcel){.data = {&p->byte, 1}};
+    p->message = (struct msghdr){
+        .msg_iov = &p->data, .msg_iovlen = 1, .msg_control = p->control, .msg_controllen = sizeof p->control};
+    return &p->message;
+}
+
+/* Returns -1 if no descriptor is waiting. */
+static int take_descriptor(int socket)
+{
+    struct parcel parcel;
+    int fd = -1;
+    if (recvmsg(socket, parcel_init(&parcel), MSG_DONTWAIT | MSG_CMSG_CLOEXEC) <= 0) return fd;
+    const struct cmsghdr *header = CMSG_FIRSTHDR(&parcel.message);
+    if (header) memcpy(&fd, CMSG_DATA(header), sizeof fd);
+    return fd;
+}
+
+void mount__guard_entrust(const struct guard *g, int session_fd)
+{
+    struct parcel parcel;
+    int previous = take_descriptor(g->loop_alive[0]);
+    if (previous >= 0) close(previous);
+    if (session_fd < 0) return;
+    struct msghdr *message = parcel_init(&parcel);
+    struct cmsghdr *header = (struct cmsghdr *)parcel.control;
+    *header = (struct cmsghdr){.cmsg_len = CMSG_LEN(sizeof(int)), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+    memcpy(CMSG_DATA(header), &session_fd, sizeof session_fd);
+    sendmsg(g->loop_alive[1], message, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
 /* Replaces the inherited name and command line, so that a search for the mount process does not find the guard. */
 static void rename_process(void)
 {
@@ -71,22 +113,23 @@ static void rename_process(void)
     memcpy(program_invocation_name, name, sizeof name);
 }
 
-static _Noreturn void run_guard(const struct mount *m, int session_fd, int device, int loop_alive, int threads_alive)
+static _Noreturn void run_guard(const struct mount *m, int device, int loop_alive, int threads_alive)
 {
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, NULL);
     setsid(); /* survives a signal to the mount's process group */
     rename_process();
-    int log = m->restart_argv ? STDERR_FILENO : -1;
-    const int kept[] = {session_fd, device, loop_alive, threads_alive, m->ledger.fd, log};
-    keep_only(kept, sizeof kept / sizeof *kept);
+    keep_only((int[]){device, loop_alive, threads_alive, m->ledger.fd, m->restart_argv ? STDERR_FILENO : -1}, 5);
     if (chdir("/") != 0) _exit(1);
     struct pollfd loop = {.fd = loop_alive};
     while (poll(&loop, 1, -1) < 0 && errno == EINTR) continue;
     if (m->ledger.head->guard != getpid()) _exit(0);
-    mount__nested_after_crash(m, session_fd);
-    close(session_fd);
+    int session_fd = take_descriptor(loop_alive);
+    if (session_fd >= 0) {
+        mount__nested_after_crash(m, session_fd);
+        close(session_fd);
+    }
     if (m->restart_argv && mount__start_successor(m, device)) _exit(0);
     struct pollfd fds[] = {{.fd = threads_alive}, {.fd = device, .events = POLLIN}};
     while (poll(fds, 2, -1) > 0 && !fds[0].revents && fail_one_request(device)) continue;
@@ -117,17 +160,18 @@ static void replace_guard(struct mount_ledger *ledger, pid_t guard)
 int mount__guard_start(struct mount *m, int session_fd)
 {
     struct guard *g = &m->notifier.guard;
-    int loop[2] = {-1, -1}, threads[2] = {-1, -1};
+    int *loop = g->loop_alive, threads[2] = {-1, -1};
+    loop[0] = loop[1] = -1;
     g->device = mount__clone_device(session_fd);
-    g->pid = g->device >= 0 && pipe2(loop, O_CLOEXEC) == 0 && pipe2(threads, O_CLOEXEC) == 0 ? fork() : -1;
-    if (g->pid == 0) run_guard(m, session_fd, g->device, loop[0], threads[0]);
+    bool is_linked = g->device >= 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, loop) == 0;
+    g->pid = is_linked && pipe2(threads, O_CLOEXEC) == 0 ? fork() : -1;
+    if (g->pid == 0) run_guard(m, g->device, loop[0], threads[0]);
     int err = g->pid < 0 ? -errno : 0;
     if (g->device < 0) g->device = fcntl(session_fd, F_DUPFD_CLOEXEC, 0);
-    close(loop[0]);
     close(threads[0]);
-    g->loop_alive = loop[1];
     g->threads_alive = threads[1];
     replace_guard(m->ledger.head, g->pid);
+    mount__guard_entrust(g, session_fd);
     return err;
 }
 
@@ -138,8 +182,8 @@ void mount__guard_enter_thread(const struct guard *g, int keep_fd)
 
 void mount__guard_take_over(struct guard *g)
 {
-    close(g->loop_alive);
-    g->loop_alive = -1;
+    close(g->loop_alive[1]);
+    g->loop_alive[1] = -1;
 }
 
 void mount__guard_stop(struct guard *g)
@@ -148,6 +192,7 @@ void mount__guard_stop(struct guard *g)
         kill(g->pid, SIGKILL);
         while (waitpid(g->pid, NULL, 0) < 0 && errno == EINTR) continue;
     }
+    close(g->loop_alive[0]);
     close(g->threads_alive);
     close(g->device);
 }

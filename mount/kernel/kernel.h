@@ -108,7 +108,8 @@ struct notice {
 struct guard {
     pid_t pid;
     int device;                    /* a clone of the FUSE device */
-    int loop_alive, threads_alive; /* write ends of pipes that the guard process watches */
+    int loop_alive[2];             /* a pair of sockets; the guard process watches the first */
+    int threads_alive;             /* the write end of a pipe that it watches */
 };
 
 struct notifier {
@@ -197,6 +198,8 @@ void mount__size_reload(pid_t caller, dev_t device, uint64_t ino);
 
 /* guard.c. If mount__guard_start() fails, g->device still works, but without the protection. */
 int mount__guard_start(struct mount *m, int session_fd);
+/* Leaves a copy of the main descriptor for the guard, or takes it back if `session_fd` is -1. */
+void mount__guard_entrust(const struct guard *g, int session_fd);
 int mount__clone_device(int device);                                /* returns -1 if that fails */
 void mount__guard_enter_thread(const struct guard *g, int keep_fd); /* closes the thread's other descriptors */
 void mount__guard_take_over(struct guard *g);                       /* the loop reads no more requests */

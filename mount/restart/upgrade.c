@@ -112,8 +112,9 @@ const char *mount_upgrade_step(struct mount *m)
 
 static void set_inherited(const struct mount *m, bool inherited)
 {
-    const int fds[] = {m->ledger.fd, fuse_session_fd(m->se), m->notifier.guard.loop_alive};
+    const int fds[] = {m->ledger.fd, fuse_session_fd(m->se), m->notifier.guard.loop_alive[1]};
     for (size_t i = 0; i < sizeof fds / sizeof *fds; i++) fcntl(fds[i], F_SETFD, inherited ? 0 : FD_CLOEXEC);
+    mount__guard_entrust(&m->notifier.guard, inherited ? -1 : fuse_session_fd(m->se));
 }
 
 int mount_upgrade_save(struct mount *m)
@@ -128,7 +129,7 @@ int mount_upgrade_save(struct mount *m)
     head->nodes_incomplete = m->nodes.incomplete;
     head->saved_size = saved.n;
     head->device_fd = fuse_session_fd(m->se);
-    head->guard_fd = m->notifier.guard.loop_alive;
+    head->guard_fd = m->notifier.guard.loop_alive[1];
     set_inherited(m, true);
     buf_free(&saved);
     return err;
