@@ -59,8 +59,7 @@ static bool warn_caller(fuse_req_t req, bool again)
     list_for_each(l, &m->locks.former_holders)
     {
         struct slot *holder = mount__slot(&m->ledger, holder_of(l)->slot);
-        if ((holder->warned && !again) || !thread__belongs_to(fuse_req_ctx(req)->pid, (pid_t)holder->pid))
-            continue;
+        if ((holder->warned && !again) || !thread__belongs_to(fuse_req_ctx(req)->pid, (pid_t)holder->pid)) continue;
         holder->warned = true;
         refused = true;
     }

@@ -75,6 +75,7 @@ mount_sources = files(
   'quickstat/recheck.c',
   'quickstat/refresh.c',
   'quickstat/replies.c',
+  'quickstat/silence.c',
   'quickstat/stored.c',
   'quickstat/told.c',
   'quickstat/unchecked.c',

@@ -18,7 +18,8 @@
  *     known is an error, except for the mode and the owner, which are as closed as rule 2 allows.
  *  5. Programs whose purpose is to change or copy attributes keep waiting. The mount could not stop them later,
  *     because they may write to another filesystem.
- *  6. Any other process whose quick reply proves untrue gets ECANCELED when it lists or changes the directory (told.c). */
+ *  6. Any other process whose quick reply proves untrue gets ECANCELED when it lists or changes the directory (told.c).
+ */
 #ifndef QFS_MOUNT_QUICKSTAT_H
 #define QFS_MOUNT_QUICKSTAT_H
 

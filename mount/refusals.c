@@ -1,7 +1,6 @@
 /* refusals.c - see refusals.h. */
 #include "mount/refusals.h"
 
-
 #include "mount/caller/thread.h"
 #include "util/descendants.h"
 

@@ -107,9 +107,9 @@ struct notice {
 
 struct guard {
     pid_t pid;
-    int device;                    /* a clone of the FUSE device */
-    int loop_alive[2];             /* a pair of sockets; the guard process watches the first */
-    int threads_alive;             /* the write end of a pipe that it watches */
+    int device;        /* a clone of the FUSE device */
+    int loop_alive[2]; /* a pair of sockets; the guard process watches the first */
+    int threads_alive; /* the write end of a pipe that it watches */
 };
 
 struct notifier {

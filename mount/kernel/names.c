@@ -11,8 +11,8 @@
 #include "mount/state.h"
 #include "util/fatal.h"
 
-#define POLL_NS              (NS_PER_MS / 2)
-#define EXPIRIES_MAX         4u /* They can wait for a request that needs a notifier thread itself. */
+#define POLL_NS      (NS_PER_MS / 2)
+#define EXPIRIES_MAX 4u /* They can wait for a request that needs a notifier thread itself. */
 
 /* 0 for a caller outside the PID namespace of the mount. */
 static pid_t thread_of(const struct request *r) { return fuse_req_ctx(r->req)->pid; }

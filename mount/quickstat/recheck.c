@@ -189,10 +189,11 @@ bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, c
     int verdict = told__judge(told, caller, use, mtime, &needed);
     if (verdict == 0) return false;
     if (verdict < 0) {
-        trace_warn(m->trace,
-                   "mount: process %d gets ECANCELED, because it may be using attributes of inode %llu that were out of "
-                   "date during an outage; repeat its command",
-                   (int)caller.process, (unsigned long long)mount__inode_of(id));
+        trace_warn(
+            m->trace,
+            "mount: process %d gets ECANCELED, because it may be using attributes of inode %llu that were out of "
+            "date during an outage; repeat its command",
+            (int)caller.process, (unsigned long long)mount__inode_of(id));
         mount__order_invalidate(m, id);
         mount__answer_err(req, verdict);
         return true;

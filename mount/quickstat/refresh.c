@@ -65,7 +65,8 @@ static void on_timer(struct timer *timer)
     bool begins_round = now >= q->round_due;
     if (begins_round) q->round_due = now + ROUND_NS;
     clock_arm(m->clock, timer, q->round_due);
-    if (begins_round && (!kv_client_traffic(m->client) || quickstat__find_known(m, 0)->refresh.calling)) mount_silence(m);
+    if (begins_round && (!kv_client_traffic(m->client) || quickstat__find_known(m, 0)->refresh.calling))
+        mount_silence(m);
     if (!m->root.ino) return;
     if (begins_round) quickstat__watch_bound(m);
     list_for_each(link, &q->known)

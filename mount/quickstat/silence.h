@@ -6,8 +6,9 @@
 
 #include "base/base.h"
 
-#define SILENCE_POLL_NS   (50 * NS_PER_MS)
-#define SILENCE_ABSENT_NS (2500 * NS_PER_MS) /* A client leaves a leader that hangs after 2 s, and its leases end then. */
+#define SILENCE_POLL_NS (50 * NS_PER_MS)
+/* A client leaves a leader that hangs after 2 s, and its leases end then. */
+#define SILENCE_ABSENT_NS (2500 * NS_PER_MS)
 
 /* It is all zeros while no probe is in flight. */
 struct silence {

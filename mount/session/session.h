@@ -13,7 +13,7 @@ struct kernel_features {
     bool parallel_writes; /* Parallel direct writes are safe beside a shared mapping. */
     bool can_expire;      /* FUSE_EXPIRE_ONLY */
     bool can_prune;       /* FUSE_NOTIFY_PRUNE */
-    bool statx;       /* the request that is being dispatched arrived as STATX */
+    bool statx;           /* the request that is being dispatched arrived as STATX */
 };
 
 /* attach.c. The first function adds the kernel flags to a libfuse option list. The second one mounts; it returns 0, or

@@ -99,7 +99,8 @@ static void test_an_old_time_is_only_not_written_back(void **state)
     told__prove(&told, DIR, attributes(OPEN, NEW_S), 0);
     assert_int_equal(judge(reader, USE_ENTRIES), 0);
     assert_int_equal(told__judge(&told, reader, USE_ATTRIBUTES, &(struct timespec){.tv_sec = 1}, &needed), 0);
-    assert_int_equal(told__judge(&told, reader, USE_ATTRIBUTES, &(struct timespec){.tv_sec = OLD_S}, &needed), -ECANCELED);
+    assert_int_equal(told__judge(&told, reader, USE_ATTRIBUTES, &(struct timespec){.tv_sec = OLD_S}, &needed),
+                     -ECANCELED);
 }
 
 static void test_passing_through_misleads_nobody(void **state)
