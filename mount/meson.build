@@ -85,6 +85,7 @@ mount_sources = files(
   'request.c',
   'restart/held.c',
   'restart/ledger.c',
+  'restart/lookups.c',
   'restart/saved.c',
   'restart/successor.c',
   'restart/takeover.c',
