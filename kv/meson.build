@@ -35,6 +35,7 @@ kv_sources = files(
   'lock/request.c',
   'lock/rows.c',
   'lock/table.c',
+  'lock/use.c',
   'proto/copies.c',
   'proto/enroll.c',
   'proto/entries.c',

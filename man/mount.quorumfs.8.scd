@@ -233,6 +233,9 @@ loses them, and is fenced, in these cases:
 - It had more than about 70,000 locks.
 - Write-back changes, or refused pages of a mapping, may have been lost.
 
+Stores to a mapping under a lock are lost if another mount has changed the file since the pages were loaded. The log
+then names the file, and its descriptors return EIO.
+
 If a crash may have lost write-back changes, the log says so, and *fsync* fails once for each descriptor that
 was open and for each changed file and directory. The descriptors that wrote return EIO, and those files cannot
 be renamed until they are written again, even after further restarts.

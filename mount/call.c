@@ -1,5 +1,5 @@
 /* call.c - passes operations to the cache, with or without a request. */
-#include "mount/state.h"
+#include "mount/kernel/mappings.h"
 
 uint64_t mount__deadline(const struct mount *m)
 {
@@ -8,7 +8,8 @@ uint64_t mount__deadline(const struct mount *m)
 
 void mount__call(struct mount *m, struct kv_call *call)
 {
-    cache_charge(m->cache, m->nodes.count * NODE_BYTES + m->offsets.claim_bytes);
+    const uint64_t originals = m->locks.mappings ? m->locks.mappings->original_bytes : 0;
+    cache_charge(m->cache, m->nodes.count * NODE_BYTES + m->offsets.claim_bytes + originals);
     kept_call(m->kept, call);
 }
 

@@ -7,7 +7,6 @@
 #include "mount/state.h"
 #include "util/file.h"
 
-#define KTHREADD_PID 2 /* the parent of all kernel threads */
 #define CALLER_NS    NS_PER_S
 #define RECONNECT_NS (60 * NS_PER_S)
 
@@ -31,7 +30,7 @@ static bool may_be_nfs_thread(pid_t id)
 {
     struct proc_status status;
     if (!proc_status(id, &status)) return nfs_server_runs();
-    return status.parent == KTHREADD_PID && strcmp(status.name, "nfsd") == 0;
+    return mount__export_is_server(&status);
 }
 
 static void warn_of_delegations(struct mount *m)

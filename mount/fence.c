@@ -9,6 +9,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "kv/lock_use.h"
+#include "mount/kernel/mappings.h"
+
 struct former_holder {
     struct list link;
     uint64_t slot;
@@ -28,14 +31,16 @@ void mount__fence_restore_holder(struct mount *m, uint64_t slot)
     list_push_back(&m->locks.former_holders, &holder->link);
 }
 
-/* The handles are fenced while the locks are still in the ledger, so a crash cannot hide their loss. */
+static void fence_handles(struct mount *m)
+{
+    list_for_each(l, &m->handles) mount__slot(&m->ledger, container_of(l, struct handle, link)->id)->fenced = true;
+}
+
 void mount__fence_add_holder(void *mount, uint32_t pid, uint64_t handle)
 {
     struct mount *m = mount;
-    if (!m->locks.fencing) {
-        list_for_each(l, &m->handles) mount__slot(&m->ledger, container_of(l, struct handle, link)->id)->fenced = true;
-    }
-    m->locks.fencing = true;
+    const struct slot *file = mount__slot_find(&m->ledger, handle);
+    if (file && file->kind == SLOT_FILE) mount__mappings_lose(m, file->target);
     const struct slot slot = {.kind = SLOT_FORMER_HOLDER, .target = handle, .pid = pid};
     mount__fence_restore_holder(m, mount__slot_new(&m->ledger, slot, NULL));
 }
@@ -96,21 +101,11 @@ static bool may_discard(const struct mount *m, const struct fuse_file_info *fi, 
     return fi->writepage && !mount__node_has_writer(m, node, WRITER_UNFENCED);
 }
 
-static void discard(struct request *r, uint64_t ino, size_t size)
-{
-    kept_log_loss(r->m->kept, ino, size, "the file was open when this mount lost its locks or its changes");
-    mount__reply_count(r, size);
-}
-
 static bool fail(struct request *r)
 {
-    if (may_discard(r->m, &r->fi, r->node)) {
-        r->node->pages.version = 0; /* The pages hold the discarded bytes. */
-        discard(r, r->node->ino, r->size);
-        return true;
-    }
-    warn_caller(r->req, false);
-    r->finish(r, &(struct kv_reply){.status = -EIO});
+    const bool discards = may_discard(r->m, &r->fi, r->node);
+    if (!discards) warn_caller(r->req, false);
+    r->finish(r, &(struct kv_reply){.status = discards ? FENCE_DISCARDED : -EIO});
     return true;
 }
 
@@ -127,7 +122,9 @@ bool mount__fence_write(fuse_req_t req, const struct fuse_file_info *fi, size_t 
     if (!mount__slot_of(req, fi)->fenced) return false;
     const struct node *node = mount__handle_of(req, fi)->node;
     if (!may_discard(fuse_req_userdata(req), fi, node)) return mount__fence_handle(req, fi);
-    discard(mount__request_new(req, KV_WRITE, node->ino), node->ino, size);
+    struct request *r = mount__request_new(req, KV_WRITE, node->ino);
+    kept_log_loss(r->m->kept, node->ino, size, FENCE_DISCARD_REASON);
+    mount__reply_count(r, size);
     return true;
 }
 
@@ -154,7 +151,7 @@ void mount__fence_resume_parked(void *mount)
     struct mount *m = mount;
     for (struct list *l; !kv_locks_in_doubt(m->locks.client) && (l = list_pop_front(&m->locks.reads));) {
         struct request *r = container_of(l, struct request, parked);
-        if (r->fi.writepage)
+        if (r->fi.writepage && r->call.op.code == KV_WRITE)
             fail(r);
         else
             mount__send(r);
@@ -172,11 +169,14 @@ static struct request *next_pending_change(const struct mount *m)
     return NULL;
 }
 
+/* The handles are fenced while the locks are still in the ledger, so a crash cannot hide their loss. */
 void mount__fence_lose_locks(struct mount *m, const char *cause)
 {
-    if (kv_locks_session_lost(m->locks.client)) {
+    const bool lost = mount__mappings_lose_unwritten(m) || kv_locks_are_held(m->locks.client);
+    if (lost) fence_handles(m);
+    kv_locks_session_lost(m->locks.client);
+    if (lost) {
         trace_error(m->trace, "mount: %s; files that are open now fail with EIO until they are reopened", cause);
-        m->locks.fencing = false;
         cache_fence(m->cache);
         kept_discard(m->kept, cause);
         list_for_each(l, &m->active) container_of(l, struct request, link)->fenced = true;

@@ -23,6 +23,7 @@ enum slot_kind {
     SLOT_CLOSE_HINT, /* a file whose close has not been committed to the change feed */
     SLOT_HELPER,     /* the inotify helper of a crashed process: `target` is the process and `pid` the thread */
     SLOT_LOOKUP,     /* a LOOKUP in flight (nested.h): `target` is its number and `detail` the hash of its name */
+    SLOT_MAPPING,    /* a file whose pages a lock protects: `detail` is their version, and `fenced` means a lost lock */
 };
 
 struct slot {

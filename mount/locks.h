@@ -25,6 +25,8 @@ void mount__lock_lease_outwait(const struct mount *m);
 void mount__reply_lock(struct request *r, const struct flock *range);
 
 /* fence.c */
+#define FENCE_DISCARDED      (-ECANCELED) /* the status of a page write that must be dropped without an error */
+#define FENCE_DISCARD_REASON "the file was open when this mount lost its locks or its changes"
 /* Fences the mount if the lost session held locks. */
 void mount__fence_session_lost(struct mount *m);
 /* Drops all locks, and fences the mount if any was held. `cause` begins the message about that. */

@@ -9,10 +9,11 @@
 #include "kv/handover.h"
 #include "mount/mount.h"
 
-#define MOUNT_LEDGER_VERSION   6u /* of all three parts, and of the kinds of FUSE requests to expect */
+#define MOUNT_LEDGER_VERSION   7u /* of all three parts, and of the kinds of FUSE requests to expect */
 #define MOUNT_LEDGER_PUBLISHED 3u /* the first version with the member `client` */
 #define MOUNT_LEDGER_KEPT      5u /* the first version that saves kept pages */
 #define MOUNT_LEDGER_MARKS     6u /* the first version that saves their marks */
+#define MOUNT_LEDGER_MAPPINGS  7u /* the first version that saves mappings */
 #define MOUNT_RESTARTS_MAX     10u
 #define MOUNT_LEDGER_MEMBERS   9u
 

@@ -26,6 +26,7 @@ struct handle {
     uint64_t id;                      /* of its slot in the ledger, which has its flags */
     struct node *node;
     uint64_t read_end;                /* of LOCALITY_IOC_READ_END; a restart forgets it */
+    pid_t opener;                     /* a thread, or 0 after a restart */
 };
 
 /* ---- files without a name (owed.c) ---- */
@@ -71,8 +72,8 @@ struct mount {
         struct kv_locks *client;
         struct list reads;            /* and failed page writes, parked while the locks are in doubt */
         struct list former_holders;
+        struct mappings *mappings;    /* kernel/mappings.h */
         bool shared_only, no_database_guard;
-        bool fencing;                 /* the handles have been fenced for the loss that is being reported */
     } locks;                          /* locks.h */
     struct owed owed;
     struct notifier notifier;

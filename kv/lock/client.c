@@ -112,13 +112,13 @@ bool kv_locks_in_doubt(const struct kv_locks *locks)
 static bool report_losses(const struct lock_file *file)
 {
     const struct kv_locks_config *config = &file->locks->config;
-    if (file->location == LOCK_UNPUBLISHED) return false;
+    if (!kv__lock_file_is_held(file)) return false;
     list_for_each(l, &file->holders)
     {
         const struct lock_holder *holder = container_of(l, struct lock_holder, link);
         config->lost(config->arg, holder->owner.pid, holder->handle);
     }
-    return !list_empty(&file->holders);
+    return true;
 }
 
 static void restart(struct lock_file *file)
@@ -128,6 +128,7 @@ static void restart(struct lock_file *file)
     if (file->location == LOCK_UNPUBLISHED) return;
     file->location = LOCK_IN_STORE;
     file->reading.delegated = false;
+    file->delegation.released = KV_LOCK_NONE;
     kv__lock_table_free(&file->table);
     list_for_each_safe(l, next, &file->requests) kv__lock_request_restart(kv__lock_request_of(l));
 }

@@ -57,7 +57,8 @@ struct lock_file {
     struct lock_table table; /* empty while the location is LOCK_IN_STORE */
     struct {
         bool recalled;
-        size_t records; /* its part of locks->delegated_records */
+        enum kv_lock_type released; /* see kv_locks_released() */
+        size_t records;             /* its part of locks->delegated_records */
         struct contention contention;
     } delegation;
     struct lock_reading reading;
@@ -107,6 +108,12 @@ static inline bool kv__locks_leased(const struct kv_locks *locks)
     return kv__locks_now(locks) < locks->poll.lease_until;
 }
 
+/* Returns whether the file has locks that end with the session. */
+static inline bool kv__lock_file_is_held(const struct lock_file *file)
+{
+    return file->location != LOCK_UNPUBLISHED && !list_empty(&file->holders);
+}
+
 static inline struct lock_request *kv__lock_request_of(struct list *link)
 {
     return container_of(link, struct lock_request, link);
@@ -139,6 +146,8 @@ void kv__lock_database_forget(struct lock_file *file, uint64_t handle);
 
 /* held.c */
 void kv__lock_held_apply(struct lock_holder *holder, const struct kv_lock *lock);
+/* Returns the strongest lock that the request's owner may lose by it. */
+enum kv_lock_type kv__lock_given_up(const struct lock_request *request);
 /* Takes the unknown ranges from a table that is in the mount. */
 void kv__lock_held_learn(struct lock_file *file);
 /* Updates the copy after the locks or the requests of the holder, which may be NULL, have changed. */

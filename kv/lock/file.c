@@ -54,6 +54,7 @@ static void on_returned(struct lock_file *file)
     if (file->reading.delegated && (file->delegation.recalled || !list_empty(&file->requests)))
         contention_lost(&file->reading.contention, now, cost);
     file->reading.delegated = false;
+    file->delegation.released = KV_LOCK_NONE;
     file->location = LOCK_IN_STORE;
     kv__lock_table_free(&file->table);
 }
@@ -261,6 +262,8 @@ static void execute_in_mount(struct lock_file *file, struct lock_request *reques
 {
     const struct lock_graph graph = {.visit = visit_waiters, .arg = file->locks};
     struct lock_table grants = {0};
+    const enum kv_lock_type given_up = kv__lock_given_up(request);
+    if (given_up > file->delegation.released) file->delegation.released = given_up;
     struct lock_result result =
         kv__lock_execute(&file->table, kv__lock_request_action(request), &request->lock, &graph);
     kv__lock_take_grants(&file->table, 0, &grants);

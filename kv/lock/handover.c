@@ -84,6 +84,7 @@ static void load_file(struct lock_file *file, struct reader *in)
     file->location = get_u8(in);
     if (file->location > LOCK_UNPUBLISHED) in->bad = true;
     file->delegation.recalled = get_u8(in);
+    if (file->location != LOCK_IN_STORE) file->delegation.released = KV_LOCK_EXCLUSIVE;
     for (uint32_t n = get_u32(in); n > 0 && kv__lock_decode(in, &lock); n--) kv__lock_append(&file->table, &lock);
     while (get_u8(in) && kv__lock_decode(in, &lock)) {
         kv__lock_holder_get(file, &lock, get_u64(in));

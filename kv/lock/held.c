@@ -60,6 +60,21 @@ static void weaken(struct lock_table *kept, const struct lock_holder *holder, co
     }
 }
 
+enum kv_lock_type kv__lock_given_up(const struct lock_request *request)
+{
+    const struct kv_lock *wanted = &request->lock;
+    const struct lock_holder *holder = kv__lock_holder_find(request->file, wanted);
+    enum kv_lock_type strongest = KV_LOCK_NONE;
+    if (!holder || request->action == LOCK_TEST) return KV_LOCK_NONE;
+    if (holder->ranges_unknown) return KV_LOCK_EXCLUSIVE;
+    for (size_t i = 0; i < holder->held.n; i++) {
+        const struct kv_lock *held = &holder->held.v[i];
+        bool loses = wanted->kind == KV_LOCK_FLOCK ? held->type != wanted->type : held->type > wanted->type;
+        if (loses && kv__lock_overlap(held, wanted) && held->type > strongest) strongest = held->type;
+    }
+    return strongest;
+}
+
 /* Lists the locks that the owner keeps whichever of its requests the table executes. */
 static void list_certain(const struct lock_file *file, const struct lock_holder *holder, struct lock_table *kept)
 {

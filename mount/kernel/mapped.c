@@ -3,7 +3,11 @@
  * The requests that wait here hold page locks. They wait only for the cluster's reply to a change, which needs none. */
 #include "mount/kernel/mapped.h"
 
+#include <limits.h>
 #include <unistd.h>
+
+#include "mount/kernel/mappings.h"
+#include "mount/locks.h"
 
 /* ---- changes that bypass the pages ---- */
 
@@ -14,14 +18,8 @@ void mount__mapped_change(struct request *r, struct byte_range range)
     mount__send(r);
 }
 
-void mount__mapped_changed(struct request *r, struct byte_range range)
+static void resume_waiters(struct node *node)
 {
-    struct node *node = r->node;
-    check(node->overwrites > 0);
-    node->overwrites--;
-    r->overwrite.range = (struct byte_range){0};
-    if (pages__cached(&node->pages)) overwritten__add(&node->overwritten, range);
-
     struct list ready;
     list_init(&ready);
     for (struct list *link; (link = list_pop_front(&node->page_waiters));) list_push_back(&ready, link);
@@ -29,6 +27,16 @@ void mount__mapped_changed(struct request *r, struct byte_range range)
         struct request *waiter = container_of(link, struct request, parked);
         waiter->overwrite.resume(waiter);
     }
+}
+
+void mount__mapped_changed(struct request *r, struct byte_range range)
+{
+    struct node *node = r->node;
+    check(node->overwrites > 0);
+    node->overwrites--;
+    r->overwrite.range = (struct byte_range){0};
+    if (pages__cached(&node->pages)) overwritten__add(&node->overwritten, range);
+    resume_waiters(node);
 }
 
 static bool is_changing(const struct request *r, struct byte_range range)
@@ -152,6 +160,28 @@ static void keep_part(struct request *r, struct byte_range part)
     if (kept_is_full(kept, r->node->ino, r->node->attr.uid)) mount__order_evict_pages(r->m, r->node);
 }
 
+/* Returns the file's mapping if it has originals, and otherwise NULL. */
+static struct mapping *recording_of(const struct request *r)
+{
+    struct mapping *f = mount__mapping_find(r->m, r->node->ino);
+    return f && f->recording ? f : NULL;
+}
+
+/* Returns the first run from `off` on that has to be written. It is empty if there is none. */
+static struct byte_range next_part(const struct request *r, uint64_t off)
+{
+    const struct mapping *f = recording_of(r);
+    const struct slice data = slice_of(r->data.p, r->size);
+    for (;;) {
+        struct byte_range part =
+            overwritten__next_intact(&r->node->overwritten, (struct byte_range){off, r->off + r->size});
+        if (!f || part.off == part.end) return part;
+        off = part.end;
+        part = originals__next_changed(&f->originals, r->off, data, part);
+        if (part.off < part.end) return part;
+    }
+}
+
 static void on_marked(struct kv_call *call, const struct kv_reply *reply)
 {
     struct request *r = call->arg;
@@ -161,22 +191,37 @@ static void on_marked(struct kv_call *call, const struct kv_reply *reply)
 /* Once munmap(2) has returned, no other client may read the older contents. */
 static void end_write_back(struct request *r)
 {
+    struct mapping *f = recording_of(r);
+    if (f) originals__update(&f->originals, r->off, slice_of(r->data.p, r->size));
     if (r->overwrite.refusal != -ENOSPC && r->overwrite.refusal != -EDQUOT) return mount__reply_count(r, r->size);
     r->phase = REQUEST_CALL;
     r->call = (struct kv_call){.op.ino = r->node->ino, .deadline = mount__deadline(r->m), .done = on_marked, .arg = r};
     kept_await_mark(r->m->kept, &r->call);
 }
 
+static void fail_write_back(struct request *r, int status, const char *reason)
+{
+    kept_log_loss(r->m->kept, r->node->ino, r->off + r->size - r->overwrite.written_to, reason);
+    r->node->pages.version = 0; /* the pages hold the failed write */
+    if (status == FENCE_DISCARDED) return mount__reply_count(r, r->size);
+    mount__reply_stale(r, status);
+}
+
+static void finish_part(struct request *r, const struct kv_reply *reply);
+static bool begin_merge(struct request *r);
+
 /* The kernel is told that kept pages have been written. It would report an error only once, to whichever call came
  * next, and a close(2) that fails in this way sends no FLUSH, so the process would keep its locks. */
 static void write_next_part(struct request *r)
 {
+    r->finish = finish_part;
     for (;;) {
         struct byte_range rest = {r->overwrite.written_to, r->off + r->size};
         if (is_changing(r, rest)) return wait_for_change(r, write_next_part);
-        struct byte_range part = overwritten__next_intact(&r->node->overwritten, rest);
+        struct byte_range part = next_part(r, rest.off);
         if (part.off == part.end) return end_write_back(r);
         if (!r->overwrite.refusal) {
+            if (begin_merge(r)) return;
             r->call.op = write_of(r, part);
             return mount__send(r);
         }
@@ -188,15 +233,13 @@ static void write_next_part(struct request *r)
 static void finish_part(struct request *r, const struct kv_reply *reply)
 {
     const struct kv_op *op = &r->call.op;
-    if (kept_is_temporary(reply->status)) {
-        r->overwrite.refusal = reply->status;
-    } else if (reply->status < 0) {
-        uint64_t rest = r->off + r->size - r->overwrite.written_to;
-        kept_log_loss(r->m->kept, r->node->ino, rest, err_text(reply->status));
-        r->node->pages.version = 0; /* the pages hold the failed write */
-        return mount__reply_stale(r, reply->status);
+    const int status = reply->status;
+    if (kept_is_temporary(status)) {
+        r->overwrite.refusal = status;
+    } else if (status < 0) {
+        return fail_write_back(r, status, status == FENCE_DISCARDED ? FENCE_DISCARD_REASON : err_text(status));
     } else {
-        r->overwrite.written_to = op->off + op->data.n;
+        r->overwrite.written_to = min_u64(op->off + op->data.n, r->off + r->size);
         pages__written(&r->node->pages, reply->attr.version);
     }
     write_next_part(r);
@@ -204,8 +247,106 @@ static void finish_part(struct request *r, const struct kv_reply *reply)
 
 void mount__mapped_write_back(struct request *r, struct slice data)
 {
-    r->finish = finish_part;
     put_bytes(&r->data, data);
     r->overwrite.written_to = r->off;
+    if (!mount__mappings_accept_write(r->m, r->node->ino))
+        return fail_write_back(r, FENCE_DISCARDED, "their lock went to another mount while this one was unreachable");
     write_next_part(r);
+}
+
+/* ---- merges. Written one by one, the changed runs would cost a commit and an extent each. They are therefore laid
+ * over the file's current contents, which are written on the condition that the version is still that in r->attr. A
+ * file has one merge at a time, because each changes the version. ---- */
+
+/* It may be repeated only as often as there are runs, after which sending those is cheaper. */
+static bool is_worth_merging(const struct request *r)
+{
+    struct byte_range part = {.end = r->off};
+    for (unsigned runs = 0; runs <= r->overwrite.merges; runs++) {
+        part = next_part(r, part.end);
+        if (part.off == part.end) return false;
+    }
+    return true;
+}
+
+/* The waiters resume first, so that a request that has to try again goes behind them. */
+static void end_merge(struct request *r)
+{
+    mount__mapping_find(r->m, r->node->ino)->merging = false;
+    resume_waiters(r->node);
+}
+
+static void finish_merge(struct request *r, const struct kv_reply *reply)
+{
+    const struct kv_reply result = *reply;
+    end_merge(r);
+    if (result.status == QE_MISMATCH) return write_next_part(r);
+    finish_part(r, &result);
+}
+
+/* Damaged contents can still be overwritten, and another mount's mark refuses the runs too. */
+static void abandon_merge(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status == -EINTR || reply->status == FENCE_DISCARDED) return finish_merge(r, reply);
+    r->overwrite.merges = UINT_MAX;
+    finish_merge(r, &(struct kv_reply){.status = QE_MISMATCH});
+}
+
+/* r->data gets the merged contents after the pages. The write has the whole blocks with changes, up to the file's end.
+ */
+static void send_merged(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0 || reply->data.n > r->size) return abandon_merge(r, reply);
+    const struct byte_range first = next_part(r, r->off);
+    if (first.off == first.end || is_changing(r, (struct byte_range){r->off, r->off + r->size}))
+        return finish_merge(r, &(struct kv_reply){.status = QE_MISMATCH});
+    r->data.n = r->size;
+    put_bytes(&r->data, reply->data);
+    memset(buf_extend(&r->data, r->size - reply->data.n), 0, r->size - reply->data.n);
+    uint8_t *merged = r->data.p + r->size;
+    uint64_t end = 0;
+    for (struct byte_range part = first; part.off < part.end; part = next_part(r, part.end)) {
+        memcpy(merged + (part.off - r->off), r->data.p + (part.off - r->off), part.end - part.off);
+        end = part.end;
+    }
+    const uint64_t off = max_u64(r->off, first.off - first.off % ORIGINAL_BYTES);
+    end = max_u64(end, min_u64(originals__block_end(end - 1), r->off + reply->data.n));
+    r->finish = finish_merge;
+    r->call.op = (struct kv_op){.code = KV_WRITE, .ino = r->node->ino, .off = off};
+    r->call.op.flags = kv_if_version(r->attr.version);
+    r->call.op.data = slice_of(merged + (off - r->off), end - off);
+    mount__send(r);
+}
+
+static void read_contents(struct request *r, const struct kv_reply *reply)
+{
+    if (reply->status < 0) return abandon_merge(r, reply);
+    r->attr = reply->attr;
+    if (!mount__mappings_accept_version(r->m, mount__mapping_find(r->m, r->node->ino), r->attr.version)) {
+        end_merge(r);
+        return fail_write_back(r, FENCE_DISCARDED, "the mount has crashed, and another one has changed the file");
+    }
+    r->finish = send_merged;
+    r->call.op = (struct kv_op){.code = KV_READ, .ino = r->node->ino, .off = r->off, .len = r->size};
+    mount__send(r);
+}
+
+/* Returns false if the runs are to be written as they are. */
+static bool begin_merge(struct request *r)
+{
+    struct mapping *f = recording_of(r);
+    if (!f || r->overwrite.written_to != r->off || r->overwrite.merges == UINT_MAX ||
+        kv_client_level(r->m->client) < LEVEL_0_8)
+        return false;
+    if (!f->crashed && !is_worth_merging(r)) return false;
+    if (f->merging) {
+        wait_for_change(r, write_next_part);
+        return true;
+    }
+    f->merging = true;
+    r->overwrite.merges++;
+    r->finish = read_contents;
+    r->call.op = (struct kv_op){.code = KV_GETATTR, .ino = r->node->ino};
+    mount__send(r);
+    return true;
 }

@@ -122,6 +122,16 @@ void mount__refresh(struct request *r, struct refresh plan, void (*resume)(struc
     if (!awaits_refresh(r, plan)) mount__order_advance(r);
 }
 
+void mount__order_refresh(struct mount *m, struct node *n, const struct fs_attr *attr, struct refresh plan,
+                          uint64_t shrinks, void (*then)(void *arg), void *arg)
+{
+    struct notice notice = {.drop = plan.drop, .version = attr->version, .shrinks = shrinks, .then = then, .arg = arg};
+    check(!n->check && !plan.reload);
+    if (!plan.drop && !plan.raise) return then(arg);
+    if (plan.raise) notice.size = attr->size;
+    notify_pages(m, n, &notice);
+}
+
 void mount__refresh_range(struct request *r, uint64_t off, uint64_t len, void (*resume)(struct request *r))
 {
     if (len == 0 || !pages__cached(&r->node->pages)) return resume(r);

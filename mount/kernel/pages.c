@@ -18,6 +18,12 @@ struct refresh pages__plan_for_readers(const struct pages *p, const struct fs_at
     return plan;
 }
 
+struct refresh pages__plan_for_lock(const struct pages *p, const struct fs_attr *attr)
+{
+    const bool raise = attr->size >= p->size && pages__would_grow(p, attr);
+    return (struct refresh){.drop = raise || pages__stale(p, attr), .raise = raise};
+}
+
 void pages__reported(struct pages *p, const struct fs_attr *attr)
 {
     if (!p->known) p->size_min = attr->size;

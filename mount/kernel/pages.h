@@ -64,6 +64,8 @@ static inline uint64_t pages__safe_size(const struct pages *p, const struct fs_a
 
 /* Like pages__plan(), for a file that programs may be reading through its pages. */
 struct refresh pages__plan_for_readers(const struct pages *p, const struct fs_attr *attr, bool needs_size);
+/* For the new holder of a lock, whose mapping may reach beyond the size that the kernel knows. */
+struct refresh pages__plan_for_lock(const struct pages *p, const struct fs_attr *attr);
 /* Call it before pages__reported(). `needs_size`: the caller will use the kernel's size, as lseek(SEEK_END) does. */
 struct refresh pages__plan(const struct pages *p, const struct fs_attr *attr, bool needs_size);
 /* A reply carries these attributes to the kernel. */

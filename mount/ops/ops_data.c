@@ -6,6 +6,7 @@
 #include "mount/caller/loader.h"
 #include "mount/kernel/caching.h"
 #include "mount/kernel/mapped.h"
+#include "mount/kernel/mappings.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 #include "mount/state.h"
@@ -27,8 +28,9 @@ static void finish_read(struct request *r, const struct kv_reply *reply)
     if (reply->data.n > r->size) return mount__reply_err(r, QE_FRAME);
     if (!r->direct && !mount__mapped_accept_read(r, send_read)) return;
     if (r->off == 0) mount__loader_note_header(r->node, reply->data);
-    if (!r->direct) return mount__order_pages(r, reply->data, send_read);
-    mount__reply_data(r, reply->data);
+    if (r->direct) return mount__reply_data(r, reply->data);
+    mount__mappings_fill(r, reply->data);
+    mount__order_pages(r, reply->data, send_read);
 }
 
 static void send_read(struct request *r)
@@ -58,7 +60,7 @@ void mount__op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, stru
 {
     const struct mount *m = fuse_req_userdata(req);
     bool page_fault = m->kernel.direct_mmap && !is_direct(fi); /* EIO would kill a program that runs from the mount */
-    if (!page_fault && mount__fence_handle(req, fi)) return;
+    if ((!page_fault || mount__mappings_are_lost(m, ino)) && mount__fence_handle(req, fi)) return;
     struct request *r = mount__begin(req, KV_READ, ino, refresh_then_read);
     if (!r) return;
     r->fi.fh = fi->fh;
@@ -159,6 +161,7 @@ void mount__op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
     r->call.op.data = slice_of(buf, r->size);
     if (r->direct) return mount__mapped_change(r, (struct byte_range){r->off, appends ? UINT64_MAX : r->off + r->size});
     overwritten__loaded(&r->node->overwritten, (struct byte_range){r->off, r->off + r->size});
+    mount__mappings_fill(r, r->call.op.data);
     mount__send(r);
 }
 

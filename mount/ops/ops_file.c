@@ -9,6 +9,7 @@
 #include "mount/caller/caller.h"
 #include "mount/caller/loader.h"
 #include "mount/kernel/mapped.h"
+#include "mount/kernel/mappings.h"
 #include "mount/locks.h"
 #include "mount/ops/access.h"
 #include "mount/ops/ops.h"

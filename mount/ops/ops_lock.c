@@ -3,6 +3,8 @@
  * FUSE does not say whether a range lock is a POSIX or an OFD lock, and the kernel sends no unlock for either on close.
  * Each close(2) sends FLUSH with the process's POSIX owner, which releases its locks. An owner that is still left when
  * the handle is released must therefore be the open file description itself. */
+#include "kv/lock_use.h"
+#include "mount/kernel/mappings.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 
@@ -16,9 +18,6 @@
 #define FLUSH_TIMEOUT_NS  (5 * NS_PER_S)
 /* Well below the kernel's limit on background requests, which is 128 if an earlier release made the mount. */
 #define BACKLOG_MIN 96U
-
-static void send_change(void *mount, struct kv_call *call) { mount__call(mount, call); }
-static void cancel_change(void *mount, struct kv_call *call) { mount__call_cancel(mount, call); }
 
 static void log_refused_database(void *mount, uint64_t ino, struct slice holder)
 {
@@ -51,10 +50,11 @@ void mount__locks_start(struct mount *m)
 {
     list_init(&m->locks.reads);
     list_init(&m->locks.former_holders);
+    mount__mappings_init(m);
     m->locks.client = kv_locks_new(&(struct kv_locks_config){.clock = m->clock,
                                                              .client = m->client,
-                                                             .send = send_change,
-                                                             .cancel = cancel_change,
+                                                             .send = mount__mappings_send,
+                                                             .cancel = mount__sweeps_cancel_call,
                                                              .confirmed = mount__fence_resume_parked,
                                                              .lost = mount__fence_add_holder,
                                                              .backlog = count_backlog,
@@ -105,6 +105,7 @@ void mount__locks_close(struct mount *m, const struct handle *h)
     drop_unused_index(m, h);
     if (mount__slot(&m->ledger, h->id)->fenced) mount__fence_remove_holders(m, h->id);
     kv_locks_close(m->locks.client, h->node->ino, h->id);
+    mount__mappings_close(m, h);
 }
 
 /* ---- lock requests ---- */
@@ -127,19 +128,36 @@ static struct flock range_of(const struct kv_lock *lock)
                           .l_pid = (pid_t)lock->pid};
 }
 
-static void reply_locked(struct request *r) { mount__reply_err(r, r->fenced ? -EIO : 0); }
+static void reply_locked(struct request *r, const struct kv_reply *reply) { mount__reply_err(r, r->fenced ? -EIO : 0); }
+
+/* r->call.op.mode is the type of the lock. */
+static void enter_mappings(struct request *r)
+{
+    r->finish = reply_locked;
+    mount__mappings_enter(r, r->call.op.mode == KV_LOCK_EXCLUSIVE);
+}
+
+static void refresh_pages(struct request *r)
+{
+    mount__refresh(r, pages__plan_for_lock(&r->node->pages, &r->attr), enter_mappings);
+}
 
 /* The lock is held by now, so the call succeeds even if the attributes are unavailable. */
 static void drop_stale_pages(struct request *r, const struct kv_reply *reply)
 {
     r->attr = reply->attr;
-    mount__refresh(r, (struct refresh){.drop = reply->status >= 0 && pages__stale(&r->node->pages, &r->attr)},
-                   reply_locked);
+    if (reply->status == -EINTR) return reply_locked(r, reply);
+    if (reply->status < 0) return mount__refresh(r, (struct refresh){.drop = true}, enter_mappings);
+    if (!pages__plan_for_lock(&r->node->pages, &r->attr).drop) return enter_mappings(r);
+    mount__order_after_check(r, refresh_pages);
 }
 
 /* The new holder of a lock must see the previous holder's changes in its mappings. */
-static void refresh_mappings(struct request *r)
+static void refresh_mappings(struct request *r, enum kv_lock_type type)
 {
+    r->call.op.mode = type;
+    if (!r->node->pages.fills) return enter_mappings(r);
+    r->shrinks = r->node->pages.shrinks;
     r->finish = drop_stale_pages;
     r->call.op.code = KV_GETATTR;
     mount__send(r);
@@ -152,8 +170,8 @@ static void on_done(struct kv_lock_call *call, int status)
     r->interrupted = NULL;
     if (!status && call->test)
         mount__reply_lock(r, &range);
-    else if (!status && range.l_type != F_UNLCK && pages__cached(&r->node->pages))
-        refresh_mappings(r);
+    else if (!status && range.l_type != F_UNLCK)
+        refresh_mappings(r, call->lock.type);
     else
         mount__reply_err(r, status);
     free(call);
@@ -205,6 +223,8 @@ static void submit(fuse_req_t req, const struct fuse_file_info *fi, struct kv_lo
     call.done = on_done;
     call.arg = r;
     r->node = mount__handle_of(req, fi)->node;
+    if (!call.test && !call.database)
+        mount__mappings_note_locker(r->m, mount__handle_of(req, fi), fuse_req_ctx(req)->pid);
     r->phase = REQUEST_PARKED;
     r->must_complete = true; /* only the lock client knows when EINTR is true */
     r->interrupted = on_signal;
@@ -281,5 +301,7 @@ void mount__op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
                                       .done = on_unlocked,
                                       .arg = c};
     kv_locks_may_close(m->locks.client, ino, fi->fh);
+    if (kv_locks_in_use(m->locks.client, ino))
+        mount__mappings_note_locker(m, mount__handle_of(req, fi), fuse_req_ctx(req)->pid);
     kept_flush(m->kept, &c->pages);
 }

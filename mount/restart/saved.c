@@ -1,6 +1,7 @@
 /* saved.c - the state that a mount passes on in an upgrade, beyond the table of the ledger. See docs/dev/FORMATS.md.
  *
  * A change to this encoding needs a new MOUNT_LEDGER_VERSION, and the old one must stay readable. */
+#include "mount/kernel/mappings.h"
 #include "mount/ops/ops.h"
 
 static void save_attr(const struct fs_attr *a, struct buf *out)
@@ -153,6 +154,7 @@ void mount__state_save(struct mount *m, struct buf *out)
     put_u64(out, 0);
     kv_locks_save(m->locks.client, out);
     kept_save(m->kept, out);
+    mount__mappings_save(m, out);
 }
 
 void mount__state_load(struct mount *m, uint32_t version, struct reader *in)
@@ -163,4 +165,5 @@ void mount__state_load(struct mount *m, uint32_t version, struct reader *in)
     if (version == 1) load_marks(m, in);
     kv_locks_load(m->locks.client, in);
     if (version >= MOUNT_LEDGER_KEPT) kept_load(m->kept, in, version >= MOUNT_LEDGER_MARKS);
+    if (version >= MOUNT_LEDGER_MAPPINGS) mount__mappings_load(m, in);
 }

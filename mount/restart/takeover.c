@@ -3,6 +3,7 @@
  * The session continues in both cases. After a crash, only what is open, locked or marked is known. The consequences
  * are written to the ledger before anything else is changed, so a second crash at any point has the same result. */
 #include "mount/caller/program.h"
+#include "mount/kernel/mappings.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 #include "util/fatal.h"
@@ -172,12 +173,13 @@ static void recover(struct mount *m)
     const struct kv_held_lock flushed = finish_close(&m->ledger);
     restore_slots(m);
     mount__held_restore(m, &flushed);
+    distrust_pages(m);
+    mount__mappings_take_over(m, true);
     if (fenced || lost) {
         mount__lock_lease_outwait(m);
         mount__fence_lose_locks(m, "the file locks were lost in the crash");
     }
     reset_change_numbers(&m->ledger);
-    distrust_pages(m);
     m->nodes.incomplete = true;
     kv_locks_reclaim(m->locks.client);
     drop_kept_marks(m, true);
@@ -199,6 +201,7 @@ static void load_saved_state(struct mount *m, uint32_t version)
     drop_kept_marks(m, false);
     mount__state_load(m, version, &in);
     mount__held_renew(m);
+    mount__mappings_take_over(m, false);
     m->nodes.incomplete |= l->head->nodes_incomplete != 0;
     m->upgrade.replaying = true;
     while (reader_left(&in) && !in.bad) mount__replay(m, get_slice32(&in));

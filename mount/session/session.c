@@ -7,6 +7,7 @@
 #include "mount/kernel/caching.h"
 #include "mount/kernel/checks.h"
 #include "mount/kernel/mapped.h"
+#include "mount/kernel/mappings.h"
 #include "mount/kernel/short_reads.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
@@ -247,6 +248,7 @@ void mount_free(struct mount *m)
     mount__notify_free(m);
     mount__checks_free(m);
     mount__short_reads_free(m);
+    mount__mappings_free(m);
     mount__inotify_free(m);
     mount__dirs_free(m);
     mount__handles_free(m);

@@ -4,6 +4,7 @@
  * byte, the numbers of the last change and commit, the request in dispatch, the slots and the saved state. */
 #include "io/io.h"
 #include "mount/kernel/caching.h"
+#include "mount/kernel/mappings.h"
 #include "mount/locks.h"
 #include "mount/ops/ops.h"
 #include "tests/fuzz/fuzz.h"
@@ -39,6 +40,7 @@ static void stop(struct mount *m)
 {
     kept_stop(m->kept);
     mount__locks_free(m);
+    mount__mappings_free(m);
     mount__owed_free(m);
     mount__dirs_free(m);
     mount__handles_free(m);
@@ -96,6 +98,7 @@ void fuzz_seeds(void (*emit)(struct slice seed))
     for (unsigned kind = SLOT_DIRECTORY; kind <= SLOT_CHANGED; kind++)
         if (kind != SLOT_HOLDER)
             mount__slot_new(&m.ledger, (struct slot){.kind = (uint8_t)kind, .target = 6, .change = 2}, NULL);
+    mount__slot_new(&m.ledger, (struct slot){.kind = SLOT_MAPPING, .target = 5}, NULL);
     for (uint8_t version = 0; version <= MOUNT_LEDGER_VERSION; version++) {
         for (unsigned committed = 1; committed <= 2; committed++) {
             put_u8(&seed, SLOTS);

@@ -1,5 +1,5 @@
 standin = static_library('qfs_test_standin', 'standin.c', include_directories: root, dependencies: [kv_dep, threads])
-foreach name : ['node', 'dir', 'signals', 'moves', 'overwritten', 'inotify', 'request_pages', 'refusals', 'rights', 'silence', 'told']
+foreach name : ['node', 'dir', 'signals', 'moves', 'originals', 'overwritten', 'inotify', 'request_pages', 'refusals', 'rights', 'silence', 'told']
   test('mount-' + name, executable('test_mount_' + name, 'test_mount_' + name + '.c', dependencies: [mount_dep, cmocka]),
     suite: 'unit', timeout: 300)
 endforeach
@@ -7,7 +7,7 @@ test('mount-ledger', executable('test_mount_ledger', 'test_mount_ledger.c', depe
   args: files('../../fixtures/mount-ledger-1', '../../fixtures/mount-ledger-2', '../../fixtures/mount-ledger-4',
     '../../fixtures/mount-ledger-5', '../../fixtures/mount-ledger-6'),
   suite: 'unit')
-foreach name : ['files', 'coherence', 'faults', 'links', 'nameless', 'mapped']
+foreach name : ['files', 'coherence', 'faults', 'links', 'nameless', 'mapped', 'mappings']
   test('mount-' + name, executable('test_mount_' + name, 'test_mount_' + name + '.c', link_whole: standin, dependencies: [mount_dep, cmocka]),
     suite: name in ['faults', 'nameless'] ? ['unit', 'slow'] : 'unit', timeout: 300, is_parallel: false)
 endforeach

@@ -272,6 +272,7 @@ void kv_call(struct kv_client *c, struct kv_call *call)
     p->timer = (struct timer){.fire = on_pending, .arg = p};
     call->priv = p;
     uint64_t at = s->now + some_delay(s);
+    if (p->code == KV_LOCK_POLL) at += NS_PER_MS; /* A leader would hold it until there is news. */
     if (kv_is_change(p->code)) {
         at = c->last_exec = max_u64(at, c->last_exec);
         p->seq = c->next_seq++;

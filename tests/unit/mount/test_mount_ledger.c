@@ -17,6 +17,7 @@
 
 #include "io/io.h"
 #include "mount/kernel/caching.h"
+#include "mount/kernel/mappings.h"
 #include "mount/locks.h"
 
 enum { FIXTURES = 5 };
@@ -164,6 +165,7 @@ static void load_fixture(size_t index)
     assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE), 1);
     mount__locks_free(&m);
     assert_int_equal(count_slots(&m.ledger, SLOT_LOCK_RANGE) + count_slots(&m.ledger, SLOT_LOCK_OWNER), 0);
+    mount__mappings_free(&m);
     kept_free(m.kept);
     cache_free(m.cache);
     mount__nodes_free(&m.nodes);

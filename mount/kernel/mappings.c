@@ -1,0 +1,373 @@
+/* mappings.c - see mappings.h. */
+#include "mount/kernel/mappings.h"
+
+#include <stdlib.h>
+
+#include "kv/lock_use.h"
+#include "mount/proc_status.h"
+
+#define ORIGINALS_SHARE     8U /* of the cache */
+#define ORIGINALS_BYTES_MIN ((uint64_t)4 * MIB)
+#define NFS_SERVER          (-1) /* in place of a process */
+
+/* ---- the table ---- */
+
+static struct slot *record_of(const struct mount *m, const struct mapping *f)
+{
+    return mount__slot(&m->ledger, f->slot);
+}
+
+/* The ledger has the latest version of the file up to which no other client's change is missing from the pages. */
+static void protect(struct mount *m, struct mapping *f)
+{
+    if (!f->slot) f->slot = mount__slot_new(&m->ledger, (struct slot){.kind = SLOT_MAPPING, .target = f->ino}, NULL);
+    const struct node *n = mount__node_find(m, f->ino);
+    if (n) record_of(m, f)->detail = max_u64(record_of(m, f)->detail, n->pages.version);
+}
+
+static struct mapping *get(struct mount *m, uint64_t ino)
+{
+    struct mappings *all = m->locks.mappings;
+    struct mapping *f = mount__mapping_find(m, ino);
+    if (f) return f;
+    f = xmalloc(sizeof *f);
+    *f = (struct mapping){.ino = ino, .exposed = UINT32_MAX, .lacks_originals = true};
+    list_push_back(&all->files, &f->link);
+    omap_put(all->by_inode, slice_of(&ino, sizeof ino), slice_of(&f, sizeof(void *)));
+    return f;
+}
+
+static void free_mapping(struct mount *m, struct mapping *f)
+{
+    struct mappings *all = m->locks.mappings;
+    mount__sweep_detach(m, f);
+    all->original_bytes -= originals__bytes(&f->originals);
+    originals__free(&f->originals);
+    if (f->slot) mount__slot_free(&m->ledger, f->slot);
+    omap_del(all->by_inode, slice_of(&f->ino, sizeof f->ino));
+    list_remove(&f->link);
+    buf_free(&f->guards);
+    free(f);
+}
+
+void mount__mappings_init(struct mount *m)
+{
+    struct mappings *all = m->locks.mappings = xcalloc(1, sizeof *all);
+    list_init(&all->files);
+    all->by_inode = omap_new();
+    mount__sweeps_init(m);
+}
+
+void mount__mappings_free(struct mount *m)
+{
+    struct mappings *all = m->locks.mappings;
+    if (!all) return;
+    list_for_each_safe(l, next, &all->files) free_mapping(m, mapping_of(l));
+    mount__sweeps_free(m);
+    omap_free(all->by_inode);
+    free(all);
+    m->locks.mappings = NULL;
+}
+
+/* ---- which locks protect a mapping ---- */
+
+static void add_user(struct mapping *f, pid_t thread)
+{
+    for (unsigned i = 0; i < min_u64(f->next_user, MAPPING_USERS); i++)
+        if (f->users[i].thread == thread) return;
+    f->users[f->next_user++ % MAPPING_USERS] = (struct mapping_user){.thread = thread};
+}
+
+static pid_t process_of(struct mapping_user *user)
+{
+    struct proc_status status;
+    if (user->process || !user->thread) return user->process;
+    if (!proc_status(user->thread, &status)) return user->process = user->thread;
+    return user->process = mount__export_is_server(&status) ? NFS_SERVER : status.process;
+}
+
+/* Callers outside the mount's PID namespace all count as one process. The NFS server uses pages, but maps none. */
+static bool is_used_by(struct mappings *all, struct mapping *f, pid_t thread)
+{
+    struct mapping_user *locker = &all->lockers[(unsigned)thread % MAPPING_LOCKERS];
+    if (locker->thread != thread) *locker = (struct mapping_user){.thread = thread};
+    for (unsigned i = 0; i < min_u64(f->next_user, MAPPING_USERS); i++)
+        if (process_of(&f->users[i]) == process_of(locker)) return locker->process != NFS_SERVER;
+    return false;
+}
+
+static void add_guard(struct mount *m, struct mapping *f, uint64_t ino)
+{
+    struct buf guards = {0};
+    for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);) {
+        const uint64_t guard = get_u64(&in);
+        if (kv_locks_in_use(m->locks.client, guard)) put_u64(&guards, guard);
+    }
+    put_u64(&guards, ino);
+    buf_free(&f->guards);
+    f->guards = guards;
+    protect(m, f);
+}
+
+static void note_own_locks(struct mount *m, struct mapping *f)
+{
+    f->has_locks = true;
+    if (!f->is_index) protect(m, f);
+}
+
+static bool is_index(const struct mount *m, const struct handle *h)
+{
+    return mount__slot(&m->ledger, h->id)->database.is_index;
+}
+
+static struct mapping *get_for(struct mount *m, const struct handle *h)
+{
+    struct mapping *f = get(m, h->node->ino);
+    f->is_index |= is_index(m, h);
+    if (!f->has_locks && kv_locks_in_use(m->locks.client, f->ino)) note_own_locks(m, f);
+    return f;
+}
+
+void mount__mappings_note_locker(struct mount *m, const struct handle *h, pid_t thread)
+{
+    struct mappings *all = m->locks.mappings;
+    const uint64_t ino = h->node->ino;
+    if (mount__mapping_find(m, ino)) note_own_locks(m, get_for(m, h));
+    if (is_index(m, h)) return;
+    list_for_each(l, &all->files)
+    {
+        struct mapping *f = mapping_of(l);
+        if (f->has_locks || mapping_is_guarded_by(f, ino) || mount__node_find(m, f->ino)->pages.elf) continue;
+        if (is_used_by(all, f, thread)) add_guard(m, f, ino);
+    }
+}
+
+/* ---- files and pages ---- */
+
+void mount__mappings_open(struct mount *m, struct handle *h, pid_t thread)
+{
+    h->opener = thread;
+    if (h->node->pages.fills && !fs_tag_of(h->node->ino)) add_user(get_for(m, h), thread);
+}
+
+void mount__mappings_close(struct mount *m, const struct handle *h)
+{
+    struct mapping *f = h->node->handles == 1 ? mount__mapping_find(m, h->node->ino) : NULL;
+    if (f) free_mapping(m, f);
+}
+
+static bool needs_originals(const struct mount *m, struct mapping *f)
+{
+    if (f->is_index || !kv_locks_share_writing(m->locks.client, f->ino)) return false;
+    f->recording = ORIGINALS_ON;
+    return true;
+}
+
+/* An original can go only after its page. */
+static void limit_originals(struct mount *m)
+{
+    struct mappings *all = m->locks.mappings;
+    struct mapping *largest = mapping_of(all->files.next);
+    if (all->original_bytes <= max_u64(m->cache_config.bytes / ORIGINALS_SHARE, ORIGINALS_BYTES_MIN)) return;
+    list_for_each(l, &all->files)
+    {
+        if (originals__bytes(&mapping_of(l)->originals) > originals__bytes(&largest->originals))
+            largest = mapping_of(l);
+    }
+    if (!largest->sweep) mount__sweep(m, largest, SWEEP_ALL);
+}
+
+void mount__mappings_fill(struct request *r, struct slice data)
+{
+    struct mount *m = r->m;
+    const struct handle *h = mount__slot_object(&m->ledger, r->fi.fh);
+    if (fs_tag_of(r->node->ino)) return;
+    struct mapping *f = get_for(m, h);
+    add_user(f, h->opener);
+    add_user(f, fuse_req_ctx(r->req)->pid);
+    f->exposed += r->size;
+    needs_originals(m, f);
+    f->lacks_originals |= !f->recording;
+    if (!f->recording) return;
+    m->locks.mappings->original_bytes -= originals__bytes(&f->originals);
+    originals__load(&f->originals, (struct byte_range){r->off, r->off + r->size}, data);
+    m->locks.mappings->original_bytes += originals__bytes(&f->originals);
+    limit_originals(m);
+}
+
+void mount__mappings_changed(struct mount *m, const struct fs_attr *attr)
+{
+    struct node *n = S_ISREG(attr->mode) ? mount__node_find(m, attr->ino) : NULL;
+    if (n && !pages__cached(&n->pages)) n->pages.version = attr->version;
+    struct mapping *f = n ? mount__mapping_find(m, attr->ino) : NULL;
+    if (!f || !f->slot) return;
+    protect(m, f);
+    if (attr->version == record_of(m, f)->detail + 1) record_of(m, f)->detail++;
+}
+
+/* ---- locks ---- */
+
+static bool may_be_dirty(const struct mount *m, const struct mapping *f)
+{
+    return (f->exposed || f->sweep) && mount__node_has_writer(m, mount__node_find(m, f->ino), WRITER_ANY);
+}
+
+/* Originals begin with a drop of the pages that have none, and end with a drop too. */
+static void review_originals(struct mount *m, struct mapping *f, bool may_end)
+{
+    if (needs_originals(m, f) ? f->lacks_originals : may_end && f->recording) mount__sweep(m, f, SWEEP_ALL);
+}
+
+void mount__mappings_enter(struct request *r, bool exclusive)
+{
+    struct mount *m = r->m;
+    list_for_each(l, &m->locks.mappings->files)
+    {
+        struct mapping *f = mapping_of(l);
+        if (!mapping_is_guarded_by(f, r->node->ino)) continue;
+        protect(m, f);
+        if (f->ino == r->node->ino)
+            review_originals(m, f, exclusive);
+        else
+            mount__sweep(m, f, SWEEP_STALE);
+    }
+    mount__sweeps_await(r);
+}
+
+void mount__mappings_send(void *mount, struct kv_call *call)
+{
+    struct mount *m = mount;
+    const uint64_t ino = call->op.ino;
+    const bool releases = kv_locks_released(m->locks.client, ino) != KV_LOCK_NONE;
+    list_for_each(l, &m->locks.mappings->files)
+    {
+        struct mapping *f = mapping_of(l);
+        if (!mapping_is_guarded_by(f, ino)) continue;
+        if (f->ino == ino) review_originals(m, f, false);
+        if (releases && f->exposed && may_be_dirty(m, f)) mount__sweep(m, f, SWEEP_ALL);
+    }
+    mount__sweeps_send(m, call);
+}
+
+/* ---- losses ---- */
+
+void mount__mappings_lose(struct mount *m, uint64_t ino)
+{
+    if (fs_tag_of(ino)) return;
+    struct mapping *f = get(m, ino);
+    protect(m, f);
+    record_of(m, f)->fenced = true;
+    mount__sweep(m, f, SWEEP_ALL);
+}
+
+bool mount__mappings_are_lost(const struct mount *m, uint64_t ino)
+{
+    const struct mapping *f = mount__mapping_find(m, ino);
+    return f && f->slot && record_of(m, f)->fenced;
+}
+
+static bool follows_exclusive_lock(const struct mount *m, const struct mapping *f)
+{
+    for (struct reader in = reader_of(buf_slice(&f->guards)); reader_left(&in);)
+        if (kv_locks_released(m->locks.client, get_u64(&in)) == KV_LOCK_EXCLUSIVE) return true;
+    return kv_locks_released(m->locks.client, f->ino) == KV_LOCK_EXCLUSIVE;
+}
+
+bool mount__mappings_lose_unwritten(struct mount *m)
+{
+    bool lost = false;
+    list_for_each(l, &m->locks.mappings->files)
+    {
+        struct mapping *f = mapping_of(l);
+        if (f->is_index || !follows_exclusive_lock(m, f) || !may_be_dirty(m, f)) continue;
+        f->lapsed = true;
+        mount__sweep(m, f, SWEEP_ALL);
+        if (!kept_bytes(m->kept, f->ino) && !mount__sweep_awaits_writes(m, f->ino, UINT64_MAX)) continue;
+        mount__mappings_lose(m, f->ino);
+        lost = true;
+    }
+    return lost;
+}
+
+static bool fence_file(struct mount *m, uint64_t ino)
+{
+    m->cache_config.hooks.lost(m, ino);
+    mount__mappings_lose(m, ino);
+    return false;
+}
+
+bool mount__mappings_accept_write(struct mount *m, uint64_t ino)
+{
+    const struct mapping *f = mount__mapping_find(m, ino);
+    return !f || !f->lapsed || fence_file(m, ino);
+}
+
+/* The originals are gone, so a whole page could undo what another mount has written under its lock. */
+bool mount__mappings_accept_version(struct mount *m, struct mapping *f, uint64_t version)
+{
+    return !f->crashed || version == record_of(m, f)->detail || fence_file(m, f->ino);
+}
+
+/* ---- a new process ---- */
+
+static void adopt_record(struct mount *m, uint64_t slot, bool crashed)
+{
+    struct mapping *f = mount__mapping_find(m, mount__slot(&m->ledger, slot)->target);
+    if (!f || f->slot) return mount__slot_free(&m->ledger, slot);
+    f->slot = slot;
+    f->crashed = crashed && !f->is_index;
+    if (!f->crashed) return;
+    f->recording = ORIGINALS_ON;
+    mount__sweep(m, f, SWEEP_ALL);
+}
+
+void mount__mappings_take_over(struct mount *m, bool crashed)
+{
+    list_for_each(l, &m->handles)
+    {
+        const struct handle *h = container_of(l, struct handle, link);
+        if (h->node->pages.fills && !fs_tag_of(h->node->ino)) get(m, h->node->ino)->is_index |= is_index(m, h);
+    }
+    for (uint32_t i = 0; i < m->ledger.count; i++)
+        if (m->ledger.slots[i].kind == SLOT_MAPPING) adopt_record(m, mount__slot_id(&m->ledger, i), crashed);
+    list_for_each(l, &m->handles)
+    {
+        const struct handle *h = container_of(l, struct handle, link);
+        if (mount__mapping_find(m, h->node->ino)) get_for(m, h);
+    }
+}
+
+void mount__mappings_save(const struct mount *m, struct buf *out)
+{
+    list_for_each(l, &m->locks.mappings->files)
+    {
+        const struct mapping *f = mapping_of(l);
+        const uint8_t users = (uint8_t)min_u64(f->next_user, MAPPING_USERS);
+        put_u64(out, f->ino);
+        put_u8(out, f->recording != ORIGINALS_OFF);
+        put_u8(out, f->lacks_originals);
+        put_slice32(out, buf_slice(&f->guards));
+        put_u8(out, users);
+        for (unsigned i = 0; i < users; i++) put_u32(out, (uint32_t)f->users[i].thread);
+        originals__save(&f->originals, out);
+    }
+    put_u64(out, 0);
+}
+
+void mount__mappings_load(struct mount *m, struct reader *in)
+{
+    for (uint64_t ino; !in->bad && (ino = get_u64(in));) {
+        const struct node *n = mount__node_find(m, ino);
+        in->bad = !n || !n->handles || mount__mapping_find(m, ino);
+        if (in->bad) return;
+        struct mapping *f = get(m, ino);
+        f->recording = get_u8(in) ? ORIGINALS_ON : ORIGINALS_OFF;
+        f->lacks_originals = get_u8(in);
+        const struct slice guards = get_slice32(in);
+        in->bad |= guards.n % sizeof ino != 0;
+        if (!in->bad) put_bytes(&f->guards, guards);
+        for (unsigned users = get_u8(in); users > 0; users--) add_user(f, (pid_t)get_u32(in));
+        originals__restore(&f->originals, in);
+        m->locks.mappings->original_bytes += originals__bytes(&f->originals);
+    }
+}

@@ -1,0 +1,117 @@
+/* originals.c - see originals.h. */
+#include "mount/kernel/originals.h"
+
+struct block {
+    uint64_t generation;
+    uint8_t bytes[ORIGINAL_BYTES];
+};
+
+static struct slice key_of(uint8_t key[sizeof(uint64_t)], uint64_t off)
+{
+    store_be64(key, off / ORIGINAL_BYTES);
+    return slice_of(key, sizeof off);
+}
+
+/* Returns the stored block that contains the offset, which may be unaligned in memory, or NULL. */
+static const uint8_t *find(const struct originals *o, uint64_t off)
+{
+    uint8_t key[sizeof off];
+    struct slice value;
+    return o->blocks && omap_get(o->blocks, key_of(key, off), &value) ? value.p : NULL;
+}
+
+void originals__free(struct originals *o)
+{
+    omap_free(o->blocks);
+    o->blocks = NULL;
+}
+
+uint64_t originals__bytes(const struct originals *o)
+{
+    return o->blocks ? omap_count(o->blocks) * sizeof(struct block) : 0;
+}
+
+static void store(struct originals *o, struct byte_range range, struct slice data, bool creates)
+{
+    uint8_t key[sizeof range.off];
+    check(data.n <= range.end - range.off);
+    for (uint64_t at = range.off, end; at < range.end; at = end) {
+        end = min_u64(originals__block_end(at), range.end);
+        struct block block = {.generation = o->generation};
+        if (!creates || end - at < ORIGINAL_BYTES) {
+            const uint8_t *old = find(o, at);
+            if (!old) continue;
+            memcpy(&block, old, sizeof block);
+            memset(block.bytes + at % ORIGINAL_BYTES, 0, end - at);
+        }
+        const uint64_t from = at - range.off;
+        if (from < data.n) memcpy(block.bytes + at % ORIGINAL_BYTES, data.p + from, min_u64(end - at, data.n - from));
+        if (!o->blocks) o->blocks = omap_new();
+        omap_put(o->blocks, key_of(key, at), slice_of(&block, sizeof block));
+    }
+}
+
+void originals__load(struct originals *o, struct byte_range range, struct slice data) { store(o, range, data, true); }
+
+void originals__update(struct originals *o, uint64_t off, struct slice data)
+{
+    store(o, (struct byte_range){off, off + data.n}, data, false);
+}
+
+/* Returns the end of the run at range.off in which every byte is changed, or every byte unchanged. */
+static uint64_t skip(const struct originals *o, uint64_t off, struct slice data, struct byte_range range, bool changed)
+{
+    uint64_t at = range.off;
+    while (at < range.end) {
+        const uint8_t *block = find(o, at);
+        const uint64_t end = min_u64(originals__block_end(at), range.end);
+        if (!block && !changed) return at;
+        if (!block) at = end;
+        for (; at < end; at++)
+            if ((block[offsetof(struct block, bytes) + at % ORIGINAL_BYTES] != data.p[at - off]) != changed) return at;
+    }
+    return at;
+}
+
+struct byte_range originals__next_changed(const struct originals *o, uint64_t off, struct slice data,
+                                          struct byte_range range)
+{
+    check(off <= range.off && range.off <= range.end && range.end <= off + data.n);
+    range.off = skip(o, off, data, range, false);
+    return (struct byte_range){range.off, skip(o, off, data, range, true)};
+}
+
+void originals__begin_drop(struct originals *o) { o->generation++; }
+
+void originals__end_drop(struct originals *o)
+{
+    struct omap *old = o->blocks;
+    struct omap_iter it;
+    if (!old) return;
+    o->blocks = omap_new();
+    for (omap_seek(&it, old, slice_str("")); it.valid; omap_next(&it))
+        if (load_u64(omap_iter_value(&it).p) == o->generation)
+            omap_put(o->blocks, omap_iter_key(&it), omap_iter_value(&it));
+    omap_free(old);
+}
+
+void originals__save(const struct originals *o, struct buf *out)
+{
+    struct omap_iter it;
+    put_u64(out, o->blocks ? omap_count(o->blocks) : 0);
+    if (!o->blocks) return;
+    for (omap_seek(&it, o->blocks, slice_str("")); it.valid; omap_next(&it)) {
+        put_u64(out, load_be64(omap_iter_key(&it).p) * ORIGINAL_BYTES);
+        put_bytes(out, slice_sub(omap_iter_value(&it), offsetof(struct block, bytes), ORIGINAL_BYTES));
+    }
+}
+
+void originals__restore(struct originals *o, struct reader *in)
+{
+    for (uint64_t count = get_u64(in); count > 0 && !in->bad; count--) {
+        const uint64_t off = get_u64(in);
+        const struct slice bytes = get_bytes(in, ORIGINAL_BYTES);
+        in->bad |= off % ORIGINAL_BYTES || off > INT64_MAX;
+        if (!in->bad) originals__load(o, (struct byte_range){off, off + ORIGINAL_BYTES}, bytes);
+    }
+}

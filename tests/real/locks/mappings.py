@@ -1,0 +1,309 @@
+"""Mappings under locks on the mounts FIRST and SECOND. FIRST.pid and FIRST.log belong to the first. No test calls msync
+to pass stores on."""
+import json
+import mmap
+import os
+import signal
+import unittest
+from pathlib import Path
+
+from process import KINDS, READ, UNLOCK, WRITE, Process, kill_all, listing, lock, quorumfs, until
+
+FIRST, SECOND = os.environ["FIRST"], os.environ["SECOND"]
+PAGE = mmap.PAGESIZE
+views = []
+
+
+def map_file(fd, access):
+    views.append(mmap.mmap(fd, 0, access=access))
+
+
+def load(at, length, view=0):
+    return views[view][at:at + length]
+
+
+def store(at, data, step=1):
+    views[0][at:at + len(data) * step:step] = data
+
+
+def sync():
+    views[0].flush()
+
+
+def count_under_locks(fd, rounds):
+    for _ in range(rounds):
+        lock(fd, "posix", WRITE, True, 0, 1)
+        views[0][0] += 1
+        lock(fd, "posix", UNLOCK, False, 0, 1)
+
+
+def commits():
+    return max(member["commit"] for member in json.loads(quorumfs("status", "--json"))["members"])
+
+
+def stats():
+    return json.loads(quorumfs("stats", "--json", FIRST))
+
+
+def first_pid():
+    return int(Path(FIRST + ".pid").read_text())
+
+
+def crash_first():
+    old = first_pid()
+    os.kill(old, signal.SIGKILL)
+    until(lambda: Path(FIRST + ".pid").read_text().strip() not in ("", str(old)))
+    os.statvfs(FIRST)
+
+
+class Mapper(Process):
+    def __init__(self, path, access=mmap.ACCESS_WRITE):
+        super().__init__(path)
+        assert self.call(map_file, self.fd, access) is None
+
+    def take(self, *args):
+        assert self.lock(*args) == "ok"
+
+    def dies_of_access(self):
+        self.start(load, 0, 1)
+        self.start(os._exit, 0)
+        self.child.join()
+        return self.child.exitcode == -signal.SIGBUS
+
+
+class Mappings(unittest.TestCase):
+    def setUp(self):
+        self.addCleanup(kill_all)
+        self.name = self.id().rpartition(".")[2]
+        self.logged = len(Path(FIRST + ".log").read_text())
+
+    def log(self):
+        return Path(FIRST + ".log").read_text()[self.logged:]
+
+    def create(self, suffix="", size=PAGE):
+        with open(f"{SECOND}/{self.name}{suffix}", "wb") as file:
+            file.write(b"." * size)
+            os.fsync(file.fileno())
+        return f"{FIRST}/{self.name}{suffix}", f"{SECOND}/{self.name}{suffix}"
+
+    def pair(self, suffix="", size=PAGE):
+        mappers = [Mapper(path) for path in self.create(suffix, size)]
+        for mapper in mappers:
+            self.assertEqual(mapper.call(load, 0, 1), b".")
+        return mappers
+
+    def contents(self, length):
+        return Path(SECOND, self.name).read_bytes()[:length]
+
+    def test_every_release_passes_stores_on(self):
+        releases = {
+            "unlock": lambda holder, kind: holder.take(kind, UNLOCK),
+            "downgrade": lambda holder, kind: holder.take(kind, READ),
+            "death": lambda holder, kind: holder.kill(),
+        }
+        for kind in KINDS:
+            for name, release in releases.items():
+                for delegated in True, False:
+                    with self.subTest(kind=kind, release=name, delegated=delegated):
+                        first, second = self.pair(f"-{kind}-{name}-{delegated}")
+                        first.take(kind, WRITE)
+                        if not delegated:
+                            self.assertEqual(second.lock(kind, READ), "EAGAIN")
+                        first.call(store, 0, b"new")
+                        release(first, kind)
+                        second.take(kind, READ, True)
+                        self.assertEqual(second.call(load, 0, 3), b"new")
+                        kill_all()
+
+    def test_stores_under_a_shared_lock_pass_on(self):
+        first, second = self.pair()
+        first.take("posix", READ)
+        first.call(store, 0, b"new")
+        first.take("posix", UNLOCK)
+        second.take("posix", WRITE, True)
+        self.assertEqual(second.call(load, 0, 3), b"new")
+
+    def test_a_lock_file_protects_the_mappings_of_its_process(self):
+        guards = self.create(".lock")
+        first, second = self.pair()
+        reader = Mapper(f"{SECOND}/{self.name}", mmap.ACCESS_READ)
+        bystander = Mapper(self.create("-other")[0])
+        bystander.call(store, 0, b"x")
+        for mapper, guard in zip((first, second, reader), (*guards, guards[1])):
+            mapper.fd = mapper.open(guard)
+        for count, mapper in enumerate([first, second] * 3):
+            mapper.take("flock", WRITE, True)
+            self.assertEqual(mapper.call(load, 0, count + 1), b"x" * count + b".")
+            mapper.call(store, count, b"x")
+            mapper.take("flock", UNLOCK)
+            reader.take("flock", READ, True)
+            self.assertEqual(reader.call(load, count, 1), b"x")
+            reader.take("flock", UNLOCK)
+        self.assertEqual(Path(SECOND, self.name + "-other").read_bytes()[:1], b".")
+
+    def test_a_lock_shows_that_the_file_has_grown(self):
+        for own_lock in True, False:
+            paths = self.create(f"-{own_lock}", 2 * PAGE)
+            first, second = Mapper(paths[0]), Process(paths[1])
+            first.call(os.ftruncate, first.fd, PAGE)
+            self.assertEqual(first.call(load, 0, 1), b".")
+            second.call(os.pwrite, second.fd, b"new", PAGE)
+            if not own_lock:
+                first.fd = first.open(self.create(".lock")[0])
+            first.take("flock", READ)
+            self.assertEqual(first.call(load, PAGE, 3), b"new")
+
+    def share_page(self, suffix="", delegated=True):
+        """Leaves the first mapper with a lock and a dirty page, in which the second has since changed another byte."""
+        first, second = self.pair(suffix)
+        if not delegated:
+            second.take("posix", WRITE, False, 1, 1)
+        first.take("posix", WRITE, False, 0, 1)
+        first.call(store, 0, b"1")
+        second.take("posix", WRITE, True, 1, 1)
+        first.call(store, 0, b"a")
+        second.call(store, 1, b"b")
+        second.take("posix", UNLOCK)
+        second.call(sync)
+        return first, second
+
+    def test_ranges_share_a_page(self):
+        for delegated in True, False:
+            first, second = self.share_page(f"-{delegated}", delegated)
+            first.take("posix", UNLOCK)
+            second.take("posix", READ, True)
+            self.assertEqual(second.call(load, 0, 3), b"ab.")
+
+    def test_a_store_can_restore_a_byte_that_was_written_back(self):
+        first, second = self.share_page()
+        first.call(sync)
+        first.call(store, 0, b"1")
+        first.take("posix", UNLOCK)
+        second.take("posix", READ, True)
+        self.assertEqual(second.call(load, 0, 3), b"1b.")
+
+    def test_many_runs_take_one_commit(self):
+        first, _ = self.share_page()
+        first.call(store, 2, b"x" * 1000, 2)
+        before = commits()
+        first.call(sync)
+        self.assertLess(commits() - before, 10)
+        self.assertEqual(self.contents(2002), b"ab" + b"x." * 1000)
+
+    def test_many_dirty_pages_take_few_commits(self):
+        first, second = self.pair(size=1024 * PAGE)
+        first.take("flock", WRITE)
+        first.call(store, 0, b"x" * 1024, PAGE)
+        first.take("flock", UNLOCK)
+        before = commits()
+        second.take("flock", WRITE, True)
+        self.assertLess(commits() - before, 200)
+        self.assertEqual(second.call(load, 0, 1024 * PAGE)[::PAGE], b"x" * 1024)
+
+    def test_a_program_that_runs_alone_writes_nothing(self):
+        first = Mapper(self.create()[0])
+        first.call(count_under_locks, first.fd, 1)
+        before = stats()["operations"]
+        first.call(count_under_locks, first.fd, 200)
+        after = stats()["operations"]
+        for name in "read", "write":
+            self.assertLess(after.get(name, {"count": 0})["count"] - before.get(name, {"count": 0})["count"], 3, name)
+
+    def test_originals_beyond_their_limit_go_with_their_pages(self):
+        size, step = 24 << 20, 1 << 20
+        first, second = self.pair(size=size)
+        second.take("posix", WRITE, False, 1, 1)
+        first.take("posix", WRITE, False, 0, 1)
+        for at in range(0, size, step):
+            first.call(store, at, b"a")
+        until(lambda: self.contents(1) == b"a")
+        second.call(store, 1, b"b" * (size // step), step)
+        second.call(sync)
+        first.take("posix", UNLOCK)
+        second.take("posix", READ, True)
+        self.assertEqual({second.call(load, at, 3) for at in range(0, size, step)}, {b"ab."})
+
+    def test_an_upgrade_keeps_the_originals(self):
+        first, second = self.share_page()
+        quorumfs("mount", "--upgrade", FIRST)
+        first.take("posix", UNLOCK)
+        second.take("posix", READ, True)
+        self.assertEqual(second.call(load, 0, 3), b"ab.")
+
+    def test_an_upgrade_remembers_a_release(self):
+        first, second = self.pair()
+        first.take("flock", WRITE)
+        first.call(store, 0, b"new")
+        first.take("flock", UNLOCK)
+        quorumfs("mount", "--upgrade", FIRST)
+        second.take("flock", READ, True)
+        self.assertEqual(second.call(load, 0, 3), b"new")
+
+    def test_a_crash_keeps_the_stores_of_a_program_that_runs_alone(self):
+        first = Process(f"{FIRST}/{self.name}")
+        first.call(os.posix_fallocate, first.fd, 0, PAGE)
+        first.call(map_file, first.fd, mmap.ACCESS_WRITE)
+        self.assertEqual(first.lock("posix", WRITE, False, 0, 1), "ok")
+        first.call(store, 0, b"1")
+        first.call(os.ftruncate, first.fd, 2 * PAGE)
+        first.call(os.fsync, first.fd)
+        first.call(store, 0, b"a")
+        crash_first()
+        until(lambda: self.contents(1) == b"a")
+        self.assertIsNone(first.call(os.fsync, first.fd))
+
+    def test_a_crash_never_undoes_the_stores_of_another_mount(self):
+        first, _ = self.share_page()
+        crash_first()
+        until(lambda: "the mount has crashed, and another one has changed the file" in self.log())
+        self.assertEqual(first.call(os.fsync, first.fd), "EIO")
+        self.assertTrue(first.dies_of_access())
+        self.assertEqual(self.contents(3), b"1b.")
+
+    def test_a_full_volume_keeps_others_out(self):
+        quorumfs("volume", "create", "/" + self.name, "--size", "1M")
+        Path(SECOND, self.name, "file").touch()
+        os.truncate(f"{SECOND}/{self.name}/file", 4 << 20)
+        first, second, third = (Mapper(f"{mount}/{self.name}/file") for mount in (FIRST, SECOND, SECOND))
+        self.assertEqual(second.call(load, 0, 1), b"\0")
+        third.take("posix", WRITE, False, 1, 1)
+        first.take("posix", WRITE, False, 0, 1)
+        first.call(store, 0, b"x" * (2 << 20))
+        first.take("posix", UNLOCK)
+        second.take("posix", WRITE, True, 0, 1)
+        self.assertIn("keeps the pages in memory", self.log())
+        self.assertTrue(second.dies_of_access())
+        quorumfs("volume", "set", "/" + self.name, "--size", "64M")
+        third.take("posix", WRITE, True)
+        self.assertEqual(third.call(load, 0, 2 << 20), b"x" * (2 << 20))
+
+    def evict_first(self, second):
+        os.kill(first_pid(), signal.SIGSTOP)
+        try:
+            second.take("posix", WRITE, True)
+            second.call(store, 0, b"new")
+            second.call(sync)
+        finally:
+            os.kill(first_pid(), signal.SIGCONT)
+        until(lambda: "bytes that programs stored" in self.log())
+
+    def test_a_lost_lock_stops_the_mappings_of_its_file(self):
+        first, second = self.pair()
+        first.call(map_file, first.open(self.create("-other")[0]), mmap.ACCESS_READ)
+        first.take("posix", WRITE)
+        first.call(store, 0, b"old")
+        self.evict_first(second)
+        self.assertEqual(first.call(load, 0, 1, 1), b".")
+        self.assertTrue(first.dies_of_access())
+        self.assertEqual(Mapper(f"{FIRST}/{self.name}").call(load, 0, 3), b"new")
+        self.assertEqual(self.contents(3), b"new")
+
+    def test_stores_under_a_released_lock_never_arrive_late(self):
+        first, second = self.pair()
+        first.take("posix", WRITE)
+        first.call(store, 0, b"old")
+        first.take("posix", UNLOCK)
+        self.evict_first(second)
+        self.assertEqual(first.call(os.fsync, first.fd), "EIO")
+        self.assertEqual(self.contents(3), b"new")
+        self.assertEqual(len(listing()), 1)

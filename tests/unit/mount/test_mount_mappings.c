@@ -1,0 +1,159 @@
+/* Two mounts map one file and use locks, but never msync(2). tests/real/locks/mappings.py has the cases with failures.
+ */
+#include "helper.h"
+
+#include <sys/mman.h>
+
+enum { PAGE = 4096, WHOLE = -1 };
+
+static struct side {
+    int fd, lock_fd;
+    volatile char *page;
+} a, b;
+
+static void map_on(struct side *side, unsigned mount, const char *name)
+{
+    ok(side->lock_fd = side->fd = open(on(mount, name), O_RDWR));
+    side->page = mmap(NULL, PAGE, PROT_READ | PROT_WRITE, MAP_SHARED, side->fd, 0);
+    assert_true(side->page != MAP_FAILED);
+}
+
+static int map_file(void **state)
+{
+    static unsigned count;
+    char name[16], contents[PAGE];
+    snprintf(name, sizeof name, "f%u", count++);
+    memset(contents, '.', sizeof contents);
+    put(name, contents, sizeof contents);
+    map_on(&a, 0, name);
+    map_on(&b, 1, name);
+    return a.page[0] == '.' && b.page[0] == '.' ? 0 : -1;
+}
+
+static void unmap(const struct side *side)
+{
+    msync((void *)side->page, PAGE, MS_SYNC); /* munmap(2) would hold a lock that the mount's thread needs */
+    munmap((void *)side->page, PAGE);
+    if (side->lock_fd != side->fd) close(side->lock_fd);
+    close(side->fd);
+}
+
+static int unmap_file(void **state)
+{
+    unmap(&a);
+    unmap(&b);
+    return 0;
+}
+
+static void lock(const struct side *side, short type, off_t byte)
+{
+    struct flock range = {.l_type = type, .l_start = byte == WHOLE ? 0 : byte, .l_len = byte != WHOLE};
+    ok(fcntl(side->lock_fd, F_SETLKW, &range));
+}
+
+static void pass_on(short release)
+{
+    a.page[0] = 'a';
+    lock(&a, release, WHOLE);
+    lock(&b, F_RDLCK, WHOLE);
+    assert_int_equal(b.page[0], 'a');
+}
+
+static void end_delegation(void) { fails(fcntl(b.lock_fd, F_SETLK, &(struct flock){.l_type = F_RDLCK}), EAGAIN); }
+
+static void test_recall_writes_pages_back(void **state)
+{
+    lock(&a, F_WRLCK, WHOLE);
+    pass_on(F_UNLCK);
+}
+
+static void test_downgrade_writes_pages_back(void **state)
+{
+    lock(&a, F_WRLCK, WHOLE);
+    end_delegation();
+    pass_on(F_RDLCK);
+}
+
+static void test_lock_file_protects_the_mapping(void **state)
+{
+    ok(a.lock_fd = open(on(0, "lock"), O_RDWR | O_CREAT, 0600));
+    ok(b.lock_fd = open(on(1, "lock"), O_RDWR));
+    lock(&a, F_WRLCK, WHOLE);
+    pass_on(F_UNLCK);
+}
+
+static void test_ranges_share_a_page(void **state)
+{
+    lock(&a, F_WRLCK, 0);
+    a.page[0] = '1';
+    lock(&b, F_WRLCK, 1);
+    a.page[0] = 'a';
+    b.page[1] = 'b';
+    lock(&b, F_UNLCK, 1);
+    ok(msync((void *)a.page, PAGE, MS_SYNC));
+    a.page[0] = '1';
+    lock(&a, F_UNLCK, 0);
+    lock(&b, F_RDLCK, WHOLE);
+    assert_memory_equal((void *)b.page, "1b.", 3);
+}
+
+/* Unlike a load, write(2) reports a failed page fault without a signal. */
+static bool is_readable(const struct side *side)
+{
+    int ends[2];
+    ok(pipe(ends));
+    const bool readable = write(ends[1], (void *)side->page, 1) == 1;
+    close(ends[0]);
+    close(ends[1]);
+    return readable;
+}
+
+static void lose_session_and_expect_fence(void)
+{
+    standin_lose_session(s, 0);
+    assert_true(eventually(!is_readable(&a)));
+    assert_int_equal(pread(b.fd, &(char){0}, 1, 0), 1);
+    assert_int_equal(b.page[0], '.');
+}
+
+static void test_lost_lock_stops_page_faults(void **state)
+{
+    lock(&a, F_WRLCK, WHOLE);
+    a.page[0] = 'a';
+    lose_session_and_expect_fence();
+}
+
+static void test_lost_delegation_discards_unwritten_stores(void **state)
+{
+    lock(&a, F_WRLCK, WHOLE);
+    a.page[0] = 'a';
+    lock(&a, F_UNLCK, WHOLE);
+    lose_session_and_expect_fence();
+}
+
+static void test_lost_delegation_spares_a_clean_mapping(void **state)
+{
+    lock(&a, F_WRLCK, WHOLE);
+    lock(&a, F_UNLCK, WHOLE);
+    standin_lose_session(s, 0);
+    lock(&a, F_WRLCK, WHOLE);
+    pass_on(F_UNLCK);
+}
+
+static int setup(void **state) { return setup_mounts(2); }
+
+#define mapped_test(fn) cmocka_unit_test_setup_teardown(fn, map_file, unmap_file)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        mapped_test(test_recall_writes_pages_back),
+        mapped_test(test_downgrade_writes_pages_back),
+        mapped_test(test_lock_file_protects_the_mapping),
+        mapped_test(test_ranges_share_a_page),
+        mapped_test(test_lost_delegation_spares_a_clean_mapping),
+        mapped_test(test_lost_lock_stops_page_faults),
+        mapped_test(test_lost_delegation_discards_unwritten_stores),
+    };
+    return cmocka_run_group_tests(tests, setup, teardown_mounts);
+}
