@@ -5,6 +5,9 @@
 
 #include "kv/lock/reading.h"
 
+#define LOCK_RETRY_MIN_NS NS_PER_MS /* before an operation is repeated */
+#define LOCK_RETRY_MAX_NS (200 * NS_PER_MS)
+
 struct lock_request {
     struct list link; /* in file->requests */
     struct lock_file *file;
@@ -117,6 +120,12 @@ static inline bool kv__lock_file_is_held(const struct lock_file *file)
 static inline struct lock_request *kv__lock_request_of(struct list *link)
 {
     return container_of(link, struct lock_request, link);
+}
+
+/* Returns whether the request can conflict with a read delegation. */
+static inline bool kv__lock_recalls_readers(const struct lock_request *request)
+{
+    return !request->enqueued && (request->lock.type == KV_LOCK_EXCLUSIVE || request->guarded);
 }
 
 /* request.c. Any function that takes a request may free it. */

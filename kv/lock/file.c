@@ -19,8 +19,6 @@
 #define IDLE_NS          (10 * NS_PER_S)   /* an unused delegation is returned */
 #define RISKY_IDLE_NS    NS_PER_S          /* likewise if it endangers locks */
 #define REVIEW_NS        (250 * NS_PER_MS) /* between checks of the time limits of requests */
-#define RETRY_MIN_NS     NS_PER_MS         /* before an operation is repeated */
-#define RETRY_MAX_NS     (200 * NS_PER_MS)
 #define CACHED_FILES_MAX 4096U /* beyond this many files, no delegation is requested and no idle file is kept */
 /* The nodes cannot refuse a returned table for lack of memory, so a mount's tables are limited to this total. */
 #define CACHED_RECORDS_MAX ((size_t)2 * KV_LOCKS_MAX)
@@ -42,7 +40,7 @@ static uint64_t recall_ns(const struct kv_locks *locks)
 
 static void retry_later(struct lock_file *file)
 {
-    file->rpc.backoff = backoff_doubled(file->rpc.backoff, RETRY_MIN_NS, RETRY_MAX_NS);
+    file->rpc.backoff = backoff_doubled(file->rpc.backoff, LOCK_RETRY_MIN_NS, LOCK_RETRY_MAX_NS);
     file->rpc.not_before = kv__locks_now(file->locks) + file->rpc.backoff;
 }
 
@@ -75,7 +73,7 @@ static void accept_records(struct lock_file *file, const struct lock_table *reco
 
 static void on_result(struct lock_file *file, struct lock_request *request, struct lock_result *result)
 {
-    if (result->outcome == LOCK_RECALLING)
+    if (result->outcome == LOCK_RECALLING && !(request && request->call && kv__lock_recalls_readers(request)))
         retry_later(file);
     else
         file->rpc.backoff = 0;

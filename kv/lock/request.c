@@ -286,18 +286,23 @@ static void on_queued(struct lock_request *request)
     if (!request->call) schedule_cancel(request);
 }
 
-/* The request has had no effect, so an abandoned one leaves nothing to undo. The recall of a silent reader is slow, and
- * unlocks do not wait for it. */
+/* The recall of a silent reader is slow, so only the later writers of the same range wait with this one. It remains the
+ * oldest request, which goes first whenever it is due. */
+static void delay_writers(struct lock_request *request)
+{
+    const uint64_t now = kv__locks_now(request->file->locks);
+    const uint64_t due = now + min_u64(max_u64(now - request->submitted_at, LOCK_RETRY_MIN_NS), LOCK_RETRY_MAX_NS);
+    for (struct list *l = &request->link; l != &request->file->requests; l = l->next) {
+        struct lock_request *other = kv__lock_request_of(l);
+        if (kv__lock_recalls_readers(other) && kv__lock_overlap(&other->lock, &request->lock)) other->not_before = due;
+    }
+}
+
+/* The request has had no effect, so an abandoned one leaves nothing to undo. */
 static void on_recalling(struct lock_request *request)
 {
-    struct list *requests = &request->file->requests;
-    list_for_each_safe(l, next, requests)
-    {
-        if (kv__lock_request_of(l)->lock.type != KV_LOCK_NONE) continue;
-        list_remove(l);
-        list_push_front(requests, l);
-    }
-    if (!request->call) kv__lock_request_finish(request, 0);
+    if (!request->call) return kv__lock_request_finish(request, 0);
+    if (kv__lock_recalls_readers(request)) delay_writers(request);
 }
 
 void kv__lock_request_result(struct lock_request *request, const struct lock_result *result)

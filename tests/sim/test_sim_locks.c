@@ -706,6 +706,40 @@ static void test_a_frozen_reader_delays_only_writers(void **state)
     assert_int_equal(rig.mounts[A].holders_fenced, 1);
 }
 
+/* The readers overlap, so the file is never free of locks until the writer's turn has come. */
+static void test_readers_pass_a_writer_that_waits_for_a_frozen_reader(void **state)
+{
+    delegate_reading(ALL_MOUNTS);
+    rig_pause(&rig, A, true);
+    struct call *writer = request(B, 1, 9, EXCLUSIVE | LOW | WAIT), *second = request(B, 4, 9, EXCLUSIVE | LOW | WAIT);
+    expect(0, B, 6, 9, EXCLUSIVE | HIGH);
+    expect(0, B, 2, 9, SHARED | LOW);
+    uint32_t holder = 2;
+    unsigned passed = 0;
+    struct call *reader;
+    while ((reader = request(B, 5 - holder, 9, SHARED | LOW | WAIT))->status == 0) {
+        expect(0, B, holder, 9, UNLOCK);
+        holder = 5 - holder;
+        assert_in_range(++passed, 1, 60);
+        sleep_ms(250);
+    }
+    assert_in_range(passed, 25, 60);
+    expect(0, B, holder, 9, UNLOCK);
+    assert_int_equal(status_within(writer, 1000), 0);
+    assert_int_equal(second->status, RIG_PENDING);
+    assert_int_equal(reader->status, RIG_PENDING);
+}
+
+static void test_waiting_writers_share_their_retries(void **state)
+{
+    delegate_reading(ALL_MOUNTS);
+    rig_pause(&rig, A, true);
+    for (uint32_t owner = 10; owner < 20; owner++) expect(RIG_PENDING, B, owner, 9, EXCLUSIVE | WAIT);
+    const uint64_t before = rig.mounts[B].changes;
+    sleep_ms(4000);
+    assert_in_range(rig.mounts[B].changes - before, 1, 25);
+}
+
 static void test_a_sleeping_reader_keeps_uncontested_locks(void **state)
 {
     delegate_reading(ALL_MOUNTS);
@@ -844,6 +878,8 @@ int main(void)
         SCENARIO(test_readers_meet_a_writer_outside_their_scope),
         SCENARIO(test_an_old_mount_keeps_its_lock_while_it_recalls_readers),
         SCENARIO(test_a_frozen_reader_delays_only_writers),
+        SCENARIO(test_readers_pass_a_writer_that_waits_for_a_frozen_reader),
+        SCENARIO(test_waiting_writers_share_their_retries),
         SCENARIO(test_a_sleeping_reader_keeps_uncontested_locks),
         SCENARIO(test_reading_does_not_cost_a_sleeper_its_other_locks),
         SCENARIO(test_readers_keep_their_locks_in_a_restart_and_an_upgrade),
