@@ -1,6 +1,7 @@
 /* data.c - serves reads of leased files from memory, and fetches what is missing. */
 #include "cache/state.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -116,6 +117,7 @@ void cache__data_changed(struct cache *c, const struct kv_op *op, const struct k
 {
     if (op->code == KV_WRITE) written(c, op->ino, reply->off, op->data);
     if (op->code == KV_SETATTR && op->flags & FS_SET_SIZE) cache__data_truncate(c, op->ino, op->len);
-    if (op->code == KV_FALLOCATE) cache__data_truncate(c, op->ino, op->off);
+    if (op->code == KV_FALLOCATE && op->flags & ~(uint32_t)FALLOC_FL_KEEP_SIZE)
+        cache__data_truncate(c, op->ino, op->off);
     if (op->code == KV_COPY_RANGE) cache__data_truncate(c, op->ino2, op->off2);
 }

@@ -191,11 +191,11 @@ static void execute(const struct footprint *f, const struct kv_op *op, enum cach
     cache__stream_count(c, op, admission);
     uint64_t chunk = cache__stream_merge(c, op, reply->attr.ctime);
     if (!chunk) chunk = cache__stream_change(c, op, created, time, is_heavy(c, op));
-    c->stream.write.file_size = reply->attr.size;
+    c->stream.write->file_size = reply->attr.size;
     c->stats.local_changes++;
     if (removable) cache__stream_freed(c, chunk, removable - min_u64(removable, removable_bytes(f, op)));
     /* Other processes can see the change now, but the kernel updates its attributes only when the caller resumes. */
-    if (op->code == KV_WRITE || op->code == KV_SETATTR) cache__invalidate(c, f->entry[0]);
+    if (op->code == KV_WRITE || op->code == KV_SETATTR || op->code == KV_FALLOCATE) cache__invalidate(c, f->entry[0]);
     for (unsigned i = 0; i < f->n; i++) mark_changed(c, f->entry[i], chunk);
     if (created) {
         struct entry *e = cache__entry(c, c->epoch.next_ino++);
@@ -222,6 +222,7 @@ static bool uses_damaged_file(const struct footprint *f, const struct kv_op *op)
 static enum verdict try_change(struct cache *c, const struct kv_op *op, bool may_ask, struct kv_reply *reply)
 {
     if (op->data.n > LOCAL_WRITE_MAX || !kv_streamable(c->fs, op)) return VERDICT_FORWARD;
+    if (op->code == KV_FALLOCATE && kv_client_level(c->client) < LEVEL_0_11) return VERDICT_FORWARD;
     if (cache__stream_too_slow(c, op)) return VERDICT_FORWARD;
     struct footprint f = cache__footprint(c, op);
     if (uses_damaged_file(&f, op)) return VERDICT_FORWARD;

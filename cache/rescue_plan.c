@@ -103,6 +103,7 @@ static void replay(struct planner *p, const struct kv_lease_record *record)
     if (record->ino) item->has_news = S_ISREG(item->attr.mode) || S_ISDIR(item->attr.mode) || S_ISLNK(item->attr.mode);
     if (record->ino && S_ISLNK(item->attr.mode)) put_bytes(&item->target, op.name2);
     if (op.code == KV_WRITE) replay_write(item, &op, record->time);
+    if (op.code == KV_FALLOCATE && !op.flags) item->attr.size = max_u64(item->attr.size, op.off + op.len);
     if (op.code == KV_SETATTR) replay_setattr(item, &op);
     if (op.code == KV_SETXATTR && (S_ISREG(item->attr.mode) || S_ISDIR(item->attr.mode))) replay_setxattr(item, &op);
 }

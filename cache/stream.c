@@ -6,6 +6,7 @@
 #include "cache/turns.h"
 #include "fs/data/padding.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 
 #define CHANGE_DELAY_NS (10 * NS_PER_MS) /* how long a chunk collects changes if nobody is waiting for it */
@@ -132,17 +133,26 @@ static void send_chunk(struct cache *c, struct chunk *chunk)
     kv_call_in_place(c->client, &chunk->call, on_shrunk);
 }
 
+/* No later write can join the record. */
+static void close_write(struct stream *s)
+{
+    struct open_write *w = s->write;
+    if (w->reservation.len) kv_lease_change_encode(&w->reservation, 0, w->reservation_time, &s->records);
+    w->op.len = w->reservation.len = 0;
+}
+
 void cache__stream_flush(struct cache *c)
 {
     struct stream *s = &c->stream;
     if (s->records.n == 0) return;
+    const bool was_growing = s->write->op.len >= BULK_BYTES;
+    close_write(s);
     struct chunk *chunk = xmalloc(sizeof *chunk);
     *chunk = (struct chunk){
         .number = ++s->sent, .position = s->position++, .work = s->work, .records = s->records, .bases = s->bases};
-    chunk->delay = s->write.op.len >= BULK_BYTES ? min_u64(c->now - s->first_change_at, MERGE_DELAY_NS) : 0;
+    chunk->delay = was_growing ? min_u64(c->now - s->first_change_at, MERGE_DELAY_NS) : 0;
     chunk->tally = s->tally;
     s->tally = (struct cache_tally){0};
-    s->write.op.len = 0;
     list_push_back(&s->chunks, &chunk->link);
     s->bytes += chunk->records.n;
     s->records = s->bases = (struct buf){0};
@@ -225,9 +235,24 @@ static size_t padding_before(const struct open_write *w, const struct kv_op *op)
     return extends && fs_hole_is_tiny(end, op->off) ? op->off - end : 0;
 }
 
+/* gocryptfs reserves each block before it writes it. Such a reservation changes neither the size nor the version, and
+ * the merged write carries its own times, so the store need not see it. */
+static bool may_precede_write(const struct open_write *w, const struct kv_op *op)
+{
+    if (op->code != KV_FALLOCATE || op->flags != FALLOC_FL_KEEP_SIZE || w->reservation.len) return false;
+    return op->ino == w->op.ino && can_grow(w, op->len) && same_caller(&op->caller, &w->op.caller);
+}
+
+static bool fills(const struct kv_op *write, const struct kv_op *reservation)
+{
+    if (write->flags & KV_AT_END || write->off > reservation->off) return false;
+    return reservation->off + reservation->len <= write->off + write->data.n;
+}
+
 static bool continues(const struct open_write *w, const struct kv_op *op)
 {
     if (op->code != KV_WRITE || op->ino != w->op.ino || op->flags != w->op.flags) return false;
+    if (w->reservation.len && !fills(op, &w->reservation)) return false;
     size_t padding = padding_before(w, op);
     if (!can_grow(w, padding + op->data.n) || !same_caller(&op->caller, &w->op.caller)) return false;
     return op->flags & KV_AT_END || op->off == w->op.off + w->op.len + padding;
@@ -237,7 +262,7 @@ static bool continues(const struct open_write *w, const struct kv_op *op)
 static void added(struct cache *c, uint32_t work, size_t bytes)
 {
     struct stream *s = &c->stream;
-    bool full = s->records.n >= CHUNK_BYTES && !can_grow(&s->write, bytes);
+    bool full = s->records.n >= CHUNK_BYTES && !can_grow(s->write, bytes);
     s->work += work;
     if (s->work >= KV_LEASE_BATCH_MAX || full) cache__stream_flush(c);
 }
@@ -253,11 +278,18 @@ uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t 
         clock_arm(c->clock, &s->timer, c->now + CHANGE_DELAY_NS);
     }
     s->last_change = s->sent + 1;
+    if (may_precede_write(s->write, op)) {
+        s->write->reservation = *op;
+        s->write->reservation_time = time;
+        added(c, 1, op->len);
+        return s->last_change;
+    }
+    close_write(s);
     if (op->data.n >= BULK_BYTES) s->bulk->ino = op->ino;
-    s->write = (struct open_write){.op = {.ino = op->ino, .off = op->off, .flags = op->flags, .caller = op->caller},
-                                   .at = s->records.n,
-                                   .written_at = c->now};
-    if (op->code == KV_WRITE && kv_client_level(c->client) >= LEVEL_0_5) s->write.op.len = op->data.n;
+    *s->write = (struct open_write){.op = {.ino = op->ino, .off = op->off, .flags = op->flags, .caller = op->caller},
+                                    .at = s->records.n,
+                                    .written_at = c->now};
+    if (op->code == KV_WRITE && kv_client_level(c->client) >= LEVEL_0_5) s->write->op.len = op->data.n;
     kv_lease_change_encode(op, new_ino, time, &s->records);
     added(c, heavy ? HEAVY_WORK : 1, op->data.n);
     return s->last_change;
@@ -266,20 +298,23 @@ uint64_t cache__stream_change(struct cache *c, const struct kv_op *op, uint64_t 
 uint64_t cache__stream_merge(struct cache *c, const struct kv_op *op, int64_t ctime)
 {
     struct stream *s = &c->stream;
-    if (!continues(&s->write, op)) return 0;
+    if (!continues(s->write, op)) return 0;
     check(s->state == STREAM_FLOWING && s->last_change == s->sent + 1);
     if (op->data.n >= BULK_BYTES) s->bulk->ino = op->ino;
-    size_t padding = padding_before(&s->write, op);
+    s->work -= s->write->reservation.len != 0;
+    s->tally.reserved -= (uint32_t)s->write->reservation.len;
+    s->write->reservation.len = 0;
+    size_t padding = padding_before(s->write, op);
     struct buf padded = {0};
     if (padding) {
         memset(buf_extend(&padded, padding), 0, padding);
         put_bytes(&padded, op->data);
     }
-    kv_lease_write_extend(&s->records, s->write.at, padding ? buf_slice(&padded) : op->data, ctime);
+    kv_lease_write_extend(&s->records, s->write->at, padding ? buf_slice(&padded) : op->data, ctime);
     buf_free(&padded);
-    s->write.op.len += padding + op->data.n;
-    s->write.merged++;
-    s->write.written_at = c->now;
+    s->write->op.len += padding + op->data.n;
+    s->write->merged++;
+    s->write->written_at = c->now;
     added(c, 0, op->data.n);
     return s->last_change;
 }
@@ -288,8 +323,8 @@ void cache__stream_return(struct cache *c, uint64_t ino, enum kv_lease level)
 {
     struct stream *s = &c->stream;
     if (s->records.n == 0) clock_arm(c->clock, &s->timer, c->now + RETURN_DELAY_NS);
+    close_write(s);
     kv_lease_return_encode(ino, level, &s->records);
-    s->write.op.len = 0;
     added(c, 1, 0);
 }
 
@@ -363,16 +398,17 @@ static uint32_t record_bytes(const struct kv_op *op)
 
 struct queue {
     uint64_t large; /* the closed chunks with large writes, as they are sent */
-    uint64_t allowed;
+    uint64_t allowed, reserved;
 };
 
 static struct queue measure_queue(const struct stream *s)
 {
-    struct queue queue = {.allowed = s->tally.allowed};
+    struct queue queue = {.allowed = s->tally.allowed, .reserved = s->tally.reserved};
     list_for_each(link, &s->chunks)
     {
         const struct chunk *chunk = chunk_of(link);
         queue.allowed += chunk->tally.allowed;
+        queue.reserved += chunk->tally.reserved;
         if (chunk->tally.large) queue.large += chunk->records.n - chunk->savings;
     }
     return queue;
@@ -413,11 +449,23 @@ static bool is_within_limits(struct cache *c, const struct kv_op *op)
     return age < AGE_MAX_NS && s->bytes < min_u64(KV_LEASE_CREDIT - CHUNK_BYTES - MIB, c->config.bytes / 4);
 }
 
+/* A reservation is small in the stream, but takes as much of the credit as a write. */
+static bool reserves_too_much(const struct stream *s, const struct kv_op *op, struct queue queue)
+{
+    const uint64_t reserved = queue.reserved + (op->code == KV_FALLOCATE ? op->len : 0);
+    return reserved && reserved + s->bytes + s->records.n + record_bytes(op) > KV_LEASE_CREDIT;
+}
+
 enum cache_admission cache__stream_admit(struct cache *c, const struct kv_op *op)
 {
     struct stream *s = &c->stream;
-    if (s->records.n >= CHUNK_BYTES && !continues(&s->write, op)) cache__stream_flush(c);
+    if (s->records.n >= CHUNK_BYTES && !continues(s->write, op) && !may_precede_write(s->write, op))
+        cache__stream_flush(c);
     const struct queue queue = measure_queue(s);
+    if (reserves_too_much(s, op, queue)) {
+        cache__stream_flush(c);
+        return ADMISSION_REFUSED;
+    }
     if (fits_allowance(c, op, queue)) return ADMISSION_BY_ALLOWANCE;
     if (queue.large >= cache__gaps_queue_max(c->requests.gaps, c->now) && is_large(c, op)) return ADMISSION_REFUSED;
     return is_within_limits(c, op) ? ADMISSION_WITHIN_LIMITS : ADMISSION_REFUSED;
@@ -431,6 +479,7 @@ void cache__stream_count(struct cache *c, const struct kv_op *op, enum cache_adm
         s->tally.allowed += record_bytes(op);
     else
         s->tally.large |= is_large(c, op);
+    if (op->code == KV_FALLOCATE) s->tally.reserved += (uint32_t)op->len;
     if (op->code != KV_WRITE) return;
     struct cache_backlog *backlog = &cache__find(c, op->ino)->backlog;
     if (backlog->chunk <= s->committed)
@@ -444,9 +493,9 @@ void cache__stream_count(struct cache *c, const struct kv_op *op, enum cache_adm
 static bool write_may_grow(const struct cache *c)
 {
     const struct stream *s = &c->stream;
-    if (s->write.op.len < BULK_BYTES) return false;
+    if (s->write->op.len < BULK_BYTES) return false;
     if (s->calls && !list_empty(&c->requests.stalled)) return true;
-    return c->now - s->write.written_at < CHANGE_DELAY_NS && c->now - s->first_change_at < MERGE_DELAY_NS;
+    return c->now - s->write->written_at < CHANGE_DELAY_NS && c->now - s->first_change_at < MERGE_DELAY_NS;
 }
 
 static void on_timer(struct timer *timer)
@@ -462,6 +511,7 @@ static void on_timer(struct timer *timer)
 void cache__stream_init(struct cache *c)
 {
     list_init(&c->stream.chunks);
+    c->stream.write = xcalloc(1, sizeof *c->stream.write);
     c->stream.pace = xmalloc(sizeof *c->stream.pace);
     cache__pace_init(c->stream.pace);
     c->stream.bulk = xcalloc(1, sizeof *c->stream.bulk);
@@ -478,6 +528,7 @@ void cache__stream_free(struct cache *c)
     clock_disarm(c->clock, &s->timer);
     buf_free(&s->records);
     buf_free(&s->bases);
+    free(s->write);
     free(s->pace);
     free(s->bulk);
 }

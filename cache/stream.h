@@ -28,8 +28,9 @@ struct cache_backlog {
 
 /* What the rules of admission need to know about the changes of a chunk. */
 struct cache_tally {
-    uint32_t allowed; /* the bytes that the allowance for small changes has admitted */
-    bool large;       /* It has a large write that the allowance has not admitted. */
+    uint32_t allowed;  /* the bytes that the allowance for small changes has admitted */
+    uint32_t reserved; /* the bytes of its reservations */
+    bool large;        /* It has a large write that the allowance has not admitted. */
 };
 
 /* A chunk keeps its records until it is known to be committed. */
@@ -64,6 +65,9 @@ struct open_write {
     uint32_t merged;
     uint64_t file_size; /* after this write */
     uint64_t written_at;
+    /* A reservation that follows the record, if its `len` is not 0. It gets no record if the next write fills it. */
+    struct kv_op reservation;
+    int64_t reservation_time;
 };
 
 /* The latest large changes, for which other calls wait. */
@@ -80,7 +84,7 @@ struct stream {
     uint64_t id;               /* the epoch in which the changes were made */
     uint64_t epoch;            /* the epoch in which they are sent; another one after the stream has resumed */
     struct buf records, bases; /* of chunk `sent + 1` */
-    struct open_write write;
+    struct open_write *write;
     uint64_t first_change_at; /* in that chunk */
     uint32_t work;
     struct cache_tally tally;

@@ -186,10 +186,11 @@ bool fs__data_swap(struct fs *fs, const struct fs_ctx *ctx, struct inode *n, str
     return true;
 }
 
-/* A partial copy has no extents, so it assumes that a write fills a hole as long as the file has one. */
-static uint64_t estimate_blocks(const struct data *d, uint64_t size)
+/* A partial copy has no extents, so it assumes that a write fills a hole as long as the file has one. A
+ * reservation can end beyond the size. */
+static uint64_t estimate_blocks(const struct data *d, uint64_t size, uint64_t end)
 {
-    uint64_t blocks = min_u64(d->inode.a.blocks + d->plan.blocks_come, fs__blocks(size));
+    uint64_t blocks = min_u64(d->inode.a.blocks + d->plan.blocks_come, fs__blocks(d->plan.reserved_come ? max_u64(size, end) : size));
     return size < d->inode.a.size ? blocks : max_u64(blocks, d->inode.a.blocks);
 }
 
@@ -199,7 +200,7 @@ void fs__data_apply(struct data *d, struct fs *fs, const struct fs_ctx *ctx, uin
     if (d->leaves) fs__leave_contents(fs, &d->inode, &d->counters);
     d->plan.contents = d->inode.contents;
     if (fs->partial) {
-        d->inode.a.blocks = estimate_blocks(d, size);
+        d->inode.a.blocks = estimate_blocks(d, size, end);
         d->inode.allocation = (struct allocation){0};
     } else {
         fs__plan_apply(&d->plan, fs, &d->inode, &d->counters);

@@ -168,7 +168,7 @@ static void change_after_seeing(enum sight sight, int64_t step)
     uint64_t source = lease_new_file(&r.a, dir), target = lease_new_file(&r.b, FS_ROOT_INO);
     set_node_clocks(&r, -step);
     sim_sleep(r.cluster, 100);
-    assert_int_equal(rig_call(&r.b, (struct kv_op){.code = KV_FALLOCATE, .ino = target, .len = 1}), 0);
+    assert_int_equal(rig_call(&r.b, (struct kv_op){.code = KV_FALLOCATE, .ino = target, .len = 2ULL * MIB}), 0);
     append_locally(&r.a, source, "x");
     int64_t first = r.a.reply.attr.mtime;
     assert_true(first > clock_wall(sim_clock(r.cluster->world, 0)));

@@ -2,8 +2,11 @@
  * whether its cache can answer. Every new operation on inodes must be listed here. */
 #include "kv/store/entries/entries.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <sys/stat.h>
+
+#define STREAMED_RESERVATION_MAX ((uint64_t)1 * MIB)
 
 struct walk {
     const struct fs *fs;
@@ -179,6 +182,9 @@ bool kv_streamable(const struct fs *fs, const struct kv_op *op)
     case KV_WRITE:
     case KV_REMOVEXATTR:
         return true;
+    case KV_FALLOCATE: /* A holder has to check the level itself. */
+        return (fs->partial || fs->level >= LEVEL_0_11) && !(op->flags & ~(uint32_t)FALLOC_FL_KEEP_SIZE) &&
+               op->len <= STREAMED_RESERVATION_MAX;
     case KV_SETXATTR:
         return fs_xattr_bytes(fs, op->ino) + op->name.n + op->data.n <= KV_LEASE_XATTR_MAX;
     case KV_RENAME:

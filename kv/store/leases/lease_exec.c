@@ -195,8 +195,9 @@ static int apply_change(struct run *r, const struct kv_lease_record *record)
     if (reply.status < 0) return reply.status;
     if (kv_created(&op, &reply) != record->ino) return -EINVAL;
     if (record->ino) kv__lease_set(r->st->map, &r->holder, r->holder.next_ino++, KV_LEASE_EXCLUSIVE);
-    if (op.code == KV_WRITE || (op.code == KV_SETATTR && op.flags & FS_SET_SIZE)) touch_written(r, op.ino);
-    return volume ? watch_volume(r, volume, record->op.n - op.data.n + kv_op_plain_bytes(&op)) : 0;
+    const uint64_t reserved = op.code == KV_FALLOCATE ? op.len : 0;
+    if (op.code == KV_WRITE || reserved || (op.code == KV_SETATTR && op.flags & FS_SET_SIZE)) touch_written(r, op.ino);
+    return volume ? watch_volume(r, volume, record->op.n - op.data.n + kv_op_plain_bytes(&op) + reserved) : 0;
 }
 
 static int apply_return(struct run *r, const struct kv_lease_record *record)
