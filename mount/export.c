@@ -38,11 +38,11 @@ static void warn_of_delegations(struct mount *m)
     char *setting = file_first_line("/proc/sys/fs/leases-enable");
     bool enabled = setting && strcmp(setting, "0") != 0;
     free(setting);
-    if (enabled && !m->export.warned)
+    if (enabled && !m->export->warned)
         trace_warn(m->trace,
                    "mount: the kernel's NFS server can grant delegations that other mounts cannot recall, so "
                    "NFSv4 clients may read old data; run `sysctl fs.leases-enable=0` and restart that server");
-    m->export.warned = enabled;
+    m->export->warned = enabled;
 }
 
 bool mount__export_from_nfs(const struct request *r)
@@ -51,7 +51,7 @@ bool mount__export_from_nfs(const struct request *r)
     /* The kernel writes mapped pages without a caller. NFS clients ask for a sync of their data anyway. */
     if (id == 0 && r->call.op.code == KV_WRITE) return false;
     uint64_t now = clock_now(r->m->clock);
-    struct export_caller *caller = &r->m->export.callers[(unsigned)id % EXPORT_THREADS];
+    struct export_caller *caller = &r->m->export->callers[(unsigned)id % EXPORT_THREADS];
     if (is_current(&caller->thread, id, now)) return caller->is_nfs;
     *caller = (struct export_caller){.thread = {id, now + CALLER_NS}, .is_nfs = may_be_nfs_thread(id)};
     if (caller->is_nfs) warn_of_delegations(r->m);
@@ -65,7 +65,7 @@ void mount__export_note_lookup(const struct request *r)
     struct mount *m = r->m;
     bool asks_for_parent = r->call.op.code == KV_LOOKUP && r->dentry[0].n == 0;
     if (!asks_for_parent || r->call.op.ino != (m->root.ino | FS_TAG_LIST)) return;
-    m->export.reconnecting[m->export.reconnections++ % EXPORT_THREADS] =
+    m->export->reconnecting[m->export->reconnections++ % EXPORT_THREADS] =
         (struct export_thread){fuse_req_ctx(r->req)->pid, clock_now(m->clock) + RECONNECT_NS};
 }
 
@@ -75,7 +75,7 @@ bool mount__export_seeks_snapshots(fuse_req_t req, uint64_t directory)
     if (directory != m->root.ino) return false;
     uint64_t now = clock_now(m->clock);
     for (unsigned i = 0; i < EXPORT_THREADS; i++) {
-        struct export_thread *thread = &m->export.reconnecting[i];
+        struct export_thread *thread = &m->export->reconnecting[i];
         if (!is_current(thread, fuse_req_ctx(req)->pid, now)) continue;
         thread->valid_until = 0;
         return true;

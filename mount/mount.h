@@ -36,6 +36,7 @@ struct mount_options {
     struct cache_allocator cache_blocks;
     bool shared_locks_only;           /* the identity is read-only, so the nodes refuse its exclusive locks */
     bool no_database_guard;            /* a WAL or LMDB database may be opened while another mount has it open */
+    bool serial_writes;                /* O_DIRECT writes to one file take turns, like all others */
     bool readonly, noexec, suid, dev, nosymfollow, sync, dirsync;
     bool debug;                        /* trace every FUSE request */
     uint64_t soft_timeout_ms;          /* 0: hard, wait for ever (killable); else operations fail with ETIMEDOUT */

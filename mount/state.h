@@ -53,7 +53,7 @@ struct mount {
     struct mount_stats stats;
     const struct trace *trace;
     bool debug, dead;
-    bool strict, pagecache;
+    bool strict, pagecache, serial_writes;
     pid_t label_reader;               /* the last caller that needed true replies about labels (ops_xattr.c) */
     bool stopping;                    /* mount_free() is failing the remaining requests */
     struct kernel_features kernel;
@@ -84,7 +84,7 @@ struct mount {
     struct lent_names names;
     struct listers listers;
     struct dir_offsets offsets;
-    struct mount_export export;
+    struct mount_export *export;
     struct buf scratch;               /* directory replies are built here */
     struct ledger ledger;
     struct upgrade upgrade;

@@ -111,6 +111,7 @@ static void take_options(struct mount *m, struct clock *clock, const struct moun
     m->trace = o->trace;
     m->strict = o->strict;
     m->pagecache = o->pagecache;
+    m->serial_writes = o->serial_writes;
     m->replays_changes = o->inotify;
     m->locks.shared_only = o->shared_locks_only;
     m->locks.no_database_guard = o->no_database_guard;
@@ -132,6 +133,7 @@ int mount_new(struct clock *clock, const struct mount_options *o, struct mount *
     if (!err && !m->taken_over) err = mount__place_prepare(o, &m->point, why);
     if (!err) err = connect_to_kernel(m, o, why);
     if (err) goto out;
+    m->export = xcalloc(1, sizeof *m->export);
     mount__caching_init(m, o);
     mount__names_init(m);
     mount__requests_init(m);
@@ -266,6 +268,7 @@ void mount_free(struct mount *m)
     mount__ledger_close(&m->ledger);
     free(m->in.mem);
     buf_free(&m->scratch);
+    free(m->export);
     free(m->point);
     free(m);
 }

@@ -144,6 +144,11 @@ class DirectWrites(Served):
         self.assert_at_once(PARALLEL, fd)
         self.repeat(ROUNDS // 5, lambda: self.any_call("write", fd))
 
+    def test_noparallelwrites(self) -> None:
+        self.remount("noparallelwrites")
+        self.assert_at_once(1, self.open_filled(DIRECT | COMMITTED | os.O_EXCL))
+        self.assert_at_once(1, self.open("file", os.O_WRONLY | os.O_DIRECT | COMMITTED))
+
     def test_serial_writes(self) -> None:
         direct, plain = self.open_filled(DIRECT | COMMITTED), self.open("file", os.O_WRONLY | COMMITTED)
         self.assert_at_once(1, plain)
