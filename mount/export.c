@@ -1,6 +1,7 @@
 /* export.c - see export.h. */
 #include "mount/export.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 
 #include "mount/proc_status.h"
@@ -56,6 +57,13 @@ bool mount__export_from_nfs(const struct request *r)
     *caller = (struct export_caller){.thread = {id, now + CALLER_NS}, .is_nfs = may_be_nfs_thread(id)};
     if (caller->is_nfs) warn_of_delegations(r->m);
     return caller->is_nfs;
+}
+
+/* A caller that the mount cannot see may be an ordinary program, whose reads have to stay atomic. */
+bool mount__export_needs_page_cache(const struct request *r)
+{
+    if ((r->fi.flags & O_ACCMODE) == O_RDONLY || r->m->strict || fuse_req_ctx(r->req)->pid == 0) return false;
+    return mount__export_from_nfs(r);
 }
 
 /* ---- handles of directories in snapshots ---- */

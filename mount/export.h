@@ -35,6 +35,10 @@ static inline bool mount__export_is_server(const struct proc_status *thread)
 /* Returns whether the request may come from the NFS server. If so, it also warns once if delegations are enabled. */
 bool mount__export_from_nfs(const struct request *r);
 
+/* For an OPEN or CREATE. The server passes its data in pieces of one page, each of which becomes a request and a commit
+ * if the handle bypasses the page cache. That cache writes through, so the data is still committed before the reply. */
+bool mount__export_needs_page_cache(const struct request *r);
+
 /* To open a directory by its handle, the kernel looks up ".." and searches that directory for the name, up to the root.
  * The root's listing normally omits .snapshots, so it has to include it for that search. The first function takes each
  * successful lookup. The second returns whether an OPENDIR starts such a search. */

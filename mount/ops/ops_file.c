@@ -63,7 +63,8 @@ static struct handle *hand_out(struct request *r, const struct fs_attr *attr)
 {
     r->fi.keep_cache = pages__cached(&r->node->pages) && !pages__stale(&r->node->pages, attr);
     struct handle *h = mount__handle_new(r->m, r->node, &r->fi);
-    if (r->loader.confirmed) r->fi.direct_io = 0;
+    if (r->loader.confirmed || mount__export_needs_page_cache(r)) r->fi.direct_io = 0;
+    mount__mappings_open(r->m, h, fuse_req_ctx(r->req)->pid);
     return h;
 }
 

@@ -29,6 +29,7 @@ start_server() {
     exportfs -i -o ro,fsid=0,no_subtree_check 192.0.2.0/24:/mnt # The guest's own root cannot be the root of NFSv4.
     rpc.mountd --foreground -N 2 -N 3 &
     mountd=$!
+    echo 1048576 >/proc/fs/nfsd/max_block_size
     rpc.nfsd -N 3 --grace-time 10 --lease-time 10 4
 }
 stop_server() {
@@ -78,6 +79,22 @@ done
 
 say "changes are not acknowledged without the nodes, and locks apply across mounts"
 python3 -S "$TOP/tests/real/exports/nfs_client.py" $N $SITE "$M" "$(pid_of 1)"
+
+say "a copy takes one commit for each request of the client"
+head -c 8M /dev/urandom >"$WORK/data"
+for access in O_WRONLY O_RDWR; do
+    before=$(field 1 commit)
+    python3 -Sc 'import os, sys
+fd = os.open(sys.argv[1], os.O_CREAT | getattr(os, sys.argv[2]), 0o666)
+os.write(fd, sys.stdin.buffer.read())
+os.fsync(fd)' $N/copy.$access $access <"$WORK/data"
+    commits=$(($(field 1 commit) - before))
+    [ $commits -le 32 ] || die "8 MiB took $commits commits"
+    cmp "$WORK/data" $N/copy.$access
+    cmp "$WORK/data" "$M/copy.$access"
+done
+echo changed | dd of="$M/copy.O_RDWR" conv=notrunc status=none
+expect 0 '^changed$' head -1 $N/copy.O_RDWR
 
 say "a directory in a snapshot stays usable when the server mounts again"
 mkdir -p "$M/a/b"

@@ -8,7 +8,15 @@ from pathlib import Path
 
 nfs, exported, other = map(Path, sys.argv[1:4])
 node = int(sys.argv[4])
+
+
+def append(file):
+    with open(file, "a") as stream:
+        stream.write("more")
+
+
 CHANGES = {
+    "write": append,
     "rename": lambda file: file.rename(file.with_name("new")),
     "mkdir": lambda file: file.with_name("new").mkdir(),
     "symlink": lambda file: file.with_name("new").symlink_to("file"),
