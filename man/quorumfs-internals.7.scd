@@ -27,7 +27,7 @@ and three log segments (48 MiB by default).
 
 If another program or a quota of the filesystem has filled a member's disk, the member counts as faulty, and writes
 continue without it. Other programs are blamed if their files exceed their usual size by about 3 % of the member's
-disks; kv/space/shortage.c in the source has the exact rules.
+disks.
 
 Any other full member limits the space of the cluster. Each segment needs an inode, so space for which
 a filesystem has no inodes counts as taken.
@@ -66,9 +66,8 @@ grow at all. On disks that other programs have filled, a transaction that takes 
 
 ## Faulty disks
 
-A bad sector costs data only if no other member has it. It then costs the 4 KiB page that contains it, or with
-compression every block of 16 KiB that has bytes on that page. A failed disk keeps serving everything else while its
-data moves away.
+A bad sector costs data only if no other member has it. It then costs the 4 KiB page that contains it; for compressed
+data, see COMPRESSION.md. A failed disk keeps serving everything else while its data moves away.
 
 If a node's other data disks cannot take the data of a faulty one, it uses *--data*, but leaves half of that
 filesystem free. Reads of data that only the faulty disk has wait, or fail with EIO if this node serves them,
