@@ -343,9 +343,8 @@ reloads its identity.
 
 ## status
 
-Shows how many failures the cluster survives, and its members, copies, disks and mounts. It ends with the
-problems and their remedies. The exit code is 3 if the cluster cannot complete operations, as without a leader
-or a quorum.
+Shows how many failures the cluster survives, its members, copies, disks and mounts, and its problems with their
+remedies. The exit code is 3 if the cluster cannot complete operations, as without a leader or a quorum.
 
 *--check*
 	Print a one-line verdict, and exit with 1 if the cluster is degraded. Warnings do not count.
@@ -1169,32 +1168,13 @@ Runs MapReduce jobs. See *quorumfs-mr*(1), *quorumfs-mr-tables*(1) and *quorumfs
 
 ## sim
 
-Runs clusters in a deterministic simulator with injected faults. A failure prints the command that
-replays it.
+*sim* [*--seed* _N_] [*--runs* _K_] [*--faults* _LIST_] [*--mounts*] [*--figures*] [*--trace*[=_LEVEL_]]
+	Run clusters in a deterministic simulator with injected faults. *quorumfs sim --help* describes the options.
 
-*--seed* _N_, *--runs* _K_
-	Run _K_ seeds, starting at _N_. Both default to 1.
-
-*--faults* _LIST_
-	The kinds of faults, such as "kill,split", "all,-rot" or "none". A leading plus sign adds to the
-	random choice.
-
-*--mounts*
-	Add caching mounts, with and without write-back, that crash, pause and are partitioned.
-
-*--lab raft*|*kv*|*all*|*more*
+*sim --lab raft*|*kv*|*all*|*more* [*--test* _TITLE_]
 	Run fixed scenarios instead of random ones.
 
-*--test* _TITLE_
-	Run only this scenario.
-
-*--trace*[=_LEVEL_]
-	Print events. The levels debug and frames print more.
-
-*--figures*
-	Print statistics for each run.
-
-*--list*
+*sim --list*
 	List the scenarios and the kinds of faults.
 
 # EXIT STATUS
