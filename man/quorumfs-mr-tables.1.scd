@@ -39,8 +39,7 @@ sort. With only *--where* or *--columns*, it copies the selected rows in their o
 	The character that escapes a quote inside CSV quotes.
 
 *--decimal-mark .*|*,*
-	Read numbers such as 1,234.5 (a point) or 1.234,5 (a comma). It applies to a summary, to *--where*, to the
-	numeric keys of the mapper sort, and to the values that the mapper identity gives to sum, min, max or mean.
+	Read numbers such as 1,234.5 (a point) or 1.234,5 (a comma); see *Numbers*.
 
 *--output-header*[=_TEXT_]
 	Start each part with the header of the input, or with _TEXT_.
@@ -221,9 +220,10 @@ part.
 
 ## Numbers
 
-These rules apply to a summary, to *--where*, to the values of the mapper identity, and to the numeric keys of the mapper
-sort with *--header* or *--decimal-mark*. They concern a whole column of one file, including the rows that are filtered or
-skipped. Commands must print plain numbers. A number never spans several fields, even if the separator is a comma.
+These rules apply to a summary, to *--where*, to the values that the mapper identity gives to sum, min, max or mean,
+and to the numeric keys of the mapper sort with *--header* or *--decimal-mark*. They concern a whole column of one
+file, including the rows that are filtered or skipped. Commands must print plain numbers. A number never spans several
+fields, even if the separator is a comma.
 
 With *--decimal-mark*, the other mark, a space or an apostrophe may separate the thousands, and a number that does not fit
 is a bad record. Without it, a number is read if it has only one meaning, as 2,5 and 1,234.5 do. An ambiguous number fails
