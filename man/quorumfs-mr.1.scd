@@ -70,8 +70,8 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	The mapper and the reducer.
 
 *--combine* _PROGRAM_
-	Reduce the output of each map task before the shuffle. The built-in combiners are sum, count, min, max,
-	mean, distinct and none. Each of the first five is the default with the reducer of its name.
+	Reduce the output of each map task before the shuffle. The reducers sum, count, min, max and mean are their own
+	combiners by default.
 
 *--reducers* _N_|*auto*
 	The number of output parts. The default is 1, and 0 runs a map-only job that keeps the input order.
