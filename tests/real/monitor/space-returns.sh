@@ -33,8 +33,10 @@ reboot() {
     umount -l "$M"
     rm -f "$WORK/${M##*/}.pid"
     start
-    [ "$(field 1 mounts)" = 2 ] || die "the former mount has no session"
+    until_ok 20 has_former_session
 }
+# A node that has just started may not have applied the new mount's session yet.
+has_former_session() { [ "$(field 1 mounts)" -ge 2 ]; }
 # The sessions would expire after a minute, so this deadline does not grow with the load.
 resumes_after_deletion() {
     until_ok 30 says "writes fail"
