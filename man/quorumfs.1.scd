@@ -225,7 +225,7 @@ the machine.
 
 Unmounts _DIR_/mnt and stops the processes that *up* started. The nodes stop only after the
 processes of all unmounted filesystems have stored their changes and exited. Other write-back mounts
-commit their changes and stay mounted. The data is kept.
+commit their changes and stay mounted. The data is kept, but files that are still open in _DIR_/mnt stop working.
 Without *--force*, nothing is stopped while _DIR_/mnt keeps pages of a mapping that the cluster refuses.
 
 *--dir* _DIR_

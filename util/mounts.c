@@ -15,6 +15,12 @@ static uid_t owner_of(struct libmnt_fs *fs)
     return owner ? (uid_t)strtoul(owner, NULL, 10) : 0;
 }
 
+static bool propagates(struct libmnt_fs *fs)
+{
+    unsigned long flags = 0;
+    return mnt_fs_get_propagation(fs, &flags) == 0 && (flags & (MS_SHARED | MS_SLAVE));
+}
+
 struct mounts mounts_read(pid_t process)
 {
     char path[64] = "/proc/self/mountinfo";
@@ -32,6 +38,7 @@ struct mounts mounts_read(pid_t process)
                                                    .root = or_empty(mnt_fs_get_root(fs)),
                                                    .owner = owner_of(fs),
                                                    .read_only = mnt_fs_get_option(fs, "ro", NULL, NULL) == 0,
+                                                   .propagates = propagates(fs),
                                                    .is_quorumfs = mnt_fs_match_fstype(fs, "fuse.quorumfs")};
     mnt_free_iter(rows);
     return mounts;

@@ -13,6 +13,7 @@ struct mounts_row {
     const char *root; /* the directory of the filesystem that is mounted there */
     uid_t owner;      /* of a FUSE mount */
     bool is_quorumfs, read_only;
+    bool propagates; /* It is shared, or a slave. */
 };
 
 /* Of several mounts at one point, the last is on top. */

@@ -11,6 +11,7 @@
 #include "admin/setup/rejoin.h"
 #include "admin/setup/setup.h"
 #include "admin/setup/clone.h"
+#include "admin/setup/unmount.h"
 #include "mount/mount.h"
 
 static bool may_be_member(const struct machine *m)
@@ -65,7 +66,7 @@ static int unmount_once(struct unmounting *u)
     if (u->attempted) return u->code;
     u->attempted = true;
     u->was_mounted = !u->m->no_mount && mount_is_at(host_mount_point(u->m).text);
-    if (u->m->stage >= STAGE_MEMBER) u->code = host_of(u->m)->unmount(u->m, u->force);
+    if (u->m->stage >= STAGE_MEMBER) u->code = u->force ? host_of(u->m)->unmount(u->m, true) : unmount_if_unused(u->m);
     return u->code;
 }
 

@@ -185,11 +185,16 @@ static int correct_member(struct setup *s, struct machine *changed, bool other_d
     return readdress(m, &(struct address_request){.address = s->request.address, .http = changed->http});
 }
 
+static bool changes_mount_options(const struct setup *s)
+{
+    return s->request.mount_options && strcmp(s->request.mount_options, s->machine.mount_options) != 0;
+}
+
 /* The earlier stage makes the command configure the mount again, also after an interruption. */
 static int correct_mount_options(struct setup *s)
 {
     struct machine *m = &s->machine;
-    if (!s->request.mount_options || strcmp(s->request.mount_options, m->mount_options) == 0) return EXIT_OK;
+    if (!changes_mount_options(s)) return EXIT_OK;
     int code = m->stage >= STAGE_MEMBER ? unmount_if_unused(m) : EXIT_OK;
     if (code) return code;
     take_mount_options(&s->request, m);
@@ -264,7 +269,8 @@ int settings_correct(struct setup *s)
                     machine_subject(m), machine_option(m).text);
     if (m->no_mount && s->request.mount_options && !s->request.mount)
         return usage_error(s->request.command, "%s has no mount, so --mount-options needs --mount", machine_subject(m));
-    int code = stores_choose(s, &trial); /* A bad store must be refused before anything else changes. */
+    int code = stores_choose(s, &trial); /* A bad store or a busy mount is refused before anything else changes. */
+    if (!code && m->stage >= STAGE_MEMBER && (s->request.no_mount || changes_mount_options(s))) code = unmount_check(m);
     if (!code) code = correct_locations(s);
     if (!code) code = stores_correct(s);
     if (!code) code = correct_no_mount(s);

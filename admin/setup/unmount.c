@@ -1,7 +1,7 @@
 /* unmount.c - see unmount.h.
  *
- * The kernel refuses to unmount a mount point that is busy. It does not consider bind mounts and the copies in
- * containers, which the end of the mount process would break too, so those are examined first. */
+ * The kernel refuses to unmount a mount point that is busy. It does not consider bind mounts, containers and lazily
+ * unmounted filesystems, which the end of the mount process would break too, so those are examined first. */
 #include "admin/setup/unmount.h"
 
 #include <spawn.h>
@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "admin/client/host/mount_record.h"
 #include "admin/client/host/proc.h"
 #include "admin/setup/host.h"
 #include "mount/mount.h"
@@ -17,15 +18,43 @@
 
 #define UNCHANGED "so the mount was left unchanged"
 
-static int refuse_users(const char *point, dev_t device)
+static int refuse_user(const char *what, const char *how, pid_t user)
 {
     struct proc_status status;
-    pid_t user = proc_find_user(device);
     if (!user || !proc_status(user, &status)) return EXIT_OK;
     return fail(EXIT_FAILED,
-                "%s is in use by %s (pid %d), " UNCHANGED
+                "%s is in use by %s%s (pid %d), " UNCHANGED
                 "; stop the programs that use it or work in it, and repeat the command",
-                point, text_show(slice_str(status.name)).text, user);
+                what, how, text_show(slice_str(status.name)).text, user);
+}
+
+static struct buf list_servers(const struct machine *m)
+{
+    return mount_record_list(m->system ? MOUNT_RECORDS_SYSTEM : machine_path(m->dir, MOUNT_RECORDS_CLUSTER).text);
+}
+
+/* With inotify, the mount process has files of its own mount open. */
+static pid_t find_server(const struct machine *m, dev_t device)
+{
+    struct buf list = list_servers(m);
+    const struct mount_server *servers = (const void *)list.p;
+    pid_t pid = 0;
+    for (size_t i = 0; i < list.n / sizeof *servers; i++)
+        if (servers[i].device == device) pid = servers[i].pid;
+    buf_free(&list);
+    return pid;
+}
+
+int unmount_check_detached(const struct machine *m, pid_t server)
+{
+    struct buf list = list_servers(m);
+    const struct mount_server *servers = (const void *)list.p;
+    int code = EXIT_OK;
+    for (size_t i = 0; !code && i < list.n / sizeof *servers; i++)
+        if (servers[i].is_detached && (server == UNMOUNT_ANY_SERVER || server == servers[i].pid))
+            code = refuse_user("a lazily unmounted filesystem", "", proc_find_user(servers[i].device, servers[i].pid));
+    buf_free(&list);
+    return code;
 }
 
 static int refuse_bind_mounts(const char *point, dev_t device)
@@ -50,11 +79,8 @@ static int unmount_as_user(char *point)
     return waitpid(pid, &status, 0) == pid && status == 0 ? 0 : -EBUSY;
 }
 
-static int detach(char *point, dev_t device)
+static int detach(char *point)
 {
-    int code = refuse_users(point, device);
-    if (!code) code = refuse_bind_mounts(point, device);
-    if (code) return code;
     int err = umount2(point, UMOUNT_NOFOLLOW) == 0 ? 0 : errno == EPERM ? unmount_as_user(point) : -errno;
     if (!err) return EXIT_OK;
     return fail(EXIT_FAILED,
@@ -63,10 +89,22 @@ static int detach(char *point, dev_t device)
                 point, err_text(err));
 }
 
+int unmount_check(const struct machine *m)
+{
+    if (m->no_mount) return EXIT_OK;
+    struct machine_path point = host_mount_point(m);
+    dev_t device = mount_device(point.text);
+    int code = unmount_check_detached(m, UNMOUNT_ANY_SERVER);
+    if (code || !device) return code;
+    code = refuse_user(point.text, "", proc_find_user(device, find_server(m, device)));
+    if (!code) code = refuse_bind_mounts(point.text, device);
+    return code ? code : refuse_user(point.text, "the container of ", proc_find_container(point.text, device));
+}
+
 int unmount_if_unused(const struct machine *m)
 {
     struct machine_path point = host_mount_point(m);
-    dev_t device = m->no_mount ? 0 : mount_device(point.text);
-    int code = device ? detach(point.text, device) : EXIT_OK;
+    int code = unmount_check(m);
+    if (!code && !m->no_mount && mount_device(point.text)) code = detach(point.text);
     return code ? code : host_of(m)->unmount(m, false);
 }

@@ -1,4 +1,4 @@
-/* unmount.h - removes a machine's mount for a change of its settings, unless programs use it. */
+/* unmount.h - removes a machine's mount, unless programs use it. */
 #ifndef QFS_SETUP_UNMOUNT_H
 #define QFS_SETUP_UNMOUNT_H
 
@@ -6,5 +6,10 @@
 
 /* Returns an exit code once the mount has stored its changes. A mount that is in use keeps running. */
 int unmount_if_unused(const struct machine *m);
+/* Refuses as that function would, as far as this is known without unmounting. */
+int unmount_check(const struct machine *m);
+#define UNMOUNT_ANY_SERVER (-1)
+/* Refuses if this mount process was unmounted lazily, and programs still use it. */
+int unmount_check_detached(const struct machine *m, pid_t server);
 
 #endif

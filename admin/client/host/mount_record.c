@@ -88,15 +88,33 @@ char *mount_record_read(const char *dir, dev_t device)
     return find(dir, prefix, is_live, path) ? file_read_text(path) : NULL;
 }
 
+/* Returns 0 for closing.PID. */
+static dev_t device_of(const char *path)
+{
+    char *end;
+    unsigned major_number = (unsigned)strtoul(strrchr(path, '/') + 1, &end, 10);
+    return *end == ':' ? makedev(major_number, (unsigned)strtoul(end + 1, NULL, 10)) : 0;
+}
+
 /* Uses the mount table of the process itself, which may be in another mount namespace. */
 static bool is_unmounted(const char *path)
 {
-    char *end;
     pid_t pid = pidfile_holder(path);
-    if (pid == 0) return false;
-    unsigned major_number = (unsigned)strtoul(strrchr(path, '/') + 1, &end, 10);
-    if (*end != ':') return true; /* closing.PID */
-    return mount_table_has_device(pid, makedev(major_number, (unsigned)strtoul(end + 1, NULL, 10))) == 0;
+    return pid != 0 && (!device_of(path) || mount_table_has_device(pid, device_of(path)) == 0);
+}
+
+struct buf mount_record_list(const char *dir)
+{
+    char path[PATH_MAX];
+    struct buf list = {0};
+    DIR *entries = opendir(dir);
+    for (const struct dirent *e; entries && (e = readdir(entries));) {
+        if (snprintf(path, sizeof path, "%s/%s", dir, e->d_name) >= PATH_MAX || !device_of(path)) continue;
+        const struct mount_server server = {device_of(path), pidfile_holder(path), is_unmounted(path)};
+        if (server.pid) buf_append(&list, &server, sizeof server);
+    }
+    if (entries) closedir(entries);
+    return list;
 }
 
 /* The second pass finds a record that was renamed during the first. */

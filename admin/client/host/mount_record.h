@@ -32,6 +32,14 @@ void mount_record_leave_loss(struct mount_record *record);
 
 /* Returns the text of the record for a device, for the caller to free, or NULL. */
 char *mount_record_read(const char *dir, dev_t device);
+
+struct mount_server {
+    dev_t device;
+    pid_t pid;
+    bool is_detached; /* It is no longer mounted, but may still serve open files. */
+};
+/* Returns a mount_server for each process that still has its device, for the caller to free. */
+struct buf mount_record_list(const char *dir);
 /* Finds the record of a running process that is no longer mounted. Returns false if there is none. */
 bool mount_record_find_unmounted(const char *dir, char path[PATH_MAX]);
 /* Returns such a process that keeps pages, or 0. */

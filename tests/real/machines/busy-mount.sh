@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A repeated `init` or `join` changes no mount that programs use, and works once they have stopped.
+# A repeated `init` or `join`, and `leave`, change no mount that programs use, and work once they have stopped.
 # shellcheck source=tests/real/lib/addresses.sh
 . "$TOP/tests/real/lib/addresses.sh"
 q init --dir m1 --address 10.1.0.1 >/dev/null
@@ -20,14 +20,79 @@ for run in "init m1" "join m2"; do
     expect 0 "^written$" cat "$dir/mnt/$command"
 done
 
+say "the refusal comes before the node restarts for another setting"
+node=$(<m1/n1/lock)
+exec 5<m1/mnt/init
+expect 1 "in use by" q init --dir m1 --http 127.0.0.1:7199 --mount-options nosuid 5<&-
+exec 5<&-
+expect 0 "^$node$" cat m1/n1/lock
+
+say "a lazily unmounted filesystem keeps serving its open files"
+exec 5>>m2/mnt/join
+umount -l m2/mnt
+expect 1 "lazily unmounted .* in use by .* \(pid $$\)" q join --dir m2 --mount-options nosuid 5>&-
+expect 1 "lazily unmounted .* in use by .* \(pid $$\)" q join --dir m2 5>&-
+echo later >&5
+exec 5>&-
+q join --dir m2 >/dev/null
+expect 0 "^later$" cat m2/mnt/join
+
+# contain PROPAGATION SCRIPT starts an idle service in a mount namespace that the script has prepared.
+contain() {
+    rm -f ready
+    unshare --mount --propagation "$1" sh -ec "$2; touch $WORK/ready; exec sleep 600" &
+    service=$!
+    until_ok 30 test -e ready
+}
+end_service() { kill $service && { wait $service || true; }; }
+
+say "an idle container that was given the mount, or a part of it, keeps it"
+mkdir data root m2/mnt/part
+echo written >m2/mnt/part/init
+for script in "mount --bind m2/mnt data" "mount --bind m2/mnt/part data"; do
+    contain private "$script"
+    expect 1 "in use by the container of .* \(pid $service\)" q join --dir m2 --mount-options nosuid
+    expect 0 "^written$" cat "/proc/$service/root$WORK/data/init"
+    end_service
+done
+
+say "so does one that was given a directory above it"
+unshare --mount --propagation private sh -ec "mount -t tmpfs none root; mkdir root/m2; mount --rbind m2 root/m2
+    exec python3 -c 'import os, time; os.chroot(\"root\"); os.chdir(\"/\"); os.mkdir(\"ready\"); time.sleep(600)'" &
+service=$!
+until_ok 30 test -e /proc/$service/root/ready -a -e /proc/$service/root/m2
+expect 1 "in use by the container of .* \(pid $service\)" q join --dir m2 --mount-options nosuid
+end_service
+
+say "a service that has merely inherited the mount does not prevent a change"
+contain private true
+q join --dir m2 --mount-options nosuid >/dev/null
+end_service
+
+say "a mapping without a descriptor counts, also in a container"
+unshare --mount --propagation private python3 -c 'import mmap, os, time
+with open("m2/mnt/join", "r+") as file: pages = mmap.mmap(file.fileno(), 0)
+os.closerange(3, 100); os.mkdir("mapped"); time.sleep(600)' &
+service=$!
+until_ok 30 test -e mapped
+expect 1 "in use by python3 \(pid $service\)" q join --dir m2 --mount-options noexec
+end_service
+
+say "leave needs --force under an open file"
+exec 5>>m2/mnt/join
+expect 1 "in use by .* \(pid $$\)" q leave --dir m2 5>&-
+echo last >&5
+expect 0 "left the cluster" q leave --dir m2 --force 5>&-
+exec 5>&-
+expect 0 "^last$" cat m1/mnt/join
+
 say "a program in a container prevents --no-mount"
 unshare --mount --propagation private sh -c 'cd m1/mnt && touch started && exec sleep 600' &
 service=$!
 until_ok 30 test -e m1/mnt/started
 expect 1 "in use by .* \(pid $service\)" q init --dir m1 --no-mount
 expect 0 "^written$" cat "/proc/$service/cwd/init"
-kill $service
-wait $service || true
+end_service
 
 say "so do a bind mount and a mount below it"
 mkdir bound m1/mnt/below
