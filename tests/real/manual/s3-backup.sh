@@ -25,6 +25,8 @@ on 2 'cd /mnt/quorumfs; quorumfs volume create /ann --size 1G; quorumfs volume c
     setfacl -m u:1234:r photo; setfattr -n user.origin -v camera photo; chown -R 54321:54321 .'
 serve_s3 1 "$WORK/provider"
 with_restic "restic init"
+back_up_laptop() { with_restic "echo notes | restic backup --quiet --stdin --host laptop $*"; }
+for hour in 10 11; do back_up_laptop "--time '2020-01-01 $hour:00:00'"; done
 
 say "the first night prints nothing, and the provider sees neither names nor contents"
 expect 0 '' on 1 "$WORK/nightly"
@@ -32,6 +34,9 @@ expect 0 '' on 1 "$WORK/nightly"
 is_clean
 (($(du -sk provider | cut -f1) > 3000)) || die "the bucket lacks the data"
 refute grep -rq -e confidential-words -e private-name provider
+
+say "the backups of another computer in that repository are kept"
+expect 0 '^2 snapshots' with_restic "restic snapshots --host laptop"
 
 say "a night without the bucket fails, and leaves no snapshot"
 mv provider/backups away
@@ -64,7 +69,8 @@ expect 0 'Files: +0 new, +1 changed, +2 unmodified' on 1 "PATH=$WORK/slow:\$PATH
 is_clean
 with_restic "restic check --read-data"
 
-say "all three machines are lost, and a new cluster gets the files"
+say "all three machines are lost, and a new cluster gets the files, and not the later backup of the laptop"
+back_up_laptop
 for n in 1 2 3; do lose_machine $n; done
 on 4 "quorumfs init --writeback; quorumfs volume create /ann --size 1G"
 serve_s3 4 "$WORK/provider"

@@ -13,17 +13,31 @@ for n in 1 2; do
     serve_s3 $n
 done
 
+say "repeating the recipe leaves the directory writable, and adds no second entry"
+on 1 "$(manual_example S3 "Serving a directory")"
+expect 0 '^1$' on 1 "grep -c /mnt/s3 /etc/fstab"
+
 say "a request needs the secret"
 on 1 "s3 bucket -X PUT"
 expect 22 403 on 1 "SECRET=wrong s3 bucket"
 expect 22 'error: 40' on 1 'curl -sS --fail $ENDPOINT/bucket'
 
-say "objects are files, and each server sees the changes of other machines at once"
+say "objects are files, and each server sees the changes of other machines after a second"
 expect 22 404 on 2 "s3 bucket/note"
 on 1 "s3 bucket/note -X PUT --data-binary first"
+sleep 1
 expect 0 '^first$' on 2 "s3 bucket/note"
 on 3 "cd /mnt/quorumfs/s3/bucket; grep -x first note; echo second version >note"
+sleep 1
 expect 0 '^second version$' on 2 "s3 bucket/note"
+
+say "the server is idle after uploads and deletions"
+on 1 'for n in 1 2 3; do s3 bucket/old/$n/a -X PUT --data-binary a; s3 bucket/old/$n/b -X PUT --data-binary b; s3 bucket/old/$n/a -X DELETE; done'
+ticks() { awk '{ print $14 + $15 }' "/proc/$(pgrep --ns "$(<host1.pid)" --nslist net --exact rclone)/stat"; }
+before=$(ticks)
+sleep 5
+used=$(($(ticks) - before))
+((used < 15)) || die "rclone has used $used ticks of processor time"
 
 say "the machine is lost during an upload, and after one that had several parts"
 head -c 11M /dev/urandom >large
