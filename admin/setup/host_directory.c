@@ -17,7 +17,6 @@
 #include "admin/client/address.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/data.h"
-#include "admin/setup/unmount.h"
 #include "util/file.h"
 
 #define NODE_STOP_MS 10000
@@ -124,12 +123,7 @@ static int run_mount(const struct machine *m, bool writeback, uint64_t wait_ms)
     return code ? code : host_select_identity(m);
 }
 
-/* A new mount ends the process of the previous one. */
-static int start_mount(const struct machine *m)
-{
-    int code = unmount_check_detached(m, pidfile_holder(machine_path(m->dir, "mnt.pid").text));
-    return code ? code : run_mount(m, m->writeback, UP_WAIT_MS);
-}
+static int start_mount(const struct machine *m) { return run_mount(m, m->writeback, UP_WAIT_MS); }
 
 static int add_quickstat(const struct machine *m)
 {

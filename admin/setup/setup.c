@@ -24,6 +24,7 @@
 #include "admin/setup/network.h"
 #include "admin/setup/settings.h"
 #include "admin/setup/stores.h"
+#include "admin/setup/unmount.h"
 
 #define MOUNT_ASK_MS 60000
 #define SCHEDULE_MS  60000
@@ -236,6 +237,8 @@ static int run_mount(struct machine *m)
 {
     struct machine_path point = host_mount_point(m);
     int code = m->stage < STAGE_MEMBER ? machine_save(m, STAGE_MEMBER) : EXIT_OK;
+    /* Without systemd, a new mount ends the process of the previous one. */
+    if (!code && !m->system) code = unmount_check_detached(m, pidfile_holder(machine_path(m->dir, "mnt.pid").text));
     if (!code) code = host_of(m)->mount(m);
     int err = code ? 0 : mount_ask(point.text, MOUNT_ASK_MS);
     if (err)
