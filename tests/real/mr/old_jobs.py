@@ -81,7 +81,7 @@ class OldJobs(JobCase):
                           "Bern,8", "Oslo,9", *(f"{n},30" for n in "12345")])
 
     def test_jobs_of_release_0_10_0(self):
-        """The results are those of 0.10.0 itself, which sorted JSON numbers as text."""
+        """The results are those of 0.10.0 itself, except that it sorted JSON numbers as text."""
         self.resume_jobs_of("0.10.0")
         zeros = "0" * 24999
         self.assertIn("1 of 2 reduce tasks are done", self.mr("run", "--resume=requests", "--local"))
@@ -89,10 +89,10 @@ class OldJobs(JobCase):
         self.assertEqual(parts("requests").decode().replace(zeros, "").replace("\t", " ").splitlines(),
                          ["/b 2 8", "/d 1 20", "/z2 1 96", "/z4 1 97",
                           "/a 2 10.5", "/e 1 0", "/z1 1 95", "/z3 1 97", "/z5 1 97"])
-        self.mr("run", "--resume=slowest", "--local")
+        self.assertIn("sorted the numbers of JSON as text", self.mr("run", "--resume=slowest", "--local"))
         self.assertEqual(parts("slowest").decode().replace(zeros, "").replace("\t", " ").splitlines(),
-                         [" /e", "-2 /b", "1.5 /a", "10 /b", "100 /c", "2e1 /d", "9 /a",
-                          "95 /z1", "96 /z2", "97 /z3", "97 /z4", "97 /z5"])
+                         ["-2 /b", "1.5 /a", "9 /a", "10 /b", "2e1 /d",
+                          "95 /z1", "96 /z2", "97 /z3", "97 /z4", "97 /z5", "100 /c", " /e"])
 
     def resume_updates(self):
         self.mr("each", "--resume=interrupted", "--local")
