@@ -204,22 +204,54 @@ static bool is_unknown_path(const struct mr_account *total, size_t index)
     return absent && absent == mr__tally(total, MR_TALLY_OBJECTS, 0)->count;
 }
 
-/* A member may occur only in the rows that --where asks for, so an empty result says nothing about a path. */
+/* Returns an unknown path whose condition has dropped rows, or SIZE_MAX. PATH!= says that a path may be absent, and
+ * then drops every row whatever the other conditions are. */
+static size_t find_blind_condition(const struct format *f, const struct mr_account *total)
+{
+    const struct mr_query *q = f->table.query;
+    struct selection tested;
+    struct buf unused = {0};
+    size_t blind = SIZE_MAX;
+    int rc = mr__selection_open("--where", &tested, mr__input_dialect(f), q->tested, buf_slice(&q->paths), "", &unused);
+    for (size_t i = 0; rc == 0 && i < mr__tallies(total, MR_TALLY_FILTERED); i++) {
+        const struct mr_condition *c = &q->conditions[i];
+        size_t path = tested.columns[i] - 1;
+        if (path >= mr__tallies(total, MR_TALLY_ABSENT) || !is_unknown_path(total, path)) continue;
+        if (c->test == MR_TEST_TEXT && c->accepts != MR_EQUAL && c->value.n == 0) {
+            blind = SIZE_MAX;
+            break;
+        }
+        if (mr__tally(total, MR_TALLY_FILTERED, i)->count) blind = path;
+    }
+    mr__selection_free(&tested);
+    buf_free(&unused);
+    return blind;
+}
+
+/* A member may occur only in the rows that --where asks for, so a path counts only if some row has needed it. */
+static size_t find_needed_unknown_path(const struct mr_audit *audit, const struct mr_account *total)
+{
+    const struct format *f = &audit->job->format;
+    if (!counted_paths(audit, total)) return SIZE_MAX;
+    if (!mr__account_used(total) && mr__filters(f)) return find_blind_condition(f, total);
+    for (size_t i = 0; i < counted_paths(audit, total); i++)
+        if (is_unknown_path(total, i)) return i;
+    return SIZE_MAX;
+}
+
 static bool explain_unknown_path(const struct mr_audit *audit, const struct mr_account *total, struct buf *why)
 {
-    for (size_t i = 0; mr__account_used(total) && i < counted_paths(audit, total); i++) {
-        if (!is_unknown_path(total, i)) continue;
-        char *condition = str_printf("%s!=", show_path(audit, i).text);
-        buf_printf(why,
-                   "no line has the path '%s', so nothing was published; write the exact names of the members, as in "
-                   "request.uri, and end the path at an array, or add --where %s to read only the lines that have it\n"
-                   "  the first object is in ",
-                   show_path(audit, i).text, text_word(condition).text);
-        put_place(audit, mr__tally(total, MR_TALLY_ABSENT, i)->first.place, true, why);
-        free(condition);
-        return true;
-    }
-    return false;
+    size_t path = find_needed_unknown_path(audit, total);
+    if (path == SIZE_MAX) return false;
+    char *condition = str_printf("%s!=", show_path(audit, path).text);
+    buf_printf(why,
+               "no line has the path '%s', so nothing was published; write the exact names of the members, as in "
+               "request.uri, and end the path at an array, or add --where %s to read only the lines that have it\n"
+               "  the first object is in ",
+               show_path(audit, path).text, text_word(condition).text);
+    put_place(audit, mr__tally(total, MR_TALLY_ABSENT, path)->first.place, true, why);
+    free(condition);
+    return true;
 }
 
 static void put_absences(const struct mr_audit *audit, const struct mr_account *total, struct buf *warnings,

@@ -149,7 +149,7 @@ class Mistakes(JobCase):
 
     def test_a_path_must_occur_in_some_file(self):
         write("in/a", LOG)
-        for option in "--by=r.U", "--compute=count:r.U", "--where=r.U!=x", "--missing=r.U=NA":
+        for option in "--by=r.U", "--compute=count:r.U", "--where=r.U!=x", "--where=r.U=x", "--missing=r.U=NA":
             self.refused("no line has the path 'r.U'", *SUMMARY, option)
             self.assertFalse(Path("out").exists())
         write("in/b", '{"r":{"U":"x"}}\n')
