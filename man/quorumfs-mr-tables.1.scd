@@ -85,8 +85,8 @@ written for *--output-header*, for CSV output with *--header*, and for a next jo
 ## Periods
 
 A period such as *--by hour:ts* reads ISO times, times such as [31/May/2024:08:15:00 +0200], and seconds since 1970. Any other
-text makes the row bad. Where spaces divide the fields, the next field may hold the time of an ISO date, or the zone of the
-second form. Periods are in UTC, and are written as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31 and 2024-05.
+text makes the row bad. Where spaces divide the fields, the time of day and the zone may follow in the next
+fields. Periods are in UTC, and are written as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31 and 2024-05.
 
 A column that has the very name hour:ts takes precedence. In JSON Lines, such a member must occur in the first MiB of the
 input, or be written in double quotes.
@@ -168,7 +168,8 @@ Strings are decoded, numbers keep their digits, and arrays and objects are their
 writes. Null and absent members are empty. A string such as "12.5" counts as a number, but the rules of *Numbers* do not apply.
 
 A line is bad if it is not one valid object, has one of the job's paths twice, or nests more than 256 levels. Blank lines are
-ignored. If no line has some path, the job fails after its tasks have run, or only warns if no row passes *--where*.
+ignored. If no line has some path, the job fails after its tasks have run. It only warns if earlier conditions on other paths
+leave no row, or if it has *--where* _PATH_*!=* for that path.
 Convert an array or indented JSON with *jq -c*.
 
 The format serves a summary, and the other built-in mappers with *--columns*, whose rows have TABs and quotes like those of

@@ -308,10 +308,12 @@ bool mr__selection_apply(struct selection *s, struct slice *record)
     return true;
 }
 
-struct slice mr__selection_next(const struct selection *s, size_t index)
+struct slice mr__selection_after(const struct selection *s, size_t index)
 {
-    if (s->columns[index] < s->highest) return ((const struct slice *)s->fields.p)[s->columns[index]];
-    return slice_of(s->rest.p, mr__fields_length(s->dialect, s->rest, 1));
+    if (s->columns[index] == s->highest) return s->rest;
+    const struct slice *fields = (const struct slice *)s->fields.p, *own = &fields[s->columns[index] - 1];
+    if (own[1].p == own->p) return slice_str(""); /* The record lacks that field. */
+    return slice_of(own[1].p, (size_t)(s->rest.p + s->rest.n - own[1].p));
 }
 
 void mr__selection_free(struct selection *s)

@@ -62,8 +62,8 @@ int mr__selection_of_job(const struct format *f, struct selection *s, struct dia
 const char *mr__selection_option(const struct format *f);
 /* Replaces a record with its selected fields, which are valid until the next call. Returns false if it lacks one. */
 bool mr__selection_apply(struct selection *s, struct slice *record);
-/* Returns the field of that record which follows the selected one at `index`. It may be empty. */
-struct slice mr__selection_next(const struct selection *s, size_t index);
+/* Returns the fields of that record which follow the selected one at `index`. */
+struct slice mr__selection_after(const struct selection *s, size_t index);
 void mr__selection_free(struct selection *s);
 
 #endif

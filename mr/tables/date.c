@@ -123,15 +123,52 @@ INLINE bool end_with_zone(struct scan s, struct mr_log_time *time)
     return is_done(&s);
 }
 
-static bool parse_iso(struct scan s, struct slice next, struct mr_log_time *out)
+static struct slice take_word(struct slice *rest)
+{
+    struct slice word = slice_of(rest->p, mr__find(*rest, ' '));
+    *rest = slice_after(*rest, min_u64(word.n + 1, rest->n));
+    return word;
+}
+
+/* A word such as -1234 may be another column, so only a zone that some place could have counts. */
+static bool is_zone(struct slice word)
+{
+    struct scan s = scan_without_brackets(word);
+    if ((size_t)(s.end - s.p) < strlen("+0200") || (*s.p != '+' && *s.p != '-')) return false;
+    int64_t minutes = llabs(get_zone_minutes(&s));
+    return is_done(&s) && minutes <= 14L * 60 && (minutes % 30 == 0 || minutes % 60 == 45);
+}
+
+/* Reads the time of day from `s`, and AM, PM and a zone also from the words that follow. */
+INLINE bool end_with_clock(struct scan s, struct slice rest, struct mr_log_time *time)
+{
+    const int64_t noon = DAY_MINUTES / 2;
+    int64_t clock = get_clock(&s, &(int64_t){0});
+    if (is_done(&s) && rest.n) {
+        struct slice word = take_word(&rest);
+        struct scan bare = scan_without_brackets(word);
+        if (clock < noon + 60 && (skip(&bare, 'A') || skip(&bare, 'P')) && skip(&bare, 'M') && at_end(&bare)) {
+            clock = clock % noon + (word.p[0] == 'P' ? noon : 0);
+            word = take_word(&rest);
+        }
+        if (is_zone(word)) s = scan_without_brackets(word);
+    }
+    time->minutes += clock;
+    return end_with_zone(s, time);
+}
+
+static bool parse_iso(struct scan s, bool is_closed, struct slice rest, struct mr_log_time *out)
 {
     out->minutes = get_iso_day(&s);
-    if (is_done(&s) && next.n > 2 && next.p[2] == ':')
-        s = scan_without_brackets(next);
-    else if (!skip(&s, 'T') && !skip(&s, ' '))
+    if (is_done(&s) && rest.n > 2 && rest.p[2] == ':') {
+        struct slice clock = take_word(&rest);
+        is_closed = clock.n && clock.p[clock.n - 1] == ']';
+        s = scan_without_brackets(clock);
+    } else if (!skip(&s, 'T') && !skip(&s, ' ')) {
+        out->is_date = true;
         return is_done(&s);
-    out->minutes += get_clock(&s, &(int64_t){0});
-    return end_with_zone(s, out);
+    }
+    return end_with_clock(s, is_closed ? slice_str("") : rest, out);
 }
 
 static int64_t get_month_name(struct scan *s)
@@ -146,14 +183,14 @@ static int64_t get_month_name(struct scan *s)
     return 0;
 }
 
-static bool parse_apache(struct scan s, bool is_closed, struct slice next, struct mr_log_time *out)
+static bool parse_apache(struct scan s, bool is_closed, struct slice rest, struct mr_log_time *out)
 {
     int64_t day = get_pair(&s, 0, 31), month = get_month_name(&s);
     out->minutes = midnight_of(&s, get_year(&s, '/'), month, day);
     if (!skip(&s, ':')) return false;
     out->minutes += get_clock(&s, &(int64_t){0});
-    if (is_done(&s) && !is_closed && next.n > 1 && (next.p[0] == '+' || next.p[0] == '-'))
-        s = scan_without_brackets(next);
+    if (is_done(&s) && !is_closed && rest.n > 1 && (rest.p[0] == '+' || rest.p[0] == '-') && rest.p[1] != ' ')
+        s = scan_without_brackets(take_word(&rest));
     return end_with_zone(s, out);
 }
 
@@ -177,18 +214,21 @@ static bool parse_seconds(struct slice text, struct mr_log_time *out)
     return true;
 }
 
-bool mr__log_time_parse(struct slice cell, struct slice next, struct mr_log_time *out)
+bool mr__log_time_parse(struct slice cell, const struct slice *rest, struct mr_log_time *out)
 {
     struct scan s = scan_without_brackets(cell);
     size_t length = (size_t)(s.end - s.p);
     bool is_long = length >= strlen("2024-05-31"), ok = length > 0;
+    bool is_closed = ok && cell.p[cell.n - 1] == ']', is_open = ok && cell.p[0] == '[' && !is_closed;
+    struct slice following = rest ? *rest : slice_str("");
     *out = (struct mr_log_time){0};
+    if (is_open && rest && mr__find(*rest, ']') == rest->n) return false; /* The line was cut inside its time. */
     if (is_long && s.p[4] == '-')
-        ok = parse_iso(s, next, out);
+        ok = parse_iso(s, is_closed, following, out);
     else if (is_long && s.p[2] == '/')
-        ok = parse_apache(s, cell.p[cell.n - 1] == ']', next, out);
+        ok = parse_apache(s, is_closed, following, out);
     else if (ok)
-        ok = parse_seconds(slice_of(s.p, length), out);
+        ok = !is_open && parse_seconds(slice_of(s.p, length), out);
     return ok && out->minutes >= (days_before(0, 1) + 1) * DAY_MINUTES &&
            out->minutes < (days_before(10000, 1) + 1) * DAY_MINUTES;
 }

@@ -17,11 +17,12 @@ enum mr_period mr__period_take(struct slice *name);
 struct mr_log_time {
     int64_t minutes; /* since that fixed day, in UTC */
     bool is_shifted; /* It was written in another zone. */
+    bool is_date;    /* It has no time of day. */
 };
 
 /* Reads an ISO time, one like Apache's [31/May/2024:08:15:00 +0200], or seconds since 1970. Where spaces divide the
- * fields, `next` is the field after the cell, which may hold the time of a date or the zone of Apache's time. */
-bool mr__log_time_parse(struct slice cell, struct slice next, struct mr_log_time *out);
+ * fields, `rest` is the line after the cell, in which the time may continue. Otherwise it is NULL. */
+bool mr__log_time_parse(struct slice cell, const struct slice *rest, struct mr_log_time *out);
 
 /* Appends the period as 2024-05-31T06:15, 2024-05-31T06:00, 2024-05-31 or 2024-05. */
 void mr__period_put(struct buf *out, enum mr_period period, struct mr_log_time time);

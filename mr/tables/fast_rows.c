@@ -126,8 +126,9 @@ static bool put_period(struct mr_fast_rows *fast, const struct mr_row *row, stru
 {
     size_t next = fast->fields[i].index + 1;
     fast->rows->place.offset = fast->chunk_end - text.n;
-    return mr__rows_period(fast->rows, fast->selection->periods[i], cell,
-                           next < row->fields ? mr__row_field(row, text, next) : slice_str(""), &fast->key);
+    size_t end = row->starts[row->fields] - 1, start = min_u64(row->starts[next], end);
+    return mr__rows_period(fast->rows, fast->selection->periods[i], cell, slice_sub(text, start, end - start),
+                           &fast->key);
 }
 
 INLINE bool find_key(struct mr_fast_rows *fast, const struct mr_row *row, struct slice text, struct slice *key)

@@ -326,10 +326,22 @@ bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *
     return true;
 }
 
-bool mr__rows_period(struct mr_rows *r, enum mr_period period, struct slice cell, struct slice next, struct buf *out)
+static void warn_of_midnight(const struct mr_rows *r, enum mr_period period)
+{
+    const struct slice kind = slice_str("midnight");
+    struct buf *warnings = &r->task->counters->warnings, text = {0};
+    if (mr__warnings_have(buf_slice(warnings), kind)) return;
+    buf_printf(&text, "%s has a date without a readable time, which --by %s: counts as midnight", r->task->path,
+               mr__period_name(period));
+    mr__warn_as(warnings, kind, buf_slice(&text));
+    buf_free(&text);
+}
+
+bool mr__rows_period(struct mr_rows *r, enum mr_period period, struct slice cell, struct slice rest, struct buf *out)
 {
     struct mr_log_time time;
-    if (!mr__log_time_parse(cell, r->dialect.separator == ' ' ? next : slice_str(""), &time)) return false;
+    if (!mr__log_time_parse(cell, r->dialect.separator == ' ' ? &rest : NULL, &time)) return false;
+    if (time.is_date && period < MR_DAY && r->task->counters) warn_of_midnight(r, period);
     if (time.is_shifted && !mr__tallies(r->account, MR_TALLY_SHIFTED)) mr__rows_tally(r, MR_TALLY_SHIFTED);
     mr__period_put(out, period, time);
     return true;

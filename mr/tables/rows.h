@@ -123,8 +123,8 @@ struct slice mr__rows_empty_missing(struct mr_rows *r, struct slice record, cons
 /* Replaces a number with its plain form, which is valid until the next call, and leaves other text alone. Returns false
  * and a `problem` if the number has no certain meaning. With `is_used`, it counts a cell that it alters. */
 bool mr__rows_number(struct mr_rows *r, struct mr_column *column, struct slice *cell, bool is_used);
-/* Appends the period of a cell that is not empty. `next` is the field after it. Returns false if it is no time. */
-bool mr__rows_period(struct mr_rows *r, enum mr_period period, struct slice cell, struct slice next, struct buf *out);
+/* Appends the period of a cell that is not empty. `rest` is the line after it. Returns false if it is no time. */
+bool mr__rows_period(struct mr_rows *r, enum mr_period period, struct slice cell, struct slice rest, struct buf *out);
 /* Appends the remedy for a cell that has remained something other than a number or time. */
 void mr__rows_advise(struct mr_rows *r, const struct mr_column *column, struct slice cell, struct buf *out);
 

@@ -63,7 +63,7 @@ static bool add_period(struct summary *s, size_t key, struct slice cell)
     const struct selection *selection = s->context->selection;
     cell = text_trim(cell);
     if (cell.n == 0 ||
-        mr__rows_period(rows, selection->periods[key], cell, mr__selection_next(selection, key), &s->line))
+        mr__rows_period(rows, selection->periods[key], cell, mr__selection_after(selection, key), &s->line))
         return true;
     buf_printf(&rows->problem,
                "'%s' in column %s is not a time such as 2024-05-31T08:15:00Z, [31/May/2024:08:15:00 +0200] or "

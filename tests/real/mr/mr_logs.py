@@ -4,6 +4,8 @@ import datetime
 import gzip
 import json
 import random
+import re
+import shlex
 import unittest
 from pathlib import Path
 
@@ -98,7 +100,8 @@ class MissingFields(JobCase):
 
 class QuietNights(JobCase):
     def test_the_report_is_empty(self):
-        jobs = ["--where=level=error --by=error.code", "--where=error.code>=500 --by=hour:error.at --limit=3",
+        jobs = ["--where=level=error --by=error.code", "--where=level=error --where=error.code>=500 --by=hour:error.at",
+                "--where=error.code>=500 --where=error.code!= --by=hour:error.at --limit=3",
                 "--where=level=error --sort-key=error.code", "--where=level=error --columns=error.code",
                 "--where=level=error --by=error.code --then --header --sort-key=count:nr"]
         for job in jobs:
@@ -106,6 +109,16 @@ class QuietNights(JobCase):
             self.assertNotEqual(self.job(JSONL, *job.split()), b"")
             write("in", '{"level":"info"}\n{"level":"in\n')
             self.assertEqual(self.job(JSONL, "--skip-bad=1", *job.split(), warning="no line has the path"), b"")
+
+    def test_a_path_that_drops_the_rows_keeps_the_report(self):
+        write("in", '{"level":"error","code":500}\n{"level":"info"}\n')
+        report = self.job(JSONL, "--where=level=error", "--by=code")
+        for job in ("--where=levle=error --by=code", "--where=level=error --where=cdoe>=500", "--where=levle~e --by=at",
+                    "--where=level!= --where=levle=error --sort-key=code", "--where=1=error --columns=code"):
+            self.refused("no line has the path '(levle|cdoe|1)', so nothing was published", JSONL, *job.split())
+            self.assertEqual(parts(), report)
+        advice = shlex.split(re.search(r"add (--where \S+)", self.said)[1])
+        self.assertEqual(self.job(JSONL, *job.split(), *advice, warning="no line has the path"), b"")
 
     def test_skipped_matches_still_fail(self):
         write("in", '{"level":"info"}\n{"level":"in\n{"level":"error","ms":"slow"}\n')
@@ -160,6 +173,10 @@ class Periods(JobCase):
                 (CSV, '"t, UTC"', ['"t, UTC"', *(time.isoformat() for time in times)]),
                 ([BLANKS], "4", [access_line(1, text) for text in apache]),
                 ([*QUOTED, "--missing=x"], "4", [access_line(1, text) for text in apache]),
+                ([BLANKS], "2", [f"a {time:%F %T %z} b" for time in times]),
+                ([BLANKS], "3", [f"a b [{time:%FT%T %z}] -0100" for time in times]),
+                (["--field-separator= ", "--where=1=a"], "2", [f"a {time:%F %I:%M:%S %p %z}" for time in times]),
+                ([BLANKS], "1", [f"{time.astimezone(datetime.UTC):%F %T} -1234" for time in times]),
                 ([BLANKS], "1", [f"{time.astimezone(datetime.UTC):%F %T},123 INFO" for time in times])]
         for options, column, lines in logs:
             write("in", "\n".join(lines))
@@ -178,6 +195,20 @@ class Periods(JobCase):
         for cell in "1717143300000", "2024-02-30", "[31/Mai/2024:08:15:00", "[31/May/2024:08:15:00 +2", "1e99", ".":
             write("in", f"0\n{cell}\n")
             self.refused("line 2: .* is not a time", BLANKS, "--by=day:1")
+
+    def test_a_line_that_is_cut_inside_its_time_is_bad(self):
+        for time in "31/May/2024:08:15:00 +0230", "2024-05-31 08:15:00 +0230", "1717134300":
+            line = f"a [{time}] b"
+            write("in", "".join(line[:n] + "\n" for n in range(3, len(line) + 1)))
+            for options in [BLANKS], QUOTED, [BLANKS, "--compute=count:3"]:
+                self.assertRegex(self.job(*options, "--by=hour:2", "--skip-bad=99"), rb"\A2024-05-31T05:00\t\d\n\Z")
+                self.assertEqual(counters()["table_rows_used"], 3)
+
+    def test_a_date_is_not_taken_for_midnight_in_silence(self):
+        for line, options in ("2024-05-31\t08:15:00\n", []), ("2024-05-31 8:15:00\n", [BLANKS]):
+            write("in", line)
+            self.job(*options, "--by=hour:1", warning="a date without a readable time")
+            self.assertEqual(self.job(*options, "--by=day:1"), b"2024-05-31\t1\n")
 
     def test_a_column_may_have_that_very_name(self):
         write("in/a", "day:t,t\nmon,0\n")
