@@ -153,7 +153,7 @@ A _JOB_ is a job directory, the job's output path, or its id.
 	again when its worker is slow or lost.
 
 *--backup-attempts*
-	Give a slow command a second attempt beside the first, although the job has no reducer. Use it only if
+	Give a slow command a second attempt beside the first, although the job has no reducer or only one. Use it only if
 	the command writes nowhere but to stdout, TMPDIR and {out}.
 
 *--task-timeout* _SECONDS_

@@ -264,7 +264,7 @@ static const struct option_row options[] = {
     {"--attempts N", OPTION_NUMBER, FIELD(o.attempts), "fail the job when a task has failed N times (default: 4)",
      .min = 1, .max = 1000, .verbs = JOBS EACH},
     {"--backup-attempts", OPTION_ON, FIELD(s.backup_attempts),
-     "let a slow command run twice at once although the job has no reducer", .verbs = JOBS EACH, .tag = DEFINES},
+     "let the command of a map-only job, or a sole reducer, run twice at once", .verbs = JOBS EACH, .tag = DEFINES},
     {"--memory BYTES", OPTION_SIZE, FIELD(o.memory_bytes),
      "memory that a task uses before it spills to disk (default: 256M)", .min = 1, .verbs = TASKS},
     {"--task-timeout TIME", OPTION_CALL, FIELD(o.task_timeout_s),

@@ -201,6 +201,12 @@ bool mr__run_starts_once(const struct run *r, enum sched_phase phase)
     return phase == SCHED_MAP ? mr__is_command(j->map) || mr__is_command(j->combine) : mr__is_command(j->reduce);
 }
 
+/* A sole reducer often loads a database or writes a file of its own, and a long run does not show that it is slow. */
+static bool reducer_may_have_effects(const struct job *j)
+{
+    return j->reduce && !mr__program_is_built_in(j->reduce) && !j->format.backup_attempts;
+}
+
 static bool expects_several_machines(const struct run *r)
 {
     return r->launch && (r->settings->launcher || r->settings->hosts_n + (r->o->workers > 0) > 1);
@@ -233,6 +239,7 @@ struct sched *mr__run_sched(const struct run *r, uint64_t now)
             sched_restore(s, SCHED_REDUCE, i, r->restored[SCHED_REDUCE][i].attempt);
     mr__fit_order(r, s);
     mr__fit_streams(r, s);
+    if (reducer_may_have_effects(&r->job)) sched_guard_reducer(s);
     return s;
 }
 

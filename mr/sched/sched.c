@@ -21,6 +21,7 @@
 
 #define TICK_NS        (1 * NS_PER_S)    /* while a backup may become due */
 #define STREAM_TICK_NS (100 * NS_PER_MS) /* while a worker may soon be admitted to a stream */
+#define SLOW_EXCESS_NS (1 * NS_PER_S)    /* A machine that has lost less time may only have been unlucky. */
 #define WAITS_MAX      5U
 #define NOBODY         UINT32_MAX
 
@@ -58,10 +59,12 @@ struct worker {
     sched_sites site;
     uint64_t waits_until; /* at least, for the tasks of other sites; 0: it has not yet wanted one */
     struct sched_reader reader;
+    uint64_t map_ns, map_weight; /* of its map attempts that won or were overtaken */
 };
 
-/* Why a free worker may leave an idle map task to others. */
+/* Why a free worker may leave a task to others. */
 struct restraint {
+    bool guards_reducer;
     uint64_t wait_ns, prolonged_until;
     uint32_t missing_machines;
     uint32_t site_workers[SCHED_SITES_MAX];
@@ -191,6 +194,8 @@ void sched_favor_sites(struct sched *s, uint64_t wait_ns, uint32_t machines)
     s->restraint->missing_machines = machines;
 }
 
+void sched_guard_reducer(struct sched *s) { s->restraint->guards_reducer = true; }
+
 void sched_prolong_wait(struct sched *s) { s->restraint->prolonged_until = s->now + s->restraint->wait_ns; }
 
 /* Queues the next share if the previous one has started. It comes last, because its readers take it out of turn. */
@@ -306,12 +311,6 @@ static void emit(struct sched *s, enum sched_effect_kind kind, uint32_t worker, 
     *e = (struct sched_effect){.kind = kind, .worker = worker, .attempt = attempt};
     if (t) e->phase = phase_of(s, t), e->task = number_of(s, t);
     s->facts.over = kind == SCHED_FINISH || kind == SCHED_GIVE_UP;
-}
-
-static void emit_end(struct sched *s, enum sched_effect_kind kind, const struct task *t, const struct attempt *a)
-{
-    emit(s, kind, a->worker, t, a->no);
-    s->out[s->out_n - 1].ran_ns = s->now - a->began + 1;
 }
 
 static struct worker *find_worker(struct sched *s, uint32_t id)
@@ -440,6 +439,16 @@ static void joined(struct sched *s, struct worker *w, sched_sites site)
     if (site) s->restraint->site_workers[__builtin_ctz(site)]++;
     w->site = site;
     w->joined = true;
+}
+
+static void emit_end(struct sched *s, enum sched_effect_kind kind, const struct task *t, const struct attempt *a)
+{
+    struct worker *w = find_worker(s, a->worker);
+    emit(s, kind, a->worker, t, a->no);
+    s->out[s->out_n - 1].ran_ns = s->now - a->began + 1;
+    if (!w || phase_of(s, t) != SCHED_MAP) return;
+    w->map_ns += s->now - a->began;
+    w->map_weight += t->weight;
 }
 
 static void cancel_others(struct sched *s, struct task *t)
@@ -718,6 +727,19 @@ static uint64_t patience(const struct sched *s, enum sched_phase p, const struct
     return max_u64(s->config.backup_ns, ns < 1e18 ? (uint64_t)ns : (uint64_t)1e18);
 }
 
+/* Returns true if the machine's map tasks took thrice as long for their weight as those of the other machines. */
+static bool has_mapped_slowly(const struct sched *s, uint32_t machine)
+{
+    double ns[2] = {0}, weight[2] = {0};
+    for (const struct worker *w = s->workers; w < s->workers + s->workers_n; w++) {
+        ns[w->machine == machine] += (double)w->map_ns;
+        weight[w->machine == machine] += (double)w->map_weight;
+    }
+    if (weight[false] == 0) return false;
+    double usual = ns[false] / weight[false] * weight[true];
+    return ns[true] >= 3 * usual && ns[true] >= usual + SLOW_EXCESS_NS;
+}
+
 /* The one attempt that is behind the most, if any: slow for its weight, not only heavy. w is to make a backup of it. */
 static struct task *straggler(struct sched *s, enum sched_phase p, const struct worker *w)
 {
@@ -731,6 +753,7 @@ static struct task *straggler(struct sched *s, enum sched_phase p, const struct 
         struct task *t = s->workers[i].task;
         if (!t || phase_of(s, t) != p) continue;
         if (is_sole && (t->failures || s->workers[i].machine == w->machine)) continue;
+        if (is_sole && s->restraint->guards_reducer && !has_mapped_slowly(s, s->workers[i].machine)) continue;
         /* No backup is to be its last failure, nor is a sick worker to use up all but that. */
         if (t->failures && (t->failures + 1 >= s->config.attempts || (t->failures > 1 && has_failed_at(t, w)))) continue;
         if (t->run[0].worker != NOBODY && t->run[1].worker != NOBODY) continue;

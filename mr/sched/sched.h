@@ -106,6 +106,8 @@ void sched_place(struct sched *s, uint32_t map, sched_sites sites);
 void sched_favor_sites(struct sched *s, uint64_t wait_ns, uint32_t machines);
 /* A task has run faster than a slow network could have fed it. The wait starts again, up to five times its length. */
 void sched_prolong_wait(struct sched *s);
+/* The reducer may have side effects, so a sole reduce task gets a backup only if its machine was slow at map tasks. */
+void sched_guard_reducer(struct sched *s);
 /* How much work a task is beside the others of its phase (bytes, say); 1 if nothing is said. */
 void sched_weigh(struct sched *s, enum sched_phase phase, uint32_t task, uint64_t weight);
 void sched_weigh_running(struct sched *s, uint32_t worker, uint64_t weight);   /* the reduce task that it runs, if any */

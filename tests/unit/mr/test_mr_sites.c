@@ -233,6 +233,35 @@ static void a_sole_reducer_gets_one_backup_on_another_machine(void **state)
     sched_free(s);
 }
 
+/* Machine 1 maps in `fast_ns`. Machine 0 maps in `slow_ns`, and then runs the reducer. */
+static bool backs_up_effects(uint64_t fast_ns, uint64_t slow_ns)
+{
+    struct sched_config c = {
+        .maps = 2, .reduces = 1, .attempts = 4, .losses = 4, .silence_ns = 1000 * S, .backup_ns = 15 * S};
+    struct sched *s = sched_new(&c, 0);
+    struct sched_event done[2];
+    sched_guard_reducer(s);
+    for (uint32_t w = 0; w < 2; w++) {
+        const struct sched_effect *e =
+            step(s, (struct sched_event){.kind = SCHED_JOINED, .worker = w, .machine = w}, 0);
+        done[w] = (struct sched_event){.kind = SCHED_DONE, .worker = w, .task = e->task, .attempt = e->attempt};
+    }
+    step(s, done[1], fast_ns);
+    step(s, done[0], slow_ns);
+    assert_int_equal(sched_facts(s).assigned, 3);
+    step(s, (struct sched_event){.kind = SCHED_TICK}, 100 * S);
+    bool has_backup = sched_facts(s).backups;
+    sched_free(s);
+    return has_backup;
+}
+
+static void a_sole_reducer_with_side_effects_gets_a_backup_only_on_a_slow_machine(void **state)
+{
+    assert_true(backs_up_effects(S, 4 * S));
+    assert_false(backs_up_effects(4 * S, 8 * S));
+    assert_false(backs_up_effects(10 * MS, 500 * MS));
+}
+
 /* ---- a slow attempt ---- */
 
 static double slowness(uint64_t ns, uint64_t bytes)
@@ -288,6 +317,7 @@ int main(void)
         cmocka_unit_test(a_stream_costs_at_most_twice_a_single_task),
         cmocka_unit_test(a_slow_mapper_gets_all_workers_during_its_first_share),
         cmocka_unit_test(a_sole_reducer_gets_one_backup_on_another_machine),
+        cmocka_unit_test(a_sole_reducer_with_side_effects_gets_a_backup_only_on_a_slow_machine),
         cmocka_unit_test(only_time_that_the_size_does_not_explain_is_slowness),
         cmocka_unit_test(malformed_questions_and_replies_are_refused),
     };
