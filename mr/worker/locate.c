@@ -121,8 +121,10 @@ static void try_mount(struct search *s, const char *mount)
 static void report_missing(const struct search *s)
 {
     const struct probe *silent = pending(s, 0);
-    mr__worker_report("cannot open the job's directory %s: %s; is the filesystem mounted there?%s%s", s->path,
-                      err_text(s->probes[0].err), silent ? " No answer came from " : "", silent ? silent->place : "");
+    int err = s->probes[0].err;
+    const char *advice = err == -EACCES ? "run the workers as the job's user" : "is the filesystem mounted there?";
+    mr__worker_report("cannot open the job's directory %s: %s; %s%s%s", s->path, err_text(err), advice,
+                      silent ? " No answer came from " : "", silent ? silent->place : "");
 }
 
 char *mr__locate_job(const char *path)

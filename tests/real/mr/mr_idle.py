@@ -16,6 +16,7 @@ The rest of the advice about workers, hosts, the network and resuming is followe
     mr_nightly.py   publishing finished files when the input is empty
     mr_each.py      resuming an earlier run that was kept
     mr_growing.py   starting again with --growing
+    upgrade-worker.sh  a worker of another release
     mr-each-full.sh freeing space"""
 import base64
 import gzip
@@ -144,9 +145,17 @@ class SlowWorkers(Case):
 
     def test_a_sole_reducer_on_a_slow_host_gets_a_backup(self):
         script("reduce", "touch began; [ $(hostname) != snail ] || sleep 600; wc -l")
-        self.run_job("--map=cat", "--reduce=./reduce", *hosts("snail", "hare"))
-        self.assertEqual(parts(), b"7200\n")
-        self.assertRegex(self.advice(), "reduce task 0 ran on snail until a backup .*leave that host out")
+        script("map", "touch began; [ $(hostname) != snail ] || sleep 8; cat")
+        for job in ["--map=./map"], ["--map=cat", "--backup-attempts"]:
+            self.run_job(*job, "--reduce=./reduce", *hosts("snail", "hare"))
+            self.assertEqual(parts(), b"7200\n")
+            self.assertRegex(self.advice(), "reduce task 0 ran on snail until a backup .*leave that host out")
+
+    def test_a_sole_reducer_on_a_healthy_host_runs_once(self):
+        script("load", "touch began; cat >>database; sleep 22")
+        self.run_job("--map=cat", "--reduce=./load", *hosts("one", "two"))
+        self.assertIn("of the 2 workers were idle", self.said)
+        self.assertEqual(len(Path("database").read_bytes().split()), 7200)
 
     def test_a_large_file_is_not_blamed_on_its_worker(self):
         write("in/0", LINES * 200)
@@ -315,6 +324,139 @@ class Resuming(Case):
         self.assertIn("to resume:", self.said)
         self.run_job("--map=false No space left on device", "--reducers=0", "--workers=1", status=1)
         self.assertNotIn("needs its space", self.run_job("--map=false", "--reducers=0", status=1))
+
+
+class Interruptions(Case):
+    def setUp(self):
+        super().setUp()
+        write("disk/in/a", "a\n")
+
+    def test_a_directory_that_has_vanished(self):
+        script("map", f"cat; ! mkdir {os.getcwd()}/once 2>&- || mv disk unmounted")
+        job = "run", "--input=disk/in", "--output=disk/out", "--map=./map", "--reducers=0", "--workers=1"
+        self.assertIn("have disappeared; is it mounted?", self.mr(*job, status=1))
+        os.rename("unmounted", "disk")
+        self.mr("run", "--resume=disk/out", "--workers=1")
+        self.assertEqual(parts("disk/out"), b"a\n")
+
+    def test_a_chain_that_had_not_selected_its_input(self):
+        write("disk/in/b", "b\n")
+        job = "run", "--input=disk/in", "--include=a", "--output=out", "--local", *CAT, "--then", *CAT
+        subprocess.run(["strace", "-fo", "trace", "-P", os.path.abspath("disk/in"), "-e",
+                        "inject=getdents64:signal=KILL", QFS, "mr", *job], capture_output=True)
+        self.assertIn("had selected its input; start it again", self.mr("run", "--resume=out", "--local", status=1))
+        self.mr(*job)
+        self.assertEqual(parts(), b"a\n")
+
+    def test_a_worker_that_may_not_enter_the_directory(self):
+        script("launch", 'exec setpriv --bounding-set=-dac_override,-dac_read_search "$@"')
+        os.chown("disk", 1, 1)
+        os.chmod("disk", 0o700)
+        job = "--launcher=./launch", LISTEN
+        self.mr("run", "--input=disk/in", "--output=disk/out", *CAT, *job, status=1)
+        self.assertIn("Permission denied; run the workers as the job's user", self.said)
+        script("launch", 'exec "$@"')
+        self.mr("run", "--resume=disk/out", *job)
+        self.assertEqual(parts("disk/out"), b"a\n")
+
+    def test_a_worker_of_another_user(self):
+        """Nobody may change an owner, and the worker may write everywhere."""
+        other = "setpriv --reuid=1 --securebits=+no_setuid_fixup --inh-caps=+dac_override --ambient-caps=+dac_override"
+        for launcher, warns in (other, True), ("env", False):
+            script("launch", f'exec {launcher} "$@"')
+            done = subprocess.run(["setpriv", "--bounding-set=-chown", QFS, "mr", "run", "--input=disk/in", "--replace",
+                                   "--output=out", "--launcher=./launch", LISTEN, *CAT], capture_output=True, text=True)
+            self.assertEqual("run all workers as the job's user and group" in done.stderr, warns, done.stderr)
+            self.assertEqual((parts(), os.stat("out/part-00000").st_uid), (b"a\n", int(warns)))
+
+
+class Each(Case):
+    UPDATE = "--update", "--input=in"
+    COPY = "--", "cp", "{}", "{out}"
+
+    def setUp(self):
+        super().setUp()
+        write("in/a", "1")
+
+    def each(self, *args, advice=None, status=0):
+        self.mr("each", "--output=out", "--local", "--attempts=1", *args, status=status)
+        if advice:
+            self.assertIn(advice, self.said)
+        else:
+            self.assertNotIn("warning", self.said)
+        return {str(path.relative_to("out")): path.read_text() for path in Path("out").rglob("*")
+                if path.is_file() and not re.match(r"out/[._]", str(path))}
+
+    def test_the_words_of_the_command(self):
+        for command, advice in ((["true"], "write {} where it takes the file"),
+                                (["cp", "{}", "copy"], "write {out} where it takes its output file"),
+                                (["sh", "-c", "cp {} {out}"], "pass names as arguments")):
+            self.each("--input=in", "--replace", "--", *command, advice=advice)
+        for command in ["cat", "{}"], self.COPY[1:], shlex.split(re.search("as in (sh -c .*)", self.said)[1]):
+            self.assertEqual(self.each("--input=in", "--replace", "--", *command), {"a": "1"})
+
+    def test_names_that_clash(self):
+        write("in/a.x", "2")
+        stem = "--", "cp", "{}", "{out.}.y"
+        self.each("--input=in", *stem, advice="--exclude one, write {out} instead of {out.}", status=1)
+        self.assertEqual(self.each("--input=in", "--exclude=a.x", *stem), {"a.y": "1"})
+        self.assertEqual(self.each("--input=in", "--replace", *stem[:-1], "{out}.y"), {"a.y": "1", "a.x.y": "2"})
+        shutil.rmtree("out")
+        write("top/p/a", "1")
+        write("top/q/a", "2")
+        for update in [], ["--update"]:
+            self.each(*update, "--input=top/p", "--input=top/q", *self.COPY, advice="a directory above both", status=1)
+            self.assertEqual(self.each(*update, "--input=top", *self.COPY), {"p/a": "1", "q/a": "2"})
+
+    def test_results_that_clash(self):
+        write("in/b", "2")
+        command = "--", "sh", "-c", 'cp "$1" "${2%/*}/same"', "sh", "{}", "{out}"
+        self.each("--input=in", *command, advice="in its directory and resume the job", status=1)
+        result = Path(re.search(r"rename (\S+) in its", self.said)[1])
+        result.rename(result.with_name("other"))
+        self.mr("each", "--resume=out", "--local")
+        self.assertEqual(results(), {"same": b"1", "other": b"2"})
+
+    def test_a_changed_script(self):
+        write("in/b", "bad")
+        script("work", 'grep -v bad "$1"')
+        self.each(*self.UPDATE, "--", "./work", "{}", advice="to resume", status=1)
+        script("work", 'cat "$1" "$1"')
+        self.each(*self.UPDATE, "--", "./work", "{}", advice="an earlier run are kept; name the script with --file")
+        for times in 3, 4:
+            script("work", "cat" + ' "$1"' * times)
+            if times == 3:
+                self.each(*self.UPDATE, "--", "./work", "{}", advice="files are kept; name the script with --file")
+            self.assertEqual(self.each(*self.UPDATE, "--file=work", "--", "./work", "{}"),
+                             {"a": "1" * times, "b": "bad" * times})
+
+    def test_files_in_the_way(self):
+        self.each(*self.UPDATE, *self.COPY)
+        write("out/a", "edited")
+        self.each(*self.UPDATE, *self.COPY, advice="to make it again, move it away")
+        os.rename("out/a", "edited")
+        write("in/b", "2")
+        write("out/b", "mine")
+        self.each(*self.UPDATE, *self.COPY, advice="by something else; move it away", status=1)
+        os.rename("out/b", "mine")
+        self.assertEqual(self.each(*self.UPDATE, *self.COPY), {"a": "1", "b": "2"})
+
+    def test_a_damaged_manifest(self):
+        manifest = "out/.mr-update/manifest"
+        self.each(*self.UPDATE, *self.COPY)
+        write(manifest, "damaged")
+        write("in/a", "22")
+        self.each(*self.UPDATE, *self.COPY, advice="rename it to run all files again", status=1)
+        os.rename(manifest, manifest + ".damaged")
+        self.assertEqual(self.each(*self.UPDATE, *self.COPY), {"a": "22"})
+
+    def test_the_limit_on_deletions(self):
+        write("in/gone", "2")
+        self.each(*self.UPDATE, *self.COPY)
+        os.remove("in/gone")
+        self.each(*self.UPDATE, "--delete", "--max-delete=0", *self.COPY, advice="run with --dry-run", status=1)
+        self.assertEqual(self.each(*self.UPDATE, "--delete", "--dry-run", *self.COPY, advice="gone"),
+                         {"a": "1", "gone": "2"})
 
 
 class Names(Case):
