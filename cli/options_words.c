@@ -172,6 +172,10 @@ static const struct {
            "csv-escape record-lines task-records output-header hosts launcher slots wait ports pipefail "
            "backup-attempts delete exclude files-from grace include update decimal-mark join keep-formulas max-delete "
            "on with by compute limit missing where fit-workers growing"},
+    /* 0.11.0 */
+    {"node", "id data listen cluster no-defrag scrub-interval scrub-rate heartbeat election no-lease-reads checkpoint "
+             "eager trail join http segment trace new ca validate store witness advertise config get member-file "
+             "ssd-cache"},
 };
 
 const char *options_released(const char *command, unsigned nth)
