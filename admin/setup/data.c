@@ -11,6 +11,7 @@
 #include "admin/client/files.h"
 #include "admin/setup/host.h"
 #include "admin/setup/read_only.h"
+#include "io/disk/store.h"
 #include "util/file.h"
 #include "util/path.h"
 
@@ -170,6 +171,7 @@ static struct machine_path numbered(const char *path, unsigned n)
 int data_rename_aside(const char *path)
 {
     unsigned n = 1;
+    io_hot_discard(path); /* also for a mount point, which cannot be renamed */
     while (access(numbered(path, n).text, F_OK) == 0) n++;
     if (rename(path, numbered(path, n).text) != 0) return -errno;
     printf("the earlier data is now in %s\n", numbered(path, n).text);

@@ -26,7 +26,7 @@ int data_check_move(const struct machine *m, const char *path);
 /* Moves the data of an earlier membership, also in a store, to DIR.oldN, and leaves an empty directory. A mount point
  * cannot be renamed, so it gets the subdirectories data.oldN and data, and `dir` is changed to the latter. */
 int data_make_empty(char dir[PATH_MAX]);
-/* Renames `path` to the first unused PATH.oldN and says so. Returns 0 or a negative errno. */
+/* Renames `path` to the first unused PATH.oldN, without its SSD cache, and says so. Returns 0 or a negative errno. */
 int data_rename_aside(const char *path);
 
 /* Gives a store's directory and files to the owner of `model`. */

@@ -12,6 +12,7 @@
 #include "admin/setup/setup.h"
 #include "admin/setup/clone.h"
 #include "admin/setup/unmount.h"
+#include "io/disk/store.h"
 #include "mount/mount.h"
 
 static bool may_be_member(const struct machine *m)
@@ -119,6 +120,7 @@ static int leave(struct machine *m, bool force)
     int code = m->stage < STAGE_LEAVING ? withdraw(m, force, &revoke) : EXIT_OK;
     if (!code && revoke) code = revoke_identities(m, force);
     if (!code) code = host_of(m)->remove(m);
+    if (!code && m->node.id) io_hot_discard(m->data);
     if (!code && m->owns_tls) code = identities_remove(m);
     if (!code && m->owns_tls) code = files_remove(machine_path(m->dir, "cluster").text);
     if (!code) code = clone_unbind(m);

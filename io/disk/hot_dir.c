@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "io/disk/disk_store.h"
+#include "io/disk/store.h"
 
 #define HOT_DIR     "hot"
 #define REST_MAX_NS (100 * NS_PER_MS)
@@ -78,4 +79,20 @@ int io__hot_list(int data, void (*each)(void *arg, const char *name, uint64_t si
     int err = -errno;
     closedir(entries);
     return err;
+}
+
+static void discard_file(void *data, const char *name, uint64_t size)
+{
+    struct disk_io io = {.op = DISK_REMOVE};
+    if (strncmp(name, HOT_DIR "-", strlen(HOT_DIR "-")) != 0 || strlen(name) >= sizeof io.name) return;
+    memcpy(io.name, name, strlen(name));
+    (void)io__hot_run(*(int *)data, &io);
+}
+
+void io_hot_discard(const char *data_dir)
+{
+    int data = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (data < 0) return;
+    (void)io__hot_list(data, discard_file, &data);
+    close(data);
 }

@@ -16,6 +16,8 @@ struct disk *io_hot_open(struct io_loop *l, struct disk *data);
 
 /* These block, and take absolute paths that need not exist. */
 bool io_store_has_consent(const char *dir); /* see STORE_CONSENT */
+/* Deletes what it can of the SSD cache in a data directory that is given up, because only a running node frees it. */
+void io_hot_discard(const char *data_dir);
 /* Returns disk_probe.doubt for a store of the node with this data directory. */
 const char *io_store_doubt(const char *dir, const char *data);
 
