@@ -48,6 +48,11 @@ struct hot_stamp {
     uint64_t day, day_bytes; /* what was written on that day since 1970 */
 };
 
+struct missed_run {
+    uint64_t hash;
+    uint32_t misses;
+};
+
 struct hot_files {
     struct hot_files_config cfg;
     struct omap *by_seg;
@@ -61,9 +66,9 @@ struct hot_files {
     bool stamping, listing;
     bool warned, cannot_remove;
     uint32_t late_reads;
-    uint64_t recent_runs[RECENT_RUNS]; /* hashes of those that misses have fetched during this tick */
+    struct missed_run recent_runs[RECENT_RUNS]; /* of this tick */
     uint32_t quiet_ticks, list_ticks;
-    uint32_t error_ticks, crowded_ticks; /* They count down. */
+    uint32_t error_ticks, crowded_ticks, avoid_ticks; /* They count down. */
 };
 
 static uint64_t minus(uint64_t a, uint64_t b) { return a - min_u64(a, b); }
@@ -312,20 +317,25 @@ static bool may_write(const struct hot_files *h, uint64_t bytes)
            h->stamp.day_bytes + bytes <= h->daily_limit;
 }
 
-/* Once a quarter of a segment has copies, the rest is likely to be needed too. */
+bool raft__hot_takes_neighbors(const struct hot_files *h)
+{
+    return !h->crowded_ticks && may_write(h, NEIGHBORS_ROOM) && room(h) >= NEIGHBORS_ROOM;
+}
+
+/* Once a quarter of a segment has copies, the rest is likely to be needed too. A full cache waits for a second miss,
+ * and then reads the run for the page cache, because hits hide the accesses that start the kernel's read-ahead. */
 uint32_t raft__hot_neighborhood(struct hot_files *h, struct hot_pages miss, uint32_t seg_pages)
 {
     const struct hot_file *file = find(h, miss.seg);
-    if (h->crowded_ticks || !may_write(h, NEIGHBORS_ROOM) || room(h) < NEIGHBORS_ROOM) return 1;
+    if (h->avoid_ticks) return 1;
     uint32_t unit = file && file->bytes / PAGE_BYTES > seg_pages / 4 ? 2 * NEIGHBOR_PAGES : NEIGHBOR_PAGES;
-    uint64_t run = hash_mix(hash_mix(miss.seg + unit) + miss.first / unit),
-             *recent = &h->recent_runs[run % RECENT_RUNS];
-    if (*recent == run) return 1;
-    *recent = run;
-    return unit;
+    uint64_t hash = hash_mix(hash_mix(miss.seg + unit) + miss.first / unit);
+    struct missed_run *run = &h->recent_runs[hash % RECENT_RUNS];
+    if (run->hash != hash) *run = (struct missed_run){.hash = hash};
+    return ++run->misses == (raft__hot_takes_neighbors(h) ? 1 : 2) ? unit : 1;
 }
 
-void raft__hot_avoid_neighbors(struct hot_files *h) { h->crowded_ticks = 10 * PAUSE_TICKS; }
+void raft__hot_avoid_neighbors(struct hot_files *h) { h->avoid_ticks = 10 * PAUSE_TICKS; }
 
 static void written(struct hot_op *op, int64_t result)
 {
@@ -449,6 +459,7 @@ void raft__hot_tick(struct hot_files *h)
     h->quiet_ticks += !list_empty(&h->changes);
     h->error_ticks -= h->error_ticks > 0;
     h->crowded_ticks -= h->crowded_ticks > 0;
+    h->avoid_ticks -= h->avoid_ticks > 0;
     memset(h->recent_runs, 0, sizeof h->recent_runs);
     begin_day(h);
     give_up_late_reads(h);

@@ -45,8 +45,9 @@ uint64_t raft__hot_spare_bytes(const struct hot_files *h);
 bool raft__hot_is_on(const struct hot_files *h);
 /* Copies the pages in the background, unless a limit forbids it. */
 void raft__hot_put(struct hot_files *h, struct hot_pages at, const uint8_t *pages);
-/* Returns the size of the aligned runs of pages that this miss should copy. It is 1 if there is no room for pages that
- * nobody has asked for, or if another miss is just fetching them. */
+bool raft__hot_takes_neighbors(const struct hot_files *h); /* There is room for pages that nobody has asked for. */
+/* Returns the size of the aligned runs of pages that this miss should read. It is 1 if the neighbors are not worth
+ * reading, or if another miss is just fetching them. */
 uint32_t raft__hot_neighborhood(struct hot_files *h, struct hot_pages miss, uint32_t seg_pages);
 void raft__hot_avoid_neighbors(struct hot_files *h); /* for a while, because reading them has failed */
 

@@ -207,6 +207,27 @@ static void test_parallel_misses_copy_their_neighbors_once(void **state)
     tear_down(&f);
 }
 
+/* The run then lies in the page cache, as it would after the read-ahead that hits keep the kernel from starting. */
+static void test_a_full_cache_reads_a_run_at_its_second_miss(void **state)
+{
+    struct fixture f;
+    set_up(&f, 26, UINT64_C(400) * KIB);
+    fill(&f, 200, FILM_BYTES);
+    const uint64_t seg = spot_of(&f, live_from(&f, 1)).seg;
+    for (unsigned miss = 1; miss <= 3; miss++) {
+        uint64_t before = sim_disk_bytes_read(f.store);
+        uint64_t index = live_from(&f, 1);
+        while (spot_of(&f, index).seg != seg || spot_of(&f, index).page / 16 != miss - 1)
+            index = live_from(&f, index + 1);
+        assert_int_equal(read_entries(&f, index, index, true), 1);
+        uint64_t bytes = sim_disk_bytes_read(f.store) - before;
+        assert_in_range(bytes, miss == 2 ? 256 * KIB : 1, miss == 2 ? 256 * KIB : 4 * PAGE_BYTES);
+        assert_int_equal(read_entries(&f, index, index, true), 0);
+    }
+    assert_in_range(stats(&f).written_bytes, 1, 12 * PAGE_BYTES);
+    tear_down(&f);
+}
+
 static void test_nothing_is_copied_from_a_fast_store_or_with_the_cache_off(void **state)
 {
     struct fixture f;
@@ -610,6 +631,7 @@ int main(void)
         cmocka_unit_test(test_small_files_are_read_from_copies_after_a_restart),
         cmocka_unit_test(test_only_small_reads_copy_other_data),
         cmocka_unit_test(test_parallel_misses_copy_their_neighbors_once),
+        cmocka_unit_test(test_a_full_cache_reads_a_run_at_its_second_miss),
         cmocka_unit_test(test_nothing_is_copied_from_a_fast_store_or_with_the_cache_off),
         cmocka_unit_test(test_compaction_carries_copies_over),
         cmocka_unit_test(test_hints_tell_databases_from_streams),
