@@ -22,6 +22,7 @@ SMALL_BYTES = 32 * 1024
 STORAGE_NODES = (1, 2)
 FILLER_MIB = 160        # pushes the measured files out of the log
 JOURNAL_SECONDS = 6     # ext4 commits its journal every five seconds
+READ_AHEAD_SECTORS = 256
 PROBES = 300            # random reads in a row of the SSD cache's table
 THUMBNAIL_BYTES = 16000
 ROW_BYTES = 1000
@@ -49,6 +50,10 @@ class Cluster(Quorumfs):
         run("mkfs.ext4", "-qF", "-E", "nodiscard,lazy_itable_init,lazy_journal_init", image)
         run("mount", "-t", "ext4", "-o", "loop,noinit_itable,no_prefetch_block_bitmaps", image, point)
         self.cleanup.callback(run, "umount", point)
+        # A loop device keeps the read-ahead of its last user, which can halve the seeks.
+        device = run("findmnt", "-no", "SOURCE", point).strip()
+        self.cleanup.callback(run, "blockdev", "--setra", run("blockdev", "--getra", device).strip(), device)
+        run("blockdev", "--setra", READ_AHEAD_SECTORS, device)
 
     def start_node(self, node: int) -> Process:
         role = ["--store", self.disk(node) / "store"] if node in STORAGE_NODES else ["--witness"]
