@@ -18,7 +18,8 @@
  *     known is an error, except for the mode and the owner, which are as closed as rule 2 allows.
  *  5. Programs whose purpose is to change or copy attributes keep waiting. The mount could not stop them later,
  *     because they may write to another filesystem.
- *  6. Any other process whose quick reply proves untrue gets ECANCELED when it lists or changes the directory (told.c).
+ *  6. Any other process whose quick reply proves untrue gets ECANCELED when it lists or changes the directory. So do
+ *     changes that pass the untrue values on within the mount (told.h).
  */
 #ifndef QFS_MOUNT_QUICKSTAT_H
 #define QFS_MOUNT_QUICKSTAT_H
@@ -70,8 +71,16 @@ enum directory_use {
     USE_ATTRIBUTES, /* It changes the directory's own attributes. */
 };
 
+/* What a SETATTR sets. */
+struct new_attributes {
+    uint32_t mask; /* of FS_SET_MODE, FS_SET_UID, FS_SET_GID and FS_SET_MTIME; other bits are ignored */
+    uint32_t mode; /* only ACCESSPERMS, because chmod(1) keeps the set-group-ID bit of a directory */
+    uint32_t uid, gid;
+    int64_t seconds; /* of the mtime; programs may drop the fraction */
+};
+
 /* Applies rule 6 to the request in the input buffer. Returns true if it has refused the request, or has taken it over
- * until the real replies are known. `mtime` is the time that the request sets, or NULL. */
-bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, const struct timespec *mtime);
+ * until the real replies are known. `sets` may be NULL. */
+bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, const struct new_attributes *sets);
 
 #endif

@@ -178,20 +178,20 @@ static void finish_proof(struct request *r, const struct kv_reply *reply)
 
 /* The kernel repeats a call after ESTALE, and turns EAGAIN from a SETXATTR into EOPNOTSUPP, which programs ignore. The
  * invalidation lets the mount see the caller's next stat(2). */
-bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, const struct timespec *mtime)
+bool mount__refuse_misled(fuse_req_t req, uint64_t id, enum directory_use use, const struct new_attributes *sets)
 {
     struct mount *m = fuse_req_userdata(req);
     struct told *told = &m->quickstat->told;
     uint64_t dir = quickstat__dir_of(m, id);
     enum root_query needed;
-    if (!told__concerns(told, dir, clock_now(m->clock))) return false;
+    if (!told__concerns(told, dir, clock_now(m->clock)) && !told__has_old_permissions(told, sets)) return false;
     const struct told_caller caller = quickstat__caller_of(req, dir);
-    int verdict = told__judge(told, caller, use, mtime, &needed);
+    int verdict = told__judge(told, caller, use, sets, &needed);
     if (verdict == 0) return false;
     if (verdict < 0) {
         trace_warn(
             m->trace,
-            "mount: process %d gets ECANCELED, because it may be using attributes of inode %llu that were out of "
+            "mount: process %d gets ECANCELED for inode %llu, because it may be using attributes that were out of "
             "date during an outage; repeat its command",
             (int)caller.process, (unsigned long long)mount__inode_of(id));
         mount__order_invalidate(m, id);

@@ -1,14 +1,20 @@
 /* told.c - see told.h. */
 #include "mount/quickstat/told.h"
 
+#include <sys/stat.h>
+
+#define PERMISSIONS (FS_SET_MODE | FS_SET_UID | FS_SET_GID)
+
 struct record {
     struct told_caller caller;
     unsigned unproved; /* a bit for each query */
     uint64_t digests[ROOT_QUERIES];
-    int64_t mtime;
+    struct new_attributes values;
+    uint32_t old; /* the mask of the values that have proved untrue */
     uint64_t proved_at;
-    bool untrue, old_time;
+    bool untrue;
     bool process_refused, session_refused;
+    bool stranger_refused, copy_refused; /* from another session, and to another inode */
 };
 
 static struct record *first_of(const struct told *t) { return (struct record *)t->records.p; }
@@ -30,15 +36,34 @@ static void drop(struct told *t, struct record *r)
 
 struct told_reply told__reply_of(enum root_query query, const struct fs_attr *attr, struct slice data)
 {
-    if (query != ROOT_ATTR) return (struct told_reply){query, data.n ? hash64(0, data.p, data.n) : 0, 0};
+    if (query != ROOT_ATTR) return (struct told_reply){query, data.n ? hash64(0, data.p, data.n) : 0, {0}};
     const uint32_t permissions[] = {attr->mode, attr->uid, attr->gid};
-    return (struct told_reply){query, hash64(0, permissions, sizeof permissions), attr->mtime};
+    const struct new_attributes values = {PERMISSIONS | FS_SET_MTIME, attr->mode & ACCESSPERMS, attr->uid, attr->gid,
+                                          attr->mtime / (int64_t)NS_PER_S};
+    return (struct told_reply){query, hash64(0, permissions, sizeof permissions), values};
+}
+
+/* Returns the mask of the values that both have and that are equal. `b` may be NULL. */
+static uint32_t equal_values(const struct new_attributes *a, const struct new_attributes *b)
+{
+    uint32_t equal = 0;
+    if (!b) return 0;
+    if (a->mode == b->mode) equal |= FS_SET_MODE;
+    if (a->uid == b->uid) equal |= FS_SET_UID;
+    if (a->gid == b->gid) equal |= FS_SET_GID;
+    if (a->seconds == b->seconds) equal |= FS_SET_MTIME;
+    return equal & a->mask & b->mask;
+}
+
+static uint32_t old_values(const struct record *r, const struct new_attributes *sets)
+{
+    return r->old & equal_values(&r->values, sets);
 }
 
 static void compare(struct record *r, struct told_reply reply)
 {
     r->untrue |= r->digests[reply.query] != reply.digest;
-    r->old_time |= reply.query == ROOT_ATTR && r->mtime != reply.mtime;
+    r->old |= reply.values.mask & ~equal_values(&r->values, &reply.values);
 }
 
 bool told__add(struct told *t, struct told_caller caller, struct told_reply quick)
@@ -55,8 +80,8 @@ bool told__add(struct told *t, struct told_caller caller, struct told_reply quic
     r->caller = caller;
     r->unproved |= QUERY_BIT(quick.query);
     r->digests[quick.query] = quick.digest;
-    if (quick.query == ROOT_ATTR) r->mtime = quick.mtime;
-    r->process_refused = r->session_refused = false;
+    if (quick.query == ROOT_ATTR) r->values = quick.values;
+    r->process_refused = r->session_refused = r->stranger_refused = r->copy_refused = false;
     return is_first;
 }
 
@@ -85,7 +110,7 @@ bool told__concerns(struct told *t, uint64_t dir, uint64_t now)
     bool found = false;
     for (size_t i = 0; i < count_of(t); i++) {
         const struct record *r = &first_of(t)[i];
-        if (!r->unproved && (!(r->untrue || r->old_time) || now >= r->proved_at + TOLD_KEPT_NS)) continue;
+        if (!r->unproved && (!(r->untrue || r->old) || now >= r->proved_at + TOLD_KEPT_NS)) continue;
         found |= r->caller.dir == dir;
         first_of(t)[kept++] = *r;
     }
@@ -100,28 +125,52 @@ static bool applies_to(const struct record *r, struct told_caller caller, enum d
     return use != USE_ENTRIES && r->caller.session == caller.session && !r->session_refused;
 }
 
-/* Programs may drop the fraction of a second. */
-static bool restores_old_time(const struct record *r, const struct timespec *mtime)
+bool told__has_old_permissions(const struct told *t, const struct new_attributes *sets)
 {
-    return r->old_time && mtime && mtime->tv_sec == r->mtime / (int64_t)NS_PER_S;
+    for (size_t i = 0; sets && i < count_of(t); i++)
+        if (old_values(&first_of(t)[i], sets) & PERMISSIONS) return true;
+    return false;
 }
 
-int told__judge(struct told *t, struct told_caller caller, enum directory_use use, const struct timespec *mtime,
+/* Returns the flag that limits the refusals of a change which sets the record's permissions, or NULL if there are none.
+ */
+static bool *refusal_of_value(struct record *r, struct told_caller caller)
+{
+    bool is_related = r->caller.process == caller.process || r->caller.session == caller.session;
+    if (r->caller.dir == caller.dir) return is_related ? NULL : &r->stranger_refused;
+    return is_related ? &r->copy_refused : NULL;
+}
+
+/* The way to another inode leads through the directory, which has then proved the attributes. */
+static unsigned proofs_needed(const struct record *r, struct told_caller caller, enum directory_use use,
+                              const struct new_attributes *sets)
+{
+    if (applies_to(r, caller, use)) return r->unproved;
+    bool repeats = r->caller.dir == caller.dir && equal_values(&r->values, sets) & PERMISSIONS;
+    return repeats ? r->unproved & QUERY_BIT(ROOT_ATTR) : 0;
+}
+
+int told__judge(struct told *t, struct told_caller caller, enum directory_use use, const struct new_attributes *sets,
                 enum root_query *needed)
 {
     int verdict = 0;
     for (size_t i = 0; i < count_of(t); i++) {
-        const struct record *r = &first_of(t)[i];
-        if (!r->unproved || !applies_to(r, caller, use)) continue;
-        *needed = (enum root_query)__builtin_ctz(r->unproved);
+        unsigned queries = proofs_needed(&first_of(t)[i], caller, use, sets);
+        if (!queries) continue;
+        *needed = (enum root_query)__builtin_ctz(queries);
         return 1;
     }
     for (size_t i = 0; i < count_of(t); i++) {
         struct record *r = &first_of(t)[i];
-        if (!applies_to(r, caller, use) || !(r->untrue || restores_old_time(r, mtime))) continue;
-        r->process_refused |= r->caller.process == caller.process;
-        r->session_refused = true;
-        verdict = -ECANCELED;
+        bool *refused = refusal_of_value(r, caller);
+        if (applies_to(r, caller, use) && (r->untrue || old_values(r, sets))) {
+            r->process_refused |= r->caller.process == caller.process;
+            r->session_refused = true;
+            verdict = -ECANCELED;
+        } else if (refused && !*refused && old_values(r, sets) & PERMISSIONS) {
+            *refused = true;
+            verdict = -ECANCELED;
+        }
     }
     return verdict;
 }

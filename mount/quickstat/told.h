@@ -4,6 +4,10 @@
  * until it has been refused and has then fetched the real attributes. A script reads attributes in one process and sets
  * them in another, so the next change of attributes from the same session is refused too, but only once.
  *
+ * An untrue mode, owner or group travels further: through sudo to another session, and to files that are to resemble
+ * the directory. A change that sets exactly such a value is refused once if it is either to the same directory or from
+ * the same session.
+ *
  * The time of a directory changes with every name in it, so an old time is refused only if it is written back. */
 #ifndef QFS_MOUNT_QUICKSTAT_TOLD_H
 #define QFS_MOUNT_QUICKSTAT_TOLD_H
@@ -33,7 +37,7 @@ struct told_caller {
 struct told_reply {
     enum root_query query;
     uint64_t digest;
-    int64_t mtime;
+    struct new_attributes values; /* The mask is 0 unless the query is ROOT_ATTR. */
 };
 
 struct told_reply told__reply_of(enum root_query query, const struct fs_attr *attr, struct slice data);
@@ -42,10 +46,13 @@ bool told__add(struct told *t, struct told_caller caller, struct told_reply quic
 /* The attributes have only served the kernel to check a path. */
 void told__withdraw(struct told *t, uint64_t dir, pid_t process);
 void told__prove(struct told *t, uint64_t dir, struct told_reply real, uint64_t now);
-/* Returns whether any process has a record for the directory. The two functions below change nothing otherwise. */
+/* Returns whether any process has a record for the directory. */
 bool told__concerns(struct told *t, uint64_t dir, uint64_t now);
+/* Returns whether `sets`, which may be NULL, has a mode, owner or group that has proved untrue for any directory.
+ * Unless this or told__concerns() is true, the two functions below change nothing. */
+bool told__has_old_permissions(const struct told *t, const struct new_attributes *sets);
 /* Returns 0 or -ECANCELED. Returns 1 if the verdict depends on the real reply to *needed. */
-int told__judge(struct told *t, struct told_caller caller, enum directory_use use, const struct timespec *mtime,
+int told__judge(struct told *t, struct told_caller caller, enum directory_use use, const struct new_attributes *sets,
                 enum root_query *needed);
 /* The process has fetched the real attributes. */
 void told__correct(struct told *t, uint64_t dir, pid_t process);

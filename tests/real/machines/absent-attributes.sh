@@ -6,7 +6,7 @@
 . "$TOP/tests/real/lib/net.sh"
 chmod 755 "$WORK"
 C=$D
-KINDS=(point bound) USES=(chmod setfacl copied own) OPEN="755 0" CLOSED="2750 1500" CANCELED="Operation canceled"
+KINDS=(point bound) USES=(chmod setfacl copied own sudo) OPEN="755 0" CLOSED="2750 1500" CANCELED="Operation canceled"
 attach() { mkdir "$1" && q mount -o "${MOUNT_OPTIONS:-rw},nowait,quickstat" --pidfile "$WORK/$1.pid" --log "$1.log" "$D${2:-}" "$1"; }
 shows() { [ "$(stat -c '%a %g' "$2")" = "$1" ] || die "$2 has '$(stat -c '%a %g' "$2")' instead of '$1'"; }
 has_no_lease() { ! timeout 1 ls "$1"; }
@@ -35,14 +35,14 @@ for use in "${USES[@]}"; do
 done
 mkdir -m 755 "$M"/{same,unknown-chmod,unknown-own}
 attach same :/same
-echo text | tee "$M"/{point,bound}-copied/file >"$M/unknown-own/file"
+echo text | tee "$M"/{point,bound}-{copied,sudo}/file >"$M/unknown-own/file"
 umount "$M"
 sleep 3
 
 say "the mounts lose the cluster"
 kill_node 1
 for name in unknown-{chmod,own}; do attach "$name" ":/$name"; done
-for directory in {point,bound}-own point-{chmod,setfacl,copied} same; do until_ok 30 has_no_lease "$directory"; done
+for directory in {point,bound}-{own,sudo} point-{chmod,setfacl,copied} same; do until_ok 30 has_no_lease "$directory"; done
 expect 0 . within 10 stat point-* bound-*/ same unknown-*/
 for directory in {point,bound}-copied; do shows "$OPEN" "$directory"; done
 shows "710 0" unknown-own
@@ -82,6 +82,11 @@ except OSError: print("%o" % (os.stat(path).st_mode & 0o7777)); os.listdir(path)
     gives 0 "^chmod: .*$CANCELED" sh -c 'mode=$(stat -c %a $0); : >told.$$; until [ -e returned ]; do sleep 0.1; done
         ! chmod $mode $0 && chmod u+r $0' "$directory"
 done
+for directory in {point,bound}-sudo; do
+    misled 1 "$CANCELED" "$directory" 'os.execlp("setsid", "setsid", "-fw", "chmod", "%o" % (old.st_mode & 0o777), path)'
+    misled 1 "$CANCELED" "$directory" 'os.chmod(f"{path}/file", old.st_mode)'
+    misled 1 "$CANCELED" "$directory" 'os.execlp("chgrp", "chgrp", str(old.st_gid), f"{path}/file")'
+done
 misled 0 "" same 'os.listdir(path); os.chmod(path, old.st_mode); os.utime(path)'
 misled 1 "$CANCELED" same 'os.utime(path, (old.st_atime, old.st_mtime))'
 until_ok 30 all_are_told
@@ -100,7 +105,7 @@ for pid in "${waiters[@]}"; do wait "$pid"; done
 shows "2770 1500" unknown-chmod
 for kind in "${KINDS[@]}"; do
     shows "2770 1500" "$kind-chmod"
-    shows "$CLOSED" "$kind-setfacl"
+    for use in setfacl sudo; do shows "$CLOSED" "$kind-$use"; done
     for copy in cp rsync {shallow,tar,bsdtar,cpio}/"$kind-copied"; do shows "$CLOSED" "$kind/$copy"; done
     shows "2750 0" "$kind/mode"
     shows "750 0" "$kind/acl"

@@ -27,6 +27,22 @@ static int judge(struct told_caller caller, enum directory_use use)
     return told__judge(&told, caller, use, NULL, &needed);
 }
 
+static int judge_change(struct told_caller caller, struct new_attributes sets)
+{
+    enum root_query needed;
+    return told__judge(&told, caller, USE_ATTRIBUTES, &sets, &needed);
+}
+
+static struct new_attributes mode_of(uint32_t mode)
+{
+    return (struct new_attributes){FS_SET_MODE, .mode = mode & ACCESSPERMS};
+}
+
+static struct new_attributes time_of(int64_t seconds)
+{
+    return (struct new_attributes){FS_SET_MTIME, .seconds = seconds};
+}
+
 static void mislead(struct told_caller caller)
 {
     told__add(&told, caller, attributes(OPEN, OLD_S));
@@ -94,13 +110,40 @@ static void test_a_session_is_refused_one_change_of_attributes(void **state)
 
 static void test_an_old_time_is_only_not_written_back(void **state)
 {
-    enum root_query needed;
     told__add(&told, reader, attributes(OPEN, OLD_S));
     told__prove(&told, DIR, attributes(OPEN, NEW_S), 0);
     assert_int_equal(judge(reader, USE_ENTRIES), 0);
-    assert_int_equal(told__judge(&told, reader, USE_ATTRIBUTES, &(struct timespec){.tv_sec = 1}, &needed), 0);
-    assert_int_equal(told__judge(&told, reader, USE_ATTRIBUTES, &(struct timespec){.tv_sec = OLD_S}, &needed),
-                     -ECANCELED);
+    assert_int_equal(judge_change(reader, time_of(1)), 0);
+    assert_int_equal(judge_change(stranger, time_of(OLD_S)), 0);
+    assert_int_equal(judge_change((struct told_caller){DIR + 1, reader.process, reader.session}, time_of(OLD_S)), 0);
+    assert_int_equal(judge_change(reader, time_of(OLD_S)), -ECANCELED);
+}
+
+static void test_another_session_is_refused_the_untrue_value_once(void **state)
+{
+    told__add(&told, reader, attributes(OPEN, OLD_S));
+    assert_int_equal(judge_change(stranger, mode_of(CLOSED)), 0);
+    assert_int_equal(judge_change(stranger, mode_of(OPEN)), 1);
+    told__prove(&told, DIR, attributes(CLOSED, OLD_S), 0);
+    assert_int_equal(judge_change(stranger, (struct new_attributes){.mask = FS_SET_UID | FS_SET_GID}), 0);
+    assert_int_equal(judge_change(stranger, mode_of(OPEN)), -ECANCELED);
+    assert_int_equal(judge_change(stranger, mode_of(OPEN)), 0);
+    assert_int_equal(judge_change(sibling, mode_of(OPEN)), -ECANCELED);
+}
+
+static void test_an_untrue_owner_is_not_copied_to_another_file(void **state)
+{
+    const struct fs_attr real = {.mode = OPEN, .uid = 1};
+    const struct new_attributes root = {.mask = FS_SET_UID};
+    const struct told_caller copier = {DIR + 1, sibling.process, sibling.session};
+    told__add(&told, reader, attributes(OPEN, OLD_S));
+    told__prove(&told, DIR, told__reply_of(ROOT_ATTR, &real, slice_str("")), 0);
+    assert_true(told__has_old_permissions(&told, &root));
+    assert_int_equal(judge_change((struct told_caller){DIR + 1, stranger.process, stranger.session}, root), 0);
+    assert_int_equal(judge_change(copier, mode_of(OPEN)), 0);
+    assert_int_equal(judge_change(copier, root), -ECANCELED);
+    assert_int_equal(judge_change(copier, root), 0);
+    assert_int_equal(judge_change(sibling, root), -ECANCELED);
 }
 
 static void test_passing_through_misleads_nobody(void **state)
@@ -132,6 +175,8 @@ int main(void)
         cmocka_unit_test_teardown(test_a_process_must_be_refused_and_then_look_again, forget_all),
         cmocka_unit_test_teardown(test_a_session_is_refused_one_change_of_attributes, forget_all),
         cmocka_unit_test_teardown(test_an_old_time_is_only_not_written_back, forget_all),
+        cmocka_unit_test_teardown(test_another_session_is_refused_the_untrue_value_once, forget_all),
+        cmocka_unit_test_teardown(test_an_untrue_owner_is_not_copied_to_another_file, forget_all),
         cmocka_unit_test_teardown(test_passing_through_misleads_nobody, forget_all),
         cmocka_unit_test_teardown(test_records_are_limited, forget_all),
     };
